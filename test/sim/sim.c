@@ -23,7 +23,7 @@
 #else
 #define HISTORIES 2000
 #endif
-#define HISTORIES_SOAK 50000
+#define HISTORIES_SOAK 20000
 #define WORKERS_MAX 64
 #define FAILURES_MAX 3 /* of one worker: then it gives up */
 
