@@ -11,8 +11,10 @@ import type { Read } from './live';
 const now = signal(Date.now());
 setInterval(() => document.hidden || (now.value = Date.now()), 1000);
 
+const LAST_DATE = 8.64e15; // of JavaScript, which throws behind it
+
 export const Time = ({ at }: { at: number }) =>
-  at ? (
+  at && at <= LAST_DATE ? (
     <time dateTime={new Date(at).toISOString()} title={exactly(at)}>
       {relative(at, now.value)}
     </time>

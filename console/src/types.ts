@@ -59,6 +59,7 @@ export interface Step {
   question?: string;
   sender?: string;
   child_execution_id?: string;
+  unused?: boolean; // the handler has come to its end without asking for it
 }
 
 export interface Wait {

@@ -230,6 +230,22 @@ test('a question is answered where it is asked', async ({ page, server }) => {
   assert.deepEqual([step.state, atob(step.result), step.sender], ['done', 'yes', 'Ann']);
 });
 
+test('an answer to a question that is over serves no other', async ({ page, server }) => {
+  const id = await server.submit('order', 1);
+  const ask = async (key) =>
+    server.call('await_step', { handle: await server.claim('order'), name: 'ship', key, signal: 'ship', question: key });
+  await ask('first');
+  await open(page, server, 'people');
+  await button(page, 'Yes: first').click();
+  await page.route('**/list_waits', () => {}); // the page has not heard of it yet
+  await server.ask(`v1/runs/${id}/approve`, { by: 'Bob' });
+  await ask('second');
+  await page.getByLabel('Your name').fill('Ann');
+  await button(page, 'Answer yes').click();
+  await shows(page, 'This question is over');
+  assert.equal((await server.read(id)).state, 'delayed');
+});
+
 test('an approval that takes two counts each name once', async ({ page, server }) => {
   await suspend(server, 'book', 'waiting_for_approval', approvedBy(2));
   await open(page, server, 'people');
@@ -363,6 +379,18 @@ test('an execution says why it is not further, and what it was given', async ({ 
   await until('it waits again', async () => (await server.read('order-1')).state === 'waiting');
 });
 
+test('a step that no code asks for any more is shown as unused', async ({ page, server }) => {
+  const id = await server.submit('order', 1);
+  const handle = await server.claim('order');
+  for (const name of ['bill', 'charge']) await server.call('save_step', { handle, name });
+  await server.call('save_step', { handle, name: 'bill', unused: true });
+  await server.call('complete', { handle });
+  await open(page, server, `execution/${id}`);
+  await button(page, 'bill unused').click();
+  await shows(page, 'without asking for this step');
+  assert.equal(await button(page, 'unused').count(), 1);
+});
+
 test('an execution says what it has cost', async ({ page, server }) => {
   await fill(server);
   const id = await server.submit('bill', 1);
@@ -397,6 +425,27 @@ test('a limit that holds work back is told, and raised', async ({ page, server }
   await button(page, 'Set it').click();
   await row(page, 'openai').getByText('1 of 2 running').waitFor();
   await server.claim('chat');
+});
+
+test('limits say each of their bounds, and what holds for each key', async ({ page, server }) => {
+  await server.call('set_limit', { limit: 'mails', per: '1h=2' });
+  await server.call('set_limit', { limit: 'tenant:*', running: 2 });
+  await server.call('submit', { lane_id: 'chat', limits: ['tenant:acme'] });
+  await server.claim('chat');
+  await open(page, server, 'budgets');
+  await shows(page, 'tenant:acme');
+  const used = await page.locator('td[data-head=Used]').allInnerTexts();
+  assert.deepEqual(
+    used.map((text) => text.trim()),
+    ['at most 2 in 1h may start', 'at most 2 running', '1 of 2 running'],
+  );
+});
+
+test('a sleep beyond all calendars breaks no page', async ({ page, server }) => {
+  await server.submit('order', 1);
+  await server.call('await_step', { handle: await server.claim('order'), name: 'rest', wait_ms: 9e15 });
+  await open(page, server, 'executions');
+  await row(page, 'delayed').waitFor();
 });
 
 test('a window holds one connection, and a hidden one none', async ({ page, server }) => {

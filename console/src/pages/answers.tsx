@@ -3,7 +3,7 @@ import { useState } from 'preact/hooks';
 import { base64Of, call, may, request, signAs, signer } from '../api';
 import { plainId } from '../format';
 import { act, Ask } from '../parts';
-import type { Execution } from '../types';
+import type { Execution, Step } from '../types';
 
 /** Without `Accepted` it is a duplicate. */
 interface Delivered {
@@ -19,19 +19,27 @@ function effectOf(sent: Delivered): string {
 
 /* ---- answers ---- */
 
-/** The question of a step, by its name, or an execution that is suspended until somebody approves. */
-export type Asked = { id: string; step: string } | { x: Execution };
+/** The question of a step, or an execution that is suspended until somebody approves. */
+export type Asked = { id: string; step: Step } | { x: Execution };
 
 export const awaitsApproval = (x: Execution) => x.blocking_reason === 'waiting_for_approval';
+
+/** An answer goes by name: one to a question that is over would serve the next of that name, which nobody has read. */
+async function checkOpen(execution_id: string, { name, key, began_at }: Step) {
+  const { step } = await call<{ step?: Step }>('read_step', { execution_id, name, key });
+  if (step?.state === 'waiting' && step.began_at === began_at) return;
+  throw new Error('This question is over: somebody has answered it, or its time has run out.');
+}
 
 async function answer(asked: Asked, yes: boolean, by: string): Promise<string> {
   if (!by) throw new Error('An answer needs the name of who gives it.');
   signAs(by);
   if ('step' in asked) {
+    await checkOpen(asked.id, asked.step);
     await request(`v1/runs/${encodeURIComponent(plainId(asked.id))}/approve`, {
       method: 'POST',
       headers: { 'Content-Type': 'application/json' },
-      body: JSON.stringify({ name: asked.step, reject: !yes, by }),
+      body: JSON.stringify({ name: asked.step.name, reject: !yes, by }),
     });
     return '';
   }

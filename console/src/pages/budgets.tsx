@@ -41,7 +41,7 @@ interface Limit {
 }
 
 function Used({ used, limit, name }: { used: number; limit: number; name: string }) {
-  if (!limit) return <>{[count(used), name].join(' ').trim()}, no limit</>;
+  if (!limit) return <div>{[count(used), name].join(' ').trim()}, no limit</div>;
   return (
     <span class="used">
       <meter
@@ -69,7 +69,7 @@ async function readAll(abort: AbortSignal) {
       ...q,
       ...quotas.full_windows.find((w) => w.quota_policy_id === q.quota_policy_id),
     })),
-    limits: limits.limits.filter((l, _, all) => isTold(l, all)).sort((a, b) => Number(b.waits) - Number(a.waits)), // those that hold work back come first
+    limits: limits.limits.filter(isTold).sort((a, b) => Number(b.waits) - Number(a.waits)), // those that hold work back come first
   };
 }
 
@@ -80,36 +80,38 @@ function raise(b: Budget, dimension: string, hard: string) {
   return call('update_budget_limits', { budget_id: b.budget_id, limits });
 }
 
-/** What bounds it: a key without a definition of its own has that of `name:*`. */
-const boundsOf = (l: Limit, all: Limit[]) =>
-  l.defined ? l : (all.find((o) => o.limit === l.limit.replace(/:.*/, ':*') && o.defined) ?? l);
+/** A name of which only the keys are bounded is noise beside them. */
+const isTold = (l: Limit) => !l.defined || l.max_running || l.max_open || l.per;
+/** `name:*` is what holds for each key: nothing runs under it. */
+const isPattern = (l: Limit) => l.limit.endsWith(':*');
 
-/** What work names and nobody has defined bounds nothing; it is noise where its keys have a definition. */
-const isTold = (l: Limit, all: Limit[]) =>
-  boundsOf(l, all).defined || !all.some((o) => o.defined && o.limit.startsWith(`${l.limit}:`));
-
-function LimitState({ l, bounds }: { l: Limit; bounds: Limit }) {
-  if (!bounds.defined) return <State of="none" as="not defined" />;
+function LimitState({ l }: { l: Limit }) {
+  if (!l.defined) return <State of="none" as="not defined" />;
+  if (isPattern(l)) return <State of="none" as="for each key" />;
   const taken = (n: number, max: number) => max > 0 && n >= max;
-  const full = l.waits || taken(l.running, bounds.max_running) || taken(l.open, bounds.max_open);
+  const full = l.waits || taken(l.running, l.max_running) || taken(l.open, l.max_open);
   return <State of={l.waits ? 'warn' : full ? 'none' : 'ok'} as={full ? 'full' : 'open'} />;
 }
 
-/** Of what bounds it, how much is taken. */
-const LimitUse = ({ l, bounds }: { l: Limit; bounds: Limit }) => (
-  <>
-    {(bounds.max_running > 0 || !bounds.max_open) && (
-      <Used name="running" used={l.running} limit={bounds.max_running} />
-    )}
-    {bounds.max_open > 0 && <Used name="begun and not ended" used={l.open} limit={bounds.max_open} />}
-    {bounds.per && <span class="dim">at most {startsOf(bounds.per)} may start</span>}
-  </>
-);
+/** Of what bounds it, how much is taken: a line for each bound. */
+function LimitUse({ l }: { l: Limit }) {
+  const bound = (name: string, used: number, limit: number) =>
+    limit > 0 &&
+    (isPattern(l) ? <div>{`at most ${count(limit)} ${name}`}</div> : <Used name={name} used={used} limit={limit} />);
+  return (
+    <>
+      {!l.defined && <Used name="running" used={l.running} limit={0} />}
+      {bound('running', l.running, l.max_running)}
+      {bound('begun and not ended', l.open, l.max_open)}
+      {l.per && <div>at most {startsOf(l.per)} may start</div>}
+    </>
+  );
+}
 
-const limitColumns = (all: Limit[], change: (l: Limit) => void): Column<Limit>[] => [
+const limitColumns = (change: (l: Limit) => void): Column<Limit>[] => [
   { head: 'Limit', cell: (l) => <b>{l.limit}</b> },
-  { head: 'State', cell: (l) => <LimitState l={l} bounds={boundsOf(l, all)} /> },
-  { head: 'Used', cell: (l) => <LimitUse l={l} bounds={boundsOf(l, all)} />, kind: 'grow' },
+  { head: 'State', cell: (l) => <LimitState l={l} /> },
+  { head: 'Used', cell: (l) => <LimitUse l={l} />, kind: 'grow' },
   {
     head: 'Waiting',
     cell: (l) =>
@@ -125,7 +127,7 @@ const limitColumns = (all: Limit[], change: (l: Limit) => void): Column<Limit>[]
           )}
         </>
       ) : (
-        <span class="dim">nobody</span>
+        <span class="dim">nobody waits</span>
       ),
   },
   {
@@ -232,7 +234,7 @@ export function Budgets() {
           <>
             <Section title="Limits">
               {limits.length ? (
-                <Table rows={limits} columns={limitColumns(limits, change)} id={(l) => l.limit} label="Limits" />
+                <Table rows={limits} columns={limitColumns(change)} id={(l) => l.limit} label="Limits" />
               ) : (
                 <Nothing>
                   There are none. One that lets two run at once: <code>ff limit set openai --running 2</code>

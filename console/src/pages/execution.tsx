@@ -146,7 +146,12 @@ function Deeds({ whole, again }: { whole: Whole; again: () => void }) {
   return (
     <div class="deeds" role="group" aria-label="Actions">
       {question && (
-        <Answers asked={{ id: x.execution_id, step: question.name }} about={question.question!} then={again} />
+        <Answers
+          key={`${question.name} ${question.key} ${question.began_at}`} // the dialog of one does not stay for the next
+          asked={{ id: x.execution_id, step: question }}
+          about={question.question!}
+          then={again}
+        />
       )}
       {!question && awaitsApproval(x) && <Answers asked={{ x }} about="May it go on?" then={again} />}
       {ended && (

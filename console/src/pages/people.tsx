@@ -51,9 +51,9 @@ async function readQuestions(texts: Texts, abort: AbortSignal) {
   ]);
   const all: Question[] = [];
   for (const { execution_id: id, execution_kind: kind, step, asked_at: since } of steps.waits) {
-    const key = `${id} ${step.name} ${step.key}`;
+    const key = `${id} ${step.name} ${step.key} ${step.began_at}`;
     texts.set(key, step.question!);
-    all.push({ key, id, kind, asked: { id, step: step.name }, since });
+    all.push({ key, id, kind, asked: { id, step }, since });
   }
   for (const x of suspended.found)
     all.push({ key: x.execution_id, id: x.execution_id, kind: nameOf(x), asked: { x }, since: x.last_transition_at });

@@ -42,7 +42,7 @@ function rowsOf(x: Execution, attempts: Attempt[], steps: Step[]): Row[] {
     name: s.key ? `${s.name} ${s.key}` : s.name,
     state: s.state,
     from: s.began_at,
-    to: s.ended_at,
+    to: s.ended_at || x.completed_at,
     tries: s.tries,
     step: s,
   }));
@@ -61,6 +61,7 @@ function Detail({ row, replayFrom }: { row: Row; replayFrom?: (s: Step) => void 
         </pre>
       )}
       {a?.worker_instance_id && <p>on {a.worker_instance_id}</p>}
+      {s?.unused && <p>The handler has come to its end without asking for this step.</p>}
       {s?.question && <p>It asked: {s.question}</p>}
       {s?.signal && (
         <p>
@@ -99,7 +100,7 @@ const opens = (row: Row) => Boolean(row.step || row.attempt);
 export function Waterfall(props: { x: Execution; attempts: Attempt[]; steps: Step[]; replayFrom?: (s: Step) => void }) {
   const { x } = props;
   const rows = rowsOf(x, props.attempts, props.steps);
-  const failed = rows.find((r) => r.step && /fail|timed_out/.test(r.state));
+  const failed = rows.find((r) => r.step && !r.step.unused && /fail|timed_out/.test(r.state));
   const [open, set] = useState(failed?.key ?? '');
   // How long it waited is said: drawn, it would leave no room for the rest.
   const begin = Math.min(...rows.slice(1).map((r) => r.from), x.completed_at || Date.now());
@@ -114,6 +115,7 @@ export function Waterfall(props: { x: Execution; attempts: Attempt[]; steps: Ste
         const name = (
           <>
             <State of={row.state} as={row.name} />
+            {row.step?.unused && <small> unused</small>}
             {row.tries && row.tries > 1 ? <small> {row.tries} tries</small> : null}
             {row.step?.sender && <small> by {row.step.sender}</small>}
           </>
