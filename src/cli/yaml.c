@@ -178,6 +178,8 @@ static bool refuse_syntax(struct reader *r) {
   if (p->error == YAML_READER_ERROR)
     return refuse(r, p->problem_offset < r->len ? p->problem_offset : r->len, problem);
   size_t at = offset_of(r, &p->problem_mark), blank;
+  if (p->context && strstr(p->context, "an alias")) /* as the times of a schedule often begin */
+    return refuse(r, offset_of(r, &p->context_mark), "a text that begins with * needs quotes");
   const char *cause = find_false_blank(r, at, &blank);
   return cause ? refuse(r, blank, cause) : refuse(r, at, problem);
 }

@@ -28,6 +28,7 @@ expect 0 tags "$id"
 has out 'scheduled_for'
 expect 0 schedule resume report --make-up
 expect 1 schedule backfill report --from 1h --until 2h
+expect 0 schedule backfill report --from 2h --until 1h # ago
 expect 3 schedule get nothing
 
 # whoever works on the store starts the runs
@@ -64,6 +65,12 @@ has out 'hourly  deleted'
 expect 0 schedule list -o json
 equal "$(json out '[0]["name"]') $(json out '[1]["name"]') $(json out '[2]["name"]')" 'daily report tick'
 equal "$(json out '[0]["jitter_ms"]')" 300000
+expect 0 schedule get daily
+has out 'jitter'
+has out 'plan'
+printf 'schedules:\n  often:\n    times: */5 * * * *\n' >star.yaml
+expect 2 schedule apply star.yaml
+has err 'star.yaml:3:12: a text that begins with'
 cat >bad.yaml <<'EOF'
 schedules:
   daily:

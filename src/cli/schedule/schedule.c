@@ -39,11 +39,13 @@ static const struct cli_option options[] = {
     [JITTER] = {"jitter", 0, "TIME", "starts up to so much later, each time by something else"},
     [NOTE] = {"note", 0, "TEXT", "of pause: why"},
     [MAKE_UP] = {"make-up", 0, NULL, "of resume: runs the times of the pause, too"},
-    [FROM] = {"from", 0, "WHEN", "of next and backfill: 2027-03-28T00:00:30Z, 10s, @MS"},
+    [FROM] = {"from", 0, "WHEN", "2027-03-28T00:00:30Z, @MS, or 2h: next ahead, backfill ago"},
     [UNTIL] = {"until", 0, "WHEN", "of backfill: up to there (default: now)"},
     [COUNT] = {"count", 'n', "N", "of next: so many (default 5)"},
     {NULL, 0, NULL, NULL},
 };
+
+#define WITH(option) (1u << (option))
 
 struct wishes {
   struct ff_put_schedule_args put; /* names come from the words */
@@ -51,7 +53,7 @@ struct wishes {
   char *payload, *policy;
   const char *note;
   bool make_up;
-  unsigned given;                   /* a bit for each option */
+  unsigned given, lengths;          /* a bit for each option; for times that are counted from now */
   int64_t from_ms, until_ms, count; /* 0 = not given */
 };
 
@@ -131,6 +133,8 @@ static void show(const struct ff_get_schedule_result *r) {
   cli_show(stdout, "lane", cli_line(s->lane_id, line, sizeof(line)));
   cli_show(stdout, "missed", ff_word(FF_WORD_schedule_missed, s->missed));
   cli_show(stdout, "overlap", ff_word(FF_WORD_schedule_overlap, s->overlap));
+  cli_show(stdout, "jitter", s->jitter_ms ? cli_span_text((int64_t)s->jitter_ms, at) : "");
+  cli_show(stdout, "file", cli_line(s->source, line, sizeof(line)));
   cli_show(stdout, "next", s->paused_at ? "" : cli_time_text(s->next_at, at));
   cli_show(stdout, "paused", cli_time_text(s->paused_at, at));
   cli_show(stdout, "note", cli_line(s->note, line, sizeof(line)));
@@ -263,19 +267,24 @@ static int run_now(struct cli *cli, char **words, struct wishes *w) {
   return CLI_OK;
 }
 
+/* Only the past can be filled in, so a length means `ago`. */
+static int64_t time_back(const struct wishes *w, int option, int64_t ms) {
+  return w->lengths & WITH(option) ? cli_now_ms() - ms : ms;
+}
+
 static int backfill(struct cli *cli, char **words, struct wishes *w) {
   struct ff_error error = {0};
   struct ff_backfill_schedule_args call = FF_ARGS(backfill_schedule);
   struct ff_backfill_schedule_result result;
-  if (!w->from_ms) return cli_usage(cli, "backfill expects --from WHEN");
+  if (!(w->given & WITH(FROM))) return cli_usage(cli, "backfill expects --from WHEN");
   call.namespace_ = ff_text(cli->namespace_);
   call.name = ff_text(words[0]);
-  call.from = w->from_ms;
-  call.until = w->until_ms ? w->until_ms : cli_now_ms();
+  call.from = time_back(w, FROM, w->from_ms);
+  call.until = time_back(w, UNTIL, w->until_ms);
   if (ff_backfill_schedule(cli->engine, &call, &result, &error) != FF_OK)
     return cli_fail_about(cli, words[0], &error);
-  int code =
-      answer(cli, "backfill_schedule", &result, words[0], "its runs start one behind the other");
+  int code = answer(cli, "backfill_schedule", &result, words[0],
+                    "its runs start one behind the other, while it is not paused");
   ff_clear(&result);
   return code;
 }
@@ -284,8 +293,9 @@ static int backfill(struct cli *cli, char **words, struct wishes *w) {
 
 static int next(struct cli *cli, char **words, struct wishes *w) {
   char zone[300];
-  return cli_schedule_next(cli, words[0], cli_str(w->put.zone, zone, sizeof(zone)),
-                           w->from_ms ? w->from_ms : cli_now_ms(), w->count ? w->count : TIMES);
+  int64_t from = w->from_ms + (w->lengths & WITH(FROM) ? cli_now_ms() : 0);
+  return cli_schedule_next(cli, words[0], cli_str(w->put.zone, zone, sizeof(zone)), from,
+                           w->count ? w->count : TIMES);
 }
 
 static int apply(struct cli *cli, char **words, struct wishes *w) {
@@ -293,7 +303,6 @@ static int apply(struct cli *cli, char **words, struct wishes *w) {
   return cli_schedule_apply(cli, words[0]);
 }
 
-#define WITH(option) (1u << (option))
 #define EXPRESSION "'EXPRESSION' (one word, in quotes)"
 static const struct action {
   const char *name, *expects;
@@ -341,7 +350,11 @@ static int take_word(struct cli *cli, int option, const char *value, uint8_t *ou
   return CLI_OK;
 }
 
-static int take_time(struct cli *cli, int option, const char *value, int64_t *out) {
+static int take_time(struct cli *cli, struct wishes *w, int option, const char *value) {
+  int64_t *out = option == FROM ? &w->from_ms : &w->until_ms;
+  w->lengths |= WITH(option);
+  if (cli_parse_duration(value, out)) return CLI_OK;
+  w->lengths &= ~WITH(option);
   if (cli_parse_time(value, out)) return CLI_OK;
   return cli_usage(cli, "--%s expects 2027-03-28T00:00:30Z, 10s or @MS, got '%s'",
                    options[option].name, value);
@@ -388,8 +401,8 @@ static int take(struct cli *cli, struct wishes *w, int option, const char *value
       return CLI_OK;
     case NOTE: w->note = value; return CLI_OK;
     case MAKE_UP: w->make_up = true; return CLI_OK;
-    case FROM: return take_time(cli, option, value, &w->from_ms);
-    case UNTIL: return take_time(cli, option, value, &w->until_ms);
+    case FROM:
+    case UNTIL: return take_time(cli, w, option, value);
     default:
       return cli_parse_number(value, 1, TIMES_MAX, &w->count)
                  ? CLI_OK
@@ -398,7 +411,7 @@ static int take(struct cli *cli, struct wishes *w, int option, const char *value
 }
 
 static int run_schedule(struct cli *cli, int argc, char **argv) {
-  struct wishes w = {.put = FF_ARGS(put_schedule)};
+  struct wishes w = {.put = FF_ARGS(put_schedule), .lengths = WITH(FROM) | WITH(UNTIL)};
   struct cli_args args;
   int option, code = CLI_OK;
   cli_args_init(&args, cli, argc, argv);
