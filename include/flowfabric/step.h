@@ -175,9 +175,9 @@ FF_OPERATION(send_signal);
  * Starts another execution as a step of this one, in the commit that extends the lease. outcome: created; duplicate (it
  * was started before, in this pass or an earlier one). Its id follows from this execution, name and key. The step is
  * `waiting` until the child has ended, then `done`, or `failed` for good with the child's reason, or with `cancelled`,
- * `expired` or `skipped`. Children are kept until their parent has ended or begun again, and cancelled when they go on
- * then; a detached one has nothing to do with its parent but the step that started it, which is `done` at once. Errors:
- * those of save_step and of submit.
+ * `expired` or `skipped`. Children are cancelled when their parent has ended or begun again, and kept as long as its
+ * step is; a detached one has nothing to do with its parent but the step that started it, which is `done` at once.
+ * Errors: those of save_step and of submit.
  */
 struct ff_start_child_args {
   uint32_t size;
@@ -219,7 +219,7 @@ FF_OPERATION(await_children);
 
 /*
  * Ends this pass and begins anew under the same id: without steps, with other effect keys, and with full retries and
- * the time limits of its policy; a deadline that it was submitted with stays. Children that go on are cancelled. Loops
+ * time limits; only a deadline that was given as a date stays. Children that go on are cancelled. Loops
  * without an end need no growing history. outcome created; the next claim of the same attempt has the new input.
  * Errors: those of renew; payload_too_large; children_not_ended (more than 1,000 go on).
  */

@@ -36,6 +36,13 @@ static bool purge_due(const struct tx *tx, const struct execution *x, int64_t re
 /* Before a member that its flow still needs is looked at again. */
 #define FLOW_NEEDS_MS 10000
 
+/* And a child that its parent needs: ever more seldom, since that may sleep for months. */
+static int64_t parent_needs_ms(const struct tx *tx, const struct execution *x) {
+  enum { DAY_MS = 86400000 };
+  int64_t age_ms = tx_now(tx) - x->completed_at;
+  return age_ms < FLOW_NEEDS_MS ? FLOW_NEEDS_MS : age_ms < DAY_MS ? age_ms : DAY_MS;
+}
+
 struct attachments {
   const struct payload *payload;
   const struct result *result;
@@ -194,13 +201,14 @@ static enum ff_rc purge_run(struct tx *tx, const void *args, const void *prep, v
   TRY(tx_get_execution(tx, &key, &x));
   r->outcome = x ? FF_outcome_not_due : FF_outcome_not_found;
   if (!x || !purge_due(tx, x, a->retention_ms)) return FF_OK;
-  bool of_parent = false;
+  const struct execution *parent = NULL;
   enum ff_rc worst = flow_keeps(tx, x, &kept);
-  tx_note(parent_keeps(tx, x, &of_parent), &worst);
-  kept |= of_parent;
-  if (kept) {
+  tx_note(child_reader(tx, x, &parent), &worst);
+  bool of_parent = parent && !purge_due(tx, parent, a->retention_ms);
+  if (kept || of_parent) {
+    int64_t hold_ms = of_parent ? parent_needs_ms(tx, x) : FLOW_NEEDS_MS;
     if (a->postpones)
-      tx_edit_execution(tx, x)->purge_held_until = add_saturating(tx_now(tx), FLOW_NEEDS_MS);
+      tx_edit_execution(tx, x)->purge_held_until = add_saturating(tx_now(tx), hold_ms);
     return FF_OK;
   }
   tx_note(flow_count_purged(tx, x), &worst); /* the rounds of loading are few */

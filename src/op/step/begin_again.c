@@ -33,13 +33,6 @@ static void replace_payload(struct tx *tx, struct execution *x, const struct pay
   x->payload_replaced = 1;
 }
 
-/* A date, or an end before the policy's first one, is the submitter's: it holds for all generations. */
-static void renew_deadline(struct tx *tx, struct execution *x, int64_t length_ms) {
-  int64_t at = x->execution_deadline_at;
-  bool named = at && (x->dates & DATE_DEADLINE || at < add_saturating(x->created_at, length_ms));
-  if (length_ms > 0 && !named) x->execution_deadline_at = add_saturating(tx_now(tx), length_ms);
-}
-
 static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *result,
                       struct ff_error *e) {
   static const struct execution_vector again = {FF_lifecycle_phase_runnable,
@@ -54,11 +47,9 @@ static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *r
   struct fence fence = fence_of_handle(handle);
   const struct execution *read = NULL;
   const struct payload *payload;
-  struct policy_facts policy;
   TRY(execution_load(tx, handle->execution, &read, e));
   TRY(fence_check(tx, read, &fence, FENCE_FULL, e));
   TRY(find_payload(tx, read, &payload));
-  TRY(execution_policy(tx, read, &policy, e));
   struct execution *x = tx_edit_execution(tx, read);
   TRY(steps_begin_anew(tx, x, e));
   if (!a->keep_input) replace_payload(tx, x, payload, a->input_payload);
@@ -66,7 +57,6 @@ static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *r
   lease_release(tx, x, TEXT_LIT("begin_again"), FF_revoked_by_backend);
   x->retry_count = x->lease_reclaim_count = 0;
   x->attempt_timeout_remaining_ms = x->policy_attempt_timeout_ms;
-  if (policy.present) renew_deadline(tx, x, policy.execution_deadline_ms);
   execution_move(tx, x, again, (struct ff_str){NULL, 0});
   r->outcome = FF_outcome_created;
   r->generation = x->generation;

@@ -102,6 +102,10 @@ const struct op_code op_code_start_child = {sizeof(struct start_prep), start_pre
 
 /* ---- the end of a child ---- */
 
+bool child_goes_on(const struct step *s) {
+  return !uuid_is_nil(s->child_id) && s->state == FF_step_state_waiting;
+}
+
 static void note_end(struct tx *tx, struct execution *parent, struct step *s,
                      const struct execution *x, enum ff_terminal_outcome outcome) {
   bool fine = outcome == FF_terminal_outcome_success;
@@ -125,11 +129,12 @@ static enum ff_rc tell_parent(struct tx *tx, const struct execution *x,
   enum ff_rc parent = tx_get_execution(tx, &key, &read);
   TRY(tx_get_step(tx, &at, &stored));
   TRY(parent);
-  if (!read || read->generation != x->parent_generation) return FF_OK;
+  /* A child counts once, however often it is replayed, and only for the step that started it. */
+  if (!read || !stored || !child_goes_on(stored) || !uuid_equal(stored->child_id, x->id))
+    return FF_OK;
   struct execution *p = tx_edit_execution(tx, read);
   if (p->open_children) p->open_children--;
-  if (stored && stored->state == FF_step_state_waiting)
-    note_end(tx, p, tx_edit_step(tx, stored), x, outcome);
+  note_end(tx, p, tx_edit_step(tx, stored), x, outcome);
   bool awaited = p->awaited_children && (p->awaits_any || !text_nonempty(p->awaited_step) ||
                                          (text_equal(p->awaited_step, at.name) &&
                                           text_equal(p->awaited_key, at.step_key)));
@@ -216,6 +221,16 @@ static void cancel_declare(struct declare *d, const void *args, const void *prep
   declare_execution(d, a->execution);
 }
 
+enum ff_rc children_add(struct tx *tx, const struct step *s, struct children *to) {
+  struct execution at = {.partition = s->partition, .id = s->child_id};
+  const struct execution *child = NULL;
+  if (!child_goes_on(s)) return FF_OK;
+  TRY(tx_get_execution(tx, &at, &child));
+  if (child && child->lifecycle_phase != FF_lifecycle_phase_terminal)
+    to->items[to->count++] = child;
+  return FF_OK;
+}
+
 enum ff_rc children_find(struct tx *tx, const struct execution *x, uint32_t most,
                          struct children *out) {
   struct step from = step_key_of(x, TEXT_LIT(""), TEXT_LIT(""));
@@ -229,12 +244,7 @@ enum ff_rc children_find(struct tx *tx, const struct execution *x, uint32_t most
     TRY(tx_scan_next(&scan, &record));
     const struct step *s = record;
     if (!s || s->generation != x->generation) break;
-    if (uuid_is_nil(s->child_id) || s->state != FF_step_state_waiting) continue;
-    struct execution at = {.partition = s->partition, .id = s->child_id};
-    const struct execution *child = NULL;
-    tx_note(tx_get_execution(tx, &at, &child), &worst);
-    if (child && child->lifecycle_phase != FF_lifecycle_phase_terminal)
-      out->items[out->count++] = child;
+    tx_note(children_add(tx, s, out), &worst);
   }
   return worst;
 }
@@ -270,13 +280,11 @@ const struct op_code op_code_cancel_children = {0, NULL, cancel_declare, cancel_
 
 /* ---- how long a child is kept ---- */
 
-enum ff_rc parent_keeps(struct tx *tx, const struct execution *x, bool *keeps) {
+enum ff_rc child_reader(struct tx *tx, const struct execution *x, const struct execution **out) {
   struct execution key = {.partition = x->partition, .id = x->parent_id};
-  const struct execution *parent = NULL;
-  *keeps = false;
+  *out = NULL;
   if (uuid_is_nil(x->parent_id)) return FF_OK;
-  TRY(tx_get_execution(tx, &key, &parent));
-  *keeps = parent && parent->lifecycle_phase != FF_lifecycle_phase_terminal &&
-           parent->generation == x->parent_generation;
+  TRY(tx_get_execution(tx, &key, out));
+  if (*out && (*out)->generation != x->parent_generation) *out = NULL;
   return FF_OK;
 }

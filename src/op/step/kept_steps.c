@@ -3,7 +3,7 @@
  */
 #include "op/step/step.h"
 
-enum { BROUGHT_BYTES = 64 * 1024, ROW_BYTES = 64 /* beside its texts */ };
+enum { BROUGHT_BYTES = 64 * 1024, ROW_BYTES = 288 /* beside its texts, as a struct or as JSON */ };
 enum { STEPS_BROUGHT_MAX = BROUGHT_BYTES / ROW_BYTES, FORESEEN_MAX = 16 };
 
 bool steps_are_kept(const struct execution *x) {
@@ -11,8 +11,8 @@ bool steps_are_kept(const struct execution *x) {
 }
 
 static size_t size_of(const struct step *s) {
-  return ROW_BYTES + s->name.len + s->step_key.len + s->result.len + s->reason.len +
-         s->question.len;
+  return ROW_BYTES + s->name.len + s->step_key.len + s->result.len + s->result_encoding.len +
+         s->reason.len + s->category.len + s->signal.len + s->question.len + s->sender.len;
 }
 
 /* How many will probably fit, and one more. */

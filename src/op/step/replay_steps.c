@@ -40,6 +40,24 @@ static enum ff_rc drop(struct tx *tx, struct execution *x, const struct step *s)
 
 /* ---- a new generation ---- */
 
+/* A length begins anew. It is noted only here, so that other work stores none. A date stays; a replay lifts one that is
+ * over, and then the policy's length holds. */
+static enum ff_rc renew_deadline(struct tx *tx, struct execution *x, struct ff_error *e) {
+  struct policy_facts policy;
+  execution_move_dates(tx, x);
+  int64_t at = x->execution_deadline_at;
+  bool date = at && x->dates & DATE_DEADLINE;
+  if (date && (at > tx_now(tx) || x->lifecycle_phase != FF_lifecycle_phase_terminal)) return FF_OK;
+  if (!date && !x->deadline_ms && at > x->created_at) x->deadline_ms = at - x->created_at;
+  if (!x->deadline_ms) {
+    TRY(execution_policy(tx, x, &policy, e));
+    if (policy.present) x->deadline_ms = policy.execution_deadline_ms;
+  }
+  x->dates &= (uint8_t)~DATE_DEADLINE;
+  x->execution_deadline_at = x->deadline_ms ? add_saturating(tx_now(tx), x->deadline_ms) : 0;
+  return FF_OK;
+}
+
 enum ff_rc steps_begin_anew(struct tx *tx, struct execution *x, struct ff_error *e) {
   struct tx_scan scan;
   struct children open;
@@ -56,6 +74,7 @@ enum ff_rc steps_begin_anew(struct tx *tx, struct execution *x, struct ff_error 
       TRY(drop(tx, x, s));
     }
   }
+  TRY(renew_deadline(tx, x, e));
   x->generation++;
   x->step_count = 0;
   x->step_bytes = x->steps_saved = 0;
@@ -88,11 +107,19 @@ static bool was_begun_behind(const struct step *s, const struct step *other) {
   return other->saved && s->behind >= other->saved;
 }
 
+/* A child that the end of its parent has not reached yet would run beside the one that replaces it. */
 static enum ff_rc drop_with_followers(struct choice *c, const struct step *from) {
-  for (uint32_t i = 0; i < c->count; i++)
-    if (c->steps[i] != from && was_begun_behind(c->steps[i], from))
-      TRY(drop(c->tx, c->x, c->steps[i]));
-  return drop(c->tx, c->x, from);
+  struct children open = {ARENA_ARRAY(tx_arena(c->tx), const struct execution *, c->count), 0};
+  enum ff_rc worst = FF_OK;
+  for (uint32_t i = 0; i < c->count; i++) {
+    const struct step *s = c->steps[i];
+    if (s != from && !was_begun_behind(s, from)) continue;
+    if (child_goes_on(s) && c->x->open_children) c->x->open_children--;
+    tx_note(children_add(c->tx, s, &open), &worst);
+    tx_note(drop(c->tx, c->x, s), &worst);
+  }
+  TRY(worst);
+  return children_cancel(c->tx, open, TEXT_LIT("its parent was replayed"));
 }
 
 /* For a refusal: a step that the replay could begin from. Half a name would be another one. */

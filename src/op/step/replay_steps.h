@@ -8,7 +8,7 @@
 
 #include "flowfabric/lifecycle.h"
 
-/* Another generation: no steps, no children, other effect keys. */
+/* Another generation: no steps, no children, other effect keys, all of its time. */
 enum ff_rc steps_begin_anew(struct tx *, struct execution *, struct ff_error *) MUST_USE;
 /* Keeps good steps, clears failed ones, or what the arguments say instead. */
 enum ff_rc replay_steps(struct tx *, struct execution *, const struct ff_replay_execution_args *,
