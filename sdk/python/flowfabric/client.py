@@ -140,6 +140,7 @@ def read_answer(status: int, text: bytes) -> Answer:
 
 ADVICE = {
     "http_401": "give App its token=, or set FF_API_TOKEN",
+    "http_403": "give App a token= that has it",
     "payload_too_large": "keep large data in a file, and pass its name",
     "store_full": "make room on the disk of the server",
 }
@@ -156,6 +157,8 @@ def error_of(body: dict[str, Any], status: int) -> FlowFabricError:
     code = str(body.get("code") or (said if said.isidentifier() else f"http_{status}"))
     named = str((body.get("context") or {}).get("field", ""))
     field = HERE.get(named, named)
+    if "limit_bytes" in body:
+        said = f"the server takes calls of up to {body['limit_bytes']} bytes, in which values count a third more"
     parts = [code, field, str(body.get("detail") or said).replace(f"{named}:", f"{field}:", 1)]
     if parts[2].startswith((field + ":", code)):  # it has named that itself
         parts[1 if parts[2] != code else 2] = ""

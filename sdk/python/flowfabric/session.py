@@ -51,11 +51,16 @@ class Session:
             self.end()
             raise TaskEnded(problem.code) from None
 
-    def field(self, name: str) -> str:
-        """Of the run as the server stores it; empty: it has no value."""
+    def field(self, name: str) -> str | None:
+        """Of the run as the server stores it; empty: it has no value. None: the worker's token may not read."""
         execution_id = self.claimed["execution_id"]
         about = {"execution_id": execution_id, "partition": execution_id.rpartition(":")[0], "names": [name]}
-        return str(self.ask("read_exec_core_fields", **about).body["fields"].get(name, ""))
+        try:
+            return str(self.ask("read_exec_core_fields", **about).body["fields"].get(name, ""))
+        except FlowFabricError as problem:
+            if problem.code != "http_403":
+                raise
+            return None
 
     def lacking_retries(self) -> str | None:
         """Those of its task as a retry policy, for a run that was submitted without a policy, as by curl."""

@@ -44,7 +44,7 @@ class Timeouts:
 
     def _expire(self, session: Session, timeout_ms: int) -> None:
         try:
-            if not session.field("attempt_timeout_at"):
+            if session.field("attempt_timeout_at") == "":
                 reason = f"it has taken longer than its timeout of {timeout_ms / 1000:g} s"
                 session.fail(reason, "attempt_timeout", "timeout")
                 session.end()
