@@ -1,4 +1,4 @@
-//! Calls whose outcome is unknown: a proxy says 503 although the server has done them.
+//! Calls that are made again: a proxy says 503 although the server has done them, or that they have lost their races.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
@@ -9,6 +9,8 @@ use std::time::Duration;
 use ff_core::backend::{Frame, FrameKind, UsageDimensions};
 use ff_core::contracts::{ListPendingWaitpointsArgs, RecordSpendArgs, StreamCursor};
 use ff_core::engine_backend::EngineBackend;
+use ff_core::engine_error::{ContentionKind, EngineError};
+use ff_core::state::PublicState;
 use ff_core::types::*;
 use serde_json::json;
 
@@ -16,7 +18,14 @@ use crate::{Server, Tried, claim, serve, submit};
 
 struct Proxy {
     url: String,
-    loses: Arc<AtomicBool>,
+    loses: Arc<Losses>,
+}
+
+/// What becomes of the next call.
+#[derive(Default)]
+struct Losses {
+    answer: AtomicBool,
+    races: AtomicBool,
 }
 
 impl Proxy {
@@ -34,17 +43,27 @@ impl Proxy {
     }
 
     fn lose_next_answer(&self) {
-        self.loses.store(true, Ordering::SeqCst);
+        self.loses.answer.store(true, Ordering::SeqCst);
+    }
+
+    fn lose_next_races(&self) {
+        self.loses.races.store(true, Ordering::SeqCst);
     }
 }
 
-fn pass_on(mut client: &TcpStream, server: &str, loses: &AtomicBool) -> std::io::Result<()> {
+fn pass_on(mut client: &TcpStream, server: &str, loses: &Losses) -> std::io::Result<()> {
     const FULL: &[u8] = b"HTTP/1.1 503 Service Unavailable\r\nRetry-After: 0\r\nContent-Length: 0\r\n\r\n";
+    const LOST: &str = r#"{"code":"retry_exhausted","detail":"lost too many races in a row"}"#;
     let mut server = TcpStream::connect(server)?;
     loop {
-        server.write_all(&message(client)?)?;
+        let request = message(client)?;
+        if loses.races.swap(false, Ordering::SeqCst) {
+            write!(client, "HTTP/1.1 500 Internal Server Error\r\nContent-Length: {}\r\n\r\n{LOST}", LOST.len())?;
+            continue;
+        }
+        server.write_all(&request)?;
         let answer = message(&server)?;
-        client.write_all(if loses.swap(false, Ordering::SeqCst) { FULL } else { &answer })?;
+        client.write_all(if loses.answer.swap(false, Ordering::SeqCst) { FULL } else { &answer })?;
     }
 }
 
@@ -103,5 +122,22 @@ async fn what_reads_or_has_a_key_is_repeated() -> Tried {
         engine.call("query_executions", json!({ "limit": 10 })).await?["executions"].as_array().map(Vec::len),
         Some(2)
     );
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_call_that_lost_its_races_is_made_again() -> Tried {
+    let (_folder, server, _) = serve("races").await?;
+    let proxy = Proxy::before(&server)?;
+    let (engine, lane) = (flowfabric::connect(&proxy.url).await?, LaneId::new("default"));
+    let id = submit(&engine, &lane, "hello").await?;
+    proxy.lose_next_races();
+    let handle = claim(&engine, &lane).await?;
+    proxy.lose_next_races();
+    engine.complete(&handle, None).await?;
+    assert_eq!(engine.read_execution_state(&id).await?, Some(PublicState::Completed));
+    proxy.lose_next_races();
+    let without_key = engine.call("submit", json!({ "lane_id": lane })).await;
+    assert!(matches!(without_key, Err(EngineError::Contention(ContentionKind::RetryExhausted))), "{without_key:?}");
     Ok(())
 }
