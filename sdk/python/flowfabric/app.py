@@ -18,6 +18,7 @@ from .place import Place, Url, need_linux
 from .run import Run
 from .task import Task
 from .tasks import Tasks
+from .trial import check_retries
 from .worker import Worker
 
 if TYPE_CHECKING:
@@ -97,8 +98,9 @@ class App:
         from submitting on. budget: what task.charge may add up to in a run, such as {"tokens": 1000}. limits, share:
         how many run at once, and whose turn it is, as `ff limit` says.
         """
-        if isinstance(retries, bool) or not isinstance(retries, int) or retries < 0:
-            raise BadValue("retries", f"{retries!r} is no number of retries")
+        if function is not None and not callable(function):
+            raise BadValue("task", f"{function!r} is no function: name the option, as in @app.task(name=…)")
+        check_retries(retries)
         # No pause after a lost lease: whoever takes over has waited for that, or knows that its owner is gone.
         policy: dict[str, Any] = {"retry_policy": {"max_retries": retries}, "auto_reclaim_delay_ms": 0}
         times = {"attempt_timeout_ms": (timeout, "timeout"), "execution_deadline_ms": (deadline, "deadline")}
@@ -162,6 +164,8 @@ class App:
         lease_ms, grace_ms = milliseconds(lease, "lease"), milliseconds(grace, "grace")
         if lease_ms < 1000:
             raise BadValue("lease", f"{lease!r} is shorter than a second")
+        if isinstance(lanes, str):
+            raise BadValue("lanes", f"{lanes!r} is no list: write [{lanes!r}]")
         if threads < 1:
             raise BadValue("threads", f"{threads} is less than 1")
         return Worker(

@@ -32,7 +32,7 @@ class AsyncTask:
         self._task = task
         self._branches = branches
 
-    def options(self, *, key: str | int = "", retries: int | None = None) -> "AsyncTask":
+    def options(self, *, key: str | int | None = None, retries: int | None = None) -> "AsyncTask":
         """For the next call: key tells steps of the same name apart, retries are its own instead of the task's."""
         changed = copy.copy(self)
         changed._task = self._task.options(key=key, retries=retries)
@@ -78,6 +78,8 @@ class AsyncTask:
     async def signal(self, name: str, /, *, timeout: Duration | None = None) -> Any: ...
     @overload
     async def signal(self, name: str, kind: type[R], /, *, timeout: Duration | None = None) -> R: ...
+    @overload
+    async def signal(self, name: str, kind: object, /, *, timeout: Duration | None = None) -> Any: ...
     async def signal(self, name: str, kind: Any = Any, /, *, timeout: Duration | None = None) -> Any:
         """Waits for run.signal(name, value) and returns the value. TimeoutError: none has come in time."""
         return signal_of(name, await self._wait(name, **signal_terms(name, timeout)), kind)
@@ -100,7 +102,7 @@ class AsyncTask:
             await self._branches.wait(ChildrenWait(session, steps, children))
         return await self._branches.call(children.results)
 
-    async def progress(self, percent: int | None = None, message: str | None = None) -> None:
+    async def progress(self, percent: float | None = None, message: str | None = None) -> None:
         """Shown by `ff get`."""
         await self._branches.call(lambda: self._task.progress(percent, message))
 

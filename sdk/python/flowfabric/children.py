@@ -6,7 +6,8 @@ from typing import TYPE_CHECKING, Generic, TypeVar
 from .errors import BadValue, StepFailed
 from .session import Session
 from .steps import Steps
-from .values import dump, load
+from .values import ENCODER, load
+from .writing import to_json
 
 if TYPE_CHECKING:
     from .handler import Call
@@ -29,6 +30,12 @@ def at_once(function: Callable[[T], U], items: Collection[T]) -> list[U]:
         return list(pool.map(function, items))
 
 
+def text_of(key: object, where: str) -> str:
+    """As `ff steps` and the console show it."""
+    written = to_json(key, where)
+    return written if isinstance(written, str) else ENCODER.encode(written)
+
+
 class Children(Generic[K, R]):
     def __init__(self, session: Session, steps: Steps, name: str, calls: "Mapping[K, Call[R]]") -> None:
         if not isinstance(calls, Mapping):
@@ -37,7 +44,9 @@ class Children(Generic[K, R]):
         self._steps = steps
         self._name = name
         self._calls = calls
-        self._keys = {key: dump(key, name) if not isinstance(key, str) else key for key in calls}
+        self._keys = {key: text_of(key, name) for key in calls}
+        if len(set(self._keys.values())) < len(calls):
+            raise BadValue(name, "two of its keys are the same text in JSON: use keys of one type")
         for text in self._keys.values():
             steps.call(name, text, "another name for each task.all")
 

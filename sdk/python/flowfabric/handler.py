@@ -70,7 +70,7 @@ class Handler(Generic[P, R]):
         self.lane = options.lane
         self._options = options
         self.times: Times | None = None  # of the calendar
-        self.is_async = inspect.iscoroutinefunction(function)
+        self.is_async = any(map(inspect.iscoroutinefunction, (function, inspect.unwrap(function))))  # or decorated
         self.__doc__ = function.__doc__
 
     def __repr__(self) -> str:

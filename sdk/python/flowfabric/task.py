@@ -14,7 +14,7 @@ from .session import Session
 from .signature import return_type
 from .steps import Steps
 from .together import Together
-from .trial import Trial
+from .trial import Trial, check_retries
 from .values import load
 from .waits import ChildrenWait, StepWait
 
@@ -40,12 +40,12 @@ class Task:
         self._key = ""
         self._retries: int | None = None
 
-    def options(self, *, key: str | int = "", retries: int | None = None) -> "Task":
+    def options(self, *, key: str | int | None = None, retries: int | None = None) -> "Task":
         """For the next call: key tells steps of the same name apart, retries are its own instead of the task's."""
         changed = Task.__new__(Task)  # copy.copy takes longer than all the rest
         vars(changed).update(vars(self))
-        changed._key = str(key)
-        changed._retries = self._retries if retries is None else retries
+        changed._key = self._key if key is None else str(key)
+        changed._retries = self._retries if retries is None else check_retries(retries)
         return changed
 
     def step(self, name: str, function: Callable[P, R], /, *args: P.args, **kwargs: P.kwargs) -> R:
@@ -79,6 +79,8 @@ class Task:
     def signal(self, name: str, /, *, timeout: Duration | None = None) -> Any: ...
     @overload
     def signal(self, name: str, kind: type[R], /, *, timeout: Duration | None = None) -> R: ...
+    @overload
+    def signal(self, name: str, kind: object, /, *, timeout: Duration | None = None) -> Any: ...  # a union, a Literal
     def signal(self, name: str, kind: Any = Any, /, *, timeout: Duration | None = None) -> Any:
         """Waits for run.signal(name, value) and returns the value. TimeoutError: none has come in time."""
         return signal_of(name, self._wait(name, **signal_terms(name, timeout)), kind)
@@ -104,9 +106,9 @@ class Task:
                 self._session.leave()
         return children.results()
 
-    def progress(self, percent: int | None = None, message: str | None = None) -> None:
+    def progress(self, percent: float | None = None, message: str | None = None) -> None:
         """Shown by `ff get`."""
-        self._session.call("progress", percent=percent, message=message)
+        self._session.call("progress", percent=int(percent) if isinstance(percent, float) else percent, message=message)
 
     def log(self, *values: object) -> None:
         """Writes a line, as print does, for `ff tail`. Later passes do not repeat it."""

@@ -12,6 +12,12 @@ from .steps import Steps
 from .values import dump
 
 
+def check_retries(retries: int) -> int:
+    if isinstance(retries, bool) or not isinstance(retries, int) or retries < 0:
+        raise BadValue("retries", f"{retries!r} is no number of retries: give a whole number from 0 on")
+    return retries
+
+
 class Trial:
     def __init__(
         self, session: Session, steps: Steps, name: str, key: str, function: object, retries: int | None

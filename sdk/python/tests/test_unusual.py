@@ -1,6 +1,7 @@
 """Apps, names, functions and exceptions that are ordinary in Python, and not what the server expects."""
 
 import datetime
+import functools
 import threading
 import time
 import uuid
@@ -8,7 +9,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from flowfabric import App, BadValue, FlowFabricError, RunFailed, StepFailed, Task, TestApp
+from flowfabric import App, AsyncTask, BadValue, FlowFabricError, RunFailed, StepFailed, Task, TestApp
 
 if TYPE_CHECKING:
     from decimal import Context
@@ -164,3 +165,44 @@ def test_links_and_long_names(tmp_path: Path) -> None:
     assert App(tmp_path / "link.db").find(run.id).state == "waiting"
     with pytest.raises(FlowFabricError, match="has 100 bytes, limit 80"):
         App(tmp_path / ("n" * 100))
+
+
+def test_children_are_shown_by_their_keys(app: App) -> None:
+    child = app.task(name="child")(lambda task: 1)
+    keys = [7, "ü", (1, "a"), datetime.date(2027, 1, 2)]
+    run = app.task(name="parent")(lambda task: list(task.all("k", dict.fromkeys(keys, child.call()))) == keys).submit()
+    assert run.result("30s") is True
+    steps = app.connect().call("list_steps", execution_id=run.id).body["steps"]
+    assert {step["key"] for step in steps} == {"7", "ü", '[1,"a"]', "2027-01-02"}
+    with pytest.raises(RunFailed, match="use keys of one type"):
+        app.task(name="alike")(lambda task: task.all("k", {1: child.call(), "1": child.call()})).run()
+
+
+def test_options_add_up(app: App) -> None:
+    @app.task()
+    def loop(task: Task) -> list[int]:
+        return [task.options(key=i).options(retries=1).step("s", int, i) for i in range(2)]
+
+    assert loop.run() == [0, 1]
+
+
+def test_an_async_task_behind_a_plain_decorator(app: App) -> None:
+    async def work(task: AsyncTask) -> int:
+        return await task.step("s", lambda: 7)
+
+    assert app.task(functools.wraps(work)(lambda task: work(task))).run() == 7
+
+
+def test_progress_as_a_quotient(app: App) -> None:
+    app.task(name="work")(lambda task: task.progress(100 * 2 / 3)).run()
+
+
+def test_slips_say_what_to_write(app: App) -> None:
+    with pytest.raises(BadValue, match=r"@app\.task\(name=…\)"):
+        app.task("order")
+    with pytest.raises(BadValue, match=r"write \['mail'\]"):
+        app.worker(lanes="mail")
+    with pytest.raises(RunFailed, match="-1 is no number of retries"):
+        app.task(name="early")(lambda task: task.options(retries=-1).step("s", int)).run()
+    with pytest.raises(FlowFabricError, match=r"up to 1048576 bytes.*pass its name"):
+        app.task(name="large")(lambda task, text: None).submit("x" * 2_000_000)
