@@ -351,6 +351,10 @@ bool run_request_read(const struct run_route *route, struct ff_str path, struct 
 
 void run_error_name(const struct run_route *route, struct ff_error *e) {
   const struct run_member *m;
+  if (!e->detail[0] && e->code == FF_CODE_execution_not_active)
+    snprintf(e->detail, sizeof e->detail, "the run has ended");
+  if (!e->detail[0] && e->code == FF_CODE_execution_not_terminal)
+    snprintf(e->detail, sizeof e->detail, "the run has not ended: wait for it, or cancel it first");
   if (strcmp(e->field, "execution_id") == 0) snprintf(e->field, sizeof e->field, "run");
   for (size_t at = 0; (m = run_member_next(route, &at));) {
     if (!*m->argument || strcmp(m->argument, e->field) != 0) continue;

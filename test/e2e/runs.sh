@@ -76,10 +76,14 @@ expect 0 call fail "{\"handle\":$held,\"reason\":\"no stock\",\"failure_class\":
 type_in 200 /order-7
 has out '"state":"failed"'
 has out '"reason":"no stock"'
+type_in 409 /order-7/cancel -X POST
+has out 'the run has ended'
 type_in 400 /order-7/replay -d '{"from_step": "post", "from_key": "7"}'
 has out 'with that key'
 type_in 200 /order-7/replay -X POST
 has out '"state":"waiting"'
+type_in 409 /order-7/replay -X POST
+has out 'the run has not ended'
 type_in 200 /order-7/cancel -d '{"reason": "a mistake"}'
 has out '"state":"cancelled","reason":"a mistake"'
 type_in 409 /order-7/signals/shipped -X POST
