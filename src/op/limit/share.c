@@ -40,6 +40,15 @@ enum ff_rc share_joins(struct tx *tx, struct ff_str lane_id, struct ff_str name)
   return FF_OK;
 }
 
+/* A share that was held back while others went on has what is left of its turn, and no more: so weights count among
+ * those that are held back, too. Its next turn is a whole one again. */
+static int64_t turn_after(const struct lane_share *s, int64_t latest) {
+  int64_t step = step_of(s), next = s->turn + step;
+  bool same_turn = (next + step / 2) / SHARE_TURN == (s->turn + step / 2) / SHARE_TURN;
+  if (s->turn >= latest || same_turn) return next;
+  return s->weight > 1 ? (latest / SHARE_TURN + 1) * SHARE_TURN : latest + step;
+}
+
 enum ff_rc share_served(struct tx *tx, struct ff_str lane_id, struct ff_str name, int64_t *turn) {
   struct lane_share key = share_key(lane_id, name), rest_key = share_key(lane_id, TEXT_LIT(""));
   const struct lane_share *own = NULL, *rest = NULL;
@@ -50,7 +59,7 @@ enum ff_rc share_served(struct tx *tx, struct ff_str lane_id, struct ff_str name
   int64_t began = own ? own->turn : 0;
   if (rest && rest->latest > began) began = rest->latest;
   struct lane_share *served = edit(tx, &key, own);
-  served->turn = *turn = began + step_of(served);
+  served->turn = *turn = turn_after(served, began);
   if (!rest || rest->latest != began) edit(tx, &rest_key, name.len ? rest : served)->latest = began;
   return FF_OK;
 }

@@ -3,9 +3,8 @@
  *
  * Each claim moves the share that it was for a step behind the others, a shorter one the more weight it has. A share
  * that had nothing to run joins at the end of the present turn: it has saved nothing up, and a stream of new shares
- * moves the turn on, so that none starves. One whose work could not be claimed falls behind, and so is first once: its
- * next step begins at the present turn. Work that names no share has one together; a lane in which nobody names any
- * keeps no turns.
+ * moves the turn on, so that none starves. One whose work could not be claimed falls behind, and so is first for the
+ * rest of its turn. Work that names no share has one together; a lane in which nobody names any keeps no turns.
  */
 #ifndef OP_LIMIT_SHARE_H
 #define OP_LIMIT_SHARE_H
