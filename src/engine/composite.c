@@ -24,17 +24,16 @@ static enum ff_rc many_check(const char *field, size_t count, size_t bytes,
 
 /* ---- creating (OC-1) ---- */
 
-/* The registration of a lane or requirement set this process has not seen yet, as a step of its own
+/* The registration of a lane this process has not seen yet, as a step of its own
  * before the create. */
 static enum ff_rc add_registration(struct engine *e, struct call *call, enum op_id op,
                                    const void *args, struct ff_error *error) {
-  struct ff_str lane, requirement;
-  TRY(op_create_needs(op, args, &call->arena, &lane, &requirement, error));
-  if (lane_known(e, lane, requirement)) return FF_OK;
+  struct ff_str lane;
+  TRY(op_create_needs(op, args, &call->arena, &lane, error));
+  if (lane_known(e, lane)) return FF_OK;
   struct ff_register_lane_args *step = ARENA_NEW(&call->arena, struct ff_register_lane_args);
   step->size = sizeof *step;
   step->lane_id = lane;
-  step->required_capabilities = requirement;
   step->registered_by = TEXT_LIT("create_execution");
   struct request *r = call_request(e, call, OP_register_lane, step);
   if (r->refused && error) *error = r->error;
@@ -45,10 +44,7 @@ static void learn_registrations(struct engine *e, const struct call *call) {
   for (uint32_t i = 0; i < call->request_count; i++) {
     const struct request *r = &call->requests[i];
     const struct ff_register_lane_args *args = r->args;
-    if (r->op == OP_register_lane && r->rc == FF_OK)
-      lane_learn(
-          e, args->lane_id,
-          text_present(args->required_capabilities) ? args->required_capabilities : TEXT_LIT(""));
+    if (r->op == OP_register_lane && r->rc == FF_OK) lane_learn(e, args->lane_id);
   }
 }
 
@@ -62,14 +58,14 @@ static struct request *refuse_create(struct engine *e, struct call *call, enum o
 }
 
 static enum ff_rc build_create(struct engine *e, struct call *call, struct ff_error *error) {
-  struct ff_str lane, requirement;
-  if (op_create_needs(call->op, call->args, &call->arena, &lane, &requirement, error) != FF_OK) {
+  struct ff_str lane;
+  if (op_create_needs(call->op, call->args, &call->arena, &lane, error) != FF_OK) {
     call_reserve(call, 1);
     const struct request *refused = refuse_create(e, call, call->op, call->args);
     if (error) *error = refused->error;
     return refused->rc;
   }
-  bool known = lane_known(e, lane, requirement);
+  bool known = lane_known(e, lane);
   call_reserve(call, known ? 1 : 2);
   if (!known) TRY(add_registration(e, call, call->op, call->args, error));
   struct request *r = call_request(e, call, call->op, call->args);
@@ -204,16 +200,15 @@ static enum ff_rc build_put_schedule(struct engine *e, struct call *call, struct
 
 /* ---- a whole graph ---- */
 
-static bool asked_already(const struct call *call, struct ff_str lane, struct ff_str requirement) {
+static bool asked_already(const struct call *call, struct ff_str lane) {
   for (uint32_t i = 0; i < call->request_count; i++) {
     const struct ff_register_lane_args *args = call->requests[i].args;
-    if (text_equal(args->lane_id, lane) && text_equal(args->required_capabilities, requirement))
-      return true;
+    if (text_equal(args->lane_id, lane)) return true;
   }
   return false;
 }
 
-/* Lanes and requirement sets first, each once; what a member's arguments have wrong is the graph's to
+/* Lanes first, each once; what a member's arguments have wrong is the graph's to
  * say. */
 static enum ff_rc build_graph(struct engine *e, struct call *call, struct ff_error *error) {
   const struct ff_create_flow_graph_args *args = call->args;
@@ -226,9 +221,9 @@ static enum ff_rc build_graph(struct engine *e, struct call *call, struct ff_err
     struct ff_submit_args *item = ARENA_NEW(&call->arena, struct ff_submit_args);
     *item = (struct ff_submit_args){
         .size = sizeof *item, .lane_id = m->lane_id, .policy = m->policy};
-    struct ff_str lane, requirement;
-    if (op_create_needs(OP_submit, item, &call->arena, &lane, &requirement, NULL) != FF_OK) break;
-    if (asked_already(call, lane, requirement)) continue;
+    struct ff_str lane;
+    if (op_create_needs(OP_submit, item, &call->arena, &lane, NULL) != FF_OK) break;
+    if (asked_already(call, lane)) continue;
     TRY(add_registration(e, call, OP_submit, item, error));
   }
   uint32_t steps = call->request_count;
@@ -249,15 +244,11 @@ struct request *call_add_create(struct engine *e, struct creates *c,
   enum op_id op = named ? OP_create_execution : OP_submit;
   const void *args = named ? (const void *)item : submit_of_item(&call->arena, item);
   struct ff_error refused = {.retry_after_ms = -1};
-  struct ff_str lane, requirement;
-  if (op_create_needs(op, args, &call->arena, &lane, &requirement, &refused) != FF_OK)
+  struct ff_str lane;
+  if (op_create_needs(op, args, &call->arena, &lane, &refused) != FF_OK)
     return refuse_create(e, call, op, args);
-  bool same = text_present(c->lane) && text_equal(c->lane, lane) &&
-              text_equal(c->requirement, requirement);
-  if (add_create(e, call, op, args, !same, &c->registration)) {
-    c->lane = lane;
-    c->requirement = requirement;
-  }
+  bool same = text_present(c->lane) && text_equal(c->lane, lane);
+  if (add_create(e, call, op, args, !same, &c->registration)) c->lane = lane;
   return &call->requests[call->request_count - 1];
 }
 

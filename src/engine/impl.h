@@ -227,7 +227,7 @@ extern const struct composite composites[OP_COUNT];
 /* Creations of one call, each behind the registration of its lane where one is needed. */
 struct creates {
   struct call *call; /* with room for two requests each */
-  struct ff_str lane, requirement; /* of the last one */
+  struct ff_str lane; /* of the last one */
   const struct request *registration;
 };
 /* Answers the request that makes, or refuses, the execution. */
@@ -529,8 +529,8 @@ bool sample_refresh(struct engine *);
 void sample_go_on(struct engine *, int64_t now);
 
 /* ---- lanes.c ---- */
-bool lane_known(struct engine *, struct ff_str lane, struct ff_str requirement);
-void lane_learn(struct engine *, struct ff_str lane, struct ff_str requirement);
+bool lane_known(struct engine *, struct ff_str lane);
+void lane_learn(struct engine *, struct ff_str lane);
 /* The store was away, and may have come back without its newest writes. Any thread. */
 void lanes_doubt(struct engine *);
 /* Registers what is known again, if that was doubted. The service thread's. */

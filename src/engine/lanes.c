@@ -1,10 +1,9 @@
 /*
- * The lanes and requirement sets this process knows to be registered: spares each create the
- * registration step (OC-1).
+ * The lanes this process knows to be registered: spares each create the registration step (OC-1).
  *
  * Entries are only ever added, after the commit that registered them; the store's registry never
- * shrinks either, unless a fail-over loses its newest writes. No claim would look for what needs a set that is lost: so
- * all that are known are registered again whenever the store has been away.
+ * shrinks either, unless a fail-over loses its newest writes: so all that are known are registered again
+ * whenever the store has been away.
  */
 #include "engine/impl.h"
 
@@ -13,27 +12,23 @@
 struct lane_key {
   struct lane_key *next;
   uint64_t hash;
-  struct ff_str lane, requirement;
+  struct ff_str lane;
 };
 
-static uint64_t lane_hash(struct ff_str lane, struct ff_str requirement) {
-  return hash_mix64(hash_fnv1a64(lane.ptr, lane.len) ^
-                    (hash_fnv1a64(requirement.ptr, requirement.len) << 1));
+static uint64_t lane_hash(struct ff_str lane) {
+  return hash_mix64(hash_fnv1a64(lane.ptr, lane.len));
 }
 
-static struct lane_key *find(const struct engine *e, struct ff_str lane,
-                             struct ff_str requirement) {
-  uint64_t hash = lane_hash(lane, requirement);
+static struct lane_key *find(const struct engine *e, struct ff_str lane) {
+  uint64_t hash = lane_hash(lane);
   struct lane_key *k = e->lanes.known[hash % LANE_BUCKETS];
-  while (k && (k->hash != hash || !text_equal(k->lane, lane) ||
-               !text_equal(k->requirement, requirement)))
-    k = k->next;
+  while (k && (k->hash != hash || !text_equal(k->lane, lane))) k = k->next;
   return k;
 }
 
-bool lane_known(struct engine *e, struct ff_str lane, struct ff_str requirement) {
+bool lane_known(struct engine *e, struct ff_str lane) {
   pthread_mutex_lock(&e->lanes.lock);
-  bool known = find(e, lane, requirement) != NULL;
+  bool known = find(e, lane) != NULL;
   pthread_mutex_unlock(&e->lanes.lock);
   return known;
 }
@@ -44,13 +39,12 @@ static struct ff_str own(struct ff_str t) {
   return text_of(copy, t.len);
 }
 
-void lane_learn(struct engine *e, struct ff_str lane, struct ff_str requirement) {
+void lane_learn(struct engine *e, struct ff_str lane) {
   pthread_mutex_lock(&e->lanes.lock);
-  if (!find(e, lane, requirement)) {
+  if (!find(e, lane)) {
     struct lane_key *k = heap_zalloc(sizeof *k);
-    k->hash = lane_hash(lane, requirement);
+    k->hash = lane_hash(lane);
     k->lane = own(lane);
-    k->requirement = own(requirement);
     k->next = e->lanes.known[k->hash % LANE_BUCKETS];
     e->lanes.known[k->hash % LANE_BUCKETS] = k;
   }
@@ -63,7 +57,6 @@ void lanes_fini(struct engine *e) {
       struct lane_key *k = e->lanes.known[i];
       e->lanes.known[i] = k->next;
       free((void *)(uintptr_t)k->lane.ptr);
-      free((void *)(uintptr_t)k->requirement.ptr);
       free(k);
     }
 }
@@ -88,7 +81,6 @@ static bool register_again(struct engine *e, const struct lane_key *first) {
     struct ff_register_lane_args *args = ARENA_NEW(&call.arena, struct ff_register_lane_args);
     *args = (struct ff_register_lane_args){.size = sizeof *args,
                                            .lane_id = k->lane,
-                                           .required_capabilities = k->requirement,
                                            .registered_by = TEXT_LIT("create_execution")};
     call_request(e, &call, OP_register_lane, args);
   }
@@ -155,7 +147,7 @@ enum ff_rc lanes_seed(struct engine *e, struct ff_error *error) {
       if (error) *error = call.requests[i].error;
     } else {
       const struct ff_register_lane_args *args = call.requests[i].args;
-      lane_learn(e, args->lane_id, TEXT_LIT(""));
+      lane_learn(e, args->lane_id);
     }
   arena_fini(&call.arena);
   return rc;

@@ -345,6 +345,17 @@ static void ask_workers(struct engine *e, struct call *call, const void *listed)
   }
 }
 
+static void ask_sets(struct engine *e, struct call *call, const void *listed) {
+  const struct list_stale_sets_result *stale = listed;
+  call_reserve(call, stale->count);
+  for (uint32_t i = 0; i < stale->count; i++) {
+    struct drop_set_args *drop = ARENA_NEW(&call->arena, struct drop_set_args);
+    *drop = (struct drop_set_args){sizeof *drop, stale->items[i]->lane_id,
+                                   stale->items[i]->required_capabilities};
+    call_request(e, call, OP_drop_set, drop);
+  }
+}
+
 /* What is looked for by its own index of expiry: the read step that lists it (its arguments are a
  * limit), and who asks for each to be removed. */
 static const struct sweep {
@@ -353,6 +364,7 @@ static const struct sweep {
   void (*ask)(struct engine *, struct call *, const void *listed);
 } sweeps[] = {{SCANNER_DEDUP, OP_list_stale_idempotency, ask_idempotency},
               {SCANNER_DEDUP, OP_list_stale_budget, ask_budgets},
+              {SCANNER_DEDUP, OP_list_stale_sets, ask_sets},
               {SCANNER_PURGE, OP_list_expired_streams, ask_streams},
               {SCANNER_WORKERS, OP_list_expired_workers, ask_workers}};
 union sweep_listed {
@@ -360,6 +372,7 @@ union sweep_listed {
   struct list_expired_streams_result streams;
   struct list_expired_workers_result workers;
   struct list_stale_budget_result budgets;
+  struct list_stale_sets_result sets;
 };
 
 static uint32_t sweep_one(struct engine *e, const struct sweep *sweep, uint32_t *errors) {

@@ -170,6 +170,23 @@ struct expire_worker_result {
   struct ff_memory *memory;
   uint8_t outcome; /* purged, not_due, not_found */
 };
+struct list_stale_sets_args {
+  uint32_t size;
+  uint32_t limit;
+};
+struct list_stale_sets_result {
+  struct ff_memory *memory;
+  const struct requirement_set *const *items; /* tx arena */
+  uint32_t count;
+};
+struct drop_set_args {
+  uint32_t size;
+  struct ff_str lane_id, required;
+};
+struct drop_set_result {
+  struct ff_memory *memory;
+  uint8_t outcome; /* purged, not_due, not_found */
+};
 struct list_routable_args {
   uint32_t size;
   uint32_t limit;
@@ -589,11 +606,11 @@ struct settle_submission_result {
 };
 
 /* ---- composites declare what the caller's engine needs to know before a create (OC-1) ---- */
-/* The lane and requirement set that must be registered before this create_execution / submit runs.
- * Both texts point into args/arena. */
+/* The lane that must be registered before this create_execution / submit runs; it points into args. Work that is
+ * refused for its id, lane or policy needs none. */
 enum ff_rc op_create_needs(enum op_id op, const void *args, struct arena *arena,
-                           struct ff_str *lane, struct ff_str *requirement, struct ff_error *e);
-/* The first of the two alone, not judged. */
+                           struct ff_str *lane, struct ff_error *e);
+/* The same, not judged. */
 struct ff_str op_create_lane(enum op_id op, const void *args);
 
 #endif

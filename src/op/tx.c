@@ -5,6 +5,7 @@
  * "pure", made executable.
  */
 #include "op/answers.h"
+#include "op/claim/set_keep.h"
 #include "op/flow/flow.h"
 #include "op/overlay_impl.h"
 #include "op/limit/queue.h"
@@ -288,8 +289,8 @@ static enum ff_rc give_slot_back(struct tx *tx, const struct execution *before,
   return quota_follow(tx, before);
 }
 
-/* What its change means for the quota and the limits of each execution, also of those that a quota lets go meanwhile.
- * What cannot be read must not keep work from ending. */
+/* What its change means for the quota, the limits and the requirement set of each execution, also of those that a quota
+ * lets go meanwhile. What cannot be read must not keep work from ending. */
 static enum ff_rc follow_executions(struct tx *tx) {
   enum ff_rc worst = FF_OK;
   for (uint32_t i = 0; i < tx->staged.count; i++) {
@@ -300,6 +301,8 @@ static enum ff_rc follow_executions(struct tx *tx) {
     if (give_slot_back(tx, before, after) == FF_MISS) worst = FF_MISS;
     if ((before && before->place.len) || (after && after->place.len))
       if (queue_follow(tx, before, after) == FF_MISS) worst = FF_MISS;
+    if (after && after->required_capabilities.len)
+      if (set_follow(tx, before, after) == FF_MISS) worst = FF_MISS;
   }
   return worst;
 }

@@ -201,6 +201,11 @@ static void append_limits(struct history *h, struct arena *a, struct ff_str *out
       "\"limits\":[\"tenant:b\",\"api\"],\"share\":\"t\"", "\"share\":\"s\"",
       "\"limits\":[\"tenant:c\"]", "\"limits\":[\"api\",\"tenant:a\"]"};
   if (chance(h, 40)) append(a, out, names[dice(h, ARRAY_LEN(names))]);
+  static const char *const budgets[] = { /* history_budget.c */
+      "\"budget_ids\":[\"11111111-1111-4111-8111-111111111111\"]",
+      "\"budget_ids\":[\"22222222-2222-4222-8222-222222222222\","
+      "\"11111111-1111-4111-8111-111111111111\"]"};
+  if (chance(h, 30)) append(a, out, budgets[dice(h, ARRAY_LEN(budgets))]);
   if (chance(h, 25)) append(a, out, needs[dice(h, h->options.strands ? 3 : 2)]);
   if (chance(h, 40)) append(a, out, quotas[dice(h, ARRAY_LEN(quotas))]);
 }

@@ -414,7 +414,7 @@ static bool lane_fits(struct oracle *o, const struct execution *x) {
                              {RECORD_KIND_requirement_set, &set, NULL}};
   struct ff_error error;
   int64_t now;
-  uint32_t count = x->required_capabilities.len ? 2 : 1;
+  uint32_t count = x->required_capabilities.len && execution_is_ready(x) ? 2 : 1; /* S-57 */
   INVARIANT(store_fetch(o->session, &o->arena, gets, count, NULL, 0, &now, &error) == FF_OK);
   MUST(o, NULL, gets[0].record, "lane " TEXT_FMT " is not registered", TEXT_ARG(x->lane_id));
   MUST(o, NULL, count == 1 || gets[1].record, "requirement set " TEXT_FMT " is not registered",

@@ -1,12 +1,13 @@
 /*
  * The oracle's look at limits: places against a recount, and no work that no claim would ever find (op/limit/queue.h).
  */
+#include "op/budget/budget.h"
 #include "op/limit/queue.h"
 #include "op/limit/share.h"
 #include "test/lib/oracle_impl.h"
 
 struct world {
-  struct record_scan executions, limits, queues, shares;
+  struct record_scan executions, limits, queues, shares, budgets;
 };
 
 static struct record_scan walk(struct oracle *o, enum record_kind kind, void *from) {
@@ -100,6 +101,21 @@ static bool share_is_kept(struct oracle *o, const struct world *w, const struct 
   return true;
 }
 
+/* LI-9: it is exhausted, or has said that it has room again. */
+static bool budget_will_open(struct oracle *o, const struct world *w, struct ff_str closed_by) {
+  const struct budget_dimension *ignored;
+  struct budget_dimensions d;
+  struct uuid id;
+  INVARIANT(uuid_parse(text_of(closed_by.ptr + 1, closed_by.len - 1), &id));
+  for (uint32_t i = 0; i < w->budgets.count; i++) {
+    const struct budget *b = w->budgets.records[i];
+    if (!uuid_equal(b->budget_id, id)) continue;
+    INVARIANT(budget_decode(b, &o->arena, &d, NULL) == FF_OK);
+    return b->unblock_at || budget_is_exhausted(b, &d, &ignored);
+  }
+  return false;
+}
+
 /* Up to one that is closed, or to the lane, every queue must lead a claim down. */
 static bool is_found(struct oracle *o, const struct world *w, const struct execution *x) {
   struct uuid root = queue_root(&o->arena, x->lane_id, x->required_capabilities);
@@ -112,7 +128,9 @@ static bool is_found(struct oracle *o, const struct world *w, const struct execu
     MUST(o, m, q, "it waits, and a queue around it is not there");
     if (text_present(q->closed_by)) {
       const struct named_limit *l = limit_find_in(w, q->closed_by);
-      MUST(o, m, l && l->closes, "its queue is closed and " TEXT_FMT " knows nothing of it",
+      bool known =
+          part_is_budgets(q->closed_by) ? budget_will_open(o, w, q->closed_by) : l && l->closes;
+      MUST(o, m, known, "its queue is closed and " TEXT_FMT " knows nothing of it",
            TEXT_ARG(q->closed_by));
       return true;
     }
@@ -130,10 +148,12 @@ bool limits_fit(struct oracle *o) {
   struct named_limit limit;
   struct queue queue;
   struct lane_share share;
+  struct budget budget;
   struct world w = {.executions = walk(o, RECORD_KIND_execution, &execution),
                     .limits = walk(o, RECORD_KIND_named_limit, &limit),
                     .queues = walk(o, RECORD_KIND_queue, &queue),
-                    .shares = walk(o, RECORD_KIND_lane_share, &share)};
+                    .shares = walk(o, RECORD_KIND_lane_share, &share),
+                    .budgets = walk(o, RECORD_KIND_budget, &budget)};
   for (uint32_t i = 0; i < w.limits.count; i++)
     if (!limit_fits(o, &w, w.limits.records[i])) return false;
   for (uint32_t i = 0; i < w.queues.count; i++)

@@ -91,6 +91,28 @@ static bool drop_schedules(struct simulation *s) {
   return ok;
 }
 
+/* What is used up is reset or deleted: that alone must let the work behind it go on. */
+static bool free_budgets(struct simulation *s) {
+  struct ff_list_budgets_args args = {.size = sizeof args, .limit = 10};
+  struct ff_list_budgets_result found;
+  if (!sim_call(s, rival_any(s), OP_list_budgets, &args, &found)) return false;
+  bool ok = true;
+  for (size_t i = 0; i < found.budgets.count && ok; i++) {
+    struct ff_str id = ff_text(found.budgets.items[i].budget_id.text);
+    struct ff_reset_budget_args reset = {.size = sizeof reset, .budget_id = id};
+    struct ff_delete_budget_args drop = {.size = sizeof drop, .budget_id = id};
+    union {
+      struct ff_reset_budget_result reset;
+      struct ff_delete_budget_result dropped;
+    } result;
+    ok = sim_dice(s, 2) ? sim_call(s, rival_any(s), OP_reset_budget, &reset, &result)
+                        : sim_call(s, rival_any(s), OP_delete_budget, &drop, &result);
+    if (ok) values_free(result.reset.memory);
+  }
+  values_free(found.memory);
+  return ok;
+}
+
 /* What an operator has blocked, an operator lifts. */
 static bool lift(struct simulation *s, const struct execution *x) {
   struct ff_id id;
@@ -384,8 +406,8 @@ bool sim_drain(struct simulation *s) {
     if (s->rivals[i].engine && i == 0) rival_crash(&s->rivals[i]);
     while (!s->rivals[i].engine) rival_open(&s->rivals[i]);
   }
-  if (!answer_all(s) || !drop_schedules(s) || !open_lanes(s) || !lift_all(s)) return false;
-  if (!end_all(s) || !wake_all(s) || !sim_fair(s)) return false;
+  if (!answer_all(s) || !drop_schedules(s) || !open_lanes(s) || !free_budgets(s)) return false;
+  if (!lift_all(s) || !end_all(s) || !wake_all(s) || !sim_fair(s)) return false;
   if (!oracle_check_all(s->oracle)) return sim_fail(s, NULL);
   return purge_all(s);
 }

@@ -6,6 +6,7 @@
  * harmless.
  */
 #include "op/budget/budget.h"
+#include "op/limit/queue_budget.h"
 
 /* ---- reset_budget_due ---- */
 
@@ -55,8 +56,10 @@ static enum ff_rc end_run(struct tx *tx, const void *args, const void *prep, voi
   TRY(tx_get_budget(tx, prep, &stored));
   r->outcome = FF_outcome_not_due;
   if (!stored || stored->unblock_at != a->unblock_at) return FF_OK;
+  bool more;
+  TRY(queue_budget_open(tx, stored, &more));
   struct budget *b = tx_edit_budget(tx, stored);
-  b->unblock_at = 0;
+  if (!more) b->unblock_at = 0;
   budget_schedule(b);
   r->outcome = FF_outcome_updated;
   return FF_OK;

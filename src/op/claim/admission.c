@@ -84,6 +84,13 @@ static bool next_id(struct ff_str *list, struct uuid *id) {
   return true;
 }
 
+bool admission_names(const struct execution *x, struct uuid budget_id) {
+  struct ff_str list = x->budget_ids;
+  for (struct uuid id; next_id(&list, &id);)
+    if (uuid_equal(id, budget_id)) return true;
+  return false;
+}
+
 static enum ff_rc load_listed(struct admission *a, const struct execution *x) {
   struct ff_str list = x->budget_ids;
   enum ff_rc worst = FF_OK;

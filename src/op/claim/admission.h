@@ -46,6 +46,8 @@ enum ff_rc admission_enter(struct admission *, const struct execution *, int64_t
                            struct verdict *) MUST_USE;
 /* The same question; nothing is taken. */
 enum ff_rc admission_ask_quota(struct tx *, const struct execution *, struct verdict *) MUST_USE;
+/* Is that one among the budgets of its policy? */
+bool admission_names(const struct execution *, struct uuid budget_id);
 /* Asks for what a judgement of this one would read. */
 void admission_want(struct admission *, const struct execution *);
 

@@ -9,6 +9,7 @@
 
 #include "op/flow/cancel.h"
 #include "op/budget/quota.h"
+#include "op/limit/queue_budget.h"
 #include "op/limit/share.h"
 #include "op/step/step.h"
 #include "op/signal/suspension.h"
@@ -128,7 +129,7 @@ static struct queue_walk *queues_new(struct candidates *c, struct ff_str lane_id
   struct queue_walk *w = ARENA_NEW(tx_arena(c->tx), struct queue_walk);
   if (!let_in) let_in = ARENA_NEW(tx_arena(c->tx), struct let_in *);
   queue_walk_new(w, c->tx, lane_id, c->expect, let_in);
-  w->kinds = kinds;
+  if (kinds) queue_walk_only(w, *kinds);
   w->want = want_queued;
   w->user = c;
   return w;
@@ -311,15 +312,23 @@ static enum ff_rc hold_back(struct candidates *c, const struct execution *x,
   return execution_block(c->tx, x, v->reason, v->on, v->detail);
 }
 
-static enum ff_rc admit(struct candidates *c, const struct execution *x, bool *admitted,
-                        struct ff_error *e) {
+/* in: the walk that found it, which goes on to other work; NULL when it is in no queue. */
+static enum ff_rc refuse(struct candidates *c, const struct execution *x, struct queue_walk *in,
+                         const struct verdict *v) {
+  if (in && queue_budget_refuses_all(x, v)) return queue_budget_close(in, v->on);
+  if (in) queue_walk_pass(in);
+  return hold_back(c, x, v);
+}
+
+static enum ff_rc admit(struct candidates *c, const struct execution *x, struct queue_walk *in,
+                        bool *admitted, struct ff_error *e) {
   struct verdict v;
   *admitted = true;
   if (admission_is_free(x)) return FF_OK;
   c->admission.tx = c->tx;
   enum ff_rc rc = admission_judge(&c->admission, x, &v, e);
   if (rc == FF_OK && v.admitted) rc = admission_enter(&c->admission, x, c->slot_check_at, &v);
-  if (rc == FF_OK && !v.admitted) rc = hold_back(c, x, &v);
+  if (rc == FF_OK && !v.admitted) rc = refuse(c, x, in, &v);
   if (rc == FF_MISS) want_more(c, false);
   *admitted = v.admitted;
   return rc;
@@ -406,9 +415,11 @@ static enum ff_rc next_admitted(struct candidates *c, const struct execution **o
     c->alone = trial == TRIAL_ALONE;
     if (c->alone && c->in_company) *out = NULL;
     if (!*out) return FF_OK;
-    if (good && trial != TRIAL_WAITS) TRY(admit(c, *out, &admitted, e));
+    if (good && trial != TRIAL_WAITS)
+      TRY(admit(c, *out, in, &admitted, e));
+    else if (in)
+      queue_walk_pass(in);
     if (admitted) return serve(c, *out, in);
-    if (in) queue_walk_pass(in);
   }
 }
 

@@ -1,8 +1,8 @@
 /*
  * Which requirement sets of a lane a walk has to look at.
  *
- * The registry never shrinks: engines remember what is in it, and nothing counts the work that needs a set. So a lane
- * may have one for each host or session it has seen, and what is read here does not grow with them.
+ * A lane may have one for each host or session of the last hours (set_keep.h); what is read here does not grow
+ * with them.
  */
 #ifndef OP_CLAIM_SETS_H
 #define OP_CLAIM_SETS_H

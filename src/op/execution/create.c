@@ -2,8 +2,8 @@
  * create_execution and submit: checks of L-50 … L-54, effects L-55 … L-60.
  *
  * Writes the execution, its payload, policy and idempotency records, and one event per tag. It
- * never registers a lane or a requirement set: those are global records, a step of their own before
- * this one (OC-1), and op_create_needs says which.
+ * never registers a lane: that is a step of its own before this one (OC-1), and op_create_needs says
+ * which.
  */
 #include "op/execution/create.h"
 #include "op/flow/flow.h"
@@ -158,28 +158,26 @@ struct ff_str op_create_lane(enum op_id op, const void *args) {
 }
 
 enum ff_rc op_create_needs(enum op_id op, const void *args, struct arena *arena,
-                           struct ff_str *lane, struct ff_str *requirement, struct ff_error *e) {
+                           struct ff_str *lane, struct ff_error *e) {
   const struct ff_create_execution_args *create = args;
   const struct ff_submit_args *submit = args;
   *lane = op_create_lane(op, args);
-  *requirement = TEXT_LIT("");
   struct exec_id id; /* judged first (L-6); its partition is the create's to check */
   if (op == OP_create_execution)
     TRY(exec_id_parse(create->execution_id, "execution_id", UINT16_MAX + 1, &id, e));
   TRY(lane_check(*lane, "lane_id", e));
   struct ff_str policy = op == OP_submit ? submit->policy : create->policy;
-  if (policy.len == 0) return FF_OK;
-  struct policy_facts facts = {0};
-  TRY(policy_parse(policy, arena, &facts, e));
-  if (text_nonempty(facts.required_capabilities)) *requirement = facts.required_capabilities;
-  return FF_OK;
+  return policy.len ? policy_parse(policy, arena, &(struct policy_facts){0}, e) : FF_OK;
 }
 
 /* ---- what is read ---- */
 
 static void declare_common(struct declare *d, const struct ff_create_execution_args *a,
                            const struct create_prep *p) {
+  struct requirement_set set = {.lane_id = p->lane,
+                                .required_capabilities = p->policy.required_capabilities};
   declare_get(d, RECORD_KIND_lane, &(struct lane){.lane_id = p->lane});
+  if (set.required_capabilities.len) declare_get(d, RECORD_KIND_requirement_set, &set);
   if (!text_nonempty(a->idempotency_key)) return;
   struct key_name key = name_of_key(a, p);
   key_declare(d, &key);

@@ -6,8 +6,6 @@
 #include "op/limit/queue.h"
 #include "op/limit/window.h"
 
-enum { OPENED_AT_ONCE = 256 };
-
 void limit_due_by(struct named_limit *l, int64_t at) {
   if (!l->next_due_at || at < l->next_due_at) l->next_due_at = at;
 }
@@ -89,7 +87,7 @@ enum ff_rc limit_opens(struct tx *tx, struct named_limit *l) {
   struct tx_scan scan;
   enum ff_rc worst = FF_OK;
   TRY(tx_scan_open(tx, INDEX_queue_closed, &from, true, 4, &scan));
-  for (uint32_t opened = 0; opened < OPENED_AT_ONCE; opened++) {
+  for (uint32_t opened = 0; opened < QUEUES_OPENED_MAX; opened++) {
     const void *record = NULL;
     int64_t free_at;
     TRY(tx_scan_next(&scan, &record));

@@ -124,6 +124,10 @@ struct ff_str part_of_kind(struct ff_str kind, struct arena *arena) {
   return arena_printf(arena, "=%016llx", (unsigned long long)hash_fnv1a64(kind.ptr, kind.len));
 }
 
+struct ff_str part_of_budgets(struct ff_str budget_ids, struct arena *arena) {
+  return arena_printf(arena, "$" TEXT_FMT, TEXT_ARG(budget_ids));
+}
+
 struct ff_str place_around(struct ff_str place) {
   while (place.len && place.ptr[place.len - 1] != ' ') place.len--;
   if (place.len) place.len--;
@@ -169,7 +173,8 @@ struct ff_str place_share(struct ff_str place) {
   return TEXT_LIT("");
 }
 
-struct ff_str place_of_queue(struct ff_str place, const struct ff_str *kind, struct arena *arena) {
+struct ff_str place_of_queue(struct ff_str place, const struct ff_str *kind,
+                             struct ff_str budget_ids, struct arena *arena) {
   struct parts p = {.count = 0};
   bool shared = false;
   if (kind) p.items[p.count++] = part_of_kind(*kind, arena);
@@ -179,6 +184,7 @@ struct ff_str place_of_queue(struct ff_str place, const struct ff_str *kind, str
     shared |= keyed || part_is_share(part);
     p.items[p.count++] = part;
   }
+  if (budget_ids.len) p.items[p.count++] = part_of_budgets(budget_ids, arena);
   return join(&p, arena);
 }
 

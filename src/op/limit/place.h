@@ -4,7 +4,8 @@
  * The text that an execution keeps lists what it passes on its way to a worker, with a blank between: limits without a
  * key, among them those over all keys of a name, then `/share`, then limits with a key. A `^` before a limit: the
  * execution is open on the account of a parent, which names the same. The places of queues for work that was submitted
- * without a lane begin with `=` and the hash of its kind, and in queues a bare `/` stands before keys without a share.
+ * without a lane begin with `=` and the hash of its kind, and in queues a bare `/` stands before keys without a share;
+ * those of work that draws on budgets end with `$` and their ids.
  */
 #ifndef OP_LIMIT_PLACE_H
 #define OP_LIMIT_PLACE_H
@@ -17,7 +18,7 @@ enum {
   LIMIT_NAME_MAX = 64,
   LIMIT_KEY_MAX = 128,
   SHARE_MAX = 128,
-  PLACE_PARTS_MAX = 2 * LIMITS_MAX + 2
+  PLACE_PARTS_MAX = 2 * LIMITS_MAX + 3
 };
 
 /* `name` or `name:key`; with `all` also `name:*`, which stands for each key. */
@@ -32,8 +33,9 @@ enum ff_rc place_make(struct ff_strs limits, struct ff_str share, struct arena *
 bool place_next(struct ff_str *rest, struct ff_str *part);
 static inline bool part_is_share(struct ff_str part) { return part.ptr[0] == '/'; }
 static inline bool part_is_kind(struct ff_str part) { return part.ptr[0] == '='; }
+static inline bool part_is_budgets(struct ff_str part) { return part.ptr[0] == '$'; }
 static inline bool part_is_limit(struct ff_str part) {
-  return !part_is_share(part) && !part_is_kind(part);
+  return !part_is_share(part) && !part_is_kind(part) && !part_is_budgets(part);
 }
 static inline bool part_is_parents(struct ff_str part) { return part.ptr[0] == '^'; }
 static inline struct ff_str part_name(struct ff_str part) {
@@ -41,8 +43,10 @@ static inline struct ff_str part_name(struct ff_str part) {
   return text_of(part.ptr + marked, part.len - marked);
 }
 struct ff_str part_of_kind(struct ff_str kind, struct arena *);
+struct ff_str part_of_budgets(struct ff_str budget_ids, struct arena *);
 /* The place of the queue for work of that place; kind NULL: it was submitted to a lane. */
-struct ff_str place_of_queue(struct ff_str place, const struct ff_str *kind, struct arena *);
+struct ff_str place_of_queue(struct ff_str place, const struct ff_str *kind,
+                             struct ff_str budget_ids, struct arena *);
 /* Of a queue: all its work is of one share. Work of any share may pass the others. */
 bool place_has_one_share(struct ff_str place);
 /* The place without its last part; empty when that is the only one. */

@@ -4,6 +4,7 @@
 #include "op/limit/queue.h"
 
 #include "base/hmac.h"
+#include "op/limit/queue_budget.h"
 #include "op/limit/share.h"
 
 /* ---- names and ranks ---- */
@@ -75,7 +76,7 @@ static void describe(struct arena *arena, const struct line *l, struct ff_str pl
 
 /* Workers that claim by kind look into the queues of their kinds alone. */
 static struct ff_str queue_place(struct arena *arena, const struct execution *x) {
-  return place_of_queue(x->place, x->kind_offer ? &x->execution_kind : NULL, arena);
+  return place_of_queue(x->place, x->kind_offer ? &x->execution_kind : NULL, x->budget_ids, arena);
 }
 
 uint32_t queue_rows(struct arena *arena, const struct execution *x,
@@ -215,11 +216,16 @@ enum ff_rc queue_follow(struct tx *tx, const struct execution *before, struct ex
 
 /* ---- why it waits ---- */
 
+/* A grant has its places, also one that has lapsed. */
+static bool waits_its_turn(const struct execution *x) {
+  return x->eligibility_state == FF_eligibility_state_eligible_in_turn && !execution_runs(x);
+}
+
 enum ff_rc queue_refusal(struct tx *tx, const struct execution *x, struct queue_refusal *r) {
   struct ff_str place = x->place;
   enum ff_rc worst = FF_OK;
   *r = (struct queue_refusal){.free_at = 0};
-  if (x->eligibility_state != FF_eligibility_state_eligible_in_turn) return FF_OK;
+  if (!waits_its_turn(x)) return FF_OK;
   for (struct ff_str part; place_next(&place, &part);) {
     struct limit_want want = limit_wants(queue_stage_of(x), part);
     struct queue_refusal found = {.name = part_name(part)};
@@ -235,7 +241,6 @@ enum ff_rc queue_refusal(struct tx *tx, const struct execution *x, struct queue_
 
 enum ff_rc queue_check_room(struct tx *tx, const struct execution *x, struct ff_error *e) {
   struct queue_refusal r;
-  if (execution_runs(x)) return FF_OK; /* a grant that has lapsed still has its places */
   TRY(queue_refusal(tx, x, &r));
   if (!r.name.len) return FF_OK;
   return error_set(e, FF_CODE_execution_not_eligible, "its limit " TEXT_FMT " is full: " TEXT_FMT,
@@ -258,8 +263,11 @@ enum ff_rc queue_undefined(struct tx *tx, const struct execution *x, struct ff_s
 
 enum ff_rc queue_shown_state(struct tx *tx, const struct execution *x, uint8_t *state) {
   struct queue_refusal r;
+  bool stopped = false;
   *state = (uint8_t)execution_public_state(x);
-  TRY(queue_refusal(tx, x, &r));
-  if (r.name.len) *state = FF_public_state_rate_limited;
-  return FF_OK;
+  if (!waits_its_turn(x)) return FF_OK;
+  enum ff_rc worst = queue_refusal(tx, x, &r);
+  tx_note(queue_budget_stops(tx, x, &stopped), &worst);
+  if (r.name.len || stopped) *state = FF_public_state_rate_limited;
+  return worst;
 }

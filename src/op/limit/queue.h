@@ -59,10 +59,11 @@ enum ff_rc queue_refusal(struct tx *, const struct execution *, struct queue_ref
 enum ff_rc queue_check_room(struct tx *, const struct execution *, struct ff_error *) MUST_USE;
 /* The first limit that it names and nobody has defined; absent when there is none. */
 enum ff_rc queue_undefined(struct tx *, const struct execution *, struct ff_str *name) MUST_USE;
-/* execution_public_state, or rate_limited behind a full limit. */
+/* execution_public_state, or rate_limited behind a full limit or an exhausted budget. */
 enum ff_rc queue_shown_state(struct tx *, const struct execution *, uint8_t *state) MUST_USE;
 
-/* Opens a queue whose limit has room again. */
+/* Opens a queue whose limit or budget has room again; so many in one commit. */
+enum { QUEUES_OPENED_MAX = 256 };
 enum ff_rc queue_open(struct tx *, const struct queue *) MUST_USE;
 
 /* Does it take a place among those that run? Among those that have begun and not ended? */

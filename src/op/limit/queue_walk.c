@@ -35,7 +35,7 @@ struct branch {
   struct branch *best;    /* where the first work is: in one of them, or itself; NULL = nowhere */
   struct queue_rank rank; /* of that work */
   struct uuid id;
-  bool scans, all_seen, keeps, gone;
+  bool scans, all_seen, keeps, gone, closed;
   bool one_share, known; /* `best` is known until it is taken; among several shares any turn changes it */
   bool later; /* somebody stepped over work that he, or another, may have soon */
 };
@@ -119,6 +119,13 @@ void queue_walk_new(struct queue_walk *w, struct tx *tx, struct ff_str lane_id, 
   w->root = ARENA_NEW(tx_arena(tx), struct branch);
 }
 
+void queue_walk_only(struct queue_walk *w, struct ff_strs kinds) {
+  struct arena *arena = tx_arena(w->tx);
+  struct ff_str *parts = ARENA_ARRAY(arena, struct ff_str, kinds.count);
+  for (size_t i = 0; i < kinds.count; i++) parts[i] = part_of_kind(kinds.items[i], arena);
+  w->kinds = arena_copy(arena, &(struct ff_strs){parts, kinds.count}, sizeof kinds);
+}
+
 enum ff_rc queue_walk_add(struct queue_walk *w, struct ff_str required) {
   struct branch *b = ARENA_NEW(tx_arena(w->tx), struct branch);
   enum ff_rc rc = share_find(w, TEXT_LIT(""), &b->share);
@@ -148,12 +155,16 @@ static void rank_write(struct queue_walk *w, struct branch *b) {
   }
 }
 
-static enum ff_rc close_full(struct queue_walk *w, struct branch *b, int64_t free_at) {
-  struct ff_str name = part_name(queue_name(b->row));
+static void close_by(struct queue_walk *w, struct branch *b, struct ff_str name) {
   struct queue *q = tx_edit_queue(w->tx, b->row);
   q->closed_by = name;
   q->closed_at = tx_now(w->tx);
-  q->shut = 1;
+  q->shut = b->closed = 1;
+}
+
+static enum ff_rc close_full(struct queue_walk *w, struct branch *b, int64_t free_at) {
+  struct ff_str name = part_name(queue_name(b->row));
+  close_by(w, b, name);
   return limit_closes(w->tx, name, free_at);
 }
 
@@ -191,7 +202,7 @@ static void prefer(struct branch *b, struct branch *in) {
 static bool is_for(const struct queue_walk *w, const struct queue *q) {
   if (!w->kinds || place_around(q->place).len) return true;
   for (size_t i = 0; i < w->kinds->count && part_is_kind(q->place); i++)
-    if (text_equal(q->place, part_of_kind(w->kinds->items[i], tx_arena(w->tx)))) return true;
+    if (text_equal(q->place, w->kinds->items[i])) return true;
   return false;
 }
 
@@ -270,6 +281,7 @@ static enum ff_rc look(struct queue_walk *w, struct branch *b) {
   if (b->known) return FF_OK;
   b->known = b->one_share;
   b->best = NULL;
+  if (b->closed) return FF_OK;
   if (b->row && part_is_limit(queue_name(b->row))) TRY(ask(w, b->row, &free_at));
   if (free_at) return close_full(w, b, free_at);
   if (b->scans && !b->unseen) TRY(next_unseen(w, b));
@@ -354,6 +366,8 @@ void queue_walk_pass(struct queue_walk *w) {
   b->work.next = NULL;
   b->later = true;
 }
+
+void queue_walk_close(struct queue_walk *w, struct ff_str by) { close_by(w, go_down(w), by); }
 
 enum ff_rc queue_walk_take(struct queue_walk *w) {
   struct branch *b = go_down(w);

@@ -19,7 +19,7 @@ struct queue_walk {
   struct ff_str lane_id;
   uint32_t expect; /* how many will be claimed */
   struct let_in **let_in;
-  const struct ff_strs *kinds; /* what was submitted without a lane for one of these; NULL = all */
+  const struct ff_strs *kinds; /* as the places of their queues; NULL = all work */
   void (*want)(void *user,
                const struct execution *); /* asks for what judging and claiming it reads */
   void *user;
@@ -29,10 +29,12 @@ struct queue_walk {
   struct share_place *shares;
 };
 
-/* required: what a worker must have for the work of these queues; one call for each. let_in may be shared by several
- * walks of an operation. */
+/* let_in may be shared by several walks of an operation. */
 void queue_walk_new(struct queue_walk *, struct tx *, struct ff_str lane_id, uint32_t expect,
                     struct let_in **let_in);
+/* Only what was submitted without a lane for one of these. */
+void queue_walk_only(struct queue_walk *, struct ff_strs kinds);
+/* required: what a worker must have for the work of these queues; one call for each. */
 enum ff_rc queue_walk_add(struct queue_walk *, struct ff_str required) MUST_USE;
 /* The first work that may be claimed now, NULL when there is none or the walk is cut. */
 enum ff_rc queue_walk_first(struct queue_walk *, const struct execution **,
@@ -42,5 +44,7 @@ void queue_walk_foresee(struct queue_walk *);
 /* The first work is claimed, or cannot be had; the next one comes first. */
 enum ff_rc queue_walk_take(struct queue_walk *) MUST_USE;
 void queue_walk_pass(struct queue_walk *);
+/* Nothing in the queue of the first work can be had, until what is named opens it. */
+void queue_walk_close(struct queue_walk *, struct ff_str by);
 
 #endif

@@ -272,24 +272,32 @@ static enum ff_rc why_eligible(struct inquiry *q) {
   return FF_OK;
 }
 
+/* Its limits have room. */
+static enum ff_rc why_behind_others(struct inquiry *q) {
+  const struct execution *x = q->x;
+  struct ff_str who, unknown;
+  struct verdict v;
+  TRY(ask_admission(q, &v));
+  if (!v.admitted) {
+    say_refused(q, &v);
+    return queue_shown_state(q->tx, x, &q->r->public_state);
+  }
+  TRY(list_capabilities(q, &who));
+  TRY(queue_undefined(q->tx, x, &unknown));
+  SAY(q, behind_others, 0, "it waits for its turn in lane %.*s, and for a worker there%.*s%s%.*s%s",
+      TEXT(x->lane_id), TEXT(who), unknown.len ? "; nobody has defined its limit " : "",
+      TEXT(unknown), unknown.len ? ", which bounds nothing" : "");
+  return FF_OK;
+}
+
 /* It names limits or a share. */
 static enum ff_rc why_in_turn(struct inquiry *q) {
   const struct execution *x = q->x;
   struct queue_refusal refusal;
-  struct ff_str who;
   if (x->grant_expires_at > tx_now(q->tx)) return why_granted(q);
   TRY(queue_refusal(q->tx, x, &refusal));
   if (lane_is_closed(q)) return FF_OK;
-  if (!refusal.name.len) {
-    struct ff_str unknown;
-    TRY(list_capabilities(q, &who));
-    TRY(queue_undefined(q->tx, x, &unknown));
-    SAY(q, behind_others, 0,
-        "it waits for its turn in lane %.*s, and for a worker there%.*s%s%.*s%s", TEXT(x->lane_id),
-        TEXT(who), unknown.len ? "; nobody has defined its limit " : "", TEXT(unknown),
-        unknown.len ? ", which bounds nothing" : "");
-    return FF_OK;
-  }
+  if (!refusal.name.len) return why_behind_others(q);
   int64_t until = refusal.free_at == INT64_MAX ? 0 : refusal.free_at;
   struct ff_str when = until ? in_time(q, until) : TEXT_LIT(" when one of them gives it back");
   struct ff_blocker *b = blocker(q, "limit");

@@ -3,6 +3,7 @@
  *
  * Global records. Nothing here touches an execution: a paused lane keeps its work as it is (LN-10).
  */
+#include "op/claim/set_keep.h"
 #include "op/op.h"
 
 #include "flowfabric/schedule.h"
@@ -205,11 +206,9 @@ static enum ff_rc register_run(struct tx *tx, const void *args, const void *prep
     added->registered_by = a->registered_by;
     r->outcome = FF_outcome_registered;
   }
-  if (with_set && !set) {
-    tx_insert_requirement_set(tx, &set_at)->registered_at = tx_now(tx);
-    r->outcome = FF_outcome_registered;
-  }
-  return FF_OK;
+  if (!with_set || set) return FF_OK;
+  r->outcome = FF_outcome_registered;
+  return set_keep(tx, a->lane_id, p->required);
 }
 
 const struct op_code op_code_register_lane = {sizeof(struct register_prep), register_prepare,

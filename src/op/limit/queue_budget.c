@@ -1,0 +1,61 @@
+/*
+ * Budgets among the queues (LI-9): see queue_budget.h.
+ */
+#include "op/limit/queue_budget.h"
+
+#include "op/budget/budget.h"
+
+static struct ff_str name_of(struct arena *arena, struct uuid budget_id) {
+  char id[37];
+  uuid_format(budget_id, id);
+  return part_of_budgets(ff_text(id), arena);
+}
+
+/* Not for the budget of its flow, which others there may not have, nor for one that ends each member of a flow. */
+bool queue_budget_refuses_all(const struct execution *x, const struct verdict *v) {
+  return v->reason == FF_blocking_reason_waiting_for_budget && !v->ends_flow &&
+         admission_names(x, v->on);
+}
+
+enum ff_rc queue_budget_close(struct queue_walk *w, struct uuid budget_id) {
+  struct budget key = budget_key(tx_config(w->tx), budget_id);
+  const struct budget *b = NULL;
+  TRY(tx_get_budget(w->tx, &key, &b));
+  (void)tx_edit_budget(w->tx, b); /* room that comes at the same moment must see the queue or be seen */
+  queue_walk_close(w, name_of(tx_arena(w->tx), budget_id));
+  return FF_OK;
+}
+
+static bool is_exhausted(struct tx *tx, const struct budget *b) {
+  const struct budget_dimension *ignored;
+  struct budget_dimensions d;
+  return budget_decode(b, tx_arena(tx), &d, NULL) == FF_OK && budget_is_exhausted(b, &d, &ignored);
+}
+
+enum ff_rc queue_budget_open(struct tx *tx, const struct budget *b, bool *more) {
+  struct queue from = {.closed_by = name_of(tx_arena(tx), b->budget_id)};
+  struct tx_scan scan;
+  enum ff_rc worst = FF_OK;
+  *more = false;
+  if (is_exhausted(tx, b)) return FF_OK; /* again: it falls due with the next room */
+  TRY(tx_scan_open(tx, INDEX_queue_closed, &from, true, 4, &scan));
+  for (uint32_t opened = 0; opened < QUEUES_OPENED_MAX; opened++) {
+    const void *record = NULL;
+    TRY(tx_scan_next(&scan, &record));
+    const struct queue *q = record;
+    if (!q || !text_equal(q->closed_by, from.closed_by)) return worst;
+    tx_note(queue_open(tx, q), &worst);
+  }
+  *more = true;
+  return worst;
+}
+
+enum ff_rc queue_budget_stops(struct tx *tx, const struct execution *x, bool *stops) {
+  struct admission admission = {.tx = tx};
+  struct verdict v;
+  *stops = false;
+  if (!text_present(x->budget_ids)) return FF_OK;
+  enum ff_rc rc = admission_judge(&admission, x, &v, NULL);
+  *stops = rc == FF_OK && !v.admitted;
+  return rc == FF_MISS ? rc : FF_OK; /* a budget that cannot be read hides no execution */
+}
