@@ -70,14 +70,13 @@ static bool find_directory(char path[URL_MAX]) {
   return slash && slash != path;
 }
 
-/* With those above it. How many were made, so that nothing is left behind. */
-static int make_directories(char *path) {
+int cli_make_directories(char *path) {
   if (access(path, F_OK) == 0) return 0;
   char *slash = strrchr(path, '/');
   int made = 0;
   if (slash && slash != path) {
     *slash = '\0';
-    made = make_directories(path);
+    made = cli_make_directories(path);
     *slash = '/';
   }
   return made + (mkdir(path, 0700) == 0);
@@ -121,7 +120,7 @@ struct cli_announced cli_announce(const char *store_url, const char *server_url)
   char directory[URL_MAX], path[URL_MAX + 32], url[URL_MAX];
   if (cli_make_own_store() == 0) a.here = put(HERE, store_url, server_url);
   if (!find_directory(directory)) return a;
-  a.made = make_directories(directory);
+  a.made = cli_make_directories(directory);
   sweep(directory);
   name_record(path, directory);
   make_absolute(store_url, url);

@@ -16,6 +16,8 @@ const char *cli_own_store(void);
 int cli_make_own_store(void);
 
 /* ---- served.c ---- */
+/* With those above it. How many were made, so that nothing is left behind. */
+int cli_make_directories(char *path);
 enum { CLI_STORE_URL_MAX = 4200 };
 /* The records of an `ff dev`: descriptors, -1 = none; and how many directories were made for them. */
 struct cli_announced {

@@ -8,7 +8,6 @@
 
 #include <inttypes.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 static bool pointer_of(const char *path, char out[PATH_MAX]) {
@@ -18,19 +17,14 @@ static bool pointer_of(const char *path, char out[PATH_MAX]) {
   return more > 0 && (size_t)more < room;
 }
 
-static void make_directories(char *path) {
-  for (char *slash = path; (slash = strchr(slash + 1, '/'));) {
-    *slash = '\0';
-    (void)mkdir(path, 0700);
-    *slash = '/';
-  }
-}
-
 void run_pointer_keep(const char *path, const char *directory) {
   char pointer[PATH_MAX], there[PATH_MAX];
   if (!pointer_of(path, pointer)) return;
   if (run_pointer_find(path, there) && strcmp(there, directory) == 0) return;
-  make_directories(pointer);
+  char *name = strrchr(pointer, '/');
+  *name = '\0';
+  cli_make_directories(pointer);
+  *name = '/';
   (void)unlink(pointer);
   (void)!symlink(directory, pointer);
 }
