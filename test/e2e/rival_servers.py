@@ -6,23 +6,16 @@ usage: rival_servers.py STORE     postgres or valkey
 
 from __future__ import annotations
 
-import os
-import pathlib
 import sys
-import tempfile
 from concurrent.futures import ThreadPoolExecutor
 
-HERE = pathlib.Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parent / "released"))
-
-import check  # noqa: E402
-import rolling  # noqa: E402
+from stores import Server, two_servers
 
 JOBS = 400
 WORKERS = 10
 
 
-def drain(server: rolling.Server, lane: str, done: list[str]) -> None:
+def drain(server: Server, lane: str, done: list[str]) -> None:
     """Works until a claim finds nothing."""
     who = {"worker_id": "w", "worker_instance_id": "w1", "lane_ids": [lane], "lease_ttl_ms": 600000}
     while isinstance(answer := server.call("claim_task", **who), dict) and (task := answer.get("task")):
@@ -30,7 +23,7 @@ def drain(server: rolling.Server, lane: str, done: list[str]) -> None:
         done.append(task["execution_id"])
 
 
-def compete(servers: list[rolling.Server], lane: str, **more: object) -> None:
+def compete(servers: list[Server], lane: str, **more: object) -> None:
     """Each job is done once."""
     jobs = [servers[0].call("submit", lane_id=lane, **more)["execution_id"] for _ in range(JOBS)]
     done: list[str] = []
@@ -42,22 +35,10 @@ def compete(servers: list[rolling.Server], lane: str, **more: object) -> None:
 
 def main() -> int:
     """On a store of its own."""
-    with tempfile.TemporaryDirectory() as folder:
-        work = pathlib.Path(folder)
-        work.chmod(0o755)  # PostgreSQL's user comes through
-        check.alone(folder)
-        with rolling.stores(sys.argv[1], work) as (url, another, _was, _env):
-            servers = [rolling.Server(f"{url}{another}rivals", work / f"{name}.log") for name in ("first", "second")]
-            try:
-                for server in servers:
-                    server.start(os.environ["FFSERVER"], os.environ["FF_MODULE_DIR"])
-                    check.until(server.ready)
-                servers[0].call("set_limit", limit="one", running=100)
-                compete(servers, "plain")
-                compete(servers, "limited", limits=["one"])
-            finally:
-                for server in servers:
-                    server.stop()
+    with two_servers(sys.argv[1]) as servers:
+        servers[0].call("set_limit", limit="one", running=100)
+        compete(servers, "plain")
+        compete(servers, "limited", limits=["one"])
     print(f"rivals on {sys.argv[1]}: ok")
     return 0
 

@@ -6,32 +6,25 @@ usage: search_servers.py STORE     postgres or valkey
 
 from __future__ import annotations
 
-import os
-import pathlib
 import sys
-import tempfile
 import urllib.parse
 
-HERE = pathlib.Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parent / "released"))
-
-import check  # noqa: E402
-import rolling  # noqa: E402
+from stores import Server, two_servers, until
 
 
-def found(server: rolling.Server, words: str) -> list[str]:
+def found(server: Server, words: str) -> list[str]:
     """The ids behind these words, the newest first."""
     status, answer = server.ask("GET", f"/v1/search?q={urllib.parse.quote(words)}")
     assert status == 200, answer
     return [item["execution_id"] for item in answer["items"]]
 
 
-def expect(server: rolling.Server, words: str, wanted: list[str]) -> None:
+def expect(server: Server, words: str, wanted: list[str]) -> None:
     """Within a minute: an index follows its store."""
-    check.until(lambda: found(server, words) == wanted)
+    until(lambda: found(server, words) == wanted)
 
 
-def share(first: rolling.Server, second: rolling.Server) -> None:
+def share(first: Server, second: Server) -> None:
     """What one of them does, the other one tells."""
     work = {"lane_id": "ships", "execution_kind": "load"}
     one = first.call("submit", **work, tags={"port": "Harwich"})["execution_id"]
@@ -51,7 +44,7 @@ def share(first: rolling.Server, second: rolling.Server) -> None:
         first.call("trim_retention", retention_ms=1, batch_size=100)
         return first.call("describe_execution", execution_id=one) == "None"
 
-    check.until(purged)
+    until(purged)
     for server in (first, second):
         expect(server, "crane", [])
         expect(server, "harwich", [])
@@ -59,20 +52,8 @@ def share(first: rolling.Server, second: rolling.Server) -> None:
 
 def main() -> int:
     """On a store of its own."""
-    with tempfile.TemporaryDirectory() as folder:
-        work = pathlib.Path(folder)
-        work.chmod(0o755)  # PostgreSQL's user comes through
-        check.alone(folder)
-        with rolling.stores(sys.argv[1], work) as (url, another, _was, _env):
-            servers = [rolling.Server(f"{url}{another}search", work / f"{name}.log") for name in ("first", "second")]
-            try:
-                for server in servers:
-                    server.start(os.environ["FFSERVER"], os.environ["FF_MODULE_DIR"])
-                    check.until(server.ready)
-                share(*servers)
-            finally:
-                for server in servers:
-                    server.stop()
+    with two_servers(sys.argv[1]) as servers:
+        share(*servers)
     print(f"search on {sys.argv[1]}: ok")
     return 0
 

@@ -9,7 +9,7 @@ tar xzf "$SOURCE_DIR/test/released/$1/programs.tar.gz" || exit 1
 flags=
 [ -z "$(cached FF_SANITIZE)" ] || flags=-fsanitize=$(cached FF_SANITIZE)
 [ "$(cached FF_COVERAGE)" != ON ] || flags="$flags --coverage"
-for source in examples/*.c; do
+for source in examples/*.c "$SOURCE_DIR/test/released/grown.c"; do
   name=$(basename "$source" .c)
   mkdir "$name"
   # shellcheck disable=SC2086  # flags are words
