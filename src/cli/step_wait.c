@@ -144,7 +144,7 @@ const struct cli_verb cli_verb_ask = {
     .name = "ask",
     .summary = "in a command of ff run or ff work: wait for somebody's answer",
     .usage = "ask NAME QUESTION [--text] [--key K] [--timeout T] [--cleanup]",
-    .examples = "ff ask deploy 'Deploy 1.4 to production?' --timeout 2d &&\n"
+    .examples = "ff ask ok 'Deploy 1.4 to production?' --timeout 2d &&\n"
                 "  ff step deploy -- ./deploy.sh\n"
                 "name=$(ff ask name 'What shall it be called?' --text)",
     .notes = NOTES "ff suspended shows the question. ff approve EID [--reject] answers yes or\n"

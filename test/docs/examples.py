@@ -9,16 +9,18 @@ The fenced blocks of a page run in order, by one shell in an empty directory:
               and so may the space between words. A command that goes on, as a stream does, is stopped once it has
               printed that
   ```sql, ```redis  what the functions `sql` and `redis` of servers.sh read; each must succeed
+A block that waits with `ff sleep`, `ff ask` or `ff receive` is the script of a task, which as-task.sh runs and answers.
 Blocks in other languages do not run, nor do the commands that not-run.txt lists with the reason. PAGE.sh beside this
 file, if there is one, is what the page takes for granted; what it calls FLOW or EID stands where an example says FLOW
-or EID. The README of a folder has the folder's name. Every host in a URL becomes 127.0.0.1, each port a free one. What
-changes the machine is refused.
+or EID, and its function `before` is called with each command ahead of it. The README of a folder has the folder's name.
+Every host in a URL becomes 127.0.0.1, each port a free one. What changes the machine is refused.
 FF and FFSERVER name the programs. Ends with 77 where a program is missing that it needs.
 """
 
 import os
 import pathlib
 import re
+import shlex
 import shutil
 import signal
 import socket
@@ -33,7 +35,9 @@ HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
 PATIENCE_S = 30.0
 QUIET_S = 0.3  # nothing more printed for so long: a stream that waits
-FOLLOWS = re.compile(r"(^|\s)(-f|--follow|--watch)(\s|$)|^ff (dev|work)\b")
+FOLLOWS = re.compile(r"(^|\s)(-f|--follow|--watch)(\s|$)|^ff (dev|work)\b|\bff-server$")
+WAITS = re.compile(r"\bff (sleep|ask|receive)\b")
+BACKGROUND = re.compile(r"&\s*(#.*)?$")
 DEFAULT_PORTS = {"http": "80", "https": "443", "postgres": "5432", "valkey": "6379", "redis": "6379", "valkeys": "6380"}
 HOSTS = re.compile(rf"\b({'|'.join(DEFAULT_PORTS)})://([^@/\s'\"]*@)?([\w.-]+)(:\d+)?(?=[/?'\"\s)]|$)")
 UUID = r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}"
@@ -78,8 +82,12 @@ def goes_on(command: str) -> bool:
 
 def steps(text: str) -> Iterator[Step]:
     for first, language, lines in blocks(text):
+        script = "\n".join(lines)
         if language in ("sql", "redis"):
-            yield Step(first + 1, f"{language} <<'END'\n" + "\n".join(lines) + "\nEND", "")
+            yield Step(first + 1, f"{language} <<'END'\n{script}\nEND", "")
+            continue
+        if language == "sh" and WAITS.search(script) and "ff run" not in script:
+            yield Step(first + 1, f"sh \"$DOCS/as-task.sh\" <<'END'\n{script}\nEND", "")
             continue
         prompt = "$ " if language == "console" else ""
         at = 0
@@ -160,12 +168,13 @@ class Shell:
 
     def run(self, command: str, wanted: re.Pattern[str] | None) -> tuple[bool, str]:
         """Was it as wanted, and what it has printed."""
-        follows = not wanted and not command.endswith("&") and FOLLOWS.search(command)
+        follows = not wanted and not BACKGROUND.search(command) and FOLLOWS.search(command)
         self.count += 1
         file, out, code = (self.folder / f"{self.count}.{kind}" for kind in ("sh", "out", "code"))
         file.write_text(command + "\n")
         assert self.bash.stdin
-        self.bash.stdin.write(f". {file} >{out} 2>&1 </dev/null; echo $? >{code}\n")
+        ahead = f"! declare -F before >/dev/null || before {shlex.quote(command)}"
+        self.bash.stdin.write(f"{{ {ahead} && . {file}; }} >{out} 2>&1 </dev/null; echo $? >{code}\n")
         self.bash.stdin.flush()
         until = time.monotonic() + PATIENCE_S
         text, since = "", time.monotonic()
@@ -199,9 +208,9 @@ def check(shell: Shell, ports: Ports, page: str, names: list[str], step: Step) -
     command = ports.move(step.command).replace("/run/postgresql", f"{shell.folder}/postgres")
     for name in names:
         command = re.sub(rf"(?<![\w$-]){name}(?![\w=])", f"${name}", command)
-    served = re.findall(r"127\.0\.0\.1:(\d+)", command)
+    served = re.findall(r"127\.0\.0\.1:(\d+)", command) or ([ports["9090"]] if command.startswith("ff-server") else [])
     fine, printed = shell.run(command, pattern(step.shown) if step.shown else None)
-    if command.rstrip().endswith("&"):
+    if BACKGROUND.search(command):
         shell.background = shell.children()
         until = time.monotonic() + PATIENCE_S
         while served and not answers(served[0]) and time.monotonic() < until:
@@ -217,8 +226,10 @@ def left_out(page: str, found: list[Step]) -> set[Step]:
     for line in (HERE / "not-run.txt").read_text().splitlines():
         if line.startswith("#") or line.split(" | ")[0] != page:
             continue
-        begin = line.split(" | ")[2]
-        fits = {step for step in found if step.command.startswith(begin)}
+        _, _, runner, begin = line.split(" | ", 3)
+        if runner != "-" and not (ROOT / runner).is_file():
+            sys.exit(f"not-run.txt: there is no {runner}")
+        fits = {step for step in found if " ".join(step.command.split()).startswith(begin)}
         if not fits - out:
             sys.exit(f"not-run.txt: {page} has no other command that begins with {begin}")
         out |= fits

@@ -10,6 +10,7 @@ suspend() {
     resume_condition: ({Composite: {kind: "Count", n: $n, count_kind: "DistinctSources", waitpoints: ["k"]}} | tojson),
     reason_code: "waiting_for_approval"}' claimed.json | ff call suspend - >/dev/null
 }
+scripts() { for name; do printf '#!/bin/sh\necho 7\n' >"$name.sh" && chmod +x "$name.sh"; done; }
 serve() {
   ff-server --listen 127.0.0.1:9090 --store-url memory: >/dev/null 2>&1 &
   for _ in $(seq 600); do curl -sf http://127.0.0.1:9090/readyz >/dev/null && return; sleep 0.05; done
@@ -24,6 +25,7 @@ run | list | doctor) ff run jobs.txt ;;
 compact) ff --url sqlite:app.db submit resize ;;
 flow)
   printf 'steps:\n  build: {run: echo built}\n  ship: {needs: build, run: echo shipped}\n' | tee release.yaml >nightly.yaml
+  command -v dot || dot() { grep '^digraph'; }
   FLOW=$(ff flow create nightly) ;;
 schema)
   . "$DOCS/servers.sh"
@@ -33,7 +35,21 @@ backup | restore | move)
   ff --url sqlite:app.db submit resize
   ff backup --url sqlite:app.db "$([ "$VERB" = restore ] && echo monday.db || echo other.db)"
   ff backup --url sqlite:app.db --portable "$([ "$VERB" = restore ] && echo monday.ffdump || echo other.ffdump)"
-  if [ "$VERB" = backup ]; then ff --url postgres://ff@127.0.0.1:5432/ff submit resize; fi ;;
+  if [ "$VERB" = backup ]; then ff --url postgres://ff@127.0.0.1:5432/ff submit resize; fi
+  before() { # a move that has not ended: the target refuses the execution
+    [[ $1 = *--cancel* ]] || return 0
+    rm app.db* && ff --url sqlite:app.db submit resize
+    sql ff <<<'DROP SCHEMA flowfabric CASCADE' && ff schema upgrade --url postgres://ff@127.0.0.1:5432/ff
+    sql ff <<<'ALTER TABLE flowfabric.execution ADD CHECK (false)'
+    ! ff move sqlite:app.db postgres://ff@127.0.0.1:5432/ff
+  } ;;
+bench) . "$DOCS/bench.sh" ;;
+init) # the library of this build, as pkg-config shows an installed one
+  build=$(dirname "$(realpath "$(command -v ff)")")
+  sanitize=$(sed -n 's/^FF_SANITIZE:[A-Z]*=\(..*\)/-fsanitize=\1/p' "$build/CMakeCache.txt")
+  printf '%s\n' 'Name: flowfabric' 'Description: built' 'Version: 0' "Cflags: -I$DOCS/../../include" \
+    "Libs: -L$build -lflowfabric $sanitize" >flowfabric.pc
+  export PKG_CONFIG_PATH=$PWD ;;
 scanners | capabilities | top) serve ;;
 profiles)
   mkdir -p ../home/.config/flowfabric
@@ -44,8 +60,9 @@ step) # the examples belong into a command: this shell takes the place of one th
   ff run jobs.txt >/dev/null 2>&1 &
   for _ in $(seq 600); do if [ -s task ]; then break; else sleep 0.05; fi; done
   eval "$(cat task)"
-  printf '#!/bin/sh\necho 7\n' | tee order.sh pay.sh >mail.sh && chmod +x order.sh pay.sh mail.sh
+  scripts order pay mail
   echo ann@example >list ;;
+sleep | ask | receive) scripts order remind deploy refund ;;
 send) echo '{}' >parcel.json ;;
 workers) ff call register_worker worker_id=w worker_instance_id=host7-4711 lanes=images liveness_ttl_ms=600000 ;;
 secret) printf '%064d\n' 7 >secret.hex ;;
