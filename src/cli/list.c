@@ -162,9 +162,9 @@ const struct cli_verb cli_verb_list = {
     .notes = "States: waiting delayed rate_limited waiting_children active suspended\n"
              "resumable completed failed cancelled expired skipped.\n"
              "The newest come first; the lines of a job file and the members of a flow\n"
-             "in theirs. What is rare is found at once, but for a tag among many others\n"
-             "and some filters together: after 2 seconds it says how far it has looked;\n"
-             "with --all, --limit or JSON it looks at all.",
+             "in theirs. What is rare is found at once, but by some filters together:\n"
+             "after 2 seconds it says how far it has looked; with --all, --limit or JSON\n"
+             "it looks at all.",
     .options = options,
     .run = run_list,
     .watches = true,

@@ -99,6 +99,7 @@
 #define F_quota_admission(type, name, flags, words) POSITION(quota_admission, name),
 #define F_schedule(type, name, flags, words) POSITION(schedule, name),
 #define F_kind_key(type, name, flags, words) POSITION(kind_key, name),
+#define F_tag_row(type, name, flags, words) POSITION(tag_row, name),
 #define F_submission(type, name, flags, words) POSITION(submission, name),
 #define F_named_limit(type, name, flags, words) POSITION(named_limit, name),
 #define F_queue(type, name, flags, words) POSITION(queue, name),
@@ -151,6 +152,7 @@ RECORD_KINDS(X)
 #define R_quota_admission(...) ROW(quota_admission, __VA_ARGS__)
 #define R_schedule(...) ROW(schedule, __VA_ARGS__)
 #define R_kind_key(...) ROW(kind_key, __VA_ARGS__)
+#define R_tag_row(...) ROW(tag_row, __VA_ARGS__)
 #define R_submission(...) ROW(submission, __VA_ARGS__)
 #define R_named_limit(...) ROW(named_limit, __VA_ARGS__)
 #define R_queue(...) ROW(queue, __VA_ARGS__)

@@ -193,6 +193,13 @@ def compare(was, url, env):
     if ask("result", leased["execution_id"]) != "ok":
         problems.append("the result of an attempt that had been leased is not there")
     ask("approve", (was / "suspended.id").read_text().strip(), "--by", "ann")
+    # What the release has tagged is found by its tags, whether one has been set since or not, beside what is new.
+    tagged = [row["execution_id"] for row in documents((was / "list.jsonl").read_text()) if "customer" in row["tags"]]
+    ask("tags", tagged[3], "app.seen=1")
+    tagged.append(ask("submit", "job", "--tag", "customer=acme").strip())
+    found = [row["execution_id"] for row in by_id(ask("list", "--tag", "customer=acme", "--all", "-o", "jsonl"))]
+    if found != sorted(tagged):
+        problems.append(f"list --tag: {found}, expected {sorted(tagged)}")
 
 
 def unpack(archive, work):

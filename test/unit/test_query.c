@@ -54,7 +54,7 @@ static void submit(struct ff_id *id) {
   unsigned flow = roll(4);
   struct ff_submit_args args = FF_ARGS(submit);
   args.lane_id = ff_text(lanes[roll(LANES)]);
-  struct ff_pair tag = {ff_text("t"), ff_text(lanes[roll(LANES)])};
+  struct ff_pair tag = {ff_text("app.t"), ff_text(lanes[roll(LANES)])};
   args.execution_kind = ff_text(kinds[roll(3)]);
   if (!args.execution_kind.len) args.execution_kind = (struct ff_str){0};
   if (roll(3) == 0) args.namespace_ = ff_text("n");
@@ -89,6 +89,15 @@ static void work(void) {
   ff_clear(&claimed);
 }
 
+/* The tag that is looked for comes, changes, or moves to another position. */
+static void set_tag(const struct ff_id *id) {
+  struct ff_set_execution_tag_args args = FF_ARGS(set_execution_tag);
+  args.execution_id = ff_text(id->text);
+  args.key = ff_text(roll(3) ? "app.t" : "app.a");
+  args.value = ff_text(lanes[roll(LANES)]);
+  CALL(set_execution_tag, &args, NULL);
+}
+
 static void make_all(void) {
   static struct ff_id ids[COUNT];
   for (size_t i = 0; i < FLOWS; i++) {
@@ -101,6 +110,7 @@ static void make_all(void) {
     submit(&ids[i]);
     now += roll(2);
     if (roll(2)) work();
+    if (roll(2)) set_tag(&ids[roll(i + 1)]);
     struct ff_cancel_execution_args cancel = FF_ARGS(cancel_execution);
     cancel.execution_id = ff_text(ids[i].text);
     if (roll(6) == 0 && ff_cancel_execution(engine, &cancel, NULL, &error) != FF_OK)
@@ -124,7 +134,7 @@ static struct ff_query_executions_args random_query(int64_t from, char states[80
   if (roll(3) == 0) q.flow_id = ff_text(flows[roll(FLOWS)]);
   if (roll(4) == 0) q.namespace_ = ff_text("n");
   if (roll(4) == 0) q.execution_kind = ff_text(kinds[roll(2)]);
-  if (roll(5) == 0) q.tag_key = ff_text("t");
+  if (roll(3) == 0) q.tag_key = ff_text("app.t");
   if (q.tag_key.len && roll(2)) q.tag_value = ff_text(lanes[roll(LANES)]);
   if (roll(4) == 0) q.created_from = from + roll(COUNT / 2);
   if (roll(4) == 0) q.created_to = from + roll(COUNT / 2);
@@ -138,7 +148,10 @@ static bool same_text(struct ff_str wanted, struct ff_str got) {
 }
 
 static bool has_tag(const struct ff_query_executions_args *q, const struct ff_execution *x) {
-  return !q->tag_key.ptr || (x->tags.count && same_text(q->tag_value, x->tags.items[0].value));
+  for (size_t i = 0; q->tag_key.ptr && i < x->tags.count; i++)
+    if (same_text(q->tag_key, x->tags.items[i].key))
+      return same_text(q->tag_value, x->tags.items[i].value);
+  return !q->tag_key.ptr;
 }
 
 static bool is_wanted(const struct ff_query_executions_args *q, const char *states,
@@ -256,6 +269,16 @@ static void check_last_member(struct ff_query_executions_args q) {
   assert_flow(flows[0], FF_flow_public_state_blocked);
 }
 
+/* As many members as are sorted for a page: a filter that none passes needs no look at others. */
+static void check_members_alone(struct ff_query_executions_args q) {
+  struct ff_query_executions_result page;
+  CALL(submit, FF_WITH(submit, .lane_id = ff_text("other")), NULL);
+  q.ended_from = 1;
+  CALL(query_executions, &q, &page);
+  assert_int_equal(page.next_cursor.len, 0);
+  ff_clear(&page);
+}
+
 /* More members than are sorted for a page: they are found by the walk over all. */
 static void a_large_flow_is_whole(void **state) {
   enum { MEMBERS = 10001 };
@@ -273,6 +296,7 @@ static void a_large_flow_is_whole(void **state) {
     struct ff_submit_args args = FF_ARGS(submit);
     struct ff_submit_result made;
     struct ff_add_execution_to_flow_args add = FF_ARGS(add_execution_to_flow);
+    if (i + 1 == MEMBERS) check_members_alone(q);
     args.lane_id = ff_text(i + 1 < MEMBERS ? "a" : "last");
     args.flow_id = add.flow_id = flow.flow_id;
     CALL(submit, &args, &made);
@@ -302,12 +326,14 @@ static void submit_many(struct ff_id *first, int count) {
   static struct ff_create_execution_args items[1000];
   struct ff_create_executions_args args = FF_ARGS(create_executions);
   struct ff_create_executions_result made;
+  struct ff_pair tag = {ff_text("of"), ff_text("many")};
   char names[KINDS][16];
   for (int i = 0; i < KINDS; i++) snprintf(names[i], sizeof names[i], "k%d", i);
   for (int i = 0; i < count; i++) {
     items[i] = (struct ff_create_execution_args)FF_ARGS(create_execution);
     items[i].lane_id = ff_text("a");
     items[i].execution_kind = ff_text(names[i % KINDS]);
+    items[i].tags = (struct ff_pairs){&tag, 1};
   }
   args.items = (struct ff_create_list){items, (size_t)count};
   CALL(create_executions, &args, &made);
@@ -405,8 +431,11 @@ static void whatever_is_rare_is_found_at_once(void **state) {
       {.public_state = {"delayed", 7}},   {.public_state = {"completed,active", 16}},
       {.execution_kind = {"rare", 4}},    {.namespace_ = {"rare", 4}},
       {.tag_key = {"t", 1}},              {.lane_id = {"rare", 4}, .public_state = {"active", 6}},
-      {.public_state = {"suspended", 9}}, {.execution_kind = {"none", 4}}};
-  static const size_t found[] = {1, 1, 1, 2, 1, 1, 1, 1, 0, 0};
+      {.public_state = {"suspended", 9}}, {.execution_kind = {"none", 4}},
+      {.tag_key = {"t", 1}, .tag_value = {"rare", 4}},
+      {.tag_key = {"of", 2}, .tag_value = {"none", 4}},
+      {.tag_key = {"of", 2}, .lane_id = {"rare", 4}}};
+  static const size_t found[] = {1, 1, 1, 2, 1, 1, 1, 1, 0, 0, 1, 0, 0};
   (void)state;
   open_store(0);
   make_rare();

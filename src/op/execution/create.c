@@ -6,6 +6,7 @@
  * which.
  */
 #include "op/execution/create.h"
+#include "op/execution/tag_rows.h"
 #include "op/flow/flow.h"
 #include "op/limit/place.h"
 
@@ -263,8 +264,10 @@ static void enter_queue(struct tx *tx, struct execution *x, int64_t delay_until)
   execution_move(tx, x, v, detail);
 }
 
-static void append_tag_events(struct tx *tx, const struct execution *x) {
+static void set_tags(struct tx *tx, struct execution *x, struct ff_pairs given) {
+  x->tags = tags_encode(tx_arena(tx), given);
   struct ff_pairs tags = tags_decode(tx_arena(tx), x->tags); /* unique and sorted (SU-60) */
+  tag_rows_add(tx, x, tags);
   for (size_t i = 0; i < tags.count; i++) {
     struct event *event = execution_event(tx, x);
     event->tag_key = tags.items[i].key;
@@ -295,9 +298,7 @@ void create_fill(struct tx *tx, struct execution *x, const struct ff_create_exec
   int64_t of_policy = p->policy.delay_until ? tx_from_clock(tx, p->policy.delay_until) : 0;
   enter_queue(tx, x, a->delay_until ? a->delay_until : of_policy);
   if (x->delay_until && !p->delay_lasts) execution_add_date(tx, x, DATE_DELAY);
-  if (a->tags.count == 0) return;
-  x->tags = tags_encode(tx_arena(tx), a->tags);
-  append_tag_events(tx, x);
+  if (a->tags.count) set_tags(tx, x, a->tags);
 }
 
 /* L-59. */

@@ -6,6 +6,7 @@
  */
 #include "op/step/child.h"
 #include "op/due/walk.h"
+#include "op/execution/tag_rows.h"
 #include "op/flow/flow.h"
 
 /* ---- purge_execution ---- */
@@ -172,11 +173,13 @@ static enum ff_rc delete_ledgers(struct tx *tx, const struct execution *x) {
 
 static enum ff_rc delete_all(struct tx *tx, const struct execution *x) {
   struct attachments at = {0};
-  struct tx_scan scan;
+  struct tx_scan scan, tags;
   bool archived = x->total_attempt_count > 1;
   enum ff_rc worst = load_attachments(tx, x, &at);
   if (archived) tx_note(open_attempts(tx, x, &scan), &worst);
+  if (x->tag_rows) tx_note(tag_rows_open(tx, x, &tags), &worst);
   TRY(worst);
+  if (x->tag_rows) TRY(delete_all_of(tx, &tags, RECORD_KIND_tag_row));
   if (archived) TRY(delete_all_of(tx, &scan, RECORD_KIND_attempt));
   if (x->has_stream) TRY(delete_streams(tx, x));
   if (x->waitpoint_count) TRY(delete_waiting(tx, x));

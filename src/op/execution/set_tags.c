@@ -4,6 +4,7 @@
  * Overwrites the named tags in any phase and leaves the others alone. Each tag that is new or has
  * another value appends one event; setting what is set only moves last_mutation_at.
  */
+#include "op/execution/tag_rows.h"
 #include "op/query/read.h"
 
 READ_TAKES_ID(set_execution_tag);
@@ -39,9 +40,11 @@ static enum ff_rc apply_tags(struct tx *tx, const char *op, const struct executi
   struct ff_str encoded;
   TRY(read_tags(op, x, tx_arena(tx), &old, e));
   TRY(tags_merge(tx_arena(tx), old, set, &encoded, &merged, e));
+  TRY(tag_rows_renew(tx, x, merged));
 
   struct execution *edit = tx_edit_execution(tx, x);
   edit->tags = encoded;
+  tag_rows_add(tx, edit, merged);
   execution_touch(tx, edit);
   for (size_t i = 0; i < merged.count; i++) {
     if (is_unchanged(old, merged.items[i])) continue;

@@ -2,10 +2,11 @@
  * The rows of query_executions in creation order or against it, by the shortest way there is.
  *
  * The members of a flow are found by their own rows. For the others each filter that has an index is a way: the states
- * (but waiting), the lane, the kind, the namespace, having tags. Nobody knows which is the rarest, so all of them are
+ * (but waiting), the lane, the kind, the namespace, a tag. Nobody knows which is the rarest, so all of them are
  * walked in step, and the first to arrive answers. Who waits, or runs, has an index in another order: a short one is
  * read whole and sorted.
  */
+#include "op/execution/tag_rows.h"
 #include "op/limit/queue.h"
 #include "op/query/query.h"
 
@@ -30,9 +31,12 @@ struct walk {
   const struct query_prep *prep;
   struct tx *tx;
   /* ranges of indexes, each in creation order, and the next row of each */
-  struct tx_scan scans[RANGES_MAX];
-  const struct execution *next[RANGES_MAX];
-  uint32_t scan_count;
+  struct walked {
+    struct tx_scan scan;
+    bool of_tags; /* its rows name executions */
+    const struct execution *next;
+  } ranges[RANGES_MAX];
+  uint32_t range_count;
   struct rows listed; /* beside them, in the same order */
   struct read_page page;
   uint32_t rows; /* looked at */
@@ -88,7 +92,7 @@ static enum ff_rc look_at(struct walk *w, const struct execution *x, struct ff_e
   bool match = false;
   w->over = !x || (p->newest_first ? x->created_at < a->created_from
                                    : a->created_to && x->created_at >= a->created_to);
-  if (w->over) return FF_OK;
+  if (w->over || x == w->looked_at) return FF_OK; /* two of its tags may have one mark */
   if (w->page.count == w->page.limit || w->rows == p->rows_max) {
     w->over = w->more = true;
     return FF_OK;
@@ -230,6 +234,14 @@ static struct way way_by(enum index_id index, const struct query_prep *p, bool f
   return way;
 }
 
+/* The rows of the tag, and the executions with tags that have no such rows. */
+static struct way way_of_tag(const struct ff_query_executions_args *a, const struct query_prep *p) {
+  bool pair = text_present(a->tag_value);
+  struct way way = way_by(pair ? INDEX_tag_row_by_pair : INDEX_tag_row_by_key, p, true);
+  add_range(&way, INDEX_execution_by_tag_rows, 0);
+  return way;
+}
+
 enum { WAYS_MAX = 5 };
 
 static uint32_t find_ways(const struct ff_query_executions_args *a, const struct query_prep *p,
@@ -241,22 +253,41 @@ static uint32_t find_ways(const struct ff_query_executions_args *a, const struct
   if (text_present(a->lane_id)) ways[count++] = way_by(INDEX_execution_by_lane, p, filtered);
   if (text_nonempty(a->namespace_)) /* an empty one is none */
     ways[count++] = way_by(INDEX_execution_by_namespace, p, filtered);
-  if (text_present(a->tag_key)) ways[count++] = way_by(INDEX_execution_tagged, p, true);
+  if (text_present(a->tag_key)) ways[count++] = way_of_tag(a, p);
   if (text_present(a->execution_kind) || !count) ways[count++] = way_of_parts(a, p);
   return count;
 }
 
-static struct execution range_from(const struct way *way, const struct ff_query_executions_args *a,
-                                   const struct execution *start, uint32_t i) {
+static bool is_of_tags(enum index_id index) {
+  return index_infos[index].kind == RECORD_KIND_tag_row;
+}
+
+union range_start {
+  struct execution execution;
+  struct tag_row tag;
+};
+
+static union range_start range_from(const struct way *way, uint32_t i,
+                                    const struct ff_query_executions_args *a,
+                                    const struct execution *start) {
   uint8_t value = way->ranges[i].value;
-  return (struct execution){.kind_part = value,
-                            .terminal_outcome = value,
-                            .blocking_reason = value,
-                            .lane_id = a->lane_id,
-                            .namespace_ = a->namespace_,
-                            .created_at = start->created_at,
-                            .partition = start->partition,
-                            .id = start->id};
+  if (is_of_tags(way->ranges[i].index)) {
+    uint64_t mark = tag_mark(a->tag_key, a->tag_value);
+    return (union range_start){.tag = {.key_mark = mark,
+                                       .pair_mark = mark,
+                                       .created_at = start->created_at,
+                                       .partition = start->partition,
+                                       .execution_id = start->id,
+                                       .position = a->newest_first ? 0 : UINT32_MAX}};
+  }
+  return (union range_start){.execution = {.kind_part = value,
+                                           .terminal_outcome = value,
+                                           .blocking_reason = value,
+                                           .lane_id = a->lane_id,
+                                           .namespace_ = a->namespace_,
+                                           .created_at = start->created_at,
+                                           .partition = start->partition,
+                                           .id = start->id}};
 }
 
 static struct execution start_of(const struct query_prep *p) {
@@ -267,11 +298,12 @@ static struct execution start_of(const struct query_prep *p) {
 static enum ff_rc open_ranges(struct walk *w, const struct way *way, const struct execution *start,
                               bool after) {
   enum ff_rc worst = FF_OK;
-  w->scan_count = way->count;
+  w->range_count = way->count;
   for (uint32_t i = 0; i < way->count; i++) {
-    struct execution from = range_from(way, w->args, start, i);
+    union range_start from = range_from(way, i, w->args, start);
+    w->ranges[i].of_tags = is_of_tags(way->ranges[i].index);
     enum ff_rc rc = (w->prep->newest_first ? tx_scan_open_backwards : tx_scan_open)(
-        w->tx, way->ranges[i].index, &from, after, way->expect, &w->scans[i]);
+        w->tx, way->ranges[i].index, &from, after, way->expect, &w->ranges[i].scan);
     if (rc != FF_OK && worst != FF_MISS) worst = rc;
   }
   return worst;
@@ -279,22 +311,45 @@ static enum ff_rc open_ranges(struct walk *w, const struct way *way, const struc
 
 /* One range has come to the end of what is loaded: the others soon will, and each by itself would take a round. */
 static void want_more(struct walk *w) {
-  for (uint32_t i = 0; i < w->scan_count; i++) tx_scan_want(&w->scans[i], w->scans[i].served);
+  for (uint32_t i = 0; i < w->range_count; i++)
+    tx_scan_want(&w->ranges[i].scan, w->ranges[i].scan.served);
+}
+
+static enum ff_rc get_tagged(struct tx *tx, const struct tag_row *row,
+                             const struct execution **out) {
+  struct execution key = {.partition = row->partition, .id = row->execution_id};
+  return tx_get_execution(tx, &key, out);
+}
+
+/* Sets r->next, NULL at the end. An execution may have been purged since its tag was read. */
+static enum ff_rc advance(struct tx *tx, struct walked *r) {
+  while (!r->next) {
+    const void *record = NULL;
+    TRY(tx_scan_next(&r->scan, &record));
+    if (!record || !r->of_tags) {
+      r->next = record;
+      break;
+    }
+    enum ff_rc rc = get_tagged(tx, record, &r->next);
+    const struct execution *later;
+    while (rc == FF_MISS && (record = tx_scan_next_loaded(&r->scan))) /* all in one round */
+      tx_note(get_tagged(tx, record, &later), &rc);
+    TRY(rc);
+  }
+  return FF_OK;
 }
 
 /* The first of the rows that come next in each range, and of those listed. */
 static enum ff_rc next_row(struct walk *w, const struct execution **out) {
   const struct execution **first = NULL;
   enum ff_rc worst = FF_OK;
-  for (uint32_t i = 0; i < w->scan_count; i++) {
-    const void *record = w->next[i];
-    enum ff_rc rc = record ? FF_OK : tx_scan_next(&w->scans[i], &record);
+  for (uint32_t i = 0; i < w->range_count; i++) {
+    struct walked *r = &w->ranges[i];
+    enum ff_rc rc = advance(w->tx, r);
     if (rc != FF_OK && worst != FF_MISS) worst = rc;
-    w->next[i] = record;
-    if (record && (!first || comes_first(w->prep, record, *first))) first = &w->next[i];
-    if (record || rc != FF_OK) continue;
-    w->scans[i] = w->scans[--w->scan_count]; /* its end: the last one takes its place */
-    w->next[i] = w->next[w->scan_count];
+    if (r->next && (!first || comes_first(w->prep, r->next, *first))) first = &r->next;
+    if (r->next || rc != FF_OK) continue;
+    *r = w->ranges[--w->range_count]; /* its end: the last one takes its place */
     i--;
   }
   if (worst == FF_MISS) want_more(w);
@@ -518,14 +573,14 @@ static enum ff_rc walk_members(struct tx *tx, const struct ff_query_executions_a
   struct members m = {.count = 0};
   struct rows rows = {.count = 0};
   TRY(tx_scan_open(tx, INDEX_flow_member_by_flow, &from, false, CHUNK, &m.scan));
-  m.ids = arena_alloc(tx_arena(tx), QUERY_ROWS_MAX * sizeof *m.ids);
+  m.ids = arena_alloc(tx_arena(tx), (QUERY_ROWS_MAX + 1) * sizeof *m.ids);
   TRY(list_members(&m, FEW));
   if (!m.all && p->states != UINT32_MAX && !has_common_state(p)) {
     TRY(walk_states(tx, a, p, out, known, e));
     if (*known) return FF_OK;
     *out = walk_new(tx, a, p);
   }
-  TRY(list_members(&m, QUERY_ROWS_MAX));
+  TRY(list_members(&m, QUERY_ROWS_MAX + 1)); /* only one more tells that there are too many */
   *known = m.all;
   if (!m.all) return FF_OK;
   TRY(load_members(tx, p, &m, &rows));
@@ -552,7 +607,7 @@ void query_declare(struct declare *d, const void *args, const void *prep) {
   uint32_t count = find_ways(args, p, ways);
   for (uint32_t i = 0; i < count; i++)
     for (uint32_t k = 0; k < ways[i].count; k++) {
-      struct execution from = range_from(&ways[i], args, &start, k);
+      union range_start from = range_from(&ways[i], k, args, &start);
       (p->newest_first ? declare_scan_backwards : declare_scan)(d, ways[i].ranges[k].index, &from,
                                                                 p->after, ways[i].expect);
     }

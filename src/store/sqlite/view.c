@@ -17,6 +17,7 @@ bool sqlite_has_view(enum record_kind kind) {
     case RECORD_KIND_policy:
     case RECORD_KIND_idempotency:
     case RECORD_KIND_kind_key:
+    case RECORD_KIND_tag_row:
     case RECORD_KIND_requirement_set:
     case RECORD_KIND_setting:
     case RECORD_KIND_token_key:
