@@ -35,7 +35,7 @@ bool cli_default_file(char *out, size_t out_size) {
              *home = getenv("HOME");
   int len;
   if (own && *own) len = snprintf(out, out_size, "%s/flowfabric.db", own);
-  else if (state && *state == '/')
+  else if (state && *state)
     len = snprintf(out, out_size, "%s/flowfabric/flowfabric.db", state);
   else if (home && *home)
     len = snprintf(out, out_size, "%s/.local/state/flowfabric/flowfabric.db", home);

@@ -184,4 +184,9 @@ if [ "$(id -u)" = 0 ] && command -v setpriv >/dev/null; then
     has ../out bobs
   fi
 fi
+# ---- a state directory that is named from here: who reads looks where who writes has written ----
+mkdir "$work/relative" && cd "$work/relative" || exit 1
+XDG_STATE_HOME=state "$FF" submit job >id 2>../err || fail 'not submitted'
+XDG_STATE_HOME=state "$FF" list >../out 2>../err || fail 'no list'
+has ../out "$(cat id)"
 echo 'which_store: ok'
