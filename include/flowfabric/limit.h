@@ -63,7 +63,7 @@ struct ff_limits {
   const struct ff_limit *items;
   size_t count;
 };
-/* By name, `limit` a page, at most 1,000. cursor: next_cursor of the page before. Errors: invalid_input. */
+/* By name, `limit` a page (0 = 100, at most 1,000). cursor: next_cursor of the page before. Errors: invalid_input. */
 struct ff_list_limits_args {
   uint32_t size;
   struct ff_str cursor;

@@ -9,7 +9,7 @@
 #include "op/limit/share.h"
 #include "op/limit/window.h"
 
-enum { PAGE_MAX = 1000, KEYS_AT_ONCE = 256, CURSOR_MAX_BYTES = 256 };
+enum { PAGE_DEFAULT = 100, PAGE_MAX = 1000, KEYS_AT_ONCE = 256, CURSOR_MAX_BYTES = 256 };
 
 static struct named_limit limit_key(struct ff_str name) {
   return (struct named_limit){.name = name};
@@ -129,7 +129,7 @@ static enum ff_rc list_prepare(const struct op_config *config, const void *args,
 }
 
 static uint32_t page_size(const struct ff_list_limits_args *a) {
-  return a->limit < PAGE_MAX ? a->limit : PAGE_MAX;
+  return !a->limit ? PAGE_DEFAULT : a->limit < PAGE_MAX ? a->limit : PAGE_MAX;
 }
 
 static enum ff_rc list_open(struct tx *tx, const struct ff_list_limits_args *a,
@@ -179,7 +179,6 @@ static enum ff_rc list_run(struct tx *tx, const void *args, const void *prep, vo
   struct ff_list_limits_result *r = result;
   struct tx_scan scan;
   (void)prep, (void)e;
-  if (!a->limit) return FF_OK;
   TRY(list_open(tx, a, &scan));
   struct ff_limit *page = ARENA_ARRAY(tx_arena(tx), struct ff_limit, page_size(a));
   size_t count = 0;
