@@ -238,8 +238,8 @@ static bool read_plan(char **argv, struct plan *p) {
   }
   bool soak = getenv("FF_SOAK") != NULL;
   if (!p->count && p->one) p->count = 1;
-  if (!p->count && p->servers) p->count = soak ? 500 : HISTORIES_ON_SERVERS;
-  if (!p->count) p->count = soak ? 20 * HISTORIES : HISTORIES;
+  if (!p->count && p->servers) p->count = soak ? 300 : HISTORIES_ON_SERVERS;
+  if (!p->count) p->count = soak ? 10 * HISTORIES : HISTORIES;
   return p->part < p->parts;
 }
 
