@@ -15,6 +15,7 @@
 #define WALKS_MAX 64 /* commits that a claim spends on blocking work before it answers none */
 #define ROUNDS_MAX 64 /* a claim takes one for each level of queues, several times over */
 #define LATE_ROUND 8 /* from here on operations leave for later what they may */
+#define LAST_ROUNDS 40 /* and from here on they end with what they have */
 
 /* Below this many requests a batch is not divided: its commit costs more than it gains. */
 #define SHARE_MIN 8
@@ -132,7 +133,7 @@ static const struct request *broken_link(const struct call *call, const struct r
   return NULL;
 }
 
-static void run_request(struct batch *b, struct call *call, struct request *r, bool late) {
+static void run_request(struct batch *b, struct call *call, struct request *r, int round) {
   struct engine *e = b->engine;
   const struct op_info *info = &op_infos[r->op];
   const struct request *broken = broken_link(call, r);
@@ -150,7 +151,8 @@ static void run_request(struct batch *b, struct call *call, struct request *r, b
                             .sequence = r->sequence,
                             .company = b->pending_count,
                             .dry = call->missed,
-                            .contended = r->tries > 0 || late,
+                            .contended = r->tries > 0 || round >= LATE_ROUND,
+                            .hurried = round >= LAST_ROUNDS,
                             .read_only = info->how == OP_HOW_READER};
   r->rc = overlay_run(b->overlay, &run, info->result_size, &r->wrote, &r->error);
   if (r->rc == FF_MISS) {
@@ -167,9 +169,9 @@ static void run_request(struct batch *b, struct call *call, struct request *r, b
 /* One pass over what is pending. A claim that joins during the pass is appended and run in the same
  * pass. Requests behind one that missed only ask for what they need: they take effect in their
  * order, and the rounds do not grow with their number. */
-static void run_pass(struct batch *b, bool late) {
+static void run_pass(struct batch *b, int round) {
   for (uint32_t i = 0; i < b->pending_count; i++)
-    run_request(b, b->pending_calls[i], b->pending[i], late);
+    run_request(b, b->pending_calls[i], b->pending[i], round);
   uint32_t kept = 0;
   for (uint32_t i = 0; i < b->pending_count; i++) {
     b->pending_calls[i]->missed = false;
@@ -202,7 +204,7 @@ static void run_rounds(struct batch *b) {
         fail_pending(b, &error);
       return;
     }
-    run_pass(b, round >= LATE_ROUND);
+    run_pass(b, round);
     unreadable_report(e, b->overlay);
   }
 }

@@ -53,6 +53,7 @@ struct overlay_run {
   uint32_t company;  /* operations of the batch that are to run, this one included */
   bool read_only;
   bool contended; /* it has lost a race, or loads without end */
+  bool hurried;   /* it has few loads left */
   bool dry; /* only finds out what it reads: nothing is taken over, the answer is FF_MISS */
 };
 enum ff_rc overlay_run(struct overlay *, const struct overlay_run *, uint32_t result_size,

@@ -26,6 +26,7 @@ const struct op_config *tx_config(const struct tx *tx) { return tx->overlay->con
 bool tx_contended(const struct tx *tx) { return tx->run->contended; }
 void tx_misses_first(struct tx *tx, const void *args) { tx->overlay->missed_first = args; }
 const void *tx_missed_first(const struct tx *tx) { return tx->overlay->missed_first; }
+bool tx_hurried(const struct tx *tx) { return tx->run->hurried; }
 uint32_t tx_company(const struct tx *tx) { return tx->run->company; }
 struct arena *tx_arena(struct tx *tx) { return tx->overlay->arena; }
 struct graph **tx_graph(struct tx *tx) { return &tx->graph; }

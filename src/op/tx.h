@@ -56,6 +56,8 @@ const struct op_config *tx_config(const struct tx *);
 /* Whether it runs again after a lost race, or has needed many loads: what may be left for later is
  * better left (FK-6). */
 bool tx_contended(const struct tx *);
+/* Whether it has few loads left: a walk writes down what it has found, and the next transaction goes on. */
+bool tx_hurried(const struct tx *);
 /* The flow as the first cascade of this run has loaded it, for those that follow: an operation that ends
  * many members must not load it for each. NULL before. */
 struct graph;

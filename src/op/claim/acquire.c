@@ -194,7 +194,7 @@ static enum ff_rc choose_from_lanes(struct tx *tx, const struct acquire_args *a,
       walks[i].in_company = out->count > 0;
       enum ff_rc rc = candidates_next_admitted(&walks[i], &x, e);
       if (rc == FF_MISS)
-        for (size_t later = i + 1; later < count; later++) candidates_expand(&walks[later]);
+        for (size_t later = i + 1; later < count; later++) candidates_foresee(&walks[later]);
       if (rc != FF_OK) return rc;
       if (!x) break;
       choose(tx, out, x);

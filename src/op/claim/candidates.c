@@ -197,7 +197,7 @@ static void queues_foresee(struct candidates *c) {
   if (c->offered) queue_walk_foresee(c->offered);
 }
 
-void candidates_expand(struct candidates *c) {
+static void candidates_expand(struct candidates *c) {
   queues_foresee(c);
   for (uint32_t i = 0; i < c->count; i++) {
     struct candidate_head *head = &c->heads[i];
@@ -327,6 +327,11 @@ static enum ff_rc admit(struct candidates *c, const struct execution *x, struct 
   if (admission_is_free(x)) return FF_OK;
   c->admission.tx = c->tx;
   enum ff_rc rc = admission_judge(&c->admission, x, &v, e);
+  if (rc == FF_MISS && in && tx_hurried(c->tx)) {
+    *admitted = false;
+    in->cut = true;
+    return FF_OK;
+  }
   if (rc == FF_OK && v.admitted) rc = admission_enter(&c->admission, x, c->slot_check_at, &v);
   if (rc == FF_OK && !v.admitted) rc = refuse(c, x, in, &v);
   if (rc == FF_MISS) want_more(c, false);
@@ -387,6 +392,14 @@ static enum ff_rc next_of_lane(struct candidates *c, const struct execution **ou
   *in = queues;
   *out = x;
   return FF_OK;
+}
+
+void candidates_foresee(struct candidates *c) {
+  struct queue_walk *in;
+  const struct execution *x;
+  struct queue_rank rank;
+  (void)!first_queued(c, &in, &x, &rank);
+  candidates_expand(c);
 }
 
 /* Whose turn comes next follows from who is served. */

@@ -62,9 +62,9 @@ enum ff_rc candidates_next(struct candidates *, const struct execution **) MUST_
  * be read fails the walk (S-45). */
 enum ff_rc candidates_next_admitted(struct candidates *, const struct execution **,
                                     struct ff_error *) MUST_USE;
-/* Asks for more of every head. Before an operation over several walks hands up FF_MISS, so that all
- * of them grow in the same round. */
-void candidates_expand(struct candidates *);
+/* Asks for more of every head, and for the way to the first work in queues. Before an operation over several walks
+ * hands up FF_MISS, for those it has not begun: all of them grow in the same round. */
+void candidates_foresee(struct candidates *);
 /* Loads what a claim of this candidate needs beside its row, as below. FF_UNREADABLE when that is
  * known to be spoiled. */
 enum ff_rc candidate_load(struct tx *, const struct execution *, bool task) MUST_USE;

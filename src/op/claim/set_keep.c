@@ -66,22 +66,21 @@ const struct op_code op_code_list_stale_sets = {0, NULL, stale_declare, stale_ru
 
 /* ---- drop_set ---- */
 
-/* A row that cannot be read may be one. */
-static enum ff_rc has_any(struct tx *tx, enum index_id index, const void *from, bool *any) {
+/* Not by the index of claims, in which a store may leave out what a rival is looking at. A row that cannot be read may
+ * be such work. */
+static enum ff_rc has_eligible(struct tx *tx, const struct drop_set_args *a, bool *any) {
+  struct execution from = {.lane_id = a->lane_id,
+                           .required_capabilities = a->required,
+                           .priority = INT32_MAX,
+                           .created_at = INT64_MIN};
   struct tx_scan scan;
   const void *record = NULL;
-  enum ff_rc rc = tx_scan_open(tx, index, from, false, 1, &scan);
+  enum ff_rc rc = tx_scan_open(tx, INDEX_execution_eligible_all, &from, true, 1, &scan);
   if (rc == FF_OK) rc = tx_scan_next(&scan, &record);
-  *any |= record || rc == FF_UNREADABLE;
+  const struct execution *x = record;
+  *any = rc == FF_UNREADABLE || (x && text_equal(x->lane_id, a->lane_id) &&
+                                 text_equal(x->required_capabilities, a->required));
   return rc == FF_UNREADABLE ? FF_OK : rc;
-}
-
-static enum ff_rc is_needed(struct tx *tx, const struct drop_set_args *a, bool *needed) {
-  struct execution work = {.lane_id = a->lane_id, .required_capabilities = a->required};
-  struct queue queues = {.around = queue_root(tx_arena(tx), a->lane_id, a->required)};
-  enum ff_rc worst = has_any(tx, INDEX_execution_eligible, &work, needed);
-  tx_note(has_any(tx, INDEX_queue_inside, &queues, needed), &worst);
-  return worst;
 }
 
 static enum ff_rc drop_run(struct tx *tx, const void *args, const void *prep, void *result,
@@ -90,14 +89,17 @@ static enum ff_rc drop_run(struct tx *tx, const void *args, const void *prep, vo
   struct drop_set_result *r = result;
   struct requirement_set key = set_key(a->lane_id, a->required);
   const struct requirement_set *set = NULL;
-  bool needed = false;
+  enum queues_left queues;
+  bool eligible;
   (void)prep, (void)e;
-  enum ff_rc rc = is_needed(tx, a, &needed);
-  TRY(tx_get_requirement_set(tx, &key, &set));
-  TRY(rc);
+  enum ff_rc worst = tx_get_requirement_set(tx, &key, &set);
+  tx_note(has_eligible(tx, a, &eligible), &worst);
+  tx_note(queues_prune(tx, a->lane_id, a->required, &queues), &worst);
+  TRY(worst);
   r->outcome = set ? FF_outcome_not_due : FF_outcome_not_found;
   if (!set || set->kept_until > tx_now(tx)) return FF_OK;
-  if (needed) return set_keep(tx, a->lane_id, a->required);
+  if (eligible || queues == QUEUES_WITH_WORK) return set_keep(tx, a->lane_id, a->required);
+  if (queues == QUEUES_UNSEEN) return FF_OK; /* still due */
   tx_delete_requirement_set(tx, set);
   r->outcome = FF_outcome_purged;
   return FF_OK;

@@ -184,6 +184,7 @@ struct ff_str place_of_queue(struct ff_str place, const struct ff_str *kind,
     shared |= keyed || part_is_share(part);
     p.items[p.count++] = part;
   }
+  if (budget_ids.len && !shared) p.items[p.count++] = TEXT_LIT("/");
   if (budget_ids.len) p.items[p.count++] = part_of_budgets(budget_ids, arena);
   return join(&p, arena);
 }

@@ -4,8 +4,8 @@
  * The text that an execution keeps lists what it passes on its way to a worker, with a blank between: limits without a
  * key, among them those over all keys of a name, then `/share`, then limits with a key. A `^` before a limit: the
  * execution is open on the account of a parent, which names the same. The places of queues for work that was submitted
- * without a lane begin with `=` and the hash of its kind, and in queues a bare `/` stands before keys without a share;
- * those of work that draws on budgets end with `$` and their ids.
+ * without a lane begin with `=` and the hash of its kind, and in queues a bare `/` stands before keys and budgets
+ * without a share; those of work that draws on budgets end with `$` and their ids.
  */
 #ifndef OP_LIMIT_PLACE_H
 #define OP_LIMIT_PLACE_H

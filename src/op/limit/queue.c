@@ -156,6 +156,44 @@ static enum ff_rc arrive(struct tx *tx, const struct execution *x, struct ff_str
   return worst;
 }
 
+/* ---- work has left ---- */
+
+enum ff_rc queue_remove(struct tx *tx, const struct queue *q) {
+  struct ff_str name = queue_name(q);
+  tx_delete_queue(tx, q);
+  return part_is_share(name) ? share_count_queues(tx, q->lane_id, part_name(name), -1) : FF_OK;
+}
+
+enum { PRUNED_MAX = 64 };
+
+static enum ff_rc prune(struct tx *tx, struct uuid id, uint32_t *allowed, enum queues_left *left) {
+  struct tx_scan work, inside;
+  const void *record = NULL;
+  struct execution waiting = {.queue_id = id};
+  enum ff_rc worst = tx_scan_open(tx, INDEX_execution_queued, &waiting, false, 1, &work);
+  TRY(tx_scan_open(tx, INDEX_queue_inside, &(struct queue){.around = id}, false, PRUNED_MAX + 1,
+                   &inside));
+  TRY(worst);
+  TRY(tx_scan_next(&work, &record));
+  if (record) *left = QUEUES_WITH_WORK;
+  while (*left == QUEUES_NONE) {
+    TRY(tx_scan_next(&inside, &record));
+    if (!record) break;
+    if (!(*allowed)--) *left = QUEUES_UNSEEN;
+    if (*left) break;
+    enum ff_rc rc = prune(tx, ((const struct queue *)record)->id, allowed, left);
+    tx_note(rc == FF_OK && !*left ? queue_remove(tx, record) : rc, &worst);
+  }
+  return worst;
+}
+
+enum ff_rc queues_prune(struct tx *tx, struct ff_str lane_id, struct ff_str required,
+                        enum queues_left *left) {
+  uint32_t allowed = PRUNED_MAX;
+  *left = QUEUES_NONE;
+  return prune(tx, queue_root(tx_arena(tx), lane_id, required), &allowed, left);
+}
+
 /* ---- what the step of an execution means ---- */
 
 /* A grant takes the place for the claim to come. */

@@ -66,6 +66,14 @@ enum ff_rc queue_shown_state(struct tx *, const struct execution *, uint8_t *sta
 enum { QUEUES_OPENED_MAX = 256 };
 enum ff_rc queue_open(struct tx *, const struct queue *) MUST_USE;
 
+/* Removes one that has nothing in it. */
+enum ff_rc queue_remove(struct tx *, const struct queue *) MUST_USE;
+/* Removes the empty queues of a requirement, into which no claim may ever look again. *left: what stays; unseen are
+ * those that are left to the next commit. */
+enum queues_left { QUEUES_NONE, QUEUES_UNSEEN, QUEUES_WITH_WORK };
+enum ff_rc queues_prune(struct tx *, struct ff_str lane_id, struct ff_str required,
+                        enum queues_left *left) MUST_USE;
+
 /* Does it take a place among those that run? Among those that have begun and not ended? */
 bool execution_runs(const struct execution *);
 bool execution_is_open(const struct execution *);

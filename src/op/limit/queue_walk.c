@@ -12,7 +12,7 @@
 enum {
   INSIDE_EXPECTED = 4,
   FORESEEN_MIN = 1,
-  LOOKED_MAX = 512, /* queues of one walk: bounds its loads, and what one commit writes */
+  LOOKED_MAX = 512, /* beside one way down for each requirement: bounds what a walk loads and writes */
   FORESEEN_MAX = 2 * LOOKED_MAX,
   WANTED_MAX = 32
 };
@@ -131,6 +131,7 @@ enum ff_rc queue_walk_add(struct queue_walk *w, struct ff_str required) {
   enum ff_rc rc = share_find(w, TEXT_LIT(""), &b->share);
   b->next = w->root->seen;
   w->root->seen = b;
+  w->requirements++;
   enum ff_rc worst = scans_open(w, b, queue_root(tx_arena(w->tx), w->lane_id, required));
   tx_note(rc, &worst);
   return worst;
@@ -171,15 +172,11 @@ static enum ff_rc close_full(struct queue_walk *w, struct branch *b, int64_t fre
 /* An empty one goes away; one with work that is not to be had now stays. */
 static enum ff_rc close_idle(struct queue_walk *w, struct branch *b) {
   if (b->later) return FF_OK;
-  struct ff_str name = queue_name(b->row);
   b->gone = b->work.ended && !b->work.passed && !b->keeps;
-  if (!b->gone) {
-    struct queue *q = tx_edit_queue(w->tx, b->row);
-    q->idle = q->shut = 1;
-    return FF_OK;
-  }
-  tx_delete_queue(w->tx, b->row);
-  return part_is_share(name) ? share_count_queues(w->tx, w->lane_id, part_name(name), -1) : FF_OK;
+  if (b->gone) return queue_remove(w->tx, b->row);
+  struct queue *q = tx_edit_queue(w->tx, b->row);
+  q->idle = q->shut = 1;
+  return FF_OK;
 }
 
 /* ---- looking ---- */
@@ -221,12 +218,14 @@ static enum ff_rc next_unseen(struct queue_walk *w, struct branch *b) {
 
 static enum ff_rc look(struct queue_walk *w, struct branch *b);
 
+/* All ask for what they lack in the same round: there is one for each requirement. */
 static enum ff_rc look_at_seen(struct queue_walk *w, struct branch *b) {
+  enum ff_rc worst = FF_OK;
   for (struct branch **at = &b->seen; *at;) {
     struct branch *in = *at;
-    TRY(look(w, in));
-    if (in->best) prefer(b, in);
-    if (in->best || !in->row) {
+    tx_note(look(w, in), &worst);
+    if (worst == FF_OK && in->best) prefer(b, in);
+    if (worst != FF_OK || in->best || !in->row) {
       at = &in->next;
       continue;
     }
@@ -234,7 +233,7 @@ static enum ff_rc look_at_seen(struct queue_walk *w, struct branch *b) {
     b->later |= in->later;
     *at = in->next;
   }
-  return FF_OK;
+  return worst;
 }
 
 static bool may_come_first(const struct queue *q, const struct branch *b) {
@@ -245,7 +244,7 @@ static bool may_come_first(const struct queue *q, const struct branch *b) {
 static enum ff_rc look_at_unseen(struct queue_walk *w, struct branch *b) {
   while (b->unseen && may_come_first(b->unseen, b)) {
     struct branch *in;
-    if (w->looked >= LOOKED_MAX) {
+    if (w->looked >= LOOKED_MAX + w->requirements * PLACE_PARTS_MAX) {
       w->cut = b->later = true;
       break;
     }
@@ -260,8 +259,6 @@ static enum ff_rc look_at_unseen(struct queue_walk *w, struct branch *b) {
     }
     TRY(next_unseen(w, b));
   }
-  for (struct branch *in = b->seen; in; in = in->next)
-    if (in->row && in != b->best) rank_write(w, in);
   return FF_OK;
 }
 
@@ -275,7 +272,14 @@ static enum ff_rc look_at_work(struct queue_walk *w, struct branch *b) {
   return FF_OK;
 }
 
-/* Finds the first work in it that may be claimed now. */
+static enum ff_rc look_inside(struct queue_walk *w, struct branch *b) {
+  if (b->scans && !b->unseen) TRY(next_unseen(w, b));
+  TRY(look_at_work(w, b));
+  TRY(look_at_seen(w, b));
+  return look_at_unseen(w, b);
+}
+
+/* Finds the first work in it that may be claimed now; without time for another load, ends with what it has found. */
 static enum ff_rc look(struct queue_walk *w, struct branch *b) {
   int64_t free_at = 0;
   if (b->known) return FF_OK;
@@ -284,10 +288,13 @@ static enum ff_rc look(struct queue_walk *w, struct branch *b) {
   if (b->closed) return FF_OK;
   if (b->row && part_is_limit(queue_name(b->row))) TRY(ask(w, b->row, &free_at));
   if (free_at) return close_full(w, b, free_at);
-  if (b->scans && !b->unseen) TRY(next_unseen(w, b));
-  TRY(look_at_work(w, b));
-  TRY(look_at_seen(w, b));
-  TRY(look_at_unseen(w, b));
+  enum ff_rc rc = look_inside(w, b);
+  if (rc == FF_MISS && tx_hurried(w->tx))
+    w->cut = b->later = true;
+  else
+    TRY(rc);
+  for (struct branch *in = b->seen; in; in = in->next)
+    if (in->row && in->best && in != b->best) rank_write(w, in);
   return b->best || !b->row ? FF_OK : close_idle(w, b);
 }
 

@@ -24,6 +24,7 @@ struct queue_walk {
                const struct execution *); /* asks for what judging and claiming it reads */
   void *user;
   struct branch *root;
+  uint32_t requirements;
   uint32_t looked; /* into so many queues */
   bool cut;        /* as many as it may: what it has found is written down, and the next claim goes on */
   struct share_place *shares;
