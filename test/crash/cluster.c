@@ -42,6 +42,8 @@ struct worker {
   pthread_t thread;
   uint32_t number, serial, count, capacity;
   struct told *told;
+  char last[600]; /* its last call and the answer; under the run's lock */
+  int64_t last_at;
 };
 
 struct run {
@@ -49,6 +51,7 @@ struct run {
   char prefix[16], url[300];
   struct ff_engine *engines[ENGINES];
   struct worker workers[HANDS];
+  pthread_mutex_t lock;
   atomic_bool stop, broken;
   atomic_uint completed, noticed; /* noticed: losses that the stores logged */
   int64_t alone_from, alone_until; /* when the primary that died answered and had no replica */
@@ -73,8 +76,18 @@ static bool is_unanswered(enum ff_rc rc, const struct ff_error *e) {
          (rc != FF_OK && e->code == FF_CODE_retry_exhausted);
 }
 
+static void note_answer(struct worker *w, const char *call, enum ff_rc rc,
+                        const struct ff_error *e) {
+  pthread_mutex_lock(&w->run->lock);
+  snprintf(w->last, sizeof w->last, "%s: %s %.500s", call, rc ? ff_code_name(e->code) : "ok",
+           rc ? e->detail : "");
+  w->last_at = clock_monotonic_us();
+  pthread_mutex_unlock(&w->run->lock);
+}
+
 /* Without an answer the same is asked again, and must do no harm (P7). */
-static bool again(struct worker *w, enum ff_rc rc, const struct ff_error *e) {
+static bool again(struct worker *w, const char *call, enum ff_rc rc, const struct ff_error *e) {
+  note_answer(w, call, rc, e);
   if (!is_unanswered(rc, e)) return false;
   usleep(10000);
   return !atomic_load(&w->run->stop);
@@ -97,7 +110,7 @@ static void submit(struct worker *w) {
   args.idempotency_key = ff_text(key);
   args.input_payload = (struct ff_bytes){key, strlen(key)};
   do rc = ff_submit(w->engine, &args, &result, &error);
-  while (again(w, rc, &error));
+  while (again(w, "submit", rc, &error));
   if (rc != FF_OK) {
     must_not_be(w, "submit", &error);
     return;
@@ -114,7 +127,7 @@ static void complete(struct worker *w, const struct ff_task *task) {
   args.handle = task->handle;
   args.result_payload = (struct ff_bytes){task->lease_id.text, strlen(task->lease_id.text)};
   do rc = ff_complete(w->engine, &args, &result, &error);
-  while (again(w, rc, &error));
+  while (again(w, "complete", rc, &error));
   if (rc == FF_OK) {
     tell(w, COMPLETED, task->execution_id.text, task->lease_id.text);
     atomic_fetch_add(&w->run->completed, 1);
@@ -141,7 +154,7 @@ static void claim(struct worker *w) {
   args.max_wait_ms = 100;
   args.request_id = ff_text(request);
   do rc = ff_claim_task(w->engine, &args, &result, &error);
-  while (again(w, rc, &error));
+  while (again(w, "claim", rc, &error));
   if (rc != FF_OK) {
     must_not_be(w, "claim", &error);
     return;
@@ -230,12 +243,11 @@ static bool is_served(struct run *r) {
   return true;
 }
 
-/* Back from the dead, a node follows the one that has taken its place. */
-static bool returns(struct run *r, uint32_t dead) {
+/* Back from the dead, a node follows the one that has taken its place, and is its heir in a later round. */
+static bool returns(struct run *r, uint32_t dead, uint32_t heir) {
   int64_t until = clock_monotonic_us() + PATIENCE_MS * 1000;
   if (!server_restart(&r->server, dead)) return wrong("a node does not start again");
-  uint32_t heir = cluster_owner(&r->server, r->prefix);
-  while (cluster_replica(&r->server, heir) == SERVER_NODES) {
+  while (cluster_replica(&r->server, heir) != dead) {
     if (clock_monotonic_us() > until) return wrong("a node does not join again");
     usleep(50000);
   }
@@ -255,8 +267,8 @@ static bool primary_dies(struct run *r) {
   server_signal(s, dying, SIGKILL);
   r->alone_until = clock_monotonic_us() + TAKE_OVER_MS * 1000 / 2; /* its last answers are read */
   server_signal(s, heir, SIGCONT);
-  return ok && is_served(r) && goes_on(r, "a replica had taken over") && returns(r, dying) &&
-         goes_on(r, "the dead node was back");
+  return ok && is_served(r) && goes_on(r, "a replica had taken over") &&
+         returns(r, dying, heir) && goes_on(r, "the dead node was back");
 }
 
 /* ---- what they were told, and what is stored ---- */
@@ -317,10 +329,21 @@ static bool fits(struct run *r) {
   return ok;
 }
 
+/* Whether the engines or the cluster stood still. */
+static void explain(struct run *r) {
+  pthread_mutex_lock(&r->lock);
+  for (const struct worker *w = r->workers; w < r->workers + HANDS && w->run; w++)
+    printf("engine %u, hand %u, %.1f s ago: %s\n", w->number % ENGINES, w->number,
+           (double)(clock_monotonic_us() - w->last_at) / 1e6, w->last);
+  pthread_mutex_unlock(&r->lock);
+  cluster_show(&r->server, r->prefix);
+}
+
 static bool round_of(struct run *r, uint32_t round) {
   int64_t begun = clock_monotonic_us();
   snprintf(r->prefix, sizeof r->prefix, "load%u", round);
   bool ok = start(r) && goes_on(r, "the start") && slot_moves(r) && primary_dies(r);
+  if (!ok) explain(r);
   stop(r);
   ok = ok && fits(r);
   for (uint32_t i = 0; i < HANDS; i++) free(r->workers[i].told);
@@ -341,7 +364,7 @@ int main(int argc, char **argv) {
   if (!server_start(&server, SERVER_CLUSTER)) return fprintf(stderr, "%s\n", server.reason), 1;
   bool ok = true;
   for (uint32_t i = 1; i <= rounds && ok; i++) {
-    struct run r = {.server = server};
+    struct run r = {.server = server, .lock = PTHREAD_MUTEX_INITIALIZER};
     ok = round_of(&r, i);
     server = r.server; /* the processes are others now */
   }

@@ -81,10 +81,54 @@ uint32_t cluster_other_primary(const struct server *s, uint32_t node) {
   return other;
 }
 
+static bool says(const struct server *s, uint32_t node, const char *part) {
+  redisContext *c = cluster_dial(s, node);
+  if (!c) return false;
+  redisReply *r = checked(c, redisCommand(c, "INFO replication"), "INFO");
+  bool found = strstr(r->str, part) != NULL;
+  freeReplyObject(r);
+  redisFree(c);
+  return found;
+}
+
 uint32_t cluster_replica(const struct server *s, uint32_t primary) {
   uint32_t replica = 0;
   while (replica < SERVER_NODES && followed_port(s, replica) != s->port[primary]) replica++;
-  return replica;
+  bool synced = replica < SERVER_NODES && says(s, replica, "master_link_status:up") &&
+                says(s, primary, "state=online");
+  return synced ? replica : SERVER_NODES;
+}
+
+/* ---- for a test that gives up ---- */
+
+#define LOG_BYTES 20000L
+
+static void show_answer(redisReply *r) {
+  printf("%s\n", !r ? "no answer" : r->str ? r->str : "served");
+  freeReplyObject(r);
+}
+
+static void show_log(const struct server *s) {
+  char path[600], line[1024];
+  snprintf(path, sizeof path, "%s/log", s->directory);
+  FILE *log = fopen(path, "r");
+  if (!log) return;
+  (void)fseek(log, -LOG_BYTES, SEEK_END); /* a shorter one is shown whole */
+  while (fgets(line, sizeof line, log)) fputs(line, stdout);
+  fclose(log);
+}
+
+void cluster_show(const struct server *s, const char *prefix) {
+  for (uint32_t i = 0; i < SERVER_NODES; i++) {
+    redisContext *c = s->pid[i] ? cluster_dial(s, i) : NULL;
+    printf("node %u, port %u, process %d, asked for slot %u: ", i, s->port[i], (int)s->pid[i],
+           cluster_slot(prefix));
+    show_answer(c ? redisCommand(c, "EXISTS {%s}/schema {%s}/absent", prefix, prefix) : NULL);
+    if (c) show_answer(redisCommand(c, "CLUSTER NODES"));
+    redisFree(c);
+  }
+  show_log(s);
+  fflush(stdout);
 }
 
 /* ---- moving a slot ---- */

@@ -19,8 +19,11 @@ uint32_t cluster_slot(const char *prefix);
 uint32_t cluster_owner(const struct server *s, const char *prefix);
 /* A primary that is not this node. */
 uint32_t cluster_other_primary(const struct server *s, uint32_t node);
-/* The replica of a primary; SERVER_NODES when it has none. */
+/* The replica of a primary, once its first sync is over; else SERVER_NODES. Until then it does not take over, and is
+ * not told how the move of a slot goes on: one that began before its snapshot never ends there. */
 uint32_t cluster_replica(const struct server *s, uint32_t primary);
+/* Prints what each node answers to the deployment and knows of the others, and the end of their log. */
+void cluster_show(const struct server *s, const char *prefix);
 /* Moves the deployment's slot from the node that serves it, so many keys at once, with a pause behind each
  * lot, so that callers meet every state in between. */
 #define CLUSTER_KEYS_MAX 200u

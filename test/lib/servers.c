@@ -221,7 +221,7 @@ static bool start_valkey(struct server *s, uint32_t node) {
                       "--appendfsync", "always", "--requirepass", s->password,
                       "--masterauth", s->password};
   static char *const cluster[] = {"--cluster-enabled", "yes", "--cluster-node-timeout", "2000",
-                                  "--cluster-port"};
+                                  "--repl-diskless-sync-delay", "0", "--cluster-port"};
   size_t n = 0;
   while (argv[n]) n++;
   if (s->kind == SERVER_CLUSTER) {
