@@ -67,6 +67,24 @@ static void redirections_name_the_node(void **state) {
   place_close(&p);
 }
 
+/* The node that was known lets everybody in and serves the slot no longer, like a primary that has come back as a
+ * replica. No old connection is left to be redirected. */
+static void new_connections_are_redirected(void **state) {
+  (void)state;
+  struct place p;
+  char url[256];
+  url_on(0, "anew", "", url, sizeof url);
+  place_open(&p, url, NULL);
+  insert_one(&p, 1);
+  uint32_t from = cluster_owner(&server, "anew");
+  cluster_move(&server, "anew", cluster_other_primary(&server, from), 100);
+  redisContext *c = cluster_dial(&server, from);
+  cluster_command(c, "CLIENT KILL TYPE normal");
+  redisFree(c);
+  assert_true(is_there(&p, numbered(1)));
+  place_close(&p);
+}
+
 /* ---- load: one row that counts ---- */
 
 struct load {
@@ -203,6 +221,27 @@ static void a_slot_begins_to_move_between_two_writers(void **state) {
   place_close(&p);
 }
 
+static void a_move_that_is_left_open_is_named(void **state) {
+  (void)state;
+  struct place p;
+  const void *record;
+  char url[256], target[64];
+  url_on(0, "open", "", url, sizeof url);
+  place_open(&p, url, NULL);
+  uint32_t from = cluster_owner(&server, "open"), slot = cluster_slot("open");
+  redisContext *a = cluster_dial(&server, from),
+               *b = cluster_dial(&server, cluster_other_primary(&server, from));
+  cluster_node_id(b, target);
+  cluster_command(a, "CLUSTER SETSLOT %u MIGRATING %s", slot, target);
+  assert_int_equal(load(p.reader, numbered(1), &record), FF_TRANSPORT);
+  assert_non_null(strstr(error.detail, "--cluster fix"));
+  cluster_command(a, "CLUSTER SETSLOT %u STABLE", slot);
+  insert_one(&p, 1);
+  redisFree(a);
+  redisFree(b);
+  place_close(&p);
+}
+
 /* ---- a primary dies ---- */
 
 static void a_primary_dies_under_load(void **state) {
@@ -228,8 +267,10 @@ int main(int argc, char **argv) {
       cmocka_unit_test(any_node_will_do),
       cmocka_unit_test(the_documented_rights_are_enough),
       cmocka_unit_test(redirections_name_the_node),
+      cmocka_unit_test(new_connections_are_redirected),
       cmocka_unit_test(a_slot_moves_under_load),
       cmocka_unit_test(a_slot_begins_to_move_between_two_writers),
+      cmocka_unit_test(a_move_that_is_left_open_is_named),
       cmocka_unit_test(a_primary_dies_under_load),
   };
   arena_init(&arena);

@@ -5,6 +5,8 @@
  */
 #include "store/valkey/connection.h"
 
+#define MOVING "the slot is being moved; valkey-cli --cluster fix ends a move that was left open"
+
 static const struct {
   const char *begin;
   enum ff_code code;
@@ -32,6 +34,8 @@ static const struct {
     {"WRONGTYPE", FF_CODE_corruption, "a key with our prefix is somebody else's"},
     {"ERR max number of clients", FF_CODE_transport, "raise maxclients"},
     {"CLUSTERDOWN", FF_CODE_transport, "the cluster does not serve this slot"},
+    {"TRYAGAIN", FF_CODE_transport, MOVING},
+    {"ASK ", FF_CODE_transport, MOVING},
 };
 
 enum ff_rc valkey_error(const struct valkey_store *s, const struct valkey_reply *r,

@@ -134,18 +134,42 @@ bool valkey_route_redirected(struct valkey_store *s, const struct valkey_reply *
          valkey_error_is(r, "CLUSTERDOWN");
 }
 
-/* In a cluster the node may have gone: others know who has its place. */
+/* A node lets everybody in, whoever serves the slot; only a command with a key is redirected. Other refusals are left
+ * to the calls, which wait for a slot that moves. */
+static enum ff_rc check_node(struct valkey_store *s, struct valkey_wire *w, bool *moved,
+                             struct ff_error *e) {
+  struct buffer request;
+  struct arena arena;
+  const struct valkey_reply *r = NULL;
+  buffer_init(&request);
+  arena_init(&arena);
+  valkey_command(&request, "GET", s->names.fixed[VALKEY_MARK].ptr, NULL);
+  enum ff_rc rc = valkey_ask(s, w, &request, &arena, &r, 1, "connect", e);
+  *moved = r && valkey_error_is(r, "MOVED ");
+  if (*moved) follow(s, r->text.ptr);
+  else if (r) rc = FF_OK;
+  buffer_fini(&request);
+  arena_fini(&arena);
+  return rc;
+}
+
+/* In a cluster the node may have gone, or have lost the slot: others know who has its place. */
 enum ff_rc valkey_connect(struct valkey_store *s, struct valkey_wire **out, struct ff_error *e) {
   struct valkey_node node = {.port = s->target.port};
   *out = NULL;
   memcpy(node.host, s->target.host, sizeof node.host);
   if (!s->cluster) return valkey_connect_to(s, &node, out, e);
   enum ff_rc rc = FF_OK;
-  for (int i = 0; i < 2; i++) {
+  for (int tries = 2, i = 0; i < tries; i++) {
+    bool moved = false;
     rc = valkey_route_find(s, &node, e);
     if (!rc) rc = valkey_connect_to(s, &node, out, e);
+    if (!rc) rc = check_node(s, *out, &moved, e);
     if (!rc) return FF_OK;
-    route_lost(s);
+    valkey_wire_close(*out);
+    *out = NULL;
+    if (moved) tries = 3; /* who was asked may not have heard the news yet */
+    else route_lost(s);
   }
   return rc;
 }
