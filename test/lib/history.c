@@ -64,7 +64,32 @@ static const struct draw *roll_signal(struct history *h) {
   return &t->draws[i];
 }
 
+/* Some operations succeed only at the end of several others, which chance alone hardly ever puts in a row. */
+static const struct sequel {
+  enum op_id after, next;
+  uint32_t percent;
+} sequels[] = {{OP_create_flow, OP_add_execution_to_flow, 70},
+               {OP_add_execution_to_flow, OP_add_execution_to_flow, 45},
+               {OP_add_execution_to_flow, OP_stage_dependency_edge, 80},
+               {OP_stage_dependency_edge, OP_apply_dependency_to_child, 70},
+               {OP_apply_dependency_to_child, OP_resolve_dependency, 50},
+               {OP_delay, OP_issue_claim_grant, 40},
+               {OP_resume_execution, OP_issue_claim_grant, 70},
+               {OP_issue_claim_grant, OP_claim_resumed_execution, 25},
+               {OP_issue_claim_grant, OP_claim_from_resume_grant, 25},
+               {OP_put_schedule, OP_run_schedule, 10},
+               {OP_put_schedule, OP_backfill_schedule, 10},
+               {OP_create_quota_policy, OP_update_quota_policy, 10}};
+
+void history_choose_sequel(struct history *h, enum op_id op) {
+  for (size_t i = 0; i < ARRAY_LEN(sequels) && !h->sequel; i++)
+    if (sequels[i].after == op && chance(h, sequels[i].percent)) h->sequel = &sequels[i];
+}
+
 static const struct draw *roll(struct history *h) {
+  const struct sequel *sequel = h->sequel;
+  h->sequel = NULL;
+  if (sequel) return find_draw(sequel->next);
   if (h->options.signals && dice(h, 2)) return roll_signal(h);
   uint32_t n = dice(h, h->total_weight), i = 0;
   const struct draw *d = draw_at(i);

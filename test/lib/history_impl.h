@@ -84,6 +84,7 @@ struct history {
   uint32_t staged_count;             /* ever */
   struct history_call *recent[REPEATS];
   uint32_t total_weight;
+  const struct sequel *sequel; /* of the call that succeeded last, until the next is drawn */
 };
 
 struct history_worker {
@@ -91,6 +92,9 @@ struct history_worker {
   struct ff_strs capabilities;
 };
 extern const struct history_worker history_workers[HISTORY_WORKERS];
+
+/* The call succeeded: the next one may be what naturally follows it. */
+void history_choose_sequel(struct history *, enum op_id);
 
 enum draw_kind { DRAW_ANY, DRAW_READ /* never writes */, DRAW_LEASE /* needs a handle */ };
 /* Fills the arguments of one operation; `args` is zeroed but for its size. */

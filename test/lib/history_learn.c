@@ -269,6 +269,7 @@ static void learn_graph(struct history *h, const struct ff_create_flow_graph_arg
 
 void history_learn(struct history *h, const struct history_call *call, const void *result) {
   if (!result) return;
+  history_choose_sequel(h, call->op);
   learn_claim(h, call, result);
   learn_many(h, call, result);
   learn_release(h, call, result);
