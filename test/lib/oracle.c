@@ -109,7 +109,9 @@ static bool names_current(struct oracle *o, struct model *m, const struct event 
   return true;
 }
 
-void oracle_awake(struct oracle *o, int64_t awake_from) { o->awake_from = awake_from; }
+void oracle_awake(struct oracle *o, int64_t awake_from) {
+  if (awake_from > o->awake_from) o->awake_from = awake_from;
+}
 
 static int64_t lease_end(const struct oracle *o, const struct model *m) {
   int64_t third_ms = (m->expires_at - m->seen.lease_last_renewed_at) / 3;
@@ -125,8 +127,10 @@ static bool holder_lives(struct oracle *o, struct model *m, const struct event *
   MUST(o, m, m->lease == LEASE_HELD, "%s without a live lease", what);
   MUST(o, m, v->at < lease_end(o, m), "%s decided at %lld, the lease ended at %lld", what,
        (long long)v->at, (long long)m->expires_at);
-  MUST(o, m, o->now < lease_end(o, m), "%s applied at %lld, the lease ended at %lld", what,
-       (long long)o->now, (long long)m->expires_at);
+  bool shortened_with_it = m->renewal_applied_at == o->now && o->now < m->expired_before;
+  MUST(o, m, o->now < lease_end(o, m) || shortened_with_it,
+       "%s applied at %lld, the lease ended at %lld", what, (long long)o->now,
+       (long long)m->expires_at);
   return true;
 }
 
@@ -160,6 +164,7 @@ static bool take_lease(struct oracle *o, struct model *m, const struct event *v,
   copy_text(f->instance, sizeof f->instance, v->worker_instance_id);
   m->epoch = v->lease_epoch;
   m->lease = LEASE_HELD;
+  m->renewal_applied_at = 0;
   m->expires_at = v->expires_at; /* a reclaim's event does not say: taken from the record */
   m->lease_unknown = v->expires_at == 0;
   if (m->lease_unknown) m->expires_at = INT64_MAX;
@@ -170,6 +175,8 @@ static bool renew_lease(struct oracle *o, struct model *m, const struct event *v
   if (!names_current(o, m, v) || !holder_lives(o, m, v, "renewed")) return false;
   struct fact *f = fact_of(m, m->epoch);
   f->renewed_until[f->renewals++ % ARRAY_LEN(f->renewed_until)] = v->expires_at;
+  if (m->renewal_applied_at != o->now) m->expired_before = lease_end(o, m);
+  m->renewal_applied_at = o->now;
   f->expires_at = m->expires_at = v->expires_at;
   m->lease_unknown = false;
   return true;

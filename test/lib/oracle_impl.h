@@ -48,6 +48,7 @@ struct model {
   uint8_t receipt; /* enum ff_receipt_op: the latest release, whose repeat must succeed (L-40) */
   uint64_t receipt_epoch;
   int64_t expires_at;
+  int64_t renewal_applied_at, expired_before; /* a commit rests on the lease that it has found */
   uint32_t attempts, retries, reclaims, replays, auto_reclaims, priority_changes;
   struct fact *facts; /* facts[epoch - 1] */
   uint32_t fact_count, fact_capacity;

@@ -50,6 +50,7 @@ bool sim_fail(struct simulation *s, const char *format, ...) {
 
 bool sim_follow(struct simulation *s) {
   if (s->stopped) return false;
+  sim_tell_waking(s);
   return oracle_follow(s->oracle) ? true : sim_fail(s, NULL);
 }
 

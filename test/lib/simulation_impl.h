@@ -94,6 +94,8 @@ void weather_change(struct simulation *);
 bool sim_set_clock(struct simulation *);
 /* All machines sleep: leases run out, and none may be judged before its owner could renew it. */
 bool sim_stand_still(struct simulation *);
+/* An engine finds that it stood still when it next reads the time, and counts from there: the oracle must, too. */
+void sim_tell_waking(struct simulation *);
 
 /* ---- simulation_clients.c ---- */
 /* Sends what a client has to send, or draws it something new; false when nobody has anything to do.

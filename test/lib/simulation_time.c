@@ -85,6 +85,12 @@ static const struct execution *find(const struct simulation *s, struct exec_id i
   return x;
 }
 
+void sim_tell_waking(struct simulation *s) {
+  for (uint32_t i = 0; i < s->rival_count; i++)
+    if (s->rivals[i].engine)
+      oracle_awake(s->oracle, atomic_load(&engine_store(s->rivals[i].engine)->time.awake_from));
+}
+
 bool sim_stand_still(struct simulation *s) {
   struct sleeper sleepers[SLEEPERS];
   int64_t sleep_ms = 8000 + sim_dice(s, 50000);
