@@ -199,9 +199,10 @@ def test_threads_are_used_again(tmp_path: Path, monkeypatch: pytest.MonkeyPatch)
         return threading.get_ident(), before
 
     with app.worker(threads=1):
-        (first, _), (second, before) = whose.run("ann"), whose.run("bob")
-    assert (first, before) == (second, "nobody")
-    assert dropped[0] == first
+        threads, users = zip(*(whose.run(f"user {n}") for n in range(20)), strict=True)
+    assert len(set(threads)) <= 10  # a result may be there before its thread is idle
+    assert set(users) == {"nobody"}
+    assert threads[0] in dropped
 
 
 def test_two_times_ctrl_c(start: Start) -> None:
