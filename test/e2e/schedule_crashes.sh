@@ -3,7 +3,8 @@
 . "$(dirname "$0")/lib.inc"
 FF_URL=sqlite:crash.db
 export FF_URL
-expect 0 schedule put tick 'every 1s' tick --lane ticks --missed all
+# A run that is killed with its worker stays open for seconds: the default overlap would rightly skip the times meanwhile.
+expect 0 schedule put tick 'every 1s' tick --lane ticks --missed all --overlap allow
 
 # the runs of a schedule, as their times
 read_times() {

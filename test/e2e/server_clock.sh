@@ -6,10 +6,11 @@ command -v cc >/dev/null || exit 77
 cc -shared -fPIC -o clock.so "$SOURCE_DIR/test/released/clock.c" -ldl || exit 77
 chmod 711 "$work" # PostgreSQL runs as another user than root
 CLOCK=$work/clock
-port=$(python3 -c 'import socket; s = socket.socket(); s.bind(("127.0.0.1", 0)); print(s.getsockname()[1])')
+free_port() { python3 -c 'import socket; s = socket.socket(); s.bind(("127.0.0.1", 0)); print(s.getsockname()[1])'; }
 there() { [ -e "$1" ]; }
 
 start_valkey() {
+  port=$(free_port)
   CLOCK=$CLOCK LD_PRELOAD=$work/clock.so valkey-server --port "$port" --bind 127.0.0.1 --save '' --appendonly yes \
     --appendfsync always --dir "$work" >server.log 2>&1 &
   ids="$ids $!"
@@ -23,6 +24,7 @@ start_postgres() {
     as='setpriv --reuid postgres --regid postgres --clear-groups'
   fi
   (cd / && $as "$1/initdb" -D "$work/data/d" -U app --auth=trust --locale=C --encoding=UTF8 --no-sync) >server.log 2>&1 || return 1
+  port=$(free_port)
   (cd / && CLOCK=$CLOCK LD_PRELOAD=$work/clock.so exec $as "$1/postgres" -D "$work/data/d" -k "$work/data" -p "$port" \
     -c listen_addresses=127.0.0.1) >>server.log 2>&1 &
   ids="$ids $!"
@@ -72,7 +74,6 @@ if command -v valkey-server >/dev/null; then
   start_valkey || fail "no Valkey: $(cat server.log)"
   waits "valkey://127.0.0.1:$port"
   some=1
-  port=$((port + 1))
 fi
 initdb=$(command -v initdb || find /usr/lib/postgresql -name initdb 2>/dev/null | sort -V | tail -n 1)
 if [ -n "$initdb" ]; then
