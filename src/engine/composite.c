@@ -58,15 +58,14 @@ static struct request *refuse_create(struct engine *e, struct call *call, enum o
 }
 
 static enum ff_rc build_create(struct engine *e, struct call *call, struct ff_error *error) {
-  struct ff_str lane;
-  if (op_create_needs(call->op, call->args, &call->arena, &lane, error) != FF_OK) {
-    call_reserve(call, 1);
+  struct ff_str lane = op_create_lane(call->op, call->args);
+  bool known = lane_known(e, lane);
+  call_reserve(call, known ? 1 : 2);
+  if (!known && op_create_needs(call->op, call->args, &call->arena, &lane, error) != FF_OK) {
     const struct request *refused = refuse_create(e, call, call->op, call->args);
     if (error) *error = refused->error;
     return refused->rc;
   }
-  bool known = lane_known(e, lane);
-  call_reserve(call, known ? 1 : 2);
   if (!known) TRY(add_registration(e, call, call->op, call->args, error));
   struct request *r = call_request(e, call, call->op, call->args);
   if (call->request_count > 1) r->needs = &call->requests[0];
@@ -244,10 +243,10 @@ struct request *call_add_create(struct engine *e, struct creates *c,
   enum op_id op = named ? OP_create_execution : OP_submit;
   const void *args = named ? (const void *)item : submit_of_item(&call->arena, item);
   struct ff_error refused = {.retry_after_ms = -1};
-  struct ff_str lane;
-  if (op_create_needs(op, args, &call->arena, &lane, &refused) != FF_OK)
-    return refuse_create(e, call, op, args);
+  struct ff_str lane = op_create_lane(op, args);
   bool same = text_present(c->lane) && text_equal(c->lane, lane);
+  if (!same && op_create_needs(op, args, &call->arena, &lane, &refused) != FF_OK)
+    return refuse_create(e, call, op, args);
   if (add_create(e, call, op, args, !same, &c->registration)) c->lane = lane;
   return &call->requests[call->request_count - 1];
 }
