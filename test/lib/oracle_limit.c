@@ -103,7 +103,6 @@ static bool share_is_kept(struct oracle *o, const struct world *w, const struct 
 
 /* LI-9: it is exhausted, or has said that it has room again. */
 static bool budget_will_open(struct oracle *o, const struct world *w, struct ff_str closed_by) {
-  const struct budget_dimension *ignored;
   struct budget_dimensions d;
   struct uuid id;
   INVARIANT(uuid_parse(text_of(closed_by.ptr + 1, closed_by.len - 1), &id));
@@ -111,7 +110,7 @@ static bool budget_will_open(struct oracle *o, const struct world *w, struct ff_
     const struct budget *b = w->budgets.records[i];
     if (!uuid_equal(b->budget_id, id)) continue;
     INVARIANT(budget_decode(b, &o->arena, &d, NULL) == FF_OK);
-    return b->unblock_at || budget_is_exhausted(b, &d, &ignored);
+    return b->unblock_at || budget_stops(b, &d);
   }
   return false;
 }

@@ -27,9 +27,8 @@ enum ff_rc queue_budget_close(struct queue_walk *w, struct uuid budget_id) {
 }
 
 static bool is_exhausted(struct tx *tx, const struct budget *b) {
-  const struct budget_dimension *ignored;
   struct budget_dimensions d;
-  return budget_decode(b, tx_arena(tx), &d, NULL) == FF_OK && budget_is_exhausted(b, &d, &ignored);
+  return budget_decode(b, tx_arena(tx), &d, NULL) == FF_OK && budget_stops(b, &d);
 }
 
 enum ff_rc queue_budget_open(struct tx *tx, const struct budget *b, bool *more) {
