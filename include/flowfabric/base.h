@@ -75,7 +75,7 @@ struct ff_id {
   char text[FF_ID_MAX];
 };
 
-/* What a call answers. 0 is success; everything else is an error whose details are in struct
+/* The return code of a call. 0 is success; everything else is an error whose details are in struct
  * ff_error. The values are the error families of ER-1 and never change. */
 enum ff_rc {
   FF_OK = 0,
@@ -98,7 +98,7 @@ enum ff_rc {
 #ifdef __cplusplus
 }
 
-/* What FF_ARGS and the INIT macros are in C++: all members zero but the first, the size. */
+/* The C++ form of FF_ARGS and the INIT macros: all members zero but the first, the size. */
 #if defined(__GNUC__)
 #pragma GCC diagnostic push
 #pragma GCC diagnostic ignored "-Wmissing-field-initializers"

@@ -4,7 +4,7 @@
  *
  * A budget stops new claims of the executions bound to it (policy.budget_ids) while it is exhausted:
  * marked so by a hard breach, or with some dimension at its hard limit (BU-82). Running work goes
- * on; whoever charges learns of a breach from the answer. Amounts and limits are 0 to 2^63-1; sums
+ * on; the answer to a charge tells of a breach. Amounts and limits are 0 to 2^63-1; sums
  * stop there (BU-4). A dimension's name is 1 to 128 bytes without control characters, case-sensitive
  * (BU-3); at most 64 in one call (BU-5: invalid_input `too_many_dimensions: limit=64, got=N`) and
  * 256 tracked by one budget. Budget ids are uuids the client chooses, not nil.
@@ -37,7 +37,7 @@ struct ff_budget_amounts {
 };
 
 /* Defines a budget (BU-10 … BU-13). outcome: created, already_satisfied (the first definition stays).
- * What was charged before counts. The texts are at most 256 bytes and returned as they are; the
+ * Charges made before the definition count. The texts are at most 256 bytes and returned as they are; the
  * engine acts on three words of on_hard_limit (BU-83): `reject`, also by default: a charge that would
  * breach is refused; `block`: it is recorded all the same; `cancel_flow`: likewise. A budget of
  * scope_type `flow` and scope_id a flow id binds all members of that flow (BU-81). Errors:
@@ -149,7 +149,7 @@ struct ff_list_budgets_result {
 };
 FF_OPERATION(list_budgets);
 
-/* What admission looks at (BU-71 … BU-73): limits has the keys `hard:NAME` and `soft:NAME`, usage the
+/* The figures that admission looks at (BU-71 … BU-73): limits has the keys `hard:NAME` and `soft:NAME`, usage the
  * dimensions with a hard limit above 0; values in decimal digits. An unknown budget gives empty
  * maps. */
 struct ff_read_budget_usage_and_limits_args {
@@ -206,8 +206,8 @@ struct ff_report_usage_admin_result {
 };
 FF_OPERATION(report_usage_admin);
 
-/* The same for an execution, which need not exist (BU-40 … BU-42): what is recorded can be given back
- * by release_budget. idempotency_key is a dedup_key. */
+/* The same for an execution, which need not exist (BU-40 … BU-42): release_budget can give
+ * the recorded amounts back. idempotency_key is a dedup_key. */
 struct ff_record_spend_args {
   uint32_t size;
   struct ff_str budget_id, execution_id;
@@ -222,9 +222,9 @@ struct ff_record_spend_result {
 };
 FF_OPERATION(record_spend);
 
-/* What an execution has used, by budget: what its workers have reported and what was spent for it, less what was
- * given back. scope_type and scope_id are those of the budget, absent when nobody has defined it. At most 256. Errors:
- * invalid_input. */
+/* The usage of an execution, by budget: the amounts that its workers have reported or that were spent for it, less
+ * those given back. scope_type and scope_id are those of the budget, absent when nobody has defined it. At most 256.
+ * Errors: invalid_input. */
 struct ff_spend {
   struct ff_id budget_id;
   struct ff_str scope_type, scope_id;

@@ -2,8 +2,8 @@
  * Work by the calendar: which times an expression names (`30 2 * * *`, `@daily`, `every 90s`), and schedules, which
  * start a run at each.
  *
- * A schedule is a record in the store. Whoever does due work there starts its runs: the run and the next time are one
- * commit, and the id of a run follows from schedule and time, so that there is one for each time, however many
+ * A schedule is a record in the store. Any process that does due work there starts its runs: the run and the next time
+ * are one commit, and the id of a run follows from schedule and time, so that there is one for each time, however many
  * processes look. Runs have the tags `schedule` (its name) and `scheduled_for` (the time, as 2027-03-28T01:00:00Z).
  */
 #ifndef FLOWFABRIC_CALENDAR_H
@@ -17,7 +17,7 @@ extern "C" {
 
 struct ff_calendar_time {
   int64_t at_ms;    /* since the Unix epoch */
-  int32_t offset_s; /* what clocks there show then is this much ahead of UTC */
+  int32_t offset_s; /* local time there is then this much ahead of UTC */
 };
 
 /* The first time behind `after_ms`.
@@ -28,8 +28,8 @@ struct ff_calendar_time {
  * counts from the epoch, so that it comes to the same times on every machine.
  *
  * The zone has a name of the IANA, as `Europe/Berlin`; absent is UTC. Where clocks are changed, an hour field other
- * than the bare `*` names hours that come once each: what a gap skips comes at its end (not when the gap is longer than
- * 3 hours), what clocks show twice comes the first time. Under `*` it comes whenever clocks show it.
+ * than the bare `*` names hours that come once each: a time that a gap skips comes at its end (not when the gap is
+ * longer than 3 hours), a time that clocks show twice comes the first time. Under `*` it comes whenever clocks show it.
  *
  * Errors: invalid_input (field `expression`: also when nothing comes within 8 years; `zone`; `after_ms` is 0 to the end
  * of the year 9999). Any thread; reads the system's file of the zone each time. */
@@ -39,12 +39,13 @@ FF_API FF_MUST_USE enum ff_rc ff_calendar_next(struct ff_str expression, struct 
 
 /* Makes the schedule of that name, or changes it. outcome: created, updated, already_set (it is just like this).
  *
- * Another expression or zone counts from this moment. What is absent is not kept: each call says all of it. A pause
- * goes on, and so does a run. `missed` says what becomes of times at which no process was there: the latest of them
- * runs, all do (the last 1,000, the oldest first, one behind the other), or none but what is found within a minute.
- * `overlap` says what becomes of a time while the run before it goes on: it is skipped, waits (one does, others are
- * skipped), runs beside it, or cancels it. With jitter_ms a run starts later by up to so much, which follows from
- * schedule and time. Jitter is cut to less than the shortest gap between two times; get_schedule shows what counts.
+ * Another expression or zone counts from this moment. Each call gives the whole schedule: an absent member does not
+ * keep its stored value. A pause goes on, and so does a run. `missed` says what becomes of times at which no process
+ * was there: the latest of them runs, all do (the last 1,000, the oldest first, one behind the other), or none but what
+ * is found within a minute. `overlap` says what becomes of a time while the run before it goes on: it is skipped, waits
+ * (one does, others are skipped), runs beside it, or cancels it. With jitter_ms a run starts later by up to so much,
+ * which follows from schedule and time. Jitter is cut to less than the shortest gap between two times; get_schedule
+ * shows what counts.
  *
  * Errors: invalid_input (the field that is wrong, and what it may be), invalid_policy_json, payload_too_large. */
 struct ff_put_schedule_args {

@@ -6,7 +6,7 @@
  * process gives the same engine (CP-9).
  *
  * Without memory for large arguments a call answers no_memory and has done nothing. Without memory for anything else,
- * answers included, the process stops with a message (abort): what was acknowledged is in the store.
+ * answers included, the process stops with a message (abort): all acknowledged changes are in the store.
  */
 #ifndef FLOWFABRIC_ENGINE_H
 #define FLOWFABRIC_ENGINE_H
@@ -53,10 +53,10 @@ struct ff_open_options {
   uint32_t max_stream_ops; /* read_stream and tail_stream at the same time, waiting ones included; 0 =
                               $FF_MAX_CONCURRENT_STREAM_OPS or 64; at most 1,000,000 */
   uint32_t cascade_steps;  /* members ended and edges resolved by one transaction at most, but for edges
-                              that decide nothing any more; what is left follows in others; 0 = 256;
+                              that decide nothing any more; the rest follows in others; 0 = 256;
                               16..4,096 */
   bool share; /* own the SQLite file and serve the other processes that open it, at <file>.sock */
-  const char *api_token; /* what a server is shown (http and https; borrowed for the call); NULL =
+  const char *api_token; /* the token sent to a server (http and https; borrowed for the call); NULL =
                             $FF_API_TOKEN, "" = none */
   bool upgrade; /* the word that a PostgreSQL or Valkey store in use may change although programs of earlier
                    versions have to stop then; without it such a change waits */
@@ -129,9 +129,9 @@ FF_API void ff_close(struct ff_engine *engine);
 FF_API FF_MUST_USE enum ff_rc ff_shutdown_prepare(struct ff_engine *engine, int64_t grace_ms,
                                                   struct ff_error *error);
 
-/* "memory", "sqlite" or "postgres"; of a remote engine the server's. No I/O, any thread (CP-1). */
+/* "memory", "sqlite" or "postgres"; a remote engine answers the server's. No I/O, any thread (CP-1). */
 FF_API const char *ff_backend_label(const struct ff_engine *engine);
-/* What the store states about durability, for example "fsync". No I/O. */
+/* The durability that the store states, for example "fsync". No I/O. */
 FF_API const char *ff_durability(const struct ff_engine *engine);
 /* Where a browser on this machine finds the console; "" without `console`, and for an engine of another process. */
 FF_API const char *ff_console_url(const struct ff_engine *engine);
@@ -154,13 +154,12 @@ FF_API void ff_clear(void *result);
  *   enum ff_rc ff_op(engine, const struct ff_op_args *args, struct ff_op_result *result, struct
  * ff_error *error); enum ff_rc ff_op_async(engine, args, done, user, error);
  *
- * args: initialise with FF_ARGS(op), or write FF_WITH(op, .member = value, …) in the call; what it
- * points to is borrowed for the call (blocking) or copied before return (async). result: overwritten;
- * on success release it with ff_clear; on error it is zeroed. The blocking form takes NULL when the
- * answer is not wanted. error may be NULL. Blocking form: blocks until the outcome is durable as far as
- * the store states; any thread. Async form: returns FF_OK once the call is taken; done is then called
- * exactly once, from another thread or a later call of this thread's, never inside ff_op_async;
- * done may move the result out, else it is cleared when done returns; done must not block.
+ * args: initialise with FF_ARGS(op), or write FF_WITH(op, .member = value, …) in the call; the memory that it points to
+ * is borrowed for the call (blocking) or copied before return (async). result: overwritten; on success release it with
+ * ff_clear; on error it is zeroed. The blocking form takes NULL when the answer is not wanted. error may be NULL.
+ * Blocking form: blocks until the outcome is durable as far as the store states; any thread. Async form: returns FF_OK
+ * once the call is taken; done is then called exactly once, from another thread or a later call of this thread's, never
+ * inside ff_op_async; done may move the result out, else it is cleared when done returns; done must not block.
  *
  * Beside the errors each operation names, all of them can answer: invalid_input (an argument
  * outside its limits; field names it), corruption (stored data does not parse), retry_exhausted
@@ -176,7 +175,7 @@ FF_API void ff_clear(void *result);
                    const struct ff_error *error),                                        \
       void *user, struct ff_error *error)
 
-/* What `size` of arguments says: how large the caller's structs are, the arguments in the low half, the
+/* The member `size` of arguments says how large the caller's structs are, the arguments in the low half, the
  * result in the high one. So both may grow at their end, and programs built before go on. */
 #define FF_SIZES(op) \
   ((uint32_t)(sizeof(struct ff_##op##_args) | sizeof(struct ff_##op##_result) << 16))
@@ -186,7 +185,7 @@ FF_API void ff_clear(void *result);
 #else
 #define FF_ARGS(op) \
   { .size = FF_SIZES(op) }
-/* Arguments where they are needed, in C; what is not named has its default:
+/* Arguments where they are needed, in C; members that are not named have their defaults:
  *   ff_submit(engine, FF_WITH(submit, .lane_id = lane, .priority = 5), &result, &error) */
 #define FF_WITH(...) FF_WITH_(__VA_ARGS__, )
 #define FF_WITH_(op, ...) \

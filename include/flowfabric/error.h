@@ -1,5 +1,5 @@
 /*
- * What went wrong: one caller-owned value, filled where the failure is known, never allocated.
+ * The details of a failure: one caller-owned value, filled where the failure is known, never allocated.
  */
 #ifndef FLOWFABRIC_ERROR_H
 #define FLOWFABRIC_ERROR_H
@@ -11,7 +11,7 @@
 extern "C" {
 #endif
 
-/* What a caller should do about an error (ER-5). */
+/* The class of an error tells a caller how to react (ER-5). */
 enum ff_error_class {
   FF_CLASS_TERMINAL = 1,      /* do not retry */
   FF_CLASS_RETRYABLE = 2,     /* retry, possibly later */

@@ -16,7 +16,7 @@
 extern "C" {
 #endif
 
-/* Whose events are wanted: every part that is present equals exactly, byte by byte, what the
+/* Selects the executions whose events are wanted: every part that is present equals exactly, byte by byte, what the
  * execution had when the event was committed. ptr NULL = absent; an empty text is a value
  * like any other. tag_key and tag_value only together. */
 struct ff_event_filter {
@@ -27,8 +27,8 @@ struct ff_event_filter {
 /*
  * All subscriptions take the same arguments:
  *
- *   cursor       of an earlier answer or event: goes on strictly behind it. Absent = from now on: what
- *                commits after the call began is delivered (SU-10). At most 16,384 bytes. Belongs to
+ *   cursor       of an earlier answer or event: goes on strictly behind it. Absent = from now on: events
+ *                committed after the call began come (SU-10). At most 16,384 bytes. Belongs to
  *                this deployment's store; another's is invalid_input (SU-13). It serves all
  *                subscriptions alike.
  *   from_start   without a cursor: from the oldest event that is kept
@@ -40,7 +40,7 @@ struct ff_event_filter {
  *
  *   next_cursor  behind everything that was looked at, also what the filter left out: the cursor of
  *                the next call. Each event has its own as well.
- *   dropped      retention has removed events between `cursor` and the first one here: what was
+ *   dropped      retention has removed events between `cursor` and the first one here: state
  *                derived from events must be read anew (SU-17). Does not end anything.
  *
  * No events = none came in time. Errors: invalid_input (cursor, from_start, filter, limit,
@@ -50,7 +50,7 @@ struct ff_event_filter {
  * no thread.
  */
 
-/* What became of leases. Kinds: acquired, renewed, expired, reclaimed, revoked. */
+/* An event in the history of a lease. Kinds: acquired, renewed, expired, reclaimed, revoked. */
 struct ff_lease_history_event {
   struct ff_bytes cursor; /* goes on behind this event */
   struct ff_id execution_id;

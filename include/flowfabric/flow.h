@@ -63,7 +63,7 @@ struct ff_stage_dependency_edge_args {
   struct ff_str dependency_kind;  /* absent = success_only, the only one */
   struct ff_str data_passing_ref; /* any text of at most 4,096 bytes: the upstream's result becomes the
                                      downstream's input when the edge is satisfied; absent = no.
-                                     Of several edges the last one counts: a handler that joins many results
+                                     The last such edge counts: a handler that joins many results
                                      reads them (list_edges, get_execution_result) */
   uint64_t expected_graph_revision;
 };
@@ -132,7 +132,7 @@ struct ff_resolve_dependency_result {
 };
 FF_OPERATION(resolve_dependency);
 
-/* What the dependencies of an execution say of it, and nothing else (FR-19): one that is delayed can
+/* Judges an execution by its dependencies and nothing else (FR-19): one that is delayed can
  * be eligible here. Errors: invalid_input. */
 struct ff_evaluate_flow_eligibility_args {
   uint32_t size;
@@ -160,9 +160,9 @@ FF_OPERATION(promote_blocked_to_eligible);
 
 /* ---------------------------------------------------------------- a whole graph */
 
-/* An execution of the graph. What is not said is as in ff_create_execution_args. */
+/* An execution of the graph. Members without a comment are as in ff_create_execution_args. */
 struct ff_graph_member {
-  struct ff_str name; /* 1..256 bytes, unlike all others: what edges name it by */
+  struct ff_str name; /* 1..256 bytes, unlike all others: edges name it by this */
   struct ff_str lane_id, execution_kind;
   struct ff_bytes input_payload;
   struct ff_str payload_encoding;

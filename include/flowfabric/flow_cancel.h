@@ -18,13 +18,13 @@ extern "C" {
 
 /* Cancels a flow. cancellation_policy: `flow_only` (members live on; `cancel_flow_only` means the same),
  * `cancel_pending` (what is not running: eligible, delayed, blocked, waiting for children, or running
- * under a lost lease; of a flow with owed members each is judged when its turn comes), `cancel_all`.
+ * under a lost lease; each owed member is judged when its turn comes), `cancel_all`.
  * On a cancelled flow a stronger policy escalates; an equal or weaker one changes nothing and answers
  * the stored policy. wait says how long to wait for owed members.
  * outcome: cancelled; cancellation_scheduled (members are owed, and nobody waited);
- * partially_cancelled (what is left cannot be cancelled: failed_member_execution_ids).
- * member_execution_ids: all members in id order, ended and purged ones included; of a call that
- * changed nothing the first 1,000. Errors: invalid_input (policy, wait, reason), flow_not_found,
+ * partially_cancelled (the remaining members cannot be cancelled: failed_member_execution_ids).
+ * member_execution_ids: all members in id order, ended and purged ones included; a call that
+ * changed nothing answers the first 1,000. Errors: invalid_input (policy, wait, reason), flow_not_found,
  * timeout (the flow is cancelled all the same). */
 struct ff_cancel_flow_args {
   uint32_t size;

@@ -12,7 +12,7 @@
 extern "C" {
 #endif
 
-/* What a member waits for: its inbound edges (FQ-1). */
+/* The inbound edges that a member waits for (FQ-1). */
 struct ff_edge_group {
   struct ff_id downstream_execution_id;
   uint8_t policy;       /* enum ff_edge_policy */
@@ -27,7 +27,7 @@ struct ff_edge_groups {
 };
 
 /* A flow with its groups, all of one moment (FQ-1 … FQ-4). outcome: ok, none. public_flow_state
- * is made from the counters and the states of the members that are alive; of a flow with more
+ * is made from the counters and the states of the members that are alive; in a flow with more
  * than 10,000 of these, the first 10,000 decide between open, running and blocked. Errors:
  * invalid_input, corruption (a stored record breaks its own rules: never a partial answer). */
 struct ff_flow {
@@ -84,9 +84,9 @@ struct ff_list_flows_result {
 };
 FF_OPERATION(list_flows);
 
-/* What is needed to draw a flow: its members and the edges between them. level: how long the longest way to a member is
+/* The members of a flow and the edges between them, for drawing it. level: how long the longest way to a member is
  * from one that waits for no other; each edge leads to a higher one. An edge names its ends by their places in
- * `members`. Of a member that has been purged only its id, its end and its level are known. more: there are more than
+ * `members`. A member that has been purged has only its id, its end and its level. more: there are more than
  * the 10,000 members here. outcome: ok, none. Errors: invalid_input. */
 struct ff_drawn_member {
   struct ff_id execution_id;

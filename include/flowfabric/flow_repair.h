@@ -1,5 +1,5 @@
 /*
- * What the engine does for flows by itself, as calls: for drivers of their own, and for looking
+ * The engine's own work on flows, as calls: for drivers of their own, and for looking
  * after it.
  *
  * All of it happens without anybody calling: the usual answer is that there was nothing to do.
@@ -15,7 +15,7 @@ extern "C" {
 
 /* Goes on with what the end of a member has left for later transactions, following the members that
  * are skipped by it, until nothing is left or 16 transactions were made (FR-17, FR-18). Takes a
- * completion event as it is; what counts is whose it is. resolved, cascaded_children: edges and
+ * completion event as it is; only its ids count. resolved, cascaded_children: edges and
  * members this very call has ended. synchronous: nothing is left. Errors: invalid_input. */
 struct ff_cascade_completion_args {
   uint32_t size;

@@ -21,7 +21,7 @@ struct ff_handle {
   uint8_t opaque[FF_HANDLE_OPAQUE_MAX];
 };
 
-/* Whose it is, for logs and traces: the execution's id, "" when it is no handle. Any thread. */
+/* The id of the handle's execution, for logs and traces; "" when it is no handle. Any thread. */
 FF_API void ff_handle_execution(const struct ff_handle *handle, struct ff_id *out);
 
 #ifdef __cplusplus

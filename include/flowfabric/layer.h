@@ -26,7 +26,7 @@ extern "C" {
 struct ff_layer_call {
   const struct ff_operation *operation; /* its name, class and arguments */
   const void *args;   /* struct ff_<operation>_args, in `before` only; NULL in `after` */
-  uint64_t mark;      /* the layer's own: what `before` leaves here, `after` finds */
+  uint64_t mark;      /* the layer's own: `after` finds the value that `before` leaves here */
   int64_t elapsed_us; /* since the layer's `before`; in `after` only */
 };
 
@@ -70,7 +70,7 @@ struct ff_rate_limit {
 };
 
 /* Y-2: refuses what comes faster, with rate_limit_exceeded and the time to wait; never blocks. classify
- * names the bucket of an operation; NULL = the operation's name is it. What has no bucket passes. So
+ * names the bucket of an operation; NULL = the operation's name is it. A call without a bucket passes. So
  * {NULL, 100} alone is one bucket for all calls. Copied; a worker of ff_runtime_new waits and tries
  * again. */
 FF_API struct ff_layer ff_layer_rate_limit(const struct ff_rate_limit *limits, size_t count,
@@ -87,7 +87,7 @@ FF_API struct ff_layer ff_layer_metrics(void (*sink)(void *user, const char *met
 /* Y-4: after `failures` (0 = 5) calls in a row that the store did not answer (transport, timeout),
  * refuses all for open_ms (0 = 30,000) with transport, `ff-sdk-layer: circuit open` and the time that is
  * left. Then one call is let through to try: when the store answers it, in whatever way, all pass again,
- * else none for open_ms more. Of other errors no notice is taken. */
+ * else none for open_ms more. Other errors are ignored. */
 FF_API struct ff_layer ff_layer_circuit_breaker(uint32_t failures, int64_t open_ms);
 
 #ifdef __cplusplus

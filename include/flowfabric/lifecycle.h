@@ -122,7 +122,7 @@ struct ff_resume_signals {
   size_t count;
 };
 
-/* What a claim hands to a worker. */
+/* The task that a claim hands to a worker. */
 struct ff_task {
   struct ff_id execution_id;
   struct ff_str lane_id;
@@ -176,8 +176,8 @@ struct ff_claim_task_args {
   struct ff_str worker_id, worker_instance_id;
   uint64_t lease_ttl_ms, max_wait_ms;
   struct ff_str request_id;
-  bool apart; /* the worker has nothing else to do, or each of its tasks has a process of its own: what dead workers had
-                 need not wait for one another (doc/policy.md) */
+  bool apart; /* the worker has nothing else to do, or each of its tasks has a process of its own: tasks that dead
+                 workers had need not wait for one another (doc/policy.md) */
   struct ff_strs kinds; /* up to 1,000: takes what was submitted for these without a lane, too (offer_by_kind) */
 };
 struct ff_claim_task_result {
@@ -188,8 +188,8 @@ struct ff_claim_task_result {
 };
 FF_OPERATION(claim_task);
 
-/* claim_task for up to `max` tasks at once: fewer when fewer are eligible, never an error for none. What
- * has to run alone comes alone; 16 MiB of payloads end a claim. max_wait_ms: for the first. outcome: claimed, none. */
+/* claim_task for up to `max` tasks at once: fewer when fewer are eligible, never an error for none. A task that has to
+ * run alone comes alone; 16 MiB of payloads end a claim. max_wait_ms: for the first. outcome: claimed, none. */
 struct ff_claim_tasks_args {
   uint32_t size;
   struct ff_strs lane_ids, capabilities;
@@ -208,7 +208,7 @@ struct ff_claim_tasks_result {
 };
 FF_OPERATION(claim_tasks);
 
-/* What the claims of one known execution answer. */
+/* The answer to a claim of one known execution. */
 struct ff_claimed {
   struct ff_id execution_id, lease_id;
   uint64_t lease_epoch;
@@ -695,7 +695,7 @@ struct ff_mark_lease_expired_if_due_result {
 };
 FF_OPERATION(mark_lease_expired_if_due);
 
-/* Returns a lease lost for the configured delay to the queue. What expired a second time waits
+/* Returns a lease lost for the configured delay to the queue. Work whose lease expired a second time waits
  * for a while more, which grows with each time, so that work that kills its workers and what they held
  * besides come back apart. outcome: reclaimed (reclaim_count), reclaim_cap_exceeded (the execution has
  * failed with the reason max_reclaims_exceeded), not_due, not_reclaimable (detail). */

@@ -1,8 +1,8 @@
 /*
  * Limits by name and shares: how much of one kind may run at once or start in a span of time, and whose turn it is.
  *
- * Work names up to four limits when it is submitted, as `openai` or, with a key, `tenant:acme`. What is defined for
- * `tenant` bounds all its keys together, what is defined for `tenant:*` each of them, and a definition of `tenant:acme`
+ * Work names up to four limits when it is submitted, as `openai` or, with a key, `tenant:acme`. A definition of
+ * `tenant` bounds all its keys together, one of `tenant:*` each of them, and a definition of `tenant:acme`
  * stands in place of that. A limit that nobody has defined bounds nothing. A claim takes a place of each limit or none;
  * work that finds one full waits without a cost to claims, and goes on as soon as there is room.
  *
@@ -38,7 +38,7 @@ struct ff_set_limit_result {
 };
 FF_OPERATION(set_limit);
 
-/* Removes a definition; what waits for it goes on. outcome: deleted, already_satisfied. Errors: invalid_input. */
+/* Removes a definition; work that waits for it goes on. outcome: deleted, already_satisfied. Errors: invalid_input. */
 struct ff_delete_limit_args {
   uint32_t size;
   struct ff_str limit;

@@ -1,5 +1,5 @@
 /*
- * What a process has counted, for Prometheus: as text, or served to it (M-30). ff-server
+ * The metrics of a process, for Prometheus: as text, or served to it (M-30). ff-server
  * serves the same by itself; these are for processes of your own, workers for example.
  *
  * Counts belong to the process: of all engines it has open, the workers it runs, the stores it calls.

@@ -92,7 +92,8 @@ struct ff_read_execution_info_result {
 };
 FF_OPERATION(read_execution_info);
 
-/* What its worker is given (L-164). Missing: invalid_input `read_execution_context: execution not found: <id>`. */
+/* The input, kind and tags that the worker of an execution is given (L-164). Missing: invalid_input
+ * `read_execution_context: execution not found: <id>`. */
 struct ff_read_execution_context_args {
   uint32_t size;
   struct ff_str execution_id;
@@ -240,12 +241,12 @@ FF_OPERATION(query_executions);
 
 /* Executions in which all these words stand, the newest first: in kinds, lanes, keys, tags, namespaces and errors, and
  * with FF_SEARCH=payloads in inputs and results, too, unless they have the tag `ff.secret`. Large and small letters are
- * the same; what is no letter or digit only parts words, and is refused where there is nothing else. A single word may
- * also be an id, its beginning from the 8th digit on, or its last 16 digits. With an empty text it lists. The words are
- * kept in an index that follows the store: what has happened in the last behind_ms may not be found yet; 0: everything
- * is. payloads: inputs and results are looked through. public_state: a word; comma-separated for several. limit 0 = 50,
- * above 1,000 acts as 1,000; a page may be short although next_cursor is set. Errors: invalid_input, unavailable
- * (FF_SEARCH=off). */
+ * the same; characters other than letters and digits only part words, and a text of nothing else is refused. A single
+ * word may also be an id, its beginning from the 8th digit on, or its last 16 digits. With an empty text it lists. The
+ * words are kept in an index that follows the store: changes of the last behind_ms may not be found yet; 0:
+ * everything is. payloads: inputs and results are looked through. public_state: a word; comma-separated for several.
+ * limit 0 = 50, above 1,000 acts as 1,000; a page may be short although next_cursor is set. Errors: invalid_input,
+ * unavailable (FF_SEARCH=off). */
 struct ff_search_args {
   uint32_t size;
   struct ff_str words; /* at most 1,024 bytes */

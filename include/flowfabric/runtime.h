@@ -44,8 +44,8 @@ struct ff_runtime_options {
   uint32_t claim_wait_ms; /* while handlers are at work, one idle thread waits so long for more in each claim, and
                              the end of the runtime for that; 0 = 1,000; at most 30,000 */
   uint32_t patience_ms;   /* a store that does not answer for so long ends ff_runtime_run; 0 = never */
-  bool apart; /* handlers do their work in processes of their own, which cannot end this one: what a dead worker
-                 had need not run alone the first time */
+  bool apart; /* handlers do their work in processes of their own, which cannot end this one: a task that a dead
+                 worker had need not run alone the first time */
   struct ff_strs kinds;   /* also what was submitted for these without a lane, as in claim_task */
 };
 #ifdef __cplusplus
@@ -62,7 +62,7 @@ FF_API FF_MUST_USE enum ff_rc ff_runtime_new(struct ff_engine *engine,
                                              const struct ff_runtime_options *options,
                                              struct ff_runtime **out, struct ff_error *error);
 
-/* What works on a task: 0 completes it, with the result that ff_job_result set or none; anything else
+/* A handler works on a task: 0 completes it, with the result that ff_job_result set or none; anything else
  * fails it as `handler_error`, retried as its policy says. The calls below say more than that; the
  * last one counts. It may run more than once for one execution (a crash, a lost lease), and should
  * return soon once ff_job_cancelled says so. Its thread, like all of the library's, has the signals of the program
@@ -117,7 +117,7 @@ FF_API void ff_job_result(struct ff_job *job, struct ff_bytes result);
 FF_API void ff_job_result_as(struct ff_job *job, struct ff_bytes result, const char *encoding);
 
 /* The attempt has failed. category: a word of your own for lists and metrics, NULL = the class's;
- * format: why, for people. permanent: no retry, whatever the policy allows. What the handler returns
+ * format: why, for people. permanent: no retry, whatever the policy allows. The handler's return value
  * does not matter any more. */
 FF_API void ff_job_fail(struct ff_job *job, enum ff_failure_class class_, const char *category,
                         const char *format, ...) FF_PRINTF(4, 5);
@@ -177,15 +177,15 @@ FF_API void ff_step_save(struct ff_step_run *step, struct ff_bytes result);
 FF_API void ff_step_fail(struct ff_step_run *step, const char *category, const char *format, ...)
     FF_PRINTF(3, 4);
 
-/* read_step for whoever keeps steps with save_step (step.h) and not with these. What earlier passes have ended is
- * mostly answered without a call. Clear the result, at the latest before the handler returns. */
+/* read_step for handlers that keep steps with save_step (step.h), not with these. Steps that earlier passes have ended
+ * are mostly answered without a call. Clear the result, at the latest before the handler returns. */
 FF_API FF_MUST_USE enum ff_rc ff_job_read_step(struct ff_job *job, struct ff_str name,
                                                struct ff_str key,
                                                struct ff_read_step_result *result,
                                                struct ff_error *error);
 
-/* The effect_key of a step, for whoever keeps steps with save_step (step.h) and not with these; generation as read_step
- * tells it. Any thread. */
+/* The effect_key of a step, for handlers that keep steps with save_step (step.h), not with these; generation as
+ * read_step tells it. Any thread. */
 #define FF_EFFECT_KEY_SIZE 33 /* with the NUL */
 FF_API void ff_step_effect_key(const char *execution_id, uint32_t generation, struct ff_str name,
                                struct ff_str key, char out[FF_EFFECT_KEY_SIZE]);

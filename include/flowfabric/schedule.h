@@ -223,7 +223,7 @@ struct ff_server_time_ms_result {
 };
 FF_OPERATION(server_time_ms);
 
-/* What this instance is and which flagged operations it offers, as name and "true" or "false"
+/* Describes this instance and the flagged operations that it offers, as name and "true" or "false"
  * (CP-2 … CP-5). No I/O. */
 struct ff_capabilities_args {
   uint32_t size;
@@ -343,7 +343,7 @@ struct ff_checks {
   size_t count;
 };
 /* Is the store healthy, and is its work done (U-76)? Reads a few hundred entries of indexes, however
- * large the store is, and changes nothing. What cannot be read is a check that fails, not an error; when
+ * large the store is, and changes nothing. Unreadable data makes a check fail and is not an error; when
  * the store does not answer, that is the only check. */
 struct ff_doctor_args {
   uint32_t size;

@@ -2,7 +2,7 @@
  * Waiting for the outside world: waitpoints, suspensions, signals, and the keys their tokens are
  * made with.
  *
- * A waitpoint token is a bearer credential: whoever has it may signal that waitpoint. It is answered
+ * A waitpoint token is a bearer credential: its holder may signal that waitpoint. It is answered
  * where it is minted and by read_waitpoint_token, and shown nowhere else.
  */
 #ifndef FLOWFABRIC_SIGNAL_H
@@ -52,7 +52,7 @@ struct ff_close_waitpoint_result {
 };
 FF_OPERATION(close_waitpoint);
 
-/* What time does to a waitpoint nobody has used (T-10 … T-13); engines apply it by themselves.
+/* Closes an unused waitpoint whose time is over (T-10 … T-13); engines do so by themselves.
  * outcome: expired (closed as never_committed), not_yet_due, cleaned (missing, active or closed:
  * nothing to do). Errors: invalid_input. */
 struct ff_expire_pending_waitpoint_args {
@@ -232,7 +232,7 @@ FF_OPERATION(suspend_waitpoints);
 
 /* ---------------------------------------------------------------- signals */
 
-/* Delivers a signal to a waitpoint; whoever has its token may. outcome: accepted (effect
+/* Delivers a signal to a waitpoint; any holder of its token may. outcome: accepted (effect
  * says what it did), duplicate (the key or the signal_id was accepted before: existing_signal_id).
  * Errors, first one first: invalid_input, payload_too_large, missing_token, invalid_token,
  * hmac_secret_not_initialized, token_expired, invalid_secret (all before anything is looked at:
@@ -271,7 +271,7 @@ struct ff_signal_list {
   const struct ff_deliver_signal_args *items;
   size_t count;
 };
-/* What became of one signal of several; error.rc FF_OK: the other members count. */
+/* The result for one signal of several; error.rc FF_OK: the other members count. */
 struct ff_signal_slot {
   struct ff_error error;
   uint8_t outcome;
@@ -318,7 +318,7 @@ struct ff_deliver_approval_signal_result {
 };
 FF_OPERATION(deliver_approval_signal);
 
-/* What ended the last suspension of this attempt, in order of arrival; empty while it is open, and
+/* The signals that ended the last suspension of this attempt, in order of arrival; empty while it is open, and
  * when no signal ended it. 8 MiB of payloads end an answer. Any handle of the attempt. Errors:
  * handle_from_other_backend, corruption. */
 struct ff_observe_signals_args {
@@ -350,7 +350,7 @@ struct ff_resume_execution_result {
 };
 FF_OPERATION(resume_execution);
 
-/* What time does to a suspension; engines apply it by themselves. outcome: expired
+/* Applies the timeout of a suspension; engines do so by themselves. outcome: expired
  * (behavior_applied), already_satisfied (reason says why there is nothing to do). Errors:
  * invalid_input. */
 struct ff_expire_suspension_args {
@@ -411,7 +411,7 @@ struct ff_seed_waitpoint_hmac_secret_result {
 };
 FF_OPERATION(seed_waitpoint_hmac_secret);
 
-/* What one replica of the key store answered; error.rc FF_OK: outcome is rotated or noop. */
+/* The answer of one replica of the key store; error.rc FF_OK: outcome is rotated or noop. */
 struct ff_rotation {
   struct ff_error error; /* rotation_conflict: the kid was used before, with context kid */
   uint32_t partition;

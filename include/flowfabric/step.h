@@ -14,7 +14,7 @@
 extern "C" {
 #endif
 
-/* What is kept of a step. */
+/* A step as it is kept. */
 struct ff_step {
   struct ff_str name, key;
   uint8_t state; /* enum ff_step_state: trying, done, failed (for good), waiting, timed_out (no signal came) */
@@ -40,7 +40,7 @@ struct ff_steps {
   size_t count;
 };
 
-/* What a claim brings beside the task: the steps that earlier passes have kept, up to 64 KiB, and how it is to run. All
+/* A claim brings this beside the task: the steps that earlier passes have kept, up to 64 KiB, and how it is to run. All
  * zero when there is nothing to tell. */
 struct ff_kept_steps {
   struct ff_id execution_id;
@@ -60,7 +60,7 @@ struct ff_kept_lists {
 
 /*
  * Keeps the result of a step and extends the lease, in one commit. outcome: created; duplicate (it was kept
- * before, and `step` is that one: what this call brings is dropped); terminal_failed (larger than
+ * before, and `step` is that one: the result of this call is dropped); terminal_failed (larger than
  * max_result_payload_bytes, or than what is left of the 64 MiB of an execution: kept as a failure that says so, since
  * its effect has happened).
  * Errors: those of renew; invalid_input; step_limit_exceeded (10,000 steps).

@@ -17,7 +17,7 @@ extern "C" {
  * merge patch (RFC 7396) of the attempt's rolling document (read_summary) and keeps the 64 newest such
  * frames; `best_effort` keeps as many of the newest such frames as come in twice ttl_ms at the smoothed
  * rate, from maxlen_floor to maxlen_ceiling, and a stream that never had another mode reads as empty
- * 2 * ttl_ms after its last. Of a stream the newest policy.stream_policy.retention_maxlen (10,000) are kept in all. A
+ * 2 * ttl_ms after its last. A stream keeps its newest policy.stream_policy.retention_maxlen (10,000) frames in all. A
  * repeat appends again (ST-34), unless it carries the request_id of an append of this attempt whose last frame is still
  * kept: that gives the first answer (OP-8). Neither extends nor marks the lease. Errors, first one
  * first: handle_from_other_backend, retention_limit_exceeded (bytes), invalid_input, corruption,

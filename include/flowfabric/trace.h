@@ -21,14 +21,14 @@ extern "C" {
 /* `00-<32 hex digits: trace>-<16: span>-<2: flags>` and its NUL. */
 #define FF_TRACEPARENT_SIZE 56
 
-/* What this thread works for from now on; NULL or "": for no span. It is copied, and belongs to this thread
- * alone: others, also those that call back, have none until they set it. An asynchronous call carries what its
- * caller had. A handler of a worker begins without one; what it sets goes with the calls that end its job, and
+/* Sets the span that this thread works for from now on; NULL or "": for no span. It is copied, and belongs to this
+ * thread alone: others, also those that call back, have none until they set it. An asynchronous call carries what its
+ * caller had. A handler of a worker begins without one; a span that it sets goes with the calls that end its job, and
  * is gone with the next. Engines of this process do nothing with it.
  * Errors: invalid_input (not version 00 in lower-case digits, or an id of zeros; field `traceparent`): then the
  * thread has none, so that nothing is taken for the work of an earlier request. */
 FF_API enum ff_rc ff_trace_set(const char *traceparent, struct ff_error *error);
-/* What was set, "" for none; until the thread's next ff_trace_set. */
+/* The value that was set, "" for none; until the thread's next ff_trace_set. */
 FF_API const char *ff_trace_get(void);
 
 #ifdef __cplusplus

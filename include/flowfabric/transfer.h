@@ -43,7 +43,7 @@ struct ff_transfer_options {
   { .size = sizeof(struct ff_transfer_options) }
 #endif
 
-/* What was done. */
+/* The report of a transfer. */
 struct ff_transfer_report {
   uint32_t size;     /* set by the caller */
   uint64_t records;  /* of all kinds, events included; of a copy by pages 0 */
@@ -57,7 +57,7 @@ struct ff_transfer_report {
  * Saves the deployment of a store into a new file, readable by its owner only, synced before it gets
  * its name.
  *
- * Of a SQLite file (unless options.portable) the result is a SQLite database of its own, of one
+ * The backup of a SQLite file (unless options.portable) is a SQLite database of its own, of one
  * instant; the process that owns the file may go on working. Any other store is written in a
  * portable format that ff_restore takes into any store; no engine may be at work meanwhile. The file
  * holds everything, the secrets of waitpoint tokens too. url NULL = the default file.
@@ -115,7 +115,7 @@ FF_API FF_MUST_USE enum ff_rc ff_move(const char *from, const char *to,
  * Writes all records of an execution, or of a flow and its members, into a new file, readable by its owner
  * only: a line of JSON each, for whoever is asked why something went as it did. Others may be at work
  * meanwhile; the records are then some moments apart. The file holds payloads, results and output, but no
- * secret: what the engine keeps to repeat the answer of a suspension is left out. url NULL = the default
+ * secret: the records that the engine keeps to repeat the answer of a suspension are left out. url NULL = the default
  * file.
  *
  * Errors: execution_not_found, flow_not_found, invalid_input (no id), those of ff_backup.
@@ -158,9 +158,9 @@ struct ff_program {
 };
 
 /*
- * Calls `each` for every program that works on a PostgreSQL or Valkey store: whoever does not stay has to stop before
- * the store is upgraded (ff_open_options.upgrade). Nothing is changed, and the store need not fit this program. What a
- * program points to is gone when `each` returns.
+ * Calls `each` for every program that works on a PostgreSQL or Valkey store: a program that does not stay has to stop
+ * before the store is upgraded (ff_open_options.upgrade). Nothing is changed, and the store need not fit this program.
+ * The texts that a program points to are gone when `each` returns.
  *
  * Errors: config (bad URL, or one of a server), and those of ff_open.
  */

@@ -13,7 +13,7 @@
 extern "C" {
 #endif
 
-/* One thing that must change, or that was looked at. What a member means depends on the kind; an
+/* One thing that must change, or that was looked at. The meaning of a member depends on the kind; an
  * absent one is empty or 0.
  *   capability   id: a required token
  *   worker       id: the instance of a live worker that has all of them, 16 at most; until: when its

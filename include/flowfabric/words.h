@@ -39,7 +39,7 @@ extern "C" {
 #define FF_WORDS_backend(X) X(none) X(valkey) X(postgres) X(sqlite) X(memory)
 #define FF_WORDS_grant_kind(X) X(none) X(claim) X(reclaim)
 #define FF_WORDS_expire_phase(X) X(attempt_timeout) X(execution_deadline)
-/* What one event says about a lease (RC-4); none when the event has no lease part. */
+/* The lease part of an event (RC-4); none when the event has no lease part. */
 #define FF_WORDS_lease_event(X)                                                                                    \
   X(none) X(acquired) X(renewed) X(released) X(expired) X(revoked) X(reclaimed) X(replay_initiated)
 #define FF_WORDS_operator_event(X) \
@@ -68,10 +68,10 @@ extern "C" {
   X(none) X(resume_condition_satisfied) X(appended_to_waitpoint) X(appended_to_waitpoint_duplicate) X(no_op)       \
   X(signal_ignored_not_in_condition) X(signal_ignored_matcher_failed) X(buffered_for_pending_waitpoint)            \
   X(timeout_auto_resume) X(duplicate)
-/* What a waitpoint of the older suspend form waits for. */
+/* The kind of thing that a waitpoint of the older suspend form waits for. */
 #define FF_WORDS_waitpoint_kind(X) X(signal_name) X(correlation_id) X(external)
 #define FF_WORDS_signal_delivery(X) X(none) X(satisfied) X(buffered) X(deduped)
-/* What happened to the registration of a worker (WR-12). */
+/* A change in the registration of a worker (WR-12). */
 #define FF_WORDS_worker_event(X) X(none) X(registered) X(heartbeat) X(marked_dead) X(ttl_swept)
 /* Flows: the stored state of a flow and the one it shows; how it was cancelled, weakest first. */
 #define FF_WORDS_flow_state(X) X(open) X(cancelled)
@@ -89,17 +89,17 @@ extern "C" {
 #define FF_WORDS_edge_policy(X) X(all_of) X(any_of) X(quorum)
 #define FF_WORDS_on_satisfied(X) X(none) X(cancel_remaining) X(let_run)
 #define FF_WORDS_edge_group_state(X) X(pending) X(satisfied) X(impossible) X(cancelled)
-/* What evaluate_flow_eligibility says of an execution. */
+/* The verdict of evaluate_flow_eligibility on an execution. */
 #define FF_WORDS_flow_eligibility(X)                                                                               \
   X(not_found) X(not_runnable) X(owned) X(terminal) X(eligible) X(impossible) X(blocked_by_dependencies)
 #define FF_WORDS_sibling_cancel_reason(X) X(none) X(sibling_quorum_satisfied) X(sibling_quorum_impossible)
-/* What why answers: who or what an execution waits for. */
+/* The reason that why answers: who or what an execution waits for. */
 #define FF_WORDS_why_reason(X)                                                                                     \
   X(none) X(ended) X(running) X(lease_lost) X(granted) X(claimable) X(behind_others) X(lane_closed) X(delayed)     \
   X(retry_backoff) X(suspended) X(dependencies) X(budget) X(quota) X(capability) X(held) X(limit)
-/* What doctor says of each thing it looks at. */
+/* The verdict of doctor on each thing it looks at. */
 #define FF_WORDS_check_status(X) X(ok) X(warn) X(fail)
-/* What a successful call answers; each operation documents the few it can give. */
+/* The outcome of a successful call; each operation documents the few it can give. */
 #define FF_WORDS_outcome(X)                                                                                        \
   X(none) X(ok) X(created) X(duplicate) X(claimed) X(completed) X(retry_scheduled) X(terminal_failed)              \
   X(cancelled) X(delayed) X(moved) X(revoked) X(already_satisfied) X(granted) X(no_work) X(not_reclaimable)        \
