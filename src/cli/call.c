@@ -414,7 +414,7 @@ const struct cli_verb cli_verb_call = {
         "ff call set_execution_tags execution_id=EID tags='{\"app.stage\":\"2\"}'\n"
         "ff call complete handle=\"$(jq -c .task.handle claimed.json)\"\n"
         "ff call submit - <arguments.json",
-    .notes = "Lists of texts are a,b,c or a JSON array; what has members is JSON. Bytes are\n"
+    .notes = "Lists of texts are a,b,c or a JSON array; a structure is JSON. Bytes are\n"
              "taken as they are in NAME=VALUE, as base64 in JSON. - is a JSON object from\n"
              "standard input. ff ops OPERATION shows the arguments.",
     .run = run_call,

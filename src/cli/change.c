@@ -622,7 +622,7 @@ const struct cli_verb cli_verb_block = {
     .examples = "ff block {fp:7}:550e8400-e29b-41d4-a716-446655440000 --reason 'no model'\n"
                 "ff block --lane images --for quota",
     .notes = "The engine lifts it by itself: once a capable worker registers, or as soon as no\n"
-             "budget or quota holds them back. What only you may lift: ff hold. More than one is\n"
+             "budget or quota holds them back. It never lifts an ff hold. More than one is\n"
              "asked about first, as by ff cancel.",
     .options = block_options,
     .run = run_block,
@@ -642,7 +642,7 @@ const struct cli_verb cli_verb_unblock = {
     .summary = "offer blocked executions to workers again",
     .usage = "unblock EID... | --stdin | FILTER [--dry-run]",
     .examples = "ff unblock {fp:7}:550e8400-e29b-41d4-a716-446655440000",
-    .notes = "A claim still asks the budget and the quota. What ff hold keeps: ff release-hold.\n"
+    .notes = "A claim still asks the budget and the quota. ff release-hold lifts an ff hold.\n"
              "More than one is asked about first, as by ff cancel.",
     .options = options,
     .run = run_unblock,
@@ -661,7 +661,7 @@ const struct cli_verb cli_verb_revoke = {
     .summary = "take running executions from their workers",
     .usage = "revoke EID... | --stdin | FILTER [--reason TEXT] [--dry-run]",
     .examples = "ff revoke {fp:7}:550e8400-e29b-41d4-a716-446655440000",
-    .notes = "Another worker may have them then; what the former one still says is refused.\n"
+    .notes = "Another worker may have them then; later calls of the former one are refused.\n"
              "More than one is asked about first, as by ff cancel.",
     .options = cancel_options,
     .run = run_revoke,

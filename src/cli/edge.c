@@ -13,7 +13,7 @@ enum { STAGE_TRIES = 100 };
 
 enum { LET_RUN };
 static const struct cli_option options[] = {
-    [LET_RUN] = {"let-run", 0, NULL, "policy: what is not needed any more runs on"},
+    [LET_RUN] = {"let-run", 0, NULL, "policy: upstreams no longer needed run on"},
     {NULL, 0, NULL, NULL},
 };
 

@@ -68,7 +68,7 @@ const struct cli_verb cli_verb_config = {
     .summary = "show what the store was made with, and the settings of the engine",
     .usage = "config",
     .examples = "ff config\nff config -o json | jq -r .config.retention_ms",
-    .notes = "Of a server: its settings. Of a file: those that a program started here has.",
+    .notes = "A server shows its own settings, a file those of a program started here.",
     .run = run_config,
 };
 
@@ -104,6 +104,6 @@ const struct cli_verb cli_verb_capabilities = {
     .summary = "show which operations the engine offers",
     .usage = "capabilities",
     .examples = "ff capabilities --url http://127.0.0.1:9090",
-    .notes = "What a worker is capable of is shown by ff workers.",
+    .notes = "ff workers shows the capabilities of workers.",
     .run = run_capabilities,
 };

@@ -162,7 +162,7 @@ const struct cli_verb cli_verb_list = {
     .notes = "States: waiting delayed rate_limited waiting_children active suspended\n"
              "resumable completed failed cancelled expired skipped.\n"
              "The newest come first; the lines of a job file and the members of a flow\n"
-             "in theirs. What is rare is found at once, unless filters are combined:\n"
+             "in theirs. Rare matches are found at once, unless filters are combined:\n"
              "after 2 seconds it says how far it has looked; with --all, --limit or JSON\n"
              "it looks at all.",
     .options = options,

@@ -263,7 +263,7 @@ const struct cli_verb cli_verb_quota = {
                 "ff submit chat --policy "
                 "'{\"quota_policy_id\":\"22222222-2222-4222-8222-222222222222\"}'",
     .notes = "Claims ask for admission by themselves; admit and release are for other schedulers.\n"
-             "set replaces all limits: what is not given is none.",
+             "set replaces all limits: a limit that is not given is lifted.",
     .options = options,
     .words = "list get create set delete admit release",
     .run = run_quota,

@@ -154,7 +154,7 @@ const struct cli_verb cli_verb_schema = {
     .examples = "ff schema status --url postgres://db/jobs\n"
                 "ff schema upgrade --url postgres://db/jobs",
     .notes = "status, or --check, changes nothing: schema_generation is the format of the store,\n"
-             "schema_newest the one that this program gives it. Of PostgreSQL and Valkey it lists\n"
+             "schema_newest the one that this program gives it. On PostgreSQL and Valkey it lists\n"
              "the programs at work, and which go on when the store is upgraded to that format.\n"
              "Without a word a new store is made, and an older one gets what programs of the\n"
              "version before can work beside, as from every server. upgrade makes the other\n"

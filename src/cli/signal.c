@@ -323,7 +323,7 @@ const struct cli_verb cli_verb_signal = {
     .examples =
         "ff signal {fp:7}:550e8400-e29b-41d4-a716-446655440000 paid --payload '{\"eur\":7}'\n"
         "ff signal {fp:7}:550e8400-e29b-41d4-a716-446655440000 ok --token-file - < token",
-    .notes = "Without --token-file the token is read from the store: who can open it may.",
+    .notes = "Without --token-file the token is read from the store: access to it is enough.",
     .options = signal_options,
     .run = run_signal,
 };
@@ -476,7 +476,7 @@ const struct cli_verb cli_verb_token = {
     .summary = "list the waitpoints of an execution, or read one's token",
     .usage = "token EID [WAITPOINT]",
     .examples = "ff token {fp:7}:550e8400-e29b-41d4-a716-446655440000",
-    .notes = "Whoever has the token may signal that waitpoint: hand it out, do not log it.",
+    .notes = "The token lets its holder signal that waitpoint: hand it out, do not log it.",
     .run = run_token,
 };
 

@@ -124,8 +124,8 @@ static int run_receive(struct cli *cli, int argc, char **argv) {
 
 #define NOTES                                                                          \
   "The task is given back meanwhile: no process, no worker and no lease is needed,\n"  \
-  "and the script runs again from its beginning when the wait is over. What it did\n"  \
-  "before belongs into steps (ff step), which are passed over then.\n"
+  "and the script runs again from its beginning when the wait is over. Its earlier\n"  \
+  "work belongs in steps (ff step), which are passed over then.\n"
 
 const struct cli_verb cli_verb_sleep = {
     .name = "sleep",

@@ -302,7 +302,7 @@ const struct cli_verb cli_verb_export = {
     .usage = "export EID|FLOW FILE [--force]",
     .examples = "ff export 018bcfe5-7b88-7000-800f-34e65c2b3150 case.jsonl\n"
                 "jq 'select(.kind == \"attempt\").record' case.jsonl",
-    .notes = "For support: what ff import shows elsewhere as it was here. A flow brings its\n"
+    .notes = "For support: ff import shows it elsewhere as it was here. A flow brings its\n"
              "members. A record a line, with payloads, results and output, without secrets.\n"
              "Engines may go on working. Wants the store itself, not a server.",
     .options = export_options,
