@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { FULL_KEYS = 1000, WAITING = 1000000, CLAIMS = 2000, PAGE = 1000 };
+enum { FULL_KEYS = 1000, WAITING = 1000000, WAITING_MIN = 5, CLAIMS = 2000, PAGE = 1000 };
 
 struct waiting {
   struct bench *b;
@@ -82,6 +82,7 @@ static bool claim(struct waiting *w, const char *lane, uint32_t count, struct be
 /* ---- the figures ---- */
 
 struct figures {
+  uint32_t claims; /* of each of the three */
   struct bench_times empty, waiting, raised;
   double first_empty, first_waiting, first_raised, all_empty, all_waiting, all_raised;
 };
@@ -89,21 +90,22 @@ struct figures {
 static bool measure(struct waiting *w, uint64_t n, struct figures *f) {
   struct bench_times ignored = {0};
   double none;
+  uint32_t claims = f->claims = n > 2 * CLAIMS ? CLAIMS : (uint32_t)(n - 1) / 2;
   return limit(w, "full:*", 1) && limit(w, "shared", UINT32_MAX) &&
          create(w, "busy", 2 * FULL_KEYS, "full", "") &&
          claim(w, "busy", FULL_KEYS, &ignored, &none, &none) &&
-         create(w, "busy", n, "tenant", ",\"shared\"") && create(w, "empty", CLAIMS, NULL, "") &&
-         claim(w, "empty", CLAIMS, &f->empty, &f->first_empty, &f->all_empty) &&
-         claim(w, "busy", CLAIMS, &f->waiting, &f->first_waiting, &f->all_waiting) &&
-         limit(w, "shared", CLAIMS + 1) && claim(w, "busy", 1, &ignored, &none, &none) &&
-         limit(w, "shared", 2 * CLAIMS + 1) &&
-         claim(w, "busy", CLAIMS, &f->raised, &f->first_raised, &f->all_raised);
+         create(w, "busy", n, "tenant", ",\"shared\"") && create(w, "empty", claims, NULL, "") &&
+         claim(w, "empty", claims, &f->empty, &f->first_empty, &f->all_empty) &&
+         claim(w, "busy", claims, &f->waiting, &f->first_waiting, &f->all_waiting) &&
+         limit(w, "shared", claims + 1) && claim(w, "busy", 1, &ignored, &none, &none) &&
+         limit(w, "shared", 2 * claims + 1) &&
+         claim(w, "busy", claims, &f->raised, &f->first_raised, &f->all_raised);
 }
 
 int bench_limits_waiting(struct bench *b) {
   struct bench_store store;
   struct bench_line line;
-  uint64_t n = b->n ? (uint64_t)b->n : WAITING;
+  uint64_t n = !b->n ? WAITING : b->n < WAITING_MIN ? WAITING_MIN : (uint64_t)b->n;
   int code = bench_store_open(b, false, &store);
   if (code != CLI_OK) return code;
   struct waiting w = {.b = b, .engine = store.engine};
@@ -120,7 +122,7 @@ int bench_limits_waiting(struct bench *b) {
         &line, "beside an empty lane p50 %.2f, p99 %.2f, the first claim %.2f ms and %.2f ms",
         line.p50_ms / bench_times_ms(&f->empty, 0.5), line.p99_ms / bench_times_ms(&f->empty, 0.99),
         f->first_waiting, f->first_empty);
-    bench_line_note(&line, "%d after their limit was raised: %.2f of that time", CLAIMS,
+    bench_line_note(&line, "%u after their limit was raised: %.2f of that time", f->claims,
                     f->all_raised / f->all_empty);
     bench_print(b, &line);
   }
