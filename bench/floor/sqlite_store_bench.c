@@ -138,11 +138,11 @@ static struct execution *completed(struct bench *b, const struct execution *old,
 static void apply(struct bench *b, int step, struct record_write *writes,
                   const struct event **events, uint32_t writes_n, uint32_t events_n) {
   struct ff_error e = {0};
-  struct store_group g = {.writes = writes,
-                          .write_count = writes_n,
-                          .events = events,
-                          .event_count = events_n,
-                          .valid_until = INT64_MAX};
+  struct store_group g = {.changes.writes = writes,
+                          .changes.write_count = writes_n,
+                          .changes.events = events,
+                          .changes.event_count = events_n,
+                          .changes.valid_until = INT64_MAX};
   double cpu = cpu_us(), wall = wall_us();
   if (b->store->vtable->apply(b->session, &g, 1, &e) || g.outcome != STORE_APPLIED) die(&e);
   b->apply_cpu[step] += cpu_us() - cpu;
@@ -208,11 +208,11 @@ static void preload(struct bench *b, uint64_t count) {
       events[2 * k] = event_of(b, x, FF_lease_event_acquired, now);
       events[2 * k + 1] = event_of(b, x, FF_lease_event_released, now);
     }
-    struct store_group g = {.writes = writes,
-                            .write_count = 1000,
-                            .events = events,
-                            .event_count = 2000,
-                            .valid_until = INT64_MAX};
+    struct store_group g = {.changes.writes = writes,
+                            .changes.write_count = 1000,
+                            .changes.events = events,
+                            .changes.event_count = 2000,
+                            .changes.valid_until = INT64_MAX};
     if (b->store->vtable->apply(b->session, &g, 1, &e) || g.outcome != STORE_APPLIED) die(&e);
   }
 }
@@ -240,7 +240,8 @@ static void warm_up(struct bench *b, const struct execution **active, uint32_t n
     x->head.version = 1;
     writes[i] = (struct record_write){RECORD_INSERT, RECORD_KIND_execution, x, 0};
   }
-  struct store_group g = {.writes = writes, .write_count = 2 * n, .valid_until = INT64_MAX};
+  struct store_group g = {
+      .changes.writes = writes, .changes.write_count = 2 * n, .changes.valid_until = INT64_MAX};
   if (b->store->vtable->apply(b->session, &g, 1, &e)) die(&e);
 }
 

@@ -249,17 +249,8 @@ bool batch_begin(struct batch *b) {
 
 /* What the batch changes; false: nothing. With a seed the ids come again in another run on the same store. */
 static bool group_make(struct batch *b, struct store_group *out) {
-  struct overlay_changes made;
-  bool any = overlay_collect(b->overlay, &made);
-  for (uint32_t i = 0; i < made.write_count && b->engine->options.open.seed; i++)
-    made.writes[i].surely_new = false;
-  *out = (struct store_group){.writes = made.writes,
-                              .write_count = made.write_count,
-                              .events = made.events,
-                              .event_count = made.event_count,
-                              .valid_until = made.valid_until,
-                              .outcome = STORE_APPLIED};
-  return any;
+  *out = (struct store_group){.outcome = STORE_APPLIED};
+  return overlay_collect(b->overlay, b->engine->options.open.seed != 0, &out->changes);
 }
 
 /* Runs again (at most three tries) or ends with `error`. */

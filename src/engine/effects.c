@@ -99,8 +99,8 @@ static void take_watches(struct engine *e, const struct record_write *w, struct 
 }
 
 static bool wakes_feeds(const struct store_group *group) {
-  for (uint32_t i = 0; i < group->event_count; i++)
-    if (feed_wakes(group->events[i])) return true;
+  for (uint32_t i = 0; i < group->changes.event_count; i++)
+    if (feed_wakes(group->changes.events[i])) return true;
   return false;
 }
 
@@ -109,7 +109,8 @@ void effects_on_watches(struct engine *e, const struct store_group *group) {
   struct call_list taken = {.first = NULL};
   if (!e->waiters.watch_count) return;
   pthread_mutex_lock(&e->lock);
-  for (uint32_t i = 0; i < group->write_count; i++) take_watches(e, &group->writes[i], &taken);
+  for (uint32_t i = 0; i < group->changes.write_count; i++)
+    take_watches(e, &group->changes.writes[i], &taken);
   if (wakes_feeds(group)) watches_take(e, (struct exec_id){0}, WATCH_EVENTS, &taken);
   pthread_mutex_unlock(&e->lock);
   for (struct call *c = taken.first, *next; c; c = next) {

@@ -52,11 +52,11 @@ static enum ff_rc unknown(const struct import *m, struct ff_str name, struct ff_
 
 static enum ff_rc apply(struct import *m, const struct record_write *writes, uint32_t write_count,
                         uint32_t event_count, bool *there, struct ff_error *e) {
-  struct store_group group = {.writes = writes,
-                              .write_count = write_count,
-                              .events = m->events,
-                              .event_count = event_count,
-                              .valid_until = INT64_MAX};
+  struct store_group group = {.changes.writes = writes,
+                              .changes.write_count = write_count,
+                              .changes.events = m->events,
+                              .changes.event_count = event_count,
+                              .changes.valid_until = INT64_MAX};
   TRY(store_apply(m->to->writer, &group, 1, e));
   *there = group.outcome == STORE_CONFLICT;
   if (group.outcome != STORE_UNKNOWN) return FF_OK;

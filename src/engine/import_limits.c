@@ -23,7 +23,8 @@ static enum ff_rc put(struct transfer_side *to, enum record_kind kind, const voi
   struct record_head *head = record;
   uint64_t base = read ? ((const struct record_head *)read)->version : 0;
   struct record_write write = {read ? RECORD_UPDATE : RECORD_INSERT, kind, record, base, false};
-  struct store_group group = {.writes = &write, .write_count = 1, .valid_until = INT64_MAX};
+  struct store_group group = {
+      .changes.writes = &write, .changes.write_count = 1, .changes.valid_until = INT64_MAX};
   head->version = base + 1;
   TRY(store_apply(to->writer, &group, 1, e));
   if (group.outcome == STORE_APPLIED) return FF_OK;

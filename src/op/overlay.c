@@ -222,35 +222,30 @@ const struct overlay_count *overlay_counts(const struct overlay *o, uint32_t *co
 
 /* ---- the net writes ---- */
 
-static void push_write(struct overlay_changes *g, struct record_write w) {
-  g->writes[g->write_count++] = w;
-}
-
-static void collect_slot(struct overlay_changes *g, const struct slot *s) {
+/* Answers how many writes the slot makes: two at most. */
+static uint32_t collect_slot(const struct slot *s, bool ids_repeat, struct record_write *out) {
   uint64_t base = s->stored ? ((const struct record_head *)s->stored)->version : 0;
-  struct record_write w = {.record_kind = s->kind, .record = s->current, .base_version = base};
-  if (s->stored && (!s->current || s->replaced)) {
-    push_write(g, (struct record_write){.kind = RECORD_DELETE,
-                                        .record_kind = s->kind,
-                                        .record = s->stored,
-                                        .base_version = base});
-    if (!s->current) return;
-    w.base_version = 0;
-    w.kind = RECORD_INSERT;
-  } else if (!s->current) {
-    return; /* came and went within the batch */
-  } else {
-    w.kind = s->stored ? RECORD_UPDATE : RECORD_INSERT;
-    w.surely_new = s->unread;
-  }
-  push_write(g, w);
+  bool deletes = s->stored && (!s->current || s->replaced), updates = s->stored && !deletes;
+  uint32_t count = 0;
+  if (deletes)
+    out[count++] = (struct record_write){
+        .kind = RECORD_DELETE, .record_kind = s->kind, .record = s->stored, .base_version = base};
+  if (s->current)
+    out[count++] = (struct record_write){.kind = updates ? RECORD_UPDATE : RECORD_INSERT,
+                                         .record_kind = s->kind,
+                                         .record = s->current,
+                                         .base_version = updates ? base : 0,
+                                         .surely_new = s->unread && !deletes && !ids_repeat};
+  return count;
 }
 
-bool overlay_collect(struct overlay *o, struct overlay_changes *out) {
-  *out = (struct overlay_changes){.events = o->events.items,
-                                  .event_count = o->events.count,
-                                  .valid_until = o->valid_until};
-  out->writes = arena_alloc(o->arena, (2 * o->dirty.count + 1) * sizeof *out->writes);
-  for (uint32_t i = 0; i < o->dirty.count; i++) collect_slot(out, o->dirty.items[i]);
+bool overlay_collect(struct overlay *o, bool ids_repeat, struct record_changes *out) {
+  struct record_write *writes = arena_alloc(o->arena, (2 * o->dirty.count + 1) * sizeof *writes);
+  *out = (struct record_changes){.writes = writes,
+                                 .events = o->events.items,
+                                 .event_count = o->events.count,
+                                 .valid_until = o->valid_until};
+  for (uint32_t i = 0; i < o->dirty.count; i++)
+    out->write_count += collect_slot(o->dirty.items[i], ids_repeat, writes + out->write_count);
   return o->wrote;
 }

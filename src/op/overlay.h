@@ -82,14 +82,8 @@ struct overlay_count {
 };
 const struct overlay_count *overlay_counts(const struct overlay *, uint32_t *count);
 
-/* The net writes and events of the batch. False: no operation has written anything. */
-struct overlay_changes {
-  struct record_write *writes;
-  uint32_t write_count;
-  const struct event *const *events;
-  uint32_t event_count;
-  int64_t valid_until;
-};
-bool overlay_collect(struct overlay *, struct overlay_changes *out);
+/* The net writes and events of the batch. False: no operation has written anything. `ids_repeat`:
+ * minted ids may be in the store already. */
+bool overlay_collect(struct overlay *, bool ids_repeat, struct record_changes *out);
 
 #endif

@@ -46,4 +46,14 @@ struct record_write {
                       not look */
 };
 
+/* Writes and log appends that take effect together or not at all. */
+struct record_changes {
+  const struct record_write *writes;
+  uint32_t write_count;
+  const struct event *const *events; /* appended in this order; the store gives each its event_id */
+  uint32_t event_count;
+  int64_t valid_until; /* from then on they are a conflict; INT64_MAX = no bound. Of the clock for a
+                          store, of the store's time for its callers */
+};
+
 #endif

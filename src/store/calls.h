@@ -82,9 +82,10 @@ static inline void store_bound(const struct store *s, struct store_group *groups
   int64_t now = atomic_load(&s->time.told), at = store_time_at(&s->time, boot_ms);
   if (!s->time.given && at > now) now = at;
   for (uint32_t i = 0; i < count; i++) {
-    if (groups[i].valid_until == INT64_MAX) continue;
-    bool over = groups[i].valid_until <= now;
-    groups[i].valid_until = over ? 0 : groups[i].valid_until + store_time_ahead(&s->time);
+    if (groups[i].changes.valid_until == INT64_MAX) continue;
+    bool over = groups[i].changes.valid_until <= now;
+    groups[i].changes.valid_until =
+        over ? 0 : groups[i].changes.valid_until + store_time_ahead(&s->time);
   }
 }
 

@@ -108,7 +108,8 @@ static enum ff_rc write_all(struct store_session *writer, enum record_write_kind
     uint64_t base = how == RECORD_INSERT ? 0 : ((const struct record_head *)records[i])->version;
     writes[i] = (struct record_write){how, kind, records[i], base};
   }
-  struct store_group group = {.writes = writes, .write_count = count, .valid_until = INT64_MAX};
+  struct store_group group = {
+      .changes.writes = writes, .changes.write_count = count, .changes.valid_until = INT64_MAX};
   enum ff_rc rc = count ? store_apply(writer, &group, 1, e) : FF_OK;
   free(writes);
   if (rc || !count || group.outcome == STORE_APPLIED) return rc;

@@ -9,6 +9,18 @@
 #include "base/error.h"
 #include "flowfabric/words.h"
 
+/* One read_log of such a store. */
+struct log_read {
+  struct arena *arena;
+  uint64_t after; /* moves behind the last event that is read */
+  bool from_end, from_start;
+  uint32_t limit;
+  const struct event **events; /* out, like the rest */
+  uint32_t count;
+  bool dropped;
+  bool held; /* events are there, but none may be read yet */
+};
+
 struct ff_bytes log_cursor_mint(struct arena *, enum ff_backend, uint64_t event_id);
 
 /* The position a cursor stands at; *beginning: the tag byte alone, at 0. A cursor this family never

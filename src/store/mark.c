@@ -68,7 +68,8 @@ static enum ff_rc put(struct store_session *writer, enum mark_place place,
                               : stored                 ? RECORD_UPDATE
                                                        : RECORD_INSERT,
                               RECORD_KIND_setting, &next, base};
-  struct store_group group = {.writes = &write, .write_count = 1, .valid_until = INT64_MAX};
+  struct store_group group = {
+      .changes.writes = &write, .changes.write_count = 1, .changes.valid_until = INT64_MAX};
   bool nothing = mark->state == MARK_NONE && !stored;
   TRY(store_apply(writer, &group, nothing ? 0 : 1, e));
   if (nothing || group.outcome == STORE_APPLIED) return FF_OK;

@@ -410,8 +410,8 @@ void recall_loaded(struct recall *r, const struct record_get *gets, uint32_t get
 
 void recall_applied(struct recall *r, const struct store_group *g, bool applied, int64_t epoch) {
   pthread_mutex_lock(&r->lock);
-  for (uint32_t i = 0; i < g->write_count; i++) {
-    const struct record_write *w = &g->writes[i];
+  for (uint32_t i = 0; i < g->changes.write_count; i++) {
+    const struct record_write *w = &g->changes.writes[i];
     const void *record = w->kind == RECORD_DELETE ? NULL : w->record;
     if (is_kept(r, w->record_kind) && epoch >= 0)
       (void)learn_row(r, w->record_kind, w->record, epoch, record, applied, NULL);

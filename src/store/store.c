@@ -222,9 +222,10 @@ static void check_write(const struct record_write *w) {
 void store_check_groups(const struct store_group *groups, uint32_t group_count) {
   for (uint32_t g = 0; g < group_count; g++) {
     const struct store_group *group = &groups[g];
-    for (uint32_t i = 0; i < group->write_count; i++) check_write(&group->writes[i]);
-    for (uint32_t i = 0; i < group->event_count; i++) {
-      const struct event *event = group->events[i];
+    for (uint32_t i = 0; i < group->changes.write_count; i++)
+      check_write(&group->changes.writes[i]);
+    for (uint32_t i = 0; i < group->changes.event_count; i++) {
+      const struct event *event = group->changes.events[i];
       INVARIANT(!uuid_is_nil(event->execution_id) || !uuid_is_nil(event->flow_id) ||
                 event->worker_event);
       check_words(RECORD_KIND_event, event);

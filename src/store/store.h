@@ -54,15 +54,9 @@ struct store_traits {
  * changed what it rests on; each time somebody gets on. */
 enum store_outcome { STORE_APPLIED, STORE_CONFLICT, STORE_UNKNOWN, STORE_OUTRUN };
 
-/* Writes and log appends that take effect together or not at all. */
+/* Changes on their way through a store. */
 struct store_group {
-  const struct record_write *writes;
-  uint32_t write_count;
-  const struct event *const
-      *events; /* appended in this order; event_id is ignored and given by the store */
-  uint32_t event_count;
-  int64_t valid_until; /* time from which on applying must answer STORE_CONFLICT; INT64_MAX = no
-                          bound. Of the clock for a store, of the store's time for who calls one */
+  struct record_changes changes;
   enum store_outcome outcome; /* out */
   /* Called when the group is on its way and its outcome will be here in some 100 us, by a store that knows: one
    * in memory, or one that waits for a disk, never does. May be NULL. */

@@ -180,7 +180,7 @@ static void ask_to_write(struct world *w) {
   struct execution *next = record_copy(RECORD_KIND_execution, scan.records[0], &w->arena);
   const struct event *event = &w->event;
   struct record_write write = {RECORD_UPDATE, RECORD_KIND_execution, next, next->head.version++};
-  struct store_group group = {&write, 1, &event, 1, INT64_MAX, STORE_CONFLICT};
+  struct store_group group = {{&write, 1, &event, 1, INT64_MAX}, STORE_CONFLICT};
   rc = valkey_apply(session, &group, 1, &e);
   if (w->right) INVARIANT(!rc && group.outcome == STORE_APPLIED);
 }

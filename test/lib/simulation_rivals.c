@@ -60,7 +60,7 @@ static void touch(struct simulation *s, const struct record_write *w) {
 static enum store_outcome group(void *user, const struct store_group *g, bool *really_apply) {
   struct rival *r = user;
   struct simulation *s = r->sim;
-  for (uint32_t i = 0; i < g->write_count; i++) touch(s, &g->writes[i]);
+  for (uint32_t i = 0; i < g->changes.write_count; i++) touch(s, &g->changes.writes[i]);
   uint32_t n = sim_dice(s, 100);
   if (n < s->weather.conflict) {
     s->result->faults++;

@@ -117,11 +117,11 @@ struct event *fixture_event(struct fixture *f, const struct execution *x, int64_
 enum store_outcome fixture_apply(struct fixture *f, const struct record_write *writes,
                                  uint32_t write_count, const struct event *const *events,
                                  uint32_t event_count, enum ff_rc *rc) {
-  struct store_group group = {.writes = writes,
-                              .write_count = write_count,
-                              .events = events,
-                              .event_count = event_count,
-                              .valid_until = INT64_MAX,
+  struct store_group group = {.changes.writes = writes,
+                              .changes.write_count = write_count,
+                              .changes.events = events,
+                              .changes.event_count = event_count,
+                              .changes.valid_until = INT64_MAX,
                               .outcome = STORE_CONFLICT};
   *rc = f->store->vtable->apply(f->writer, &group, 1, &f->error);
   return group.outcome;

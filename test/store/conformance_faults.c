@@ -26,7 +26,7 @@ static enum ff_rc before_apply(void *user, struct ff_error *e) {
 static enum store_outcome on_group(void *user, const struct store_group *group,
                                    bool *really_apply) {
   struct script *s = user;
-  s->groups += group->write_count > 0;
+  s->groups += group->changes.write_count > 0;
   *really_apply = s->really_apply;
   return s->group;
 }
@@ -64,7 +64,8 @@ static void failing_calls_do_nothing(struct world *w) {
   with_faults(w, &s);
   struct execution *x = execution_new(w, 1);
   struct record_write one = write_of(RECORD_INSERT, RECORD_KIND_execution, x, 0);
-  struct store_group group = {.writes = &one, .write_count = 1, .valid_until = INT64_MAX};
+  struct store_group group = {
+      .changes.writes = &one, .changes.write_count = 1, .changes.valid_until = INT64_MAX};
   struct record_get key = {.kind = RECORD_KIND_execution, .key = x};
   int64_t now;
   s.apply = s.fetch = FF_TRANSPORT;

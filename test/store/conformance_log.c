@@ -225,7 +225,8 @@ static bool tail_append(struct tail_writer *t, uint32_t first, uint32_t count) {
     events[i].lease_epoch = first + i;
     pointers[i] = &events[i];
   }
-  struct store_group group = {.events = pointers, .event_count = count, .valid_until = INT64_MAX};
+  struct store_group group = {
+      .changes.events = pointers, .changes.event_count = count, .changes.valid_until = INT64_MAX};
   struct arena arena;
   struct ff_error e;
   int64_t now;

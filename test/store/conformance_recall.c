@@ -41,7 +41,8 @@ static uint32_t ask_eligible(struct world *w, struct pair *p, const struct execu
 
 static enum store_outcome end(struct world *w, struct pair *p, const struct record_write *writes,
                               uint32_t count) {
-  struct store_group group = {.writes = writes, .write_count = count, .valid_until = INT64_MAX};
+  struct store_group group = {
+      .changes.writes = writes, .changes.write_count = count, .changes.valid_until = INT64_MAX};
   OK(store_apply(p->guesser, &group, 1, &w->error));
   return group.outcome == STORE_OUTRUN ? STORE_CONFLICT : group.outcome; /* a kind of it */
 }
@@ -166,7 +167,7 @@ static void *load_slowly(void *user) {
   struct slow_load *l = user;
   int64_t now;
   l->rc = store_fetch(l->session, &l->arena, l->gets, 2, NULL, 0, &now, &l->error);
-  struct store_group nothing = {.valid_until = INT64_MAX};
+  struct store_group nothing = {.changes.valid_until = INT64_MAX};
   if (!l->rc) l->rc = store_apply(l->session, &nothing, 1, &l->error);
   return NULL;
 }
@@ -246,7 +247,7 @@ static enum store_outcome change(struct store_session *session, const struct exe
   const struct event *events[] = {event};
   struct record_write write =
       write_of(RECORD_UPDATE, RECORD_KIND_execution, next, next->head.version - 1);
-  struct store_group group = {&write, 1, events, 1, INT64_MAX, STORE_CONFLICT, NULL, NULL};
+  struct store_group group = {{&write, 1, events, 1, INT64_MAX}, STORE_CONFLICT, NULL, NULL};
   struct ff_error error;
   INVARIANT(store_apply(session, &group, 1, &error) == FF_OK);
   return group.outcome;
@@ -282,7 +283,7 @@ static void *claim_all(void *user) {
         c->lost++;
       }
     } else {
-      struct store_group nothing = {.valid_until = INT64_MAX};
+      struct store_group nothing = {.changes.valid_until = INT64_MAX};
       INVARIANT(store_apply(session, &nothing, 1, &error) == FF_OK);
       left = nothing.outcome != STORE_APPLIED;
     }

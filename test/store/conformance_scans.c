@@ -499,7 +499,8 @@ static void *swap(void *user) {
       x->total_attempt_count++;
       writes[k] = write_of(RECORD_UPDATE, RECORD_KIND_execution, x, base);
     }
-    struct store_group group = {.writes = writes, .write_count = 2, .valid_until = INT64_MAX};
+    struct store_group group = {
+        .changes.writes = writes, .changes.write_count = 2, .changes.valid_until = INT64_MAX};
     if (store_apply(s->w->writer, &group, 1, &e) != FF_OK || group.outcome != STORE_APPLIED)
       s->failed = true;
   }

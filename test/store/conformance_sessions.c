@@ -39,7 +39,8 @@ static void readers_never_wait_for_a_writer(struct world *w) {
   assert_int_equal(insert(w, RECORD_KIND_execution, x), STORE_APPLIED);
   struct record_get one = {.kind = RECORD_KIND_execution, .key = x};
   struct record_write write = write_of(RECORD_UPDATE, RECORD_KIND_execution, y, 1);
-  struct store_group group = {.writes = &write, .write_count = 1, .valid_until = INT64_MAX};
+  struct store_group group = {
+      .changes.writes = &write, .changes.write_count = 1, .changes.valid_until = INT64_MAX};
   int64_t now;
   OK(store_fetch(w->writer, &w->arena, &one, 1, NULL, 0, &now, &w->error));
   assert_same(RECORD_KIND_execution, get(w, RECORD_KIND_execution, x), x, 1);
@@ -61,7 +62,8 @@ static void rounds_of_one_transaction(struct world *w) {
     assert_int_equal(one.record != NULL, round % 2);
   }
   struct record_write write = write_of(RECORD_INSERT, RECORD_KIND_execution, y, 0);
-  struct store_group group = {.writes = &write, .write_count = 1, .valid_until = INT64_MAX};
+  struct store_group group = {
+      .changes.writes = &write, .changes.write_count = 1, .changes.valid_until = INT64_MAX};
   OK(store_apply(w->writer, &group, 1, &w->error));
   assert_int_equal(group.outcome, STORE_APPLIED);
 }
@@ -125,7 +127,8 @@ static bool race_step(struct racer *r, struct arena *arena) {
   uint64_t base = x->head.version++;
   x->current_lease_epoch++;
   struct record_write write = write_of(RECORD_UPDATE, RECORD_KIND_execution, x, base);
-  struct store_group group = {.writes = &write, .write_count = 1, .valid_until = INT64_MAX};
+  struct store_group group = {
+      .changes.writes = &write, .changes.write_count = 1, .changes.valid_until = INT64_MAX};
   r->failed = store_apply(r->turn.session, &group, 1, &e) != FF_OK;
   return !r->failed && group.outcome == STORE_APPLIED;
 }
@@ -185,7 +188,8 @@ static void the_loser_of_a_race_conflicts(struct world *w) {
   assert_int_equal(commit_on(w, rival, &write, 1, NULL, 0), STORE_APPLIED);
   struct record_write writes[] = {write_of(RECORD_INSERT, RECORD_KIND_execution, fresh, 0),
                                  write_of(RECORD_UPDATE, RECORD_KIND_execution, mine, 1)};
-  struct store_group group = {.writes = writes, .write_count = 2, .valid_until = INT64_MAX};
+  struct store_group group = {
+      .changes.writes = writes, .changes.write_count = 2, .changes.valid_until = INT64_MAX};
   OK(store_apply(w->writer, &group, 1, &w->error));
   assert_int_equal(group.outcome, STORE_CONFLICT);
   assert_same(RECORD_KIND_execution, get(w, RECORD_KIND_execution, x), theirs, 2);
@@ -213,7 +217,8 @@ static void the_clock_never_goes_back(struct world *w) {
   assert_int_equal(store_time(w, w->writer), CLOCK_START + 1000);
   struct execution *x = execution_new(w, 1);
   struct record_write one = write_of(RECORD_INSERT, RECORD_KIND_execution, x, 0);
-  struct store_group late = {.writes = &one, .write_count = 1, .valid_until = CLOCK_START + 500};
+  struct store_group late = {
+      .changes.writes = &one, .changes.write_count = 1, .changes.valid_until = CLOCK_START + 500};
   OK(store_apply(w->writer, &late, 1, &w->error));
   assert_int_equal(late.outcome, STORE_CONFLICT);
   atomic_store(&w->clock, CLOCK_START + 1001);

@@ -179,7 +179,8 @@ static void writers_go_on(struct world *w) {
   struct execution *x = record_next(w, RECORD_KIND_execution, head.records[0]);
   x->eligibility_state = FF_eligibility_state_not_applicable;
   struct record_write one = write_of(RECORD_UPDATE, RECORD_KIND_execution, x, 1);
-  struct store_group group = {.writes = &one, .write_count = 1, .valid_until = INT64_MAX};
+  struct store_group group = {
+      .changes.writes = &one, .changes.write_count = 1, .changes.valid_until = INT64_MAX};
   OK(store_apply(w->writer, &group, 1, &w->error));
   assert_int_equal(group.outcome, STORE_APPLIED);
   head = scan(w, INDEX_execution_eligible, execution_new(w, 1), false, 1);

@@ -87,11 +87,11 @@ void *record_next(struct world *w, enum record_kind kind, const void *record) {
 enum store_outcome commit_on(struct world *w, struct store_session *writer,
                              const struct record_write *writes, uint32_t write_count,
                              const struct event *const *events, uint32_t event_count) {
-  struct store_group group = {.writes = writes,
-                              .write_count = write_count,
-                              .events = events,
-                              .event_count = event_count,
-                              .valid_until = INT64_MAX};
+  struct store_group group = {.changes.writes = writes,
+                              .changes.write_count = write_count,
+                              .changes.events = events,
+                              .changes.event_count = event_count,
+                              .changes.valid_until = INT64_MAX};
   (void)store_time(w, writer);
   OK(store_apply(writer, &group, 1, &w->error));
   return group.outcome;

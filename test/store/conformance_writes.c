@@ -143,18 +143,20 @@ static void groups_of_one_apply_are_independent(struct world *w) {
   struct record_write clash[] = {write_of(RECORD_INSERT, RECORD_KIND_execution, b, 0), first};
   struct record_write second = write_of(RECORD_UPDATE, RECORD_KIND_execution, a2, 1);
   const struct event *lost = event_new(w, b, CLOCK_START), *kept = event_new(w, a, CLOCK_START);
-  struct store_group groups[] = {
-      {.writes = &first, .write_count = 1, .valid_until = INT64_MAX, .outcome = STORE_UNKNOWN},
-      {.writes = clash,
-       .write_count = 2,
-       .events = &lost,
-       .event_count = 1,
-       .valid_until = INT64_MAX},
-      {.writes = &second,
-       .write_count = 1,
-       .events = &kept,
-       .event_count = 1,
-       .valid_until = INT64_MAX}};
+  struct store_group groups[] = {{.changes.writes = &first,
+                                  .changes.write_count = 1,
+                                  .changes.valid_until = INT64_MAX,
+                                  .outcome = STORE_UNKNOWN},
+                                 {.changes.writes = clash,
+                                  .changes.write_count = 2,
+                                  .changes.events = &lost,
+                                  .changes.event_count = 1,
+                                  .changes.valid_until = INT64_MAX},
+                                 {.changes.writes = &second,
+                                  .changes.write_count = 1,
+                                  .changes.events = &kept,
+                                  .changes.event_count = 1,
+                                  .changes.valid_until = INT64_MAX}};
   (void)store_time(w, w->writer);
   OK(store_apply(w->writer, groups, 3, &w->error));
   assert_int_equal(groups[0].outcome, STORE_APPLIED);
@@ -272,11 +274,11 @@ static void too_late_is_a_conflict(struct world *w) {
   struct execution *x = execution_new(w, 1);
   struct record_write one = write_of(RECORD_INSERT, RECORD_KIND_execution, x, 0);
   const struct event *event = event_new(w, x, CLOCK_START);
-  struct store_group group = {.writes = &one,
-                              .write_count = 1,
-                              .events = &event,
-                              .event_count = 1,
-                              .valid_until = CLOCK_START + 100};
+  struct store_group group = {.changes.writes = &one,
+                              .changes.write_count = 1,
+                              .changes.events = &event,
+                              .changes.event_count = 1,
+                              .changes.valid_until = CLOCK_START + 100};
   assert_int_equal(store_time(w, w->writer), CLOCK_START);
   atomic_store(&w->clock, CLOCK_START + 100);
   OK(store_apply(w->writer, &group, 1, &w->error));
@@ -284,7 +286,7 @@ static void too_late_is_a_conflict(struct world *w) {
   assert_null(get(w, RECORD_KIND_execution, x));
   assert_int_equal(read_log(w, log_beginning(w), 9).count, 0);
 
-  group.valid_until = CLOCK_START + 101;
+  group.changes.valid_until = CLOCK_START + 101;
   (void)store_time(w, w->writer);
   OK(store_apply(w->writer, &group, 1, &w->error));
   assert_int_equal(group.outcome, STORE_APPLIED);

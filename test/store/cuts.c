@@ -176,13 +176,13 @@ static void cut_write(struct cuts *c, enum record_write_kind how) {
   if (how != RECORD_INSERT) insert_one(&c->direct, c->serial);
   const struct event *event = event_about(x, 0);
   struct record_write write = {how, RECORD_KIND_execution, x, how != RECORD_INSERT, false};
-  struct store_group group = {.writes = &write,
-                              .write_count = 1,
-                              .events = &event,
-                              .event_count = 1,
-                              .valid_until = INT64_MAX,
+  struct store_group group = {.changes.writes = &write,
+                              .changes.write_count = 1,
+                              .changes.events = &event,
+                              .changes.event_count = 1,
+                              .changes.valid_until = INT64_MAX,
                               .outcome = STORE_CONFLICT};
-  struct store_group none = {.valid_until = INT64_MAX};
+  struct store_group none = {.changes.valid_until = INT64_MAX};
   const void *seen;
   begin(c);
   enum ff_rc rc = load(c->through.writer, x, &seen);

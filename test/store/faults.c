@@ -133,7 +133,8 @@ bool is_there(struct place *p, const void *key) {
 enum ff_rc write_one(struct store_session *writer, enum record_write_kind how, const void *record,
                      uint64_t base, enum store_outcome *outcome) {
   struct record_write write = {how, RECORD_KIND_execution, record, base};
-  struct store_group group = {.writes = &write, .write_count = 1, .valid_until = INT64_MAX};
+  struct store_group group = {
+      .changes.writes = &write, .changes.write_count = 1, .changes.valid_until = INT64_MAX};
   enum ff_rc rc = store_apply(writer, &group, 1, &error);
   *outcome = group.outcome;
   return rc;
@@ -178,8 +179,9 @@ static void *change(void *user) {
   struct record_write writes[] = {
       {RECORD_UPDATE, RECORD_KIND_execution, c->next, c->next->head.version - 1, false},
       {RECORD_INSERT, RECORD_KIND_execution, c->made, 0, true}};
-  struct store_group group = {
-      .writes = writes, .write_count = c->made ? 2 : 1, .valid_until = c->valid_until};
+  struct store_group group = {.changes.writes = writes,
+                              .changes.write_count = c->made ? 2 : 1,
+                              .changes.valid_until = c->valid_until};
   struct record_get get = {.kind = RECORD_KIND_execution, .key = c->next};
   struct arena room;
   struct ff_error e;

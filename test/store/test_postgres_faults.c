@@ -141,7 +141,8 @@ static void change_all(struct place *p, uint32_t first, uint32_t end) {
   const void *none;
   struct record_write *writes = ARENA_ARRAY(&arena, struct record_write, ROWS);
   for (uint32_t version = first; version < end; version++) {
-    struct store_group group = {.writes = writes, .write_count = ROWS, .valid_until = INT64_MAX};
+    struct store_group group = {
+        .changes.writes = writes, .changes.write_count = ROWS, .changes.valid_until = INT64_MAX};
     for (uint32_t i = 0; i < ROWS; i++) {
       struct execution *x = numbered(i);
       x->head.version = version;
@@ -330,7 +331,10 @@ static void guesses_are_locked_in_one_order(void **state) {
     x->eligibility_state = FF_eligibility_state_not_applicable;
     made[i] = (struct record_write){RECORD_INSERT, RECORD_KIND_execution, x, 0};
   }
-  struct store_group none = {.valid_until = INT64_MAX}, group = {made, 2, .valid_until = INT64_MAX};
+  struct store_group none = {.changes.valid_until = INT64_MAX},
+                     group = {.changes.writes = made,
+                              .changes.write_count = 2,
+                              .changes.valid_until = INT64_MAX};
   a.session = second; /* it is connected by then */
   know_both(&a);
   assert_fine(store_apply(second, &none, 1, &error));
@@ -346,8 +350,10 @@ static void guesses_are_locked_in_one_order(void **state) {
                         "FOR UPDATE"));
   a = crossing(p.writer, 1);
   b = crossing(second, 2);
-  a.group = (struct store_group){.writes = a.writes, .write_count = 2, .valid_until = INT64_MAX};
-  b.group = (struct store_group){.writes = b.writes, .write_count = 2, .valid_until = INT64_MAX};
+  a.group = (struct store_group){
+      .changes.writes = a.writes, .changes.write_count = 2, .changes.valid_until = INT64_MAX};
+  b.group = (struct store_group){
+      .changes.writes = b.writes, .changes.write_count = 2, .changes.valid_until = INT64_MAX};
   pthread_create(&threads[0], NULL, cross, &b);
   usleep(200000);
   pthread_create(&threads[1], NULL, cross, &a);

@@ -65,7 +65,8 @@ static enum store_outcome append(struct store_session *session, uint64_t epoch) 
   event.lease_epoch = epoch;
   event.at = 1000;
   const struct event *events[] = {&event};
-  struct store_group group = {.events = events, .event_count = 1, .valid_until = INT64_MAX};
+  struct store_group group = {
+      .changes.events = events, .changes.event_count = 1, .changes.valid_until = INT64_MAX};
   arena_init(&room);
   bool ok = store_fetch(session, &room, NULL, 0, NULL, 0, &now, &e) == FF_OK &&
             store_apply(session, &group, 1, &e) == FF_OK;
@@ -264,7 +265,7 @@ static void events_of_all_shapes(void **state) {
     pointers[i] = &events[i];
   }
   struct store_group group = {
-      .events = pointers, .event_count = COUNT, .valid_until = INT64_MAX};
+      .changes.events = pointers, .changes.event_count = COUNT, .changes.valid_until = INT64_MAX};
   assert_fine(store_fetch(quick.writer, &arena, NULL, 0, NULL, 0, &now, &error));
   assert_fine(store_apply(quick.writer, &group, 1, &error));
   assert_int_equal(group.outcome, STORE_APPLIED);

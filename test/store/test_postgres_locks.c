@@ -62,7 +62,8 @@ static enum ff_rc put(struct writer *w, enum record_write_kind how, enum record_
                       const void *record) {
   uint64_t version = ((const struct record_head *)record)->version;
   w->write = (struct record_write){how, kind, record, how == RECORD_INSERT ? 0 : version - 1};
-  struct store_group group = {.writes = &w->write, .write_count = 1, .valid_until = INT64_MAX};
+  struct store_group group = {
+      .changes.writes = &w->write, .changes.write_count = 1, .changes.valid_until = INT64_MAX};
   enum ff_rc rc = store_apply(w->session, &group, 1, &w->error);
   w->outcome = group.outcome;
   return rc;

@@ -126,11 +126,11 @@ static void write_something(struct pair *p) {
       write_count += any_write(p, &versions, draw(p, KEYS), w + write_count);
     for (uint32_t i = 0; i < events; i++)
       v[i] = fixture_event(&p->f, fixture_execution(&p->f, draw(p, KEYS), 7), p->step);
-    groups[g] = (struct store_group){.writes = w,
-                                     .write_count = write_count,
-                                     .events = v,
-                                     .event_count = events,
-                                     .valid_until = draw(p, 30) ? INT64_MAX : 1};
+    groups[g] = (struct store_group){.changes.writes = w,
+                                     .changes.write_count = write_count,
+                                     .changes.events = v,
+                                     .changes.event_count = events,
+                                     .changes.valid_until = draw(p, 30) ? INT64_MAX : 1};
     right[g] = groups[g];
     /* One by one, to know what the next may expect. */
     rc = p->memory->vtable->apply(p->right_writer, &right[g], 1, &p->f.error);

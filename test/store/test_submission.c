@@ -64,7 +64,8 @@ static void hand_in(struct store *store, const struct submission *s) {
   int64_t now;
   struct record_write write = {
       .kind = RECORD_INSERT, .record_kind = RECORD_KIND_submission, .record = s};
-  struct store_group group = {.writes = &write, .write_count = 1, .valid_until = INT64_MAX};
+  struct store_group group = {
+      .changes.writes = &write, .changes.write_count = 1, .changes.valid_until = INT64_MAX};
   struct record_get get = {.kind = RECORD_KIND_submission, .key = s};
   arena_init(&arena);
   assert_fine(store_session_open(store, STORE_WRITER, &writer, &error));

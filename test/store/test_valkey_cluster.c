@@ -112,7 +112,8 @@ static void count_once(struct load *l) {
   x->total_attempt_count++;
   x->next_due_at = (int64_t)x->head.version;
   struct record_write write = {RECORD_UPDATE, RECORD_KIND_execution, x, base};
-  struct store_group group = {.writes = &write, .write_count = 1, .valid_until = INT64_MAX};
+  struct store_group group = {
+      .changes.writes = &write, .changes.write_count = 1, .changes.valid_until = INT64_MAX};
   if (store_apply(l->place.writer, &group, 1, &e)) atomic_fetch_add(&l->errors, 1);
   else if (group.outcome == STORE_APPLIED) atomic_fetch_add(&l->applied, 1);
   else if (group.outcome == STORE_UNKNOWN) atomic_fetch_add(&l->unknown, 1);

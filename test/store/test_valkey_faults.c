@@ -190,11 +190,11 @@ static void lost_writes_are_noticed(void **state) {
   record_init(RECORD_KIND_event, &event);
   event.execution_id = numbered(1)->id;
   struct record_write write = {RECORD_INSERT, RECORD_KIND_execution, numbered(1), 0};
-  struct store_group group = {.writes = &write,
-                              .write_count = 1,
-                              .events = (const struct event *const *)events,
-                              .event_count = 1,
-                              .valid_until = INT64_MAX};
+  struct store_group group = {.changes.writes = &write,
+                              .changes.write_count = 1,
+                              .changes.events = (const struct event *const *)events,
+                              .changes.event_count = 1,
+                              .changes.valid_until = INT64_MAX};
   assert_fine(store_apply(p.writer, &group, 1, &error));
   assert_int_equal(group.outcome, STORE_APPLIED);
   const void *read;
@@ -223,9 +223,9 @@ static void append_event(struct place *p) {
   struct event event, *events[] = {&event};
   record_init(RECORD_KIND_event, &event);
   event.execution_id = numbered(1)->id;
-  struct store_group group = {.events = (const struct event *const *)events,
-                              .event_count = 1,
-                              .valid_until = INT64_MAX};
+  struct store_group group = {.changes.events = (const struct event *const *)events,
+                              .changes.event_count = 1,
+                              .changes.valid_until = INT64_MAX};
   assert_fine(store_apply(p->writer, &group, 1, &error));
   assert_int_equal(group.outcome, STORE_APPLIED);
 }
@@ -352,9 +352,9 @@ static void what_is_sent_is_told(void **state) {
   for (uint32_t n = 1; n <= 50; n++) {
     struct record_write write = {
         .kind = RECORD_INSERT, .record_kind = RECORD_KIND_execution, .record = numbered(n)};
-    struct store_group group = {.writes = &write,
-                                .write_count = 1,
-                                .valid_until = INT64_MAX,
+    struct store_group group = {.changes.writes = &write,
+                                .changes.write_count = 1,
+                                .changes.valid_until = INT64_MAX,
                                 .sent = count_sent,
                                 .sent_user = &sent};
     int before = sent;

@@ -52,7 +52,7 @@ static void three_close(struct three *t) {
 }
 
 static void end(struct store_session *session) {
-  struct store_group nothing = {.valid_until = INT64_MAX};
+  struct store_group nothing = {.changes.valid_until = INT64_MAX};
   assert_fine(store_apply(session, &nothing, 1, &error));
   assert_int_equal(nothing.outcome, STORE_APPLIED);
 }

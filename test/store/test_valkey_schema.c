@@ -106,7 +106,8 @@ enum { ROWS = 2500, FAILED = ROWS / 5 };
 
 static void insert_rows(struct place *p) {
   static struct record_write writes[ROWS];
-  struct store_group group = {.writes = writes, .write_count = ROWS, .valid_until = INT64_MAX};
+  struct store_group group = {
+      .changes.writes = writes, .changes.write_count = ROWS, .changes.valid_until = INT64_MAX};
   for (uint32_t n = 0; n < ROWS; n++) {
     struct execution *x = numbered(n);
     if (n % 5 == 0) x->terminal_outcome = FF_terminal_outcome_failed;
@@ -191,9 +192,9 @@ static void a_missing_index_of_events_is_built(void **state) {
   (void)state;
   static const char index[] = "{unindexed}/index/event_tags";
   static struct event events[ROWS], *pointers[ROWS];
-  struct store_group group = {.events = (const struct event *const *)pointers,
-                              .event_count = ROWS,
-                              .valid_until = INT64_MAX};
+  struct store_group group = {.changes.events = (const struct event *const *)pointers,
+                              .changes.event_count = ROWS,
+                              .changes.valid_until = INT64_MAX};
   char url[256];
   struct place p;
   url_on("unindexed", url, sizeof url);

@@ -225,8 +225,8 @@ static enum store_outcome refuse_some(void *user, const struct store_group *grou
                                       bool *really_apply) {
   bool creates = false;
   (void)user, (void)really_apply;
-  for (uint32_t i = 0; i < group->write_count; i++)
-    creates |= group->writes[i].record_kind == RECORD_KIND_execution;
+  for (uint32_t i = 0; i < group->changes.write_count; i++)
+    creates |= group->changes.writes[i].record_kind == RECORD_KIND_execution;
   if (!creates) return STORE_APPLIED;
   return seen.conflicts_left && seen.conflicts_left-- ? STORE_CONFLICT : STORE_APPLIED;
 }
@@ -261,7 +261,7 @@ static void a_conflict_runs_all_items_again(void **state) {
 static enum store_outcome refuse_empty(void *user, const struct store_group *group,
                                        bool *really_apply) {
   (void)user, (void)really_apply;
-  if (group->write_count || group->event_count) return STORE_APPLIED;
+  if (group->changes.write_count || group->changes.event_count) return STORE_APPLIED;
   return seen.conflicts_left && seen.conflicts_left-- ? STORE_CONFLICT : STORE_APPLIED;
 }
 
@@ -309,9 +309,9 @@ static void whoever_is_outrun_goes_on(void **state) {
 static enum store_outcome outrun_in_lane(void *user, const struct store_group *group,
                                          bool *really_apply) {
   (void)user, (void)really_apply;
-  for (uint32_t i = 0; i < group->write_count; i++) {
-    const struct execution *x = group->writes[i].record;
-    if (group->writes[i].record_kind == RECORD_KIND_execution &&
+  for (uint32_t i = 0; i < group->changes.write_count; i++) {
+    const struct execution *x = group->changes.writes[i].record;
+    if (group->changes.writes[i].record_kind == RECORD_KIND_execution &&
         text_equal_c(x->lane_id, "contested") && x->lifecycle_phase == FF_lifecycle_phase_active)
       return STORE_OUTRUN;
   }

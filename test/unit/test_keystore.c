@@ -132,7 +132,7 @@ static void damage(enum damage how) {
   struct record_get gets[] = {{RECORD_KIND_setting, &keystore_current, NULL},
                              {RECORD_KIND_token_key, &key, NULL}};
   struct record_write writes[2];
-  struct store_group group = {.writes = writes, .valid_until = INT64_MAX};
+  struct store_group group = {.changes.writes = writes, .changes.valid_until = INT64_MAX};
   struct store_session *session;
   struct arena arena;
   int64_t now;
@@ -147,7 +147,7 @@ static void damage(enum damage how) {
     writes[0] = (struct record_write){RECORD_UPDATE, RECORD_KIND_token_key, &spoiled, version};
   writes[1] = (struct record_write){RECORD_DELETE, RECORD_KIND_setting, gets[0].record,
                                    ((const struct record_head *)gets[0].record)->version};
-  group.write_count = how == EMPTY_STORE ? 2 : 1;
+  group.changes.write_count = how == EMPTY_STORE ? 2 : 1;
   assert_int_equal(store_apply(session, &group, 1, &error), FF_OK);
   assert_int_equal(group.outcome, STORE_APPLIED);
   store_session_close(session);

@@ -151,7 +151,7 @@ static enum ff_rc memory_fetch(struct store_session *session, struct arena *aren
 }
 
 static bool apply_one(struct memory_store *m, const struct store_group *g) {
-  if (g->valid_until != INT64_MAX && clock_of(m) >= g->valid_until) return false;
+  if (g->changes.valid_until != INT64_MAX && clock_of(m) >= g->changes.valid_until) return false;
   return memory_group_apply(m->data, g);
 }
 

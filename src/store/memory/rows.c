@@ -303,8 +303,8 @@ void memory_group_unstage(struct memory_data *d, struct memory_stage *stages, ui
 
 bool memory_group_stage(struct memory_data *d, const struct store_group *group,
                         struct memory_stage *stages) {
-  for (uint32_t i = 0; i < group->write_count; i++)
-    if (!stage_write(d, &group->writes[i], &stages[i])) {
+  for (uint32_t i = 0; i < group->changes.write_count; i++)
+    if (!stage_write(d, &group->changes.writes[i], &stages[i])) {
       memory_group_unstage(d, stages, i);
       return false;
     }
@@ -332,12 +332,13 @@ void memory_group_enter(struct memory_data *d, struct memory_stage *stages, uint
 }
 
 bool memory_group_apply(struct memory_data *d, const struct store_group *group) {
-  if (group->write_count > d->stage_capacity) {
-    d->stage_capacity = 2 * group->write_count;
+  if (group->changes.write_count > d->stage_capacity) {
+    d->stage_capacity = 2 * group->changes.write_count;
     d->stages = heap_realloc(d->stages, d->stage_capacity * sizeof *d->stages);
   }
   if (!memory_group_stage(d, group, d->stages)) return false;
-  memory_group_enter(d, d->stages, group->write_count);
-  for (uint32_t i = 0; i < group->event_count; i++) memory_log_append(d, group->events[i]);
+  memory_group_enter(d, d->stages, group->changes.write_count);
+  for (uint32_t i = 0; i < group->changes.event_count; i++)
+    memory_log_append(d, group->changes.events[i]);
   return true;
 }

@@ -97,8 +97,8 @@ static void take_lean(struct postgres_session *c, const struct store_group *g,
   const struct record_write *head = NULL;
   uint8_t lot = lots->count;
   bool alike = s->count > 0;
-  for (uint32_t i = 0; i < g->write_count && alike; i++) {
-    const struct record_write *w = &g->writes[i];
+  for (uint32_t i = 0; i < g->changes.write_count && alike; i++) {
+    const struct record_write *w = &g->changes.writes[i];
     if (lots->of[i] != 0 || !fits_lean(c, shape, w)) continue;
     if (!head) head = w;
     alike = w->base_version == head->base_version &&
@@ -107,7 +107,7 @@ static void take_lean(struct postgres_session *c, const struct store_group *g,
             postgres_shape_alike(s, head->record, w->record);
     lots->of[i] = lot;
   }
-  for (uint32_t i = 0; i < g->write_count && !alike; i++)
+  for (uint32_t i = 0; i < g->changes.write_count && !alike; i++)
     if (lots->of[i] == lot) lots->of[i] = 0;
   if (!alike || !head) return;
   lots->heads[lot] = head;
@@ -136,8 +136,8 @@ static void add_lot(struct postgres_session *c, const struct store_group *g, enu
   struct buffer *b = &c->out[0];
   uint32_t rows = 0;
   keep_head(b);
-  for (uint32_t i = 0; i < g->write_count; i++) {
-    const struct record_write *w = &g->writes[i];
+  for (uint32_t i = 0; i < g->changes.write_count; i++) {
+    const struct record_write *w = &g->changes.writes[i];
     if (lots->of[i] != lot) continue;
     postgres_put_row(c, b, kind, shape, w->record, w->base_version);
     if (++rows < ROWS_MAX && b->len < BYTES_MAX) continue;
@@ -151,16 +151,16 @@ static void add_lot(struct postgres_session *c, const struct store_group *g, enu
 static void add_writes(struct postgres_session *c, const struct store_group *g,
                        enum record_kind kind, enum record_write_kind how) {
   bool change = how == RECORD_UPDATE;
-  struct lots lots = {.of = ARENA_ARRAY(&c->scratch, uint8_t, g->write_count), .count = 1};
+  struct lots lots = {.of = ARENA_ARRAY(&c->scratch, uint8_t, g->changes.write_count), .count = 1};
   lots.shapes[0] = change ? POSTGRES_CHANGE : POSTGRES_ROW;
-  for (uint32_t i = 0; i < g->write_count; i++) {
-    const struct record_write *w = &g->writes[i];
+  for (uint32_t i = 0; i < g->changes.write_count; i++) {
+    const struct record_write *w = &g->changes.writes[i];
     lots.of[i] = w->kind == how && w->record_kind == kind ? 0 : LOT_NONE;
   }
   for (unsigned shape = POSTGRES_TYPES; shape < POSTGRES_SHAPES; shape++)
     if (postgres_shape_changes(shape) == change) take_lean(c, g, kind, shape, &lots);
-  for (uint32_t i = 0; i < g->write_count; i++)
-    if (lots.of[i] == 0) lots.of[i] = lot_for(&lots, kind, change, &g->writes[i]);
+  for (uint32_t i = 0; i < g->changes.write_count; i++)
+    if (lots.of[i] == 0) lots.of[i] = lot_for(&lots, kind, change, &g->changes.writes[i]);
   for (uint8_t lot = 0; lot < lots.count; lot++) add_lot(c, g, kind, &lots, lot);
 }
 
@@ -168,8 +168,8 @@ static void add_deletes(struct postgres_session *c, const struct store_group *g,
                         enum record_kind kind, uint32_t count) {
   struct postgres_named *rows = ARENA_ARRAY(&c->scratch, struct postgres_named, count);
   uint32_t at = 0;
-  for (uint32_t i = 0; i < g->write_count; i++) {
-    const struct record_write *w = &g->writes[i];
+  for (uint32_t i = 0; i < g->changes.write_count; i++) {
+    const struct record_write *w = &g->changes.writes[i];
     if (w->kind == RECORD_DELETE && w->record_kind == kind)
       rows[at++] = (struct postgres_named){w->record, w->base_version};
   }
@@ -181,10 +181,10 @@ static enum postgres_shape_id events_shape(const struct store_group *g) {
   const struct postgres_shape *lean =
       &postgres_layout(RECORD_KIND_event)->shapes[POSTGRES_LEAN_ROW];
   enum postgres_shape_id shape = POSTGRES_LEAN_ROW;
-  for (uint32_t i = 0; i < g->event_count; i++) {
-    if (postgres_shape_for(RECORD_KIND_event, false, g->events[i]) != lean->type)
+  for (uint32_t i = 0; i < g->changes.event_count; i++) {
+    if (postgres_shape_for(RECORD_KIND_event, false, g->changes.events[i]) != lean->type)
       return POSTGRES_ROW;
-    if (!postgres_shape_alike(lean, g->events[0], g->events[i])) shape = lean->type;
+    if (!postgres_shape_alike(lean, g->changes.events[0], g->changes.events[i])) shape = lean->type;
   }
   return shape;
 }
@@ -192,12 +192,12 @@ static enum postgres_shape_id events_shape(const struct store_group *g) {
 static void add_events(struct postgres_session *c, const struct store_group *g) {
   struct buffer *b = &c->out[0];
   enum postgres_shape_id shape = events_shape(g);
-  struct record_write head = {.record = g->events[0]};
+  struct record_write head = {.record = g->changes.events[0]};
   uint32_t rows = 0;
   keep_head(b);
-  for (uint32_t i = 0; i < g->event_count; i++) {
-    postgres_put_row(c, b, RECORD_KIND_event, shape, g->events[i], 0);
-    if (++rows < ROWS_MAX && b->len < BYTES_MAX && i + 1 < g->event_count) continue;
+  for (uint32_t i = 0; i < g->changes.event_count; i++) {
+    postgres_put_row(c, b, RECORD_KIND_event, shape, g->changes.events[i], 0);
+    if (++rows < ROWS_MAX && b->len < BYTES_MAX && i + 1 < g->changes.event_count) continue;
     add_rows(c, RECORD_KIND_event, shape, rows, &head);
     keep_head(b);
     rows = 0;
@@ -210,9 +210,9 @@ static void add_events(struct postgres_session *c, const struct store_group *g) 
 static void add_group(struct postgres_session *c, const struct store_group *g) {
   uint32_t counts[RECORD_DELETE + 1][RECORD_KIND_COUNT] = {0};
   bool counted = false;
-  for (uint32_t i = 0; i < g->write_count; i++) {
-    counts[g->writes[i].kind][g->writes[i].record_kind]++;
-    counted |= recall_is_global(g->writes[i].record_kind);
+  for (uint32_t i = 0; i < g->changes.write_count; i++) {
+    counts[g->changes.writes[i].kind][g->changes.writes[i].record_kind]++;
+    counted |= recall_is_global(g->changes.writes[i].record_kind);
   }
   postgres_vacuum_note(c->store, counts[RECORD_UPDATE][RECORD_KIND_execution]);
   for (unsigned kind = 0; kind < RECORD_KIND_COUNT; kind++)
@@ -223,18 +223,19 @@ static void add_group(struct postgres_session *c, const struct store_group *g) {
   for (unsigned kind = 0; kind < RECORD_KIND_COUNT; kind++)
     if (counts[RECORD_INSERT][kind]) add_writes(c, g, (enum record_kind)kind, RECORD_INSERT);
   if (counted) (void)postgres_pipe_add(c, POSTGRES_ST_FIXED(POSTGRES_CHANGED), NULL, 0);
-  if (g->event_count) add_events(c, g);
-  if (g->valid_until == INT64_MAX || c->store->clock_ms) return;
+  if (g->changes.event_count) add_events(c, g);
+  if (g->changes.valid_until == INT64_MAX || c->store->clock_ms) return;
   struct buffer *b = &c->out[0];
   buffer_clear(b);
-  postgres_put_i64(b, g->valid_until);
+  postgres_put_i64(b, g->changes.valid_until);
   struct postgres_param until = {b->ptr, b->len};
   (void)postgres_pipe_add(c, POSTGRES_ST_FIXED(POSTGRES_VALID_UNTIL), &until, 1);
 }
 
 static bool too_late(const struct postgres_session *c, const struct store_group *g) {
   struct postgres_store *s = c->store;
-  return s->clock_ms && g->valid_until != INT64_MAX && postgres_clock(s, 0) >= g->valid_until;
+  return s->clock_ms && g->changes.valid_until != INT64_MAX &&
+         postgres_clock(s, 0) >= g->changes.valid_until;
 }
 
 /* ---- outcomes ---- */
@@ -296,7 +297,9 @@ static void take_clock(struct postgres_session *c, uint32_t entry) {
     server_clock_read(&c->store->clock, postgres_get_i64(PQgetvalue(r, 0, 0)));
 }
 
-static bool is_empty(const struct store_group *g) { return !g->write_count && !g->event_count; }
+static bool is_empty(const struct store_group *g) {
+  return !g->changes.write_count && !g->changes.event_count;
+}
 
 static void queue_commit(struct postgres_session *c) {
   c->unreplicated = false;
@@ -344,7 +347,7 @@ static enum ff_rc apply_one(struct postgres_session *c, struct store_group *g, s
   postgres_pipe_begin(c);
   uint32_t clock = c->guessed ? postgres_prove(c, g) : UINT32_MAX;
   struct store_group sorted = *g;
-  if (c->guess_count > 1) sorted.writes = postgres_in_order(c, g);
+  if (c->guess_count > 1) sorted.changes.writes = postgres_in_order(c, g);
   add_group(c, &sorted);
   queue_commit(c);
   g->outcome = STORE_APPLIED;

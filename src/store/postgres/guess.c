@@ -175,15 +175,17 @@ void postgres_turn_end(struct postgres_session *c) {
 
 const struct record_write *postgres_in_order(struct postgres_session *c,
                                             const struct store_group *g) {
-  struct record_write *all = ARENA_ARRAY(&c->scratch, struct record_write, g->write_count + 1);
-  struct record_write *sorted = ARENA_ARRAY(&c->scratch, struct record_write, g->write_count + 1);
+  struct record_write *all =
+      ARENA_ARRAY(&c->scratch, struct record_write, g->changes.write_count + 1);
+  struct record_write *sorted =
+      ARENA_ARRAY(&c->scratch, struct record_write, g->changes.write_count + 1);
   uint32_t count = 0, at = 0;
-  for (uint32_t i = 0; i < g->write_count; i++) {
-    all[i] = g->writes[i];
+  for (uint32_t i = 0; i < g->changes.write_count; i++) {
+    all[i] = g->changes.writes[i];
     if (all[i].record_kind == RECORD_KIND_execution) sorted[count++] = all[i];
   }
   if (count > 1) qsort(sorted, count, sizeof *sorted, compare_writes);
-  for (uint32_t i = 0; i < g->write_count; i++)
+  for (uint32_t i = 0; i < g->changes.write_count; i++)
     if (all[i].record_kind == RECORD_KIND_execution) all[i] = sorted[at++];
   return all;
 }
@@ -194,9 +196,9 @@ static uint32_t unproven(struct postgres_session *c, const struct store_group *g
   const struct guess *all = (const void *)c->guesses.ptr;
   bool *proven = ARENA_ARRAY(&c->scratch, bool, c->guess_count + 1);
   uint32_t count = 0;
-  for (uint32_t w = 0; w < g->write_count && c->guess_count; w++) {
-    struct guess changed = {.key = g->writes[w].record};
-    if (g->writes[w].record_kind != RECORD_KIND_execution) continue;
+  for (uint32_t w = 0; w < g->changes.write_count && c->guess_count; w++) {
+    struct guess changed = {.key = g->changes.writes[w].record};
+    if (g->changes.writes[w].record_kind != RECORD_KIND_execution) continue;
     const struct guess *found =
         bsearch(&changed, all, c->guess_count, sizeof *all, compare_guesses);
     if (found) proven[found - all] = true;
@@ -257,8 +259,8 @@ void postgres_learn_applied(struct postgres_session *c, const struct store_group
     recall_forget_execution(r, guess_at(c, i)->key);
   if (c->guessed_range && !applied) recall_forget_range(r, c->guessed_range);
   bool changed = c->guessed_changes >= 0 && !applied;
-  for (uint32_t i = 0; i < g->write_count; i++)
-    changed |= recall_is_global(g->writes[i].record_kind);
+  for (uint32_t i = 0; i < g->changes.write_count; i++)
+    changed |= recall_is_global(g->changes.writes[i].record_kind);
   if (changed) atomic_store(&c->store->changes, -1);
   recall_applied(r, g, applied, -1);
   postgres_unsee(c);

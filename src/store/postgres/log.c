@@ -12,16 +12,6 @@
 
 #define HELD_LOOKS 3
 
-struct log_read {
-  struct arena *arena;
-  uint64_t after;
-  bool from_end, from_start, dropped;
-  uint32_t limit;
-  const struct event **events;
-  uint32_t count;
-  bool held; /* events are there, but none to be read yet */
-};
-
 /* What went wrong in the pipe that was run. */
 static enum ff_rc failure(const struct postgres_session *c, const char *doing,
                           struct ff_error *e) {

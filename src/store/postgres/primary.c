@@ -143,8 +143,8 @@ static struct postgres_wrote *place_of(struct postgres_session *c) {
 
 void postgres_wrote(struct postgres_session *c, const struct store_group *g) {
   const struct record_write *last = NULL;
-  for (uint32_t i = 0; i < g->write_count; i++)
-    if (g->writes[i].record_kind == RECORD_KIND_execution) last = &g->writes[i];
+  for (uint32_t i = 0; i < g->changes.write_count; i++)
+    if (g->changes.writes[i].record_kind == RECORD_KIND_execution) last = &g->changes.writes[i];
   if (!last) return;
   const struct execution *x = last->record;
   pthread_mutex_lock(&c->store->wrote_lock);

@@ -37,8 +37,8 @@ static enum ff_rc know_all(struct sqlite_session *c, const struct store_group *g
                            uint32_t count, struct ff_error *e) {
   enum ff_rc rc = FF_OK;
   for (uint32_t g = 0; g < count && !rc; g++)
-    for (uint32_t i = 0; i < groups[g].write_count && !rc; i++)
-      rc = know(c, &groups[g].writes[i], e);
+    for (uint32_t i = 0; i < groups[g].changes.write_count && !rc; i++)
+      rc = know(c, &groups[g].changes.writes[i], e);
   sqlite_table_leave(c);
   return rc;
 }
@@ -46,14 +46,15 @@ static enum ff_rc know_all(struct sqlite_session *c, const struct store_group *g
 static void stage(struct sqlite_session *c, struct store_group *g, struct staged *s) {
   struct memory_data *rows = c->store->recent->rows;
   g->outcome = STORE_CONFLICT;
-  if (g->valid_until != INT64_MAX && sqlite_clock(c->store) >= g->valid_until) return;
+  if (g->changes.valid_until != INT64_MAX && sqlite_clock(c->store) >= g->changes.valid_until)
+    return;
   if (!memory_group_stage(rows, g, &s->stages[s->stage_count])) return;
   g->outcome = STORE_APPLIED;
-  s->stage_count += g->write_count;
-  for (uint32_t i = 0; i < g->event_count; i++, s->event_count++) {
-    s->event_records[s->event_count] = g->events[i];
+  s->stage_count += g->changes.write_count;
+  for (uint32_t i = 0; i < g->changes.event_count; i++, s->event_count++) {
+    s->event_records[s->event_count] = g->changes.events[i];
     s->events[s->event_count] =
-        memory_event_new(rows, g->events[i], rows->event_next + s->event_count);
+        memory_event_new(rows, g->changes.events[i], rows->event_next + s->event_count);
   }
 }
 
@@ -61,8 +62,8 @@ static void stage_all(struct sqlite_session *c, struct store_group *groups, uint
                       struct staged *s) {
   uint32_t writes = 0, events = 0;
   for (uint32_t g = 0; g < count; g++) {
-    writes += groups[g].write_count;
-    events += groups[g].event_count;
+    writes += groups[g].changes.write_count;
+    events += groups[g].changes.event_count;
   }
   s->stages = ARENA_ARRAY(&c->scratch, struct memory_stage, writes + 1);
   s->events = ARENA_ARRAY(&c->scratch, struct memory_event *, events + 1);

@@ -203,9 +203,9 @@ void sqlite_entries_join(const struct sqlite_entry *first, struct arena *arena,
     write_count += settle(&changes.list[i], &writes[write_count], arena);
   free(changes.by_row);
   free(changes.list);
-  *out = (struct store_group){.writes = writes,
-                              .write_count = write_count,
-                              .events = events,
-                              .event_count = event_count,
-                              .valid_until = INT64_MAX};
+  *out = (struct store_group){.changes.writes = writes,
+                              .changes.write_count = write_count,
+                              .changes.events = events,
+                              .changes.event_count = event_count,
+                              .changes.valid_until = INT64_MAX};
 }

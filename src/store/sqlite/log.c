@@ -27,16 +27,6 @@ static enum ff_rc read_events(struct sqlite_session *c, struct arena *arena, uin
   return rc;
 }
 
-struct log_read {
-  struct arena *arena;
-  uint64_t after;
-  bool from_end, from_start;
-  uint32_t limit;
-  const struct event **events;
-  uint32_t count;
-  bool dropped;
-};
-
 /* Inside one snapshot. Leaves r->after at the position behind the last event. */
 static enum ff_rc read_snapshot(struct sqlite_session *c, struct log_read *r, struct ff_error *e) {
   uint64_t end = 0, oldest = 0;
@@ -169,7 +159,7 @@ enum ff_rc sqlite_restore_log(struct store_session *session, const struct event 
   INVARIANT(sqlite_session_of(session)->writer);
   TRY(sqlite_tables_take(s, &c, e));
   struct store_group group = {
-      .events = events, .event_count = count, .valid_until = INT64_MAX};
+      .changes.events = events, .changes.event_count = count, .changes.valid_until = INT64_MAX};
   bool as_expected;
   if (s->target.memory) pthread_mutex_lock(&s->memory_lock);
   sqlite_checkpoint_if_long(c);

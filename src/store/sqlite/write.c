@@ -134,10 +134,10 @@ static enum ff_rc insert_later(struct sqlite_session *c, enum record_kind kind, 
 static enum ff_rc clear_all(struct sqlite_session *c, const struct store_group *g, int *code,
                             struct ff_error *e) {
   enum ff_rc rc = FF_OK;
-  for (uint32_t i = 0; i < g->write_count && !rc && *code == SQLITE_DONE; i++)
-    rc = clear_one(c, g->writes[i].record_kind, g->writes[i].record, code, e);
-  for (uint32_t i = 0; i < g->event_count && !rc && *code == SQLITE_DONE; i++)
-    rc = clear_one(c, RECORD_KIND_event, g->events[i], code, e);
+  for (uint32_t i = 0; i < g->changes.write_count && !rc && *code == SQLITE_DONE; i++)
+    rc = clear_one(c, g->changes.writes[i].record_kind, g->changes.writes[i].record, code, e);
+  for (uint32_t i = 0; i < g->changes.event_count && !rc && *code == SQLITE_DONE; i++)
+    rc = clear_one(c, RECORD_KIND_event, g->changes.events[i], code, e);
   return rc;
 }
 
@@ -147,8 +147,9 @@ static enum ff_rc write_records(struct sqlite_session *c, const struct store_gro
   static const enum record_write_kind changes[] = {RECORD_DELETE, RECORD_UPDATE};
   enum ff_rc rc = FF_OK;
   for (unsigned pass = 0; pass < ARRAY_LEN(changes) && !clear; pass++)
-    for (uint32_t i = 0; i < g->write_count && !rc && *code == SQLITE_DONE; i++)
-      if (g->writes[i].kind == changes[pass]) rc = change_one(c, &g->writes[i], code, e);
+    for (uint32_t i = 0; i < g->changes.write_count && !rc && *code == SQLITE_DONE; i++)
+      if (g->changes.writes[i].kind == changes[pass])
+        rc = change_one(c, &g->changes.writes[i], code, e);
   struct insert_queue queues[RECORD_KIND_COUNT][2];
   for (unsigned i = 0; i < 2 * RECORD_KIND_COUNT; i++) {
     struct insert_queue *q = &queues[i / 2][i % 2];
@@ -156,13 +157,14 @@ static enum ff_rc write_records(struct sqlite_session *c, const struct store_gro
     q->usual = i % 2;
     q->count = 0;
   }
-  for (uint32_t i = 0; i < g->write_count && !rc && *code == SQLITE_DONE; i++) {
-    const struct record_write *w = &g->writes[i];
+  for (uint32_t i = 0; i < g->changes.write_count && !rc && *code == SQLITE_DONE; i++) {
+    const struct record_write *w = &g->changes.writes[i];
     if (w->kind == RECORD_INSERT || (clear && w->kind == RECORD_UPDATE))
       rc = insert_later(c, w->record_kind, w->record, queues[w->record_kind], code, e);
   }
-  for (uint32_t i = 0; i < g->event_count && !rc && *code == SQLITE_DONE; i++)
-    rc = insert_later(c, RECORD_KIND_event, g->events[i], queues[RECORD_KIND_event], code, e);
+  for (uint32_t i = 0; i < g->changes.event_count && !rc && *code == SQLITE_DONE; i++)
+    rc = insert_later(c, RECORD_KIND_event, g->changes.events[i], queues[RECORD_KIND_event], code,
+                      e);
   for (unsigned i = 0; i < 2 * RECORD_KIND_COUNT && !rc && *code == SQLITE_DONE; i++)
     rc = insert_queued(c, &queues[i / 2][i % 2], code, e);
   return rc;

@@ -183,10 +183,10 @@ bool valkey_alone_lasts(const struct valkey_session *c, int64_t server_ms) {
 
 bool valkey_alone_may(struct valkey_session *c, const struct store_group *g) {
   struct valkey_alone *a = &c->link.alone;
-  bool timed = !c->store->clock_ms && g->valid_until != INT64_MAX;
+  bool timed = !c->store->clock_ms && g->changes.valid_until != INT64_MAX;
   /* Renewed while it is of use: who is idle writes nothing. */
   if (timed && (!a->until || clock_monotonic_us() >= a->renew_at_us)) a->renew = true;
-  return a->watching && (!timed || (a->until && g->valid_until > a->until));
+  return a->watching && (!timed || (a->until && g->changes.valid_until > a->until));
 }
 
 bool valkey_alone_rests(struct valkey_session *c) {

@@ -177,7 +177,7 @@ static void put_sets(struct apply *a, struct valkey_words *list) {
   const struct ff_str *n = c->store->names.fixed;
   if (a->plain) { /* the watch proves what they were */
     put_count(list, n[VALKEY_APPLIES], c->link.alone.applies + 1);
-    put_count(list, n[VALKEY_LAST], c->link.alone.last_event + a->group->event_count);
+    put_count(list, n[VALKEY_LAST], c->link.alone.last_event + a->group->changes.event_count);
   }
   for (struct valkey_row *row = a->touched; row; row = row->next_touched) {
     if (!row->record) continue;
@@ -231,9 +231,9 @@ static void put_rare(struct valkey_session *c, const struct store_group *g) {
   uint32_t count = 0;
   for (int put = 0; put < 2; put++) {
     if (put) valkey_word_number(&c->words, count);
-    for (uint32_t i = 0; i < g->event_count; i++)
+    for (uint32_t i = 0; i < g->changes.event_count; i++)
       for (size_t r = 0; r < RARE_EVENTS; r++) {
-        if (!index_matches(rare_events[r], g->events[i])) continue;
+        if (!index_matches(rare_events[r], g->changes.events[i])) continue;
         struct ff_str index = c->store->names.indexes[rare_events[r]];
         count += !put;
         if (!put) continue;
@@ -263,14 +263,16 @@ static void put_call(struct apply *a) {
   for (uint32_t i = 0; i < indexes; i++)
     valkey_word(w, c->store->names.indexes[i].ptr, c->store->names.indexes[i].len);
   valkey_word_c(w, valkey_schema(c->store)->mark);
-  if (g->valid_until == INT64_MAX || c->store->clock_ms) valkey_word(w, "", 0);
-  else valkey_word_number(w, g->valid_until);
-  valkey_word_number(w, g->event_count);
+  if (g->changes.valid_until == INT64_MAX || c->store->clock_ms)
+    valkey_word(w, "", 0);
+  else
+    valkey_word_number(w, g->changes.valid_until);
+  valkey_word_number(w, g->changes.event_count);
   valkey_word_number(w, a->count);
   for (struct valkey_row *row = a->touched; row; row = row->next_touched)
     valkey_word(w, row->value.ptr ? row->value.ptr : "", row->value.ptr ? VALKEY_HEADER : 0);
-  for (uint32_t i = 0; i < g->event_count; i++) valkey_put_event(c, g->events[i]);
-  if (g->event_count) put_rare(c, g);
+  for (uint32_t i = 0; i < g->changes.event_count; i++) valkey_put_event(c, g->changes.events[i]);
+  if (g->changes.event_count) put_rare(c, g);
 }
 
 /* Ids go on from where the log ended when it was watched. */
@@ -280,15 +282,15 @@ static void put_events(struct apply *a, struct valkey_words *list) {
   const struct store_group *g = a->group;
   uint64_t last = c->link.alone.last_event;
   struct valkey_words *members = &c->adds[INDEX_event_by_execution];
-  for (uint32_t i = 0; i < g->event_count; i++) {
-    valkey_event_encode(c, g->events[i]);
+  for (uint32_t i = 0; i < g->changes.event_count; i++) {
+    valkey_event_encode(c, g->changes.events[i]);
     valkey_word_id(list, ++last);
     valkey_word(list, c->body.ptr, c->body.len);
     valkey_event_tail(&c->low, last);
     valkey_word(members, "0", 1);
     valkey_word(members, c->low.ptr, c->low.len);
     for (size_t r = 0; r < RARE_EVENTS; r++) {
-      if (!index_matches(rare_events[r], g->events[i])) continue;
+      if (!index_matches(rare_events[r], g->changes.events[i])) continue;
       buffer_clear(&c->low);
       valkey_event_tail(&c->low, last);
       valkey_word(&c->adds[rare_events[r]], "0", 1);
@@ -443,7 +445,7 @@ static void conclude_plain(struct apply *a, struct store_group *g, const struct 
   g->outcome = count == 1 || waited(c, r[1]) ? STORE_APPLIED : STORE_UNKNOWN;
   for (uint32_t i = 0; i < exec->count; i++)
     if (exec->items[i]->type == VALKEY_ERROR) g->outcome = STORE_UNKNOWN;
-  valkey_saw(c->store, c->link.alone.last_event + g->event_count);
+  valkey_saw(c->store, c->link.alone.last_event + g->changes.event_count);
 }
 
 #define SOON_US 400
@@ -618,8 +620,10 @@ static enum ff_rc apply_group(struct valkey_session *c, struct store_group *g,
   a.last = &a.touched;
   c->group++;
   g->outcome = STORE_CONFLICT;
-  if (c->recall && !g->write_count && !g->event_count) return apply_nothing(c, g, e);
-  if (s->clock_ms && g->valid_until != INT64_MAX && valkey_clock(s, 0) >= g->valid_until)
+  if (c->recall && !g->changes.write_count && !g->changes.event_count)
+    return apply_nothing(c, g, e);
+  if (s->clock_ms && g->changes.valid_until != INT64_MAX &&
+      valkey_clock(s, 0) >= g->changes.valid_until)
     return FF_OK;
   enum ff_rc rc = FF_OK;
   if (!c->recalled) (void)valkey_line_take(c);
@@ -627,7 +631,7 @@ static enum ff_rc apply_group(struct valkey_session *c, struct store_group *g,
     rc = valkey_session_ready(c, e);
     if (!rc && (c->mistaken || !is_ready(c))) return FF_OK;
   }
-  for (uint32_t i = 0; i < g->write_count && !rc; i++) add_write(&a, &g->writes[i]);
+  for (uint32_t i = 0; i < g->changes.write_count && !rc; i++) add_write(&a, &g->changes.writes[i]);
   if (!rc && !a.conflict) rc = load_unknown(&a, e);
   if (!rc && !a.conflict) rc = send_group(&a, g, e);
   forget_touched(&a);

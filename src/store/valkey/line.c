@@ -126,7 +126,7 @@ void valkey_turn_pass(struct valkey_session *c, const struct store_group *g) {
   a->opened = false;
   a->known = ++a->applies;
   a->head = c->head;
-  a->last_event += g->event_count;
+  a->last_event += g->changes.event_count;
   c->number = line->sent++;
   c->waits = true;
   c->hopes = c->has_line = line->taken = c->has_turn = line->turn = false;

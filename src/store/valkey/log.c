@@ -9,15 +9,6 @@
 
 /* ---- reading ---- */
 
-struct log_read {
-  struct arena *arena;
-  uint64_t after;
-  bool from_end, from_start, dropped;
-  uint32_t limit;
-  const struct event **events;
-  uint32_t count;
-};
-
 static enum ff_rc take(struct valkey_session *c, struct log_read *r,
                        const struct valkey_reply *answer, struct ff_error *e) {
   const struct valkey_reply *last = valkey_item(answer, 0), *trimmed = valkey_item(answer, 1);

@@ -95,7 +95,7 @@ void valkey_recall_applied(struct valkey_session *c, const struct store_group *g
   if (!c->recall) return;
   if (g->outcome == STORE_APPLIED) {
     if (!known) recall_applied(c->recall, g, true, 0);
-    c->link.alone.known += g->write_count || g->event_count;
+    c->link.alone.known += g->changes.write_count || g->changes.event_count;
   } else {
     recall_forget_all(c->recall);
     c->load_ahead = 0;
