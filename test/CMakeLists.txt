@@ -45,7 +45,7 @@ endif()
 # Ten seconds and more, longest first: they begin in this order and the short ones fill up the end.
 set(long_tests
   sdk/rust script/on_servers_0 script/on_servers_1 store/conformance crash/engines store/test_transfer sdk/python docs/help
-  unit/test_quota crash/crash store/test_power_loss console/pages sim/differential_on_servers e2e/canary unit/test_bad_rows
+  docs/bench unit/test_quota crash/crash store/test_power_loss console/pages sim/differential_on_servers e2e/canary unit/test_bad_rows
   unit/test_runtime sdk/conformance store/test_postgres_faults store/test_postgres_setups e2e/follow crash/cluster clients
   store/test_valkey_line store/test_valkey_faults store/test_valkey_cluster e2e/transfer e2e/trace sim/sim sim/differential
   crash/on_postgres released/rolling_postgres unit/test_apart unit/test_tail store/test_servers e2e/packages e2e/run_basics
@@ -184,9 +184,13 @@ if(TARGET ff)
       if(name STREQUAL "README" AND NOT folder STREQUAL CMAKE_SOURCE_DIR)
         get_filename_component(name ${folder} NAME)
       endif()
-      ff_test(docs/${name} e2e 300 ${CMAKE_CURRENT_SOURCE_DIR}/docs/examples.py ${page})
+      ff_test(docs/${name} e2e 900 ${CMAKE_CURRENT_SOURCE_DIR}/docs/examples.py ${page})
     endif()
   endforeach()
+  foreach(name ff ff-run)
+    ff_test(docs/man_${name} e2e 300 ${CMAKE_CURRENT_SOURCE_DIR}/docs/examples.py ${CMAKE_SOURCE_DIR}/doc/man/${name}.1)
+  endforeach()
+  ff_test(docs/mentions e2e 300 ${CMAKE_CURRENT_SOURCE_DIR}/docs/mentions.py)
   ff_test(docs/help e2e 900 ${CMAKE_CURRENT_SOURCE_DIR}/docs/examples.py help)
 endif()
 

@@ -104,7 +104,7 @@ enum ff_rc api_dispatch(struct ff_engine *e, enum op_id op, const void *args, vo
   return rc;
 }
 
-/* Results that have grown since 0.1.0 was released, with their size then: its FF_ARGS did not say it yet. */
+/* Results that have grown since the release cd0cba5, with their size then: its FF_ARGS did not say it yet. */
 static const uint32_t released_result_size[OP_COUNT] = {
     [OP_claim_task] = 920,      [OP_claim_tasks] = 32,
     [OP_claim_execution] = 744, [OP_claim_resumed_execution] = 744,

@@ -177,7 +177,7 @@ static bool tells_retry(const struct event *event) {
 }
 
 /* Renewals change no word. What others make may have been passed by the walk over creations. */
-static bool tells_news(const struct search_follower *f, const struct event *event) {
+static bool may_change_words(const struct search_follower *f, const struct event *event) {
   return event->completion != FF_terminal_outcome_none || text_present(event->tag_key) ||
          event->lease_event == FF_lease_event_replay_initiated || tells_retry(event) ||
          (event->lease_event == FF_lease_event_acquired && f->engine->store->traits.shared);
@@ -212,7 +212,7 @@ static enum ff_rc read_events(struct search_follower *f, struct page *p, struct 
   if (dropped) start_over(f);
   for (uint32_t i = 0; i < count; i++) {
     struct execution *key = ARENA_NEW(&p->arena, struct execution);
-    if (!tells_news(f, events[i])) continue;
+    if (!may_change_words(f, events[i])) continue;
     key->partition = events[i]->partition;
     key->id = events[i]->execution_id;
     p->gets[p->get_count++] = (struct record_get){.kind = RECORD_KIND_execution, .key = key};

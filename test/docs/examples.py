@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Runs the examples of a page of the manual as a reader would, and compares what it shows.
 
-usage: examples.py PAGE.md    or    examples.py help [VERB…]: what `ff help VERB` shows, a directory for each
+usage: examples.py PAGE.md    or    examples.py PAGE.1: the EXAMPLES of a page for man
+       examples.py help [VERB…]: what `ff help VERB` shows, a directory for each
 
 The fenced blocks of a page run in order, by one shell in an empty directory:
   ```sh       commands, each of which must succeed; one that follows or serves is stopped once it has said something
@@ -10,9 +11,10 @@ The fenced blocks of a page run in order, by one shell in an empty directory:
               printed that
   ```sql, ```redis  what the functions `sql` and `redis` of servers.sh read; each must succeed
 A block that waits with `ff sleep`, `ff ask` or `ff receive` is the script of a task, which as-task.sh runs and answers.
-Blocks in other languages do not run, nor do the commands that not-run.txt lists with the reason. PAGE.sh beside this
-file, if there is one, is what the page takes for granted; what it calls FLOW or EID stands where an example says FLOW
-or EID, and its function `before` is called with each command ahead of it. The README of a folder has the folder's name.
+Blocks in other languages do not run. Commands that install or build are run by the tests that elsewhere.txt names.
+PAGE.sh beside this file, if there is one, is what the page takes for granted; what it calls FLOW or EID stands where an
+example says FLOW or EID, and its function `before` is called with each command ahead of it. The README of a folder has
+the folder's name.
 Every host in a URL becomes 127.0.0.1, each port a free one. What changes the machine is refused.
 FF and FFSERVER name the programs. Ends with 77 where a program is missing that it needs.
 """
@@ -34,6 +36,7 @@ from typing import NamedTuple
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
 PATIENCE_S = 30.0
+MEASURING_S = 600.0  # all workloads of `./dev bench`, one after the other
 QUIET_S = 0.3  # nothing more printed for so long: a stream that waits
 FOLLOWS = re.compile(r"(^|\s)(-f|--follow|--watch)(\s|$)|^ff (dev|work)\b|\bff-server$")
 WAITS = re.compile(r"\bff (sleep|ask|receive)\b")
@@ -131,7 +134,7 @@ class Ports(dict[str, str]):
 
     def move(self, text: str) -> str:
         if found := re.search(r"\b(sudo|apt|apt-get|docker|systemctl)\b", text):
-            sys.exit(f"an example changes the machine ({found[0]}): list it in not-run.txt")
+            sys.exit(f"an example changes the machine ({found[0]}): list it in elsewhere.txt")
         text = HOSTS.sub(lambda m: f"{m[1]}://{m[2] or ''}127.0.0.1{m[4] or ':' + DEFAULT_PORTS[m[1]]}", text)
         return re.sub(r"\b(127\.0\.0\.1|localhost):(\d+)", lambda m: f"{m[1]}:{self[m[2]]}", text)
 
@@ -176,7 +179,7 @@ class Shell:
         ahead = f"! declare -F before >/dev/null || before {shlex.quote(command)}"
         self.bash.stdin.write(f"{{ {ahead} && . {file}; }} >{out} 2>&1 </dev/null; echo $? >{code}\n")
         self.bash.stdin.flush()
-        until = time.monotonic() + PATIENCE_S
+        until = time.monotonic() + (MEASURING_S if command.startswith("./dev bench") else PATIENCE_S)
         text, since = "", time.monotonic()
         while time.monotonic() < until:
             ended = code.read_text() if code.exists() else ""
@@ -221,17 +224,17 @@ def check(shell: Shell, ports: Ports, page: str, names: list[str], step: Step) -
 
 
 def left_out(page: str, found: list[Step]) -> set[Step]:
-    """What not-run.txt lists of a page; the list says nothing that is not so."""
+    """What elsewhere.txt lists of a page; the list says nothing that is not so."""
     out: set[Step] = set()
-    for line in (HERE / "not-run.txt").read_text().splitlines():
+    for line in (HERE / "elsewhere.txt").read_text().splitlines():
         if line.startswith("#") or line.split(" | ")[0] != page:
             continue
         _, _, runner, begin = line.split(" | ", 3)
-        if runner != "-" and not (ROOT / runner).is_file():
-            sys.exit(f"not-run.txt: there is no {runner}")
+        if not (ROOT / runner).is_file():
+            sys.exit(f"elsewhere.txt: there is no {runner}")
         fits = {step for step in found if " ".join(step.command.split()).startswith(begin)}
         if not fits - out:
-            sys.exit(f"not-run.txt: {page} has no other command that begins with {begin}")
+            sys.exit(f"elsewhere.txt: {page} has no other command that begins with {begin}")
         out |= fits
     return out
 
@@ -265,7 +268,7 @@ def run_page(page: str, text: str, setup: pathlib.Path, given: dict[str, str]) -
             done += [check(shell, ports, page, names, step) for step in found if step not in listed]
         finally:
             shell.close()
-    print(f"{page}: {sum(done)} of {len(done)} examples are as shown, {len(listed)} are listed in not-run.txt")
+    print(f"{page}: {sum(done)} of {len(done)} examples are as shown, {len(listed)} are listed in elsewhere.txt")
     return all(done)
 
 
@@ -278,6 +281,11 @@ def shown_by_help(verb: str) -> str:
     return f"```sh\n{text.replace('018bcfe5-7b88-7000-800f-34e65c2b3150', 'FLOW')}\n```\n"
 
 
+def shown_by_man(text: str) -> str:
+    examples = text.partition(".SH EXAMPLES\n.nf\n")[2].partition(".fi\n")[0]
+    return "```sh\n" + examples.replace("\\-", "-") + "```\n"
+
+
 def verbs() -> list[str]:
     shown = subprocess.run([os.environ["FF"], "help"], capture_output=True, text=True, check=True).stdout
     return re.findall(r"^  ([a-z-]+) ", shown.partition("Verbs (")[2].partition("\n\n")[0], re.MULTILINE)
@@ -286,7 +294,7 @@ def verbs() -> list[str]:
 def main() -> int:
     page, *chosen = sys.argv[1:]
     servers = ("initdb", "pg_ctl", "psql", "valkey-server") if page == "help" or "stores" in page else ()
-    for program in ("bash", "ps", "curl", "jq", *servers):
+    for program in ("bash", "ps", "curl", "jq", *servers, *(["fish"] if page == "help" else [])):
         if not shutil.which(program) and not list(pathlib.Path("/usr/lib/postgresql").glob(f"*/bin/{program}")):
             print(f"no {program} on this machine")
             return 1 if os.environ.get("CI") else 77
@@ -294,6 +302,8 @@ def main() -> int:
         fine = [run_page(f"help {v}", shown_by_help(v), HERE / "help.sh", {"VERB": v}) for v in chosen or verbs()]
         return 0 if fine and all(fine) else 1
     path = pathlib.Path(page).resolve()
+    if path.suffix == ".1":
+        return 0 if run_page(path.name, shown_by_man(path.read_text()), HERE / "man.sh", {}) else 1
     name = path.parent.name if path.stem == "README" and path.parent != ROOT else path.stem
     return 0 if run_page(name, path.read_text(), HERE / f"{name}.sh", {"PAGE": str(path)}) else 1
 

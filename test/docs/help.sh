@@ -44,6 +44,7 @@ backup | restore | move)
     ! ff move sqlite:app.db postgres://ff@127.0.0.1:5432/ff
   } ;;
 bench) . "$DOCS/bench.sh" ;;
+completion) source() { fish -c 'source; complete -C "ff subm"' | grep ^submit; } ;; # that line is for fish
 init) # the library of this build, as pkg-config shows an installed one
   build=$(dirname "$(realpath "$(command -v ff)")")
   sanitize=$(sed -n 's/^FF_SANITIZE:[A-Z]*=\(..*\)/-fsanitize=\1/p' "$build/CMakeCache.txt")

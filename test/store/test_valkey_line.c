@@ -65,7 +65,7 @@ static uint32_t count_eligible(struct store_session *session) {
 }
 
 /* The first writer is about to change row 1; its watch has ended, and the server holds it up for so long. */
-static void begin_in_vain(struct three *t, const char *pause, struct changer *first) {
+static void begin_unanswered(struct three *t, const char *pause, struct changer *first) {
   const void *record;
   insert_one(&t->other, 1);
   assert_fine(load(t->first, numbered(1), &record));
@@ -85,7 +85,7 @@ static void a_writer_finds_the_connection_of_another_lost(void **state) {
   struct cut_proxy *proxy = cut_proxy_start(server.port[0], &port);
   three_open(&t, port, "lost", "");
   struct changer first;
-  begin_in_vain(&t, "CLIENT PAUSE 500 WRITE\r\n", &first);
+  begin_unanswered(&t, "CLIENT PAUSE 500 WRITE\r\n", &first);
   usleep(200000);
   assert_fine(load(t.second, numbered(2), &record));
   cut_proxy_drop(proxy);
@@ -104,7 +104,7 @@ static void what_was_taken_at_the_second_try_is_taken(void **state) {
   struct three t;
   three_open(&t, server.port[0], "second", "");
   struct changer first;
-  begin_in_vain(&t, "CLIENT PAUSE 500 WRITE\r\n", &first);
+  begin_unanswered(&t, "CLIENT PAUSE 500 WRITE\r\n", &first);
   usleep(200000);
   assert_int_equal(count_eligible(t.second), 2);
   end(t.second);
@@ -150,7 +150,7 @@ static void a_rival_counts_once(void **state) {
   struct three t;
   three_open(&t, server.port[0], "once", "");
   struct changer first, second = {t.second, leased(1, 3), NULL, INT64_MAX, 0, 0};
-  begin_in_vain(&t, "CLIENT PAUSE 500 WRITE\r\n", &first);
+  begin_unanswered(&t, "CLIENT PAUSE 500 WRITE\r\n", &first);
   usleep(150000);
   changer_start(&second);
   pthread_join(first.thread, NULL);
@@ -171,7 +171,7 @@ static void a_refused_watch_proves_nothing(void **state) {
   struct cut_proxy *proxy = cut_proxy_start(server.port[0], &port);
   three_open(&t, port, "refused", "");
   struct changer first, second = {t.second, leased(1, 3), NULL, INT64_MAX, 0, 0};
-  begin_in_vain(&t, "CLIENT PAUSE 300 WRITE\r\n", &first);
+  begin_unanswered(&t, "CLIENT PAUSE 300 WRITE\r\n", &first);
   usleep(100000);
   run("ACL SETUSER default -watch\r\n");
   cut_proxy_hold(proxy, true);

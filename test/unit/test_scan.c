@@ -508,7 +508,7 @@ struct outage {
 };
 
 /* Whoever looks waits for a while, in vain. */
-static enum ff_rc connect_in_vain(void *user, struct ff_error *error) {
+static enum ff_rc fail_to_connect(void *user, struct ff_error *error) {
   struct outage *o = user;
   if (!o->away) return FF_OK;
   o->looks++;
@@ -527,7 +527,7 @@ static void heard(void *user, enum ff_rc rc, void *result, const struct ff_error
 static void those_who_ask_during_an_outage_wait_once(void **state) {
   (void)state;
   struct outage o = {0};
-  struct store_faults faults = {.user = &o, .before_fetch = connect_in_vain};
+  struct store_faults faults = {.user = &o, .before_fetch = fail_to_connect};
   struct engine_options options = {.faults = &faults, .open = FF_OPEN_OPTIONS_INIT};
   struct ff_read_execution_state_args args = FF_ARGS(read_execution_state);
   struct engine *engine;

@@ -16,7 +16,7 @@ from pathlib import Path
 import peers
 
 HERE = Path(__file__).parent
-FF = HERE.parents[2] / "build/release/ff"
+FF = os.environ.get("FF") or HERE.parents[2] / "build/release/ff"
 
 
 def measure(program: str, folder: str, *words: str) -> dict[str, float]:
