@@ -122,8 +122,8 @@ FF_OPERATION(fail_step);
  * before), delayed (the task has been given back; the same attempt goes on when the wait is over, and finds what came
  * in the step). A wait that has begun stays as it was begun, whatever later calls ask for. Waiting costs no worker, no
  * thread and no retry. Several waits at once: each is begun with `stay`, then the one that ends first is called with
- * `news`. Once a question has timed out, those of its signal take only what is sent while they are open, and drop what
- * came before: it may be the late answer. Errors as of save_step.
+ * `news`. Once a question is over, those of its signal take only what is sent while they are open, and drop what
+ * came before: it may be a late or a repeated answer. Errors as of save_step.
  */
 struct ff_await_step_args {
   uint32_t size;

@@ -19,8 +19,8 @@ line answers 0 <<'EOT'
 i=0
 for answer in yes Yes true '"ok"' no No '{"approved":false}' nope ''; do
   i=$((i + 1))
-  echo "$answer" | ff send "$FF_EXECUTION_ID" ok - --key $i --url "sqlite:$PWD/work.db" >/dev/null
-  ff ask ok 'Deploy it?' --key $i >/dev/null
+  echo "$answer" | ff send "$FF_EXECUTION_ID" ok$i - --key $i --url "sqlite:$PWD/work.db" >/dev/null
+  ff ask ok$i 'Deploy it?' --key $i >/dev/null
   printf %s $?
 done
 ff ask late 'Delete staging?' --key 1 --timeout 100ms

@@ -12,14 +12,15 @@ static const struct ff_str absent;
 
 /* ---- late answers ---- */
 
-/* It is there once a question of that name has timed out. No step could say so: begin_again removes those. */
+/* It is there once a question of that name is over. No step could say so: begin_again removes those. */
 static struct mail lapse_of(const struct execution *x, struct ff_str signal) {
   return (struct mail){.partition = x->partition, .execution_id = x->id, .name = signal};
 }
 
-static enum ff_rc note_lapse(struct tx *tx, struct execution *x, struct ff_str signal) {
-  struct mail at = lapse_of(x, signal);
+static enum ff_rc note_lapse(struct tx *tx, struct execution *x, const struct step *over) {
+  struct mail at = lapse_of(x, over->signal);
   const struct mail *lapse = NULL;
+  if (!text_nonempty(over->question)) return FF_OK;
   TRY(tx_get_mail(tx, &at, &lapse));
   if (lapse) return FF_OK;
   tx_insert_mail(tx, &at)->sent_at = tx_now(tx);
@@ -81,7 +82,7 @@ static bool is_sleep(const struct step *s) { return !text_nonempty(s->signal); }
 
 static enum ff_rc time_is_over(struct tx *tx, struct execution *x, struct step *s) {
   step_end(tx, x, s, is_sleep(s) ? FF_step_state_done : FF_step_state_timed_out);
-  return text_nonempty(s->question) ? note_lapse(tx, x, s->signal) : FF_OK;
+  return note_lapse(tx, x, s);
 }
 
 enum ff_rc step_wait_over(struct tx *tx, struct execution *x, const struct step *read) {
@@ -94,11 +95,12 @@ void step_forget_wait(struct tx *tx, struct execution *x, const struct step *rea
   await_nothing(x);
 }
 
-void step_take(struct tx *tx, struct execution *x, struct step *s, const struct mail *m) {
+enum ff_rc step_take(struct tx *tx, struct execution *x, struct step *s, const struct mail *m) {
   s->sender = m->sender;
   step_put_result(tx, x, s, m->payload, m->encoding);
   step_end(tx, x, s, FF_step_state_done);
   await_nothing(x);
+  return note_lapse(tx, x, s);
 }
 
 /* ---- the call ---- */
@@ -186,7 +188,7 @@ static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *r
       r->outcome = FF_outcome_cancelled;
       c.step->asked_at = 0;
     } else if (mail && !late) {
-      step_take(tx, c.x, c.step, mail);
+      TRY(step_take(tx, c.x, c.step, mail));
       c.x->mail_count--;
       tx_delete_mail(tx, mail);
     } else if (c.step->due_at && c.step->due_at <= tx_now(tx)) {

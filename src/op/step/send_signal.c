@@ -77,7 +77,7 @@ static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *r
   remember(tx, x, a->idempotency_key);
   r->outcome = waits ? FF_outcome_resumed : FF_outcome_accepted;
   if (waits) {
-    step_take(tx, x, tx_edit_step(tx, awaited), &mail);
+    TRY(step_take(tx, x, tx_edit_step(tx, awaited), &mail));
     execution_wake(tx, x);
   } else {
     keep(tx, x, &mail);

@@ -62,6 +62,6 @@ void step_forget_wait(struct tx *, struct execution *, const struct step *);
 /* Something has happened that may end another wait than the one the execution was given back in. */
 void step_wake_any(struct tx *, struct execution *);
 /* A signal that came: the step has it. */
-void step_take(struct tx *, struct execution *, struct step *, const struct mail *);
+enum ff_rc step_take(struct tx *, struct execution *, struct step *, const struct mail *) MUST_USE;
 
 #endif
