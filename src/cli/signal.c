@@ -188,9 +188,10 @@ static int run_suspended(struct cli *cli, int argc, char **argv) {
   struct cli_args args;
   unsigned partitions;
   cli_args_init(&args, cli, argc, argv);
-  int code = cli_args_stop(cli_args_next(&args));
-  if (code == CLI_OK && args.word_count) code = cli_usage(cli, "suspended expects no arguments");
-  if (code == CLI_OK) code = cli_open(cli, CLI_READ);
+  int option = cli_args_next(&args);
+  if (option != CLI_ARGS_END) return cli_args_stop(option);
+  if (args.word_count) return cli_usage(cli, "suspended expects no arguments");
+  int code = cli_open(cli, CLI_READ);
   if (code == CLI_OK) code = count_partitions(cli, &partitions);
   if (code != CLI_OK) return code;
   if (cli->format == CLI_TABLE) cli_table_init(&table, headings, CLI_COUNT(headings));

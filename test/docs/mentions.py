@@ -13,7 +13,7 @@ import sys
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 PAGES = ("*.md", "doc/**/*.md", "sdk/*/README.md", "test/README.md")
-MENTION = re.compile(r"`ff (?:--\w+ \S+ )?([a-z][a-z-]*)([^`]*)`")
+MENTION = re.compile(r"`ff (?:--\w+ \S+ |execution )?([a-z][a-z-]*)([^`]*)`")
 OPTION = re.compile(r"(?<![\w-])--?[a-z][a-z-]*")
 
 
