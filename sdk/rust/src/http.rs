@@ -110,7 +110,8 @@ impl Http {
         let body: Value = serde_json::from_slice(&text).unwrap_or_default();
         let is_closing = body["detail"] == "the engine is closing";
         let lost_races = body["code"] == "retry_exhausted";
-        if lost_races || status == StatusCode::SERVICE_UNAVAILABLE && (says_when || is_closing) {
+        let is_of_proxy = matches!(status.as_u16(), 502..=504) && body["code"].is_null(); // whose server is away
+        if lost_races || is_of_proxy || status == StatusCode::SERVICE_UNAVAILABLE && (says_when || is_closing) {
             return Ok(Err(Trouble { is_away: false, error: error::refusal(op, status, &body) }));
         }
         if status.is_success() { Ok(Ok(Answer::read(body))) } else { Err(error::refusal(op, status, &body)) }

@@ -26,6 +26,7 @@ struct Proxy {
 struct Losses {
     answer: AtomicBool,
     races: AtomicBool,
+    server: AtomicBool,
 }
 
 impl Proxy {
@@ -59,6 +60,10 @@ fn pass_on(mut client: &TcpStream, server: &str, loses: &Losses) -> std::io::Res
         let request = message(client)?;
         if loses.races.swap(false, Ordering::SeqCst) {
             write!(client, "HTTP/1.1 500 Internal Server Error\r\nContent-Length: {}\r\n\r\n{LOST}", LOST.len())?;
+            continue;
+        }
+        if loses.server.swap(false, Ordering::SeqCst) {
+            write!(client, "HTTP/1.1 502 Bad Gateway\r\nContent-Length: 6\r\n\r\n<html>")?;
             continue;
         }
         server.write_all(&request)?;
@@ -113,6 +118,8 @@ async fn what_reads_or_has_a_key_is_repeated() -> Tried {
     let made = engine.call("submit", json!({ "lane_id": lane, "idempotency_key": "once" })).await?;
     proxy.lose_next_answer();
     engine.call("why", json!({ "execution_id": made["Duplicate"]["execution_id"] })).await?;
+    proxy.loses.server.store(true, Ordering::SeqCst);
+    engine.call("ping", json!({})).await?;
     proxy.lose_next_answer();
     claim(&engine, &lane).await?;
     proxy.lose_next_answer();
