@@ -8,6 +8,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Mapp
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, Protocol, TypeVar, cast, overload
 
+from .charges import check_budget
 from .client import Client
 from .cron import Times, check
 from .duration import Duration, milliseconds
@@ -110,10 +111,7 @@ class App:
         if bounds:
             policy["timeout_policy"] = bounds
 
-        for unit, limit in (budget or {}).items():
-            if isinstance(limit, bool) or not isinstance(limit, int) or limit < 0:
-                raise BadValue(f"budget[{unit!r}]", f"{limit!r} is no limit: give a whole number")
-
+        check_budget(budget or {})
         check_limits(limits)
 
         def define(function: Callable[..., Any]) -> Handler[..., Any]:
@@ -166,8 +164,8 @@ class App:
             raise BadValue("lease", f"{lease!r} is shorter than a second")
         if isinstance(lanes, str):
             raise BadValue("lanes", f"{lanes!r} is no list: write [{lanes!r}]")
-        if threads < 1:
-            raise BadValue("threads", f"{threads} is less than 1")
+        if not isinstance(threads, int) or threads < 1:
+            raise BadValue("threads", f"{threads!r} is no number of threads: give a whole number from 1 on")
         return Worker(
             self.connect(),
             self.tasks,
@@ -226,6 +224,10 @@ def is_typed(function: Callable[..., Any]) -> bool:
 def place_of(store: str | os.PathLike[str], token: str | None) -> Place:
     if isinstance(store, str) and IS_URL.match(store):
         return Url(store, token)
+    if store == ":memory:":
+        raise FlowFabricError(
+            "':memory:' is no file", code="config", field="store", advice="TestApp is an engine in memory"
+        )
     path = Path(store)
     if not path.name or path.is_dir():
         raise FlowFabricError(

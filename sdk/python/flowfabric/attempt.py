@@ -34,6 +34,8 @@ def perform(session: Session, handler: Handler[..., Any], loop: Loop) -> str | N
                 session.call("cancel", reason=asked[0].reason)
         elif not session.ended.is_set():
             fail(session, handler.name, problem)
+        elif isinstance(problem.__context__, TaskEnded) and isinstance(problem, Exception):
+            log.warning("%s has caught TaskEnded, and its %r is dropped: let that pass", handler.name, problem)
     return None
 
 

@@ -11,6 +11,14 @@ from .steps import Steps
 from .values import dump, load
 
 
+def check_budget(budget: Mapping[str, int]) -> None:
+    if not isinstance(budget, Mapping):
+        raise BadValue("budget", f'{budget!r} names no unit: write it like {{"tokens": 1000}}')
+    for unit, limit in budget.items():
+        if isinstance(limit, bool) or not isinstance(limit, int) or limit < 0:
+            raise BadValue(f"budget[{unit!r}]", f"{limit!r} is no limit: give a whole number")
+
+
 class Charges:
     """Each is a step whose result is the sum so far."""
 

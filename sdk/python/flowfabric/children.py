@@ -38,8 +38,8 @@ def text_of(key: object, where: str) -> str:
 
 class Children(Generic[K, R]):
     def __init__(self, session: Session, steps: Steps, name: str, calls: "Mapping[K, Call[R]]") -> None:
-        if not isinstance(calls, Mapping):
-            raise BadValue(name, "give a dictionary, as in {photo: resize.call(photo) for photo in photos}")
+        if not isinstance(calls, Mapping) or not all(hasattr(call, "returns") for call in calls.values()):
+            raise BadValue(name, "give a dictionary of calls, as in {photo: resize.call(photo) for photo in photos}")
         self._session = session
         self._steps = steps
         self._name = name

@@ -30,6 +30,7 @@ class Client:
         self.place = place
         self.patience_s = patience_s  # for a server that is away or full
         self.hung_up = False
+        self.clock_stands = False  # of a TestApp
         self._is_known = False
         self.begin_anew()
         begin_anew_in_children(self)
@@ -50,6 +51,8 @@ class Client:
                 response = self._exchange(operation, body, waiting_ms / 1000 + ANSWER_S)
                 if response.status == 503 and (response.is_for_later or b"engine is closing" in response.body):
                     problem = f"{self.place.name} is full or closing"
+                elif response.status in (502, 503, 504) and b'"code"' not in response.body:
+                    problem = f"{self.place.name} answers {response.status}, as a proxy does whose server is away"
                 elif response.status == 500 and b'"retry_exhausted"' in response.body:
                     problem = f"{self.place.name} loses its races with other servers"
                 else:
@@ -163,4 +166,5 @@ def error_of(body: dict[str, Any], status: int) -> FlowFabricError:
     if parts[2].startswith((field + ":", code)):  # it has named that itself
         parts[1 if parts[2] != code else 2] = ""
     message = ": ".join(part for part in parts if part)
-    return FlowFabricError(message, code=code, field=field, advice=ADVICE.get(code, ""))
+    advice = ADVICE.get(code) or ADVICE.get(f"http_{status}", "")
+    return FlowFabricError(message, code=code, field=field, advice=advice)

@@ -17,8 +17,8 @@ LIBRARIES = tuple(
 
 def load(name: str, example: str) -> App:
     module, _, attribute = name.partition(":")
-    if not module or not attribute:
-        raise FlowFabricError(f"{name!r} names no app", code="config", field="app", advice=f"write: {example}")
+    if not module or not attribute or module.endswith(".py") or "/" in module:
+        raise FlowFabricError(f"{name!r} is no MODULE:APP", code="config", field="app", advice=f"write: {example}")
     if os.getcwd() not in sys.path:
         sys.path.insert(0, os.getcwd())
     if "DJANGO_SETTINGS_MODULE" in os.environ:  # its models can only be imported after this

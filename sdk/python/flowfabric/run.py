@@ -52,6 +52,8 @@ class Run(Generic[R]):
                 return self._result_of(answer.body["execution"])
             if over is not None and time.monotonic() >= over:
                 raise TimeoutError(f"{self.id} has not ended yet: {self._why()['sentence']}")
+            if self._client.clock_stands and over is None:
+                self._refuse_to_wait_for_time()
             if longest == HINT_MS and (why := self._why())["reason"] == "claimable":
                 log.warning("%s waits: %s", self.id, why["sentence"])
             longest = ROUND_MS
@@ -95,6 +97,12 @@ class Run(Generic[R]):
 
     def _why(self) -> dict[str, Any]:
         return self._client.call("why", execution_id=self.id).body
+
+    def _refuse_to_wait_for_time(self) -> None:
+        why = self._why()
+        if why["public_state"] == "delayed" and why.get("until"):
+            said = f"the clock of a TestApp stands still, and {self.id} waits for it ({why['sentence']})"
+            raise FlowFabricError(said, code="config", field="run", advice="submit it, advance(…), then result()")
 
     def _result_of(self, ended: dict[str, Any]) -> R:
         state = ended["public_state"]

@@ -114,7 +114,9 @@ class Signature:
         try:
             return self.inner.bind(*args, **kwargs).arguments
         except TypeError as problem:
-            raise BadValue(self.name, str(problem)) from None
+            first = parameters_of(self.function)[0].name
+            said = f"{problem}: give it ({', '.join(self.inner.parameters)}); its first parameter, {first}, is the task"
+            raise BadValue(self.name, said) from None
 
     def unpack(self, packed: Json) -> tuple[tuple[Any, ...], dict[str, Any]]:
         if packed is None:

@@ -15,7 +15,7 @@ from .signature import return_type
 from .steps import Steps
 from .together import Together
 from .trial import Trial, check_retries
-from .values import load
+from .values import load, load_step
 from .waits import ChildrenWait, StepWait
 
 if TYPE_CHECKING:
@@ -144,7 +144,7 @@ def value_of(name: str, step: dict[str, Any] | None, kind: Any, problem: Excepti
     assert step
     if step["state"] == "failed":
         raise StepFailed(name, step.get("reason", ""), step.get("category", "")) from problem
-    return load(step.get("result"), kind, f"step {name}")
+    return load_step(step.get("result"), kind, f"step {name}")
 
 
 def sleep_terms(name: str, length: Duration | datetime.datetime) -> dict[str, Any]:

@@ -95,13 +95,20 @@ class TestApp(App):
         return datetime.datetime.fromtimestamp(self._now_ms() / 1000, datetime.timezone.utc)
 
     def advance(
-        self, length: Duration | datetime.datetime = 0.0, /, *, days: float = 0, hours: float = 0, minutes: float = 0
+        self,
+        length: Duration | datetime.datetime = 0.0,
+        /,
+        *,
+        days: float = 0,
+        hours: float = 0,
+        minutes: float = 0,
+        seconds: float = 0,
     ) -> None:
         """Moves the clock by a length or to a date. All that falls due on the way is done, and workers finish it."""
         if isinstance(length, datetime.datetime):
             to = epoch_ms(length)
         else:
-            more = datetime.timedelta(days=days, hours=hours, minutes=minutes)
+            more = datetime.timedelta(days=days, hours=hours, minutes=minutes, seconds=seconds)
             to = self._now_ms() + milliseconds(length, "length") + milliseconds(more, "length")
         if to < self._now_ms():
             raise BadValue("length", f"{length} has passed: the clock only goes forward")
@@ -128,5 +135,6 @@ class TestApp(App):
         }
         port = start("memory:", folder / "users", folder / "log", "127.0.0.1:0", settings)
         client = Client(Url(f"http://127.0.0.1:{port}", token))
+        client.clock_stands = True
         opened.callback(client.close)
         return client

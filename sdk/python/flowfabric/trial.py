@@ -9,7 +9,7 @@ from .errors import BadValue
 from .failure import category_of, reason_of
 from .session import Session
 from .steps import Steps
-from .values import dump
+from .values import dump_step
 
 
 def check_retries(retries: int) -> int:
@@ -43,7 +43,7 @@ class Trial:
                 "its function is async: make the task `async def`, whose first parameter is AsyncTask",
             )
         self._has_happened = True  # whatever becomes of its result
-        return dump(value, f"step {self._name}", returns)
+        return dump_step(value, f"step {self._name}", returns)
 
     def save(self, result: str) -> dict[str, Any]:
         return self._steps.save(self._name, self._key, result, self._took_ms())

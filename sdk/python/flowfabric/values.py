@@ -1,12 +1,15 @@
 """Values as the server takes and gives them: base64 of their JSON."""
 
 import base64
+import contextlib
 import json
+import sys
 from typing import Any
 
 from .errors import BadValue, WouldChange
+from .models import lost_member
 from .reading import from_json
-from .writing import Json, to_json
+from .writing import PLAIN, Json, to_json
 
 ENCODER = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":"))
 
@@ -24,6 +27,34 @@ def dump(value: Any, where: str, annotation: Any = Any) -> str:
     except Exception:  # its reader is told: the value is kept, and a mended annotation can read it
         pass
     return encode(written, where)
+
+
+def dump_step(value: Any, where: str, annotation: Any) -> str:
+    """Without what a model ignores, so that load_step can tell a model that has changed."""
+    data = dump(value, where, annotation)
+    with contextlib.suppress(Exception):  # its reader is told
+        if may_be_model(annotation):
+            kept, again = load(data, Any, where), to_json(load(data, annotation, where), where)
+            return encode(again, where) if lost_member(kept, again, where) else data
+    return data
+
+
+def load_step(data: str | None, annotation: Any, where: str) -> Any:
+    """A model would ignore a member that it no longer has, and take a default for its successor."""
+    value = load(data, annotation, where)
+    if not may_be_model(annotation):
+        return value
+    try:
+        lost = lost_member(load(data, Any, where), to_json(value, where), where)
+    except BadValue:  # it cannot be written again, so that nothing can be said
+        return value
+    if lost:
+        raise BadValue(lost, "it was kept, and the model has no such field any more: keep the field while runs have it")
+    return value
+
+
+def may_be_model(annotation: Any) -> bool:
+    return "pydantic" in sys.modules and annotation is not Any and annotation not in tuple(PLAIN)
 
 
 def encode(value: Json, where: str) -> str:

@@ -52,6 +52,8 @@ def to_json(value: Any, where: str) -> Json:
         return str(value)
     if isinstance(value, bytes):
         return base64.b64encode(value).decode()
+    if isinstance(value, collections.abc.Coroutine):
+        raise BadValue(where, "it is not awaited: write await before it, also before the calls of an AsyncTask")
     raise BadValue(where, f"{type(value).__name__} has no JSON: use a dataclass, a dict or what it is made of")
 
 

@@ -70,6 +70,20 @@ def answers(*parts: bytes) -> Connection:
     return Connection(near, "localhost")
 
 
+@pytest.mark.parametrize("status", [502, 503, 504])
+def test_a_server_that_is_away_behind_a_proxy_is_waited_for(status: int) -> None:
+    said = [
+        b"HTTP/1.1 %d Away\r\nConnection: close\r\nContent-Length: 6\r\n\r\n<html>" % status,
+        b'HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 9\r\n\r\n"Created"',
+    ]
+
+    class Proxy(Nowhere):
+        def connect(self, timeout_s: float) -> Connection:
+            return answers(said.pop(0))
+
+    assert Client(Proxy()).call("save_step").outcome == "Created"
+
+
 def test_answers_as_proxies_send_them() -> None:
     head = b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n"
     response = answers(head, b"3;x=y\r\nabc\r", b"\n1\r\nd\r\n0\r\n\r\n").call("ping", b"{}", 5)

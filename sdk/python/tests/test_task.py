@@ -275,6 +275,7 @@ def test_mistakes_of_the_first_day() -> None:
     assert 'write it first, as in step("charge"' in run(lambda task: task.step(note, "x"))  # type: ignore[arg-type]
     assert "None is no function" in run(lambda task: task.step("hello", print("hello")))  # type: ignore[arg-type]
     assert "give a dictionary" in run(lambda task: task.all("greet", [greet.call("Ann")]))  # type: ignore[arg-type]
+    assert "a dictionary of calls" in run(lambda task: task.all("greet", {1: greet.submit("Ann")}))  # type: ignore[dict-item]
     assert "hello is called twice: tell the calls apart with task.options(key=" in run(
         lambda task: [task.step("hello", note, name) for name in "ab"]
     )
@@ -292,6 +293,58 @@ def test_mistakes_of_the_first_day() -> None:
         return n + 1
 
     assert bare.run(1) == 2
+    with pytest.raises(FlowFabricError, match=r"give it \(n\); its first parameter, task, is the task"):
+        bare.run(1, 2)  # type: ignore[call-arg]
+    with pytest.raises(FlowFabricError, match="budget: 1000 names no unit"):
+        app.task(budget=1000)  # type: ignore[call-overload]
+    with pytest.raises(FlowFabricError, match="threads: '3' is no number"):
+        app.worker(threads="3")  # type: ignore[arg-type]
+    with pytest.raises(FlowFabricError, match="TestApp is an engine in memory"):
+        App(":memory:")
+
+
+@app.task()
+def asks_twice(task: Task) -> list[bool]:
+    first = task.options(key=1).approval("tool", "Read the file?")
+    task.sleep("think", "1h")
+    return [first, task.options(key=2).approval("tool", "Delete the database?")]
+
+
+def test_a_repeated_answer_serves_no_other_question(test_app: TestApp) -> None:
+    run = asks_twice.submit()
+    test_app.advance(seconds=1)
+    run.approve("tool")
+    run.approve("tool")
+    test_app.advance(days=1)
+    run.reject("tool")
+    assert run.result() == [True, False]
+
+
+def test_nobody_waits_for_a_clock_that_stands(monkeypatch: pytest.MonkeyPatch, test_app: TestApp) -> None:
+    monkeypatch.setattr("flowfabric.run.HINT_MS", 10)
+    run = refund.submit(7)
+    test_app.advance(seconds=1)
+    with pytest.raises(FlowFabricError, match=r"stands still.*advance"):
+        run.result()
+    test_app.advance(days=3)
+    assert run.result() == "refunded"
+
+
+def test_another_exception_for_the_unwinding_is_told(test_app: TestApp, caplog: pytest.LogCaptureFixture) -> None:
+    @app.task
+    def wraps(task: Task) -> None:
+        try:
+            task.sleep("rest", "1h")
+        except BaseException as caught:
+            raise RuntimeError("wrapped") from caught
+
+    run = wraps.submit()
+    test_app.advance(hours=2)
+    run.result()
+    over = time.monotonic() + 60
+    while "wraps has caught TaskEnded" not in caplog.text:  # its thread may say so later
+        assert time.monotonic() < over
+        time.sleep(0.01)
 
 
 def test_a_task_that_is_defined_while_a_worker_runs() -> None:

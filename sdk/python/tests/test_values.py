@@ -18,7 +18,7 @@ import pytest
 from flowfabric import App, BadValue, Task
 from flowfabric.duration import milliseconds
 from flowfabric.signature import Signature
-from flowfabric.values import dump, load
+from flowfabric.values import dump, dump_step, load, load_step
 
 
 class Size(enum.Enum):
@@ -244,6 +244,18 @@ def test_pydantic() -> None:
     assert load(dump([order], "v"), list[model], "v") == [order]
     with pytest.raises(BadValue, match=r"(?s)v\[0\]: .*at"):
         load(dump([{"card": "visa"}], "v"), list[model], "v")
+
+
+def test_a_model_that_has_changed_under_a_kept_step() -> None:
+    pydantic = pytest.importorskip("pydantic")
+    then, later = pydantic.create_model("Quote", cents=(int, ...)), pydantic.create_model("Quote", amount=(int, 0))
+    grown = pydantic.create_model("Quote", cents=(int, ...), currency=(str, "EUR"))
+    for gave in (then(cents=42), {"cents": 42, "ignored": True}):
+        kept = dump_step([gave], "step quote", list[then])
+        assert load_step(kept, list[then], "step quote") == [then(cents=42)]
+        assert load_step(kept, list[grown], "step quote") == [grown(cents=42)]
+        with pytest.raises(BadValue, match=r"step quote\[0\]\.cents: .* no such field"):
+            load_step(kept, list[later], "step quote")
 
 
 def test_models_arrive_equal_or_are_refused() -> None:
