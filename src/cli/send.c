@@ -56,7 +56,8 @@ const struct cli_verb cli_verb_send = {
     .examples = "ff send {fp:7}:550e8400-e29b-41d4-a716-446655440000 deploy yes\n"
                 "ff send EID shipped @parcel.json --key parcel-7",
     .notes = "It prints resumed when a step has waited for it, and accepted when it is kept for\n"
-             "the one that will: ff ask or ff receive in a command, ff_job_wait in C. Suspended\n"
+             "the one that will: ff ask or ff receive in a command, ff_job_wait in C. Only the\n"
+             "first question of a name takes an answer that came before it was asked. Suspended\n"
              "executions with a waitpoint get theirs by ff signal and ff approve.",
     .options = options,
     .run = run_send,

@@ -150,8 +150,8 @@ const struct cli_verb cli_verb_ask = {
     .notes = NOTES "ff suspended shows the question. ff approve EID [--reject] answers yes or\n"
                    "no, ff send EID NAME TEXT anything. It prints the answer, and ends with 0\n"
                    "after yes, y, ok, true, approve or approved, with 1 after anything else, and\n"
-                   "with 124 when nobody has answered in time. A late answer serves no other\n"
-                   "question.",
+                   "with 124 when nobody has answered in time. A late or repeated answer\n"
+                   "serves no later question.",
     .options = ask_options,
     .storeless = true,
     .run = run_ask,

@@ -53,17 +53,3 @@ def difference(sent: Any, back: Any, where: str) -> str:
     else:
         return "" if sent == back else where
     return next(filter(None, (difference(*part) for part in parts)), "")
-
-
-def lost_member(kept: Any, again: Any, where: str) -> str:
-    """The first member of JSON that is gone once it was read and written again; empty: none."""
-    if isinstance(kept, dict) and isinstance(again, dict):
-        found = (
-            lost_member(item, again[name], f"{where}.{name}") if name in again else f"{where}.{name}"
-            for name, item in kept.items()
-        )
-    elif isinstance(kept, list) and isinstance(again, list):
-        found = (lost_member(*pair, f"{where}[{i}]") for i, pair in enumerate(zip(kept, again, strict=False)))
-    else:
-        return ""
-    return next(filter(None, found), "")

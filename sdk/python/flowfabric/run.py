@@ -100,9 +100,13 @@ class Run(Generic[R]):
 
     def _refuse_to_wait_for_time(self) -> None:
         why = self._why()
-        if why["public_state"] == "delayed" and why.get("until"):
-            said = f"the clock of a TestApp stands still, and {self.id} waits for it ({why['sentence']})"
+        if why["public_state"] != "delayed":
+            return
+        said = f"the clock of a TestApp stands still, and {self.id} waits ({why['sentence']})"
+        may_be_told = any(blocker["kind"] == "step" for blocker in why["blockers"])  # by another thread
+        if why.get("until") and not may_be_told:
             raise FlowFabricError(said, code="config", field="run", advice="submit it, advance(…), then result()")
+        log.warning("%s", said)
 
     def _result_of(self, ended: dict[str, Any]) -> R:
         state = ended["public_state"]

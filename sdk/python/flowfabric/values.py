@@ -7,8 +7,8 @@ import sys
 from typing import Any
 
 from .errors import BadValue, WouldChange
-from .models import lost_member
 from .reading import from_json
+from .renamed import ignored_in
 from .writing import PLAIN, Json, to_json
 
 ENCODER = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":"))
@@ -30,26 +30,25 @@ def dump(value: Any, where: str, annotation: Any = Any) -> str:
 
 
 def dump_step(value: Any, where: str, annotation: Any) -> str:
-    """Without what a model ignores, so that load_step can tell a model that has changed."""
+    """Without the members that load_step would take for a sign of change, as a dictionary may bring for a model."""
     data = dump(value, where, annotation)
     with contextlib.suppress(Exception):  # its reader is told
         if may_be_model(annotation):
-            kept, again = load(data, Any, where), to_json(load(data, annotation, where), where)
-            return encode(again, where) if lost_member(kept, again, where) else data
+            kept = load(data, Any, where)
+            ignored = list(ignored_in(kept, load(data, annotation, where), where))
+            for member in ignored:
+                del member.members[member.name]
+            return encode(kept, where) if ignored else data
     return data
 
 
 def load_step(data: str | None, annotation: Any, where: str) -> Any:
-    """A model would ignore a member that it no longer has, and take a default for its successor."""
     value = load(data, annotation, where)
-    if not may_be_model(annotation):
-        return value
-    try:
-        lost = lost_member(load(data, Any, where), to_json(value, where), where)
-    except BadValue:  # it cannot be written again, so that nothing can be said
-        return value
-    if lost:
-        raise BadValue(lost, "it was kept, and the model has no such field any more: keep the field while runs have it")
+    if may_be_model(annotation):
+        for member in ignored_in(load(data, Any, where), value, where):
+            if member.beside_default:
+                advice = "keep the field while runs have it, or give its successor that name in AliasChoices"
+                raise BadValue(member.where, f"it was kept, and the model has no such field any more: {advice}")
     return value
 
 

@@ -328,6 +328,10 @@ def test_nobody_waits_for_a_clock_that_stands(monkeypatch: pytest.MonkeyPatch, t
         run.result()
     test_app.advance(days=3)
     assert run.result() == "refunded"
+    asked = ship.submit()
+    test_app.advance(seconds=1)
+    threading.Timer(0.5, asked.reject, ["ship"]).start()  # it has a timeout, and needs no clock all the same
+    assert asked.result() == "rejected"
 
 
 def test_another_exception_for_the_unwinding_is_told(test_app: TestApp, caplog: pytest.LogCaptureFixture) -> None:

@@ -258,6 +258,30 @@ def test_a_model_that_has_changed_under_a_kept_step() -> None:
             load_step(kept, list[later], "step quote")
 
 
+def test_a_model_that_reads_all_it_needs_has_not_changed() -> None:
+    pydantic = pytest.importorskip("pydantic")
+
+    class Renamed(pydantic.BaseModel):
+        amount: int = pydantic.Field(0, validation_alias=pydantic.AliasChoices("amount", "cents"))
+        first: int = pydantic.Field(0, validation_alias=pydantic.AliasPath("all", 0))
+        note: str = ""
+
+    class Converted(pydantic.BaseModel):
+        amount: int = 0
+        note: str = ""
+
+        @pydantic.model_validator(mode="before")
+        @classmethod
+        def convert(cls, members: dict[str, int]) -> dict[str, int]:
+            return {"amount": members["cents"]}
+
+    gave = {"cents": 42, "all": [7]}
+    for model in (Renamed, Converted):
+        kept = dump_step(gave, "v", model)
+        assert load(kept, dict, "v") == gave
+        assert load_step(kept, model, "v").amount == 42
+
+
 def test_models_arrive_equal_or_are_refused() -> None:
     pydantic = pytest.importorskip("pydantic")
 
