@@ -165,7 +165,10 @@ static void standby(void **state) {
   writer = open_engine(both);
   assert_fine(work(writer));
   server_signal(&server, 0, SIGKILL);
-  for (int i = 0; i < 3; i++) assert_int_not_equal(submit(writer, 10), FF_OK);
+  /* its backends serve on until they notice */
+  for (int i = 0; i < 600; i++, usleep(50000))
+    if (submit(writer, 10) != FF_OK && error.code == FF_CODE_store_read_only) break;
+  assert_int_not_equal(submit(writer, 10), FF_OK);
   assert_int_equal(error.code, FF_CODE_store_read_only);
   assert_true(server_restart(&server, 0));
   for (int i = 0; i < 300 && submit(writer, 10) != FF_OK; i++) usleep(100000);

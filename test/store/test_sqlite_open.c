@@ -364,30 +364,39 @@ static void test_files_beside_are_not_spoilt(void **state) {
   assert_int_equal(st.st_size, 800);
 }
 
+/* A child lets go of the lock when it first runs, which may be late on a busy machine. */
+static void tell_pid(int fd) {
+  pid_t own = getpid();
+  if (write(fd, &own, sizeof own) != sizeof own) _exit(2);
+}
+
 /* Children that live on, as those of a web server do, hold nothing. */
 static void test_children_keep_no_lock(void **state) {
   (void)state;
   enum ff_rc rc;
   int ends[2];
   assert_int_equal(fixture_open(&f, ""), FF_OK);
+  assert_int_equal(pipe(ends), 0);
   pid_t child = fork();
   if (child == 0) {
     const struct execution *x = fixture_execution(&f, 1, 1);
     struct record_write insert = {RECORD_INSERT, RECORD_KIND_execution, x, 0};
     (void)fixture_apply(&f, &insert, 1, NULL, 0, &rc);
+    tell_pid(ends[1]);
     if (rc != FF_TRANSPORT && rc != FF_UNAVAILABLE) _exit(1);
     for (;;) pause();
   }
+  assert_int_equal(read(ends[0], &child, sizeof child), sizeof child);
   fixture_insert(&f, RECORD_KIND_execution, fixture_execution(&f, 2, 2));
   fixture_close(&f);
-  assert_int_equal(pipe(ends), 0);
   /* An owner that dies without closing, and leaves a child. */
   pid_t owner = fork();
   if (owner == 0) {
     if (fixture_open(&f, "")) _exit(1);
     pid_t orphan = fork();
+    if (orphan < 0) _exit(2);
+    if (orphan == 0) tell_pid(ends[1]);
     while (orphan == 0) pause();
-    if (write(ends[1], &orphan, sizeof orphan) != sizeof orphan) _exit(2);
     kill(getpid(), SIGKILL);
   }
   int status;
