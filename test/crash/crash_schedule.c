@@ -1,7 +1,7 @@
 /*
  * Schedules in the crash test: processes put them, pause them and go on, and are killed while runs are made.
  *
- * Their definition is always the same, and what was missed or lies in a pause is made up: from the first second on each
+ * Their definition is always the same, and what was missed or lies in a pause is made up: from the first time on each
  * one has one run, whoever died when.
  */
 #include "test/crash/crash.h"
@@ -15,10 +15,15 @@
 
 static const char *const names[] = {"tick-0", "tick-1"};
 
+/* A schedule makes up 1,000 times at most, and the long tier may last more seconds than that. */
+static int period_s(void) { return getenv("FF_SOAK") ? 3 : 1; }
+
 static enum ff_rc put(struct ff_engine *engine, struct ff_str name, struct ff_error *error) {
   struct ff_put_schedule_args args = FF_ARGS(put_schedule);
+  char every[16];
+  snprintf(every, sizeof every, "every %ds", period_s());
   args.name = name;
-  args.expression = TEXT_LIT("every 1s");
+  args.expression = ff_text(every);
   args.lane_id = TEXT_LIT(LANE);
   args.execution_kind = TEXT_LIT(SCHEDULED_KIND);
   args.priority = 10; /* before what the hands submit: the next one waits for it */
@@ -66,7 +71,7 @@ void scheduled_key(const struct ff_execution *x, char *out, size_t size) {
 
 /* ---- the end ---- */
 
-/* *settled: every second up to now has its run, or there is no such schedule. */
+/* *settled: every time up to now has its run, or there is no such schedule. */
 static bool look(struct ff_engine *e, struct ff_str name, bool *settled) {
   struct ff_get_schedule_args args = FF_ARGS(get_schedule);
   struct ff_get_schedule_result found;
@@ -77,10 +82,13 @@ static bool look(struct ff_engine *e, struct ff_str name, bool *settled) {
   if (rc != FF_OK)
     return error.code == FF_CODE_schedule_not_found || wrong("get_schedule: %s", error.detail);
   const struct ff_schedule *s = &found.schedule;
-  bool left_out = s->missed_count || s->overlap_count || s->paused_count || s->refused_count;
+  uint64_t others = s->overlap_count + s->paused_count + s->refused_count;
+  bool whole = !(s->missed_count + others) ||
+               wrong("times of " TEXT_FMT " made no run: %llu missed, %llu others", TEXT_ARG(name),
+                     (unsigned long long)s->missed_count, (unsigned long long)others);
   *settled = !s->waiting && s->next_at > clock_wall_ms();
   ff_clear(&found);
-  return !left_out || wrong("times of " TEXT_FMT " made no run", TEXT_ARG(name));
+  return whole;
 }
 
 static bool settle_one(struct ff_engine *e, struct ff_str name, bool (*work)(struct ff_engine *)) {
@@ -117,7 +125,7 @@ static int64_t second_of(const char *key) {
   return timegm(&t);
 }
 
-/* Sorted, the runs of a schedule follow each other by the second. */
+/* Sorted, the runs of a schedule follow each other by its period. */
 bool schedules_fit(struct known *const *sorted, uint32_t count) {
   const struct known *before = NULL;
   uint32_t runs = 0;
@@ -126,10 +134,10 @@ bool schedules_fit(struct known *const *sorted, uint32_t count) {
     if (!k->scheduled) continue;
     runs++;
     bool same = before && strncmp(before->key, k->key, strlen(names[0])) == 0;
-    if (same && second_of(k->key) != second_of(before->key) + 1)
+    if (same && second_of(k->key) != second_of(before->key) + period_s())
       return wrong("no run between '%s' and '%s'", before->key, k->key);
     before = k;
   }
-  if (runs) printf("schedules: %u runs, one for each second\n", runs);
+  if (runs) printf("schedules: %u runs, one for each time\n", runs);
   return true;
 }
