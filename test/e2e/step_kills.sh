@@ -14,7 +14,7 @@ for i in 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20; do
   echo "A $1.$i" >>log
 done
 EOF
-killed=0 line=0
+killed=0 line=0 tries=0
 while [ $killed -lt $kills ]; do
   line=$((line + 1))
   : >log
@@ -24,7 +24,8 @@ while [ $killed -lt $kills ]; do
     "$FF" run jobs.$line.txt >run.out 2>&1 &
     runner=$!
     ids=$runner
-    sleep "$(awk -v seed="$$$killed" 'BEGIN { srand(seed); printf "%.3f", 0.2 + 1.5 * rand() }')"
+    tries=$((tries + 1))
+    sleep "$(awk -v seed=$(($$ * 100 + tries)) 'BEGIN { srand(seed); printf "%.3f", 0.2 + 1.5 * rand() }')"
     kill -9 $runner 2>/dev/null
     wait $runner 2>/dev/null
     [ $? = 137 ] || break # it was done
