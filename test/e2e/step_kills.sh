@@ -14,7 +14,7 @@ for i in 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20; do
   echo "A $1.$i" >>log
 done
 EOF
-killed=0 line=0 tries=0
+killed=0 line=0 tries=0 latest_ms=1700
 while [ $killed -lt $kills ]; do
   line=$((line + 1))
   : >log
@@ -25,12 +25,13 @@ while [ $killed -lt $kills ]; do
     runner=$!
     ids=$runner
     tries=$((tries + 1))
-    sleep "$(awk -v seed=$(($$ * 100 + tries)) 'BEGIN { srand(seed); printf "%.3f", 0.2 + 1.5 * rand() }')"
+    sleep "$(awk -v seed=$(($$ * 100 + tries)) -v ms=$latest_ms 'BEGIN { srand(seed); printf "%.3f", (1 + 7 * rand()) * ms / 8000 }')"
     kill -9 $runner 2>/dev/null
     wait $runner 2>/dev/null
     [ $? = 137 ] || break # it was done
     killed=$((killed + 1)) here=$((here + 1))
   done
+  [ $here -gt 0 ] || latest_ms=$((latest_ms * 4 / 5)) # the script is quicker on this machine
   expect 0 run jobs.$line.txt
   awk -v kills=$here '
     $1 == "E" && kept[$2] { print "ran again after its save was acknowledged: " $2; bad = 1 }
