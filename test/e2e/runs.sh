@@ -102,6 +102,7 @@ refuse 422 '{"kind": "x", "queue": "q"}' 'queue: there is no such member; did yo
 refuse 422 '{"kind": "x", "input_payload": 1}' 'input_payload: there is no such member; did you mean `input`?'
 refuse 422 '{"kind": "x", "policy": {"max_retries": 3}}' \
   'policy.max_retries: there is no such member; did you mean policy.retry_policy.max_retries?'
+refuse 422 '{"kind": "x", "timeout": "3s"}' 'timeout: there is no such member; did you mean `policy`?'
 refuse 422 '{"kind": "x", "policy": {"timeout": 3}}' \
   'policy.timeout: there is no such member; did you mean policy.timeout_policy?'
 refuse 422 '{"kind": "x", "zzz": 1}' \

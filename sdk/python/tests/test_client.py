@@ -52,6 +52,7 @@ def test_errors_name_everything_once() -> None:
     refused["detail"] = "no text"
     assert str(error_of(refused, 400)) == "invalid_input: tags: no text"
     assert error_of({"error": "payload_too_large"}, 413).code == "payload_too_large"
+    assert "token=" in error_of({"error": "unauthorized"}, 401).advice
     assert error_of({}, 502).code == "http_502"
     assert "update ff-server" in str(error_of({"error": "no such route"}, 404))
 

@@ -1,5 +1,6 @@
 """Steps, waits and children, by the clock of a TestApp."""
 
+import asyncio
 import datetime
 import subprocess
 import sys
@@ -12,6 +13,7 @@ from typing import Any
 
 import pytest
 from flowfabric import App, CancelAsked, FlowFabricError, RunCancelled, RunExpired, RunFailed, StepFailed, Task, TestApp
+from flowfabric.reload import load as load_app
 from flowfabric.values import dump
 
 app = App("never-opened.db")
@@ -301,6 +303,12 @@ def test_mistakes_of_the_first_day() -> None:
         app.worker(threads="3")  # type: ignore[arg-type]
     with pytest.raises(FlowFabricError, match="TestApp is an engine in memory"):
         App(":memory:")
+    with pytest.raises(FlowFabricError, match=r"'shop\.py:app' is no MODULE:APP"):
+        load_app("shop.py:app", "shop:app")
+    forgotten = asyncio.sleep(0)
+    with pytest.raises(FlowFabricError, match="not awaited"):
+        dump(forgotten, "result")
+    forgotten.close()
 
 
 @app.task()
