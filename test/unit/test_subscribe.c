@@ -310,8 +310,24 @@ static void submit_tagged(struct ff_engine *engine) {
   ff_clear(&submitted);
 }
 
+static int64_t still_clock(void *user) {
+  (void)user;
+  return 1700000000000;
+}
+
+/* An engine that reads nothing by itself: its reads would be counted with those of the test. */
+static struct ff_engine *open_quiet(const char *url) {
+  struct ff_open_options options = FF_OPEN_OPTIONS_INIT;
+  struct ff_engine *engine;
+  struct ff_error error;
+  options.dev_mode = options.no_scanners = true;
+  options.clock_ms = still_clock;
+  if (ff_open(url, &options, &engine, &error) != FF_OK) fail_msg("%s: %s", url, error.detail);
+  return engine;
+}
+
 static void run_rare(const char *url) {
-  struct ff_engine *engine = open_url(url);
+  struct ff_engine *engine = open_quiet(url);
   struct ff_subscribe_instance_tags_args args = FF_ARGS(subscribe_instance_tags);
   struct ff_subscribe_instance_tags_result page;
   struct cursor at;
@@ -323,7 +339,7 @@ static void run_rare(const char *url) {
   assert_int_equal(ff_subscribe_instance_tags(engine, &args, &page, NULL), FF_OK);
   assert_int_equal(page.events.count, 1);
   assert_true(text_equal_c(page.events.items[0].tag, "app.stage"));
-  assert_true(reads_of(engine) - before <= 2); /* not one for each 256 events */
+  assert_in_range(reads_of(engine) - before, 1, 2); /* not one for each 256 events */
   keep(&at, page.next_cursor);
   ff_clear(&page);
   args.from_start = false;
