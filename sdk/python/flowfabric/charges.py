@@ -1,5 +1,6 @@
 """What a run has used, and the budget that bounds it."""
 
+import logging
 import threading
 from collections import Counter
 from collections.abc import Mapping
@@ -9,6 +10,8 @@ from .errors import BadValue, BudgetExceeded
 from .session import Session
 from .steps import Steps
 from .values import dump, load
+
+log = logging.getLogger("flowfabric")
 
 
 def check_budget(budget: Mapping[str, int]) -> None:
@@ -43,9 +46,20 @@ class Charges:
                 key = f"{row}#{self._counts[unit, row]}"
             step = self._steps.get(name, key)
             if step is None:
-                before = max((load(kept.get("result"), int, name) for kept in self._steps.named(name)), default=0)
-                step = self._steps.save(name, key, dump(before + amount, name))
+                sums = [load(kept.get("result"), int, name) for kept in self._steps.named(name)]
+                if not sums:
+                    self._warn_if_misspelled(unit)
+                step = self._steps.save(name, key, dump(max(sums, default=0) + amount, name))
         return step
+
+    def _warn_if_misspelled(self, unit: str) -> None:
+        """No refusal: a run may count what it does not bound, under a name much like that of a budget."""
+        if unit in self._budget or not self._budget:
+            return
+        import difflib
+
+        for meant in difflib.get_close_matches(str(unit).lower(), map(str, self._budget), n=1, cutoff=0.8):
+            log.warning("%s charges %r, which no budget bounds: did you mean %r?", self._session.run_id, unit, meant)
 
     def used(self, unit: str, step: dict[str, Any]) -> int:
         used = int(load(step.get("result"), int, step["name"]))

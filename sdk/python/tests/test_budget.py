@@ -31,6 +31,23 @@ def test_each_pass_charges_and_writes_once(flowfabric_app: TestApp) -> None:
     assert lines_of(flowfabric_app, run.id) == "turn 0\nturn 1\nturn 2\n"
 
 
+@app.task(budget={"tokens": 1000})
+def counts(task: Task, unit: str) -> int:
+    task.charge(unit, 1)
+    task.sleep("think", "1h")
+    return task.charge(unit, 1)
+
+
+@pytest.mark.parametrize(("unit", "warnings"), [("token", 1), ("Tokens", 1), ("tokens", 0), ("cents", 0)])
+def test_a_misspelled_unit_is_told_once(
+    flowfabric_app: TestApp, caplog: pytest.LogCaptureFixture, unit: str, warnings: int
+) -> None:
+    run = counts.submit(unit)
+    flowfabric_app.advance("1d")
+    assert run.result() == 2
+    assert caplog.text.count(f"charges {unit!r}, which no budget bounds: did you mean 'tokens'?") == warnings
+
+
 def test_a_budget_ends_the_run(flowfabric_app: TestApp) -> None:
     run = agent.submit(9)
     flowfabric_app.advance("1d")
