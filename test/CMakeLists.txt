@@ -49,7 +49,8 @@ set(long_tests
   unit/test_runtime sdk/conformance store/test_postgres_faults store/test_postgres_setups e2e/follow crash/cluster clients
   store/test_valkey_line store/test_valkey_faults store/test_valkey_cluster e2e/transfer e2e/trace sim/sim sim/differential
   crash/on_postgres released/rolling_postgres unit/test_apart unit/test_tail store/test_servers e2e/packages e2e/run_basics
-  store/test_valkey_replicas e2e/cli_errors e2e/bench_http unit/test_route_matrix crash/remote e2e/cli_basics console/built)
+  store/test_valkey_replicas e2e/cli_errors e2e/bench_http unit/test_route_matrix crash/remote e2e/cli_basics console/built
+  sdk/python_libraries)
 
 # ff_test(NAME LABELS TIMEOUT_S COMMAND …): each test has a folder of its own to run in.
 function(ff_test name labels timeout_s)
@@ -198,10 +199,11 @@ endif()
 if(TARGET ff)
   ff_test(sdk/python e2e 1800 python3 -m pytest -q -p no:cacheprovider -o faulthandler_timeout=300
     ${CMAKE_SOURCE_DIR}/sdk/python/tests)
+  ff_test(sdk/python_libraries e2e 900 python3 ${CMAKE_SOURCE_DIR}/sdk/python/tests/libraries.py)
   ff_test(sdk/conformance e2e 600 python3 ${CMAKE_SOURCE_DIR}/sdk/conformance/run.py
     python3 ${CMAKE_SOURCE_DIR}/sdk/conformance/async_driver.py -- python3 ${CMAKE_SOURCE_DIR}/sdk/conformance/driver.py)
-  set_property(TEST sdk/python sdk/conformance APPEND PROPERTY ENVIRONMENT "PYTHONPATH=${CMAKE_SOURCE_DIR}/sdk/python"
-    "PYTHONDONTWRITEBYTECODE=1" "FLOWFABRIC_SERVER=$<TARGET_FILE:ff-server>")
+  set_property(TEST sdk/python sdk/python_libraries sdk/conformance APPEND PROPERTY ENVIRONMENT
+    "PYTHONPATH=${CMAKE_SOURCE_DIR}/sdk/python" "PYTHONDONTWRITEBYTECODE=1" "FLOWFABRIC_SERVER=$<TARGET_FILE:ff-server>")
 endif()
 
 # ---- the Rust crate, built with what the other tests leave of the processors; a machine without cargo skips it ----
