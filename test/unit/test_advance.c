@@ -187,9 +187,10 @@ static void handler_that_hangs(void **state) {
   struct ff_id id = submit(0, "{\"timeout_policy\":{\"attempt_timeout_ms\":600000},"
                               "\"retry_policy\":{\"max_retries\":0}}");
   start(&w, hang, 1);
+  while (!w.runs) usleep(1000); /* the clock waits only a second for a worker to come */
   advance(9 * MINUTE, 6000);
   assert_state(id, FF_public_state_active, 1);
-  advance(DAY, -1);
+  advance(DAY, 6000); /* so long its worker may be silent and still count as alive */
   assert_state(id, FF_public_state_expired, 1);
   assert_int_equal(w.runs, 1);
   stop(&w);
@@ -224,7 +225,9 @@ static void worker_that_died(void **state) {
 static void *advance_far(void *user) {
   struct ff_error problem; /* may lose against the other thread */
   (void)user;
-  while (ff_advance_clock(engine, FF_WITH(advance_clock, .by_ms = DAY), NULL, &problem) != FF_OK)
+  while (ff_advance_clock(
+             engine, FF_WITH(advance_clock, .by_ms = DAY, .has_wait_ms = true, .wait_ms = 60000),
+             NULL, &problem) != FF_OK)
     assert_int_equal(problem.code, FF_CODE_resource_exhausted);
   return NULL;
 }

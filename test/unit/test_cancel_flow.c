@@ -259,8 +259,23 @@ static void answered(void *user, enum ff_rc rc, void *result, const struct ff_er
   atomic_store((_Atomic int *)user, ++answers);
 }
 
-static void others_are_answered_meanwhile(void **state) {
+/* On the service thread, so that both are there before it begins with the first. */
+static void cancel_and_ping(void *user, enum ff_rc rc, void *result, const struct ff_error *why) {
   struct ff_cancel_flow_args cancel_args = FF_ARGS(cancel_flow);
+  struct ff_ping_args ping = FF_ARGS(ping);
+  struct engine *e = user;
+  struct ff_error error;
+  (void)rc, (void)result, (void)why;
+  cancel_args.flow_id = ff_text(FLOW);
+  cancel_args.cancellation_policy = ff_text("cancel_all");
+  cancel_args.wait = FF_flow_wait_wait_indefinite;
+  assert_int_equal(
+      engine_call_async(e, OP_cancel_flow, &cancel_args, answered, (void *)&cancel_at, &error),
+      FF_OK);
+  assert_int_equal(engine_call_async(e, OP_ping, &ping, answered, (void *)&ping_at, &error), FF_OK);
+}
+
+static void others_are_answered_meanwhile(void **state) {
   struct ff_ping_args ping = FF_ARGS(ping);
   struct engine_options options = {.open = FF_OPEN_OPTIONS_INIT};
   struct engine *e = NULL;
@@ -269,14 +284,8 @@ static void others_are_answered_meanwhile(void **state) {
   options.open.dev_mode = options.open.no_scanners = true;
   assert_int_equal(engine_open(TEXT_LIT("memory:"), &options, &e, &error), FF_OK);
   make_flow(e, 3000);
-  cancel_args.flow_id = ff_text(FLOW);
-  cancel_args.cancellation_policy = ff_text("cancel_all");
-  cancel_args.wait = FF_flow_wait_wait_indefinite;
-  assert_int_equal(
-      engine_call_async(e, OP_cancel_flow, &cancel_args, answered, (void *)&cancel_at, &error),
-      FF_OK);
-  assert_int_equal(engine_call_async(e, OP_ping, &ping, answered, (void *)&ping_at, &error), FF_OK);
-  while (answers < 2) usleep(1000);
+  assert_int_equal(engine_call_async(e, OP_ping, &ping, cancel_and_ping, e, &error), FF_OK);
+  while (!ping_at || !cancel_at) usleep(1000);
   assert_int_equal(ping_at, 1);
   assert_int_equal(cancel_at, 2);
   engine_close(e);

@@ -107,6 +107,7 @@ static void *serve(void *user) {
     serve_one(c, fd, c->answers[i]);
     close(fd);
   }
+  shutdown(c->listener, SHUT_RDWR); /* who asks for more does not sit out a time-out */
   return NULL;
 }
 
@@ -118,7 +119,7 @@ static void canned_start(struct canned *c) {
   assert_int_equal(bind(c->listener, (struct sockaddr *)&at, sizeof at), 0);
   assert_int_equal(listen(c->listener, 16), 0);
   assert_int_equal(getsockname(c->listener, (struct sockaddr *)&at, &size), 0);
-  snprintf(c->url, sizeof c->url, "http://127.0.0.1:%u?timeout_ms=2000", ntohs(at.sin_port));
+  snprintf(c->url, sizeof c->url, "http://127.0.0.1:%u", ntohs(at.sin_port));
   assert_int_equal(pthread_create(&c->thread, NULL, serve, c), 0);
 }
 
@@ -350,7 +351,7 @@ static enum ff_rc call_engine(void *user, const struct ff_operation *op, const v
   return ff_call_async(user, op, args, done, done_user, e);
 }
 
-static void start_server_at(uint16_t port) {
+static void start_server_at(uint16_t port, int idle_ms) {
   struct server_options o = SERVER_OPTIONS_INIT;
   struct sockaddr_in *address = (struct sockaddr_in *)&o.address;
   address->sin_family = AF_INET;
@@ -361,17 +362,18 @@ static void start_server_at(uint16_t port) {
   o.label = "memory";
   o.auth = &world.auth;
   o.log = &world.log;
-  o.idle_ms = 1000;
+  if (idle_ms) o.idle_ms = idle_ms;
   world.server = httpd_start(&o, &error);
   assert_non_null(world.server);
   snprintf(world.url, sizeof world.url, "http://localhost:%u", httpd_port(world.server));
 }
 
+/* *state: after how many ms idle connections are closed, if not as usual. A write that meets that is lost. */
 static int open_world(void **state) {
-  (void)state;
+  const int *idle_ms = *state;
   memset(&world, 0, sizeof world);
   assert_int_equal(open_url("memory:test-client", &world.engine), FF_OK);
-  start_server_at(0);
+  start_server_at(0, idle_ms ? *idle_ms : 0);
   assert_int_equal(open_url(world.url, &world.remote), FF_OK);
   return 0;
 }
@@ -443,45 +445,69 @@ static void refusals_arrive_whole(void **state) {
   assert_int_equal(ff_submit(world.remote, &bad, &submitted, &error), FF_VALIDATION);
 }
 
+/* A busy machine may take seconds for any answer; so the waits are long, and pass at the same time. */
+enum { ANSWER_MS = 3500, WAIT_MS = ANSWER_MS + 300 };
+
+struct long_wait {
+  struct ff_engine *engine;
+  struct ff_id id;
+  pthread_t thread;
+  enum ff_rc rc;
+  uint8_t outcome;
+};
+
+static void *wait_for_end(void *user) {
+  struct long_wait *w = user;
+  struct ff_wait_execution_result result;
+  w->rc = ff_wait_execution(
+      w->engine,
+      FF_WITH(wait_execution, .execution_id = ff_text(w->id.text), .timeout_ms = WAIT_MS), &result,
+      NULL);
+  w->outcome = result.outcome;
+  ff_clear(&result);
+  return NULL;
+}
+
+static void *wait_for_cancel(void *user) {
+  struct long_wait *w = user;
+  struct ff_wait_for_flow_cancellation_result result;
+  w->rc = ff_wait_for_flow_cancellation(
+      w->engine,
+      FF_WITH(wait_for_flow_cancellation, .flow_id = ff_text(w->id.text), .timeout_ms = WAIT_MS),
+      &result, NULL);
+  w->outcome = result.outcome;
+  ff_clear(&result);
+  return NULL;
+}
+
 /* A call may wait for longer than an answer may take. */
 static void waits_come_on_top(void **state) {
   (void)state;
-  char url[80];
+  char url[96];
   struct ff_engine *hasty;
   struct ff_submit_result made;
-  struct ff_wait_execution_result waited;
-  struct ff_subscribe_completion_result heard;
-  struct ff_wait_for_flow_cancellation_result cancelled;
-  struct ff_id flow;
-  snprintf(url, sizeof url, "%s?timeout_ms=300", world.url);
+  snprintf(url, sizeof url, "%s?timeout_ms=%d", world.url, ANSWER_MS);
   assert_int_equal(open_url(url, &hasty), FF_OK);
   assert_int_equal(ff_submit(hasty, FF_WITH(submit, .priority = 1), &made, &error), FF_OK);
-  struct ff_str id = ff_text(made.execution_id.text);
-  assert_int_equal(
-      ff_wait_execution(hasty, FF_WITH(wait_execution, .execution_id = id, .timeout_ms = 900),
-                        &waited, &error),
-      FF_OK);
-  assert_int_equal(waited.outcome, FF_outcome_timed_out);
-  assert_int_equal(ff_subscribe_completion(hasty, FF_WITH(subscribe_completion, .max_wait_ms = 900),
-                                           &heard, &error),
-                   FF_OK);
-  ff_new_uuid(&flow);
-  struct ff_str flow_id = ff_text(flow.text);
+  struct long_wait end = {.engine = hasty, .id = made.execution_id}, cancel = {.engine = hasty};
+  ff_clear(&made);
+  ff_new_uuid(&cancel.id);
   assert_int_equal(ff_create_flow(hasty,
-                                  FF_WITH(create_flow, .flow_id = flow_id,
+                                  FF_WITH(create_flow, .flow_id = ff_text(cancel.id.text),
                                           .flow_kind = ff_text("k"), .namespace_ = ff_text("n")),
                                   NULL, &error),
                    FF_OK);
-  assert_int_equal(
-      ff_wait_for_flow_cancellation(
-          hasty, FF_WITH(wait_for_flow_cancellation, .flow_id = flow_id, .timeout_ms = 900),
-          &cancelled, &error),
-      FF_OK);
-  assert_int_equal(cancelled.outcome, FF_outcome_timed_out);
-  ff_clear(&made);
-  ff_clear(&waited);
-  ff_clear(&heard);
-  ff_clear(&cancelled);
+  assert_int_equal(pthread_create(&end.thread, NULL, wait_for_end, &end), 0);
+  assert_int_equal(pthread_create(&cancel.thread, NULL, wait_for_cancel, &cancel), 0);
+  enum ff_rc heard = ff_subscribe_completion(
+      hasty, FF_WITH(subscribe_completion, .max_wait_ms = WAIT_MS), NULL, &error);
+  pthread_join(end.thread, NULL);
+  pthread_join(cancel.thread, NULL);
+  assert_int_equal(heard, FF_OK);
+  assert_int_equal(end.rc, FF_OK);
+  assert_int_equal(end.outcome, FF_outcome_timed_out);
+  assert_int_equal(cancel.rc, FF_OK);
+  assert_int_equal(cancel.outcome, FF_outcome_timed_out);
   ff_close(hasty);
 }
 
@@ -706,7 +732,7 @@ static void a_planned_restart(void **state) {
   uint16_t port = httpd_port(world.server);
   httpd_leave(world.server, 300);
   httpd_stop(world.server, 10000);
-  start_server_at(port);
+  start_server_at(port, 0);
   for (size_t i = 0; i < ARRAY_LEN(clients); i++) {
     unsigned before = clients[i].answers;
     while (clients[i].answers < before + 10 && !clients[i].other.code) usleep(1000);
@@ -719,6 +745,7 @@ static void a_planned_restart(void **state) {
 
 int main(void) {
 #define WITH_SERVER(name) cmocka_unit_test_setup_teardown(name, open_world, close_world)
+  static int soon_ms = 1000;
   const struct CMUnitTest tests[] = {cmocka_unit_test(bad_urls),
                                      cmocka_unit_test(nobody_there),
                                      cmocka_unit_test(answers_that_are_none),
@@ -731,7 +758,8 @@ int main(void) {
                                      cmocka_unit_test(an_answer_that_does_not_come),
                                      WITH_SERVER(the_log_says_why),
                                      WITH_SERVER(one_handle_per_url),
-                                     WITH_SERVER(idle_connections),
+                                     cmocka_unit_test_prestate_setup_teardown(
+                                         idle_connections, open_world, close_world, &soon_ms),
                                      WITH_SERVER(refusals_arrive_whole),
                                      WITH_SERVER(waits_come_on_top),
                                      WITH_SERVER(unwanted_answers),

@@ -8,7 +8,9 @@
 
 #include <cmocka.h>
 
+#include "api/api.h"
 #include "base/base.h"
+#include "client/impl.h"
 #include "flowfabric/flowfabric.h"
 #include "flowfabric/metrics.h"
 #include "test/lib/servers.h"
@@ -239,7 +241,7 @@ static void a_port_is_free_again(void **state) {
 
 struct waiter {
   struct ff_engine *engine;
-  _Atomic bool began;
+  _Atomic bool over;
   enum ff_rc rc;
 };
 
@@ -247,14 +249,21 @@ static void *wait_for_work(void *user) {
   struct waiter *w = user;
   struct ff_str lane = ff_text("nothing");
   struct ff_claim_task_result r;
-  w->began = true;
   w->rc = ff_claim_task(w->engine,
                         FF_WITH(claim_task, .lane_ids = {&lane, 1}, .worker_id = ff_text("w"),
                                 .worker_instance_id = ff_text("w"), .lease_ttl_ms = 1000,
                                 .max_wait_ms = 30000),
                         &r, NULL);
   ff_clear(&r);
+  w->over = true;
   return NULL;
+}
+
+static bool somebody_waits(struct client *c) {
+  pthread_mutex_lock(&c->lock);
+  bool waits = c->waits != NULL;
+  pthread_mutex_unlock(&c->lock);
+  return waits;
 }
 
 static void close_ends_a_wait(void **state) {
@@ -266,8 +275,8 @@ static void close_ends_a_wait(void **state) {
     pthread_t thread;
     alarm(ALARM_S);
     if (pthread_create(&thread, NULL, wait_for_work, &w) != 0) _exit(1);
-    while (!w.began) usleep(1000);
-    usleep(100000);
+    /* No call may begin behind ff_close. */
+    while (!w.over && !somebody_waits(w.engine->client)) usleep(1000);
     ff_close(w.engine);
     pthread_join(thread, NULL);
     _exit(w.rc == FF_UNAVAILABLE ? 0 : 2);

@@ -411,14 +411,20 @@ static void a_silent_store_is_left_alone(void **state) {
 
 struct work {
   struct ff_runtime *runtime;
-  int left;
+  int left, added;
   atomic_int refused, claims, reports;
 };
 
 static int handle(struct ff_job *job, void *user) {
   struct work *work = user;
   assert_int_equal(ff_job_progress(job, 1, NULL, NULL), FF_OK);
-  if (--work->left == 0) ff_runtime_stop(work->runtime, 10000);
+  /* On a slow machine the bucket fills again between two of them: one more, until it has refused. */
+  if (work->left == 1 && !work->refused && work->added < 100) {
+    OK(ff_submit(engine, FF_WITH(submit, .lane_id = ff_text("layered")), NULL, &error));
+    work->added++;
+  } else if (--work->left == 0) {
+    ff_runtime_stop(work->runtime, 10000);
+  }
   return 0;
 }
 
@@ -454,10 +460,11 @@ static void a_worker_works_through_layers(void **state) {
   struct ff_query_executions_result found;
   args.lane_id = lane;
   args.public_state = ff_text("completed");
+  args.limit = 1000;
   OK(ff_query_executions(engine, &args, &found, &error));
-  assert_int_equal(found.executions.count, 4);
+  assert_int_equal(found.executions.count, 4 + work.added);
   ff_clear(&found);
-  assert_int_equal(work.reports, 4); /* what handlers call passes too */
+  assert_int_equal(work.reports, 4 + work.added); /* what handlers call passes too */
   assert_true(work.claims > 0 && work.refused > 0);
 }
 

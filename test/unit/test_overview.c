@@ -22,6 +22,12 @@ static int open_world(bool tokens) {
 static int open_all(void **state) { return (void)state, open_world(false); }
 static int open_guarded(void **state) { return (void)state, open_world(true); }
 
+/* The curves go by the minutes of the monotonic clock: what a test does is to fall into one. */
+static int open_within_a_minute(void **state) {
+  while (clock_monotonic_us() / 1000000 % 60 >= 56) usleep(10000);
+  return open_all(state);
+}
+
 /* A claimed task of a new execution; ff_clear it. */
 static void begin_one(const char *kind, struct ff_claim_task_result *task) {
   struct ff_claim_task_args claim = FF_ARGS(claim_task);
@@ -189,7 +195,7 @@ static void needs_the_scope(void **state) {
 
 int main(void) {
   const struct CMUnitTest tests[] = {
-      cmocka_unit_test_setup_teardown(tells_what_needs_somebody, open_all, world_close),
+      cmocka_unit_test_setup_teardown(tells_what_needs_somebody, open_within_a_minute, world_close),
       cmocka_unit_test_setup_teardown(counts_all_failures, open_all, world_close),
       cmocka_unit_test(ages_reach_back),
       cmocka_unit_test_setup_teardown(windows_share_a_look, open_all, world_close),

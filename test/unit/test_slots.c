@@ -50,7 +50,7 @@ static void open_scene(struct scene *s, struct store_faults *faults) {
 }
 
 static bool comes_to(atomic_int *count, int wanted) {
-  int64_t until = clock_monotonic_us() + 10000000;
+  int64_t until = clock_monotonic_us() + 60000000;
   while (atomic_load(count) < wanted && clock_monotonic_us() < until) sched_yield();
   return atomic_load(count) >= wanted;
 }

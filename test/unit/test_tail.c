@@ -6,10 +6,11 @@
  */
 #include "flowfabric/flowfabric.h"
 
+#include "api/api.h"
 #include "base/base.h"
 #include "base/metrics.h"
 #include "base/park.h"
-#include "engine/engine.h"
+#include "engine/impl.h"
 
 #include <pthread.h>
 #include <setjmp.h>
@@ -324,8 +325,9 @@ static void racing_ends_are_seen(void **state) {
 /* ---- closing ---- */
 
 static void *close_soon(void *user) {
+  const struct ff_engine *engine = user;
   struct ff_error e;
-  rest(1500); /* the tail waits by then, on a busy machine too */
+  for (int i = 0; i < 20000 && !engine->engine->waiters.watch_count; i++) rest(1);
   assert_int_equal(ff_shutdown_prepare(user, 10000, &e), FF_OK);
   assert_int_equal(ff_shutdown_prepare(user, 10000, &e), FF_OK);
   return NULL;
@@ -380,8 +382,9 @@ static void run_leaving(struct ff_engine *engine) {
   read.to = ff_text("end");
   read.count_limit = 1;
   assert_int_equal(ff_read_stream(engine, &read, &page, &error), FF_RESOURCE_EXHAUSTED);
-  rest(200); /* until they wait */
-  assert_true(ff_end_wait(engine, &c));
+  bool ended = false; /* none waits before its first look, nor while a poll has them look again */
+  for (int i = 0; i < 20000 && !(ended = ff_end_wait(engine, &c)); i++) rest(1);
+  assert_true(ended);
   for (int i = 0; i < 20000 && !atomic_load(&c.answers); i++) rest(1);
   assert_int_equal(atomic_load(&c.answers), 1);
   assert_int_equal(ff_read_stream(engine, &read, &page, &error), FF_OK);
@@ -439,7 +442,7 @@ static void what_is_left_out_is_read_once(void **state) {
   struct ff_append_frames_args args = FF_ARGS(append_frames);
   struct ff_append_frames_result result;
   struct ff_tail_stream_args tail = FF_ARGS(tail_stream);
-  struct ff_engine *engine = open_with("memory:left-out", false);
+  struct ff_engine *engine = open_with("memory:left-out", true); /* reads are counted */
   struct crowd c = {0};
   struct ff_id id;
   (void)state;
