@@ -7,8 +7,8 @@ usage: examples.py PAGE.md    or    examples.py PAGE.1: the EXAMPLES of a page f
 The fenced blocks of a page run in order, by one shell in an empty directory:
   ```sh       commands, each of which must succeed; one that follows or serves is stopped once it has said something
   ```console  commands behind `$ `, and under each what it prints: … stands for anything; ids and times may differ,
-              and so may the space between words. A command that goes on, as a stream does, is stopped once it has
-              printed that
+              and so may the space between words. A command that goes on, as a stream does (FOLLOWS, STAYS), is
+              stopped once it has printed that
   ```sql, ```redis  what the functions `sql` and `redis` of servers.sh read; each must succeed
 A block that waits with `ff sleep`, `ff ask` or `ff receive` is the script of a task, which as-task.sh runs and answers.
 Blocks in other languages do not run. Commands that install or build are run by the tests that elsewhere.txt names.
@@ -19,6 +19,7 @@ Every host in a URL becomes 127.0.0.1, each port a free one. What changes the ma
 FF and FFSERVER name the programs. Ends with 77 where a program is missing that it needs.
 """
 
+import contextlib
 import os
 import pathlib
 import re
@@ -30,15 +31,16 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Set
 from typing import NamedTuple
 
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
-PATIENCE_S = 30.0
+PATIENCE_S = 90.0
 MEASURING_S = 600.0  # all workloads of `./dev bench`, one after the other
 QUIET_S = 0.3  # nothing more printed for so long: a stream that waits
 FOLLOWS = re.compile(r"(^|\s)(-f|--follow|--watch)(\s|$)|^ff (dev|work)\b|\bff-server$")
+STAYS = re.compile(r"^curl -\w*N|^ff flow run\b")  # like those, where a page shows what they print
 WAITS = re.compile(r"\bff (sleep|ask|receive)\b")
 BACKGROUND = re.compile(r"&\s*(#.*)?$")
 DEFAULT_PORTS = {"http": "80", "https": "443", "postgres": "5432", "valkey": "6379", "redis": "6379", "valkeys": "6380"}
@@ -119,17 +121,18 @@ def pattern(shown: str) -> re.Pattern[str]:
     return re.compile(out, re.DOTALL)
 
 
-def free_port() -> str:
-    with socket.socket() as s:
-        s.bind(("127.0.0.1", 0))
-        return str(s.getsockname()[1])
-
-
 class Ports(dict[str, str]):
     """The ports of a page, and the free ones in their place."""
 
+    def __init__(self) -> None:
+        self.held = contextlib.ExitStack()
+
     def __missing__(self, port: str) -> str:
-        self[port] = free_port()
+        # Bound and not listening: no other test is given it, and a server that names it may listen there.
+        holder = self.held.enter_context(socket.socket())
+        holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        holder.bind(("127.0.0.1", 0))
+        self[port] = str(holder.getsockname()[1])
         return self[port]
 
     def move(self, text: str) -> str:
@@ -153,12 +156,12 @@ class Shell:
             ["bash", "--norc"], stdin=subprocess.PIPE, text=True, cwd=folder / "here", env=environment
         )
 
-    def children(self) -> set[int]:
-        """All that it has started, itself or through others."""
+    def children(self, but: Set[int] = frozenset()) -> set[int]:
+        """All that it has started, itself or through others; not these, nor what they have started."""
         table = subprocess.run(["ps", "-eo", "pid=,ppid="], capture_output=True, text=True, check=True).stdout
         parents = {int(pid): int(parent) for pid, parent in (line.split() for line in table.splitlines())}
         found = {self.bash.pid}
-        while more := {pid for pid, parent in parents.items() if parent in found} - found:
+        while more := {pid for pid, parent in parents.items() if parent in found} - found - but:
             found |= more
         return found - {self.bash.pid}
 
@@ -171,7 +174,7 @@ class Shell:
 
     def run(self, command: str, wanted: re.Pattern[str] | None) -> tuple[bool, str]:
         """Was it as wanted, and what it has printed."""
-        follows = not wanted and not BACKGROUND.search(command) and FOLLOWS.search(command)
+        follows = not BACKGROUND.search(command) and (FOLLOWS.search(command) or (wanted and STAYS.search(command)))
         self.count += 1
         file, out, code = (self.folder / f"{self.count}.{kind}" for kind in ("sh", "out", "code"))
         file.write_text(command + "\n")
@@ -187,14 +190,14 @@ class Shell:
             since = since if text == before else time.monotonic()
             if ended:
                 return wanted.fullmatch(text.strip()) is not None if wanted else ended == "0\n", text
-            said = wanted.match(text.lstrip()) if wanted else follows and text
-            if said and time.monotonic() - since > QUIET_S:
-                self.stop(self.children() - self.background)
+            said = wanted.match(text.lstrip()) if wanted else text
+            if follows and said and time.monotonic() - since > QUIET_S:
+                self.stop(self.children(but=self.background))
                 while not code.exists():
                     time.sleep(0.01)
                 return True, text
             time.sleep(0.01)
-        self.stop(self.children() - self.background)
+        self.stop(self.children(but=self.background))
         return False, text + "\n(and goes on)"
 
     def close(self) -> None:
@@ -268,6 +271,7 @@ def run_page(page: str, text: str, setup: pathlib.Path, given: dict[str, str]) -
             done += [check(shell, ports, page, names, step) for step in found if step not in listed]
         finally:
             shell.close()
+            ports.held.close()
     print(f"{page}: {sum(done)} of {len(done)} examples are as shown, {len(listed)} are listed in elsewhere.txt")
     return all(done)
 

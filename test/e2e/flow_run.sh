@@ -148,13 +148,18 @@ has out 1000000
 hasnt out long
 
 # watched from another terminal, until the run that owns the store has ended too
-echo 'steps: {a: {run: sleep 1}}' >watched.yaml
+echo 'steps: {a: {run: "until [ -e watching ]; do sleep 0.05; done"}}' >watched.yaml
 "$FF" flow run watched.yaml >run.out 2>&1 &
 runner=$!
 ids="$ids $runner"
 until_true 20 sh -c '"$FF" -q flow show watched.yaml | grep -q active' || fail "it does not run: $(cat run.out)"
-expect 0 --timeout 30 flow show watched.yaml --watch
-has out '  completed'
+"$FF" --timeout 60 flow show watched.yaml --watch >watch.out 2>err &
+watcher=$!
+ids="$ids $watcher"
+until_true 60 grep -qs active watch.out || fail 'nobody watches'
+touch watching
+wait $watcher || fail "the watcher ended with $?"
+has watch.out '  completed'
 wait $runner || fail "the watched run: $(cat run.out)"
 
 # the same file under two keys, in one store: neither takes nor holds up what is the other's

@@ -21,13 +21,15 @@ follow() { # NAME ARGS…
 follow wait wait "$id"
 follow tail tail "$id" --follow
 follow events events "$id" --follow
-follow feed events --family completion --follow --timeout 30s
+follow feed events --family completion --follow --timeout 5m
 follow show flow show $flow --watch
 follow submit submit k --lane a --wait
 "$FF" --url "$url" state "$id" --watch >state.out 2>state.err & # until it is interrupted
 ids="$ids $!"
 until_true 60 grep -qs waiting state.out || fail 'nobody watches'
 until_true 60 grep -qs waiting show.out || fail 'nobody follows'
+is_connected() { find "/proc/$1/fd" -lname 'socket:*' 2>/dev/null | grep -q .; }
+for follower in $followers; do until_true 60 is_connected "$follower" || fail "not all have begun: $(cat ./*.err)"; done
 sleep 1
 
 kill -TERM "$server"

@@ -12,7 +12,8 @@ ids= # processes to end when the script ends
 
 finish() {
   code=$?
-  for pid in $ids; do kill -9 "$pid" 2>/dev/null; done
+  # The id of one that has ended may be that of another test's process by now.
+  for pid in $ids; do ! grep -qsx "PPid:.$$" "/proc/$pid/status" || kill -9 "$pid" 2>/dev/null; done
   # the secret of every store of this run (tool/canary): only they know it
   [ -z "${FF_CANARY:-}" ] || "$SOURCE_DIR/tool/canary" --secret "$FF_CANARY" "$work" || code=1
   cd / && rm -rf "$work"

@@ -11,7 +11,9 @@ seq 300 | sed 's/.*/echo & >>ran/' >jobs.txt
 "$FF" run jobs.txt -j 2 >run.out 2>run.err &
 run=$!
 ids="$ids $busy $run"
-until_true 60 "$FF" call ping >/dev/null 2>&1 || fail 'no answer'
+# a server that nobody asks ends at once
+are_busy() { [ -s ran ] && [ -n "$("$FF" -q list --lane busy --limit 1 -o jsonl)" ]; }
+until_true 60 are_busy || fail "they do not begin: $(cat busy run.err)"
 sleep 1
 
 kill -TERM "$server"

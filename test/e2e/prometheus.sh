@@ -23,5 +23,6 @@ prometheus --config.file=prometheus.yaml --storage.tsdb.path=data --web.listen-a
 ids="$ids $!"
 its_port() { its=$(sed -n 's/.*Listening on.*127\.0\.0\.1:\([0-9]*\).*/\1/p' its_log | head -n 1); [ -n "$its" ]; }
 until_true 30 its_port || fail "no Prometheus: $(tail -n 5 its_log)"
+until_true 60 curl -sfo /dev/null "http://127.0.0.1:$its/-/ready" || fail "Prometheus is not ready: $(tail -n 5 its_log)"
 python3 "$(dirname "$0")/prometheus.py" "$port" "$its" "$SOURCE_DIR/packaging" >out 2>err ||
   fail 'the dashboard or an alert has no value'

@@ -155,7 +155,7 @@ expect 0 --url $url list --lane default --state waiting -o jsonl
 equal "$(lines out)" 1 'work of other lanes'
 
 # progress as plain lines, -q silent, -v says retries
-echo 'sleep 2.5' >slow.txt
+echo '{"command": "until grep -q \"running 1\" err; do sleep 0.05; done", "timeout": 60, "retries": 0}' >slow.txt
 expect 0 run slow.txt
 has err 'done 0/1, running 1'
 echo 'true ' >quiet.txt

@@ -53,7 +53,8 @@ for line in open("out"):
     whole += base64.b64decode(f["payload"]) if f["encoding"] == "base64" else f["payload"].encode()
 assert whole == open("result", "rb").read(), whole
 PY
-has out 'one\ntwo\n'
+has out 'one\n' # in one frame or in two
+has out 'two\n'
 has out '"encoding":"base64"'
 has out '"mode":"durable"'
 expect 0 --url $url tail "$first" -o json

@@ -48,6 +48,7 @@ JOBS
 start stubborn.txt
 until_true 60 there up3 || fail 'the command did not start'
 kill -INT $runner
+until_true 60 grep -q stopping run.err || fail 'the signal is not heard' # two that come at once are one
 sleep 0.3
 kill -0 $runner 2>/dev/null || fail 'the runner did not wait for the command'
 before=$(date +%s%N)

@@ -4,7 +4,7 @@
 . "$(dirname "$0")/lib.inc"
 
 python3 - "${FFSERVER:?}" "sqlite:$work/a.db" <<'PY' || fail 'see above'
-import http.client, os, re, signal, socket, subprocess, sys, time
+import http.client, os, re, select, signal, socket, subprocess, sys, time
 manager = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
 manager.bind("\0flowfabric-service-%d" % os.getpid())
 manager.settimeout(60)
@@ -28,6 +28,9 @@ try:
     connection.request("GET", "/readyz")
     assert connection.getresponse().status == 200
     began = time.monotonic()
+    for _ in range(1000):  # those that have piled up meanwhile say nothing of their pace
+        if select.select([manager], [], [], 0)[0]:
+            hears("WATCHDOG=1")
     for _ in range(4):
         hears("WATCHDOG=1")
     assert time.monotonic() - began > 0.3, "the signs of life come all at once"

@@ -68,11 +68,15 @@ speaks -tls1_3 || fail 'no TLS 1.3'
 speaks -tls1_1 && fail 'TLS 1.1 is spoken'
 
 # ---- renewed under a call that waits; then a pair that is none ----
+# How many clients have come: each asks first what the server can do.
+opened() { curl -sS --cacert first.pem "$url/metrics" | sed -n 's/^ff_operation_duration_seconds_count{operation="capabilities".* //p'; }
+before=$(opened)
 "$FF" --url "$url?tls_ca=first.pem" call claim_task lane_ids=w worker_id=w worker_instance_id=i lease_ttl_ms=30000 \
   max_wait_ms=30000 >claimed 2>claim_err &
 claimer=$!
 ids="$ids $claimer"
-sleep 0.5
+one_more() { [ "$(opened)" -gt "$before" ]; }
+until_true 60 one_more || fail "it does not call: $(cat claim_err)"
 cp second.pem cert.pem
 kill -HUP "$server"
 until_true 20 grep -q 'the former certificate stays in use' log || fail "nothing said: $(cat log)"

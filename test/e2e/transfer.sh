@@ -152,7 +152,7 @@ expect 0 backup hello.db
 has err 'the store of ff run here'
 
 # an engine at work is noticed; a backup by pages needs no rest
-printf 'sleep 30\n' >jobs
+printf 'sleep 600\n' >jobs
 "$FF" run --url sqlite:b.db jobs >/dev/null 2>&1 &
 ids=$!
 until_true 10 test -s b.db-redo0 || fail 'ff run does not own the file'

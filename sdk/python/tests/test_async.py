@@ -130,8 +130,12 @@ def test_a_failed_step_loses_nothing_beside_it(flowfabric_app: TestApp) -> None:
 
 @app.task()
 async def hangs(task: AsyncTask) -> None:
+    async def hang() -> None:
+        done.append("begun")
+        await asyncio.sleep(1000)
+
     try:
-        await task.step("hang", asyncio.sleep, 1000)
+        await task.step("hang", hang)
     except asyncio.CancelledError:
         done.append("cancelled")
         raise
@@ -139,13 +143,13 @@ async def hangs(task: AsyncTask) -> None:
 
 def test_a_cancelled_run_is_heard_of_at_once(flowfabric_app: TestApp) -> None:
     run = hangs.submit()
-    while run.state != "active":
+    while not done:  # it is active before its function has begun
         time.sleep(0.01)
     run.cancel()
     over = time.monotonic() + 10
-    while not done and time.monotonic() < over:
+    while "cancelled" not in done and time.monotonic() < over:
         time.sleep(0.01)
-    assert done == ["cancelled"]
+    assert done == ["begun", "cancelled"]
 
 
 @app.task()

@@ -5,6 +5,7 @@ import socket
 import ssl
 import subprocess
 import threading
+import types
 from pathlib import Path
 
 import pytest
@@ -26,7 +27,10 @@ class Nowhere:
         raise ConnectionRefusedError("refused")
 
 
-def test_a_server_that_is_away_is_waited_for() -> None:
+def test_a_server_that_is_away_is_waited_for(monkeypatch: pytest.MonkeyPatch) -> None:
+    pauses: list[float] = []  # no time passes but these, however slow the machine is
+    clock = types.SimpleNamespace(sleep=pauses.append, monotonic=lambda: sum(pauses))
+    monkeypatch.setattr("flowfabric.client.time", clock)
     place = Nowhere()
     with pytest.raises(ServerAway, match="nowhere does not answer"):
         Client(place, patience_s=0.2).call("submit")

@@ -11,12 +11,13 @@ import threading
 import time
 import types
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import flowfabric
 import pytest
 from conftest import Start, processes
-from flowfabric import App, AsyncTask, FlowFabricError, Task
+from flowfabric import App, AsyncTask, FlowFabricError, RunCancelled, Task
 
 SHOP = """
 import os, time
@@ -127,7 +128,7 @@ sleep = ctypes.PyDLL(None).sleep  # keeps the interpreter's lock
 def busy(task: Task) -> int:
     print("begun", flush=True)
     return task.step("compute", sleep, 5)
-with app.worker(lease="1s"):
+with app.worker(lease="3s"):
     print(busy.run())
 """
 
@@ -222,20 +223,31 @@ def test_who_waits_in_vain_is_told(start: Start, tmp_path: Path, caplog: pytest.
     @app.task()
     def lonely(task: Task) -> None: ...
 
+    run = lonely.submit()
     with pytest.raises(TimeoutError, match="no worker has asked for work there"):
-        lonely.submit().result(timeout="6s")
+        run.result(timeout="100ms")
+    with ThreadPoolExecutor(1) as pool:
+        waits = pool.submit(run.result, timeout="1m")
+        over = time.monotonic() + 15  # less than a whole round of waiting
+        while "lane lonely: no worker" not in caplog.text and time.monotonic() < over:
+            time.sleep(0.05)
+        run.cancel()
     assert "lane lonely: no worker" in caplog.text
+    assert isinstance(waits.exception(), RunCancelled)
 
 
 def test_the_renewer_ends_with_its_worker(start: Start, tmp_path: Path) -> None:
     process = start(BUSY.replace("sleep, 5", "sleep, 100"))
     assert process.stdout
     assert process.stdout.readline() == "begun\n"
-    [renewer] = [
-        found
-        for found in processes("renewer.py")
-        if Path(f"/proc/{found}/stat").read_text().rpartition(")")[2].split()[1] == str(process.pid)
-    ]
+
+    def is_its_child(found: int) -> bool:
+        try:
+            return f"PPid:\t{process.pid}\n" in Path(f"/proc/{found}/status").read_text()
+        except OSError:  # that of another test, which has just ended
+            return False
+
+    [renewer] = filter(is_its_child, processes("renewer.py"))
     os.kill(process.pid, signal.SIGKILL)
     over = time.monotonic() + 10
     while Path(f"/proc/{renewer}").exists() and time.monotonic() < over:
