@@ -460,7 +460,7 @@ test('a window holds one connection, and a hidden one none', async ({ page, serv
   const long = () => [...held].filter(([, since]) => Date.now() - since > 2000).map(([r]) => new URL(r.url()).pathname);
   await until('the stream', () => long().length);
   await new Promise((done) => setTimeout(done, 2500));
-  assert.deepEqual(long(), ['/v1/changes']);
+  await until('the stream alone is held', () => long().join() === '/v1/changes'); // a slow answer ends
   await page.evaluate(() => {
     Object.defineProperty(document, 'hidden', { get: () => true });
     document.dispatchEvent(new Event('visibilitychange'));
