@@ -267,6 +267,7 @@ static bool primary_dies(struct run *r) {
   server_signal(s, dying, SIGKILL);
   r->alone_until = clock_monotonic_us() + TAKE_OVER_MS * 1000 / 2; /* its last answers are read */
   server_signal(s, heir, SIGCONT);
+  server_allow_fail_over(s);
   return ok && is_served(r) && goes_on(r, "a replica had taken over") &&
          returns(r, dying, heir) && goes_on(r, "the dead node was back");
 }

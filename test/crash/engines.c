@@ -280,8 +280,9 @@ static bool round_of(struct run *r) {
 static bool run_all(struct run *r) {
   bool ok = calm(r);
   const struct ledger *l = &r->ledger;
-  /* Chance decides whom a signal hits: a few rounds more until both kinds were hit at work. */
-  for (r->round = 1; ok && r->round <= 5 * r->rounds; r->round++) {
+  /* Chance decides whom a signal hits: more rounds until both kinds were hit at work, which slow
+   * processes seldom are. */
+  for (r->round = 1; ok && r->round <= 5 * r->rounds + 30; r->round++) {
     if (r->round > r->rounds && l->taken_over && l->refused) break;
     ok = round_of(r);
   }

@@ -39,6 +39,7 @@ struct cut_proxy {
   uint32_t at, requests;
   bool fired, stop, drop;
   atomic_bool holds;
+  atomic_uint obeyed; /* how often the loop was woken, and has done what was wanted */
   int listener, wake[2];
   uint16_t target;
   struct link links[LINKS];
@@ -156,6 +157,7 @@ static bool orders(struct cut_proxy *p) {
   pthread_mutex_unlock(&p->lock);
   for (uint32_t i = 0; i < LINKS && (stop || drop); i++)
     if (p->links[i].client >= 0) cut(&p->links[i], true);
+  p->obeyed++;
   return stop;
 }
 
@@ -171,6 +173,7 @@ static void *loop(void *argument) {
     }
     if (poll(fds, ARRAY_LEN(fds), -1) < 0) continue;
     if (fds[0].revents && orders(p)) return NULL;
+    if (fds[0].revents) continue; /* what is watched has changed */
     for (uint32_t i = 0; i < LINKS; i++)
       if (p->links[i].client >= 0 && (fds[2 + 2 * i].revents || fds[3 + 2 * i].revents))
         serve(p, &p->links[i], fds[2 + 2 * i].revents, fds[3 + 2 * i].revents);
@@ -178,11 +181,18 @@ static void *loop(void *argument) {
   }
 }
 
+/* Returns when it is done. */
+static void wake(struct cut_proxy *p) {
+  uint32_t before = p->obeyed;
+  INVARIANT(write(p->wake[1], "", 1) == 1);
+  while (p->obeyed == before) usleep(200);
+}
+
 static void order(struct cut_proxy *p, bool *what) {
   pthread_mutex_lock(&p->lock);
   *what = true;
   pthread_mutex_unlock(&p->lock);
-  INVARIANT(write(p->wake[1], "", 1) == 1);
+  wake(p);
 }
 
 struct cut_proxy *cut_proxy_start(uint16_t target, uint16_t *port) {
@@ -210,7 +220,7 @@ void cut_proxy_drop(struct cut_proxy *p) { order(p, &p->drop); }
 
 void cut_proxy_hold(struct cut_proxy *p, bool answers) {
   p->holds = answers;
-  INVARIANT(write(p->wake[1], "", 1) == 1);
+  wake(p);
 }
 
 void cut_proxy_arm(struct cut_proxy *p, enum cut_kind kind, uint32_t n) {

@@ -18,6 +18,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/file.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -25,7 +26,7 @@
 #include <unistd.h>
 
 #define READY_US (60 * INT64_C(1000000))
-#define TRIES 5 /* another process may take a free port before the server does */
+#define TRIES 5 /* a process that names a port may take it before the server does */
 #define ARGS 48
 
 static const char *const names[SERVER_KINDS] = {"postgres", "valkey", "redis", "cluster"};
@@ -92,7 +93,7 @@ static void become(const struct server *s, char *const argv[], pid_t parent, boo
   const struct passwd *user = runner(s->kind);
   snprintf(log, sizeof log, "%s/log", s->directory);
   int fd = open(log, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0666);
-  if (fd < 0 || dup2(fd, 1) < 0 || dup2(fd, 2) < 0) _exit(126);
+  if (fd < 0 || flock(fd, LOCK_SH) || dup2(fd, 1) < 0 || dup2(fd, 2) < 0) _exit(126);
   int nothing = open("/dev/null", O_RDONLY | O_CLOEXEC);
   if (nothing < 0 || dup2(nothing, 0) < 0) _exit(126);
   if (user && (setgid(user->pw_gid) || setuid(user->pw_uid))) _exit(126);
@@ -126,21 +127,36 @@ static bool is_dead(struct server *s, uint32_t node) {
   return s->pid[node] == 0;
 }
 
+/* The backends of a killed postmaster serve on until they notice. Each has inherited its lock on the log. */
+static void await_backends(const struct server *s) {
+  char log[600];
+  int64_t until = clock_monotonic_us() + READY_US;
+  snprintf(log, sizeof log, "%s/log", s->directory);
+  int fd = open(log, O_RDONLY | O_CLOEXEC);
+  if (fd < 0) return;
+  while (flock(fd, LOCK_EX | LOCK_NB) && clock_monotonic_us() < until) usleep(2000);
+  flock(fd, LOCK_UN); /* also for a child that was forked meanwhile */
+  close(fd);
+}
+
 void server_signal(struct server *s, uint32_t node, int signal) {
   if (is_dead(s, node)) return;
   kill(s->pid[node], signal);
   if (signal != SIGKILL) return;
   waitpid(s->pid[node], NULL, 0);
   s->pid[node] = 0;
+  if (s->kind == SERVER_POSTGRES) await_backends(s);
 }
 
+/* The socket stays bound until the process ends and never listens: the kernel gives the port to nobody else, also
+ * while its server is dead, and the server binds it with SO_REUSEADDR. */
 static uint16_t free_port(void) {
   struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}};
   socklen_t size = sizeof address;
   int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
   INVARIANT(fd >= 0 && bind(fd, (struct sockaddr *)&address, size) == 0);
+  INVARIANT(setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int)) == 0);
   INVARIANT(getsockname(fd, (struct sockaddr *)&address, &size) == 0);
-  close(fd);
   return ntohs(address.sin_port);
 }
 
@@ -159,19 +175,23 @@ static int dial(uint16_t port) {
 bool server_ask(const struct server *s, uint32_t node, const char *commands, const char *want) {
   char request[1024], answer[16384];
   static const char in[] = "+OK\r\n"; /* the answer to AUTH, which is not what is waited for */
+  static const char last[] = "end-of-answers"; /* tells a wrong answer from a slow one */
   size_t got = 0;
   int fd = dial(s->port[node]);
   if (fd < 0) return false;
-  int n = snprintf(request, sizeof request, "AUTH %s\r\n%s", s->password, commands);
+  int n = snprintf(request, sizeof request, "AUTH %s\r\n%sECHO %s\r\n", s->password, commands,
+                   last);
+  INVARIANT((size_t)n < sizeof request);
   bool ok = false, sent = send(fd, request, (size_t)n, MSG_NOSIGNAL) == n;
   while (sent && !ok && got < sizeof answer - 1) {
     struct pollfd ready = {fd, POLLIN, 0};
-    if (poll(&ready, 1, 1000) != 1) break;
+    if (poll(&ready, 1, (int)(READY_US / 1000)) != 1) break;
     ssize_t more = recv(fd, answer + got, sizeof answer - 1 - got, 0);
     if (more <= 0) break;
     got += (size_t)more;
     answer[got] = 0;
     ok = got >= strlen(in) && strstr(answer + strlen(in), want) != NULL;
+    if (answer[0] == '-' || strstr(answer, last)) break;
   }
   close(fd);
   return ok;
@@ -269,6 +289,18 @@ static bool is_joined(const struct server *s, uint32_t node) {
           server_ask(s, node, "ROLE\r\n", "connected"));
 }
 
+/* Pings stay as frequent as the short time-out makes them: they carry the news of the cluster. */
+static bool set_node_timeout(const struct server *s, int ms) {
+  char command[96];
+  snprintf(command, sizeof command,
+           "CONFIG SET cluster-node-timeout %d cluster-ping-interval 1000\r\n", ms);
+  for (uint32_t i = 0; i < s->node_count; i++)
+    if (s->pid[i] && !server_ask(s, i, command, "+OK")) return false;
+  return true;
+}
+
+void server_allow_fail_over(const struct server *s) { INVARIANT(set_node_timeout(s, 2000)); }
+
 static bool create_cluster(struct server *s) {
   char program[512], address[SERVER_NODES][32];
   char *argv[ARGS] = {program, "-a", s->password, "--no-auth-warning", "--cluster", "create"};
@@ -284,7 +316,7 @@ static bool create_cluster(struct server *s) {
   if (run(s, argv) != 0) return false;
   for (uint32_t i = 0; i < s->node_count; i++)
     if (!wait_for(s, i, is_joined)) return false;
-  return true;
+  return set_node_timeout(s, 60000); /* who stands still for seconds is not taken for dead */
 }
 
 static bool start_nodes(struct server *s) {

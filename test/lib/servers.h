@@ -42,8 +42,10 @@ bool server_pooler_installed(void);
 bool server_start_sentinel(struct server *s);
 /* Kills every node and removes the data. Also right for one that did not start. */
 void server_stop(struct server *s);
-/* A signal to a node as it is; SIGKILL also waits for its end. */
+/* A signal to a node as it is; SIGKILL also waits for its end, and for that of PostgreSQL's backends. */
 void server_signal(struct server *s, uint32_t node, int signal);
+/* From now on a cluster takes a node that is silent for 2 s for dead. */
+void server_allow_fail_over(const struct server *s);
 /* Starts a killed node again on its data and its port. */
 bool server_restart(struct server *s, uint32_t node);
 /* Sends inline commands (each ended by \r\n) to a Valkey or Redis node; is `want` part of the answer?

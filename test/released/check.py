@@ -36,10 +36,16 @@ def ff(*args, env=None, ok=True):
     return done.stdout
 
 
+held_ports = []
+
+
 def free_port():
-    with socket.socket() as s:
-        s.bind(("127.0.0.1", 0))
-        return s.getsockname()[1]
+    """Stays bound, without listening: nobody else gets it before its server starts or between two of them."""
+    s = socket.socket()
+    s.bind(("127.0.0.1", 0))
+    s.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    held_ports.append(s)
+    return s.getsockname()[1]
 
 
 def until(ready):

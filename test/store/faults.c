@@ -4,6 +4,7 @@
 #include "test/store/faults.h"
 
 #include "flowfabric/flowfabric.h"
+#include "store/valkey/state.h"
 
 #include <arpa/inet.h>
 #include <signal.h>
@@ -196,6 +197,31 @@ static void *change(void *user) {
 
 void changer_start(struct changer *c) {
   assert_int_equal(pthread_create(&c->thread, NULL, change, c), 0);
+}
+
+static void await_line(struct store *store, uint64_t unanswered, bool turn) {
+  struct valkey_line *line = &((struct valkey_store *)store)->line;
+  int64_t until = clock_monotonic_us() + 10000000;
+  for (; clock_monotonic_us() < until; usleep(1000)) {
+    pthread_mutex_lock(&line->lock);
+    bool there = line->sent - line->read >= unanswered && (line->turn || !turn);
+    pthread_mutex_unlock(&line->lock);
+    if (there) return;
+  }
+}
+
+void await_unanswered(struct store *store, uint64_t count) { await_line(store, count, false); }
+
+static void *unpause(void *store) {
+  await_line(store, 0, true);
+  INVARIANT(server_ask(&server, 0, "CLIENT UNPAUSE\r\n", "+OK"));
+  return NULL;
+}
+
+pthread_t unpause_at_turn(struct store *store) {
+  pthread_t thread;
+  assert_int_equal(pthread_create(&thread, NULL, unpause, store), 0);
+  return thread;
 }
 
 /* ---- lost connections ---- */

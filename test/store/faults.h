@@ -59,6 +59,11 @@ struct changer {
   enum store_outcome outcome; /* out */
 };
 void changer_start(struct changer *c);
+/* Until the writers of a Valkey store have so many transactions under way (store/valkey/line.c). Gives up silently:
+ * a writer that has stood still for seconds may take another way. */
+void await_unanswered(struct store *store, uint64_t count);
+/* A thread that ends the server's CLIENT PAUSE once one of them has the turn. */
+pthread_t unpause_at_turn(struct store *store);
 /* The ACL that doc/stores.md gives for Valkey: the user `app` with the password `secret`, for the prefix `ff`. */
 const char *documented_acl(void);
 /* Leased: a writer that recalls knows it from then on. */

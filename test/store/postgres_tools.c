@@ -16,7 +16,10 @@ void sql(const char *format, ...) {
   va_start(args, format);
   vsnprintf(text, sizeof text, format, args);
   va_end(args);
-  PGconn *conn = PQconnectdb(server.url);
+  /* The time-outs that a test sets for the database are meant for the engine. */
+  const char *keys[] = {"dbname", "options", NULL};
+  const char *values[] = {server.url, "-c statement_timeout=0 -c idle_session_timeout=0", NULL};
+  PGconn *conn = PQconnectdbParams(keys, values, 1);
   PGresult *r = PQexec(conn, text);
   if (PQresultStatus(r) != PGRES_COMMAND_OK && PQresultStatus(r) != PGRES_TUPLES_OK)
     fail_msg("%s: %s", text, PQerrorMessage(conn));

@@ -24,6 +24,14 @@ static void open_on(struct place *p, uint16_t port, const char *schema, const ch
   place_open(p, url, NULL);
 }
 
+/* With the usual time-outs: the short ones of a test are too short for making tables on a busy machine. */
+static void prepare(const char *schema, uint32_t row) {
+  struct place p;
+  open_on(&p, server.port[0], schema, "");
+  insert_one(&p, row);
+  place_close(&p);
+}
+
 /* ---- lost connections ---- */
 
 static void cuts_at_every_request(void **state) {
@@ -80,9 +88,9 @@ static void a_stopped_writer_is_thrown_out(void **state) {
   struct place stopped, rival;
   const void *read, *theirs;
   enum store_outcome outcome;
+  prepare("stopped", 1);
   open_on(&stopped, server.port[0], "stopped", "&idle_in_transaction_timeout_ms=300");
   open_on(&rival, server.port[0], "stopped", "");
-  insert_one(&rival, 1);
   assert_fine(load(stopped.writer, numbered(1), &read));
   assert_fine(load(rival.writer, numbered(1), &theirs)); /* waits for the lock */
   struct execution *next = record_copy(RECORD_KIND_execution, theirs, &arena);
@@ -93,7 +101,13 @@ static void a_stopped_writer_is_thrown_out(void **state) {
   late->head.version = 2;
   assert_fine(write_one(stopped.writer, RECORD_UPDATE, late, 1, &outcome));
   assert_int_not_equal(outcome, STORE_APPLIED);
-  insert_one(&stopped, 2);
+  for (int i = 0; i < 20 && outcome != STORE_APPLIED; i++) {
+    int64_t since = clock_monotonic_us();
+    assert_fine(load(stopped.writer, numbered(2), &read));
+    assert_fine(write_one(stopped.writer, RECORD_INSERT, numbered(2), 0, &outcome));
+    if (clock_monotonic_us() - since < 300000) break; /* else it may have stood still again */
+  }
+  assert_int_equal(outcome, STORE_APPLIED);
   place_close(&stopped);
   place_close(&rival);
 }
@@ -122,9 +136,9 @@ static void a_writer_stopped_while_it_sends_is_thrown_out(void **state) {
   (void)state;
   struct place rival;
   const void *record;
+  prepare("half", 1);
   open_on(&rival, server.port[0], "half",
           "&statement_timeout_ms=1000&idle_in_transaction_timeout_ms=300");
-  insert_one(&rival, 1);
   PGconn *stopped = stopped_while_it_sends();
   assert_refused(load(rival.writer, numbered(1), &record), FF_CODE_transport, "longer than");
   assert_fine(load(rival.writer, numbered(1), &record));
@@ -158,7 +172,7 @@ static void change_all(struct place *p, uint32_t first, uint32_t end) {
 /* Until there were more than `before`; answers how many. */
 static long await_vacuum(long before) {
   long count = 0;
-  for (int i = 0; i < 200 && count <= before; i++) {
+  for (int i = 0; i < 1200 && count <= before; i++) {
     usleep(50000);
     sql("SELECT vacuum_count FROM pg_stat_user_tables WHERE schemaname='busy' AND "
         "relname='execution'");
@@ -198,9 +212,9 @@ static struct record_scan heads(struct store_session *session, uint32_t limit) {
 static void a_stopped_writer_gives_up_what_it_was_to_claim(void **state) {
   (void)state;
   struct place rival;
+  prepare("half", 2);
   open_on(&rival, server.port[0], "half",
           "&statement_timeout_ms=300&idle_in_transaction_timeout_ms=300");
-  insert_one(&rival, 2);
   PGconn *stopped = stopped_while_it_sends();
   uint32_t found = heads(rival.writer, 1).count;
   assert_int_equal(found, 0);
@@ -551,13 +565,14 @@ static void an_older_schema_waits_for_a_word(void **state) {
  * with all writers behind it. */
 static void a_migration_waits_for_no_dump(void **state) {
   (void)state;
-  char url[256];
-  url_on(server.port[0], "dumped", "&statement_timeout_ms=600", url, sizeof url);
+  char url[256], hasty[256];
+  url_on(server.port[0], "dumped", "", url, sizeof url);
+  url_on(server.port[0], "dumped", "&statement_timeout_ms=600", hasty, sizeof hasty);
   assert_fine(try_open(url));
   sql("UPDATE dumped.meta SET fingerprint=0");
   PGconn *dump = PQconnectdb(server.url);
   PQclear(PQexec(dump, "BEGIN; SELECT 1 FROM dumped.meta"));
-  assert_refused(try_open(url), FF_CODE_store_busy, "a dump perhaps");
+  assert_refused(try_open(hasty), FF_CODE_store_busy, "a dump perhaps");
   PQfinish(dump);
   assert_fine(try_open(url));
 }

@@ -34,7 +34,7 @@ static void place_at(struct place *p, const char *more) {
 static int open_places(void **state) {
   (void)state;
   place_at(&slow, "&statement_timeout_ms=20000");
-  place_at(&quick, "&idle_in_transaction_timeout_ms=300");
+  place_at(&quick, "");
   sql("CREATE OR REPLACE FUNCTION horizon.wait() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN "
       "PERFORM pg_advisory_xact_lock(%d);RETURN NEW;END$$;"
       "CREATE TRIGGER slow BEFORE INSERT ON horizon.event FOR EACH ROW WHEN "
@@ -153,8 +153,9 @@ static void an_id_that_never_comes_holds_nobody_up(void **state) {
   struct ff_bytes before = end_of_log();
   pthread_t thread = held_up(&outcome);
   assert_int_equal(append(quick.writer, 2), STORE_APPLIED);
-  sql("SELECT pg_terminate_backend(pid) FROM pg_locks WHERE locktype='advisory' AND objid=%d AND "
-      "NOT granted",
+  /* It says that it ends before it gives up its locks: the end is waited for. */
+  sql("SELECT pg_terminate_backend(pid,60000) FROM pg_locks WHERE locktype='advisory' AND "
+      "objid=%d AND NOT granted",
       SLOW);
   pthread_join(thread, NULL);
   let_go();
@@ -186,6 +187,8 @@ static void a_stopped_writer_does_not_hold_readers_up(void **state) {
   }
   assert_int_equal(append(quick.writer, 3), STORE_APPLIED);
   assert_int_equal(behind(before, epochs), 0);
+  place_close(&quick); /* only now one with little patience: it would not bear with its own writes either */
+  place_at(&quick, "&idle_in_transaction_timeout_ms=300");
   for (int i = 0; i < 200 && !behind(before, epochs); i++) usleep(50000);
   assert_int_equal(behind(before, epochs), 1);
   PQfinish(stopped);

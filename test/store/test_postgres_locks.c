@@ -197,6 +197,7 @@ enum { WORKERS = 24, ROUNDS = 12 };
 
 static struct ff_engine *engine;
 static bool limits; /* their work names limits, no budget and no quota */
+static _Atomic uint32_t stuck; /* rounds that took as long as a wait crosswise; all together may */
 static const char *const budgets[] = {"11111111-1111-4111-8111-000000000001",
                                       "11111111-1111-4111-8111-000000000002"};
 static const char *const quotas[] = {"22222222-2222-4222-8222-000000000001",
@@ -237,8 +238,11 @@ static bool work(uint32_t dice, struct ff_error *e) {
 
 static void *worker(void *user) {
   struct ff_error *e = user;
-  for (uint32_t i = 0; i < ROUNDS; i++)
+  for (uint32_t i = 0; i < ROUNDS; i++) {
+    int64_t since = clock_monotonic_us();
     if (!work((uint32_t)random_u64(), e)) return e;
+    if (clock_monotonic_us() - since >= QUICK_MS * 1000) stuck++;
+  }
   return NULL;
 }
 
@@ -259,13 +263,13 @@ static void all_work(void) {
   struct ff_error errors[WORKERS];
   pthread_t threads[WORKERS];
   void *failed;
-  int64_t since = clock_monotonic_us();
+  stuck = 0;
   for (size_t i = 0; i < WORKERS; i++) pthread_create(&threads[i], NULL, worker, &errors[i]);
   for (size_t i = 0; i < WORKERS; i++) {
     pthread_join(threads[i], &failed);
     if (failed) fail_msg("%s: %s", ff_code_name(errors[i].code), errors[i].detail);
   }
-  assert_true(clock_monotonic_us() - since < QUICK_MS * 1000);
+  assert_int_equal(stuck, 0);
 }
 
 static void workers_share_budgets_and_quotas(void **state) {

@@ -262,7 +262,7 @@ static void two_engines_are_woken(void **state) {
   assert_in_range(clock_monotonic_us() - began, 0, 5000000);
   for (int i = 0; i < TASKS / 10; i++)
     must("SELECT count(flowfabric.submit('a',lane=>'many')) FROM generate_series(1,10)");
-  while (work(engines[done % 2], "many", 3000, &id)) done++;
+  while (work(engines[done % 2], "many", done < TASKS ? 20000 : 3000, &id)) done++;
   assert_int_equal(done, TASKS);
   must("SELECT count(*)||' '||sum(total_attempt_count) FROM flowfabric.v_execution "
        "WHERE lane_id='many'");

@@ -86,11 +86,14 @@ static void test_log_is_bounded_with_rests(void **state) {
 
 /* The thread that writes the tables checkpoints once and sleeps. */
 static uint64_t operations_until_asleep(void) {
+  pthread_mutex_t *tables = &sqlite_store_of(f.store)->flusher->tables;
   uint64_t last, now = all_operations();
   do {
     last = now;
     usleep(700000);
+    pthread_mutex_lock(tables); /* a slow sync is no sleep */
     now = all_operations();
+    pthread_mutex_unlock(tables);
   } while (now != last);
   return now;
 }

@@ -199,13 +199,13 @@ static void a_slot_begins_to_move_between_two_writers(void **state) {
                *b = cluster_dial(&server, cluster_other_primary(&server, from));
   cluster_node_id(b, target);
   cluster_command(a, "CLUSTER SETSLOT %u MIGRATING %s", slot, target);
-  cluster_command(a, "CLIENT PAUSE 20000 WRITE");
+  cluster_command(a, "CLIENT PAUSE 60000 WRITE");
   struct changer first = {sessions[0], leased(1, 2), leased(2, 1), INT64_MAX, 0, 0},
                  second = {sessions[1], leased(1, 3), NULL, INT64_MAX, 0, 0};
   changer_start(&first);
-  usleep(300000);
+  await_unanswered(p.store, 1);
   changer_start(&second);
-  usleep(300000);
+  await_unanswered(p.store, 2);
   cluster_command(a, "CLIENT UNPAUSE");
   usleep(300000);
   cluster_command(a, "CLUSTER SETSLOT %u STABLE", slot);
@@ -255,6 +255,7 @@ static void a_primary_dies_under_load(void **state) {
   uint32_t dead = cluster_owner(&server, "dies");
   assert_int_not_equal(dead, SERVER_NODES);
   server_signal(&server, dead, SIGKILL);
+  server_allow_fail_over(&server);
   for (int i = 0; i < 600 && cluster_owner(&server, "dies") == SERVER_NODES; i++) usleep(100000);
   assert_int_not_equal(cluster_owner(&server, "dies"), SERVER_NODES);
   assert_true(server_restart(&server, dead)); /* comes back as a replica: wait=1 has somebody */

@@ -64,15 +64,16 @@ static uint32_t count_eligible(struct store_session *session) {
   return s.count;
 }
 
-/* The first writer is about to change row 1; its watch has ended, and the server holds it up for so long. */
-static void begin_unanswered(struct three *t, const char *pause, struct changer *first) {
+/* The first writer is about to change row 1; its watch has ended, and the server holds it up until it is told. */
+static void begin_unanswered(struct three *t, struct changer *first) {
   const void *record;
   insert_one(&t->other, 1);
   assert_fine(load(t->first, numbered(1), &record));
   insert_one(&t->other, 2);
-  run(pause);
+  run("CLIENT PAUSE 25000 WRITE\r\n");
   *first = (struct changer){t->first, leased(1, 2), NULL, INT64_MAX, 0, 0};
   changer_start(first);
+  await_unanswered(t->store, 1);
 }
 
 /* A transaction that came to nothing goes to the function, behind a writer that found the connection dead. */
@@ -85,9 +86,10 @@ static void a_writer_finds_the_connection_of_another_lost(void **state) {
   struct cut_proxy *proxy = cut_proxy_start(server.port[0], &port);
   three_open(&t, port, "lost", "");
   struct changer first;
-  begin_unanswered(&t, "CLIENT PAUSE 500 WRITE\r\n", &first);
-  usleep(200000);
+  begin_unanswered(&t, &first);
+  pthread_t thread = unpause_at_turn(t.store); /* before the second try of the first */
   assert_fine(load(t.second, numbered(2), &record));
+  pthread_join(thread, NULL);
   cut_proxy_drop(proxy);
   usleep(100000); /* it is known here */
   assert_fine(write_one(t.second, RECORD_UPDATE, leased(2, 2), 1, &outcome));
@@ -104,9 +106,10 @@ static void what_was_taken_at_the_second_try_is_taken(void **state) {
   struct three t;
   three_open(&t, server.port[0], "second", "");
   struct changer first;
-  begin_unanswered(&t, "CLIENT PAUSE 500 WRITE\r\n", &first);
-  usleep(200000);
+  begin_unanswered(&t, &first);
+  pthread_t thread = unpause_at_turn(t.store); /* before the second try of the first */
   assert_int_equal(count_eligible(t.second), 2);
+  pthread_join(thread, NULL);
   end(t.second);
   pthread_join(first.thread, NULL);
   assert_int_equal(first.outcome, STORE_APPLIED);
@@ -150,9 +153,10 @@ static void a_rival_counts_once(void **state) {
   struct three t;
   three_open(&t, server.port[0], "once", "");
   struct changer first, second = {t.second, leased(1, 3), NULL, INT64_MAX, 0, 0};
-  begin_unanswered(&t, "CLIENT PAUSE 500 WRITE\r\n", &first);
-  usleep(150000);
+  begin_unanswered(&t, &first);
   changer_start(&second);
+  await_unanswered(t.store, 2);
+  run("CLIENT UNPAUSE\r\n");
   pthread_join(first.thread, NULL);
   pthread_join(second.thread, NULL);
   assert_int_equal(first.outcome, STORE_APPLIED);
@@ -171,14 +175,15 @@ static void a_refused_watch_proves_nothing(void **state) {
   struct cut_proxy *proxy = cut_proxy_start(server.port[0], &port);
   three_open(&t, port, "refused", "");
   struct changer first, second = {t.second, leased(1, 3), NULL, INT64_MAX, 0, 0};
-  begin_unanswered(&t, "CLIENT PAUSE 300 WRITE\r\n", &first);
-  usleep(100000);
+  begin_unanswered(&t, &first);
   run("ACL SETUSER default -watch\r\n");
   cut_proxy_hold(proxy, true);
-  usleep(400000);
+  run("CLIENT UNPAUSE\r\n");
+  for (int i = 0; i < 1000 && !server_ask(&server, 0, "INFO errorstats\r\n", "NOPERM"); i++)
+    usleep(10000);
   run("ACL SETUSER default +watch\r\n");
   changer_start(&second);
-  usleep(100000);
+  await_unanswered(t.store, 2);
   cut_proxy_hold(proxy, false);
   pthread_join(first.thread, NULL);
   pthread_join(second.thread, NULL);
@@ -212,7 +217,8 @@ static void what_waited_too_long_does_nothing(void **state) {
   int64_t until = watched_until("{late}/until/*");
   struct changer first = {t.first, leased(9, 2), NULL, INT64_MAX, 0, 0},
                  second = {t.second, leased(9, 3), NULL, until + 50, 0, 0};
-  usleep((useconds_t)(until - 800 - clock_wall_ms()) * 1000);
+  int64_t early_ms = until - 800 - clock_wall_ms();
+  if (early_ms > 0) usleep((useconds_t)early_ms * 1000);
   changer_start(&first);
   usleep(50000);
   changer_start(&second);
