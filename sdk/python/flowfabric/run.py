@@ -53,7 +53,7 @@ class Run(Generic[R]):
             if over is not None and time.monotonic() >= over:
                 raise TimeoutError(f"{self.id} has not ended yet: {self._why()['sentence']}")
             if self._client.clock_stands and over is None:
-                self._refuse_to_wait_for_time()
+                self._refuse_to_wait_for_time(is_first=longest == HINT_MS)
             if longest == HINT_MS and (why := self._why())["reason"] == "claimable":
                 log.warning("%s waits: %s", self.id, why["sentence"])
             longest = ROUND_MS
@@ -98,15 +98,18 @@ class Run(Generic[R]):
     def _why(self) -> dict[str, Any]:
         return self._client.call("why", execution_id=self.id).body
 
-    def _refuse_to_wait_for_time(self) -> None:
+    def _refuse_to_wait_for_time(self, is_first: bool) -> None:
+        """Another thread may still answer a run that waits to be told: it has a second round for that."""
         why = self._why()
-        if why["public_state"] != "delayed":
+        may_be_told = any(blocker["kind"] == "step" for blocker in why["blockers"])
+        if why["public_state"] != "delayed" or not (why.get("until") or may_be_told):
             return
         said = f"the clock of a TestApp stands still, and {self.id} waits ({why['sentence']})"
-        may_be_told = any(blocker["kind"] == "step" for blocker in why["blockers"])  # by another thread
-        if why.get("until") and not may_be_told:
-            raise FlowFabricError(said, code="config", field="run", advice="submit it, advance(…), then result()")
-        log.warning("%s", said)
+        if may_be_told and is_first:
+            log.warning("%s", said)
+            return
+        advice = f"submit it, {'answer it or ' if may_be_told else ''}advance(…), then result()"
+        raise FlowFabricError(said, code="config", field="run", advice=advice)
 
     def _result_of(self, ended: dict[str, Any]) -> R:
         state = ended["public_state"]

@@ -8,7 +8,7 @@ from typing import Any
 
 from .errors import BadValue, WouldChange
 from .reading import from_json
-from .renamed import ignored_in
+from .renamed import Read, has_model, renamed_member, without_ignored
 from .writing import PLAIN, Json, to_json
 
 ENCODER = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":"))
@@ -33,23 +33,26 @@ def dump_step(value: Any, where: str, annotation: Any) -> str:
     """Without the members that load_step would take for a sign of change, as a dictionary may bring for a model."""
     data = dump(value, where, annotation)
     with contextlib.suppress(Exception):  # its reader is told
-        if may_be_model(annotation):
+        if may_be_model(annotation) and has_model(read := load(data, annotation, where)):
             kept = load(data, Any, where)
-            ignored = list(ignored_in(kept, load(data, annotation, where), where))
-            for member in ignored:
-                del member.members[member.name]
-            return encode(kept, where) if ignored else data
+            needed = without_ignored(kept, read, reader(annotation, where))
+            return data if needed is kept else encode(needed, where)
     return data
 
 
 def load_step(data: str | None, annotation: Any, where: str) -> Any:
-    value = load(data, annotation, where)
-    if may_be_model(annotation):
-        for member in ignored_in(load(data, Any, where), value, where):
-            if member.beside_default:
-                advice = "keep the field while runs have it, or give its successor that name in AliasChoices"
-                raise BadValue(member.where, f"it was kept, and the model has no such field any more: {advice}")
+    value, member = load(data, annotation, where), ""
+    with contextlib.suppress(Exception):  # a model that cannot be written does not show its members
+        if may_be_model(annotation) and has_model(value):
+            member = renamed_member(load(data, Any, where), value, reader(annotation, where), where)
+    if member:
+        advice = "keep the field while runs have it, or give its successor that name in AliasChoices"
+        raise BadValue(member, f"it was kept, and the model has no such field any more: {advice}")
     return value
+
+
+def reader(annotation: Any, where: str) -> Read:
+    return lambda kept: from_json(kept, annotation, where)
 
 
 def may_be_model(annotation: Any) -> bool:

@@ -340,6 +340,11 @@ def test_nobody_waits_for_a_clock_that_stands(monkeypatch: pytest.MonkeyPatch, t
     test_app.advance(seconds=1)
     threading.Timer(0.5, asked.reject, ["ship"]).start()  # it has a timeout, and needs no clock all the same
     assert asked.result() == "rejected"
+    monkeypatch.setattr("flowfabric.run.ROUND_MS", 20)
+    forgotten = ship.submit()
+    test_app.advance(seconds=1)
+    with pytest.raises(FlowFabricError, match=r"stands still.*answer it or advance"):
+        forgotten.result()
 
 
 def test_another_exception_for_the_unwinding_is_told(test_app: TestApp, caplog: pytest.LogCaptureFixture) -> None:

@@ -12,7 +12,7 @@ import threading
 import typing
 import uuid
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Annotated, Any
 
 import pytest
 from flowfabric import App, BadValue, Task
@@ -258,28 +258,105 @@ def test_a_model_that_has_changed_under_a_kept_step() -> None:
             load_step(kept, list[later], "step quote")
 
 
-def test_a_model_that_reads_all_it_needs_has_not_changed() -> None:
+def models_that_read_cents() -> list[Any]:
     pydantic = pytest.importorskip("pydantic")
 
-    class Renamed(pydantic.BaseModel):
-        amount: int = pydantic.Field(0, validation_alias=pydantic.AliasChoices("amount", "cents"))
-        first: int = pydantic.Field(0, validation_alias=pydantic.AliasPath("all", 0))
-        note: str = ""
+    def convert(members: dict[str, int]) -> dict[str, int]:
+        return {"amount": members.get("cents", 0)}
 
-    class Converted(pydantic.BaseModel):
+    class Money(pydantic.BaseModel):
         amount: int = 0
         note: str = ""
 
-        @pydantic.model_validator(mode="before")
-        @classmethod
-        def convert(cls, members: dict[str, int]) -> dict[str, int]:
-            return {"amount": members["cents"]}
+    class Aliased(Money):
+        amount: int = pydantic.Field(0, validation_alias=pydantic.AliasChoices("amount", "cents"))
 
-    gave = {"cents": 42, "all": [7]}
-    for model in (Renamed, Converted):
-        kept = dump_step(gave, "v", model)
-        assert load(kept, dict, "v") == gave
-        assert load_step(kept, model, "v").amount == 42
+    class Converted(Money):
+        before = pydantic.model_validator(mode="before")(staticmethod(convert))
+
+    class Initialised(Money):
+        def __init__(self, **members: int) -> None:
+            super().__init__(**convert(members))
+
+    class Holder(pydantic.RootModel[Annotated[Money, pydantic.BeforeValidator(convert)]]):
+        @property
+        def amount(self) -> int:
+            return self.root.amount
+
+    class Private(pydantic.BaseModel):
+        _amount: int = 0
+        note: str = ""
+
+        def __init__(self, **members: int) -> None:
+            super().__init__()
+            self._amount = members.get("cents", 0)
+
+        @property
+        def amount(self) -> int:
+            return self._amount
+
+    return [Aliased, Converted, Initialised, Holder, Private]
+
+
+def test_a_member_that_a_model_reads_in_its_own_way_is_kept() -> None:
+    for model in models_that_read_cents():
+        for gave in ({"cents": 42}, {"cents": 42, "ignored": True}):
+            kept = dump_step(gave, "v", model)
+            assert load(kept, dict, "v") == {"cents": 42}
+            assert load_step(kept, model, "v").amount == 42
+    aliased = models_that_read_cents()[0]
+    assert load_step(dump({"cents": 0}, "v"), aliased, "v").amount == 0  # as its default
+    assert load_step(dump({"cents": 42, "note": "", "gone": 1}, "v"), aliased, "v").amount == 42
+
+
+def test_items_that_a_model_sorts_keep_their_members() -> None:
+    pydantic = pytest.importorskip("pydantic")
+    a, b = pydantic.create_model("A", a=(int, ...)), pydantic.create_model("B", b=(int, ...))
+    ordered = Annotated[list[a | b], pydantic.AfterValidator(lambda items: sorted(items, key=repr))]
+    model = pydantic.create_model("Both", items=(ordered, ...))
+    kept = dump_step({"items": [{"b": 2}, {"a": 1}]}, "v", model)
+    assert load_step(kept, model, "v").items == [a(a=1), b(b=2)]
+
+
+def test_a_rename_is_told_whatever_else_a_model_does() -> None:
+    pydantic = pytest.importorskip("pydantic")
+
+    class Money(pydantic.BaseModel, frozen=True):
+        amount: int = 0
+
+    class Stripped(Money):
+        note: Annotated[str, pydantic.BeforeValidator(str.strip)] = ""
+
+    class Rounded(pydantic.BaseModel):
+        amount: int = 0
+
+        @pydantic.model_validator(mode="after")
+        def round(self) -> Any:
+            self.amount = round(self.amount, -1)
+            return self
+
+    class Numbered(Money):
+        id: uuid.UUID = pydantic.Field(default_factory=uuid.uuid4)
+
+    class Aliased(pydantic.BaseModel):
+        cents: int = pydantic.Field(0, alias="amount")
+
+    class Parent(pydantic.BaseModel):
+        price: Money
+        before = pydantic.model_validator(mode="before")(staticmethod(lambda members: members))
+
+    @dataclass
+    class Offer:
+        price: Money
+
+    old = {"cents": 42}
+    cases = [(old, model, "") for model in (Stripped, Rounded, Numbered, Aliased, pydantic.RootModel[Money])]
+    cases += [({"price": old}, Parent, ".price"), ([old], frozenset[Money], "[0]"), ({1: old}, dict[int, Money], ".1")]
+    cases += [({"price": old}, Offer, ".price")]
+    for gave, model, place in cases:
+        with pytest.raises(BadValue, match="no such field") as caught:
+            load_step(dump(gave, "v"), model, "v")
+        assert caught.value.field == f"v{place}.cents"
 
 
 def test_models_arrive_equal_or_are_refused() -> None:
