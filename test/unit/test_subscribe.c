@@ -315,7 +315,8 @@ static int64_t still_clock(void *user) {
   return 1700000000000;
 }
 
-/* An engine that reads nothing by itself: its reads would be counted with those of the test. */
+/* An engine that reads nothing by itself. Asking for statistics makes it count its executions, page by page in the
+ * background: that is done here while there are none, and never again while the clock stands still. */
 static struct ff_engine *open_quiet(const char *url) {
   struct ff_open_options options = FF_OPEN_OPTIONS_INIT;
   struct ff_engine *engine;
@@ -323,6 +324,7 @@ static struct ff_engine *open_quiet(const char *url) {
   options.dev_mode = options.no_scanners = true;
   options.clock_ms = still_clock;
   if (ff_open(url, &options, &engine, &error) != FF_OK) fail_msg("%s: %s", url, error.detail);
+  (void)reads_of(engine);
   return engine;
 }
 
@@ -339,7 +341,7 @@ static void run_rare(const char *url) {
   assert_int_equal(ff_subscribe_instance_tags(engine, &args, &page, NULL), FF_OK);
   assert_int_equal(page.events.count, 1);
   assert_true(text_equal_c(page.events.items[0].tag, "app.stage"));
-  assert_in_range(reads_of(engine) - before, 1, 2); /* not one for each 256 events */
+  assert_int_equal(reads_of(engine) - before, 2); /* not one for each 256 events */
   keep(&at, page.next_cursor);
   ff_clear(&page);
   args.from_start = false;
