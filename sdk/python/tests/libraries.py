@@ -1,7 +1,7 @@
 """Runs the tests that need FastAPI or pydantic, which skip where these are not installed.
 
 The versions of libraries.txt are installed from PyPI into the folder where this runs, and stay there. Ends with 77
-where the registry does not answer.
+where that fails, as without a network; under CI=true it fails too.
 """
 
 import os
@@ -18,7 +18,7 @@ if not Path("venv/bin/pip").exists():
     venv.create("venv", with_pip=True, clear=True)
 pip = [python, "-m", "pip", "install", "--quiet", "--disable-pip-version-check"]
 if subprocess.run([*pip, "-r", str(HERE / "libraries.txt")], check=False).returncode:
-    print("skipped: the packages of libraries.txt cannot be installed here")
-    sys.exit(SKIPPED)
+    print("the packages of libraries.txt cannot be installed here")
+    sys.exit(1 if os.environ.get("CI") == "true" else SKIPPED)
 tests = [str(HERE / name) for name in ("test_values.py", "test_fastapi.py")]
 os.execv(python, [python, "-m", "pytest", "-q", "-rs", "-p", "no:cacheprovider", *tests])
