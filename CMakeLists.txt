@@ -97,11 +97,11 @@ if(FF_LTO AND CMAKE_C_COMPILER_ID STREQUAL "GNU")
   set(CMAKE_RANLIB ${CMAKE_C_COMPILER_RANLIB})
 endif()
 
-# More than a hundred programs are linked with the tests: by the quickest linker there is. What is installed gets the
-# usual one.
+# More than a hundred programs are linked with the tests: by a quick linker. What is installed gets the usual one.
+# Not by mold: version 1.10 begins RELRO at .tbss, which in one layout of 256 is in no mapped page, and that program does not load.
 if(PROJECT_IS_TOP_LEVEL AND FF_TESTS AND NOT FF_FUZZ)
   include(CheckLinkerFlag)
-  foreach(linker mold lld gold)
+  foreach(linker lld gold)
     check_linker_flag(C -fuse-ld=${linker} FF_HAS_${linker})
     if(FF_HAS_${linker})
       add_link_options(-fuse-ld=${linker})
