@@ -9,6 +9,7 @@ import subprocess
 import sys
 import time
 from pathlib import Path
+from typing import Any
 
 from celery import Celery, chain  # type: ignore[import-not-found]
 
@@ -21,16 +22,21 @@ def add(total: int, number: int) -> int:
     return total + number
 
 
+def ten(start: int) -> Any:
+    """One for each run: a chain that is sent again keeps its ids, and get() gives the result of an earlier run."""
+    return chain(add.s(start, 0), *(add.s(i) for i in range(1, 10)))
+
+
 def main() -> None:
     command = [sys.executable, "-m", "celery", "-A", "steps_celery", "worker", "--pool", "threads", "-c", "8"]
     worker = subprocess.Popen([*command, "--loglevel", "ERROR"], cwd=Path(__file__).parent, stdout=subprocess.DEVNULL)
     try:
-        ten = chain(add.s(0, 0), *(add.s(i) for i in range(1, 10)))
-        ten.delay().get(timeout=60)
+        ten(-1).delay().get(timeout=60)
         times = []
-        for _ in range(int(sys.argv[1])):
+        for run in range(int(sys.argv[1])):
+            tasks = ten(run)
             began = time.perf_counter()
-            assert ten.delay().get(interval=0.001) == 45
+            assert tasks.delay().get(interval=0.001) == run + 45
             times.append((time.perf_counter() - began) * 1000)
     finally:
         worker.terminate()

@@ -16,17 +16,17 @@ def add(number: int) -> int:
 
 
 @DBOS.workflow()  # type: ignore[untyped-decorator]
-def ten() -> int:
-    return sum(add(i) for i in range(10))
+def ten(start: int) -> int:
+    return start + sum(add(i) for i in range(10))
 
 
 def main() -> None:
     DBOS.launch()
-    ten()
+    ten(-1)
     times = []
-    for _ in range(int(sys.argv[1])):
+    for run in range(int(sys.argv[1])):
         began = time.perf_counter()
-        assert ten() == 45
+        assert ten(run) == run + 45
         times.append((time.perf_counter() - began) * 1000)
     print(json.dumps(times), flush=True)
     DBOS.destroy()

@@ -10,17 +10,17 @@ app = App("steps.db")
 
 
 @app.task()
-def ten(task: Task) -> int:
-    return sum(task.options(key=i).step("add", int, i) for i in range(10))
+def ten(task: Task, start: int) -> int:
+    return start + sum(task.options(key=i).step("add", int, i) for i in range(10))
 
 
 def main() -> None:
     times = []
     with app.worker():
-        ten.run()
-        for _ in range(int(sys.argv[1])):
+        ten.run(-1)
+        for run in range(int(sys.argv[1])):
             began = time.perf_counter()
-            assert ten.run() == 45
+            assert ten.run(run) == run + 45
             times.append((time.perf_counter() - began) * 1000)
     print(json.dumps(times))
 

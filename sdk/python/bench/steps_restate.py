@@ -18,8 +18,8 @@ def add(number: int) -> int:
 
 
 @bench.handler()  # type: ignore[untyped-decorator]
-async def ten(ctx: restate.Context) -> int:
-    total = 0
+async def ten(ctx: restate.Context, start: int) -> int:
+    total = start
     for i in range(10):
         total += await ctx.run_typed("add", add, restate.RunOptions(), i)
     return total
@@ -61,11 +61,11 @@ def main() -> None:
     try:
         register(address)
         caller = Caller(os.environ["PEER_PORT"])
-        caller.post("/bench/ten")
+        caller.post("/bench/ten", -1)
         times = []
-        for _ in range(int(sys.argv[1])):
+        for run in range(int(sys.argv[1])):
             began = time.perf_counter()
-            assert caller.post("/bench/ten") == b"45"
+            assert int(caller.post("/bench/ten", run)) == run + 45
             times.append((time.perf_counter() - began) * 1000)
     finally:
         handlers.terminate()
