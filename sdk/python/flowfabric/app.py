@@ -100,7 +100,7 @@ class App:
         how many run at once, and whose turn it is, as `ff limit` says.
         """
         if function is not None and not callable(function):
-            raise BadValue("task", f"{function!r} is no function: name the option, as in @app.task(name=…)")
+            raise BadValue("task", f"{function!r} is no function", "name the option, as in @app.task(name=…)")
         check_retries(retries)
         # No pause after a lost lease: whoever takes over has waited for that, or knows that its owner is gone.
         policy: dict[str, Any] = {"retry_policy": {"max_retries": retries}, "auto_reclaim_delay_ms": 0}
@@ -161,11 +161,11 @@ class App:
         """
         lease_ms, grace_ms = milliseconds(lease, "lease"), milliseconds(grace, "grace")
         if lease_ms < 1000:
-            raise BadValue("lease", f"{lease!r} is shorter than a second")
+            raise BadValue("lease", f"{lease!r} is shorter than a second", 'give "1s" or more')
         if isinstance(lanes, str):
-            raise BadValue("lanes", f"{lanes!r} is no list: write [{lanes!r}]")
+            raise BadValue("lanes", f"{lanes!r} is no list", f"write [{lanes!r}]")
         if not isinstance(threads, int) or threads < 1:
-            raise BadValue("threads", f"{threads!r} is no number of threads: give a whole number from 1 on")
+            raise BadValue("threads", f"{threads!r} is no number of threads", "give a whole number from 1 on")
         return Worker(
             self.connect(),
             self.tasks,

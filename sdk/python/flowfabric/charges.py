@@ -16,10 +16,10 @@ log = logging.getLogger("flowfabric")
 
 def check_budget(budget: Mapping[str, int]) -> None:
     if not isinstance(budget, Mapping):
-        raise BadValue("budget", f'{budget!r} names no unit: write it like {{"tokens": 1000}}')
+        raise BadValue("budget", f"{budget!r} names no unit", 'write it like {"tokens": 1000}')
     for unit, limit in budget.items():
         if isinstance(limit, bool) or not isinstance(limit, int) or limit < 0:
-            raise BadValue(f"budget[{unit!r}]", f"{limit!r} is no limit: give a whole number")
+            raise BadValue(f"budget[{unit!r}]", f"{limit!r} is no limit", "give a whole number")
 
 
 class Charges:
@@ -37,7 +37,7 @@ class Charges:
         are known by amount, so that only equal ones can be taken for each other.
         """
         if isinstance(amount, bool) or not isinstance(amount, int) or amount < 0:
-            raise BadValue(unit, f"{amount!r} is no amount: charge whole numbers, such as cents")
+            raise BadValue(unit, f"{amount!r} is no amount", "charge whole numbers, such as cents")
         name = f"charge {unit}"
         with self._lock, self._session.step_at_work(name):
             if not key:

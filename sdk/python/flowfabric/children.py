@@ -39,14 +39,15 @@ def text_of(key: object, where: str) -> str:
 class Children(Generic[K, R]):
     def __init__(self, session: Session, steps: Steps, name: str, calls: "Mapping[K, Call[R]]") -> None:
         if not isinstance(calls, Mapping) or not all(hasattr(call, "returns") for call in calls.values()):
-            raise BadValue(name, "give a dictionary of calls, as in {photo: resize.call(photo) for photo in photos}")
+            advice = "write {photo: resize.call(photo) for photo in photos}"
+            raise BadValue(name, "it takes a dictionary of calls", advice)
         self._session = session
         self._steps = steps
         self._name = name
         self._calls = calls
         self._keys = {key: text_of(key, name) for key in calls}
         if len(set(self._keys.values())) < len(calls):
-            raise BadValue(name, "two of its keys are the same text in JSON: use keys of one type")
+            raise BadValue(name, "two of its keys are the same text in JSON", "use keys of one type")
         for text in self._keys.values():
             steps.call(name, text, "another name for each task.all")
 

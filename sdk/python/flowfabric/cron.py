@@ -17,7 +17,7 @@ def check(task: Handler[..., Any]) -> None:
     try:
         task.signature.inner.bind()
     except TypeError as problem:
-        raise BadValue(task.name, f"{problem}: the calendar starts it without arguments, so give defaults") from None
+        raise BadValue(task.name, f"{problem}: the calendar starts it without arguments", "give defaults") from None
 
 
 def put_schedules(client: Client, tasks: Mapping[str, Handler[..., Any]]) -> None:

@@ -17,14 +17,14 @@ def milliseconds(value: Duration, field: str) -> int:
     if isinstance(value, str):
         parts = PART.findall(value)
         if not parts or "".join(number + unit for number, unit in parts) != value:
-            raise BadValue(field, f'{value!r} is no length of time: write it like "90s", "10m", "1h30m" or "3d"')
+            raise BadValue(field, f"{value!r} is no length of time", 'write it like "90s", "10m", "1h30m" or "3d"')
         total = sum(float(number) * UNITS_MS[unit] for number, unit in parts)
     elif isinstance(value, timedelta):
         total = value.total_seconds() * 1000
     elif isinstance(value, int | float) and not isinstance(value, bool):
         total = value * 1000
     else:
-        raise BadValue(field, f"{value!r} is no length of time: give text, seconds or a timedelta")
+        raise BadValue(field, f"{value!r} is no length of time", "give text, seconds or a timedelta")
     if not 0 <= total <= LONGEST_MS:
-        raise BadValue(field, f"{value!r} is not between 0 and 100 years")
+        raise BadValue(field, f"{value!r} is not between 0 and 100 years", "give a length within that")
     return round(total)

@@ -1,5 +1,7 @@
 """What goes wrong, as exceptions."""
 
+from typing import Any
+
 
 class FlowFabricError(Exception):
     """A refusal. code is for programs, field names the argument at fault, advice says what to do instead."""
@@ -9,6 +11,10 @@ class FlowFabricError(Exception):
         self.code = code
         self.field = field
         self.advice = advice
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        """A pool of processes hands it to its parent. The usual way would call __init__ with the message alone."""
+        return type(self).__new__, (type(self),), {**vars(self), "args": self.args}
 
 
 class ServerAway(FlowFabricError, ConnectionError):
@@ -21,8 +27,9 @@ class ServerAway(FlowFabricError, ConnectionError):
 class BadValue(FlowFabricError, TypeError):
     """A value that JSON cannot hold, or that does not fit its annotation; field says where it is."""
 
-    def __init__(self, field: str, problem: str) -> None:
-        super().__init__(f"{field}: {problem}", code="bad_value", field=field)
+    def __init__(self, field: str, problem: str, advice: str = "") -> None:
+        super().__init__(f"{field}: {problem}", code="bad_value", field=field, advice=advice)
+        self.advice = advice or "mend the value, or its annotation"  # too plain to be in the text
 
 
 class WouldChange(BadValue):

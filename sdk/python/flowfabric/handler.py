@@ -37,7 +37,7 @@ class Options:
 
 def check_limits(limits: Collection[str] | None) -> None:
     if isinstance(limits, str) or not all(isinstance(name, str) for name in limits or ()):
-        raise BadValue("limits", f'{limits!r} is no list of names, such as ["openai", "tenant:acme"]')
+        raise BadValue("limits", f"{limits!r} is no list of names", 'write it like ["openai", "tenant:acme"]')
 
 
 @dataclasses.dataclass(frozen=True)
@@ -101,12 +101,12 @@ class Handler(Generic[P, R]):
     ) -> "Handler[P, R]":
         """The same task, submitted in another way. A key names one run: who submits it again gets that run."""
         if key is not None and (not isinstance(key, str) or not key):
-            raise BadValue("key", f"{key!r} is no key: give a text that names the run, such as order-7")
+            raise BadValue("key", f"{key!r} is no key", "give a text that names the run, such as order-7")
         if priority is not None and (isinstance(priority, bool) or not isinstance(priority, int)):
-            raise BadValue("priority", f"{priority!r} is no whole number")
+            raise BadValue("priority", f"{priority!r} is no whole number", "give one; the higher goes first")
         for tag, value in (tags or {}).items():
             if not isinstance(value, str):
-                raise BadValue(f"tags[{tag!r}]", f"{value!r} is no text: write {str(value)!r}")
+                raise BadValue(f"tags[{tag!r}]", f"{value!r} is no text", f"write {str(value)!r}")
         check_limits(limits)
         changes: dict[str, Any] = {"key": key, "lane": lane, "priority": priority, "tags": tags}
         changes |= {"limits": limits, "share": share}

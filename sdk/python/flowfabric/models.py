@@ -24,7 +24,7 @@ def write_model(model: Any, where: str) -> Any:
         try:
             forms.append(model.model_dump(mode="json", by_alias=by_alias, round_trip=True))
         except ValueError as problem:
-            raise BadValue(where, f"{type(model).__name__} has no JSON: {problem}") from problem
+            raise BadValue(where, f"{type(model).__name__} has no JSON: {problem}", "give it a serializer") from problem
         try:
             found = difference(model, read_model(forms[-1], type(model), where), where)
         except BadValue:
@@ -35,8 +35,9 @@ def write_model(model: Any, where: str) -> Any:
     if changed:
         raise WouldChange(
             changed,
-            f"{type(model).__name__} would read another value there than it has: pass the name of a secret instead of "
-            "a SecretStr, set populate_by_name=True beside a validation_alias, annotate exact types, exclude nothing",
+            f"{type(model).__name__} would read another value there than it has",
+            "pass the name of a secret instead of a SecretStr, set populate_by_name=True beside a validation_alias, "
+            "annotate exact types, exclude nothing",
         )
     return forms[0]  # made without validation: reading it as this model says what does not fit
 

@@ -11,13 +11,14 @@ NAME_MAX = 256  # octets
 
 def check_name(name: str) -> str:
     if not isinstance(name, str) or not name.isprintable() or len(name.encode()) > NAME_MAX:
-        raise BadValue("name", f"{name!r} is no printable text of up to {NAME_MAX} bytes: give the task another name=")
+        problem = f"{name!r} is no printable text of up to {NAME_MAX} bytes"
+        raise BadValue("name", problem, "give the task another name=")
     return name
 
 
 def check_lane(lane: str, field: str) -> str:
     if not isinstance(lane, str) or not LANE.fullmatch(lane):
-        raise BadValue(field, f"{lane!r} is no lane: a lane is named in 1 to 64 printable ASCII characters")
+        raise BadValue(field, f"{lane!r} is no lane", "name it in 1 to 64 printable ASCII characters")
     return lane
 
 

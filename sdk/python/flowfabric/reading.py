@@ -139,14 +139,14 @@ def choose(value: Json, fitting: list[tuple[Any, Any]], where: str, sent: Any) -
     choice, read = exact[0]
     records = dict.fromkeys(type(one).__name__ for _, one in exact if is_record(type(one)))
     if len(records) > 1 and is_record(type(read)):
-        example = f'kind: Literal["{type(read).__name__.lower()}"]'
-        raise WouldChange(where, f"{' and '.join(records)} look the same in JSON: give each a field such as {example}")
+        advice = f'give each a field such as kind: Literal["{type(read).__name__.lower()}"]'
+        raise WouldChange(where, f"{' and '.join(records)} look the same in JSON", advice)
     meant = [other for other, one in fitting if is_same(one, sent)]
     if meant and read != sent:
         names = [one.__name__ if isinstance(one, type) else str(one) for one in (meant[0], choice)]
         raise WouldChange(
             where,
-            f"this {names[0]} would arrive as {names[1]}, for they look the same in JSON: "
+            f"this {names[0]} would arrive as {names[1]}, for they look the same in JSON",
             "annotate one of them, or give each a field of its own in a dataclass",
         )
     return choice, read
@@ -191,7 +191,7 @@ def from_mapping(value: dict[str, Json], kind: Any, arguments: tuple[Any, ...], 
     made = typing.get_origin(item) or item
     default: Any = made if made in EMPTY else None
     if getattr(sent, "default_factory", default) is not default:
-        raise WouldChange(where, "its default is not the empty value of its annotation: write dict(…) of it")
+        raise WouldChange(where, "its default is not the empty value of its annotation", "write dict(…) of it")
     return kind(default, read)
 
 
@@ -205,7 +205,7 @@ def from_key(text: str, annotation: Any, where: str, sent: Any) -> Any:
             raise
         return from_json(int(text), annotation, where)
     if type(sent) is int and typing.get_origin(annotation) in UNIONS:
-        raise WouldChange(where, f"its key {sent} would arrive as {key!r}: use keys of one type")
+        raise WouldChange(where, f"its key {sent} would arrive as {key!r}", "use keys of one type")
     return key
 
 
@@ -231,7 +231,7 @@ def from_class(value: Json, kind: type, where: str, arguments: tuple[Any, ...], 
     name = type(sent).__name__
     # pydantic makes Box[int] a subclass of Box.
     if is_record(kind) and isinstance(sent, kind) and kind.__name__ not in (name, name.partition("[")[0]):
-        raise WouldChange(where, f"this {name} would arrive as {kind.__name__}: annotate it as {name}")
+        raise WouldChange(where, f"this {name} would arrive as {kind.__name__}", f"annotate it as {name}")
     if is_model(kind):
         return read_model(value, kind, where)
     if dataclasses.is_dataclass(kind) and isinstance(value, dict):
@@ -281,7 +281,7 @@ def from_dataclass(value: dict[str, Json], kind: Any, where: str, arguments: tup
             object.__setattr__(made, name, read)  # it may be frozen
     for name, member in members.items() if type(sent) is kind else ():
         if getattr(made, name) not in (member, getattr(sent, name)):
-            raise WouldChange(f"{where}.{name}", f"{kind.__name__}(…) changes it again: convert it outside the class")
+            raise WouldChange(f"{where}.{name}", f"{kind.__name__}(…) changes it again", "convert it outside the class")
     return made
 
 

@@ -54,7 +54,8 @@ def hints_of(function: Callable[..., Any], names: Collection[str]) -> dict[str, 
         return typing.get_type_hints(wanted, getattr(inner, "__globals__", {}), variables, include_extras=True)
     except NameError as problem:
         name = getattr(function, "__qualname__", str(function))
-        raise BadValue(name, f"an annotation cannot be read ({problem}): import it outside of TYPE_CHECKING") from None
+        advice = "import it outside of TYPE_CHECKING"
+        raise BadValue(name, f"an annotation cannot be read ({problem})", advice) from None
 
 
 def parameters_of(function: Callable[..., Any]) -> list[inspect.Parameter]:
@@ -77,7 +78,7 @@ class Signature:
             inspect.Parameter.POSITIONAL_ONLY,
             inspect.Parameter.POSITIONAL_OR_KEYWORD,
         ):
-            raise BadValue(name, f"its first parameter is the task: def {name}(task: Task, …)")
+            raise BadValue(name, "its first parameter is the task", f"write def {name}(task: Task, …)")
         self.inner = inspect.Signature(parameters[1:])
         usual = all(parameter.kind is inspect.Parameter.POSITIONAL_OR_KEYWORD for parameter in parameters)
         self._names = [parameter.name for parameter in parameters[1:]] if usual else None
@@ -115,14 +116,14 @@ class Signature:
             return self.inner.bind(*args, **kwargs).arguments
         except TypeError as problem:
             first = parameters_of(self.function)[0].name
-            said = f"{problem}: give it ({', '.join(self.inner.parameters)}); its first parameter, {first}, is the task"
-            raise BadValue(self.name, said) from None
+            advice = f"give it ({', '.join(self.inner.parameters)}); its first parameter, {first}, is the task"
+            raise BadValue(self.name, str(problem), advice) from None
 
     def unpack(self, packed: Json) -> tuple[tuple[Any, ...], dict[str, Any]]:
         if packed is None:
             packed = {}
         if not isinstance(packed, dict):
-            raise BadValue(self.name, "its input is an object with the names of the parameters")
+            raise BadValue(self.name, "its input is no object", "send one with the names of the parameters")
         values = {}
         for name, value in packed.items():
             if name not in self.hints:
@@ -134,7 +135,7 @@ class Signature:
         for name, parameter in self.inner.parameters.items():
             variable = parameter.kind in (inspect.Parameter.VAR_POSITIONAL, inspect.Parameter.VAR_KEYWORD)
             if name not in values and parameter.default is inspect.Parameter.empty and not variable:
-                raise BadValue(f"{self.name}.{name}", "this parameter is missing")
+                raise BadValue(f"{self.name}.{name}", "this parameter is missing", "send it, or give it a default")
         ordered = {name: values[name] for name in self.inner.parameters if name in values}
         bound = inspect.BoundArguments(self.inner, ordered)
         bound.apply_defaults()

@@ -61,7 +61,7 @@ class Steps:
     def look(self, name: str, key: str) -> dict[str, Any] | None:
         """The same, but a large result or that of a child may be missing."""
         if not isinstance(name, str):
-            raise BadValue("name", f'{name!r} is no name: write it first, as in step("charge", charge, card)')
+            raise BadValue("name", f"{name!r} is no name", 'write it first, as in step("charge", charge, card)')
         with self._lock:
             if not self._loaded:
                 self._load()

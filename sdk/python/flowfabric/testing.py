@@ -27,7 +27,7 @@ def moment(text: datetime.datetime | str) -> datetime.datetime:
     try:
         return datetime.datetime.fromisoformat(text.replace("Z", "+00:00"))
     except ValueError:
-        raise BadValue("start", f'{text!r} is no date: write it like "2027-03-28T00:55:00Z"') from None
+        raise BadValue("start", f"{text!r} is no date", 'write it like "2027-03-28T00:55:00Z"') from None
 
 
 class NotEntered:
@@ -111,7 +111,7 @@ class TestApp(App):
             more = datetime.timedelta(days=days, hours=hours, minutes=minutes, seconds=seconds)
             to = self._now_ms() + milliseconds(length, "length") + milliseconds(more, "length")
         if to < self._now_ms():
-            raise BadValue("length", f"{length} has passed: the clock only goes forward")
+            raise BadValue("length", f"{length} has passed", "give a later time, for the clock only goes forward")
         self.client.call("advance_clock", waiting_ms=ADVANCE_MS, to=to, has_wait_ms=True, wait_ms=HANDLER_MS)
 
     def _now_ms(self) -> int:

@@ -14,7 +14,7 @@ from .values import dump_step
 
 def check_retries(retries: int) -> int:
     if isinstance(retries, bool) or not isinstance(retries, int) or retries < 0:
-        raise BadValue("retries", f"{retries!r} is no number of retries: give a whole number from 0 on")
+        raise BadValue("retries", f"{retries!r} is no number of retries", "give a whole number from 0 on")
     return retries
 
 
@@ -23,7 +23,7 @@ class Trial:
         self, session: Session, steps: Steps, name: str, key: str, function: object, retries: int | None
     ) -> None:
         if not callable(function):
-            raise BadValue(f"step {name}", f'{function!r} is no function: write step("{name}", print, "hello")')
+            raise BadValue(f"step {name}", f"{function!r} is no function", f'write step("{name}", print, "hello")')
         session.begin_something()
         before = steps.get(name, key)
         self._session = session
@@ -40,7 +40,7 @@ class Trial:
             value.close()
             raise BadValue(
                 f"step {self._name}",
-                "its function is async: make the task `async def`, whose first parameter is AsyncTask",
+                "its function is async", "make the task `async def`, whose first parameter is AsyncTask",
             )
         self._has_happened = True  # whatever becomes of its result
         return dump_step(value, f"step {self._name}", returns)

@@ -16,24 +16,29 @@ ENCODER = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",",
 
 def dump(value: Any, where: str, annotation: Any = Any) -> str:
     """annotation: by which it will be read. What would then be another value is refused."""
+    return dump_and_read(value, where, annotation)[0]
+
+
+def dump_and_read(value: Any, where: str, annotation: Any) -> tuple[str, Any]:
+    """Also what its reader will get; None when it does not fit."""
     try:
         written = to_json(value, where)
     except RecursionError:
-        raise BadValue(where, "it is nested too deeply, or contains itself") from None
+        raise BadValue(where, "it is nested too deeply, or contains itself", "make it flatter") from None
     try:
-        from_json(written, annotation, where, value)
+        read = from_json(written, annotation, where, value)
     except WouldChange:
         raise
     except Exception:  # its reader is told: the value is kept, and a mended annotation can read it
-        pass
-    return encode(written, where)
+        read = None
+    return encode(written, where), read
 
 
 def dump_step(value: Any, where: str, annotation: Any) -> str:
     """Without the members that load_step would take for a sign of change, as a dictionary may bring for a model."""
-    data = dump(value, where, annotation)
+    data, read = dump_and_read(value, where, annotation)
     with contextlib.suppress(Exception):  # its reader is told
-        if may_be_model(annotation) and has_model(read := load(data, annotation, where)):
+        if may_be_model(annotation) and has_model(read):
             kept = load(data, Any, where)
             needed = without_ignored(kept, read, reader(annotation, where))
             return data if needed is kept else encode(needed, where)
@@ -47,7 +52,7 @@ def load_step(data: str | None, annotation: Any, where: str) -> Any:
             member = renamed_member(load(data, Any, where), value, reader(annotation, where), where)
     if member:
         advice = "keep the field while runs have it, or give its successor that name in AliasChoices"
-        raise BadValue(member, f"it was kept, and the model has no such field any more: {advice}")
+        raise BadValue(member, "it was kept, and the model has no such field any more", advice)
     return value
 
 
@@ -64,11 +69,11 @@ def encode(value: Json, where: str) -> str:
     try:
         return base64.b64encode(ENCODER.encode(value).encode()).decode()
     except RecursionError:
-        raise BadValue(where, "it is nested too deeply, or contains itself") from None
+        raise BadValue(where, "it is nested too deeply, or contains itself", "make it flatter") from None
     except UnicodeEncodeError:
-        raise BadValue(where, "its text has half a surrogate pair, which is no character") from None
+        raise BadValue(where, "its text has half a surrogate pair, which is no character", "pass it as bytes") from None
     except ValueError:
-        raise BadValue(where, "a number in it is not finite, or has thousands of digits: use None or text") from None
+        raise BadValue(where, "a number in it is not finite, or has thousands of digits", "use None or text") from None
 
 
 def load(data: str | None, annotation: Any, where: str) -> Any:

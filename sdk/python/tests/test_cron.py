@@ -37,7 +37,7 @@ def test_they_begin_when_clocks_say_so() -> None:
 
 def test_what_cannot_be_planned() -> None:
     other = App("never-opened.db")
-    with pytest.raises(BadValue, match="so give defaults"):
+    with pytest.raises(BadValue, match="without arguments: give defaults"):
 
         @other.cron("@daily")
         @other.task()

@@ -359,6 +359,31 @@ def test_a_rename_is_told_whatever_else_a_model_does() -> None:
         assert caught.value.field == f"v{place}.cents"
 
 
+@pytest.mark.parametrize("strangers", [99, 100])
+def test_many_members_without_a_field_lose_none_that_is_read(strangers: int) -> None:
+    pydantic = pytest.importorskip("pydantic")
+
+    class Price(pydantic.BaseModel):
+        cents: int = 0
+        note: str = ""
+        before = pydantic.model_validator(mode="before")(staticmethod(lambda members: {"cents": members["amount"]}))
+
+    gave = {"amount": 42, **{f"other{i}": i for i in range(strangers)}}
+    kept = dump_step(gave, "v", Price)
+    assert load(kept, Any, "v") == ({"amount": 42} if strangers < 100 else gave)
+    assert load_step(kept, Price, "v").cents == 42
+
+
+def test_a_model_that_cannot_be_written_is_read_as_it_was_kept() -> None:
+    pydantic = pytest.importorskip("pydantic")
+    opaque = Annotated[Any, pydantic.AfterValidator(lambda _: object())]
+    model = pydantic.create_model("Opaque", cents=(int, 0), thing=(opaque, ...))
+    gave = {"amount": 42, "thing": 1}
+    kept = dump_step(gave, "v", model)
+    assert load(kept, Any, "v") == gave
+    assert load_step(kept, model, "v").cents == 0
+
+
 def test_models_arrive_equal_or_are_refused() -> None:
     pydantic = pytest.importorskip("pydantic")
 

@@ -1,0 +1,44 @@
+"""Exceptions as programs use them."""
+
+import multiprocessing
+from concurrent.futures import ProcessPoolExecutor
+
+import pytest
+from flowfabric import App, BadValue, FlowFabricError, errors
+from flowfabric.values import dump, load
+
+EACH = [
+    errors.FlowFabricError("no", code="config", field="store", advice="give another"),
+    errors.ServerAway("away", advice="start it"),
+    errors.BadValue("cents", "no int"),
+    errors.WouldChange("key", "would change", "use one type"),
+    errors.RunFailed("0.1", "declined", category="ValueError"),
+    errors.RunCancelled("0.1", "asked", code="run_cancelled"),
+    errors.RunExpired("0.1", "late", code="run_expired"),
+    errors.StepFailed("charge", "declined", "ValueError"),
+    errors.BudgetExceeded("tokens", 11, 10),
+    errors.CancelAsked("asked"),
+]
+
+
+def raise_one(number: int) -> None:
+    raise EACH[number]
+
+
+def test_they_come_out_of_a_pool_of_processes_whole() -> None:
+    kinds = {kind for kind in vars(errors).values() if isinstance(kind, type) and issubclass(kind, FlowFabricError)}
+    assert kinds == set(map(type, EACH))
+    with ProcessPoolExecutor(1, multiprocessing.get_context("fork")) as pool:
+        for number, sent in enumerate(EACH):
+            came = pool.submit(raise_one, number).exception(60)
+            assert (type(came), str(came), vars(came)) == (type(sent), str(sent), vars(sent))
+
+
+def test_a_bad_value_has_its_advice() -> None:
+    with pytest.raises(BadValue) as caught:
+        App("never-opened.db").task(timeout="soon")(lambda task: None)
+    assert caught.value.advice.startswith('write it like "90s"')
+    assert str(caught.value) == f"timeout: 'soon' is no length of time: {caught.value.advice}"
+    with pytest.raises(BadValue) as caught:
+        load(dump("seven", "cents"), int, "cents")
+    assert caught.value.advice == "mend the value, or its annotation"
