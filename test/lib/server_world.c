@@ -3,12 +3,15 @@
  */
 #include "test/lib/server_world.h"
 
+#include "api/api.h"
+#include "engine/impl.h"
 #include "test/lib/schema_check.h"
 #include "wire/route.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
@@ -67,6 +70,18 @@ void world_stop(void) {
   httpd_stop(world.server, 5000);
   ff_close(world.engine);
   auth_fini(&world.auth);
+}
+
+void world_await_claim(void) {
+  struct engine *e = world.engine->engine;
+  for (int ms = 0; ms < 20000; ms++) {
+    pthread_mutex_lock(&e->lock);
+    bool waits = e->waiters.claims.first != NULL;
+    pthread_mutex_unlock(&e->lock);
+    if (waits) return;
+    usleep(1000);
+  }
+  fail_msg("no claim waits");
 }
 
 int world_open(void **state) {

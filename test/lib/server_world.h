@@ -33,6 +33,8 @@ extern struct wire_reply reply; /* the last answer */
 void world_start(bool tokens, const struct server_options *);
 /* Drains and closes all. */
 void world_stop(void);
+/* Returns when a claim waits in the engine; fails the test when none comes. */
+void world_await_claim(void);
 /* For cmocka. */
 int world_open(void **state);
 int world_open_guarded(void **state);

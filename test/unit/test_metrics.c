@@ -609,22 +609,13 @@ static void *wait_for_work(void *user) {
   return NULL;
 }
 
-static bool a_claim_waits(void) {
-  struct engine *e = world.engine->engine;
-  pthread_mutex_lock(&e->lock);
-  bool waits = e->waiters.claims.first != NULL;
-  pthread_mutex_unlock(&e->lock);
-  return waits;
-}
-
 /* M-15: a claim that waits cannot be answered in no time. */
 static void an_impatient_stop(void **state) {
   (void)state;
-  struct timespec pause = {0, 1000000};
   uint64_t before = metric_get(METRIC_shutdown_timeout, 0, 0);
   pthread_t thread;
   assert_int_equal(pthread_create(&thread, NULL, wait_for_work, NULL), 0);
-  for (int i = 0; i < 20000 && !a_claim_waits(); i++) nanosleep(&pause, NULL);
+  world_await_claim();
   assert_int_equal(ff_shutdown_prepare(world.engine, 0, NULL), FF_TIMEOUT);
   assert_int_equal(metric_get(METRIC_shutdown_timeout, 0, 0), before + 1);
   pthread_join(thread, NULL);

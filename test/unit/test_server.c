@@ -12,7 +12,6 @@
 #include <cmocka.h>
 
 #include "api/api.h"
-#include "engine/impl.h"
 #include "test/lib/server_world.h"
 
 static void fixed_routes(void **state) {
@@ -551,14 +550,6 @@ static void too_many_connections(void **state) {
   world_stop();
 }
 
-static bool a_claim_waits(void) {
-  struct engine *e = world.engine->engine;
-  pthread_mutex_lock(&e->lock);
-  bool waits = e->waiters.claims.first != NULL;
-  pthread_mutex_unlock(&e->lock);
-  return waits;
-}
-
 /* DR-1: what has begun is answered, idle connections end, nobody new comes in. */
 static void draining(void **state) {
   (void)state;
@@ -568,7 +559,7 @@ static void draining(void **state) {
   wire_send(idle, get, sizeof get - 1);
   wire_read(idle, &reply);
   send_waiting_claim(waiting);
-  for (int i = 0; i < 20000 && !a_claim_waits(); i++) usleep(1000);
+  world_await_claim();
   assert_ask("GET /readyz", "", NULL, 200, NULL);
   httpd_drain(world.server);
   assert_true(wire_is_closed(idle));
