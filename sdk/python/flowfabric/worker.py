@@ -11,6 +11,7 @@ import types
 from collections.abc import Callable, Collection
 from typing import TYPE_CHECKING, Any
 
+from . import sigterm
 from .attempt import fail, perform
 from .claims import Claims
 from .client import Client
@@ -74,7 +75,6 @@ class Worker:
         self._leases = Leases(client, lease_ms)
         self._claimer = threading.Thread(target=self._claim_all, name="flowfabric-claims", daemon=True)
         self._loop = Loop(loop)
-        self._catches = False
 
     def __enter__(self) -> "Worker":
         if not self._tasks:
@@ -88,10 +88,7 @@ class Worker:
         with contextlib.suppress(ServerAway):  # it may still come
             self._asks_once.refuse_old_server()
         put_schedules(self._client, self._tasks)
-        main = threading.current_thread() is threading.main_thread()
-        if main and signal.getsignal(signal.SIGTERM) is signal.SIG_DFL:
-            signal.signal(signal.SIGTERM, self._terminate)
-            self._catches = True
+        sigterm.catch(self._terminate)
         self._leases.start()
         self._loop.start()
         self._claimer.start()
@@ -102,8 +99,7 @@ class Worker:
         try:
             self.stop()
         finally:
-            if self._catches:
-                signal.signal(signal.SIGTERM, signal.SIG_DFL)
+            sigterm.release(self._terminate)
 
     def wait(self, timeout: Duration | None = None) -> bool:
         """Until SIGTERM, for programs that only work. False: the time is over."""

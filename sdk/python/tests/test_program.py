@@ -112,6 +112,33 @@ def test_the_grace_ends(start: Start, tmp_path: Path) -> None:
     assert start(HANGS).communicate()[0] == "pass\nended\n"
 
 
+CHILDREN = """
+import multiprocessing, time
+from flowfabric import App, Task
+app = App("shop.db")
+@app.task()
+def ends_children(task: Task) -> set[int]:
+    codes = set()
+    for pause in [0] * 20 + [0.2]:  # before it has begun, and after
+        child = multiprocessing.get_context("fork").Process(target=time.sleep, args=(30,))
+        child.start()
+        time.sleep(pause)
+        child.terminate()
+        child.join()
+        codes.add(child.exitcode)
+        if not child.exitcode:
+            break
+    return codes
+with app.worker() as worker:
+    worker.wait("1ms")
+    print(ends_children.run())
+"""
+
+
+def test_sigterm_ends_the_processes_that_a_task_forks(start: Start) -> None:
+    assert start(CHILDREN).communicate()[0] == f"{{{-signal.SIGTERM}}}\n"
+
+
 FORKS = """
 import os
 from flowfabric import App, Task
