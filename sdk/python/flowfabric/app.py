@@ -6,7 +6,7 @@ import re
 import sys
 from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Mapping
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, Protocol, TypeVar, cast, overload
+from typing import TYPE_CHECKING, Any, Concatenate, NoReturn, ParamSpec, Protocol, TypeVar, cast, overload
 
 from .charges import check_budget
 from .client import Client
@@ -63,6 +63,9 @@ class App:
         self.tasks = Tasks()
         self.client = Client(place_of(store, token))
 
+    def __reduce__(self) -> NoReturn:
+        raise BadValue("app", "it and its tasks stay in their process", "hand over a plain function that calls them")
+
     @overload
     def task(self, function: Callable[Concatenate["AsyncTask", P], Awaitable[R]], /) -> Handler[P, R]: ...
     @overload
@@ -115,6 +118,8 @@ class App:
         check_limits(limits)
 
         def define(function: Callable[..., Any]) -> Handler[..., Any]:
+            if not name and not hasattr(function, "__name__"):
+                raise BadValue("name", f"{function!r} has none", "write app.task(name=…)(function)")
             called = check_name(name or function.__name__)
             if called in self.tasks and not is_typed(function):
                 raise FlowFabricError(
@@ -199,13 +204,17 @@ class App:
         return Run(client, run_id, lambda: handler.signature.returns if handler else Any)
 
     def find_id(self, key: str, kind: str | None) -> str:
+        if not isinstance(key, str):
+            raise BadValue("key", f"{key!r} is no text", "give the key of the run, or run.id")
         found = self.connect().call("find_executions", idempotency_key=key, execution_kind=kind).body["execution_ids"]
         if not found and IS_ID.fullmatch(key):
             run = self.connect().call("describe_execution", execution_id=key).body.get("execution")
             found = [key] if run and kind in (None, run.get("execution_kind")) else []
         if not found:
             word = "id" if IS_ID.fullmatch(key) else "key"
-            raise FlowFabricError(f"no run has the {word} {key!r}", code="execution_not_found", field="key")
+            advice = "give run.id, or the key of options(key=…); `ff list` shows the runs"
+            said = f"no run has the {word} {key!r}"
+            raise FlowFabricError(said, code="execution_not_found", field="key", advice=advice)
         if len(found) > 1:
             raise FlowFabricError(
                 f"runs of several tasks have the key {key!r}",
@@ -222,6 +231,8 @@ def is_typed(function: Callable[..., Any]) -> bool:
 
 
 def place_of(store: str | os.PathLike[str], token: str | None) -> Place:
+    if not isinstance(store, str | os.PathLike):
+        raise BadValue("store", f"{store!r} is no file and no URL", "give the name of one, such as shop.db")
     if isinstance(store, str) and IS_URL.match(store):
         return Url(store, token)
     if store == ":memory:":

@@ -4,10 +4,10 @@ import contextlib
 import json
 import threading
 import time
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, NoReturn
 
 from .connection import Connection, Response
-from .errors import FlowFabricError, ServerAway
+from .errors import BadValue, FlowFabricError, ServerAway
 from .forks import begin_anew_in_children
 from .place import InUse, Place
 
@@ -34,6 +34,9 @@ class Client:
         self._is_known = False
         self.begin_anew()
         begin_anew_in_children(self)
+
+    def __reduce__(self) -> NoReturn:
+        raise BadValue("run", "it stays in its process", "hand over run.id, and call app.find with it there")
 
     def begin_anew(self) -> None:
         self._idle: list[Connection] = []
@@ -145,6 +148,7 @@ ADVICE = {
     "http_401": "give App its token=, or set FF_API_TOKEN",
     "http_403": "give App a token= that has it",
     "payload_too_large": "keep large data in a file, and pass its name",
+    "target_not_signalable": "run.result() tells how",
     "store_full": "make room on the disk of the server",
 }
 

@@ -12,7 +12,6 @@ from .duration import Duration, milliseconds
 from .errors import BadValue, FlowFabricError
 from .run import Run, refuse_to_block
 from .signature import Signature
-from .values import encode
 
 if TYPE_CHECKING:
     from .app import App
@@ -36,7 +35,9 @@ class Options:
 
 
 def check_limits(limits: Collection[str] | None) -> None:
-    if isinstance(limits, str) or not all(isinstance(name, str) for name in limits or ()):
+    if limits is None:
+        return
+    if isinstance(limits, str) or not isinstance(limits, Collection) or any(not isinstance(n, str) for n in limits):
         raise BadValue("limits", f"{limits!r} is no list of names", 'write it like ["openai", "tenant:acme"]')
 
 
@@ -104,6 +105,8 @@ class Handler(Generic[P, R]):
             raise BadValue("key", f"{key!r} is no key", "give a text that names the run, such as order-7")
         if priority is not None and (isinstance(priority, bool) or not isinstance(priority, int)):
             raise BadValue("priority", f"{priority!r} is no whole number", "give one; the higher goes first")
+        if tags is not None and not isinstance(tags, Mapping):
+            raise BadValue("tags", f"{tags!r} is no dictionary", 'write it like {"shop": "a"}')
         for tag, value in (tags or {}).items():
             if not isinstance(value, str):
                 raise BadValue(f"tags[{tag!r}]", f"{value!r} is no text", f"write {str(value)!r}")
@@ -164,7 +167,7 @@ class Handler(Generic[P, R]):
         return {
             "lane_id": options.lane,
             "execution_kind": self.name,
-            "input_payload": encode(self.signature.pack(args, kwargs), self.name),
+            "input_payload": self.signature.pack(args, kwargs),
             "payload_encoding": "json",
             "priority": options.priority,
             "tags": dict(options.tags),

@@ -10,7 +10,7 @@ from typing import Any, Generic, TypeVar, cast
 
 from .client import Client
 from .duration import Duration, milliseconds
-from .errors import FlowFabricError, RunCancelled, RunExpired, RunFailed
+from .errors import BadValue, FlowFabricError, RunCancelled, RunExpired, RunFailed
 from .loop import at_work
 from .values import dump, load
 
@@ -34,6 +34,12 @@ class Run(Generic[R]):
 
     def __repr__(self) -> str:
         return f"Run({self.id!r})"
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, Run) and self.id == other.id
+
+    def __hash__(self) -> int:
+        return hash(self.id)
 
     @property
     def state(self) -> str:
@@ -83,6 +89,8 @@ class Run(Generic[R]):
 
     def cancel(self, reason: str = "", *, ask: bool = False) -> None:
         """ask: its function gets CancelAsked from its next step or wait, and may clean up."""
+        if not isinstance(reason, str | None):
+            raise BadValue("reason", f"{reason!r} is no text", "write str(…) of it")
         try:
             self._client.call("cancel_execution", execution_id=self.id, reason=reason or None, ask=ask or None)
         except FlowFabricError as problem:

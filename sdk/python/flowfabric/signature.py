@@ -13,6 +13,7 @@ from typing import Any
 
 from .errors import BadValue
 from .reading import TEXTS, from_json
+from .values import encode
 from .writing import Json, to_json
 
 # Functions of the standard library that have no annotations, by module and name.
@@ -100,14 +101,14 @@ class Signature:
     def returns(self) -> Any:
         return return_type(self.function)
 
-    def pack(self, args: tuple[Any, ...], kwargs: Mapping[str, Any]) -> dict[str, Json]:
+    def pack(self, args: tuple[Any, ...], kwargs: Mapping[str, Any]) -> str:
         """Also checks that they will fit when they are read again."""
-        packed = {}
-        for name, value in self._bind(args, kwargs).items():
-            where = f"{self.name}.{name}"
-            packed[name] = to_json(value, where)
-            from_json(packed[name], self.hints[name], where, value)
-        return packed
+        bound = self._bind(args, kwargs)
+        written = {name: to_json(value, f"{self.name}.{name}") for name, value in bound.items()}
+        data = encode(written, self.name)  # first: a __post_init__ may change what it is given
+        for name, value in bound.items():
+            from_json(written[name], self.hints[name], f"{self.name}.{name}", value)
+        return data
 
     def _bind(self, args: tuple[Any, ...], kwargs: Mapping[str, Any]) -> Mapping[str, Any]:
         if self._names and len(args) == len(self._names) and not kwargs:

@@ -20,18 +20,19 @@ def dump(value: Any, where: str, annotation: Any = Any) -> str:
 
 
 def dump_and_read(value: Any, where: str, annotation: Any) -> tuple[str, Any]:
-    """Also what its reader will get; None when it does not fit."""
+    """Also about what its reader will get, who sees plain text for a subclass of str. None: it does not fit."""
     try:
         written = to_json(value, where)
     except RecursionError:
         raise BadValue(where, "it is nested too deeply, or contains itself", "make it flatter") from None
+    data = encode(written, where)  # first: a __post_init__ may change what it is given
     try:
         read = from_json(written, annotation, where, value)
     except WouldChange:
         raise
     except Exception:  # its reader is told: the value is kept, and a mended annotation can read it
         read = None
-    return encode(written, where), read
+    return data, read
 
 
 def dump_step(value: Any, where: str, annotation: Any) -> str:
@@ -40,7 +41,7 @@ def dump_step(value: Any, where: str, annotation: Any) -> str:
     with contextlib.suppress(Exception):  # its reader is told
         if may_be_model(annotation) and has_model(read):
             kept = load(data, Any, where)
-            needed = without_ignored(kept, read, reader(annotation, where))
+            needed = without_ignored(kept, load(data, annotation, where), reader(annotation, where))
             return data if needed is kept else encode(needed, where)
     return data
 
@@ -71,7 +72,8 @@ def encode(value: Json, where: str) -> str:
     except RecursionError:
         raise BadValue(where, "it is nested too deeply, or contains itself", "make it flatter") from None
     except UnicodeEncodeError:
-        raise BadValue(where, "its text has half a surrogate pair, which is no character", "pass it as bytes") from None
+        advice = 'write text.encode(errors="replace").decode()'
+        raise BadValue(where, "its text has half a surrogate pair, which is no character", advice) from None
     except ValueError:
         raise BadValue(where, "a number in it is not finite, or has thousands of digits", "use None or text") from None
 

@@ -1,10 +1,12 @@
 """Exceptions as programs use them."""
 
+import functools
 import multiprocessing
+import pickle
 from concurrent.futures import ProcessPoolExecutor
 
 import pytest
-from flowfabric import App, BadValue, FlowFabricError, errors
+from flowfabric import App, BadValue, FlowFabricError, Task, errors
 from flowfabric.values import dump, load
 
 EACH = [
@@ -42,3 +44,31 @@ def test_a_bad_value_has_its_advice() -> None:
     with pytest.raises(BadValue) as caught:
         load(dump("seven", "cents"), int, "cents")
     assert caught.value.advice == "mend the value, or its annotation"
+
+
+def test_slips_are_told_what_to_write(flowfabric_app: object) -> None:
+    app = App("never-opened.db")
+
+    @app.task()
+    def greet(task: Task) -> None:
+        pass
+
+    run = greet.submit()
+    run.result()
+    assert {run} == {app.find(run.id)} != {greet.submit()}
+    slips = [
+        (lambda: pickle.dumps(run), "run.id"),
+        (lambda: pickle.dumps(greet.run), "a plain function"),
+        (lambda: app.find(run), "run.id"),
+        (lambda: app.find("nobody"), "ff list"),
+        (lambda: greet.options(tags=["a"]), '{"shop"'),
+        (lambda: greet.options(limits=3), '["openai"'),
+        (lambda: run.cancel(ValueError()), "str("),
+        (lambda: run.signal("late"), "run.result()"),
+        (lambda: App(None), "shop.db"),
+        (lambda: app.task(functools.partial(print)), "name="),
+    ]
+    for slip, words in slips:
+        with pytest.raises(FlowFabricError) as caught:
+            slip()
+        assert words in caught.value.advice

@@ -5,7 +5,6 @@ import collections
 import datetime
 import decimal
 import enum
-import json
 import math
 import sys
 import threading
@@ -384,6 +383,34 @@ def test_a_model_that_cannot_be_written_is_read_as_it_was_kept() -> None:
     assert load_step(kept, model, "v").cents == 0
 
 
+def test_a_subclass_of_text_beside_a_model_is_no_rename() -> None:
+    pydantic = pytest.importorskip("pydantic")
+
+    class Text(str):
+        pass
+
+    user = pydantic.create_model("User", name=(str, ...), note=(str, ""))
+    kept = dump_step([{"name": "a", "etag": 1}, Text("x")], "v", tuple[user, str])
+    assert load_step(kept, tuple[user, str], "v") == (user(name="a"), "x")
+
+
+@dataclass
+class Event:
+    raw: Any
+
+    def __post_init__(self) -> None:
+        self.id = self.raw.pop("id", 0)
+
+
+def test_the_check_of_a_value_takes_nothing_from_it() -> None:
+    def handle(task: Task, event: Event) -> None:
+        pass
+
+    sent = {"raw": {"id": 7}}
+    assert load(dump(sent, "v", Event), Event, "v").id == 7
+    assert load(Signature(handle, "handle").pack((sent,), {}), Any, "v") == {"event": sent}
+
+
 def test_models_arrive_equal_or_are_refused() -> None:
     pydantic = pytest.importorskip("pydantic")
 
@@ -426,7 +453,7 @@ def test_classes_that_are_defined_further_down() -> None:
     exec(compile(f"{later}def f(task, a: Later): ...\n", "f", "exec", dont_inherit=True), names)
     signature = Signature(names["f"], "f")
     names["Later"] = Item
-    assert signature.unpack(signature.pack((Item("cup"),), {})) == ((Item("cup"),), {})
+    assert signature.unpack(load(signature.pack((Item("cup"),), {}), Any, "v")) == ((Item("cup"),), {})
 
 
 def test_arguments() -> None:
@@ -434,7 +461,7 @@ def test_arguments() -> None:
 
     signature = Signature(f, "f")
     day = datetime.date(2027, 1, 1)
-    packed = json.loads(json.dumps(signature.pack((1, Size.LARGE), {"since": day})))
+    packed = load(signature.pack((1, Size.LARGE), {"since": day}), Any, "v")
     assert signature.unpack(packed) == ((1, Size.LARGE), {"b": "b", "since": day})
     for args, kwargs, place in [((), {}, "f"), (("1",), {}, "f.a"), ((1, 2), {}, "f.rest[0]")]:
         with pytest.raises(BadValue) as caught:
