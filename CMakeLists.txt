@@ -99,7 +99,7 @@ endif()
 
 # More than a hundred programs are linked with the tests: by a quick linker. What is installed gets the usual one.
 # Not by mold: version 1.10 begins RELRO at .tbss, which in one layout of 256 is in no mapped page, and that program does not load.
-if(PROJECT_IS_TOP_LEVEL AND FF_TESTS AND NOT FF_FUZZ)
+if(PROJECT_IS_TOP_LEVEL AND FF_TESTS AND NOT FF_FUZZ AND NOT FF_LTO) # lld has not gcc's LTO
   include(CheckLinkerFlag)
   foreach(linker lld gold)
     check_linker_flag(C -fuse-ld=${linker} FF_HAS_${linker})
