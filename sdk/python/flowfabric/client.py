@@ -36,7 +36,7 @@ class Client:
         begin_anew_in_children(self)
 
     def __reduce__(self) -> NoReturn:
-        raise BadValue("run", "it stays in its process", "hand over run.id, and call app.find with it there")
+        raise BadValue("value", "a run or a task stays in its process", "hand over plain values: run.id for app.find")
 
     def begin_anew(self) -> None:
         self._idle: list[Connection] = []

@@ -126,7 +126,7 @@ def is_same(one: Any, other: Any) -> bool:
     if is_model(type(one)):
         return is_same(state_of(one), state_of(other))
     if dataclasses.is_dataclass(one):
-        names = [field.name for field in dataclasses.fields(one)]
+        names = {field.name for field in dataclasses.fields(one)} | getattr(one, "__dict__", {}).keys()
         return all(is_same(getattr(one, name, None), getattr(other, name, None)) for name in names)
     if isinstance(one, dict):
         return one.keys() == other.keys() and all(is_same(item, other[key]) for key, item in one.items())

@@ -35,12 +35,6 @@ class Run(Generic[R]):
     def __repr__(self) -> str:
         return f"Run({self.id!r})"
 
-    def __eq__(self, other: object) -> bool:
-        return isinstance(other, Run) and self.id == other.id
-
-    def __hash__(self) -> int:
-        return hash(self.id)
-
     @property
     def state(self) -> str:
         """waiting, delayed, active, completed, failed, cancelled, expired …"""

@@ -25,14 +25,18 @@ GIVES: dict[tuple[str, str], type] = {
 }
 
 
-def return_type(function: Callable[..., Any]) -> Any:
-    """Any where nothing is said: the value is then what its JSON says."""
+def annotated(function: Callable[..., Any]) -> Callable[..., Any]:
+    """What has the annotations of a partial, or of an object that is called."""
     while isinstance(function, functools.partial):
         function = function.func
+    return function if isinstance(function, type) or inspect.isroutine(function) else type(function).__call__
+
+
+def return_type(function: Callable[..., Any]) -> Any:
+    """Any where nothing is said: the value is then what its JSON says."""
+    function = annotated(function)
     if isinstance(function, type):
         return function
-    if not inspect.isroutine(function):
-        function = type(function).__call__
     owner = getattr(function, "__self__", None)
     if isinstance(owner, type) and owner in TEXTS:  # datetime.now, Path.cwd
         return owner
@@ -86,7 +90,8 @@ class Signature:
 
     @functools.cached_property
     def hints(self) -> dict[str, Any]:
-        hints = hints_of(self.function, self.inner.parameters)
+        is_wrapper = hasattr(self.function, "__wrapped__")  # has the annotations of what it wraps
+        hints = hints_of(self.function if is_wrapper else annotated(self.function), self.inner.parameters)
         found = {}
         for parameter in self.inner.parameters.values():
             hint: Any = hints.get(parameter.name, Any)

@@ -27,12 +27,13 @@ def release(catcher: Catcher) -> None:
 
 
 def block() -> None:
-    """Python forgets the signals that a child has caught before it begins."""
-    forking.mask = signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM] if catchers else [])
+    """Python forgets what a child has caught before it begins. Not on the main thread: Ctrl-C may cut unblock short."""
+    if catchers and threading.current_thread() is not threading.main_thread():
+        forking.mask = signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
 
 
 def unblock() -> None:
-    if (mask := vars(forking).pop("mask", None)) is not None:  # none: this file was imported meanwhile
+    if (mask := vars(forking).pop("mask", None)) is not None:
         signal.pthread_sigmask(signal.SIG_SETMASK, mask)
 
 

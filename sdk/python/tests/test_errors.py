@@ -55,7 +55,6 @@ def test_slips_are_told_what_to_write(flowfabric_app: object) -> None:
 
     run = greet.submit()
     run.result()
-    assert {run} == {app.find(run.id)} != {greet.submit()}
     slips = [
         (lambda: pickle.dumps(run), "run.id"),
         (lambda: pickle.dumps(greet.run), "a plain function"),

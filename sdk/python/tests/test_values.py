@@ -5,6 +5,7 @@ import collections
 import datetime
 import decimal
 import enum
+import functools
 import math
 import sys
 import threading
@@ -392,6 +393,25 @@ def test_a_subclass_of_text_beside_a_model_is_no_rename() -> None:
     user = pydantic.create_model("User", name=(str, ...), note=(str, ""))
     kept = dump_step([{"name": "a", "etag": 1}, Text("x")], "v", tuple[user, str])
     assert load_step(kept, tuple[user, str], "v") == (user(name="a"), "x")
+
+
+def test_a_dataclass_beside_a_model_keeps_what_it_reads() -> None:
+    pydantic = pytest.importorskip("pydantic")
+    both = tuple[pydantic.create_model("User", name=(str, ...)), Event]
+    assert load_step(dump_step([{"name": "a"}, {"raw": {"id": 7}}], "v", both), both, "v")[1].id == 7
+
+
+def test_partials_and_objects_are_read_by_their_annotations() -> None:
+    def report(task: Task, day: datetime.date, shop: str) -> None:
+        pass
+
+    class Report:
+        def __call__(self, task: Task, day: datetime.date) -> None:
+            pass
+
+    for function in (functools.partial(report, shop="a"), Report(), functools.cache(report)):
+        given = {"day": "2027-03-28"} if isinstance(function, Report) else {"day": "2027-03-28", "shop": "a"}
+        assert Signature(function, "report").unpack(given)[0][0] == datetime.date(2027, 3, 28)
 
 
 @dataclass
