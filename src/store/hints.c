@@ -52,7 +52,15 @@ struct hints {
 static pthread_mutex_t registry_lock = PTHREAD_MUTEX_INITIALIZER;
 static struct hints *registry;
 static uint64_t process_token; /* registry_lock; tells our own messages from others' */
-static pid_t token_of;         /* registry_lock; a forked child is another process */
+
+/* All that the lock guards is the parent's, whose threads may have held it. */
+static void in_child(void) {
+  pthread_mutex_init(&registry_lock, NULL);
+  registry = NULL;
+  process_token = 0;
+}
+
+static void watch_forks(void) { (void)pthread_atfork(NULL, NULL, in_child); }
 
 void hints_channel(const char *name, char out[32]) {
   snprintf(out, 32, "ff_%016llx", (unsigned long long)hash_fnv1a64(name, strlen(name)));
@@ -60,6 +68,8 @@ void hints_channel(const char *name, char out[32]) {
 
 struct hints *hints_new(struct store *store, const struct hints_link *link, const char *server,
                         const char *name) {
+  static pthread_once_t once = PTHREAD_ONCE_INIT;
+  pthread_once(&once, watch_forks);
   struct hints *h = heap_zalloc(sizeof *h);
   size_t size = strlen(server) + strlen(name) + 2;
   h->store = store;
@@ -71,8 +81,7 @@ struct hints *hints_new(struct store *store, const struct hints_link *link, cons
   hints_channel(name, h->channel);
   pthread_mutex_init(&h->lock, NULL);
   pthread_mutex_lock(&registry_lock);
-  if (token_of != getpid()) process_token = random_u64() | 1;
-  token_of = getpid();
+  if (!process_token) process_token = random_u64() | 1;
   h->next = registry;
   registry = h;
   pthread_mutex_unlock(&registry_lock);
