@@ -102,7 +102,7 @@ struct ff_open_options {
  * A fork leaves an engine with the parent, which goes on undisturbed. In the child its calls answer unavailable and
  * ff_close returns at once; open it there anew. A SQLite file that was open at the fork stays with the parent, too: a
  * child opens it as a client when the parent shares it, and a program that becomes a daemon does that first. Engines
- * behind http and https work in the child as they are.
+ * behind http and https work in the child as they are. A fork waits for logins to PostgreSQL, half a second at most.
  *
  * Errors: config (unknown scheme or parameter, bad option, a server that is not who it should be: the
  * context `tls` says why; the context `waits_for` marks what may pass: `upgrade`, the server is too old,

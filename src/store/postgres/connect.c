@@ -10,8 +10,10 @@
 
 #include <locale.h>
 #include <poll.h>
+#include <pthread.h>
 
 #define SERVER_MIN 140000
+#define FORK_WAITS_MS 500 /* a login that takes longer waits for the network, and holds no lock */
 
 static void silence(void *user, const PGresult *r) { (void)user, (void)r; }
 
@@ -50,9 +52,29 @@ static enum ff_rc configure(struct postgres_store *s, PGconn *conn, struct ff_er
   return rc;
 }
 
+/* A login takes locks of Kerberos and OpenSSL, which a child would find held for ever: a fork waits for its end. */
+static pthread_rwlock_t logins = PTHREAD_RWLOCK_INITIALIZER;
+static _Thread_local bool has_logins;
+
+static void before_fork(void) {
+  int64_t ms = clock_wall_ms() + FORK_WAITS_MS;
+  struct timespec until = {ms / 1000, ms % 1000 * 1000000};
+  has_logins = pthread_rwlock_timedwrlock(&logins, &until) == 0;
+}
+
+static void after_fork(void) {
+  if (has_logins) pthread_rwlock_unlock(&logins);
+}
+
+static void in_child(void) { pthread_rwlock_init(&logins, NULL); }
+static void watch_forks(void) { (void)pthread_atfork(before_fork, after_fork, in_child); }
+
 /* libpq has no SQLSTATE for a refused login, but writes it into its message when told to; it can be told only once
  * there is a connection. Its own words are English in the C locale, the server's are in any language. */
 static PGconn *log_in(const char *const *keywords, const char *const *values) {
+  static pthread_once_t once = PTHREAD_ONCE_INIT;
+  pthread_once(&once, watch_forks);
+  pthread_rwlock_rdlock(&logins);
   locale_t english = newlocale(LC_ALL_MASK, "C", (locale_t)0), before = uselocale(english);
   struct descriptor_guard guard;
   descriptor_guard_begin(&guard);
@@ -65,6 +87,7 @@ static PGconn *log_in(const char *const *keywords, const char *const *values) {
   descriptor_guard_end(&guard);
   uselocale(before);
   freelocale(english);
+  pthread_rwlock_unlock(&logins);
   return conn;
 }
 
