@@ -40,7 +40,8 @@ class Trial:
             value.close()
             raise BadValue(
                 f"step {self._name}",
-                "its function is async", "make the task `async def`, whose first parameter is AsyncTask",
+                "its function is async",
+                "make the task `async def`, whose first parameter is AsyncTask",
             )
         self._has_happened = True  # whatever becomes of its result
         return dump_step(value, f"step {self._name}", returns)

@@ -20,7 +20,7 @@ def dump(value: Any, where: str, annotation: Any = Any) -> str:
 
 
 def dump_and_read(value: Any, where: str, annotation: Any) -> tuple[str, Any]:
-    """Also about what its reader will get, who sees plain text for a subclass of str. None: it does not fit."""
+    """Also what the check has read, or None. Unlike what load gives, it may hold subclasses of str and float."""
     try:
         written = to_json(value, where)
     except RecursionError:
