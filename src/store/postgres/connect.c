@@ -54,19 +54,26 @@ static enum ff_rc configure(struct postgres_store *s, PGconn *conn, struct ff_er
 
 /* A login takes locks of Kerberos and OpenSSL, which a child would find held for ever: a fork waits for its end. */
 static pthread_rwlock_t logins = PTHREAD_RWLOCK_INITIALIZER;
-static _Thread_local bool has_logins;
+static pthread_mutex_t fork_lock = PTHREAD_MUTEX_INITIALIZER;
+static bool has_logins; /* fork_lock */
 
 static void before_fork(void) {
   int64_t ms = clock_wall_ms() + FORK_WAITS_MS;
   struct timespec until = {ms / 1000, ms % 1000 * 1000000};
+  pthread_mutex_lock(&fork_lock);
   has_logins = pthread_rwlock_timedwrlock(&logins, &until) == 0;
 }
 
 static void after_fork(void) {
   if (has_logins) pthread_rwlock_unlock(&logins);
+  pthread_mutex_unlock(&fork_lock);
 }
 
-static void in_child(void) { pthread_rwlock_init(&logins, NULL); }
+static void in_child(void) {
+  pthread_rwlock_init(&logins, NULL);
+  pthread_mutex_unlock(&fork_lock);
+}
+
 static void watch_forks(void) { (void)pthread_atfork(before_fork, after_fork, in_child); }
 
 /* libpq has no SQLSTATE for a refused login, but writes it into its message when told to; it can be told only once
