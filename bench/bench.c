@@ -294,7 +294,7 @@ const struct cli_verb cli_verb_bench = {
         "under .flowfabric/\n"
         "of the current directory,\n"
         "removed afterwards; $FF_URL is not used. With --url the executions stay in that store. "
-        "doc/bench.md says what\n"
+        "doc/internals/benchmarks.md says what\n"
         "each figure means.",
     .options = options,
     .words = "throughput throughput.async throughput.bulk latency signal tail growth frames feed "

@@ -1,5 +1,5 @@
 /*
- * The floor probe (doc/bench.md): what SQLite alone takes for the rows a lifecycle must write,
+ * The floor probe (doc/internals/benchmarks.md): what SQLite alone takes for the rows a lifecycle must write,
  * grouped as our run was grouped.
  *
  * One row per execution, inserted, updated at its claim and at its completion; one event row at

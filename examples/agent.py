@@ -14,7 +14,7 @@ WAIT_MS = 30000  # for an answer, before asking again
 
 
 def call(operation, **arguments):
-    """Any operation of doc/reference.md. An outcome is the key of the answer: {"Completed": {...}}."""
+    """Any operation of doc/reference/c.md. An outcome is the key of the answer: {"Completed": {...}}."""
     headers = {"Content-Type": "application/json"}
     if os.environ.get("FF_API_TOKEN"):
         headers["Authorization"] = "Bearer " + os.environ["FF_API_TOKEN"]

@@ -45,7 +45,7 @@ endif()
 # Ten seconds and more, longest first: they begin in this order and the short ones fill up the end.
 set(long_tests
   sdk/rust script/on_servers_0 script/on_servers_1 store/conformance crash/engines store/test_transfer sdk/python docs/help
-  docs/bench unit/test_quota crash/crash store/test_power_loss console/pages sim/differential_on_servers e2e/canary unit/test_bad_rows
+  docs/benchmarks unit/test_quota crash/crash store/test_power_loss console/pages sim/differential_on_servers e2e/canary unit/test_bad_rows
   unit/test_runtime sdk/conformance store/test_postgres_faults store/test_postgres_setups e2e/follow crash/cluster clients
   store/test_valkey_line store/test_valkey_faults store/test_valkey_cluster e2e/transfer e2e/trace sim/sim sim/differential
   crash/on_postgres released/rolling_postgres unit/test_apart unit/test_tail store/test_servers e2e/packages e2e/run_basics
@@ -182,7 +182,8 @@ endif()
 
 # ---- the examples of the manual ----
 if(TARGET ff)
-  file(GLOB pages CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/doc/*.md ${CMAKE_SOURCE_DIR}/*.md
+  file(GLOB pages CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/doc/*.md ${CMAKE_SOURCE_DIR}/doc/guides/*.md
+    ${CMAKE_SOURCE_DIR}/doc/reference/*.md ${CMAKE_SOURCE_DIR}/doc/internals/*.md ${CMAKE_SOURCE_DIR}/*.md
     ${CMAKE_SOURCE_DIR}/test/README.md ${CMAKE_SOURCE_DIR}/sdk/*/README.md)
   foreach(page ${pages})
     file(STRINGS ${page} examples REGEX "^```(sh|console|sql|redis)")

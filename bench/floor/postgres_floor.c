@@ -1,5 +1,5 @@
 /*
- * The floor probe of PostgreSQL (doc/bench.md): what the server alone takes for the rows a lifecycle
+ * The floor probe of PostgreSQL (doc/internals/benchmarks.md): what the server alone takes for the rows a lifecycle
  * must write, grouped as a run of `ff bench throughput` was grouped.
  *
  * One row per execution of twelve columns, inserted, updated at its claim and at its completion; one

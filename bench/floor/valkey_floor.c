@@ -1,5 +1,5 @@
 /*
- * The floor probe of Valkey and Redis (doc/bench.md): what the server alone takes for the rows a
+ * The floor probe of Valkey and Redis (doc/internals/benchmarks.md): what the server alone takes for the rows a
  * lifecycle must write, grouped as a run of `ff bench throughput` was grouped.
  *
  * One string of 250 bytes per execution, set, set again at its claim and at its completion; one

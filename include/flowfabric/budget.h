@@ -85,7 +85,7 @@ struct ff_reset_budget_result {
 };
 FF_OPERATION(reset_budget);
 
-/* Removes a budget with its usage (doc/operations.md, QP-6 … QP-10): work that waited for it is
+/* Removes a budget with its usage (doc/guides/operations.md, QP-6 … QP-10): work that waited for it is
  * claimable again, later charges are those to a budget nobody has defined. Under the same id it can be
  * defined anew and starts from zero, only reset_count goes on. outcome: deleted, already_satisfied
  * (there was none). Errors: invalid_input. */
@@ -122,7 +122,7 @@ struct ff_get_budget_status_result {
 };
 FF_OPERATION(get_budget_status);
 
-/* The budgets that are defined, in the order of their partitions and ids (doc/operations.md, QP-5).
+/* The budgets that are defined, in the order of their partitions and ids (doc/guides/operations.md, QP-5).
  * cursor: the last budget id of the page before. limit 0 = empty page, at most 1,000. Errors:
  * invalid_input. */
 struct ff_budget_entry {

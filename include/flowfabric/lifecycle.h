@@ -34,7 +34,7 @@ struct ff_create_execution_args {
   struct ff_str creator_identity; /* at most 256 bytes */
   struct ff_str idempotency_key;  /* at most 256 bytes; empty = none */
   struct ff_pairs tags;           /* keys <= 256 bytes, values <= 4,096, together <= 16 KiB */
-  struct ff_str policy;           /* JSON: doc/policy.md; empty or {} = none */
+  struct ff_str policy;           /* JSON: doc/reference/policies.md; empty or {} = none */
   int64_t delay_until;            /* not before this time */
   int64_t deadline_at;            /* ends expired when still alive then */
 };
@@ -177,7 +177,7 @@ struct ff_claim_task_args {
   uint64_t lease_ttl_ms, max_wait_ms;
   struct ff_str request_id;
   bool apart; /* the worker has nothing else to do, or each of its tasks has a process of its own: tasks that dead
-                 workers had need not wait for one another (doc/policy.md) */
+                 workers had need not wait for one another (doc/reference/policies.md) */
   struct ff_strs kinds; /* up to 1,000: takes what was submitted for these without a lane, too (offer_by_kind) */
 };
 struct ff_claim_task_result {
@@ -514,7 +514,7 @@ struct ff_fail_result {
 FF_OPERATION(fail);
 
 /* fail by fence with an explicit retry policy (L-110, L-111): retry_policy_json is the
- * retry_policy of doc/policy.md, empty = no retries. */
+ * retry_policy of doc/reference/policies.md, empty = no retries. */
 struct ff_fail_execution_args {
   uint32_t size;
   struct ff_str execution_id;

@@ -1,6 +1,6 @@
 /*
  * Quotas: how many executions may start in a window of time, and how many may run at once.
- * Names such as QP-1 are rules: doc/rules.md.
+ * Names such as QP-1 are rules: doc/internals/rules.md.
  *
  * An execution is bound to one by the quota_policy_id of its policy. Each claim of it is admitted in
  * the transaction that claims; refused work is blocked (`waiting_for_quota`) and becomes claimable
@@ -32,7 +32,7 @@ struct ff_create_quota_policy_result {
 };
 FF_OPERATION(create_quota_policy);
 
-/* Replaces all four numbers (doc/operations.md, QP-1 … QP-4). Raised limits act at once, lowered ones on
+/* Replaces all four numbers (doc/guides/operations.md, QP-1 … QP-4). Raised limits act at once, lowered ones on
  * the next claim, never on running work. outcome updated. Errors: invalid_input,
  * quota_policy_not_found. */
 struct ff_update_quota_policy_args {
@@ -47,7 +47,7 @@ struct ff_update_quota_policy_result {
 };
 FF_OPERATION(update_quota_policy);
 
-/* Removes a quota (doc/operations.md, QP-11, QP-12): it holds nothing back any more, waiting work is
+/* Removes a quota (doc/guides/operations.md, QP-11, QP-12): it holds nothing back any more, waiting work is
  * claimable again. Defined anew under the same id it counts what still runs. outcome: deleted,
  * already_satisfied (there was none). Errors: invalid_input. */
 struct ff_delete_quota_policy_args {
@@ -109,7 +109,7 @@ struct ff_read_quota_policy_limits_result {
 };
 FF_OPERATION(read_quota_policy_limits);
 
-/* The quotas that are defined, as list_budgets lists budgets (doc/operations.md, QP-5). Errors:
+/* The quotas that are defined, as list_budgets lists budgets (doc/guides/operations.md, QP-5). Errors:
  * invalid_input. */
 struct ff_quota_entry {
   struct ff_id quota_policy_id;

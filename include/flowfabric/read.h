@@ -1,6 +1,6 @@
 /*
  * Reading executions, their attempts, events and tags; waiting for one to end.
- * Names such as L-160 are rules: doc/rules.md.
+ * Names such as L-160 are rules: doc/internals/rules.md.
  *
  * Reads never write and never mark anything. A missing execution is outcome none unless the
  * operation says otherwise.

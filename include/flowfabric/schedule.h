@@ -1,6 +1,6 @@
 /*
  * Grants, blocks, holds, lanes, and the engine's own administration. Names such as S-10 are rules:
- * doc/rules.md says each in a sentence.
+ * doc/internals/rules.md says each in a sentence.
  */
 #ifndef FLOWFABRIC_SCHEDULE_H
 #define FLOWFABRIC_SCHEDULE_H

@@ -1,5 +1,5 @@
 /*
- * why: what an execution is waiting for, in one sentence and as facts (doc/operations.md, WY rules).
+ * why: what an execution is waiting for, in one sentence and as facts (doc/guides/operations.md, WY rules).
  *
  * The answer is computed by the code that decides claims, at one moment of the store: it is what a
  * claim of that moment would have met.

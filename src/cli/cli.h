@@ -22,7 +22,7 @@
 #define CLI_PRINTF(format_at, first) __attribute__((format(printf, format_at, first)))
 #define CLI_COUNT(array) (sizeof(array) / sizeof((array)[0]))
 
-/* Exit codes (doc/cli.md). */
+/* Exit codes (doc/reference/cli.md). */
 enum cli_exit {
   CLI_OK = 0,
   CLI_REFUSED = 1,       /* the engine refused the operation, or something did not succeed */

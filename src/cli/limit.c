@@ -222,7 +222,7 @@ const struct cli_verb cli_verb_limit = {
         "ff limit list",
     .notes =
         "Work names its limits when it is submitted. One that nobody has defined bounds nothing.\n"
-        "set replaces the whole definition; doc/flow-control.md has the rest.",
+        "set replaces the whole definition; doc/guides/concurrency.md has the rest.",
     .options = options,
     .words = "list set delete share",
     .run = run_limit,

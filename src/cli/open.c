@@ -274,7 +274,7 @@ bool cli_open_silently(struct cli *cli, enum cli_access access) {
                                       : open_reader(cli, path, &error)) == FF_OK;
 }
 
-/* Who reads beside the owner sees what was just acknowledged a moment later (doc/stores.md). */
+/* Who reads beside the owner sees what was just acknowledged a moment later (doc/reference/stores.md). */
 static void await_tables(const struct cli *cli, const char *id) {
   int64_t until = cli_monotonic_ms() + TABLES_PATIENCE_MS;
   while (cli_look_for(cli->engine, id) == 0 && cli_monotonic_ms() < until)

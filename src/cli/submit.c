@@ -214,7 +214,7 @@ const struct cli_verb cli_verb_submit = {
     .examples = "ff submit resize '{\"id\":7}'\n"
                 "ff submit import --payload @rows.csv --key import-2025-11-21\n"
                 "ff submit report --delay 10m --policy '{\"retry_policy\":{\"max_retries\":5}}'",
-    .notes = "A policy is JSON; all its members are in doc/policy.md:\n"
+    .notes = "A policy is JSON; all its members are in doc/reference/policies.md:\n"
              "  {\"retry_policy\": {\"max_retries\": 5},\n"
              "   \"timeout_policy\": {\"attempt_timeout_ms\": 60000},\n"
              "   \"routing_requirements\": {\"required_capabilities\": [\"gpu\"]}}\n"

@@ -1,5 +1,5 @@
 /*
- * What SQL has handed in (doc/stores.md): each row becomes the execution it describes, in the same
+ * What SQL has handed in (doc/reference/stores.md): each row becomes the execution it describes, in the same
  * commit that removes the row.
  *
  * Any number of engines may look at once: whoever comes second finds the row gone. A row that asks for

@@ -1,6 +1,6 @@
 /*
- * What /v1/overview and /v1/changes show (doc/http.md): one thread looks at the store for all who ask, once a second
- * at most, and not at all while nobody does.
+ * What /v1/overview and /v1/changes show (doc/reference/http.md): one thread looks at the store for all who ask,
+ * once a second at most, and not at all while nobody does.
  *
  *   overview.c        the thread, who waits for it, answers
  *   overview_read.c   what it reads: work that needs somebody, the newest executions

@@ -1,5 +1,5 @@
 /*
- * Which programs may work on one store at the same time (doc/stores.md).
+ * Which programs may work on one store at the same time (doc/reference/stores.md).
  *
  * A store says two numbers: its format, and the oldest format whose programs can work beside it. What follows from
  * them is decided here, for every store.

@@ -1,6 +1,6 @@
 /*
  * HTTP/1.1 messages as octets: request and answer heads, bodies in chunks. Strict: what two readers
- * could understand differently is refused (HT-13; doc/design.md says why it is our own).
+ * could understand differently is refused (HT-13; doc/internals/design.md says why it is our own).
  *
  * Knows no socket and keeps nothing: callers own the octets.
  */

@@ -1,5 +1,6 @@
 /*
- * /v1/runs: requests and answers of the API that people type (runs.def, doc/http.md). server/runs.c makes the calls.
+ * /v1/runs: requests and answers of the API that people type (runs.def, doc/reference/http.md). server/runs.c makes
+ * the calls.
  *
  * Input, results and values of signals are passed on as they are written: nothing here rebuilds them.
  */

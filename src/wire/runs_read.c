@@ -116,7 +116,7 @@ static bool set_policy(const struct reading *r, const struct run_member *m, stru
   struct ff_str path = arena_printf(r->arena, "policy." TEXT_FMT, TEXT_ARG(unknown));
   return meant.ptr ? refuse(r, path, "there is no such member; did you mean policy." TEXT_FMT "?",
                             TEXT_ARG(meant))
-                   : refuse(r, path, "there is no such member (doc/policy.md has all)");
+                   : refuse(r, path, "there is no such member (doc/reference/policies.md has all)");
 }
 
 static bool set_length(const struct reading *r, const struct run_member *m, struct ff_str text) {

@@ -174,8 +174,8 @@ expect 0 --help
 expect 0 call server_time_ms
 is_json out
 
-# the policy of doc/policy.md is one
-sed -n '/^```json$/,/^```$/p' "$SOURCE_DIR/doc/policy.md" | sed '1d;$d' >policy.json
+# the policy of doc/reference/policies.md is one
+sed -n '/^```json$/,/^```$/p' "$SOURCE_DIR/doc/reference/policies.md" | sed '1d;$d' >policy.json
 expect 0 submit documented --policy @policy.json
 expect 0 get "$(cat out)"
 has out gpu

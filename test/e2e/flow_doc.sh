@@ -1,8 +1,8 @@
 #!/bin/sh
-# The examples of doc/flow-files.md run as they stand.
+# The examples of doc/guides/flow-files.md run as they stand.
 . "$(dirname "$0")/lib.inc"
 
-awk '/^```yaml/ { n++; on = 1; next } /^```/ { on = 0 } on { print >("example" n ".yaml") }' "$SOURCE_DIR/doc/flow-files.md"
+awk '/^```yaml/ { n++; on = 1; next } /^```/ { on = 0 } on { print >("example" n ".yaml") }' "$SOURCE_DIR/doc/guides/flow-files.md"
 equal "$(ls example*.yaml | wc -l | tr -d ' ')" 2 'examples found'
 echo 'one two three' >'chapter 1.txt'
 echo 'four' >'chapter 2.txt'

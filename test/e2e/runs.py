@@ -1,6 +1,6 @@
 """Random JSON through /v1/runs: runs.py PORT. Input and result must come back in the octets in which they were sent.
 
-runs.py --tables OPENAPI.json prints the routes with their members as doc/http.md has them.
+runs.py --tables OPENAPI.json prints the routes with their members as doc/reference/http.md has them.
 """
 
 import base64

@@ -1,6 +1,6 @@
 #!/bin/sh
 # /v1/runs as people type it: curl against ff-server, with workers of every kind; what comes back is what was sent; what is wrong
-# is said in a sentence; tokens; the tables of doc/http.md.
+# is said in a sentence; tokens; the tables of doc/reference/http.md.
 # shellcheck disable=SC2016 # backquotes are part of what is said
 . "$SOURCE_DIR/test/e2e/lib.inc"
 
@@ -231,11 +231,11 @@ expect 0 cancel "$plain"
 # ---- the manual says what the program does ----
 curl -sS -H "$(as read)" "http://127.0.0.1:$port/v1/openapi.json" >openapi.json
 python3 "$SOURCE_DIR/test/e2e/runs.py" --tables openapi.json >tables
-python3 - "$SOURCE_DIR/doc/http.md" tables <<'PY' || fail 'doc/http.md and src/wire/runs.def differ'
+python3 - "$SOURCE_DIR/doc/reference/http.md" tables <<'PY' || fail 'doc/reference/http.md and src/wire/runs.def differ'
 import sys
 page, tables = (open(name).read() for name in sys.argv[1:])
 for table in tables.split("\n\n"):
     if table.strip() not in page:
-        sys.exit(f"doc/http.md has no\n{table}")
+        sys.exit(f"doc/reference/http.md has no\n{table}")
 PY
 echo "runs: ok"

@@ -153,7 +153,7 @@ const char *documented_acl(void) {
   static char line[512];
   char path[512];
   const char *source = getenv("SOURCE_DIR");
-  snprintf(path, sizeof path, "%s/doc/stores.md", source ? source : ".");
+  snprintf(path, sizeof path, "%s/doc/reference/stores.md", source ? source : ".");
   FILE *f = fopen(path, "r");
   if (!f) fail_msg("%s: run by ctest, or set SOURCE_DIR", path);
   const char *begin = "ACL SETUSER app ";

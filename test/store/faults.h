@@ -64,7 +64,8 @@ void changer_start(struct changer *c);
 void await_unanswered(struct store *store, uint64_t count);
 /* A thread that ends the server's CLIENT PAUSE once one of them has the turn. */
 pthread_t unpause_at_turn(struct store *store);
-/* The ACL that doc/stores.md gives for Valkey: the user `app` with the password `secret`, for the prefix `ff`. */
+/* The ACL that doc/reference/stores.md gives for Valkey: the user `app` with the password `secret`, for the
+ * prefix `ff`. */
 const char *documented_acl(void);
 /* Leased: a writer that recalls knows it from then on. */
 struct execution *leased(uint32_t n, uint64_t version);

@@ -213,7 +213,7 @@ static void poolers(void **state) {
 
 /* ---- privileges ---- */
 
-/* The three lines of doc/stores.md are enough; with less, reading works and writing says why. */
+/* The three lines of doc/reference/stores.md are enough; with less, reading works and writing says why. */
 static void privileges(void **state) {
   (void)state;
   uint16_t port = server.port[0];

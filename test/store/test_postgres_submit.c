@@ -1,5 +1,5 @@
 /*
- * The SQL function `submit` (doc/stores.md): a task exists if, and only if, the transaction that handed
+ * The SQL function `submit` (doc/reference/stores.md): a task exists if, and only if, the transaction that handed
  * it in was committed; it is run once, and at once.
  */
 #include <setjmp.h>

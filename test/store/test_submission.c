@@ -1,5 +1,5 @@
 /*
- * What SQL hands in becomes executions (doc/stores.md), on every store: a deployment moves with what is
+ * What SQL hands in becomes executions (doc/reference/stores.md), on every store: a deployment moves with what is
  * still on its way.
  */
 #include <setjmp.h>

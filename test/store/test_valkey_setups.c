@@ -1,6 +1,6 @@
 /*
  * Valkey and Redis as operators set them up: TLS with and without a client's certificate, a user with
- * the rights of doc/stores.md and no others, an old server, a full disk, no persistence, other partition
+ * the rights of doc/reference/stores.md and no others, an old server, a full disk, no persistence, other partition
  * counts. Each works, or says what to do.
  */
 #define _GNU_SOURCE /* prlimit */

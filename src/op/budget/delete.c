@@ -1,5 +1,5 @@
 /*
- * delete_budget, and the end of what it leaves (doc/operations.md, QP-6 … QP-10).
+ * delete_budget, and the end of what it leaves (doc/guides/operations.md, QP-6 … QP-10).
  *
  * A deletion is one write, whatever hangs on the budget: the row becomes that of a budget nobody has
  * defined, in a new epoch. It stays while late workers may still charge it, so that what they leave is

@@ -1,5 +1,5 @@
 /*
- * list_budgets, list_quota_policies (doc/operations.md, QP-5): ranges of primary keys, page by page.
+ * list_budgets, list_quota_policies (doc/guides/operations.md, QP-5): ranges of primary keys, page by page.
  *
  * Rows that only hold what came before a definition are passed over.
  */

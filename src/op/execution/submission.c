@@ -1,5 +1,5 @@
 /*
- * What SQL has handed in inside somebody else's transaction (doc/stores.md), on its way to being
+ * What SQL has handed in inside somebody else's transaction (doc/reference/stores.md), on its way to being
  * executions.
  *
  * A step of the engine's own, before and behind the create that the row asks for, in the same commit: a

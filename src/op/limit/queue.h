@@ -1,5 +1,5 @@
 /*
- * The queues of work that names limits or a share (doc/flow-control.md).
+ * The queues of work that names limits or a share (doc/guides/concurrency.md).
  *
  * Waiting work never moves. It stands in the queue of those that pass the same limits and share; queues stand in
  * queues, those of limits that many pass outside. A claim goes down queues that are open. It closes one whose limit it

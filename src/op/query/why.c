@@ -1,5 +1,5 @@
 /*
- * why: what an execution is waiting for (doc/operations.md, WY-1 … WY-10).
+ * why: what an execution is waiting for (doc/guides/operations.md, WY-1 … WY-10).
  *
  * Judges with the predicates of the claim path: the candidate walk for the place in the lane, the
  * lane's gate, admission, the due times, the suspension's own bindings. Writes nothing.

@@ -37,7 +37,8 @@ static const struct {
       "writes"}},
     {"42501",
      {FF_CODE_config,
-      "the role lacks a privilege: see doc/stores.md; a role that has it may open the store once"}},
+      "the role lacks a privilege: see doc/reference/stores.md; a role that has it may open the "
+      "store once"}},
     {"2BP01",
      {FF_CODE_config, "drop what was built on our views, and make it anew afterwards"}},
     {"28P01", {FF_CODE_config, "check user and password"}},

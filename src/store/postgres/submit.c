@@ -1,6 +1,6 @@
 /*
  * The function `submit` of the schema: hands work in inside a transaction on the same database, so that a
- * task is there if, and only if, what it is about was committed (doc/stores.md).
+ * task is there if, and only if, what it is about was committed (doc/reference/stores.md).
  *
  * It writes a row of the kind submission, of which an engine makes the execution. It runs with the
  * rights of who made the schema: a program that only submits needs none on its tables.

@@ -14,7 +14,7 @@ static const struct {
 } known[] = {
     {"WRONGPASS", FF_CODE_config, "check user and password"},
     {"NOAUTH", FF_CODE_config, "put user and password into the URL"},
-    {"NOPERM", FF_CODE_config, "the user lacks a right: see doc/stores.md"},
+    {"NOPERM", FF_CODE_config, "the user lacks a right: see doc/reference/stores.md"},
     {"ERR AUTH", FF_CODE_config, "the server has no password: take it out of the URL"},
     {"ERR Client sent AUTH", FF_CODE_config, "the server has no password: take it out of the URL"},
     {"ERR invalid password", FF_CODE_config, "check user and password"},
