@@ -23,7 +23,18 @@ def main(words: list[str]) -> int:
     parser.add_argument("app", metavar="MODULE:APP", help="such as shop:app, for `app` in shop.py")
     parser.add_argument("--threads", type=int, default=8, help="tasks at once in a process (%(default)s)")
     parser.add_argument("--processes", type=int, default=1, help="for tasks that compute: one for each core")
-    parser.add_argument("--lanes", default="", help="instead of those of its tasks, with commas between")
+    queues = parser.add_mutually_exclusive_group()
+    queues.add_argument(
+        "--queue",
+        "--queues",
+        action="append",
+        default=[],
+        dest="queues",
+        metavar="QUEUE",
+        help="take runs only from this queue; repeat the option or separate names with commas "
+        "(default: the queues of the app's tasks)",
+    )
+    queues.add_argument("--lanes", default="", metavar="QUEUES", help="alias of --queue")
     parser.add_argument(
         "--lease", default="15s", help="how soon others take over when this machine fails (%(default)s)"
     )
@@ -64,8 +75,8 @@ def work(options: argparse.Namespace) -> int:
 
 def run(app: App, options: argparse.Namespace, sources: Sources) -> bool:
     """Until SIGTERM; True: a source file has changed."""
-    lanes = [lane for lane in options.lanes.split(",") if lane]
-    with app.worker(lanes=lanes, threads=options.threads, lease=options.lease, grace=options.grace) as worker:
+    queues = [name for name in ",".join([*options.queues, options.lanes]).split(",") if name]
+    with app.worker(queues=queues, threads=options.threads, lease=options.lease, grace=options.grace) as worker:
         say(", ".join(app.tasks))
         while not worker.wait(0.5 if options.reload else None):
             if options.reload and (changed := sources.changed()):

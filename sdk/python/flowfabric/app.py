@@ -14,7 +14,7 @@ from .cron import Times, check
 from .duration import Duration, milliseconds
 from .errors import BadValue, FlowFabricError
 from .handler import Handler, Options, check_limits
-from .names import check_lane, check_name, lane_of
+from .names import check_name, check_queue, choose_queue, choose_queues, lane_of
 from .place import Place, Url, need_linux
 from .run import Run
 from .task import Task
@@ -75,26 +75,28 @@ class App:
         self,
         *,
         name: str | None = None,
-        lane: str | None = None,
+        queue: str | None = None,
         retries: int = 0,
         timeout: Duration | None = None,
         deadline: Duration | None = None,
         budget: Mapping[str, int] | None = None,
         limits: Collection[str] = (),
         share: str | None = None,
+        lane: str | None = None,
     ) -> Define: ...
     def task(
         self,
         function: Callable[..., Any] | None = None,
         *,
         name: str | None = None,
-        lane: str | None = None,
+        queue: str | None = None,
         retries: int = 0,
         timeout: Duration | None = None,
         deadline: Duration | None = None,
         budget: Mapping[str, int] | None = None,
         limits: Collection[str] = (),
         share: str | None = None,
+        lane: str | None = None,
     ) -> Any:
         """Makes a function a task. It is called like the function, and has a lane of that name.
 
@@ -105,6 +107,7 @@ class App:
         if function is not None and not callable(function):
             raise BadValue("task", f"{function!r} is no function", "name the option, as in @app.task(name=…)")
         check_retries(retries)
+        queue = choose_queue(queue, lane)
         # No pause after a lost lease: whoever takes over has waited for that, or knows that its owner is gone.
         policy: dict[str, Any] = {"retry_policy": {"max_retries": retries}, "auto_reclaim_delay_ms": 0}
         times = {"attempt_timeout_ms": (timeout, "timeout"), "execution_deadline_ms": (deadline, "deadline")}
@@ -125,7 +128,7 @@ class App:
                 raise FlowFabricError(
                     f"there are two tasks {called}", code="config", field="name", advice="give one another name="
                 )
-            options = Options(lane=check_lane(lane or lane_of(called), "lane"), limits=limits, share=share)
+            options = Options(lane=check_queue(queue or lane_of(called), "lane"), limits=limits, share=share)
             handler: Handler[..., Any] = Handler(self, function, called, policy, options, budget or {})
             self.tasks.add(handler)
             return handler
@@ -152,11 +155,12 @@ class App:
     def worker(
         self,
         *,
-        lanes: Collection[str] = (),
+        queues: Collection[str] = (),
         threads: int = 8,
         lease: Duration = "15s",
         grace: Duration = "30s",
         loop: "asyncio.AbstractEventLoop | None" = None,
+        lanes: Collection[str] = (),
     ) -> Worker:
         """Runs the tasks of this app while its `with` block lasts.
 
@@ -167,14 +171,12 @@ class App:
         lease_ms, grace_ms = milliseconds(lease, "lease"), milliseconds(grace, "grace")
         if lease_ms < 1000:
             raise BadValue("lease", f"{lease!r} is shorter than a second", 'give "1s" or more')
-        if isinstance(lanes, str):
-            raise BadValue("lanes", f"{lanes!r} is no list", f"write [{lanes!r}]")
         if not isinstance(threads, int) or threads < 1:
             raise BadValue("threads", f"{threads!r} is no number of threads", "give a whole number from 1 on")
         return Worker(
             self.connect(),
             self.tasks,
-            lanes=[check_lane(lane, "lanes") for lane in lanes],
+            queues=choose_queues(queues, lanes),
             threads=threads,
             lease_ms=lease_ms,
             grace_ms=grace_ms,

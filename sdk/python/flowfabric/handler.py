@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Generic, ParamSpec, TypeVar, overload
 
 from .duration import Duration, milliseconds
 from .errors import BadValue, FlowFabricError
+from .names import choose_queue
 from .run import Run, refuse_to_block
 from .signature import Signature
 
@@ -68,7 +69,7 @@ class Handler(Generic[P, R]):
         self.retries: int = policy["retry_policy"]["max_retries"]
         self.timeout_ms: int = policy.get("timeout_policy", {}).get("attempt_timeout_ms", 0)
         self.signature = Signature(function, name)
-        self.lane = options.lane
+        self.queue = self.lane = options.lane
         self._options = options
         self.times: Times | None = None  # of the calendar
         self.is_async = any(map(inspect.iscoroutinefunction, (function, inspect.unwrap(function))))  # or decorated
@@ -93,12 +94,13 @@ class Handler(Generic[P, R]):
         self,
         *,
         key: str | None = None,
-        lane: str | None = None,
+        queue: str | None = None,
         priority: int | None = None,
         delay: Duration | None = None,
         tags: Mapping[str, str] | None = None,
         limits: Collection[str] | None = None,
         share: str | None = None,
+        lane: str | None = None,
     ) -> "Handler[P, R]":
         """The same task, submitted in another way. A key names one run: who submits it again gets that run."""
         if key is not None and (not isinstance(key, str) or not key):
@@ -111,7 +113,7 @@ class Handler(Generic[P, R]):
             if not isinstance(value, str):
                 raise BadValue(f"tags[{tag!r}]", f"{value!r} is no text", f"write {str(value)!r}")
         check_limits(limits)
-        changes: dict[str, Any] = {"key": key, "lane": lane, "priority": priority, "tags": tags}
+        changes: dict[str, Any] = {"key": key, "lane": choose_queue(queue, lane), "priority": priority, "tags": tags}
         changes |= {"limits": limits, "share": share}
         changes["delay_ms"] = None if delay is None else milliseconds(delay, "delay")
         changed = copy.copy(self)

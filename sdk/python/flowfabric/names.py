@@ -2,6 +2,7 @@
 
 import re
 import zlib
+from collections.abc import Collection
 
 from .errors import BadValue
 
@@ -16,10 +17,30 @@ def check_name(name: str) -> str:
     return name
 
 
-def check_lane(lane: str, field: str) -> str:
-    if not isinstance(lane, str) or not LANE.fullmatch(lane):
-        raise BadValue(field, f"{lane!r} is no lane", "name it in 1 to 64 printable ASCII characters")
-    return lane
+def check_queue(queue: str, field: str) -> str:
+    if not isinstance(queue, str) or not LANE.fullmatch(queue):
+        raise BadValue(field, f"{queue!r} is not a valid queue name", "use 1 to 64 printable ASCII characters")
+    return queue
+
+
+def choose_queue(queue: str | None, lane: str | None) -> str | None:
+    """The value of `queue=`, or of its alias `lane=`."""
+    if queue is None:
+        return lane
+    if lane is not None:
+        raise BadValue("queue", f"both queue={queue!r} and its alias lane={lane!r} were given", "pass only queue=")
+    return check_queue(queue, "queue")
+
+
+def choose_queues(queues: Collection[str], lanes: Collection[str]) -> list[str]:
+    """The value of `queues=`, or of its alias `lanes=`."""
+    if queues and lanes:
+        problem = f"both queues={queues!r} and its alias lanes={lanes!r} were given"
+        raise BadValue("queues", problem, "pass only queues=")
+    field, names = ("lanes", lanes) if lanes or isinstance(lanes, str) else ("queues", queues)
+    if isinstance(names, str):
+        raise BadValue(field, f"expected a list of queue names, got {names!r}", f"write [{names!r}]")
+    return [check_queue(name, field) for name in names]
 
 
 def lane_of(name: str) -> str:

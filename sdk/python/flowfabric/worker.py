@@ -22,6 +22,7 @@ from .errors import FlowFabricError, ServerAway
 from .handler import Handler
 from .leases import Leases
 from .loop import Loop
+from .names import choose_queues
 from .pool import Pool
 from .session import Session
 from .takeover import instance_name, take_over
@@ -48,11 +49,12 @@ class Worker:
         client: Client,
         tasks: Tasks,
         *,
-        lanes: Collection[str] = (),
+        queues: Collection[str] = (),
         threads: int = 8,
         lease_ms: int = 15_000,
         grace_ms: int = 30_000,
         loop: "asyncio.AbstractEventLoop | None" = None,
+        lanes: Collection[str] = (),
     ) -> None:
         self._client = client
         terms = {"worker_id": "python", "worker_instance_id": instance_name(), "lease_ttl_ms": lease_ms}
@@ -60,7 +62,7 @@ class Worker:
         self._asks_once = Client(client.place, patience_s=0)
         self._tasks = tasks
         self._threads = threads
-        self._lanes = lanes  # none: those of the tasks
+        self._lanes = choose_queues(queues, lanes)  # none: those of the tasks
         self._grace_s = grace_ms / 1000
         self._process = os.getpid()
         self._stopping = threading.Event()

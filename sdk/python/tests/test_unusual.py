@@ -53,11 +53,11 @@ def test_many_lanes_share_the_threads(tmp_path: Path) -> None:
 
 
 def test_names_that_would_stop_a_worker(app: App) -> None:
-    with pytest.raises(BadValue, match="lane: 'größe' is no lane"):
+    with pytest.raises(BadValue, match="lane: 'größe' is not a valid queue name"):
         app.task(lane="größe")(lambda task: None)
     with pytest.raises(BadValue, match="give the task another name="):
         app.task(name="x" * 257)(lambda task: None)
-    with pytest.raises(BadValue, match="lanes: '' is no lane"):
+    with pytest.raises(BadValue, match="lanes: '' is not a valid queue name"):
         app.worker(lanes=[""])
 
 

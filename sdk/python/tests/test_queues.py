@@ -1,0 +1,75 @@
+"""`queue=` and `queues=`, and their aliases `lane=` and `lanes=`."""
+
+import subprocess
+import sys
+from pathlib import Path
+from typing import Any
+
+import pytest
+from flowfabric import App, BadValue, Run, Task
+
+PROGRAM = """
+from flowfabric import App
+app = App("queues.db")
+
+@app.task
+def greet(task):
+    return "hello"
+"""
+
+
+def greet(task: Task) -> str:
+    return "hello"
+
+
+def queue_of(app: App, run: Run[Any]) -> str:
+    return str(app.client.call("describe_execution", execution_id=run.id).body["execution"]["lane_id"])
+
+
+@pytest.mark.parametrize(("one", "many"), [("queue", "queues"), ("lane", "lanes")])
+def test_a_worker_takes_runs_only_from_its_queues(tmp_path: Path, one: str, many: str) -> None:
+    app = App(tmp_path / "queues.db")
+    mail: dict[str, Any] = {one: "mail"}
+    urgent: dict[str, Any] = {one: "urgent"}
+    only_urgent: dict[str, Any] = {many: ["urgent"]}
+    task = app.task(**mail)(greet)
+    usual, hurried = task.submit(), task.options(**urgent).submit()
+    assert (task.queue, queue_of(app, usual), queue_of(app, hurried)) == ("mail", "mail", "urgent")
+    with app.worker(**only_urgent):
+        assert hurried.result(timeout=60) == "hello"
+    assert usual.state == "waiting"
+
+
+def test_a_name_and_its_alias_cannot_both_be_given(tmp_path: Path) -> None:
+    app = App(tmp_path / "queues.db")
+    with pytest.raises(BadValue, match="both queue='a' and its alias lane='b'"):
+        app.task(queue="a", lane="b")
+    with pytest.raises(BadValue, match="both queue='a' and its alias lane='a'"):
+        app.task(greet).options(queue="a", lane="a")
+    with pytest.raises(BadValue, match=r"both queues=\['a'\] and its alias lanes=\['b'\]"):
+        app.worker(queues=["a"], lanes=["b"])
+    command = [sys.executable, "-m", "flowfabric", "work", "shop:app", "--queue", "a", "--lanes", "b"]
+    rejected = subprocess.run(command, capture_output=True, text=True)
+    assert rejected.returncode == 2
+    assert "--lanes: not allowed with argument --queue" in rejected.stderr
+
+
+def test_an_invalid_queue_name_is_reported_under_the_argument_that_was_used(tmp_path: Path) -> None:
+    app = App(tmp_path / "queues.db")
+    with pytest.raises(BadValue, match=r"^queue: '' is not a valid queue name"):
+        app.task(greet).options(queue="")
+    with pytest.raises(BadValue, match=r"^queues: expected a list of queue names, got 'mail'"):
+        app.worker(queues="mail")
+
+
+@pytest.mark.parametrize("flags", [["--queue", "a", "--queue", "b,c"], ["--lanes", "a,b,c"]])
+def test_the_worker_command_takes_queues(tmp_path: Path, flags: list[str]) -> None:
+    (tmp_path / "shop.py").write_text(PROGRAM)
+    task = App(tmp_path / "queues.db").task(greet)
+    ignored, *taken = [task.options(queue=queue).submit() for queue in ("other", "a", "b", "c")]
+    with subprocess.Popen([sys.executable, "-m", "flowfabric", "work", "shop:app", *flags], cwd=tmp_path) as worker:
+        try:
+            assert [run.result(timeout=60) for run in taken] == ["hello"] * 3
+        finally:
+            worker.terminate()
+    assert ignored.state == "waiting"
