@@ -73,9 +73,33 @@ static int take_global(struct cli *cli, const char *name, const char *value) {
   return CLI_ARGS_END;
 }
 
+struct spelling {
+  const char *name, *alias;
+};
+
+static struct spelling spelling_of(const struct cli_option *option) {
+  static const struct spelling spellings[] = {
+      {"task", "kind"}, {"tasks", "kinds"}, {"queue", "lane"}, {"queues", "lanes"}};
+  for (size_t i = 0; i < CLI_COUNT(spellings); i++)
+    if (strcmp(option->name, spellings[i].name) == 0 ||
+        strcmp(option->name, spellings[i].alias) == 0)
+      return spellings[i];
+  return (struct spelling){option->name, NULL};
+}
+
+const char *cli_option_name(const struct cli_option *option) { return spelling_of(option).name; }
+
+const char *cli_option_alias(const struct cli_option *option) { return spelling_of(option).alias; }
+
+static bool is_spelled(const char *spelling, const char *name, size_t len) {
+  return spelling && strlen(spelling) == len && memcmp(spelling, name, len) == 0;
+}
+
 static int find_long(const struct cli_option *options, const char *name, size_t len) {
-  for (int i = 0; options && options[i].name; i++)
-    if (strlen(options[i].name) == len && memcmp(options[i].name, name, len) == 0) return i;
+  for (int i = 0; options && options[i].name; i++) {
+    struct spelling spelling = spelling_of(&options[i]);
+    if (is_spelled(spelling.name, name, len) || is_spelled(spelling.alias, name, len)) return i;
+  }
   return -1;
 }
 
@@ -108,7 +132,7 @@ static bool take_value(struct cli_args *args, const struct cli_option *option,
     return true;
   }
   if (args->at >= args->argc) {
-    cli_usage(args->cli, "--%s expects %s", option->name, option->value);
+    cli_usage(args->cli, "--%s expects %s", cli_option_name(option), option->value);
     return false;
   }
   args->value = args->argv[args->at++];

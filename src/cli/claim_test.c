@@ -9,7 +9,7 @@
 
 enum { LANE, CAPABILITY };
 static const struct cli_option options[] = {
-    [LANE] = {"lane", 'l', "LANE", "the lane it asks (default: default)"},
+    [LANE] = {"queue", 'l', "QUEUE", "the lane it asks (default: default)"},
     [CAPABILITY] = {"capability", 'c', "NAME", "what this worker can do; may be repeated"},
     {NULL, 0, NULL, NULL},
 };

@@ -46,6 +46,11 @@ struct cli_option {
   const char *help;
 };
 
+/* An option can have two spellings, such as --queue and --lane, and its row may use either. These
+ * return the documented spelling, and the alias or NULL. */
+const char *cli_option_name(const struct cli_option *option);
+const char *cli_option_alias(const struct cli_option *option);
+
 struct cli;
 
 /* One verb. run gets argv[0] = the verb's name. */
@@ -60,6 +65,7 @@ struct cli_verb {
   int (*run)(struct cli *cli, int argc, char **argv);
   bool watches;   /* --watch: it only looks, so that it can look again and again */
   bool storeless; /* it opens no store that could be named: a profile means nothing to it */
+  const char *alias; /* another name that runs it; may be NULL */
 };
 
 /* Who named the store. */

@@ -6,7 +6,16 @@
 #include <string.h>
 
 static void print_options_of(const struct cli_option *options) {
-  for (size_t i = 0; options && options[i].name; i++) printf("--%s ", options[i].name);
+  for (size_t i = 0; options && options[i].name; i++) {
+    printf("--%s ", cli_option_name(&options[i]));
+    if (cli_option_alias(&options[i])) printf("--%s ", cli_option_alias(&options[i]));
+  }
+}
+
+/* Prints "NAME", or "NAME<between>ALIAS". */
+static void print_names(const struct cli_verb *verb, const char *between) {
+  fputs(verb->name, stdout);
+  if (verb->alias) printf("%s%s", between, verb->alias);
 }
 
 static void bash(void) {
@@ -26,11 +35,16 @@ static void bash(void) {
         stdout);
   print_options_of(cli_global_options);
   fputs("'\n  words=\n  case $verb in\n    '') words='", stdout);
-  for (size_t i = 0; i < count; i++) printf("%s ", verbs[i]->name);
+  for (size_t i = 0; i < count; i++) {
+    print_names(verbs[i], " ");
+    putchar(' ');
+  }
   fputs("' ;;\n", stdout);
   for (size_t i = 0; i < count; i++) {
     if (!verbs[i]->options && !verbs[i]->words) continue;
-    printf("    %s) words='%s' options+='", verbs[i]->name, verbs[i]->words ? verbs[i]->words : "");
+    fputs("    ", stdout);
+    print_names(verbs[i], "|");
+    printf(") words='%s' options+='", verbs[i]->words ? verbs[i]->words : "");
     print_options_of(verbs[i]->options);
     fputs("' ;;\n", stdout);
   }
@@ -54,13 +68,18 @@ static void zsh_text(const char *text) {
   }
 }
 
+static void zsh_option(const struct cli_option *option, const char *name) {
+  printf(" \\\n      '--%s[", name);
+  zsh_text(option->help);
+  putchar(']');
+  if (option->value) printf(":%s:_files", option->value);
+  putchar('\'');
+}
+
 static void zsh_options(const struct cli_option *options) {
   for (size_t i = 0; options && options[i].name; i++) {
-    printf(" \\\n      '--%s[", options[i].name);
-    zsh_text(options[i].help);
-    putchar(']');
-    if (options[i].value) printf(":%s:_files", options[i].value);
-    putchar('\'');
+    zsh_option(&options[i], cli_option_name(&options[i]));
+    if (cli_option_alias(&options[i])) zsh_option(&options[i], cli_option_alias(&options[i]));
   }
 }
 
@@ -84,7 +103,9 @@ static void zsh(void) {
         "  (( CURRENT-- ))\n  case $verb in\n",
         stdout);
   for (size_t i = 0; i < count; i++) {
-    printf("    %s) _arguments", verbs[i]->name);
+    fputs("    ", stdout);
+    print_names(verbs[i], "|");
+    fputs(") _arguments", stdout);
     zsh_options(verbs[i]->options);
     zsh_options(cli_global_options);
     if (verbs[i]->words) printf(" \\\n      '1:word:(%s)'", verbs[i]->words);
@@ -102,7 +123,8 @@ static void fish_text(const char *text) {
 
 static void fish_options(const char *condition, const struct cli_option *options) {
   for (size_t i = 0; options && options[i].name; i++) {
-    printf("complete -c ff %s -l %s", condition, options[i].name);
+    printf("complete -c ff %s -l %s", condition, cli_option_name(&options[i]));
+    if (cli_option_alias(&options[i])) printf(" -l %s", cli_option_alias(&options[i]));
     if (options[i].letter) printf(" -s %c", options[i].letter);
     if (options[i].value) fputs(" -r", stdout);
     fputs(" -d '", stdout);
@@ -123,7 +145,8 @@ static void fish(void) {
   fish_options("", cli_global_options);
   for (size_t i = 0; i < count; i++) {
     char condition[96];
-    snprintf(condition, sizeof(condition), "-n '__fish_seen_subcommand_from %s'", verbs[i]->name);
+    snprintf(condition, sizeof(condition), "-n '__fish_seen_subcommand_from %s%s%s'", verbs[i]->name,
+             verbs[i]->alias ? " " : "", verbs[i]->alias ? verbs[i]->alias : "");
     fish_options(condition, verbs[i]->options);
     if (verbs[i]->words) printf("complete -c ff %s -f -a '%s'\n", condition, verbs[i]->words);
   }

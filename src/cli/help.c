@@ -12,9 +12,11 @@ static void print_options(FILE *out, const struct cli_option *options) {
     const struct cli_option *o = &options[i];
     char letter[8] = "    ";
     if (o->letter) snprintf(letter, sizeof(letter), "-%c, ", o->letter);
-    snprintf(left, sizeof(left), "%s--%s%s%s", letter, o->name, o->value ? " " : "",
+    snprintf(left, sizeof(left), "%s--%s%s%s", letter, cli_option_name(o), o->value ? " " : "",
              o->value ? o->value : "");
-    fprintf(out, "  %-30s %s\n", left, o->help);
+    fprintf(out, "  %-30s %s", left, o->help);
+    if (cli_option_alias(o)) fprintf(out, " (alias: --%s)", cli_option_alias(o));
+    fputc('\n', out);
   }
 }
 
@@ -34,6 +36,7 @@ void cli_print_help(FILE *out, const struct cli_verb *verb) {
     fputc('\n', out);
   }
   fprintf(out, "Usage: ff %s\n", verb->usage);
+  if (verb->alias) fprintf(out, "Alias: ff %s\n", verb->alias);
   if (verb->options) {
     fputs("\nOptions:\n", out);
     print_options(out, verb->options);
@@ -73,6 +76,8 @@ void cli_print_overview(FILE *out) {
   const struct cli_verb *const *verbs = cli_verbs(&count);
   for (size_t i = 0; i < count; i++)
     fprintf(out, "  %-12s %s\n", verbs[i]->name, verbs[i]->summary);
+  for (size_t i = 0; i < count; i++)
+    if (verbs[i]->alias) fprintf(out, "  %-12s alias for ff %s\n", verbs[i]->alias, verbs[i]->name);
   fputc('\n', out);
   print_global_options(out);
   fputs("\nExit codes: 0 done, 1 refused, 2 wrong command line, 3 not found, 4 no right,\n"

@@ -175,8 +175,8 @@ const struct cli_verb cli_verb_list = {
 enum { SEARCH_STATE, SEARCH_KIND, SEARCH_LANE, SEARCH_LIMIT, SEARCH_CURSOR };
 static const struct cli_option search_options[] = {
     [SEARCH_STATE] = {"state", 's', "STATE", "only in these states, a,b"},
-    [SEARCH_KIND] = {"kind", 'k', "KIND", "only of this kind"},
-    [SEARCH_LANE] = {"lane", 'l', "LANE", "only in this lane"},
+    [SEARCH_KIND] = {"task", 'k', "TASK", "only of this kind"},
+    [SEARCH_LANE] = {"queue", 'l', "QUEUE", "only in this lane"},
     [SEARCH_LIMIT] = {"limit", 'n', "N", "at most so many (default 50)"},
     [SEARCH_CURSOR] = {"cursor", 0, "CURSOR", "go on after the page that named it"},
     {NULL, 0, NULL, NULL},
@@ -344,10 +344,11 @@ static int run_lanes(struct cli *cli, int argc, char **argv) {
 }
 
 const struct cli_verb cli_verb_lanes = {
-    .name = "lanes",
+    .name = "queues",
+    .alias = "lanes",
     .summary = "list lanes; pause, resume, drain or disable one",
-    .usage = "lanes [pause|resume|drain|disable LANE]",
-    .examples = "ff lanes\nff lanes pause images",
+    .usage = "queues [pause|resume|drain|disable QUEUE]",
+    .examples = "ff queues\nff queues pause images",
     .notes = "paused: nothing is claimed. draining: no new work is accepted. disabled:\n"
              "neither.",
     .words = "pause resume drain disable",

@@ -45,7 +45,9 @@ const struct cli_verb *const *cli_verbs(size_t *count) {
 
 const struct cli_verb *cli_verb_find(const char *name) {
   for (size_t i = 0; i < CLI_COUNT(verbs); i++)
-    if (strcmp(verbs[i]->name, name) == 0) return verbs[i];
+    if (strcmp(verbs[i]->name, name) == 0 ||
+        (verbs[i]->alias && strcmp(verbs[i]->alias, name) == 0))
+      return verbs[i];
   return NULL;
 }
 
@@ -85,6 +87,8 @@ static int unknown_verb(const struct cli *cli, const char *name) {
   size_t best = near ? 0 : 3;
   for (size_t i = 0; i < CLI_COUNT(verbs); i++) {
     size_t far = distance(name, verbs[i]->name);
+    if (verbs[i]->alias && distance(name, verbs[i]->alias) < far)
+      far = distance(name, verbs[i]->alias);
     if (far < best) {
       best = far;
       near = verbs[i]->name;
@@ -94,13 +98,12 @@ static int unknown_verb(const struct cli *cli, const char *name) {
   return cli_usage(cli, "there is no verb '%s'", name);
 }
 
-/* `ff execution get EID` is `ff get EID`, `ff lane list` is `ff lanes`. */
+/* `ff execution get EID` is `ff get EID`, `ff queue list` is `ff queues`. */
 static void take_noun(int *argc, char ***argv) {
-  static char lanes[] = "lanes", workers[] = "workers";
+  static char queues[] = "queues", workers[] = "workers";
   char **words = *argv;
-  char *listing = strcmp(words[0], "lane") == 0     ? lanes
-                  : strcmp(words[0], "worker") == 0 ? workers
-                                                    : NULL;
+  bool is_queue = strcmp(words[0], "queue") == 0 || strcmp(words[0], "lane") == 0;
+  char *listing = is_queue ? queues : strcmp(words[0], "worker") == 0 ? workers : NULL;
   bool shift = listing ? *argc > 1 && strcmp(words[1], "list") == 0
                        : *argc > 1 && strcmp(words[0], "execution") == 0;
   *argc -= shift;

@@ -13,7 +13,7 @@ enum { WORKER, INSTANCE, LANE, CAPABILITY };
 static const struct cli_option options[] = {
     [WORKER] = {"worker", 0, "ID", "the worker that may have it"},
     [INSTANCE] = {"instance", 0, "ID", "which of its processes"},
-    [LANE] = {"lane", 'l', "LANE", "the lane of the execution"},
+    [LANE] = {"queue", 'l', "QUEUE", "the lane of the execution"},
     [CAPABILITY] = {"capability", 'c', "NAME", "what that worker can do; may be repeated"},
     {NULL, 0, NULL, NULL},
 };

@@ -48,7 +48,7 @@ static int take_age(struct cli *cli, const char *option, const char *value, bool
 static int check_given(struct cli *cli, struct cli_selection *selection, int option) {
   const unsigned lanes = 1U << CLI_SELECT_LANE | 1U << CLI_SELECT_RUN;
   if (selection->given & 1U << option)
-    return cli_usage(cli, "--%s is given twice%s", cli->verb->options[option].name,
+    return cli_usage(cli, "--%s is given twice%s", cli_option_name(&cli->verb->options[option]),
                      option == CLI_SELECT_STATE ? "; several states are one list: waiting,delayed"
                                                 : "; a filter takes one value");
   selection->given |= 1U << option;

@@ -20,9 +20,9 @@ enum {
   CLI_SELECT_OPTIONS
 };
 #define CLI_SELECT_ROWS                                                                          \
-  [CLI_SELECT_LANE] = {"lane", 'l', "LANE", "only this lane"},                                   \
+  [CLI_SELECT_LANE] = {"queue", 'l', "QUEUE", "only this lane"},                                   \
   [CLI_SELECT_STATE] = {"state", 's', "STATES", "only these states, comma-separated"},           \
-  [CLI_SELECT_KIND] = {"kind", 'k', "KIND", "only this kind"},                                   \
+  [CLI_SELECT_KIND] = {"task", 'k', "TASK", "only this kind"},                                   \
   [CLI_SELECT_TAG] = {"tag", 't', "KEY=VALUE", "only with this tag"},                            \
   [CLI_SELECT_RUN] = {"run", 'r', "FILE",                                                        \
                       "only the lines of this job file, in the store of `ff run`"},              \

@@ -13,7 +13,7 @@ enum { LANE, PAYLOAD, ENCODING, PRIORITY, TAG, KEY, DELAY, DEADLINE, POLICY, LIM
        FLOW, WAIT };
 
 static const struct cli_option options[] = {
-    [LANE] = {"lane", 'l', "LANE", "the queue it waits in; without it, for all that know KIND"},
+    [LANE] = {"queue", 'l', "QUEUE", "the queue it waits in; without it, for all that know KIND"},
     [PAYLOAD] = {"payload", 'p', "DATA",
                  "input for the worker: text, @file, or - for standard input"},
     [ENCODING] = {"encoding", 0, "NAME", "what the payload is, kept with it"},

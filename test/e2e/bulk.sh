@@ -116,7 +116,7 @@ for line in sys.stdin: print(json.loads(line)["execution_id"])' >ids
   expect 2 cancel --tag customer=acme --tag customer=other --yes
   has err '--tag is given twice'
   expect 2 cancel --lane images -l sounds --yes
-  has err '--lane is given twice'
+  has err '--queue is given twice'
   expect 2 list --state waiting --state delayed
   has err 'waiting,delayed'
   for order in '--run ids --lane sounds' '--lane sounds --run ids'; do
