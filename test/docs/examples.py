@@ -10,11 +10,13 @@ The fenced blocks of a page run in order, by one shell in an empty directory:
               and so may the space between words. A command that goes on, as a stream does (FOLLOWS, STAYS), is
               stopped once it has printed that
   ```sql, ```redis  what the functions `sql` and `redis` of servers.sh read; each must succeed
+  ```python   saved as the file that its first line names (`# shop.py`); a later command must run or import that file.
+              A signature that is not meant to run is marked ```pyi
 A block that waits with `ff sleep`, `ff ask` or `ff receive` is the script of a task, which as-task.sh runs and answers.
 Blocks in other languages do not run. Commands that install or build are run by the tests that elsewhere.txt names.
 PAGE.sh beside this file, if there is one, is what the page takes for granted; what it calls FLOW or EID stands where an
 example says FLOW or EID, and its function `before` is called with each command ahead of it. The README of a folder has
-the folder's name.
+the folder's path as its name, such as sdk-python.
 Every host in a URL becomes 127.0.0.1, each port a free one. What changes the machine is refused.
 FF and FFSERVER name the programs. Ends with 77 where a program is missing that it needs.
 """
@@ -34,6 +36,8 @@ import time
 from collections.abc import Iterator, Set
 from typing import NamedTuple
 
+from python_blocks import PythonBlocks
+
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
 PATIENCE_S = 90.0
@@ -43,6 +47,7 @@ FOLLOWS = re.compile(r"(^|\s)(-f|--follow|--watch)(\s|$)|^ff (dev|work)\b|\bff-s
 STAYS = re.compile(r"^curl -\w*N|^ff flow run\b")  # like those, where a page shows what they print
 WAITS = re.compile(r"\bff (sleep|ask|receive)\b")
 BACKGROUND = re.compile(r"&\s*(#.*)?$")
+PYTHON_WORKER = re.compile(r"-m flowfabric work [^>]*$")  # prints its tasks once it is ready
 DEFAULT_PORTS = {"http": "80", "https": "443", "postgres": "5432", "valkey": "6379", "redis": "6379", "valkeys": "6380"}
 HOSTS = re.compile(rf"\b({'|'.join(DEFAULT_PORTS)})://([^@/\s'\"]*@)?([\w.-]+)(:\d+)?(?=[/?'\"\s)]|$)")
 UUID = r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}"
@@ -63,6 +68,7 @@ class Step(NamedTuple):
     line: int
     command: str
     shown: str
+    is_python: bool = False  # the command is the source of a Python block
 
 
 def blocks(text: str) -> Iterator[tuple[int, str, list[str]]]:
@@ -72,7 +78,7 @@ def blocks(text: str) -> Iterator[tuple[int, str, list[str]]]:
         if not line.startswith("```"):
             lines.append(line)
         elif begun:
-            if language in ("sh", "console", "sql", "redis"):
+            if language in ("sh", "console", "sql", "redis", "python"):
                 yield begun, language, lines
             begun = 0
         else:
@@ -88,6 +94,9 @@ def goes_on(command: str) -> bool:
 def steps(text: str) -> Iterator[Step]:
     for first, language, lines in blocks(text):
         script = "\n".join(lines)
+        if language == "python":
+            yield Step(first + 1, script, "", is_python=True)
+            continue
         if language in ("sql", "redis"):
             yield Step(first + 1, f"{language} <<'END'\n{script}\nEND", "")
             continue
@@ -200,6 +209,10 @@ class Shell:
         self.stop(self.children(but=self.background))
         return False, text + "\n(and goes on)"
 
+    def has_printed(self) -> bool:
+        """Whether the last command, which runs in the background, has printed anything yet."""
+        return (self.folder / f"{self.count}.out").stat().st_size > 0
+
     def close(self) -> None:
         until = time.monotonic() + PATIENCE_S
         self.stop(self.children())
@@ -220,6 +233,8 @@ def check(shell: Shell, ports: Ports, page: str, names: list[str], step: Step) -
         shell.background = shell.children()
         until = time.monotonic() + PATIENCE_S
         while served and not answers(served[0]) and time.monotonic() < until:
+            time.sleep(0.05)
+        while PYTHON_WORKER.search(command) and not shell.has_printed() and time.monotonic() < until:
             time.sleep(0.05)
     if not fine:
         print(f"{page}:{step.line}: {step.command}\n--- shows:\n{step.shown}\n--- prints:\n{printed}")
@@ -261,19 +276,25 @@ def run_page(page: str, text: str, setup: pathlib.Path, given: dict[str, str]) -
         environment["PGPORT"], environment["VALKEY_PORT"] = ports["5432"], ports["6379"]
         environment["VALKEY_TLS_PORT"] = ports["6380"]
         environment["FF_LISTEN_ADDR"] = f"127.0.0.1:{ports['9090']}"
-        shell = Shell(folder, environment | given)
+        python = PythonBlocks(page, folder)
+        shell = Shell(folder, environment | python.environment() | given)
         try:
             first = setup.read_text() if setup.exists() else "true"
             names = re.findall(r"^ *([A-Z]+)=", first, re.MULTILINE)
             done = [check(shell, ports, page, [], Step(0, first, ""))]
             shell.background = shell.children()
             found = found if done[0] else []
-            done += [check(shell, ports, page, names, step) for step in found if step not in listed]
+            for step in (step for step in found if step not in listed):
+                command = python.save_command(step.line, ports.move(step.command)) if step.is_python else step.command
+                done.append(check(shell, ports, page, names, step._replace(command=command)))
+            not_run = python.finish()
         finally:
             shell.close()
             ports.held.close()
+    for problem in not_run:
+        print(problem)
     print(f"{page}: {sum(done)} of {len(done)} examples are as shown, {len(listed)} are listed in elsewhere.txt")
-    return all(done)
+    return all(done) and not not_run
 
 
 def shown_by_help(verb: str) -> str:
@@ -308,7 +329,7 @@ def main() -> int:
     path = pathlib.Path(page).resolve()
     if path.suffix == ".1":
         return 0 if run_page(path.name, shown_by_man(path.read_text()), HERE / "man.sh", {}) else 1
-    name = path.parent.name if path.stem == "README" and path.parent != ROOT else path.stem
+    name = "-".join(path.parent.relative_to(ROOT).parts) if path.stem == "README" and path.parent != ROOT else path.stem
     return 0 if run_page(name, path.read_text(), HERE / f"{name}.sh", {"PAGE": str(path)}) else 1
 
 
