@@ -111,7 +111,7 @@ static const char *usage_line(const struct ff_budget_amounts *usage,
 static int answer(struct cli *cli, const char *operation, const void *result, const char *id,
                   const char *text) {
   if (cli->format == CLI_TABLE) {
-    printf("%s  %s\n", id, text);
+    cli_print_line("%s  %s", id, text);
     return CLI_OK;
   }
   cli_json_struct(stdout, ff_operation_find(ff_text(operation))->result, result);

@@ -145,8 +145,9 @@ static void fish(void) {
   fish_options("", cli_global_options);
   for (size_t i = 0; i < count; i++) {
     char condition[96];
-    snprintf(condition, sizeof(condition), "-n '__fish_seen_subcommand_from %s%s%s'", verbs[i]->name,
-             verbs[i]->alias ? " " : "", verbs[i]->alias ? verbs[i]->alias : "");
+    const char *alias = verbs[i]->alias;
+    snprintf(condition, sizeof(condition), "-n '__fish_seen_subcommand_from %s%s%s'",
+             verbs[i]->name, alias ? " " : "", alias ? alias : "");
     fish_options(condition, verbs[i]->options);
     if (verbs[i]->words) printf("complete -c ff %s -f -a '%s'\n", condition, verbs[i]->words);
   }

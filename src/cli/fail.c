@@ -64,12 +64,13 @@ static const char *hint_of(const struct cli *cli, const struct ff_error *error) 
   }
 }
 
+#define HEX_DIGITS "0123456789abcdefABCDEF"
 #define HEX_RUN_MAX 32 /* a uuid without its hyphens */
 
 static void print_clean(const char *text) {
   char *copy = cli_clean_copy(text);
   for (const char *at = copy; *at;) {
-    size_t run = strspn(at, "0123456789abcdefABCDEF");
+    size_t run = strspn(at, HEX_DIGITS);
     size_t step = run ? run : 1;
     if (run > HEX_RUN_MAX) fprintf(stderr, "<REDACTED:len=%zu>", run);
     else fwrite(at, 1, step, stderr);
@@ -91,12 +92,19 @@ static const char *looked_into(const struct cli *cli, char *out, size_t out_size
   return cli->looked_into ? cli->looked_into : cli_url_shown(cli, out, out_size);
 }
 
+/* A value that was cut to fit an error's context, or that would be redacted, makes a wrong command. */
+static bool is_shown_whole(const char *value) {
+  for (const char *at = value; *at; at++)
+    if (strspn(at, HEX_DIGITS) > HEX_RUN_MAX) return false;
+  return strlen(value) + 1 < sizeof((struct ff_error_context){0}).value;
+}
+
 /* The replay that a refusal suggests, to be copied. */
 static void print_replay(const char *id, const struct ff_error *error) {
   const char *step = ff_error_context_get(error, "from_step");
   const char *key = ff_error_context_get(error, "from_key");
   char quoted[3][300], line[1000];
-  if (!id || !step) return;
+  if (!id || !step || !is_shown_whole(step) || (key && !is_shown_whole(key))) return;
   snprintf(line, sizeof line, "    ff replay %s --from %s%s%s",
            cli_quoted(id, quoted[0], sizeof quoted[0]),
            cli_quoted(step, quoted[1], sizeof quoted[1]), key ? " --from-key " : "",
@@ -117,10 +125,16 @@ int cli_fail_about(const struct cli *cli, const char *subject, const struct ff_e
     print_clean(subject);
     fputc(')', stderr);
   }
-  if (error->field[0]) fprintf(stderr, " [field %s]", error->field);
+  if (error->field[0]) {
+    fputs(" [field ", stderr);
+    print_clean(error->field);
+    fputc(']', stderr);
+  }
   for (uint32_t i = 0; i < error->context_count && i < FF_ERROR_CONTEXT_MAX; i++) {
     if (!error->context[i].value[0]) continue;
-    fprintf(stderr, " [%s ", error->context[i].key);
+    fputs(" [", stderr);
+    print_clean(error->context[i].key);
+    fputc(' ', stderr);
     print_clean(error->context[i].value);
     fputc(']', stderr);
   }

@@ -30,7 +30,7 @@ static int answer(const struct cli *cli, const char *operation, const void *resu
   }
   const char *done =
       outcome == FF_outcome_already_satisfied ? "unchanged" : ff_word(FF_WORD_outcome, outcome);
-  printf("%s  %s\n", name, done);
+  cli_print_line("%s  %s", name, done);
   return CLI_OK;
 }
 

@@ -83,6 +83,14 @@ static int list_oldest(struct cli_selection *selection, int64_t limit, struct li
   return code;
 }
 
+/* Scripts read the cursor from the note, so an ordinary one stays unquoted. With --run it ends in
+ * the name of a queue, which can be any text. */
+static const char *quote_cursor(const char *cursor, char *out, size_t out_size) {
+  const char *queue = strchr(cursor, '@');
+  if (!queue || strcmp(cli_quoted(queue, out, out_size), queue) == 0) return cursor;
+  return cli_quoted(cursor, out, out_size);
+}
+
 static int list_executions(struct cli *cli, struct cli_selection *selection, int64_t limit,
                            bool oldest_first) {
   struct listing listing = {.cli = cli, .lines = selection->run[0] != '\0'};
@@ -99,22 +107,23 @@ static int list_executions(struct cli *cli, struct cli_selection *selection, int
   if (turned) code = list_oldest(selection, limit, &listing);
   cli_end_rows(cli, code, &listing.table, &listing.list,
                selection->stopped ? NULL : "such executions");
-  char back_to[32];
+  char back_to[32], quoted[1024];
+  const char *cursor = next ? quote_cursor(next, quoted, sizeof quoted) : NULL;
   if (code == CLI_OK && turned && listing.any)
     cli_partial(cli, false,
                 "ff: note: these are the oldest: none is among the newest, back to what was made "
                 "%s; --all looks at all, --cursor %s goes on there",
-                cli_time_text(strtoll(next, NULL, 10), back_to), next);
+                cli_time_text(strtoll(next, NULL, 10), back_to), cursor);
   else if (code == CLI_OK && next && selection->stopped)
     cli_partial(cli, false,
                 "ff: note: that took long, so it stopped at what was made %s: --all looks at all, "
                 "%s--cursor %s goes on",
                 cli_time_text(strtoll(next, NULL, 10), back_to),
-                oldest_first ? "--oldest-first " : "", next);
+                oldest_first ? "--oldest-first " : "", cursor);
   else if (code == CLI_OK && next)
     cli_partial(cli, limit != CLI_LIMIT,
                 "ff: note: there are more: --all, --limit N, or %s--cursor %s",
-                oldest_first ? "--oldest-first " : "", next);
+                oldest_first ? "--oldest-first " : "", cursor);
   free(next);
   char kept[32];
   if (code == CLI_OK && listing.failed_at && cli->format == CLI_TABLE && !cli->quiet &&
@@ -314,7 +323,8 @@ static int set_lane(struct cli *cli, const char *lane, const char *state) {
     cli_json_struct(stdout, ff_operation_find(ff_text("set_lane_state"))->result, &result);
     putchar('\n');
   } else {
-    printf("%s  %s%s\n", lane, state, result.outcome == FF_outcome_already_set ? " already" : "");
+    cli_print_line("%s  %s%s", lane, state,
+                   result.outcome == FF_outcome_already_set ? " already" : "");
   }
   ff_clear(&result);
   return CLI_OK;

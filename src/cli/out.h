@@ -26,6 +26,8 @@ void cli_show(FILE *out, const char *name, const char *value);
 
 /* ---- JSON ---- */
 void cli_json_text(FILE *out, const char *text, size_t len);
+/* Prints a document that is JSON already. */
+void cli_json_document(FILE *out, const char *json, size_t len);
 /* One struct as an object on one line. Absent text, ids and times are null; bytes are base64; words are text. */
 void cli_json_struct(FILE *out, const struct ff_struct *description, const void *value);
 /* A list as -o asks: an array for json, one object a line for jsonl. Call begin, item for each, end. */
@@ -71,7 +73,12 @@ char *cli_formatted(const char *format, va_list values) __attribute__((format(pr
 const char *cli_line(struct ff_str text, char *out, size_t out_size);
 /* Who uses us, for what people approve and answer (signal.c). */
 const char *cli_own_name(char out[32]);
-/* One word of a command that people copy to a shell; as it is when no shell would touch it. */
+/* Prints one line on standard output, cleaned with cli_clean. */
+void cli_print_line(const char *format, ...) CLI_PRINTF(1, 2);
+/* Whether a terminal would act on this UTF-8 character instead of showing it. */
+bool cli_is_control(const char *character, size_t len);
+/* One word of a command that people copy to a shell; as it is when no shell would touch it. A word that does not fit
+ * becomes '...', because a cut one could leave its quote open. */
 const char *cli_quoted(const char *text, char *out, size_t out_size);
 /* Whether bytes are UTF-8 without control characters other than tab and line ends. */
 bool cli_is_text(const void *data, size_t size);

@@ -9,6 +9,28 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
+
+/* JSON allows C1 and bidirectional controls in a string. A terminal gets them as \u escapes. */
+static void print_character(FILE *out, const char *character, size_t len) {
+  const unsigned char *bytes = (const unsigned char *)character;
+  if (len == 1 || !cli_is_control(character, len) || !isatty(fileno(out))) {
+    fwrite(character, 1, len, out);
+    return;
+  }
+  unsigned point = bytes[0] & (0xffU >> (len + 1));
+  for (size_t i = 1; i < len; i++) point = point << 6 | (bytes[i] & 0x3fU);
+  fprintf(out, "\\u%04x", point);
+}
+
+void cli_json_document(FILE *out, const char *json, size_t len) {
+  for (size_t at = 0; at < len;) {
+    size_t step = cli_utf8_length(json + at, len - at);
+    if (!step && isatty(fileno(out))) fputs("\\ufffd", out);
+    else print_character(out, json + at, step ? step : 1);
+    at += step ? step : 1;
+  }
+}
 
 void cli_json_text(FILE *out, const char *text, size_t len) {
   fputc('"', out);
@@ -19,7 +41,7 @@ void cli_json_text(FILE *out, const char *text, size_t len) {
     else if (byte == '"' || byte == '\\') fprintf(out, "\\%c", byte);
     else if (byte == '\n') fputs("\\n", out);
     else if (byte < 0x20 || byte == 0x7f) fprintf(out, "\\u%04x", byte);
-    else fwrite(text + at, 1, step, out);
+    else print_character(out, text + at, step);
     at += step ? step : 1;
   }
   fputc('"', out);

@@ -3,6 +3,7 @@
  */
 #include "args.h"
 #include "out.h"
+#include "terminal.h"
 
 #include <string.h>
 
@@ -36,21 +37,29 @@ const struct cli_verb cli_verb_state = {
 
 /* ---- input ---- */
 
+static const struct cli_option input_options[] = {CLI_RAW_OPTION, {NULL, 0, NULL, NULL}};
+
 static int run_input(struct cli *cli, int argc, char **argv) {
   struct ff_error error = {0};
   struct ff_read_execution_context_args call = FF_ARGS(read_execution_context);
   struct ff_read_execution_context_result found;
-  const char *id;
-  int code = cli_open_for_one(cli, argc, argv, &id);
-  if (code != CLI_OK || !id) return code;
+  struct cli_args args;
+  bool raw = false;
+  int code;
+  cli_args_init(&args, cli, argc, argv);
+  while ((code = cli_args_next(&args)) >= 0) raw = true;
+  if (code != CLI_ARGS_END) return cli_args_stop(code);
+  if (args.word_count != 1) return cli_usage(cli, "input expects one execution id");
+  const char *id = args.words[0];
+  code = cli_open_execution(cli, CLI_READ, &id);
+  if (code != CLI_OK) return code;
   call.execution_id = ff_text(id);
   if (ff_read_execution_context(cli->engine, &call, &found, &error) != FF_OK) {
     bool missing = strstr(error.detail, "execution not found") != NULL; /* it has no outcome for that */
     return missing ? cli_missing(cli, id) : cli_fail_about(cli, id, &error);
   }
   if (cli->format == CLI_TABLE) {
-    const struct ff_bytes *input = &found.input_payload;
-    if (input->len) fwrite(input->ptr, 1, input->len, stdout);
+    cli_print_bytes(found.input_payload, raw);
   } else {
     cli_json_struct(stdout, ff_operation_find(ff_text("read_execution_context"))->result, &found);
     putchar('\n');
@@ -64,6 +73,7 @@ const struct cli_verb cli_verb_input = {
     .summary = "print the payload of an execution, byte for byte",
     .usage = "input EID",
     .examples = "ff input {fp:7}:550e8400-e29b-41d4-a716-446655440000 > photo.jpg",
+    .options = input_options,
     .run = run_input,
 };
 

@@ -41,7 +41,7 @@ static const char *limits_line(uint64_t rate, uint64_t seconds, uint64_t cap, ch
 static int answer(struct cli *cli, const char *operation, const void *result, const char *id,
                   const char *text) {
   if (cli->format == CLI_TABLE) {
-    printf("%s  %s\n", id, text);
+    cli_print_line("%s  %s", id, text);
     return CLI_OK;
   }
   cli_json_struct(stdout, ff_operation_find(ff_text(operation))->result, result);

@@ -463,7 +463,7 @@ static int run_token(struct cli *cli, int argc, char **argv) {
   code = read_token(cli, id, args.words[1], token);
   if (code != CLI_OK) return code;
   if (cli->format == CLI_TABLE) {
-    puts(token);
+    cli_print_line("%s", token);
     return CLI_OK;
   }
   fputs("{\"token\":", stdout);
@@ -536,7 +536,7 @@ static int rotate(struct cli *cli, const char *kid, const char *secret, int64_t 
   const struct ff_rotation *entry = &rotated.entries.items[0];
   if (entry->error.rc != FF_OK) code = cli_fail_about(cli, kid, &entry->error);
   else if (cli->format != CLI_TABLE) print_json("rotate_waitpoint_hmac_secret_all", &rotated);
-  else printf("%s  %s\n", kid, ff_word(FF_WORD_outcome, entry->outcome));
+  else cli_print_line("%s  %s", kid, ff_word(FF_WORD_outcome, entry->outcome));
   ff_clear(&rotated);
   return code;
 }
@@ -551,8 +551,8 @@ static int seed(struct cli *cli, const char *kid, const char *secret) {
     return cli_fail_about(cli, kid, &error);
   if (cli->format != CLI_TABLE) print_json("seed_waitpoint_hmac_secret", &seeded);
   else
-    printf("%s  %s%s\n", kid, ff_word(FF_WORD_outcome, seeded.outcome),
-           seeded.same_secret ? "" : ", another secret");
+    cli_print_line("%s  %s%s", kid, ff_word(FF_WORD_outcome, seeded.outcome),
+                   seeded.same_secret ? "" : ", another secret");
   ff_clear(&seeded);
   return CLI_OK;
 }

@@ -5,6 +5,7 @@
  */
 #include "args.h"
 #include "out.h"
+#include "terminal.h"
 #include "watch.h"
 
 #include <inttypes.h>
@@ -13,12 +14,13 @@
 
 enum { PAGE = 500, SLICE_MS = 1000 };
 
-enum { ATTEMPT, AFTER, FOLLOW, EXCLUDE };
+enum { ATTEMPT, AFTER, FOLLOW, EXCLUDE, RAW };
 static const struct cli_option tail_options[] = {
     [ATTEMPT] = {"attempt", 'a', "N", "of this attempt (default: the latest)"},
     [AFTER] = {"after", 0, "ID", "only what comes after this frame"},
     [FOLLOW] = {"follow", 'f', NULL, "go on until the execution ended"},
     [EXCLUDE] = {"exclude-best-effort", 0, NULL, "without the frames that may be missing anyway"},
+    [RAW] = CLI_RAW_OPTION,
     {NULL, 0, NULL, NULL},
 };
 
@@ -31,6 +33,7 @@ struct tail {
   enum ff_tail_visibility visibility;
   int64_t until; /* monotonic ms */
   struct cli_list list;
+  struct cli_output output;
 };
 
 /* What is known of the execution. */
@@ -74,8 +77,7 @@ static int timed_out(const struct tail *t) {
 static void print_frame(struct tail *t, const struct ff_frame *f) {
   if (t->cli->format != CLI_TABLE)
     cli_list_item(&t->list, cli_described("tail_stream", "frames"), f);
-  else if (f->payload.len)
-    fwrite(f->payload.ptr, 1, f->payload.len, stdout);
+  else cli_output_write(&t->output, (struct ff_bytes){f->payload.ptr, f->payload.len});
   cli_str(f->id, t->after, sizeof(t->after));
 }
 
@@ -106,6 +108,7 @@ static int read_attempt(struct tail *t) {
   bool over = false;
   int code = CLI_OK;
   while (!over && code == CLI_OK) code = read_page(t, &over);
+  cli_output_end(&t->output);
   return code;
 }
 
@@ -174,8 +177,10 @@ static int run_tail(struct cli *cli, int argc, char **argv) {
   struct cli_args args;
   cli_args_init(&args, cli, argc, argv);
   int option;
+  bool raw = false;
   while ((option = cli_args_next(&args)) >= 0) {
     if (option == FOLLOW) t.follow = true;
+    if (option == RAW) raw = true;
     if (option == EXCLUDE) t.visibility = FF_tail_visibility_exclude_best_effort;
     if (option == AFTER) snprintf(t.after, sizeof(t.after), "%s", args.value);
     if (option != ATTEMPT) continue;
@@ -185,6 +190,7 @@ static int run_tail(struct cli *cli, int argc, char **argv) {
   }
   if (option != CLI_ARGS_END) return cli_args_stop(option);
   if (args.word_count != 1) return cli_usage(cli, "tail expects one execution id");
+  cli_output_begin(&t.output, stdout, raw);
   if (cli->timeout_ms >= 0) t.until = cli_monotonic_ms() + cli->timeout_ms;
   t.execution_id = args.words[0];
   int code = cli_open_execution(cli, t.follow ? CLI_WATCH : CLI_READ, &t.execution_id);
@@ -213,15 +219,16 @@ static const struct cli_option summary_options[] = {
 static void print_summary(const struct cli *cli, const struct ff_read_summary_result *summary,
                           uint32_t attempt) {
   if (cli->format == CLI_TABLE) {
-    fwrite(summary->document_json.ptr, 1, summary->document_json.len, stdout);
+    cli_json_document(stdout, summary->document_json.ptr, summary->document_json.len);
     putchar('\n');
     return;
   }
   printf("{\"attempt_index\":%" PRIu32 ",\"version\":%" PRIu64
          ",\"patch_kind\":\"json-merge-patch\",\"first_applied_ms\":%" PRId64
-         ",\"last_updated_ms\":%" PRId64 ",\"document\":%.*s}\n",
-         attempt, summary->version, summary->first_applied_ms, summary->last_updated_ms,
-         (int)summary->document_json.len, (const char *)summary->document_json.ptr);
+         ",\"last_updated_ms\":%" PRId64 ",\"document\":",
+         attempt, summary->version, summary->first_applied_ms, summary->last_updated_ms);
+  cli_json_document(stdout, summary->document_json.ptr, summary->document_json.len);
+  puts("}");
 }
 
 static int show_summary(struct tail *t) {

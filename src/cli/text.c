@@ -42,6 +42,10 @@ static uint32_t code_point(const char *at, size_t len) {
   return point;
 }
 
+bool cli_is_control(const char *character, size_t len) {
+  return is_control(code_point(character, len));
+}
+
 char *cli_clean(char *text) {
   size_t len = strlen(text), out = 0;
   for (size_t at = 0; at < len;) {
@@ -63,6 +67,15 @@ char *cli_clean_copy(const char *text) { return cli_clean(cli_copy(text, strlen(
 char *cli_formatted(const char *format, va_list values) {
   char *text = NULL;
   return vasprintf(&text, format, values) < 0 ? cli_copy("", 0) : cli_clean(text);
+}
+
+void cli_print_line(const char *format, ...) {
+  va_list values;
+  va_start(values, format);
+  char *line = cli_formatted(format, values);
+  va_end(values);
+  puts(line);
+  free(line);
 }
 
 const char *cli_str(struct ff_str text, char *out, size_t out_size) {
@@ -129,10 +142,16 @@ const char *cli_quoted(const char *text, char *out, size_t out_size) {
   char *clean = cli_clean_copy(text);
   bool shown = strcmp(clean, text) == 0;
   free(clean);
-  FILE *file = fmemopen(out, out_size, "w");
-  if (!file) return text;
-  if (shown && *text && !text[strspn(text, plain)]) fputs(text, file);
-  else (shown ? quote : quote_controls)(file, text);
-  fclose(file);
+  char *word = NULL;
+  size_t len = 0;
+  FILE *file = open_memstream(&word, &len);
+  if (file) {
+    /* zsh expands a leading '=' */
+    if (shown && *text && *text != '=' && !text[strspn(text, plain)]) fputs(text, file);
+    else (shown ? quote : quote_controls)(file, text);
+  }
+  bool fits = file && fclose(file) == 0 && len < out_size;
+  snprintf(out, out_size, "%s", fits ? word : "'...'");
+  free(word);
   return out;
 }

@@ -92,10 +92,11 @@ static void report(struct cli *cli, const char *what, const char *file, const ch
            ",\"by_pages\":%s}\n",
            r->records, r->events, r->bytes, r->by_pages ? "true" : "false");
   } else if (r->by_pages && !r->records) {
-    printf("%s %s: a SQLite database of %.1f MiB\n", what, file, (double)r->bytes / 1048576.0);
+    cli_print_line("%s %s: a SQLite database of %.1f MiB", what, file,
+                   (double)r->bytes / 1048576.0);
   } else {
-    printf("%s %s: %" PRIu64 " records, %" PRIu64 " of them events%s\n", what, file, r->records,
-           r->events, checked);
+    cli_print_line("%s %s: %" PRIu64 " records, %" PRIu64 " of them events%s", what, file,
+                   r->records, r->events, checked);
   }
 }
 

@@ -8,6 +8,7 @@
 
 #include "args.h"
 #include "out.h"
+#include "terminal.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -96,7 +97,7 @@ static void note_idle(struct cli *cli, const struct ff_execution *e) {
   if (!offered || cli_is_worked_on(cli, e->lane_id)) return;
   if (cli->url_from != CLI_URL_DEFAULT)
     snprintf(named, sizeof named, " --url %s", cli_quoted(store, url, sizeof url));
-  cli_line(e->lane_id, lane, sizeof lane);
+  cli_str(e->lane_id, lane, sizeof lane);
   cli_note(cli, "ff: note: no worker is on lane %s of %s; to run one: ff work %s%s -- COMMAND",
            lane, store, cli_quoted(lane, quoted, sizeof quoted), named);
 }
@@ -187,7 +188,7 @@ static int write_file(const struct cli *cli, const char *path, const struct ff_b
   return ok ? CLI_OK : cli_error(CLI_UNREACHABLE, "cannot write %s: %s", path, strerror(errno));
 }
 
-int cli_print_result(struct cli *cli, const char *execution_id, const char *path) {
+int cli_print_result(struct cli *cli, const char *execution_id, const char *path, bool raw) {
   struct ff_error error = {0};
   struct ff_get_execution_result_args args = FF_ARGS(get_execution_result);
   struct ff_get_execution_result_result result;
@@ -198,7 +199,7 @@ int cli_print_result(struct cli *cli, const char *execution_id, const char *path
   if (result.outcome == FF_outcome_none) code = no_result(cli, execution_id);
   else if (path) code = write_file(cli, path, &result.payload);
   else if (cli->format != CLI_TABLE) print_payload_json(execution_id, &result);
-  else if (result.payload.len) fwrite(result.payload.ptr, 1, result.payload.len, stdout);
+  else cli_print_bytes(result.payload, raw);
   ff_clear(&result);
   return code;
 }
@@ -228,7 +229,7 @@ int cli_watch_result(struct cli *cli, const char *execution_id) {
     return cli_fail_about(cli, execution_id, &error);
   bool some = result.outcome != FF_outcome_none;
   ff_clear(&result);
-  return some ? cli_print_result(cli, execution_id, NULL) : CLI_OK;
+  return some ? cli_print_result(cli, execution_id, NULL, false) : CLI_OK;
 }
 
 static int wait_one(struct cli *cli, const char *execution_id) {
@@ -274,22 +275,27 @@ const struct cli_verb cli_verb_wait = {
     .run = run_wait,
 };
 
+enum { OUT, RAW };
 static const struct cli_option result_options[] = {
-    {"out", 0, "FILE", "write it there instead of standard output"},
+    [OUT] = {"out", 0, "FILE", "write it there instead of standard output"},
+    [RAW] = CLI_RAW_OPTION,
     {NULL, 0, NULL, NULL},
 };
 
 static int run_result(struct cli *cli, int argc, char **argv) {
   struct cli_args args;
   const char *path = NULL;
+  bool raw = false;
   cli_args_init(&args, cli, argc, argv);
   int code;
-  while ((code = cli_args_next(&args)) >= 0) path = args.value;
+  while ((code = cli_args_next(&args)) >= 0)
+    if (code == RAW) raw = true;
+    else path = args.value;
   if (code != CLI_ARGS_END) return cli_args_stop(code);
   if (args.word_count != 1) return cli_usage(cli, "result expects one execution id");
   const char *id = args.words[0];
   code = cli_open_execution(cli, CLI_READ, &id);
-  return code == CLI_OK ? cli_print_result(cli, id, path) : code;
+  return code == CLI_OK ? cli_print_result(cli, id, path, raw) : code;
 }
 
 const struct cli_verb cli_verb_result = {

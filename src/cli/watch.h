@@ -18,8 +18,8 @@ int cli_watch(struct cli *cli, const char *execution_id,
  * soon. Then it has slept a little. A file is not waited for: with its owner gone nobody may come back. until:
  * monotonic ms. */
 bool cli_outlast(struct cli *cli, int64_t until, const struct ff_error *error);
-/* Prints the stored result of an ended execution: its bytes, unchanged, or an object with -o json. */
-int cli_print_result(struct cli *cli, const char *execution_id, const char *path);
+/* Prints the stored result of an ended execution: its bytes (see terminal.h), or an object with -o json. */
+int cli_print_result(struct cli *cli, const char *execution_id, const char *path, bool raw);
 
 /* A live worker has registered for the lane, or one that has not holds work of it. */
 bool cli_is_worked_on(struct cli *cli, struct ff_str lane);

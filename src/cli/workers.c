@@ -96,9 +96,9 @@ static int mark_dead(struct cli *cli, const char *instance, const char *namespac
     cli_json_struct(stdout, ff_operation_find(ff_text("mark_worker_dead"))->result, &result);
     putchar('\n');
   } else {
-    printf("%s  %s\n", instance,
-           result.outcome == FF_outcome_marked ? "removed; its leases end by their own time"
-                                               : "not registered");
+    bool removed = result.outcome == FF_outcome_marked;
+    cli_print_line("%s  %s", instance,
+                   removed ? "removed; its leases end by their own time" : "not registered");
   }
   ff_clear(&result);
   return CLI_OK;
