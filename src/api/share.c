@@ -64,7 +64,9 @@ struct share *share_start(struct ff_engine *engine, const char *key,
   o.log = &no_log;
   o.no_metrics = true;
   o.threads = 1;
-  o.body_max = o.many_max = BODY_MAX;
+  o.body_max = o.many_max = o.value_max = BODY_MAX;
+  if (options->max_payload_bytes > BODY_MAX / 4 && options->max_payload_bytes < SIZE_MAX / 4)
+    o.value_max = 4 * (size_t)options->max_payload_bytes;
   if (o.listener >= 0) s->server = httpd_start(&o, &e);
   if (s->server) return s;
   warn(options, s->path, o.listener < 0 ? strerror(errno) : e.detail);

@@ -17,7 +17,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define ANSWER_MAX (64u << 20) /* octets of an answer's body */
+#define ANSWER_MAX (1u << 30)  /* octets of an answer's body */
 #define TRIES 13               /* within 10 s: a restart of the server is survived */
 #define PAUSE_MS 100           /* after the first; then doubled */
 #define PAUSE_MAX_MS 1000

@@ -15,6 +15,7 @@
 #define IN_FIRST 2048
 #define IN_KEEP 4096 /* a larger buffer is given back between requests */
 #define OUT_KEEP 65536
+#define LOOP_KEEP (2u << 20) /* a loop frees what a larger request or answer has needed */
 #define LINGER_MS 2000
 #define ASKS_MS 1000 /* so long who has just connected may take to ask a server that ends */
 
@@ -165,6 +166,17 @@ static enum fill fill(struct connection *c) {
   return n == IO_PLAIN ? FILL_MORE : FILL_END;
 }
 
+/* False if the server has no memory to spare, in which case the request has been answered. */
+static bool reserve_body(struct connection *c, size_t bytes) {
+  struct ff_error e;
+  if (room_take(c, bytes, "bodies", &e) == FF_OK) return true;
+  c->request.keep_alive = false;
+  buffer_fini(&c->body);
+  buffer_init(&c->body);
+  answer_error(c, &e);
+  return false;
+}
+
 static void begin_body(struct connection *c, const struct http_head *h) {
   struct server *s = c->loop->server;
   c->length = h->content_length;
@@ -173,13 +185,7 @@ static void begin_body(struct connection *c, const struct http_head *h) {
   buffer_clear(&c->body);
   c->state = CONNECTION_BODY;
   c->deadline_ms = c->loop->now_ms + s->options.body_ms;
-  size_t most = c->chunked ? c->request.body_max : (size_t)c->length;
-  struct ff_error e;
-  if (room_take(c, most, "bodies", &e) != FF_OK) {
-    c->request.keep_alive = false;
-    answer_error(c, &e);
-    return;
-  }
+  if (!c->chunked && !reserve_body(c, (size_t)c->length)) return;
   if (h->expects_continue && c->in_used == c->in_len)
     buffer_append_c(&c->out, "HTTP/1.1 100 Continue\r\n\r\n");
 }
@@ -228,10 +234,32 @@ void connection_skip_or_close(struct connection *c) {
   if (!skip_body(c)) c->request.keep_alive = false;
 }
 
+static void give_back_input(struct connection *c) {
+  if (c->in_used == c->in_len) {
+    c->in_used = c->in_len = 0;
+    if (c->in_capacity > IN_KEEP) {
+      free(c->in);
+      c->in = NULL;
+      c->in_capacity = 0;
+    }
+  }
+  if (c->body.capacity) {
+    buffer_fini(&c->body);
+    buffer_init(&c->body);
+  }
+}
+
 static void whole_body(struct connection *c, struct ff_str body) {
   c->deadline_ms = 0;
   request_run(c, body);
-  arena_reset(&c->loop->arena);
+  if (body.len <= LOOP_KEEP) {
+    arena_reset(&c->loop->arena);
+    return;
+  }
+  /* The call has its own copy by now, and may wait for an hour. */
+  arena_fini(&c->loop->arena);
+  arena_init(&c->loop->arena);
+  give_back_input(c);
 }
 
 static bool take_chunks(struct connection *c) {
@@ -240,6 +268,8 @@ static bool take_chunks(struct connection *c) {
   int rc = http_chunks_read(&c->chunks, c->in + c->in_used, c->in_len - c->in_used,
                             c->request.body_max, &c->body, &used, &too_long);
   c->in_used += used;
+  /* The size of a chunked body is unknown, so its reservation grows with it. */
+  if (rc >= 0 && c->body.len > c->reserved && !reserve_body(c, c->body.capacity)) return true;
   if (rc == 0) return false;
   if (rc > 0) whole_body(c, buffer_text(&c->body));
   else if (too_long) answer_too_large(c);
@@ -280,21 +310,10 @@ static bool flush(struct connection *c, bool *gone) {
 }
 
 static void give_back_buffers(struct connection *c) {
-  if (c->in_used == c->in_len) {
-    c->in_used = c->in_len = 0;
-    if (c->in_capacity > IN_KEEP) {
-      free(c->in);
-      c->in = NULL;
-      c->in_capacity = 0;
-    }
-  }
+  give_back_input(c);
   if (c->out.capacity > OUT_KEEP) {
     buffer_fini(&c->out);
     buffer_init(&c->out);
-  }
-  if (c->body.capacity) {
-    buffer_fini(&c->body);
-    buffer_init(&c->body);
   }
   if (c->target.capacity > IN_KEEP) {
     buffer_fini(&c->target);
@@ -407,6 +426,10 @@ void connection_answered(struct connection *c, struct exchange *x) {
     x->rc = x->error.rc;
   }
   answer_result(c, x);
+  if (c->loop->scratch.capacity > LOOP_KEEP) {
+    buffer_fini(&c->loop->scratch);
+    buffer_init(&c->loop->scratch);
+  }
   connection_advance(c);
 }
 

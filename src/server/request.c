@@ -150,11 +150,13 @@ static bool takes_waitpoint_token(const struct ff_operation *op) {
   return values_field(op->args, TEXT_LIT("waitpoint_token")) != NULL;
 }
 
-/* A many-form: its arguments are a list. */
-static bool takes_list(const struct ff_operation *op) {
-  for (uint32_t i = 0; i < op->args->field_count; i++)
-    if (op->args->fields[i].type == FF_FIELD_LIST) return true;
-  return false;
+static size_t body_limit(const struct server_options *o, enum route_limit limit) {
+  switch (limit) {
+    case ROUTE_LIMIT_L: return o->body_max;
+    case ROUTE_LIMIT_X: return o->many_max;
+    case ROUTE_LIMIT_V: return o->value_max;
+    default: return route_limit_bytes(limit);
+  }
 }
 
 /* What people type. */
@@ -167,7 +169,7 @@ static bool find_run(struct connection *c, struct ff_str method, struct ff_str p
   if (!r->run) return true;
   r->route = ROUTE_RUNS;
   r->op = ff_operation_find(ff_text(r->run->op));
-  r->body_max = c->loop->server->options.body_max;
+  r->body_max = body_limit(&c->loop->server->options, route_limit_of_operation(r->op));
   return true;
 }
 
@@ -180,8 +182,7 @@ static void find_named(struct connection *c, struct ff_str method, struct ff_str
   r->op = ff_operation_find(ff_text(r->named->op));
   r->path = r->named->path;
   r->takes_body = r->named->body != NULL;
-  r->body_max = r->named->limit == ROUTE_LIMIT_X ? c->loop->server->options.many_max
-                                                 : route_limit_bytes(r->named->limit);
+  r->body_max = body_limit(&c->loop->server->options, r->named->limit);
 }
 
 static void find_route(struct connection *c, struct ff_str method, struct ff_str path) {
@@ -211,7 +212,7 @@ static void find_route(struct connection *c, struct ff_str method, struct ff_str
   r->route = ROUTE_OPERATION;
   r->path = OPS_PATH;
   r->takes_body = true;
-  r->body_max = takes_list(r->op) ? o->many_max : o->body_max;
+  r->body_max = body_limit(o, route_limit_of_operation(r->op));
 }
 
 /* ---- judging ---- */

@@ -16,6 +16,7 @@
 #define OCTETS_MAX ((size_t)256 << 20)
 #define COPIES \
   16 /* of what is counted: as it came, as arguments, in the store, and room for answers to others */
+#define COPIES_OF_ONE 8                   /* the same, of a request that is alone */
 #define LOOK_MS 20                        /* between two looks at what the process has */
 #define GROUP "/sys/fs/cgroup/memory.max" /* in a container, its own */
 
@@ -37,6 +38,10 @@ void room_init(struct server *s) {
   size_t least = s->space_max && (!s->memory_max || s->space_max < s->memory_max) ? s->space_max
                                                                                   : s->memory_max;
   s->octets_max = least && least / COPIES < OCTETS_MAX ? least / COPIES : OCTETS_MAX;
+  /* A single request is always admitted, so its own limit has to fit into the process. */
+  size_t fits = least / COPIES_OF_ONE;
+  if (fits < s->options.many_max) fits = s->options.many_max;
+  if (least && s->options.value_max > fits) s->options.value_max = fits;
 }
 
 static bool is_near(size_t pages, size_t max) {

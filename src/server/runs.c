@@ -48,7 +48,7 @@ static void count_as_one(struct connection *c) {
 
 static void end_with_error(struct connection *c, int status, const struct ff_error *e) {
   struct ff_error told = *e;
-  run_error_name(c->run->request.route, &told);
+  run_error_name(&c->run->request, &told);
   count_as_one(c);
   runs_close(c);
   if (status) answer_error_as(c, status, &told);
@@ -69,7 +69,7 @@ static void end(struct connection *c) {
 static void end_missing(struct connection *c) {
   struct ff_error e;
   (void)error_field(&e, FF_CODE_execution_not_found, "run",
-                    "run not found: none has the id or the key `" TEXT_FMT "`",
+                    "run not found: no run has the ID or key `" TEXT_FMT "`",
                     TEXT_ARG(c->run->request.run));
   end_with_error(c, 0, &e);
 }
@@ -126,8 +126,8 @@ static void found(struct connection *c, const struct ff_find_executions_result *
     return;
   }
   if (r->execution_ids.count > 1) {
-    (void)error_field(&e, FF_CODE_invalid_input, "kind", "several runs have this key: %s",
-                      c->run->request.kind.len ? "take the id" : "say which one with ?kind=");
+    (void)error_field(&e, FF_CODE_invalid_input, "kind", "several runs have this key; %s",
+                      c->run->request.kind.len ? "use the run ID" : "select one with ?task=NAME");
     end_with_error(c, 0, &e);
     return;
   }
@@ -193,7 +193,7 @@ static void listed(struct connection *c, const struct ff_list_steps_result *r) {
   } else if (args->name.len) {
     answer_question(c, args->name);
   } else {
-    (void)error_set(&e, FF_CODE_target_not_signalable, "it asks nothing now");
+    (void)error_set(&e, FF_CODE_target_not_signalable, "the run is not waiting for an approval");
     end_with_error(c, 0, &e);
   }
 }
@@ -205,6 +205,11 @@ static void submitted(struct connection *c, const struct ff_submit_result *r) {
   run->made_as = r->public_state;
   run->made = r->outcome != FF_outcome_duplicate;
   if (!run->made || run->request.wait_ms) {
+    /* A waiting call counts in no memory limit, so it must not hold the request's body. */
+    arena_fini(&run->arena);
+    arena_init(&run->arena);
+    run->request.args = NULL;
+    run->id = arena_text(&run->arena, ff_text(r->execution_id.text));
     look(c, LOOKING, run->request.wait_ms);
     return;
   }
@@ -253,7 +258,11 @@ static void looked(struct connection *c, const struct ff_wait_execution_result *
     end(c);
     return;
   }
-  if (get) run_write_text(&run->body, "kind", x->execution_kind);
+  if (get) {
+    run_write_text(&run->body, "task", x->execution_kind);
+    run_write_text(&run->body, "queue", x->lane_id);
+    run_write_text(&run->body, "kind", x->execution_kind);
+  }
   run_write_reason(&run->body, x);
   struct ff_read_execution_context_args args = FF_ARGS(read_execution_context);
   args.execution_id = run->id;
@@ -327,7 +336,7 @@ void runs_begin(struct connection *c, struct ff_str body) {
     end_with_error(c, status, &e);
   } else if (run->request.wait_ms && !run->sees) {
     runs_close(c);
-    answer_refuse(c, 403, "to wait for a run a token needs the scope read", "");
+    answer_refuse(c, 403, "waiting for a run requires a token with the scope read", "");
   } else if (!run->request.run.ptr) {
     act(c);
   } else if (exec_id_parse(run->request.run, "run", UINT16_MAX + 1, &id, NULL) == FF_OK) {

@@ -116,13 +116,14 @@ struct server_options {
   uint32_t threads, connections;
   uint32_t streams; /* of events, at once */
   size_t body_max, many_max; /* of a request's body; of a many-form's */
+  size_t value_max;          /* of a body that carries an input, a result, a signal or a step */
   int head_ms, body_ms, idle_ms, write_ms; /* a head; between octets of a body; keep-alive; stalls */
 };
 /* HT-9, HT-13. */
 #define SERVER_OPTIONS_INIT                                                          \
   {                                                                                  \
     .threads = 2, .connections = 20000, .streams = 10000, .body_max = 1048576,       \
-    .many_max = 8388608,                                                             \
+    .many_max = 8388608, .value_max = 67108864,                                      \
     .head_ms = 10000, .body_ms = 30000, .idle_ms = 75000, .write_ms = 60000          \
   }
 

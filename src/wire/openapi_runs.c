@@ -41,7 +41,7 @@ static void put_parameters(const struct run_route *r, struct buffer *out) {
     buffer_printf(out,
                   "%s{\"name\":\"%.*s\",\"in\":\"path\",\"required\":true,\"description\":"
                   "\"%s\",\"schema\":" TEXT "}",
-                  separator, (int)len, at + 1, run ? "its id, or its key" : "of the signal");
+                  separator, (int)len, at + 1, run ? "ID or key of the run" : "Name of the signal");
     separator = ",";
   }
   for (size_t at = 0; (m = run_member_next(r, &at));) {
@@ -82,18 +82,17 @@ void openapi_runs(struct wanted *w, struct buffer *out) {
                   "\"responses\":{\"200\":{\"description\":\"%s\",\"content\":{"
                   "\"application/json\":{\"schema\":{\"$ref\":\"" SCHEMAS "%s\"}}}}," FAILS
                   "}}}",
-                  r->name == RUN_steps ? "its steps" : "the run",
+                  r->name == RUN_steps ? "The steps of the run" : "The run",
                   r->name == RUN_steps ? "run_steps" : "run");
   }
 }
 
 /* ---- schemas ---- */
 
+/* `task` is not listed as required, because its alias `kind` satisfies the requirement too. */
 static void put_request(const struct run_route *r, struct buffer *out) {
   const struct run_member *m;
-  struct buffer required;
   const char *separator = "";
-  buffer_init(&required);
   buffer_printf(out,
                 ",\"%s_run\":{\"type\":\"object\",\"additionalProperties\":false,\"properties\":{",
                 r->id);
@@ -103,13 +102,8 @@ static void put_request(const struct run_route *r, struct buffer *out) {
     buffer_printf(out, "%s\"" TEXT_FMT "\":", separator, TEXT_ARG(name));
     put_type(m, out);
     separator = ",";
-    if (is_required(m))
-      buffer_printf(&required, "%s\"" TEXT_FMT "\"", required.len ? "," : "", TEXT_ARG(name));
   }
-  buffer_append_char(out, '}');
-  if (required.len) buffer_printf(out, ",\"required\":[%s]", required.ptr);
-  buffer_append_char(out, '}');
-  buffer_fini(&required);
+  buffer_append_c(out, "}}");
 }
 
 void openapi_runs_schemas(struct wanted *w, struct buffer *out) {
@@ -120,6 +114,7 @@ void openapi_runs_schemas(struct wanted *w, struct buffer *out) {
   }
   buffer_append_c(out, ",\"run\":{\"type\":\"object\",\"properties\":{\"id\":" TEXT ",\"state\":");
   openapi_word(w, FF_WORD_public_state, out);
+  buffer_append_c(out, ",\"task\":" TEXT ",\"queue\":" TEXT);
   buffer_append_c(out, ",\"kind\":" TEXT ",\"input\":{},\"text\":" TEXT ",\"input_base64\":" OCTETS
                        ",\"result\":{},\"result_base64\":" OCTETS ",\"reason\":" TEXT
                        ",\"why\":" TEXT "},\"required\":[\"id\",\"state\"]}"

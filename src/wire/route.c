@@ -1,6 +1,7 @@
 /*
  * Finding the route of a request.
  */
+#include "op/values.h"
 #include "wire/route_impl.h"
 
 static const struct route routes[] = {
@@ -14,8 +15,29 @@ size_t route_limit_bytes(enum route_limit limit) {
   static const size_t bytes[] = {[ROUTE_LIMIT_C] = 65536,
                                  [ROUTE_LIMIT_M] = 262144,
                                  [ROUTE_LIMIT_L] = 1048576,
-                                 [ROUTE_LIMIT_X] = 8388608};
+                                 [ROUTE_LIMIT_X] = 8388608,
+                                 [ROUTE_LIMIT_V] = 67108864};
   return bytes[limit];
+}
+
+/* Is an input, a result or the payload of a signal among these fields? */
+static bool carries_value(const struct ff_struct *s) {
+  for (uint32_t i = 0; i < s->field_count; i++) {
+    const struct ff_field *f = &s->fields[i];
+    bool is_bytes = f->type == FF_FIELD_BYTES;
+    if (is_bytes && (strstr(f->name, "payload") || strcmp(f->name, "result") == 0)) return true;
+    if (f->fields && carries_value(f->fields)) return true;
+  }
+  return false;
+}
+
+/* A waitpoint token is checked only after the body is read, so those calls never get the largest limit. */
+enum route_limit route_limit_of_operation(const struct ff_operation *op) {
+  if (carries_value(op->args) && !values_field(op->args, TEXT_LIT("waitpoint_token")))
+    return ROUTE_LIMIT_V;
+  for (uint32_t i = 0; i < op->args->field_count; i++)
+    if (op->args->fields[i].type == FF_FIELD_LIST) return ROUTE_LIMIT_X;
+  return ROUTE_LIMIT_L;
 }
 
 const struct route *route_all(size_t *count) {

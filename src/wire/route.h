@@ -8,9 +8,12 @@
 #include "flowfabric/stream.h"
 #include "wire/wire.h"
 
-/* 64 KiB, 256 KiB, 1 MiB, and of many-forms 8 MiB (HT-9, U-1) */
-enum route_limit { ROUTE_LIMIT_C, ROUTE_LIMIT_M, ROUTE_LIMIT_L, ROUTE_LIMIT_X };
+/* 64 KiB, 256 KiB, 1 MiB, of many-forms 8 MiB, and 64 MiB for a value: 16 MiB after base64 or JSON escaping
+ * (HT-9, U-1) */
+enum route_limit { ROUTE_LIMIT_C, ROUTE_LIMIT_M, ROUTE_LIMIT_L, ROUTE_LIMIT_X, ROUTE_LIMIT_V };
 size_t route_limit_bytes(enum route_limit);
+/* The limit of POST /v1/ops/{operation}. */
+enum route_limit route_limit_of_operation(const struct ff_operation *);
 
 struct route {
   const char *method, *path; /* the template */

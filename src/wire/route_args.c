@@ -259,6 +259,16 @@ static struct ff_str query_value(struct ff_str query, struct ff_str name, bool *
   return found;
 }
 
+/* Two parameters for the same text argument are aliases. False if an earlier one has set another value. */
+static bool agrees_with_alias(const struct gathering *g, struct ff_str argument,
+                              struct ff_str text) {
+  const struct ff_field *f = values_field(g->args, argument);
+  struct ff_str earlier = {NULL, 0};
+  if (f && f->type == FF_FIELD_TEXT)
+    memcpy(&earlier, (char *)g->values + f->offset, sizeof earlier);
+  return !earlier.ptr || text_equal(earlier, text);
+}
+
 /* What has a default must not be empty: `from=` is no position (RT-40). */
 static bool take_query(struct gathering *g, struct ff_str query) {
   const char *words = g->route->query;
@@ -274,6 +284,10 @@ static bool take_query(struct gathering *g, struct ff_str query) {
     if (!raw.len && !s.otherwise.ptr) continue;
     if (!route_decode(raw, true, g->arena, &text))
       return refuse(g, 400, name, "%s: a broken escape, or not UTF-8", name);
+    bool resumes = text_equal_c(s.name, "last-event-id"); /* overrides the position (EV-1) */
+    if (!resumes && !agrees_with_alias(g, s.argument, text))
+      return refuse(g, 400, name, "%s: `" TEXT_FMT "` contradicts its alias; send only one", name,
+                    TEXT_ARG(text));
     if (!set_text(g, s.argument, text)) return false;
   }
   return true;

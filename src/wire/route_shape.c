@@ -165,8 +165,9 @@ static void shape_config(const void *result, struct route_answer *a) {
         buffer_printf(a->body, "\"%s\":" TEXT_FMT ",", numbers[k], TEXT_ARG(p->value));
   }
   buffer_printf(a->body,
-                "\"limits\":{\"body_l\":%zu,\"body_m\":%zu,\"body_c\":%zu,\"stream_limit\":%d,"
-                "\"tail_block_ms\":%d}",
+                "\"limits\":{\"body_v\":%zu,\"body_l\":%zu,\"body_m\":%zu,\"body_c\":%zu,"
+                "\"stream_limit\":%d,\"tail_block_ms\":%d}",
+                route_limit_bytes(ROUTE_LIMIT_V),
                 route_limit_bytes(ROUTE_LIMIT_L), route_limit_bytes(ROUTE_LIMIT_M),
                 route_limit_bytes(ROUTE_LIMIT_C), ROUTE_FRAMES_MAX, ROUTE_TAIL_BLOCK_MAX_MS);
   put_items(a->body, "lanes", lanes);

@@ -59,6 +59,7 @@ struct run_request {
   uint64_t wait_ms;   /* 0: it does not */
   bool plain;         /* its input is plain text: the result is, too, unless the worker says otherwise */
   bool reject;
+  uint32_t given; /* a bit for each TEXT member of the route that has a value */
 };
 /* What a request says, in the arena, where it points to the texts too. False: the error says what is wrong, the status
  * is 400 or 422. */
@@ -66,7 +67,7 @@ bool run_request_read(const struct run_route *, struct ff_str path, struct ff_st
                       struct ff_str body, struct arena *, struct run_request *, int *status,
                       struct ff_error *) MUST_USE;
 /* An error of the engine names a member of ours, not its argument. */
-void run_error_name(const struct run_route *, struct ff_error *);
+void run_error_name(const struct run_request *, struct ff_error *);
 
 /* ---- answers: `begin`, then what there is, then a brace ---- */
 

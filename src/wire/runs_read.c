@@ -11,6 +11,8 @@
 #include "wire/runs.h"
 
 #define WAIT_MAX_MS 3600000 /* wait_execution refuses more */
+#define SHOWN_MAX 60
+#define OPTION_MAX_BYTES (1 << 20) /* of a member that is parsed: only values may be larger */
 
 struct reading {
   struct run_request *out;
@@ -37,6 +39,19 @@ static bool refuse(const struct reading *r, struct ff_str field, const char *for
                     TEXT_FMT "%s" TEXT_FMT, TEXT_ARG(field), field.len ? ": " : "",
                     TEXT_ARG(detail));
   return false;
+}
+
+/* How much of a value an error shows, in whole UTF-8 characters. */
+static int shown_length(struct ff_str value) {
+  size_t len = value.len < SHOWN_MAX ? value.len : SHOWN_MAX;
+  while (len && len < value.len && (value.ptr[len] & 0xc0) == 0x80) len--;
+  return (int)len;
+}
+
+static bool reject_type(const struct reading *r, const struct run_member *m, const char *expected,
+                        struct ff_str raw) {
+  return refuse(r, run_member_name(m), "expected %s, got %.*s", expected, shown_length(raw),
+                raw.ptr);
 }
 
 /* ---- lengths ---- */
@@ -92,7 +107,7 @@ static bool set_payload(const struct reading *r, const struct run_member *m, str
                         const char *encoding) {
   struct ff_bytes *payload = argument_at(r, m->argument);
   if (payload->ptr)
-    return refuse(r, run_member_name(m), "`input` and `text` are the same; give one of them");
+    return refuse(r, run_member_name(m), "send either `input` or `text`, not both");
   *payload = (struct ff_bytes){octets.ptr ? octets.ptr : "", octets.len};
   *(struct ff_str *)argument_at(r, "payload_encoding") = ff_text(encoding);
   r->out->plain = m->type == RUN_PLAIN;
@@ -106,7 +121,7 @@ static bool set_policy(const struct reading *r, const struct run_member *m, stru
   if (!json_parse(raw, r->arena, &policy, &problem))
     return refuse(r, name, "%s", problem.message);
   if (policy->type != JSON_OBJECT)
-    return refuse(r, name, "not an object, such as {\"retry_policy\": {\"max_retries\": 3}}");
+    return reject_type(r, m, "an object such as {\"retry_policy\": {\"max_retries\": 3}}", raw);
   struct ff_str unknown = meant_policy_unknown(policy, r->arena);
   if (!unknown.ptr) {
     *(struct ff_str *)argument_at(r, m->argument) = raw;
@@ -114,9 +129,9 @@ static bool set_policy(const struct reading *r, const struct run_member *m, stru
   }
   struct ff_str meant = meant_policy(unknown);
   struct ff_str path = arena_printf(r->arena, "policy." TEXT_FMT, TEXT_ARG(unknown));
-  return meant.ptr ? refuse(r, path, "there is no such member; did you mean policy." TEXT_FMT "?",
+  return meant.ptr ? refuse(r, path, "unknown field; did you mean policy." TEXT_FMT "?",
                             TEXT_ARG(meant))
-                   : refuse(r, path, "there is no such member (doc/reference/policies.md has all)");
+                   : refuse(r, path, "unknown field; see doc/reference/policies.md for all fields");
 }
 
 static bool set_length(const struct reading *r, const struct run_member *m, struct ff_str text) {
@@ -124,10 +139,11 @@ static bool set_length(const struct reading *r, const struct run_member *m, stru
   uint64_t *ms = waits ? &r->out->wait_ms : argument_at(r, m->argument);
   if (!read_length(text, ms))
     return refuse(r, run_member_name(m),
-                  "`" TEXT_FMT "` is no length of time, such as \"20s\", \"5m\" or \"1h30m\"",
-                  TEXT_ARG(text));
+                  "invalid duration `%.*s`; use a value such as \"20s\", \"5m\" or \"1h30m\"",
+                  shown_length(text), text.ptr);
   if (waits && *ms > WAIT_MAX_MS)
-    return refuse(r, run_member_name(m), "`" TEXT_FMT "` is more than an hour", TEXT_ARG(text));
+    return refuse(r, run_member_name(m), "must be at most 1h, got `%.*s`", shown_length(text),
+                  text.ptr);
   return true;
 }
 
@@ -135,7 +151,8 @@ static bool set_number(const struct reading *r, const struct run_member *m,
                        const struct value *v) {
   uint64_t number;
   if (v->type != JSON_NUMBER || !parse_u64(v->text, &number) || number > RUN_NUMBER_MAX)
-    return refuse(r, run_member_name(m), "not an integer from 0 to %d", RUN_NUMBER_MAX);
+    return refuse(r, run_member_name(m), "expected an integer from 0 to %d, got %.*s",
+                  RUN_NUMBER_MAX, shown_length(v->raw), v->raw.ptr);
   *(int32_t *)argument_at(r, m->argument) = (int32_t)number;
   return true;
 }
@@ -144,25 +161,47 @@ static bool set_names(const struct reading *r, const struct run_member *m, struc
   const struct json *array = NULL;
   struct json_error problem;
   if (!json_parse_nul(raw, r->arena, &array, &problem) || array->type != JSON_ARRAY)
-    return refuse(r, run_member_name(m), "not an array of texts, such as [\"openai\"]");
+    return reject_type(r, m, "an array of strings such as [\"openai\"]", raw);
   struct ff_str *items = ARENA_ARRAY(r->arena, struct ff_str, array->count + 1);
   size_t count = 0;
   for (const struct json *item = array->first; item; item = item->next) {
-    if (item->type != JSON_STRING) return refuse(r, run_member_name(m), "an item is no text");
+    if (item->type != JSON_STRING) return reject_type(r, m, "an array of strings", raw);
     items[count++] = item->text;
   }
   *(struct ff_strs *)argument_at(r, m->argument) = (struct ff_strs){items, count};
   return true;
 }
 
+static uint32_t member_bit(const struct run_route *route, const struct run_member *m) {
+  size_t first = 0;
+  return 1u << (m - run_member_next(route, &first));
+}
+
+/* The other spelling of a member, if the request has given it a value. */
+static const struct run_member *given_alias(const struct run_request *request,
+                                            const struct run_member *m) {
+  const struct run_member *other;
+  for (size_t at = 0; (other = run_member_next(request->route, &at));)
+    if (other != m && request->given & member_bit(request->route, other) &&
+        strcmp(other->argument, m->argument) == 0)
+      return other;
+  return NULL;
+}
+
 static bool set_text(const struct reading *r, const struct run_member *m, struct ff_str text) {
-  if (*m->argument) *(struct ff_str *)argument_at(r, m->argument) = text;
-  else r->out->kind = text;
+  struct ff_str *value = *m->argument ? argument_at(r, m->argument) : &r->out->kind;
+  const struct run_member *alias = value->ptr ? given_alias(r->out, m) : NULL;
+  if (alias && !text_equal(*value, text))
+    return refuse(r, run_member_name(m),
+                  "`%.*s` contradicts its alias `" TEXT_FMT "`, which is `%.*s`; send only one",
+                  shown_length(text), text.ptr, TEXT_ARG(run_member_name(alias)),
+                  shown_length(*value), value->ptr);
+  *value = text;
+  r->out->given |= member_bit(r->out->route, m);
   return true;
 }
 
 static bool set(const struct reading *r, const struct run_member *m, const struct value *v) {
-  struct ff_str name = run_member_name(m);
   if (m->type == RUN_JSON) return set_payload(r, m, v->raw, "json");
   if (v->type == JSON_NULL) return true; /* absent */
   if (m->type == RUN_POLICY) return set_policy(r, m, v->raw);
@@ -171,11 +210,11 @@ static bool set(const struct reading *r, const struct run_member *m, const struc
   if (m->type == RUN_YES) {
     bool *yes = *m->argument ? argument_at(r, m->argument) : &r->out->reject;
     *yes = v->type == JSON_TRUE;
-    return *yes || v->type == JSON_FALSE || refuse(r, name, "neither true nor false");
+    return *yes || v->type == JSON_FALSE || reject_type(r, m, "true or false", v->raw);
   }
   if (m->type == RUN_LENGTH && v->type != JSON_STRING)
-    return refuse(r, name, "not a length of time as text, such as \"20s\"");
-  if (v->type != JSON_STRING) return refuse(r, name, "not text: it needs quotes");
+    return reject_type(r, m, "a duration string such as \"20s\"", v->raw);
+  if (v->type != JSON_STRING) return reject_type(r, m, "a string", v->raw);
   if (m->type == RUN_LENGTH) return set_length(r, m, v->text);
   if (m->type == RUN_PLAIN) return set_payload(r, m, v->text, "text");
   return set_text(r, m, v->text);
@@ -203,7 +242,7 @@ static bool refuse_name(const struct reading *r, enum run_place place, struct ff
   enum run_place other = place == RUN_BODY ? RUN_QUERY : RUN_BODY;
   const struct run_member *m, *meant = NULL;
   if (find(r, other, name))
-    return refuse(r, name, "belongs into the %s", other == RUN_BODY ? "body" : "query");
+    return refuse(r, name, "must be sent in the %s", other == RUN_BODY ? "body" : "query string");
   struct buffer all;
   size_t nearest = MEANT_NOT;
   buffer_init(&all);
@@ -215,13 +254,13 @@ static bool refuse_name(const struct reading *r, enum run_place place, struct ff
   }
   struct ff_str policy = r->out->route->name == RUN_submit ? meant_policy(name) : TEXT_LIT("");
   if (meant)
-    (void)refuse(r, name, "there is no such member; did you mean `" TEXT_FMT "`?",
+    (void)refuse(r, name, "unknown field; did you mean `" TEXT_FMT "`?",
                  TEXT_ARG(run_member_name(meant)));
   else if (policy.len)
-    (void)refuse(r, name, "there is no such member; did you mean policy." TEXT_FMT "?",
+    (void)refuse(r, name, "unknown field; did you mean policy." TEXT_FMT "?",
                  TEXT_ARG(policy));
-  else if (all.len) (void)refuse(r, name, "there is no such member; there are %s", all.ptr);
-  else (void)refuse(r, name, "there is no such member");
+  else if (all.len) (void)refuse(r, name, "unknown field; valid fields are %s", all.ptr);
+  else (void)refuse(r, name, "unknown field");
   buffer_fini(&all);
   return false;
 }
@@ -239,7 +278,7 @@ static bool take_query(const struct reading *r, struct ff_str query) {
     struct ff_str name;
     if (!route_decode(text_of(query.ptr, name_len), true, r->arena, &name) ||
         !route_decode(raw, true, r->arena, &v.text))
-      return refuse(r, TEXT_LIT(""), "the query has a broken escape, or is not UTF-8");
+      return refuse(r, TEXT_LIT(""), "the query string is not valid percent-encoded UTF-8");
     const struct run_member *m = name.len ? find(r, RUN_QUERY, name) : NULL;
     if (name.len && !m) return refuse_name(r, RUN_QUERY, name);
     if (m && !set(r, m, &v)) return false;
@@ -260,10 +299,12 @@ static bool take_member(const struct reading *r, struct ff_str key, struct ff_st
     return refuse(r, TEXT_LIT(""), "%s", problem.message);
   const struct run_member *m = find(r, RUN_BODY, name->text);
   if (!m) return refuse_name(r, RUN_BODY, name->text);
-  size_t first = 0;
-  uint32_t bit = 1u << (m - run_member_next(r->out->route, &first));
-  if (*seen & bit) return refuse(r, name->text, "stands twice");
+  uint32_t bit = member_bit(r->out->route, m);
+  if (*seen & bit) return refuse(r, name->text, "appears more than once");
   *seen |= bit;
+  bool is_value = m->type == RUN_JSON || (m->type == RUN_PLAIN && raw.ptr[0] == '"');
+  if (!is_value && raw.len > OPTION_MAX_BYTES)
+    return refuse(r, name->text, "must be at most %d bytes, got %zu", OPTION_MAX_BYTES, raw.len);
   if (m->type != RUN_JSON && m->type != RUN_POLICY) {
     if (!json_parse_nul(raw, r->arena, &parsed, &problem))
       return refuse(r, name->text, "%s", problem.message);
@@ -291,12 +332,12 @@ static bool take_members(const struct reading *r, struct ff_str object, uint32_t
   }
 }
 
-static bool check_required(const struct reading *r, uint32_t seen) {
-  const struct run_member *m, *first = NULL;
+static bool check_required(const struct reading *r) {
+  const struct run_member *m;
   for (size_t at = 0; (m = run_member_next(r->out->route, &at));) {
-    if (!first) first = m;
-    if (m->name[strlen(m->name) - 1] != '!' || seen & 1u << (m - first)) continue;
-    return refuse(r, run_member_name(m), "is missing: %s", m->about);
+    if (m->name[strlen(m->name) - 1] != '!') continue;
+    if (!text_present(*(const struct ff_str *)argument_at(r, m->argument)))
+      return refuse(r, run_member_name(m), "is required");
   }
   return true;
 }
@@ -310,14 +351,26 @@ static bool take_body(const struct reading *r, struct ff_str body, int *status) 
   uint32_t seen = 0;
   if (start == body.len && m->place == RUN_ALL) return true;
   if (start < body.len && !json_scan_all(body, &value, &problem))
-    return refuse(r, TEXT_LIT(""), "the body is no JSON: line %zu, column %zu: %s", problem.line,
-                  problem.column, problem.message);
+    return refuse(r, TEXT_LIT(""), "the body is not valid JSON: line %zu, column %zu: %s",
+                  problem.line, problem.column, problem.message);
   *status = 422;
   if (m->place == RUN_ALL) return set(r, m, &(struct value){.type = JSON_OBJECT, .raw = value});
   if (value.ptr[0] != '{')
-    return refuse(r, TEXT_LIT(""), "the body is no object, such as {\"" TEXT_FMT "\": …}",
+    return refuse(r, TEXT_LIT(""), "the body must be an object such as {\"" TEXT_FMT "\": …}",
                   TEXT_ARG(run_member_name(m)));
-  return take_members(r, value, &seen) && check_required(r, seen);
+  return take_members(r, value, &seen) && check_required(r);
+}
+
+/* What the request has called an argument, else its first name; absent if no member sets it. */
+static struct ff_str given_name(const struct run_request *request, const char *argument) {
+  const struct run_member *m;
+  struct ff_str name = {NULL, 0};
+  for (size_t at = 0; (m = run_member_next(request->route, &at));) {
+    if (!*m->argument || strcmp(m->argument, argument) != 0) continue;
+    if (request->given & member_bit(request->route, m)) return run_member_name(m);
+    if (!name.ptr) name = run_member_name(m);
+  }
+  return name;
 }
 
 /* A key names one run of its kind; without a lane it is for whoever knows that kind. */
@@ -325,8 +378,9 @@ static bool choose_kind(const struct reading *r) {
   struct ff_submit_args *submit = r->out->args;
   submit->key_by_kind = submit->offer_by_kind = true;
   if (text_present(submit->idempotency_key) && !submit->idempotency_key.len)
-    return refuse(r, TEXT_LIT("key"), "must not be empty; without one, leave it out");
-  return submit->execution_kind.len || refuse(r, TEXT_LIT("kind"), "must not be empty");
+    return refuse(r, TEXT_LIT("key"), "must not be empty; omit the field if the run has no key");
+  return submit->execution_kind.len ||
+         refuse(r, given_name(r->out, "execution_kind"), "must not be empty");
 }
 
 bool run_request_read(const struct run_route *route, struct ff_str path, struct ff_str query,
@@ -339,7 +393,8 @@ bool run_request_read(const struct run_route *route, struct ff_str path, struct 
   *status = 400;
   if (strstr(route->path, "{run}")) {
     out->run = route_param(route->path, path, TEXT_LIT("run"), arena);
-    if (!out->run.len) return refuse(&r, TEXT_LIT(""), "the path is not UTF-8, or badly escaped");
+    if (!out->run.len)
+      return refuse(&r, TEXT_LIT(""), "the path is not valid percent-encoded UTF-8");
   }
   if (strstr(route->path, "{name}"))
     *(struct ff_str *)argument_at(&r, "name") =
@@ -349,16 +404,12 @@ bool run_request_read(const struct run_route *route, struct ff_str path, struct 
   return route->name != RUN_submit || choose_kind(&r);
 }
 
-void run_error_name(const struct run_route *route, struct ff_error *e) {
-  const struct run_member *m;
+void run_error_name(const struct run_request *request, struct ff_error *e) {
+  struct ff_str name = given_name(request, e->field);
   if (!e->detail[0] && e->code == FF_CODE_execution_not_active)
-    snprintf(e->detail, sizeof e->detail, "the run has ended");
+    snprintf(e->detail, sizeof e->detail, "the run has already finished");
   if (!e->detail[0] && e->code == FF_CODE_execution_not_terminal)
-    snprintf(e->detail, sizeof e->detail, "the run has not ended: wait for it, or cancel it first");
+    snprintf(e->detail, sizeof e->detail, "the run has not finished; wait for it or cancel it");
   if (strcmp(e->field, "execution_id") == 0) snprintf(e->field, sizeof e->field, "run");
-  for (size_t at = 0; (m = run_member_next(route, &at));) {
-    if (!*m->argument || strcmp(m->argument, e->field) != 0) continue;
-    snprintf(e->field, sizeof e->field, TEXT_FMT, TEXT_ARG(run_member_name(m)));
-    return;
-  }
+  if (name.ptr) snprintf(e->field, sizeof e->field, TEXT_FMT, TEXT_ARG(name));
 }

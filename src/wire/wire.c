@@ -8,6 +8,8 @@
 
 #include <stdlib.h>
 
+#define VALUES_MAX ((size_t)4 << 20)
+
 /* ---- words ---- */
 
 bool wire_pascal(const char *snake, char *out, size_t size) {
@@ -53,9 +55,27 @@ static void set_usual_grace(const struct ff_struct *s, void *args) {
   memcpy((char *)args + f->offset, &ms, sizeof ms);
 }
 
+/* Parsing takes some 80 bytes of memory for each JSON value. Only base64 strings may make a body larger than
+ * the largest batch. Strings are counted too, because they may hold JSON that is parsed later. */
+static bool has_too_many_values(struct ff_str body) {
+  size_t count = 0;
+  if (body.len <= 2 * VALUES_MAX) return false;
+  for (const char *separator = ",[{"; *separator; separator++)
+    for (const char *at = body.ptr, *end = at + body.len;
+         count <= VALUES_MAX && (at = memchr(at, *separator, (size_t)(end - at))); at++)
+      count++;
+  return count > VALUES_MAX;
+}
+
 enum wire_fault wire_object_read(struct ff_str body, struct arena *arena,
                                  const struct json **object, struct ff_error *e) {
   struct json_error problem;
+  if (has_too_many_values(body)) {
+    (void)error_field(e, FF_CODE_invalid_input, "body",
+                      "the body has more than %zu JSON values; send bytes as a base64 string",
+                      VALUES_MAX);
+    return WIRE_SHAPE;
+  }
   if (!json_parse_nul(body, arena, object, &problem)) {
     bool twice = text_present(problem.twice);
     (void)error_field(e, FF_CODE_invalid_input, arena_text(arena, problem.twice).ptr,

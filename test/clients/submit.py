@@ -8,7 +8,7 @@ from flow_fabric_client.api.runs import get_run, submit_run
 from flow_fabric_client.models import FfSubmitArgs, PublicState, Run, SubmitResponse200, SubmitRun
 
 client = Client(base_url=sys.argv[1])
-run = submit_run.sync(client=client, body=SubmitRun(kind="echo", input_={"photo": 7}, wait="20s"))
+run = submit_run.sync(client=client, body=SubmitRun(task="echo", input_={"photo": 7}, wait="20s"))
 assert isinstance(run, Run), run
 assert run.state is PublicState.COMPLETED and run.result == {"photo": 7}, run
 again = get_run.sync(run.id, client=client)

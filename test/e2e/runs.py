@@ -84,7 +84,8 @@ def tables(document: dict[str, Any]) -> None:
             elif body:
                 rows.append(("the body", body["description"]))
             query = [p for p in route.get("parameters", []) if p["in"] == "query"]
-            rows += [(f"`?{p['name']}=`", p["schema"]["description"]) for p in query if p["name"] != "kind"]
+            query = [p for p in query if p["name"] not in ("task", "kind")]  # the page describes them once
+            rows += [(f"`?{p['name']}=`", p["schema"]["description"]) for p in query]
             print(f"| `{method.upper()} {path}` | {route['summary']} |\n|---|---|")
             print("".join(f"| {name} | {about} |\n" for name, about in rows))
 

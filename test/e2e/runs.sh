@@ -25,7 +25,7 @@ equal "$(sed 's/"id":"[0-9]*\.[0-9a-f-]*"/ID/' out)" '{ID,"state":"completed","r
 id=$(json out '["id"]')
 type_in 200 "/$id"
 equal "$(sed 's/"id":"[0-9]*\.[0-9a-f-]*"/ID/' out)" \
-  '{ID,"state":"completed","kind":"resize","input":{"photo": 7},"result":{"url": "of 7"}}'
+  '{ID,"state":"completed","task":"resize","queue":"default","kind":"resize","input":{"photo": 7},"result":{"url": "of 7"}}'
 type_in 200 '' -d '{"kind": "nobody", "key": "n/1", "wait": "100ms"}'
 has out '"state":"waiting","why":"it is next in lane default: no worker has asked for work there, or for the kind `nobody`"'
 first=$(json out '["id"]')
@@ -65,7 +65,7 @@ type_in 200 /order-7
 has out '"why":"its step `ship` asks: Ship it?"'
 type_in 200 /order-7/approve -d '{"by": "ann"}'
 type_in 409 /order-7/approve -X POST
-has out 'it asks nothing now'
+has out 'the run is not waiting for an approval'
 type_in 200 "/$order/signals/shipped?by=post" -d ' {"parcel": 42.0} '
 type_in 200 /order-7/steps
 equal "$(cat out)" '{"steps":[{"name":"charge","state":"done","result":[1.50],"tries":1},{"name":"ship","state":"done","result":"yes","signal":"ship","question":"Ship it?","by":"ann"}]}'
@@ -77,13 +77,13 @@ type_in 200 /order-7
 has out '"state":"failed"'
 has out '"reason":"no stock"'
 type_in 409 /order-7/cancel -X POST
-has out 'the run has ended'
+has out 'the run has already finished'
 type_in 400 /order-7/replay -d '{"from_step": "post", "from_key": "7"}'
 has out 'with that key'
 type_in 200 /order-7/replay -X POST
 has out '"state":"waiting"'
 type_in 409 /order-7/replay -X POST
-has out 'the run has not ended'
+has out 'the run has not finished'
 type_in 200 /order-7/cancel -d '{"reason": "a mistake"}'
 has out '"state":"cancelled","reason":"a mistake"'
 type_in 409 /order-7/signals/shipped -X POST
@@ -97,31 +97,39 @@ refuse() {
   type_in "$status" '' -d "$body"
   says "invalid_input: $3"
 }
-refuse 422 '{"kidn": "x"}' 'kidn: there is no such member; did you mean `kind`?'
-refuse 422 '{"kind": "x", "queue": "q"}' 'queue: there is no such member; did you mean `lane`?'
-refuse 422 '{"kind": "x", "input_payload": 1}' 'input_payload: there is no such member; did you mean `input`?'
+refuse 422 '{"kidn": "x"}' 'kidn: unknown field; did you mean `kind`?'
+refuse 422 '{"task": "x", "topic": "q"}' 'topic: unknown field; did you mean `queue`?'
+refuse 422 '{"task": "x", "kind": "y"}' 'kind: `y` contradicts its alias `task`, which is `x`; send only one'
+refuse 422 '{"task": "x", "lane": "a", "queue": "b"}' 'queue: `b` contradicts its alias `lane`, which is `a`; send only one'
+refuse 422 '{"kind": ""}' 'kind: must not be empty'
+refuse 422 '{"task": ""}' 'task: must not be empty'
+type_in 400 '/order-7?task=order&kind=other'
+says 'invalid_input: kind: `other` contradicts its alias `task`, which is `order`; send only one'
+curl -sS "$FF_URL/v1/search?q=order&queue=a&lane=b" >out
+says 'lane: `b` contradicts its alias; send only one'
+refuse 422 '{"kind": "x", "input_payload": 1}' 'input_payload: unknown field; did you mean `input`?'
 refuse 422 '{"kind": "x", "policy": {"max_retries": 3}}' \
-  'policy.max_retries: there is no such member; did you mean policy.retry_policy.max_retries?'
-refuse 422 '{"kind": "x", "timeout": "3s"}' 'timeout: there is no such member; did you mean `policy`?'
+  'policy.max_retries: unknown field; did you mean policy.retry_policy.max_retries?'
+refuse 422 '{"kind": "x", "timeout": "3s"}' 'timeout: unknown field; did you mean `policy`?'
 refuse 422 '{"kind": "x", "policy": {"timeout": 3}}' \
-  'policy.timeout: there is no such member; did you mean policy.timeout_policy?'
+  'policy.timeout: unknown field; did you mean policy.timeout_policy?'
 refuse 422 '{"kind": "x", "zzz": 1}' \
-  'zzz: there is no such member; there are kind, input, text, lane, key, priority, limits, share, delay, policy, wait'
-refuse 422 '{"kind": "x", "retries": 3}' 'retries: there is no such member; did you mean policy.retry_policy.max_retries?'
-refuse 422 '{"kind": "x", "key": ""}' 'key: must not be empty; without one, leave it out'
-refuse 422 '{"kind": "x", "kind": "y"}' 'kind: stands twice'
-refuse 422 '{"input": 1}' 'kind: is missing: which task, function or command works on it'
-refuse 422 '{"kind": "x", "input": 1, "text": "1"}' 'text: `input` and `text` are the same; give one of them'
-refuse 422 '{"kind": "x", "wait": 20}' 'wait: not a length of time as text, such as "20s"'
-refuse 422 '{"kind": "x", "wait": "2h"}' 'wait: `2h` is more than an hour'
-refuse 422 '{"kind": "x", "delay": "soon"}' 'delay: `soon` is no length of time, such as "20s", "5m" or "1h30m"'
-refuse 422 '{"kind": 7}' 'kind: not text: it needs quotes'
-refuse 422 '["kind"]' 'the body is no object, such as {"kind": …}'
-refuse 400 '{kind: x}' 'the body is no JSON: line 1, column 2: a string is missing'
+  'zzz: unknown field; valid fields are task, input, text, queue, key, priority, limits, share, delay, policy, wait, kind, lane'
+refuse 422 '{"kind": "x", "retries": 3}' 'retries: unknown field; did you mean policy.retry_policy.max_retries?'
+refuse 422 '{"kind": "x", "key": ""}' 'key: must not be empty; omit the field if the run has no key'
+refuse 422 '{"kind": "x", "kind": "y"}' 'kind: appears more than once'
+refuse 422 '{"input": 1}' 'task: is required'
+refuse 422 '{"kind": "x", "input": 1, "text": "1"}' 'text: send either `input` or `text`, not both'
+refuse 422 '{"kind": "x", "wait": 20}' 'wait: expected a duration string such as "20s", got 20'
+refuse 422 '{"kind": "x", "wait": "2h"}' 'wait: must be at most 1h, got `2h`'
+refuse 422 '{"kind": "x", "delay": "soon"}' 'delay: invalid duration `soon`; use a value such as "20s", "5m" or "1h30m"'
+refuse 422 '{"kind": 7}' 'kind: expected a string, got 7'
+refuse 422 '["kind"]' 'the body must be an object such as {"task": …}'
+refuse 400 '{kind: x}' 'the body is not valid JSON: line 1, column 2: a string is missing'
 type_in 400 '?wait=1s' -d '{"kind": "x"}'
-says 'invalid_input: wait: belongs into the body'
+says 'invalid_input: wait: must be sent in the body'
 type_in 422 /n%2F1/cancel -d '{"kind": "nobody"}'
-says 'invalid_input: kind: belongs into the query'
+says 'invalid_input: kind: must be sent in the query string'
 type_in 405 ''
 says '/v1/runs takes POST, not GET: curl -d sends one'
 curl -sSi "$FF_URL/v1/runs" >out
@@ -131,14 +139,23 @@ says '/v1/ops/submit takes POST, not GET: curl -d sends one'
 curl -sS "$FF_URL/v1/submit" >out
 says '/v1/submit takes POST, not GET: curl -d sends one'
 type_in 404 /nobody-knows
-says 'run not found: none has the id or the key `nobody-knows`'
+says 'run not found: no run has the ID or key `nobody-knows`'
 type_in 404 /order-7/signal/x -d 1
 has out 'no such route'
 
 type_in 403 '' -H 'Origin: http://page.example' -d '{"kind": "x"}'
-python3 -c 'print("{\"kind\": \"x\", \"input\": \"%s\"}" % ("a" * 1048576))' >large
-type_in 413 '' -d @large
-has out '"limit_bytes":1048576'
+type_in 413 '' -H 'Content-Length: 67108865' -d '{}'
+has out '"limit_bytes":67108864'
+
+# ---- task and queue are the same as kind and lane ----
+type_in 200 '' -d '{"task": "report", "queue": "slow", "key": "r"}'
+report=$(json out '["id"]')
+type_in 200 '' -d '{"kind": "report", "task": "report", "lane": "slow", "queue": null, "key": "r"}'
+equal "$(json out '["id"]')" "$report"
+type_in 200 '/r?task=report'
+has out '"task":"report","queue":"slow","kind":"report"'
+type_in 404 '/r/steps?task=other'
+type_in 200 '/r/cancel?task=report&kind=report' -X POST
 
 # ---- a key names one run of its kind, whatever its lane; every verb takes it ----
 type_in 200 '' -d '{"kind": "invoice", "key": "7", "lane": "a"}'
@@ -151,7 +168,7 @@ type_in 200 '' -d '{"kind": "notify", "key": "7"}' # whose lane shares a partiti
 notify=$(json out '["id"]')
 [ "$notify" != "$invoice" ] || fail 'two kinds share a run'
 type_in 400 /7
-says 'invalid_input: several runs have this key: say which one with ?kind='
+says 'invalid_input: several runs have this key; select one with ?task=NAME'
 type_in 200 '/7?kind=notify'
 equal "$(json out '["id"]')" "$notify"
 expect 2 get 7
@@ -207,7 +224,7 @@ type_in 200 '' -H "$(as submit)" -d '{"kind": "x", "key": "k", "input": 1}'
 type_in 200 '' -H "$(as submit)" -d '{"kind": "x", "key": "k", "input": 1}'
 equal "$(sed 's/"id":"[0-9]*\.[0-9a-f-]*"/ID/' out)" '{ID,"state":"waiting"}'
 type_in 403 '' -H "$(as submit)" -d '{"kind": "x", "wait": "1s"}'
-has out 'needs the scope read'
+has out 'requires a token with the scope read'
 type_in 403 /k -H "$(as submit)"
 type_in 200 /k -H "$(as read)"
 type_in 403 '' -H "$(as read)" -d '{"kind": "x"}'

@@ -127,8 +127,10 @@ pid=$!
 ids="$ids $pid"
 expect 0 submit 700000 --lane much --wait
 equal "$(wc -c <out | tr -d ' ')" 700000 'octets of a result'
-expect 6 submit 1000000 --lane much --wait
-has err 'its result is too large: the server takes requests of at most 1048576 bytes'
+expect 0 submit 2000000 --lane much --wait
+equal "$(wc -c <out | tr -d ' ')" 2000000 'bytes of a result above the limit of other requests'
+expect 6 submit 16777217 --lane much --wait
+has err ' bytes'
 expect 0 list --lane much --state failed -o json
 equal "$(json out '[0]["total_attempt_count"]')" 1
 

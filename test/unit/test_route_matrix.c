@@ -16,6 +16,8 @@
 #include "test/lib/server_world.h"
 #include "wire/openapi.h"
 
+#define BODY_SENT_MAX ((size_t)8 << 20) /* e2e/large_values.sh sends a body at the largest limit */
+
 enum shown { TOKEN_NONE, TOKEN_WRONG, TOKEN_OTHER_SCOPE, TOKEN_RIGHT, TOKENS };
 enum type { TYPE_JSON, TYPE_NONE, TYPE_OTHER, TYPES };
 
@@ -84,6 +86,7 @@ static void try(const struct question *q, const char *line, char *body) {
                                       "Content-Type: text/plain\r\n"};
   char headers[300];
   size_t limit = route_limit_bytes(q->route->limit);
+  size_t sent = limit < BODY_SENT_MAX ? limit : BODY_SENT_MAX;
   int wanted = expected(q);
   bool in_body = q->token == TOKEN_NONE && takes_waitpoint_token(q->route);
   bool is_read = !wanted || (wanted == 401 && in_body);
@@ -93,9 +96,9 @@ static void try(const struct question *q, const char *line, char *body) {
                             token_for(q));
   if (!is_read)
     snprintf(headers + len, sizeof headers - len, "Content-Length: %zu\r\n", limit + q->above);
-  body[limit] = '\0';
+  body[sent] = '\0';
   int got = ask(line, headers, is_read ? body : NULL);
-  body[limit] = ' ';
+  body[sent] = ' ';
   if (wanted ? got != wanted : !is_fair(q->route, got))
     fail_msg("%s\n%sbody %s the limit of %zu\n-> wanted %d, got %d:\n%s", line, headers,
              q->above ? "above" : "at", limit, wanted, got, reply.text);
@@ -121,7 +124,7 @@ static void try_all(const struct route *r, char *body) {
 
 /* `{}` and blanks. */
 static char *body_new(void) {
-  size_t size = route_limit_bytes(ROUTE_LIMIT_X) + 1;
+  size_t size = BODY_SENT_MAX + 1;
   char *body = heap_alloc(size);
   memset(body, ' ', size);
   memcpy(body, "{}", 2);
@@ -138,15 +141,11 @@ static void every_named_route(void **state) {
     const struct route *r = &routes[i];
     bool second = i && strcmp(r->path, r[-1].path) == 0 && strcmp(r->method, r[-1].method) == 0;
     assert_non_null(strstr("GET POST PUT PATCH DELETE", r->method));
+    enum route_limit generic = route_limit_of_operation(ff_operation_find(ff_text(r->op)));
+    assert_int_equal(r->limit == ROUTE_LIMIT_V, generic == ROUTE_LIMIT_V);
     if (!second) try_all(r, body);
   }
   free(body);
-}
-
-static bool takes_list(const struct ff_operation *op) {
-  for (uint32_t i = 0; i < op->args->field_count; i++)
-    if (op->args->fields[i].type == FF_FIELD_LIST) return true;
-  return false;
 }
 
 /* U-2, U-78 */
@@ -160,7 +159,7 @@ static void every_operation(void **state) {
     snprintf(path, sizeof path, "/v1/ops/%s", op->name);
     try_all(&(struct route){.method = "POST",
                             .path = path,
-                            .limit = takes_list(op) ? ROUTE_LIMIT_X : ROUTE_LIMIT_L,
+                            .limit = route_limit_of_operation(op),
                             .op = op->name,
                             .body = "",
                             .replies = "* 200 -"},

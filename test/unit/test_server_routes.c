@@ -212,8 +212,8 @@ static void suspending_routes(void **state) {
              "\r\n\r\n{\"slots\":[{\"outcome\":\"accepted\"");
   assert_non_null(strstr(reply.body, "{\"error\":{\"code\":\"invalid_input\""));
   assert_ask("GET " AT "/state", "", NULL, 200, "\"waiting\"");
-  assert_ask("POST /v1/signals/batch", JSON "Content-Length: 8388609\r\n", NULL, 413,
-             "\"limit_bytes\":8388608");
+  assert_ask("POST /v1/signals/batch", JSON "Content-Length: 67108865\r\n", NULL, 413,
+             "\"limit_bytes\":67108864");
 }
 
 /* Attempts by their handle, by their fence, and by the handle of another execution. */

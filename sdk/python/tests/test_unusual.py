@@ -204,5 +204,5 @@ def test_slips_say_what_to_write(app: App) -> None:
         app.worker(lanes="mail")
     with pytest.raises(RunFailed, match="-1 is no number of retries"):
         app.task(name="early")(lambda task: task.options(retries=-1).step("s", int)).run()
-    with pytest.raises(FlowFabricError, match=r"up to 1048576 bytes.*pass its name"):
-        app.task(name="large")(lambda task, text: None).submit("x" * 2_000_000)
+    with pytest.raises(FlowFabricError, match=r"up to 67108864 bytes.*pass its name"):
+        app.task(name="large")(lambda task, text: None).submit("x" * 51_000_000)
