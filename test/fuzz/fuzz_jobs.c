@@ -80,7 +80,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
   file.known_path = cli_copy(path, sizeof(path) - 1);
   file.data = cli_copy(text.ptr, size);
   run_file_lanes(&file, "run", NULL);
-  (void)take_lines(&file);
+  (void)take_lines(&file, NULL);
   for (size_t i = 0; i < file.job_count; i++) check_job(&file, &file.jobs[i]);
   run_file_fini(&file);
   return 0;

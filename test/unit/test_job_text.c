@@ -15,6 +15,7 @@
 #include <string.h>
 
 #include "cli/json.c"
+#include "cli/run/bashism.c"
 #include "cli/run/shell.c"
 #include "cli/text.c"
 #include "cli/text_file.c"

@@ -182,7 +182,7 @@ static bool take_member(struct run_reader *r, struct flow_step *step, const stru
   if (is_named(m, "retries")) return run_take_integer(r, m, RUN_RETRIES_MAX, &step->job.retries);
   if (is_named(m, "timeout")) return run_take_timeout(r, &step->job, m);
   if (is_named(m, "priority")) return run_take_integer(r, m, 9000, &step->job.priority);
-  if (is_named(m, "lane")) return run_take_lane(r, &step->job, m);
+  if (is_named(m, "queue") || is_named(m, "lane")) return run_take_lane(r, &step->job, m);
   if (is_named(m, "capabilities")) return run_take_capabilities(r, &step->job, m);
   if (is_named(m, "limits")) return run_take_limits(r, &step->job, m);
   if (is_named(m, "share")) return run_take_share(r, &step->job, m);
@@ -283,8 +283,8 @@ static bool is_json(const char *name) {
   return len > 5 && strcmp(name + len - 5, ".json") == 0;
 }
 
-int flow_file_load(struct cli *cli, const char *name, const char *key, struct run_file *file,
-                   struct flow_plan *plan) {
+int flow_file_load(struct cli *cli, const char *name, const char *key, struct interpreter *shell,
+                   struct run_file *file, struct flow_plan *plan) {
   *file = (struct run_file){.name = name};
   int code = run_file_resolve(cli, name, &file->path);
   if (code != CLI_OK) return code;
@@ -296,7 +296,7 @@ int flow_file_load(struct cli *cli, const char *name, const char *key, struct ru
   file->hash = run_hash(file->data, file->size);
   const char *problem = cli_text_decode(&file->data, &file->size);
   if (problem) return cli_error(CLI_USAGE, "config: cannot read %s: %s", name, problem);
-  struct run_reader reader = {.file = file, .text = file->data, .len = file->size};
+  struct run_reader reader = {.file = file, .text = file->data, .len = file->size, .shell = shell};
   flow_file_read(&reader, is_json(name), plan);
   return run_reader_end(&reader);
 }

@@ -22,6 +22,7 @@ static const struct cli_option options[] = {
     [RUN_CAPABILITY] = {"capability", 'c', "NAMES",
                         "run: what this run can do, for steps with capabilities"},
     [RUN_CONSOLE] = {"console", 0, NULL, "run: pages for a browser while it runs"},
+    [RUN_SHELL] = {"shell", 0, "SHELL", "run: run commands with this shell (default: /bin/sh)"},
     [ALL] = {"all", 'a', NULL, "every one, not only the first 50"},
     [LIMIT] = {"limit", 'n', "N", "at most so many (default 50)"},
     [POLICY] = {"policy", 'p', "POLICY", "cancel_all (default), cancel_pending or flow_only"},

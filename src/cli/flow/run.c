@@ -32,7 +32,7 @@ static int check_capabilities(const struct run *run, const struct flow_plan *pla
 
 int cli_flow_run(struct run *run, const char *file, bool dry_run) {
   struct flow_plan plan;
-  int code = flow_file_load(run->cli, file, run->flow_key, &run->file, &plan);
+  int code = flow_file_load(run->cli, file, run->flow_key, &run->shell, &run->file, &plan);
   if (code != CLI_OK) return code;
   if (dry_run) return cli_flow_show_plan(run->cli, &plan);
   code = check_capabilities(run, &plan);
@@ -51,7 +51,7 @@ static int show_file(struct cli *cli, const char *name, const char *key, bool wa
   struct run_file file;
   struct flow_plan plan;
   char id[37];
-  int code = flow_file_load(cli, name, key, &file, &plan);
+  int code = flow_file_load(cli, name, key, NULL, &file, &plan);
   if (code == CLI_OK) {
     flow_file_id(&file, key, id);
     bool unnamed = !cli->url;

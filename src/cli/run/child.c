@@ -85,7 +85,9 @@ static int script_file(struct ff_bytes command) {
 static int start_shell(struct command *c, struct cli_arena *arena, struct ff_bytes command,
                        char **environment, int out, int err) {
   static char name[] = "sh", script_path[] = "/dev/fd/3", option[] = "-c", ends_options[] = "--";
-  char *argv[] = {name, script_path, NULL, NULL, NULL};
+  struct interpreter *interpreter = &c->attempt->run->shell;
+  /* Under the name "sh", bash would switch to POSIX mode. */
+  char *argv[] = {interpreter->chosen ? interpreter->path : name, script_path, NULL, NULL, NULL};
   int script = -1;
   if (command.len <= ARGUMENT_MAX) {
     char *text = cli_arena_alloc(arena, command.len + 1);
@@ -99,7 +101,8 @@ static int start_shell(struct command *c, struct cli_arena *arena, struct ff_byt
     if (script < 0) return errno;
   }
   bool again = ff_job_task(c->attempt->job)->attempt_index > 0;
-  struct child_program shell = {"/bin/sh", argv, environment, {-1, out, err, script}, again};
+  struct child_program shell = {
+      interpreter->path, argv, environment, {-1, out, err, script}, again};
   int failed = child_start(&c->child, &c->attempt->run->guard, &shell);
   child_close(&script);
   return failed;

@@ -8,6 +8,7 @@
 
 #include "cli/args.h"
 #include "cli/out.h"
+#include "interpreter.h"
 #include "place.h"
 #include "shell.h"
 #include "cli/text_file.h"
@@ -41,19 +42,33 @@ static void place(const struct run_reader *line, size_t offset, uint32_t *number
   *column = offset - start + 1;
 }
 
-bool run_wrong(struct run_reader *line, size_t offset, const char *format, ...) {
+CLI_PRINTF(4, 0)
+static void report(const struct run_reader *line, const char *label, size_t offset,
+                   const char *format, va_list values) {
   uint32_t number;
   size_t column;
-  if (++line->errors > ERRORS_SHOWN || line->silent) return false;
+  if (line->silent) return;
   place(line, offset, &number, &column);
-  va_list values;
-  va_start(values, format);
   char *text = cli_formatted(format, values), *name = cli_clean_copy(line->file->name);
-  va_end(values);
-  fprintf(stderr, "ff: invalid_input: %s:%" PRIu32 ":%zu: %s\n", name, number, column, text);
+  fprintf(stderr, "ff: %s: %s:%" PRIu32 ":%zu: %s\n", label, name, number, column, text);
   free(text);
   free(name);
+}
+
+bool run_wrong(struct run_reader *line, size_t offset, const char *format, ...) {
+  va_list values;
+  va_start(values, format);
+  if (++line->errors <= ERRORS_SHOWN) report(line, "invalid_input", offset, format, values);
+  va_end(values);
   return false;
+}
+
+bool run_warn(struct run_reader *line, size_t offset, const char *format, ...) {
+  va_list values;
+  va_start(values, format);
+  report(line, "warning", offset, format, values);
+  va_end(values);
+  return true;
 }
 
 bool run_wrong_type(struct run_reader *line, const struct cli_json *member, const char *expected) {
@@ -66,8 +81,9 @@ bool run_wrong_type(struct run_reader *line, const struct cli_json *member, cons
 
 bool run_check_shell(struct run_reader *reader, const struct cli_json *member) {
   struct shell_problem problem;
-  return shell_text(member->text.ptr, member->text.len, &problem) ||
-         run_wrong(reader, member->offset, "a shell cannot read the command: %s", problem.what);
+  if (!shell_text(member->text.ptr, member->text.len, &problem))
+    return run_wrong(reader, member->offset, "a shell cannot read the command: %s", problem.what);
+  return !reader->shell || interpreter_check(reader->shell, reader, member->text, member->offset);
 }
 
 static bool take_command(struct run_reader *line, struct run_job *job,
@@ -217,15 +233,16 @@ bool run_take_share(struct run_reader *line, struct run_job *job, const struct c
 
 static bool take_member(struct run_reader *line, struct run_job *job,
                         const struct cli_json *member) {
-  static const char *const names[] = {"command", "lane",         "priority", "retries",
-                                      "timeout", "capabilities", "limits",   "share"};
+  static const char *const names[] = {"command",      "queue",  "priority", "retries", "timeout",
+                                      "capabilities", "limits", "share",    "lane"};
   size_t which = 0;
   while (which < CLI_COUNT(names) && (strlen(names[which]) != member->key.len ||
                                       memcmp(names[which], member->key.ptr, member->key.len) != 0))
     which++;
   switch (which) {
   case 0: return take_command(line, job, member);
-  case 1: return run_take_lane(line, job, member);
+  case 1:
+  case 8: return run_take_lane(line, job, member);
   case 2: return run_take_integer(line, member, 9000, &job->priority);
   case 3: return run_take_integer(line, member, RUN_RETRIES_MAX, &job->retries);
   case 4: return run_take_timeout(line, job, member);
@@ -283,7 +300,8 @@ static bool take_shell(struct run_reader *line, struct run_job *job, size_t star
   line->len = len ? start + len : one;
   if (len && line->text[line->len - 1] == '\n') line->len--;
   job->command = (struct ff_str){line->text + start, line->len - start};
-  return len && check_text(line);
+  return len && check_text(line) &&
+         (!line->shell || interpreter_check(line->shell, line, job->command, start));
 }
 
 /* One command; line->len becomes the length of its lines. False: nobody can tell where it ends. */
@@ -307,8 +325,8 @@ int run_reader_end(const struct run_reader *line) {
   return CLI_OK;
 }
 
-static int take_lines(struct run_file *file) {
-  struct run_reader line = {.file = file, .number = 1};
+static int take_lines(struct run_file *file, struct interpreter *shell) {
+  struct run_reader line = {.file = file, .number = 1, .shell = shell};
   const char *problem = cli_text_decode(&file->data, &file->size);
   if (problem) return cli_error(CLI_USAGE, "config: cannot read %s: %s", file->name, problem);
   const char *at = file->data, *end = file->data + file->size;
@@ -359,7 +377,8 @@ int cli_run_lane(struct cli *cli, const char *name, char *out, size_t out_size) 
   return CLI_OK;
 }
 
-int run_file_load(struct cli *cli, const char *name, struct run_file *file) {
+int run_file_load(struct cli *cli, const char *name, struct interpreter *shell,
+                  struct run_file *file) {
   *file = (struct run_file){.name = name};
   int code = run_file_resolve(cli, name, &file->path);
   if (code != CLI_OK) return code;
@@ -368,7 +387,7 @@ int run_file_load(struct cli *cli, const char *name, struct run_file *file) {
                      errno == EFBIG ? "it is larger than 1 GiB" : strerror(errno));
   file->known_path = run_place_find(cli, file->path, "run", NULL);
   run_file_lanes(file, "run", NULL);
-  return take_lines(file);
+  return take_lines(file, shell);
 }
 
 void run_file_fini(struct run_file *file) {

@@ -16,6 +16,7 @@ enum {
 };
 
 struct flow_step;
+struct interpreter;
 
 /* One command of the file, or one step of a flow. */
 struct run_job {
@@ -57,9 +58,12 @@ struct run_reader {
   uint32_t number; /* of the first line of text; 0: text is the whole file */
   size_t errors;   /* of the whole file */
   bool silent;
+  struct interpreter *shell; /* that will run the commands; NULL: they are not checked against one */
 };
 /* Always false. */
 bool run_wrong(struct run_reader *reader, size_t offset, const char *format, ...) CLI_PRINTF(3, 4);
+/* Reports the same way without counting an error. Always true. */
+bool run_warn(struct run_reader *reader, size_t offset, const char *format, ...) CLI_PRINTF(3, 4);
 bool run_wrong_type(struct run_reader *reader, const struct cli_json *member, const char *expected);
 bool run_take_lane(struct run_reader *reader, struct run_job *job, const struct cli_json *member);
 bool run_take_integer(struct run_reader *reader, const struct cli_json *member, int64_t high,
@@ -85,7 +89,8 @@ void run_lane_of(const char *kind, const char *known_path, const char *key, char
 void run_file_add(struct run_file *file, const struct run_job *job);
 
 /* Reads and checks the whole file. CLI_OK, or the exit code after every error was printed (at most 20). */
-int run_file_load(struct cli *cli, const char *name, struct run_file *file);
+int run_file_load(struct cli *cli, const char *name, struct interpreter *shell,
+                  struct run_file *file);
 void run_file_fini(struct run_file *file);
 
 /* FNV-1a, 64 bit. */

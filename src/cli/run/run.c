@@ -27,6 +27,7 @@ static const struct cli_option options[] = {
     [RUN_CAPABILITY] = {"capability", 'c', "NAMES",
                     "what this run can do, for lines with \"capabilities\""},
     [RUN_CONSOLE] = {"console", 0, NULL, "pages for a browser while it runs; prints their address"},
+    [RUN_SHELL] = {"shell", 0, "SHELL", "run commands with this shell (default: /bin/sh)"},
     [CHECK] = {"check", 0, NULL, "only check the job file"},
     {NULL, 0, NULL, NULL},
 };
@@ -153,6 +154,7 @@ int run_take_option(struct run *run, enum run_option option, const char *value) 
     return CLI_OK;
   case RUN_RETRY_FAILED: run->retry_failed = true; return CLI_OK;
   case RUN_CONSOLE: run->console = true; return CLI_OK;
+  case RUN_SHELL: return interpreter_choose(run->cli, &run->shell, value);
   case RUN_CAPABILITY: return add_capabilities(run, value);
   default: return CLI_OK;
   }
@@ -384,8 +386,11 @@ int run_start(struct run *run) {
 }
 
 struct run run_new(struct cli *cli) {
-  struct run run = {
-      .cli = cli, .lease_ms = LEASE_DEFAULT_MS, .retries = RUN_RETRIES, .runner = {.end_fd = -1}};
+  struct run run = {.cli = cli,
+                    .lease_ms = LEASE_DEFAULT_MS,
+                    .retries = RUN_RETRIES,
+                    .shell = {.path = INTERPRETER_DEFAULT},
+                    .runner = {.end_fd = -1}};
   long processors = sysconf(_SC_NPROCESSORS_ONLN);
   run.worker_count = processors < 1                 ? 1
                      : processors > RUN_WORKERS_MAX ? RUN_WORKERS_MAX
@@ -394,7 +399,7 @@ struct run run_new(struct cli *cli) {
 }
 
 static int run_job_file(struct run *run, const char *name, bool check_only) {
-  int code = run_file_load(run->cli, name, &run->file);
+  int code = run_file_load(run->cli, name, &run->shell, &run->file);
   if (code != CLI_OK && access(name, F_OK) != 0)
     fputs("    hint: it has a shell command on each line: echo 'echo hello' > jobs.txt\n", stderr);
   if (code != CLI_OK || !check_only) return code == CLI_OK ? run_start(run) : code;

@@ -12,6 +12,7 @@
 #include "runner.h"
 #include "cli/out.h"
 #include "file.h"
+#include "interpreter.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
@@ -72,6 +73,7 @@ struct run {
   int32_t retries;
   bool retry_failed;
   bool console;
+  struct interpreter shell;
   struct ff_str *capabilities;
   size_t capability_count;
   char instance[200];
@@ -98,6 +100,7 @@ enum run_option {
   RUN_RETRIES_OPTION,
   RUN_CAPABILITY,
   RUN_CONSOLE,
+  RUN_SHELL,
   RUN_OPTION_COUNT
 };
 /* A run before its options. */

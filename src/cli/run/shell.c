@@ -10,6 +10,7 @@
 #include <string.h>
 
 enum { NESTED_MAX = 200, DOCUMENTS_MAX = 16 };
+#define NO_PROGRAM ((struct shell_span){0, 0})
 
 /* A here-document whose text begins behind the next line end. */
 struct document {
@@ -26,6 +27,7 @@ struct shell {
   struct document documents[DOCUMENTS_MAX];
   size_t document_count;
   struct shell_problem *problem;
+  struct bashisms *found; /* NULL: not wanted */
 };
 
 /* What ends a list of commands. */
@@ -91,6 +93,17 @@ static bool single_quotes(struct shell *r, bool escapes) {
   return true;
 }
 
+static void find_bashisms(const char *text, size_t from, size_t to, struct bashisms *found) {
+  struct shell_problem ignored;
+  struct shell r = {
+      .text = text, .len = to, .at = from, .lenient = true, .problem = &ignored, .found = found};
+  (void)list(&r, END_TEXT, from, "");
+}
+
+static struct shell_span since(const struct shell *r, size_t begin) {
+  return (struct shell_span){begin, r->at - begin};
+}
+
 static bool backquotes(struct shell *r) {
   size_t begin = r->at++;
   while (r->at < r->len && r->text[r->at] != '`') {
@@ -98,6 +111,9 @@ static bool backquotes(struct shell *r) {
     else r->at++;
   }
   if (r->at >= r->len) return wrong(r, begin, true, "the backquote ` is not closed");
+  /* With backslashes, the command inside differs from its text. */
+  if (r->found && !memchr(r->text + begin, '\\', r->at - begin))
+    find_bashisms(r->text, begin + 1, r->at, r->found);
   r->at++;
   return true;
 }
@@ -146,6 +162,7 @@ static bool parameter(struct shell *r, bool in_quotes) {
     if (!piece(r, in_quotes && !pattern)) return false;
   if (r->at >= r->len) return wrong(r, begin, true, "${ is not closed");
   r->at++;
+  if (r->found) bashism_check_parameter(r->found, r->text, since(r, begin));
   return true;
 }
 
@@ -169,6 +186,8 @@ static bool parentheses(struct shell *r, size_t begin, const char *opener) {
   if (is(r, "((")) {
     r->at += 2;
     if (!arithmetic(r, &closed)) return false;
+    if (closed && r->found && strcmp(opener, "(") == 0)
+      bashism_check_arithmetic(r->found, r->text, since(r, begin));
     if (closed) return true;
     r->at = begin + (r->text[begin] == '$');
   }
@@ -185,7 +204,12 @@ static bool expansion(struct shell *r, bool in_quotes) {
   if (next == '{') good = parameter(r, in_quotes);
   else r->at++;
   if (next == '(') good = parentheses(r, begin, "$(");
-  if (next == '\'' && !in_quotes) good = single_quotes(r, true);
+  if (next == '\'' && !in_quotes) {
+    good = single_quotes(r, true);
+    /* Without an escape, the dollar sign is more likely meant literally. */
+    if (good && memchr(r->text + begin, '\\', r->at - begin))
+      bashism_note(r->found, BASHISM_ESCAPES, begin, r->at - begin);
+  }
   r->depth--;
   return good;
 }
@@ -194,15 +218,25 @@ static bool at_any(const struct shell *r, const char *of) {
   return r->at < r->len && r->text[r->at] && strchr(of, r->text[r->at]);
 }
 
-/* Up to a blank or an operator. *plain: nothing of it is quoted. */
-static bool word(struct shell *r, bool *plain) {
+/* Up to a blank or an operator. *plain: nothing of it is quoted. `program`: what the word is an argument of. */
+static bool argument(struct shell *r, bool *plain, struct shell_span program) {
+  size_t brace = SIZE_MAX; /* the innermost one that is open */
+  bool comma = false;
   *plain = true;
   for (skip_plain(r); r->at < r->len && !at_any(r, " \t\n;&|()<>"); skip_plain(r)) {
+    char c = r->text[r->at];
     if (at_any(r, "\\'\"`$")) *plain = false;
+    if (c == '{') brace = r->at;
+    if (c == '{' || c == ',') comma = c == ',';
     if (!piece(r, false)) return false;
+    if (c != '}' || brace == SIZE_MAX) continue;
+    if (r->found) bashism_check_braces(r->found, r->text, since(r, brace), comma, program);
+    brace = SIZE_MAX;
   }
   return true;
 }
+
+static bool word(struct shell *r, bool *plain) { return argument(r, plain, NO_PROGRAM); }
 
 /* ---- between words ---- */
 
@@ -318,6 +352,7 @@ static bool items(struct shell *r, size_t begin) {
 
 /* `[[ … ]]` of bash: its operators are none of ours. */
 static bool condition(struct shell *r, size_t begin) {
+  bashism_note(r->found, BASHISM_CONDITION, begin, 2);
   while (r->at < r->len && !is(r, " ]]"))
     if (!piece(r, false)) return false;
   if (r->at >= r->len) return wrong(r, begin, true, "\"[[\" has no \"]]\"");
@@ -347,6 +382,7 @@ struct state {
   bool target;        /* the next word belongs to a redirection */
   const char *wanted; /* what a command must follow: the list cannot end here; NULL: nothing */
   bool over;
+  struct shell_span program; /* of the current simple command */
 };
 
 static const struct {
@@ -415,7 +451,10 @@ static bool separator(struct shell *r, struct state *s) {
     s->over = true;
     return s->end == END_ITEM || wrong(r, begin, false, "\";;\" outside of \"case\"");
   }
-  if (c == '&' && next == '>') return r->at++, redirection(r, &s->target);
+  if (c == '&' && next == '>') {
+    bashism_note(r->found, BASHISM_REDIRECT, begin, is(r, "&>>") ? 3 : 2);
+    return r->at++, redirection(r, &s->target);
+  }
   bool pair = (c != ';' && next == c) || (c == '|' && next == '&');
   s->wanted = c == '|' ? (pair ? "||" : "|") : pair ? "&&" : NULL;
   r->at += pair ? 2 : 1;
@@ -426,6 +465,7 @@ static bool token(struct shell *r, struct state *s) {
   size_t begin = r->at;
   bool plain, head = false;
   char c = r->text[r->at];
+  if (s->first) s->program = NO_PROGRAM;
   if (c == ';' || c == '&' || c == '|') return separator(r, s);
   if (c == '<' || c == '>') return redirection(r, &s->target);
   if (c == ')') {
@@ -443,8 +483,9 @@ static bool token(struct shell *r, struct state *s) {
     s->wanted = head ? "()" : NULL;
     return true;
   }
-  if (!word(r, &plain)) return false;
+  if (!argument(r, &plain, s->target ? NO_PROGRAM : s->program)) return false;
   if (s->target) return s->target = false, true;
+  if (r->found) bashism_check_word(r->found, r->text, since(r, begin), &s->program);
   if (s->first && plain) return first_word(r, s, begin);
   s->first = false;
   s->wanted = NULL;
@@ -495,4 +536,9 @@ size_t shell_command(const char *text, size_t len, struct shell_problem *problem
 bool shell_text(const char *text, size_t len, struct shell_problem *problem) {
   struct shell r = {.text = text, .len = len, .lenient = true, .problem = problem};
   return list(&r, END_TEXT, 0, "");
+}
+
+void shell_find_bashisms(const char *text, size_t len, struct bashisms *found) {
+  *found = (struct bashisms){0};
+  find_bashisms(text, 0, len, found);
 }

@@ -7,6 +7,8 @@
 #ifndef CLI_RUN_SHELL_H
 #define CLI_RUN_SHELL_H
 
+#include "bashism.h"
+
 #include <stdbool.h>
 #include <stddef.h>
 
@@ -22,5 +24,7 @@ size_t shell_command(const char *text, size_t len, struct shell_problem *problem
 /* Whether `text` is whole, however many commands it has. What its end closes (a here-document, a last backslash) is
  * fine, as it is for `sh -c`. */
 bool shell_text(const char *text, size_t len, struct shell_problem *problem);
+/* Finds the bash syntax in `text`, up to the first problem that shell_text would report. */
+void shell_find_bashisms(const char *text, size_t len, struct bashisms *found);
 
 #endif

@@ -172,20 +172,23 @@ static void show_again(const struct run *run) {
   const char *name = cli_quoted(run->file.name, name_word, sizeof(name_word));
   const char *url = own ? "" : cli_quoted(shown_url, url_word, sizeof(url_word));
   const char *value = run->flow_key ? cli_quoted(run->flow_key, key_word, sizeof(key_word)) : "";
+  char shell[WORD_MAX] = " --shell ";
+  if (!run->shell.chosen) shell[0] = '\0';
+  else cli_quoted(run->shell.chosen, shell + strlen(shell), sizeof(shell) - strlen(shell));
   if (run->plan) {
     printf("all of it: ff flow show %s%s%s%s%s\n", name, key, value, option, url);
     if (is_sealed(run)) {
       printf("the flow was cancelled and never goes on; another of the same file: "
-             "ff flow run %s --key TEXT%s%s\n",
-             name, option, url);
+             "ff flow run %s --key TEXT%s%s%s\n",
+             name, shell, option, url);
       return;
     }
-    printf("run them again: ff flow run %s --retry-failed%s%s%s%s\n", name, key, value, option,
-           url);
+    printf("run them again: ff flow run %s --retry-failed%s%s%s%s%s\n", name, key, value, shell,
+           option, url);
     return;
   }
   printf("more of them: ff list --run %s --state failed%s%s\n", name, option, url);
-  printf("run them again: ff run %s --retry-failed%s%s\n", name, option, url);
+  printf("run them again: ff run %s --retry-failed%s%s%s\n", name, shell, option, url);
 }
 
 static void show_failures(struct run *run, const struct run_counts *c) {

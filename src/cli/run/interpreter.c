@@ -1,0 +1,101 @@
+/*
+ * Finds the shell and asks it which bash features it has: see interpreter.h.
+ *
+ * The shell is probed, because its name proves nothing: /bin/sh may be bash, BusyBox or a dash with some of the
+ * features. Each probe runs at most once, and only if a command uses the feature.
+ */
+#include "interpreter.h"
+
+#include "cli/child/child.h"
+#include "cli/out.h"
+#include "file.h"
+#include "shell.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+static bool is_executable(const char *path) {
+  struct stat about;
+  return stat(path, &about) == 0 && S_ISREG(about.st_mode) && access(path, X_OK) == 0;
+}
+
+static bool find_program(const char *name, char path[PATH_MAX]) {
+  const char *folders = getenv("PATH");
+  if (strchr(name, '/'))
+    return snprintf(path, PATH_MAX, "%s", name) < PATH_MAX && is_executable(path);
+  for (const char *at = folders ? folders : "/usr/bin:/bin"; *at;) {
+    size_t len = strcspn(at, ":");
+    if (len && snprintf(path, PATH_MAX, "%.*s/%s", (int)len, at, name) < PATH_MAX &&
+        is_executable(path))
+      return true;
+    at += len + (at[len] == ':');
+  }
+  return false;
+}
+
+int interpreter_choose(const struct cli *cli, struct interpreter *shell, const char *name) {
+  shell->chosen = name;
+  if (find_program(name, shell->path)) return CLI_OK;
+  return cli_usage(cli, "--shell expects the name or path of an installed shell, got '%s'", name);
+}
+
+static int64_t never_wake(void *user) {
+  (void)user;
+  return INT64_MAX;
+}
+
+static bool script_succeeds(char *shell_path, const char *script) {
+  static char option[] = "-c";
+  char quiet[200];
+  snprintf(quiet, sizeof quiet, "exec >/dev/null 2>&1\n%s", script);
+  char *const argv[] = {shell_path, option, quiet, NULL};
+  struct child_program program = {shell_path, argv, environ, {-1, -1, -1, -1}, false};
+  struct child_care care = {.wake = {-1, -1}, .look = never_wake};
+  struct child child;
+  return child_start(&child, NULL, &program) == 0 && child_watch(&child, &care) == 0;
+}
+
+static bool has_feature(struct interpreter *shell, enum bashism which) {
+  if (shell->features[which] == FEATURE_UNKNOWN)
+    shell->features[which] = script_succeeds(shell->path, bashism_rules[which].probe)
+                                 ? FEATURE_PRESENT
+                                 : FEATURE_MISSING;
+  return shell->features[which] == FEATURE_PRESENT;
+}
+
+/* JSON and YAML shift a command's text, so find the same occurrence of the construct's first two bytes. */
+static size_t offset_in_source(const struct run_reader *reader, size_t offset,
+                               struct ff_str command, struct shell_span construct) {
+  const char *start = command.ptr + construct.at;
+  size_t earlier = 0;
+  for (const char *at = command.ptr; at < start; at++) earlier += memcmp(at, start, 2) == 0;
+  for (size_t at = offset; at + 2 <= reader->len; at++)
+    if (memcmp(reader->text + at, start, 2) == 0 && earlier-- == 0) return at;
+  return offset;
+}
+
+bool interpreter_check(struct interpreter *shell, struct run_reader *reader, struct ff_str command,
+                       size_t offset) {
+  struct bashisms found;
+  size_t errors = reader->errors;
+  shell_find_bashisms(command.ptr, command.len, &found);
+  for (enum bashism which = 0; which < BASHISM_COUNT; which++) {
+    const struct bashism_rule *rule = &bashism_rules[which];
+    struct shell_span span = found.first[which];
+    char shown[48];
+    if (!span.len || shell->warned[which] || has_feature(shell, which)) continue;
+    /* A command that tests for bash already handles other shells. */
+    if (memmem(command.ptr, command.len, "BASH_VERSION", strlen("BASH_VERSION"))) break;
+    /* Naming the shell overrides the check, for the rare command that means what it says. */
+    shell->warned[which] = !rule->certain || shell->chosen;
+    (shell->warned[which] ? run_warn : run_wrong)(
+        reader, offset_in_source(reader, offset, command, span),
+        "\"%s\" needs bash, and %s would %s; %s, or %s",
+        cli_line((struct ff_str){command.ptr + span.at, span.len}, shown, sizeof shown),
+        shell->path, rule->effect, shell->remedy ? shell->remedy : "use --shell bash",
+        rule->rewrite);
+  }
+  return reader->errors == errors;
+}
