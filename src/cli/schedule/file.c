@@ -9,8 +9,10 @@
 #include "cli/args.h"
 #include "cli/flow/file.h"
 #include "cli/out.h"
+#include "cli/run/interpreter.h"
 #include "cli/text_file.h"
 #include "cli/yaml.h"
+#include "crontab.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -75,8 +77,8 @@ static bool take_member(struct run_reader *r, struct ff_put_schedule_args *s,
   struct ff_str payload = {0};
   if (is_named(m, "times")) return take_text(r, m, &s->expression);
   if (is_named(m, "zone")) return take_text(r, m, &s->zone);
-  if (is_named(m, "kind")) return take_text(r, m, &s->execution_kind);
-  if (is_named(m, "lane")) return take_text(r, m, &s->lane_id);
+  if (is_named(m, "task") || is_named(m, "kind")) return take_text(r, m, &s->execution_kind);
+  if (is_named(m, "queue") || is_named(m, "lane")) return take_text(r, m, &s->lane_id);
   if (is_named(m, "policy")) return take_text(r, m, &s->policy);
   if (is_named(m, "tags")) return take_tags(r, m, &s->tags);
   if (is_named(m, "jitter")) return take_jitter(r, m, &s->jitter_ms);
@@ -217,10 +219,36 @@ static int bring_in_line(struct cli *cli, const struct plan *plan) {
   return code;
 }
 
-int cli_schedule_apply(struct cli *cli, const char *name) {
+static int read_file(const struct cli *cli, struct run_file *file,
+                     const struct ff_put_schedule_args *options, struct plan *plan) {
+  struct interpreter shell = {.path = INTERPRETER_DEFAULT, .remedy = "set SHELL=/bin/bash"};
+  struct run_reader reader = {.file = file, .text = file->data, .len = file->size, .shell = &shell};
+  size_t len = strlen(file->name);
+  plan->source = ff_text(file->path);
+  if (options->execution_kind.len)
+    plan->items = crontab_read(&reader, options, &plan->count);
+  else if (crontab_recognize((struct ff_str){file->data, file->size}))
+    run_wrong(&reader, 0,
+              "this file is a crontab, and a schedule needs a task to run its commands; add "
+              "--task cron, and start a worker with `ff work cron -- sh`");
+  else
+    read_plan(&reader, cli, len > 5 && strcmp(file->name + len - 5, ".json") == 0, plan);
+  return run_reader_end(&reader);
+}
+
+/* Cron uses the machine's time zone, which a store shared by several machines cannot know. */
+static void note_default_zone(const struct cli *cli, const struct plan *plan) {
+  size_t with_zone = 0;
+  while (with_zone < plan->count && plan->items[with_zone].zone.len) with_zone++;
+  if (with_zone < plan->count)
+    cli_note(cli, "ff: note: the crontab's times are read as UTC; use --zone or CRON_TZ to change "
+                  "the time zone");
+}
+
+int cli_schedule_apply(struct cli *cli, const char *name,
+                       const struct ff_put_schedule_args *options) {
   struct run_file file = {.name = name};
   struct plan plan = {{0}};
-  size_t len = strlen(name);
   int code = run_file_resolve(cli, name, &file.path);
   if (code != CLI_OK) return code;
   if (!cli_read_file(file.path, FLOW_FILE_MAX, &file.data, &file.size))
@@ -228,13 +256,9 @@ int cli_schedule_apply(struct cli *cli, const char *name) {
                      errno == EFBIG ? "it is larger than 1 MiB" : strerror(errno));
   const char *problem = code == CLI_OK ? cli_text_decode(&file.data, &file.size) : NULL;
   if (problem) code = cli_error(CLI_USAGE, "config: cannot read %s: %s", name, problem);
-  if (code == CLI_OK) {
-    struct run_reader reader = {.file = &file, .text = file.data, .len = file.size};
-    plan.source = ff_text(file.path);
-    read_plan(&reader, cli, len > 5 && strcmp(name + len - 5, ".json") == 0, &plan);
-    code = run_reader_end(&reader);
-  }
+  if (code == CLI_OK) code = read_file(cli, &file, options, &plan);
   if (code == CLI_OK) code = bring_in_line(cli, &plan);
+  if (code == CLI_OK && options->execution_kind.len) note_default_zone(cli, &plan);
   run_file_fini(&file);
   return code;
 }

@@ -25,7 +25,8 @@ enum {
   MAKE_UP,
   FROM,
   UNTIL,
-  COUNT
+  COUNT,
+  TASK
 };
 static const struct cli_option options[] = {
     [ZONE] = {"zone", 0, "ZONE", "whose clocks count, as Europe/Berlin (default: UTC)"},
@@ -42,6 +43,7 @@ static const struct cli_option options[] = {
     [FROM] = {"from", 0, "WHEN", "2027-03-28T00:00:30Z, @MS, or 2h: next ahead, backfill ago"},
     [UNTIL] = {"until", 0, "WHEN", "of backfill: up to there (default: now)"},
     [COUNT] = {"count", 'n', "N", "of next: so many (default 5)"},
+    [TASK] = {"task", 0, "TASK", "apply: read FILE as a crontab whose lines run this task"},
     {NULL, 0, NULL, NULL},
 };
 
@@ -299,8 +301,9 @@ static int next(struct cli *cli, char **words, struct wishes *w) {
 }
 
 static int apply(struct cli *cli, char **words, struct wishes *w) {
-  (void)w;
-  return cli_schedule_apply(cli, words[0]);
+  if (w->given && !w->put.execution_kind.len)
+    return cli_usage(cli, "schedule apply accepts options only for a crontab, with --task TASK");
+  return cli_schedule_apply(cli, words[0], &w->put);
 }
 
 #define EXPRESSION "'EXPRESSION' (one word, in quotes)"
@@ -320,7 +323,7 @@ static const struct action {
     {"run", "NAME", 1, WRITES, run_now, 0},
     {"backfill", "NAME", 1, WRITES, backfill, WITH(FROM) | WITH(UNTIL)},
     {"delete", "NAME", 1, WRITES, delete, 0},
-    {"apply", "FILE", 1, WRITES, apply, 0},
+    {"apply", "FILE", 1, WRITES, apply, WITH(TASK) | WITH(LANE) | WITH(ZONE)},
 };
 
 static int run_words(struct cli *cli, const struct cli_args *args, struct wishes *w) {
@@ -399,6 +402,7 @@ static int take(struct cli *cli, struct wishes *w, int option, const char *value
         return cli_usage(cli, "--jitter expects a time, got '%s'", value);
       w->put.jitter_ms = (uint64_t)n;
       return CLI_OK;
+    case TASK: w->put.execution_kind = ff_text(value); return CLI_OK;
     case NOTE: w->note = value; return CLI_OK;
     case MAKE_UP: w->make_up = true; return CLI_OK;
     case FROM:

@@ -8,8 +8,9 @@
 
 int cli_schedule_next(const struct cli *cli, const char *expression, const char *zone,
                       int64_t after_ms, int64_t count);
-/* Brings the schedules of a store in line with those of a file. */
-int cli_schedule_apply(struct cli *cli, const char *file);
+/* Brings the schedules of a store in line with those of a file. `options`: task, queue and zone of a crontab. */
+int cli_schedule_apply(struct cli *cli, const char *file,
+                       const struct ff_put_schedule_args *options);
 /* Puts one, and says what became of it. */
 int cli_schedule_put(struct cli *cli, const struct ff_put_schedule_args *args);
 /* Removes one, and says so. */

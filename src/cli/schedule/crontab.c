@@ -1,0 +1,197 @@
+/*
+ * The format of crontab(5): see crontab.h.
+ *
+ * A line has no name, so its schedule is named after a hash of the file's path and the command. Editing the times of a
+ * line or moving it therefore updates its schedule.
+ */
+#include "crontab.h"
+
+#include "cli/args.h"
+#include "cli/out.h"
+#include "cli/run/interpreter.h"
+
+#include <ctype.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { TIME_FIELDS = 5, LINES_MAX = 1000 };
+
+struct crontab {
+  struct run_reader *reader;
+  struct ff_put_schedule_args defaults;
+  struct ff_put_schedule_args *schedules;
+  size_t count;
+  const char *assignments; /* the variables so far, quoted for a shell, each followed by a space */
+  const char *shell;
+};
+
+static struct ff_str skip_bytes(struct ff_str text, size_t count) {
+  return (struct ff_str){text.ptr + count, text.len - count};
+}
+
+static struct ff_str trim(struct ff_str text) {
+  while (text.len && isblank((unsigned char)text.ptr[0])) text = skip_bytes(text, 1);
+  while (text.len && isblank((unsigned char)text.ptr[text.len - 1])) text.len--;
+  return text;
+}
+
+/* Removes lines from `rest` up to the first one that is not blank or a comment. Returns false at the end. */
+static bool next_line(struct ff_str *rest, struct ff_str *line) {
+  while (rest->len) {
+    const char *newline = memchr(rest->ptr, '\n', rest->len);
+    size_t len = newline ? (size_t)(newline - rest->ptr) : rest->len;
+    *line = trim((struct ff_str){rest->ptr, len});
+    *rest = skip_bytes(*rest, len + (newline != NULL));
+    if (line->len && line->ptr[0] != '#') return true;
+  }
+  return false;
+}
+
+/* NAME=VALUE. Cron allows blanks around the = and one pair of quotes around the value. */
+static bool split_assignment(struct ff_str line, struct ff_str *name, struct ff_str *value) {
+  size_t len = 0;
+  while (len < line.len && (line.ptr[len] == '_' || isalnum((unsigned char)line.ptr[len]))) len++;
+  struct ff_str rest = trim(skip_bytes(line, len));
+  if (!len || isdigit((unsigned char)line.ptr[0]) || !rest.len || rest.ptr[0] != '=') return false;
+  *name = (struct ff_str){line.ptr, len};
+  *value = rest = trim(skip_bytes(rest, 1));
+  if (rest.len > 1 && (rest.ptr[0] == '"' || rest.ptr[0] == '\'') &&
+      rest.ptr[rest.len - 1] == rest.ptr[0])
+    *value = (struct ff_str){rest.ptr + 1, rest.len - 2};
+  return true;
+}
+
+bool crontab_recognize(struct ff_str text) {
+  struct ff_str line, name, value;
+  return next_line(&text, &line) &&
+         (line.ptr[0] == '*' || line.ptr[0] == '@' || isdigit((unsigned char)line.ptr[0]) ||
+          split_assignment(line, &name, &value));
+}
+
+/* Joins the strings before the NULL. */
+static const char *join(const struct crontab *tab, const char *const *parts) {
+  size_t size = 1;
+  for (size_t i = 0; parts[i]; i++) size += strlen(parts[i]);
+  char *joined = cli_arena_alloc(&tab->reader->file->arena, size), *out = joined;
+  for (size_t i = 0; parts[i]; i++) out = stpcpy(out, parts[i]);
+  return joined;
+}
+
+/* Not cli_quoted, which writes a tab in a syntax that dash lacks. */
+static const char *quote(const struct crontab *tab, struct ff_str text) {
+  char *quoted = cli_arena_alloc(&tab->reader->file->arena, 4 * text.len + 3), *out = quoted;
+  *out++ = '\'';
+  for (size_t i = 0; i < text.len; i++)
+    if (text.ptr[i] == '\'')
+      out = stpcpy(out, "'\\''");
+    else
+      *out++ = text.ptr[i];
+  memcpy(out, "'", 2);
+  return quoted;
+}
+
+static size_t offset_of(const struct crontab *tab, const char *at) {
+  return (size_t)(at - tab->reader->text);
+}
+
+static void read_variable(struct crontab *tab, struct ff_str name, struct ff_str value) {
+  if (cli_same(name, ff_text("CRON_TZ"))) tab->defaults.zone = value;
+  if (cli_same(name, ff_text("SHELL"))) tab->shell = quote(tab, value);
+  if (cli_same(name, ff_text("MAILTO")) && value.len)
+    run_warn(tab->reader, offset_of(tab, name.ptr),
+             "MAILTO has no effect; a command's output is stored as the result of its run");
+  tab->assignments = join(tab, (const char *[]){tab->assignments, quote(tab, name), "=",
+                                                quote(tab, value), " ", NULL});
+}
+
+/* Cron turns \% into %, and sends whatever follows a bare % to the command's standard input. */
+static bool unescape_command(const struct crontab *tab, struct ff_str written,
+                             struct ff_str *command) {
+  char *out = cli_arena_alloc(&tab->reader->file->arena, written.len + 1);
+  size_t len = 0;
+  for (size_t i = 0; i < written.len; i++) {
+    if (written.ptr[i] == '%')
+      return run_wrong(tab->reader, offset_of(tab, written.ptr + i),
+                       "cron ends the command at %% and passes the rest as standard input, which "
+                       "is not supported; write \\%% for a percent sign, or use a pipe");
+    if (written.ptr[i] == '\\' && i + 1 < written.len && written.ptr[++i] != '%') out[len++] = '\\';
+    out[len++] = written.ptr[i];
+  }
+  *command = (struct ff_str){out, len};
+  return true;
+}
+
+static bool is_name_taken(const struct crontab *tab, const char *name) {
+  for (size_t i = 0; i < tab->count; i++)
+    if (cli_same(tab->schedules[i].name, ff_text(name))) return true;
+  return false;
+}
+
+static const char *name_schedule(const struct crontab *tab, struct ff_str command) {
+  const char *path = tab->reader->file->path;
+  char name[32];
+  for (uint64_t seed[] = {run_hash(path, strlen(path)), run_hash(command.ptr, command.len), 0};;
+       seed[2]++) {
+    snprintf(name, sizeof name, "cron-%012" PRIx64, run_hash(seed, sizeof seed) >> 16);
+    if (!is_name_taken(tab, name)) return join(tab, (const char *[]){name, NULL});
+  }
+}
+
+static void read_job(struct crontab *tab, struct ff_str line) {
+  struct run_reader *reader = tab->reader;
+  struct ff_put_schedule_args schedule = tab->defaults;
+  struct ff_str written = line, command = {0};
+  struct ff_calendar_time next;
+  struct ff_error error = {0};
+  for (int fields = line.ptr[0] == '@' ? 1 : TIME_FIELDS; fields > 0; fields--) {
+    while (written.len && !isblank((unsigned char)written.ptr[0])) written = skip_bytes(written, 1);
+    written = trim(written);
+  }
+  schedule.expression = trim((struct ff_str){line.ptr, (size_t)(written.ptr - line.ptr)});
+  if (!written.len) {
+    run_wrong(reader, offset_of(tab, line.ptr),
+              "expected five time fields followed by a command, or NAME=VALUE");
+  } else if (ff_calendar_next(schedule.expression, schedule.zone, cli_now_ms(), &next, &error) !=
+             FF_OK) {
+    run_wrong(reader, offset_of(tab, line.ptr), "%s", error.detail);
+  } else if (unescape_command(tab, written, &command) &&
+             (tab->shell ||
+              interpreter_check(reader->shell, reader, command, offset_of(tab, written.ptr)))) {
+    const char *script =
+        join(tab, (const char *[]){"cd; exec env ", tab->assignments,
+                                   tab->shell ? tab->shell : INTERPRETER_DEFAULT, " -c ",
+                                   quote(tab, command), " </dev/null\n", NULL});
+    schedule.name = ff_text(name_schedule(tab, command));
+    schedule.input_payload = (struct ff_bytes){script, strlen(script)};
+    tab->schedules[tab->count++] = schedule;
+  }
+}
+
+struct ff_put_schedule_args *crontab_read(struct run_reader *reader,
+                                          const struct ff_put_schedule_args *defaults,
+                                          size_t *count) {
+  struct crontab tab = {.reader = reader, .defaults = *defaults, .assignments = ""};
+  struct ff_str text = {reader->text, reader->len}, line, name, value;
+  const char *nul = memchr(text.ptr, 0, text.len), *path = reader->file->path;
+  size_t lines = 0;
+  for (struct ff_str rest = text; next_line(&rest, &line);) lines++;
+  if (nul)
+    run_wrong(reader, offset_of(&tab, nul), "found a NUL byte; the file must be UTF-8 text");
+  else if (strcmp(path, "/etc/crontab") == 0 || strstr(path, "/etc/cron.d/"))
+    run_wrong(reader, 0,
+              "a system crontab names a user before each command, which is not supported; copy "
+              "the lines to another file and remove the user names");
+  else if (lines > LINES_MAX)
+    run_wrong(reader, 0, "a crontab can have at most %d lines, got %zu", LINES_MAX, lines);
+  *count = 0;
+  if (reader->errors) return NULL;
+  tab.schedules = cli_arena_alloc(&reader->file->arena, (lines + 1) * sizeof *tab.schedules);
+  while (next_line(&text, &line))
+    if (split_assignment(line, &name, &value))
+      read_variable(&tab, name, value);
+    else
+      read_job(&tab, line);
+  *count = tab.count;
+  return tab.schedules;
+}
