@@ -7,44 +7,9 @@
  */
 #include "store/sqlite/entry.h"
 
-#include "base/error.h"
+#include "store/sqlite/entry_layout.h"
 
 #include <stdlib.h>
-
-struct entry_head {
-  uint64_t layout; /* of the records: what they are packed by */
-  uint32_t write_count, event_count;
-};
-
-/* Its packed record follows, padded to eight bytes; of a deleted one only the key. */
-struct entry_write {
-  uint64_t base_version;
-  uint32_t row;
-  uint8_t kind, record_kind;
-  uint16_t zero;
-};
-
-static uint64_t layout_hash;
-static pthread_once_t layout_once = PTHREAD_ONCE_INIT;
-
-static void layout_make(void) {
-  struct buffer text;
-  buffer_init(&text);
-  for (unsigned k = 0; k < RECORD_KIND_COUNT; k++) {
-    const struct record_info *info = &record_infos[k];
-    buffer_printf(&text, "%s %u\n", info->name, info->size);
-    for (unsigned i = 0; i < info->field_count; i++)
-      buffer_printf(&text, "%s %d %u\n", info->fields[i].name, (int)info->fields[i].type,
-                    info->fields[i].offset);
-  }
-  layout_hash = hash_fnv1a64(text.ptr, text.len);
-  buffer_fini(&text);
-}
-
-static uint64_t layout(void) {
-  pthread_once(&layout_once, layout_make);
-  return layout_hash;
-}
 
 static size_t padded(size_t size) {
   return (size + 7) / 8 * 8;
@@ -82,7 +47,7 @@ struct sqlite_entry *sqlite_entry_new(const struct memory_stage *stages, uint32_
   for (uint32_t i = 0; i < event_count; i++) size += padded(events[i]->packed.size);
   struct sqlite_entry *entry = heap_alloc(sizeof *entry + size);
   *entry = (struct sqlite_entry){.size = size};
-  struct entry_head head = {layout(), stage_count, event_count};
+  struct entry_head head = {entry_layout_id(), stage_count, event_count};
   memcpy(entry->bytes, &head, sizeof head);
   uint8_t *at = entry->bytes + sizeof head;
   for (uint32_t i = 0; i < stage_count; i++) {
@@ -98,20 +63,11 @@ struct sqlite_entry *sqlite_entry_new(const struct memory_stage *stages, uint32_
   return entry;
 }
 
-enum ff_rc sqlite_entry_read(struct ff_bytes bytes, uint64_t sequence, struct sqlite_entry **out,
-                             struct ff_error *e) {
-  const struct entry_head *head = (const void *)bytes.ptr;
-  uint64_t stored = 0;
-  if (bytes.len >= sizeof *head) memcpy(&stored, bytes.ptr, sizeof stored);
-  if (stored != layout())
-    return error_set(e, FF_CODE_unavailable,
-                     "the redo log holds work that another version of this program has "
-                     "acknowledged and not yet written to the tables: open the file with that "
-                     "version once");
-  *out = heap_alloc(sizeof **out + bytes.len);
-  **out = (struct sqlite_entry){.sequence = sequence, .size = bytes.len};
-  memcpy((*out)->bytes, bytes.ptr, bytes.len);
-  return FF_OK;
+struct sqlite_entry *sqlite_entry_copy(struct ff_bytes bytes, uint64_t sequence) {
+  struct sqlite_entry *entry = heap_alloc(sizeof *entry + bytes.len);
+  *entry = (struct sqlite_entry){.sequence = sequence, .size = bytes.len};
+  memcpy(entry->bytes, bytes.ptr, bytes.len);
+  return entry;
 }
 
 /* ---- putting together ---- */

@@ -7,6 +7,20 @@
 
 #include "store/memory/impl.h"
 
+/* An entry is this head, its writes and its events. Every later release must be able to read this framing. */
+struct entry_head {
+  uint64_t layout; /* entry_layout_id() of the program that packed the records */
+  uint32_t write_count, event_count;
+};
+
+/* Its packed record follows, padded to eight bytes; of a deleted one only the key. */
+struct entry_write {
+  uint64_t base_version;
+  uint32_t row;
+  uint8_t kind, record_kind;
+  uint16_t zero;
+};
+
 struct sqlite_entry {
   struct sqlite_entry *next;
   uint64_t sequence; /* in the redo log */
@@ -19,9 +33,8 @@ struct sqlite_entry {
 struct sqlite_entry *sqlite_entry_new(const struct memory_stage *stages, uint32_t stage_count,
                                       struct memory_event *const *events, uint32_t event_count,
                                       struct arena *arena);
-/* A copy of what the redo log gave. Refuses what was packed for other records than this program's. */
-enum ff_rc sqlite_entry_read(struct ff_bytes bytes, uint64_t sequence, struct sqlite_entry **out,
-                             struct ff_error *e) MUST_USE;
+/* A copy on the heap of an entry that has this program's layout. */
+struct sqlite_entry *sqlite_entry_copy(struct ff_bytes bytes, uint64_t sequence);
 /* What the tables need to be as after all of these, in the arena: each key once, whatever happened in
  * between. */
 void sqlite_entries_join(const struct sqlite_entry *first, struct arena *arena,

@@ -9,6 +9,7 @@
 #include "store/sqlite/flush.h"
 
 #include "base/thread.h"
+#include "store/sqlite/entry_upgrade.h"
 #include "store/sqlite/recent.h"
 #include "store/sqlite/redo.h"
 
@@ -210,18 +211,31 @@ static void *flusher_main(void *user) {
 
 /* ---- starting and stopping ---- */
 
+struct recovery {
+  struct sqlite_flusher *flusher;
+  struct entry_upgrader upgrader;
+};
+
 static enum ff_rc take_entry(void *user, uint64_t sequence, struct ff_bytes bytes,
                              struct ff_error *e) {
-  struct sqlite_entry *entry;
-  TRY(sqlite_entry_read(bytes, sequence, &entry, e));
-  sqlite_queue_push(user, entry);
+  struct recovery *recovery = user;
+  TRY(entry_upgrade(&recovery->upgrader, &bytes, e));
+  sqlite_queue_push(recovery->flusher, sqlite_entry_copy(bytes, sequence));
   return FF_OK;
+}
+
+static enum ff_rc queue_logged_entries(struct sqlite_store *s, uint64_t mark, struct ff_error *e) {
+  struct recovery recovery = {.flusher = s->flusher};
+  struct redo_reader reader = {take_entry, &recovery};
+  entry_upgrader_init(&recovery.upgrader, s);
+  enum ff_rc rc = redo_replay(s->flusher->redo, mark, &reader, e);
+  entry_upgrader_fini(&recovery.upgrader);
+  return rc;
 }
 
 /* What a dead owner has left goes into the tables before anybody reads them. */
 static enum ff_rc recover(struct sqlite_store *s, struct ff_error *e) {
   struct sqlite_flusher *f = s->flusher;
-  struct redo_reader reader = {take_entry, f};
   uint64_t mark;
   TRY(sqlite_mark_get(f->session, SQLITE_FIXED_REDO_MARK, &mark, e));
   atomic_store(&s->recent->flushed, mark);
@@ -230,8 +244,9 @@ static enum ff_rc recover(struct sqlite_store *s, struct ff_error *e) {
   int code = sqlite_alone_forget(s->db); /* of a dead owner, or of a file opened as it is */
   if (code) return sqlite_error(s, s->db, code, "begin", e);
   TRY(redo_open(NULL, s->name, s->target.synchronous == 2, &f->redo, e));
-  TRY(redo_replay(f->redo, mark, &reader, e));
-  return flush_locked(s, true, e);
+  TRY(queue_logged_entries(s, mark, e));
+  TRY(flush_locked(s, true, e));
+  return entry_layout_save(f->session, e);
 }
 
 static struct sqlite_flusher *flusher_new(struct sqlite_store *s) {
