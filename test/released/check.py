@@ -5,6 +5,7 @@ usage: check.py RELEASE KIND     RELEASE: a folder beside this file, named after
   offers     every operation with its arguments and results, verb, option and route is there
   file, backup, portable, postgres, valkey
              the store that it wrote gives the answers that it gave, and its work goes on
+  crashed    the same for a SQLite store that was killed with all its work still in the redo log
 FF and FFSERVER name the programs. New members, verbs and options are welcome. Ends with 77 where a server is missing.
 """
 
@@ -26,6 +27,7 @@ import urllib.request
 
 HERE = pathlib.Path(__file__).resolve().parent
 FF = os.environ["FF"]
+NEED_SCHEMA_UPGRADE = {"cd0cba5"}  # their PostgreSQL and Valkey formats are older than RECORD_OLDEST
 problems = []
 
 
@@ -118,20 +120,18 @@ def offers(release, work):
     for verb, known in options.items():
         for option in known - set(re.findall(r"--[a-z-]+", ff("help", *verb.split()))):
             problems.append(f"ff {verb} {option} is gone")
-    routes(release, work)
+    routes(release)
 
 
-def routes(release, work):
-    port = free_port()
-    command = [os.environ["FFSERVER"], "--listen", f"127.0.0.1:{port}", "--store-url", "memory:"]
+def offered_routes():
+    """{path: its methods}"""
     env = dict(os.environ, FF_DEV_MODE="1")
-    with (work / "log").open("w") as log, subprocess.Popen(command, stdout=log, stderr=log, env=env) as server:
-        try:
-            until(lambda: socket.create_connection(("127.0.0.1", port), 1).close() is None)
-            with urllib.request.urlopen(f"http://127.0.0.1:{port}/v1/openapi.json") as answer:
-                paths = {re.sub(r"{\w+}", "{}", path): methods for path, methods in json.load(answer)["paths"].items()}
-        finally:
-            server.terminate()
+    with ff_server("memory:", env) as (url, _), urllib.request.urlopen(f"{url}/v1/openapi.json") as answer:
+        return json.load(answer)["paths"]
+
+
+def routes(release):
+    paths = {re.sub(r"{\w+}", "{}", path): methods for path, methods in offered_routes().items()}
     for line in (release / "routes.txt").read_text().split("\n"):
         if line:
             method, path = line.split()[:2]
@@ -172,6 +172,15 @@ def documents(text):
     return found
 
 
+OTHER_OUTPUT = {
+    "budget": "budget get 11111111-1111-4111-8111-111111111111",
+    "quota": "quota get 22222222-2222-4222-8222-222222222222",
+    "lanes": "lanes",
+    "suspended": "suspended",
+    "flows": "flow list",
+}
+
+
 def compare(was, url, env):
     def ask(*args):
         return ff("--url", url, *args, env=env)
@@ -185,14 +194,7 @@ def compare(was, url, env):
         for verb in ("get", "attempts", "events"):
             each += documents(ask(verb, execution, "-o", "json"))
     within(documents((was / "each.json").read_text()), each, "each")
-    others = {
-        "budget": "budget get 11111111-1111-4111-8111-111111111111",
-        "quota": "quota get 22222222-2222-4222-8222-222222222222",
-        "lanes": "lanes",
-        "suspended": "suspended",
-        "flows": "flow list",
-    }
-    for file, command in others.items():
+    for file, command in OTHER_OUTPUT.items():
         within(documents((was / f"{file}.json").read_text()), documents(ask(*command.split(), "-o", "json")), file)
     leased = json.loads((was / "leased.json").read_text())
     ask("call", "complete", json.dumps({"handle": leased["handle"], "result_payload": "b2s="}))
@@ -215,7 +217,7 @@ def unpack(archive, work):
     was = work / "compat"
     shim = ["cc", "-shared", "-fPIC", "-O1", str(HERE / "clock.c"), "-o", str(work / "clock.so"), "-ldl"]
     subprocess.run(shim, check=True)
-    offset = int((was / "each.json").stat().st_mtime + 300 - time.time())
+    offset = int(max(path.stat().st_mtime for path in was.iterdir()) + 300 - time.time())
     asan = os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"
     env = dict(os.environ, LD_PRELOAD=str(work / "clock.so"), CLOCK_OFFSET=str(offset), ASAN_OPTIONS=asan)
     env["FF_DEV_MODE"] = "1"  # these servers need not survive a crash
@@ -236,6 +238,13 @@ def file(release, work):
     compare(was, f"sqlite:{was}/store.db", env)
 
 
+def crashed(release, work):
+    was, env = unpack(release / "crashed.tar.gz", work)
+    url = f"sqlite:{was}/store.db"
+    ff("--url", url, "schema", "upgrade", env=env)  # opens it for writing, which recovers the log
+    compare(was, url, env)
+
+
 def restored(release, work, dump):
     was, env = unpack(release / "store.tar.gz", work)
     url = f"sqlite:{work}/restored.db"
@@ -244,10 +253,9 @@ def restored(release, work, dump):
 
 
 @contextlib.contextmanager
-def postgres_server(release, work):
-    """One with what that release has stored; its URL, what the release answered, and the environment."""
-    initdb, pg_ctl, psql = program("initdb"), program("pg_ctl"), program("psql")
-    was, env = unpack(release / "postgres.tar.gz", work)
+def empty_postgres(work, env):
+    """Yields the URL of an empty database on a new server."""
+    initdb, pg_ctl = program("initdb"), program("pg_ctl")
     port, data = free_port(), work / "data"
     data.mkdir()
     user = {}
@@ -263,22 +271,30 @@ def postgres_server(release, work):
     options = f"-p {port} -k {data} -c listen_addresses=127.0.0.1 -c fsync=off"
     server(pg_ctl, "-D", f"{data}/d", "-o", options, "-l", f"{data}/log", "-w", "start")
     try:
-        sql = [psql, "-qX", "-h", "127.0.0.1", "-p", str(port), "-U", "app", "-v", "ON_ERROR_STOP=1"]
-        subprocess.run([*sql, "postgres", "-c", "create database app"], check=True)
-        subprocess.run([*sql, "app", "-f", str(was / "store.sql")], check=True, stdout=subprocess.DEVNULL)
-        yield f"postgres://app@127.0.0.1:{port}/app", was, env
+        psql(f"postgres://app@127.0.0.1:{port}/postgres", "-c", "create database app")
+        yield f"postgres://app@127.0.0.1:{port}/app"
     finally:
         server(pg_ctl, "-D", f"{data}/d", "-m", "immediate", "-w", "stop")
 
 
+def psql(url, *args):
+    subprocess.run([program("psql"), "-qX", "-v", "ON_ERROR_STOP=1", *args, url], check=True, stdout=subprocess.DEVNULL)
+
+
 @contextlib.contextmanager
-def valkey_server(release, work):
-    """The same of Valkey."""
-    command = program("valkey-server")
-    was, env = unpack(release / "valkey.tar.gz", work)
-    port = free_port()
-    shutil.copy(was / "store.rdb", was / "dump.rdb")
-    options = ["--port", str(port), "--bind", "127.0.0.1", "--dir", str(was), "--appendonly", "no"]
+def postgres_server(release, work, archive="postgres.tar.gz"):
+    """One with what that release has stored; its URL, what the release answered, and the environment."""
+    was, env = unpack(release / archive, work)
+    with empty_postgres(work, env) as url:
+        psql(url, "-f", str(was / "store.sql"))
+        yield url, was, env
+
+
+@contextlib.contextmanager
+def valkey_in(folder, env):
+    """Yields the URL of a server that loads and saves store.rdb in the folder."""
+    command, port = program("valkey-server"), free_port()
+    options = ["--port", str(port), "--bind", "127.0.0.1", "--dir", str(folder), "--dbfilename", "store.rdb"]
 
     def ready():
         with socket.create_connection(("127.0.0.1", port), 1) as s:
@@ -288,7 +304,28 @@ def valkey_server(release, work):
     with subprocess.Popen([command, *options], stdout=subprocess.DEVNULL, env=env) as server:
         try:
             until(ready)
-            yield f"valkey://127.0.0.1:{port}", was, env
+            yield f"valkey://127.0.0.1:{port}"
+        finally:
+            server.terminate()
+
+
+@contextlib.contextmanager
+def valkey_server(release, work, archive="valkey.tar.gz"):
+    """The same of Valkey."""
+    was, env = unpack(release / archive, work)
+    with valkey_in(was, env) as url:
+        yield url, was, env
+
+
+@contextlib.contextmanager
+def ff_server(store_url, env, port=None):
+    """Yields the URL and the process of an ff-server on the store."""
+    port = port or free_port()
+    command = [os.environ["FFSERVER"], "--listen", f"127.0.0.1:{port}", "--store-url", store_url]
+    with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, env=env) as server:
+        try:
+            until(lambda: urllib.request.urlopen(f"http://127.0.0.1:{port}/healthz").close() is None)
+            yield f"http://127.0.0.1:{port}", server
         finally:
             server.terminate()
 
@@ -296,7 +333,7 @@ def valkey_server(release, work):
 def served(server):
     def run(release, work):
         with server(release, work) as (url, was, env):
-            compare_upgraded(was, url, env)
+            (compare_upgraded if release.name in NEED_SCHEMA_UPGRADE else compare)(was, url, env)
 
     return run
 
@@ -304,6 +341,7 @@ def served(server):
 KINDS = {
     "offers": offers,
     "file": file,
+    "crashed": crashed,
     "backup": lambda release, work: restored(release, work, "store.ffdump"),
     "portable": lambda release, work: restored(release, work, "portable.ffdump"),
     "postgres": served(postgres_server),

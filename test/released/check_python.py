@@ -1,0 +1,131 @@
+#!/usr/bin/env python3
+"""Checks that programs, SDKs and unfinished runs from a release's Python SDK keep working.
+
+usage: check_python.py RELEASE KIND
+  api          the current SDK has every class, member and parameter of the released one
+  examples     the released examples pass their released tests on the current SDK
+  old_sdk      the released SDK passes its examples and conformance scenarios against the current server
+  in_flight_sqlite, in_flight_postgres, in_flight_valkey
+               the current server and SDK finish the runs that the release left unfinished (in_flight.py)
+"""
+
+import contextlib
+import json
+import os
+import pathlib
+import subprocess
+import sys
+import tarfile
+import tempfile
+
+import check
+
+CURRENT_SDK = check.HERE.parent.parent / "sdk/python"
+
+
+def released_sdk(release, work):
+    with tarfile.open(release / "python.tar.gz") as archive:
+        archive.extractall(work)
+    return work / "sdk/python"
+
+
+def python(sdk, *args, cwd, env=None, capture=False):
+    env = dict(env or os.environ, PYTHONPATH=str(sdk), PYTHONDONTWRITEBYTECODE="1")
+    env["FLOWFABRIC_SERVER"] = os.environ["FFSERVER"]
+    stdout = subprocess.PIPE if capture else None
+    return subprocess.run([sys.executable, *map(str, args)], cwd=cwd, env=env, stdout=stdout, check=True).stdout
+
+
+def incompatibilities(old, new):
+    """Yields the ways in which a call that fitted the old parameters may not fit the new ones."""
+    by_name = {parameter["name"]: (position, parameter) for position, parameter in enumerate(new)}
+    for position, was in enumerate(old):
+        now_position, now = by_name.get(was["name"], (None, None))
+        if now is None or now["kind"] != was["kind"] or (was["optional"] and not now["optional"]):
+            yield f"{was} became {now}"
+        elif "POSITIONAL" in was["kind"] and now_position != position:
+            yield f"{was['name']} moved from position {position} to {now_position}"
+    for name in by_name.keys() - {parameter["name"] for parameter in old}:
+        if not by_name[name][1]["optional"] and not by_name[name][1]["kind"].startswith("VAR_"):
+            yield f"{name} is new and required"
+
+
+def api(release, work):
+    script = check.HERE / "python_api.py"
+    old, new = (
+        json.loads(python(sdk, script, cwd=work, capture=True)) for sdk in (released_sdk(release, work), CURRENT_SDK)
+    )
+    assert len(old) >= 18, old.keys()
+    for name, was in old.items():
+        now = new.get(name, {"bases": [], "members": {}})
+        check.problems += [f"{name} is not a {base}" for base in set(was["bases"]) - set(now["bases"])]
+        for member, parameters in was["members"].items():
+            if member not in now["members"]:
+                check.problems.append(f"{name}.{member} is gone")
+            elif parameters is not None:
+                found = incompatibilities(parameters, now["members"][member] or [])
+                check.problems += [f"{name}.{member}: {problem}" for problem in found]
+
+
+def run_examples(old_sdk, sdk, work):
+    plugin = ["-p", "flowfabric.pytest_plugin", "-p", "no:cacheprovider"]
+    python(sdk, "-m", "pytest", "-q", *plugin, old_sdk / "tests/test_examples.py", cwd=work)
+
+
+def examples(release, work):
+    run_examples(released_sdk(release, work), CURRENT_SDK, work)
+
+
+def old_sdk(release, work):
+    sdk = released_sdk(release, work)
+    run_examples(sdk, sdk, work)
+    suite = work / "sdk/conformance"
+    python(sdk, suite / "run.py", sys.executable, suite / "driver.py", cwd=work)
+    # The released SDK waits for a server that is shutting down only if the error has these words.
+    if b"the engine is closing" not in pathlib.Path(os.environ["FFSERVER"]).read_bytes():
+        check.problems.append('the server lacks the message "the engine is closing"')
+
+
+@contextlib.contextmanager
+def sqlite_store(release, work, archive):
+    was, env = check.unpack(release / archive, work)
+    yield f"sqlite:{was}/store.db", was, env
+
+
+def in_flight(store, open_store):
+    def run(release, work):
+        with (
+            open_store(release, work, f"in_flight_{store}.tar.gz") as (store_url, was, env),
+            check.ff_server(store_url, env) as (url, _),
+        ):
+            failed = check.documents(check.ff("--url", url, "list", "--state", "failed", "-o", "jsonl", env=env))
+            [parent] = [run["execution_id"] for run in failed if run["execution_kind"] == "parent"]
+            check.ff("--url", url, "replay", parent, env=env)
+            python(CURRENT_SDK, check.HERE / "in_flight.py", "finish", url, cwd=was, env=env)
+
+    return run
+
+
+KINDS = {
+    "api": api,
+    "examples": examples,
+    "old_sdk": old_sdk,
+    "in_flight_sqlite": in_flight("sqlite", sqlite_store),
+    "in_flight_postgres": in_flight("postgres", check.postgres_server),
+    "in_flight_valkey": in_flight("valkey", check.valkey_server),
+}
+
+
+def main():
+    _, release, kind = sys.argv
+    with tempfile.TemporaryDirectory() as folder:
+        work = pathlib.Path(folder)
+        work.chmod(0o755)  # for PostgreSQL's user
+        check.alone(folder)
+        KINDS[kind](check.HERE / release, work)
+    print("\n".join(check.problems))
+    return bool(check.problems)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
