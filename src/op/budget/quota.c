@@ -15,6 +15,7 @@ enum {
   ENTRIES_AT_ONCE = 256,  /* dropped from one window by one sweep */
   WINDOWS_AT_ONCE = 32,   /* swept at once */
   WAKE_MAX = 256,         /* let try again by one transaction */
+  ROOM_UNLIMITED = INT32_MAX,
   WAKE_AGAIN_MS = 5000,   /* who was let try may never come: then twice as many are */
   TRIES_MAX = 8,
   SWEEP_MS = 60000,
@@ -358,6 +359,14 @@ static enum ff_rc enter(struct desk *d, bool counts) {
   return FF_OK;
 }
 
+/* A slot that was reserved for a grant or an admission check is freed once its check time has passed and the run is
+ * not active. A claim admits all of its runs before it leases any, so reusing such a slot must be recorded at once.
+ * Otherwise the next run of the same claim would free the slot and take it too. */
+static bool must_confirm_slot(const struct desk *d) {
+  int64_t check_at = d->held->slot_check_at;
+  return check_at && (!d->r->slot_check_at || check_at <= tx_now(d->tx));
+}
+
 enum ff_rc quota_admit(struct tx *tx, const struct quota_request *r, struct quota_answer *a) {
   struct desk d = {.tx = tx, .r = r, .writes = true};
   TRY(judge(&d, a));
@@ -367,8 +376,8 @@ enum ff_rc quota_admit(struct tx *tx, const struct quota_request *r, struct quot
              a->word == QUOTA_RATE ? METRIC_quota_rate : METRIC_quota_concurrency, 1);
   bool slot = d.held && d.held->holds_slot;
   if (a->word == QUOTA_ADMITTED) return enter(&d, true);
-  if (a->word == QUOTA_ALREADY_ADMITTED && !slot && r->limits.cap) return enter(&d, false);
-  return FF_OK;
+  if (a->word != QUOTA_ALREADY_ADMITTED || !r->limits.cap) return FF_OK;
+  return !slot || must_confirm_slot(&d) ? enter(&d, false) : FF_OK;
 }
 
 /* ---- executions ---- */
@@ -503,14 +512,16 @@ static enum ff_rc let_try(struct tx *tx, struct quota *q) {
   struct quota_request r = {.policy = *q,
                             .dimension = TEXT_LIT("default"),
                             .limits = quota_stored_limits(q)};
-  uint64_t room = WAKE_MAX, starts = WAKE_MAX;
+  uint64_t room = ROOM_UNLIMITED, starts = ROOM_UNLIMITED;
   if (!q->waiting) return FF_OK;
   if (r.limits.cap)
     room = q->active_concurrency < r.limits.cap ? r.limits.cap - q->active_concurrency : 0;
   if (r.limits.rate) TRY(starts_left(tx, q, &r, &starts));
   if (starts < room) room = starts;
+  /* With more room than one transaction can offer, wake() makes the quota due again at once. That goes on until no run
+   * waits or claims have used up the room, and it is not a failed offer that should double the next one. */
   uint64_t more = room << q->tries;
-  q->tries += room && q->tries < TRIES_MAX;
+  q->tries += room && room <= WAKE_MAX && q->tries < TRIES_MAX;
   return wake(tx, q, more, TEXT_LIT("default"));
 }
 

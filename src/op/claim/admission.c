@@ -9,7 +9,7 @@
 #include "op/budget/budget.h"
 #include "op/budget/quota.h"
 
-enum { FLOW_BUDGETS_EXPECTED = 8, FLOW_BUDGETS_MAX = 64 };
+enum { FLOW_BUDGETS_EXPECTED = 8 };
 
 /* ---- one budget ---- */
 
@@ -31,7 +31,8 @@ static struct verdict exhaustion(struct tx *tx, const struct budget *b,
   struct verdict v = {.reason = FF_blocking_reason_waiting_for_budget,
                       .on = b->budget_id,
                       .until = b->next_reset_at,
-                      .ends_flow = text_equal_c(b->on_hard_limit, "cancel_flow")};
+                      .ends_flow = text_equal_c(b->on_hard_limit, "cancel_flow"),
+                      .of_flow = text_equal_c(b->scope_type, "flow")};
   char id[37];
   uuid_format(b->budget_id, id);
   if (!at) at = budget_find(d, b->last_breach_dim);
@@ -48,29 +49,49 @@ static struct verdict exhaustion(struct tx *tx, const struct budget *b,
 }
 
 /* A budget that is not there, or not defined, holds nobody back (BU-80). */
-static enum ff_rc look_at(struct admission *a, const struct budget *b, struct uuid id,
-                          const struct admission_budget **out, struct ff_error *e) {
+static enum ff_rc judge_budget(struct tx *tx, const struct budget *b, struct verdict *v,
+                               struct ff_error *e) {
   const struct budget_dimension *at = NULL;
   struct budget_dimensions d;
-  TRY(budget_decode(b, tx_arena(a->tx), &d, e));
-  struct admission_budget *seen = slot_for(a);
-  *seen = (struct admission_budget){.id = id, .verdict = {.admitted = true}};
-  if (b && budget_is_exhausted(b, &d, &at)) seen->verdict = exhaustion(a->tx, b, &d, at);
-  *out = seen;
+  TRY(budget_decode(b, tx_arena(tx), &d, e));
+  *v = (struct verdict){.admitted = true};
+  if (b && budget_is_exhausted(b, &d, &at)) *v = exhaustion(tx, b, &d, at);
   return FF_OK;
 }
 
-static enum ff_rc budget_of(struct admission *a, struct uuid id,
-                            const struct admission_budget **out, struct ff_error *e) {
+static bool find_verdict(const struct admission *a, struct uuid id, bool is_flow,
+                         struct verdict *v) {
+  for (uint32_t i = 0; i < a->count; i++) {
+    if (a->budgets[i].is_flow != is_flow || !uuid_equal(a->budgets[i].id, id)) continue;
+    *v = a->budgets[i].verdict;
+    return true;
+  }
+  return false;
+}
+
+static enum ff_rc judge_named_budget(struct admission *a, struct uuid id, struct verdict *v,
+                                     struct ff_error *e) {
   const struct budget *b = NULL;
-  for (uint32_t i = 0; i < a->count; i++)
-    if (uuid_equal(a->budgets[i].id, id)) {
-      *out = &a->budgets[i];
-      return FF_OK;
-    }
+  if (find_verdict(a, id, false, v)) return FF_OK;
   struct budget key = budget_key(tx_config(a->tx), id);
   TRY(tx_get_budget(a->tx, &key, &b));
-  return look_at(a, b, id, out, e);
+  TRY(judge_budget(a->tx, b, v, e));
+  *slot_for(a) = (struct admission_budget){.id = id, .verdict = *v};
+  return FF_OK;
+}
+
+/* Every budget of the flow counts, however many it has. They are read once for all members (BU-81). */
+static enum ff_rc judge_flow_budgets(struct admission *a, struct uuid flow_id, struct tx_scan *scan,
+                                     struct verdict *v, struct ff_error *e) {
+  if (find_verdict(a, flow_id, true, v)) return FF_OK;
+  for (*v = (struct verdict){.admitted = true}; v->admitted;) {
+    const void *budget = NULL;
+    TRY(tx_scan_next(scan, &budget));
+    if (!budget) break;
+    TRY(judge_budget(a->tx, budget, v, e));
+  }
+  *slot_for(a) = (struct admission_budget){.id = flow_id, .is_flow = true, .verdict = *v};
+  return FF_OK;
 }
 
 /* ---- those of an execution ---- */
@@ -131,7 +152,6 @@ void admission_want(struct admission *a, const struct execution *x) {
 
 enum ff_rc admission_judge(struct admission *a, const struct execution *x, struct verdict *v,
                            struct ff_error *e) {
-  const struct admission_budget *b = NULL;
   struct tx_scan scan;
   bool open = false;
   *v = (struct verdict){.admitted = true};
@@ -141,19 +161,10 @@ enum ff_rc admission_judge(struct admission *a, const struct execution *x, struc
   TRY(worst);
   struct ff_str list = x->budget_ids;
   for (struct uuid id; next_id(&list, &id);) {
-    TRY(budget_of(a, id, &b, e));
-    *v = b->verdict;
+    TRY(judge_named_budget(a, id, v, e));
     if (!v->admitted) return FF_OK;
   }
-  for (uint32_t i = 0; open && i < FLOW_BUDGETS_MAX; i++) {
-    const void *record = NULL;
-    TRY(tx_scan_next(&scan, &record));
-    if (!record) break;
-    TRY(budget_of(a, ((const struct budget *)record)->budget_id, &b, e));
-    *v = b->verdict;
-    if (!v->admitted) return FF_OK;
-  }
-  return FF_OK;
+  return open ? judge_flow_budgets(a, x->flow_id, &scan, v, e) : FF_OK;
 }
 
 /* ---- the quota ---- */

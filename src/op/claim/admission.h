@@ -18,11 +18,13 @@ struct verdict {
   uint64_t used, limit;    /* limit 0 = not a number of that kind */
   int64_t until;           /* when time ends it; 0 = somebody must act */
   bool ends_flow; /* of a budget: its end is that of the flow, too (BU-83) */
+  bool of_flow;   /* of a budget: its scope is a flow */
 };
 
 /* What one operation has found out about budgets so far: each is looked at once (S-41). */
 struct admission_budget {
   struct uuid id;
+  bool is_flow; /* id is that of a flow, and the verdict covers all of its budgets */
   struct verdict verdict;
 };
 struct admission {

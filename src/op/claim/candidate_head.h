@@ -9,7 +9,8 @@
 struct candidate_head {
   struct tx_scan scan;
   const struct execution *next; /* NULL = not read yet, or ended */
-  uint32_t passed;              /* skipped because of a live grant */
+  uint32_t passed;              /* skipped because of a live grant or a cancelled flow */
+  uint32_t cancelling;          /* of the skipped runs, members of a cancelled flow */
   bool ended;
 };
 

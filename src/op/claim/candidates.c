@@ -19,7 +19,7 @@
 enum {
   PREFETCH_MAX = 256,   /* candidates per head */
   PREFETCH_LARGE = 16,  /* of these, with a payload in a record of its own */
-  PASSED_MAX = 256,     /* granted candidates passed over per head and call (L-80, S-46) */
+  CANCELLING_MAX = 256, /* members of cancelled flows skipped per head and call: they are about to end */
   HELD_BACK_MAX = 256,  /* blocked by a walk: bounds what one transaction writes (S-46) */
   WAITING_MAX = 256     /* of what dead workers had: more are not held up */
 };
@@ -176,18 +176,22 @@ static bool refused(struct tx *tx, const struct execution *x) {
   return flow_refuses(tx, x, resumes, &is) == FF_OK && is;
 }
 
+/* Any number of granted runs is skipped (S-6): they stay in the index until their grants end, and stopping among them
+ * would hide the runnable work after them. */
 enum ff_rc candidate_head_fill(struct tx *tx, struct candidate_head *head) {
   int64_t now = tx_now(tx);
   while (!head->next && !head->ended) {
     const void *record = NULL;
     TRY(tx_scan_next(&head->scan, &record));
     const struct execution *x = record;
+    bool granted = x && x->grant_expires_at > now;
     if (!x)
       head->ended = true;
-    else if (x->grant_expires_at <= now && !refused(tx, x))
+    else if (!granted && !refused(tx, x))
       head->next = x;
-    else if (++head->passed >= PASSED_MAX)
-      head->ended = true;
+    else if (!granted)
+      head->ended = ++head->cancelling >= CANCELLING_MAX;
+    head->passed += x && !head->next;
   }
   return FF_OK;
 }

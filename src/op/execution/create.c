@@ -134,8 +134,7 @@ static enum ff_rc submit_prepare(const struct op_config *config, const void *arg
   struct ff_create_execution_args a = submit_as_create(args, 0);
   struct submit_prep *p = prep;
   TRY(create_check(config, &a, &p->create, arena, e));
-  if (submit->limits.count || text_nonempty(submit->share))
-    TRY(place_make(submit->limits, submit->share, arena, &p->create.policy.place, e));
+  TRY(place_override(submit->limits, submit->share, arena, &p->create.policy.place, e));
   p->create.delay_lasts = submit->delay_ms != 0;
   p->create.deadline_lasts = submit->deadline_ms != 0;
   p->create.offered = submit->offer_by_kind && !text_present(submit->lane_id) &&

@@ -108,6 +108,14 @@ enum ff_rc place_make(struct ff_strs limits, struct ff_str share, struct arena *
   return FF_OK;
 }
 
+enum ff_rc place_override(struct ff_strs limits, struct ff_str share, struct arena *arena,
+                          struct ff_str *place, struct ff_error *e) {
+  if (!limits.count && !text_nonempty(share)) return FF_OK;
+  if (place->len && !limits.count) limits = place_limits(*place, arena);
+  if (place->len && !text_nonempty(share)) share = place_share(*place);
+  return place_make(limits, share, arena, place, e);
+}
+
 /* ---- reading ---- */
 
 bool place_next(struct ff_str *rest, struct ff_str *part) {

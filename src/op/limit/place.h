@@ -29,6 +29,9 @@ enum ff_rc share_check(struct ff_str share, const char *field, struct ff_error *
 /* *out absent when nothing is named. */
 enum ff_rc place_make(struct ff_strs limits, struct ff_str share, struct arena *,
                       struct ff_str *out, struct ff_error *) MUST_USE;
+/* Replaces the limits of *place if any are given, and its share if one is given. Each leaves the other as it is. */
+enum ff_rc place_override(struct ff_strs limits, struct ff_str share, struct arena *,
+                          struct ff_str *place, struct ff_error *) MUST_USE;
 /* The next part; false at the end. */
 bool place_next(struct ff_str *rest, struct ff_str *part);
 static inline bool part_is_share(struct ff_str part) { return part.ptr[0] == '/'; }

@@ -11,9 +11,10 @@ static struct ff_str name_of(struct arena *arena, struct uuid budget_id) {
   return part_of_budgets(ff_text(id), arena);
 }
 
-/* Not for the budget of its flow, which others there may not have, nor for one that ends each member of a flow. */
+/* Not for a budget that ends each member of a flow, and not for any budget with a flow as its scope. Closing a queue
+ * edits the budget, and the scan of a flow's budgets does not list rows that the same operation has edited. */
 bool queue_budget_refuses_all(const struct execution *x, const struct verdict *v) {
-  return v->reason == FF_blocking_reason_waiting_for_budget && !v->ends_flow &&
+  return v->reason == FF_blocking_reason_waiting_for_budget && !v->ends_flow && !v->of_flow &&
          admission_names(x, v->on);
 }
 
