@@ -33,6 +33,15 @@ static int64_t now(void) {
   return result.now_ms;
 }
 
+static void open_engine_at(int64_t time) {
+  struct ff_open_options options = FF_OPEN_OPTIONS_INIT;
+  char text[32];
+  snprintf(text, sizeof text, "%lld", (long long)time);
+  setenv("FF_TEST_CLOCK", text, 1);
+  OK(ff_open("memory:", &options, &engine, &error));
+  assert_int_equal(now(), time);
+}
+
 /* Nobody works here: there is nobody to wait for. */
 static void go_to(int64_t time) {
   struct ff_advance_clock_args args = FF_ARGS(advance_clock);
@@ -84,57 +93,54 @@ struct day {
   int64_t last;
 };
 
+/* The days overlap and a clock only goes forward, so each day gets an engine of its own. */
+static void check_day(const struct day *d) {
+  int64_t last;
+  open_engine_at(d->from);
+  put("day", d->expression, d->zone, FF_schedule_overlap_allow);
+  go_to(d->until);
+  uint64_t runs = runs_of("day", &last);
+  if (runs != d->runs || last != d->last)
+    fail_msg("%s %s: %llu runs, the last at %lld; expected %llu, the last at %lld", d->expression,
+             d->zone ? d->zone : "", (unsigned long long)runs, (long long)last,
+             (unsigned long long)d->runs, (long long)d->last);
+  drop("day");
+  ff_close(engine);
+}
+
 static void clocks_are_changed(void **state) {
   (void)state;
   const struct day days[] = {
-      {"30 2 * * *", "Europe/Berlin", at(2027, 3, 27, 12, 0), at(2027, 3, 28, 12, 0), 1,
-       at(2027, 3, 28, 1, 0)},
-      {"*/15 2 * * *", "Europe/Berlin", at(2027, 3, 27, 12, 0), at(2027, 3, 28, 12, 0), 1,
-       at(2027, 3, 28, 1, 0)},
-      {"0 * * * *", "Europe/Berlin", at(2027, 3, 27, 22, 59), at(2027, 3, 28, 21, 59), 23,
-       at(2027, 3, 28, 21, 0)},
-      {"0 0 * * *", "America/Santiago", at(2027, 9, 4, 12, 0), at(2027, 9, 5, 12, 0), 1,
-       at(2027, 9, 5, 4, 0)},
-      {"0 0 13 * 5", NULL, at(2027, 8, 31, 12, 0), at(2027, 9, 30, 12, 0), 5,
-       at(2027, 9, 24, 0, 0)},
-      {"15 2 * * *", "Australia/Lord_Howe", at(2027, 10, 2, 12, 0), at(2027, 10, 3, 12, 0), 1,
-       at(2027, 10, 2, 15, 30)},
-      {"30 2 * * *", "Europe/Berlin", at(2027, 10, 30, 12, 0), at(2027, 10, 31, 12, 0), 1,
-       at(2027, 10, 31, 0, 30)},
-      {"0 * * * *", "Europe/Berlin", at(2027, 10, 30, 21, 59), at(2027, 10, 31, 22, 59), 25,
-       at(2027, 10, 31, 22, 0)},
-      {"30 1 * * *", "America/New_York", at(2027, 11, 6, 12, 0), at(2027, 11, 7, 12, 0), 1,
-       at(2027, 11, 7, 5, 30)},
-      {"0 0 * * *", "America/Havana", at(2027, 11, 6, 12, 0), at(2027, 11, 7, 12, 0), 1,
-       at(2027, 11, 7, 4, 0)},
+      {"30 2 * * *", "Europe/Berlin", at(2021, 3, 27, 12, 0), at(2021, 3, 28, 12, 0), 1,
+       at(2021, 3, 28, 1, 0)},
+      {"*/15 2 * * *", "Europe/Berlin", at(2021, 3, 27, 12, 0), at(2021, 3, 28, 12, 0), 1,
+       at(2021, 3, 28, 1, 0)},
+      {"0 * * * *", "Europe/Berlin", at(2021, 3, 27, 22, 59), at(2021, 3, 28, 21, 59), 23,
+       at(2021, 3, 28, 21, 0)},
+      {"0 0 * * *", "America/Santiago", at(2021, 9, 4, 12, 0), at(2021, 9, 5, 12, 0), 1,
+       at(2021, 9, 5, 4, 0)},
+      {"0 0 13 * 5", NULL, at(2021, 8, 31, 12, 0), at(2021, 9, 30, 12, 0), 5,
+       at(2021, 9, 24, 0, 0)},
+      {"15 2 * * *", "Australia/Lord_Howe", at(2021, 10, 2, 12, 0), at(2021, 10, 3, 12, 0), 1,
+       at(2021, 10, 2, 15, 30)},
+      {"30 2 * * *", "Europe/Berlin", at(2021, 10, 30, 12, 0), at(2021, 10, 31, 12, 0), 1,
+       at(2021, 10, 31, 0, 30)},
+      {"0 * * * *", "Europe/Berlin", at(2021, 10, 30, 21, 59), at(2021, 10, 31, 22, 59), 25,
+       at(2021, 10, 31, 22, 0)},
+      {"30 1 * * *", "America/New_York", at(2021, 11, 6, 12, 0), at(2021, 11, 7, 12, 0), 1,
+       at(2021, 11, 7, 5, 30)},
+      {"0 0 * * *", "America/Havana", at(2021, 11, 6, 12, 0), at(2021, 11, 7, 12, 0), 1,
+       at(2021, 11, 7, 4, 0)},
   };
-  for (size_t i = 0; i < sizeof days / sizeof days[0]; i++) {
-    const struct day *d = &days[i];
-    int64_t last;
-    if (d->from < now()) continue; /* beside the one before */
-    go_to(d->from);
-    for (size_t j = i; j < sizeof days / sizeof days[0] && days[j].from == d->from; j++) {
-      char name[8];
-      snprintf(name, sizeof name, "d%zu", j);
-      put(name, days[j].expression, days[j].zone, FF_schedule_overlap_allow);
-    }
-    go_to(d->until);
-    for (size_t j = i; j < sizeof days / sizeof days[0] && days[j].from == d->from; j++) {
-      char name[8];
-      snprintf(name, sizeof name, "d%zu", j);
-      uint64_t runs = runs_of(name, &last);
-      if (runs != days[j].runs || last != days[j].last)
-        fail_msg("%s %s: %llu runs, the last at %lld, not %lld", days[j].expression,
-                 days[j].zone ? days[j].zone : "", (unsigned long long)runs, (long long)last,
-                 (long long)days[j].last);
-      drop(name);
-    }
-  }
+  size_t checked = 0;
+  for (; checked < sizeof days / sizeof days[0]; checked++) check_day(&days[checked]);
+  assert_int_equal(checked, 10);
 }
 
 static void a_year_is_over_at_once(void **state) {
-  int64_t last, began = now();
+  int64_t last, began = at(2021, 1, 1, 0, 30);
   (void)state;
+  open_engine_at(began);
   put("hourly", "@hourly", "Europe/Berlin", FF_schedule_overlap_allow);
   put("skips", "@daily", NULL, FF_schedule_overlap_skip);
   go_to(began + INT64_C(365) * 86400000);
@@ -143,19 +149,7 @@ static void a_year_is_over_at_once(void **state) {
   assert_int_equal(runs_of("skips", &last), 1);
   drop("hourly");
   drop("skips");
-}
-
-static int open_engine(void **state) {
-  struct ff_open_options options = FF_OPEN_OPTIONS_INIT;
-  (void)state;
-  setenv("FF_TEST_CLOCK", "1", 1);
-  return ff_open("memory:schedule", &options, &engine, &error) == FF_OK ? 0 : -1;
-}
-
-static int close_engine(void **state) {
-  (void)state;
   ff_close(engine);
-  return 0;
 }
 
 int main(void) {
@@ -163,5 +157,5 @@ int main(void) {
       cmocka_unit_test(clocks_are_changed),
       cmocka_unit_test(a_year_is_over_at_once),
   };
-  return cmocka_run_group_tests(tests, open_engine, close_engine);
+  return cmocka_run_group_tests(tests, NULL, NULL);
 }
