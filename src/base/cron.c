@@ -1,26 +1,34 @@
 /*
- * The reader of calendar expressions: see cron.h.
+ * The parser of cron expressions: see cron.h.
  *
- * What implementations of cron read differently (`5/10`, `L`, `W`, `#`, `?`) is refused.
+ * It accepts the syntax of Vixie cron and cronie, and `0/5`. Quartz extensions (`L`, `W`, `#`, `?`) and random ranges
+ * (`~`) are rejected with an error that names them.
  */
 #include "base/cron.h"
 
 #define TEXT_MAX_BYTES 256
-#define SHOWN 32 /* of a part that is wrong */
+#define SHOWN 32        /* of a part that is wrong */
+#define NUMBER_CAP 1000 /* larger numbers are read as this one, which is beyond every field */
 
 enum { MINUTE, HOUR, DAY, MONTH, WEEKDAY, FIELDS };
+
+static const char *const month_names[] = {
+    "january", "february",  "march",   "april",    "may",      "june", "july",
+    "august",  "september", "october", "november", "december", NULL};
+static const char *const day_names[] = {"sunday",   "monday", "tuesday",  "wednesday",
+                                        "thursday", "friday", "saturday", NULL};
 
 static const struct field {
   const char *name;
   unsigned low, high;
-  const char *words; /* three letters each, the first is `low` */
-  const char *may_be;
-} fields[FIELDS] = {{"minute", 0, 59, "", "0 to 59"},
-                    {"hour", 0, 23, "", "0 to 23"},
-                    {"day of month", 1, 31, "", "1 to 31"},
-                    {"month", 1, 12, "janfebmaraprmayjunjulaugsepoctnovdec",
-                     "1 to 12 or jan to dec"},
-                    {"day of week", 0, 7, "sunmontuewedthufrisat", "0 to 7 or sun to sat"}};
+  const char *const *names; /* the first is `low` */
+  const char *expected;
+} fields[FIELDS] = {
+    {"minute", 0, 59, NULL, "expected a number from 0 to 59"},
+    {"hour", 0, 23, NULL, "expected a number from 0 to 23"},
+    {"day of month", 1, 31, NULL, "expected a number from 1 to 31"},
+    {"month", 1, 12, month_names, "expected a number from 1 to 12 or a name from jan to dec"},
+    {"day of week", 0, 7, day_names, "expected a number from 0 to 7 or a name from sun to sat"}};
 
 static const struct {
   const char *name, *fields;
@@ -29,12 +37,6 @@ static const struct {
                  {"@hourly", "0 * * * *"}};
 
 static int shown(struct ff_str part) { return part.len < SHOWN ? (int)part.len : SHOWN; }
-
-static enum ff_rc refuse(struct ff_error *e, const struct field *f, struct ff_str part) {
-  return error_field(e, FF_CODE_invalid_input, "expression",
-                     "expression: %s '%.*s': it may be %s, alone or as 2-5, 2,5, * or a step of "
-                     "these, */2 or 2-5/2", f->name, shown(part), part.ptr, f->may_be);
-}
 
 /* ---- parts of a text ---- */
 
@@ -58,51 +60,76 @@ static struct ff_str next_word(struct ff_str *text) {
   return word;
 }
 
+static bool contains(struct ff_str text, char c) {
+  return text.len && memchr(text.ptr, c, text.len);
+}
+
 static bool read_number(struct ff_str text, unsigned *out) {
   *out = 0;
   for (size_t i = 0; i < text.len; i++) {
     if (text.ptr[i] < '0' || text.ptr[i] > '9') return false;
     *out = *out * 10 + (unsigned)(text.ptr[i] - '0');
+    if (*out > NUMBER_CAP) *out = NUMBER_CAP;
   }
-  return text.len == 1 || text.len == 2;
+  return text.len > 0;
 }
 
 /* ---- one field ---- */
 
+/* A number, or a name that is spelled out or shortened to three letters or more. */
 static bool read_value(const struct field *f, struct ff_str text, unsigned *out) {
   if (read_number(text, out)) return *out >= f->low && *out <= f->high;
-  for (const char *word = f->words; text.len == 3 && *word; word += 3) {
-    size_t same = 0;
-    while (same < 3 && (text.ptr[same] | 0x20) == word[same]) same++;
-    *out = f->low + (unsigned)(word - f->words) / 3;
-    if (same == 3) return true;
+  for (unsigned i = 0; f->names && f->names[i] && text.len >= 3; i++) {
+    size_t same = 0; /* `| 0x20` is never 0, so this stops at the end of the name */
+    while (same < text.len && (text.ptr[same] | 0x20) == f->names[i][same]) same++;
+    *out = f->low + i;
+    if (same == text.len) return true;
   }
   return false;
 }
 
-/* `*`, `2` or `2-5`, and a step behind all but a single value. */
-static bool read_part(const struct field *f, struct ff_str part, uint64_t *bits) {
+/* Why `value` is not a value of the field. Syntax of other schedulers gets advice of its own. */
+static const char *explain_bad_value(const struct field *f, struct ff_str value) {
+  bool is_day = f == &fields[DAY] || f == &fields[WEEKDAY];
+  char last = value.len ? value.ptr[value.len - 1] : '\0';
+  bool quartz = last == 'L' || last == 'W' || contains(value, '#');
+  if (contains(value, '~') || text_equal_c(value, "H"))
+    return "random values are not supported; use a fixed value and give the schedule a jitter";
+  if (text_equal_c(value, "?")) return "'?' is not supported; use *";
+  return is_day && quartz ? "the Quartz extensions L, W and # are not supported" : f->expected;
+}
+
+/* One item of a list: `*`, `2` or `2-5`, with an optional step. Returns NULL, or why the item is invalid. */
+static const char *read_item(const struct field *f, struct ff_str item, uint64_t *bits) {
   unsigned low = f->low, high = f->high, step = 1;
-  struct ff_str steps = part, to = cut(&steps, '/');
+  if (!item.len) return "the list has an empty item";
+  struct ff_str step_text = item, to = cut(&step_text, '/');
   if (!text_equal_c(to, "*")) {
     struct ff_str from = cut(&to, '-');
-    if (!read_value(f, from, &low)) return false;
-    high = low;
-    if (text_present(to) && !read_value(f, to, &high)) return false;
+    if (!read_value(f, from, &low)) return explain_bad_value(f, from);
+    if (text_present(to) && !read_value(f, to, &high)) return explain_bad_value(f, to);
+    if (!text_present(to) && !text_present(step_text)) high = low;
+    /* `1/2` ends on Saturday: it must not reach Sunday by its second number, 7. */
+    if (!text_present(to) && f == &fields[WEEKDAY] && low < 7 && high == 7) high = 6;
     if (f == &fields[WEEKDAY] && high == 0 && low > 0) high = 7; /* mon-sun */
-    if (high < low || (text_present(steps) && !text_present(to))) return false;
+    if (high < low) return "a range must not end before it starts; use a list of two ranges";
   }
-  if (text_present(steps) && (!read_number(steps, &step) || !step || step > f->high)) return false;
+  if (text_present(step_text) && (!read_number(step_text, &step) || !step))
+    return "the step after '/' must be a whole number of at least 1";
   for (; low <= high; low += step) *bits |= (uint64_t)1 << low;
-  return true;
+  return NULL;
 }
 
 static enum ff_rc read_field(const struct field *f, struct ff_str text, uint64_t *bits,
                              struct ff_error *e) {
   *bits = 0;
   for (struct ff_str rest = text; text_present(rest);) {
-    struct ff_str part = cut(&rest, ',');
-    if (!read_part(f, part, bits)) return refuse(e, f, part.len ? part : text);
+    struct ff_str item = cut(&rest, ','), quoted = item.len ? item : text;
+    const char *problem = read_item(f, item, bits);
+    if (problem)
+      return error_field(e, FF_CODE_invalid_input, "expression",
+                         "expression: invalid %s '%.*s': %s", f->name, shown(quoted), quoted.ptr,
+                         problem);
   }
   return FF_OK;
 }
@@ -117,12 +144,14 @@ static enum ff_rc read_fields(struct ff_str text, struct cron *out, struct ff_er
     if (count < FIELDS) words[count] = word;
   if (!count)
     return error_field(e, FF_CODE_invalid_input, "expression",
-                       "must not be empty: five fields, as '30 2 * * *', or 'every 90s'");
+                       "must not be empty; use a cron expression such as '30 2 * * *' or an "
+                       "interval such as 'every 90s'");
   if (count != FIELDS)
     return error_field(e, FF_CODE_invalid_input, "expression",
-                       "expression: '%.*s' has %u fields and not 5: minute, hour, day of month, "
-                       "month, day of week; or it is like @daily or 'every 90s'", shown(text),
-                       text.ptr, count);
+                       "expression: expected 5 fields (minute, hour, day of month, month, day of "
+                       "week), but '%.*s' has %u; %s", shown(text), text.ptr, count,
+                       count > FIELDS ? "seconds, years and commands are not supported"
+                                      : "you can also use @daily or 'every 90s'");
   for (unsigned i = 0; i < FIELDS; i++) TRY(read_field(&fields[i], words[i], &bits[i], e));
   *out = (struct cron){.minutes = bits[MINUTE],
                        .hours = (uint32_t)bits[HOUR],
@@ -149,8 +178,8 @@ static enum ff_rc read_every(struct ff_str text, struct cron *out, struct ff_err
                !next_word(&text).len;
   if (!whole || count < 1 || count > most / length_s)
     return error_field(e, FF_CODE_invalid_input, "expression",
-                       "expression: every '%.*s': it may be 1s to %ud, a whole number with s, m, h "
-                       "or d", shown(word), word.ptr, CRON_YEARS * 365u);
+                       "expression: invalid interval '%.*s': expected one whole number followed by "
+                       "s, m, h or d, from 1s to %ud", shown(word), word.ptr, CRON_YEARS * 365u);
   *out = (struct cron){.every_s = (int64_t)(count * length_s)};
   return FF_OK;
 }
@@ -160,15 +189,46 @@ static enum ff_rc read_nickname(struct ff_str text, struct cron *out, struct ff_
   for (size_t i = 0; i < ARRAY_LEN(nicknames) && !next_word(&rest).len; i++)
     if (text_equal_c(word, nicknames[i].name))
       return read_fields(ff_text(nicknames[i].fields), out, e);
+  if (text_equal_c(word, "@reboot"))
+    return error_field(e, FF_CODE_invalid_input, "expression",
+                       "expression: @reboot is not supported because a schedule does not belong to "
+                       "one machine; submit a run when your program starts");
   return error_field(e, FF_CODE_invalid_input, "expression",
-                     "expression: '%.*s' may be @yearly, @annually, @monthly, @weekly, @daily, "
-                     "@midnight or @hourly", shown(text), text.ptr);
+                     "expression: unknown shortcut '%.*s'; use @yearly, @annually, @monthly, "
+                     "@weekly, @daily, @midnight or @hourly", shown(text), text.ptr);
+}
+
+static struct ff_str unquote(struct ff_str text) {
+  bool quoted = text.len >= 2 && (*text.ptr == '"' || *text.ptr == '\'') &&
+                text.ptr[text.len - 1] == *text.ptr;
+  return quoted ? text_of(text.ptr + 1, text.len - 2) : text;
+}
+
+enum ff_rc cron_split_zone(struct ff_str *expression, struct ff_str *zone, struct ff_error *e) {
+  if (!expression->len) return FF_OK;
+  struct ff_str rest = *expression, value = next_word(&rest), variable = cut(&value, '=');
+  if (!text_present(value) || !(text_equal_c(variable, "CRON_TZ") || text_equal_c(variable, "TZ")))
+    return FF_OK;
+  value = unquote(value);
+  if (!value.len)
+    return error_field(e, FF_CODE_invalid_input, "expression",
+                       "expression: %.*s= must be followed by a time zone, such as Europe/Berlin",
+                       shown(variable), variable.ptr);
+  /* The Python SDK sends "UTC" when its caller has not chosen a zone. */
+  if (zone->len && !text_equal_c(*zone, "UTC") && !text_equal(*zone, value))
+    return error_field(e, FF_CODE_invalid_input, "zone",
+                       "zone: '%.*s' conflicts with '%.*s' in the expression; set only one of them",
+                       shown(*zone), zone->ptr, shown(value), value.ptr);
+  while (rest.len && is_space(*rest.ptr)) rest = text_of(rest.ptr + 1, rest.len - 1);
+  *expression = rest;
+  *zone = value;
+  return FF_OK;
 }
 
 enum ff_rc cron_parse(struct ff_str text, struct cron *out, struct ff_error *e) {
   if (text.len > TEXT_MAX_BYTES)
     return error_field(e, FF_CODE_invalid_input, "expression",
-                       "expression: it has %zu bytes, the limit is %d", text.len, TEXT_MAX_BYTES);
+                       "expression: must be at most %d bytes, got %zu", TEXT_MAX_BYTES, text.len);
   if (!text.len) text = ff_text("");
   struct ff_str rest = text, first = next_word(&rest);
   if (text_equal_c(first, "every")) return read_every(rest, out, e);

@@ -19,6 +19,10 @@ struct cron {
   bool either_day;                        /* the day of the month or that of the week is enough */
 };
 
+/* Moves a leading `CRON_TZ=ZONE` or `TZ=ZONE` from *expression to *zone. Both then point into the original expression.
+ * Fails if *zone already names a different zone than UTC. Call it before cron_parse. */
+enum ff_rc cron_split_zone(struct ff_str *expression, struct ff_str *zone,
+                           struct ff_error *error) MUST_USE;
 /* Errors name the field `expression`, and say which of its five fields is wrong and what it may be. */
 enum ff_rc cron_parse(struct ff_str text, struct cron *out, struct ff_error *error) MUST_USE;
 

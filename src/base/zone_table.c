@@ -1,8 +1,8 @@
 /*
  * Zones without files: what machines lack that have no zone data.
  *
- * The rules of today, and of the last years where they were others. A file that the system has
- * counts instead.
+ * The rules of today, and of the last years where they were others. zone_data.h decides between
+ * this table and the files of the system.
  */
 #include "base/zone.h"
 

@@ -5,6 +5,7 @@
  * it runs on the thread that others wait for, who get their turn between two looks.
  */
 #include "engine/impl.h"
+#include "engine/zone_check.h"
 #include "op/claim/candidates.h"
 #include "op/limit/place.h"
 #include "store/calls.h"
@@ -346,6 +347,12 @@ static enum ff_rc check_rows(struct doctor *d, struct ff_error *error) {
   return FF_OK;
 }
 
+static enum ff_rc check_zones(struct doctor *d, struct ff_error *error) {
+  (void)error;
+  zone_check(store_now(d->e) + store_clock_ahead(d->e), d->arena, d->check);
+  return FF_OK;
+}
+
 static const struct {
   const char *name;
   enum ff_rc (*look)(struct doctor *, struct ff_error *);
@@ -355,7 +362,8 @@ static const struct {
               {"leases", check_leases},     {"cancels", check_cancels},
               {"lanes", check_lanes},       {"workers", check_workers},
               {"limits", check_limits},     {"rows", check_rows},
-              {"submissions", check_submissions}};
+              {"submissions", check_submissions},
+              {"zones", check_zones}};
 
 enum ff_rc doctor_run(struct engine *e, const void *args, void *result, struct ff_error *error) {
   struct ff_check items[ARRAY_LEN(checks)];

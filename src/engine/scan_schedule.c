@@ -28,15 +28,17 @@ static enum ff_rc calendar_read(struct ff_str expression, struct ff_str zone, st
 
 enum ff_rc schedule_fill_times(struct engine *e, struct store_schedule_args *store,
                                struct arena *arena, struct ff_error *error) {
-  const struct ff_put_schedule_args *a = store->put;
+  struct ff_put_schedule_args *a = arena_copy(arena, store->put, sizeof *a);
   struct calendar c;
   TRY(schedule_check_name(a->namespace_, a->name, error));
+  TRY(cron_split_zone(&a->expression, &a->zone, error)); /* stored apart, as readers expect */
+  store->put = a;
   TRY(calendar_read(a->expression, a->zone, arena, &c, error));
   store->shortest_gap_ms = cron_shortest_gap_ms(&c.cron);
   store->next_at = calendar_next(&c, store_now(e) + store_clock_ahead(e));
   if (store->next_at) return FF_OK;
   return error_field(error, FF_CODE_invalid_input, "expression",
-                     "expression: it names no time within %d years", CRON_YEARS);
+                     "expression: matches no date in the next %d years", CRON_YEARS);
 }
 
 /* ---- one page ---- */

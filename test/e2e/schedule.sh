@@ -12,14 +12,19 @@ is_jsonl out
 expect 0 schedule next 'every 90s'
 equal "$(wc -l <out)" 5
 
+expect 0 schedule next 'CRON_TZ=Asia/Tokyo */60 */24 * * *' --from 2025-06-01T00:00:00Z -n 1
+equal "$(cat out)" '2025-06-01T15:00:00Z  2025-06-02T00:00:00+09:00'
+expect 0 schedule next '10/20 * * * *' --from 2025-06-01T00:31:00Z -n 2 -o json
+equal "$(json out '[1]["utc"]')" 2025-06-01T01:10:00Z
+
 expect 1 schedule next '30 24 * * *'
-has err "hour '24': it may be 0 to 23"
+has err "invalid hour '24': expected a number from 0 to 23"
 expect 1 schedule next '0 0 30 2 *'
-has err 'no time within 8 years'
+has err 'matches no date in the next 8 years'
 expect 1 schedule next @daily --zone CET
-has err 'name a place'
+has err 'use an IANA name'
 expect 1 schedule next @daily --zone Europe/Nowhere
-has err "there is no 'Europe/Nowhere'"
+has err "unknown time zone 'Europe/Nowhere'"
 expect 2 schedule next @daily --from 2027-02-30T00:00:00Z
 expect 2 schedule next @daily --from 2027-02-28T00:00:00
 expect 2 schedule next @daily -n 0

@@ -130,11 +130,11 @@ static void assert_doctor(struct engine *engine, const char *status, const char 
   struct ff_doctor_args args = FF_ARGS(doctor);
   struct ff_doctor_result found;
   call(engine, OP_doctor, &args, &found);
-  const struct ff_check *last = &found.checks.items[found.checks.count - 1];
-  assert_true(text_equal_c(last->name, "submissions"));
-  if (strcmp(ff_word(FF_WORD_check_status, last->status), status) != 0 ||
-      !strstr(last->detail.ptr, detail))
-    fail_msg("%.*s", (int)last->detail.len, last->detail.ptr);
+  const struct ff_check *check = &found.checks.items[12];
+  assert_true(text_equal_c(check->name, "submissions"));
+  if (strcmp(ff_word(FF_WORD_check_status, check->status), status) != 0 ||
+      !strstr(check->detail.ptr, detail))
+    fail_msg("%.*s", (int)check->detail.len, check->detail.ptr);
   values_free(found.memory);
 }
 

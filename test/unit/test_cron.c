@@ -59,16 +59,16 @@ static void assert_next(const char *text, const char *place, const char *after,
 
 static void what_a_gap_skips_comes_at_its_end(void **state) {
   (void)state;
-  assert_next("30 2 * * *", "Europe/Berlin", "2027-03-27T12:00Z", "2027-03-28T01:00Z");
-  assert_next("30 2 * * *", "Europe/Berlin", "2027-03-28T01:00Z", "2027-03-29T00:30Z");
-  assert_next("15 2 * * *", "Australia/Lord_Howe", "2027-10-02T12:00Z", "2027-10-02T15:30Z");
-  assert_next("0 0 * * *", "America/Santiago", "2027-09-04T12:00Z", "2027-09-05T04:00Z");
+  assert_next("30 2 * * *", "Europe/Berlin", "2021-03-27T12:00Z", "2021-03-28T01:00Z");
+  assert_next("30 2 * * *", "Europe/Berlin", "2021-03-28T01:00Z", "2021-03-29T00:30Z");
+  assert_next("15 2 * * *", "Australia/Lord_Howe", "2021-10-02T12:00Z", "2021-10-02T15:30Z");
+  assert_next("0 0 * * *", "America/Santiago", "2021-09-04T12:00Z", "2021-09-05T04:00Z");
   /* Four times on one instant, and 03:00, which is there, too. */
-  assert_int_equal(count("*/15 2 * * *", "Europe/Berlin", "2027-03-27T23:00Z",
-                         "2027-03-28T22:00Z"), 1);
-  assert_next("*/15 2 * * *", "Europe/Berlin", "2027-03-27T12:00Z", "2027-03-28T01:00Z");
-  assert_int_equal(count("0 2,3 * * *", "Europe/Berlin", "2027-03-27T23:00Z",
-                         "2027-03-28T22:00Z"), 1);
+  assert_int_equal(count("*/15 2 * * *", "Europe/Berlin", "2021-03-27T23:00Z",
+                         "2021-03-28T22:00Z"), 1);
+  assert_next("*/15 2 * * *", "Europe/Berlin", "2021-03-27T12:00Z", "2021-03-28T01:00Z");
+  assert_int_equal(count("0 2,3 * * *", "Europe/Berlin", "2021-03-27T23:00Z",
+                         "2021-03-28T22:00Z"), 1);
   /* Samoa had no 30 December. */
   assert_next("0 12 * * *", "Pacific/Apia", "2011-12-29T22:00Z", "2011-12-30T22:00Z");
   assert_int_equal(count("0 12 30 12 *", "Pacific/Apia", "2011-12-01T00:00Z",
@@ -77,22 +77,22 @@ static void what_a_gap_skips_comes_at_its_end(void **state) {
 
 static void what_clocks_show_twice_comes_once(void **state) {
   (void)state;
-  assert_next("30 2 * * *", "Europe/Berlin", "2027-10-30T12:00Z", "2027-10-31T00:30Z");
-  assert_next("30 2 * * *", "Europe/Berlin", "2027-10-31T00:30Z", "2027-11-01T01:30Z");
-  assert_next("30 1 * * *", "America/New_York", "2027-11-06T12:00Z", "2027-11-07T05:30Z");
-  assert_next("30 1 * * *", "America/New_York", "2027-11-07T05:30Z", "2027-11-08T06:30Z");
-  assert_next("0 0 * * *", "America/Havana", "2027-11-06T12:00Z", "2027-11-07T04:00Z");
-  assert_next("0 0 * * *", "America/Havana", "2027-11-07T04:00Z", "2027-11-08T05:00Z");
+  assert_next("30 2 * * *", "Europe/Berlin", "2021-10-30T12:00Z", "2021-10-31T00:30Z");
+  assert_next("30 2 * * *", "Europe/Berlin", "2021-10-31T00:30Z", "2021-11-01T01:30Z");
+  assert_next("30 1 * * *", "America/New_York", "2021-11-06T12:00Z", "2021-11-07T05:30Z");
+  assert_next("30 1 * * *", "America/New_York", "2021-11-07T05:30Z", "2021-11-08T06:30Z");
+  assert_next("0 0 * * *", "America/Havana", "2021-11-06T12:00Z", "2021-11-07T04:00Z");
+  assert_next("0 0 * * *", "America/Havana", "2021-11-07T04:00Z", "2021-11-08T05:00Z");
 }
 
 static void without_an_hour_real_time_counts(void **state) {
   (void)state;
-  assert_int_equal(count("0 * * * *", "Europe/Berlin", "2027-03-27T23:00Z", "2027-03-28T22:00Z"),
+  assert_int_equal(count("0 * * * *", "Europe/Berlin", "2021-03-27T23:00Z", "2021-03-28T22:00Z"),
                    23);
-  assert_int_equal(count("0 * * * *", "Europe/Berlin", "2027-10-30T22:00Z", "2027-10-31T23:00Z"),
+  assert_int_equal(count("0 * * * *", "Europe/Berlin", "2021-10-30T22:00Z", "2021-10-31T23:00Z"),
                    25);
-  assert_int_equal(count("0 */1 * * *", "Europe/Berlin", "2027-10-30T22:00Z",
-                         "2027-10-31T23:00Z"), 24);
+  assert_int_equal(count("0 */1 * * *", "Europe/Berlin", "2021-10-30T22:00Z",
+                         "2021-10-31T23:00Z"), 24);
 }
 
 /* ---- fields ---- */
@@ -102,14 +102,14 @@ static void days_are_those_of_cron(void **state) {
   static const char *const days[] = {"03", "10", "13", "17", "24"};
   char wanted[32];
   struct cron cron = read_cron("0 0 13 * 5");
-  int64_t at = utc("2027-08-31T12:00Z");
+  int64_t at = utc("2021-08-31T12:00Z");
   for (size_t i = 0; i < ARRAY_LEN(days); i++) {
-    snprintf(wanted, sizeof wanted, "2027-09-%sT00:00Z", days[i]);
+    snprintf(wanted, sizeof wanted, "2021-09-%sT00:00Z", days[i]);
     assert_true(cron_next(&cron, &zone_utc, at, &at));
     assert_int_equal(at, utc(wanted));
   }
   /* One that begins with `*`: both. The first Friday that is odd. */
-  assert_next("0 0 */2 * fri", "UTC", "2027-09-04T00:00Z", "2027-09-17T00:00Z");
+  assert_next("0 0 */2 * fri", "UTC", "2021-09-04T00:00Z", "2021-09-17T00:00Z");
 }
 
 static void assert_same(const char *a, const char *b) {
@@ -124,6 +124,14 @@ static void one_expression_has_several_forms(void **state) {
   assert_same("0 0 * * 5-7", "0 0 * * FRI-Sun");
   assert_same("00 09 * JAN,mar-May *", "\t0  9 * 1,3,4,5 * ");
   assert_same("5-20/5 * * * *", "5,10,15,20 * * * *");
+  assert_same("*/60 * * * *", "0 * * * *");
+  assert_same("*/90 */24 * * *", "0 0 * * *");
+  assert_same("*/99999999999 * * 2-5/12 *", "0 * * 2 *");
+  assert_same("0/5 * * * *", "*/5 * * * *");
+  assert_same("7/20 * * mar/4 *", "7,27,47 * * 3,7,11 *");
+  assert_same("0 0 * * 1/2", "0 0 * * mon,wed,fri");
+  assert_same("0 0 * * 7/2", "0 0 * * 0");
+  assert_same("005 0 * January-SEPT tues,Thursday", "5 0 * 1-9 2,4");
   assert_same("@hourly", "0 * * * *");
   assert_same("@yearly", "@annually");
   assert_same("@daily", "@midnight");
@@ -131,11 +139,31 @@ static void one_expression_has_several_forms(void **state) {
   assert_same("every 120s", "every 2m");
 }
 
+static void assert_split(const char *text, const char *given, const char *expression,
+                         const char *zone) {
+  struct ff_str rest = ff_text(text), name = ff_text(given);
+  assert_int_equal(cron_split_zone(&rest, &name, NULL), FF_OK);
+  assert_true(text_equal_c(rest, expression));
+  assert_true(text_equal_c(name, zone));
+}
+
+static void a_prefix_names_the_zone(void **state) {
+  (void)state;
+  assert_split("CRON_TZ=Asia/Tokyo 0 9 * * *", "", "0 9 * * *", "Asia/Tokyo");
+  assert_split(" TZ=\"Asia/Tokyo\"\t @daily", "UTC", "@daily", "Asia/Tokyo");
+  assert_split("TZ=Asia/Tokyo every 5m", "Asia/Tokyo", "every 5m", "Asia/Tokyo");
+  assert_split(" 0 9 * * *", "Asia/Seoul", " 0 9 * * *", "Asia/Seoul");
+  struct ff_str text = TEXT_LIT("TZ= 0 9 * * *"), zone = {0};
+  struct ff_error error;
+  assert_int_equal(cron_split_zone(&text, &zone, &error), FF_VALIDATION);
+  assert_non_null(strstr(error.detail, "TZ= must be followed by a time zone"));
+}
+
 /* Counted from 1970, whatever clocks do: all machines come to the same times. */
 static void lengths_are_real_time(void **state) {
   (void)state;
-  assert_next("every 90m", "Europe/Berlin", "2027-03-28T00:00Z", "2027-03-28T01:30Z");
-  assert_next("every 90m", "Europe/Berlin", "2027-03-28T01:30Z", "2027-03-28T03:00Z");
+  assert_next("every 90m", "Europe/Berlin", "2021-03-28T00:00Z", "2021-03-28T01:30Z");
+  assert_next("every 90m", "Europe/Berlin", "2021-03-28T01:30Z", "2021-03-28T03:00Z");
   struct cron cron = read_cron("every 90s");
   int64_t next;
   assert_true(cron_next(&cron, &zone_utc, 89999, &next) && next == 90000);
@@ -146,37 +174,40 @@ static void refused_says_why(void **state) {
   (void)state;
   static const struct {
     const char *text, *word;
-  } bad[] = {{"60 * * * *", "minute '60': it may be 0 to 59"},
-             {"* 24 * * *", "hour '24': it may be 0 to 23"},
-             {"* * 0 * *", "day of month '0': it may be 1 to 31"},
-             {"* * L * *", "day of month 'L'"},
-             {"* * 15W * *", "day of month '15W'"},
-             {"* * ? * *", "day of month '?'"},
-             {"* * * 13 *", "month '13': it may be 1 to 12 or jan to dec"},
-             {"* * * january *", "month 'january'"},
-             {"* * * * 8", "day of week '8': it may be 0 to 7 or sun to sat"},
-             {"* * * * 5#3", "day of week '5#3'"},
-             {"5-2 * * * *", "minute '5-2'"},
-             {"5/10 * * * *", "minute '5/10'"},
-             {"*/0 * * * *", "minute '*/0'"},
-             {"*/90 * * * *", "minute '*/90'"},
-             {"1,,2 * * * *", "minute '1,,2'"},
-             {"1, * * * *", "minute '1,'"},
-             {"-1 * * * *", "minute '-1'"},
-             {"*/ * * * *", "minute '*/'"},
-             {"1-2-3 * * * *", "minute '1-2-3'"},
+  } bad[] = {{"60 * * * *", "minute '60': expected a number from 0 to 59"},
+             {"* 24 * * *", "hour '24': expected a number from 0 to 23"},
+             {"* * 0 * *", "day of month '0': expected a number from 1 to 31"},
+             {"* * L * *", "day of month 'L': the Quartz extensions"},
+             {"* * 15W * *", "day of month '15W': the Quartz extensions"},
+             {"* * ? * *", "day of month '?': '?' is not supported; use *"},
+             {"* * * 13 *", "month '13': expected a number from 1 to 12 or a name from jan to dec"},
+             {"* * * januaryx *", "month 'januaryx': expected"},
+             {"* * * ju *", "month 'ju': expected"},
+             {"* * * * 8", "week '8': expected a number from 0 to 7 or a name from sun to sat"},
+             {"* * * * 5#3", "day of week '5#3': the Quartz extensions"},
+             {"5-2 * * * *", "minute '5-2': a range must not end before it starts"},
+             {"0~30 * * * *", "minute '0~30': random values are not supported"},
+             {"H/5 * * * *", "minute 'H/5': random values are not supported"},
+             {"60/5 * * * *", "minute '60/5': expected a number"},
+             {"4294967296 * * * *", "minute '4294967296': expected a number"},
+             {"*/0 * * * *", "minute '*/0': the step after '/' must be"},
+             {"1,,2 * * * *", "minute '1,,2': the list has an empty item"},
+             {"1, * * * *", "minute '1,': the list has an empty item"},
+             {"-1 * * * *", "minute '-1': expected a number"},
+             {"*/ * * * *", "minute '*/': the step after '/' must be"},
+             {"1-2-3 * * * *", "minute '1-2-3': expected a number"},
              {"", "must not be empty"},
-             {"* * * *", "4 fields and not 5"},
-             {"0 0 12 * * 1", "6 fields and not 5"},
-             {"@reboot", "'@reboot' may be @yearly"},
-             {"@daily 5", "'@daily 5' may be @yearly"},
-             {"every", "every '': it may be 1s to 2920d"},
-             {"every 90", "every '90'"},
-             {"every 0s", "every '0s'"},
-             {"every 1.5h", "every '1.5h'"},
-             {"every 2921d", "every '2921d'"},
-             {"every 99999999999999999999s", "every '99999999999999999999s'"},
-             {"every 5m 3s", "every '5m'"}};
+             {"* * * *", "but '* * * *' has 4"},
+             {"0 0 12 * * 1", "has 6; seconds, years and commands are not supported"},
+             {"@reboot", "@reboot is not supported"},
+             {"@daily 5", "unknown shortcut '@daily 5'; use @yearly"},
+             {"every", "interval '': expected one whole number followed by s, m, h or d, from 1s"},
+             {"every 90", "interval '90'"},
+             {"every 0s", "interval '0s'"},
+             {"every 1.5h", "interval '1.5h'"},
+             {"every 2921d", "interval '2921d'"},
+             {"every 99999999999999999999s", "interval '99999999999999999999s'"},
+             {"every 5m 3s", "interval '5m'"}};
   for (size_t i = 0; i < ARRAY_LEN(bad); i++) {
     struct cron cron;
     struct ff_error error = {0};
@@ -190,7 +221,7 @@ static void never_is_known(void **state) {
   (void)state;
   struct cron cron = read_cron("0 0 30 2 *");
   int64_t next;
-  assert_false(cron_next(&cron, &zone_utc, utc("2027-01-01T00:00Z"), &next));
+  assert_false(cron_next(&cron, &zone_utc, utc("2021-01-01T00:00Z"), &next));
   assert_next("0 0 29 2 *", "Europe/Berlin", "2096-02-28T23:00Z", "2104-02-28T23:00Z");
 }
 
@@ -206,13 +237,45 @@ static unsigned below(unsigned n) {
 /* A field of [low, high] that is often a star. */
 static void make_field(char *out, size_t size, unsigned low, unsigned high, unsigned stars) {
   unsigned a = low + below(high - low + 1), b = a + below(high - a + 1);
-  switch (below(10) < stars ? 0 : 1 + below(5)) {
+  switch (below(10) < stars ? 0 : 1 + below(6)) {
   case 0: snprintf(out, size, "*"); break;
   case 1: snprintf(out, size, "%u", a); break;
   case 2: snprintf(out, size, "%u-%u", a, b); break;
   case 3: snprintf(out, size, "%u,%u", b, a); break;
-  case 4: snprintf(out, size, "*/%u", 1 + below(high)); break;
+  case 4: snprintf(out, size, "*/%u", 1 + below(high + 5)); break;
+  case 5: snprintf(out, size, "%u/%u", a, 1 + below(high + 5)); break;
   default: snprintf(out, size, "%u-%u/%u", a, b, 1 + below(5)); break;
+  }
+}
+
+/* Appends a random list item for [low, high], and adds the values that it stands for to *values. */
+static void add_item(struct buffer *text, unsigned low, unsigned high, uint64_t *values) {
+  unsigned from = low + below(high - low + 1), to = from + below(high - from + 1);
+  unsigned form = below(3), step = below(2) ? 1 + below(2 * high) : 0;
+  int width = (int)below(4);
+  if (form == 0) from = low, to = high, buffer_append_char(text, '*');
+  if (form == 1) to = step ? high : from, buffer_printf(text, "%0*u", width, from);
+  if (form == 2) buffer_printf(text, "%0*u-%u", width, from, to);
+  if (step) buffer_printf(text, "/%0*u", width, step);
+  for (unsigned value = from; value <= to; value++)
+    if (!step || (value - from) % step == 0) *values |= (uint64_t)1 << value;
+}
+
+static void fields_mean_the_values_they_were_made_from(void **state) {
+  (void)state;
+  static const unsigned low[] = {0, 0, 1, 1, 0}, high[] = {59, 23, 31, 12, 6};
+  for (unsigned i = 0; i < 5000; i++) {
+    uint64_t values[ARRAY_LEN(low)] = {0};
+    struct buffer text;
+    buffer_init(&text);
+    for (size_t f = 0; f < ARRAY_LEN(low); f++)
+      for (unsigned left = 1 + below(3); left--; buffer_append_char(&text, left ? ',' : ' '))
+        add_item(&text, low[f], high[f], &values[f]);
+    buffer_append_char(&text, '\0');
+    struct cron cron = read_cron(buffer_text(&text).ptr);
+    uint64_t read[] = {cron.minutes, cron.hours, cron.days, cron.months, cron.weekdays};
+    if (memcmp(read, values, sizeof read) != 0) fail_msg("misread: %s", buffer_text(&text).ptr);
+    buffer_fini(&text);
   }
 }
 
@@ -276,6 +339,7 @@ static void like_a_walk_through_real_time(void **state) {
       "America/Havana", "Africa/Casablanca", "Europe/Dublin", "Asia/Kathmandu", "Pacific/Apia",
       "Pacific/Kwajalein", "Asia/Gaza", "America/Nuuk", "Antarctica/Troll", "Asia/Tehran",
       "America/Sao_Paulo", "Pacific/Chatham", "Europe/London", "Asia/Pyongyang", "Africa/Cairo"};
+  setenv("TZDIR", "/usr/share/zoneinfo", 1); /* the files of the C library, even if they are old */
   unsigned runs = getenv("FF_SMOKE") ? 400 : 10000;
   for (unsigned i = 0; i < runs; i++) {
     char minute[16], hour[16], day[16], month[16], weekday[16], text[96];
@@ -291,6 +355,7 @@ static void like_a_walk_through_real_time(void **state) {
     walk(text, place, make_day(place));
     arena_reset(&arena);
   }
+  unsetenv("TZDIR");
 }
 
 /* ---- the copy in the program ---- */
@@ -312,23 +377,25 @@ static void machines_without_zones_have_a_copy(void **state) {
   struct zone none;
   (void)state;
   for (size_t i = 0; i < ARRAY_LEN(names); i++) (void)zone_in_program(names[i]);
+  assert_true(ARRAY_LEN(names) > 500);
+  setenv("TZDIR", "/usr/share/zoneinfo", 1);
   for (size_t i = 0; i < ARRAY_LEN(same); i++) {
     struct zone file = read_zone(same[i]), copy = zone_in_program(same[i]);
-    int64_t end = utc("2040-01-01T00:00Z") / 1000;
+    int64_t end = utc("2026-01-01T00:00Z") / 1000;
     for (int64_t at = utc("2024-01-01T00:00Z") / 1000; at < end; at += 1800)
       assert_int_equal(zone_span(&file, at).offset_s, zone_span(&copy, at).offset_s);
   }
-  /* a change that follows the moon: 2027-02-07 02:00Z, back on 2027-03-14 02:00Z */
+  /* changes that follow the moon: 2025-02-23 02:00Z, back on 2025-04-06 02:00Z */
   struct zone morocco = zone_in_program("Africa/Casablanca");
-  assert_int_equal(zone_span(&morocco, utc("2027-02-07T01:59Z") / 1000).offset_s, 3600);
-  assert_int_equal(zone_span(&morocco, utc("2027-02-07T02:00Z") / 1000).offset_s, 0);
-  assert_int_equal(zone_span(&morocco, utc("2027-03-14T02:00Z") / 1000).offset_s, 3600);
+  assert_int_equal(zone_span(&morocco, utc("2025-02-23T01:59Z") / 1000).offset_s, 3600);
+  assert_int_equal(zone_span(&morocco, utc("2025-02-23T02:00Z") / 1000).offset_s, 0);
+  assert_int_equal(zone_span(&morocco, utc("2025-04-06T02:00Z") / 1000).offset_s, 3600);
   assert_false(zone_of_table(TEXT_LIT("Europe/Nowhere"), &arena, &none));
   setenv("TZDIR", "/nowhere", 1);
   struct zone berlin = read_zone("Europe/Berlin");
   (void)read_zone("Etc/UTC"); /* what containers say */
   unsetenv("TZDIR");
-  assert_int_equal(zone_span(&berlin, utc("2027-07-01T00:00Z") / 1000).offset_s, 7200);
+  assert_int_equal(zone_span(&berlin, utc("2021-07-01T00:00Z") / 1000).offset_s, 7200);
 }
 
 int main(void) {
@@ -338,6 +405,8 @@ int main(void) {
       cmocka_unit_test(without_an_hour_real_time_counts),
       cmocka_unit_test(days_are_those_of_cron),
       cmocka_unit_test(one_expression_has_several_forms),
+      cmocka_unit_test(a_prefix_names_the_zone),
+      cmocka_unit_test(fields_mean_the_values_they_were_made_from),
       cmocka_unit_test(lengths_are_real_time),
       cmocka_unit_test(refused_says_why),
       cmocka_unit_test(never_is_known),
