@@ -318,7 +318,8 @@ def verbs() -> list[str]:
 
 def main() -> int:
     page, *chosen = sys.argv[1:]
-    servers = ("initdb", "pg_ctl", "psql", "valkey-server") if page == "help" or "stores" in page else ()
+    needs_servers = page == "help" or pathlib.Path(page).stem in ("stores", "production")
+    servers = ("initdb", "pg_ctl", "psql", "valkey-server") if needs_servers else ()
     for program in ("bash", "ps", "curl", "jq", *servers, *(["fish"] if page == "help" else [])):
         if not shutil.which(program) and not list(pathlib.Path("/usr/lib/postgresql").glob(f"*/bin/{program}")):
             print(f"no {program} on this machine")

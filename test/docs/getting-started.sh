@@ -1,13 +1,15 @@
 # shellcheck shell=bash
-# The Python package of this tree, with the server of this build.
-printf 'silent\nshow-error\n' >"$HOME/.curlrc"
-export PYTHONPATH="$DOCS/../../sdk/python" PYTHONDONTWRITEBYTECODE=1
-FLOWFABRIC_SERVER=$(command -v ff-server)
-export FLOWFABRIC_SERVER
-asks() { until ff why "$1" | grep -q 'asks:'; do sleep 0.05; done; }
-before() { # the 2 s in which an order comes to its question are too few on a busy machine
+# A reader gives each worker a second to start. A busy machine needs longer, so wait for what the page describes.
+ledger_reads=0
+before() {
   case $1 in
-  'ff wait order-7 --timeout'*) asks order-7 ;;
-  *'"wait": "2s"'*) eval "${1/2s/1ms}" >/dev/null && asks order-8 ;;
+  'cat ledger.txt')
+    if ((ledger_reads++ == 0)); then
+      until grep -qs 'started packing' ledger.txt; do sleep 0.05; done
+    else
+      until ff --url sqlite:shop.db why order-1 2>&1 | grep -q 'Ship this order'; do sleep 0.05; done
+    fi
+    ;;
+  'touch packed') wait $! || [ $? = 137 ] ;; # the worker has died of SIGKILL before the step can finish
   esac
 }

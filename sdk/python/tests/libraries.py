@@ -20,5 +20,5 @@ pip = [python, "-m", "pip", "install", "--quiet", "--disable-pip-version-check"]
 if subprocess.run([*pip, "-r", str(HERE / "libraries.txt")], check=False).returncode:
     print("the packages of libraries.txt cannot be installed here")
     sys.exit(1 if os.environ.get("CI") == "true" else SKIPPED)
-tests = [str(HERE / name) for name in ("test_values.py", "test_fastapi.py")]
+tests = [str(HERE / name) for name in ("test_values.py", "test_fastapi.py", "test_guides.py")]
 os.execv(python, [python, "-m", "pytest", "-q", "-rs", "-p", "no:cacheprovider", *tests])

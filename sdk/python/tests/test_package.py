@@ -39,7 +39,7 @@ def install(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Install:
 
 def check(programs: Path, folder: Path) -> None:
     """What the README promises: its first program runs, and `ff` beside `python` shows what it did."""
-    [text] = re.findall(r"```python\n(from flowfabric.*?)```", (SDK / "README.md").read_text(), re.DOTALL)[:1]
+    [text] = re.findall(r"```python\n(# shop.py\n.*?)```", (SDK / "README.md").read_text(), re.DOTALL)[:1]
     (folder / "shop.py").write_text(text)
     done = subprocess.run([programs / "python", "shop.py"], cwd=folder, stdout=subprocess.PIPE, text=True, check=True)
     assert done.stdout == "paid 4200 with visa\n" * 2

@@ -60,7 +60,7 @@ def wait_for_end(pattern: str) -> None:
 
 
 def test_the_first_program_of_the_readme(start: Start, tmp_path: Path) -> None:
-    [program] = re.findall(r"```python\n(from flowfabric.*?)```", README.read_text(), re.DOTALL)[:1]
+    [program] = re.findall(r"```python\n(# shop.py\n.*?)```", README.read_text(), re.DOTALL)[:1]
     process = start(program)
     assert process.communicate()[0] == "paid 4200 with visa\n" * 2  # mailed, and the result
     assert process.returncode == 0
