@@ -79,13 +79,16 @@ def main(words: list[str]) -> int:
     drivers = [part.split("\0") for part in "\0".join(words).split("\0--\0")]
     if not words:
         sys.exit(__doc__)
-    failed = 0
+    failed = played = 0
     for scenario in json.loads((HERE / "scenarios.json").read_text()):
         if wanted in scenario["name"]:
             with tempfile.TemporaryDirectory() as folder, World(Path(folder), drivers) as world:
                 problems = play(world, scenario)
             print(f"{'failed' if problems else 'ok':7}{scenario['name']}", *problems, sep="\n       ", flush=True)
             failed += bool(problems)
+            played += 1
+    if not played:
+        sys.exit(f"no scenario has {wanted!r} in its name")
     return bool(failed)
 
 

@@ -730,6 +730,7 @@ async function run(browser, { name, run: body, settings }, number) {
 
 const wanted = process.argv.slice(2);
 const chosen = tests.filter((t) => !wanted.length || wanted.some((word) => t.name.includes(word)));
+assert.ok(chosen.length, `no test matches ${wanted.join(', ')}`);
 const browser = await chromium.launch({ executablePath: process.env.BROWSER, args: FLAGS });
 let failed = 0;
 for (const t of chosen) if (!(await run(browser, t, tests.indexOf(t)))) failed++;

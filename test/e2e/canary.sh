@@ -41,11 +41,14 @@ for form in table json jsonl; do
   done
 done
 "$FF" ops >ops.txt
+called=0
 for op in $(awk '{print $1}' ops.txt); do # the operation by its name, with nothing and with what it may echo
   case $op in suspend* | create_waitpoint | read_waitpoint_token | run_scanner | *[!a-z_]*) continue ;; esac
+  called=$((called + 1))
   say call $op
   say call $op execution_id="$id" waitpoint_id=00000000-0000-4000-8000-0000000000b3 waitpoint_token="$token" secret_hex="$secret" new_secret_hex="$secret"
 done
+[ "$called" -gt 100 ] || fail "only $called operations were called"
 
 # ---- right, repeated, wrong and misplaced credentials ----
 signal() { n=$((n + 1)); printf '%s' "$1" | "$FF" signal "$id" go --waitpoint 00000000-0000-4000-8000-0000000000b3 --token-file - --url "$url" \

@@ -23,12 +23,12 @@ __attribute__((destructor)) static void tell(void) {
   if (f) fprintf(f, "%ld\n", rows), fclose(f);
 }
 C
-cc -shared -fPIC -o rows.so rows.c -ldl || exit 77
+cc -shared -fPIC -o rows.so rows.c -ldl || fail 'rows.c does not compile'
 
 # rows ARGS…: how many ff reads from $url.
 rows() {
   rm -f count
-  ROWS=$work/count LD_PRELOAD=$work/rows.so ASAN_OPTIONS=${ASAN_OPTIONS:-}:verify_asan_link_order=0 \
+  ROWS=$work/count LD_PRELOAD="$work/rows.so ${LD_PRELOAD:-}" ASAN_OPTIONS=${ASAN_OPTIONS:-}:verify_asan_link_order=0 \
     "$FF" --url "$url" "$@" >out 2>err || fail "ff $*"
   cat count
 }

@@ -15,6 +15,7 @@ submit_until_refused() {
   has log 'served.db was moved or removed while in use'
 }
 all_are_there() {
+  [ -s acknowledged ] || fail "no run was acknowledged"
   while read -r id; do expect 0 get "$id"; done <acknowledged
   expect 0 list -o jsonl
   equal "$(lines out)" "$(lines acknowledged)" executions

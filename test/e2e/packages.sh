@@ -55,6 +55,7 @@ equal "$(find sys ! -type d ! -path 'sys/var/lib/dpkg/*')" sys/var/lib/flowfabri
 
 # ---- what is written there exists; the dashboard loads and asks for metrics that there are ----
 cat "$packaging"/flowfabric.* "$packaging/Dockerfile" "$packaging/compose.yaml" | grep -oE 'FF_[A-Z_]+' | sort -u >settings
+[ "$(lines settings)" -gt 3 ] || fail "no settings were found in $packaging"
 while read -r name; do
   grep -q "$name" "$SOURCE_DIR/doc/man/ff-server.1" || fail "ff-server.1 does not know $name"
 done <settings

@@ -3,7 +3,7 @@
 # too, what was interrupted and what is left runs.
 . "$(dirname "$0")/lib.inc"
 command -v cc >/dev/null || exit 77
-cc -shared -fPIC -o clock.so "$SOURCE_DIR/test/released/clock.c" -ldl || exit 77
+cc -shared -fPIC -o clock.so "$SOURCE_DIR/test/released/clock.c" -ldl || fail 'clock.c does not compile'
 both_wait() { grep -qx 7 log && grep -qx 8 log; }
 
 # goes_on VERB… FILE: it has twelve pieces of work, two at once; 7 and 8 wait for the file go, 4 fails for good.

@@ -3,7 +3,7 @@
 # worker are due when they would have been.
 . "$(dirname "$0")/lib.inc"
 command -v cc >/dev/null || exit 77
-cc -shared -fPIC -o clock.so "$SOURCE_DIR/test/released/clock.c" -ldl || exit 77
+cc -shared -fPIC -o clock.so "$SOURCE_DIR/test/released/clock.c" -ldl || fail 'clock.c does not compile'
 chmod 711 "$work" # PostgreSQL runs as another user than root
 CLOCK=$work/clock
 free_port() { python3 -c 'import socket; s = socket.socket(); s.bind(("127.0.0.1", 0)); print(s.getsockname()[1])'; }

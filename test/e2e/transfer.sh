@@ -113,8 +113,10 @@ has err 'exists already'
 expect 0 import --url sqlite:g.db flow.jsonl -o json
 equal "$(json out '["records"]')" $(($(lines flow.jsonl) - 2))
 shown() { "$FF" list --url "$1" -o jsonl; "$FF" flow describe "$flow" --url "$1"; "$FF" flow edges "$flow" --url "$1"; }
+members=$("$FF" list --url sqlite:f.db -o jsonl | cut -d '"' -f 4)
+case $members in '{fp:'*) ;; *) fail "no runs to compare: $members" ;; esac
 for verb in get attempts result tail events; do
-  for id in $("$FF" list --url sqlite:f.db -o jsonl | cut -d '"' -f 4); do
+  for id in $members; do
     "$FF" $verb "$id" --url sqlite:f.db -o json >was 2>&1
     "$FF" $verb "$id" --url sqlite:g.db -o json >is 2>&1
     sed -i 's/"cursor":"[^"]*"//; s/"event_id":[0-9]*//' was is

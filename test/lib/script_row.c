@@ -45,12 +45,25 @@ static bool judge(const char *line, size_t len, char **wanted, size_t count, cha
   return true;
 }
 
+/* A misspelt kind or field would match no record, and `-> none` could never fail. Returns that word, or NULL. */
+static const char *find_unknown_name(char **words, size_t count) {
+  unsigned kind = 0;
+  while (kind < RECORD_KIND_COUNT && strcmp(record_infos[kind].name, words[0]) != 0) kind++;
+  if (kind == RECORD_KIND_COUNT) return words[0];
+  for (size_t i = 1; i < count; i++)
+    if (!record_field((enum record_kind)kind, text_of(words[i], strcspn(words[i], "="))))
+      return words[i];
+  return NULL;
+}
+
 bool script_row(struct engine *engine, char *which, char *wanted, char *error, size_t error_size) {
   char *words[32], *expected[32];
   size_t n = split(which, words, 32), m = split(wanted, expected, 32), found = 0, found_len = 0;
   const char *line = NULL;
   struct buffer dump;
   if (!n || !m) return snprintf(error, error_size, "row KIND … -> …"), false;
+  const char *unknown = find_unknown_name(words, n);
+  if (unknown) return snprintf(error, error_size, "unknown kind or field `%s`", unknown), false;
   buffer_init(&dump);
   engine_dump(engine, &dump);
   for (const char *p = buffer_text(&dump).ptr; *p;) {

@@ -112,6 +112,7 @@ static int run_store(size_t store) {
       tests[count] = (struct CMUnitTest){c->name, run, set_up, tear_down, &ones[count]};
       count++;
     }
+  INVARIANT(count > 0);
   printf("\n---- %s ----\n", test_store(store));
   return _cmocka_run_group_tests(test_store(store), tests, count, NULL, NULL);
 }

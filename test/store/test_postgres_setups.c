@@ -322,9 +322,15 @@ static void a_refused_write_fails_alone(void **state) {
 /* ---- a clock that is wrong ---- */
 
 static _Atomic int64_t ahead_s; /* this process' clock before the server's */
+static int64_t suite_ahead_s;   /* tool/with-clock-offset, whose clock_gettime this one hides */
+__attribute__((constructor)) static void read_suite_offset(void) {
+  const char *text = getenv("SUITE_CLOCK_OFFSET");
+  suite_ahead_s = text ? strtoll(text, NULL, 10) : 0;
+}
+
 int clock_gettime(clockid_t clock, struct timespec *out) {
   int rc = (int)syscall(SYS_clock_gettime, clock, out);
-  if (clock == CLOCK_REALTIME) out->tv_sec += ahead_s;
+  if (clock == CLOCK_REALTIME) out->tv_sec += ahead_s + suite_ahead_s;
   return rc;
 }
 

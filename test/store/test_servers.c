@@ -94,7 +94,10 @@ static void a_server_ends_with_the_process_that_started_it(void **state) {
   for (int kind = 0; kind < SERVER_CLUSTER; kind++) {
     int pipe_fd[2];
     struct server s;
-    if (!server_installed(kind)) continue;
+    if (!server_installed(kind)) { /* says so, and is a failure in CI */
+      assert_int_equal(server_missing(kind), SERVER_SKIP);
+      continue;
+    }
     assert_int_equal(pipe(pipe_fd), 0);
     pid_t child = fork();
     if (child == 0) {

@@ -179,12 +179,15 @@ static void test_views_speak_words(void **state) {
   expect_sql("SELECT completed_at IS NULL FROM v_execution", "1");
   expect_sql("SELECT idempotency_key FROM v_execution", "cold \"text\"");
   expect_sql("SELECT lease_event FROM v_event", "acquired");
+  unsigned views = 0;
   for (unsigned kind = 0; kind < RECORD_KIND_COUNT; kind++) {
     char sql[128];
     if (!sqlite_has_view((enum record_kind)kind)) continue;
+    views++;
     snprintf(sql, sizeof sql, "SELECT count(*) FROM (SELECT * FROM v_%s)", record_infos[kind].name);
     expect_sql(sql, kind == RECORD_KIND_execution || kind == RECORD_KIND_event ? "1" : "0");
   }
+  assert_in_range(views, 10, RECORD_KIND_COUNT);
 }
 
 /* Every state vector shows the public state that SV-1 derives. */

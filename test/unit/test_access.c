@@ -110,22 +110,25 @@ static bool shows(const struct ff_operation *op, const char *id, const char *hea
 
 /* The table says of each answer whether it has any: so it does, and never to a reader. */
 static void a_reader_asks_everything(void **state) {
-  size_t count;
+  size_t count, checked = 0;
   const struct ff_operation *ops = ff_operations(&count);
   (void)state;
   put_work_under_way();
   for (size_t i = 0; i < count; i++) {
     struct access a = access_of(&ops[i]);
     if (!(a.asks & SCOPE_READ)) continue;
+    checked++;
     if (shows(&ops[i], SUSPENDED, AS(READER)) || shows(&ops[i], HELD, AS(READER)))
       fail_msg("%s shows a reader %s", ops[i].name, secret_in(reply.text));
     bool any = shows(&ops[i], SUSPENDED, AS(TOKEN)) || shows(&ops[i], HELD, AS(TOKEN));
     if (any != (a.sees != 0))
       fail_msg("%s: access.def says otherwise\n%s", ops[i].name, reply.text);
   }
+  assert_in_range(checked, 40, count);
 }
 
 static void a_reader_takes_every_route(void **state) {
+  size_t checked = 0;
   static const char *const others[] = {"GET /v1/runs/7.01234567-89ab-7cde-8f00-000000000002",
                                        "GET /v1/runs/7.01234567-89ab-7cde-8f00-000000000002/steps"};
   size_t count;
@@ -146,7 +149,9 @@ static void a_reader_takes_every_route(void **state) {
     (void)ask(line.ptr, AS(READER), NULL);
     if (secret_in(reply.text)) fail_msg("%s shows a reader %s", line.ptr, secret_in(reply.text));
     buffer_fini(&line);
+    checked++;
   }
+  assert_in_range(checked, 20, count);
 }
 
 /* Everything up to what happened last: the claim of HELD. */
