@@ -30,6 +30,7 @@ static long suite_offset(void) {
 __attribute__((constructor)) static void read_suite_offset(void) { (void)suite_offset(); }
 
 /* ctest replaces ASAN_OPTIONS, so this cannot be set in the environment. */
+const char *__asan_default_options(void);
 const char *__asan_default_options(void) { return "verify_asan_link_order=0"; }
 
 static long offset(void) {
