@@ -49,6 +49,7 @@ MUST_USE static inline enum ff_rc store_session_open(struct store *s, enum store
                                                      struct store_session **out,
                                                      struct ff_error *e) {
   enum ff_rc rc = s->vtable->session_open(s, kind, out, e);
+  if (rc == FF_TRANSPORT) atomic_store(&s->time.unreachable, true);
   if (STORE_CHECKED && rc == FF_OK) INVARIANT(store_of(*out) == s);
   return rc;
 }
@@ -68,6 +69,7 @@ MUST_USE static inline enum ff_rc store_fetch(struct store_session *session, str
   enum ff_rc rc = s->vtable->fetch(session, arena, gets, get_count, scans, scan_count, now, e);
   int64_t ended_us = clock_boot_us();
   store_counted(METRIC_store_fetch, ended_us - began_us, rc, e);
+  if (rc == FF_TRANSPORT) atomic_store(&s->time.unreachable, true);
   if (rc != FF_OK) return rc;
   if (s->time.boot_ms) began_us = ended_us = 1000 * store_boot_ms(s);
   *now = store_time_read(&s->time, *now, began_us / 1000, ended_us / 1000);

@@ -28,6 +28,14 @@ static void look_up(struct store_time *t, int64_t boot_ms) {
     note_still(t, late_ms, store_time_at(t, boot_ms));
 }
 
+/* No worker could renew its lease while the store was unreachable, so an outage counts as a
+ * standstill. `read_at` lags by up to a second, which is not an outage. */
+static void note_outage(struct store_time *t, int64_t since_read_ms, int64_t boot_ms) {
+  if (!atomic_load(&t->unreachable)) return;
+  if (since_read_ms > 1000 + TIME_STILL_MS) note_still(t, since_read_ms, store_time_at(t, boot_ms));
+  atomic_store(&t->unreachable, false);
+}
+
 static void note_step(struct store_time *t, int64_t step_ms, int64_t boot_ms) {
   atomic_store(&t->step_ms, step_ms);
   atomic_store(&t->step_time, store_time_at(t, boot_ms));
@@ -41,6 +49,7 @@ int64_t store_time_read(struct store_time *t, int64_t clock_ms, int64_t asked_ms
     atomic_store(&t->clock_base, clock_ms - answered_ms);
     atomic_store(&t->time_base, clock_ms - answered_ms);
   }
+  note_outage(t, last ? answered_ms - last : 0, answered_ms);
   if (!last || answered_ms > last + 1000) atomic_store(&t->read_at, answered_ms);
   look_up(t, answered_ms);
   int64_t base = atomic_load(&t->clock_base);

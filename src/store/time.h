@@ -33,6 +33,7 @@ struct store_time {
   _Atomic int64_t look_by;    /* since boot: a thread that sleeps wants to be awake by then; 0 = none sleeps */
   /* The last standstill, by how much somebody overslept, and the time at which it ended; 0 = there was none. */
   _Atomic int64_t still_ms, awake_from;
+  atomic_bool unreachable; /* a call has failed to reach the store since the last reading */
   _Atomic int64_t step_ms, step_time; /* the last step of the clock, and when; 0 = there was none */
 };
 

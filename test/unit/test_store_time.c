@@ -143,6 +143,22 @@ static void oversleeping_is_a_standstill(void **state) {
   assert_int_equal(atomic_load(&t.still_ms), 8300);
 }
 
+static void an_outage_of_the_store_is_a_standstill(void **state) {
+  struct store_time t = {0};
+  (void)state;
+  (void)at(&t, NOON, 50000);
+  (void)at(&t, NOON + 20000, 70000); /* idle, but reachable */
+  atomic_store(&t.unreachable, true);
+  (void)at(&t, NOON + 20900, 70900); /* one broken connection */
+  assert_int_equal(atomic_load(&t.still_ms), 0);
+  atomic_store(&t.unreachable, true);
+  int64_t now = at(&t, NOON + 50000, 100000);
+  assert_int_equal(atomic_load(&t.awake_from), now);
+  assert_int_equal(atomic_load(&t.still_ms), 30000);
+  (void)at(&t, NOON + 90000, 140000);
+  assert_int_equal(atomic_load(&t.awake_from), now);
+}
+
 /* ---- an engine ---- */
 
 static struct {
@@ -343,6 +359,7 @@ int main(void) {
       TEST(an_answer_from_before_a_step_changes_nothing),
       TEST(a_store_goes_on_behind_what_it_holds),
       TEST(oversleeping_is_a_standstill),
+      TEST(an_outage_of_the_store_is_a_standstill),
       TEST(a_retry_comes_when_the_clock_was_set_back),
       cmocka_unit_test_setup(an_opened_store_knows_what_came_before, setup),
       cmocka_unit_test_setup(dates_keep_to_a_clock_that_is_set, setup),
