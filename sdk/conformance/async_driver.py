@@ -1,6 +1,7 @@
 """The driver of the package for Python with an async task, which does two entries at a time."""
 
 import asyncio
+import os
 from typing import Any
 
 from driver import app, happen
@@ -36,5 +37,5 @@ async def play(task: AsyncTask, script: list[dict[str, Any]]) -> list[Any]:
 
 
 if __name__ == "__main__":
-    with app.worker(lease="2s", grace="1s") as worker:
+    with app.worker(lease=int(os.environ["LEASE_S"]), grace="1s") as worker:
         worker.wait()

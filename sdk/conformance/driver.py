@@ -1,6 +1,7 @@
 """The driver of the package for Python (README.md)."""
 
 import os
+import time
 from typing import Any
 
 from flowfabric import App, StepFailed, Task
@@ -11,6 +12,8 @@ effects = os.open(os.environ["EFFECTS"], os.O_WRONLY | os.O_APPEND | os.O_CREAT,
 
 def happen(entry: dict[str, Any]) -> Any:
     os.write(effects, f"{entry['step']}\n".encode())
+    while entry.get("gate") and not os.path.exists(f"{os.environ['EFFECTS']}.{entry['step']}"):
+        time.sleep(0.01)
     if "fails" in entry:
         raise ValueError(entry["fails"])
     return entry["value"]
@@ -39,5 +42,5 @@ def play(task: Task, script: list[dict[str, Any]]) -> list[Any]:
 
 
 if __name__ == "__main__":
-    with app.worker(lease="2s", grace="1s") as worker:
+    with app.worker(lease=int(os.environ["LEASE_S"]), grace="1s") as worker:
         worker.wait()

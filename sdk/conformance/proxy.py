@@ -1,38 +1,121 @@
-"""Stands between a driver and the server: its address stays when the server is started again, and it loses answers."""
+"""An HTTP proxy between a driver and the server. It keeps its port when the server restarts, and it injects faults."""
 
 import contextlib
+import io
+import random
+import re
 import socket
 import threading
+from collections import Counter
+from collections.abc import Callable, Iterator
+from typing import NamedTuple
+
+CONTENT_LENGTH = re.compile(rb"\r\ncontent-length: *(\d+)", re.IGNORECASE)
+
+
+class Fault(NamedTuple):
+    status: int | None  # None cuts the connection
+    after_server: bool  # the server handles the request, and its response is dropped
+
+
+FAULTS = [Fault(status, after_server) for status in (429, 500, 502, 503, None) for after_server in (False, True)]
+
+# Chooses the fault, if any, for a request to an operation.
+Plan = Callable[[str], Fault | None]
+
+
+def seeded_plan(seed: int, one_in: int) -> Plan:
+    """Fails one request in `one_in`. Every kind of fault is used once before any is used again."""
+
+    def draws() -> Iterator[Fault | None]:
+        generator = random.Random(seed)
+        deck: list[Fault | None] = [*FAULTS, *[None] * (len(FAULTS) * (one_in - 1))]
+        while True:
+            generator.shuffle(deck)
+            yield from deck
+
+    sequence = draws()
+    return lambda _operation: next(sequence)
 
 
 class Proxy:
     def __init__(self) -> None:
-        self.server = 0  # the port where it is
-        self.lose_each = 0  # of the answers; 0 = none
-        self._answers = 0
+        self.server = 0  # the server's current port
+        self.plan: Plan = lambda _operation: None
+        self.requests: Counter[str] = Counter()  # by operation
+        self.injected: Counter[Fault] = Counter()
+        self._lock = threading.Lock()
         self._listener = socket.create_server(("127.0.0.1", 0))
         self.port: int = self._listener.getsockname()[1]
         threading.Thread(target=self._accept, daemon=True).start()
 
-    def _accept(self) -> None:
-        while True:
-            client, _ = self._listener.accept()
-            try:
-                server = socket.create_connection(("127.0.0.1", self.server))
-            except OSError:
-                client.close()
-                continue
-            for source, target, answers in ((client, server, False), (server, client, True)):
-                threading.Thread(target=self._pass_on, args=(source, target, answers), daemon=True).start()
+    def close(self) -> None:
+        cut(self._listener)
+        self._listener.close()
 
-    def _pass_on(self, source: socket.socket, target: socket.socket, answers: bool) -> None:
-        with contextlib.suppress(OSError):
-            while data := source.recv(1 << 16):
-                if answers:
-                    self._answers += 1
-                    if self.lose_each and self._answers % self.lose_each == 0:
-                        break
-                target.sendall(data)
-        for end in (source, target):
-            with contextlib.suppress(OSError):
-                end.shutdown(socket.SHUT_RDWR)
+    def _accept(self) -> None:
+        with contextlib.suppress(OSError):  # the listener was closed
+            while True:
+                threading.Thread(target=self._serve, args=self._listener.accept()[:1], daemon=True).start()
+
+    def _serve(self, client: socket.socket) -> None:
+        """Forwards requests. Responses have their own thread, so that a client can hang up during a long poll."""
+        with client, contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", self.server)) as server:
+            pending: list[Fault] = []  # replaces the next response
+            responses = threading.Thread(target=forward_responses, args=(server, client, pending), daemon=True)
+            responses.start()
+            with contextlib.suppress(OSError), client.makefile("rb") as stream:
+                while request := read_message(stream):
+                    fault = self._choose_fault(request)
+                    if fault and not fault.after_server:
+                        inject(fault, client)
+                        continue
+                    if fault:
+                        pending.append(fault)
+                    server.sendall(request)
+            cut(server)
+            responses.join()
+
+    def _choose_fault(self, request: bytes) -> Fault | None:
+        operation = request.split(b" ", 2)[1].rpartition(b"/")[2].decode()
+        with self._lock:
+            self.requests[operation] += 1
+            fault = self.plan(operation)
+            if fault:
+                self.injected[fault] += 1
+        return fault
+
+
+def forward_responses(server: socket.socket, client: socket.socket, pending: list[Fault]) -> None:
+    with contextlib.suppress(OSError), server.makefile("rb") as stream:
+        while response := read_message(stream):
+            if pending:
+                inject(pending.pop(), client)
+            else:
+                client.sendall(response)
+    cut(client)
+
+
+def read_message(stream: io.BufferedIOBase) -> bytes:
+    """One request or response. Empty when the connection has closed."""
+    head = b""
+    while not head.endswith(b"\r\n\r\n"):
+        line = stream.readline()
+        if not line:
+            return b""
+        head += line
+    length = CONTENT_LENGTH.search(head)
+    return head + stream.read(int(length[1])) if length else head
+
+
+def inject(fault: Fault, client: socket.socket) -> None:
+    if fault.status is None:
+        cut(client)
+        return
+    page = b"<html><h1>Error %d</h1></html>" % fault.status
+    client.sendall(b"HTTP/1.1 %d Injected\r\nContent-Length: %d\r\n\r\n%s" % (fault.status, len(page), page))
+
+
+def cut(connection: socket.socket) -> None:
+    with contextlib.suppress(OSError):
+        connection.shutdown(socket.SHUT_RDWR)

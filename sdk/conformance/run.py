@@ -4,6 +4,7 @@
 usage: run.py [--name WORD] DRIVER … [-- DRIVER …]
 """
 
+import itertools
 import json
 import sys
 import tempfile
@@ -12,6 +13,7 @@ from collections import Counter
 from pathlib import Path
 from typing import Any
 
+from proxy import FAULTS, Fault, Plan, seeded_plan
 from world import World
 
 HERE = Path(__file__).parent
@@ -33,6 +35,8 @@ def disturb(world: World, scenario: dict[str, Any], run: str, seen: int) -> int:
             world.next_driver()
         if scenario.get("kill") == "server":
             world.restart_server()
+        if scenario.get("kill") == "database" and not seen:
+            world.restart_database(effects[-1])
         if scenario.get("cancel") in effects[seen:]:
             world.call("cancel_execution", execution_id=run, reason="not needed")
     return len(effects)
@@ -51,11 +55,23 @@ def judge(world: World, scenario: dict[str, Any], run: str, state: str, kills: i
     again = sum(done[step] - 1 for step in once if done[step])
     if again > kills:
         problems.append(f"steps ran again, {again} times: {dict(done)}")
+    if "effects" in scenario and done.total() != scenario["effects"]:
+        problems.append(f"expected {scenario['effects']} effects, got {dict(done)}")
+    if "faults" in scenario and (unused := set(FAULTS) - set(world.proxy.injected)):
+        problems.append(f"the scenario is too short to inject every kind of fault: {unused}")
     return problems
 
 
+def plan_of(scenario: dict[str, Any]) -> Plan:
+    if "faults" in scenario:
+        return seeded_plan(**scenario["faults"])
+    lost = Fault(None, after_server=True) if scenario.get("kill") == "answers" else None
+    sequence = itertools.cycle([None] * 6 + [lost])
+    return lambda _operation: next(sequence)
+
+
 def play(world: World, scenario: dict[str, Any]) -> list[str]:
-    world.proxy.lose_each = 7 if scenario.get("kill") == "answers" else 0
+    world.proxy.plan = plan_of(scenario)
     text = scenario.get("text") or json.dumps({"script": scenario["script"]})
     run = world.submit(text, scenario.get("policy"), scenario.get("lane", "play"))
     for name, value in scenario.get("signals", []):
@@ -82,13 +98,14 @@ def main(words: list[str]) -> int:
     failed = played = 0
     for scenario in json.loads((HERE / "scenarios.json").read_text()):
         if wanted in scenario["name"]:
-            with tempfile.TemporaryDirectory() as folder, World(Path(folder), drivers) as world:
+            store = scenario.get("store", "sqlite")
+            with tempfile.TemporaryDirectory() as folder, World(Path(folder), drivers, store) as world:
                 problems = play(world, scenario)
             print(f"{'failed' if problems else 'ok':7}{scenario['name']}", *problems, sep="\n       ", flush=True)
             failed += bool(problems)
             played += 1
     if not played:
-        sys.exit(f"no scenario has {wanted!r} in its name")
+        sys.exit(f"No scenario has {wanted!r} in its name.")
     return bool(failed)
 
 

@@ -1,6 +1,7 @@
 """A server with a store of its own, a driver that works on it, and what a scenario asks of them."""
 
 import base64
+import contextlib
 import http.client
 import itertools
 import json
@@ -13,20 +14,31 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
+from databases import Database
 from proxy import Proxy
 
 LISTENING = re.compile(r" listening .* port=(\d+)")
+OUTAGE_S = 7  # longer than the lease
 
 
 class World:
-    def __init__(self, folder: Path, drivers: Sequence[list[str]]) -> None:
+    def __init__(self, folder: Path, drivers: Sequence[list[str]], store: str = "sqlite") -> None:
+        self._database = None if store == "sqlite" else Database(store, folder)
+        self._store_url = self._database.url if self._database else f"sqlite:{folder}/store.db"
         self._folder = folder
         self._token = secrets.token_hex(16)
         self._drivers = itertools.cycle(drivers)
         self.proxy = Proxy()
 
     def __enter__(self) -> "World":
-        self._start_server()
+        if self._database:
+            self._database.start()
+        try:
+            self._start_server()
+        except BaseException:
+            if self._database:
+                self._database.stop()
+            raise
         self._start_driver()
         return self
 
@@ -34,6 +46,26 @@ class World:
         for process in (self._driver, self._server):
             process.terminate()
             process.wait()
+        self.proxy.close()
+        if self._database:
+            self._database.stop()
+
+    def restart_database(self, step: str) -> None:
+        """Lets a gated step return while the database is down, so that saving its result fails at first."""
+        assert self._database
+        self._database.stop()
+        saves = self.proxy.requests["save_step"]
+        (self._folder / f"effects.{step}").touch()
+        deadline = time.monotonic() + 60
+        while self.proxy.requests["save_step"] == saves and time.monotonic() < deadline:
+            time.sleep(0.01)
+        time.sleep(OUTAGE_S)
+        self._database.start()
+        while time.monotonic() < deadline:
+            with contextlib.suppress(RuntimeError):
+                self.call("query_executions", limit=1)
+                return
+            time.sleep(0.05)
 
     def restart_server(self) -> None:
         self._server.kill()
@@ -83,7 +115,7 @@ class World:
     def _start_server(self) -> None:
         log = self._folder / "log"
         server = os.environ.get("FLOWFABRIC_SERVER", "ff-server")
-        command = [server, "--listen", "127.0.0.1:0", "--store-url", f"sqlite:{self._folder}/store.db"]
+        command = [server, "--listen", "127.0.0.1:0", "--store-url", self._store_url]
         settings = {"FF_API_TOKEN": self._token, "FF_LOG": "warn,server=info", "FF_LOG_FORMAT": "text"}
         with log.open("wb") as said:
             self._server = subprocess.Popen(command, stdout=said, stderr=said, env={**os.environ, **settings})
@@ -96,6 +128,8 @@ class World:
     def _start_driver(self) -> None:
         url = f"http://127.0.0.1:{self.proxy.port}"
         settings = {"FF_URL": url, "FF_API_TOKEN": self._token, "EFFECTS": str(self._folder / "effects")}
+        # The engine keeps a lease through an outage only if the worker renews it within a third of its length.
+        settings["LEASE_S"] = "6" if self._database else "2"
         self._driver = subprocess.Popen(next(self._drivers), env={**os.environ, **settings})
 
 

@@ -94,7 +94,7 @@ class AsyncTask:
         StepFailed: one of them has failed. All have ended then.
         """
         session, steps = self._task._session, self._task._steps
-        children = Children(session, steps, name, calls)
+        children = Children(session, steps, name, self._task._key, calls)
         session.refuse_inside(name)
         async with self._branches.at_work():
             await self._branches.call(children.start)

@@ -9,12 +9,13 @@ from .failure import category_of, members_of, reason_of
 from .handler import Handler
 from .loop import Loop
 from .session import Session
+from .step_limits import InvalidStep
 from .task import Task
 from .values import dump, load
 
 log = logging.getLogger("flowfabric")
 
-FINAL = (StepFailed, BadValue, BudgetExceeded)
+FINAL = (StepFailed, BadValue, BudgetExceeded, InvalidStep)
 
 
 def perform(session: Session, handler: Handler[..., Any], loop: Loop) -> str | None:

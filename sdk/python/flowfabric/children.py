@@ -5,6 +5,7 @@ from typing import TYPE_CHECKING, Generic, TypeVar
 
 from .errors import BadValue, StepFailed
 from .session import Session
+from .step_limits import MAX_KEY_BYTES, is_storable
 from .steps import Steps
 from .values import ENCODER, load
 from .writing import to_json
@@ -36,24 +37,45 @@ def text_of(key: object, where: str) -> str:
     return written if isinstance(written, str) else ENCODER.encode(written)
 
 
+def scoped_key(scope: str, key: str) -> str:
+    """The step key of a child under task.options(key=scope). It is stored, so this format must not change."""
+    text = ENCODER.encode([scope, key])
+    if is_storable(text, MAX_KEY_BYTES):
+        return text
+    import hashlib  # slow to import, and rarely needed
+
+    return hashlib.sha256(text.encode(errors="surrogatepass")).hexdigest()
+
+
 class Children(Generic[K, R]):
-    def __init__(self, session: Session, steps: Steps, name: str, calls: "Mapping[K, Call[R]]") -> None:
+    def __init__(self, session: Session, steps: Steps, name: str, scope: str, calls: "Mapping[K, Call[R]]") -> None:
         if not isinstance(calls, Mapping) or not all(hasattr(call, "returns") for call in calls.values()):
             advice = "write {photo: resize.call(photo) for photo in photos}"
             raise BadValue(name, "it takes a dictionary of calls", advice)
         self._session = session
         self._steps = steps
         self._name = name
+        self._scope = scope
         self._calls = calls
         self._keys = {key: text_of(key, name) for key in calls}
         if len(set(self._keys.values())) < len(calls):
             raise BadValue(name, "two of its keys are the same text in JSON", "use keys of one type")
-        for text in self._keys.values():
-            steps.call(name, text, "another name for each task.all")
 
     def start(self) -> None:
+        if self._scope:
+            self._keys = {key: self._key_in_scope(text) for key, text in self._keys.items()}
         new = [key for key in self._calls if self._steps.look(self._name, self._keys[key]) is None]
+        for text in self._keys.values():
+            self._steps.call(self._name, text)
+        self._steps.reserve(self._name, [self._keys[key] for key in new])
         at_once(self._start, new)
+
+    def _key_in_scope(self, key: str) -> str:
+        """Release 6aa13a2f ignored the scope. A child that it started keeps its key, so it is not started again."""
+        scoped = scoped_key(self._scope, key)
+        if self._steps.look(self._name, scoped) is None and self._steps.is_unclaimed_child(self._name, key):
+            return key
+        return scoped
 
     def _start(self, key: K) -> None:
         about = {"name": self._name, "key": self._keys[key], "behind": self._steps.saved}

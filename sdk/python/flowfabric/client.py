@@ -10,6 +10,7 @@ from .connection import Connection, Response
 from .errors import BadValue, FlowFabricError, ServerAway
 from .forks import begin_anew_in_children
 from .place import InUse, Place
+from .retrying import backoff_delays, temporary_failure
 
 ANSWER_S = 60.0  # how long an answer may take, besides what the call itself waits for
 
@@ -19,6 +20,14 @@ class Answer(NamedTuple):
     body: dict[str, Any]
 
 
+class Outage(NamedTuple):
+    """Why a call has to be sent again."""
+
+    problem: str
+    advice: str
+    retry_after_s: float = 0
+
+
 class HungUp(Exception):
     """Another thread has called hang_up."""
 
@@ -26,8 +35,9 @@ class HungUp(Exception):
 class Client:
     """Any thread may call. Every call may be sent twice: it carries a key of its own, a handle, or only reads."""
 
-    def __init__(self, place: Place, patience_s: float = 30.0) -> None:
+    def __init__(self, place: Place, patience_s: float = 30.0, timeout_s: float = ANSWER_S) -> None:
         self.place = place
+        self._timeout_s = timeout_s
         self.patience_s = patience_s  # for a server that is away or full
         self.hung_up = False
         self.clock_stands = False  # of a TestApp
@@ -42,34 +52,44 @@ class Client:
         self._idle: list[Connection] = []
         self._busy: set[Connection] = set()
         self._lock = threading.Lock()
+        self._hanging_up = threading.Event()
 
     def call(self, operation: str, /, *, waiting_ms: int = 0, **arguments: Any) -> Answer:
         """waiting_ms: how long the operation itself may wait before it answers."""
         body = json.dumps({name: value for name, value in arguments.items() if value is not None}).encode()
-        over = time.monotonic() + self.patience_s
-        pause = 0.02
-        advice = "is ff-server running there?"
-        while True:
-            try:
-                response = self._exchange(operation, body, waiting_ms / 1000 + ANSWER_S)
-                if response.status == 503 and (response.is_for_later or b"engine is closing" in response.body):
-                    problem = f"{self.place.name} is full or closing"
-                elif response.status in (502, 503, 504) and b'"code"' not in response.body:
-                    problem = f"{self.place.name} answers {response.status}, as a proxy does whose server is away"
-                elif response.status == 500 and b'"retry_exhausted"' in response.body:
-                    problem = f"{self.place.name} loses its races with other servers"
-                else:
-                    return read_answer(response.status, response.body)
-            except InUse as caught:
-                problem, advice = str(caught), "end that one first"
-            except OSError as caught:
-                problem = f"{self.place.name} does not answer ({caught or type(caught).__name__})"
+        started = time.monotonic()
+        outcome = self._try_call(operation, body, waiting_ms)
+        if isinstance(outcome, Answer):
+            return outcome
+        # The time that a long poll spent waiting does not count as part of the outage.
+        deadline = min(time.monotonic(), started + waiting_ms / 1000) + self.patience_s
+        delays = backoff_delays()
+        while isinstance(outcome, Outage):
             if self.hung_up:
                 raise HungUp
-            if time.monotonic() + pause > over:
-                raise ServerAway(problem, advice=advice)
-            time.sleep(pause)
-            pause = min(pause * 2, 1.0)
+            remaining_s = deadline - time.monotonic()
+            if remaining_s <= 0:
+                raise ServerAway(outcome.problem, advice=outcome.advice)
+            self._hanging_up.wait(min(max(next(delays), outcome.retry_after_s), remaining_s))
+            try:
+                outcome = self._try_call(operation, body, waiting_ms)
+            except FlowFabricError as problem:
+                problem._was_resent = True
+                raise
+        return outcome
+
+    def _try_call(self, operation: str, body: bytes, waiting_ms: int) -> Answer | Outage:
+        try:
+            response = self._exchange(operation, body, waiting_ms / 1000 + self._timeout_s)
+        except InUse as problem:
+            return Outage(str(problem), "stop that program first")
+        except OSError as problem:
+            reason = str(problem) or type(problem).__name__
+            return Outage(f"cannot reach {self.place.name} ({reason})", "check that ff-server is running there")
+        if failure := temporary_failure(response):
+            advice = "check the server's log, its database and any proxy in front of it"
+            return Outage(f"{self.place.name} is unavailable ({failure})", advice, response.retry_after_s or 0)
+        return read_answer(response.status, response.body)
 
     def refuse_old_server(self) -> None:
         """Before it takes or hands out work with which it cannot do what this package promises."""
@@ -86,6 +106,7 @@ class Client:
         """Ends calls that wait; no more can be made."""
         with self._lock:
             self.hung_up = True
+            self._hanging_up.set()
             for connection in self._busy:
                 with contextlib.suppress(OSError):
                     connection.hang_up()
@@ -130,9 +151,10 @@ def read_answer(status: int, text: bytes) -> Answer:
     try:
         body = json.loads(text.decode())
     except ValueError:
-        raise FlowFabricError(
-            f"the answer is no JSON (status {status})", code="transport", advice="is that the address of an ff-server?"
-        ) from None
+        if status == 413:  # from a proxy
+            raise error_of({"error": "payload_too_large"}, status) from None
+        problem = f"the server's response (HTTP {status}) is not JSON"
+        raise FlowFabricError(problem, code="transport", advice="check that the URL points to an ff-server") from None
     if status >= 400:
         raise error_of(body if isinstance(body, dict) else {}, status)
     if isinstance(body, str):

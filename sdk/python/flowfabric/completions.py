@@ -4,7 +4,7 @@ import threading
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
-from .errors import FlowFabricError, ServerAway, TaskEnded
+from .errors import FlowFabricError, TaskEnded
 from .session import Session
 
 MANY = 100
@@ -48,6 +48,17 @@ class Completions:
 
 
 def tell(one: Completion) -> None:
+    try:
+        if not one.session.ended.is_set():
+            client = one.session.client
+            client.call("complete", handle=one.session.handle, result_payload=one.result, result_encoding="json")
+    except FlowFabricError:  # on its own thread, because it may take long and other results are waiting
+        threading.Thread(target=complete_with_retries, args=(one,), name="flowfabric-result", daemon=True).start()
+    else:
+        one.end(None)
+
+
+def complete_with_retries(one: Completion) -> None:
     problem = None
     try:
         one.session.call("complete", result_payload=one.result, result_encoding="json")
@@ -63,10 +74,6 @@ def tell_together(batch: list[Completion]) -> list[Completion]:
     items = [{"handle": one.session.handle, "result_payload": one.result, "result_encoding": "json"} for one in batch]
     try:
         slots: list[dict[str, Any]] = batch[0].session.client.call("complete_many", items=items).body["slots"]
-    except ServerAway:
-        for one in batch:
-            one.session.end()
-        slots = [{}] * len(batch)
     except FlowFabricError:
         return batch
     refused = []

@@ -9,7 +9,7 @@ RECEIVE = 1 << 16
 
 class Response(NamedTuple):
     status: int
-    is_for_later: bool  # the same call may be made again
+    retry_after_s: float | None  # the Retry-After header; 0 if it is a date
     body: bytes
 
 
@@ -27,15 +27,35 @@ class Connection:
         if timeout_s != self._timeout_s:
             self._socket.settimeout(timeout_s)
             self._timeout_s = timeout_s
-        self._socket.sendall(b"POST /v1/ops/%s%s%d\r\n\r\n%s" % (operation.encode(), self._head, len(body), body))
+        try:
+            self._socket.sendall(b"POST /v1/ops/%s%s%d\r\n\r\n%s" % (operation.encode(), self._head, len(body), body))
+        except (BrokenPipeError, ConnectionResetError):
+            response = self._read_response()  # a 413 is sent before the whole request has arrived
+            self.is_over = True
+            return response
+        return self._read_response()
+
+    def _read_response(self) -> Response:
         head = self._read_until(b"\r\n\r\n").lower()
         status = int(head[9:12]) if head[9:12].isdigit() else 0
         if not head.startswith(b"http/1.") or not status:
-            raise ConnectionError("what answers is no HTTP server")
-        self.is_over = value_of(b"connection", head) == b"close"
-        is_chunked = value_of(b"transfer-encoding", head) == b"chunked"
-        text = self._read_chunks() if is_chunked else self._read(int(value_of(b"content-length", head) or 0))
-        return Response(status, b"\r\nretry-after:" in head, text)
+            raise ConnectionError("the response is not HTTP")
+        self.is_over = value_of(b"connection", head) == b"close" or head.startswith(b"http/1.0")
+        try:
+            body = self._read_body(head)
+        except ValueError:
+            raise ConnectionError("the response has an invalid length") from None
+        if status < 400 or not (retry_after := value_of(b"retry-after", head)):
+            return Response(status, None, body)
+        return Response(status, float(retry_after) if retry_after.isdigit() else 0.0, body)
+
+    def _read_body(self, head: bytes) -> bytes:
+        if value_of(b"transfer-encoding", head) == b"chunked":
+            return self._read_chunks()
+        if length := value_of(b"content-length", head):
+            return self._read(int(length))
+        self.is_over = True  # a proxy's error page, which ends with the connection and is of no use here
+        return b""
 
     def peer(self) -> socket.socket:
         return self._socket

@@ -21,7 +21,7 @@ def check(task: Handler[..., Any]) -> None:
 
 
 def put_schedules(client: Client, tasks: Mapping[str, Handler[..., Any]]) -> None:
-    for task in tasks.values():
+    for task in list(tasks.values()):
         if task.times:
             expression, zone = task.times
             about: dict[str, Any] = {**task.submission(), "name": task.name, "source": "python"}

@@ -6,6 +6,8 @@ from typing import Any
 class FlowFabricError(Exception):
     """A refusal. code is for programs, field names the argument at fault, advice says what to do instead."""
 
+    _was_resent = False  # the rejected call was a retry, so an earlier copy of it may have succeeded
+
     def __init__(self, message: str, *, code: str, field: str = "", advice: str = "") -> None:
         super().__init__(f"{message}: {advice}" if advice else message)
         self.code = code

@@ -4,6 +4,7 @@ import copy
 import dataclasses
 import inspect
 import json
+import logging
 import uuid
 from collections.abc import Awaitable, Callable, Collection, Mapping
 from typing import TYPE_CHECKING, Any, Generic, ParamSpec, TypeVar, overload
@@ -23,6 +24,8 @@ if TYPE_CHECKING:
 P = ParamSpec("P")
 R = TypeVar("R")
 
+log = logging.getLogger("flowfabric")
+
 
 @dataclasses.dataclass(frozen=True)
 class Options:
@@ -32,14 +35,15 @@ class Options:
     delay_ms: int = 0
     tags: Mapping[str, str] = dataclasses.field(default_factory=dict)
     limits: Collection[str] = ()
+    extra_limits: tuple[str, ...] = ()
     share: str | None = None
 
 
-def check_limits(limits: Collection[str] | None) -> None:
+def check_limits(limits: Collection[str] | None, field: str = "limits") -> None:
     if limits is None:
         return
     if isinstance(limits, str) or not isinstance(limits, Collection) or any(not isinstance(n, str) for n in limits):
-        raise BadValue("limits", f"{limits!r} is no list of names", 'write it like ["openai", "tenant:acme"]')
+        raise BadValue(field, f"{limits!r} is no list of names", 'write it like ["openai", "tenant:acme"]')
 
 
 @dataclasses.dataclass(frozen=True)
@@ -71,6 +75,8 @@ class Handler(Generic[P, R]):
         self.signature = Signature(function, name)
         self.queue = self.lane = options.lane
         self._options = options
+        self._defined_limits = tuple(options.limits or ())
+        self._warned_limits: set[str] = set()  # shared by the copies that options() makes
         self.times: Times | None = None  # of the calendar
         self.is_async = any(map(inspect.iscoroutinefunction, (function, inspect.unwrap(function))))  # or decorated
         self.__doc__ = function.__doc__
@@ -99,6 +105,7 @@ class Handler(Generic[P, R]):
         delay: Duration | None = None,
         tags: Mapping[str, str] | None = None,
         limits: Collection[str] | None = None,
+        extra_limits: Collection[str] | None = None,
         share: str | None = None,
         lane: str | None = None,
     ) -> "Handler[P, R]":
@@ -113,8 +120,12 @@ class Handler(Generic[P, R]):
             if not isinstance(value, str):
                 raise BadValue(f"tags[{tag!r}]", f"{value!r} is no text", f"write {str(value)!r}")
         check_limits(limits)
+        check_limits(extra_limits, "extra_limits")
+        extra = (*self._options.extra_limits, *(extra_limits or ()))
+        if limits:
+            self._warn_of_dropped_limits({*limits, *extra})
         changes: dict[str, Any] = {"key": key, "lane": choose_queue(queue, lane), "priority": priority, "tags": tags}
-        changes |= {"limits": limits, "share": share}
+        changes |= {"limits": limits, "extra_limits": extra, "share": share}
         changes["delay_ms"] = None if delay is None else milliseconds(delay, "delay")
         changed = copy.copy(self)
         changed._options = dataclasses.replace(self._options, **{k: v for k, v in changes.items() if v is not None})
@@ -155,14 +166,26 @@ class Handler(Generic[P, R]):
         """The run that was submitted with this key, or has this id."""
         return self._run(self.app.find_id(key, self.name))
 
+    def _warn_of_dropped_limits(self, remaining: set[str]) -> None:
+        dropped = [name for name in self._defined_limits if name not in remaining and name not in self._warned_limits]
+        if dropped:
+            self._warned_limits.update(dropped)
+            log.warning(
+                "%s.options(limits=…) replaces the task's limits, so %s will not apply. "
+                "Use extra_limits=… to add to the task's limits.",
+                self.name,
+                ", ".join(map(repr, dropped)),
+            )
+
     def _run(self, run_id: str) -> Run[R]:
         return Run(self.app.connect(), run_id, lambda: self.signature.returns)
 
     def _policy_of(self, options: Options) -> str:
-        if not options.limits and options.share is None:
+        if not options.limits and not options.extra_limits and options.share is None:
             return self._usual_policy
         share = {} if options.share is None else {"share": options.share}
-        return json.dumps({**self._policy, "limits": list(options.limits), **share})
+        limits = dict.fromkeys((*(options.limits or ()), *options.extra_limits))
+        return json.dumps({**self._policy, "limits": list(limits), **share})
 
     def submission(self, *args: Any, **kwargs: Any) -> dict[str, Any]:
         options = self._options

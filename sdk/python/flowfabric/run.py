@@ -90,7 +90,10 @@ class Run(Generic[R]):
         except FlowFabricError as problem:
             if problem.code != "execution_not_active":
                 raise
-            said = f"{self.id} cannot be cancelled, it has ended as {self.state}"
+            state = self.state
+            if state == "cancelled" and problem._was_resent:
+                return
+            said = f"{self.id} cannot be cancelled, it has ended as {state}"
             raise FlowFabricError(said, code=problem.code, field="run", advice="run.result() tells how") from None
 
     def _describe(self) -> dict[str, Any]:

@@ -2,15 +2,19 @@
 
 import contextvars
 import json
+import logging
 import threading
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from typing import Any, NoReturn
 
 from .client import Answer, Client
-from .errors import CancelAsked, FlowFabricError, ServerAway, TaskEnded
+from .errors import CancelAsked, FlowFabricError, TaskEnded
 from .renewer import LOST
+from .retrying import MAX_DELAY_S, is_infrastructure_error
 from .run import plain_id
+
+log = logging.getLogger("flowfabric")
 
 inside_step = contextvars.ContextVar("flowfabric.inside_step", default=False)
 
@@ -38,18 +42,25 @@ class Session:
         return self.ask(operation, handle=self.handle, **arguments)
 
     def ask(self, operation: str, /, **arguments: Any) -> Answer:
-        if self.ended.is_set():
-            raise TaskEnded
-        try:
-            answer = self.client.call(operation, **arguments)
-            self._asked = answer.body.get("cancel_asked") or self._asked
-            return answer
-        except FlowFabricError as problem:
-            # Without a server nothing can be kept, and it is not the handler that has failed.
-            if problem.code not in LOST and not isinstance(problem, ServerAway):
-                raise
-            self.end()
-            raise TaskEnded(problem.code) from None
+        """Retries infrastructure errors for as long as this worker holds the run, so the task never sees one."""
+        reported = ""
+        while not self.ended.is_set():
+            try:
+                answer = self.client.call(operation, **arguments)
+            except FlowFabricError as problem:
+                if problem.code in LOST:
+                    self.end()
+                    raise TaskEnded(problem.code) from None
+                if not is_infrastructure_error(problem):
+                    raise
+                if str(problem) != reported:
+                    reported = str(problem)
+                    log.warning("run %s is waiting for the server and will keep retrying: %s", self.run_id, problem)
+                self.ended.wait(MAX_DELAY_S)
+            else:
+                self._asked = answer.body.get("cancel_asked") or self._asked
+                return answer
+        raise TaskEnded
 
     def field(self, name: str) -> str | None:
         """Of the run as the server stores it; empty: it has no value. None: the worker's token may not read."""
@@ -100,10 +111,14 @@ class Session:
         self.end()
         raise TaskEnded
 
-    def give_back(self, until_ms: int = 1) -> None:
+    def give_back(self, until_ms: int = 1, client: Client | None = None) -> None:
         """Another worker may have it then. It costs no retry."""
-        with suppress(TaskEnded):
-            self.call("delay", delay_until=until_ms)
+        try:
+            if not self.ended.is_set():
+                (client or self.client).call("delay", handle=self.handle, delay_until=until_ms)
+        except FlowFabricError as problem:
+            if problem.code not in LOST:
+                log.warning("cannot release run %s, so it resumes when its lease expires: %s", self.run_id, problem)
         self.end()
 
     @contextmanager

@@ -2,10 +2,12 @@
 
 import math
 import threading
+from collections.abc import Collection
 from typing import Any
 
 from .errors import BadValue, FlowFabricError
 from .session import Session
+from .step_limits import check_name_and_key, check_step_count
 
 PAGE = 1000
 
@@ -18,12 +20,17 @@ def kind_of(step: dict[str, Any]) -> str:
     return "sleep" if step.get("due_at") else "step"
 
 
+def lacks_result(step: dict[str, Any]) -> bool:
+    return bool(step["result_size"]) and "result" not in step
+
+
 class Steps:
     def __init__(self, session: Session) -> None:
         self._session = session
         self._kept: dict[tuple[str, str], dict[str, Any]] = {}
         self._called: set[tuple[str, str]] = set()
         self._asked: set[tuple[str, str]] = set()
+        self._counted: set[tuple[str, str]] = set()  # stored, or about to be
         self._ended: set[int] = set()  # `saved` of those that are no children
         self._lock = threading.Lock()
         brought = session.claimed.get("kept", {})  # the first of them; without it there are none
@@ -32,15 +39,15 @@ class Steps:
         self._after: dict[str, Any] = {}  # the last one of those that were listed
         self._take(brought.get("steps", []))
 
-    def call(self, name: str, key: str, apart: str = "task.options(key=…)") -> None:
-        """Once in a pass: a second call would get what the first one gave. apart: how to write it instead."""
+    def call(self, name: str, key: str) -> None:
+        """Once in a pass: a second call would get what the first one gave."""
         with self._lock:
             if (name, key) in self._called:
                 raise FlowFabricError(
                     f"{name} is called twice{f' with the key {key!r}' if key else ''}",
                     code="config",
                     field=name,
-                    advice=f"tell the calls apart with {apart}",
+                    advice="tell the calls apart with task.options(key=…)",
                 )
             self._called.add((name, key))
 
@@ -54,9 +61,28 @@ class Steps:
                 field=name,
                 advice=f"give this {kind} another one",
             )
-        if step and step["result_size"] and "result" not in step:
-            step = self.read(name, key)
-        return step
+        if step is None:
+            self.reserve(name, [key])
+            return None
+        return self.with_result(step)
+
+    def with_result(self, step: dict[str, Any]) -> dict[str, Any]:
+        """Only read_step returns a result of more than 64 KiB."""
+        return self.read(step["name"], step["key"]) if lacks_result(step) else step
+
+    def reserve(self, name: str, keys: Collection[str]) -> None:
+        """Before new steps have any effect: raises InvalidStep, and reserves none, unless all can be stored."""
+        for key in keys:
+            check_name_and_key(name, key)
+        with self._lock:
+            new = {(name, key) for key in keys} - self._counted
+            check_step_count(name, len(self._counted) + len(new))
+            self._counted |= new
+
+    def is_unclaimed_child(self, name: str, key: str) -> bool:
+        """Whether an earlier invocation started this child, and no call of this invocation has taken it yet."""
+        step = self._kept.get((name, key))
+        return step is not None and kind_of(step) == "child" and (name, key) not in self._called
 
     def look(self, name: str, key: str) -> dict[str, Any] | None:
         """The same, but a large result or that of a child may be missing."""
@@ -98,10 +124,14 @@ class Steps:
         """What was saved first stays, and is returned."""
         about = {"name": name, "key": key, "behind": self.saved, "took_ms": took_ms}
         answer = self._session.call("save_step", **about, result=result, result_encoding="json")
-        return self.keep(answer.body["step"])
+        step = answer.body["step"]
+        if answer.outcome == "Created" and lacks_result(step):
+            step["result"] = result
+        return self.with_result(self.keep(step))
 
     def keep(self, step: dict[str, Any]) -> dict[str, Any]:
         self._kept[step["name"], step["key"]] = step
+        self._counted.add((step["name"], step["key"]))
         self.saved = max(self.saved, step["saved"])
         if kind_of(step) != "child":
             self._ended.add(step["saved"])

@@ -94,7 +94,7 @@ class Task:
 
         StepFailed: one of them has failed. All have ended then.
         """
-        children = Children(self._session, self._steps, name, calls)
+        children = Children(self._session, self._steps, name, self._key, calls)
         children.start()
         if self._together.is_needed():
             self._together.wait(name, ChildrenWait(self._session, self._steps, children))

@@ -5,7 +5,7 @@ import json
 import time
 from typing import Any
 
-from .errors import BadValue
+from .errors import BadValue, FlowFabricError
 from .failure import category_of, reason_of
 from .session import Session
 from .steps import Steps
@@ -47,7 +47,12 @@ class Trial:
         return dump_step(value, f"step {self._name}", returns)
 
     def save(self, result: str) -> dict[str, Any]:
-        return self._steps.save(self._name, self._key, result, self._took_ms())
+        try:
+            return self._steps.save(self._name, self._key, result, self._took_ms())
+        except FlowFabricError as problem:
+            if problem.code != "payload_too_large":
+                raise
+            return self.fail(problem)  # permanently, so that the effect is not repeated
 
     def fail(self, problem: Exception) -> dict[str, Any]:
         """When it is to be tried again, the task is given back meanwhile: no other step may be at work."""
@@ -63,7 +68,7 @@ class Trial:
         if answer.outcome == "RetryScheduled":  # a short pause: it follows the server's clock, too
             self._session.call("delay", delay_until=answer.body["step"]["next_try_at"])
             self._session.leave()
-        return self._steps.keep(answer.body["step"])
+        return self._steps.with_result(self._steps.keep(answer.body["step"]))
 
     def _took_ms(self) -> int:
         return round((time.monotonic() - self._began) * 1000)

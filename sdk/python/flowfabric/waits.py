@@ -38,7 +38,7 @@ class StepWait:
         answer = self._session.call("await_step", **self._terms, **how)
         if answer.outcome == "Cancelled":  # asked for in this moment
             self._session.begin_something()
-        self.step = self._steps.keep(answer.body["step"])
+        self.step = self._steps.with_result(self._steps.keep(answer.body["step"]))
         self.news = answer.body["news"]
         return answer.outcome
 

@@ -38,6 +38,7 @@ LOOK_S = 1.0  # at threads whose task was lost
 WAIT_S = 0.1  # for the end of others
 TOGETHER_S = 0.001
 AWAY_S = 1.0  # before the next claim, after one that was refused
+RELEASE_S = 5.0  # how long a stopping worker keeps trying to release its runs
 UNKNOWN_MS = 10_000  # before another worker may get what this one does not know
 
 
@@ -77,6 +78,7 @@ class Worker:
         self._leases = Leases(client, lease_ms)
         self._claimer = threading.Thread(target=self._claim_all, name="flowfabric-claims", daemon=True)
         self._loop = Loop(loop)
+        self._must_put_schedules = True
 
     def __enter__(self) -> "Worker":
         if not self._tasks:
@@ -89,7 +91,7 @@ class Worker:
             )
         with contextlib.suppress(ServerAway):  # it may still come
             self._asks_once.refuse_old_server()
-        put_schedules(self._client, self._tasks)
+        self._put_schedules()
         sigterm.catch(self._terminate)
         self._leases.start()
         self._loop.start()
@@ -123,8 +125,11 @@ class Worker:
         try:
             self._wait_for_work(grace_s)
         finally:  # also when somebody is tired of waiting
+            deadline = time.monotonic() + RELEASE_S  # for all runs together, in case the server is unreachable
             for session in self._held():
-                session.give_back()
+                client = Client(self._client.place, patience_s=deadline - time.monotonic())
+                session.give_back(client=client)
+                client.close()
             self._leases.stop()
             self._loop.stop()
             self._asks_once.close()
@@ -149,6 +154,15 @@ class Worker:
         with self._changed:
             return list(self._sessions)
 
+    def _put_schedules(self) -> None:
+        """If the server is unreachable, the worker starts anyway and tries again before each claim."""
+        if self._must_put_schedules:
+            self._must_put_schedules = False  # an invalid schedule is reported once and does not block claims
+            try:
+                put_schedules(self._client, self._tasks)
+            except ServerAway:
+                self._must_put_schedules = True
+
     # ---- claiming ----
 
     def _claim_all(self) -> None:
@@ -168,6 +182,7 @@ class Worker:
                 continue
             kinds = [] if self._lanes else list(self._tasks)  # submitted without a lane
             try:
+                self._put_schedules()
                 for session in self._claims.ask(self._sought(), kinds, since, max=free, apart=self._is_idle()):
                     alone_s = session.claimed["kept"].get("alone_ms", 0) / 1000
                     if alone_s:

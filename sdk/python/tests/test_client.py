@@ -5,7 +5,6 @@ import socket
 import ssl
 import subprocess
 import threading
-import types
 from pathlib import Path
 
 import pytest
@@ -27,21 +26,25 @@ class Nowhere:
         raise ConnectionRefusedError("refused")
 
 
-def test_a_server_that_is_away_is_waited_for(monkeypatch: pytest.MonkeyPatch) -> None:
-    pauses: list[float] = []  # no time passes but these, however slow the machine is
-    clock = types.SimpleNamespace(sleep=pauses.append, monotonic=lambda: sum(pauses))
-    monkeypatch.setattr("flowfabric.client.time", clock)
+def test_a_server_that_is_away_is_waited_for() -> None:
     place = Nowhere()
-    with pytest.raises(ServerAway, match="nowhere does not answer"):
-        Client(place, patience_s=0.2).call("submit")
-    assert place.tries > 2
+    with pytest.raises(ServerAway, match="cannot reach nowhere"):
+        Client(place, patience_s=1).call("submit")
+    assert place.tries > 1
 
 
-def test_without_a_server_no_handler_has_failed() -> None:
-    session = Session(Client(Nowhere(), patience_s=0), {"execution_id": "1", "handle": {}})
+def test_without_a_server_a_run_waits_until_it_is_released() -> None:
+    class Released(Nowhere):
+        def connect(self, timeout_s: float) -> Connection:
+            if self.tries == 1:
+                session.end()
+            return super().connect(timeout_s)
+
+    place = Released()
+    session = Session(Client(place, patience_s=0), {"execution_id": "1", "handle": {}})
     with pytest.raises(TaskEnded):
         session.call("save_step")
-    assert session.ended.is_set()
+    assert place.tries == 2
 
 
 def test_answers() -> None:
@@ -92,9 +95,9 @@ def test_a_server_that_is_away_behind_a_proxy_is_waited_for(status: int) -> None
 def test_answers_as_proxies_send_them() -> None:
     head = b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n"
     response = answers(head, b"3;x=y\r\nabc\r", b"\n1\r\nd\r\n0\r\n\r\n").call("ping", b"{}", 5)
-    assert response == (200, False, b"abcd")
+    assert response == (200, None, b"abcd")
     full = answers(b"HTTP/1.1 503 Full\r\nretry-after: 1\r\nConnection: close\r\nContent-Length: 2\r\n\r\n{", b"}")
-    assert full.call("ping", b"{}", 5) == (503, True, b"{}")
+    assert full.call("ping", b"{}", 5) == (503, 1, b"{}")
     assert full.is_over
     for cut in (b"", b"HTTP/1.1 200", b"HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\n{", b"220 mail.example\r\n\r\n"):
         with pytest.raises(ConnectionError):
@@ -102,7 +105,7 @@ def test_answers_as_proxies_send_them() -> None:
 
 
 def test_a_call_that_lost_its_races_is_made_again(monkeypatch: pytest.MonkeyPatch) -> None:
-    said = [Response(500, False, b'{"code":"retry_exhausted"}'), Response(200, False, b'"Completed"')]
+    said = [Response(500, None, b'{"code":"retry_exhausted"}'), Response(200, None, b'"Completed"')]
     monkeypatch.setattr(Client, "_exchange", lambda *_: said.pop(0))
     Client(Nowhere()).call("complete")
     assert not said

@@ -227,7 +227,7 @@ def test_a_file_that_another_program_uses(tmp_path: Path) -> None:
     app.client.patience_s = 0
     with contextlib.closing(sqlite3.connect(tmp_path / "shop.db", isolation_level=None)) as other:
         other.execute("BEGIN EXCLUSIVE")
-        with pytest.raises(ServerAway, match=r"another program uses .*shop\.db: end that one first"):
+        with pytest.raises(ServerAway, match=r"another program uses .*shop\.db: stop that program first"):
             app.find("1")
 
 
@@ -278,5 +278,5 @@ def test_no_server_at_the_url() -> None:
         taken.bind(("127.0.0.1", 0))
         app = App(f"http://127.0.0.1:{taken.getsockname()[1]}")
         app.client.patience_s = 0
-        with pytest.raises(ServerAway, match="is ff-server running there"):
+        with pytest.raises(ServerAway, match="check that ff-server is running there"):
             app.find("1")

@@ -284,7 +284,7 @@ def test_mistakes_of_the_first_day() -> None:
     assert "rest is called twice with the key '1'" in run(
         lambda task: [task.options(key=1).step("rest", note, name) for name in "ab"]
     )
-    assert "another name for each task.all" in run(
+    assert "greet is called twice with the key 'Ann': tell the calls apart with task.options(key=" in run(
         lambda task: [task.all("greet", {"Ann": greet.call(name)}) for name in "ab"]
     )
     with pytest.raises(FlowFabricError, match=r"greet is a task: write greet\.run"):

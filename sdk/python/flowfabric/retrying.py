@@ -1,0 +1,54 @@
+"""Which failures of a call are temporary, and how long to wait before sending the call again."""
+
+import json
+import os
+from collections.abc import Iterator
+
+from .connection import Response
+from .errors import FlowFabricError
+
+FIRST_DELAY_S = 0.02
+MAX_DELAY_S = 1.0
+
+# With these codes, a 500 means that the server could not use its store just now.
+TEMPORARY_CODES = {"no_memory", "retry_exhausted", "store_busy", "transport"}
+
+# Callers get these errors at once, because someone has to fix the deployment. They say nothing about a task, so a
+# worker waits for the fix.
+INFRASTRUCTURE_CODES = {"http_401", "schema_too_new", "store_full", "store_read_only", "transport", "unavailable"}
+
+
+def temporary_failure(response: Response) -> str | None:
+    """Describes the failure if sending the same call again may succeed."""
+    status = response.status
+    if status < 500 and status not in (408, 429):
+        return None
+    code = error_code(response.body)
+    if status == 500 and code and code not in TEMPORARY_CODES:
+        return None
+    if status == 503 and code and response.retry_after_s is None and b"engine is closing" not in response.body:
+        return None
+    return f"HTTP {status}, {code}" if code else f"HTTP {status}"
+
+
+def error_code(body: bytes) -> str:
+    """Empty if the response does not come from the engine. A proxy's JSON may have a `code` too, but no `error`."""
+    try:
+        fields = json.loads(body)
+    except ValueError:
+        return ""
+    code = fields.get("code") if isinstance(fields, dict) else None
+    return code if isinstance(code, str) and ("error" in fields or code in TEMPORARY_CODES) else ""
+
+
+def is_infrastructure_error(problem: FlowFabricError) -> bool:
+    """Errors with the field `store` come from opening the file or URL."""
+    return problem.code in INFRASTRUCTURE_CODES or problem.field == "store"
+
+
+def backoff_delays() -> Iterator[float]:
+    """Exponential, with jitter so that the clients of a restarted server do not all return at once."""
+    delay_s = FIRST_DELAY_S
+    while True:
+        yield delay_s * (0.5 + os.urandom(1)[0] / 510)  # `random` is slow to import
+        delay_s = min(delay_s * 2, MAX_DELAY_S)
