@@ -34,8 +34,8 @@ struct ff_open_options {
   bool dev_mode;            /* consent to a store that can lose acknowledged work (CP-8) */
   uint32_t inbox_limit;     /* operations waiting at most, beyond: resource_exhausted; 0 = 65,536 */
   uint32_t batch_limit;     /* operations per transaction at most; 0 = 1,024 */
-  int64_t retention_ms;     /* how long ended executions are kept; 0 = $FF_RETENTION_MS or 86,400,000
-                               (PO-15) */
+  int64_t retention_ms;     /* how long finished runs are stored; 0 = $FF_RETENTION_MS, or else 14
+                               days for failed and timed-out runs and 1 day for others (PO-15) */
   int64_t auto_reclaim_delay_ms; /* 0 = $FF_AUTO_RECLAIM_DELAY_MS or 5,000; -1 = off; 1 = at once
                                     (PO-16) */
   uint64_t max_payload_bytes;    /* input payloads and results; 0 = 16 MiB (LM-35) */

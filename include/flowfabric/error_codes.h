@@ -92,6 +92,7 @@
   X(rate_limit_exceeded, FF_CONTENTION, FF_CLASS_RETRYABLE)                    \
   X(step_limit_exceeded, FF_VALIDATION, FF_CLASS_TERMINAL)                     \
   X(children_not_ended, FF_STATE, FF_CLASS_TERMINAL)                           \
-  X(schedule_not_found, FF_NOT_FOUND, FF_CLASS_TERMINAL)
+  X(schedule_not_found, FF_NOT_FOUND, FF_CLASS_TERMINAL)                       \
+  X(replay_not_allowed, FF_STATE, FF_CLASS_TERMINAL)
 
 #endif

@@ -759,7 +759,9 @@ FF_OPERATION(change_priority);
 /* Runs an ended execution again with fresh retry and reclaim budgets. outcome replayed. Its steps (step.h)
  * are kept when they were good; failed ones are cleared and run again. When others were begun behind a failed one (a
  * refund, perhaps) it refuses and asks for one of the last members. Errors: execution_not_found,
- * execution_not_terminal, max_replays_exhausted, flow_already_terminal, invalid_input (from_step). */
+ * execution_not_terminal, max_replays_exhausted, flow_already_terminal, invalid_input (from_step),
+ * replay_not_allowed (an unsuccessful child that its parent has replaced; from_step and fresh override this).
+ * Failed children are resumed when the handler starts them again. */
 struct ff_replay_execution_args {
   uint32_t size;
   struct ff_str execution_id;

@@ -184,6 +184,10 @@ FF_API FF_MUST_USE enum ff_rc ff_job_read_step(struct ff_job *job, struct ff_str
                                                struct ff_read_step_result *result,
                                                struct ff_error *error);
 
+/* For handlers that call the step operations themselves: reports that one of them returned `delayed`. The lease is
+ * released then, so the runtime stops renewing it and ignores how the handler ends. */
+FF_API void ff_job_released(struct ff_job *job);
+
 /* The effect_key of a step, for handlers that keep steps with save_step (step.h), not with these; generation as
  * read_step tells it. Any thread. */
 #define FF_EFFECT_KEY_SIZE 33 /* with the NUL */

@@ -14,6 +14,11 @@
 extern "C" {
 #endif
 
+/* Check these before a step has its effect: save_step can only reject it afterwards. */
+#define FF_STEP_NAME_MAX 128 /* bytes of UTF-8 without NUL; at least 1 */
+#define FF_STEP_KEY_MAX 256  /* bytes of UTF-8 without NUL */
+#define FF_STEPS_MAX 10000   /* per execution and generation */
+
 /* A step as it is kept. */
 struct ff_step {
   struct ff_str name, key;
@@ -87,9 +92,9 @@ FF_OPERATION(save_step);
 
 /*
  * Counts a failed try. outcome: retry_scheduled (try again after pause_ms; the lease was extended), delayed (the pause
- * is longer than 10 s: the task has been given back, and the same attempt goes on then), terminal_failed (no more
- * tries: the failure is kept, and every later pass gets it), duplicate (the step is done). It costs the execution no
- * retry.
+ * is longer than 10 s or the retry is rate limited: the lease is released, and the same attempt resumes later),
+ * terminal_failed (no more tries: the failure is saved, and every later invocation gets it), duplicate (the step is
+ * done). It does not use a retry of the execution.
  * Errors as of save_step; invalid_policy_json (also for an unknown member).
  */
 struct ff_fail_step_args {
@@ -113,6 +118,7 @@ struct ff_fail_step_result {
   int64_t lease_expires_at; /* 0 = given back */
   struct ff_step step;
   struct ff_str cancel_asked; /* why the execution is to end; absent = it is not (cancel_execution) */
+  bool rate_limited;          /* the retry counts as a start for a limit that has a rate */
 };
 FF_OPERATION(fail_step);
 
@@ -122,8 +128,8 @@ FF_OPERATION(fail_step);
  * before), delayed (the task has been given back; the same attempt goes on when the wait is over, and finds what came
  * in the step). A wait that has begun stays as it was begun, whatever later calls ask for. Waiting costs no worker, no
  * thread and no retry. Several waits at once: each is begun with `stay`, then the one that ends first is called with
- * `news`. Once a question is over, those of its signal take only what is sent while they are open, and drop what
- * came before: it may be a late or a repeated answer. Errors as of save_step.
+ * `news`. Once a question is answered or timed out, later questions with the same signal accept only answers that are
+ * sent while they are open. Errors as of save_step.
  */
 struct ff_await_step_args {
   uint32_t size;
@@ -154,7 +160,8 @@ FF_OPERATION(await_step);
  * resumed); otherwise it is kept for the step that will ask (accepted), up to 10,000 of them in the order in which they
  * came. Each signal serves one step. duplicate: one was sent under this idempotency_key before. No token: the right to
  * write is enough; outsiders are given a waitpoint of signal.h.
- * Errors: invalid_input; execution_not_found; target_not_signalable (it has ended); signal_limit_exceeded.
+ * Errors: invalid_input; execution_not_found; target_not_signalable (it has ended); signal_limit_exceeded;
+ * waitpoint_closed (a question with this signal is answered or timed out, and no step is waiting for the signal).
  */
 struct ff_send_signal_args {
   uint32_t size;
@@ -177,6 +184,7 @@ FF_OPERATION(send_signal);
  * `waiting` until the child has ended, then `done`, or `failed` for good with the child's reason, or with `cancelled`,
  * `expired` or `skipped`. Children are cancelled when their parent has ended or begun again, and kept as long as its
  * step is; a detached one has nothing to do with its parent but the step that started it, which is `done` at once.
+ * After replay_execution has cleared the step of a failed child, this call resumes that child with its saved steps.
  * Errors: those of save_step and of submit.
  */
 struct ff_start_child_args {
@@ -283,6 +291,7 @@ struct ff_read_step_result {
   uint8_t outcome;
   struct ff_step step;
   uint32_t generation; /* how often the execution has begun again */
+  uint32_t step_count; /* how many steps it has, finished or not */
 };
 FF_OPERATION(read_step);
 

@@ -3,11 +3,13 @@
  * or all that a filter names, after showing how many and asking.
  */
 #include "args.h"
+#include "family.h"
 #include "out.h"
 #include "select.h"
 
 #include <errno.h>
 #include <pthread.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -65,6 +67,9 @@ struct change {
   char (*ids)[FF_ID_MAX];
   size_t count, capacity;
   size_t changed, passed, moved;
+  struct cli_family family; /* empty unless runs are retried */
+  atomic_size_t left_to_parent;
+  size_t replaced;
   int code; /* the first failure's */
   pthread_mutex_t lock;
   pthread_cond_t turns[CALLERS_MAX]; /* each waits for its own: at most so many are under way */
@@ -126,7 +131,12 @@ static enum ff_rc apply_replay(struct change *change, size_t index, struct ff_er
   args.from_key = ff_text(change->from_key);
   args.fresh = change->fresh;
   args.keep = change->keep;
-  enum ff_rc rc = ff_replay_execution(change->cli->engine, &args, &result, error);
+  bool covered;
+  enum ff_rc rc = cli_family_covers(&change->family, change->cli->engine, change->ids[index],
+                                    change->fresh, &covered, error);
+  change->left_to_parent += covered;
+  if (rc != FF_OK || covered) return rc;
+  rc = ff_replay_execution(change->cli->engine, &args, &result, error);
   if (rc != FF_OK) return rc;
   print_changed(change, "replay_execution", index,
                 ff_word(FF_WORD_public_state, result.public_state), &result);
@@ -315,6 +325,8 @@ static void tell(struct change *change, size_t index, bool moved, enum ff_rc rc,
   if (rc == FF_OK) {
     if (moved) change->moved++;
     else change->changed++;
+  } else if (change->selection.given && error->code == FF_CODE_replay_not_allowed) {
+    change->replaced++;
   } else if (change->selection.given &&
              (error->code == change->moot || error->code == FF_CODE_execution_not_found)) {
     change->passed++;
@@ -357,12 +369,16 @@ static void apply_all(struct change *change) {
   size_t count = 0, wanted = change->count / EACH_AT_LEAST;
   pthread_mutex_init(&change->lock, NULL);
   for (int i = 0; i < CALLERS_MAX; i++) pthread_cond_init(&change->turns[i], NULL);
+  if (change->apply == apply_replay && !change->keep)
+    cli_family_init(&change->family, change->ids, change->count);
   if (wanted >= CALLERS_MAX) wanted = CALLERS_MAX - 1;
   while (count < wanted && !pthread_create(&others[count], NULL, apply_some, change)) count++;
   apply_some(change);
   while (count) pthread_join(others[--count], NULL);
   for (int i = 0; i < CALLERS_MAX; i++) pthread_cond_destroy(&change->turns[i]);
   pthread_mutex_destroy(&change->lock);
+  cli_family_fini(&change->family);
+  change->changed -= change->left_to_parent;
 }
 
 static void say_how_many(const struct change *change) {
@@ -371,6 +387,12 @@ static void say_how_many(const struct change *change) {
              change->done);
   else if (change->count > 1 || change->passed || change->moved)
     cli_note(change->cli, "ff: note: %zu of %zu %s", change->changed, change->count, change->done);
+  if (change->left_to_parent)
+    cli_note(change->cli, "ff: note: %zu skipped: child runs are retried through their parent",
+             (size_t)change->left_to_parent);
+  if (change->replaced)
+    cli_note(change->cli, "ff: note: %zu skipped: their parent has replaced these child runs",
+             change->replaced);
   if (change->passed)
     cli_note(change->cli, "ff: note: %zu passed over: %s", change->passed, change->why);
   if (change->moved)

@@ -136,6 +136,8 @@ enum ff_rc read_config_run(struct engine *e, const void *args, void *result,
       {TEXT_LIT("durability"), ff_text(e->store->traits.durability)},
       {TEXT_LIT("event_retention_ms"),
        number(&arena, (uint64_t)e->options.open.event_retention_ms)},
+      {TEXT_LIT("failed_retention_ms"),
+       number(&arena, (uint64_t)config_failed_retention_ms(&e->config))},
       {TEXT_LIT("lanes"), ff_text(getenv("FF_LANES"))}, /* those it registers */
       {TEXT_LIT("lease_renewed_events"),
        e->config.lease_renewed_events ? TEXT_LIT("on") : TEXT_LIT("off")},

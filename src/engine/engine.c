@@ -96,7 +96,7 @@ static enum ff_rc renewed_events(bool *on, struct ff_error *error) {
 /* A partition count stays 0 when nobody asks for one. */
 static enum ff_rc config_make(struct engine *e, struct ff_error *error) {
   struct ff_open_options *o = &e->options.open;
-  int64_t partitions = o->flow_partitions, events = 86400000, ended = 86400000;
+  int64_t partitions = o->flow_partitions, events = 86400000, ended = 0;
   if (!o->flow_partitions)
     TRY(environment_number(partition_counts[0].variable, 1, 65535, &partitions, error));
   if (partitions > 65535)
@@ -124,6 +124,10 @@ static enum ff_rc config_make(struct engine *e, struct ff_error *error) {
                                  .quota_partitions = (uint32_t)counts[2],
                                  .inline_bytes = 256,
                                  .retention_ms = o->retention_ms ? o->retention_ms : ended};
+  if (!e->config.retention_ms) {
+    e->config.retention_ms = RETENTION_DEFAULT_MS;
+    e->config.failed_retention_ms = FAILED_RETENTION_DEFAULT_MS;
+  }
   e->config.max_input_payload_bytes = o->max_payload_bytes ? o->max_payload_bytes : 16u << 20;
   e->config.max_result_payload_bytes = e->config.max_input_payload_bytes;
   if (o->cascade_steps == 0) o->cascade_steps = 256;

@@ -35,11 +35,18 @@ struct op_config {
   uint64_t max_input_payload_bytes, max_result_payload_bytes; /* 16 MiB */
   uint32_t inline_bytes;         /* payloads and results up to this ride in the hot record (256) */
   int64_t retention_ms;          /* default retention (86,400,000) */
+  int64_t failed_retention_ms;   /* of failed and expired ones; 0 = retention_ms */
   int64_t auto_reclaim_delay_ms; /* INT64_MAX = off (5,000) */
   bool lease_renewed_events;     /* FF_LEASE_RENEWED_EVENTS */
   uint32_t cascade_steps;        /* of one transaction, 16..4,096 (256) */
   bool rivals; /* others write at the same time: who rests on a row that he has read writes it */
 };
+
+#define RETENTION_DEFAULT_MS INT64_C(86400000)
+#define FAILED_RETENTION_DEFAULT_MS (14 * RETENTION_DEFAULT_MS)
+static inline int64_t config_failed_retention_ms(const struct op_config *c) {
+  return c->failed_retention_ms ? c->failed_retention_ms : c->retention_ms;
+}
 
 struct tx;
 

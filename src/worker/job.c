@@ -220,6 +220,8 @@ void job_let_go(struct ff_job *job) {
   pthread_mutex_unlock(&job->runtime->lock);
 }
 
+void ff_job_released(struct ff_job *job) { job_let_go(job); }
+
 void ff_job_result_as(struct ff_job *job, struct ff_bytes result, const char *encoding) {
   if (!set_end(job, JOB_RETURNED)) return;
   job->has_result = result.ptr != NULL;

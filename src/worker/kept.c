@@ -18,6 +18,7 @@ static void add_page(struct job_steps *s, struct page *page) {
   page->used = ARENA_ARRAY(&s->arena, bool, page->steps.steps.count + 1);
   page->next = s->pages;
   s->pages = page;
+  s->count += (uint32_t)page->steps.steps.count;
 }
 
 void kept_begin(struct ff_job *job) {
@@ -95,6 +96,15 @@ enum ff_rc kept_find(struct ff_job *job, struct ff_str name, struct ff_str key,
     if (*out) page->used[*out - page->steps.steps.items] = true;
   }
   return FF_OK;
+}
+
+enum ff_rc kept_count_new(struct ff_job *job, struct ff_error *error) {
+  struct job_steps *s = job->steps;
+  while (s->more) TRY(read_page(job, error)); /* before this pass adds any, so none counts twice */
+  if (s->count++ < FF_STEPS_MAX) return FF_OK;
+  return error_field(error, FF_CODE_step_limit_exceeded, "name",
+                     "the run already has %d steps, which is the limit; move work into child runs",
+                     FF_STEPS_MAX);
 }
 
 static bool mark_unused(struct ff_job *job, const struct ff_step *step) {

@@ -14,10 +14,12 @@ TRY_CALL(save_step)
 TRY_CALL(fail_step)
 
 void job_give_up(struct ff_job *job, const struct ff_error *error) {
-  runtime_log(job->runtime, FF_LOG_WARN, "%s: step: %s: %s", job->task->execution_id.text,
-              ff_code_name(error->code), error->detail);
-  if (error->rc == FF_VALIDATION)
-    ff_job_fail(job, FF_failure_class_permanent, "step", "%s", error->detail);
+  char why[512];
+  ff_error_format(error, why, sizeof why);
+  runtime_log(job->runtime, FF_LOG_WARN, "%s: step call failed: %s", job->task->execution_id.text,
+              why);
+  if (error->rc == FF_VALIDATION && error->code != FF_CODE_unauthorized)
+    ff_job_fail(job, FF_failure_class_permanent, "step", "step rejected: %s", why);
   else atomic_store(&job->lost, true);
 }
 
@@ -82,6 +84,16 @@ static struct run **place_of(struct job_steps *s, struct ff_str name, struct ff_
   return at;
 }
 
+/* Everything that save_step would reject must be found here, before the step has its effect. */
+static enum ff_rc check_and_find(struct run *run, const struct ff_step **stored,
+                                 struct ff_error *e) {
+  if (!run->name.len) return error_field(e, FF_CODE_invalid_input, "name", "must not be empty");
+  TRY(text_check(run->name, "name", FF_STEP_NAME_MAX, e));
+  TRY(text_check(run->key, "key", FF_STEP_KEY_MAX, e));
+  TRY(kept_find(run->job, run->name, run->key, stored, e));
+  return *stored ? FF_OK : kept_count_new(run->job, e);
+}
+
 static struct run *begin(struct ff_job *job, struct ff_str name, struct ff_str key) {
   struct job_steps *s = job_steps_of(job);
   struct run *run = ARENA_NEW(&s->arena, struct run);
@@ -100,7 +112,7 @@ static struct run *begin(struct ff_job *job, struct ff_str name, struct ff_str k
                 TEXT_ARG(name));
   else *place = run;
   s->runs = run;
-  if (kept_find(job, run->name, run->key, &stored, &error) != FF_OK) job_give_up(job, &error);
+  if (check_and_find(run, &stored, &error) != FF_OK) job_give_up(job, &error);
   if (stored) (void)run_learn(run, stored);
   return run;
 }

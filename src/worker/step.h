@@ -36,6 +36,7 @@ struct job_steps {
   const struct run *failed; /* for good, the last that did */
   uint64_t saved;     /* how many of the execution are kept */
   uint32_t generation;
+  uint32_t count; /* of the steps in `pages` and those that this pass has added */
 };
 
 struct job_steps *job_steps_of(struct ff_job *);
@@ -47,6 +48,8 @@ void kept_end(struct job_steps *);
 /* *out NULL: no earlier pass has begun it. */
 enum ff_rc kept_find(struct ff_job *, struct ff_str name, struct ff_str key,
                      const struct ff_step **out, struct ff_error *) MUST_USE;
+/* Counts a step that kept_find has not found; step_limit_exceeded if there is no room for it. */
+enum ff_rc kept_count_new(struct ff_job *, struct ff_error *) MUST_USE;
 /* Marks those that no code has asked for, and logs them: they may have been renamed, and run under another name. */
 void kept_tell_unused(struct ff_job *);
 

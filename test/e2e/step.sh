@@ -83,7 +83,7 @@ echo 'sh behind.sh' >behind.txt
 expect 1 run behind.txt
 touch whole
 expect 1 run behind.txt --retry-failed
-has err 'begun behind the failed'
+has err 'started after step "broken" failed'
 has err '--from STEP'
 effects broken 1
 rows behind.txt

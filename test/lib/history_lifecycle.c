@@ -371,7 +371,13 @@ DRAW(issue_reclaim_grant) {
 DRAW_BY_ID(mark_lease_expired_if_due, BELIEF_LEASED)
 DRAW_BY_ID(auto_reclaim, BELIEF_LOST)
 DRAW_BY_ID(promote_delayed, BELIEF_NONE)
-DRAW_BY_ID(replay_execution, BELIEF_ENDED)
+
+DRAW(replay_execution) {
+  UNUSED;
+  x->execution_id = arena_text(a, ff_text(pick_known(h, BELIEF_ENDED)->id));
+  if (chance(h, 15)) x->from_step = chance(h, 50) ? TEXT_LIT("charge") : TEXT_LIT("mail");
+  else if (chance(h, 10)) x->keep = true;
+}
 
 DRAW(expire_execution) {
   UNUSED;

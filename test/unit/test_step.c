@@ -347,6 +347,55 @@ static int close_engine(void **state) {
   return 0;
 }
 
+static struct {
+  const char *name, *key;
+  int before; /* steps that are saved first */
+} candidate;
+
+static int tries_the_candidate(struct ff_job *job, void *runtime) {
+  struct ff_step_run *step = NULL;
+  char key[16];
+  for (int i = 0; i < candidate.before; i++, step = NULL) {
+    snprintf(key, sizeof key, "%d", i);
+    while (ff_job_step(job, "filler", key, &step)) ff_step_save(step, bytes(""));
+  }
+  if (candidate.before && ++world.passes == 1) return 1; /* the count must survive an attempt */
+  while (ff_job_step(job, candidate.name, candidate.key, &step)) {
+    world.charged++;
+    ff_step_save(step, bytes("done"));
+  }
+  ff_runtime_stop(runtime, 10000);
+  return !step->done;
+}
+
+static void an_invalid_step_is_rejected_before_its_effect(void **state) {
+  char text[FF_STEP_KEY_MAX + 2] = "";
+  const char *end = (char *)memset(text, 'x', sizeof text - 1) + sizeof text - 1;
+  const struct {
+    const char *name, *key;
+    int before;
+    bool valid;
+  } rows[] = {{end - FF_STEP_NAME_MAX, end - FF_STEP_KEY_MAX, 0, true},
+              {end - FF_STEP_NAME_MAX - 1, NULL, 0, false},
+              {"charge", end - FF_STEP_KEY_MAX - 1, 0, false},
+              {"", NULL, 0, false},
+              {"charge", "\xff", 0, false},
+              {"charge", NULL, FF_STEPS_MAX - 1, true},
+              {"charge", NULL, FF_STEPS_MAX, false}};
+  size_t ran = 0;
+  (void)state;
+  for (; ran < ARRAY_LEN(rows); ran++) {
+    candidate.name = rows[ran].name;
+    candidate.key = rows[ran].key;
+    candidate.before = rows[ran].before;
+    struct ff_execution x = run(tries_the_candidate, THREE_TRIES);
+    assert_int_equal(world.charged, rows[ran].valid);
+    assert_int_equal(x.public_state,
+                     rows[ran].valid ? FF_public_state_completed : FF_public_state_failed);
+  }
+  assert_int_equal(ran, 7);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(a_step_runs_once),
@@ -354,6 +403,7 @@ int main(void) {
       cmocka_unit_test(a_final_failure_ends_it),
       cmocka_unit_test(a_caught_failure_stays),
       cmocka_unit_test(one_name_is_one_step),
+      cmocka_unit_test(an_invalid_step_is_rejected_before_its_effect),
       cmocka_unit_test(a_wait_holds_nothing),
       cmocka_unit_test(a_large_result_is_kept),
       cmocka_unit_test(kept_steps_are_passed_by_few_calls),

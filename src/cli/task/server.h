@@ -39,6 +39,7 @@ struct task {
   const struct child *child;
   uint64_t number;
   pthread_mutex_t reading; /* the steps of the job, which are for one thread at a time */
+  uint32_t step_count;     /* under `reading`; 0 until this pass has begun a new step */
   /* Under the server's lock: */
   struct task_step *steps;
   uint64_t saved;   /* so many steps of the execution were kept with the last one that is over */
@@ -98,6 +99,11 @@ void task_step_end(struct task_call *call, const struct task_message *asked,
                    struct task_message *answer);
 
 /* ---- wait.c ---- */
+
+/* Waits until no other step of the task is running, and holds new ones back until task_end_wait.
+ * False if the task is already over. `over`: the command may continue. */
+bool task_begin_wait(struct task_call *call);
+void task_end_wait(struct task_call *call, bool over, const char *question);
 
 /* Answers a step that waits for a time or a signal, unless the task has to be given back for it. */
 void task_wait(struct task_call *call, const struct task_message *asked,

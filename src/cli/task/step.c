@@ -19,7 +19,8 @@ enum { BETWEEN_TRIES_MAX_MS = 10000 }; /* with a longer pause the engine gives t
 
 static bool passes(const struct ff_error *error) {
   return error->rc == FF_TRANSPORT || error->rc == FF_TIMEOUT || error->rc == FF_UNAVAILABLE ||
-         error->rc == FF_RESOURCE_EXHAUSTED;
+         error->rc == FF_RESOURCE_EXHAUSTED || error->code == FF_CODE_retry_exhausted ||
+         error->code == FF_CODE_rate_limit_exceeded;
 }
 
 /* Until the store answers, the lease is lost or the call is refused. */
@@ -45,6 +46,19 @@ static void refuse(struct task_message *answer, const struct ff_error *error) {
 
 /* Nothing of this task counts any more, and its command is about to be ended. */
 static void say_gone(struct task_message *answer) { task_message_add(answer, "state", "gone"); }
+
+/* The next attempt would be rejected too, so a command that exits with this code is not retried. */
+static void hear_refusal(struct task_call *call, const struct ff_error *error,
+                         struct task_message *answer) {
+  if (error->rc != FF_VALIDATION || error->code == FF_CODE_unauthorized) {
+    say_gone(answer);
+    return;
+  }
+  pthread_mutex_lock(&call->task->server->lock);
+  call->task->failed[CLI_USAGE] = true;
+  pthread_mutex_unlock(&call->task->server->lock);
+  refuse(answer, error);
+}
 
 static void say_run(const struct task_call *call, struct task_message *answer, uint64_t pause_ms) {
   task_message_add(answer, "state", "run");
@@ -115,16 +129,30 @@ static bool note_step(struct task_call *call, const char *name, const char *key)
   return true;
 }
 
+/* Counts locally, because steps that are running concurrently are not in the store yet. */
+static enum ff_rc count_new_step(struct task *task, uint32_t stored, struct ff_error *error) {
+  if (task->step_count < stored) task->step_count = stored;
+  if (task->step_count++ < FF_STEPS_MAX) return FF_OK;
+  *error = (struct ff_error){.rc = FF_VALIDATION, .code = FF_CODE_step_limit_exceeded};
+  snprintf(error->detail, sizeof error->detail,
+           "the run already has %d steps, which is the limit; split the work into several runs",
+           FF_STEPS_MAX);
+  return error->rc;
+}
+
 bool task_step_is_over(struct task_call *call, struct task_message *answer) {
   struct task *task = call->task;
   struct ff_read_step_result found;
   struct ff_error error;
   pthread_mutex_lock(&task->reading);
   enum ff_rc rc = ff_job_read_step(task->job, call->name, call->key, &found, &error);
+  if (rc == FF_OK && found.outcome == FF_outcome_not_found) {
+    rc = count_new_step(task, found.step_count, &error);
+    if (rc != FF_OK) ff_clear(&found);
+  }
   pthread_mutex_unlock(&task->reading);
   if (rc != FF_OK) {
-    if (error.code == FF_CODE_invalid_input) refuse(answer, &error);
-    else say_gone(answer);
+    hear_refusal(call, &error, answer);
     return true;
   }
   bool over = found.outcome == FF_outcome_ok && found.step.state != FF_step_state_trying &&
@@ -196,19 +224,6 @@ static struct ff_bytes output_of(const struct task_message *asked) {
   return (struct ff_bytes){asked->size ? asked->bytes : "", asked->size};
 }
 
-/* What has happened and cannot be kept must not happen again: whoever ends with this code fails for good. */
-static void hear_refusal(struct task_call *call, const struct ff_error *error,
-                         struct task_message *answer) {
-  if (error->rc != FF_VALIDATION) {
-    say_gone(answer);
-    return;
-  }
-  pthread_mutex_lock(&call->task->server->lock);
-  call->task->failed[CLI_USAGE] = true;
-  pthread_mutex_unlock(&call->task->server->lock);
-  refuse(answer, error);
-}
-
 static enum ff_rc save(struct task_call *call, struct ff_bytes output, struct task_message *answer,
                        struct ff_error *error) {
   struct ff_save_step_args args = FF_ARGS(save_step);
@@ -233,6 +248,27 @@ struct failure {
   bool final;
   struct ff_bytes output; /* absent: there is none to keep */
 };
+
+/* A rate-limited retry suspends the run, like a wait, once no other step is running. The engine does
+ * so when the failure is reported again without its output. False if the command may continue. */
+static bool suspend_for_retry(struct task_call *call, struct ff_fail_step_args args) {
+  struct ff_fail_step_result failed;
+  struct ff_error error;
+  bool suspended = true;
+  pthread_mutex_lock(&call->server->lock);
+  call->runs = false;
+  pthread_mutex_unlock(&call->server->lock);
+  if (!task_begin_wait(call)) return true;
+  args.result = (struct ff_bytes){NULL, 0};
+  args.result_encoding = (struct ff_str){NULL, 0};
+  if (call_engine(call->task, "fail_step", &args, &failed, &error) == FF_OK) {
+    suspended = failed.outcome == FF_outcome_delayed;
+    ff_clear(&failed);
+  }
+  if (suspended) ff_job_released(call->task->job);
+  task_end_wait(call, !suspended, "");
+  return suspended || !may_run(call);
+}
 
 static enum ff_rc fail(struct task_call *call, const struct failure *failure,
                        struct task_message *answer, struct ff_error *error) {
@@ -260,7 +296,9 @@ static enum ff_rc fail(struct task_call *call, const struct failure *failure,
   enum ff_rc rc = call_engine(call->task, "fail_step", &args, &failed, error);
   if (rc != FF_OK) return rc;
   call->tries = failed.step.tries;
-  if (failed.outcome == FF_outcome_retry_scheduled) {
+  if (failed.rate_limited && suspend_for_retry(call, args)) {
+    say_gone(answer);
+  } else if (failed.outcome == FF_outcome_retry_scheduled) {
     call->began_at = cli_monotonic_ms() + (int64_t)failed.pause_ms;
     say_run(call, answer, failed.pause_ms);
   } else {

@@ -34,8 +34,7 @@ static bool is_within_step(const struct task_call *call, const char *effect_key)
   return other != NULL;
 }
 
-/* False: there is nothing to give back any more. */
-static bool begin_wait(struct task_call *call) {
+bool task_begin_wait(struct task_call *call) {
   struct task *task = call->task;
   pthread_mutex_lock(&call->server->lock);
   for (;;) {
@@ -62,7 +61,7 @@ static char *describe(const struct task_call *call, const char *question) {
   return cli_copy(line, strlen(line));
 }
 
-static void end_wait(struct task_call *call, bool over, const char *question) {
+void task_end_wait(struct task_call *call, bool over, const char *question) {
   struct task *task = call->task;
   uint64_t one = 1;
   pthread_mutex_lock(&call->server->lock);
@@ -89,7 +88,7 @@ void task_wait(struct task_call *call, const struct task_message *asked,
     return;
   }
   if (!task_step_take_up(call, asked, answer) || !task_step_may_begin(call, asked, answer)) return;
-  if (!begin_wait(call)) {
+  if (!task_begin_wait(call)) {
     task_message_add(answer, "state", "gone");
     return;
   }
@@ -103,7 +102,7 @@ void task_wait(struct task_call *call, const struct task_message *asked,
   pthread_mutex_lock(&call->task->reading);
   bool over = ff_job_wait(call->task->job, &args, NULL);
   pthread_mutex_unlock(&call->task->reading);
-  end_wait(call, over, question);
+  task_end_wait(call, over, question);
   if (over && task_step_is_over(call, answer)) return;
   if (!over || task_step_may_begin(call, asked, answer)) task_message_add(answer, "state", "gone");
 }

@@ -105,9 +105,17 @@ int64_t execution_auto_reclaim_at(const struct execution *x, const struct op_con
   return at < x->grant_expires_at ? x->grant_expires_at : at;
 }
 
+int64_t execution_retention_ms(const struct execution *x, const struct op_config *config) {
+  if (x->policy_retention_ms >= 0) return x->policy_retention_ms;
+  bool failed = x->terminal_outcome == FF_terminal_outcome_failed ||
+                x->terminal_outcome == FF_terminal_outcome_expired;
+  return failed ? config_failed_retention_ms(config) : config->retention_ms;
+}
+
 int64_t execution_purge_at(const struct execution *x, const struct op_config *config) {
-  int64_t at = x->policy_retention_ms >= 0 ? x->purge_at
-                                           : add_saturating(x->completed_at, config->retention_ms);
+  int64_t at = x->policy_retention_ms >= 0
+                   ? x->purge_at
+                   : add_saturating(x->completed_at, execution_retention_ms(x, config));
   return at > x->purge_held_until ? at : x->purge_held_until;
 }
 

@@ -48,6 +48,8 @@ enum due_kind execution_due(const struct execution *, const struct op_config *, 
 /* When a lost lease goes back to the queue: after the delay of PO-16, not before a grant on it dies
  * (L-147a); INT64_MAX = never. */
 int64_t execution_auto_reclaim_at(const struct execution *, const struct op_config *);
+/* How long a finished execution is retained: by its policy, else as configured for its outcome. */
+int64_t execution_retention_ms(const struct execution *, const struct op_config *);
 /* When an ended execution may go: what its policy says, else by the retention configured now, which
  * purge_at as stored need not be any more (L-151). */
 int64_t execution_purge_at(const struct execution *, const struct op_config *);
@@ -193,6 +195,11 @@ static inline bool lease_is_over(const struct tx *tx, const struct execution *x)
 void lease_extend(struct tx *, struct execution *, uint64_t ttl_ms);
 /* The lease goes back, the same attempt goes on at that time (delay.c). */
 void execution_delay(struct tx *, struct execution *, int64_t until);
+/* The attempt_suspension_id of one whose next claim counts as a start for rate limits (KS-14). */
+#define SUSPENDED_FOR_STEP_RETRY "step_retry"
+static inline bool execution_retries_a_step(const struct execution *x) {
+  return text_equal(x->attempt_suspension_id, TEXT_LIT(SUSPENDED_FOR_STEP_RETRY));
+}
 /* Lets a delayed one go on; nothing else (expire.c). */
 void execution_wake(struct tx *, struct execution *);
 /* Takes the lease away (L-132): vector, lease_revoked_at, reason, event revoked. */

@@ -44,6 +44,32 @@ static int64_t parent_needs_ms(const struct tx *tx, const struct execution *x) {
   return age_ms < FLOW_NEEDS_MS ? FLOW_NEEDS_MS : age_ms < DAY_MS ? age_ms : DAY_MS;
 }
 
+/* Retrying a failed member needs the other members, so by default they stay as long as it does. */
+static enum ff_rc is_in_failed_flow(struct tx *tx, const struct execution *x, int64_t retention_ms,
+                                    bool *needed) {
+  const struct flow *f = NULL;
+  int64_t failed_ms = tx_config(tx)->failed_retention_ms;
+  if (uuid_is_nil(x->flow_id) || !failed_ms || retention_ms >= 0 || x->policy_retention_ms >= 0)
+    return FF_OK;
+  TRY(flow_get(tx, flow_of_member(x), &f));
+  *needed = f && f->t_failed + f->t_expired &&
+            add_saturating(f->last_member_end_at, failed_ms) > tx_now(tx);
+  return FF_OK;
+}
+
+/* Whether retrying another execution that is still retained could need this one: a member of its
+ * flow, or any of its ancestors. */
+static enum ff_rc is_needed_by_retry(struct tx *tx, const struct execution *x, int64_t retention_ms,
+                                     bool *needed) {
+  enum { ANCESTORS_MAX = 16 }; /* each costs a load; deeper ones wait until the top is purged */
+  for (int depth = 0; x && !*needed; depth++) {
+    TRY(is_in_failed_flow(tx, x, retention_ms, needed));
+    TRY(child_reader(tx, x, &x));
+    *needed |= x && (depth == ANCESTORS_MAX || !purge_due(tx, x, retention_ms));
+  }
+  return FF_OK;
+}
+
 struct attachments {
   const struct payload *payload;
   const struct result *result;
@@ -204,12 +230,11 @@ static enum ff_rc purge_run(struct tx *tx, const void *args, const void *prep, v
   TRY(tx_get_execution(tx, &key, &x));
   r->outcome = x ? FF_outcome_not_due : FF_outcome_not_found;
   if (!x || !purge_due(tx, x, a->retention_ms)) return FF_OK;
-  const struct execution *parent = NULL;
+  bool for_retry = false;
   enum ff_rc worst = flow_keeps(tx, x, &kept);
-  tx_note(child_reader(tx, x, &parent), &worst);
-  bool of_parent = parent && !purge_due(tx, parent, a->retention_ms);
-  if (kept || of_parent) {
-    int64_t hold_ms = of_parent ? parent_needs_ms(tx, x) : FLOW_NEEDS_MS;
+  tx_note(is_needed_by_retry(tx, x, a->retention_ms, &for_retry), &worst);
+  if (kept || for_retry) {
+    int64_t hold_ms = for_retry ? parent_needs_ms(tx, x) : FLOW_NEEDS_MS;
     if (a->postpones)
       tx_edit_execution(tx, x)->purge_held_until = add_saturating(tx_now(tx), hold_ms);
     return FF_OK;

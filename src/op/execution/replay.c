@@ -6,6 +6,7 @@
  * What that means for the flow of a member is in replay_member.c.
  */
 #include "op/flow/replay_member.h"
+#include "op/step/child.h"
 #include "op/step/replay_steps.h"
 
 #include "flowfabric/lifecycle.h"
@@ -24,8 +25,9 @@ static enum ff_rc check_replayable(const struct execution *x, struct ff_error *e
     return error_set(e, FF_CODE_execution_not_terminal, NULL);
   int64_t most = x->policy_max_replay_count >= 0 ? x->policy_max_replay_count : REPLAYS_DEFAULT;
   if (x->replay_count >= most)
-    return error_set(e, FF_CODE_max_replays_exhausted, "%u of %lld replays used", x->replay_count,
-                     (long long)most);
+    return error_set(e, FF_CODE_max_replays_exhausted,
+                     "the run has used %u of %lld manual retries (max_replay_count)",
+                     x->replay_count, (long long)most);
   return FF_OK;
 }
 
@@ -100,12 +102,9 @@ static void move_back(struct tx *tx, struct execution *x, const struct member_re
                  arena_printf(tx_arena(tx), "%u dep(s) unsatisfied after replay", m->unsatisfied));
 }
 
-static enum ff_rc replay_run(struct tx *tx, const void *args, const void *prep, void *result,
-                             struct ff_error *e) {
-  struct ff_replay_execution_result *r = result;
-  const struct execution *read = NULL;
+enum ff_rc execution_replay(struct tx *tx, const struct execution *read,
+                            const struct ff_replay_execution_args *args, struct ff_error *e) {
   struct member_replay member = {0};
-  TRY(execution_load(tx, *(const struct exec_id *)prep, &read, e));
   TRY(check_replayable(read, e));
   if (!uuid_is_nil(read->flow_id)) TRY(replay_member(tx, read, &member, e));
   struct execution *x = tx_edit_execution(tx, read);
@@ -115,8 +114,20 @@ static enum ff_rc replay_run(struct tx *tx, const void *args, const void *prep, 
   x->replay_count++;
   move_back(tx, x, &member);
   append_events(tx, x, &member);
+  return FF_OK;
+}
+
+static enum ff_rc replay_run(struct tx *tx, const void *args, const void *prep, void *result,
+                             struct ff_error *e) {
+  const struct ff_replay_execution_args *a = args;
+  struct ff_replay_execution_result *r = result;
+  const struct execution *read = NULL;
+  TRY(execution_load(tx, *(const struct exec_id *)prep, &read, e));
+  TRY(check_replayable(read, e));
+  if (!a->fresh && !text_nonempty(a->from_step)) TRY(child_reject_replaced(tx, read, e));
+  TRY(execution_replay(tx, read, a, e));
   r->outcome = FF_outcome_replayed;
-  r->public_state = (uint8_t)execution_public_state(x);
+  r->public_state = (uint8_t)execution_public_state(tx_edit_execution(tx, read));
   return FF_OK;
 }
 

@@ -51,7 +51,7 @@ STRUCT_TABLE(op_args_fail_step, ff_fail_step_args,
 STRUCT_TABLE(op_result_fail_step, ff_fail_step_result,
              FIELD_WORD(S, outcome, outcome), FIELD(S, U64, pause_ms),
              FIELD(S, I64, lease_expires_at), FIELD_OF(S, STRUCT, step, op_struct_step),
-             FIELD(S, TEXT, cancel_asked));
+             FIELD(S, TEXT, cancel_asked), FIELD(S, BOOL, rate_limited));
 #undef S
 
 #define S struct ff_await_step_args
@@ -153,7 +153,7 @@ STRUCT_TABLE(op_args_read_step, ff_read_step_args,
 #define S struct ff_read_step_result
 STRUCT_TABLE(op_result_read_step, ff_read_step_result,
              FIELD_WORD(S, outcome, outcome), FIELD_OF(S, STRUCT, step, op_struct_step),
-             FIELD(S, U32, generation));
+             FIELD(S, U32, generation), FIELD(S, U32, step_count));
 #undef S
 
 #define S struct ff_list_steps_args

@@ -278,12 +278,6 @@ enum ff_rc grant_drop(struct tx *tx, struct execution *x) {
 
 /* ---- ending ---- */
 
-static int64_t purge_time(struct tx *tx, const struct execution *x) {
-  int64_t retention_ms =
-      x->policy_retention_ms >= 0 ? x->policy_retention_ms : tx_config(tx)->retention_ms;
-  return add_saturating(tx_now(tx), retention_ms);
-}
-
 /* T-15, T-16 */
 static struct ff_str abandon_reason(enum ff_terminal_outcome outcome) {
   if (outcome == FF_terminal_outcome_cancelled) return TEXT_LIT("cancelled");
@@ -330,7 +324,7 @@ enum ff_rc execution_terminate_alone(struct tx *tx, struct execution *x,
       x->total_attempt_count ? FF_attempt_state_attempt_terminal : FF_attempt_state_none};
   execution_move(tx, x, ended, absent);
   x->completed_at = tx_now(tx);
-  x->purge_at = purge_time(tx, x);
+  x->purge_at = add_saturating(tx_now(tx), execution_retention_ms(x, tx_config(tx)));
   x->delay_until = 0;
   x->held_reason = absent;
   x->attempt_timeout_at = 0;

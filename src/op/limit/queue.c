@@ -43,7 +43,8 @@ static struct uuid around_of(struct arena *arena, const struct line *l, struct f
 
 enum queue_stage queue_stage_of(const struct execution *x) {
   switch (x->attempt_state) {
-    case FF_attempt_state_attempt_interrupted: return QUEUE_RESUMED;
+    case FF_attempt_state_attempt_interrupted:
+      return execution_retries_a_step(x) ? QUEUE_RETRY : QUEUE_RESUMED;
     case FF_attempt_state_pending_retry_attempt: return QUEUE_RETRY;
     default: return QUEUE_FIRST;
   }

@@ -22,6 +22,13 @@ static struct ff_str execution_id_text(const struct execution *x, struct arena *
   return arena_text(arena, ff_text(id.text));
 }
 
+static struct ff_str parent_id_text(const struct execution *x, struct arena *arena) {
+  struct ff_id id;
+  if (uuid_is_nil(x->parent_id)) return absent;
+  exec_id_format((struct exec_id){x->partition, x->parent_id}, &id);
+  return arena_text(arena, ff_text(id.text));
+}
+
 static struct ff_str public_state_text(const struct execution *x, struct arena *arena) {
   (void)arena;
   return ff_text(ff_word(FF_WORD_public_state, execution_public_state(x)));
@@ -105,6 +112,7 @@ static const struct core_field core_fields[] = {
     STORED(lifecycle_phase),
     {"namespace", "namespace", false, NULL},
     STORED(ownership_state),
+    DERIVED(parent_execution_id, parent_id_text),
     STORED(partition),
     ALIAS(partition_id, partition),
     STORED(payload_encoding),

@@ -38,6 +38,39 @@ static enum ff_rc is_late(struct tx *tx, const struct execution *x, struct ff_st
   return FF_OK;
 }
 
+static enum ff_rc count_open_waits(struct tx *tx, const struct execution *x, struct ff_str signal,
+                                   uint32_t *count) {
+  struct step from = step_key_of(x, TEXT_LIT(""), TEXT_LIT(""));
+  struct tx_scan scan;
+  TRY(tx_scan_open(tx, INDEX_step_by_execution, &from, false, x->step_count + 1, &scan));
+  for (const void *record;;) {
+    TRY(tx_scan_next(&scan, &record));
+    const struct step *s = record;
+    if (!s || s->generation != x->generation) return FF_OK;
+    *count += s->state == FF_step_state_waiting && text_equal(s->signal, signal);
+  }
+}
+
+enum ff_rc step_reject_late_answer(struct tx *tx, const struct execution *x, struct ff_str signal,
+                                   struct ff_error *e) {
+  struct mail from = lapse_of(x, signal);
+  struct tx_scan unread;
+  uint32_t open = 0;
+  bool late = false;
+  if (x->mail_seq) TRY(is_late(tx, x, signal, &late));
+  if (!late) return FF_OK;
+  TRY(count_open_waits(tx, x, signal, &open));
+  TRY(tx_scan_open(tx, INDEX_mail_by_name, &from, true, open + 1, &unread));
+  for (const void *record; open; open--) { /* each unread answer will serve one of them */
+    TRY(tx_scan_next(&unread, &record));
+    if (!record) return FF_OK;
+  }
+  return error_field(e, FF_CODE_waitpoint_closed, "name",
+                     "the question \"" TEXT_FMT "\" was already answered or has timed out; answer "
+                     "when the run asks again",
+                     TEXT_ARG(signal));
+}
+
 enum ff_rc step_drop_mail(struct tx *tx, struct execution *x, struct ff_str name) {
   struct mail from = lapse_of(x, name.ptr ? name : TEXT_LIT(""));
   struct tx_scan scan;

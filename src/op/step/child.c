@@ -70,7 +70,7 @@ static enum ff_rc start_run(struct tx *tx, const void *args, const void *prep, v
   const struct start_prep *p = prep;
   struct ff_start_child_result *r = result;
   struct step_call c = {.tx = tx, .handle = &p->handle};
-  const struct execution *there = NULL;
+  const struct execution *there = NULL, *earlier = NULL;
   TRY(step_call_read(&c, a->name, a->key, e));
   r->outcome = FF_outcome_duplicate;
   struct uuid id = {{0}};
@@ -78,14 +78,17 @@ static enum ff_rc start_run(struct tx *tx, const void *args, const void *prep, v
     struct step at = step_key_of(c.read, a->name, a->key);
     id = child_id(tx_arena(tx), &at, c.read->replay_count);
     struct execution child = {.partition = at.partition, .id = id};
-    TRY(tx_get_execution(tx, &child, &there));
-    TRY(create_check_lane(tx, p->create.lane, e));
+    enum ff_rc worst = tx_get_execution(tx, &child, &there);
+    tx_note(child_find_resumable(tx, c.read, a, &earlier), &worst);
+    TRY(worst);
+    if (earlier) id = earlier->id;
+    else TRY(create_check_lane(tx, p->create.lane, e));
   }
   step_call_write(&c, a->name, a->key, a->behind, 0);
   if (!c.stored) {
     r->outcome = FF_outcome_created;
     c.step->child_id = id;
-    if (!there) TRY(add_child(tx, &c, p, a->detached));
+    if (!there && !earlier) TRY(add_child(tx, &c, p, a->detached));
     if (a->detached) step_end(tx, c.x, c.step, FF_step_state_done);
     else c.step->state = FF_step_state_waiting;
   }
@@ -93,8 +96,10 @@ static enum ff_rc start_run(struct tx *tx, const void *args, const void *prep, v
   if (uuid_is_nil(s->child_id))
     return error_field(e, FF_CODE_invalid_input, "name", "this step is no child");
   r->lease_expires_at = c.x->lease_expires_at;
+  /* The caller sees `waiting` even if resuming ends the step at once. Otherwise the siblings that it
+   * starts next would count as having begun after this step, and from_step would repeat them. */
   step_view(s, &r->step);
-  return FF_OK;
+  return earlier ? child_resume(tx, c.x, c.step, earlier) : FF_OK;
 }
 
 const struct op_code op_code_start_child = {sizeof(struct start_prep), start_prepare,
@@ -106,8 +111,8 @@ bool child_goes_on(const struct step *s) {
   return !uuid_is_nil(s->child_id) && s->state == FF_step_state_waiting;
 }
 
-static void note_end(struct tx *tx, struct execution *parent, struct step *s,
-                     const struct execution *x, enum ff_terminal_outcome outcome) {
+void child_end_step(struct tx *tx, struct execution *parent, struct step *s,
+                    const struct execution *x, enum ff_terminal_outcome outcome) {
   bool fine = outcome == FF_terminal_outcome_success;
   bool failed = outcome == FF_terminal_outcome_failed;
   step_end(tx, parent, s, fine ? FF_step_state_done : FF_step_state_failed);
@@ -134,7 +139,7 @@ static enum ff_rc tell_parent(struct tx *tx, const struct execution *x,
     return FF_OK;
   struct execution *p = tx_edit_execution(tx, read);
   if (p->open_children) p->open_children--;
-  note_end(tx, p, tx_edit_step(tx, stored), x, outcome);
+  child_end_step(tx, p, tx_edit_step(tx, stored), x, outcome);
   bool awaited = p->awaited_children && (p->awaits_any || !text_nonempty(p->awaited_step) ||
                                          (text_equal(p->awaited_step, at.name) &&
                                           text_equal(p->awaited_key, at.step_key)));
@@ -285,6 +290,6 @@ enum ff_rc child_reader(struct tx *tx, const struct execution *x, const struct e
   *out = NULL;
   if (uuid_is_nil(x->parent_id)) return FF_OK;
   TRY(tx_get_execution(tx, &key, out));
-  if (*out && (*out)->generation != x->parent_generation) *out = NULL;
+  if (*out && !child_is_of_generation(x, *out)) *out = NULL;
   return FF_OK;
 }

@@ -6,7 +6,7 @@
 
 #include "op/step/step.h"
 
-/* Beside its parent: the first half of an id is its time. A replay that clears the step starts another. */
+/* Beside its parent: the first half of an id is its time. A child that replaces another has a new id. */
 struct uuid child_id(struct arena *, const struct step *, uint32_t replays);
 /* What the end of any execution means for its steps, its parent and who waits there. */
 enum ff_rc family_end(struct tx *, struct execution *, enum ff_terminal_outcome) MUST_USE;
@@ -26,5 +26,24 @@ enum ff_rc children_find(struct tx *, const struct execution *parent, uint32_t m
 enum ff_rc children_cancel(struct tx *, struct children, struct ff_str reason) MUST_USE;
 /* The parent that may read its result, also in a replay; NULL = none, or it has begun again. */
 enum ff_rc child_reader(struct tx *, const struct execution *, const struct execution **) MUST_USE;
+/* Ends the parent's step with the child's outcome. */
+void child_end_step(struct tx *, struct execution *parent, struct step *,
+                    const struct execution *child, enum ff_terminal_outcome);
+
+/* ---- after a retry of the parent (child_resume.c) ---- */
+
+bool child_is_of_generation(const struct execution *child, const struct execution *parent);
+/* For a step that from_step deletes: its child, if any, is resumed only if it has not completed and
+ * is started again with the same input. */
+enum ff_rc child_mark_cleared(struct tx *, const struct step *) MUST_USE;
+/* The earlier child that this call continues; NULL if a new one must be created. */
+enum ff_rc child_find_resumable(struct tx *, const struct execution *parent,
+                                const struct ff_start_child_args *,
+                                const struct execution **) MUST_USE;
+/* Attaches that child to a new, waiting step, and retries it if it has finished unsuccessfully. */
+enum ff_rc child_resume(struct tx *, struct execution *parent, struct step *,
+                        const struct execution *child) MUST_USE;
+/* replay_not_allowed if another child has taken over the work of this unsuccessful one. */
+enum ff_rc child_reject_replaced(struct tx *, const struct execution *, struct ff_error *) MUST_USE;
 
 #endif

@@ -48,6 +48,7 @@ static enum ff_rc read_run(struct tx *tx, const void *args, const void *prep, vo
   struct step at = step_key_of(x, a->name, a->key);
   TRY(tx_get_step(tx, &at, &s));
   r->generation = x->generation;
+  r->step_count = x->step_count;
   r->outcome = s ? FF_outcome_ok : FF_outcome_not_found;
   if (!s) return FF_OK;
   view(x, s, &r->step);

@@ -114,6 +114,7 @@ static enum ff_rc drop_with_followers(struct choice *c, const struct step *from)
   for (uint32_t i = 0; i < c->count; i++) {
     const struct step *s = c->steps[i];
     if (s != from && !was_begun_behind(s, from)) continue;
+    if (s != from || s->state == FF_step_state_done) tx_note(child_mark_cleared(c->tx, s), &worst);
     if (child_goes_on(s) && c->x->open_children) c->x->open_children--;
     tx_note(children_add(c->tx, s, &open), &worst);
     tx_note(drop(c->tx, c->x, s), &worst);
@@ -150,18 +151,21 @@ static enum ff_rc from_step(struct choice *c, const struct ff_replay_execution_a
 static enum ff_rc refuse_follower(const struct step *failed, const struct step *s,
                                   struct ff_error *e) {
   enum ff_rc rc = error_field(e, FF_CODE_invalid_input, "from_step",
-                              "the step `" TEXT_FMT "` was begun behind the failed `" TEXT_FMT
-                              "`: choose from_step, fresh or keep",
+                              "step \"" TEXT_FMT "\" started after step \"" TEXT_FMT
+                              "\" failed, so the retry needs from_step, fresh or keep",
                               TEXT_ARG(s->name), TEXT_ARG(failed->name));
   return suggest(rc, failed, e);
 }
 
 static enum ff_rc without_failures(struct choice *c, struct ff_error *e) {
-  for (uint32_t i = 0; i < c->count; i++)
-    for (uint32_t k = 0; c->steps[i]->state == FF_step_state_failed && k < c->count; k++)
-      if (c->steps[k]->state != FF_step_state_failed &&
-          was_begun_behind(c->steps[k], c->steps[i]))
-        return refuse_follower(c->steps[i], c->steps[k], e);
+  const struct step *latest = NULL; /* of the steps that have not failed, the last to begin */
+  for (uint32_t i = 0; i < c->count; i++) {
+    const struct step *s = c->steps[i];
+    if (s->state != FF_step_state_failed && (!latest || s->behind > latest->behind)) latest = s;
+  }
+  for (uint32_t i = 0; latest && i < c->count; i++)
+    if (c->steps[i]->state == FF_step_state_failed && was_begun_behind(latest, c->steps[i]))
+      return refuse_follower(c->steps[i], latest, e);
   for (uint32_t i = 0; i < c->count; i++)
     if (c->steps[i]->state == FF_step_state_failed) TRY(drop(c->tx, c->x, c->steps[i]));
   return FF_OK;

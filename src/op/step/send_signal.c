@@ -62,6 +62,7 @@ static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *r
     return error_set(e, FF_CODE_target_not_signalable, "the execution has ended");
   TRY(step_awaited(tx, read, &awaited));
   bool waits = awaited && text_equal(awaited->signal, a->name);
+  if (!waits) TRY(step_reject_late_answer(tx, read, a->name, e));
   if (!waits && read->mail_count >= MAIL_MAX)
     return error_field(e, FF_CODE_signal_limit_exceeded, "name",
                        "%u signals that no step has taken, limit %d", read->mail_count, MAIL_MAX);

@@ -67,8 +67,9 @@ enum ff_rc step_call_read(struct step_call *c, struct ff_str name, struct ff_str
   struct step at = step_key_of(c->read, name, key);
   TRY(tx_get_step(c->tx, &at, &c->stored));
   if (c->stored || c->read->step_count < STEPS_MAX) return FF_OK;
-  return error_field(e, FF_CODE_step_limit_exceeded, "name", "%u steps, limit %d",
-                     c->read->step_count, STEPS_MAX);
+  return error_field(e, FF_CODE_step_limit_exceeded, "name",
+                     "the run already has %d steps, which is the limit; move work into child runs",
+                     STEPS_MAX);
 }
 
 static bool is_open(const struct step *s) {
@@ -204,14 +205,18 @@ static enum ff_rc fail_prepare(const struct op_config *config, const void *args,
 }
 
 /* A pause that the worker sits out, or one in which others can use its place. */
-static void try_again(struct step_call *c, int64_t pause_ms, struct ff_fail_step_result *r) {
+static void try_again(struct step_call *c, const struct ff_fail_step_args *a, int64_t pause_ms,
+                      struct ff_fail_step_result *r) {
   int64_t at = add_saturating(tx_now(c->tx), pause_ms);
-  tx_count(c->tx, METRIC_step_outcome, c->x->lane_id, METRIC_step_retry, 1);
   c->step->next_try_at = at;
   r->pause_ms = (uint64_t)pause_ms;
   r->outcome = FF_outcome_retry_scheduled;
-  if (pause_ms <= PAUSE_KEPT_MS) return;
+  /* `ff step` sends this encoding. Its commands may run concurrently, and released versions of it
+   * cannot handle a suspension here, so it repeats the call without the encoding when it is ready. */
+  bool suspends = r->rate_limited && !text_equal_c(a->result_encoding, "output");
+  if (pause_ms <= PAUSE_KEPT_MS && !suspends) return;
   execution_delay(c->tx, c->x, at);
+  if (r->rate_limited) c->x->attempt_suspension_id = TEXT_LIT(SUSPENDED_FOR_STEP_RETRY);
   r->outcome = FF_outcome_delayed;
 }
 
@@ -233,6 +238,8 @@ static enum ff_rc fail_run(struct tx *tx, const void *args, const void *prep, vo
   struct step_call c = {.tx = tx, .handle = &p->handle};
   struct retry_policy retry = p->retry, usual = {0};
   TRY(step_call_read(&c, a->name, a->key, e));
+  bool rate_limited;
+  TRY(step_retry_is_rate_limited(tx, c.read, &rate_limited));
   if (!p->counts) TRY(execution_retry_policy(tx, c.read, &usual, e));
   if (!retry.present) retry = usual;
   else if (usual.present) retry.max_retries = usual.max_retries;
@@ -246,7 +253,9 @@ static enum ff_rc fail_run(struct tx *tx, const void *args, const void *prep, vo
     bool again = !a->final && retry_decide(&retry, failure_class_of(a->category), a->category,
                                            c.step->tries - 1);
     r->outcome = FF_outcome_terminal_failed;
-    if (again) try_again(&c, retry_backoff_ms(tx, &retry, c.step->tries - 1), r);
+    r->rate_limited = again && rate_limited;
+    if (again && !repeated) tx_count(tx, METRIC_step_outcome, c.x->lane_id, METRIC_step_retry, 1);
+    if (again) try_again(&c, a, retry_backoff_ms(tx, &retry, c.step->tries - 1), r);
     else fail_for_good(&c, a);
   }
   r->lease_expires_at = r->outcome == FF_outcome_delayed ? 0 : c.x->lease_expires_at;

@@ -8,7 +8,11 @@
 
 #include "flowfabric/step.h"
 
-enum { STEP_NAME_MAX_BYTES = 128, STEP_KEY_MAX_BYTES = 256, STEPS_MAX = 10000 };
+enum {
+  STEP_NAME_MAX_BYTES = FF_STEP_NAME_MAX,
+  STEP_KEY_MAX_BYTES = FF_STEP_KEY_MAX,
+  STEPS_MAX = FF_STEPS_MAX
+};
 #define STEP_BYTES_MAX (64u << 20) /* results of all steps of an execution */
 #define STEP_INLINE_BYTES 65536   /* larger results are records of their own */
 #define STEP_FOREVER INT64_C(253402300799999) /* the end of the year 9999: a wait without an end */
@@ -49,12 +53,18 @@ void step_end(struct tx *, struct execution *, struct step *, enum ff_step_state
 void step_put_result(struct tx *, struct execution *, struct step *, struct ff_bytes result,
                      struct ff_str encoding);
 
+/* Whether one of the execution's limits has a rate (retry_rate.c). */
+enum ff_rc step_retry_is_rate_limited(struct tx *, const struct execution *, bool *) MUST_USE;
+
 /* ---- waiting (await_step.c) ---- */
 
 /* The step that an execution waits in; NULL = none. */
 enum ff_rc step_awaited(struct tx *, const struct execution *, const struct step **) MUST_USE;
 /* Its time is over: says so in the commit that lets the execution go on. */
 enum ff_rc step_wait_over(struct tx *, struct execution *, const struct step *) MUST_USE;
+/* Rejects a signal that would be a late answer, which the next question would drop (KS-8). */
+enum ff_rc step_reject_late_answer(struct tx *, const struct execution *, struct ff_str signal,
+                                   struct ff_error *) MUST_USE;
 /* Removes the signals that no step has taken: those of a name or, when it is absent, all. */
 enum ff_rc step_drop_mail(struct tx *, struct execution *, struct ff_str name) MUST_USE;
 /* The execution does not wait any more, and the wait is not over: nobody is asked until it waits again. */
