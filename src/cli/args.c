@@ -10,17 +10,17 @@
 
 const struct cli_option cli_global_options[] = {
     {"url", 0, "URL",
-     "the store: sqlite:FILE, memory:, … (or $FF_URL; default: see below)"},
-    {"profile", 0, "NAME", "a target of your profiles file (or $FF_PROFILE); see ff profiles"},
-    {"output", 'o', "FORMAT", "table (default), json (one document) or jsonl (one object a line)"},
-    {"json", 0, NULL, "the same as -o json"},
-    {"namespace", 0, "NAME", "only this namespace; of new work: its namespace"},
-    {"timeout", 0, "DURATION", "how long to wait at most, for example 30s"},
-    {"watch", 0, NULL, "of verbs that only look: again each second, until Ctrl-C"},
-    {"quiet", 'q', NULL, "only results, what they lack, and errors"},
-    {"verbose", 'v', NULL, "say more"},
-    {"yes", 'y', NULL, "do not ask before something bulk or destructive"},
-    {"help", 'h', NULL, "help for this verb"},
+     "store or server to use, such as sqlite:FILE or http://HOST:9090 (default: $FF_URL)"},
+    {"profile", 0, "NAME", "connection profile to use (default: $FF_PROFILE)"},
+    {"output", 'o', "FORMAT", "table (default), json, or jsonl (one object per line)"},
+    {"json", 0, NULL, "same as -o json"},
+    {"namespace", 0, "NAME", "namespace to filter by, or to submit to"},
+    {"timeout", 0, "DURATION", "maximum time to wait, such as 30s"},
+    {"watch", 0, NULL, "repeat a read-only command every second"},
+    {"quiet", 'q', NULL, "print only results, errors and important notes"},
+    {"verbose", 'v', NULL, "print more detail"},
+    {"yes", 'y', NULL, "don't ask for confirmation"},
+    {"help", 'h', NULL, "show help for the command"},
     {NULL, 0, NULL, NULL},
 };
 
@@ -58,7 +58,7 @@ static int take_global(struct cli *cli, const char *name, const char *value) {
   } else if (strcmp(name, "watch") == 0) {
     cli->watch = true;
     if (cli->verb && !cli->verb->watches) {
-      cli_usage(cli, "%s cannot be watched", cli->verb->name);
+      cli_usage(cli, "%s does not support --watch", cli->verb->name);
       return CLI_ARGS_BAD;
     }
   } else if (strcmp(name, "quiet") == 0) {
@@ -124,7 +124,7 @@ static bool take_value(struct cli_args *args, const struct cli_option *option,
   if (!option->value) {
     args->value = NULL;
     if (!attached) return true;
-    cli_usage(args->cli, "--%s takes no value", option->name);
+    cli_usage(args->cli, "--%s does not take a value", option->name);
     return false;
   }
   if (attached) {
@@ -132,7 +132,7 @@ static bool take_value(struct cli_args *args, const struct cli_option *option,
     return true;
   }
   if (args->at >= args->argc) {
-    cli_usage(args->cli, "--%s expects %s", cli_option_name(option), option->value);
+    cli_usage(args->cli, "--%s requires a value (%s)", cli_option_name(option), option->value);
     return false;
   }
   args->value = args->argv[args->at++];

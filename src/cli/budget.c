@@ -10,11 +10,13 @@
 
 enum { LIMIT, SCOPE, EVERY, HARD, KEY };
 static const struct cli_option options[] = {
-    [LIMIT] = {"limit", 'l', "NAME=HARD[:SOFT]", "limits of a dimension, 0 = none; repeatable"},
-    [SCOPE] = {"scope", 's', "TYPE:ID", "flow:FLOW binds all members of a flow; others are labels"},
-    [EVERY] = {"every", 'e', "TIME", "reset it so often, for example 1d"},
-    [HARD] = {"on-hard-limit", 0, "WORD", "reject (default), block or cancel_flow"},
-    [KEY] = {"key", 'k', "KEY", "of a charge: the same key counts once"},
+    [LIMIT] = {"limit", 'l', "NAME=HARD[:SOFT]",
+               "hard and soft limit for a dimension, or 0 for no limit (repeatable)"},
+    [SCOPE] = {"scope", 's', "TYPE:ID",
+               "flow:FLOW applies the budget to every run in a flow; other types are only labels"},
+    [EVERY] = {"every", 'e', "DURATION", "reset usage at this interval, such as 1d"},
+    [HARD] = {"on-hard-limit", 0, "ACTION", "reject (default), block or cancel_flow"},
+    [KEY] = {"key", 'k', "KEY", "idempotency key for a charge"},
     {NULL, 0, NULL, NULL},
 };
 
@@ -29,24 +31,27 @@ struct wishes {
 
 /* ---- words of the command line ---- */
 
-/* NAME=NUMBER[:NUMBER]; the text is cut at '='. */
+/* NAME=NUMBER[:NUMBER]; the name points into the text. */
 static bool parse_item(char *text, struct ff_str *name, int64_t *first, int64_t *second) {
   char *equals = strrchr(text, '=');
   if (!equals || equals == text) return false;
-  *equals = '\0';
-  *name = ff_text(text);
+  *name = (struct ff_str){text, (size_t)(equals - text)};
   char *colon = second ? strchr(equals + 1, ':') : NULL;
   if (colon) *colon = '\0';
-  return cli_parse_number(equals + 1, 0, INT64_MAX, first) &&
-         (!colon || cli_parse_number(colon + 1, 0, INT64_MAX, second));
+  bool valid = cli_parse_number(equals + 1, 0, INT64_MAX, first) &&
+               (!colon || cli_parse_number(colon + 1, 0, INT64_MAX, second));
+  if (colon) *colon = ':'; /* an error shows the whole text */
+  return valid;
 }
 
 static int add_limit(struct cli *cli, struct wishes *w, char *text) {
   int64_t hard = 0, soft = 0;
   struct ff_str name;
-  if (w->limit_count == ITEMS_MAX) return cli_usage(cli, "at most %d limits", ITEMS_MAX);
+  if (w->limit_count == ITEMS_MAX)
+    return cli_usage(cli, "a budget can have at most %d limits", ITEMS_MAX);
   if (!parse_item(text, &name, &hard, &soft))
-    return cli_usage(cli, "--limit is NAME=HARD or NAME=HARD:SOFT, for example tokens=1000000");
+    return cli_usage(
+        cli, "--limit expects NAME=HARD or NAME=HARD:SOFT, such as tokens=1000000, got '%s'", text);
   w->limits[w->limit_count++] = (struct ff_budget_limit){name, (uint64_t)hard, (uint64_t)soft};
   return CLI_OK;
 }
@@ -55,17 +60,20 @@ static int add_amounts(struct cli *cli, struct wishes *w, char **words, int coun
   for (int i = 0; i < count; i++) {
     int64_t amount = 0;
     struct ff_str name;
-    if (w->amount_count == ITEMS_MAX) return cli_usage(cli, "at most %d amounts", ITEMS_MAX);
+    if (w->amount_count == ITEMS_MAX)
+      return cli_usage(cli, "a charge can have at most %d amounts", ITEMS_MAX);
     if (!parse_item(words[i], &name, &amount, NULL))
-      return cli_usage(cli, "an amount is NAME=NUMBER, for example tokens=250");
+      return cli_usage(cli, "expected an amount as NAME=NUMBER, such as tokens=250, got '%s'",
+                       words[i]);
     w->amounts[w->amount_count++] = (struct ff_budget_amount){name, (uint64_t)amount};
   }
-  return count ? CLI_OK : cli_usage(cli, "what is charged? NAME=NUMBER");
+  return count ? CLI_OK
+               : cli_usage(cli, "expected at least one amount to charge, such as tokens=250");
 }
 
 static int take_scope(struct cli *cli, struct wishes *w, char *text) {
   char *colon = strchr(text, ':');
-  if (!colon) return cli_usage(cli, "--scope is TYPE:ID, for example flow:FLOW");
+  if (!colon) return cli_usage(cli, "--scope expects TYPE:ID, such as flow:FLOW, got '%s'", text);
   *colon = '\0';
   w->scope_type = ff_text(text);
   w->scope_id = ff_text(colon + 1);
@@ -147,10 +155,11 @@ static int create(struct cli *cli, char **words, const struct wishes *w) {
   call.limits = (struct ff_budget_limits){w->limits, w->limit_count};
   if (ff_create_budget(cli->engine, &call, &result, &error) != FF_OK)
     return cli_fail_about(cli, words[0], &error);
-  int code = answer(cli, "create_budget", &result, words[0],
-                    result.outcome == FF_outcome_created
-                        ? "created"
-                        : "is there already, as first defined: ff budget raise changes limits");
+  int code = answer(
+      cli, "create_budget", &result, words[0],
+      result.outcome == FF_outcome_created
+          ? "created"
+          : "already exists and was not changed; use `ff budget raise` to change its limits");
   ff_clear(&result);
   return code;
 }
@@ -190,7 +199,7 @@ static int delete(struct cli *cli, char **words, const struct wishes *w) {
   if (ff_delete_budget(cli->engine, &call, &result, &error) != FF_OK)
     return cli_fail_about(cli, words[0], &error);
   int code = answer(cli, "delete_budget", &result, words[0],
-                    result.outcome == FF_outcome_deleted ? "deleted" : "is not there");
+                    result.outcome == FF_outcome_deleted ? "deleted" : "not found");
   ff_clear(&result);
   return code;
 }
@@ -199,7 +208,7 @@ static void print_status(const struct ff_get_budget_status_result *b) {
   char line[4000], text[300], at[32];
   cli_show(stdout, "budget", b->budget_id.text);
   cli_show(stdout, "used", usage_line(&b->usage, &b->limits, line, sizeof(line)));
-  cli_show(stdout, "claims", b->exhausted ? "stopped: exhausted until reset or raised" : "go on");
+  cli_show(stdout, "claims", b->exhausted ? "stopped: exhausted until reset or raised" : "allowed");
   cli_show(stdout, "scope", cli_line(b->scope_type, text, sizeof(text)));
   cli_show(stdout, "scope id", cli_line(b->scope_id, text, sizeof(text)));
   cli_show(stdout, "on limit", cli_line(b->on_hard_limit, text, sizeof(text)));
@@ -263,7 +272,7 @@ static int release(struct cli *cli, char **words, const struct wishes *w) {
   call.execution_id = ff_text(words[1]);
   if (ff_release_budget(cli->engine, &call, &result, &error) != FF_OK)
     return cli_fail_about(cli, words[0], &error);
-  int code = answer(cli, "release_budget", &result, words[0], "given back");
+  int code = answer(cli, "release_budget", &result, words[0], "released");
   ff_clear(&result);
   return code;
 }
@@ -308,7 +317,7 @@ static int spent(struct cli *cli, char **words, const struct wishes *w) {
     cli_table_add(&table, cells);
   }
   ff_clear(&result);
-  return cli_end_rows(cli, CLI_OK, &table, &items, "charges for it");
+  return cli_end_rows(cli, CLI_OK, &table, &items, "charges for this run");
 }
 
 static int list_pages(struct cli *cli, struct cli_table *table, struct cli_list *list) {
@@ -369,8 +378,9 @@ static int run_words(struct cli *cli, const struct cli_args *args, struct wishes
   for (size_t i = 0; i < CLI_COUNT(actions); i++)
     if (strcmp(actions[i].name, name) == 0) a = &actions[i];
   int given = args->word_count ? args->word_count - 1 : 0;
-  if (!a || given < a->ids || (given > a->ids && !a->charges))
-    return cli_usage(cli, "expects: ff %s", cli->verb->usage);
+  if (!a) return cli_unknown_subcommand(cli, name);
+  if (given < a->ids || (given > a->ids && !a->charges))
+    return cli_usage(cli, "wrong number of arguments for `ff budget %s`", name);
   int code = a->charges ? add_amounts(cli, w, args->words + 1 + a->ids, given - a->ids) : CLI_OK;
   if (code == CLI_OK) code = cli_open(cli, a->writes ? CLI_WRITE : CLI_READ);
   return code == CLI_OK ? a->run(cli, args->words + 1, w) : code;
@@ -396,7 +406,7 @@ static int run_budget(struct cli *cli, int argc, char **argv) {
     else if (option == HARD) code = take_hard(cli, &w, value);
     else if (option == KEY) w.key = ff_text(value);
     else if (!cli_parse_duration(value, &w.every_ms))
-      code = cli_usage(cli, "--every is a time, for example 1d");
+      code = cli_usage(cli, "--every expects a duration such as 1d, got '%s'", value);
     if (code != CLI_OK) return code;
   }
   return option == CLI_ARGS_END ? run_words(cli, &args, &w) : cli_args_stop(option);
@@ -404,18 +414,26 @@ static int run_budget(struct cli *cli, int argc, char **argv) {
 
 const struct cli_verb cli_verb_budget = {
     .name = "budget",
-    .summary = "budgets: define, read, charge, raise, reset, delete",
-    .usage = "budget list | get ID | create ID [--limit NAME=HARD[:SOFT]]… | raise ID --limit …\n"
-             "       | reset ID | delete ID | usage ID NAME=N… | spend ID EXECUTION NAME=N…\n"
-             "       | release ID EXECUTION | spent EXECUTION",
+    .summary = "manage budgets that cap usage, such as tokens or cost",
+    .usage = "budget list\n"
+             "       ff budget create ID [--limit NAME=HARD[:SOFT]]... [OPTIONS]\n"
+             "       ff budget raise ID --limit NAME=HARD[:SOFT]...\n"
+             "       ff budget get|reset|delete ID\n"
+             "       ff budget usage ID NAME=N... [--key KEY]\n"
+             "       ff budget spend ID RUN NAME=N... [--key KEY]\n"
+             "       ff budget release ID RUN\n"
+             "       ff budget spent RUN",
     .examples = "ff budget create 11111111-1111-4111-8111-111111111111 "
                 "--limit tokens=1000000 --every 1d\n"
                 "ff budget get 11111111-1111-4111-8111-111111111111\n"
                 "ff budget raise 11111111-1111-4111-8111-111111111111 --limit tokens=2000000\n"
                 "ff submit chat --policy "
                 "'{\"budget_ids\":[\"11111111-1111-4111-8111-111111111111\"]}'",
-    .notes = "An exhausted budget stops new claims of the work bound to it until it is reset or\n"
-             "raised.",
+    .notes = "When a budget is exhausted, workers cannot claim the runs that use it until\n"
+             "you reset the budget or raise its limits.\n"
+             "\n"
+             "`usage` charges a budget. `spend` charges it for a specific run, and `release`\n"
+             "reverses that run's charges. `spent` shows what a run was charged.",
     .options = options,
     .words = "list get create raise reset delete usage spend release spent",
     .run = run_budget,

@@ -77,7 +77,7 @@ static void set_presence(const struct ff_struct *description, const struct ff_fi
 
 static int set_word(struct call *call, const struct ff_field *field, void *at, struct ff_str text) {
   int value = ff_word_parse((enum ff_word_enum)field->words, text);
-  if (value < 0) return wrong(call, field, "one of its words; see ff ops");
+  if (value < 0) return wrong(call, field, "one of the values that `ff ops OPERATION` lists");
   *(uint8_t *)at = (uint8_t)value;
   return CLI_OK;
 }
@@ -135,8 +135,8 @@ static int set_json_text(struct call *call, const struct ff_field *field, void *
   struct cli_json_error error;
   const struct cli_json *value = cli_json_parse(&call->arena, text.ptr, text.len, &error);
   if (value) return set_json(call, field, at, value);
-  return cli_usage(call->cli, "%s as JSON, column %zu: %s", field->name, error.offset + 1,
-                   error.message);
+  return cli_usage(call->cli, "invalid JSON for %s at column %zu: %s", field->name,
+                   error.offset + 1, error.message);
 }
 
 /* name=value of the command line. */
@@ -193,16 +193,16 @@ static int set_handle(struct call *call, const struct ff_field *field, void *at,
   unsigned char *bytes;
   size_t size;
   if (backend < 0 || kind < 0 || !opaque || opaque->type != CLI_JSON_STRING)
-    return wrong(call, field, "a handle as an operation answered it");
+    return wrong(call, field, "a handle returned by an earlier operation");
   if (!cli_base64_decode(opaque->text.ptr, opaque->text.len, &bytes, &size))
-    return wrong(call, field, "base64 in opaque");
+    return wrong(call, field, "a handle whose opaque field is base64");
   struct ff_handle handle = {.backend = (uint8_t)backend, .kind = (uint8_t)kind};
   bool fits = size && size <= sizeof(handle.opaque);
   if (fits) memcpy(handle.opaque, bytes, size);
   handle.len = fits ? (uint16_t)size : 0;
   free(bytes);
   memcpy(at, &handle, sizeof(handle));
-  return fits ? CLI_OK : wrong(call, field, "a handle as an operation answered it");
+  return fits ? CLI_OK : wrong(call, field, "a handle returned by an earlier operation");
 }
 
 static int set_pairs(struct call *call, const struct ff_field *field, void *at,
@@ -270,7 +270,7 @@ static int set_json(struct call *call, const struct ff_field *field, void *at,
                                           : wrong(call, field, "a string");
   case FF_FIELD_BYTES:
     return value->type == CLI_JSON_STRING ? set_bytes(call, field, at, value->text, true)
-                                          : wrong(call, field, "base64 in a string");
+                                          : wrong(call, field, "a base64 string");
   case FF_FIELD_STRS:
     return value->type == CLI_JSON_ARRAY ? set_strings(call, field, at, value)
                                          : wrong(call, field, "an array");
@@ -286,7 +286,7 @@ static int set_json(struct call *call, const struct ff_field *field, void *at,
   case FF_FIELD_STRUCT:
     return value->type == CLI_JSON_OBJECT ? set_struct(call, field->fields, at, value)
                                           : wrong(call, field, "an object");
-  default: return wrong(call, field, "nothing: it cannot be given");
+  default: return wrong(call, field, "no value, because it cannot be set from the command line");
   }
 }
 
@@ -323,7 +323,8 @@ static int set_object(struct call *call, const struct ff_operation *op, void *va
   struct cli_json_error error;
   struct cli_json *object = cli_json_parse(&call->arena, text, len, &error);
   if (!object)
-    return cli_usage(call->cli, "the JSON object, column %zu: %s", error.offset + 1, error.message);
+    return cli_usage(call->cli, "invalid JSON arguments at column %zu: %s", error.offset + 1,
+                     error.message);
   if (object->type != CLI_JSON_OBJECT)
     return cli_usage(call->cli, "the arguments must be a JSON object, not %s",
                      cli_json_type_name(object->type));
@@ -350,8 +351,8 @@ static int set_argument(struct call *call, const struct ff_operation *op, void *
     return cli_usage(call->cli, "call expects name=value, a JSON object or -, got '%s'", word);
   const struct ff_field *field = find_field(op->args, word, (size_t)(equals - word));
   if (!field)
-    return cli_usage(call->cli, "%s has no argument '%.*s'; see ff ops %s", op->name,
-                     (int)(equals - word), word, op->name);
+    return cli_usage(call->cli, "%s has no argument '%.*s'; run `ff ops %s` to list its arguments",
+                     op->name, (int)(equals - word), word, op->name);
   set_presence(op->args, field, values);
   return set_text(call, field, (unsigned char *)values + field->offset, ff_text(equals + 1));
 }
@@ -395,9 +396,12 @@ static int run_call(struct cli *cli, int argc, char **argv) {
   cli_args_init(&args, cli, argc, argv);
   int code = cli_args_next(&args);
   if (code != CLI_ARGS_END) return cli_args_stop(code);
-  if (!args.word_count) return cli_usage(cli, "call expects an operation; ff ops lists them");
+  if (!args.word_count)
+    return cli_usage(cli, "call expects an operation name; run `ff ops` to list the operations");
   const struct ff_operation *op = ff_operation_find(ff_text(args.words[0]));
-  if (!op) return cli_usage(cli, "there is no operation '%s'; ff ops lists them", args.words[0]);
+  if (!op)
+    return cli_usage(cli, "unknown operation '%s'; run `ff ops` to list the operations",
+                     args.words[0]);
   code = call_operation(&call, op, &args);
   cli_arena_fini(&call.arena);
   return code;
@@ -405,17 +409,21 @@ static int run_call(struct cli *cli, int argc, char **argv) {
 
 const struct cli_verb cli_verb_call = {
     .name = "call",
-    .summary = "call any operation by its name; prints its result as JSON",
+    .summary = "call a low-level operation and print its result as JSON",
     .usage = "call OPERATION [NAME=VALUE... | JSON | -]",
-    .examples =
-        "ff call change_priority execution_id={fp:7}:550e8400-e29b-41d4-a716-446655440000 "
-        "new_priority=100\n"
-        "ff call place_hold execution_id=EID\n"
-        "ff call set_execution_tags execution_id=EID tags='{\"app.stage\":\"2\"}'\n"
-        "ff call complete handle=\"$(jq -c .task.handle claimed.json)\"\n"
-        "ff call submit - <arguments.json",
-    .notes = "Lists of texts are a,b,c or a JSON array; a structure is JSON. Bytes are\n"
-             "taken as they are in NAME=VALUE, as base64 in JSON. - is a JSON object from\n"
-             "standard input. ff ops OPERATION shows the arguments.",
+    .examples = "ff call change_priority execution_id=RUN new_priority=100\n"
+                "ff call place_hold execution_id=RUN\n"
+                "ff call set_execution_tags execution_id=RUN tags='{\"app.stage\":\"2\"}'\n"
+                "ff call complete handle=\"$(jq -c .task.handle claimed.json)\"\n"
+                "ff call submit - <arguments.json",
+    .notes = "Pass the arguments as NAME=VALUE pairs, as one JSON object, or as - to read a\n"
+             "JSON object from standard input. `ff ops OPERATION` lists the arguments of an\n"
+             "operation.\n"
+             "\n"
+             "Write a list of strings as a,b,c or as a JSON array, and a structure as JSON.\n"
+             "Bytes are literal in NAME=VALUE and base64 in JSON.\n"
+             "\n"
+             "Operations use the low-level names: execution for run, execution kind for\n"
+             "task, and lane for queue.",
     .run = run_call,
 };

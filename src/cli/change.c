@@ -15,32 +15,32 @@
 
 enum { STDIN = CLI_SELECT_OPTIONS, DRY_RUN, OWN /* and on: of the verb, known by their names */ };
 #define CHANGE_ROWS                                                                 \
-  CLI_SELECT_ROWS, [STDIN] = {"stdin", 0, NULL, "ids from standard input, one a line"}, \
-                   [DRY_RUN] = {"dry-run", 0, NULL, "only show which, change nothing"}
+  CLI_SELECT_ROWS, [STDIN] = {"stdin", 0, NULL, "read run IDs from standard input, one per line"}, \
+                   [DRY_RUN] = {"dry-run", 0, NULL, "list the matching runs without changing them"}
 
 static const struct cli_option end_options[] = {
     CHANGE_ROWS,
-    [OWN] = {"reason", 0, "TEXT", "why, kept with the execution"},
-    {"ask", 0, NULL, "let its handler clean up by steps, and end by itself"},
+    [OWN] = {"reason", 0, "TEXT", "reason to record on the run"},
+    {"ask", 0, NULL, "request cancellation, so that the task can clean up"},
     {NULL, 0, NULL, NULL},
 };
 static const struct cli_option replay_options[] = {
     CHANGE_ROWS,
-    [OWN] = {"from", 0, "STEP", "run that step again, and what was begun behind it"},
-    {"from-key", 0, "KEY", "the key of that step, if it has one"},
-    {"fresh", 0, NULL, "run all steps again"},
-    {"keep", 0, NULL, "keep failed steps as well"},
+    [OWN] = {"from", 0, "STEP", "repeat this step and every step that started after it"},
+    {"from-key", 0, "KEY", "key of the --from step, if it has one"},
+    {"fresh", 0, NULL, "discard all saved results and repeat every step"},
+    {"keep", 0, NULL, "reuse the saved results of failed steps too"},
     {NULL, 0, NULL, NULL},
 };
 static const struct cli_option cancel_options[] = {
     CHANGE_ROWS,
-    [OWN] = {"reason", 0, "TEXT", "why, kept with the execution"},
+    [OWN] = {"reason", 0, "TEXT", "reason to record on the run"},
     {NULL, 0, NULL, NULL},
 };
 static const struct cli_option block_options[] = {
     CHANGE_ROWS,
-    [OWN] = {"reason", 0, "TEXT", "why, kept with the execution"},
-    {"for", 0, "WHAT", "a capable worker (default), a budget or a quota"},
+    [OWN] = {"reason", 0, "TEXT", "reason to record on the run"},
+    {"for", 0, "WHAT", "what to wait for: worker (default), budget or quota"},
     {NULL, 0, NULL, NULL},
 };
 static const struct cli_option options[] = {CHANGE_ROWS, {NULL, 0, NULL, NULL}};
@@ -53,6 +53,7 @@ enum { CALLERS_MAX = 64, EACH_AT_LEAST = 16 };
 /* What is to be changed and how it went. */
 struct change {
   struct cli *cli;
+  const char *action; /* "cancel", for the confirmation; NULL = the command's name */
   const char *done;  /* "cancelled" */
   enum ff_code moot; /* the refusal that only says that an execution is no longer one to change … */
   const char *why;   /* … and what that means */
@@ -231,7 +232,7 @@ static enum ff_rc apply_revoke(struct change *change, size_t index, struct ff_er
   enum ff_rc rc = ff_revoke_lease(change->cli->engine, &args, &result, error);
   if (rc != FF_OK) return rc;
   bool had = result.outcome == FF_outcome_revoked;
-  print_changed(change, "revoke_lease", index, had ? "revoked" : "nobody had it", &result);
+  print_changed(change, "revoke_lease", index, had ? "revoked" : "not leased", &result);
   ff_clear(&result);
   return rc;
 }
@@ -275,7 +276,7 @@ static int read_ids(struct change *change) {
   char *text, *rest;
   size_t size;
   if (!cli_read_file("-", STDIN_MAX_BYTES, &text, &size))
-    return cli_error(CLI_USAGE, "cannot read ids from standard input: %s", strerror(errno));
+    return cli_error(CLI_USAGE, "cannot read run IDs from standard input: %s", strerror(errno));
   for (char *id = strtok_r(text, " \t\r\n", &rest); id; id = strtok_r(NULL, " \t\r\n", &rest))
     add_id(change, id);
   free(text);
@@ -394,18 +395,19 @@ static void say_how_many(const struct change *change) {
     cli_note(change->cli, "ff: note: %zu skipped: their parent has replaced these child runs",
              change->replaced);
   if (change->passed)
-    cli_note(change->cli, "ff: note: %zu passed over: %s", change->passed, change->why);
+    cli_note(change->cli, "ff: note: %zu skipped because %s", change->passed, change->why);
   if (change->moved)
     cli_note(change->cli,
-             "ff: note: %zu passed over: their state has changed since they were found",
+             "ff: note: %zu skipped because their state changed after they were selected",
              change->moved);
 }
 
 static int confirm(struct change *change) {
+  const char *action = change->action ? change->action : change->cli->verb->name;
   return change->dry_run || !change->count
              ? CLI_OK
-             : cli_confirm(change->cli, "%s %zu execution%s", change->cli->verb->name,
-                           change->count, change->count == 1 ? "" : "s");
+             : cli_confirm(change->cli, "%s %zu run%s", action, change->count,
+                           change->count == 1 ? "" : "s");
 }
 
 /* Nobody's store is held while a person thinks: who owns a file keeps others from writing. */
@@ -427,7 +429,7 @@ static int change_open(struct change *change) {
   }
   if (!change->count) {
     char url[4200];
-    cli_note(change->cli, "ff: note: nothing matches in %s",
+    cli_note(change->cli, "ff: note: no matching runs in %s",
              cli_url_shown(change->cli, url, sizeof(url)));
     return CLI_OK;
   }
@@ -450,9 +452,10 @@ static int change_selected(struct change *change, struct cli_args *args) {
   bool filter = change->selection.given;
   int given = (args->word_count > 0) + filter + change->from_stdin, code = CLI_OK;
   if (!given)
-    return cli_usage(cli, "%s expects execution ids, or a filter such as --lane", cli->verb->name);
+    return cli_usage(cli, "%s expects run IDs, --stdin, or a filter such as --queue",
+                     cli->verb->name);
   if (given > 1)
-    return cli_usage(cli, "%s expects either execution ids, --stdin or a filter", cli->verb->name);
+    return cli_usage(cli, "%s expects only one of run IDs, --stdin and a filter", cli->verb->name);
   for (int i = 0; i < args->word_count; i++) add_id(change, args->words[i]);
   if (change->from_stdin) code = read_ids(change);
   if (code == CLI_OK && change->count > 1) code = confirm(change);
@@ -471,7 +474,9 @@ static int take_priority(struct change *change, struct cli_args *args) {
   int64_t number;
   const char *last = args->word_count ? args->words[args->word_count - 1] : "";
   if (!cli_parse_number(last, 0, 9000, &number))
-    return cli_usage(change->cli, "priority expects 0 to 9000 as its last word, got '%s'", last);
+    return cli_usage(change->cli,
+                     "priority expects a number from 0 to 9000 as its last argument, got '%s'",
+                     last);
   change->priority = (int32_t)number;
   args->word_count--;
   return CLI_OK;
@@ -481,7 +486,7 @@ static int take_waits_for(struct change *change, const char *word) {
   if (strcmp(word, "worker") == 0) change->waits_for = "waiting_for_capable_worker";
   else if (strcmp(word, "budget") == 0) change->waits_for = "waiting_for_budget";
   else if (strcmp(word, "quota") == 0) change->waits_for = "waiting_for_quota";
-  else return cli_usage(change->cli, "--for takes worker, budget or quota, not '%s'", word);
+  else return cli_usage(change->cli, "--for expects worker, budget or quota, got '%s'", word);
   return CLI_OK;
 }
 
@@ -518,12 +523,17 @@ static int run_change(struct change *change, const char *states, int argc, char 
 
 /* ---- the verbs ---- */
 
+#define BULK_NOTES                                                                    \
+  "\n\nFILTER is one or more of the options from --queue to --ended. A run must match\n" \
+  "all of them. If you give a filter or more than one run, ff asks you to\n"            \
+  "confirm. Pass --yes to skip the question; without a terminal it is required."
+
 static int run_cancel(struct cli *cli, int argc, char **argv) {
   struct change change = {.cli = cli,
                           .apply = apply_cancel,
                           .done = "cancelled",
                           .moot = FF_CODE_execution_not_active,
-                          .why = "they have ended",
+                          .why = "they have already finished",
                           .reason = "cancelled by ff"};
   return run_change(&change,
                     "waiting,delayed,rate_limited,waiting_children,active,suspended,resumable",
@@ -532,15 +542,15 @@ static int run_cancel(struct cli *cli, int argc, char **argv) {
 
 const struct cli_verb cli_verb_cancel = {
     .name = "cancel",
-    .summary = "cancel executions that have not ended",
-    .usage = "cancel EID... | --stdin | FILTER [--reason TEXT] [--ask] [--dry-run]",
-    .examples = "ff cancel {fp:7}:550e8400-e29b-41d4-a716-446655440000 --reason 'wrong input'\n"
-                "ff cancel --lane images --older 2h --dry-run   which would be cancelled\n"
-                "ff cancel --lane images --older 2h             says how many, and asks",
-    .notes = "More than one is asked about first; --yes does not ask, and without a terminal\n"
-             "it is needed. Several filters mean what matches them all; each is given once.\n"
-             "Cancelling twice is fine. With --ask a handler hears of it from its steps, and\n"
-             "has time for others that clean up (ff help step).",
+    .summary = "cancel unfinished runs",
+    .usage = "cancel RUN... | --stdin | FILTER [--reason TEXT] [--ask] [--dry-run]",
+    .examples = "ff cancel RUN --reason 'wrong input'\n"
+                "ff cancel --queue images --older 2h --dry-run   list the matching runs\n"
+                "ff cancel --queue images --older 2h             confirm, then cancel them",
+    .notes = "Cancelling a run twice is harmless.\n"
+             "\n"
+             "With --ask, the run's next step reports the cancellation, so the task can run\n"
+             "cleanup steps before it stops. See `ff help step`." BULK_NOTES,
     .options = end_options,
     .run = run_cancel,
 };
@@ -550,19 +560,22 @@ static int run_replay(struct cli *cli, int argc, char **argv) {
                           .apply = apply_replay,
                           .done = "replayed",
                           .moot = FF_CODE_execution_not_terminal,
-                          .why = "they have not ended, or run again already"};
+                          .why = "they have not finished or were already replayed"};
   return run_change(&change, "failed,expired,cancelled,skipped", argc, argv);
 }
 
 const struct cli_verb cli_verb_replay = {
     .name = "replay",
-    .summary = "run ended executions again",
-    .usage = "replay EID... | --stdin | FILTER [--from STEP [--from-key KEY] | --fresh | --keep]",
-    .examples = "ff replay {fp:7}:550e8400-e29b-41d4-a716-446655440000\n"
-                "ff replay --lane images --state failed --newer 1d --yes",
-    .notes = "A filter without --state means failed, expired, cancelled and skipped ones.\n"
-             "They get fresh retries. More than one is asked about first, as by ff cancel.\n"
-             "Steps that were good are kept, failed ones run again.",
+    .summary = "retry failed runs, or rerun completed runs",
+    .usage = "replay RUN... | --stdin | FILTER\n"
+             "                 [--from STEP [--from-key KEY] | --fresh | --keep]",
+    .examples = "ff replay RUN\n"
+                "ff replay --queue images --state failed --newer 1d --yes",
+    .notes =
+        "By default, completed steps reuse their saved results and failed steps run\n"
+        "again. The run gets its full number of retries again.\n"
+        "\n"
+        "Without --state, a filter matches failed, expired, cancelled and skipped runs." BULK_NOTES,
     .options = replay_options,
     .run = run_replay,
 };
@@ -570,20 +583,21 @@ const struct cli_verb cli_verb_replay = {
 static int run_priority(struct cli *cli, int argc, char **argv) {
   struct change change = {.cli = cli,
                           .apply = apply_priority,
+                          .action = "change the priority of",
                           .done = "changed",
                           .moot = FF_CODE_execution_not_eligible,
-                          .why = "they do not wait for a worker"};
+                          .why = "they are not waiting for a worker"};
   return run_change(&change, "waiting", argc, argv);
 }
 
 const struct cli_verb cli_verb_priority = {
     .name = "priority",
-    .summary = "move waiting executions forward or back in their lane",
-    .usage = "priority EID... N | --stdin N | FILTER N [--dry-run]",
-    .examples = "ff priority {fp:7}:550e8400-e29b-41d4-a716-446655440000 100\n"
-                "ff priority --lane images --tag customer=acme 100 --yes",
-    .notes = "N is 0 to 9000, larger runs first. Only what waits for a worker has a place in\n"
-             "a lane. More than one is asked about first, as by ff cancel.",
+    .summary = "change the priority of queued runs",
+    .usage = "priority RUN... N | --stdin N | FILTER N [--dry-run]",
+    .examples = "ff priority RUN 100\n"
+                "ff priority --queue images --tag customer=acme 100 --yes",
+    .notes = "N is from 0 to 9000, and runs with a higher priority start first. You can\n"
+             "change the priority only while a run is waiting for a worker." BULK_NOTES,
     .options = options,
     .run = run_priority,
 };
@@ -593,17 +607,17 @@ static int run_hold(struct cli *cli, int argc, char **argv) {
                           .apply = apply_hold,
                           .done = "held",
                           .moot = FF_CODE_execution_not_eligible,
-                          .why = "they do not wait for a worker"};
+                          .why = "they are not waiting for a worker"};
   return run_change(&change, "waiting", argc, argv);
 }
 
 const struct cli_verb cli_verb_hold = {
     .name = "hold",
-    .summary = "keep waiting executions from workers",
-    .usage = "hold EID... | --stdin | FILTER [--reason TEXT] [--dry-run]",
-    .examples = "ff hold {fp:7}:550e8400-e29b-41d4-a716-446655440000 --reason 'bad input'\n"
-                "ff hold --lane images --tag customer=acme",
-    .notes = "Until ff release-hold. More than one is asked about first, as by ff cancel.",
+    .summary = "stop queued runs from starting until you release them",
+    .usage = "hold RUN... | --stdin | FILTER [--reason TEXT] [--dry-run]",
+    .examples = "ff hold RUN --reason 'bad input'\n"
+                "ff hold --queue images --tag customer=acme",
+    .notes = "Workers cannot claim a held run. Use `ff release-hold` to release it." BULK_NOTES,
     .options = cancel_options,
     .run = run_hold,
 };
@@ -611,18 +625,19 @@ const struct cli_verb cli_verb_hold = {
 static int run_release(struct cli *cli, int argc, char **argv) {
   struct change change = {.cli = cli,
                           .apply = apply_release,
+                          .action = "release the hold on",
                           .done = "released",
                           .moot = FF_CODE_execution_not_eligible,
-                          .why = "nobody holds them"};
+                          .why = "they are not on hold"};
   return run_change(&change, "waiting", argc, argv);
 }
 
 const struct cli_verb cli_verb_release_hold = {
     .name = "release-hold",
-    .summary = "let workers have what ff hold kept",
-    .usage = "release-hold EID... | --stdin | FILTER [--dry-run]",
-    .examples = "ff release-hold {fp:7}:550e8400-e29b-41d4-a716-446655440000",
-    .notes = "More than one is asked about first, as by ff cancel.",
+    .summary = "release runs that were held with ff hold",
+    .usage = "release-hold RUN... | --stdin | FILTER [--dry-run]",
+    .examples = "ff release-hold RUN",
+    .notes = "Workers can claim the released runs again." BULK_NOTES,
     .options = options,
     .run = run_release,
 };
@@ -632,20 +647,20 @@ static int run_block(struct cli *cli, int argc, char **argv) {
                           .apply = apply_block,
                           .done = "blocked",
                           .moot = FF_CODE_execution_not_eligible,
-                          .why = "they do not wait for a worker",
+                          .why = "they are not waiting for a worker",
                           .waits_for = "waiting_for_capable_worker"};
   return run_change(&change, "waiting", argc, argv);
 }
 
 const struct cli_verb cli_verb_block = {
     .name = "block",
-    .summary = "keep executions from workers until what they need is there",
-    .usage = "block EID... | --stdin | FILTER [--for WHAT] [--reason TEXT] [--dry-run]",
-    .examples = "ff block {fp:7}:550e8400-e29b-41d4-a716-446655440000 --reason 'no model'\n"
-                "ff block --lane images --for quota",
-    .notes = "The engine lifts it by itself: once a capable worker registers, or as soon as no\n"
-             "budget or quota holds them back. It never lifts an ff hold. More than one is\n"
-             "asked about first, as by ff cancel.",
+    .summary = "block runs until a worker, budget or quota is available",
+    .usage = "block RUN... | --stdin | FILTER [--for WHAT] [--reason TEXT] [--dry-run]",
+    .examples = "ff block RUN --reason 'no model'\n"
+                "ff block --queue images --for quota",
+    .notes = "The engine removes the block automatically when a capable worker registers, or\n"
+             "when no budget or quota limits the run. To stop a run from starting until you\n"
+             "release it, use `ff hold`." BULK_NOTES,
     .options = block_options,
     .run = run_block,
 };
@@ -655,17 +670,17 @@ static int run_unblock(struct cli *cli, int argc, char **argv) {
                           .apply = apply_unblock,
                           .done = "unblocked",
                           .moot = FF_CODE_invalid_blocking_reason,
-                          .why = "no budget, quota or missing worker blocks them"};
+                          .why = "they are not blocked by a budget, a quota or a missing worker"};
   return run_change(&change, "waiting,rate_limited", argc, argv);
 }
 
 const struct cli_verb cli_verb_unblock = {
     .name = "unblock",
-    .summary = "offer blocked executions to workers again",
-    .usage = "unblock EID... | --stdin | FILTER [--dry-run]",
-    .examples = "ff unblock {fp:7}:550e8400-e29b-41d4-a716-446655440000",
-    .notes = "A claim still asks the budget and the quota. ff release-hold lifts an ff hold.\n"
-             "More than one is asked about first, as by ff cancel.",
+    .summary = "return blocked runs to their queue",
+    .usage = "unblock RUN... | --stdin | FILTER [--dry-run]",
+    .examples = "ff unblock RUN",
+    .notes = "Budgets and quotas still apply when a worker claims the run. To release a run\n"
+             "that was held with `ff hold`, use `ff release-hold`." BULK_NOTES,
     .options = options,
     .run = run_unblock,
 };
@@ -673,6 +688,7 @@ const struct cli_verb cli_verb_unblock = {
 static int run_revoke(struct cli *cli, int argc, char **argv) {
   struct change change = {.cli = cli,
                           .apply = apply_revoke,
+                          .action = "revoke the leases of",
                           .done = "revoked",
                           .reason = "operator_revoke"};
   return run_change(&change, "active", argc, argv);
@@ -680,11 +696,11 @@ static int run_revoke(struct cli *cli, int argc, char **argv) {
 
 const struct cli_verb cli_verb_revoke = {
     .name = "revoke",
-    .summary = "take running executions from their workers",
-    .usage = "revoke EID... | --stdin | FILTER [--reason TEXT] [--dry-run]",
-    .examples = "ff revoke {fp:7}:550e8400-e29b-41d4-a716-446655440000",
-    .notes = "Another worker may have them then; later calls of the former one are refused.\n"
-             "More than one is asked about first, as by ff cancel.",
+    .summary = "take running runs away from their workers",
+    .usage = "revoke RUN... | --stdin | FILTER [--reason TEXT] [--dry-run]",
+    .examples = "ff revoke RUN",
+    .notes = "Revokes the lease of each run, so that another worker can claim it. Any later\n"
+             "call that the previous worker makes for that run is rejected." BULK_NOTES,
     .options = cancel_options,
     .run = run_revoke,
 };
@@ -700,10 +716,11 @@ static int run_resume(struct cli *cli, int argc, char **argv) {
 
 const struct cli_verb cli_verb_resume = {
     .name = "resume",
-    .summary = "let suspended executions go on without their signals",
-    .usage = "resume EID... | --stdin | FILTER [--dry-run]",
-    .examples = "ff resume {fp:7}:550e8400-e29b-41d4-a716-446655440000",
-    .notes = "More than one is asked about first, as by ff cancel.",
+    .summary = "resume suspended runs without waiting for their signals",
+    .usage = "resume RUN... | --stdin | FILTER [--dry-run]",
+    .examples = "ff resume RUN",
+    .notes = "Applies to runs in the suspended state. To resume a paused queue, use\n"
+             "`ff queues resume`." BULK_NOTES,
     .options = options,
     .run = run_resume,
 };

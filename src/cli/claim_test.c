@@ -9,8 +9,8 @@
 
 enum { LANE, CAPABILITY };
 static const struct cli_option options[] = {
-    [LANE] = {"queue", 'l', "QUEUE", "the lane it asks (default: default)"},
-    [CAPABILITY] = {"capability", 'c', "NAME", "what this worker can do; may be repeated"},
+    [LANE] = {"queue", 'l', "QUEUE", "queue to test; if omitted, the queue named default"},
+    [CAPABILITY] = {"capability", 'c', "NAME", "a capability of the worker (repeatable)"},
     {NULL, 0, NULL, NULL},
 };
 
@@ -89,7 +89,7 @@ static bool judge(struct test *t, const char *id) {
   struct ff_error error = {0};
   struct ff_describe_execution_args call = FF_ARGS(describe_execution);
   struct ff_describe_execution_result found;
-  char line[4096] = "it needs a worker that also has";
+  char line[4096] = "the worker lacks the required capabilities:";
   call.execution_id = ff_text(id);
   if (ff_describe_execution(t->cli->engine, &call, &found, &error) != FF_OK) {
     t->code = cli_fail_about(t->cli, id, &error);
@@ -129,12 +129,12 @@ static int look(struct test *t) {
   ff_clear(&page);
   if (t->code == CLI_OK && !count) t->code = look_at_waiting(t);
   if (t->refused == EXAMINED_MAX)
-    cli_partial(t->cli, false, "ff: note: only the first %d were looked at", EXAMINED_MAX);
+    cli_partial(t->cli, false, "ff: note: checked only the first %d runs", EXAMINED_MAX);
   return t->code;
 }
 
 static int claim_test(struct test *t) {
-  static const char *const headings[] = {"EXECUTION", "REASON", "WHY"};
+  static const char *const headings[] = {"RUN", "REASON", "DETAIL"};
   bool table = t->cli->format == CLI_TABLE;
   if (table) cli_table_init(&t->table, headings, CLI_COUNT(headings));
   else fputs("{\"refused\":[", stdout);
@@ -143,10 +143,10 @@ static int claim_test(struct test *t) {
   if (!table) printf("],\"offered\":%s%s%s}\n", quote, *id ? id : "null", quote);
   else if (*id) printf("%s  would be offered\n", id);
   else if (code == CLI_OK && t->refused) cli_table_print(&t->table, stdout);
-  else if (code == CLI_OK) puts("nothing waits there");
+  else if (code == CLI_OK) puts("no runs are waiting in this queue");
   cli_table_fini(&t->table);
   if (code == CLI_OK && t->refused > SHOWN_MAX && !*id)
-    cli_note(t->cli, "ff: note: and %zu more", t->refused - SHOWN_MAX);
+    cli_note(t->cli, "ff: note: %zu more runs are not shown", t->refused - SHOWN_MAX);
   return code == CLI_OK && !*id ? CLI_REFUSED : code;
 }
 
@@ -158,22 +158,24 @@ static int run_claim_test(struct cli *cli, int argc, char **argv) {
   while ((option = cli_args_next(&args)) >= 0) {
     if (option == LANE) test.lane = args.value;
     else if (test.capability_count == CAPABILITIES_MAX)
-      return cli_usage(cli, "at most %d capabilities", CAPABILITIES_MAX);
+      return cli_usage(cli, "a worker can have at most %d capabilities", CAPABILITIES_MAX);
     else test.capabilities[test.capability_count++] = args.value;
   }
   if (option != CLI_ARGS_END) return cli_args_stop(option);
-  if (args.word_count) return cli_usage(cli, "claim-test expects no '%s'", args.words[0]);
+  if (args.word_count)
+    return cli_usage(cli, "claim-test takes only options, got '%s'", args.words[0]);
   int code = cli_open(cli, CLI_READ);
   return code == CLI_OK ? claim_test(&test) : code;
 }
 
 const struct cli_verb cli_verb_claim_test = {
     .name = "claim-test",
-    .summary = "say what a worker would be offered, or why nothing",
-    .usage = "claim-test [--lane LANE] [--capability NAME]...",
-    .examples = "ff claim-test --lane images\n"
-                "ff claim-test --lane images --capability gpu --capability cuda",
-    .notes = "It claims nothing. Exit code 1: such a worker would be offered nothing.",
+    .summary = "show which run a worker would get, without claiming it",
+    .usage = "claim-test [--queue QUEUE] [--capability NAME]...",
+    .examples = "ff claim-test --queue images\n"
+                "ff claim-test --queue images --capability gpu --capability cuda",
+    .notes = "If a worker with these capabilities would get no run, lists the reason for\n"
+             "each waiting run and exits with 1.",
     .options = options,
     .run = run_claim_test,
 };

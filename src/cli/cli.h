@@ -100,6 +100,12 @@ const char *cli_version(const struct cli *cli, char *out, size_t out_size);
 /* Takes the passwords of URLs out of what others see of this process. argv still has them. */
 void cli_hide_secrets(int argc, char **argv);
 
+/* Commands that `ff help` lists under one heading. */
+struct cli_group {
+  const char *title;
+  const struct cli_verb *verbs[12]; /* ended by NULL */
+};
+const struct cli_group *cli_groups(size_t *count);
 /* The verbs in the order help shows them; *count receives how many. */
 const struct cli_verb *const *cli_verbs(size_t *count);
 const struct cli_verb *cli_verb_find(const char *name);
@@ -140,6 +146,8 @@ int cli_fail_about(const struct cli *cli, const char *subject, const struct ff_e
 int cli_exit_of(const struct ff_error *error);
 /* A wrong command line; names the help to read. */
 int cli_usage(const struct cli *cli, const char *format, ...) CLI_PRINTF(2, 3);
+/* The same for a first argument that is not among the command's `words`. */
+int cli_unknown_subcommand(const struct cli *cli, const char *name);
 /* There is no such execution. */
 int cli_missing(const struct cli *cli, const char *execution_id);
 /* A list is empty, of `what`: a note that names the store. */

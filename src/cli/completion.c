@@ -21,12 +21,12 @@ static void print_names(const struct cli_verb *verb, const char *between) {
 static void bash(void) {
   size_t count;
   const struct cli_verb *const *verbs = cli_verbs(&count);
-  fputs("# bash completion for ff; put `eval \"$(ff completion bash)\"` into ~/.bashrc\n"
+  fputs("# bash completion for ff; add `eval \"$(ff completion bash)\"` to ~/.bashrc\n"
         "_ff() {\n"
-        "  local word=${COMP_WORDS[COMP_CWORD]} verb= i options words\n"
+        "  local word=${COMP_WORDS[COMP_CWORD]} cmd= i options words\n"
         "  for ((i = 1; i < COMP_CWORD; i++)); do\n"
         "    case ${COMP_WORDS[i]} in --url|--profile|-o|--output|--namespace|--timeout) ((i++)) "
-        ";; -*) ;; *) verb=${COMP_WORDS[i]}; break ;; esac\n"
+        ";; -*) ;; *) cmd=${COMP_WORDS[i]}; break ;; esac\n"
         "  done\n"
         "  case ${COMP_WORDS[COMP_CWORD-1]} in\n"
         "    -o|--output) COMPREPLY=($(compgen -W 'table json jsonl' -- \"$word\")); return ;;\n"
@@ -34,7 +34,7 @@ static void bash(void) {
         "  options='",
         stdout);
   print_options_of(cli_global_options);
-  fputs("'\n  words=\n  case $verb in\n    '') words='", stdout);
+  fputs("'\n  words=\n  case $cmd in\n    '') words='", stdout);
   for (size_t i = 0; i < count; i++) {
     print_names(verbs[i], " ");
     putchar(' ');
@@ -52,7 +52,7 @@ static void bash(void) {
         "  case $word in\n"
         "    -*) COMPREPLY=($(compgen -W \"$options\" -- \"$word\")) ;;\n"
         "    *) COMPREPLY=($(compgen -W \"$words\" -- \"$word\")); "
-        "[[ $verb && ${#COMPREPLY[@]} -eq 0 ]] && COMPREPLY=($(compgen -f -- \"$word\")) ;;\n"
+        "[[ $cmd && ${#COMPREPLY[@]} -eq 0 ]] && COMPREPLY=($(compgen -f -- \"$word\")) ;;\n"
         "  esac\n"
         "}\n"
         "complete -o filenames -F _ff ff\n",
@@ -88,19 +88,19 @@ static void zsh(void) {
   const struct cli_verb *const *verbs = cli_verbs(&count);
   fputs(
       "#compdef ff\n"
-      "# zsh completion for ff; put `eval \"$(ff completion zsh)\"` into ~/.zshrc after compinit\n"
+      "# zsh completion for ff; add `eval \"$(ff completion zsh)\"` to ~/.zshrc after compinit\n"
       "_ff() {\n"
-      "  local verb=${words[2]}\n"
+      "  local cmd=${words[2]}\n"
       "  if (( CURRENT == 2 )); then\n"
-      "    local -a verbs=(",
+      "    local -a subcommands=(",
       stdout);
   for (size_t i = 0; i < count; i++) {
     printf("\n      '%s:", verbs[i]->name);
     zsh_text(verbs[i]->summary);
     putchar('\'');
   }
-  fputs("\n    )\n    _describe verb verbs\n    return\n  fi\n  shift words\n"
-        "  (( CURRENT-- ))\n  case $verb in\n",
+  fputs("\n    )\n    _describe command subcommands\n    return\n  fi\n  shift words\n"
+        "  (( CURRENT-- ))\n  case $cmd in\n",
         stdout);
   for (size_t i = 0; i < count; i++) {
     fputs("    ", stdout);
@@ -108,7 +108,7 @@ static void zsh(void) {
     fputs(") _arguments", stdout);
     zsh_options(verbs[i]->options);
     zsh_options(cli_global_options);
-    if (verbs[i]->words) printf(" \\\n      '1:word:(%s)'", verbs[i]->words);
+    if (verbs[i]->words) printf(" \\\n      '1:subcommand:(%s)'", verbs[i]->words);
     fputs(" \\\n      '*:file:_files' ;;\n", stdout);
   }
   fputs("  esac\n}\ncompdef _ff ff\n", stdout);
@@ -136,7 +136,7 @@ static void fish_options(const char *condition, const struct cli_option *options
 static void fish(void) {
   size_t count;
   const struct cli_verb *const *verbs = cli_verbs(&count);
-  fputs("# fish completion for ff; put `ff completion fish | source` into config.fish\n", stdout);
+  fputs("# fish completion for ff; add `ff completion fish | source` to config.fish\n", stdout);
   for (size_t i = 0; i < count; i++) {
     printf("complete -c ff -n __fish_use_subcommand -f -a %s -d '", verbs[i]->name);
     fish_text(verbs[i]->summary);
@@ -168,7 +168,7 @@ static int run_completion(struct cli *cli, int argc, char **argv) {
 
 const struct cli_verb cli_verb_completion = {
     .name = "completion",
-    .summary = "print a completion script for a shell",
+    .summary = "print a shell completion script",
     .usage = "completion bash|zsh|fish",
     .examples = "eval \"$(ff completion bash)\"\nff completion fish | source",
     .words = "bash zsh fish",

@@ -66,7 +66,7 @@ static void check_mode(struct doctor *d, const char *check, const char *path, mo
   if (stat(path, &about) != 0) return;
   mode_t mode = about.st_mode & 0777;
   if (mode & ~allowed)
-    say(d, WARN, check, "%s has mode %04o; others can reach it, expected %04o", path,
+    say(d, WARN, check, "%s has mode %04o, which lets other users access it; expected %04o", path,
         (unsigned)mode, (unsigned)allowed);
   else say(d, PASS, check, "%s has mode %04o", path, (unsigned)mode);
 }
@@ -83,7 +83,9 @@ static void check_sizes(struct doctor *d, const char *path) {
   double file_mib = (double)file / 1048576.0, wal_mib = wal > 0 ? (double)wal / 1048576.0 : 0.0;
   say(d, wal_mib > WAL_WARN_MIB ? WARN : PASS, "size", "file %.1f MiB, write-ahead log %.1f MiB%s",
       file_mib, wal_mib,
-      wal_mib > WAL_WARN_MIB ? "; it should stay small: is something holding a long read?" : "");
+      wal_mib > WAL_WARN_MIB
+          ? "; the log is unusually large, so check for a long-running read transaction"
+          : "");
 }
 
 static void check_disk(struct doctor *d, const char *directory) {
@@ -127,7 +129,8 @@ static void check_clock(struct doctor *d) {
   int64_t ahead = cli_now_ms() - result.now_ms, apart = ahead < 0 ? -ahead : ahead;
   ff_clear(&result);
   say(d, apart > SKEW_WARN_MS ? WARN : PASS, "own clock",
-      "this machine's is %" PRId64 " ms %s the store's", apart, ahead < 0 ? "behind" : "ahead of");
+      "this machine's clock is %" PRId64 " ms %s the store's clock", apart,
+      ahead < 0 ? "behind" : "ahead of");
 }
 
 /* ---- all of it ---- */
@@ -154,7 +157,7 @@ static void check_all(struct doctor *d) {
   say(d, PASS, "ff", "%s", cli_version(d->cli, version, sizeof(version)));
   say(d, d->cli->owner_hangs ? FAIL : PASS, "opens", "%s%s",
       cli_url_shown(d->cli, url, sizeof(url)),
-      d->cli->owner_hangs ? ", read-only: the process that owns it does not answer"
+      d->cli->owner_hangs ? ", read-only because the process that owns it is not responding"
       : d->cli->read_only ? ", read-only"
       : remote && file  ? ", through the process that owns the file"
                         : "");
@@ -170,7 +173,7 @@ static int run_doctor(struct cli *cli, int argc, char **argv) {
   cli_args_init(&args, cli, argc, argv);
   int code = cli_args_next(&args);
   if (code != CLI_ARGS_END) return cli_args_stop(code);
-  if (args.word_count) return cli_usage(cli, "doctor expects no '%s'", args.words[0]);
+  if (args.word_count) return cli_usage(cli, "doctor takes no arguments, got '%s'", args.words[0]);
   code = cli_open(cli, CLI_READ);
   if (code != CLI_OK) return code;
   if (cli->format == CLI_TABLE) cli_table_init(&doctor.table, headings, CLI_COUNT(headings));
@@ -184,10 +187,12 @@ static int run_doctor(struct cli *cli, int argc, char **argv) {
 
 const struct cli_verb cli_verb_doctor = {
     .name = "doctor",
-    .summary = "check that the store is healthy",
+    .summary = "check the health of the store",
     .usage = "doctor",
     .examples = "ff doctor\nff doctor --url sqlite:.flowfabric/flowfabric.db",
-    .notes = "One line a check: ok, warn or fail. Exit code 1 when one fails, 5 when the\n"
-             "store does not open. It changes nothing.",
+    .notes = "Prints one line for each check, with the result ok, warn or fail. The store is\n"
+             "not modified.\n"
+             "\n"
+             "Exits with 1 if a check fails, or with 5 if the store cannot be opened.",
     .run = run_doctor,
 };

@@ -13,7 +13,7 @@ enum { STAGE_TRIES = 100 };
 
 enum { LET_RUN };
 static const struct cli_option options[] = {
-    [LET_RUN] = {"let-run", 0, NULL, "policy: upstreams no longer needed run on"},
+    [LET_RUN] = {"let-run", 0, NULL, "for policy: don't cancel the remaining upstream runs"},
     {NULL, 0, NULL, NULL},
 };
 
@@ -28,7 +28,8 @@ static int find_flow_of(struct cli *cli, const char *execution_id, struct ff_id 
   *flow = found.flow_id;
   ff_clear(&found);
   if (!none) return CLI_OK;
-  return cli_error(CLI_MISSING, "execution_not_in_flow: %s is no member of a flow", execution_id);
+  return cli_error(CLI_MISSING, "execution_not_in_flow: run %s is not part of a flow",
+                   execution_id);
 }
 
 /* ---- add ---- */
@@ -163,10 +164,14 @@ static int run_edge(struct cli *cli, int argc, char **argv) {
   if (option != CLI_ARGS_END) return cli_args_stop(option);
   bool add = args.word_count == 3 && strcmp(args.words[0], "add") == 0;
   bool change = args.word_count == 3 && strcmp(args.words[0], "policy") == 0;
-  if (!add && !change) return cli_usage(cli, "expects: ff %s", cli->verb->usage);
-  if (add && let_run) return cli_usage(cli, "--let-run goes with edge policy");
+  if (!add && !change)
+    return cli_usage(cli, "edge expects `add UPSTREAM DOWNSTREAM` or `policy DOWNSTREAM POLICY`");
+  if (add && let_run) return cli_usage(cli, "--let-run applies only to `ff edge policy`");
   if (change && !policy_text(args.words[2], let_run, policy, sizeof(policy)))
-    return cli_usage(cli, "a policy is all_of, or any_of or quorum=K with or without --let-run");
+    return cli_usage(cli,
+                     "expected the policy all_of, any_of or quorum=K, got '%s'; --let-run applies "
+                     "only to any_of and quorum",
+                     args.words[2]);
   const char *up = args.words[1], *down = args.words[add ? 2 : 1];
   int code = cli_open_execution(cli, CLI_WRITE, &down);
   if (code == CLI_OK && add) code = cli_take_key(cli, &up);
@@ -176,17 +181,21 @@ static int run_edge(struct cli *cli, int argc, char **argv) {
 
 const struct cli_verb cli_verb_edge = {
     .name = "edge",
-    .summary = "let a member of a flow wait for others",
+    .summary = "add dependencies between the runs of a flow",
     .usage = "edge add UPSTREAM DOWNSTREAM\n"
-             "       | policy DOWNSTREAM all_of|any_of|quorum=K [--let-run]",
+             "       ff edge policy DOWNSTREAM all_of|any_of|quorum=K [--let-run]",
     .examples = "flow=$(ff flow create nightly)\n"
                 "load=$(ff submit load --flow $flow)\n"
                 "sum=$(ff submit sum --flow $flow --delay 10s)\n"
                 "ff edge add $load $sum             sum waits for load",
-    .notes = "Both are members of one flow. The delay keeps workers from sum until its edge is\n"
-             "there. Adding an edge again is fine. A policy comes before the first edge towards\n"
-             "its DOWNSTREAM; without --let-run the others are cancelled once enough have\n"
-             "completed.",
+    .notes = "`edge add` makes DOWNSTREAM wait for UPSTREAM. Both runs must be in the same\n"
+             "flow. Adding an edge twice is harmless. In the example, --delay stops workers\n"
+             "from claiming sum before its edge exists.\n"
+             "\n"
+             "`edge policy` sets how many upstream runs must complete: all, any one, or K.\n"
+             "Set the policy before you add the first edge to DOWNSTREAM. When enough\n"
+             "upstream runs have completed, the rest are cancelled unless you pass\n"
+             "--let-run.",
     .options = options,
     .words = "add policy",
     .run = run_edge,

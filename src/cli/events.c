@@ -11,14 +11,14 @@
 
 enum { AFTER, LIMIT, FOLLOW, FAMILY, CURSOR, FROM_START, NAMESPACE, TAG };
 static const struct cli_option event_options[] = {
-    [AFTER] = {"after", 0, "EVENT", "of one execution: only events after this number"},
-    [LIMIT] = {"limit", 'n', "N", "at most so many (default: all)"},
-    [FOLLOW] = {"follow", 'f', NULL, "go on: until the execution ended, or for ever"},
-    [FAMILY] = {"family", 0, "NAME", "of all executions: completion (default), lease, signal, tag"},
-    [CURSOR] = {"cursor", 0, "BASE64", "go on behind this `cursor` of an earlier line"},
-    [FROM_START] = {"from-start", 0, NULL, "with -f: begin with the oldest event kept, not now"},
-    [NAMESPACE] = {"namespace", 0, "TEXT", "only executions of this namespace"},
-    [TAG] = {"tag", 't', "KEY=VALUE", "only executions that had this tag"},
+    [AFTER] = {"after", 0, "EVENT", "with RUN: show only events after this event number"},
+    [LIMIT] = {"limit", 'n', "N", "show at most N events (default: all)"},
+    [FOLLOW] = {"follow", 'f', NULL, "keep printing new events"},
+    [FAMILY] = {"family", 0, "NAME", "without RUN: completion (default), lease, signal or tag"},
+    [CURSOR] = {"cursor", 0, "CURSOR", "resume after the event with this cursor"},
+    [FROM_START] = {"from-start", 0, NULL, "with --follow, start at the oldest retained event"},
+    [NAMESPACE] = {"namespace", 0, "NAME", "filter by namespace"},
+    [TAG] = {"tag", 't', "KEY=VALUE", "show only events of runs that had this tag"},
     {NULL, 0, NULL, NULL},
 };
 
@@ -110,19 +110,19 @@ static int follow_events(struct cli *cli, struct event_query *query) {
     int code = read_events(cli, query);
     if (code != CLI_OK || over || query->left <= 0) return code;
     if (cli_monotonic_ms() >= query->until)
-      return cli_error(CLI_UNREACHABLE, "timeout: %s has not ended", query->execution_id);
+      return cli_error(CLI_UNREACHABLE, "timeout: %s has not finished", query->execution_id);
     cli_sleep_ms(250);
   }
 }
 
 static int list_events(struct cli *cli, struct event_query *query) {
-  static const char *const headings[] = {"EVENT", "AT", "WHAT", "ATTEMPT", "INSTANCE", "REASON"};
+  static const char *const headings[] = {"EVENT", "TIME", "TYPE", "ATTEMPT", "INSTANCE", "REASON"};
   if (cli->format == CLI_TABLE && !query->follow)
     cli_table_init(&query->table, headings, CLI_COUNT(headings));
   if (cli->format != CLI_TABLE) cli_list_begin(&query->list, cli);
   int code = query->follow ? follow_events(cli, query) : read_events(cli, query);
   if (!query->follow)
-    return cli_end_rows(cli, code, &query->table, &query->list, "events of this execution");
+    return cli_end_rows(cli, code, &query->table, &query->list, "events for this run");
   if (cli->format != CLI_TABLE) cli_list_end(&query->list);
   return code;
 }
@@ -130,11 +130,13 @@ static int list_events(struct cli *cli, struct event_query *query) {
 /* The options of one kind make no sense for the other. */
 static int check_options(struct cli *cli, const struct cli_args *args, bool after,
                          const char *of_feed) {
-  if (args->word_count > 1) return cli_usage(cli, "events expects at most one execution id");
+  if (args->word_count > 1) return cli_usage(cli, "events expects at most one run ID or key");
   if (args->word_count == 1 && of_feed)
-    return cli_usage(cli, "--%s is for the events of all executions; leave the id out", of_feed);
+    return cli_usage(cli, "--%s applies to the events of all runs and cannot be used with a run ID",
+                     of_feed);
   if (args->word_count == 0 && after)
-    return cli_usage(cli, "--after needs an execution id; --cursor goes on with all executions");
+    return cli_usage(cli,
+                     "--after requires a run ID; use --cursor to resume the events of all runs");
   return CLI_OK;
 }
 
@@ -177,13 +179,17 @@ static int run_events(struct cli *cli, int argc, char **argv) {
 
 const struct cli_verb cli_verb_events = {
     .name = "events",
-    .summary = "list what happened to one execution, or follow what happens to all",
-    .usage = "events [EID [--after EVENT]] [--family NAME] [--follow]",
-    .examples = "ff events {fp:7}:550e8400-e29b-41d4-a716-446655440000\n"
-                "ff events EID --follow -o jsonl\n"
+    .summary = "show the history of a run, or stream events of all runs",
+    .usage = "events RUN [--after EVENT] [--follow]\n"
+             "       ff events [--family NAME] [--cursor CURSOR] [--follow]",
+    .examples = "ff events RUN\n"
+                "ff events RUN --follow -o jsonl\n"
                 "ff events --family completion --follow -o jsonl --cursor CURSOR",
-    .notes = "Without an id and --url: of the default store; when there is none, of that of\n"
-             "ff run in this directory.",
+    .notes = "With RUN, --follow stops when the run finishes. Without RUN, it prints new\n"
+             "events from the whole store until you stop it. Use --url to choose the store.\n"
+             "\n"
+             "Without RUN, each line of -o jsonl has a `cursor` field. Pass the last cursor\n"
+             "that you processed to --cursor to resume without missing an event.",
     .options = event_options,
     .run = run_events,
 };

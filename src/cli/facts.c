@@ -30,7 +30,8 @@ static int run_with(struct cli *cli, int argc, char **argv, int (*show)(struct c
   cli_args_init(&args, cli, argc, argv);
   int code = cli_args_next(&args);
   if (code != CLI_ARGS_END) return cli_args_stop(code);
-  if (args.word_count) return cli_usage(cli, "%s expects no '%s'", cli->verb->name, args.words[0]);
+  if (args.word_count)
+    return cli_usage(cli, "%s takes no arguments, got '%s'", cli->verb->name, args.words[0]);
   code = cli_open(cli, CLI_READ);
   return code == CLI_OK ? show(cli) : code;
 }
@@ -65,10 +66,11 @@ static int run_config(struct cli *cli, int argc, char **argv) {
 
 const struct cli_verb cli_verb_config = {
     .name = "config",
-    .summary = "show what the store was made with, and the settings of the engine",
+    .summary = "show the settings of the store and the engine",
     .usage = "config",
     .examples = "ff config\nff config -o json | jq -r .config.retention_ms",
-    .notes = "A server shows its own settings, a file those of a program started here.",
+    .notes = "For a server, shows that server's settings. For a SQLite file, shows the\n"
+             "settings that a program started in this environment would use.",
     .run = run_config,
 };
 
@@ -101,9 +103,9 @@ static int run_capabilities(struct cli *cli, int argc, char **argv) {
 
 const struct cli_verb cli_verb_capabilities = {
     .name = "capabilities",
-    .summary = "show which operations the engine offers",
+    .summary = "show which operations the engine supports",
     .usage = "capabilities",
     .examples = "ff capabilities --url http://127.0.0.1:9090",
-    .notes = "ff workers shows the capabilities of workers.",
+    .notes = "To see the capabilities of workers, use `ff workers`.",
     .run = run_capabilities,
 };

@@ -35,31 +35,39 @@ static const char *hint_of(const struct cli *cli, const struct ff_error *error) 
   bool of_file = code == FF_CODE_store_busy || code == FF_CODE_store_read_only;
   if (of_file && !cli_store_path(cli, path, sizeof(path))) return NULL;
   if (strcmp(error->field, "from_step") == 0)
-    return "ff replay EID runs failed steps again: with --from STEP [--from-key KEY] that one and "
-           "what was begun behind it, with --fresh all, with --keep none";
+    return "by default, `ff replay RUN` repeats the failed steps. Use --from STEP [--from-key KEY] "
+           "to repeat a step and all later steps, --fresh to repeat all steps, or --keep to repeat "
+           "none";
   switch (code) {
   case FF_CODE_store_busy:
-    return "one process owns a SQLite file and shares it or not: stop it, or only read (get, list, "
-           "events, result, wait do), or use another --url";
+    return "another process owns this SQLite file and is not sharing it. Stop that process, or use "
+           "a different --url. Read-only commands such as get, list and wait still work";
   case FF_CODE_store_read_only:
-    return "the file can only be read here; check its permissions and ?mode=ro in --url";
-  case FF_CODE_store_full: return "make room for it there; nothing that was acknowledged is lost";
-  case FF_CODE_schema_too_new: return "a newer ff wrote this file: use that version";
+    return "the file is read-only. Check its permissions, and check that --url does not include "
+           "?mode=ro";
+  case FF_CODE_store_full:
+    return "free some space in the store. No acknowledged work has been lost";
+  case FF_CODE_schema_too_new:
+    return "this store was written by a newer version of ff. Upgrade ff to use it";
   case FF_CODE_requires_dev_mode:
-    return "set FF_DEV_MODE=1 to consent to a store that can lose acknowledged work";
+    return "this store can lose acknowledged work. Set FF_DEV_MODE=1 to use it anyway";
   case FF_CODE_execution_not_found:
-    return "an id looks like {fp:7}:550e8400-e29b-41d4-a716-446655440000; is --url the store it "
-           "was made in?";
+    return "check that --url points to the store that the run was submitted to. A run ID looks "
+           "like {fp:7}:550e8400-e29b-41d4-a716-446655440000";
   case FF_CODE_handle_from_other_backend:
-    return "the handle belongs to another store; is --url the one where the work was claimed?";
-  case FF_CODE_execution_not_terminal: return "only ended executions can be replayed; see ff get";
+    return "the handle belongs to another store. Check that --url points to the store where the "
+           "run was claimed";
+  case FF_CODE_execution_not_terminal:
+    return "only finished runs can be replayed. Use `ff get RUN` to check the state";
   case FF_CODE_invalid_blocking_reason:
-    return "ff why says what keeps it from running; ff release-hold lifts what ff hold did";
-  case FF_CODE_lane_not_accepting: return "ff lanes resume LANE lets it accept work again";
+    return "use `ff why RUN` to see what is blocking the run. If the run is on hold, use `ff "
+           "release-hold RUN`";
+  case FF_CODE_lane_not_accepting:
+    return "run `ff queues resume QUEUE` to make the queue accept new runs";
   case FF_CODE_unauthorized:
-    return "the token of a server is $FF_API_TOKEN, or that of a profile: ff help profiles";
+    return "set FF_API_TOKEN to a token for this server, or use a profile (see `ff help profiles`)";
   case FF_CODE_config:
-    return error->field[0] ? "see ff help for --url and the options of this verb" : NULL;
+    return error->field[0] ? "check --url and the other options (see `ff help options`)" : NULL;
   default: return NULL;
   }
 }
@@ -144,7 +152,7 @@ int cli_fail_about(const struct cli *cli, const char *subject, const struct ff_e
   print_replay(subject, error);
   if (error->rc == FF_NOT_FOUND && cli->engine) {
     char url[4200];
-    fputs("    looked into ", stderr);
+    fputs("    searched ", stderr);
     print_clean(looked_into(cli, url, sizeof url));
     fputc('\n', stderr);
   }
@@ -163,14 +171,18 @@ int cli_usage(const struct cli *cli, const char *format, ...) {
   print_formatted(format, values);
   va_end(values);
   bool own = cli->verb && strcmp(cli->verb->name, "help") != 0;
-  fprintf(stderr, "\n    hint: ff help%s%s shows how\n", own ? " " : "",
+  fprintf(stderr, "\n    hint: run `ff help%s%s` for usage\n", own ? " " : "",
           own ? cli->verb->name : "");
   return CLI_USAGE;
 }
 
+int cli_unknown_subcommand(const struct cli *cli, const char *name) {
+  return cli_usage(cli, "unknown subcommand '%s'; expected one of: %s", name, cli->verb->words);
+}
+
 int cli_missing(const struct cli *cli, const char *execution_id) {
   char url[4200];
-  return cli_error(CLI_MISSING, "execution_not_found: there is no execution %s in %s", execution_id,
+  return cli_error(CLI_MISSING, "execution_not_found: run %s was not found in %s", execution_id,
                    looked_into(cli, url, sizeof url));
 }
 
@@ -220,10 +232,12 @@ int cli_confirm(const struct cli *cli, const char *format, ...) {
   va_end(values);
   bool asks = isatty(STDIN_FILENO);
   if (asks) fprintf(stderr, "%s? [y/N] ", question);
-  else cli_usage(cli, "%s: give --yes (there is no terminal to ask on)", question);
+  else
+    cli_usage(cli, "pass --yes to %s (standard input is not a terminal, so ff cannot ask)",
+              question);
   free(question);
   if (!asks) return CLI_USAGE;
   char answer[16];
   if (fgets(answer, sizeof(answer), stdin) && (answer[0] == 'y' || answer[0] == 'Y')) return CLI_OK;
-  return cli_error(CLI_REFUSED, "not confirmed, nothing was changed");
+  return cli_error(CLI_REFUSED, "not confirmed; nothing was changed");
 }

@@ -120,7 +120,8 @@ int cli_feed_cursor(struct cli *cli, struct cli_feed *feed, const char *base64) 
   feed->owned = NULL;
   feed->cursor = (struct ff_bytes){0};
   if (!cli_base64_decode(base64, strlen(base64), &feed->owned, &size) || size == 0)
-    return cli_usage(cli, "--cursor expects the cursor of an earlier line, got '%s'", base64);
+    return cli_usage(cli, "--cursor expects the cursor field of an earlier event, got '%s'",
+                     base64);
   feed->cursor = (struct ff_bytes){feed->owned, size};
   return CLI_OK;
 }
@@ -177,7 +178,8 @@ static void move_on(struct cli_feed *feed, struct page *page) {
 
 static void show_page(struct show *s, struct page *page) {
   if (page->dropped)
-    cli_note(s->cli, "ff: note: retention has removed events before this point; read state anew");
+    cli_note(s->cli, "ff: note: some events before this point were deleted by retention; reload "
+                     "the current state");
   for (size_t i = 0; i < page->count && s->feed->left > 0; i++, s->feed->left--)
     show_item(s, (const char *)page->items + i * s->item->size);
   if (s->feed->follow) fflush(stdout);
@@ -214,7 +216,7 @@ int cli_feed_show(struct cli *cli, struct cli_feed *feed) {
                    .feed = feed,
                    .family = family,
                    .item = cli_described(family->operation, "events")};
-  const char *headings[] = {"AT", "WHAT", "EXECUTION", family->who, family->why};
+  const char *headings[] = {"TIME", "TYPE", "RUN", family->who, family->why};
   bool table = cli->format == CLI_TABLE && !feed->follow;
   if (table) cli_table_init(&s.table, headings, CLI_COUNT(headings) - (feed->family == 0 ? 2 : 0));
   if (cli->format != CLI_TABLE) cli_list_begin(&s.list, cli);

@@ -46,8 +46,10 @@ static const char *keep(struct ff_str id) {
 static int say_unknown(const struct cli *cli, const char *key) {
   struct ff_error error = {
       .rc = FF_VALIDATION, .code = FF_CODE_invalid_input, .field = "execution_id"};
-  snprintf(error.detail, sizeof error.detail, "no execution has the key '%.100s', and an id is "
-           "like {fp:7}:550e8400-e29b-41d4-a716-446655440000", key);
+  snprintf(error.detail, sizeof error.detail,
+           "no run has the key '%.100s', and it is not a run ID such as "
+           "{fp:7}:550e8400-e29b-41d4-a716-446655440000",
+           key);
   return cli_fail(cli, &error);
 }
 
@@ -60,7 +62,7 @@ static int take_key(struct cli *cli, const char **id, bool alone) {
   if (cli_find(cli->engine, cli->namespace_, *id, &found, &error) != FF_OK) return CLI_OK;
   int code = CLI_OK;
   if (found.execution_ids.count > 1) {
-    code = cli_error(CLI_USAGE, "several executions have the key '%s'; take the id of one:", *id);
+    code = cli_error(CLI_USAGE, "more than one run has the key '%s'; use one of these IDs:", *id);
     for (size_t i = 0; i < found.execution_ids.count; i++)
       fprintf(stderr, "    %.*s\n", (int)found.execution_ids.items[i].len,
               found.execution_ids.items[i].ptr);

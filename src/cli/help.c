@@ -6,24 +6,37 @@
 
 #include <string.h>
 
+enum { PAGE_WIDTH = 80, OPTION_WIDTH = 28 };
+
+/* Continues a line at `column` and wraps the text there. */
+static void print_wrapped(FILE *out, const char *text, size_t column) {
+  while (strlen(text) > PAGE_WIDTH - column) {
+    const char *space = memrchr(text, ' ', PAGE_WIDTH - column + 1);
+    if (!space) break;
+    fprintf(out, "%.*s\n%*s", (int)(space - text), text, (int)column, "");
+    text = space + 1;
+  }
+  fprintf(out, "%s\n", text);
+}
+
 static void print_options(FILE *out, const struct cli_option *options) {
-  for (size_t i = 0; options && options[i].name; i++) {
-    char left[64];
-    const struct cli_option *o = &options[i];
-    char letter[8] = "    ";
+  for (const struct cli_option *o = options; o && o->name; o++) {
+    char letter[8] = "    ", left[64], help[512];
+    const char *alias = cli_option_alias(o);
     if (o->letter) snprintf(letter, sizeof(letter), "-%c, ", o->letter);
     snprintf(left, sizeof(left), "%s--%s%s%s", letter, cli_option_name(o), o->value ? " " : "",
              o->value ? o->value : "");
-    fprintf(out, "  %-30s %s", left, o->help);
-    if (cli_option_alias(o)) fprintf(out, " (alias: --%s)", cli_option_alias(o));
-    fputc('\n', out);
+    if (alias) snprintf(help, sizeof(help), "%s (alias: --%s)", o->help, alias);
+    if (strlen(left) < OPTION_WIDTH) fprintf(out, "  %-*s", OPTION_WIDTH, left);
+    else fprintf(out, "  %s\n  %*s", left, OPTION_WIDTH, "");
+    print_wrapped(out, alias ? help : o->help, 2 + OPTION_WIDTH);
   }
 }
 
 static void print_indented(FILE *out, const char *text) {
   while (*text) {
     size_t len = strcspn(text, "\n");
-    fprintf(out, "  %.*s\n", (int)len, text);
+    fprintf(out, "%s%.*s\n", len ? "  " : "", (int)len, text);
     text += len + (text[len] == '\n');
   }
 }
@@ -45,44 +58,60 @@ void cli_print_help(FILE *out, const struct cli_verb *verb) {
     fputc('\n', out);
     print_indented(out, verb->notes);
   }
-  fputs("\nOptions of every verb: ff help options.\n", out);
+  fputs("\nRun `ff help options` for the options that apply to every command.\n", out);
 }
 
 static void print_global_options(FILE *out) {
-  fputs("Options of every verb:\n", out);
+  fputs("Global options:\n", out);
   print_options(out, cli_global_options);
-  fputs("\nOthers on this machine may see a password in --url for a moment: put the URL into\n"
-        "$FF_URL or a profile.\n"
-        "\nWithout --url, --profile and $FF_URL a verb works on the store that ff dev serves\n"
-        "in this directory; else on its own, " CLI_RUN_PATH ", which\n"
-        "ff run makes; else on flowfabric.db in $FF_DATA_DIR, $XDG_STATE_HOME/flowfabric\n"
-        "or ~/.local/state/flowfabric.\n",
+  fputs("\nIf you don't choose a store with --url, $FF_URL or a profile, ff uses the first\n"
+        "of these that exists:\n"
+        "  1. The store that `ff dev` is serving in the current directory.\n"
+        "  2. " CLI_RUN_PATH " in the current directory, created by `ff run`.\n"
+        "  3. flowfabric.db in $FF_DATA_DIR, $XDG_STATE_HOME/flowfabric or\n"
+        "     ~/.local/state/flowfabric.\n"
+        "\nOther users of this machine can briefly see a password that you pass in --url.\n"
+        "Put such a URL in $FF_URL or in a profile instead.\n",
         out);
 }
 
+static void print_commands(FILE *out) {
+  size_t count;
+  const struct cli_group *groups = cli_groups(&count);
+  for (size_t i = 0; i < count; i++) {
+    fprintf(out, "\n%s:\n", groups[i].title);
+    for (const struct cli_verb *const *verb = groups[i].verbs; *verb; verb++) {
+      fprintf(out, "  %-13s %s\n", (*verb)->name, (*verb)->summary);
+      if ((*verb)->alias) fprintf(out, "  %-13s alias for %s\n", (*verb)->alias, (*verb)->name);
+    }
+  }
+}
+
 void cli_print_overview(FILE *out) {
-  fputs("ff: durable execution from the command line\n\n"
+  fputs("ff: durable background jobs and workflows from the command line\n\n"
+        "Usage: ff COMMAND [ARGUMENTS] [OPTIONS]\n\n"
         "Examples:\n"
         "  echo 'echo hello' > jobs.txt\n"
-        "  ff run jobs.txt                      run every line of a file; killed, it goes on\n"
-        "  ff submit greet -p Ada               store work for a worker\n"
-        "  ff work default -- tr a-z A-Z        be one: run a command for every task\n"
-        "  ff step pay -- ./pay.sh              in such a command: a part that runs once\n"
-        "  ff list                              what there is, and what became of it\n"
-        "  ff dev                               a server, and what to try with it\n\n"
-        "Verbs (ff help VERB):\n",
+        "  ff run jobs.txt                 run each line; rerun to resume after a crash\n"
+        "  ff submit greet -p Ada          submit a run of the task greet\n"
+        "  ff work greet -- tr a-z A-Z     start a worker for that task\n"
+        "  ff list                         list runs and their states\n"
+        "  ff dev                          start a local server with a demo\n",
         out);
-  size_t count;
-  const struct cli_verb *const *verbs = cli_verbs(&count);
-  for (size_t i = 0; i < count; i++)
-    fprintf(out, "  %-12s %s\n", verbs[i]->name, verbs[i]->summary);
-  for (size_t i = 0; i < count; i++)
-    if (verbs[i]->alias) fprintf(out, "  %-12s alias for ff %s\n", verbs[i]->alias, verbs[i]->name);
+  print_commands(out);
   fputc('\n', out);
   print_global_options(out);
-  fputs("\nExit codes: 0 done, 1 refused, 2 wrong command line, 3 not found, 4 no right,\n"
-        "5 store unreachable, busy or too slow, 6 what was waited for ended other than\n"
-        "completed, 130 interrupted.\n",
+  fputs("\nExit codes:\n"
+        "  0    Success\n"
+        "  1    The operation was rejected or failed\n"
+        "  2    Invalid command line\n"
+        "  3    Not found\n"
+        "  4    Not authorized\n"
+        "  5    The store is unreachable or busy, or the timeout expired\n"
+        "  6    The run that you waited for finished but did not complete\n"
+        "  130  Interrupted\n"
+        "\nRun `ff help COMMAND` for examples and options. Where a command takes RUN, give\n"
+        "the ID of a run or the key that it was submitted with.\n",
         out);
 }
 
@@ -96,15 +125,15 @@ static int run_help(struct cli *cli, int argc, char **argv) {
     return CLI_OK;
   }
   const struct cli_verb *verb = cli_verb_find(argv[1]);
-  if (!verb) return cli_usage(cli, "there is no verb '%s'", argv[1]);
+  if (!verb) return cli_usage(cli, "unknown command '%s'", argv[1]);
   cli_print_help(stdout, verb);
   return CLI_OK;
 }
 
 const struct cli_verb cli_verb_help = {
     .name = "help",
-    .summary = "show this, or the page of one verb",
-    .usage = "help [VERB]",
+    .summary = "list the commands, or show help for one command",
+    .usage = "help [COMMAND | options]",
     .examples = "ff help run\nff help options",
     .storeless = true,
     .run = run_help,

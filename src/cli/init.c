@@ -16,7 +16,7 @@ static const char worker_c[] =
     "#include <stdio.h>\n"
     "#include <stdlib.h>\n"
     "\n"
-    "/* Greets whoever the task names. 0 completes the task, else it is tried again. */\n"
+    "/* Greets the name in the input. Return 0 to complete the run, nonzero to fail it. */\n"
     "static int greet(struct ff_job *job, void *user) {\n"
     "  struct ff_bytes name = ff_job_task(job)->input_payload;\n"
     "  char text[100];\n"
@@ -30,8 +30,8 @@ static const char worker_c[] =
     "  struct ff_engine *engine;\n"
     "  struct ff_runtime *runtime;\n"
     "  struct ff_error error;\n"
-    "  struct ff_str lane = ff_text(\"greet\");\n"
-    "  struct ff_runtime_options options = {.size = sizeof options, .lane_ids = {&lane, 1}};\n"
+    "  struct ff_str queue = ff_text(\"greet\");\n"
+    "  struct ff_runtime_options options = {.size = sizeof options, .lane_ids = {&queue, 1}};\n"
     "  const char *url = getenv(\"FF_URL\") ? getenv(\"FF_URL\") : \"http://127.0.0.1:9090\";\n"
     "  if (!ff_open(url, NULL, &engine, &error) &&\n"
     "      !ff_runtime_new(engine, &options, &runtime, &error)) {\n"
@@ -53,16 +53,25 @@ static const char makefile[] =
     ".PHONY: clean\n";
 
 static const char readme[] =
-    "# A worker for FlowFabric\n"
+    "# A FlowFabric worker\n"
     "\n"
-    "    ff dev                 # a server, in a terminal of its own; prints its URL\n"
-    "    make && ./worker       # works until Ctrl-C; FF_URL=URL names another server\n"
-    "    ff --url http://127.0.0.1:9090 submit greet --lane greet -p Ada --wait\n";
+    "Start a local server:\n"
+    "\n"
+    "    ff dev\n"
+    "\n"
+    "In a second terminal, build and start the worker. It runs until you press Ctrl-C.\n"
+    "Set FF_URL if the server is not at http://127.0.0.1:9090.\n"
+    "\n"
+    "    make && ./worker\n"
+    "\n"
+    "In a third terminal, submit a run and wait for its result:\n"
+    "\n"
+    "    ff --url http://127.0.0.1:9090 submit greet --queue greet -p Ada --wait\n";
 
 static const char shop_py[] =
     "from flowfabric import App, Task\n"
     "\n"
-    "app = App(\"shop.db\")  # a file, or https://...\n"
+    "app = App(\"shop.db\")  # a SQLite file, or the URL of a FlowFabric server\n"
     "\n"
     "\n"
     "def charge(card: str, cents: int) -> str:\n"
@@ -71,13 +80,14 @@ static const char shop_py[] =
     "\n"
     "@app.task(retries=5, timeout=\"10m\")\n"
     "def order(task: Task, card: str, cents: int) -> str:\n"
-    "    receipt = task.step(\"charge\", charge, card, cents)  # runs once; its result is kept\n"
+    "    # A step runs at least once. After its result is saved, a retry reuses it.\n"
+    "    receipt = task.step(\"charge\", charge, card, cents)\n"
     "    task.step(\"mail\", print, receipt)\n"
     "    return receipt\n"
     "\n"
     "\n"
     "if __name__ == \"__main__\":\n"
-    "    with app.worker():  # drains on SIGTERM\n"
+    "    with app.worker():  # finishes running tasks on SIGTERM\n"
     "        print(order.options(key=\"order-7\").run(\"visa\", 4200))\n";
 
 /* What is written for a language, and what to do then, where %s is the folder. */
@@ -89,7 +99,7 @@ static const struct language {
   struct file files[4];
 } languages[] = {
     {"c",
-     "ff dev in another terminal; here make -C %s && %s/worker",
+     "run `ff dev` in another terminal, then: make -C %s && %s/worker",
      {{"worker.c", worker_c}, {"Makefile", makefile}, {"README.md", readme}}},
     {"python", "cd %s && python3 shop.py", {{"shop.py", shop_py}}},
 };
@@ -122,11 +132,11 @@ static int write_project(const struct cli *cli, const struct language *l, const 
   char paths[CLI_COUNT(l->files)][4096];
   struct stat about;
   if (mkdir(folder, 0777) != 0 && errno != EEXIST)
-    return cli_error(CLI_UNREACHABLE, "cannot make %s: %s", folder, strerror(errno));
+    return cli_error(CLI_UNREACHABLE, "cannot create %s: %s", folder, strerror(errno));
   for (size_t i = 0; files[i].name; i++) {
     snprintf(paths[i], sizeof paths[i], "%s/%s", folder, files[i].name);
     if (lstat(paths[i], &about) == 0)
-      return cli_error(CLI_REFUSED, "%s exists already; nothing was written", paths[i]);
+      return cli_error(CLI_REFUSED, "%s already exists; nothing was written", paths[i]);
   }
   for (size_t i = 0; files[i].name; i++) {
     int code = write_file(paths[i], files[i].text);
@@ -143,21 +153,24 @@ static int run_init(struct cli *cli, int argc, char **argv) {
   int code = cli_args_next(&args);
   if (code != CLI_ARGS_END) return cli_args_stop(code);
   const struct language *l = args.word_count ? find_language(args.words[0]) : NULL;
-  if (!l) return cli_usage(cli, "init expects the language, c or python");
-  if (args.word_count > 2) return cli_usage(cli, "init expects one folder");
+  if (!l) return cli_usage(cli, "init expects a language, either c or python");
+  if (args.word_count > 2) return cli_usage(cli, "init expects at most one directory");
   const char *folder = args.word_count == 2 ? args.words[1] : ".";
-  if (!*folder || strlen(folder) > 4000) return cli_usage(cli, "that is no name of a folder");
+  if (!*folder || strlen(folder) > 4000)
+    return cli_usage(cli, "the directory name must be 1 to 4000 bytes long");
   return write_project(cli, l, folder);
 }
 
 const struct cli_verb cli_verb_init = {
     .name = "init",
-    .summary = "write a small program to begin with",
+    .summary = "create a starter project in C or Python",
     .usage = "init c|python [DIR]",
     .examples = "ff init c hello && cd hello && make\nff init python shop",
-    .notes = "Writes worker.c, Makefile and README.md, or shop.py, here or into DIR. When one\n"
-             "of them exists already nothing is written. The Makefile finds the library with\n"
-             "pkg-config; shop.py needs the package for Python.",
+    .notes = "For C, writes worker.c, Makefile and README.md. The Makefile finds the library\n"
+             "with pkg-config. For Python, writes shop.py, which needs the Python SDK.\n"
+             "\n"
+             "The files are written to DIR, or to the current directory. If any of them\n"
+             "already exists, nothing is written.",
     .words = "c python",
     .storeless = true,
     .run = run_init,

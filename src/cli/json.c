@@ -105,10 +105,10 @@ static bool read_unicode(struct reader *r, size_t start, char **to) {
       r->text[r->at + 1] == 'u') {
     r->at += 2;
     if (!read_hex4(r, &low)) return false;
-    if (low < 0xdc00 || low > 0xdfff) return refuse(r, start, "half of a surrogate pair");
+    if (low < 0xdc00 || low > 0xdfff) return refuse(r, start, "unpaired UTF-16 surrogate");
     c = 0x10000 + ((c - 0xd800) << 10) + (low - 0xdc00);
   } else if (c >= 0xd800 && c < 0xe000) {
-    return refuse(r, start, "half of a surrogate pair");
+    return refuse(r, start, "unpaired UTF-16 surrogate");
   }
   *to = cli_utf8_put(*to, c);
   return true;
@@ -129,14 +129,14 @@ static bool read_escape(struct reader *r, char **to) {
 static bool read_string(struct reader *r, struct ff_str *out) {
   size_t start = r->at++;
   const char *end = memchr(r->text + r->at, '"', r->len - r->at);
-  if (!end) return refuse(r, start, "the string has no end");
+  if (!end) return refuse(r, start, "unterminated string");
   /* Escapes only shrink; the closing quote may be further on than the first one found. */
   size_t room = 0;
   for (size_t i = r->at; i < r->len && r->text[i] != '"'; i++, room++)
     if (r->text[i] == '\\') i++, room++;
   char *text = cli_arena_alloc(r->arena, room + 1), *to = text;
   for (;;) {
-    if (r->at >= r->len) return refuse(r, start, "the string has no end");
+    if (r->at >= r->len) return refuse(r, start, "unterminated string");
     unsigned char c = (unsigned char)r->text[r->at];
     if (c == '"') break;
     if (c == '\\') {
@@ -145,7 +145,7 @@ static bool read_string(struct reader *r, struct ff_str *out) {
     }
     if (c < 0x20) return refuse(r, r->at, "a control character must be escaped in a string");
     size_t step = cli_utf8_length(r->text + r->at, r->len - r->at);
-    if (!step) return refuse(r, r->at, "broken UTF-8");
+    if (!step) return refuse(r, r->at, "invalid UTF-8");
     memcpy(to, r->text + r->at, step);
     to += step;
     r->at += step;
@@ -192,13 +192,14 @@ static bool read_member(struct reader *r, const struct cli_json *object, struct 
                         int depth) {
   skip_space(r);
   member->key_offset = r->at;
-  if (object->count >= MEMBERS_MAX) return refuse(r, r->at, "more than 1000 members");
-  if (peek(r) != '"') return refuse(r, r->at, "expected a member name in double quotes");
+  if (object->count >= MEMBERS_MAX)
+    return refuse(r, r->at, "an object can have at most 1000 fields");
+  if (peek(r) != '"') return refuse(r, r->at, "expected a field name in double quotes");
   if (!read_string(r, &member->key)) return false;
   if (is_duplicate(object, member->key))
-    return refuse(r, member->key_offset, "the member is there twice");
+    return refuse(r, member->key_offset, "duplicate field");
   skip_space(r);
-  if (peek(r) != ':') return refuse(r, r->at, "expected ':' after the member name");
+  if (peek(r) != ':') return refuse(r, r->at, "expected ':' after the field name");
   r->at++;
   return read_value(r, member, depth);
 }
@@ -241,7 +242,8 @@ static bool read_word(struct reader *r, struct cli_json *value) {
     value->type = words[i].type;
     return true;
   }
-  return refuse(r, r->at, r->at < r->len ? "expected a JSON value" : "the document ends too early");
+  return refuse(r, r->at,
+                r->at < r->len ? "expected a JSON value" : "unexpected end of JSON input");
 }
 
 static bool read_value(struct reader *r, struct cli_json *value, int depth) {

@@ -11,9 +11,9 @@
 enum { SKEW_MS = 60000 }; /* between our clock and the store's */
 enum { EXPIRED, ALL, LIMIT };
 static const struct cli_option options[] = {
-    [EXPIRED] = {"expired", 0, NULL, "those whose time is over, the oldest first"},
-    [ALL] = {"all", 'a', NULL, "every one, not only the first 50"},
-    [LIMIT] = {"limit", 'n', "N", "at most so many (default 50)"},
+    [EXPIRED] = {"expired", 0, NULL, "list expired leases, oldest first"},
+    [ALL] = {"all", 'a', NULL, "list all leases, not only the first 50"},
+    [LIMIT] = {"limit", 'n', "N", "list at most N leases (default: 50)"},
     {NULL, 0, NULL, NULL},
 };
 
@@ -110,11 +110,13 @@ static int list_held(struct listing *l, int64_t limit, bool *more) {
 static int list_expired(struct listing *l, int64_t limit, bool *more) {
   bool too_many = false;
   int code = list_over(l, 0, limit, more, &too_many);
-  return too_many ? cli_error(CLI_UNREACHABLE, "too much falls due to find what is over") : code;
+  return too_many ? cli_error(CLI_UNREACHABLE, "cannot list expired leases because too many other "
+                                               "timers are due; try again later")
+                  : code;
 }
 
 static int list_leases(struct cli *cli, bool expired, int64_t limit) {
-  static const char *const headings[] = {"EXECUTION", "INSTANCE", "UNTIL", "ATTEMPT"};
+  static const char *const headings[] = {"RUN", "INSTANCE", "EXPIRES", "ATTEMPT"};
   struct listing l = {.cli = cli};
   bool more = false;
   if (cli->format == CLI_TABLE) cli_table_init(&l.table, headings, CLI_COUNT(headings));
@@ -122,7 +124,8 @@ static int list_leases(struct cli *cli, bool expired, int64_t limit) {
   int code = (expired ? list_expired : list_held)(&l, limit, &more);
   cli_end_rows(cli, code, &l.table, &l.list, "leases");
   if (code == CLI_OK && more)
-    cli_partial(cli, limit != CLI_LIMIT, "ff: note: there may be more: --all or --limit N");
+    cli_partial(cli, limit != CLI_LIMIT,
+                "ff: note: there may be more leases; use --all or --limit N");
   return code;
 }
 
@@ -136,22 +139,22 @@ static int run_leases(struct cli *cli, int argc, char **argv) {
     if (option == EXPIRED) expired = true;
     else if (option == ALL) limit = INT64_MAX;
     else if (!cli_parse_number(args.value, 1, INT64_MAX, &limit))
-      return cli_usage(cli, "--limit expects a number, got '%s'", args.value);
+      return cli_usage(cli, "--limit expects a number of at least 1, got '%s'", args.value);
   }
   if (option != CLI_ARGS_END) return cli_args_stop(option);
-  if (args.word_count) return cli_usage(cli, "leases expects no '%s'", args.words[0]);
+  if (args.word_count) return cli_usage(cli, "leases takes only options, got '%s'", args.words[0]);
   int code = cli_open(cli, CLI_READ);
   return code == CLI_OK ? list_leases(cli, expired, limit) : code;
 }
 
 const struct cli_verb cli_verb_leases = {
     .name = "leases",
-    .summary = "list which worker holds which execution",
+    .summary = "list which worker holds each running run",
     .usage = "leases [--expired] [--all | --limit N]",
     .examples = "ff leases\n"
                 "ff leases --expired --all -o jsonl | wc -l",
-    .notes = "--expired: nobody renewed them in time. They are offered again by themselves;\n"
-             "ff why EID says when.",
+    .notes = "A lease expires if its worker does not renew it in time. The run then becomes\n"
+             "available to other workers automatically, and `ff why RUN` shows when.",
     .options = options,
     .run = run_leases,
     .watches = true,

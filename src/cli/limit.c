@@ -8,10 +8,11 @@
 
 enum { RUNNING, OPEN, PER, EACH };
 static const struct cli_option options[] = {
-    [RUNNING] = {"running", 'r', "N", "so many at once; sleeping work gives its place back"},
-    [OPEN] = {"open", 0, "N", "so many from their first claim to their end: 1 is a mutex"},
-    [PER] = {"per", 0, "SPAN=N", "so many starts in a span, 1m=500; may be repeated"},
-    [EACH] = {"each", 'e', NULL, "every key of the name by itself, not all together"},
+    [RUNNING] = {"running", 'r', "N",
+                 "maximum runs running at once; a sleeping run releases its slot"},
+    [OPEN] = {"open", 0, "N", "maximum runs that have started and not finished; 1 makes a mutex"},
+    [PER] = {"per", 0, "WINDOW=N", "maximum starts per window, such as 1m=500 (repeatable)"},
+    [EACH] = {"each", 'e', NULL, "apply the limit to each key separately"},
     {NULL, 0, NULL, NULL},
 };
 
@@ -50,7 +51,7 @@ static int set(struct cli *cli, const char *word, const struct wishes *w) {
   call.open = (uint32_t)w->open;
   call.per = ff_text(w->per);
   if (!w->running && !w->open && !w->per[0])
-    return cli_usage(cli, "set expects --running, --open or --per: what it bounds");
+    return cli_usage(cli, "limit set requires at least one of --running, --open and --per");
   if (ff_set_limit(cli->engine, &call, &result, &error) != FF_OK)
     return cli_fail_about(cli, name, &error);
   int code = answer(cli, "set_limit", &result, name, result.outcome);
@@ -85,12 +86,13 @@ static const char *detail(const struct ff_limit *l, char line[400]) {
   char lane[80], share[140], room[32];
   bool full = l->waits || (l->max_running && l->running >= l->max_running) ||
               (l->max_open && l->open >= l->max_open);
-  if (!l->defined) return "nobody has defined it: it bounds nothing";
+  if (!l->defined) return "not defined, so it has no effect";
   if (!full) return "";
   int len = snprintf(line, 400, "full");
-  if (l->room_at) len += snprintf(line + len, 60, "; room at %s", cli_time_text(l->room_at, room));
+  if (l->room_at)
+    len += snprintf(line + len, 60, "; next slot at %s", cli_time_text(l->room_at, room));
   if (l->waiting_lane_id.len)
-    snprintf(line + len, (size_t)(400 - len), "; work waits in lane %s%s%s",
+    snprintf(line + len, (size_t)(400 - len), "; runs are waiting in queue %s%s%s",
              cli_line(l->waiting_lane_id, lane, sizeof(lane)),
              l->waiting_share.len ? ", share " : "",
              cli_line(l->waiting_share, share, sizeof(share)));
@@ -146,7 +148,7 @@ static int share(struct cli *cli, char **words) {
   struct ff_set_share_result result;
   int64_t weight;
   if (!cli_parse_number(words[2], 1, 1000, &weight))
-    return cli_usage(cli, "a weight is 1 to 1000, got '%s'", words[2]);
+    return cli_usage(cli, "the weight must be a number from 1 to 1000, got '%s'", words[2]);
   call.lane_id = ff_text(words[0]);
   call.share = ff_text(words[1]);
   call.weight = (uint32_t)weight;
@@ -175,9 +177,10 @@ static int run_words(struct cli *cli, const struct cli_args *args, const struct 
   for (size_t i = 0; i < CLI_COUNT(actions); i++)
     if (strcmp(actions[i].name, name) == 0) a = &actions[i];
   int given = args->word_count ? args->word_count - 1 : 0;
-  if (!a || given != a->words) return cli_usage(cli, "expects: ff %s", cli->verb->usage);
+  if (!a) return cli_unknown_subcommand(cli, name);
+  if (given != a->words) return cli_usage(cli, "wrong number of arguments for `ff limit %s`", name);
   if (w->each && given && strchr(args->words[1], ':'))
-    return cli_usage(cli, "--each goes with a name without a key, got '%s'", args->words[1]);
+    return cli_usage(cli, "--each expects a limit name without a key, got '%s'", args->words[1]);
   int code = cli_open(cli, a->writes ? CLI_WRITE : CLI_READ);
   if (code != CLI_OK) return code;
   return a->run ? a->run(cli, given ? args->words[1] : NULL, w) : share(cli, args->words + 1);
@@ -189,12 +192,13 @@ static int take(struct cli *cli, struct wishes *w, int option, const char *value
     w->each = true;
   } else if (option == PER) {
     if (used + strlen(value) + 2 > sizeof(w->per))
-      return cli_usage(cli, "--per takes at most 4 spans");
+      return cli_usage(cli, "--per accepts at most 4 windows");
     snprintf(w->per + used, sizeof(w->per) - used, "%s%s", used ? "," : "", value);
   } else if (!cli_parse_number(value, 1, UINT32_MAX, option == OPEN ? &w->open : &w->running)) {
-    return cli_usage(cli,
-                     "--%s expects a number of at least 1, got '%s'; ff limit delete ends a limit",
-                     options[option].name, value);
+    return cli_usage(
+        cli,
+        "--%s expects a number of at least 1, got '%s'; to remove a limit, use `ff limit delete`",
+        options[option].name, value);
   }
   return CLI_OK;
 }
@@ -211,18 +215,22 @@ static int run_limit(struct cli *cli, int argc, char **argv) {
 
 const struct cli_verb cli_verb_limit = {
     .name = "limit",
-    .summary = "limits by name and key: concurrency, rates, mutexes, fair shares",
-    .usage =
-        "limit list | set NAME[:KEY] [--each] [--running N] [--open N] [--per SPAN=N]\n"
-        "       | delete NAME[:KEY] [--each] | share LANE SHARE WEIGHT",
+    .summary = "manage concurrency limits, rate limits and fair shares",
+    .usage = "limit list\n"
+             "       ff limit set NAME[:KEY] [--each] [--running N] [--open N] [--per WINDOW=N]\n"
+             "       ff limit delete NAME[:KEY] [--each]\n"
+             "       ff limit share QUEUE SHARE WEIGHT",
     .examples =
         "ff limit set openai --running 20 --per 1m=500\n"
         "ff limit set tenant --each --running 2\n"
         "ff submit chat --limit openai --limit tenant:acme --share acme\n"
         "ff limit list",
-    .notes =
-        "Work names its limits when it is submitted. One that nobody has defined bounds nothing.\n"
-        "set replaces the whole definition; doc/guides/concurrency.md has the rest.",
+    .notes = "A run names its limits when it is submitted. A limit has no effect until you\n"
+             "define it with `limit set`.\n"
+             "\n"
+             "`limit set` replaces the whole definition, so any option that you leave out is\n"
+             "removed. `limit share` sets the weight of a share, from 1 to 1000. See\n"
+             "doc/guides/concurrency.md.",
     .options = options,
     .words = "list set delete share",
     .run = run_limit,

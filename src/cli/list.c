@@ -13,10 +13,10 @@ enum { PATIENCE_MS = 2000 }; /* of who asked neither for all, nor for so many, n
 enum { ALL = CLI_SELECT_OPTIONS, LIMIT, OLDEST_FIRST, CURSOR };
 static const struct cli_option options[] = {
     CLI_SELECT_ROWS,
-    [ALL] = {"all", 'a', NULL, "every one, not only the first 50"},
-    [LIMIT] = {"limit", 'n', "N", "at most so many (default 50)"},
-    [OLDEST_FIRST] = {"oldest-first", 0, NULL, "in the order they were made"},
-    [CURSOR] = {"cursor", 0, "CURSOR", "go on after the page that named it"},
+    [ALL] = {"all", 'a', NULL, "list all matching runs, not only the first 50"},
+    [LIMIT] = {"limit", 'n', "N", "list at most N runs (default: 50)"},
+    [OLDEST_FIRST] = {"oldest-first", 0, NULL, "list the oldest runs first"},
+    [CURSOR] = {"cursor", 0, "CURSOR", "continue from the cursor that the previous page printed"},
     {NULL, 0, NULL, NULL},
 };
 
@@ -36,7 +36,7 @@ static const char *detail_of(const struct ff_execution *e, char *out, size_t siz
   if (!ended && e->blocking_detail.len) return cli_detail(e->blocking_detail, out, size);
   bool cancelled = e->public_state == FF_public_state_cancelled && e->cancellation_reason.len;
   if (cancelled || !e->failure_reason.len) return cli_line(e->cancellation_reason, out, size);
-  int used = ended ? 0 : snprintf(out, size, "its last attempt failed: ");
+  int used = ended ? 0 : snprintf(out, size, "last attempt failed: ");
   cli_line(e->failure_reason, out + used, size - (size_t)used);
   return out;
 }
@@ -94,7 +94,7 @@ static const char *quote_cursor(const char *cursor, char *out, size_t out_size) 
 static int list_executions(struct cli *cli, struct cli_selection *selection, int64_t limit,
                            bool oldest_first) {
   struct listing listing = {.cli = cli, .lines = selection->run[0] != '\0'};
-  const char *headings[] = {"EXECUTION", "STATE",   "LANE",   "KIND",
+  const char *headings[] = {"RUN", "STATE",   "QUEUE",   "TASK",
                             "ATTEMPTS",  "CREATED", "DETAIL", "DETAIL"};
   size_t columns = CLI_COUNT(headings) - !listing.lines;
   char *next = NULL;
@@ -106,29 +106,32 @@ static int list_executions(struct cli *cli, struct cli_selection *selection, int
   bool turned = turns && code == CLI_OK && selection->stopped && !listing.any;
   if (turned) code = list_oldest(selection, limit, &listing);
   cli_end_rows(cli, code, &listing.table, &listing.list,
-               selection->stopped ? NULL : "such executions");
+               selection->stopped ? NULL : "matching runs");
   char back_to[32], quoted[1024];
   const char *cursor = next ? quote_cursor(next, quoted, sizeof quoted) : NULL;
   if (code == CLI_OK && turned && listing.any)
     cli_partial(cli, false,
-                "ff: note: these are the oldest: none is among the newest, back to what was made "
-                "%s; --all looks at all, --cursor %s goes on there",
+                "ff: note: showing the oldest matches, because no run created since %s matches; "
+                "use --all to scan every run, or continue with --cursor %s",
                 cli_time_text(strtoll(next, NULL, 10), back_to), cursor);
   else if (code == CLI_OK && next && selection->stopped)
     cli_partial(cli, false,
-                "ff: note: that took long, so it stopped at what was made %s: --all looks at all, "
-                "%s--cursor %s goes on",
+                "ff: note: the scan timed out at runs created at %s; use --all to scan every run, "
+                "or continue with %s--cursor %s",
                 cli_time_text(strtoll(next, NULL, 10), back_to),
                 oldest_first ? "--oldest-first " : "", cursor);
   else if (code == CLI_OK && next)
     cli_partial(cli, limit != CLI_LIMIT,
-                "ff: note: there are more: --all, --limit N, or %s--cursor %s",
+                "ff: note: more runs match; use --all or --limit N, or continue with %s--cursor %s",
                 oldest_first ? "--oldest-first " : "", cursor);
   free(next);
   char kept[32];
   if (code == CLI_OK && listing.failed_at && cli->format == CLI_TABLE && !cli->quiet &&
       cli_kept_until(cli, listing.failed.text, kept))
-    cli_note(cli, "ff: note: records of what failed are deleted, the first of these at %s", kept);
+    cli_note(cli,
+             "ff: note: failed runs are deleted after their retention period; the oldest shown is "
+             "retained until %s",
+             kept);
   return code;
 }
 
@@ -150,7 +153,7 @@ static int run_list(struct cli *cli, int argc, char **argv) {
   }
   if (code == CLI_OK && option != CLI_ARGS_END) return cli_args_stop(option);
   if (code == CLI_OK && args.word_count)
-    code = cli_usage(cli, "list expects no '%s'", args.words[0]);
+    code = cli_usage(cli, "list takes only options, got '%s'", args.words[0]);
   bool has_order = selection.run[0] || selection.args.flow_id.len;
   selection.args.newest_first = !oldest_first && !has_order;
   if (first_page && cli->format == CLI_TABLE) selection.patience_ms = PATIENCE_MS;
@@ -162,18 +165,20 @@ static int run_list(struct cli *cli, int argc, char **argv) {
 
 const struct cli_verb cli_verb_list = {
     .name = "list",
-    .summary = "list executions",
-    .usage = "list [--lane L] [--state S] [--kind K] [--tag KEY=VALUE] [--older AGE] [--all]",
-    .examples =
-        "ff list --state failed\n"
-        "ff list --run jobs.txt                  the lines of a job file that `ff run` ran\n"
-        "ff list --lane images --state waiting,delayed --all -o jsonl | wc -l",
-    .notes = "States: waiting delayed rate_limited waiting_children active suspended\n"
-             "resumable completed failed cancelled expired skipped.\n"
-             "The newest come first; the lines of a job file and the members of a flow\n"
-             "in theirs. Rare matches are found at once, unless filters are combined:\n"
-             "after 2 seconds it says how far it has looked; with --all, --limit or JSON\n"
-             "it looks at all.",
+    .summary = "list runs",
+    .usage = "list [--queue QUEUE] [--state STATES] [--task TASK] [OPTIONS]",
+    .examples = "ff list --state failed\n"
+                "ff list --run jobs.txt      the lines that `ff run jobs.txt` submitted\n"
+                "ff list --queue images --state waiting,delayed --all -o jsonl | wc -l",
+    .notes = "The states are waiting, delayed, rate_limited, waiting_children, active,\n"
+             "suspended, resumable, completed, failed, cancelled, expired and skipped.\n"
+             "\n"
+             "The newest runs come first. With --run or --flow, runs are listed in the order\n"
+             "of the job file or flow.\n"
+             "\n"
+             "A single filter uses an index, but a combination of filters can need a long\n"
+             "scan. The scan stops after 2 seconds and reports how far it got. With --all,\n"
+             "--limit or JSON output, it has no time limit.",
     .options = options,
     .run = run_list,
     .watches = true,
@@ -183,16 +188,17 @@ const struct cli_verb cli_verb_list = {
 
 enum { SEARCH_STATE, SEARCH_KIND, SEARCH_LANE, SEARCH_LIMIT, SEARCH_CURSOR };
 static const struct cli_option search_options[] = {
-    [SEARCH_STATE] = {"state", 's', "STATE", "only in these states, a,b"},
-    [SEARCH_KIND] = {"task", 'k', "TASK", "only of this kind"},
-    [SEARCH_LANE] = {"queue", 'l', "QUEUE", "only in this lane"},
-    [SEARCH_LIMIT] = {"limit", 'n', "N", "at most so many (default 50)"},
-    [SEARCH_CURSOR] = {"cursor", 0, "CURSOR", "go on after the page that named it"},
+    [SEARCH_STATE] = {"state", 's', "STATES", "filter by state (comma-separated)"},
+    [SEARCH_KIND] = {"task", 'k', "TASK", "filter by task"},
+    [SEARCH_LANE] = {"queue", 'l', "QUEUE", "filter by queue"},
+    [SEARCH_LIMIT] = {"limit", 'n', "N", "list at most N runs (default: 50)"},
+    [SEARCH_CURSOR] = {"cursor", 0, "CURSOR",
+                       "continue from the cursor that the previous page printed"},
     {NULL, 0, NULL, NULL},
 };
 
 static int show_found(struct cli *cli, const struct ff_search_result *found) {
-  static const char *const headings[] = {"EXECUTION", "STATE",    "LANE",    "KIND",
+  static const char *const headings[] = {"RUN", "STATE",    "QUEUE",    "TASK",
                                          "ATTEMPTS",  "CREATED", "DETAIL"};
   struct listing listing = {.cli = cli};
   char behind[32], next[64];
@@ -200,12 +206,12 @@ static int show_found(struct cli *cli, const struct ff_search_result *found) {
   else cli_list_begin(&listing.list, cli);
   for (size_t i = 0; i < found->executions.count; i++)
     list_one(&listing, &found->executions.items[i]);
-  cli_end_rows(cli, CLI_OK, &listing.table, &listing.list, "such executions");
+  cli_end_rows(cli, CLI_OK, &listing.table, &listing.list, "matching runs");
   if (found->next_cursor.len)
-    cli_partial(cli, false, "ff: note: there are more: --cursor %s",
+    cli_partial(cli, false, "ff: note: more runs match; continue with --cursor %s",
                 cli_line(found->next_cursor, next, sizeof(next)));
   if (found->behind_ms)
-    cli_note(cli, "ff: note: the index is being filled: it is %s behind",
+    cli_note(cli, "ff: note: the search index is %s behind, so some runs may be missing",
              cli_span_text((int64_t)found->behind_ms, behind));
   return CLI_OK;
 }
@@ -238,7 +244,7 @@ static int run_search(struct cli *cli, int argc, char **argv) {
   }
   if (code != CLI_OK) return code;
   if (option != CLI_ARGS_END) return cli_args_stop(option);
-  if (!args.word_count) return cli_usage(cli, "search expects words");
+  if (!args.word_count) return cli_usage(cli, "search expects at least one word to search for");
   code = cli_open(cli, CLI_READ);
   if (code != CLI_OK) return code;
   char *words = join_words(&args);
@@ -254,13 +260,15 @@ static int run_search(struct cli *cli, int argc, char **argv) {
 
 const struct cli_verb cli_verb_search = {
     .name = "search",
-    .summary = "find executions by words in their tags, kinds, keys and errors",
-    .usage = "search WORD ... [--state S] [--kind K] [--lane L]",
+    .summary = "search runs by words in their task, key, tags and errors",
+    .usage = "search WORD... [--state STATES] [--task TASK] [--queue QUEUE]",
     .examples = "ff search refund 4711\n"
                 "ff search card declined --state failed",
-    .notes = "All words must be there, as whole words. An id may be cut short behind its\n"
-             "8th digit, or be its last 16. Inputs and results are looked through where\n"
-             "the server was started with --search payloads.",
+    .notes = "A run matches if it contains every WORD as a whole word. To search by ID, give\n"
+             "at least the first 8 hex digits of its UUID, or the last 16.\n"
+             "\n"
+             "Inputs and results are searched only if the server was started with --search\n"
+             "payloads.",
     .options = search_options,
     .run = run_search,
     .watches = true,
@@ -268,7 +276,7 @@ const struct cli_verb cli_verb_search = {
 
 /* ---- lanes ---- */
 static int list_lanes(struct cli *cli) {
-  static const char *const headings[] = {"LANE", "STATE", "REGISTERED", "BY"};
+  static const char *const headings[] = {"QUEUE", "STATE", "REGISTERED", "BY"};
   struct ff_error error = {0};
   struct ff_list_lanes_args call = FF_ARGS(list_lanes);
   struct ff_list_lanes_result found;
@@ -288,8 +296,9 @@ static int list_lanes(struct cli *cli) {
     if (cli->format == CLI_TABLE) cli_table_add(&table, cells);
     else cli_list_item(&list, cli_described("list_lanes", "lanes"), lane);
   }
-  cli_end_rows(cli, CLI_OK, &table, &list, "lanes");
-  if (found.next_cursor.len) cli_partial(cli, false, "ff: note: only the first 10,000 lanes");
+  cli_end_rows(cli, CLI_OK, &table, &list, "queues");
+  if (found.next_cursor.len)
+    cli_partial(cli, false, "ff: note: showing only the first 10,000 queues");
   ff_clear(&found);
   return CLI_OK;
 }
@@ -303,7 +312,7 @@ static enum ff_rc make_lane(struct cli *cli, const char *lane, struct ff_error *
   enum ff_rc rc = ff_register_lane(cli->engine, &call, &result, error);
   if (rc != FF_OK) return rc;
   ff_clear(&result);
-  cli_note(cli, "ff: note: %s is a new lane: nothing was submitted to it yet", lane);
+  cli_note(cli, "ff: note: created queue %s, which has no runs yet", lane);
   return FF_OK;
 }
 
@@ -343,24 +352,29 @@ static int run_lanes(struct cli *cli, int argc, char **argv) {
     code = cli_open(cli, CLI_READ);
     return code == CLI_OK ? list_lanes(cli) : code;
   }
-  if (cli->watch) return cli_usage(cli, "only the list of lanes can be watched");
+  if (cli->watch) return cli_usage(cli, "--watch works only when listing queues");
   for (size_t i = 0; i < CLI_COUNT(changes); i++) {
     if (strcmp(args.words[0], changes[i].word) != 0) continue;
-    if (args.word_count != 2) return cli_usage(cli, "lanes %s expects one LANE", changes[i].word);
+    if (args.word_count != 2)
+      return cli_usage(cli, "queues %s expects one queue name", changes[i].word);
     code = cli_open(cli, CLI_WRITE);
     return code == CLI_OK ? set_lane(cli, args.words[1], changes[i].state) : code;
   }
-  return cli_usage(cli, "lanes expects pause, resume, drain or disable, got '%s'", args.words[0]);
+  return cli_usage(cli, "queues expects pause, resume, drain or disable, got '%s'", args.words[0]);
 }
 
 const struct cli_verb cli_verb_lanes = {
     .name = "queues",
     .alias = "lanes",
-    .summary = "list lanes; pause, resume, drain or disable one",
+    .summary = "list queues, or pause, resume, drain or disable a queue",
     .usage = "queues [pause|resume|drain|disable QUEUE]",
     .examples = "ff queues\nff queues pause images",
-    .notes = "paused: nothing is claimed. draining: no new work is accepted. disabled:\n"
-             "neither.",
+    .notes = "  pause     Workers claim no runs from the queue. You can still submit.\n"
+             "  drain     New runs are rejected. Workers finish the existing runs.\n"
+             "  disable   Workers claim no runs, and new runs are rejected.\n"
+             "  resume    The queue returns to normal.\n"
+             "\n"
+             "You can pause a queue before any run has been submitted to it.",
     .words = "pause resume drain disable",
     .run = run_lanes,
     .watches = true,

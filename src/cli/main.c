@@ -14,37 +14,54 @@
 #include <string.h>
 #include <unistd.h>
 
-static const struct cli_verb *const verbs[] = {
-    &cli_verb_dev,        &cli_verb_init,
-    &cli_verb_run,        &cli_verb_submit,  &cli_verb_get,     &cli_verb_why,   &cli_verb_list,
-    &cli_verb_search,
-    &cli_verb_events,     &cli_verb_attempts, &cli_verb_steps,  &cli_verb_wait,
-    &cli_verb_result,     &cli_verb_tail,    &cli_verb_summary,
-    &cli_verb_cancel,     &cli_verb_replay,  &cli_verb_priority,
-    &cli_verb_hold,       &cli_verb_release_hold, &cli_verb_revoke, &cli_verb_resume,
-    &cli_verb_block,      &cli_verb_unblock, &cli_verb_reclaim,
-    &cli_verb_state,      &cli_verb_input,   &cli_verb_tags,
-    &cli_verb_suspended,  &cli_verb_signal,  &cli_verb_approve, &cli_verb_token, &cli_verb_secret,
-    &cli_verb_lanes,      &cli_verb_workers, &cli_verb_leases, &cli_verb_claim_test,
-    &cli_verb_flow,       &cli_verb_edge,
-    &cli_verb_limit,      &cli_verb_budget,  &cli_verb_quota,   &cli_verb_work,  &cli_verb_step,
-    &cli_verb_sleep,      &cli_verb_ask,     &cli_verb_receive, &cli_verb_send,  &cli_verb_top,
-    &cli_verb_schedule,
-    &cli_verb_doctor,  &cli_verb_bench,  &cli_verb_ops,
-    &cli_verb_call,
-    &cli_verb_backup,     &cli_verb_restore, &cli_verb_move,    &cli_verb_export, &cli_verb_import,
-    &cli_verb_compact,
-    &cli_verb_scanners,   &cli_verb_config, &cli_verb_capabilities, &cli_verb_schema,
-    &cli_verb_profiles,   &cli_verb_completion, &cli_verb_version, &cli_verb_help,
+static const struct cli_group groups[] = {
+    {"Everyday commands",
+     {&cli_verb_dev, &cli_verb_run, &cli_verb_submit, &cli_verb_work, &cli_verb_list, &cli_verb_get,
+      &cli_verb_why, &cli_verb_tail, &cli_verb_replay, &cli_verb_cancel}},
+    {"Inspect runs",
+     {&cli_verb_search, &cli_verb_top, &cli_verb_wait, &cli_verb_result, &cli_verb_input,
+      &cli_verb_state, &cli_verb_steps, &cli_verb_attempts, &cli_verb_events, &cli_verb_summary,
+      &cli_verb_tags}},
+    {"Control runs",
+     {&cli_verb_priority, &cli_verb_hold, &cli_verb_release_hold, &cli_verb_block,
+      &cli_verb_unblock, &cli_verb_revoke, &cli_verb_reclaim}},
+    {"Signals and approvals",
+     {&cli_verb_suspended, &cli_verb_approve, &cli_verb_send, &cli_verb_signal, &cli_verb_resume,
+      &cli_verb_token, &cli_verb_secret}},
+    {"Steps in shell scripts",
+     {&cli_verb_step, &cli_verb_sleep, &cli_verb_ask, &cli_verb_receive}},
+    {"Flows and schedules",
+     {&cli_verb_flow, &cli_verb_edge, &cli_verb_schedule}},
+    {"Queues, workers and limits",
+     {&cli_verb_lanes, &cli_verb_workers, &cli_verb_leases, &cli_verb_claim_test, &cli_verb_limit,
+      &cli_verb_quota, &cli_verb_budget}},
+    {"Manage the store",
+     {&cli_verb_doctor, &cli_verb_backup, &cli_verb_restore, &cli_verb_move, &cli_verb_export,
+      &cli_verb_import, &cli_verb_compact, &cli_verb_schema, &cli_verb_config, &cli_verb_scanners}},
+    {"Low-level tools",
+     {&cli_verb_ops, &cli_verb_call, &cli_verb_capabilities, &cli_verb_bench}},
+    {"Setup and help",
+     {&cli_verb_init, &cli_verb_profiles, &cli_verb_completion, &cli_verb_version, &cli_verb_help}},
 };
 
+const struct cli_group *cli_groups(size_t *count) {
+  *count = CLI_COUNT(groups);
+  return groups;
+}
+
 const struct cli_verb *const *cli_verbs(size_t *count) {
-  *count = CLI_COUNT(verbs);
+  static const struct cli_verb *verbs[CLI_COUNT(groups) * CLI_COUNT(groups[0].verbs)];
+  *count = 0;
+  for (size_t i = 0; i < CLI_COUNT(groups); i++)
+    for (const struct cli_verb *const *verb = groups[i].verbs; *verb; verb++)
+      verbs[(*count)++] = *verb;
   return verbs;
 }
 
 const struct cli_verb *cli_verb_find(const char *name) {
-  for (size_t i = 0; i < CLI_COUNT(verbs); i++)
+  size_t count;
+  const struct cli_verb *const *verbs = cli_verbs(&count);
+  for (size_t i = 0; i < count; i++)
     if (strcmp(verbs[i]->name, name) == 0 ||
         (verbs[i]->alias && strcmp(verbs[i]->alias, name) == 0))
       return verbs[i];
@@ -76,7 +93,8 @@ static const char *other_name(const char *name) {
       {"server", "dev"},   {"serve", "dev"},   {"start", "dev"},   {"show", "get"},
       {"describe", "get"}, {"retry", "replay"}, {"stop", "cancel"}, {"kill", "cancel"},
       {"add", "submit"},   {"enqueue", "submit"}, {"jobs", "list"},   {"tasks", "list"},
-      {"delete", "cancel"}, {"rm", "cancel"},    {"remove", "cancel"}};
+      {"delete", "cancel"}, {"rm", "cancel"},    {"remove", "cancel"},
+      {"rerun", "replay"}, {"runs", "list"}};
   for (size_t i = 0; i < CLI_COUNT(names); i++)
     if (strcmp(name, names[i][0]) == 0) return names[i][1];
   return NULL;
@@ -85,7 +103,9 @@ static const char *other_name(const char *name) {
 static int unknown_verb(const struct cli *cli, const char *name) {
   const char *near = other_name(name);
   size_t best = near ? 0 : 3;
-  for (size_t i = 0; i < CLI_COUNT(verbs); i++) {
+  size_t count;
+  const struct cli_verb *const *verbs = cli_verbs(&count);
+  for (size_t i = 0; i < count; i++) {
     size_t far = distance(name, verbs[i]->name);
     if (verbs[i]->alias && distance(name, verbs[i]->alias) < far)
       far = distance(name, verbs[i]->alias);
@@ -94,8 +114,8 @@ static int unknown_verb(const struct cli *cli, const char *name) {
       near = verbs[i]->name;
     }
   }
-  if (near) return cli_usage(cli, "there is no verb '%s'; did you mean %s?", name, near);
-  return cli_usage(cli, "there is no verb '%s'", name);
+  if (near) return cli_usage(cli, "unknown command '%s'; did you mean %s?", name, near);
+  return cli_usage(cli, "unknown command '%s'", name);
 }
 
 /* `ff execution get EID` is `ff get EID`, `ff queue list` is `ff queues`. */
@@ -136,11 +156,11 @@ static int run_verb(struct cli *cli, int argc, char **argv) {
   cli->verb = cli_verb_find(argv[0]);
   if (!cli->verb) return unknown_verb(cli, argv[0]);
   if (cli->watch && !cli->verb->watches)
-    return cli_usage(cli, "%s cannot be watched", cli->verb->name);
+    return cli_usage(cli, "%s does not support --watch", cli->verb->name);
   int code = look(cli, argc, argv);
   cli_profile_release(cli);
   if ((fflush(stdout) != 0 || ferror(stdout)) && code == CLI_OK && errno != EPIPE)
-    code = cli_error(CLI_UNREACHABLE, "cannot write the result: %s", strerror(errno));
+    code = cli_error(CLI_UNREACHABLE, "cannot write to standard output: %s", strerror(errno));
   return code;
 }
 

@@ -162,11 +162,11 @@ static bool is_silent(const struct ff_error *error) {
 /* Why a file that cannot be owned may still be read; NULL = it may not. */
 static const char *why_read_only(const struct ff_error *error) {
   if (is_silent(error))
-    return "the process that owns the file does not answer; what it did last may be missing";
+    return "the process that owns the file is not responding (its latest changes may be missing)";
   if (error->code == FF_CODE_store_busy) return "another process owns the file";
-  if (error->code == FF_CODE_store_read_only) return "the file can only be read";
+  if (error->code == FF_CODE_store_read_only) return "the file is not writable";
   const char *waits = ff_error_context_get(error, "waits_for");
-  return waits && strcmp(waits, "schema") == 0 ? "the file is of another version" : NULL;
+  return waits && strcmp(waits, "schema") == 0 ? "the file has a different schema version" : NULL;
 }
 
 static enum ff_rc open_reader(struct cli *cli, const char *path, struct ff_error *error) {
@@ -177,7 +177,7 @@ static enum ff_rc open_reader(struct cli *cli, const char *path, struct ff_error
   if (!why) return rc;
   cli->owner_hangs = is_silent(error);
   rc = open_read_only(cli, path, error);
-  if (rc == FF_OK) cli_note(cli, "ff: note: %s, opened read-only", why);
+  if (rc == FF_OK) cli_note(cli, "ff: note: opened read-only because %s", why);
   return rc;
 }
 
@@ -196,10 +196,10 @@ static int no_file(struct cli *cli, const char *path, int why) {
   cli_close(cli);
   if (named || why != ENOENT)
     cli_error(CLI_UNREACHABLE, "transport: cannot open %s: %s", path, strerror(why));
-  else cli_error(CLI_UNREACHABLE, "there is no store yet, neither here nor at %s", path);
+  else cli_error(CLI_UNREACHABLE, "no store was found in this directory or at %s", path);
   fprintf(stderr, "    hint: %s\n",
-          named ? "ff submit and ff run make the file; is --url right?"
-                : "ff dev, ff submit and ff run make one");
+          named ? "check --url, or create the file with `ff submit` or `ff run`"
+                : "`ff dev`, `ff submit` and `ff run` create a store");
   return CLI_UNREACHABLE;
 }
 
@@ -227,7 +227,7 @@ int cli_open_upgrade(struct cli *cli) {
   options.no_scanners = options.upgrade = true;
   cli_choose_store(cli, NULL, CLI_TO_WRITE);
   if (cli->url && strncmp(cli->url, "http", 4) == 0)
-    return cli_usage(cli, "schema upgrade needs the URL of the store itself, not of a server");
+    return cli_usage(cli, "schema upgrade requires the URL of the store, not the URL of a server");
   enum ff_rc rc = open_owner(cli, &options, WRITE_PATIENCE_MS, &error);
   return rc == FF_OK ? CLI_OK : not_opened(cli, &error);
 }

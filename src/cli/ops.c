@@ -96,7 +96,9 @@ static void print_fields(const struct ff_struct *description, int depth) {
 
 static int print_one(const struct cli *cli, const char *name) {
   const struct ff_operation *op = ff_operation_find(ff_text(name));
-  if (!op) return cli_error(CLI_MISSING, "there is no operation '%s'; ff ops lists them", name);
+  if (!op)
+    return cli_error(CLI_MISSING, "unknown operation '%s'; run `ff ops` to list the operations",
+                     name);
   if (cli->format != CLI_TABLE) {
     print_operation_json(op);
     putchar('\n');
@@ -122,9 +124,10 @@ static int run_ops(struct cli *cli, int argc, char **argv) {
 
 const struct cli_verb cli_verb_ops = {
     .name = "ops",
-    .summary = "list every operation, or the fields of one",
+    .summary = "list the low-level operations, or describe one",
     .usage = "ops [OPERATION]",
     .examples = "ff ops\nff ops claim_task\nff ops -o jsonl | jq -r .name",
+    .notes = "Use `ff call` to call an operation.",
     .storeless = true,
     .run = run_ops,
 };

@@ -28,9 +28,9 @@ static int run_state(struct cli *cli, int argc, char **argv) {
 
 const struct cli_verb cli_verb_state = {
     .name = "state",
-    .summary = "print the state of an execution, one word",
-    .usage = "state EID",
-    .examples = "[ \"$(ff state $id)\" = completed ]",
+    .summary = "print the state of a run as one word",
+    .usage = "state RUN",
+    .examples = "[ \"$(ff state RUN)\" = completed ]",
     .run = run_state,
     .watches = true,
 };
@@ -49,7 +49,7 @@ static int run_input(struct cli *cli, int argc, char **argv) {
   cli_args_init(&args, cli, argc, argv);
   while ((code = cli_args_next(&args)) >= 0) raw = true;
   if (code != CLI_ARGS_END) return cli_args_stop(code);
-  if (args.word_count != 1) return cli_usage(cli, "input expects one execution id");
+  if (args.word_count != 1) return cli_usage(cli, "input expects one run ID or key");
   const char *id = args.words[0];
   code = cli_open_execution(cli, CLI_READ, &id);
   if (code != CLI_OK) return code;
@@ -70,9 +70,11 @@ static int run_input(struct cli *cli, int argc, char **argv) {
 
 const struct cli_verb cli_verb_input = {
     .name = "input",
-    .summary = "print the payload of an execution, byte for byte",
-    .usage = "input EID",
-    .examples = "ff input {fp:7}:550e8400-e29b-41d4-a716-446655440000 > photo.jpg",
+    .summary = "print the input of a run",
+    .usage = "input RUN [--raw]",
+    .examples = "ff input RUN > photo.jpg",
+    .notes = "A pipe or file receives the exact bytes. On a terminal, escape sequences other\n"
+             "than colors are removed unless you pass --raw.",
     .options = input_options,
     .run = run_input,
 };
@@ -99,7 +101,7 @@ static int show_tags(struct cli *cli, bool flow, const char *id, const char *key
   if (get_tags(cli, flow, id, &found, &error) != FF_OK) return cli_fail_about(cli, id, &error);
   int code = key ? CLI_MISSING : CLI_OK;
   if (found.outcome == FF_outcome_none)
-    code = flow ? cli_error(CLI_MISSING, "%s: no such flow", id) : cli_missing(cli, id);
+    code = flow ? cli_error(CLI_MISSING, "flow %s was not found", id) : cli_missing(cli, id);
   for (size_t i = 0; i < found.tags.count; i++) {
     const struct ff_pair *tag = &found.tags.items[i];
     char name[300], value[4096];
@@ -140,7 +142,8 @@ int cli_tags(struct cli *cli, bool flow, const char *id, char **words, int count
   int code = CLI_OK;
   for (int i = 0; i < count && !key && code == CLI_OK; i++)
     if (!cli_pairs_add(&tags, words[i]))
-      code = cli_usage(cli, "tags are KEY, or KEY=VALUE..., got '%s'", words[i]);
+      code =
+          cli_usage(cli, "expected one KEY to read, or KEY=VALUE pairs to set, got '%s'", words[i]);
   if (code == CLI_OK) code = cli_open_of(cli, tags.count ? CLI_WRITE : CLI_READ, id);
   if (code == CLI_OK && !flow) code = cli_take_key(cli, &id);
   if (code == CLI_OK)
@@ -154,16 +157,17 @@ static int run_tags(struct cli *cli, int argc, char **argv) {
   cli_args_init(&args, cli, argc, argv);
   int code = cli_args_next(&args);
   if (code != CLI_ARGS_END) return cli_args_stop(code);
-  if (!args.word_count) return cli_usage(cli, "tags expects an execution id");
+  if (!args.word_count) return cli_usage(cli, "tags expects a run ID or key");
   return cli_tags(cli, false, args.words[0], args.words + 1, args.word_count - 1);
 }
 
 const struct cli_verb cli_verb_tags = {
     .name = "tags",
-    .summary = "list the tags of an execution, print one, or set some",
-    .usage = "tags EID [KEY | KEY=VALUE...]",
-    .examples = "ff tags {fp:7}:550e8400-e29b-41d4-a716-446655440000\n"
-                "ff tags EID app.stage=2",
-    .notes = "Exit code 3: there is no such tag.",
+    .summary = "list, read or set the tags of a run",
+    .usage = "tags RUN [KEY | KEY=VALUE...]",
+    .examples = "ff tags RUN\n"
+                "ff tags RUN app.stage=2",
+    .notes = "With KEY, prints the value of that tag, or exits with 3 if the run does not\n"
+             "have the tag.",
     .run = run_tags,
 };

@@ -51,7 +51,7 @@ static int refuse(const struct cli *cli, const char *path, struct ff_str name) {
   const char *meant = find_elsewhere(name);
   if (name.len > 64) name.len = 64;
   list_names(path, names);
-  return cli_usage(cli, "a policy has no member \"%s%.*s\"%s%s%s; expected one of %s", path,
+  return cli_usage(cli, "unknown policy field \"%s%.*s\"%s%s%s; expected one of %s", path,
                    FF_SHOW(name), meant ? " (did you mean " : "", meant ? meant : "",
                    meant ? "?)" : "", names);
 }

@@ -25,9 +25,9 @@ enum { PROFILES_MAX_BYTES = 1 << 20, TOKEN_MAX_BYTES = 8192 };
 
 /* Why a file is not to be trusted with a token, or with where one goes; NULL when it is. */
 static const char *distrust(const struct stat *about) {
-  if (!S_ISREG(about->st_mode)) return "it is no file";
-  if (about->st_uid != geteuid() && about->st_uid != 0) return "it belongs to somebody else";
-  if (about->st_mode & 077) return "it is open to others; chmod 600 it";
+  if (!S_ISREG(about->st_mode)) return "it is not a regular file";
+  if (about->st_uid != geteuid() && about->st_uid != 0) return "it is owned by another user";
+  if (about->st_mode & 077) return "other users can access it; run chmod 600 on it";
   return NULL;
 }
 
@@ -91,15 +91,15 @@ static bool take_member(struct run_reader *r, struct cli_profile *profile,
   const char *key = copy(&r->file->arena, m->key);
   if (strcmp(key, "token") == 0)
     return run_wrong(r, m->key_offset,
-                     "no token in this file: token-file or token-env says where it is");
+                     "tokens cannot be stored in this file; use token-file or token-env");
   for (size_t i = 0; i < CLI_COUNT(members); i++) {
     if (strcmp(key, members[i].name) != 0) continue;
     if (m->type != CLI_JSON_STRING || !m->text.len || memchr(m->text.ptr, 0, m->text.len))
-      return run_wrong_type(r, m, "a text");
+      return run_wrong_type(r, m, "a string");
     *members[i].out = copy(&r->file->arena, m->text);
     return true;
   }
-  return run_wrong(r, m->key_offset, "unknown member \"%s\"; expected %s", key, expected);
+  return run_wrong(r, m->key_offset, "unknown field \"%s\"; expected %s", key, expected);
 }
 
 static void take_profile(struct run_reader *r, struct cli_profile *profile,
@@ -113,7 +113,7 @@ static void take_profile(struct run_reader *r, struct cli_profile *profile,
   for (const struct cli_json *m = v->first; m; m = m->next) take_member(r, profile, m);
   if (!profile->url) run_wrong(r, v->offset, "profile \"%s\" has no url", profile->name);
   if (profile->token_file && profile->token_env)
-    run_wrong(r, v->offset, "profile \"%s\" has two tokens: token-file or token-env",
+    run_wrong(r, v->offset, "profile \"%s\" has both token-file and token-env; use only one",
               profile->name);
   if (profile->output && !cli_take_format(&scratch, profile->output))
     run_wrong(r, v->offset, "\"output\" expects table, json or jsonl, got \"%s\"", profile->output);
@@ -145,7 +145,8 @@ int cli_profiles_load(struct cli_profiles *profiles) {
   char *text = NULL;
   size_t len = 0;
   if (!find_file(profiles->path, sizeof(profiles->path)))
-    return cli_error(CLI_USAGE, "config: neither XDG_CONFIG_HOME nor HOME says where profiles are");
+    return cli_error(CLI_USAGE,
+                     "config: cannot locate the profiles file; set XDG_CONFIG_HOME or HOME");
   int code = read_private(profiles->path, PROFILES_MAX_BYTES, &text, &len);
   profiles->there = code == CLI_OK;
   if (code == CLI_MISSING) return CLI_OK;
@@ -169,12 +170,12 @@ static int take_token(struct cli *cli, const struct cli_profile *profile) {
   } else if (profile->token_file) {
     int code = read_private(profile->token_file, TOKEN_MAX_BYTES, &cli->token, &size);
     if (code == CLI_MISSING)
-      return cli_error(CLI_USAGE, "config: profile %s: there is no file %s", profile->name,
+      return cli_error(CLI_USAGE, "config: profile %s: token file %s does not exist", profile->name,
                        profile->token_file);
     if (code != CLI_OK) return code;
     while (size && strchr(" \t\r\n", cli->token[size - 1])) cli->token[--size] = '\0';
     if (!size)
-      return cli_error(CLI_USAGE, "config: profile %s: %s is empty", profile->name,
+      return cli_error(CLI_USAGE, "config: profile %s: token file %s is empty", profile->name,
                        profile->token_file);
   }
   return CLI_OK;
@@ -200,8 +201,9 @@ int cli_profile_take(struct cli *cli) {
   if (code != CLI_OK) return code;
   for (size_t i = 0; i < cli->profiles->count; i++)
     if (strcmp(cli->profiles->items[i].name, name) == 0) return take(cli, &cli->profiles->items[i]);
-  return cli_error(CLI_USAGE, "config: there is no profile '%s' in %s%s", name, cli->profiles->path,
-                   cli->profiles->there ? "; ff profiles lists them" : ", which does not exist");
+  return cli_error(
+      CLI_USAGE, "config: profile '%s' was not found in %s%s", name, cli->profiles->path,
+      cli->profiles->there ? "; run `ff profiles` to list the profiles" : ", which does not exist");
 }
 
 static bool is_named(const char *variable, const char *name) {

@@ -65,36 +65,41 @@ static int run_profiles(struct cli *cli, int argc, char **argv) {
   cli_args_init(&args, cli, argc, argv);
   int code = cli_args_next(&args);
   if (code != CLI_ARGS_END) return cli_args_stop(code);
-  if (args.word_count) return cli_usage(cli, "profiles expects no '%s'", args.words[0]);
+  if (args.word_count)
+    return cli_usage(cli, "profiles takes no arguments, got '%s'", args.words[0]);
   if (cli->profile) used = cli->profile;
   if (!used) used = "";
   code = cli_profiles_load(&profiles);
   if (code == CLI_OK && cli->format == CLI_TABLE) print_table(&profiles, used);
   else if (code == CLI_OK) print_json(cli, &profiles, used);
   if (code == CLI_OK && !profiles.there)
-    cli_note(cli, "ff: note: %s does not exist; ff help profiles shows one", profiles.path);
+    cli_note(cli, "ff: note: %s does not exist; see `ff help profiles` for an example",
+             profiles.path);
   cli_profiles_fini(&profiles);
   return code;
 }
 
 const struct cli_verb cli_verb_profiles = {
     .name = "profiles",
-    .summary = "list the named targets that --profile chooses from",
+    .summary = "list the connection profiles that --profile can select",
     .usage = "profiles",
     .examples = "ff profiles\n"
                 "ff --profile prod list --state failed\n"
                 "export FF_PROFILE=prod",
-    .notes = "They are in $XDG_CONFIG_HOME/flowfabric/profiles.yaml, else in\n"
-             "~/.config/flowfabric/profiles.yaml, which nobody else may read (chmod 600):\n"
+    .notes = "Profiles are defined in $XDG_CONFIG_HOME/flowfabric/profiles.yaml, or in\n"
+             "~/.config/flowfabric/profiles.yaml if that variable is not set. The file must\n"
+             "not be accessible to other users (chmod 600).\n"
              "\n"
              "  prod:\n"
              "    url: https://ff.example.com:9090\n"
-             "    token-file: prod.token      (or token-env: NAME; never the token itself)\n"
+             "    token-file: prod.token      # or token-env: NAME\n"
              "    output: json\n"
              "    namespace: payments\n"
              "\n"
-             "Only url must be there. --url comes before --profile, that before $FF_URL, that\n"
-             "before $FF_PROFILE. The token of a profile goes to its url alone.",
+             "Only url is required. The file cannot contain the token itself. A profile's\n"
+             "token is sent only to that profile's URL.\n"
+             "\n"
+             "The order of precedence is --url, --profile, $FF_URL, $FF_PROFILE.",
     .storeless = true,
     .run = run_profiles,
 };

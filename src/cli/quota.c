@@ -10,11 +10,12 @@
 
 enum { RATE, WINDOW, CONCURRENT, JITTER, DIMENSION };
 static const struct cli_option options[] = {
-    [RATE] = {"rate", 'r', "N", "starts within a window, 0 = any number"},
-    [WINDOW] = {"window", 'w', "TIME", "whole seconds (default 60s)"},
-    [CONCURRENT] = {"concurrent", 'c', "N", "running at once, 0 = any number"},
-    [JITTER] = {"jitter", 0, "TIME", "up to so much more before a refused caller tries again"},
-    [DIMENSION] = {"dimension", 'd', "NAME", "of admit: the window it counts in"},
+    [RATE] = {"rate", 'r', "N", "maximum starts per window, or 0 for no limit"},
+    [WINDOW] = {"window", 'w', "DURATION", "rate window, in whole seconds (default: 60s)"},
+    [CONCURRENT] = {"concurrent", 'c', "N", "maximum runs running at once, or 0 for no limit"},
+    [JITTER] = {"jitter", 0, "DURATION",
+                "maximum random delay added before a rejected caller retries"},
+    [DIMENSION] = {"dimension", 'd', "NAME", "for admit: the rate window to count against"},
     {NULL, 0, NULL, NULL},
 };
 
@@ -65,7 +66,7 @@ static int create(struct cli *cli, char **words, const struct wishes *w) {
   int code = answer(cli, "create_quota_policy", &result, words[0],
                     result.outcome == FF_outcome_created
                         ? "created"
-                        : "is there already, as it was first defined: ff quota set changes it");
+                        : "already exists and was not changed; use `ff quota set` to change it");
   ff_clear(&result);
   return code;
 }
@@ -95,7 +96,7 @@ static int delete(struct cli *cli, char **words, const struct wishes *w) {
   if (ff_delete_quota_policy(cli->engine, &call, &result, &error) != FF_OK)
     return cli_fail_about(cli, words[0], &error);
   int code = answer(cli, "delete_quota_policy", &result, words[0],
-                    result.outcome == FF_outcome_deleted ? "deleted" : "is not there");
+                    result.outcome == FF_outcome_deleted ? "deleted" : "not found");
   ff_clear(&result);
   return code;
 }
@@ -111,7 +112,7 @@ static int get(struct cli *cli, char **words, const struct wishes *w) {
   if (ff_read_quota_policy_limits(cli->engine, &call, &r, &error) != FF_OK)
     return cli_fail_about(cli, words[0], &error);
   if (r.outcome == FF_outcome_none) {
-    code = cli_error(CLI_MISSING, "%s: no such quota", words[0]);
+    code = cli_error(CLI_MISSING, "quota %s was not found", words[0]);
   } else if (cli->format != CLI_TABLE) {
     (void)answer(cli, "read_quota_policy_limits", &r, words[0], NULL);
   } else {
@@ -139,7 +140,7 @@ static int admit(struct cli *cli, char **words, const struct wishes *w) {
     return cli_fail_about(cli, words[0], &error);
   bool admitted = r.outcome == FF_outcome_admitted || r.outcome == FF_outcome_already_admitted;
   if (r.outcome == FF_outcome_rate_exceeded)
-    snprintf(text, sizeof(text), "rate_exceeded: again in %s",
+    snprintf(text, sizeof(text), "rate_exceeded: retry in %s",
              cli_span_text((int64_t)r.retry_after_ms, span));
   else
     snprintf(text, sizeof(text), "%s", ff_word(FF_WORD_outcome, r.outcome));
@@ -220,7 +221,8 @@ static int run_words(struct cli *cli, const struct cli_args *args, const struct 
   for (size_t i = 0; i < CLI_COUNT(actions); i++)
     if (strcmp(actions[i].name, name) == 0) a = &actions[i];
   int given = args->word_count ? args->word_count - 1 : 0;
-  if (!a || given != a->words) return cli_usage(cli, "expects: ff %s", cli->verb->usage);
+  if (!a) return cli_unknown_subcommand(cli, name);
+  if (given != a->words) return cli_usage(cli, "wrong number of arguments for `ff quota %s`", name);
   int code = cli_open(cli, a->writes ? CLI_WRITE : CLI_READ);
   return code == CLI_OK ? a->run(cli, args->words + 1, w) : code;
 }
@@ -238,7 +240,7 @@ static int take(struct cli *cli, struct wishes *w, int option, const char *value
   }
   int64_t *out = option == WINDOW ? &w->window_ms : &w->jitter_ms;
   if (cli_parse_duration(value, out) && (option != WINDOW || *out % 1000 == 0)) return CLI_OK;
-  return cli_usage(cli, "--%s expects a time%s, got '%s'", options[option].name,
+  return cli_usage(cli, "--%s expects a duration%s, got '%s'", options[option].name,
                    option == WINDOW ? " in whole seconds" : "", value);
 }
 
@@ -254,16 +256,21 @@ static int run_quota(struct cli *cli, int argc, char **argv) {
 
 const struct cli_verb cli_verb_quota = {
     .name = "quota",
-    .summary = "quotas: how many start in a window, how many run at once",
-    .usage = "quota list | get ID | create ID [--rate N] [--window TIME] [--concurrent N]\n"
-             "       | set ID … | delete ID | admit ID EXECUTION | release ID EXECUTION",
+    .summary = "manage quotas on start rate and concurrency",
+    .usage = "quota list\n"
+             "       ff quota create|set ID [--rate N] [--window DURATION] [--concurrent N]\n"
+             "       ff quota get|delete ID\n"
+             "       ff quota admit|release ID RUN",
     .examples = "ff quota create 22222222-2222-4222-8222-222222222222 --concurrent 4\n"
                 "ff quota create 33333333-3333-4333-8333-333333333333 --rate 100 --window 1m\n"
                 "ff quota set 22222222-2222-4222-8222-222222222222 --concurrent 8\n"
                 "ff submit chat --policy "
                 "'{\"quota_policy_id\":\"22222222-2222-4222-8222-222222222222\"}'",
-    .notes = "Claims ask for admission by themselves; admit and release are for other schedulers.\n"
-             "set replaces all limits: a limit that is not given is lifted.",
+    .notes = "`quota set` replaces the whole definition, so any limit that you leave out is\n"
+             "removed.\n"
+             "\n"
+             "Quotas are checked automatically when a worker claims a run. You need `admit`\n"
+             "and `release` only if you use an external scheduler.",
     .options = options,
     .words = "list get create set delete admit release",
     .run = run_quota,

@@ -14,7 +14,7 @@ int cli_open_for_one(struct cli *cli, int argc, char **argv, const char **id) {
   cli_args_init(&args, cli, argc, argv);
   int code = cli_args_next(&args);
   if (code != CLI_ARGS_END) return cli_args_stop(code);
-  if (args.word_count != 1) return cli_usage(cli, "%s expects one execution id", cli->verb->name);
+  if (args.word_count != 1) return cli_usage(cli, "%s expects one run ID or key", cli->verb->name);
   *id = args.words[0];
   return cli_open_execution(cli, CLI_READ, id);
 }
@@ -53,7 +53,7 @@ static void show_lease(const struct ff_execution *e) {
   if (!e->leased) return;
   show_str("worker", e->worker_id);
   show_str("instance", e->worker_instance_id);
-  show_time("lease until", e->lease_expires_at);
+  show_time("lease expires", e->lease_expires_at);
   cli_show(stdout, "lease", e->lease_id.text);
   show_number("epoch", e->current_lease_epoch);
 }
@@ -83,14 +83,14 @@ const char *cli_kept_until(const struct cli *cli, const char *execution_id, char
 }
 
 static void show_execution(const struct cli *cli, const struct ff_execution *e) {
-  cli_show(stdout, "execution", e->execution_id.text);
+  cli_show(stdout, "run", e->execution_id.text);
   cli_show(stdout, "state", ff_word(FF_WORD_public_state, e->public_state));
   if (e->blocking_reason != FF_blocking_reason_none)
     cli_show(stdout, "why", ff_word(FF_WORD_blocking_reason, e->blocking_reason));
   char detail[2048];
   cli_show(stdout, "detail", cli_detail(e->blocking_detail, detail, sizeof(detail)));
-  show_str("kind", e->execution_kind);
-  show_str("lane", e->lane_id);
+  show_str("task", e->execution_kind);
+  show_str("queue", e->lane_id);
   show_str("namespace", e->namespace_);
   show_str("created by", e->creator_identity);
   show_number("priority", e->priority > 0 ? (uint64_t)e->priority : 0);
@@ -106,19 +106,19 @@ static void show_execution(const struct cli *cli, const struct ff_execution *e) 
   show_time("started", e->started_at);
   show_time("not before", e->delay_until);
   show_time("deadline", e->execution_deadline_at);
-  show_time("ended", e->completed_at);
+  show_time("finished", e->completed_at);
   char kept[32];
   if (e->completed_at)
-    cli_show(stdout, "deleted at", cli_kept_until(cli, e->execution_id.text, kept));
+    cli_show(stdout, "retained until", cli_kept_until(cli, e->execution_id.text, kept));
   show_text("failure", e->failure_reason);
   show_str("category", e->failure_category);
-  show_str("cancelled for", e->cancellation_reason);
+  show_str("cancel reason", e->cancellation_reason);
   show_str("cancelled by", e->cancelled_by);
   if (e->has_progress) {
     char text[16];
     snprintf(text, sizeof(text), "%u%%", (unsigned)e->progress_percent);
     cli_show(stdout, "progress", text);
-    show_str("progress says", e->progress_message);
+    show_str("progress message", e->progress_message);
   }
   show_tags(&e->tags);
 }
@@ -147,10 +147,11 @@ static int run_get(struct cli *cli, int argc, char **argv) {
 
 const struct cli_verb cli_verb_get = {
     .name = "get",
-    .summary = "show one execution",
-    .usage = "get EID",
+    .summary = "show the details of a run",
+    .usage = "get RUN",
     .examples = "ff get {fp:7}:550e8400-e29b-41d4-a716-446655440000\n"
-                "ff get EID -o json | jq .public_state",
+                "ff get RUN -o json | jq .public_state",
+    .notes = "RUN is the ID of a run, or the key that it was submitted with.",
     .run = run_get,
     .watches = true,
 };
@@ -204,12 +205,13 @@ static int run_why(struct cli *cli, int argc, char **argv) {
 
 const struct cli_verb cli_verb_why = {
     .name = "why",
-    .summary = "say why an execution is not running",
-    .usage = "why EID",
-    .examples = "ff why {fp:7}:550e8400-e29b-41d4-a716-446655440000\n"
-                "ff why EID -o json | jq -r .sentence",
-    .notes = "Judged by the code that decides claims: its place in the lane, who holds it,\n"
-             "what it waits for and until when.",
+    .summary = "explain why a run is not running",
+    .usage = "why RUN",
+    .examples = "ff why RUN\n"
+                "ff why RUN -o json | jq -r .sentence",
+    .notes = "Shows the run's position in its queue, the worker that holds it, or what it is\n"
+             "waiting for and until when. The explanation comes from the same checks that\n"
+             "decide whether a worker can claim the run.",
     .run = run_why,
     .watches = true,
 };
@@ -231,7 +233,7 @@ static void add_attempt(struct cli_table *table, const struct ff_attempt *a) {
 
 static void print_attempts(struct cli *cli, const struct ff_attempts *attempts) {
   static const char *const headings[] = {"ATTEMPT", "TYPE",     "STATE", "STARTED",
-                                         "TOOK",    "INSTANCE", "REASON"};
+                                         "DURATION",    "INSTANCE", "REASON"};
   if (cli->format == CLI_TABLE) {
     struct cli_table table;
     cli_table_init(&table, headings, CLI_COUNT(headings));
@@ -264,9 +266,10 @@ static int run_attempts(struct cli *cli, int argc, char **argv) {
 
 const struct cli_verb cli_verb_attempts = {
     .name = "attempts",
-    .summary = "list the attempts of one execution",
-    .usage = "attempts EID",
-    .examples = "ff attempts {fp:7}:550e8400-e29b-41d4-a716-446655440000",
+    .summary = "list the attempts of a run",
+    .usage = "attempts RUN",
+    .examples = "ff attempts RUN",
+    .notes = "The ATTEMPT column is the attempt index, which starts at 0.",
     .run = run_attempts,
     .watches = true,
 };

@@ -11,10 +11,10 @@ enum { GRANT_MS = 60000 }; /* the longest there is */
 
 enum { WORKER, INSTANCE, LANE, CAPABILITY };
 static const struct cli_option options[] = {
-    [WORKER] = {"worker", 0, "ID", "the worker that may have it"},
-    [INSTANCE] = {"instance", 0, "ID", "which of its processes"},
-    [LANE] = {"queue", 'l', "QUEUE", "the lane of the execution"},
-    [CAPABILITY] = {"capability", 'c', "NAME", "what that worker can do; may be repeated"},
+    [WORKER] = {"worker", 0, "ID", "worker that takes over the run"},
+    [INSTANCE] = {"instance", 0, "ID", "instance (process) of that worker"},
+    [LANE] = {"queue", 'l', "QUEUE", "queue of the run"},
+    [CAPABILITY] = {"capability", 'c', "NAME", "a capability of that worker (repeatable)"},
     {NULL, 0, NULL, NULL},
 };
 
@@ -27,7 +27,8 @@ static void show(const struct cli *cli, const char *id,
   } else if (r->outcome == FF_outcome_granted) {
     printf("%s  granted until %s\n", id, cli_time_text(r->expires_at_ms, until));
   } else if (r->outcome == FF_outcome_reclaim_cap_exceeded) {
-    printf("%s  failed: its worker was lost %" PRIu32 " times before\n", id, r->reclaim_count);
+    printf("%s  failed: the run has already lost its worker %" PRIu32 " times\n", id,
+           r->reclaim_count);
   } else {
     printf("%s  not reclaimable: %s\n", id, cli_line(r->detail, detail, sizeof(detail)));
   }
@@ -61,9 +62,9 @@ static int run_reclaim(struct cli *cli, int argc, char **argv) {
     else *texts[option] = ff_text(args.value);
   call.worker_capabilities.items = capabilities;
   if (option != CLI_ARGS_END) code = cli_args_stop(option);
-  else if (args.word_count != 1) code = cli_usage(cli, "reclaim expects one execution id");
+  else if (args.word_count != 1) code = cli_usage(cli, "reclaim expects one run ID or key");
   else if (!call.worker_id.len || !call.worker_instance_id.len || !call.lane_id.len)
-    code = cli_usage(cli, "reclaim expects --worker, --instance and --lane");
+    code = cli_usage(cli, "reclaim requires --worker, --instance and --queue");
   else code = grant(cli, args.words[0], &call);
   free(capabilities);
   return code;
@@ -71,13 +72,15 @@ static int run_reclaim(struct cli *cli, int argc, char **argv) {
 
 const struct cli_verb cli_verb_reclaim = {
     .name = "reclaim",
-    .summary = "let a worker take over an execution whose worker is lost",
-    .usage = "reclaim EID --worker ID --instance ID --lane LANE [--capability NAME...]",
-    .examples = "ff reclaim {fp:7}:550e8400-e29b-41d4-a716-446655440000 \\\n"
-                "  --worker resizer --instance host7-4711 --lane images",
-    .notes = "That worker has a minute to take it (reclaim_execution); no other gets it before.\n"
-             "Without this any worker gets it a few seconds after the loss. Exit code 1: it\n"
-             "cannot be reclaimed. To take a running one from its worker first: ff revoke.",
+    .summary = "reserve a lost worker's run for a specific worker",
+    .usage = "reclaim RUN --worker ID --instance ID --queue QUEUE [--capability NAME]...",
+    .examples = "ff reclaim RUN --worker resizer --instance host7-4711 --queue images",
+    .notes = "Normally, any worker can take over a run a few seconds after its worker is\n"
+             "lost. This command reserves the run for one worker, which then has one minute\n"
+             "to call reclaim_execution.\n"
+             "\n"
+             "If the run is still running, use `ff revoke` first. Exits with 1 if the run\n"
+             "cannot be reclaimed.",
     .options = options,
     .run = run_reclaim,
 };

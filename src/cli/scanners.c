@@ -22,7 +22,8 @@ static void add(struct cli_table *table, const struct ff_scanner *s) {
 }
 
 static int list_scanners(struct cli *cli) {
-  static const char *const headings[] = {"SCANNER", "EVERY", "CYCLES", "DONE", "ERRORS", "LAST"};
+  static const char *const headings[] = {"SCANNER",   "INTERVAL", "CYCLES",
+                                         "PROCESSED", "ERRORS",   "LAST RUN"};
   struct ff_error error = {0};
   struct ff_list_scanners_args call = FF_ARGS(list_scanners);
   struct ff_list_scanners_result found;
@@ -67,8 +68,9 @@ static int run_scanners(struct cli *cli, int argc, char **argv) {
   int code = cli_args_next(&args);
   if (code != CLI_ARGS_END) return cli_args_stop(code);
   bool runs = args.word_count == 2 && strcmp(args.words[0], "run") == 0;
-  if (args.word_count && !runs) return cli_usage(cli, "scanners expects run NAME, or nothing");
-  if (runs && cli->watch) return cli_usage(cli, "only the list of scanners can be watched");
+  if (args.word_count && !runs)
+    return cli_usage(cli, "scanners expects either no arguments or `run NAME`");
+  if (runs && cli->watch) return cli_usage(cli, "--watch works only when listing scanners");
   code = cli_open(cli, runs ? CLI_WRITE : CLI_READ);
   if (code != CLI_OK) return code;
   return runs ? run_scanner(cli, args.words[1]) : list_scanners(cli);
@@ -76,11 +78,14 @@ static int run_scanners(struct cli *cli, int argc, char **argv) {
 
 const struct cli_verb cli_verb_scanners = {
     .name = "scanners",
-    .summary = "list the background scanners and what they did; run one now",
+    .summary = "list the background scanners, or run a scanner now",
     .usage = "scanners [run NAME]",
     .examples = "ff scanners --url http://127.0.0.1:9090\nff scanners run lease_expiry",
-    .notes = "They count since their process began: of a file that no process has open, nothing.\n"
-             "Work that falls due does not wait for them. Exit code 1: a scanner met errors.",
+    .notes = "The counters start at zero when the process that has the store open starts.\n"
+             "They are all zero for a SQLite file that no process has open. Work that\n"
+             "becomes due does not wait for a scanner.\n"
+             "\n"
+             "`scanners run` exits with 1 if the scanner reports errors.",
     .words = "run",
     .run = run_scanners,
     .watches = true,

@@ -7,7 +7,7 @@
 #include <string.h>
 
 static const struct cli_option schema_options[] = {
-    {"check", 0, NULL, "only say whether it fits, change nothing"},
+    {"check", 0, NULL, "check compatibility without changing the store"},
     {NULL, 0, NULL, NULL},
 };
 
@@ -77,7 +77,7 @@ static void add_program(void *user, const struct ff_program *p) {
                          p->address[0] ? p->address : NULL,
                          p->name[0] ? p->name : NULL,
                          connections,
-                         p->stays ? "goes on" : "has to stop before"};
+                         p->stays ? "keeps running" : "must stop first"};
   if (s->cli->format == CLI_TABLE) cli_table_add(&s->table, cells);
   else print_program(p, !s->count);
   s->count++;
@@ -85,8 +85,8 @@ static void add_program(void *user, const struct ff_program *p) {
 }
 
 static int show_programs(struct cli *cli) {
-  static const char *const headings[] = {"VERSION", "FORMAT",      "FROM",
-                                         "NAME",    "CONNECTIONS", "AT AN UPGRADE"};
+  static const char *const headings[] = {"VERSION", "FORMAT",      "ADDRESS",
+                                         "NAME",    "CONNECTIONS", "ON UPGRADE"};
   struct ff_error error = {0};
   struct status s = {.cli = cli};
   if (cli->format == CLI_TABLE) cli_table_init(&s.table, headings, CLI_COUNT(headings));
@@ -96,10 +96,11 @@ static int show_programs(struct cli *cli) {
   else if (s.count) cli_table_print(&s.table, stdout);
   else cli_table_fini(&s.table);
   if (rc != FF_OK) return cli_fail(cli, &error);
-  if (!s.count) cli_note(cli, "ff: note: no program is at work there");
+  if (!s.count) cli_note(cli, "ff: note: no programs are connected to this store");
   else
-    cli_note(cli, "ff: note: %u of %u programs at work have to stop before `ff schema upgrade`",
-           s.leave, s.count);
+    cli_note(cli,
+             "ff: note: %u of %u connected programs must stop before you run `ff schema upgrade`",
+             s.leave, s.count);
   return CLI_OK;
 }
 
@@ -138,8 +139,9 @@ static int run_schema(struct cli *cli, int argc, char **argv) {
   if (option != CLI_ARGS_END) return cli_args_stop(option);
   if (args.word_count == 1 && strcmp(args.words[0], "status") == 0) only_check = true;
   else if (args.word_count == 1 && strcmp(args.words[0], "upgrade") == 0) upgrades = true;
-  else if (args.word_count) return cli_usage(cli, "schema expects status, upgrade or nothing");
-  if (upgrades && only_check) return cli_usage(cli, "schema upgrade changes it: no --check");
+  else if (args.word_count) return cli_usage(cli, "schema expects status, upgrade or no argument");
+  if (upgrades && only_check)
+    return cli_usage(cli, "schema upgrade cannot be combined with --check");
   int code = upgrades     ? cli_open_upgrade(cli)
              : only_check ? cli_open(cli, CLI_WATCH)
                           : cli_open(cli, CLI_WRITE);
@@ -149,17 +151,25 @@ static int run_schema(struct cli *cli, int argc, char **argv) {
 
 const struct cli_verb cli_verb_schema = {
     .name = "schema",
-    .summary = "show the format of a store, or bring it up to date",
+    .summary = "show or upgrade the schema of a store",
     .usage = "schema [status|upgrade] [--check]",
     .examples = "ff schema status --url postgres://db/jobs\n"
                 "ff schema upgrade --url postgres://db/jobs",
-    .notes = "status, or --check, changes nothing: schema_generation is the format of the store,\n"
-             "schema_newest the one that this program gives it. On PostgreSQL and Valkey it lists\n"
-             "the programs at work, and which go on when the store is upgraded to that format.\n"
-             "Without a word a new store is made, and an older one gets what programs of the\n"
-             "version before can work beside, as from every server. upgrade makes the other\n"
-             "changes, too: those programs stop then, and servers that waited for it begin.\n"
-             "Exit code 5: this program and the schema do not fit; the message says what to do.",
+    .notes = "`schema status` and --check don't modify the store. schema_generation is the\n"
+             "store's format, and schema_newest is the format that this version of ff\n"
+             "writes. On PostgreSQL and Valkey, they also list the connected programs and\n"
+             "show which must stop before an upgrade.\n"
+             "\n"
+             "`ff schema` without a subcommand creates the schema in a new store. In an\n"
+             "older store, it applies only the changes that are compatible with the previous\n"
+             "version, as a server does when it starts.\n"
+             "\n"
+             "`schema upgrade` applies the remaining changes too. Programs of the previous\n"
+             "version then stop working, and servers that were waiting for the upgrade\n"
+             "start.\n"
+             "\n"
+             "Exits with 5 if this version of ff is incompatible with the schema. The error\n"
+             "message explains what to do.",
     .options = schema_options,
     .words = "status upgrade",
     .run = run_schema,

@@ -17,12 +17,11 @@ static int check_states(struct cli *cli, const char *value) {
   for (const char *at = value; *at;) {
     size_t len = strcspn(at, ",");
     if (ff_word_parse(FF_WORD_public_state, (struct ff_str){at, len}) < 0)
-      return cli_usage(
-          cli,
-          "--state: '%.*s' is no state (waiting delayed rate_limited waiting_children active "
-          "suspended resumable "
-          "completed failed cancelled expired skipped)",
-          (int)len, at);
+      return cli_usage(cli,
+                       "--state: unknown state '%.*s'; expected waiting, delayed, rate_limited, "
+                       "waiting_children, active, suspended, resumable, completed, failed, "
+                       "cancelled, expired or skipped",
+                       (int)len, at);
     at += len + (at[len] == ',');
   }
   return CLI_OK;
@@ -40,7 +39,7 @@ static int take_age(struct cli *cli, const char *option, const char *value, bool
                     int64_t *out_ms) {
   *given = true;
   if (cli_parse_duration(value, out_ms)) return CLI_OK;
-  return cli_usage(cli, "--%s expects an age such as 90s, 2h or 7d, got '%s'", option, value);
+  return cli_usage(cli, "--%s expects a duration such as 90s, 2h or 7d, got '%s'", option, value);
 }
 
 /* A second value would replace the first, and other executions be changed than were meant. The verb's table of options
@@ -48,12 +47,14 @@ static int take_age(struct cli *cli, const char *option, const char *value, bool
 static int check_given(struct cli *cli, struct cli_selection *selection, int option) {
   const unsigned lanes = 1U << CLI_SELECT_LANE | 1U << CLI_SELECT_RUN;
   if (selection->given & 1U << option)
-    return cli_usage(cli, "--%s is given twice%s", cli_option_name(&cli->verb->options[option]),
-                     option == CLI_SELECT_STATE ? "; several states are one list: waiting,delayed"
-                                                : "; a filter takes one value");
+    return cli_usage(cli, "--%s was given twice%s", cli_option_name(&cli->verb->options[option]),
+                     option == CLI_SELECT_STATE
+                         ? "; separate states with commas, as in waiting,delayed"
+                         : "; each filter takes one value");
   selection->given |= 1U << option;
   if ((selection->given & lanes) == lanes)
-    return cli_usage(cli, "--run and --lane do not mix: a job file has lanes of its own");
+    return cli_usage(
+        cli, "--run cannot be combined with --queue, because a job file has its own queues");
   return CLI_OK;
 }
 
@@ -63,7 +64,7 @@ int cli_select_option(struct cli *cli, struct cli_selection *selection, int opti
   if (code != CLI_OK) return code;
   /* an unset variable of a script must not widen what is cancelled */
   if (!*value)
-    return cli_usage(cli, "%s expects a filter that is not empty", cli->verb->name);
+    return cli_usage(cli, "--%s must not be empty", cli_option_name(&cli->verb->options[option]));
   switch (option) {
   case CLI_SELECT_LANE: selection->args.lane_id = ff_text(value); return CLI_OK;
   case CLI_SELECT_STATE:
@@ -127,7 +128,7 @@ static void note_progress(struct walk *walk) {
   if (!walk->note_at) walk->note_at = now + NOTE_FIRST_MS;
   if (!walk->cursor || walk->stopped || now < walk->note_at) return;
   walk->note_at = now + NOTE_EACH_MS;
-  cli_note(walk->cli, "ff: note: still looking through all that is stored, now at what was made %s",
+  cli_note(walk->cli, "ff: note: still scanning; reached runs created at %s",
            cli_time_text(strtoll(walk->cursor, NULL, 10), time));
 }
 
@@ -201,7 +202,8 @@ static int walk_run(struct walk *walk, const char *run) {
     if (full || walk->cursor) stop_in(walk, *lane);
   }
   if (!begun && code == CLI_OK)
-    code = cli_usage(walk->cli, "--cursor: not one that `list --run` of this file has named");
+    code =
+        cli_usage(walk->cli, "--cursor expects a cursor printed by `ff list --run` for this file");
   walk->args->lane_id = (struct ff_str){0};
   ff_clear(&found);
   return code;

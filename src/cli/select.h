@@ -19,17 +19,16 @@ enum {
   CLI_SELECT_ENDED,
   CLI_SELECT_OPTIONS
 };
-#define CLI_SELECT_ROWS                                                                          \
-  [CLI_SELECT_LANE] = {"queue", 'l', "QUEUE", "only this lane"},                                   \
-  [CLI_SELECT_STATE] = {"state", 's', "STATES", "only these states, comma-separated"},           \
-  [CLI_SELECT_KIND] = {"task", 'k', "TASK", "only this kind"},                                   \
-  [CLI_SELECT_TAG] = {"tag", 't', "KEY=VALUE", "only with this tag"},                            \
-  [CLI_SELECT_RUN] = {"run", 'r', "FILE",                                                        \
-                      "only the lines of this job file, in the store of `ff run`"},              \
-  [CLI_SELECT_FLOW] = {"flow", 0, "FLOW", "only members of this flow"},                          \
-  [CLI_SELECT_OLDER] = {"older", 0, "AGE", "only those made at least so long ago: 90s, 2h, 7d"}, \
-  [CLI_SELECT_NEWER] = {"newer", 0, "AGE", "only those made at most so long ago"}, \
-  [CLI_SELECT_ENDED] = {"ended", 0, "AGE", "only those that ended at most so long ago"}
+#define CLI_SELECT_ROWS                                                                        \
+  [CLI_SELECT_LANE] = {"queue", 'l', "QUEUE", "filter by queue"},                              \
+  [CLI_SELECT_STATE] = {"state", 's', "STATES", "filter by state (comma-separated)"},          \
+  [CLI_SELECT_KIND] = {"task", 'k', "TASK", "filter by task"},                                 \
+  [CLI_SELECT_TAG] = {"tag", 't', "KEY=VALUE", "filter by tag"},                               \
+  [CLI_SELECT_RUN] = {"run", 'r', "FILE", "filter by the job file given to `ff run`"},         \
+  [CLI_SELECT_FLOW] = {"flow", 0, "FLOW", "filter by flow ID"},                                \
+  [CLI_SELECT_OLDER] = {"older", 0, "AGE", "created at least AGE ago, such as 90s, 2h or 7d"}, \
+  [CLI_SELECT_NEWER] = {"newer", 0, "AGE", "created at most AGE ago"},                         \
+  [CLI_SELECT_ENDED] = {"ended", 0, "AGE", "finished at most AGE ago"}
 
 /* Zero it with .args = FF_ARGS(query_executions). */
 struct cli_selection {

@@ -8,8 +8,8 @@
 
 enum { BY, KEY };
 static const struct cli_option options[] = {
-    [BY] = {"by", 0, "NAME", "who sends it; shown with the step (default: you)"},
-    [KEY] = {"key", 0, "KEY", "sent again with the same one it is the same signal"},
+    [BY] = {"by", 0, "NAME", "sender, shown with the step (default: your user name)"},
+    [KEY] = {"key", 0, "KEY", "idempotency key; a repeat is ignored as a duplicate"},
     {NULL, 0, NULL, NULL},
 };
 
@@ -40,7 +40,7 @@ static int run_send(struct cli *cli, int argc, char **argv) {
     else call.idempotency_key = ff_text(args.value);
   if (option != CLI_ARGS_END) return cli_args_stop(option);
   if (args.word_count != 2 && args.word_count != 3)
-    return cli_usage(cli, "send expects an execution id, a name and, if wanted, a payload");
+    return cli_usage(cli, "send expects a run ID or key, a signal name, and optionally a payload");
   if (args.word_count == 3) code = cli_read_value(cli, "payload", args.words[2], &payload, &size);
   call.name = ff_text(args.words[1]);
   call.payload = (struct ff_bytes){payload, size};
@@ -51,14 +51,18 @@ static int run_send(struct cli *cli, int argc, char **argv) {
 
 const struct cli_verb cli_verb_send = {
     .name = "send",
-    .summary = "send a signal, or an answer, to a step that waits or will",
-    .usage = "send EID|KEY NAME [TEXT|@FILE|-] [--by NAME] [--key KEY]",
-    .examples = "ff send {fp:7}:550e8400-e29b-41d4-a716-446655440000 deploy yes\n"
-                "ff send EID shipped @parcel.json --key parcel-7",
-    .notes = "It prints resumed when a step has waited for it, and accepted when it is kept for\n"
-             "the one that will: ff ask or ff receive in a command, ff_job_wait in C. Only the\n"
-             "first question of a name takes an answer that came before it was asked. Suspended\n"
-             "executions with a waitpoint get theirs by ff signal and ff approve.",
+    .summary = "send a signal or an answer to a waiting step",
+    .usage = "send RUN NAME [TEXT|@FILE|-] [--by NAME] [--key KEY]",
+    .examples = "ff send RUN deploy yes\n"
+                "ff send RUN shipped @parcel.json --key parcel-7",
+    .notes = "A script waits for a signal with `ff receive` or `ff ask`, a Python task with\n"
+             "task.signal, and a C task with ff_job_wait.\n"
+             "\n"
+             "Prints \"resumed\" if a step was waiting for the signal, or \"accepted\" if the\n"
+             "signal was saved for a later step. An answer that arrives before its question\n"
+             "is used only by the first question with that name.\n"
+             "\n"
+             "For a run that is suspended on a waitpoint, use `ff signal` or `ff approve`.",
     .options = options,
     .run = run_send,
 };

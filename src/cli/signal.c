@@ -58,12 +58,16 @@ static int find_heard(struct cli *cli, const char *id, struct target *target) {
   if (target->waitpoint[0]) return CLI_OK;
   const char *state = ff_word(FF_WORD_public_state, target->state);
   if (target->state >= FF_public_state_completed)
-    return cli_error(CLI_REFUSED, "%s is %s, not suspended: it takes no signals any more", id,
+    return cli_error(CLI_REFUSED, "%s is %s, not suspended, and no longer accepts signals", id,
                      state);
   if (target->by)
-    return cli_error(CLI_REFUSED, "%s is %s, not suspended, and asks nothing: ff why says what it "
-                                  "waits for, ff send EID NAME yes answers ahead", id, state);
-  return cli_error(CLI_REFUSED, "%s is %s, not suspended: name the waitpoint (ff token lists them)",
+    return cli_error(CLI_REFUSED,
+                     "%s is %s, not suspended, and has no pending approval; use `ff why RUN` to "
+                     "see what it is waiting for, or `ff send RUN NAME yes` to answer in advance",
+                     id, state);
+  return cli_error(CLI_REFUSED,
+                   "%s is %s, not suspended; use `ff send` to signal a waiting step, or choose a "
+                   "waitpoint with --waitpoint (`ff token RUN` lists them)",
                    id, state);
 }
 
@@ -106,7 +110,8 @@ static int read_token(struct cli *cli, const char *id, const char *waitpoint, ch
   cli_str(found.token, out, 512);
   ff_clear(&found);
   if (out[0]) return CLI_OK;
-  return cli_error(CLI_MISSING, "%s accepts no signals", waitpoint);
+  return cli_error(CLI_MISSING, "waitpoint %s does not exist or no longer accepts signals",
+                   waitpoint);
 }
 
 /* A first line of a file, of standard input for "-"; free it. */
@@ -182,7 +187,7 @@ static void show_wait(void *user, const struct ff_suspended_entry *entry) {
 }
 
 static int run_suspended(struct cli *cli, int argc, char **argv) {
-  static const char *const headings[] = {"EXECUTION", "REASON", "SINCE", "UNTIL"};
+  static const char *const headings[] = {"RUN", "REASON", "SINCE", "UNTIL"};
   struct cli_list list;
   struct cli_table table;
   struct cli_args args;
@@ -190,7 +195,7 @@ static int run_suspended(struct cli *cli, int argc, char **argv) {
   cli_args_init(&args, cli, argc, argv);
   int option = cli_args_next(&args);
   if (option != CLI_ARGS_END) return cli_args_stop(option);
-  if (args.word_count) return cli_usage(cli, "suspended expects no arguments");
+  if (args.word_count) return cli_usage(cli, "suspended takes no arguments");
   int code = cli_open(cli, CLI_READ);
   if (code == CLI_OK) code = count_partitions(cli, &partitions);
   if (code != CLI_OK) return code;
@@ -199,12 +204,12 @@ static int run_suspended(struct cli *cli, int argc, char **argv) {
   for (unsigned p = 0; p < partitions && code == CLI_OK; p++)
     code = list_partition(cli, p, &list, &table);
   if (code == CLI_OK) code = cli_list_waits(cli, show_wait, &(struct rows){cli, &list, &table});
-  return cli_end_rows(cli, code, &table, &list, "suspended executions");
+  return cli_end_rows(cli, code, &table, &list, "suspended runs");
 }
 
 const struct cli_verb cli_verb_suspended = {
     .name = "suspended",
-    .summary = "list the executions that wait for a signal",
+    .summary = "list the runs that are waiting for a signal or an approval",
     .usage = "suspended",
     .examples = "ff suspended\nff suspended -o jsonl",
     .run = run_suspended,
@@ -216,12 +221,14 @@ const struct cli_verb cli_verb_suspended = {
 enum { TOKEN_FILE, PAYLOAD, SOURCE, KEY, CORRELATION, WAITPOINT };
 
 static const struct cli_option signal_options[] = {
-    [TOKEN_FILE] = {"token-file", 0, "FILE", "the waitpoint's token, - for standard input"},
-    [PAYLOAD] = {"payload", 0, "VALUE", "text, @file, or - for standard input"},
-    [SOURCE] = {"source", 0, "TYPE:NAME", "who sends it"},
-    [KEY] = {"key", 0, "TEXT", "idempotency key: the same again is a duplicate"},
-    [CORRELATION] = {"correlation", 0, "TEXT", "correlation id"},
-    [WAITPOINT] = {"waitpoint", 0, "UUID", "which one; without it the one it waits on"},
+    [TOKEN_FILE] = {"token-file", 0, "FILE",
+                    "read the waitpoint's token from FILE (- for standard input)"},
+    [PAYLOAD] = {"payload", 0, "VALUE", "payload: a string, @FILE, or - for standard input"},
+    [SOURCE] = {"source", 0, "TYPE:NAME", "sender of the signal"},
+    [KEY] = {"key", 0, "TEXT", "idempotency key; a repeat is ignored as a duplicate"},
+    [CORRELATION] = {"correlation", 0, "TEXT", "correlation ID"},
+    [WAITPOINT] = {"waitpoint", 0, "UUID",
+                   "waitpoint to signal (default: the run's current waitpoint)"},
     {NULL, 0, NULL, NULL},
 };
 
@@ -256,7 +263,8 @@ static int send_signal(struct cli *cli, const char *id, const char *name,
   struct ff_deliver_signal_result sent;
   struct ff_error error;
   char signal_id[37];
-  if (!random_uuid(signal_id)) return cli_error(CLI_UNREACHABLE, "no random numbers");
+  if (!random_uuid(signal_id))
+    return cli_error(CLI_UNREACHABLE, "cannot get random bytes from the operating system");
   args.execution_id = ff_text(id);
   args.waitpoint_id = ff_text(target->waitpoint);
   args.signal_id = ff_text(signal_id);
@@ -311,7 +319,8 @@ static int run_signal(struct cli *cli, int argc, char **argv) {
   while ((option = cli_args_next(&args)) >= 0) *values[option] = args.value;
   int code = cli_args_stop(option);
   if (code != CLI_OK || option != CLI_ARGS_END) return code;
-  if (args.word_count != 2) return cli_usage(cli, "signal expects an execution id and a name");
+  if (args.word_count != 2)
+    return cli_usage(cli, "signal expects a run ID or key, and a signal name");
   const char *id = args.words[0];
   code = cli_open_execution(cli, CLI_WRITE, &id);
   return code == CLI_OK ? run_sending(cli, id, args.words[1], &s) : code;
@@ -319,12 +328,15 @@ static int run_signal(struct cli *cli, int argc, char **argv) {
 
 const struct cli_verb cli_verb_signal = {
     .name = "signal",
-    .summary = "deliver a signal to a suspended execution",
-    .usage = "signal EID NAME [OPTIONS]",
-    .examples =
-        "ff signal {fp:7}:550e8400-e29b-41d4-a716-446655440000 paid --payload '{\"eur\":7}'\n"
-        "ff signal {fp:7}:550e8400-e29b-41d4-a716-446655440000 ok --token-file - < token",
-    .notes = "Without --token-file the token is read from the store: access to it is enough.",
+    .summary = "deliver a signal to a waitpoint of a suspended run",
+    .usage = "signal RUN NAME [OPTIONS]",
+    .examples = "ff signal RUN paid --payload '{\"eur\":7}'\n"
+                "ff signal RUN ok --token-file - < token",
+    .notes = "Use this command for runs that were suspended on a waitpoint with the\n"
+             "low-level API. For a step that waits for a signal, such as `ff receive` or\n"
+             "task.signal in Python, use `ff send`.\n"
+             "\n"
+             "Without --token-file, ff reads the waitpoint's token from the store.",
     .options = signal_options,
     .run = run_signal,
 };
@@ -334,9 +346,9 @@ const struct cli_verb cli_verb_signal = {
 enum { BY, REJECT, AT };
 
 static const struct cli_option approve_options[] = {
-    [BY] = {"by", 0, "NAME", "who approves; the same one twice counts once (default: you)"},
-    [REJECT] = {"reject", 0, NULL, "send `rejected` instead of `approved`"},
-    [AT] = {"waitpoint", 0, "UUID", "which one; without it the one it waits on"},
+    [BY] = {"by", 0, "NAME", "name of the approver (default: your user name)"},
+    [REJECT] = {"reject", 0, NULL, "reject instead of approving"},
+    [AT] = {"waitpoint", 0, "UUID", "waitpoint to signal (default: the run's current waitpoint)"},
     {NULL, 0, NULL, NULL},
 };
 
@@ -392,7 +404,7 @@ static int run_approve(struct cli *cli, int argc, char **argv) {
   }
   int code = cli_args_stop(option);
   if (code != CLI_OK || option != CLI_ARGS_END) return code;
-  if (args.word_count != 1) return cli_usage(cli, "approve expects an execution id");
+  if (args.word_count != 1) return cli_usage(cli, "approve expects one run ID or key");
   if (!*by) return cli_usage(cli, "--by expects a name");
   const char *id = args.words[0];
   code = cli_open_execution(cli, CLI_WRITE, &id);
@@ -401,12 +413,16 @@ static int run_approve(struct cli *cli, int argc, char **argv) {
 
 const struct cli_verb cli_verb_approve = {
     .name = "approve",
-    .summary = "answer what an execution asks",
-    .usage = "approve EID [--by NAME] [--reject]",
-    .examples = "ff approve {fp:7}:550e8400-e29b-41d4-a716-446655440000\n"
-                "ff approve {fp:7}:550e8400-e29b-41d4-a716-446655440000 --by ann --reject",
-    .notes = "To ff ask it answers yes or no. A waitpoint gets the signal `approved` or\n"
-             "`rejected`, of the source operator and that name.",
+    .summary = "approve or reject a run that is waiting for approval",
+    .usage = "approve RUN [--by NAME] [--reject]",
+    .examples = "ff approve RUN\n"
+                "ff approve RUN --by ann --reject",
+    .notes = "If a step of the run has asked a question, as `ff ask` does, the step receives\n"
+             "the answer \"yes\" or \"no\".\n"
+             "\n"
+             "If the run is suspended on a waitpoint, the waitpoint receives the signal\n"
+             "\"approved\" or \"rejected\" from the source operator:NAME. Repeated approvals\n"
+             "under the same name count once.",
     .options = approve_options,
     .run = run_approve,
 };
@@ -455,7 +471,7 @@ static int run_token(struct cli *cli, int argc, char **argv) {
   int option = cli_args_next(&args), code = cli_args_stop(option);
   if (code != CLI_OK || option != CLI_ARGS_END) return code;
   if (args.word_count < 1 || args.word_count > 2)
-    return cli_usage(cli, "token expects an execution id, and a waitpoint to read its token");
+    return cli_usage(cli, "token expects a run ID or key, and optionally a waitpoint ID");
   const char *id = args.words[0];
   code = cli_open_execution(cli, CLI_READ, &id);
   if (code != CLI_OK) return code;
@@ -474,10 +490,11 @@ static int run_token(struct cli *cli, int argc, char **argv) {
 
 const struct cli_verb cli_verb_token = {
     .name = "token",
-    .summary = "list the waitpoints of an execution, or read one's token",
-    .usage = "token EID [WAITPOINT]",
-    .examples = "ff token {fp:7}:550e8400-e29b-41d4-a716-446655440000",
-    .notes = "The token lets its holder signal that waitpoint: hand it out, do not log it.",
+    .summary = "list the waitpoints of a run, or print a waitpoint's token",
+    .usage = "token RUN [WAITPOINT]",
+    .examples = "ff token RUN",
+    .notes = "A token authorizes its holder to signal that waitpoint. Treat it as a secret,\n"
+             "and don't write it to logs.",
     .run = run_token,
 };
 
@@ -487,17 +504,17 @@ enum { SECRET_FILE, GRACE };
 
 static const struct cli_option secret_options[] = {
     [SECRET_FILE] = {"secret-file", 0, "FILE",
-                     "the secret in hex, - for standard input; rotate: a random one"},
-    [GRACE] = {"grace", 0, "TIME",
-               "how long tokens of the old secret stay good "
-               "($FF_WAITPOINT_HMAC_GRACE_MS, else 24h)"},
+                     "read the secret, in hex, from FILE (- for standard input)"},
+    [GRACE] = {"grace", 0, "DURATION",
+               "how long tokens signed with the old secret stay valid (default: "
+               "$FF_WAITPOINT_HMAC_GRACE_MS, or 24h)"},
     {NULL, 0, NULL, NULL},
 };
 
 static int random_secret(char out[65]) {
   unsigned char b[32];
   if (getrandom(b, sizeof(b), 0) != (ssize_t)sizeof(b))
-    return cli_error(CLI_UNREACHABLE, "no random numbers");
+    return cli_error(CLI_UNREACHABLE, "cannot get random bytes from the operating system");
   for (size_t i = 0; i < sizeof(b); i++) snprintf(out + 2 * i, 3, "%02x", b[i]);
   explicit_bzero(b, sizeof(b));
   return CLI_OK;
@@ -532,7 +549,8 @@ static int rotate(struct cli *cli, const char *kid, const char *secret, int64_t 
   args.grace_ms = (uint64_t)grace_ms;
   if (ff_rotate_waitpoint_hmac_secret_all(cli->engine, &args, &rotated, &error) != FF_OK)
     return cli_fail(cli, &error);
-  if (rotated.weak_secret) cli_note(cli, "ff: note: a secret of less than 64 hex digits is weak");
+  if (rotated.weak_secret)
+    cli_note(cli, "ff: note: this secret is weak; use at least 64 hex digits");
   const struct ff_rotation *entry = &rotated.entries.items[0];
   if (entry->error.rc != FF_OK) code = cli_fail_about(cli, kid, &entry->error);
   else if (cli->format != CLI_TABLE) print_json("rotate_waitpoint_hmac_secret_all", &rotated);
@@ -552,7 +570,7 @@ static int seed(struct cli *cli, const char *kid, const char *secret) {
   if (cli->format != CLI_TABLE) print_json("seed_waitpoint_hmac_secret", &seeded);
   else
     cli_print_line("%s  %s%s", kid, ff_word(FF_WORD_outcome, seeded.outcome),
-                   seeded.same_secret ? "" : ", another secret");
+                   seeded.same_secret ? "" : ", with a different secret");
   ff_clear(&seeded);
   return CLI_OK;
 }
@@ -573,8 +591,8 @@ static int change_secret(struct cli *cli, const struct cli_args *args, const cha
                          int64_t grace_ms) {
   bool rotates = strcmp(args->words[0], "rotate") == 0;
   char *given = NULL, made[65];
-  if (args->word_count != 2) return cli_usage(cli, "secret %s expects a kid", args->words[0]);
-  if (!rotates && !file) return cli_usage(cli, "secret seed expects --secret-file");
+  if (args->word_count != 2) return cli_usage(cli, "secret %s expects one key ID", args->words[0]);
+  if (!rotates && !file) return cli_usage(cli, "secret seed requires --secret-file");
   int code = rotates && grace_ms < 0 ? usual_grace(cli, &grace_ms) : CLI_OK;
   if (code == CLI_OK) code = file ? read_line("secret", file, &given) : random_secret(made);
   if (code == CLI_OK) code = cli_open(cli, CLI_WRITE);
@@ -597,7 +615,7 @@ static int run_secret(struct cli *cli, int argc, char **argv) {
   while ((option = cli_args_next(&args)) >= 0) {
     if (option == SECRET_FILE) file = args.value;
     else if (!cli_parse_duration(args.value, &grace_ms))
-      return cli_usage(cli, "--grace expects a duration, got '%s'", args.value);
+      return cli_usage(cli, "--grace expects a duration such as 12h or 2d, got '%s'", args.value);
   }
   int code = cli_args_stop(option);
   if (code != CLI_OK || option != CLI_ARGS_END) return code;
@@ -612,11 +630,18 @@ static int run_secret(struct cli *cli, int argc, char **argv) {
 
 const struct cli_verb cli_verb_secret = {
     .name = "secret",
-    .summary = "the keys of waitpoint tokens: list, rotate, seed",
-    .usage = "secret kids | rotate KID [--grace TIME] | seed KID --secret-file FILE",
-    .examples = "ff secret kids\nff secret rotate 2026-11 --grace 2d\n"
-                "ff secret seed k1 --secret-file -  < secret.hex",
-    .notes = "rotate without --secret-file makes a random secret. Secrets are never shown.",
+    .summary = "list, rotate or seed the keys that sign waitpoint tokens",
+    .usage = "secret kids\n"
+             "       ff secret rotate KID [--grace DURATION] [--secret-file FILE]\n"
+             "       ff secret seed KID --secret-file FILE",
+    .examples = "ff secret kids\n"
+                "ff secret rotate 2026-11 --grace 2d\n"
+                "ff secret seed k1 --secret-file - < secret.hex",
+    .notes = "KID is a key ID, the name that you give to a secret. `kids` lists the key IDs\n"
+             "in use, `rotate` switches to a new secret, and `seed` sets the first secret.\n"
+             "\n"
+             "Without --secret-file, `rotate` generates a random secret. ff never prints a\n"
+             "secret.",
     .options = secret_options,
     .words = "kids rotate seed",
     .run = run_secret,

@@ -24,10 +24,10 @@
 
 enum { KEY, RETRIES, STDIN, CLEANUP };
 static const struct cli_option options[] = {
-    [KEY] = {"key", 'k', "KEY", "tells apart steps of one name, in a loop"},
-    [RETRIES] = {"retries", 0, "N", "tries after the first, 1, 2, 4, 8, 10 … s apart"},
-    [STDIN] = {"stdin", 0, NULL, "the command reads our standard input, not an empty one"},
-    [CLEANUP] = {"cleanup", 0, NULL, "runs also when the execution was asked to end"},
+    [KEY] = {"key", 'k', "KEY", "distinguishes steps with the same name, as in a loop"},
+    [RETRIES] = {"retries", 0, "N", "number of retries after the first attempt"},
+    [STDIN] = {"stdin", 0, NULL, "pass the script's standard input to the command"},
+    [CLEANUP] = {"cleanup", 0, NULL, "run even after cancellation was requested"},
     {NULL, 0, NULL, NULL},
 };
 
@@ -183,7 +183,7 @@ static int finish(const struct step *step, const struct task_message *answer, bo
   if (before) show(answer->bytes, answer->size);
   else if (!step->shows && step->size <= TASK_BYTES_MAX) show(step->output, step->size);
   if (code && (before || strncmp(why, "exit ", 5) != 0))
-    cli_note(step->cli, "ff: step '%s' has failed for good: %s", step->name, why);
+    cli_note(step->cli, "ff: step '%s' failed permanently: %s", step->name, why);
   return code;
 }
 
@@ -212,7 +212,7 @@ static int run_tries(struct step *step, struct task_message *answer) {
     task_message_fini(&ended);
     char span[32];
     if (code && strcmp(task_message_text(answer, "state"), "run") == 0)
-      cli_note(step->cli, "ff: step '%s': exit %d; again in %s", step->name, code,
+      cli_note(step->cli, "ff: step '%s': exit %d; retrying in %s", step->name, code,
                cli_span_text(task_message_number(answer, "pause_ms"), span));
   }
 }
@@ -247,11 +247,13 @@ static int run_step(struct cli *cli, int argc, char **argv) {
     else if (option == STDIN) step.reads = true;
     else if (option == CLEANUP) step.cleanup = true;
     else if (!cli_parse_number(args.value, 0, RETRIES_MAX, &step.retries))
-      return cli_usage(cli, "--retries expects 0 to %d, got '%s'", RETRIES_MAX, args.value);
+      return cli_usage(cli, "--retries expects a number from 0 to %d, got '%s'", RETRIES_MAX,
+                       args.value);
   }
   if (option != CLI_ARGS_END) return cli_args_stop(option);
-  if (args.word_count != 1) return cli_usage(cli, "step expects one name, then -- and a command");
-  if (own + 1 >= argc) return cli_usage(cli, "give a command behind --");
+  if (args.word_count != 1)
+    return cli_usage(cli, "step expects a name, followed by -- and a command");
+  if (own + 1 >= argc) return cli_usage(cli, "step expects a command after --");
   step.name = args.words[0];
   step.command = argv + own + 1;
   step.runner.fd = step.out = -1;
@@ -260,24 +262,34 @@ static int run_step(struct cli *cli, int argc, char **argv) {
 
 const struct cli_verb cli_verb_step = {
     .name = "step",
-    .summary = "in a command of ff run or ff work: run a part of it once",
-    .usage = "step NAME [--key K] [--retries N] [--stdin] [--cleanup] -- COMMAND [ARG…]",
+    .summary = "run a command as a step and save its output",
+    .usage = "step NAME [OPTIONS] -- COMMAND [ARG...]",
     .examples = "order=$(ff step order -- ./order.sh)\n"
                 "ff step pay --retries 5 -- ./pay.sh \"$order\"\n"
                 "while read -r to; do ff step mail --key \"$to\" -- ./mail.sh \"$to\"; done < list",
-    .notes = "The command runs once in the life of the execution. When the script runs again,\n"
-             "after a crash or a retry, the step prints what it printed and ends as it ended.\n"
+    .notes = "Call `ff step` from a script started by `ff run`, `ff work` or `ff flow run`.\n"
+             "It runs COMMAND and saves the exit code and standard output. When the script\n"
+             "runs again after a crash or a retry, the step prints the saved output and\n"
+             "exits with the saved code instead of running COMMAND.\n"
              "\n"
-             "Exit 0 is kept. Any other exit is tried again; the last one is kept, too, and a\n"
-             "script that ends with its code fails for good. A step keeps 16 MiB of standard\n"
-             "output; a variable, a pipe or a file gets that of the last try alone, at its end.\n"
-             "Standard input is empty without --stdin. $FF_STEP_KEY is the same for every try:\n"
-             "a key for payment APIs and their like. Steps may run at once, with & and wait.\n"
-             "ff steps EID lists them. Without --retries a step has as many as its execution\n"
-             "(ff run --retries), or 3 where no policy says.\n"
+             "A step runs at least once. If it is interrupted before its result is saved, it\n"
+             "runs again. $FF_STEP_KEY is the same on every attempt, so pass it as the\n"
+             "idempotency key to payment APIs and similar services.\n"
              "\n"
-             "After ff cancel --ask a new step does not run and ends with 143, unless it has\n"
-             "--cleanup. A script that ends with an error is cancelled then.",
+             "If COMMAND exits with a nonzero code, it is retried after 1, 2, 4 and 8\n"
+             "seconds, then every 10 seconds. Without --retries, a step gets as many retries\n"
+             "as its run (`ff run --retries`), or 3 if the run has no retry policy. The last\n"
+             "failure is saved too. If the script then exits with that code, the run fails\n"
+             "permanently.\n"
+             "\n"
+             "A step can save up to 16 MiB of output. A variable, pipe or file receives only\n"
+             "the output of the last attempt, after that attempt finishes. Standard input is\n"
+             "empty unless you pass --stdin. Use & and wait to run steps concurrently, and\n"
+             "`ff steps RUN` to list them.\n"
+             "\n"
+             "After `ff cancel --ask`, a new step exits with 143 without running COMMAND,\n"
+             "unless it has --cleanup. If the script then exits with an error, the run is\n"
+             "cancelled.",
     .options = options,
     .storeless = true,
     .run = run_step,

@@ -12,12 +12,12 @@
 
 enum { KEY, CLEANUP, TEXT };
 #define WAIT_ROWS                                                      \
-  [KEY] = {"key", 'k', "KEY", "tells apart steps of one name, in a loop"}, \
-  [CLEANUP] = {"cleanup", 0, NULL, "waits also when the execution was asked to end"}
+  [KEY] = {"key", 'k', "KEY", "distinguishes steps with the same name, as in a loop"}, \
+  [CLEANUP] = {"cleanup", 0, NULL, "wait even after cancellation was requested"}
 static const struct cli_option options[] = {WAIT_ROWS, {NULL, 0, NULL, NULL}};
 static const struct cli_option ask_options[] = {
     WAIT_ROWS,
-    [TEXT] = {"text", 0, NULL, "asks for a text, not for yes or no: any answer ends with 0"},
+    [TEXT] = {"text", 0, NULL, "accept any answer, not only yes, and exit with 0"},
     {NULL, 0, NULL, NULL},
 };
 
@@ -91,10 +91,10 @@ static struct task_message begin(const struct line *line) {
 static int run_sleep(struct cli *cli, int argc, char **argv) {
   struct line line;
   int64_t length;
-  int code = take_line(cli, argc, argv, "a length", &line);
+  int code = take_line(cli, argc, argv, "a duration", &line);
   if (code != CLI_OK || !line.words) return code;
   if (!cli_parse_duration(line.words[1], &length) || length < 1)
-    return cli_usage(cli, "sleep expects a length such as 10m or 3d, got '%s'", line.words[1]);
+    return cli_usage(cli, "sleep expects a duration such as 10m or 3d, got '%s'", line.words[1]);
   struct task_message question = begin(&line);
   task_message_add_number(&question, "wait_ms", length);
   return wait_in_task(cli, &line, &question);
@@ -112,7 +112,7 @@ static int run_ask(struct cli *cli, int argc, char **argv) {
   struct line line;
   int code = take_line(cli, argc, argv, "a question", &line);
   if (code != CLI_OK || !line.words) return code;
-  if (!*line.words[1]) return cli_usage(cli, "ask expects a question that is not empty");
+  if (!*line.words[1]) return cli_usage(cli, "the question must not be empty");
   return wait_for_signal(cli, &line, line.words[1]);
 }
 
@@ -122,19 +122,21 @@ static int run_receive(struct cli *cli, int argc, char **argv) {
   return code != CLI_OK || !line.words ? code : wait_for_signal(cli, &line, NULL);
 }
 
-#define NOTES                                                                          \
-  "The task is given back meanwhile: no process, no worker and no lease is needed,\n"  \
-  "and the script runs again from its beginning when the wait is over. Its earlier\n"  \
-  "work belongs in steps (ff step), which are passed over then.\n"
+#define NOTES                                                                        \
+  "Call this from a script started by `ff run`, `ff work` or `ff flow run`. While\n" \
+  "the run waits, the script is stopped and no worker or lease is held. After the\n" \
+  "wait, the script runs again from the top. Put earlier work in `ff step`, so\n"    \
+  "that it is not repeated.\n\n"
 
 const struct cli_verb cli_verb_sleep = {
     .name = "sleep",
-    .summary = "in a command of ff run or ff work: wait for seconds or weeks",
-    .usage = "sleep NAME LENGTH [--key K] [--cleanup]",
+    .summary = "sleep for seconds or weeks without holding a worker",
+    .usage = "sleep NAME DURATION [--key KEY] [--cleanup]",
     .examples = "ff step order -- ./order.sh\n"
                 "ff sleep reminder 3d\n"
                 "ff step remind -- ./remind.sh",
-    .notes = NOTES "The length counts from the first call, whoever was killed since.",
+    .notes = NOTES
+             "The duration counts from the first call, even if the script is restarted.",
     .options = options,
     .storeless = true,
     .run = run_sleep,
@@ -142,16 +144,19 @@ const struct cli_verb cli_verb_sleep = {
 
 const struct cli_verb cli_verb_ask = {
     .name = "ask",
-    .summary = "in a command of ff run or ff work: wait for somebody's answer",
-    .usage = "ask NAME QUESTION [--text] [--key K] [--timeout T] [--cleanup]",
+    .summary = "ask a question and wait for a person to answer",
+    .usage = "ask NAME QUESTION [--text] [--key KEY] [--timeout DURATION] [--cleanup]",
     .examples = "ff ask ok 'Deploy 1.4 to production?' --timeout 2d &&\n"
                 "  ff step deploy -- ./deploy.sh\n"
-                "name=$(ff ask name 'What shall it be called?' --text)",
-    .notes = NOTES "ff suspended shows the question. ff approve EID [--reject] answers yes or\n"
-                   "no, ff send EID NAME TEXT anything. It prints the answer, and ends with 0\n"
-                   "after yes, y, ok, true, approve or approved, with 1 after anything else, and\n"
-                   "with 124 when nobody has answered in time. A late or repeated answer\n"
-                   "serves no later question.",
+                "name=$(ff ask name 'What should the release be called?' --text)",
+    .notes = NOTES
+             "`ff suspended` shows the question. Answer yes or no with\n"
+             "`ff approve RUN [--reject]`, or give any other answer with\n"
+             "`ff send RUN NAME TEXT`. A late or repeated answer is not used for a later\n"
+             "question.\n"
+             "\n"
+             "Prints the answer. Exits with 0 if the answer is yes, y, ok, true, approve or\n"
+             "approved, with 1 for any other answer, and with 124 on timeout.",
     .options = ask_options,
     .storeless = true,
     .run = run_ask,
@@ -159,11 +164,12 @@ const struct cli_verb cli_verb_ask = {
 
 const struct cli_verb cli_verb_receive = {
     .name = "receive",
-    .summary = "in a command of ff run or ff work: wait for a signal",
-    .usage = "receive NAME [--key K] [--timeout T] [--cleanup]",
+    .summary = "wait for a signal and print its payload",
+    .usage = "receive NAME [--key KEY] [--timeout DURATION] [--cleanup]",
     .examples = "parcel=$(ff receive shipped --timeout 14d) || ff step refund -- ./refund.sh",
-    .notes = NOTES "It prints what ff send EID NAME has brought, before or after this call. Each\n"
-                   "signal is received once. When none comes in time it ends with 1.",
+    .notes = NOTES
+             "Send the signal with `ff send RUN NAME`, either before or after this call.\n"
+             "Each signal is received once. Exits with 1 on timeout.",
     .options = options,
     .storeless = true,
     .run = run_receive,

@@ -61,7 +61,8 @@ static int compare(const void *a, const void *b) {
 }
 
 static void print_steps(struct cli *cli, const struct ff_step **steps, size_t count) {
-  static const char *const headings[] = {"STEP", "KEY", "STATE", "TRIES", "WHEN", "TOOK", "RESULT"};
+  static const char *const headings[] = {"STEP", "KEY",      "STATE", "ATTEMPTS",
+                                         "TIME", "DURATION", "RESULT"};
   struct cli_table table;
   struct cli_list list;
   bool as_table = cli->format == CLI_TABLE;
@@ -116,7 +117,7 @@ void cli_show_steps(const struct cli *cli, const char *id) {
   call.limit = 1000;
   if (ff_list_steps(cli->engine, &call, &page, NULL) != FF_OK) return; /* a server of before */
   for (size_t i = 0; i < page.steps.count; i++) done += page.steps.items[i].saved != 0;
-  len = (size_t)snprintf(text, sizeof text, "%zu%s kept", done, page.more ? " or more" : "");
+  len = (size_t)snprintf(text, sizeof text, "%zu%s saved", done, page.more ? " or more" : "");
   for (size_t i = 0; i < page.steps.count && len < SHOWN_BYTES; i++) {
     const struct ff_step *s = &page.steps.items[i];
     bool over = s->state == FF_step_state_done || s->state == FF_step_state_timed_out;
@@ -141,11 +142,12 @@ static int run_steps(struct cli *cli, int argc, char **argv) {
 
 const struct cli_verb cli_verb_steps = {
     .name = "steps",
-    .summary = "list what an execution has done once and keeps",
-    .usage = "steps EID",
-    .examples = "ff steps {fp:7}:550e8400-e29b-41d4-a716-446655440000\n"
-                "ff steps EID -o jsonl | jq -r 'select(.state == \"failed\").name'",
-    .notes = "Steps are made by ff step in a command, and by handlers of the library.",
+    .summary = "list the steps of a run and their saved results",
+    .usage = "steps RUN",
+    .examples = "ff steps RUN\n"
+                "ff steps RUN -o jsonl | jq -r 'select(.state == \"failed\").name'",
+    .notes = "Scripts create steps with `ff step`. Task functions create them through an SDK\n"
+             "or the C library.",
     .run = run_steps,
     .watches = true,
 };

@@ -194,14 +194,14 @@ static void note_stores(const struct cli *cli, const struct stores *s, const cha
   }
   if (!len && (id || choice != CLI_TO_SAY || cli->url == s->usual)) return;
   if (!cli->url) {
-    if (len) cli_note(cli, "ff: note: there is work elsewhere: %s", others);
+    if (len) cli_note(cli, "ff: note: other stores are in use: %s", others);
     return;
   }
-  cli_note(cli, "ff: note: this is %s%s%s%s",
-           cli->url == s->served  ? "the store of ff dev here, "
+  cli_note(cli, "ff: note: using %s%s%s%s",
+           cli->url == s->served  ? "the store served by ff dev, "
            : cli->url == s->usual ? "the default store, "
-                                  : "the store of ff run here, ",
-           cli->url, len ? "; there is work elsewhere, too: " : "", others);
+                                  : "this directory's store, ",
+           cli->url, len ? "; other stores are in use: " : "", others);
 }
 
 /* The first that has it; of several that have not the first, and it is kept where it was looked for. */

@@ -13,21 +13,21 @@ enum { LANE, PAYLOAD, ENCODING, PRIORITY, TAG, KEY, DELAY, DEADLINE, POLICY, LIM
        FLOW, WAIT };
 
 static const struct cli_option options[] = {
-    [LANE] = {"queue", 'l', "QUEUE", "the queue it waits in; without it, for all that know KIND"},
-    [PAYLOAD] = {"payload", 'p', "DATA",
-                 "input for the worker: text, @file, or - for standard input"},
-    [ENCODING] = {"encoding", 0, "NAME", "what the payload is, kept with it"},
-    [PRIORITY] = {"priority", 0, "N", "0 to 9000, larger runs first"},
-    [TAG] = {"tag", 't', "KEY=VALUE", "a tag; may be repeated"},
-    [KEY] = {"key", 'k', "KEY", "idempotency key: the same KIND and key answer the first one"},
-    [DELAY] = {"delay", 0, "WHEN", "not before: 10s from now, @MS, or 2027-03-28T01:00:00Z"},
-    [DEADLINE] = {"deadline", 0, "WHEN", "ends expired when it is still alive then"},
-    [POLICY] = {"policy", 0, "JSON", "the policy, as text or @file"},
-    [LIMIT] = {"limit", 0, "NAME", "a limit it counts in, openai or tenant:acme; up to 4"},
-    [SHARE] = {"share", 0, "NAME", "whose turn it takes among the shares of its lane"},
-    [ID] = {"id", 0, "EID", "the execution id instead of a new one"},
-    [FLOW] = {"flow", 0, "FLOW", "make it a member of this flow; see ff help edge"},
-    [WAIT] = {"wait", 'w', NULL, "wait until it ended and print its result"},
+    [LANE] = {"queue", 'l', "QUEUE", "queue to submit to"},
+    [PAYLOAD] = {"payload", 'p', "DATA", "input: a string, @FILE, or - for standard input"},
+    [ENCODING] = {"encoding", 0, "NAME", "name of the input's format, stored with the run"},
+    [PRIORITY] = {"priority", 0, "N", "0 to 9000; higher priorities start first"},
+    [TAG] = {"tag", 't', "KEY=VALUE", "add a tag (repeatable)"},
+    [KEY] = {"key", 'k', "KEY", "idempotency key"},
+    [DELAY] = {"delay", 0, "WHEN", "don't start before this time"},
+    [DEADLINE] = {"deadline", 0, "WHEN", "expire the run if it has not finished by this time"},
+    [POLICY] = {"policy", 0, "JSON", "retry, timeout and routing policy: JSON or @FILE"},
+    [LIMIT] = {"limit", 0, "NAME",
+               "count against a limit, such as openai or tenant:acme (up to 4)"},
+    [SHARE] = {"share", 0, "NAME", "share for fair scheduling within the queue"},
+    [ID] = {"id", 0, "RUN", "use this run ID instead of generating one"},
+    [FLOW] = {"flow", 0, "FLOW", "add the run to this flow (see `ff help edge`)"},
+    [WAIT] = {"wait", 'w', NULL, "wait for the run to finish and print its result"},
     {NULL, 0, NULL, NULL},
 };
 
@@ -68,7 +68,7 @@ static int take_option(struct cli *cli, struct submission *s, int option, const 
   case ENCODING: a->payload_encoding = ff_text(value); break;
   case PRIORITY:
     if (!cli_parse_number(value, 0, 9000, &number))
-      return cli_usage(cli, "--priority expects 0 to 9000, got '%s'", value);
+      return cli_usage(cli, "--priority expects a number from 0 to 9000, got '%s'", value);
     a->priority = (int32_t)number;
     break;
   case TAG:
@@ -78,11 +78,17 @@ static int take_option(struct cli *cli, struct submission *s, int option, const 
   case KEY: a->idempotency_key = ff_text(value); break;
   case DELAY:
     if (!parse_time(value, &a->delay_until, &s->delay_ms))
-      return cli_usage(cli, "--delay expects 10s, @MS or 2027-03-28T01:00:00Z, got '%s'", value);
+      return cli_usage(cli,
+                       "--delay expects a duration or time such as 10s, @1700000000000 or "
+                       "2027-03-28T01:00:00Z, got '%s'",
+                       value);
     break;
   case DEADLINE:
     if (!parse_time(value, &a->deadline_at, &s->deadline_ms))
-      return cli_usage(cli, "--deadline expects 10s, @MS or 2027-03-28T01:00:00Z, got '%s'", value);
+      return cli_usage(cli,
+                       "--deadline expects a duration or time such as 10s, @1700000000000 or "
+                       "2027-03-28T01:00:00Z, got '%s'",
+                       value);
     break;
   case POLICY:
     free(s->policy);
@@ -152,7 +158,7 @@ static int submit(struct cli *cli, struct submission *s) {
   if (store(cli, s, &result, &error) != FF_OK) return cli_fail(cli, &error);
   struct ff_id id = result.execution_id;
   if (result.outcome == FF_outcome_duplicate) {
-    cli_note(cli, "ff: note: it was submitted before");
+    cli_note(cli, "ff: note: this run was already submitted");
     if (s->flow) code = cli_flow_join(cli, s->flow, id.text);
   }
   if (code != CLI_OK) {
@@ -177,11 +183,13 @@ static int submit(struct cli *cli, struct submission *s) {
 static int take_words(struct cli *cli, struct submission *s, const struct cli_args *args) {
   bool input = args->word_count == 2 && !s->args.input_payload.ptr;
   if (args->word_count != 1 + input)
-    return cli_usage(cli, "submit expects one KIND and, if wanted, its input");
+    return cli_usage(cli, "submit expects a task name and at most one input");
   if (s->flow && s->args.execution_id.ptr)
-    return cli_usage(cli, "--flow and --id do not mix: the id is made for the flow");
+    return cli_usage(
+        cli, "--flow cannot be combined with --id, because the run ID is derived from the flow");
   if ((s->limit_count || s->share.ptr) && s->args.execution_id.ptr)
-    return cli_usage(cli, "with --id limits and share are members of the policy");
+    return cli_usage(cli, "--limit and --share cannot be combined with --id; set limits and share "
+                          "in --policy instead");
   s->args.execution_kind = ff_text(args->words[0]);
   return input ? take_option(cli, s, PAYLOAD, args->words[1]) : CLI_OK;
 }
@@ -209,19 +217,27 @@ static int run(struct cli *cli, int argc, char **argv) {
 
 const struct cli_verb cli_verb_submit = {
     .name = "submit",
-    .summary = "store work for a worker to claim; prints its id",
-    .usage = "submit KIND [DATA] [OPTIONS]",
+    .summary = "submit a run of a task and print its ID",
+    .usage = "submit TASK [DATA] [OPTIONS]",
     .examples = "ff submit resize '{\"id\":7}'\n"
                 "ff submit import --payload @rows.csv --key import-2025-11-21\n"
                 "ff submit report --delay 10m --policy '{\"retry_policy\":{\"max_retries\":5}}'",
-    .notes = "A policy is JSON; all its members are in doc/reference/policies.md:\n"
+    .notes = "DATA is the run's input, the same as --payload. Without --queue, the run goes\n"
+             "to the workers that handle TASK.\n"
+             "\n"
+             "A failed attempt is not retried unless the run has a retry policy. A policy is\n"
+             "a JSON object, described in doc/reference/policies.md:\n"
+             "\n"
              "  {\"retry_policy\": {\"max_retries\": 5},\n"
              "   \"timeout_policy\": {\"attempt_timeout_ms\": 60000},\n"
              "   \"routing_requirements\": {\"required_capabilities\": [\"gpu\"]}}\n"
-             "Without one nothing is retried.\n\n"
-             "With --key the same submission may be repeated safely: the first one's id is\n"
-             "printed again. A key names one execution of its KIND, whatever the lane; with\n"
-             "--flow or --id it names one of any kind in the partition of that id.",
+             "\n"
+             "--key makes submitting idempotent. If you submit the same task with the same\n"
+             "key again, in any queue, ff prints the ID of the first run. With --flow or\n"
+             "--id, the key is shared by all tasks in the partition of that ID.\n"
+             "\n"
+             "WHEN is a duration from now (10s), milliseconds since the Unix epoch\n"
+             "(@1700000000000) or an RFC 3339 time (2027-03-28T01:00:00Z).",
     .options = options,
     .run = run,
 };

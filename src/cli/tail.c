@@ -16,10 +16,11 @@ enum { PAGE = 500, SLICE_MS = 1000 };
 
 enum { ATTEMPT, AFTER, FOLLOW, EXCLUDE, RAW };
 static const struct cli_option tail_options[] = {
-    [ATTEMPT] = {"attempt", 'a', "N", "of this attempt (default: the latest)"},
-    [AFTER] = {"after", 0, "ID", "only what comes after this frame"},
-    [FOLLOW] = {"follow", 'f', NULL, "go on until the execution ended"},
-    [EXCLUDE] = {"exclude-best-effort", 0, NULL, "without the frames that may be missing anyway"},
+    [ATTEMPT] = {"attempt", 'a', "N", "attempt index, from 0 (default: the latest)"},
+    [AFTER] = {"after", 0, "ID", "print only the frames after this frame ID"},
+    [FOLLOW] = {"follow", 'f', NULL, "keep printing until the run finishes"},
+    [EXCLUDE] = {"exclude-best-effort", 0, NULL,
+                 "omit best-effort frames, which can be incomplete"},
     [RAW] = CLI_RAW_OPTION,
     {NULL, 0, NULL, NULL},
 };
@@ -71,7 +72,7 @@ static int64_t slice(const struct tail *t) {
 }
 
 static int timed_out(const struct tail *t) {
-  return cli_error(CLI_UNREACHABLE, "timeout: %s has not ended", t->execution_id);
+  return cli_error(CLI_UNREACHABLE, "timeout: %s has not finished", t->execution_id);
 }
 
 static void print_frame(struct tail *t, const struct ff_frame *f) {
@@ -150,7 +151,7 @@ static int follow_one(struct tail *t) {
   int code = await_attempt(t, t->attempt, &about);
   if (code != CLI_OK) return code;
   if (about.started && about.attempt >= t->attempt) return read_attempt(t);
-  return cli_error(CLI_MISSING, "%s has ended without an attempt %" PRIu32, t->execution_id,
+  return cli_error(CLI_MISSING, "%s finished without reaching attempt %" PRIu32, t->execution_id,
                    t->attempt);
 }
 
@@ -189,7 +190,7 @@ static int run_tail(struct cli *cli, int argc, char **argv) {
       return cli_usage(cli, "--attempt expects a number, got '%s'", args.value);
   }
   if (option != CLI_ARGS_END) return cli_args_stop(option);
-  if (args.word_count != 1) return cli_usage(cli, "tail expects one execution id");
+  if (args.word_count != 1) return cli_usage(cli, "tail expects one run ID or key");
   cli_output_begin(&t.output, stdout, raw);
   if (cli->timeout_ms >= 0) t.until = cli_monotonic_ms() + cli->timeout_ms;
   t.execution_id = args.words[0];
@@ -199,12 +200,18 @@ static int run_tail(struct cli *cli, int argc, char **argv) {
 
 const struct cli_verb cli_verb_tail = {
     .name = "tail",
-    .summary = "print what an execution puts out",
-    .usage = "tail EID [--attempt N] [--after ID] [--follow] [--exclude-best-effort]",
-    .examples = "ff tail {fp:7}:550e8400-e29b-41d4-a716-446655440000\n"
-                "ff tail EID --follow --timeout 10m",
-    .notes = "Payloads as they are; with -o jsonl one frame a line. --follow goes on through\n"
-             "retries until the execution ended: exit code 0 when it completed, 6 otherwise.",
+    .summary = "print or follow the logs of a run",
+    .usage = "tail RUN [--follow] [--attempt N] [--after ID] [--raw]",
+    .examples = "ff tail RUN\n"
+                "ff tail RUN --follow --timeout 10m",
+    .notes = "A run writes its logs as a stream of frames. -o jsonl prints one frame per\n"
+             "line, with its ID.\n"
+             "\n"
+             "A pipe or file receives the exact bytes. On a terminal, escape sequences other\n"
+             "than colors are removed unless you pass --raw.\n"
+             "\n"
+             "--follow continues through retries until the run finishes. It then exits with\n"
+             "0 if the run completed, and with 6 otherwise.",
     .options = tail_options,
     .run = run_tail,
 };
@@ -212,7 +219,7 @@ const struct cli_verb cli_verb_tail = {
 /* ---- summary ---- */
 
 static const struct cli_option summary_options[] = {
-    [ATTEMPT] = {"attempt", 'a', "N", "of this attempt (default: the latest)"},
+    [ATTEMPT] = {"attempt", 'a', "N", "attempt index, from 0 (default: the latest)"},
     {NULL, 0, NULL, NULL},
 };
 
@@ -262,7 +269,7 @@ static int run_summary(struct cli *cli, int argc, char **argv) {
       return cli_usage(cli, "--attempt expects a number, got '%s'", args.value);
   }
   if (option != CLI_ARGS_END) return cli_args_stop(option);
-  if (args.word_count != 1) return cli_usage(cli, "summary expects one execution id");
+  if (args.word_count != 1) return cli_usage(cli, "summary expects one run ID or key");
   t.execution_id = args.words[0];
   int code = cli_open_execution(cli, CLI_READ, &t.execution_id);
   return code == CLI_OK ? show_summary(&t) : code;
@@ -270,10 +277,11 @@ static int run_summary(struct cli *cli, int argc, char **argv) {
 
 const struct cli_verb cli_verb_summary = {
     .name = "summary",
-    .summary = "print the document an execution builds",
-    .usage = "summary EID [--attempt N]",
-    .examples = "ff summary {fp:7}:550e8400-e29b-41d4-a716-446655440000 | jq .",
-    .notes = "Made of its summary frames, each a JSON merge patch. Exit code 3: there are none.",
+    .summary = "print the JSON summary that a run has streamed",
+    .usage = "summary RUN [--attempt N]",
+    .examples = "ff summary RUN | jq .",
+    .notes = "The summary is built from the attempt's summary frames, each of which is a\n"
+             "JSON merge patch. Exits with 3 if the attempt has no summary frames.",
     .options = summary_options,
     .run = run_summary,
 };

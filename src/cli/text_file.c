@@ -29,7 +29,7 @@ static const char *from_utf16(char **data, size_t *size, bool big) {
   }
   if (!good || high) {
     free(text);
-    return "it is damaged: it begins as UTF-16 and goes on otherwise";
+    return "it has a UTF-16 byte order mark but is not valid UTF-16";
   }
   *out = '\0';
   free(*data);

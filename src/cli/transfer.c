@@ -95,7 +95,7 @@ static void report(struct cli *cli, const char *what, const char *file, const ch
     cli_print_line("%s %s: a SQLite database of %.1f MiB", what, file,
                    (double)r->bytes / 1048576.0);
   } else {
-    cli_print_line("%s %s: %" PRIu64 " records, %" PRIu64 " of them events%s", what, file,
+    cli_print_line("%s %s: %" PRIu64 " records, including %" PRIu64 " events%s", what, file,
                    r->records, r->events, checked);
   }
 }
@@ -116,8 +116,8 @@ static int read_words(struct cli *cli, struct cli_args *args, int argc, char **a
 
 enum { BACKUP_FORCE, BACKUP_PORTABLE };
 static const struct cli_option backup_options[] = {
-    {"force", 'f', NULL, "replace the file if it exists"},
-    {"portable", 0, NULL, "the portable format, also of a SQLite file"},
+    {"force", 'f', NULL, "overwrite FILE if it exists"},
+    {"portable", 0, NULL, "use the portable format for a SQLite store too"},
     {0},
 };
 
@@ -128,7 +128,7 @@ static int run_backup(struct cli *cli, int argc, char **argv) {
   struct cli_args args;
   struct show show;
   bool flags[2] = {false};
-  int code = read_words(cli, &args, argc, argv, flags, 1, "a file to write");
+  int code = read_words(cli, &args, argc, argv, flags, 1, "the name of the file to write");
   if (code != CLI_OK) return code < 0 ? CLI_OK : code;
   options.force = flags[BACKUP_FORCE];
   options.portable = flags[BACKUP_PORTABLE];
@@ -147,7 +147,8 @@ static int run_compact(struct cli *cli, int argc, char **argv) {
   struct ff_error error = {0};
   struct cli_args args;
   struct show show;
-  int code = read_words(cli, &args, argc, argv, NULL, 0, "no words: --url names the file");
+  int code =
+      read_words(cli, &args, argc, argv, NULL, 0, "no arguments; use --url to choose the file");
   if (code != CLI_OK) return code < 0 ? CLI_OK : code;
   cli_choose_store(cli, NULL, CLI_TO_SAY);
   begin(cli, &show, &options);
@@ -157,7 +158,7 @@ static int run_compact(struct cli *cli, int argc, char **argv) {
   if (cli->format != CLI_TABLE)
     printf("{\"bytes_before\":%" PRIu64 ",\"bytes\":%" PRIu64 "}\n", done.bytes_before, done.bytes);
   else
-    printf("%.1f MiB, %.1f MiB before\n", (double)done.bytes / 1048576.0,
+    printf("%.1f MiB (was %.1f MiB)\n", (double)done.bytes / 1048576.0,
            (double)done.bytes_before / 1048576.0);
   return CLI_OK;
 }
@@ -173,19 +174,19 @@ static int run_restore(struct cli *cli, int argc, char **argv) {
   struct ff_error error = {0};
   struct cli_args args;
   struct show show;
-  int code = read_words(cli, &args, argc, argv, NULL, 1, "a file that ff backup wrote");
+  int code = read_words(cli, &args, argc, argv, NULL, 1, "one file written by `ff backup`");
   if (code != CLI_OK) return code < 0 ? CLI_OK : code;
   choose_target(cli);
   begin(cli, &show, &options);
   const char *url = cli_timed_url(cli, cli->url);
   enum ff_rc rc = ff_restore(args.words[0], url, &options, &done, &error);
   code = end(cli, &show, rc, &error);
-  if (code == CLI_OK) report(cli, "restored", args.words[0], "; all there", &done);
+  if (code == CLI_OK) report(cli, "restored", args.words[0], "; complete", &done);
   return code;
 }
 
 static const struct cli_option export_options[] = {
-    {"force", 'f', NULL, "replace the file if it exists"},
+    {"force", 'f', NULL, "overwrite FILE if it exists"},
     {0},
 };
 
@@ -205,7 +206,8 @@ static int run_export(struct cli *cli, int argc, char **argv) {
   struct ff_error error = {0};
   struct cli_args args;
   struct show show;
-  int code = read_words(cli, &args, argc, argv, &options.force, 2, "an EID or FLOW, and a file");
+  int code = read_words(cli, &args, argc, argv, &options.force, 2,
+                        "a run or flow ID, and the name of the file to write");
   if (code != CLI_OK) return code < 0 ? CLI_OK : code;
   const char *id = args.words[0];
   code = choose_source(cli, &id);
@@ -224,7 +226,7 @@ static int run_import(struct cli *cli, int argc, char **argv) {
   struct ff_error error = {0};
   struct cli_args args;
   struct show show;
-  int code = read_words(cli, &args, argc, argv, NULL, 1, "a file that ff export wrote");
+  int code = read_words(cli, &args, argc, argv, NULL, 1, "one file written by `ff export`");
   if (code != CLI_OK) return code < 0 ? CLI_OK : code;
   choose_target(cli);
   begin(cli, &show, &options);
@@ -236,7 +238,7 @@ static int run_import(struct cli *cli, int argc, char **argv) {
 }
 
 static const struct cli_option move_options[] = {
-    {"cancel", 0, NULL, "take back a move that has not ended: FROM can be used again"},
+    {"cancel", 0, NULL, "cancel an unfinished move and make FROM usable again"},
     {0},
 };
 
@@ -247,90 +249,105 @@ static int run_move(struct cli *cli, int argc, char **argv) {
   struct cli_args args;
   struct show show;
   bool flags[1] = {false};
-  int code = read_words(cli, &args, argc, argv, flags, 2, "FROM and TO, both URLs");
+  int code = read_words(cli, &args, argc, argv, flags, 2, "two store URLs, FROM and TO");
   if (code != CLI_OK) return code < 0 ? CLI_OK : code;
   cli->url = args.words[0]; /* what hints are about */
   options.cancel = flags[0];
   if (!options.cancel)
-    code = cli_confirm(cli, "move everything, so that engines refuse the old store from now on");
+    code = cli_confirm(cli, "move all data and permanently disable the old store");
   if (code != CLI_OK) return code;
   begin(cli, &show, &options);
   const char *from = cli_timed_url(cli, args.words[0]), *to = cli_timed_url(cli, args.words[1]);
   enum ff_rc rc = ff_move(from, to, &options, &done, &error);
   code = end(cli, &show, rc, &error);
-  if (code == CLI_OK && options.cancel) cli_note(cli, "ff: the old store can be used again");
-  else if (code == CLI_OK) report(cli, "moved", "everything", "; each compared", &done);
+  if (code == CLI_OK && options.cancel)
+    cli_note(cli, "ff: move cancelled; the old store can be used again");
+  else if (code == CLI_OK) report(cli, "moved", "everything", "; all verified", &done);
   return code;
 }
 
 const struct cli_verb cli_verb_backup = {
     .name = "backup",
-    .summary = "save the whole deployment into a file",
+    .summary = "back up the whole store to a file",
     .usage = "backup FILE [--force] [--portable]",
     .examples = "ff backup monday.db\nff backup --url postgres://ff@db/ff monday.ffdump",
-    .notes = "A SQLite file gives a SQLite database, of one instant, while its owner works on.\n"
-             "Other stores give a portable file; stop the engines first. Either holds the\n"
-             "secrets of waitpoint tokens: keep it as you keep the store.",
+    .notes = "The backup of a SQLite store is a SQLite database. It is a consistent\n"
+             "snapshot, and you can take it while the store is in use. Other stores are\n"
+             "backed up in a portable format. Stop all their servers and workers first.\n"
+             "\n"
+             "A backup contains the secrets that sign waitpoint tokens, so protect it as you\n"
+             "protect the store.",
     .options = backup_options,
     .run = run_backup,
 };
 
 const struct cli_verb cli_verb_compact = {
     .name = "compact",
-    .summary = "make a SQLite file as small as what it holds",
+    .summary = "shrink a SQLite file by removing unused space",
     .usage = "compact",
     .examples = "ff compact --url sqlite:app.db",
-    .notes = "New executions use the room of removed ones; this gives it back to the disk.\n"
-             "From then on the file shrinks by itself. Stop the engine first. It needs twice\n"
-             "the new size as free disk, beside the file and in /var/tmp or SQLITE_TMPDIR.",
+    .notes = "New runs reuse the space of deleted runs. This command returns that space to\n"
+             "the file system, and from then on the file shrinks automatically.\n"
+             "\n"
+             "Stop the program that owns the file first. Compacting needs free disk space of\n"
+             "twice the new size, both in the file's directory and in /var/tmp or\n"
+             "$SQLITE_TMPDIR.",
     .run = run_compact,
 };
 
 const struct cli_verb cli_verb_restore = {
     .name = "restore",
-    .summary = "fill an empty store from a backup",
+    .summary = "restore a backup into an empty store",
     .usage = "restore FILE",
     .examples = "ff restore monday.db --url sqlite:new.db\n"
                 "ff restore monday.ffdump --url postgres://ff@db/ff",
-    .notes = "Takes both formats into any store. A file that is damaged or cut off is refused\n"
-             "with the offset; engines refuse the store until all of it is there.",
+    .notes = "You can restore either backup format into any type of store. If the file is\n"
+             "corrupt or truncated, the error reports the offset. The store cannot be opened\n"
+             "until the restore is complete.",
     .run = run_restore,
 };
 
 const struct cli_verb cli_verb_export = {
     .name = "export",
-    .summary = "write all records of an execution or a flow as JSON",
-    .usage = "export EID|FLOW FILE [--force]",
-    .examples = "ff export 018bcfe5-7b88-7000-800f-34e65c2b3150 case.jsonl\n"
+    .summary = "export all records of a run or flow as JSON Lines",
+    .usage = "export RUN|FLOW FILE [--force]",
+    .examples = "ff export RUN case.jsonl\n"
                 "jq 'select(.kind == \"attempt\").record' case.jsonl",
-    .notes = "For support: ff import shows it elsewhere as it was here. A flow brings its\n"
-             "members. A record a line, with payloads, results and output, without secrets.\n"
-             "Engines may go on working. Wants the store itself, not a server.",
+    .notes = "Use an export to investigate a problem on another machine, with `ff import`.\n"
+             "The file has one record per line. It includes inputs, results and logs, but\n"
+             "not the store's secrets. The export of a flow includes all its runs.\n"
+             "\n"
+             "You can export while the store is in use. --url must point to the store, not\n"
+             "to a server.",
     .options = export_options,
     .run = run_export,
 };
 
 const struct cli_verb cli_verb_import = {
     .name = "import",
-    .summary = "put what ff export wrote into a store",
+    .summary = "import a file written by ff export",
     .usage = "import FILE",
     .examples = "ff import case.jsonl --url sqlite:case.db\n"
                 "ff list --url sqlite:case.db",
-    .notes = "Everything is as it was, leases too. Take a store of its own: an engine that\n"
-             "works on it goes on with what has not ended.",
+    .notes = "Records are imported unchanged, including leases. Import into a separate\n"
+             "store, because a server or worker on that store will resume the unfinished\n"
+             "runs.",
     .run = run_import,
 };
 
 const struct cli_verb cli_verb_move = {
     .name = "move",
-    .summary = "move the whole deployment to another store",
+    .summary = "move all data to another store",
     .usage = "move FROM TO [--cancel]",
     .examples = "ff move sqlite:app.db postgres://ff@db/ff\n"
                 "ff move --cancel sqlite:app.db postgres://ff@db/ff",
-    .notes = "FROM and TO are URLs; no engine may be at work on either, and TO must be empty.\n"
-             "Every record is compared at the end. Stopped or killed, the same command goes on.\n"
-             "Afterwards engines refuse FROM and name TO. Handles and cursors that workers and\n"
-             "readers still hold are refused by a store of another kind.",
+    .notes = "FROM and TO are store URLs. Stop all servers and workers on both stores first.\n"
+             "TO must be empty. Every record is verified after it has been copied. If the\n"
+             "move is interrupted, run the same command again to resume.\n"
+             "\n"
+             "After the move, opening FROM fails with an error that points to TO. If the two\n"
+             "stores are of different types, the new store rejects lease handles and event\n"
+             "cursors from the old store.",
     .options = move_options,
     .run = run_move,
 };

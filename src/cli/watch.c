@@ -23,7 +23,7 @@ bool cli_outlast(struct cli *cli, int64_t until, const struct ff_error *error) {
       cli_store_path(cli, path, sizeof(path)) || cli_monotonic_ms() >= until)
     return false;
   if (!cli->away_at || cli_monotonic_ms() - cli->away_at > AWAY_AGAIN_MS)
-    cli_note(cli, "ff: note: %s is away; waiting for it", cli_url_shown(cli, url, sizeof(url)));
+    cli_note(cli, "ff: note: %s is unreachable; retrying", cli_url_shown(cli, url, sizeof(url)));
   cli->away_at = cli_monotonic_ms();
   cli_sleep_ms(AWAY_PAUSE_MS);
   return true;
@@ -98,7 +98,8 @@ static void note_idle(struct cli *cli, const struct ff_execution *e) {
   if (cli->url_from != CLI_URL_DEFAULT)
     snprintf(named, sizeof named, " --url %s", cli_quoted(store, url, sizeof url));
   cli_str(e->lane_id, lane, sizeof lane);
-  cli_note(cli, "ff: note: no worker is on lane %s of %s; to run one: ff work %s%s -- COMMAND",
+  cli_note(cli,
+           "ff: note: no worker is serving queue %s in %s; start one with: ff work %s%s -- COMMAND",
            lane, store, cli_quoted(lane, quoted, sizeof quoted), named);
 }
 
@@ -169,10 +170,10 @@ static int no_result(struct cli *cli, const char *execution_id) {
     const char *state = ff_word(FF_WORD_public_state, found.execution.public_state);
     bool completed = found.execution.public_state == FF_public_state_completed;
     cli_error(code, "no result: %s is %s%s", execution_id, state,
-              completed ? " and left none" : "");
+              completed ? " but returned no result" : "");
     char reason[512];
     if (found.execution.failure_reason.len)
-      cli_error(code, "its failure: %s",
+      cli_error(code, "failure reason: %s",
                 cli_line(found.execution.failure_reason, reason, sizeof(reason)));
   }
   ff_clear(&found);
@@ -214,7 +215,7 @@ int cli_watch_result(struct cli *cli, const char *execution_id) {
   if (!completed) {
     char reason[512];
     cli_line(found.execution.failure_reason, reason, sizeof(reason));
-    cli_error(CLI_NOT_COMPLETED, "%s ended %s%s%s", execution_id,
+    cli_error(CLI_NOT_COMPLETED, "%s finished as %s%s%s", execution_id,
               ff_word(FF_WORD_public_state, found.execution.public_state), reason[0] ? ": " : "",
               reason);
   }
@@ -252,7 +253,7 @@ static int run_wait(struct cli *cli, int argc, char **argv) {
   cli_args_init(&args, cli, argc, argv);
   int code = cli_args_next(&args);
   if (code != CLI_ARGS_END) return cli_args_stop(code);
-  if (!args.word_count) return cli_usage(cli, "wait expects execution ids");
+  if (!args.word_count) return cli_usage(cli, "wait expects at least one run ID or key");
   code = cli_open_of(cli, CLI_WATCH, args.words[0]);
   if (code != CLI_OK) return code;
   for (int i = 0; i < args.word_count; i++) {
@@ -266,18 +267,17 @@ static int run_wait(struct cli *cli, int argc, char **argv) {
 
 const struct cli_verb cli_verb_wait = {
     .name = "wait",
-    .summary = "wait until executions ended",
-    .usage = "wait EID... [--timeout DURATION]",
-    .examples =
-        "ff wait {fp:7}:550e8400-e29b-41d4-a716-446655440000 --timeout 30s && echo completed",
-    .notes = "Exit code 0: all completed. 6: one ended otherwise. 5: the time ran out.\n"
-             "3: there is no such execution.",
+    .summary = "wait for runs to finish",
+    .usage = "wait RUN... [--timeout DURATION]",
+    .examples = "ff wait RUN --timeout 30s && echo completed",
+    .notes = "Exits with 0 if every run completed, 6 if a run finished in another state, 5\n"
+             "on timeout, and 3 if a run does not exist.",
     .run = run_wait,
 };
 
 enum { OUT, RAW };
 static const struct cli_option result_options[] = {
-    [OUT] = {"out", 0, "FILE", "write it there instead of standard output"},
+    [OUT] = {"out", 0, "FILE", "write the result to FILE instead of standard output"},
     [RAW] = CLI_RAW_OPTION,
     {NULL, 0, NULL, NULL},
 };
@@ -292,7 +292,7 @@ static int run_result(struct cli *cli, int argc, char **argv) {
     if (code == RAW) raw = true;
     else path = args.value;
   if (code != CLI_ARGS_END) return cli_args_stop(code);
-  if (args.word_count != 1) return cli_usage(cli, "result expects one execution id");
+  if (args.word_count != 1) return cli_usage(cli, "result expects one run ID or key");
   const char *id = args.words[0];
   code = cli_open_execution(cli, CLI_READ, &id);
   return code == CLI_OK ? cli_print_result(cli, id, path, raw) : code;
@@ -300,11 +300,14 @@ static int run_result(struct cli *cli, int argc, char **argv) {
 
 const struct cli_verb cli_verb_result = {
     .name = "result",
-    .summary = "print what an execution left, byte for byte",
-    .usage = "result EID [--out FILE]",
-    .examples = "ff result {fp:7}:550e8400-e29b-41d4-a716-446655440000 > result.bin",
-    .notes = "With -o json: an object with the bytes as base64, and as text when they are\n"
-             "text. Exit code 3 when there is none.",
+    .summary = "print the result of a run",
+    .usage = "result RUN [--out FILE] [--raw]",
+    .examples = "ff result RUN > result.bin",
+    .notes = "A pipe or file receives the exact bytes. On a terminal, escape sequences other\n"
+             "than colors are removed unless you pass --raw.\n"
+             "\n"
+             "-o json prints an object that has the result as base64, and also as a string\n"
+             "if it is text. Exits with 3 if the run has no result.",
     .options = result_options,
     .run = run_result,
 };

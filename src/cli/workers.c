@@ -10,8 +10,9 @@
 
 enum { NAMESPACE, REASON };
 static const struct cli_option options[] = {
-    [NAMESPACE] = {"namespace", 0, "NAME", "of this namespace only; of the worker to be removed"},
-    [REASON] = {"reason", 0, "TEXT", "why it is removed, kept with the event"},
+    [NAMESPACE] = {"namespace", 0, "NAME",
+                   "namespace to list, or namespace of the worker to remove"},
+    [REASON] = {"reason", 0, "TEXT", "reason for the removal, recorded with the event"},
     {NULL, 0, NULL, NULL},
 };
 
@@ -74,7 +75,7 @@ static int list_pages(struct listing *listing, struct ff_str namespace_) {
 
 static int list_workers(struct cli *cli, const char *namespace_) {
   static const char *const headings[] = {"INSTANCE", "WORKER",       "NAMESPACE",
-                                         "LANES",    "CAPABILITIES", "HEARD"};
+                                         "QUEUES",    "CAPABILITIES", "LAST SEEN"};
   struct listing listing = {.cli = cli};
   if (cli->format == CLI_TABLE) cli_table_init(&listing.table, headings, CLI_COUNT(headings));
   else cli_list_begin(&listing.list, cli);
@@ -98,7 +99,7 @@ static int mark_dead(struct cli *cli, const char *instance, const char *namespac
   } else {
     bool removed = result.outcome == FF_outcome_marked;
     cli_print_line("%s  %s", instance,
-                   removed ? "removed; its leases end by their own time" : "not registered");
+                   removed ? "removed; its leases will expire as usual" : "not registered");
   }
   ff_clear(&result);
   return CLI_OK;
@@ -115,25 +116,28 @@ static int run_workers(struct cli *cli, int argc, char **argv) {
   }
   if (option != CLI_ARGS_END) return cli_args_stop(option);
   if (args.word_count == 0) {
-    if (reason) return cli_usage(cli, "--reason goes with workers dead INSTANCE");
+    if (reason) return cli_usage(cli, "--reason applies only to `ff workers dead INSTANCE`");
     int code = cli_open(cli, CLI_READ);
     return code == CLI_OK ? list_workers(cli, namespace_) : code;
   }
-  if (cli->watch) return cli_usage(cli, "only the list of workers can be watched");
+  if (cli->watch) return cli_usage(cli, "--watch works only when listing workers");
   if (strcmp(args.words[0], "dead") != 0)
-    return cli_usage(cli, "workers expects dead INSTANCE, got '%s'", args.words[0]);
-  if (args.word_count != 2) return cli_usage(cli, "workers dead expects one INSTANCE");
+    return cli_usage(cli, "workers expects either no arguments or `dead INSTANCE`, got '%s'",
+                     args.words[0]);
+  if (args.word_count != 2) return cli_usage(cli, "workers dead expects one worker instance ID");
   int code = cli_open(cli, CLI_WRITE);
   return code == CLI_OK ? mark_dead(cli, args.words[1], namespace_, reason) : code;
 }
 
 const struct cli_verb cli_verb_workers = {
     .name = "workers",
-    .summary = "list the live workers; remove one from the registry",
-    .usage = "workers [dead INSTANCE] [--namespace N] [--reason TEXT]",
+    .summary = "list live workers, or remove a dead worker",
+    .usage = "workers [dead INSTANCE] [--namespace NAME] [--reason TEXT]",
     .examples = "ff workers\nff workers dead host7-4711 --reason 'disk failed'",
-    .notes = "Workers are those that registered and are still heard of; `ff run` does not\n"
-             "register. Removing one leaves its leases alone: they end by their own time.",
+    .notes = "Lists the workers that have registered and are still sending heartbeats.\n"
+             "`ff run` does not register as a worker.\n"
+             "\n"
+             "Removing a worker does not revoke its leases. They expire as usual.",
     .options = options,
     .words = "dead",
     .run = run_workers,

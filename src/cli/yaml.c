@@ -95,13 +95,14 @@ static enum cli_json_type type_of(const yaml_event_t *event) {
 /* ---- the tree ---- */
 
 static bool take_key(struct reader *r, struct open *in, const yaml_event_t *event, size_t at) {
-  if (event->type != YAML_SCALAR_EVENT) return refuse(r, at, "expected a name, got a collection");
+  if (event->type != YAML_SCALAR_EVENT)
+    return refuse(r, at, "expected a key, got a list or mapping");
   struct ff_str key = copy(r, event->data.scalar.value, event->data.scalar.length);
   if (key.len == 2 && memcmp(key.ptr, "<<", 2) == 0)
-    return refuse(r, at, "merge keys are not read: write the members out");
+    return refuse(r, at, "merge keys are not supported; write out the fields");
   for (const struct cli_json *m = in->value->first; m; m = m->next)
     if (m->key.len == key.len && memcmp(m->key.ptr, key.ptr, key.len) == 0)
-      return refuse(r, at, "this name is there already in the same mapping");
+      return refuse(r, at, "duplicate key in this mapping");
   in->key = key;
   in->key_offset = at;
   in->has_key = true;
@@ -115,7 +116,7 @@ static bool add(struct reader *r, struct cli_json *value) {
   }
   struct open *in = &r->open[r->depth - 1];
   if (in->value->count >= MEMBERS_MAX)
-    return refuse(r, value->offset, "more than 1000 members in one collection");
+    return refuse(r, value->offset, "a list or mapping can have at most 1000 entries");
   value->key = in->key;
   value->key_offset = in->key_offset;
   in->has_key = false;
@@ -143,8 +144,8 @@ static bool take_node(struct reader *r, const yaml_event_t *event) {
   size_t at = offset_of(r, &event->start_mark);
   struct open *in = r->depth ? &r->open[r->depth - 1] : NULL;
   if (event->type == YAML_ALIAS_EVENT || is_named(event))
-    return refuse(r, at, "anchors and aliases are not read: write the value out");
-  if (is_tagged(event)) return refuse(r, at, "tags are not read: write the value without one");
+    return refuse(r, at, "anchors and aliases are not supported; write out the value");
+  if (is_tagged(event)) return refuse(r, at, "YAML tags are not supported; remove the tag");
   if (in && in->value->type == CLI_JSON_OBJECT && !in->has_key) return take_key(r, in, event, at);
   struct cli_json *value = cli_arena_alloc(r->arena, sizeof(*value));
   value->offset = at;
@@ -154,7 +155,7 @@ static bool take_node(struct reader *r, const yaml_event_t *event) {
     return add(r, value);
   }
   value->type = event->type == YAML_MAPPING_START_EVENT ? CLI_JSON_OBJECT : CLI_JSON_ARRAY;
-  if (r->depth == DEPTH_MAX) return refuse(r, at, "nested deeper than 32");
+  if (r->depth == DEPTH_MAX) return refuse(r, at, "nested deeper than 32 levels");
   if (!add(r, value)) return false;
   r->open[r->depth++] = (struct open){.value = value};
   return true;
@@ -165,21 +166,21 @@ static const char *find_false_blank(const struct reader *r, size_t near, size_t 
   size_t start = near < r->len ? near : r->len;
   for (*at = 0; *at + 2 < start; ++*at)
     if (memcmp(r->text + *at, ":\xc2\xa0", 3) == 0)
-      return ++*at, "a no-break space (U+00A0), which is no blank in YAML";
+      return ++*at, "found a no-break space (U+00A0); use an ordinary space";
   while (start && r->text[start - 1] != '\n') start--;
   for (*at = start; *at < r->len && r->text[*at] == ' ';) ++*at;
-  return *at < r->len && r->text[*at] == '\t' ? "a tab; YAML is indented with spaces" : NULL;
+  return *at < r->len && r->text[*at] == '\t' ? "found a tab; indent YAML with spaces" : NULL;
 }
 
 /* What libyaml says is static text. */
 static bool refuse_syntax(struct reader *r) {
   const yaml_parser_t *p = &r->parser;
-  const char *problem = p->problem ? p->problem : "this is no YAML";
+  const char *problem = p->problem ? p->problem : "invalid YAML";
   if (p->error == YAML_READER_ERROR)
     return refuse(r, p->problem_offset < r->len ? p->problem_offset : r->len, problem);
   size_t at = offset_of(r, &p->problem_mark), blank;
   if (p->context && strstr(p->context, "an alias")) /* as the times of a schedule often begin */
-    return refuse(r, offset_of(r, &p->context_mark), "a text that begins with * needs quotes");
+    return refuse(r, offset_of(r, &p->context_mark), "a string that starts with * must be quoted");
   const char *cause = find_false_blank(r, at, &blank);
   return cause ? refuse(r, blank, cause) : refuse(r, at, problem);
 }
@@ -187,8 +188,8 @@ static bool refuse_syntax(struct reader *r) {
 static bool take_event(struct reader *r, const yaml_event_t *event, size_t *documents) {
   switch (event->type) {
   case YAML_DOCUMENT_START_EVENT:
-    return (*documents)++ == 0 ||
-           refuse(r, offset_of(r, &event->start_mark), "expected one document, here is another");
+    return (*documents)++ == 0 || refuse(r, offset_of(r, &event->start_mark),
+                                         "expected one YAML document, found a second");
   case YAML_MAPPING_END_EVENT:
   case YAML_SEQUENCE_END_EVENT: r->depth--; return true;
   case YAML_SCALAR_EVENT:

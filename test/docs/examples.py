@@ -2,7 +2,7 @@
 """Runs the examples of a page of the manual as a reader would, and compares what it shows.
 
 usage: examples.py PAGE.md    or    examples.py PAGE.1: the EXAMPLES of a page for man
-       examples.py help [VERB…]: what `ff help VERB` shows, a directory for each
+       examples.py help [COMMAND…]: what `ff help COMMAND` shows, a directory for each
 
 The fenced blocks of a page run in order, by one shell in an empty directory:
   ```sh       commands, each of which must succeed; one that follows or serves is stopped once it has said something
@@ -14,8 +14,8 @@ The fenced blocks of a page run in order, by one shell in an empty directory:
               A signature that is not meant to run is marked ```pyi
 A block that waits with `ff sleep`, `ff ask` or `ff receive` is the script of a task, which as-task.sh runs and answers.
 Blocks in other languages do not run. Commands that install or build are run by the tests that elsewhere.txt names.
-PAGE.sh beside this file, if there is one, is what the page takes for granted; what it calls FLOW or EID stands where an
-example says FLOW or EID, and its function `before` is called with each command ahead of it. The README of a folder has
+PAGE.sh beside this file, if there is one, is what the page takes for granted; what it calls FLOW or RUN stands where an
+example says FLOW or RUN, and its function `before` is called with each command ahead of it. The README of a folder has
 the folder's path as its name, such as sdk-python.
 Every host in a URL becomes 127.0.0.1, each port a free one. What changes the machine is refused.
 FF and FFSERVER name the programs. Ends with 77 where a program is missing that it needs.
@@ -302,7 +302,7 @@ def shown_by_help(verb: str) -> str:
     shown = subprocess.run([os.environ["FF"], "help", verb], capture_output=True, text=True, check=True).stdout
     examples = shown.partition("Examples:\n")[2].partition("\n\n")[0]
     lines = [re.sub(r"(?<=\S) {3,}\S.*", "", line.strip()) for line in examples.splitlines()]
-    text = "\n".join(lines).replace("{fp:7}:550e8400-e29b-41d4-a716-446655440000", "EID")
+    text = "\n".join(lines).replace("{fp:7}:550e8400-e29b-41d4-a716-446655440000", "RUN")
     return f"```sh\n{text.replace('018bcfe5-7b88-7000-800f-34e65c2b3150', 'FLOW')}\n```\n"
 
 
@@ -313,7 +313,8 @@ def shown_by_man(text: str) -> str:
 
 def verbs() -> list[str]:
     shown = subprocess.run([os.environ["FF"], "help"], capture_output=True, text=True, check=True).stdout
-    return re.findall(r"^  ([a-z-]+) ", shown.partition("Verbs (")[2].partition("\n\n")[0], re.MULTILINE)
+    groups = shown.partition("Everyday commands:")[2].partition("Global options:")[0]
+    return re.findall(r"^  ([a-z-]+) ", groups, re.MULTILINE)
 
 
 def main() -> int:

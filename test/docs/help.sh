@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2034
-# What the examples of `ff help $VERB` take for granted: EID and FLOW, the files they name, the servers they talk to.
+# What the examples of `ff help $VERB` take for granted: RUN and FLOW, the files they name, the servers they talk to.
 claim() { ff call claim_task "lane_ids=$1" worker_id=resizer worker_instance_id=host7-4711 lease_ttl_ms=600000 >claimed.json; }
 held() { jq -c .task.handle claimed.json; }
 # Until as many different people have said something.
@@ -43,7 +43,7 @@ backup | restore | move)
     sql ff <<<'ALTER TABLE flowfabric.execution ADD CHECK (false)'
     ! ff move sqlite:app.db postgres://ff@127.0.0.1:5432/ff
   } ;;
-bench) . "$DOCS/bench.sh" ;;
+bench) . "$DOCS/benchmarks.sh" ;;
 completion) source() { fish -c 'source; complete -C "ff subm"' | grep ^submit; } ;; # that line is for fish
 init) # the library of this build, as pkg-config shows an installed one
   build=$(dirname "$(realpath "$(command -v ff)")")
@@ -77,24 +77,22 @@ call)
   claim default
   echo '{"lane_id": "images", "execution_kind": "resize"}' >arguments.json ;;
 esac
-EID=$(ff submit resize --lane $lane --payload '{"id":7}' --policy '{"auto_reclaim_delay_ms":"off"}')
-id=$EID
+RUN=$(ff submit resize --lane $lane --payload '{"id":7}' --policy '{"auto_reclaim_delay_ms":"off"}')
 case $VERB in
 approve | signal) suspend 3 ;;
 token | resume | suspended) suspend 1 ;;
 revoke | leases) claim default ;;
-reclaim) claim images && ff revoke "$EID" ;;
+reclaim) claim images && ff revoke "$RUN" ;;
 attempts | result | wait | tail | summary | replay | events | state)
   claim default
-  ff call append_frame "handle=$(held)" bytes='{"at":1}' mode=summary patch_kind=json_merge_patch
+  ff call append_frame "handle=$(held)" bytes='{"at":1}' mode=summary patch_kind=json-merge-patch
   ff call complete "handle=$(held)" result_payload=done ;;
-release-hold) ff hold "$EID" ;;
-unblock) ff block "$EID" ;;
-import) ff export "$EID" case.jsonl ;;
-export) FLOW=$EID ;;
+release-hold) ff hold "$RUN" ;;
+unblock) ff block "$RUN" ;;
+import) ff export "$RUN" case.jsonl ;;
 esac
 case $VERB in
-signal) ff token "$EID" 00000000-0000-4000-8000-0000000000b3 >./token ;;
+signal) ff token "$RUN" 00000000-0000-4000-8000-0000000000b3 >./token ;;
 events)
   ff submit resize && claim default && ff call complete "handle=$(held)" # something behind the cursor
   CURSOR=$(ff events --family completion -o jsonl | jq -r .cursor | head -n 1) ;;

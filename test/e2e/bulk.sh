@@ -51,16 +51,16 @@ bulk() { # on the target that FF_URL names
 
   # no terminal and no --yes: refused, with the number; on a terminal: asked
   expect 2 cancel --tag customer=acme </dev/null
-  has err 'cancel 4 executions'
+  has err 'cancel 4 runs'
   equal "$(count --state cancelled)" 0
   tty n cancel --tag customer=acme
   equal $? 1 'exit code of a no'
-  has out 'cancel 4 executions? [y/N]'
+  has out 'cancel 4 runs? [y/N]'
   has out 'nothing was changed'
   equal "$(count --state cancelled)" 0
   tty y cancel --lane images --tag customer=acme --reason 'not acme'
   equal $? 0 'exit code of a yes'
-  has out 'cancel 3 executions? [y/N]'
+  has out 'cancel 3 runs? [y/N]'
   has out '3 of 3 cancelled'
   equal "$(count --state cancelled --lane images)" 3
   equal "$(count --state cancelled)" 3
@@ -68,12 +68,12 @@ bulk() { # on the target that FF_URL names
   # ages, by the clock of the store
   expect 0 cancel --older 1h --yes -o json
   equal "$(json out '.__len__()')" 0
-  has err 'nothing matches'
+  has err 'no matching runs'
   equal "$(count --newer 1h)" 5
   equal "$(count --older 0s)" 5
   equal "$(count --newer 1h --older 30m)" 0
   expect 2 cancel --older yesterday --yes
-  has err 'an age such as'
+  has err 'a duration such as'
 
   # replay and priority
   expect 0 replay --lane images --newer 1h --yes
@@ -90,7 +90,7 @@ bulk() { # on the target that FF_URL names
   expect 1 priority "$sound" 5
   has err execution_not_eligible
   expect 0 priority --state delayed 5 --yes
-  has err '1 passed over: they do not wait for a worker'
+  has err '1 skipped because they are not waiting for a worker'
   for wrong in 9001 -1 many; do expect 2 priority --lane images --yes -- "$wrong"; done
   expect 2 priority --lane images --yes
 
@@ -98,13 +98,13 @@ bulk() { # on the target that FF_URL names
   "$FF" list --lane images -o jsonl | python3 -c 'import json,sys
 for line in sys.stdin: print(json.loads(line)["execution_id"])' >ids
   expect 2 cancel --stdin <ids
-  has err 'cancel 4 executions'
+  has err 'cancel 4 runs'
   expect 0 priority --stdin 8 --yes <ids
   has err '4 of 4 changed'
   expect 0 cancel --stdin --yes <ids
   has err '4 of 4 cancelled'
   expect 0 cancel --stdin --yes </dev/null
-  has err 'nothing matches'
+  has err 'no matching runs'
 
   # a filter that a script left empty does not mean all; a filter and ids do not mix
   for option in lane state kind tag flow older; do expect 2 cancel --$option "" --yes; done
@@ -114,14 +114,14 @@ for line in sys.stdin: print(json.loads(line)["execution_id"])' >ids
 
   # several filters mean what matches them all: none replaces another
   expect 2 cancel --tag customer=acme --tag customer=other --yes
-  has err '--tag is given twice'
+  has err '--tag was given twice'
   expect 2 cancel --lane images -l sounds --yes
-  has err '--queue is given twice'
+  has err '--queue was given twice'
   expect 2 list --state waiting --state delayed
   has err 'waiting,delayed'
   for order in '--run ids --lane sounds' '--lane sounds --run ids'; do
     expect 2 cancel $order --yes
-    has err '--run and --lane do not mix'
+    has err '--run cannot be combined with --queue'
   done
   expect 0 get "$sound"
   has out delayed
@@ -139,7 +139,7 @@ for line in sys.stdin: print(json.loads(line)["execution_id"])' >ids
     tty y cancel --lane moving --state delayed,waiting
   equal $? 0 'exit code when one has moved on'
   has out '2 of 3 cancelled'
-  has out '1 passed over: their state has changed'
+  has out '1 skipped because their state changed'
   equal "$(count --lane moving --state active)" 1
 }
 

@@ -10,7 +10,7 @@ percent() {
 expect 0 submit k --lane images
 id=$(cat out)
 expect 2 call claim_task 'lane_ids=[images]' worker_id=w worker_instance_id=w lease_ttl_ms=60000
-has err 'lane_ids as JSON'
+has err 'invalid JSON for lane_ids'
 expect 2 call claim_task 'lane_ids=[1]' worker_id=w worker_instance_id=w lease_ttl_ms=60000
 expect 0 call claim_task 'lane_ids=["images"]' worker_id=w worker_instance_id=w lease_ttl_ms=60000
 handle=$(python3 -c 'import json; print(json.dumps(json.load(open("out"))["task"]["handle"]))')
@@ -29,7 +29,7 @@ percent 50
 echo '[]' | expect 2 call progress -
 has err 'must be a JSON object'
 expect 2 call progress 'handle={"backend":"oracle","kind":"fresh","opaque":"AAAA"}'
-has err 'a handle as an operation answered it'
+has err 'a handle returned by an earlier operation'
 expect 1 call complete_execution "execution_id=$id" source=operator_override attempt_index=7
 has err stale_lease
 expect 0 call complete_execution "execution_id=$id" source=operator_override attempt_index=0

@@ -12,7 +12,7 @@ expect 0 submit resize --payload '{"id":7}' --lane images --tag app.stage=1 --pr
 id=$(cat out)
 expect 0 submit resize --payload other --lane images --key first
 equal "$(cat out)" "$id" 'the id of a repeated key'
-has err 'submitted before'
+has err 'already submitted'
 expect 0 get "$id"
 has out 'waiting'
 has out 'app.stage=1'
@@ -45,7 +45,7 @@ expect 0 list --tag app.stage=1 -o jsonl
 equal "$(lines out)" 1
 expect 0 list --limit 1 -o jsonl
 equal "$(lines out)" 1
-has err 'there are more'
+has err 'more runs match'
 cursor=$(sed -n 's/.*--cursor //p' err)
 expect 0 list --all --cursor "$cursor" -o jsonl
 equal "$(lines out)" 2 'the rest of the pages'
@@ -111,7 +111,7 @@ equal "$(lines out)" 2 'cancelled by filter'
 expect 0 replay --lane default --state cancelled --yes -o json
 equal "$(json out '.__len__()')" 2
 expect 0 cancel --lane nowhere --yes
-has err 'nothing matches'
+has err 'no matching runs'
 expect 0 lanes
 has out images
 expect 0 lanes pause images
@@ -121,7 +121,7 @@ expect 0 lanes resume images
 expect 0 lanes resume images
 has out already
 expect 0 lanes pause later # before anything was submitted to it
-has err 'later is a new lane'
+has err 'created queue later'
 expect 0 submit kind --lane later
 expect 0 why "$(cat out)"
 has out paused

@@ -6,7 +6,7 @@ nobody='{fp:7}:550e8400-e29b-41d4-a716-446655440000'
 
 # 2: usage
 expect 2
-has err Verbs
+has err 'Everyday commands'
 expect 2 nonsense
 expect 2 lst
 has err 'did you mean list'
@@ -33,17 +33,17 @@ expect 2 submit kind --payload @/no/such/file
 has err '/no/such/file'
 # what the engine would ignore (HT-7), and its user take for a retry
 expect 2 submit kind --policy '{"max_retries":5}'
-has err 'a policy has no member "max_retries" (did you mean retry_policy.max_retries?); expected one of retry_policy, timeout_policy,'
+has err 'unknown policy field "max_retries" (did you mean retry_policy.max_retries?); expected one of retry_policy, timeout_policy,'
 echo '{"timeout_policy":{},"retry_policy":{"backoff":{"type":"fixed","delay_ms":1},"max_retires":5}}' >policy.json
 expect 2 submit kind --policy @policy.json
-has err 'no member "retry_policy.max_retires"; expected one of max_retries, backoff, retryable_categories'
+has err 'unknown policy field "retry_policy.max_retires"; expected one of max_retries, backoff, retryable_categories'
 expect 2 submit kind --policy '{"fallback_policy":{"tiers":[{"model":"m"},{"modle":"m"}]}}'
-has err 'no member "fallback_policy.tiers.modle"; expected one of provider, model, timeout_ms'
+has err 'unknown policy field "fallback_policy.tiers.modle"; expected one of provider, model, timeout_ms'
 expect 2 submit kind --policy '{"":1}'
 expect 2 call submit 'policy={"colour":"red"}'
-has err 'no member "colour"; expected one of retry_policy,'
+has err 'unknown policy field "colour"; expected one of retry_policy,'
 expect 2 call create_flow_graph '{"members":[{"policy":"{\"colour\":\"red\"}"}]}'
-has err 'no member "colour"'
+has err 'unknown policy field "colour"'
 expect 2 wait --timeout never x
 expect 2 lanes stop images
 expect 2 lanes pause
@@ -80,7 +80,7 @@ expect 5 --url sqlite:nothing.db get "$nobody"
 (
   FF_DATA_DIR=$work/none # the default file with parameters is a file too
   expect 5 --url 'sqlite:?pool=2' get "$nobody"
-  has err 'ff submit and ff run make the file'
+  has err 'check --url, or create the file'
 ) || exit 1
 echo 'this is no database, it only looks like a file that somebody keeps here' >text.db
 expect 5 --url sqlite:text.db list
@@ -103,7 +103,7 @@ has err "completion, lease, signal or tag, got 'wages'"
 expect 2 events --cursor '!'
 expect 2 events --tag x
 expect 2 events "$nobody" --namespace n
-has err 'leave the id out'
+has err 'cannot be used with a run ID'
 expect 2 events --after 3
 expect 1 events --cursor AQ==
 has err 'does not belong to this backend'
@@ -113,7 +113,7 @@ expect 3 replay "$nobody"
 expect 3 ops no_such_operation
 expect 3 lanes resume no-such-lane
 expect 1 get nonsense
-has err "invalid_input: no execution has the key 'nonsense'"
+has err "invalid_input: no run has the key 'nonsense'"
 has err 'execution_id'
 expect 1 submit kind --lane "$(printf 'tab\there')"
 has err lane_id
@@ -193,11 +193,11 @@ for verb in list doctor lanes 'top --once' 'schema status' "call list_steps exec
 done
 expect 0 --url sqlite:older.db submit kind
 expect 0 --url sqlite:older.db list
-hasnt err 'another version'
+hasnt err 'different schema version'
 sqlite3 older.db "DROP INDEX execution_by_lane; UPDATE meta SET value=1 WHERE name='schema_fingerprint'"
 before=$(sha256sum older.db)
 expect 0 --url sqlite:older.db list
-has err 'another version'
+has err 'different schema version'
 equal "$(sha256sum older.db)" "$before" 'a file that lacks an index'
 expect 0 --url sqlite:older.db schema upgrade
 expect 0 --url sqlite:older.db list

@@ -12,7 +12,7 @@ blocks() {
   expect 1 block "$id"
   has err execution_not_eligible
   expect 0 block --lane blocked --yes
-  has err 'passed over'
+  has err 'skipped because'
   expect 0 unblock "$id"
   has out unblocked
   expect 1 unblock "$id"

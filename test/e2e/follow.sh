@@ -35,7 +35,7 @@ sleep 1
 kill -TERM "$server"
 wait "$server"
 for name in wait tail events feed submit show; do
-  until_true 60 grep -q 'is away; waiting for it' $name.err || fail "$name: $(cat $name.err)"
+  until_true 60 grep -q 'is unreachable; retrying' $name.err || fail "$name: $(cat $name.err)"
 done
 until_true 60 grep -q transport state.err || fail "state: $(cat state.err)"
 expect 5 --url "$url" list # who does not wait is told at once
@@ -60,5 +60,5 @@ has err 'its log says why'
 hasnt err hint:
 has log 'mode=ro"'
 expect 2 move "$url" sqlite:b.db
-has err 'move everything, so that engines refuse the old store from now on: give --yes'
+has err 'pass --yes to move all data and permanently disable the old store'
 echo ok

@@ -39,7 +39,7 @@ has err transport
 # ---- nothing is written over ----
 echo mine >hello/worker.c
 expect 1 init c hello
-has err 'hello/worker.c exists'
+has err 'hello/worker.c already exists'
 equal "$(cat hello/worker.c)" mine
 mkdir other
 ln -s nowhere other/README.md

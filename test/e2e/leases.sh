@@ -29,7 +29,7 @@ held() {
 
 offers() {
   expect 1 claim-test --lane gpus
-  has out 'nothing waits'
+  has out 'no runs are waiting'
   expect 0 submit k --lane gpus --delay 1h
   expect 1 claim-test --lane gpus
   has out delayed
@@ -37,7 +37,7 @@ offers() {
   id=$(cat out)
   expect 1 claim-test --lane gpus --capability gpu
   has out "$id"
-  has out 'also has cuda'
+  has out 'lacks the required capabilities: cuda'
   expect 1 claim-test --lane gpus -o json
   equal "$(json out '["refused"][0]["reason"]')" capability
   equal "$(json out '["offered"]')" None

@@ -37,11 +37,11 @@ steer() {
   expect 0 revoke "$id"
   has out revoked
   expect 0 revoke "$id"
-  has out 'nobody had it'
+  has out 'not leased'
   expect 1 resume "$id"
   has err execution_not_suspended
   expect 0 resume --lane held --yes
-  has err 'nothing matches'
+  has err 'no matching runs'
 
   # nouns
   expect 0 execution get "$id" -o json
@@ -67,7 +67,7 @@ steer() {
   wait "$watcher"
   for verb in "cancel $id" "lanes pause held" "workers dead w"; do
     expect 2 $verb --watch
-    has err watched
+    grep -qE 'does not support --watch|--watch works only when listing' err || fail "$verb --watch"
   done
   expect 2 --watch cancel "$id"
 }

@@ -4,9 +4,9 @@
 : "${FFSERVER:?FFSERVER must be the path of ff-server}"
 
 expect 0 profiles
-has err 'does not exist; ff help profiles shows one'
+has err 'does not exist; see `ff help profiles`'
 expect 2 --profile prod list
-has err "there is no profile 'prod'"
+has err "profile 'prod' was not found"
 FF_PROFILE= expect 0 submit here
 mkdir -p .config/flowfabric
 file=.config/flowfabric/profiles.yaml
@@ -32,11 +32,11 @@ printf '\357\273\277%s\r\n' "$token" >.config/flowfabric/prod.token # as Windows
 chmod 644 $file
 chmod 600 .config/flowfabric/prod.token
 expect 2 --profile prod list
-has err 'open to others; chmod 600'
+has err 'other users can access it; run chmod 600'
 chmod 600 $file
 chmod 640 .config/flowfabric/prod.token
 expect 2 --profile prod list
-has err 'prod.token: it is open to others'
+has err 'prod.token: other users can access it'
 chmod 600 .config/flowfabric/prod.token
 
 # ---- a profile is url, token, output and namespace; the command line comes first ----
@@ -46,7 +46,7 @@ expect 0 list --profile=prod
 equal "$(json out '[0]["namespace"]')" payments
 expect 0 list --profile prod -o table
 has out "$id"
-has out EXECUTION
+has out RUN
 expect 0 list --profile prod --namespace nobody
 equal "$(json out '.__len__()')" 0
 expect 0 cancel --profile prod --lane p --dry-run
@@ -118,8 +118,8 @@ e: {url: x, colour: blue}
 f: {url: [$token]}
 YAML
 expect 2 --profile c list
-for problem in ':1:5: no token in this file' 'profile "b" has no url' 'has two tokens' 'got "xml"' '"d" expects a mapping' \
-  'unknown member "colour"' '"url" expects a text'; do has err "$problem"; done
+for problem in ':1:5: tokens cannot be stored in this file' 'profile "b" has no url' 'has both token-file and token-env' 'got "xml"' '"d" expects a mapping' \
+  'unknown field "colour"' '"url" expects a string'; do has err "$problem"; done
 hasnt err "$token"
 printf 'a: [' >$file
 expect 2 profiles

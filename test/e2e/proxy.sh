@@ -22,9 +22,9 @@ python3 "$(dirname "$0")/proxy.py" "$port" 2.1 >slow 2>err &
 ids="$ids $!"
 until_true 20 test -s slow || fail 'no proxy'
 expect 0 -q --url "http://127.0.0.1:$(cat slow)" list --kind ff-run
-has err 'that took long, so it stopped'
+has err 'the scan timed out'
 expect 0 -q --url "$url" list -o json
-has err 'there are more'
+has err 'more runs match'
 expect 0 -q --url "$url" list --limit 1
 equal "$(cat err)" '' 'notes of -q'
 echo ok

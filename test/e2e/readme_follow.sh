@@ -23,7 +23,7 @@ events=$!
 ids="$run $tail $events"
 until_true 20 grep -q one tailed || fail "tail shows nothing: $(cat tail.err)"
 until_true 20 grep -q success ended || fail "events shows nothing: $(cat ended.err)"
-has ended.err 'the store of ff run here'
+has ended.err "this directory's store"
 equal "$(lines ended.err)" 1 'notes'
 expect 0 get "$id"
 has out active

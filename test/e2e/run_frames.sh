@@ -77,7 +77,7 @@ expect 0 --url $url tail "$second" --attempt 7
 equal "$(cat out)" ''
 # ST-90: it reads as empty and open, but there will never be one
 expect 3 --url $url tail -f "$second" --attempt 7 --timeout 20s
-has err 'without an attempt 7'
+has err 'without reaching attempt 7'
 
 # ---- through a retry to the end; the time that runs out ----
 rm -f go

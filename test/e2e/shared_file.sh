@@ -51,7 +51,7 @@ expect 5 --url $url submit kind
 has err store_busy
 has err 'does not answer'
 expect 1 --url $url doctor
-has out 'does not answer'
+has out 'is not responding'
 has err 'may be missing'
 kill -9 $owner
 wait $owner 2>/dev/null

@@ -35,7 +35,7 @@ expect 0 help list
 grep -q -e '--queue QUEUE .*--lane' out || fail 'help for --queue'
 grep -q -e '--task TASK .*--kind' out || fail 'help for --task'
 expect 0 help dev
-grep -q -e '--queues .*--lanes' out || fail 'help for --queues'
+tr '\n' ' ' <out | grep -q -e '--queues .*--lanes' || fail 'help for --queues'
 expect 0 help lanes
 has out 'ff queues'
 expect 0 completion bash

@@ -33,7 +33,7 @@ sort out >before
 
 # the file anew
 expect 0 compact --url sqlite:a.db
-has out 'MiB before'
+has out 'MiB (was'
 expect 2 compact --url sqlite::memory:
 expect 5 compact --url sqlite:nowhere.db
 [ ! -e nowhere.db ] || fail 'a file to compact was made'
@@ -56,7 +56,7 @@ expect 5 backup --url sqlite:nowhere/a.db --force nofile
 expect 2 backup
 for file in pages.db portable; do
   expect 0 restore --url "sqlite:from-$file" "$file"
-  has out 'all there'
+  has out '; complete'
   expect 0 list --url "sqlite:from-$file" -o jsonl
   sort out >after
   cmp before after || fail "$file brings back something else"
@@ -82,7 +82,7 @@ expect 0 call prepare --url sqlite:b.db
 expect 2 move sqlite:a.db sqlite:b.db
 has err '--yes'
 expect 0 --yes move sqlite:a.db sqlite:b.db
-has out 'each compared'
+has out 'all verified'
 expect 0 list --url sqlite:b.db -o jsonl
 sort out >after
 cmp before after || fail 'moved something else'
@@ -151,7 +151,7 @@ expect 0 submit report --key report-1
 expect 0 export report-1 report.jsonl
 has report.jsonl report-1
 expect 0 backup hello.db
-has err 'the store of ff run here'
+has err "this directory's store"
 
 # an engine at work is noticed; a backup by pages needs no rest
 printf 'sleep 600\n' >jobs
