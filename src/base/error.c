@@ -4,10 +4,11 @@
  * It never allocates. Whatever a caller formats, the texts it stores are well-formed UTF-8 without
  * control characters, so that they can be logged and put into JSON as they are. A long run of hex
  * digits is not stored: somebody may have put a token or a secret where something else belongs, and
- * details quote what they refuse (H-18).
+ * details quote what they refuse (H-18). Nor is the password of a URL.
  */
 #include "base/error.h"
 
+#include "base/password.h"
 #include "base/utf8.h"
 
 struct code_row {
@@ -103,6 +104,10 @@ static void format_text(char *out, size_t room, const char *format, va_list args
   INVARIANT(len >= 0);
   bool cut = (size_t)len >= room + 4;
   size_t have = redact(text, cut ? room + 3 : (size_t)len, cut);
+  if (strlen(text) == have) { /* a NUL inside becomes a '?' below */
+    password_strip_message(text);
+    have = strlen(text);
+  }
   store_text(out, room, text, have);
 }
 

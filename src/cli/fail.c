@@ -4,6 +4,7 @@
  * Errors are never silenced by -q; texts that came from a store, a file or the command line are shown without control
  * characters and without what could be a token or a secret: a long run of hex digits (H-18).
  */
+#include "base/password.h"
 #include "out.h"
 
 #include <stdarg.h>
@@ -77,6 +78,7 @@ static const char *hint_of(const struct cli *cli, const struct ff_error *error) 
 
 static void print_clean(const char *text) {
   char *copy = cli_clean_copy(text);
+  password_strip_message(copy);
   for (const char *at = copy; *at;) {
     size_t run = strspn(at, HEX_DIGITS);
     size_t step = run ? run : 1;

@@ -4,6 +4,7 @@
  * What is printed may come from anybody's payload, file name or command line: nothing in it may act on the terminal.
  */
 #include "args.h"
+#include "base/password.h"
 #include "out.h"
 
 #include <stdlib.h>
@@ -66,7 +67,9 @@ char *cli_clean_copy(const char *text) { return cli_clean(cli_copy(text, strlen(
 
 char *cli_formatted(const char *format, va_list values) {
   char *text = NULL;
-  return vasprintf(&text, format, values) < 0 ? cli_copy("", 0) : cli_clean(text);
+  if (vasprintf(&text, format, values) < 0) return cli_copy("", 0);
+  password_strip_message(text);
+  return cli_clean(text);
 }
 
 void cli_print_line(const char *format, ...) {

@@ -4,6 +4,7 @@
 #include "engine/transfer.h"
 
 #include "base/error.h"
+#include "base/password.h"
 #include "store/calls.h"
 #include "store/file_use.h"
 
@@ -20,7 +21,9 @@ static bool is_shown(const char *parameter, size_t len) {
   return false;
 }
 
-void transfer_shown(const char *url, char *out, size_t size) {
+void transfer_shown(const char *given, char *out, size_t size) {
+  char url[4200];
+  password_strip_url(given, url, sizeof url);
   const char *authority = strstr(url, "://"), *query = strchr(url, '?');
   size_t end = query ? (size_t)(query - url) : strlen(url);
   size_t from = authority ? (size_t)(authority - url) + 3 : 0, rest = from;

@@ -8,6 +8,7 @@
 #include "store/file_use.h"
 
 #include "base/error.h"
+#include "base/password.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -89,7 +90,14 @@ bool file_use_no_room(int problem) {
 
 bool file_use_locked(const char *path) { return look_at(path).locked; }
 
+static enum ff_rc reject_url(const char *path, struct ff_error *e) {
+  if (!path_is_url(path)) return FF_OK;
+  return error_field(e, FF_CODE_config, "file", "expected the path of a file, got a %.*s URL",
+                     (int)strcspn(path, ":"), path);
+}
+
 enum ff_rc file_use_check_read(const char *path, struct ff_error *e) {
+  TRY(reject_url(path, e));
   struct look look = look_at(path);
   if (!look.here || !look.locked) return FF_OK;
   return error_field(e, FF_CODE_config, "file",
@@ -164,6 +172,7 @@ enum ff_rc file_use_check_gone(const char *path, struct ff_error *e) {
 }
 
 enum ff_rc file_use_check_write(const char *path, struct ff_error *e) {
+  TRY(reject_url(path, e));
   struct look look = look_at(path);
   if (look.locked)
     return error_field(e, FF_CODE_config, "file", "%s is a database in use: choose another file",

@@ -72,7 +72,7 @@ static void unknown_schemes(void **state) {
                                      "mongodb://u:p@h/d", "ftp://h",
                                      ":memory:",           "/tmp/x.db"};
   for (size_t i = 0; i < ARRAY_LEN(urls); i++) {
-    refused(urls[i], FF_CODE_config, "accepted are memory:");
+    refused(urls[i], FF_CODE_config, "; use sqlite:<path>, postgres:");
     assert_string_equal(error.field, "url");
     assert_null(strstr(error.detail, "u:p")); /* a password is never shown */
   }
