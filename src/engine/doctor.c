@@ -50,7 +50,10 @@ static enum ff_rc check_store(struct doctor *d, struct ff_error *error) {
   long long took_ms = (clock_monotonic_us() - began_us) / 1000;
   TRY(store_room(d->e->store, &use, error));
   double used = (double)use.used / MIB, limit = (double)use.limit / MIB;
-  if (use.limit && use.used > use.limit)
+  if (use.eviction[0])
+    SAY(d, fail, "maxmemory-policy is now %s, which lets the server delete runs when memory is "
+        "low; set it to noeviction", use.eviction);
+  else if (use.limit && use.used > use.limit)
     SAY(d, fail, "its memory is full, it refuses every write: %.1f of %.1f MiB used; raise %s, "
         "then purge ended executions (trim_retention)", used, limit, use.setting);
   else if (use.limit && used > NEARLY_FULL * limit)

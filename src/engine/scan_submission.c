@@ -7,7 +7,7 @@
  * now waits.
  */
 #include "engine/impl.h"
-#include "op/values.h"
+#include "op/execution/submission.h"
 
 #define PAGE 64 /* a row may have a payload of 1 MiB */
 #define ROUNDS 20
@@ -17,7 +17,7 @@
 /* One row on its way. */
 struct taken {
   const struct submission *row;
-  const struct request *there, *create, *end; /* create NULL: its arguments do not parse */
+  const struct request *create; /* NULL: `error` has kept it from being tried */
   struct ff_error error;
 };
 
@@ -30,50 +30,25 @@ static struct request *settle(struct engine *e, struct call *call, const struct 
   struct settle_submission_args *a = ARENA_NEW(&call->arena, struct settle_submission_args);
   *a = args;
   a->size = sizeof *a;
-  a->execution = id_of(row);
-  a->version = row->head.version;
+  a->row = row;
   return call_request(e, call, OP_settle_submission, a);
 }
 
-static enum ff_rc parse(const struct engine *e, const struct submission *s, struct arena *arena,
-                        struct ff_create_execution_args *out, struct ff_error *error) {
-  const struct json *json;
-  struct json_error problem;
-  struct ff_id id;
-  if (!json_parse(s->arguments, arena, &json, &problem))
-    return error_field(error, FF_CODE_invalid_input, "arguments", "%s at %zu", problem.message,
-                       problem.offset);
-  TRY(values_parse_json(op_infos[OP_create_execution].args, out, json, arena, error));
-  time_args_move(e, OP_create_execution, out);
-  exec_id_format(id_of(s), &id);
-  out->execution_id = arena_text(arena, ff_text(id.text));
-  out->input_payload = s->payload;
-  return FF_OK;
-}
-
-/* The row must be there still, its execution be made, the row go: each only after the one before. */
-static void take(struct engine *e, struct creates *creates, const struct submission *row,
+/* Its lane is registered first; the engine remembers those that are. */
+static void take(struct engine *e, struct call *call, const struct submission *row,
                  struct taken *out) {
-  struct call *call = creates->call;
-  struct ff_create_execution_args *args = ARENA_NEW(&call->arena, struct ff_create_execution_args);
-  *args = (struct ff_create_execution_args)FF_ARGS(create_execution);
+  struct parsed_submission parsed;
   *out = (struct taken){.row = row};
-  if (parse(e, row, &call->arena, args, &out->error) != FF_OK) return;
-  out->there = settle(e, call, row, (struct settle_submission_args){.state = SUBMISSION_THERE});
-  struct request *create = call_add_create(e, creates, args);
-  struct request *end =
-      settle(e, call, row, (struct settle_submission_args){.state = SUBMISSION_TAKEN});
-  create->needs_too = out->there;
-  end->needs = create;
-  out->create = create;
-  out->end = end;
+  if (submission_parse(&e->config, row, &call->arena, &parsed, &out->error) != FF_OK) return;
+  if (lane_assure(e, parsed.prep.lane, parsed.args.policy, &out->error) != FF_OK) return;
+  out->create = settle(e, call, row, (struct settle_submission_args){.state = SUBMISSION_TAKEN});
 }
 
 /* Why it is none, now or ever; NULL: it is an execution, has gone, or is tried again. */
 static const struct ff_error *refusal(const struct taken *t) {
-  if (!t->create) return &t->error;
-  bool refused = t->create->rc == FF_VALIDATION || t->create->rc == FF_STATE;
-  return refused ? &t->create->error : NULL;
+  const struct ff_error *why = t->create ? &t->create->error : &t->error;
+  enum ff_rc rc = t->create ? t->create->rc : t->error.rc;
+  return rc == FF_VALIDATION || rc == FF_STATE ? why : NULL;
 }
 
 static struct ff_str describe(const struct ff_error *why, struct arena *arena) {
@@ -112,19 +87,19 @@ static bool run(struct engine *e, struct call *call) {
 static uint32_t take_all(struct engine *e, const struct list_submissions_result *found, int64_t now,
                          uint32_t *failed) {
   struct call call = {.op = OP_run_scanner}, refusals = {.op = OP_run_scanner};
-  struct creates creates = {.call = &call};
   uint32_t done = 0;
   arena_init(&call.arena);
   arena_init(&refusals.arena);
   struct taken *taken = ARENA_ARRAY(&call.arena, struct taken, found->count);
-  call_reserve(&call, 4 * found->count + 1);
+  call_reserve(&call, found->count + 1);
   call_reserve(&refusals, found->count + 1);
-  for (uint32_t i = 0; i < found->count; i++) take(e, &creates, found->items[i], &taken[i]);
+  for (uint32_t i = 0; i < found->count; i++) take(e, &call, found->items[i], &taken[i]);
   bool ran = run(e, &call);
   for (uint32_t i = 0; i < found->count && ran; i++) {
     const struct ff_error *why = refusal(&taken[i]);
     if (why) refuse(e, &refusals, taken[i].row, why, now);
-    else done += taken[i].end->rc == FF_OK || taken[i].there->rc == FF_NOT_FOUND;
+    else if (taken[i].create)
+      done += taken[i].create->rc == FF_OK || taken[i].create->rc == FF_NOT_FOUND;
   }
   if (run(e, &refusals)) done += refusals.request_count;
   *failed += found->count - done;

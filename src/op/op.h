@@ -595,9 +595,8 @@ struct fire_schedule_result {
 /* Of a row that is as it was listed; execution_not_found when it has gone, or is another by now. */
 struct settle_submission_args {
   uint32_t size;
-  struct exec_id execution;
-  uint64_t version; /* of the row */
-  enum { SUBMISSION_THERE, SUBMISSION_TAKEN, SUBMISSION_REFUSED } state;
+  const struct submission *row;
+  enum { SUBMISSION_TAKEN, SUBMISSION_REFUSED } state; /* taken: its execution is created, the row deleted */
   struct ff_str problem; /* refused: why */
   int64_t again_at;      /* refused: when that may be over; 0 = never */
 };

@@ -1,13 +1,10 @@
 /*
- * Marks of copies, as settings: see mark.h. Their value is `<state> <id> <other side>`.
+ * Marks of copies, as settings: see mark.h.
  */
 #include "store/mark.h"
 
 #include "base/error.h"
 #include "store/calls.h"
-
-static const char *const names[] = {MARK_PREFIX "source", MARK_PREFIX "target"};
-static const char *const states[] = {"none", "moving", "moved", "filling", "restoring"};
 
 bool mark_is(enum record_kind kind, const void *record) {
   if (kind != RECORD_KIND_setting) return false;
@@ -20,25 +17,13 @@ static enum ff_rc load(struct store_session *session, enum mark_place place, str
   struct setting key;
   int64_t now;
   record_init(RECORD_KIND_setting, &key);
-  key.name = ff_text(names[place]);
+  key.name = ff_text(mark_names[place]);
   struct record_get get = {.kind = RECORD_KIND_setting, .key = &key};
   TRY(store_fetch(session, arena, &get, 1, NULL, 0, &now, e));
   *out = get.record;
   if (!get.unreadable) return FF_OK;
   if (e) *e = *get.unreadable;
   return get.unreadable->rc;
-}
-
-static enum ff_rc parse(struct ff_str value, struct mark *out, struct ff_error *e) {
-  char text[400], state[16] = "";
-  snprintf(text, sizeof text, TEXT_FMT, TEXT_ARG(value));
-  *out = (struct mark){.state = MARK_NONE};
-  if (sscanf(text, "%15s %32s %299[^\n]", state, out->id, out->other) == 3)
-    for (unsigned i = MARK_MOVING; i < ARRAY_LEN(states); i++)
-      if (strcmp(state, states[i]) == 0) out->state = (enum mark_state)i;
-  if (out->state != MARK_NONE) return FF_OK;
-  return error_field(e, FF_CODE_corruption, "value", "setting: value: no mark of a move: %.60s",
-                     text);
 }
 
 enum ff_rc mark_read(struct store_session *session, enum mark_place place, struct mark *out,
@@ -48,7 +33,7 @@ enum ff_rc mark_read(struct store_session *session, enum mark_place place, struc
   arena_init(&arena);
   enum ff_rc rc = load(session, place, &arena, &setting, e);
   *out = (struct mark){.state = MARK_NONE};
-  if (!rc && setting) rc = parse(setting->value, out, e);
+  if (!rc && setting) rc = mark_parse(setting->value, out, e);
   arena_fini(&arena);
   return rc;
 }
@@ -56,12 +41,12 @@ enum ff_rc mark_read(struct store_session *session, enum mark_place place, struc
 static enum ff_rc put(struct store_session *writer, enum mark_place place,
                       const struct setting *stored, const struct mark *mark, struct ff_error *e) {
   struct setting next;
-  char value[400];
+  char value[MARK_VALUE_MAX];
   record_init(RECORD_KIND_setting, &next);
   if (stored) next = *stored;
   uint64_t base = next.head.version;
-  next.name = ff_text(names[place]);
-  snprintf(value, sizeof value, "%s %s %s", states[mark->state], mark->id, mark->other);
+  next.name = ff_text(mark_names[place]);
+  mark_format(mark, value);
   next.value = ff_text(value);
   next.head.version++;
   struct record_write write = {mark->state == MARK_NONE ? RECORD_DELETE
@@ -90,23 +75,10 @@ enum ff_rc mark_write(struct store_session *writer, enum mark_place place, const
 }
 
 enum ff_rc mark_check(struct store_session *session, struct ff_error *e) {
-  struct mark source, target;
-  TRY(mark_read(session, MARK_SOURCE, &source, e));
-  TRY(mark_read(session, MARK_TARGET, &target, e));
-  if (source.state == MARK_MOVED)
-    return error_set(e, FF_CODE_config, "this deployment has moved: open %s instead", source.other);
-  if (source.state == MARK_MOVING)
-    return error_set(e, FF_CODE_unavailable,
-                     "this deployment is being moved to %s: let `ff move` finish, or take it back "
-                     "with `ff move --cancel`",
-                     source.other);
-  if (target.state == MARK_FILLING)
-    return error_set(e, FF_CODE_unavailable,
-                     "a move from %s into this store has not ended: run the same `ff move` again",
-                     target.other);
-  if (target.state == MARK_RESTORING)
-    return error_set(e, FF_CODE_unavailable,
-                     "restoring %s into this store has not ended: empty it and restore again",
-                     target.other);
+  for (unsigned place = 0; place < MARK_PLACES; place++) {
+    struct mark mark;
+    TRY(mark_read(session, (enum mark_place)place, &mark, e));
+    TRY(mark_reject(&mark, e));
+  }
   return FF_OK;
 }

@@ -11,6 +11,8 @@
 #define MARK_PREFIX "move." /* of the names of these settings */
 
 enum mark_place { MARK_SOURCE, MARK_TARGET };
+#define MARK_PLACES 2
+#define MARK_VALUE_MAX 400
 enum mark_state {
   MARK_NONE,
   MARK_MOVING,  /* source: a move has begun and not ended */
@@ -32,5 +34,15 @@ enum ff_rc mark_write(struct store_session *writer, enum mark_place, const struc
                       struct ff_error *) MUST_USE;
 /* The error of an engine that would work here; FF_OK without marks. */
 enum ff_rc mark_check(struct store_session *, struct ff_error *) MUST_USE;
+
+/* ---- mark_value.c ---- */
+extern const char *const mark_names[MARK_PLACES]; /* of the settings */
+void mark_format(const struct mark *, char out[MARK_VALUE_MAX]);
+enum ff_rc mark_parse(struct ff_str value, struct mark *out, struct ff_error *) MUST_USE;
+/* The error of an engine that finds this mark; FF_OK for MARK_NONE. */
+enum ff_rc mark_reject(const struct mark *, struct ff_error *) MUST_USE;
+/* The same for the stored value of a mark. To the callers of an engine that is already `running` the store is
+ * unreachable: they may retry until the move is undone or another server has taken over. */
+enum ff_rc mark_check_value(struct ff_str value, bool running, struct ff_error *) MUST_USE;
 
 #endif

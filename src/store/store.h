@@ -86,6 +86,7 @@ struct store_use {
   uint64_t peak;        /* the most that was used, where the store knows; else 0 */
   const char *refuses;  /* why it takes no writes for now, whatever its room; NULL = it does */
   const char *waits;    /* why no commit ends for now, or NULL */
+  char eviction[32];    /* the policy by which the server may delete our records, or "" */
   const char *risk;     /* what it may lose as it is set up, or NULL */
 };
 

@@ -91,7 +91,7 @@ expect 0 export --url sqlite:b.db "$stepped" stepped.jsonl
 expect 0 import --url sqlite:stepped.db stepped.jsonl
 has_steps sqlite:stepped.db
 expect 2 list --url sqlite:a.db
-has err 'this deployment has moved: open sqlite:b.db instead'
+has err 'this store has moved; use sqlite:b.db instead'
 expect 2 --yes move sqlite:a.db sqlite:c.db
 expect 2 move --cancel sqlite:a.db sqlite:c.db
 has err 'that is over'

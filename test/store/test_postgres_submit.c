@@ -130,21 +130,22 @@ static void a_key_is_one_execution(void **state) {
 
 static void bad_arguments_are_refused(void **state) {
   (void)state;
-  refused(sql, "SELECT flowfabric.submit('')", "22023 ERROR:  kind: 1 to 256 bytes, got 0");
-  refused(sql, "SELECT flowfabric.submit(NULL)", "kind: 1 to 256 bytes, got 0");
-  refused(sql, "SELECT flowfabric.submit(repeat('k',257))", "kind: 1 to 256 bytes, got 257");
-  refused(sql, "SELECT flowfabric.submit('a',namespace=>repeat('n',257))", "namespace: at most");
+  refused(sql, "SELECT flowfabric.submit('')", "22023 ERROR:  kind: must be 1 to 256 bytes long");
+  refused(sql, "SELECT flowfabric.submit(NULL)", "kind: must be 1 to 256 bytes long, got 0");
+  refused(sql, "SELECT flowfabric.submit(repeat('k',257))", "1 to 256 bytes long, got 257");
+  refused(sql, "SELECT flowfabric.submit('a',namespace=>repeat('n',257))",
+          "namespace: must be at most");
   refused(sql, "SELECT flowfabric.submit('a',repeat('p',1048577))",
-          "payload: at most 1048576 bytes, got 1048577; keep it in a table of yours "
-          "and hand in its key");
-  refused(sql, "SELECT flowfabric.submit('a',lane=>'')", "lane: 1 to 64 printable");
-  refused(sql, "SELECT flowfabric.submit('a',lane=>'\u00e9')", "lane: 1 to 64 printable ASCII");
+          "payload: must be at most 1048576 bytes long, got 1048577; store the data in your own "
+          "table and submit a reference to it");
+  refused(sql, "SELECT flowfabric.submit('a',lane=>'')", "lane: must be 1 to 64 printable");
+  refused(sql, "SELECT flowfabric.submit('a',lane=>'\u00e9')", "1 to 64 printable ASCII");
   refused(sql, "SELECT flowfabric.submit('a',tags=>'[]')",
           "tags: must be a JSON object, not array");
   refused(sql, "SELECT flowfabric.submit('a',policy=>'7')",
           "policy: must be a JSON object, not number");
   refused(sql, "SELECT flowfabric.submit('a',tags=>'{\"b\":null}')",
-          "the value of 'b' must be a text");
+          "the value of 'b' must be a string");
   must("SELECT count(*) FROM flowfabric.submission");
   assert_string_equal(said, "0");
 }

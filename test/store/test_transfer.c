@@ -199,7 +199,7 @@ static void go_on(struct place *at, size_t store, const char *label, const struc
   assert_fine(move(at->url, to.url, NULL, &report));
   assert_holds(to.url, before);
   assert_true(report.records > 100 && report.events > 20);
-  assert_no_engine(at->url, FF_CODE_config, "this deployment has moved");
+  assert_no_engine(at->url, FF_CODE_config, "this store has moved");
   assert_refused(move(at->url, to.url, NULL, NULL), FF_CODE_config, "has moved to");
   assert_fine(try_engine(to.url, &engine));
   engine_close(engine);
@@ -253,7 +253,7 @@ static void a_move_goes_on(void **state) {
       if (over) break;
       kills++;
       assert_no_engine(from.url, FF_CODE_unavailable, "is being moved to");
-      assert_no_engine(to.url, FF_CODE_unavailable, "has not ended");
+      assert_no_engine(to.url, FF_CODE_unavailable, "is incomplete");
       stops = (struct stops){.calls = calls + 1};
       enum ff_rc rc = move(from.url, to.url, &stops, NULL);
       over = rc == FF_OK;
@@ -311,7 +311,7 @@ static void a_move_is_taken_back(void **state) {
   assert_fine(ff_move(from.url, to.url, &options, NULL, &error));
   assert_fine(try_engine(from.url, &engine));
   engine_close(engine);
-  assert_no_engine(to.url, FF_CODE_unavailable, "has not ended");
+  assert_no_engine(to.url, FF_CODE_unavailable, "is incomplete");
   assert_refused(move(from.url, to.url, NULL, NULL), FF_CODE_config, "empty it first");
   assert_fine(move(from.url, other.url, NULL, NULL));
   assert_refused(ff_move(from.url, to.url, &options, NULL, &error), FF_CODE_config, "that is over");
@@ -362,7 +362,7 @@ static void differences_are_found(void **state) {
                    changes[i].cause);
     assert_null(meddler.sql);
     assert_non_null(ff_error_context_get(&error, "row"));
-    assert_no_engine(to.url, FF_CODE_unavailable, "has not ended");
+    assert_no_engine(to.url, FF_CODE_unavailable, "is incomplete");
     place_remove(&from);
     place_remove(&to);
   }

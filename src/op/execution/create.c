@@ -6,6 +6,7 @@
  * which.
  */
 #include "op/execution/create.h"
+#include "op/execution/submission.h"
 #include "op/execution/tag_rows.h"
 #include "op/flow/flow.h"
 #include "op/limit/place.h"
@@ -114,6 +115,7 @@ struct submit_prep {
   struct create_prep create;
   struct flow_id flow;   /* nil = none */
   struct key_name other; /* of its key; without a key: there is none */
+  struct submission_ids from_sql;
 };
 
 /* Such a key is found without the lane: it says where the execution is. */
@@ -142,7 +144,10 @@ static enum ff_rc submit_prepare(const struct op_config *config, const void *arg
   p->create.id.partition = partition_of_lane(p->create.lane, config->flow_partitions);
   TRY(choose_key(config, submit, &p->create, e));
   if (!text_present(submit->flow_id) && !submit->join) {
-    if (text_nonempty(a.idempotency_key)) p->other = other_name(config, &a, &p->create);
+    if (!text_nonempty(a.idempotency_key)) return FF_OK;
+    struct key_name own = name_of_key(&a, &p->create);
+    p->other = other_name(config, &a, &p->create);
+    submission_ids_of(config, &own, p->create.lane, &p->from_sql);
     return FF_OK;
   }
   TRY(flow_id_parse(submit->flow_id, config, &p->flow, e));
@@ -172,12 +177,16 @@ enum ff_rc op_create_needs(enum op_id op, const void *args, struct arena *arena,
 
 /* ---- what is read ---- */
 
-static void declare_common(struct declare *d, const struct ff_create_execution_args *a,
-                           const struct create_prep *p) {
+void create_declare_lane(struct declare *d, const struct create_prep *p) {
   struct requirement_set set = {.lane_id = p->lane,
                                 .required_capabilities = p->policy.required_capabilities};
   declare_get(d, RECORD_KIND_lane, &(struct lane){.lane_id = p->lane});
   if (set.required_capabilities.len) declare_get(d, RECORD_KIND_requirement_set, &set);
+}
+
+static void declare_common(struct declare *d, const struct ff_create_execution_args *a,
+                           const struct create_prep *p) {
+  create_declare_lane(d, p);
   if (!text_nonempty(a->idempotency_key)) return;
   struct key_name key = name_of_key(a, p);
   key_declare(d, &key);
@@ -194,6 +203,7 @@ static void submit_declare(struct declare *d, const void *args, const void *prep
   struct ff_create_execution_args a = submit_as_create(args, 0);
   declare_common(d, &a, &p->create);
   if (p->other.key.len) key_declare(d, &p->other);
+  submission_declare_ids(d, &p->from_sql);
   if (((const struct ff_submit_args *)args)->join) declare_flow(d, p->flow);
 }
 
@@ -300,9 +310,8 @@ void create_fill(struct tx *tx, struct execution *x, const struct ff_create_exec
   if (a->tags.count) set_tags(tx, x, a->tags);
 }
 
-/* L-59. */
-static void remember(struct tx *tx, const struct execution *x, const struct key_name *key,
-                     const struct key_entry *found, int64_t window_ms) {
+void create_remember_key(struct tx *tx, const struct execution *x, const struct key_name *key,
+                         const struct key_entry *found, int64_t window_ms) {
   if (window_ms <= 0) window_ms = DEDUP_WINDOW_DEFAULT_MS;
   key_put(tx, key, found, x->id, add_saturating(tx_now(tx), window_ms));
 }
@@ -348,7 +357,7 @@ static enum ff_rc create(struct tx *tx, const struct ff_create_execution_args *a
     joined->last_mutation_at = tx_now(tx);
   }
   create_fill(tx, x, a, p);
-  if (with_key) remember(tx, x, &key, &earlier, p->policy.dedup_window_ms);
+  if (with_key) create_remember_key(tx, x, &key, &earlier, p->policy.dedup_window_ms);
   answer(r, FF_outcome_created, id);
   r->public_state = (uint8_t)execution_public_state(x);
   return FF_OK;
@@ -391,6 +400,10 @@ static enum ff_rc submit_run(struct tx *tx, const void *args, const void *prep, 
   bool join = ((const struct ff_submit_args *)args)->join;
   struct exec_id first = {.partition = p->other.partition};
   if (p->other.key.len) TRY(find_repeated(tx, &a, p, &first.uuid));
+  if (p->from_sql.possible && uuid_is_nil(first.uuid)) {
+    struct key_name own = name_of_key(&a, &p->create);
+    TRY(submission_find(tx, &own, &p->from_sql, &first, e));
+  }
   if (!uuid_is_nil(first.uuid)) answer(&created, FF_outcome_duplicate, first);
   else TRY(create(tx, &a, &p->create, id, true, join ? &p->flow : NULL, &created, e));
   struct ff_submit_result *r = result;

@@ -5,6 +5,7 @@
 #define OP_EXECUTION_CREATE_H
 
 #include "op/execution/execution.h"
+#include "op/execution/idempotency.h"
 
 #include "flowfabric/lifecycle.h"
 
@@ -24,5 +25,10 @@ enum ff_rc create_check_lane(struct tx *, struct ff_str lane, struct ff_error *)
 /* L-55 … L-60 of a new record. */
 void create_fill(struct tx *, struct execution *, const struct ff_create_execution_args *,
                  const struct create_prep *);
+/* Declares what create_check_lane and a new execution of that lane read. */
+void create_declare_lane(struct declare *, const struct create_prep *);
+/* L-59: the key stands for this execution. window_ms 0: the default. */
+void create_remember_key(struct tx *, const struct execution *, const struct key_name *,
+                         const struct key_entry *found, int64_t window_ms);
 
 #endif

@@ -16,7 +16,10 @@ bool postgres_server_said(const char *message);
 /* A race was lost, not a fault: a version that moved, a key that exists, a deadlock. */
 bool postgres_is_conflict(const PGresult *r);
 
-/* ---- connect.c ---- */
+/* ---- login.c, connect.c ---- */
+/* A connection on which nothing has been sent yet; *out is NULL on errors. */
+enum ff_rc postgres_log_in(struct postgres_store *s, const char *const *keywords,
+                           const char *const *values, PGconn **out, struct ff_error *e) MUST_USE;
 /* A connection with every setting made, whichever primary answers; *out is NULL on errors. */
 enum ff_rc postgres_connect_with(struct postgres_store *s, const char *const *keywords,
                                  const char *const *values, PGconn **out,
@@ -50,9 +53,22 @@ enum ff_rc postgres_room(struct store *store, struct store_use *out, struct ff_e
 /* ---- presence.c: who is at work here ---- */
 /* Tells others that an engine writes here, as long as the connection lasts. */
 enum ff_rc postgres_enter(struct postgres_store *s, PGconn *conn, struct ff_error *e) MUST_USE;
+/* Fails if the store has moved or is part of an unfinished copy (mark.h). */
+enum ff_rc postgres_check_marks(struct postgres_store *s, PGconn *conn,
+                                struct ff_error *e) MUST_USE;
 enum ff_rc postgres_others(struct store *store, bool *any, struct ff_error *e);
 enum ff_rc postgres_programs(struct store *, void (*each)(void *user, const struct ff_program *),
                              void *user, struct ff_error *);
+
+/* ---- submit.c ---- */
+/* Replaces an older revision of the SQL function `submit`; true if it did. Outside a transaction. */
+bool postgres_submit_upgrade(struct postgres_store *s, PGconn *conn);
+
+/* ---- pooler.c ---- */
+/* Rejects a connection whose server process is shared with other clients. Changes nothing in that process. */
+enum ff_rc postgres_reject_pooler(struct postgres_store *s, PGconn *conn,
+                                  const char *const *keywords, const char *const *values,
+                                  struct ff_error *e) MUST_USE;
 
 /* ---- schema.c ---- */
 uint64_t postgres_schema_fingerprint(const char *schema);

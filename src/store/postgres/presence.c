@@ -4,6 +4,7 @@
  * Each engine's writers hold it, and since format 5 one more, whose number says the version and the format that the
  * program knows.
  */
+#include "store/mark.h"
 #include "store/postgres/connection.h"
 
 #include <stdlib.h>
@@ -45,6 +46,23 @@ enum ff_rc postgres_enter(struct postgres_store *s, PGconn *conn, struct ff_erro
   return error_set(e, FF_CODE_store_busy,
                    "%s: the store is being moved, saved or restored; wait until that has ended",
                    s->target.shown);
+}
+
+enum ff_rc postgres_check_marks(struct postgres_store *s, PGconn *conn, struct ff_error *e) {
+  struct buffer sql;
+  PGresult *r;
+  buffer_init(&sql);
+  buffer_append_c(&sql, "SELECT value FROM ");
+  postgres_table(&sql, s->target.schema, "setting", "");
+  buffer_printf(&sql, " WHERE name IN ('%s','%s') ORDER BY name", mark_names[MARK_SOURCE],
+                mark_names[MARK_TARGET]);
+  enum ff_rc rc = postgres_run(s, conn, sql.ptr, "cannot check for a move", &r, e);
+  buffer_fini(&sql);
+  if (rc) return rc;
+  if (PQntuples(r)) rc = mark_check_value(ff_text(PQgetvalue(r, 0, 0)), s->running, e);
+  PQclear(r);
+  if (!rc) atomic_store(&s->running, true);
+  return rc;
 }
 
 /* The lock is there as long as the connection, which has nothing to say for as long as a store is copied. */

@@ -162,7 +162,6 @@ static void schema_ddl(const char *schema, const PGresult *there, struct buffer 
     index_ddl(schema, (enum index_id)index, derived);
   if (!there) postgres_fill_aside(schema, derived);
   postgres_horizon_ddl(schema, derived);
-  postgres_submit_ddl(schema, derived);
 }
 
 uint64_t postgres_schema_fingerprint(const char *schema) {
@@ -170,6 +169,7 @@ uint64_t postgres_schema_fingerprint(const char *schema) {
   buffer_init(&tables);
   buffer_init(&derived);
   schema_ddl(schema, NULL, &tables, &derived);
+  postgres_submit_format5_ddl(schema, &derived);
   uint64_t hash = hash_fnv1a64(tables.ptr, tables.len);
   hash = hash_mix64(hash ^ hash_fnv1a64(derived.ptr, derived.len));
   buffer_fini(&tables);
@@ -481,6 +481,7 @@ static enum ff_rc change(struct postgres_store *s, PGconn *conn, const struct st
   if (!rc) {
     drop_sql(s, things, anew, &steps);
     buffer_append_text(&steps, buffer_text(&derived));
+    postgres_submit_ddl(s->target.schema, &steps);
     rows_sql(s, &steps);
     rc = postgres_run(s, conn, steps.ptr, "bring the schema up to date", NULL, e);
   }
@@ -575,6 +576,7 @@ enum ff_rc postgres_schema_migrate(struct postgres_store *s, PGconn *conn, bool 
     PQclear(PQexec(conn, "ROLLBACK"));
   } else {
     identify_rows(s, conn);
+    *applied |= postgres_submit_upgrade(s, conn);
   }
   return rc;
 }

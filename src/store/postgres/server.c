@@ -1,6 +1,5 @@
 /*
- * What the server is and promises: version, encoding, durability, whether it takes writes, and whether a pooler stands
- * in front of it.
+ * What the server is and promises: version, encoding, durability, and whether it takes writes.
  */
 #include "store/postgres/connection.h"
 
@@ -31,39 +30,6 @@ static enum ff_rc look_at_durability(struct postgres_store *s, const PGresult *r
   return missing ? demand_consent(s, missing, e) : FF_OK;
 }
 
-static enum ff_rc backend_of(struct postgres_store *s, PGconn *conn, int64_t *pid,
-                             struct ff_error *e) {
-  PGresult *r;
-  enum ff_rc rc = postgres_run(s, conn, "SELECT pg_backend_pid()", "look at the server", &r, e);
-  if (rc) return rc;
-  if (!parse_i64(ff_text(PQgetvalue(r, 0, 0)), pid)) *pid = 0;
-  PQclear(r);
-  return FF_OK;
-}
-
-/* A pooler in between answers with a process number of its own. Two connections that are served by
- * one process share it by transactions, as does one that is served by several: nothing that belongs to
- * a connection would hold. Others use the pool meanwhile, so it is asked more than once. */
-static enum ff_rc look_for_pooler(struct postgres_store *s, PGconn *conn, struct ff_error *e) {
-  int64_t first, again = 0, second = -1;
-  bool shared = false;
-  PGconn *other;
-  enum ff_rc rc = backend_of(s, conn, &first, e);
-  if (rc || first == PQbackendPID(conn)) return rc;
-  rc = postgres_connect(s, &other, e);
-  for (int i = 0; i < 5 && !rc && !shared; i++) {
-    rc = backend_of(s, other, &second, e);
-    if (!rc) rc = backend_of(s, conn, &again, e);
-    shared = !rc && (first == second || first != again);
-  }
-  PQfinish(other);
-  if (rc || !shared) return rc;
-  return error_set(e, FF_CODE_config,
-                   "%s: a connection pooler shares connections by transactions; let it pool by "
-                   "sessions (PgBouncer: pool_mode=session), or connect to the server itself",
-                   s->target.shown);
-}
-
 enum ff_rc postgres_look(struct postgres_store *s, PGconn *conn, struct ff_error *e) {
   const char *encoding = PQparameterStatus(conn, "server_encoding");
   if (!encoding || strcmp(encoding, "UTF8") != 0)
@@ -85,7 +51,6 @@ enum ff_rc postgres_look(struct postgres_store *s, PGconn *conn, struct ff_error
                    "(target_session_attrs=read-write), or read with mode=ro",
                    s->target.shown);
   if (!rc) rc = look_at_durability(s, r, e);
-  if (!rc) rc = look_for_pooler(s, conn, e);
   PQclear(r);
   return rc;
 }
@@ -106,7 +71,9 @@ enum ff_rc postgres_room(struct store *store, struct store_use *out, struct ff_e
       "current_setting('synchronous_standby_names')<>'' AND "
       "current_setting('synchronous_commit') NOT IN ('off','local') AND NOT EXISTS(SELECT 1 FROM "
       "pg_stat_replication WHERE coalesce(sync_state,'sync') IN ('sync','quorum')),"
-      "pg_database_size(current_database())",
+      "pg_database_size(current_database()),"
+      "'off' IN (current_setting('fsync'),current_setting('synchronous_commit'),"
+      "current_setting('full_page_writes'))",
       "look at the server", &r, e);
   if (!rc && PQgetvalue(r, 0, 0)[0] == 't') out->refuses = "it is a replica";
   else if (!rc && strcmp(PQgetvalue(r, 0, 1), "on") == 0)
@@ -114,6 +81,9 @@ enum ff_rc postgres_room(struct store *store, struct store_use *out, struct ff_e
   else if (!rc && PQgetvalue(r, 0, 2)[0] == 't')
     out->waits = "commits wait for a synchronous standby (pg_stat_replication shows who is "
                  "there, synchronous_standby_names who must be)";
+  if (!rc && store->traits.durable && PQgetvalue(r, 0, 4)[0] == 't')
+    out->risk = "a crash can now lose acknowledged work: fsync, synchronous_commit or "
+                "full_page_writes has been turned off; set all three to on";
   if (!rc && !parse_u64(ff_text(PQgetvalue(r, 0, 3)), &out->used)) out->used = 0;
   if (!rc) PQclear(r);
   PQfinish(conn);

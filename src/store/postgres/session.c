@@ -67,6 +67,9 @@ static enum ff_rc connect_session(struct postgres_session *c, struct ff_error *e
   if (!rc) rc = postgres_settle(c->store, c->timeline, e);
   if (!rc) rc = postgres_schema_check(c->store, c->conn, e);
   if (!rc && c->writer) rc = postgres_enter(c->store, c->conn, e);
+  /* A move cannot see an engine that has no connection. It checks for engines after it has written its marks. */
+  if (!rc && !c->store->visitor && (c->writer || c->store->running))
+    rc = postgres_check_marks(c->store, c->conn, e);
   if (!rc && c->writer) rc = postgres_types_load(c, e);
   if (rc) {
     postgres_session_drop(c);

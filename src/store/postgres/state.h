@@ -53,6 +53,7 @@ struct postgres_store {
   PGconn *spare;                /* the connection that opening made, for the first session */
   PGconn *guard;                /* keeps engines out (others) */
   bool visitor;
+  atomic_bool running; /* an engine's writer has connected and found no marks */
   struct hints *hints;
   struct recall *recall;
   _Atomic int64_t changes; /* the last count seen; -1 = none */

@@ -1,61 +1,73 @@
 /*
- * The function `submit` of the schema: hands work in inside a transaction on the same database, so that a
- * task is there if, and only if, what it is about was committed (doc/reference/stores.md).
+ * The SQL function `submit`: submits a run inside the application's own transaction, so that the run exists if, and
+ * only if, that transaction commits (doc/reference/stores.md).
  *
- * It writes a row of the kind submission, of which an engine makes the execution. It runs with the
- * rights of who made the schema: a program that only submits needs none on its tables.
+ * The function inserts a `submission` row, which an engine turns into the run (op/execution/submission.c). It runs with
+ * the privileges of its owner, so callers need none on the tables. It has a revision of its own and is replaced without
+ * a change of format, because engines of every revision understand the rows of every other.
  */
-#include "store/hints.h"
 #include "store/mark.h"
-#include "store/postgres/sql.h"
+#include "store/postgres/connection.h"
+#include "store/postgres/submit_format5.h"
 
-#define FAULT(text, code) "RAISE EXCEPTION " text " USING ERRCODE='" code "';\n"
-#define REFUSE(text) FAULT(text, "invalid_parameter_value")
+#define REVISION "2" /* count it up with every change of the text */
 
-/* @schema, @engine (the lock that engines share) and @listen (where they do), all of one length, are put in.
- *
- * Most bad arguments are refused at once, the rest by the engine. A key makes the id, so that it is the same
- * execution; other ids begin with the time, as those an engine mints (UUIDv7). The lock is held to the commit: a
- * copy of the store would miss the row. A row that waits is not locked: engines would wait for it. */
-static const char function[] =
+#define RAISE(text, code) "RAISE EXCEPTION " text " USING ERRCODE='" code "';\n"
+#define REJECT(text) RAISE(text, "invalid_parameter_value")
+
+/* @schema, @engine (the lock that engines share) and @listen (their channel), all of one length, are substituted. */
+static const char declarations[] =
     "CREATE OR REPLACE FUNCTION @schema.submit(kind text,payload text DEFAULT NULL,"
     "lane text DEFAULT 'default',delay interval DEFAULT NULL,priority int4 DEFAULT 0,"
     "key text DEFAULT NULL,tags jsonb DEFAULT NULL,policy jsonb DEFAULT NULL,"
     "namespace text DEFAULT 'default') RETURNS text LANGUAGE plpgsql SECURITY DEFINER "
     "SET search_path=pg_catalog,pg_temp AS $submit$\n"
     "#variable_conflict use_variable\n"
+    "-- revision " REVISION "\n"
     "DECLARE\n"
     "  at int8:=floor(extract(epoch FROM clock_timestamp())*1000);\n"
-    "  partitions int4;\n  place int4;\n  id uuid;\n  odd text;\n"
-    "BEGIN\n"
+    "  namespaces text[]:=CASE WHEN coalesce(namespace,'') IN ('','default') "
+    "THEN ARRAY['default',''] ELSE ARRAY[namespace] END;\n"
+    "  partitions int4;\n  place int4;\n  id uuid;\n  key_id uuid;\n  places int4[];\n"
+    "  bytes bytea;\n  crc int4;\n  mixed int4;\n  bad_tag text;\n  holder text;\n"
+    "  arguments jsonb;\n"
+    "BEGIN\n";
+
+/* Most invalid arguments are rejected here, the rest by the engine. The lock is held until the commit, because a copy
+ * of the store would miss the row. */
+static const char checks[] =
     "  IF kind IS NULL OR octet_length(kind) NOT BETWEEN 1 AND 256 THEN\n"
-    "    " REFUSE("'kind: 1 to 256 bytes, got %',coalesce(octet_length(kind),0)")
+    "    " REJECT("'kind: must be 1 to 256 bytes long, got %',coalesce(octet_length(kind),0)")
     "  ELSIF lane IS NULL OR lane!~'^[ -~]{1,64}$' THEN\n"
-    "    " REFUSE("'lane: 1 to 64 printable ASCII characters, got %',"
+    "    " REJECT("'lane: must be 1 to 64 printable ASCII characters, got %',"
                   "quote_nullable(left(lane,99))")
     "  ELSIF octet_length(namespace)>256 THEN\n"
-    "    " REFUSE("'namespace: at most 256 bytes, got %',octet_length(namespace)")
+    "    " REJECT("'namespace: must be at most 256 bytes long, got %',octet_length(namespace)")
     "  ELSIF octet_length(payload)>1048576 THEN\n"
-    "    " REFUSE("'payload: at most 1048576 bytes, got %; keep it in a table of yours and hand "
-                  "in its key',octet_length(payload)")
+    "    " REJECT("'payload: must be at most 1048576 bytes long, got %; store the data in your own "
+                  "table and submit a reference to it',octet_length(payload)")
     "  ELSIF jsonb_typeof(policy)<>'object' THEN\n"
-    "    " REFUSE("'policy: must be a JSON object, not %',jsonb_typeof(policy)")
+    "    " REJECT("'policy: must be a JSON object, not %',jsonb_typeof(policy)")
     "  ELSIF jsonb_typeof(tags)<>'object' THEN\n"
-    "    " REFUSE("'tags: must be a JSON object, not %',jsonb_typeof(tags)")
+    "    " REJECT("'tags: must be a JSON object, not %',jsonb_typeof(tags)")
     "  END IF;\n"
-    "  SELECT t.key INTO odd FROM jsonb_each(tags) t "
+    "  SELECT t.key INTO bad_tag FROM jsonb_each(tags) t "
     "WHERE jsonb_typeof(t.value) IN ('null','array','object') LIMIT 1;\n"
     "  IF FOUND THEN\n"
-    "    " REFUSE("'tags: the value of % must be a text or a number',quote_literal(odd)")
+    "    " REJECT("'tags: the value of % must be a string or a number',quote_literal(bad_tag)")
     "  END IF;\n"
     "  SELECT jsonb_object_agg(t.key,t.value) INTO tags FROM jsonb_each_text(tags) t;\n"
     "  IF NOT pg_try_advisory_xact_lock_shared(@engine) THEN\n"
-    "    " FAULT("'the store is being moved, saved or restored; try again when that has ended'",
+    "    " RAISE("'the store is being moved, backed up or restored; retry when that has finished'",
                  "object_in_use")
     "  ELSIF EXISTS (SELECT 1 FROM @schema.setting s WHERE s.name LIKE '" MARK_PREFIX "%') THEN\n"
-    "    " FAULT("'the store has moved, or is not whole; `ff doctor` on it says more'",
-                 "object_not_in_prerequisite_state")
-    "  END IF;\n"
+    "    " RAISE("'the store has moved, or a move or restore is incomplete; run `ff doctor` on it "
+                 "for details'", "object_not_in_prerequisite_state")
+    "  END IF;\n";
+
+/* Without a key the id is a UUIDv7, like those of an engine. With a key it is first the id that format 5 was released
+ * with, so that a run stored under that id is still a duplicate. */
+static const char choose_id[] =
     "  IF key IS NULL THEN\n"
     "    id:=gen_random_uuid();\n"
     "    id:=encode(set_byte(overlay(uuid_send(id) PLACING substring(int8send(at) FROM 3) FROM 1 "
@@ -66,15 +78,73 @@ static const char function[] =
     "  SELECT s.value::int4 INTO STRICT partitions FROM @schema.setting s "
     "WHERE s.name='num_flow_partitions';\n"
     "  place:=(get_byte(uuid_send(id),14)*256+get_byte(uuid_send(id),15))%partitions;\n"
-    "  odd:=jsonb_strip_nulls(jsonb_build_object('namespace',namespace,'lane_id',lane,"
+    "  arguments:=jsonb_strip_nulls(jsonb_build_object('namespace',namespace,'lane_id',lane,"
     "'execution_kind',kind,'priority',priority,'tags',tags,'policy',policy::text,"
-    "'delay_until',at+floor(extract(epoch FROM delay)*1000)::int8))::text;\n"
+    "'delay_until',at+floor(extract(epoch FROM delay)*1000)::int8));\n";
+
+/* Returns the run of another client that holds the key, by the rule of key_holds. The partitions of the key and of the
+ * lane are their CRC-16 (partition_of_lane). The lookup takes no locks: the engine checks the key again. */
+static const char find_holder[] =
+    "  IF octet_length(key) BETWEEN 1 AND 256 AND NOT EXISTS (SELECT 1 FROM @schema.execution x "
+    "WHERE x.partition=place AND x.id=id UNION ALL SELECT 1 FROM @schema.submission s "
+    "WHERE s.partition=place AND s.execution_id=id) THEN\n"
+    "    FOREACH bytes IN ARRAY ARRAY[convert_to(key,'UTF8'),convert_to(lane,'UTF8')] LOOP\n"
+    "      crc:=0;\n"
+    "      FOR i IN 0..length(bytes)-1 LOOP\n"
+    "        mixed:=(crc>>8)#get_byte(bytes,i);\n"
+    "        mixed:=mixed#(mixed>>4);\n"
+    "        crc:=((crc<<8)#(mixed<<12)#(mixed<<5)#mixed)&65535;\n"
+    "      END LOOP;\n"
+    "      places:=places||crc%partitions;\n"
+    "    END LOOP;\n"
+    "    key_id:=md5(jsonb_build_array(namespaces[1],kind,key)::text)::uuid;\n"
+    "    SELECT '{fp:'||h.partition||'}:'||h.execution_id INTO holder FROM ("
+    "SELECT 1 AS rank,k.partition,k.execution_id,k.expires_at FROM @schema.kind_key k "
+    "WHERE k.partition=places[1] AND k.namespace=ANY(namespaces) AND k.idempotency_key=key AND "
+    "k.execution_kind=kind AND k.execution_id<>key_id UNION ALL "
+    "SELECT 2,k.partition,k.execution_id,k.expires_at FROM @schema.idempotency k "
+    "WHERE k.partition=places[2] AND k.namespace=ANY(namespaces) AND k.idempotency_key=key) h "
+    "LEFT JOIN @schema.execution x ON x.partition=h.partition AND x.id=h.execution_id "
+    "LEFT JOIN @schema.policy p ON p.partition=h.partition AND p.execution_id=h.execution_id "
+    "WHERE (x.id IS NULL OR x.execution_kind=kind) AND (at<h.expires_at OR x.lifecycle_phase<>4 "
+    "AND coalesce(p.json,'')!~'\"dedup_window_ms\"[[:space:]]*:[[:space:]]*[1-9]') "
+    "ORDER BY h.rank LIMIT 1;\n"
+    "    IF FOUND THEN\n      RETURN holder;\n    END IF;\n";
+static_assert(FF_lifecycle_phase_terminal == 4, "find_holder compares lifecycle_phase with 4");
+
+/* A run with a shared key lives in the partition of that key. As released, SQL submissions of one key to two lanes are
+ * two runs: the second keeps the first kind of id and does not share its key. The second pass sees a row that a
+ * concurrent transaction committed while the INSERT waited.
+ *
+ * The key travels as `execution_id`, which engines of 6aa13a2f overwrite. They would reject an unknown field, and would
+ * take `idempotency_key` for a key of all kinds. */
+static const char choose_key_id[] =
+    "    FOR pass IN 1..2 LOOP\n"
+    "      EXIT WHEN EXISTS (SELECT 1 FROM (SELECT x.lane_id,x.namespace FROM @schema.execution x "
+    "WHERE x.partition=places[1] AND x.id=key_id UNION ALL SELECT s.arguments::jsonb->>'lane_id',"
+    "s.arguments::jsonb->>'namespace' FROM @schema.submission s WHERE s.partition=places[1] AND "
+    "s.execution_id=key_id AND s.due_at IS NOT NULL) o "
+    "WHERE (o.lane_id,coalesce(o.namespace,''))<>(lane,coalesce(namespace,'')));\n"
+    "      IF pass=1 THEN\n"
+    "        INSERT INTO @schema.submission (partition,execution_id,version,submitted_at,arguments,"
+    "payload,due_at) VALUES (places[1],key_id,1,at,(arguments||jsonb_build_object('execution_id',"
+    "'key:'||key))::text,convert_to(payload,'UTF8'),at) ON CONFLICT DO NOTHING;\n"
+    "        CONTINUE WHEN NOT FOUND;\n"
+    "      END IF;\n"
+    "      place:=places[1];\n      id:=key_id;\n"
+    "      arguments:=arguments||jsonb_build_object('execution_id','key:'||key);\n"
+    "      EXIT;\n"
+    "    END LOOP;\n"
+    "  END IF;\n";
+
+/* A waiting row is not locked, because engines would wait for it. A rejected row is replaced. */
+static const char insert_row[] =
     "  INSERT INTO @schema.submission (partition,execution_id,version,submitted_at,arguments,"
-    "payload,due_at) VALUES (place,id,1,at,odd,convert_to(payload,'UTF8'),at) "
+    "payload,due_at) VALUES (place,id,1,at,arguments::text,convert_to(payload,'UTF8'),at) "
     "ON CONFLICT DO NOTHING;\n"
-    "  IF NOT FOUND THEN\n" /* one that was refused is handed in once more */
-    "    UPDATE @schema.submission s SET version=s.version+1,submitted_at=at,arguments=odd,"
-    "payload=convert_to(submit.payload,'UTF8'),due_at=at,refused_at=NULL,"
+    "  IF NOT FOUND THEN\n"
+    "    UPDATE @schema.submission s SET version=s.version+1,submitted_at=at,"
+    "arguments=arguments::text,payload=convert_to(submit.payload,'UTF8'),due_at=at,refused_at=NULL,"
     "problem=NULL WHERE s.partition=place AND s.execution_id=id AND s.due_at IS NULL;\n"
     "  END IF;\n"
     "  PERFORM pg_notify('@listen','0 " HINTS_SUBMITTED "');\n"
@@ -83,15 +153,60 @@ static const char function[] =
     "REVOKE EXECUTE ON FUNCTION @schema.submit(text,text,text,interval,int4,text,jsonb,jsonb,text) "
     "FROM PUBLIC;\n";
 
-void postgres_submit_ddl(const char *schema, struct buffer *out) {
+static void substitute(const char *schema, const char *text, struct buffer *out) {
   char channel[32];
   hints_channel(schema, channel);
-  const char *at = function;
-  for (const char *mark; (mark = strchr(at, '@')); at = mark + strlen("@schema")) {
-    buffer_append(out, at, (size_t)(mark - at));
+  for (const char *mark; (mark = strchr(text, '@')); text = mark + strlen("@schema")) {
+    buffer_append(out, text, (size_t)(mark - text));
     if (mark[1] == 's') postgres_name(out, schema);
     else if (mark[1] == 'l') buffer_append_c(out, channel);
     else buffer_append_i64(out, postgres_lock_key(schema, "engines"));
   }
-  buffer_append_c(out, at);
+  buffer_append_c(out, text);
+}
+
+void postgres_submit_ddl(const char *schema, struct buffer *out) {
+  static const char *const parts[] = {declarations, checks,        choose_id,
+                                      find_holder,  choose_key_id, insert_row};
+  for (size_t i = 0; i < ARRAY_LEN(parts); i++) substitute(schema, parts[i], out);
+}
+
+void postgres_submit_format5_ddl(const char *schema, struct buffer *out) {
+  substitute(schema, postgres_submit_format5, out);
+}
+
+static bool is_outdated(const struct postgres_store *s, PGconn *conn) {
+  const char *params[] = {s->target.schema};
+  PGresult *r = PQexecParams(
+      conn,
+      "SELECT 1 FROM pg_proc p JOIN pg_namespace n ON n.oid=p.pronamespace WHERE n.nspname=$1 AND "
+      "p.proname='submit' AND p.prosrc LIKE '%num_flow_partitions%' AND "
+      "coalesce(substring(p.prosrc FROM '-- revision ([0-9]+)')::int4,1)<" REVISION,
+      1, NULL, params, NULL, NULL, 0);
+  bool outdated = PQresultStatus(r) == PGRES_TUPLES_OK && PQntuples(r) > 0;
+  PQclear(r);
+  return outdated;
+}
+
+/* Replacing a function keeps its grants and waits for none of its callers. Only its owner may do it, and the store works
+ * with the old one, so a failure is a warning. */
+bool postgres_submit_upgrade(struct postgres_store *s, PGconn *conn) {
+  struct buffer sql;
+  struct ff_error why;
+  if (!is_outdated(s, conn)) return false;
+  buffer_init(&sql);
+  buffer_printf(&sql, "SET LOCAL synchronous_commit=local;SELECT pg_advisory_xact_lock(%lld);",
+                (long long)postgres_lock_key(s->target.schema, "migrate"));
+  postgres_submit_ddl(s->target.schema, &sql);
+  enum ff_rc rc = postgres_run(s, conn, sql.ptr, "cannot replace the function", NULL, &why);
+  buffer_clear(&sql);
+  if (rc && s->warn) {
+    buffer_printf(&sql,
+                  "the SQL function %s.submit is out of date and does not share its keys with "
+                  "other clients; run `ff schema upgrade` as the owner of the schema (%s)",
+                  s->target.schema, why.detail);
+    s->warn(s->warn_user, sql.ptr);
+  }
+  buffer_fini(&sql);
+  return rc == FF_OK;
 }

@@ -72,9 +72,21 @@ static void put_watch(struct valkey_session *c) {
                  n[VALKEY_CLASH].ptr, n[VALKEY_HEAD].ptr, c->link.alone.until_key, NULL);
 }
 
+/* A move writes its mark with an apply, so the watch covers the fence too. */
+static void put_watched_values(struct valkey_session *c) {
+  static const enum valkey_name names[] = {VALKEY_LAST, VALKEY_MARK, VALKEY_APPLIES};
+  const struct ff_str *n = c->store->names.fixed;
+  const struct buffer *fence = valkey_move_fence(c->store);
+  struct valkey_words *words = &c->watch_words;
+  valkey_word_c(words, "MGET");
+  for (size_t i = 0; i < ARRAY_LEN(names); i++) valkey_word(words, n[names[i]].ptr, n[names[i]].len);
+  valkey_word_c(words, c->link.alone.until_key);
+  if (fence) valkey_word(words, fence->ptr, fence->len);
+  valkey_words_flush(words, &c->request);
+}
+
 uint32_t valkey_watch_begin(struct valkey_session *c) {
   struct valkey_alone *a = &c->link.alone;
-  const struct ff_str *n = c->store->names.fixed;
   uint32_t count = 3;
   char life[16];
   if (a->watching) { /* since a transaction that ended without EXEC */
@@ -92,8 +104,7 @@ uint32_t valkey_watch_begin(struct valkey_session *c) {
     count += 2;
   }
   put_watch(c);
-  valkey_command(&c->request, "MGET", n[VALKEY_LAST].ptr, n[VALKEY_MARK].ptr,
-                 n[VALKEY_APPLIES].ptr, a->until_key, NULL);
+  put_watched_values(c);
   valkey_command(&c->request, "TIME", NULL);
   return count;
 }
@@ -127,6 +138,7 @@ void valkey_watch_read(struct valkey_session *c, const struct valkey_reply *cons
   a->applies = applies_of(valkey_item(r[1], 2));
   a->refused |= valkey_error_is(r[0], "NOPERM");
   a->watching = valkey_is(r[0], VALKEY_STATUS, 0) && valkey_is(mark, VALKEY_STRING, 0) &&
+                !valkey_is(valkey_item(r[1], 4), VALKEY_STRING, 0) &&
                 is_known(c->store, mark->text) &&
                 (valkey_is(last, VALKEY_NIL, 0) || (valkey_is(last, VALKEY_STRING, 0) &&
                                                     parse_u64(last->text, &a->last_event)));

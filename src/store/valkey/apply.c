@@ -251,7 +251,9 @@ static void put_call(struct apply *a) {
   struct valkey_words *w = &c->words;
   const struct store_group *g = a->group;
   uint32_t indexes = c->store->cluster ? INDEX_COUNT : 0;
-  valkey_call(c->store, VALKEY_APPLY, 6 + a->count + indexes, w);
+  const struct buffer *fence = valkey_move_fence(c->store);
+  uint32_t rows = a->count + (fence != NULL);
+  valkey_call(c->store, VALKEY_APPLY, 6 + rows + indexes, w);
   for (size_t i = 0; i < ARRAY_LEN(names); i++)
     valkey_word(w, c->store->names.fixed[names[i]].ptr, c->store->names.fixed[names[i]].len);
   struct ff_str log = c->store->names.indexes[INDEX_event_by_execution];
@@ -260,6 +262,7 @@ static void put_call(struct apply *a) {
   valkey_word(w, head.ptr, head.len);
   for (struct valkey_row *row = a->touched; row; row = row->next_touched)
     valkey_word(w, row->key.ptr, row->key.len);
+  if (fence) valkey_word(w, fence->ptr, fence->len);
   for (uint32_t i = 0; i < indexes; i++)
     valkey_word(w, c->store->names.indexes[i].ptr, c->store->names.indexes[i].len);
   valkey_word_c(w, valkey_schema(c->store)->mark);
@@ -268,9 +271,10 @@ static void put_call(struct apply *a) {
   else
     valkey_word_number(w, g->changes.valid_until);
   valkey_word_number(w, g->changes.event_count);
-  valkey_word_number(w, a->count);
+  valkey_word_number(w, rows);
   for (struct valkey_row *row = a->touched; row; row = row->next_touched)
     valkey_word(w, row->value.ptr ? row->value.ptr : "", row->value.ptr ? VALKEY_HEADER : 0);
+  if (fence) valkey_word(w, "", 0);
   for (uint32_t i = 0; i < g->changes.event_count; i++) valkey_put_event(c, g->changes.events[i]);
   if (g->changes.event_count) put_rare(c, g);
 }
@@ -372,6 +376,7 @@ static enum ff_rc conclude(struct valkey_session *c, struct store_group *g,
     return valkey_schema_learn(c->store, e);
   } else if (said->integer == 0) {
     g->outcome = STORE_CONFLICT;
+    if (valkey_move_fence(c->store)) return valkey_check_marks(c->store, c->link.wire, e);
   } else {
     const struct valkey_reply *last = valkey_item(r[0], 1);
     g->outcome = count == 1 || waited(c, r[1]) ? STORE_APPLIED : STORE_UNKNOWN;

@@ -84,6 +84,15 @@ enum ff_rc valkey_row_load(struct valkey_store *s, enum record_kind, uint64_t ve
 enum ff_rc valkey_schema_migrate(struct valkey_store *s, struct valkey_wire *w, bool *applied,
                                  struct ff_error *e) MUST_USE;
 
+/* ---- marks.c ---- */
+void valkey_marks_init(struct valkey_store *s);
+void valkey_marks_fini(struct valkey_store *s);
+/* Fails if the store has moved or is part of an unfinished copy (mark.h). */
+enum ff_rc valkey_check_marks(struct valkey_store *s, struct valkey_wire *w,
+                              struct ff_error *e) MUST_USE;
+/* The key that every write must find absent, or NULL if a move is sure to notice this engine. */
+const struct buffer *valkey_move_fence(const struct valkey_store *s);
+
 /* ---- presence.c ---- */
 /* Tells others that an engine writes here, as long as the connection lasts. */
 enum ff_rc valkey_enter(struct valkey_store *s, struct valkey_wire *w, struct ff_error *e) MUST_USE;

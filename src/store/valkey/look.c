@@ -47,9 +47,15 @@ static enum ff_rc look_at_role(struct valkey_store *s, struct ff_str text, struc
                    s->target.shown);
 }
 
+/* The server's maxmemory-policy if it may evict keys that never expire, as ours; else empty. */
+static struct ff_str evicting_policy(struct ff_str info) {
+  struct ff_str policy = valkey_info(info, "maxmemory_policy");
+  return policy.len >= 7 && memcmp(policy.ptr, "allkeys", 7) == 0 ? policy : TEXT_LIT("");
+}
+
 static enum ff_rc look_at_memory(struct valkey_store *s, struct ff_str text, struct ff_error *e) {
-  struct ff_str policy = valkey_info(text, "maxmemory_policy");
-  if (policy.len < 7 || memcmp(policy.ptr, "allkeys", 7) != 0) return FF_OK;
+  struct ff_str policy = evicting_policy(text);
+  if (!policy.len) return FF_OK;
   return error_set(e, FF_CODE_config,
                    "%s: maxmemory-policy %.*s lets the server drop our keys; set it to noeviction",
                    s->target.shown, (int)policy.len, policy.ptr);
@@ -181,6 +187,30 @@ static void look_at_replicas(struct ff_str text, struct store_use *out) {
               "and min-replicas-max-lag 2";
 }
 
+/* Settings can change after the store was opened, on a provider's settings page or by a failover. */
+static void check_changed_settings(const struct valkey_store *s, struct ff_str info,
+                                   struct ff_str fsync, struct store_use *out) {
+  snprintf(out->eviction, sizeof out->eviction, TEXT_FMT, TEXT_ARG(evicting_policy(info)));
+  bool synced = !fsync.ptr || text_equal_c(fsync, "always") ||
+                (s->target.wait_aof && text_equal_c(fsync, "everysec"));
+  if (s->base.traits.durable && (!synced || !text_equal_c(valkey_info(info, "aof_enabled"), "1")))
+    out->risk = "a crash can now lose acknowledged work: appendonly or appendfsync has been "
+                "changed; set appendonly yes and appendfsync always";
+}
+
+/* CONFIG may be blocked: then the value is absent. */
+static struct ff_str ask_appendfsync(struct valkey_store *s, struct valkey_wire *w,
+                                     struct arena *arena) {
+  struct buffer request;
+  const struct valkey_reply *r;
+  struct ff_error ignored;
+  buffer_init(&request);
+  valkey_command(&request, "CONFIG", "GET", "appendfsync", NULL);
+  enum ff_rc rc = valkey_ask(s, w, &request, arena, &r, 1, "", &ignored);
+  buffer_fini(&request);
+  return rc ? text_of(NULL, 0) : setting(r, 1);
+}
+
 /* All keys of a deployment are on one node: that of a cluster which serves them is asked. A server that cannot
  * write its files says so to a PING. */
 enum ff_rc valkey_room(struct store *store, struct store_use *out, struct ff_error *e) {
@@ -198,6 +228,7 @@ enum ff_rc valkey_room(struct store *store, struct store_use *out, struct ff_err
   enum ff_rc rc = valkey_ask(s, w, &request, &arena, replies, 2, "look at its room", e);
   if (!rc) look_at_room(valkey_text(replies[0]), out);
   if (!rc && !s->target.wait_replicas) look_at_replicas(valkey_text(replies[0]), out);
+  if (!rc) check_changed_settings(s, valkey_text(replies[0]), ask_appendfsync(s, w, &arena), out);
   buffer_fini(&request);
   arena_fini(&arena);
   valkey_wire_close(w);

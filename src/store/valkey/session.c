@@ -23,6 +23,7 @@ struct valkey_session *valkey_session_new(struct valkey_store *s, bool writer) {
   struct buffer *buffers[] = {&c->request, &c->body, &c->low, &c->high};
   for (size_t i = 0; i < ARRAY_LEN(buffers); i++) buffer_init(buffers[i]);
   words_init(&c->words);
+  words_init(&c->watch_words);
   for (unsigned i = 0; i < INDEX_COUNT; i++) {
     words_init(&c->adds[i]);
     words_init(&c->removes[i]);
@@ -40,7 +41,8 @@ void valkey_session_free(struct valkey_session *c) {
   arena_fini(&c->replies);
   arena_fini(&c->scratch);
   valkey_rows_fini(&c->rows);
-  struct buffer *buffers[] = {&c->request, &c->body, &c->low, &c->high, &c->words.text};
+  struct buffer *buffers[] = {&c->request, &c->body, &c->low, &c->high, &c->words.text,
+                              &c->watch_words.text};
   for (size_t i = 0; i < ARRAY_LEN(buffers); i++) buffer_fini(buffers[i]);
   for (unsigned i = 0; i < INDEX_COUNT; i++) {
     buffer_fini(&c->adds[i].text);
@@ -109,6 +111,8 @@ static enum ff_rc connect_session(struct valkey_session *c, struct ff_error *e) 
   if (!rc) rc = valkey_schema_check(c->store, c->link.wire, e);
   if (!rc) rc = pass_lost_ids(c->store, c->link.wire, lost_end, e);
   if (!rc && c->writer) rc = valkey_enter(c->store, c->link.wire, e);
+  if (!rc && !c->store->visitor && (c->writer || c->store->running))
+    rc = valkey_check_marks(c->store, c->link.wire, e);
   if (!rc && c->writer) rc = valkey_alone_ask(c, e);
   if (rc) valkey_session_drop(c);
   return rc;

@@ -13,6 +13,7 @@
 #include "base/error.h"
 #include "store/format.h"
 #include "store/hints.h"
+#include "store/mark.h"
 #include "store/recall.h"
 #include "store/server_clock.h"
 #include "store/valkey/row.h"
@@ -104,6 +105,9 @@ struct valkey_store {
   bool upgrades; /* it has the word */
   struct hints *hints;
   bool visitor;
+  atomic_bool running;       /* an engine's writer has connected and found no marks */
+  atomic_bool nameless;      /* the server rejects CLIENT, so a move may overlook this engine (marks.c) */
+  struct buffer mark_keys[MARK_PLACES];
   uint64_t token;            /* tells this store's connections from others' */
   struct valkey_wire *guard; /* keeps engines out (others) */
   struct valkey_line line;
@@ -123,7 +127,7 @@ struct valkey_session {
   struct valkey_rows rows;  /* a writer's */
   struct arena scratch;     /* of one call */
   struct buffer request, body, low, high;
-  struct valkey_words words;
+  struct valkey_words words, watch_words;
   struct valkey_words adds[INDEX_COUNT], removes[INDEX_COUNT];
   uint64_t stamp, stamps; /* of the apply under way; what they are made of */
   uint32_t group;

@@ -65,6 +65,7 @@ static void close_store(struct store *store) {
   hints_free(s->hints);
   valkey_wire_close(s->guard);
   valkey_line_fini(&s->line);
+  valkey_marks_fini(s);
   valkey_names_fini(&s->names);
   valkey_schema_fini(s);
   pthread_mutex_destroy(&s->schema_lock);
@@ -135,6 +136,7 @@ static enum ff_rc open_store(struct ff_str url, const struct store_options *opti
   pthread_mutex_init(&s->route.lock, NULL);
   valkey_line_init(&s->line);
   valkey_names_init(&s->names, s->target.prefix);
+  valkey_marks_init(s);
   s->hints = hints_new(&s->base, &valkey_hints_link, s->target.shown, s->target.prefix);
   rc = look(s, e);
   if (rc) close_store(&s->base);

@@ -7,6 +7,7 @@
 #include "base/descriptor.h"
 #include "store/valkey/wire.h"
 
+#include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <netdb.h>
@@ -133,24 +134,41 @@ static bool tls_open(struct valkey_wire *w, const struct valkey_target *t, const
                                         : "no answer; does the server speak TLS at this port?");
 }
 
-enum ff_rc valkey_wire_open(const struct valkey_target *t, const struct valkey_node *node,
-                            struct valkey_wire **out, struct ff_error *e) {
+/* certified: the name that the server's certificate must have. *rejected: TLS failed on a connection that was made. */
+static enum ff_rc open_as(const struct valkey_target *t, const struct valkey_node *node,
+                          const char *certified, struct valkey_wire **out, bool *rejected,
+                          struct ff_error *e) {
   struct valkey_wire *w = heap_zalloc(sizeof *w);
   w->channel.fd = -1;
   w->timeout_us = t->timeout_ms * 1000;
   w->reader = valkey_reader_new();
   bool ok = dial(w, node);
   if (ok) set_options(w, t->timeout_ms);
-  bool tls_failed = ok && t->tls && !tls_open(w, t, node->host);
-  if (ok && !tls_failed) {
+  *rejected = ok && t->tls && !tls_open(w, t, certified);
+  if (ok && !*rejected) {
     *out = w;
     return FF_OK;
   }
   *out = NULL;
-  enum ff_code code = tls_failed && !t->reached ? FF_CODE_config : FF_CODE_transport;
+  enum ff_code code = *rejected && !t->reached ? FF_CODE_config : FF_CODE_transport;
   enum ff_rc rc = error_set(e, code, "%s: %s", t->shown, w->problem);
   valkey_wire_close(w);
   return rc;
+}
+
+static bool is_ip_address(const char *host) {
+  struct in6_addr address;
+  return inet_pton(AF_INET, host, &address) == 1 || inet_pton(AF_INET6, host, &address) == 1;
+}
+
+/* Some clusters announce their nodes by IP address, while the certificates carry only the name of the service. Such a
+ * node is verified against the host in the URL, which is the identity that the user asked for. */
+enum ff_rc valkey_wire_open(const struct valkey_target *t, const struct valkey_node *node,
+                            struct valkey_wire **out, struct ff_error *e) {
+  bool rejected;
+  enum ff_rc rc = open_as(t, node, node->host, out, &rejected, e);
+  if (!rejected || !is_ip_address(node->host) || strcmp(node->host, t->host) == 0) return rc;
+  return open_as(t, node, t->host, out, &rejected, e);
 }
 
 /* ---- bytes ---- */

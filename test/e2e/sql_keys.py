@@ -1,0 +1,172 @@
+"""A key means the same run in the SQL function `submit`, the Python SDK, `ff submit` and /v1/runs."""
+
+from __future__ import annotations
+
+import concurrent.futures
+import json
+import os
+import pathlib
+import subprocess
+import sys
+from typing import TYPE_CHECKING
+
+sys.path.insert(0, os.path.join(os.environ["SOURCE_DIR"], "sdk", "python"))
+
+from flowfabric import App, Task
+from private_servers import Postgres, check, ff, ff_output, program, run_cases, running, serving, until
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from rolling import Server
+
+AWKWARD = 'a "b" \\ é\t\x01/{x}'  # PostgreSQL and the engine must hash it alike
+
+
+def sql_submit(key: str, lane: str = "charge", kind: str = "charge") -> str:
+    """The statement."""
+    return f"SELECT flowfabric.submit('{kind}', '{{\"order\":1}}', lane => '{lane}', key => '{key}');"
+
+
+def count_runs(postgres: Postgres, condition: str = "true") -> int:
+    """After every submission has been processed."""
+    until(lambda: postgres.sql("SELECT count(*) FROM flowfabric.submission") == "0")
+    return int(postgres.sql(f"SELECT count(*) FROM flowfabric.v_execution WHERE {condition}"))
+
+
+def other_clients(server: Server) -> dict[str, Callable[[str], str]]:
+    """Each submits the task `charge` to the queue `charge` with a key, and returns the id of the run."""
+    url = f"http://127.0.0.1:{server.port}"
+    app = App(url)
+
+    @app.task()
+    def charge(task: Task, order: int) -> None:
+        """Never runs."""
+
+    def by_http(key: str) -> str:
+        status, run = server.ask("POST", "/v1/runs", json.dumps({"kind": "charge", "lane": "charge", "key": key}))
+        assert status < 300, run
+        return str(run["id"])
+
+    return {
+        "python": lambda key: charge.options(key=key).submit(2).id,
+        "cli": lambda key: ff_output("--url", url, "-q", "submit", "charge", "--lane", "charge", "--key", key),
+        "http": by_http,
+    }
+
+
+def uuid_of(run_id: str) -> str:
+    """/v1/runs and the SDK write the partition in another way."""
+    return run_id[-36:]
+
+
+def both_orders(work: pathlib.Path) -> None:
+    """Whichever client comes first, the second gets the id of its run."""
+    postgres = Postgres(work)
+    with running(postgres), serving(postgres.url, work) as server:
+        expected = 0
+        for name, submit in other_clients(server).items():
+            for lane in ("charge", "default"):
+                key = f"{name} {lane} {AWKWARD}"
+                first = postgres.sql(sql_submit(f"sql first {key}", lane))
+                assert count_runs(postgres) == expected + 1
+                assert uuid_of(submit(f"sql first {key}")) == uuid_of(first), key
+                first = submit(f"sql second {key}")
+                assert uuid_of(postgres.sql(sql_submit(f"sql second {key}", lane))) == uuid_of(first), key
+                expected += 2
+        assert count_runs(postgres) == expected == 12
+
+        run_id = postgres.sql(sql_submit("order-7"))
+        other_task = postgres.sql(sql_submit("order-8", kind="mail"))
+        assert count_runs(postgres) == 14
+        assert uuid_of(App(f"http://127.0.0.1:{server.port}").find("order-7").id) == uuid_of(run_id)
+        assert uuid_of(server.ask("GET", "/v1/runs/order-7")[1]["id"]) == uuid_of(run_id)
+        assert postgres.sql(sql_submit("order-8")) != other_task
+
+        # As released, SQL keeps the same key apart in two queues.
+        other_queue = postgres.sql(sql_submit("order-7", "slow"))
+        assert other_queue != run_id
+        assert postgres.sql(sql_submit("order-7", "slow")) == other_queue
+        assert postgres.sql(sql_submit("order-7")) == run_id
+        assert count_runs(postgres) == 16
+
+        by_lane = server.call("submit", lane_id="charge", execution_kind="charge", idempotency_key="by-lane")
+        assert postgres.sql(sql_submit("by-lane")) == by_lane["execution_id"]
+
+
+def waiting_row(work: pathlib.Path) -> None:
+    """A row that no engine has processed yet already holds its key, and its input is the one that counts."""
+    postgres = Postgres(work)
+    with running(postgres):
+        ff_output("--url", postgres.url, "submit", "other")
+        first = postgres.sql(sql_submit(AWKWARD, "default"))
+        os.environ["FF_SUBMISSIONS_INTERVAL_S"] = "0"
+        second = ff_output("--url", postgres.url, "-q", "submit", "charge", "--key", AWKWARD, "-p", "later")
+        del os.environ["FF_SUBMISSIONS_INTERVAL_S"]
+        assert second == first
+        assert postgres.sql("SELECT count(*) FROM flowfabric.submission") == "1"
+        stored = "SELECT convert_from(payload, 'UTF8') FROM flowfabric.execution WHERE execution_kind = 'charge'"
+        assert postgres.sql(stored) == '{"order":1}'
+        with serving(postgres.url, work):
+            assert count_runs(postgres) == 2
+
+
+def races(work: pathlib.Path) -> None:
+    """Concurrent submissions create one run, and an open transaction delays no other client."""
+    postgres = Postgres(work)
+    with running(postgres), serving(postgres.url, work) as server:
+        clients = other_clients(server)
+        command = [program("psql"), "-XAtq", postgres.url]
+        with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as session:
+            assert session.stdin
+            assert session.stdout
+            print("BEGIN;", sql_submit("open"), file=session.stdin, flush=True)
+            assert session.stdout.readline().startswith("{fp:")
+            winner = clients["python"]("open")
+            session.communicate("COMMIT;")
+        assert count_runs(postgres) == 1
+        assert uuid_of(postgres.sql(sql_submit("open"))) == uuid_of(winner)
+
+        keys = [f"race-{n}" for n in range(100)]
+        with concurrent.futures.ThreadPoolExecutor(4) as pool:
+            by_sql = [pool.submit(postgres.sql, "\n".join(map(sql_submit, order))) for order in (keys, keys[::-1])]
+            by_python = pool.submit(lambda: [clients["python"](key) for key in keys[::-1]])
+            by_http = pool.submit(lambda: [clients["http"](key) for key in keys])
+        assert [len(future.result().split()) for future in by_sql] == [100, 100]
+        assert list(map(uuid_of, by_python.result()[::-1])) == list(map(uuid_of, by_http.result()))
+        assert count_runs(postgres) == 101
+
+
+def released_store(work: pathlib.Path) -> None:
+    """The store of 6aa13a2f gets the new function and keeps its keys, its grants and its fingerprint."""
+    with check.postgres_server(check.HERE / "6aa13a2f", work) as (url, _was, _env):
+
+        def sql(text: str) -> str:
+            command = [program("psql"), "-XAtq", "-v", "ON_ERROR_STOP=1", url]
+            return subprocess.run(command, input=text, stdout=subprocess.PIPE, text=True, check=True).stdout.strip()
+
+        os.environ["FF_DEV_MODE"] = "1"
+        fingerprint = sql("SELECT fingerprint FROM flowfabric.meta")
+        old = sql(sql_submit(AWKWARD))
+        sql(
+            "CREATE ROLE engine LOGIN; GRANT USAGE ON SCHEMA flowfabric TO engine;"
+            "GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA flowfabric TO engine;"
+            "GRANT USAGE ON ALL SEQUENCES IN SCHEMA flowfabric TO engine;"
+            "GRANT EXECUTE ON FUNCTION flowfabric.submit TO engine;"
+            "CREATE VIEW public.report AS SELECT * FROM flowfabric.v_execution"
+        )
+        submit_old_key = ["submit", "charge", "--lane", "charge", "--key", AWKWARD]
+        not_owner = ff("--url", f"postgres://engine@{url.split('@')[1]}", *submit_old_key)
+        assert old in not_owner.stdout, not_owner
+        assert "run `ff schema upgrade` as the owner" in not_owner.stderr, not_owner
+
+        ff_output("--url", url, "schema", "upgrade")
+        assert sql(f"SET ROLE engine; {sql_submit(AWKWARD)}") == old
+        assert ff_output("--url", url, "-q", *submit_old_key) == old
+        new = sql(sql_submit("new"))
+        assert ff_output("--url", url, "-q", "submit", "charge", "--key", "new") == new
+        # With another fingerprint, a program of 6aa13a2f would reinstall its own function.
+        assert sql("SELECT fingerprint FROM flowfabric.meta") == fingerprint
+
+
+run_cases([both_orders, waiting_row, races, released_store])
