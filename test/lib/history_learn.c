@@ -286,6 +286,11 @@ void history_learn(struct history *h, const struct history_call *call, const voi
       learn_created_one(h, RESULT(submit)->execution_id.text, ARGS(submit)->lane_id,
                         RESULT(submit)->outcome == FF_outcome_created);
       break;
+    case OP_start_child:
+      learn_created_one(h, RESULT(start_child)->step.child_execution_id.text,
+                        ARGS(start_child)->lane_id,
+                        RESULT(start_child)->outcome == FF_outcome_created);
+      break;
     case OP_suspend:
       learn_suspended(h, &ARGS(suspend)->handle, RESULT(suspend)->outcome,
                       &RESULT(suspend)->details, &RESULT(suspend)->handle);

@@ -1,5 +1,5 @@
 /*
- * Arguments of the operations on steps. Pauses are short: the lease stays where it is.
+ * Arguments of the operations on steps. Pauses are short: only a rate limit releases the lease.
  */
 #include "test/lib/history_impl.h"
 
@@ -89,7 +89,7 @@ DRAW(find_executions) {
 DRAW(start_child) {
   UNUSED;
   x->handle = pick_handle(h);
-  x->name = pick_name(h);
+  x->name = chance(h, 60) ? TEXT_LIT("mail") : pick_name(h); /* so that retried parents meet their children */
   x->key = pick_key(h);
   x->lane_id = pick_lane(h);
   x->input_payload = pick_payload(h, a);

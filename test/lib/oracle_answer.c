@@ -220,6 +220,8 @@ static bool holder_answer(struct oracle *o, const struct history_call *call, con
     case OP_save_step:
       return renew_by_handle(o, &ARGS(save_step)->handle, RESULT(save_step)->lease_expires_at);
     case OP_fail_step:
+      if (RESULT(fail_step)->outcome == FF_outcome_delayed)
+        return ended_by_handle(o, &ARGS(fail_step)->handle, "worker_delay", 0);
       return renew_by_handle(o, &ARGS(fail_step)->handle, RESULT(fail_step)->lease_expires_at);
     case OP_complete:
       return ended_by_handle(o, &ARGS(complete)->handle, "completed", FF_terminal_outcome_success);

@@ -442,7 +442,7 @@ bool oracle_check_all(struct oracle *o) {
     m->seen.head.version = 0; /* look at what hangs on it again */
     m->judged_at = 0;
     m->rows_checked = UINT32_MAX;
-    if (!model_check(o, m, x) || !lane_fits(o, x)) return false;
+    if (!model_check(o, m, x) || !lane_fits(o, x) || !family_fits(o, x)) return false;
   }
   for (uint32_t i = 0; i < o->model_count; i++) existing += o->models[i].exists;
   MUST(o, NULL, existing == scan.count, "%u executions are stored, %u should be", scan.count,

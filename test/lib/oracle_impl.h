@@ -157,6 +157,8 @@ bool flows_fit(struct oracle *);
 bool quotas_fit(struct oracle *);
 /* Limits against a recount; work that waits for them is where claims find it. */
 bool limits_fit(struct oracle *);
+/* The steps of a parent against its children. */
+bool family_fits(struct oracle *, const struct execution *);
 bool model_has_completion(const struct model *, uint64_t epoch /* 0 = any */, uint8_t outcome);
 void *grown(void *items, uint32_t count, uint32_t *capacity, size_t size);
 

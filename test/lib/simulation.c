@@ -70,6 +70,7 @@ static void open_world(struct simulation *s) {
                                           .quota_partitions = 32,
                                           .inline_bytes = 256,
                                           .retention_ms = 86400000,
+                                          .failed_retention_ms = FAILED_RETENTION_DEFAULT_MS,
                                           .auto_reclaim_delay_ms = 5000,
                                           .lease_renewed_events = true};
   struct store_options options = {.clock_ms = sim_clock, .clock_user = s, .boot_ms = sim_boot};

@@ -382,7 +382,7 @@ static bool flows_gone(struct simulation *s) {
 
 /* Everything is over: after the longest retention nothing may be left. */
 static bool purge_all(struct simulation *s) {
-  s->now += INT64_C(3) * 86400000;
+  s->now += INT64_C(17) * 86400000;
   if (!all_idle(s)) return false;
   struct ff_run_scanner_args args = {.size = sizeof args};
   struct ff_run_scanner_result ran;
