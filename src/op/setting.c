@@ -45,7 +45,7 @@ static enum ff_rc setting_run(struct tx *tx, const void *args, const void *prep,
   }
   return error_set(e, FF_CODE_corruption,
                    "partition_mismatch: " TEXT_FMT ": stored=" TEXT_FMT ", config=" TEXT_FMT
-                   "; it is fixed when a store is made: leave it unset",
+                   "; this setting cannot change after the store is created, so leave it unset",
                    TEXT_ARG(a->name), TEXT_ARG(stored->value), TEXT_ARG(a->value));
 }
 

@@ -17,7 +17,8 @@ static enum ff_rc parse(const struct setting *stored, struct kept_time *out, str
   if (!stored) return FF_OK;
   snprintf(text, sizeof text, TEXT_FMT, TEXT_ARG(stored->value));
   if (sscanf(text, "%lld %lld %lld %lld", &ahead, &step, &at, &dates) != 4)
-    return error_field(e, FF_CODE_corruption, "value", "setting: value: no time: %.60s", text);
+    return error_field(e, FF_CODE_corruption, "value", "setting: value: invalid stored time: %.60s",
+                       text);
   *out = (struct kept_time){ahead, step, at, dates};
   return FF_OK;
 }

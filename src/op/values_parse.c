@@ -186,7 +186,7 @@ static void set_presence(const struct ff_struct *s, const struct ff_field *f, vo
 static enum ff_rc json_object(const struct reader *r, const struct ff_struct *s, void *dst,
                               const struct json *object) {
   if (object->type != JSON_OBJECT)
-    return error_set(r->error, FF_CODE_invalid_input, "%s: not an object", s->name);
+    return error_set(r->error, FF_CODE_invalid_input, "%s: must be a JSON object", s->name);
   uint32_t next = 0;
   for (const struct json *member = object->first; member; member = member->next) {
     const struct ff_field *f = field_from(s, next, member->key);
@@ -209,13 +209,14 @@ static enum ff_rc json_object(const struct reader *r, const struct ff_struct *s,
 static enum ff_rc json_octets(const struct reader *r, const struct ff_field *f,
                               struct ff_bytes *at, const struct json *value) {
   if (value->type == JSON_STRING)
-    return bad_unless(base64_decode(value->text, r->arena, at), r, f, "bad base64");
-  if (value->type != JSON_ARRAY) return bad(r, f, "neither base64 text nor an array of octets");
+    return bad_unless(base64_decode(value->text, r->arena, at), r, f, "is not valid base64");
+  if (value->type != JSON_ARRAY) return bad(r, f, "must be a base64 string or an array of bytes");
   uint8_t *octets = arena_alloc(r->arena, value->count + 1);
   size_t count = 0;
   for (const struct json *item = value->first; item; item = item->next) {
     uint64_t octet;
-    if (!json_u64(item, &octet) || octet > UINT8_MAX) return bad(r, f, "not an octet");
+    if (!json_u64(item, &octet) || octet > UINT8_MAX)
+      return bad(r, f, "each item must be an integer from 0 to 255");
     octets[count++] = (uint8_t)octet;
   }
   *at = (struct ff_bytes){octets, count};
@@ -241,7 +242,8 @@ static enum ff_rc json_handle(const struct reader *r, const struct ff_field *f,
   int kind = member_word(value, "kind", FF_WORD_handle_kind);
   const struct json *opaque = json_member(value, "opaque");
   struct ff_bytes octets;
-  if (backend < 0 || kind < 0 || !opaque) return bad(r, f, "not {backend, kind, opaque}");
+  if (backend < 0 || kind < 0 || !opaque)
+    return bad(r, f, "must be the handle from the claim: {backend, kind, opaque}");
   enum ff_rc rc = json_octets(r, f, &octets, opaque);
   if (rc != FF_OK) return rc;
   if (octets.len > FF_HANDLE_OPAQUE_MAX) return bad(r, f, "opaque is too long");
@@ -253,11 +255,11 @@ static enum ff_rc json_handle(const struct reader *r, const struct ff_field *f,
 
 static enum ff_rc json_strs(const struct reader *r, const struct ff_field *f, struct ff_strs *at,
                             const struct json *value) {
-  if (value->type != JSON_ARRAY) return bad(r, f, "not an array");
+  if (value->type != JSON_ARRAY) return bad(r, f, "must be an array");
   struct ff_str *items = ARENA_ARRAY(r->arena, struct ff_str, value->count + 1);
   size_t count = 0;
   for (const struct json *item = value->first; item; item = item->next) {
-    if (item->type != JSON_STRING) return bad(r, f, "an item is not text");
+    if (item->type != JSON_STRING) return bad(r, f, "each item must be a string");
     items[count++] = item->text;
   }
   *at = (struct ff_strs){items, count};
@@ -266,11 +268,11 @@ static enum ff_rc json_strs(const struct reader *r, const struct ff_field *f, st
 
 static enum ff_rc json_pairs(const struct reader *r, const struct ff_field *f, struct ff_pairs *at,
                              const struct json *value) {
-  if (value->type != JSON_OBJECT) return bad(r, f, "not an object");
+  if (value->type != JSON_OBJECT) return bad(r, f, "must be an object");
   struct ff_pair *items = ARENA_ARRAY(r->arena, struct ff_pair, value->count + 1);
   size_t count = 0;
   for (const struct json *item = value->first; item; item = item->next) {
-    if (item->type != JSON_STRING) return bad(r, f, "a value is not text");
+    if (item->type != JSON_STRING) return bad(r, f, "each value must be a string");
     items[count++] = (struct ff_pair){item->key, item->text};
   }
   *at = (struct ff_pairs){items, count};
@@ -279,7 +281,7 @@ static enum ff_rc json_pairs(const struct reader *r, const struct ff_field *f, s
 
 static enum ff_rc json_list(const struct reader *r, const struct ff_field *f, void *at,
                             const struct json *value) {
-  if (value->type != JSON_ARRAY) return bad(r, f, "not an array");
+  if (value->type != JSON_ARRAY) return bad(r, f, "must be an array");
   char *items = arena_zalloc(r->arena, f->fields->size * (value->count + 1));
   size_t count = 0;
   for (const struct json *item = value->first; item; item = item->next) {
@@ -298,12 +300,13 @@ static enum ff_rc json_error_item(const struct reader *r, const struct ff_field 
   const struct json *code = json_member(value, "code"), *detail = json_member(value, "detail"),
                     *field = json_member(value, "field"), *after;
   enum ff_code known = code && code->type == JSON_STRING ? ff_code_parse(code->text) : FF_CODE_none;
-  if (known == FF_CODE_none) return bad(r, f, "no error code");
+  if (known == FF_CODE_none) return bad(r, f, "has no known error code");
   (void)error_field(at, known, field ? arena_text(r->arena, field->text).ptr : NULL, TEXT_FMT,
                     TEXT_ARG(detail ? detail->text : TEXT_LIT("")));
   values_parse_context(json_member(value, "context"), NULL, r->arena, at);
   after = json_member(value, "retry_after_ms");
-  if (after && !json_i64(after, &at->retry_after_ms)) return bad(r, f, "bad retry_after_ms");
+  if (after && !json_i64(after, &at->retry_after_ms))
+    return bad(r, f, "retry_after_ms must be an integer");
   return FF_OK;
 }
 
@@ -323,7 +326,7 @@ static enum ff_rc json_text(const struct reader *r, const struct ff_field *f, st
   struct buffer text;
   *at = value->text;
   if (value->type == JSON_STRING) return FF_OK;
-  if (!holds_json || value->type != JSON_OBJECT) return bad(r, f, "not text");
+  if (!holds_json || value->type != JSON_OBJECT) return bad(r, f, "must be a string");
   buffer_init(&text);
   json_write(&text, value);
   *at = arena_text(r->arena, buffer_text(&text));
@@ -338,18 +341,19 @@ static enum ff_rc set_json(const struct reader *r, const struct ff_field *f, voi
     case FF_FIELD_BOOL:
       *(bool *)at = value->type == JSON_TRUE;
       return bad_unless(value->type == JSON_TRUE || value->type == JSON_FALSE, r, f,
-                        "neither true nor false");
+                        "must be true or false");
     case FF_FIELD_I32:
     case FF_FIELD_U32:
     case FF_FIELD_I64:
     case FF_FIELD_U64:
       return bad_unless(value->type == JSON_NUMBER && set_number(f->type, at, value->text), r, f,
-                        "not an integer in range");
-    case FF_FIELD_F64: return bad_unless(json_double(value, at), r, f, "not a number in range");
+                        "must be an integer within the field's range");
+    case FF_FIELD_F64: return bad_unless(json_double(value, at), r, f, "must be a finite number");
     case FF_FIELD_TEXT: return json_text(r, f, at, value);
     case FF_FIELD_WORD:
-      return bad_unless(text && set_word(f->words, at, value->text), r, f, "unknown word");
-    case FF_FIELD_ID: return bad_unless(text && set_id(at, value->text), r, f, "not an id");
+      return bad_unless(text && set_word(f->words, at, value->text), r, f,
+                        "is not one of the allowed values");
+    case FF_FIELD_ID: return bad_unless(text && set_id(at, value->text), r, f, "is not a valid id");
     case FF_FIELD_BYTES: return json_octets(r, f, at, value);
     case FF_FIELD_HANDLE: return json_handle(r, f, at, value);
     case FF_FIELD_STRS: return json_strs(r, f, at, value);
@@ -437,7 +441,7 @@ static enum ff_rc set_pairs(const struct reader *r, const struct ff_field *f, st
     struct ff_pair *pair = &items[count++];
     if (!take_item(r, &text, "=,", &pair->key) || !take_char(&text, '=') ||
         !take_item(r, &text, ",", &pair->value))
-      return bad(r, f, "not key=value,key=value");
+      return bad(r, f, "must have the form key=value,key=value");
     more = take_char(&text, ',');
   }
   *at = (struct ff_pairs){items, count};
@@ -452,7 +456,7 @@ static enum ff_rc set_struct(const struct reader *r, const struct ff_field *f, v
     const struct ff_field *member = values_field(f->fields, pairs.items[i].key);
     rc = member ? values_parse_field(f->fields, member, at, pairs.items[i].value, r->arena,
                                      r->error)
-                : bad(r, f, "unknown member");
+                : bad(r, f, "unknown field");
   }
   return rc;
 }
@@ -472,9 +476,9 @@ static enum ff_rc set_bytes(const struct reader *r, const struct ff_field *f, st
   struct ff_str plain = text;
   if (text.len >= 4 && memcmp(text.ptr, "hex:", 4) == 0) {
     plain = text_of(text.ptr + 4, text.len - 4);
-    return bad_unless(hex_decode(plain, r->arena, at), r, f, "bad hex digits");
+    return bad_unless(hex_decode(plain, r->arena, at), r, f, "is not valid hexadecimal");
   }
-  if (!set_text(r, &plain, text)) return bad(r, f, "malformed quoted text");
+  if (!set_text(r, &plain, text)) return bad(r, f, "is not a valid quoted string");
   *at = (struct ff_bytes){plain.ptr, plain.len};
   return FF_OK;
 }
@@ -482,7 +486,7 @@ static enum ff_rc set_bytes(const struct reader *r, const struct ff_field *f, st
 static enum ff_rc set_from_json(const struct reader *r, const struct ff_field *f, void *at,
                                 struct ff_str text) {
   const struct json *value = parsed(r, text);
-  return value ? set_json(r, f, at, value) : bad(r, f, "not JSON");
+  return value ? set_json(r, f, at, value) : bad(r, f, "is not valid JSON");
 }
 
 enum ff_rc values_parse_field(const struct ff_struct *s, const struct ff_field *f, void *dst,
@@ -493,17 +497,20 @@ enum ff_rc values_parse_field(const struct ff_struct *s, const struct ff_field *
   switch (f->type) {
     case FF_FIELD_BOOL:
       *(bool *)at = text_equal_c(text, "true");
-      return bad_unless(*(bool *)at || text_equal_c(text, "false"), r, f, "neither true nor false");
+      return bad_unless(*(bool *)at || text_equal_c(text, "false"), r, f, "must be true or false");
     case FF_FIELD_I32:
     case FF_FIELD_U32:
     case FF_FIELD_I64:
     case FF_FIELD_U64:
-      return bad_unless(set_number(f->type, at, text), r, f, "not an integer in range");
+      return bad_unless(set_number(f->type, at, text), r, f,
+                        "must be an integer within the field's range");
     case FF_FIELD_F64: return set_from_json(r, f, at, text);
-    case FF_FIELD_TEXT: return bad_unless(set_text(r, at, text), r, f, "malformed quoted text");
+    case FF_FIELD_TEXT:
+      return bad_unless(set_text(r, at, text), r, f, "is not a valid quoted string");
     case FF_FIELD_BYTES: return set_bytes(r, f, at, text);
-    case FF_FIELD_WORD: return bad_unless(set_word(f->words, at, text), r, f, "unknown word");
-    case FF_FIELD_ID: return bad_unless(set_id(at, text), r, f, "too long for an id");
+    case FF_FIELD_WORD:
+      return bad_unless(set_word(f->words, at, text), r, f, "is not one of the allowed values");
+    case FF_FIELD_ID: return bad_unless(set_id(at, text), r, f, "is too long to be an id");
     case FF_FIELD_STRS: return set_strs(r, f, at, text);
     case FF_FIELD_PAIRS: return set_pairs(r, f, at, text);
     case FF_FIELD_STRUCT:

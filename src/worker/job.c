@@ -83,8 +83,8 @@ static void claim(struct ff_job *job) {
       return;
     }
     if (pause == 50 && !atomic_load(&r->stop))
-      runtime_log(r, FF_LOG_ERROR, "cannot claim, trying again: %s: %s", ff_code_name(error.code),
-                  error.detail);
+      runtime_log(r, FF_LOG_ERROR, "could not claim a run, retrying: %s: %s",
+                  ff_code_name(error.code), error.detail);
     runtime_pause_after(&error, pause);
     if (runtime_is_over(r)) return;
   }
@@ -119,7 +119,8 @@ static void leave_to_others(struct ff_job *job) {
   if (!told_us || now_us - told_us > STRANGE_TOLD_US) {
     atomic_store(&r->strange_told_us, now_us);
     runtime_log(r, FF_LOG_WARN,
-                "%s: no handler for the kind `" TEXT_FMT "` here, it is left to other workers",
+                "%s: this worker has no handler for task \"" TEXT_FMT
+                "\"; leaving the run for other workers",
                 task->execution_id.text, TEXT_ARG(task->execution_kind));
   }
   ff_job_delay(job, claimed_ms + (STRANGE_MS << claims));

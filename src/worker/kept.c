@@ -138,8 +138,9 @@ void kept_tell_unused(struct ff_job *job) {
                               (int)(step->name.len < 100 ? step->name.len : 100), step->name.ptr);
     }
   if (count)
-    runtime_log(job->runtime, FF_LOG_WARN, "%s: %zu kept step%s unused: %s%s",
-                job->task->execution_id.text, count, count == 1 ? " is" : "s are", names,
+    runtime_log(job->runtime, FF_LOG_WARN,
+                "%s: %zu saved step%s not used (a renamed step runs again): %s%s",
+                job->task->execution_id.text, count, count == 1 ? " was" : "s were", names,
                 count > TOLD_MAX ? ", …" : "");
 }
 

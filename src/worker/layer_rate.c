@@ -55,8 +55,9 @@ static bool admit(void *user, struct ff_layer_call *call, struct ff_error *error
   int64_t wait_us = take(b, clock_monotonic_us());
   pthread_mutex_unlock(&r->lock);
   if (!wait_us) return true;
-  (void)error_set(error, FF_CODE_rate_limit_exceeded, "%s: the bucket %s of %lld a second is empty",
-                  method, b->name ? b->name : "for all", (long long)b->per_second);
+  (void)error_set(error, FF_CODE_rate_limit_exceeded,
+                  "%s: the client-side rate limit for %s (%lld per second) is exceeded", method,
+                  b->name ? b->name : "all operations", (long long)b->per_second);
   error->retry_after_ms = wait_us / 1000 + 1;
   return false;
 }

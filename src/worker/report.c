@@ -182,7 +182,8 @@ static bool fail_instead(struct ff_job *job, const struct ff_error *error) {
   bool large = error->code == FF_CODE_payload_too_large;
   if (job->end == JOB_FAILED || (!large && error->code != FF_CODE_invalid_input)) return false;
   ff_job_fail(job, FF_failure_class_permanent, large ? "result_too_large" : "end_refused", "%s: %s",
-              large ? "its result is too large" : "how it ended was refused", error->detail);
+              large ? "the result is too large" : "the handler's outcome was rejected",
+              error->detail);
   return true;
 }
 
@@ -195,7 +196,7 @@ static void say_until_heard(struct ff_job *job, struct report *r) {
     if (fail_instead(job, &r->ending.error)) continue;
     if (!job_error_passes(&r->ending.error)) {
       const struct ff_error *why = &r->ending.error;
-      runtime_log(job->runtime, FF_LOG_WARN, "%s attempt %u: its end is refused: %s%s%s",
+      runtime_log(job->runtime, FF_LOG_WARN, "%s attempt %u: could not record the outcome: %s%s%s",
                   job->task->execution_id.text, job->task->attempt_index, ff_code_name(why->code),
                   why->detail[0] ? ": " : "", why->detail);
       return;
@@ -204,9 +205,9 @@ static void say_until_heard(struct ff_job *job, struct report *r) {
   }
   r->ending.error = (struct ff_error){0};
   runtime_log(job->runtime, FF_LOG_WARN,
-              "%s attempt %u: %s, what the handler did is not recorded",
+              "%s attempt %u: %s, so the handler's outcome was not recorded",
               job->task->execution_id.text, job->task->attempt_index,
-              job->cancelled ? "it was cancelled" : "the lease was lost");
+              job->cancelled ? "the run was cancelled" : "the lease was lost");
 }
 
 /* The end of a member of a flow may end others, which work here. */

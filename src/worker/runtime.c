@@ -62,17 +62,18 @@ void runtime_fail(struct ff_runtime *r, const struct ff_error *error) {
 static enum ff_rc check_options(const struct ff_runtime_options *o, struct ff_error *error) {
   if (o->lane_ids.count < 1 || o->lane_ids.count > LANES_MAX)
     return error_field(error, FF_CODE_invalid_input, "lane_ids",
-                       "a worker has 1 to %d lanes, not %zu",
+                       "a worker needs 1 to %d queues, got %zu",
                        LANES_MAX, o->lane_ids.count);
   if (o->max_concurrent > CONCURRENT_MAX)
-    return error_field(error, FF_CODE_invalid_input, "max_concurrent", "is %u, at most %d",
-                       o->max_concurrent, CONCURRENT_MAX);
+    return error_field(error, FF_CODE_invalid_input, "max_concurrent", "must be at most %d, got %u",
+                       CONCURRENT_MAX, o->max_concurrent);
   if (o->lease_ttl_ms && (o->lease_ttl_ms < LEASE_MIN_MS || o->lease_ttl_ms > LEASE_MAX_MS))
-    return error_field(error, FF_CODE_invalid_input, "lease_ttl_ms", "is %llu, not %d to %d",
-                       (unsigned long long)o->lease_ttl_ms, LEASE_MIN_MS, LEASE_MAX_MS);
+    return error_field(error, FF_CODE_invalid_input, "lease_ttl_ms",
+                       "must be between %d and %d, got %llu", LEASE_MIN_MS, LEASE_MAX_MS,
+                       (unsigned long long)o->lease_ttl_ms);
   if (o->claim_wait_ms > CLAIM_WAIT_MAX_MS)
-    return error_field(error, FF_CODE_invalid_input, "claim_wait_ms", "is %u, at most %d",
-                       o->claim_wait_ms, CLAIM_WAIT_MAX_MS);
+    return error_field(error, FF_CODE_invalid_input, "claim_wait_ms", "must be at most %d, got %u",
+                       CLAIM_WAIT_MAX_MS, o->claim_wait_ms);
   return FF_OK;
 }
 
@@ -206,7 +207,7 @@ static uint32_t start_threads(struct ff_runtime *r, struct ff_error *error) {
     pthread_mutex_lock(&r->lock);
     r->at_work--;
     pthread_mutex_unlock(&r->lock);
-    error_set(error, FF_CODE_resource_exhausted, "thread %u of %u cannot be started: %s", i + 1,
+    error_set(error, FF_CODE_resource_exhausted, "could not start thread %u of %u: %s", i + 1,
               r->options.max_concurrent, strerror(failed));
     return i;
   }
@@ -242,7 +243,7 @@ static int64_t keep_alive(struct ff_runtime *r, bool stopping) {
   struct ff_error error;
   if (!runtime_renew(r, RENEW)) return ttl_us / 20;
   if (!stopping && announce(r, &error))
-    runtime_log(r, FF_LOG_WARN, "not registered: %s", ff_code_name(error.code));
+    runtime_log(r, FF_LOG_WARN, "could not register the worker: %s", ff_code_name(error.code));
   return ttl_us / 3;
 }
 
@@ -303,7 +304,7 @@ static enum ff_rc run(struct ff_runtime *r, struct ff_error *error) {
   uint32_t started = start_threads(r, &problem);
   if (!started) runtime_fail(r, &problem);
   else if (started < r->options.max_concurrent)
-    runtime_log(r, FF_LOG_WARN, "going on with fewer: %s", problem.detail);
+    runtime_log(r, FF_LOG_WARN, "continuing with fewer threads: %s", problem.detail);
   watch(r);
   for (uint32_t i = 0; i < started; i++) pthread_join(r->jobs[i].thread, NULL);
   take_leave(r);

@@ -108,7 +108,8 @@ static struct run *begin(struct ff_job *job, struct ff_str name, struct ff_str k
   struct run **place = place_of(s, run->name, run->key);
   if (*place)
     ff_job_fail(job, FF_failure_class_permanent, "step",
-                "the step `" TEXT_FMT "` was begun twice in one pass: tell them apart by a key",
+                "step \"" TEXT_FMT
+                "\" was started twice in one invocation; give each call its own key",
                 TEXT_ARG(name));
   else *place = run;
   s->runs = run;

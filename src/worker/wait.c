@@ -26,7 +26,7 @@ bool ff_job_wait(struct ff_job *job, const struct ff_await_step_args *wait,
     return false;
   }
   bool over = answer.outcome != FF_outcome_delayed;
-  if (answer.outcome == FF_outcome_cancelled) run->shown.failure = "the execution is to end";
+  if (answer.outcome == FF_outcome_cancelled) run->shown.failure = "cancellation was requested";
   (void)run_learn(run, &answer.step);
   job_hear_cancel(job, answer.cancel_asked);
   ff_clear(&answer);

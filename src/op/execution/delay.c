@@ -18,7 +18,8 @@ static enum ff_rc delay_prepare(const struct op_config *config, const void *args
   (void)arena;
   TRY(handle_check_tag(config, &a->handle, e));
   if (a->delay_until <= 0)
-    return error_field(e, FF_CODE_invalid_input, "delay_until", "must be a time in ms");
+    return error_field(e, FF_CODE_invalid_input, "delay_until",
+                       "must be a Unix time in milliseconds, got %lld", (long long)a->delay_until);
   return handle_prepare(config, &a->handle, prep, e);
 }
 
@@ -100,7 +101,7 @@ static enum ff_rc wait_children_now(struct tx *tx, const struct execution *read,
   }
   struct execution *x = leave(tx, read, FF_eligibility_state_blocked_by_dependencies,
                               FF_blocking_reason_waiting_for_children,
-                              TEXT_LIT("waiting for child executions to complete"));
+                              TEXT_LIT("waiting for child runs to complete"));
   *after = x;
   tx_edit_edge_group(tx, group); /* who decides it meanwhile writes it too (FW-7) */
   if (group->group_state != FF_edge_group_state_impossible) return FF_OK;

@@ -14,7 +14,8 @@ static enum ff_rc progress_prepare(const struct op_config *config, const void *a
   (void)arena;
   TRY(handle_check_tag(config, &a->handle, e));
   if (a->has_percent && a->percent > 100)
-    return error_field(e, FF_CODE_invalid_input, "percent", "%u is above 100", a->percent);
+    return error_field(e, FF_CODE_invalid_input, "percent", "must be at most 100, got %u",
+                       a->percent);
   TRY(text_check(a->message, "message", MESSAGE_MAX_BYTES, e));
   return handle_decode(&a->handle, config->backend, config->flow_partitions, prep, e);
 }

@@ -98,8 +98,10 @@ static void move_back(struct tx *tx, struct execution *x, const struct member_re
   }
   to.eligibility = FF_eligibility_state_blocked_by_dependencies;
   to.blocking = FF_blocking_reason_waiting_for_children;
-  execution_move(tx, x, to,
-                 arena_printf(tx_arena(tx), "%u dep(s) unsatisfied after replay", m->unsatisfied));
+  execution_move(
+      tx, x, to,
+      arena_printf(tx_arena(tx), "waiting for dependencies after a retry: %u unsatisfied",
+                   m->unsatisfied));
 }
 
 enum ff_rc execution_replay(struct tx *tx, const struct execution *read,

@@ -20,7 +20,7 @@ enum ff_rc tags_check_total(struct ff_pairs tags, struct ff_error *e) {
   size_t total = 0;
   for (size_t i = 0; i < tags.count; i++) total += tags.items[i].key.len + tags.items[i].value.len;
   if (total <= TAGS_TOTAL_MAX_BYTES) return FF_OK;
-  return error_field(e, FF_CODE_invalid_input, "tags", "%zu bytes, limit %d", total,
+  return error_field(e, FF_CODE_invalid_input, "tags", "%zu bytes exceeds the limit of %d", total,
                      TAGS_TOTAL_MAX_BYTES);
 }
 
@@ -88,13 +88,15 @@ static enum ff_rc many_prepare(const struct op_config *config, const void *args,
                                struct arena *arena, struct ff_error *e) {
   const struct ff_set_execution_tags_args *a = args;
   TRY(read_prepare_id(config, args, prep, arena, e));
-  if (a->tags.count == 0) return error_field(e, FF_CODE_invalid_input, "tags", "no tags");
+  if (a->tags.count == 0)
+    return error_field(e, FF_CODE_invalid_input, "tags", "must contain at least one tag");
   for (size_t i = 0; i < a->tags.count; i++) {
     struct ff_pair tag = a->tags.items[i];
     TRY(text_check(tag.value, "tags", TAG_VALUE_MAX_BYTES, e));
     if (tag.key.len > TAG_KEY_MAX_BYTES)
-      return error_field(e, FF_CODE_invalid_input, "tags", "key %zu: %zu bytes, limit %d", i,
-                         tag.key.len, TAG_KEY_MAX_BYTES);
+      return error_field(e, FF_CODE_invalid_input, "tags",
+                         "key %zu: %zu bytes exceeds the limit of %d", i, tag.key.len,
+                         TAG_KEY_MAX_BYTES);
   }
   return FF_OK;
 }

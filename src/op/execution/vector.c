@@ -274,7 +274,7 @@ enum ff_rc execution_check_stored(const struct execution *x, struct ff_error *e)
   bool vector = strcmp(field, "lifecycle_phase") == 0;
   enum ff_rc rc =
       error_field(e, FF_CODE_corruption, field, "execution: %s: %s", field,
-                  vector ? "no legal state vector" : "does not go with the rest of it");
+                  vector ? "invalid combination of states" : "inconsistent with the run's state");
   struct ff_id id;
   exec_id_format(execution_id_of(x), &id);
   error_context(e, "execution_id", "%s", id.text);

@@ -73,15 +73,18 @@ static enum ff_rc sort_names(const struct ff_graph_members *members, struct name
   for (uint32_t i = 0; i < members->count; i++) {
     struct ff_str name = members->items[i].name;
     if (!text_nonempty(name))
-      return at_member(error_field(e, FF_CODE_invalid_input, "members", "name is empty"), i, e);
+      return at_member(
+          error_field(e, FF_CODE_invalid_input, "members", "a member's name must not be empty"), i,
+          e);
     TRY(at_member(text_check(name, "members", NAME_MAX_BYTES, e), i, e));
     names[i] = (struct name){name, i};
   }
   qsort(names, members->count, sizeof *names, by_text);
   for (uint32_t i = 1; i < members->count; i++)
     if (text_equal(names[i].text, names[i - 1].text))
-      return at_member(error_field(e, FF_CODE_invalid_input, "members", "name stands twice"),
-                       names[i].place, e);
+      return at_member(
+          error_field(e, FF_CODE_invalid_input, "members", "two members have the same name"),
+          names[i].place, e);
   return FF_OK;
 }
 
@@ -89,7 +92,9 @@ static enum ff_rc find_name(const struct name *names, size_t count, struct ff_st
                             uint32_t *place, struct ff_error *e) {
   struct name key = {text, 0};
   const struct name *found = bsearch(&key, names, count, sizeof key, by_text);
-  if (!found) return error_field(e, FF_CODE_invalid_input, "edges", "no member of that name");
+  if (!found)
+    return error_field(e, FF_CODE_invalid_input, "edges",
+                       "the edge names a member that does not exist");
   *place = found->place;
   return FF_OK;
 }
@@ -134,7 +139,7 @@ static enum ff_rc refuse_second(const struct ff_create_flow_graph_args *a, uint3
                                 struct ff_error *e) {
   struct ff_str up = a->edges.items[i].upstream, down = a->edges.items[i].downstream;
   enum ff_rc rc = error_field(e, FF_CODE_dependency_already_exists, "edges",
-                              "two edges of one pair, from " TEXT_FMT " to " TEXT_FMT,
+                              "duplicate edge from " TEXT_FMT " to " TEXT_FMT,
                               TEXT_ARG(up), TEXT_ARG(down));
   error_context(e, "upstream", TEXT_FMT, TEXT_ARG(up));
   error_context(e, "downstream", TEXT_FMT, TEXT_ARG(down));
@@ -153,7 +158,7 @@ static enum ff_rc check_edges(const struct ff_create_flow_graph_args *a, struct 
     TRY(at_edge(find_name(names, a->members.count, from->downstream, &edge->down, e), i, e));
     if (edge->up == edge->down)
       return at_edge(error_field(e, FF_CODE_self_referencing_edge, "edges",
-                                 "an execution cannot wait for itself"), i, e);
+                                 "a run cannot depend on itself"), i, e);
     TRY(at_edge(edge_check_terms((struct ff_str){0}, from->data_passing_ref, e), i, e));
     p->members[edge->down].in_count++;
     order[i] = edge;
@@ -186,7 +191,7 @@ static enum ff_rc check_acyclic(const struct ff_create_flow_graph_args *a,
   for (uint32_t i = 0; i < n; i++)
     if (waits[i])
       return at_member(error_field(e, FF_CODE_cycle_detected, "edges",
-                                   "the member waits for itself"), i, e);
+                                   "the member's dependencies contain a cycle"), i, e);
   return FF_OK;
 }
 
@@ -199,7 +204,8 @@ static enum ff_rc check_policies(const struct ff_create_flow_graph_args *a,
                                                                : 0;
     if (needs > m->in_count)
       return at_member(error_field(e, FF_CODE_invalid_input, "members",
-                                   "edge_policy needs %u edges, there are %u", needs, m->in_count),
+                                   "edge_policy needs %u incoming edges, but the member has %u",
+                                   needs, m->in_count),
                        i, e);
   }
   return FF_OK;
@@ -264,8 +270,10 @@ static enum ff_rc check_world(struct tx *tx, const struct ff_create_flow_graph_a
     if (rc == FF_MISS) worst = rc;
     else if (rc != FF_OK) return at_member(rc, i, e);
     if (taken)
-      return at_member(error_field(e, FF_CODE_execution_already_in_flow, "flow_id",
-                                   "its executions outlive an earlier flow of this id"), i, e);
+      return at_member(
+          error_field(e, FF_CODE_execution_already_in_flow, "flow_id",
+                      "runs of an earlier flow with this id are still stored; use a new flow id"),
+          i, e);
   }
   return worst;
 }
@@ -276,7 +284,8 @@ static void make_member(struct tx *tx, struct flow *flow, const struct graph_mem
   flow_add_new(tx, flow, x);
   create_fill(tx, x, &m->args, &m->create);
   if (!m->in_count) return;
-  dependency_block(tx, x, arena_printf(tx_arena(tx), "%u dep(s) unresolved", m->in_count));
+  dependency_block(
+      tx, x, arena_printf(tx_arena(tx), "waiting for dependencies: %u unresolved", m->in_count));
   struct edge_group group_key = {.partition = flow->partition,
                                  .flow_id = flow->flow_id,
                                  .downstream_execution_id = key.id};

@@ -66,7 +66,7 @@ static enum ff_rc stage_prepare(const struct op_config *config, const void *args
                  a->downstream_execution_id, p, e));
   if (exec_id_equal(p->up, p->down))
     return error_field(e, FF_CODE_self_referencing_edge, "downstream_execution_id",
-                       "an execution cannot wait for itself");
+                       "a run cannot depend on itself");
   return edge_check_terms(a->dependency_kind, a->data_passing_ref, e);
 }
 
@@ -88,7 +88,8 @@ static enum ff_rc get_member(struct tx *tx, struct flow_id flow, struct exec_id 
   *out = NULL;
   if (id.partition == flow.partition) TRY(flow_member_get(tx, flow, id.uuid, out));
   if (*out) return FF_OK;
-  return error_field(e, FF_CODE_execution_not_in_flow, field, "is no member of the flow");
+  return error_field(e, FF_CODE_execution_not_in_flow, field,
+                     "the run is not a member of the flow");
 }
 
 enum {
@@ -134,8 +135,9 @@ static enum ff_rc check_acyclic(struct tx *tx, const struct flow *flow, const st
   if (start) queue[count++] = start, start->reached = true;
   for (uint32_t i = 0; i < count; i++) {
     if (uuid_equal(queue[i]->id, p->up.uuid))
-      return error_field(e, FF_CODE_cycle_detected, "upstream_execution_id",
-                         "already depends on the downstream");
+      return error_field(
+          e, FF_CODE_cycle_detected, "upstream_execution_id",
+          "this run already depends on the downstream run, so the edge would create a cycle");
     if (i == WALK_NODES_MAX) return too_large(e);
     for (uint32_t k = 0; k < queue[i]->out_count; k++) {
       struct uuid next = g.out[queue[i]->out + k]->downstream_execution_id;
@@ -155,9 +157,10 @@ enum ff_edge_state edge_state(const struct edge *edge) {
 }
 
 static enum ff_rc refuse_revision(uint64_t expected, uint64_t current, struct ff_error *e) {
-  enum ff_rc rc = error_field(e, FF_CODE_stale_graph_revision, "expected_graph_revision",
-                              "is %llu, the graph has %llu", (unsigned long long)expected,
-                              (unsigned long long)current);
+  enum ff_rc rc =
+      error_field(e, FF_CODE_stale_graph_revision, "expected_graph_revision",
+                  "expected revision %llu, but the graph is at %llu; read the flow and try again",
+                  (unsigned long long)expected, (unsigned long long)current);
   error_context(e, "graph_revision", "%llu", (unsigned long long)current);
   return rc;
 }
@@ -165,8 +168,9 @@ static enum ff_rc refuse_revision(uint64_t expected, uint64_t current, struct ff
 static enum ff_rc refuse_existing(const struct edge *edge, struct ff_error *e) {
   struct ff_id id, up, down;
   enum ff_rc rc = error_field(e, FF_CODE_dependency_already_exists, "edge_id",
-                              edge->data_passing_ref.len ? "existing, data_passing_ref " TEXT_FMT
-                                                         : "existing",
+                              edge->data_passing_ref.len
+                                  ? "the edge already exists, with data_passing_ref " TEXT_FMT
+                                  : "the edge already exists",
                               TEXT_ARG(edge->data_passing_ref));
   uuid_format_id(edge->edge_id, &id);
   exec_id_format((struct exec_id){edge->partition, edge->upstream_execution_id}, &up);
@@ -287,7 +291,7 @@ static enum ff_rc load_staged(struct tx *tx, const struct edge_prep *p,
   TRY(execution_load(tx, p->down, down, e));
   if (uuid_is_nil((*down)->flow_id))
     return error_field(e, FF_CODE_execution_not_in_flow, "downstream_execution_id",
-                       "is no member of a flow");
+                       "the run is not a member of a flow");
   if (!uuid_equal((*down)->flow_id, p->flow.uuid)) {
     uuid_format_id((*down)->flow_id, &id);
     enum ff_rc rc = error_field(e, FF_CODE_execution_already_in_flow, "downstream_execution_id",
@@ -336,9 +340,10 @@ static enum ff_rc block(struct tx *tx, const struct edge_prep *p, const struct e
   bool waits = g->group_state != FF_edge_group_state_satisfied; /* FP-8 */
   if (read->lifecycle_phase != FF_lifecycle_phase_runnable || !waits) return FF_OK;
   uuid_format_id(p->edge_id, &id);
-  dependency_block(tx, tx_edit_execution(tx, read),
-                   arena_printf(tx_arena(tx), "%u dep(s) unresolved incl %s",
-                                g->applied - edge_group_resolved(g), id.text));
+  dependency_block(
+      tx, tx_edit_execution(tx, read),
+      arena_printf(tx_arena(tx), "waiting for dependencies: %u unresolved, including %s",
+                   g->applied - edge_group_resolved(g), id.text));
   return FF_OK;
 }
 

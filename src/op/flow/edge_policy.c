@@ -16,7 +16,7 @@ static enum ff_rc parse_k(const struct json *object, uint32_t *out, struct ff_er
   const struct json *value = json_member(object, "k");
   uint64_t k = 0;
   if (!value || value->type != JSON_NUMBER) return bad(e, "quorum needs a number k");
-  if (!json_u64(value, &k)) return bad(e, "quorum k must be a whole number, not negative");
+  if (!json_u64(value, &k)) return bad(e, "quorum k must be a positive integer");
   if (k == 0) return bad(e, "quorum k must be >= 1");
   if (k > INT32_MAX) return bad(e, "quorum k exceeds supported maximum");
   *out = (uint32_t)k;
@@ -36,8 +36,8 @@ enum ff_rc edge_policy_parse(struct ff_str text, struct arena *arena, struct edg
   if (!text_nonempty(text)) return FF_OK;
   TRY(text_check(text, "policy", EDGE_POLICY_MAX_BYTES, e));
   if (!json_parse(text, arena, &object, &where))
-    return error_field(e, FF_CODE_invalid_input, "policy", "no JSON at %zu: %s", where.offset,
-                       where.message);
+    return error_field(e, FF_CODE_invalid_input, "policy", "invalid JSON at byte %zu: %s",
+                       where.offset, where.message);
   int kind = word_member(object, "kind", FF_WORD_edge_policy);
   if (kind < 0) return bad(e, "kind must be all_of, any_of or quorum");
   out->kind = (enum ff_edge_policy)kind;
@@ -106,7 +106,7 @@ static enum ff_rc policy_run(struct tx *tx, const void *args, const void *prep, 
   TRY(edge_group_get(tx, p->flow, p->down.uuid, &group));
   if (group && group->n) {
     enum ff_rc rc = error_field(e, FF_CODE_edge_group_policy_fixed, "downstream_execution_id",
-                                "dependencies already staged");
+                                "dependencies already staged; set the policy before adding edges");
     error_context(e, "downstream", TEXT_FMT, TEXT_ARG(a->downstream_execution_id));
     return rc;
   }

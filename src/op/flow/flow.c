@@ -27,7 +27,7 @@ enum ff_rc flow_get_before_insert(struct tx *tx, struct flow_id id, const struct
   TRY(tx_get_flow(tx, FLOW_KEY(flow, id), existing));
   if (!*existing || !(*existing)->purging) return FF_OK;
   return error_set(e, FF_CODE_retry_exhausted,
-                   "the flow that had this id is just being removed; repeat the call");
+                   "an earlier flow with this id is being deleted; retry the call");
 }
 
 enum ff_rc flow_load(struct tx *tx, struct flow_id id, const struct flow **out,
@@ -75,7 +75,7 @@ enum ff_rc flow_check_partition(struct flow_id flow, struct exec_id id, const ch
                                 struct ff_error *e) {
   if (flow.partition == id.partition) return FF_OK;
   return error_field(e, FF_CODE_invalid_input, field,
-                     "is of partition {fp:%u}, the flow is of {fp:%u}", id.partition,
+                     "the run is in partition {fp:%u}, but the flow is in {fp:%u}", id.partition,
                      flow.partition);
 }
 
@@ -109,7 +109,8 @@ void flow_member_count(struct tx *tx, struct flow *flow, struct flow_member *mem
 /* ---- create_flow ---- */
 
 static enum ff_rc label_check(struct ff_str text, const char *field, struct ff_error *e) {
-  if (!text_nonempty(text)) return error_field(e, FF_CODE_invalid_input, field, "is empty");
+  if (!text_nonempty(text))
+    return error_field(e, FF_CODE_invalid_input, field, "must not be empty");
   return text_check(text, field, NAME_MAX_BYTES, e);
 }
 

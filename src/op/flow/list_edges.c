@@ -43,10 +43,10 @@ static enum ff_rc list_prepare(const struct op_config *config, const void *args,
   (void)arena;
   TRY(flow_id_parse(a->flow_id, config, &p->flow, e));
   if (a->direction >= FF_edge_direction_COUNT)
-    return error_field(e, FF_CODE_invalid_input, "direction", "outgoing or incoming");
+    return error_field(e, FF_CODE_invalid_input, "direction", "must be outgoing or incoming");
   if (named != (a->direction != FF_edge_direction_none))
     return error_field(e, FF_CODE_invalid_input, named ? "direction" : "execution_id",
-                       "direction and execution_id are given together or not at all");
+                       "direction and execution_id must be passed together");
   if (named)
     TRY(exec_id_parse(a->execution_id, "execution_id", config->flow_partitions, &node, e));
   p->nobody = named && node.partition != p->flow.partition;

@@ -29,7 +29,8 @@ static enum ff_rc parse_flows_cursor(struct ff_str cursor, struct flows_prep *p,
   const char *colon = p->newest_first ? memchr(cursor.ptr, ':', cursor.len) : NULL;
   size_t at = colon ? (size_t)(colon - cursor.ptr) : 0;
   if (p->newest_first && (!colon || !parse_i64(text_of(cursor.ptr, at), &p->from.created_at)))
-    return error_field(e, FF_CODE_invalid_input, "cursor", "not of a list with the newest first");
+    return error_field(e, FF_CODE_invalid_input, "cursor",
+                       "was not returned by a call with newest_first");
   if (colon) cursor = text_of(colon + 1, cursor.len - at - 1);
   return uuid_parse_field(cursor, "cursor", &p->from.flow_id, e);
 }
@@ -50,7 +51,8 @@ static enum ff_rc flows_prepare(const struct op_config *config, const void *args
   p->index = p->newest_first ? INDEX_flow_created : all ? INDEX_flow_all : INDEX_flow_by_id;
   p->limit = page_size(a->limit);
   if (!all && p->newest_first)
-    return error_field(e, FF_CODE_invalid_input, "newest_first", "not with a partition");
+    return error_field(e, FF_CODE_invalid_input, "newest_first",
+                       "cannot be combined with partition");
   if (!all)
     TRY(partition_parse(a->partition, "partition", config->flow_partitions, &p->from.partition,
                         e));

@@ -63,7 +63,8 @@ static enum ff_rc many_prepare(const struct op_config *config, const void *args,
   const struct ff_set_flow_tags_args *a = args;
   (void)arena;
   TRY(flow_id_parse(a->flow_id, config, prep, e));
-  if (a->tags.count == 0) return error_field(e, FF_CODE_invalid_input, "tags", "no tags");
+  if (a->tags.count == 0)
+    return error_field(e, FF_CODE_invalid_input, "tags", "must contain at least one tag");
   for (size_t i = 0; i < a->tags.count; i++) {
     enum ff_rc rc = check_pair(a->tags.items[i], e);
     if (rc != FF_OK && e) snprintf(e->field, sizeof e->field, "tags");

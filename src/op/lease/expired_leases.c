@@ -32,8 +32,9 @@ static enum ff_rc leases_prepare(const struct op_config *config, const void *arg
   if (p->limit > LEASES_MAX) p->limit = LEASES_MAX;
   p->behind = text_nonempty(a->after_execution_id);
   if (a->after_expires_at_ms < 0 || p->behind != (a->after_expires_at_ms != 0))
-    return error_field(e, FF_CODE_invalid_input, "after_expires_at_ms",
-                       "goes with after_execution_id, as the cursor has both");
+    return error_field(
+        e, FF_CODE_invalid_input, "after_expires_at_ms",
+        "must be passed together with after_execution_id; copy both from the cursor");
   if (!p->behind) return FF_OK;
   TRY(exec_id_parse(a->after_execution_id, "after_execution_id", config->flow_partitions, &id, e));
   p->after = (struct execution){
@@ -123,7 +124,8 @@ static enum ff_rc scan_live(struct tx *tx, struct search *s, struct ff_error *e)
       return FF_OK;
     if (seen == EXAMINED_MAX)
       return error_field(e, FF_CODE_resource_exhausted, "as_of",
-                         "more than %d executions are due until then", EXAMINED_MAX);
+                         "more than %d runs are due by that time; use an earlier time",
+                         EXAMINED_MAX);
     if (x->ownership_state == FF_ownership_state_leased) consider(s, x);
   }
 }

@@ -199,7 +199,7 @@ static enum ff_rc parse_own_id(struct ff_str text, const char *field, struct uui
                                struct ff_error *e) {
   TRY(uuid_parse_field(text, field, out, e));
   if (!uuid_is_nil(*out)) return FF_OK;
-  return error_field(e, FF_CODE_invalid_input, field, "must not be nil");
+  return error_field(e, FF_CODE_invalid_input, field, "must not be the nil UUID");
 }
 
 static enum ff_rc reclaim_prepare(const struct op_config *config, const void *args, void *prep,

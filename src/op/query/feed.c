@@ -40,7 +40,7 @@ static enum ff_rc filter_check(const struct ff_event_filter *f, struct ff_error 
   if (text_present(f->tag_key) == text_present(f->tag_value)) return FF_OK;
   return error_field(e, FF_CODE_invalid_input,
                      text_present(f->tag_key) ? "tag_value" : "tag_key",
-                     "tag_key and tag_value go together");
+                     "tag_key and tag_value must be passed together");
 }
 
 enum ff_rc feed_args_check(struct feed_args *a, struct ff_error *e) {
@@ -52,11 +52,11 @@ enum ff_rc feed_args_check(struct feed_args *a, struct ff_error *e) {
     return error_field(e, FF_CODE_invalid_input, "max_wait_ms", "must be at most %d, got %llu",
                        FEED_WAIT_MAX_MS, (unsigned long long)a->max_wait_ms);
   if (a->cursor.len > FEED_CURSOR_MAX)
-    return error_field(e, FF_CODE_invalid_input, "cursor", "%zu bytes, limit %d", a->cursor.len,
-                       FEED_CURSOR_MAX);
+    return error_field(e, FF_CODE_invalid_input, "cursor", "%zu bytes exceeds the limit of %d",
+                       a->cursor.len, FEED_CURSOR_MAX);
   if (a->from_start && a->cursor.len)
     return error_field(e, FF_CODE_invalid_input, "from_start",
-                       "a cursor says already where to start");
+                       "cannot be combined with cursor");
   return filter_check(&a->filter, e);
 }
 

@@ -54,7 +54,8 @@ static enum ff_rc parse_start(const struct ff_query_executions_args *a, uint32_t
                               struct query_prep *p, struct ff_error *e) {
   p->after = text_nonempty(a->cursor);
   if (p->after && !parse_cursor(a->cursor, partitions, p))
-    return error_field(e, FF_CODE_invalid_input, "cursor", "not a cursor of query_executions");
+    return error_field(e, FF_CODE_invalid_input, "cursor",
+                       "is not a cursor that query_executions returned");
   if (p->newest_first) {
     if (!a->created_to || (p->after && p->start_at < a->created_to)) return FF_OK;
     p->after = true;

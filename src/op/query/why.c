@@ -103,15 +103,24 @@ static enum ff_rc list_capabilities(struct inquiry *q, struct ff_str *who) {
 
 /* ---- not waiting, or in somebody's hands ---- */
 
+static const char *past_tense(uint8_t public_state) {
+  switch (public_state) {
+    case FF_public_state_cancelled: return "was cancelled";
+    case FF_public_state_skipped: return "was skipped";
+    case FF_public_state_expired: return "timed out";
+    default: return ff_word(FF_WORD_public_state, public_state);
+  }
+}
+
 static enum ff_rc why_ended(struct inquiry *q) {
   struct ff_str why = q->x->failure_reason.len ? q->x->failure_reason : q->x->cancellation_reason;
   if (!why.len && q->r->public_state == FF_public_state_skipped)
-    why = TEXT_LIT("what it depends on did not end as it must");
+    why = TEXT_LIT("its dependencies did not complete");
   struct ff_str how = text_equal_c(why, "max_reclaims_exceeded")
-                          ? arena_printf(tx_arena(q->tx), " (workers lost with it: %u)",
+                          ? arena_printf(tx_arena(q->tx), " (workers lost while running it: %u)",
                                          q->x->lease_reclaim_count + 1)
                           : TEXT_LIT("");
-  SAY(q, ended, 0, "it has ended: %s%s%.*s%.*s", ff_word(FF_WORD_public_state, q->r->public_state),
+  SAY(q, ended, 0, "the run %s%s%.*s%.*s", past_tense(q->r->public_state),
       why.len ? ": " : "", TEXT(why), TEXT(how));
   return FF_OK;
 }
@@ -125,23 +134,27 @@ static enum ff_rc why_active(struct inquiry *q) {
     b->id = worker;
     b->until = lease_over_at(q->tx, x);
     struct ff_str left = in_time(q, b->until);
-    SAY(q, running, 0, "it is running on %.*s, whose lease ends%.*s unless renewed", TEXT(worker),
-        TEXT(left));
+    SAY(q, running, 0, "running on worker %.*s; the lease expires%.*s unless it is renewed",
+        TEXT(worker), TEXT(left));
     return FF_OK;
   }
   bool revoked = x->ownership_state == FF_ownership_state_lease_revoked;
-  const char *lost = revoked ? "was revoked" : "has expired";
+  const char *lost = revoked ? "was revoked" : "expired";
   int64_t reclaim_at = execution_auto_reclaim_at(x, tx_config(q->tx));
   int64_t at = leased ? x->lease_expires_at : reclaim_at;
   struct ff_str when = leased ? TEXT_LIT(" soon") : in_time(q, at);
   if (reclaim_at == INT64_MAX)
-    SAY(q, lease_lost, 0, "its lease %s and auto-reclaim is off: reclaim_execution takes it over",
+    SAY(q, lease_lost, 0,
+        "the worker's lease %s and auto-reclaim is off; call reclaim_execution to take the run "
+        "over",
         lost);
   else if (x->lease_reclaim_count >= reclaim_cap(x, false, 0))
-    SAY(q, lease_lost, at, "its lease %s and max_reclaim_count is reached: it fails%.*s", lost,
+    SAY(q, lease_lost, at,
+        "the worker's lease %s and max_reclaim_count is reached; the run fails%.*s", lost,
         TEXT(when));
   else
-    SAY(q, lease_lost, at, "its lease %s; it is offered again%.*s", lost, TEXT(when));
+    SAY(q, lease_lost, at, "the worker's lease %s; the run returns to the queue%.*s", lost,
+        TEXT(when));
   return FF_OK;
 }
 
@@ -169,11 +182,10 @@ static enum ff_rc why_suspended(struct inquiry *q) {
   struct ff_str first = bindings.count ? bindings.items[0].waitpoint_key : TEXT_LIT("");
   struct ff_str end = s->timeout_at ? in_time(q, s->timeout_at) : TEXT_LIT("");
   SAY(q, suspended, s->timeout_at,
-      "it is suspended (%.*s) and waits for a signal at %zu waitpoint%s (%.*s%s); %zu came so "
+      "suspended (%.*s), waiting for a signal at %zu waitpoint%s (%.*s%s); %zu received so "
       "far%s%.*s",
       TEXT(s->reason_code), bindings.count, bindings.count == 1 ? "" : "s", TEXT(first),
-      bindings.count > 1 ? ", …" : "", count, s->timeout_at ? "; times out" : "",
-      TEXT(end));
+      bindings.count > 1 ? ", …" : "", count, s->timeout_at ? "; times out" : "", TEXT(end));
   return FF_OK;
 }
 
@@ -188,7 +200,7 @@ static enum ff_rc why_granted(struct inquiry *q) {
   b->id = worker;
   b->until = q->x->grant_expires_at;
   SAY(q, granted, q->x->grant_expires_at,
-      "it is granted to %.*s, who has not claimed it; offered again%.*s", TEXT(worker),
+      "reserved for %.*s, which has not claimed it yet; the reservation expires%.*s", TEXT(worker),
       TEXT(when));
   return FF_OK;
 }
@@ -221,11 +233,11 @@ static void say_refused(struct inquiry *q, const struct verdict *v) {
   b->until = v->until;
   struct ff_str when = v->until ? in_time(q, v->until) : TEXT_LIT("");
   if (quota)
-    SAY(q, quota, v->until, "its quota is used up: %.*s; there is room%.*s", TEXT(v->detail),
-        TEXT(v->until ? when : TEXT_LIT(" when one of them ends")));
+    SAY(q, quota, v->until, "throttled by %.*s; capacity is available%.*s", TEXT(v->detail),
+        TEXT(v->until ? when : TEXT_LIT(" when another run finishes")));
   else
-    SAY(q, budget, v->until, "a budget it draws on is exhausted: %.*s; %s%.*s", TEXT(v->detail),
-        v->until ? "it is reset" : "until it is reset or raised", TEXT(when));
+    SAY(q, budget, v->until, "over budget: %.*s; %s%.*s", TEXT(v->detail),
+        v->until ? "the budget resets" : "reset or raise the budget to continue", TEXT(when));
 }
 
 /* Budgets first, as a claim asks. */
@@ -238,7 +250,7 @@ static enum ff_rc ask_admission(struct inquiry *q, struct verdict *v) {
 /* Says so when it is. */
 static bool lane_is_closed(struct inquiry *q) {
   if (lane_state_gives_work((enum ff_lane_state)q->r->lane_state)) return false;
-  SAY(q, lane_closed, 0, "its lane %.*s is %s: nothing of it is claimed until it is resumed",
+  SAY(q, lane_closed, 0, "queue %.*s is %s; its runs do not start until the queue is resumed",
       TEXT(q->x->lane_id), ff_word(FF_WORD_lane_state, q->r->lane_state));
   return true;
 }
@@ -259,16 +271,16 @@ static enum ff_rc why_eligible(struct inquiry *q) {
   }
   struct ff_str needs = x->required_capabilities;
   if (r->ahead)
-    SAY(q, behind_others, 0, "%u%s of lane %.*s go first; it needs a worker there%s%.*s%.*s",
-        r->ahead, r->ahead_or_more ? " or more" : "", TEXT(x->lane_id),
-        needs.len ? " that has " : "", TEXT(needs), TEXT(who));
+    SAY(q, behind_others, 0,
+        "queued behind %u%s run%s in queue %.*s, waiting for a worker%s%.*s%.*s", r->ahead,
+        r->ahead_or_more ? " or more" : "", r->ahead == 1 ? "" : "s", TEXT(x->lane_id),
+        needs.len ? " with " : "", TEXT(needs), TEXT(who));
   else
     SAY(q, claimable, 0,
-        "it is next in lane %.*s: no worker%s%.*s has asked for work there%s%.*s%s%.*s",
-        TEXT(x->lane_id), needs.len ? " that has " : "", TEXT(needs),
-        x->kind_offer ? ", or for the kind `" : "",
-        TEXT(x->kind_offer ? x->execution_kind : TEXT_LIT("")), x->kind_offer ? "`" : "",
-        TEXT(who));
+        "next in queue %.*s, waiting for a worker%s%.*s to poll that queue%s%.*s%s%.*s",
+        TEXT(x->lane_id), needs.len ? " with " : "", TEXT(needs),
+        x->kind_offer ? " or task \"" : "", TEXT(x->kind_offer ? x->execution_kind : TEXT_LIT("")),
+        x->kind_offer ? "\"" : "", TEXT(who));
   return FF_OK;
 }
 
@@ -284,9 +296,9 @@ static enum ff_rc why_behind_others(struct inquiry *q) {
   }
   TRY(list_capabilities(q, &who));
   TRY(queue_undefined(q->tx, x, &unknown));
-  SAY(q, behind_others, 0, "it waits for its turn in lane %.*s, and for a worker there%.*s%s%.*s%s",
-      TEXT(x->lane_id), TEXT(who), unknown.len ? "; nobody has defined its limit " : "",
-      TEXT(unknown), unknown.len ? ", which bounds nothing" : "");
+  SAY(q, behind_others, 0, "waiting for its turn and for a worker in queue %.*s%.*s%s%.*s%s",
+      TEXT(x->lane_id), TEXT(who), unknown.len ? "; limit " : "",
+      TEXT(unknown), unknown.len ? " is not defined and has no effect" : "");
   return FF_OK;
 }
 
@@ -299,14 +311,14 @@ static enum ff_rc why_in_turn(struct inquiry *q) {
   if (lane_is_closed(q)) return FF_OK;
   if (!refusal.name.len) return why_behind_others(q);
   int64_t until = refusal.free_at == INT64_MAX ? 0 : refusal.free_at;
-  struct ff_str when = until ? in_time(q, until) : TEXT_LIT(" when one of them gives it back");
+  struct ff_str when = until ? in_time(q, until) : TEXT_LIT(" when another run releases a slot");
   struct ff_blocker *b = blocker(q, "limit");
   q->r->public_state = FF_public_state_rate_limited;
   b->id = refusal.name;
   b->detail = refusal.words;
   b->until = until;
-  SAY(q, limit, until, "its limit %.*s is full: %.*s; there is room%.*s", TEXT(refusal.name),
-      TEXT(refusal.words), TEXT(when));
+  SAY(q, limit, until, "throttled by limit %.*s (%.*s); capacity is available%.*s",
+      TEXT(refusal.name), TEXT(refusal.words), TEXT(when));
   return FF_OK;
 }
 
@@ -318,8 +330,8 @@ static enum ff_rc why_asked(struct inquiry *q) {
   struct ff_blocker *b = blocker(q, "step");
   b->id = x->awaited_step;
   b->detail = x->blocking_detail;
-  SAY(q, delayed, at, "its step `%.*s` %.*s%s%.*s", TEXT(x->awaited_step),
-      TEXT(x->blocking_detail), at ? "; it goes on without it" : "", TEXT(when));
+  SAY(q, delayed, at, "%.*s (step \"%.*s\")%s%.*s", TEXT(x->blocking_detail), TEXT(x->awaited_step),
+      at ? "; times out" : "", TEXT(when));
   return FF_OK;
 }
 
@@ -328,7 +340,7 @@ static enum ff_rc why_not_yet(struct inquiry *q) {
   const struct execution *x = q->x;
   if (text_nonempty(x->awaited_signal)) return why_asked(q);
   if (x->awaited_children) {
-    SAY(q, delayed, 0, "it %.*s that it has started", TEXT(x->blocking_detail));
+    SAY(q, delayed, 0, "%.*s", TEXT(x->blocking_detail));
     return FF_OK;
   }
   bool ends = x->execution_deadline_at && x->execution_deadline_at <= x->delay_until;
@@ -338,12 +350,13 @@ static enum ff_rc why_not_yet(struct inquiry *q) {
     struct ff_blocker *b = blocker(q, "attempt");
     b->current = x->total_attempt_count;
     b->detail = x->failure_reason;
-    SAY(q, retry_backoff, at, "attempt %u failed (%.*s); it %s%.*s", x->attempt_index,
+    SAY(q, retry_backoff, at, "attempt %u failed (%.*s); %s%.*s", x->attempt_index + 1,
         TEXT(x->failure_reason),
-        ends ? "reaches its deadline first, and expires" : "is tried again", TEXT(when));
+        ends ? "the deadline comes before the next attempt, so the run times out" : "retrying",
+        TEXT(when));
   } else {
-    SAY(q, delayed, at, "it is delayed: %s%.*s",
-        ends ? "it reaches its deadline first, and expires" : "eligible", TEXT(when));
+    SAY(q, delayed, at, "delayed; %s%.*s",
+        ends ? "the deadline comes first, so the run times out" : "ready to run", TEXT(when));
   }
   return FF_OK;
 }
@@ -404,7 +417,7 @@ static enum ff_rc why_dependent(struct inquiry *q) {
     open = arena_printf(tx_arena(q->tx), " (%.*s %.*s%s)", TEXT(first->id), TEXT(first->detail),
                         q->r->blockers.count > 1 ? ", …" : "");
   SAY(q, dependencies, 0,
-      "it waits for what it depends on: %u of %u needed successes came, %u still may%.*s",
+      "waiting for dependencies: %u of %u required have completed, %u pending%.*s",
       g->succeeded, needed, g->n - edge_group_resolved(g), TEXT(open));
   return FF_OK;
 }
@@ -419,9 +432,9 @@ static enum ff_rc why_not_admitted(struct inquiry *q) {
   if (!v.admitted)
     say_refused(q, &v);
   else if (q->x->eligibility_state == FF_eligibility_state_blocked_by_quota)
-    SAY(q, quota, 0, "its quota is used up%s%.*s", detail.len ? ": " : "", TEXT(detail));
+    SAY(q, quota, 0, "throttled by a quota%s%.*s", detail.len ? ": " : "", TEXT(detail));
   else
-    SAY(q, budget, 0, "a budget it draws on is exhausted%s%.*s", detail.len ? ": " : "",
+    SAY(q, budget, 0, "over budget%s%.*s", detail.len ? ": " : "",
         TEXT(detail));
   return FF_OK;
 }
@@ -437,11 +450,11 @@ static enum ff_rc why_blocked(struct inquiry *q) {
     case FF_eligibility_state_blocked_by_quota: return why_not_admitted(q);
     case FF_eligibility_state_blocked_by_route:
       TRY(list_capabilities(q, &who));
-      SAY(q, capability, 0, "no worker had what it needs: %.*s%.*s", TEXT(x->required_capabilities),
-          TEXT(who));
+      SAY(q, capability, 0, "waiting for a worker with the required capabilities: %.*s%.*s",
+          TEXT(x->required_capabilities), TEXT(who));
       break;
     default:
-      SAY(q, held, 0, "it is held (%s)%s%.*s: release_hold lets it go",
+      SAY(q, held, 0, "on hold (%s)%s%.*s; release the hold to continue",
           ff_word(FF_WORD_blocking_reason, x->blocking_reason), detail.len ? ": " : "",
           TEXT(detail));
       break;

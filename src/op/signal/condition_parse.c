@@ -30,7 +30,7 @@ static enum ff_rc bad(struct reader *r, const char *problem) {
 static enum ff_rc read_text(struct reader *r, const struct json *object, const char *name,
                             struct ff_str *out) {
   const struct json *value = json_member(object, name);
-  if (!value || value->type != JSON_STRING) return bad(r, "a text is missing");
+  if (!value || value->type != JSON_STRING) return bad(r, "a required string is missing");
   *out = value->text;
   return FF_OK;
 }
@@ -46,7 +46,7 @@ static enum ff_rc read_matcher(struct reader *r, const struct json *value, struc
     c->matched = wanted->text;
     return FF_OK;
   }
-  if (!r->stored) return bad(r, "a matcher is Wildcard, {ByName} or {ByCorrelationId}");
+  if (!r->stored) return bad(r, "a matcher must be Wildcard, {ByName} or {ByCorrelationId}");
   c->matcher = MATCH_NOTHING;
   return FF_OK;
 }
@@ -66,7 +66,7 @@ static enum ff_rc read_keys(struct reader *r, const struct json *array, struct c
   if (!array || array->type != JSON_ARRAY) return bad(r, "a Count needs waitpoints");
   struct ff_str *keys = ARENA_ARRAY(r->arena, struct ff_str, array->count + 1);
   for (const struct json *item = array->first; item; item = item->next) {
-    if (item->type != JSON_STRING) return bad(r, "waitpoints are texts");
+    if (item->type != JSON_STRING) return bad(r, "each waitpoint must be a string");
     keys[c->key_count++] = item->text;
   }
   c->keys = keys;
@@ -109,7 +109,7 @@ static enum ff_rc read_composite(struct reader *r, const struct json *body, stru
   if (text_equal_c(kind, "AllOf")) c->kind = CONDITION_ALL_OF;
   if (text_equal_c(kind, "AnyOf")) c->kind = CONDITION_ANY_OF;
   if (c->kind != CONDITION_UNKNOWN) return read_members(r, body, c);
-  return r->stored ? FF_OK : bad(r, "a composite is AllOf, AnyOf or Count");
+  return r->stored ? FF_OK : bad(r, "a composite must be AllOf, AnyOf or Count");
 }
 
 static bool is_word(const struct json *value, const char *word) {
@@ -127,7 +127,7 @@ static enum ff_rc read_node(struct reader *r, const struct json *value, struct c
   if (is_word(value, "OperatorOnly")) c->kind = CONDITION_OPERATOR_ONLY;
   if (is_word(value, "TimeoutOnly")) c->kind = CONDITION_TIMEOUT_ONLY;
   if (c->kind != CONDITION_UNKNOWN || r->stored) return FF_OK;
-  return bad(r, "a node is Single, Composite, OperatorOnly or TimeoutOnly");
+  return bad(r, "a node must be Single, Composite, OperatorOnly or TimeoutOnly");
 }
 
 /* Arguments in JSON hand over what a text says, so a condition that is a word comes without quotes. */
@@ -145,7 +145,7 @@ enum ff_rc condition_parse(struct ff_str json, struct arena *arena, struct condi
     return error_field(e, FF_CODE_invalid_input, "resume_condition", "TooLong: at most %d bytes",
                        CONDITION_BYTES_MAX);
   if (!json_parse(quoted_if_word(json), arena, &root, &where)) {
-    if (!where.too_deep) return bad(&r, "no JSON, nor OperatorOnly or TimeoutOnly");
+    if (!where.too_deep) return bad(&r, "must be valid JSON, OperatorOnly or TimeoutOnly");
     return error_field(e, FF_CODE_invalid_input, "resume_condition",
                        "condition_depth_exceeded: nested beyond %d", JSON_DEPTH_MAX);
   }
@@ -279,9 +279,11 @@ enum ff_rc condition_load(struct ff_str stored, struct ff_str progress, struct a
   TRY(read_node(&r, root, *out));
   if (!text_nonempty(progress)) return FF_OK;
   if (!json_parse(progress, arena, &done, &where) || done->type != JSON_ARRAY)
-    return bad(&r, "its progress does not parse");
+    return bad(&r, "the stored progress does not parse");
   const struct json *at = done->first;
-  return read_progress(*out, &at, arena) ? FF_OK : bad(&r, "its progress does not fit");
+  return read_progress(*out, &at, arena)
+             ? FF_OK
+             : bad(&r, "the stored progress does not match the condition");
 }
 
 /* ---- V-4: structure ---- */
@@ -309,7 +311,7 @@ static size_t distinct_keys(const struct condition *c) {
 static enum ff_rc check_count(struct walk *w, const struct condition *c) {
   if (c->n == 0) return refuse(w, "count_n_zero");
   if (c->key_count == 0) return refuse(w, "count_waitpoints_empty");
-  if (c->key_count > CONDITION_NODES_MAX) return refuse(w, "too many waitpoints, at most 1024,");
+  if (c->key_count > CONDITION_NODES_MAX) return refuse(w, "too many waitpoints (at most 1024)");
   size_t keys = distinct_keys(c);
   if (c->count_kind != COUNT_WAITPOINTS || c->n <= keys) return FF_OK;
   return error_field(w->e, FF_CODE_invalid_input, "resume_condition",

@@ -54,8 +54,10 @@ static enum ff_rc create_new(struct tx *tx, const struct ff_create_waitpoint_arg
   struct minted_token token;
   int64_t lifetime_ms = a->expires_in_ms > INT64_MAX ? INT64_MAX : (int64_t)a->expires_in_ms;
   if (read->pending_waitpoints >= PENDING_WAITPOINTS_MAX)
-    return error_field(e, FF_CODE_invalid_input, "waitpoint_key",
-                       "too_many_waitpoints: %d wait already", PENDING_WAITPOINTS_MAX);
+    return error_field(
+        e, FF_CODE_invalid_input, "waitpoint_key",
+        "too_many_waitpoints: the run already has %d pending waitpoints; close one first",
+        PENDING_WAITPOINTS_MAX);
   TRY(keystore_mint(tx, keys, execution_id_of(read), id, &token, e));
   struct execution *x = tx_edit_execution(tx, read);
   struct waitpoint *w = waitpoint_insert(tx, x, id, a->waitpoint_key, &token);
@@ -147,7 +149,7 @@ static enum ff_rc close_run(struct tx *tx, const void *args, const void *prep, v
   if (!uuid_equal(w->execution_id, p->execution.uuid))
     return error_set(e, FF_CODE_invalid_waitpoint_for_execution, NULL);
   if (w->state == FF_waitpoint_state_active)
-    return error_set(e, FF_CODE_waitpoint_not_pending, "a suspension waits on it");
+    return error_set(e, FF_CODE_waitpoint_not_pending, "the run is suspended on this waitpoint");
   r->outcome = FF_outcome_already_closed;
   if (w->state == FF_waitpoint_state_closed) return FF_OK;
   r->outcome = FF_outcome_closed;

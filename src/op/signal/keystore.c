@@ -98,7 +98,9 @@ enum ff_rc keystore_verify(struct tx *tx, const struct keystore *store, struct f
   const struct token_key *key = keystore_find(store, parts.kid);
   if (!key) return error_set(e, FF_CODE_invalid_token, NULL);
   if (!keystore_verifies(store, key, tx_now(tx)))
-    return error_set(e, FF_CODE_token_expired, "kid " TEXT_FMT, TEXT_ARG(parts.kid));
+    return error_set(e, FF_CODE_token_expired,
+                     "the token was signed with kid " TEXT_FMT ", which is no longer valid",
+                     TEXT_ARG(parts.kid));
   switch (token_check(&parts, key->secret, execution, waitpoint)) {
     case TOKEN_MATCH: break;
     case TOKEN_MISMATCH: return error_set(e, FF_CODE_invalid_token, NULL);

@@ -26,7 +26,7 @@ struct key_prep {
 static enum ff_rc check_kid(struct ff_str kid, const char *field, struct ff_error *e) {
   if (token_kid_valid(kid)) return FF_OK;
   return error_field(e, FF_CODE_invalid_kid, field,
-                     "%s: 1 to %d printable ASCII characters without blanks and ':'", field,
+                     "%s: must be 1 to %d printable ASCII characters, without spaces or ':'", field,
                      TOKEN_KID_MAX);
 }
 
@@ -81,7 +81,7 @@ static enum ff_rc seed_prepare(const struct op_config *config, const void *args,
   struct key_prep *p = prep;
   (void)config;
   TRY(check_kid(a->kid, "kid", e));
-  return parse_secret(a->secret_hex, "secret_hex", "exactly 64 hex characters",
+  return parse_secret(a->secret_hex, "secret_hex", "must be exactly 64 hex characters",
                       a->secret_hex.len == SEED_HEX_LEN, arena, &p->secret, e);
 }
 
@@ -109,7 +109,8 @@ static enum ff_rc seed(struct tx *tx, struct ff_str kid, struct ff_bytes secret,
   if (known || current) return FF_OK;
   if (text_nonempty(store.current_kid))
     return error_field(e, FF_CODE_invalid_input, "kid",
-                       "kid " TEXT_FMT " is current; rotate_waitpoint_hmac_secret_all replaces it",
+                       "kid " TEXT_FMT
+                       " is already installed; use rotate_waitpoint_hmac_secret_all to replace it",
                        TEXT_ARG(store.current_kid));
   *outcome = FF_outcome_seeded;
   *same = true;
@@ -141,7 +142,8 @@ static enum ff_rc install_run(struct tx *tx, const void *args, const void *prep,
   r->outcome = FF_outcome_already_seeded;
   if (text_nonempty(store.current_kid) || store.count) {
     if (!a->configured || (current && same_secret(current, a->secret))) return FF_OK;
-    return error_set(e, FF_CODE_invalid_secret, "another secret is stored");
+    return error_set(e, FF_CODE_invalid_secret,
+                     "a different secret is already stored for this kid");
   }
   r->outcome = FF_outcome_seeded;
   return make_current(tx, TEXT_LIT("k1"), a->secret, a->configured ? 0 : KEY_UNUSED);
@@ -157,11 +159,11 @@ static enum ff_rc rotate_prepare(const struct op_config *config, const void *arg
   struct key_prep *p = prep;
   (void)config;
   TRY(check_kid(a->new_kid, "new_kid", e));
-  TRY(parse_secret(a->new_secret_hex, "new_secret_hex", "2 to 512 hex characters, an even number",
-                   a->new_secret_hex.len > 0 && a->new_secret_hex.len <= ROTATE_HEX_MAX, arena,
-                   &p->secret, e));
+  TRY(parse_secret(
+      a->new_secret_hex, "new_secret_hex", "must be an even number of hex characters, 2 to 512",
+      a->new_secret_hex.len > 0 && a->new_secret_hex.len <= ROTATE_HEX_MAX, arena, &p->secret, e));
   if (a->grace_ms > GRACE_MS_MAX)
-    return error_field(e, FF_CODE_invalid_grace_ms, "grace_ms", "0 to %llu",
+    return error_field(e, FF_CODE_invalid_grace_ms, "grace_ms", "must be between 0 and %llu",
                        (unsigned long long)GRACE_MS_MAX);
   return FF_OK;
 }
@@ -209,8 +211,8 @@ static enum ff_rc rotate_replica(struct tx *tx,
   if (!known || !keystore_verifies(&store, known, tx_now(tx)))
     return replace_current(tx, &store, a, secret, entry);
   entry->outcome = FF_outcome_none;
-  (void)error_set(&entry->error, FF_CODE_rotation_conflict, "kid " TEXT_FMT " was used before",
-                  TEXT_ARG(a->new_kid));
+  (void)error_set(&entry->error, FF_CODE_rotation_conflict,
+                  "kid " TEXT_FMT " was used before; choose a new one", TEXT_ARG(a->new_kid));
   error_context(&entry->error, "kid", TEXT_FMT, TEXT_ARG(a->new_kid));
   return FF_OK;
 }

@@ -158,8 +158,8 @@ static enum ff_rc check_cap(struct tx *tx, const struct execution *x, const stru
   uint64_t cap = policy.max_signals ? (uint64_t)policy.max_signals : SIGNALS_DEFAULT;
   if (d->max_signals && d->max_signals < cap) cap = d->max_signals;
   if (x->signal_count < cap) return FF_OK;
-  return error_set(e, FF_CODE_signal_limit_exceeded, "%llu signals per execution",
-                   (unsigned long long)cap);
+  return error_set(e, FF_CODE_signal_limit_exceeded,
+                   "the run has reached its limit of %llu signals", (unsigned long long)cap);
 }
 
 static enum ff_rc check_state(struct tx *tx, const struct execution *x, const struct waitpoint *w,
@@ -172,7 +172,8 @@ static enum ff_rc check_state(struct tx *tx, const struct execution *x, const st
     return error_set(e, FF_CODE_pending_waitpoint_expired, NULL);
   TRY(check_cap(tx, x, d, e));
   if (pending && w->signal_count >= d->maxlen)
-    return error_set(e, FF_CODE_signal_limit_exceeded, "%llu signals wait already",
+    return error_set(e, FF_CODE_signal_limit_exceeded,
+                     "the waitpoint already has %llu buffered signals",
                      (unsigned long long)w->signal_count);
   if (pending) {
     tx_valid_before(tx, w->expires_at);
@@ -394,7 +395,7 @@ static enum ff_rc approval_prepare(const struct op_config *config, const void *a
   TRY(text_check(a->idempotency_suffix, "idempotency_suffix", SUFFIX_MAX_BYTES, e));
   if (a->signal_name.len + a->idempotency_suffix.len > SUFFIX_MAX_BYTES)
     return error_field(e, FF_CODE_invalid_input, "idempotency_suffix",
-                       "with the name at most %d bytes", SUFFIX_MAX_BYTES);
+                       "together with signal_name, must be at most %d bytes", SUFFIX_MAX_BYTES);
   d->idempotency_key = arena_printf(arena, "approval:" TEXT_FMT ":" TEXT_FMT,
                                     TEXT_ARG(a->signal_name), TEXT_ARG(a->idempotency_suffix));
   return FF_OK;

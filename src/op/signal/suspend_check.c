@@ -50,14 +50,15 @@ static enum ff_rc check_words(const struct ff_suspend_args *a, struct suspend_re
   struct ff_str requester = text_present(a->requested_by) ? a->requested_by : TEXT_LIT("worker");
   r->reason_code = stored_word(reasons, ARRAY_LEN(reasons), a->reason_code);
   if (!text_present(r->reason_code))
-    return error_field(e, FF_CODE_invalid_input, "reason_code", "no reason to suspend");
+    return error_field(e, FF_CODE_invalid_input, "reason_code", "is not a valid suspension reason");
   r->requested_by = stored_word(requesters, ARRAY_LEN(requesters), requester);
   if (!text_present(r->requested_by))
-    return error_field(e, FF_CODE_invalid_input, "requested_by", "no requester");
+    return error_field(e, FF_CODE_invalid_input, "requested_by", "is not a valid requester");
   if (!text_present(a->timeout_behavior)) return FF_OK;
   r->timeout_behavior = suspend_behavior_word(a->timeout_behavior);
   if (text_present(r->timeout_behavior)) return FF_OK;
-  return error_field(e, FF_CODE_invalid_input, "timeout_behavior", "no timeout behaviour");
+  return error_field(e, FF_CODE_invalid_input, "timeout_behavior",
+                     "is not a valid timeout behavior");
 }
 
 /* ---- the resume policy ---- */
@@ -79,19 +80,20 @@ static enum ff_rc check_policy(struct ff_str text, struct arena *arena, struct f
   uint64_t delay_ms = 0;
   TRY(text_check(text, "resume_policy", POLICY_MAX_BYTES, e));
   if (text.len && (!json_parse(text, arena, &object, &where) || object->type != JSON_OBJECT))
-    return bad_policy(e, "no JSON object");
+    return bad_policy(e, "must be a JSON object");
   const struct json *target = json_member(object, "resume_target");
   if (target && !(target->type == JSON_STRING && text_equal_c(target->text, "Runnable")))
-    return bad_policy(e, "resume_target is Runnable");
+    return bad_policy(e, "resume_target must be Runnable");
   for (size_t i = 0; i < POLICY_FLAGS; i++) {
     const struct json *flag = json_member(object, flag_names[i]);
     if (flag && flag->type != JSON_TRUE && flag->type != JSON_FALSE)
-      return bad_policy(e, "a flag is true or false");
+      return bad_policy(e, "flags must be true or false");
     if (flag) flags[i] = flag->type == JSON_TRUE;
   }
   const struct json *delay = json_member(object, "resume_delay_ms");
   if (delay && delay->type == JSON_NULL) delay = NULL;
-  if (delay && !json_u64(delay, &delay_ms)) return bad_policy(e, "resume_delay_ms is a number");
+  if (delay && !json_u64(delay, &delay_ms))
+    return bad_policy(e, "resume_delay_ms must be a non-negative integer");
   *stored = arena_printf(
       arena, "{\"resume_target\":\"Runnable\",\"%s\":%s,\"%s\":%s,\"%s\":%s", flag_names[0],
       flags[0] ? "true" : "false", flag_names[1], flags[1] ? "true" : "false", flag_names[2],
@@ -133,7 +135,7 @@ static enum ff_rc check_bindings(const struct suspend_request *r, struct ff_erro
   return FF_OK;
 }
 
-#define MISSING "InvalidUuid: %s is missing; uuidgen makes a new one"
+#define MISSING "InvalidUuid: %s is missing; generate one, for example with uuidgen"
 
 /* Ids come from the caller, so that a repeat of the call is known. */
 static enum ff_rc take_suspension_id(struct ff_str text, struct uuid *out, struct ff_error *e) {
@@ -150,8 +152,9 @@ static enum ff_rc take_waitpoint_id(const struct ff_waitpoint_binding *given, si
   if (given->waitpoint_id.len)
     return error_field(e, cause.code, "waitpoints", "%s: %s", name, cause.detail);
   return error_field(e, cause.code, "waitpoints",
-                     given->pending ? "InvalidUuid: %s is missing; create_waitpoint answered it"
-                                    : MISSING,
+                     given->pending
+                         ? "InvalidUuid: %s is missing; pass the id that create_waitpoint returned"
+                         : MISSING,
                      name);
 }
 

@@ -14,7 +14,8 @@ enum { MATCHER_MAX_BYTES = 512, OLD_TOKEN_MAX_BYTES = 512 };
 static enum ff_rc check_spec(const struct ff_waitpoint_spec *spec, struct ff_error *e) {
   struct ff_str matcher = text_of(spec->matcher.ptr, spec->matcher.len);
   if (spec->kind >= FF_waitpoint_kind_COUNT)
-    return error_field(e, FF_CODE_invalid_input, "waitpoints", "%u is no kind", spec->kind);
+    return error_field(e, FF_CODE_invalid_input, "waitpoints", "%u is not a valid waitpoint kind",
+                       spec->kind);
   if (spec->kind != FF_waitpoint_kind_external)
     TRY(text_check(matcher, "waitpoints", MATCHER_MAX_BYTES, e));
   return text_check(spec->waitpoint_token, "waitpoints", OLD_TOKEN_MAX_BYTES, e);

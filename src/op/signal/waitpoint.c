@@ -10,7 +10,8 @@ enum ff_rc waitpoint_key_check(struct ff_str key, const char *field, struct ff_e
   TRY(text_check(key, field, WAITPOINT_KEY_MAX_BYTES, e));
   for (size_t i = 0; i < key.len; i++)
     if ((unsigned char)key.ptr[i] < ' ' || key.ptr[i] == 0x7f)
-      return error_field(e, FF_CODE_invalid_input, field, "control character at %zu", i);
+      return error_field(e, FF_CODE_invalid_input, field,
+                         "contains a control character at byte %zu", i);
   return FF_OK;
 }
 

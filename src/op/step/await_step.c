@@ -145,13 +145,16 @@ static enum ff_rc prepare(const struct op_config *config, const void *args, void
   TRY(text_check(a->signal, "signal", SIGNAL_MAX_BYTES, e));
   TRY(text_check(a->question, "question", QUESTION_MAX_BYTES, e));
   if (text_nonempty(a->question) && !text_nonempty(a->signal))
-    return error_field(e, FF_CODE_invalid_input, "signal", "a question needs one that answers it");
+    return error_field(e, FF_CODE_invalid_input, "signal",
+                       "is required with a question, to carry the answer");
   if (a->wait_ms && a->until)
-    return error_field(e, FF_CODE_invalid_input, "until", "either wait_ms or until");
-  if (a->until < 0) return error_field(e, FF_CODE_invalid_input, "until", "must be a time in ms");
+    return error_field(e, FF_CODE_invalid_input, "until", "cannot be combined with wait_ms");
+  if (a->until < 0)
+    return error_field(e, FF_CODE_invalid_input, "until",
+                       "must be a Unix time in milliseconds, got %lld", (long long)a->until);
   if (!a->wait_ms && !a->until && !text_nonempty(a->signal))
     return error_field(e, FF_CODE_invalid_input, "wait_ms",
-                       "a sleep needs a length or, as until, an end");
+                       "a sleep needs a duration (wait_ms) or an end time (until)");
   return step_call_prepare(config, &a->handle, a->name, a->key, prep, e);
 }
 
@@ -193,10 +196,10 @@ static void let_go(struct tx *tx, struct execution *x, const struct step *s,
   x->awaited_children = a->news ? a->children : 0;
   if (!uuid_is_nil(s->child_id)) x->awaited_children = 1; /* a child was started under that name */
   if (is_sleep(s)) return;
-  x->blocking_detail = text_nonempty(s->question)
-                           ? arena_printf(tx_arena(tx), "asks: " TEXT_FMT, TEXT_ARG(s->question))
-                           : arena_printf(tx_arena(tx), "waits for the signal `" TEXT_FMT "`",
-                                          TEXT_ARG(s->signal));
+  x->blocking_detail =
+      text_nonempty(s->question)
+          ? arena_printf(tx_arena(tx), "waiting for an answer: " TEXT_FMT, TEXT_ARG(s->question))
+          : arena_printf(tx_arena(tx), "waiting for signal \"" TEXT_FMT "\"", TEXT_ARG(s->signal));
 }
 
 static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *result,

@@ -94,7 +94,11 @@ static enum ff_rc start_run(struct tx *tx, const void *args, const void *prep, v
   }
   const struct step *s = c.step ? c.step : c.stored;
   if (uuid_is_nil(s->child_id))
-    return error_field(e, FF_CODE_invalid_input, "name", "this step is no child");
+    return error_field(
+        e, FF_CODE_invalid_input, "name",
+        "\"" TEXT_FMT
+        "\" is already used by a step that is not a child run; choose another name or key",
+        TEXT_ARG(a->name));
   r->lease_expires_at = c.x->lease_expires_at;
   /* The caller sees `waiting` even if resuming ends the step at once. Otherwise the siblings that it
    * starts next would count as having begun after this step, and from_step would repeat them. */
@@ -180,7 +184,10 @@ static enum ff_rc missing(struct tx *tx, const struct execution *x,
   struct step at = step_key_of(x, a->name, a->key);
   TRY(tx_get_step(tx, &at, &s));
   if (!s || uuid_is_nil(s->child_id))
-    return error_field(e, FF_CODE_invalid_input, "name", "no child was started under it");
+    return error_field(e, FF_CODE_invalid_input, "name",
+                       "no child run was started as \"" TEXT_FMT
+                       "\" with this key; call start_child first",
+                       TEXT_ARG(a->name));
   *out = s->state == FF_step_state_waiting;
   return FF_OK;
 }
@@ -208,7 +215,7 @@ static enum ff_rc await_run(struct tx *tx, const void *args, const void *prep, v
   x->awaited_children = more;
   x->awaited_step = a->name;
   x->awaited_key = text_nonempty(a->name) && !a->key.ptr ? TEXT_LIT("") : a->key;
-  x->blocking_detail = arena_printf(tx_arena(tx), "waits for %u of %u children", more,
+  x->blocking_detail = arena_printf(tx_arena(tx), "waiting for %u of %u child runs", more,
                                     x->open_children);
   return FF_OK;
 }
@@ -278,7 +285,7 @@ static enum ff_rc cancel_run(struct tx *tx, const void *args, const void *prep, 
   TRY(children_find(tx, read, CANCEL_AT_ONCE, &open));
   r->outcome = FF_outcome_cancelled;
   if (!open.count) tx_edit_execution(tx, read)->open_children = 0; /* what is gone needs no cancelling */
-  return children_cancel(tx, open, TEXT_LIT("its parent has ended"));
+  return children_cancel(tx, open, TEXT_LIT("the parent run finished"));
 }
 
 const struct op_code op_code_cancel_children = {0, NULL, cancel_declare, cancel_run};

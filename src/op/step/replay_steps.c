@@ -63,7 +63,9 @@ enum ff_rc steps_begin_anew(struct tx *tx, struct execution *x, struct ff_error 
   struct children open;
   const struct step *s = NULL;
   if (x->open_children > OPEN_CHILDREN_MAX)
-    return error_set(e, FF_CODE_children_not_ended, "%u children go on, limit %d: wait for them",
+    return error_set(e, FF_CODE_children_not_ended,
+                     "%u child runs are unfinished, but at most %d can be cancelled at once; wait "
+                     "for them first",
                      x->open_children, OPEN_CHILDREN_MAX);
   TRY(children_find(tx, x, x->open_children, &open));
   if (x->step_count) {
@@ -79,7 +81,7 @@ enum ff_rc steps_begin_anew(struct tx *tx, struct execution *x, struct ff_error 
   x->step_count = 0;
   x->step_bytes = x->steps_saved = 0;
   x->open_children = 0;
-  return children_cancel(tx, open, TEXT_LIT("its parent has begun again"));
+  return children_cancel(tx, open, TEXT_LIT("the parent run was restarted"));
 }
 
 /* ---- a replay ---- */
@@ -120,7 +122,7 @@ static enum ff_rc drop_with_followers(struct choice *c, const struct step *from)
     tx_note(drop(c->tx, c->x, s), &worst);
   }
   TRY(worst);
-  return children_cancel(c->tx, open, TEXT_LIT("its parent was replayed"));
+  return children_cancel(c->tx, open, TEXT_LIT("the parent run was retried"));
 }
 
 /* For a refusal: a step that the replay could begin from. Half a name would be another one. */
@@ -141,9 +143,11 @@ static enum ff_rc from_step(struct choice *c, const struct ff_replay_execution_a
     if (text_equal(c->steps[i]->step_key, key)) return drop_with_followers(c, c->steps[i]);
     if (!named || c->steps[i]->state == FF_step_state_failed) named = c->steps[i];
   }
-  enum ff_rc rc = error_field(e, FF_CODE_invalid_input, "from_step", "no step `" TEXT_FMT "`%s",
-                              TEXT_ARG(a->from_step),
-                              !named ? "" : key.len ? " with that key" : " without a key");
+  enum ff_rc rc = error_field(e, FF_CODE_invalid_input, "from_step",
+                              "the run has no step \"" TEXT_FMT "\"%s", TEXT_ARG(a->from_step),
+                              !named    ? ""
+                              : key.len ? " with that key"
+                                        : " without a key");
   return suggest(rc, named, e);
 }
 
@@ -176,9 +180,10 @@ enum ff_rc replay_steps(struct tx *tx, struct execution *x,
   struct choice c = {.tx = tx, .x = x};
   bool from = text_nonempty(a->from_step);
   if (a->fresh + a->keep + from > 1)
-    return error_field(e, FF_CODE_invalid_input, "from_step", "one of from_step, fresh and keep");
+    return error_field(e, FF_CODE_invalid_input, "from_step",
+                       "pass only one of from_step, fresh and keep");
   if (!from && text_nonempty(a->from_key))
-    return error_field(e, FF_CODE_invalid_input, "from_step", "from_key needs it");
+    return error_field(e, FF_CODE_invalid_input, "from_step", "from_key requires from_step");
   if (a->fresh) { /* an answer that is left over was given to other questions */
     TRY(step_drop_mail(tx, x, (struct ff_str){NULL, 0}));
     return steps_begin_anew(tx, x, e);

@@ -20,8 +20,8 @@ static enum ff_rc prepare(const struct op_config *config, const void *args, void
   TRY(text_check(a->sender, "sender", WORD_MAX_BYTES, e));
   TRY(text_check(a->idempotency_key, "idempotency_key", WORD_MAX_BYTES, e));
   if (a->payload.len <= PAYLOAD_MAX_BYTES) return FF_OK;
-  return error_field(e, FF_CODE_invalid_input, "payload", "%zu bytes, limit %d", a->payload.len,
-                     PAYLOAD_MAX_BYTES);
+  return error_field(e, FF_CODE_invalid_input, "payload", "%zu bytes exceeds the limit of %d",
+                     a->payload.len, PAYLOAD_MAX_BYTES);
 }
 
 static enum ff_rc remembered(struct tx *tx, const struct execution *x, struct ff_str key,
@@ -59,13 +59,15 @@ static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *r
   r->outcome = FF_outcome_duplicate;
   if (before) return FF_OK;
   if (read->lifecycle_phase == FF_lifecycle_phase_terminal)
-    return error_set(e, FF_CODE_target_not_signalable, "the execution has ended");
+    return error_set(e, FF_CODE_target_not_signalable, "the run has already finished");
   TRY(step_awaited(tx, read, &awaited));
   bool waits = awaited && text_equal(awaited->signal, a->name);
   if (!waits) TRY(step_reject_late_answer(tx, read, a->name, e));
   if (!waits && read->mail_count >= MAIL_MAX)
-    return error_field(e, FF_CODE_signal_limit_exceeded, "name",
-                       "%u signals that no step has taken, limit %d", read->mail_count, MAIL_MAX);
+    return error_field(
+        e, FF_CODE_signal_limit_exceeded, "name",
+        "the run has %u unread signals, and the limit is %d; send again after it has read some",
+        read->mail_count, MAIL_MAX);
   struct execution *x = tx_edit_execution(tx, read);
   struct mail mail = {.partition = x->partition,
                       .execution_id = x->id,

@@ -144,14 +144,18 @@ static bool too_large(const struct step_call *c, size_t size, struct ff_str *rea
   uint64_t each = tx_config(c->tx)->max_result_payload_bytes;
   bool alone = size > each;
   if (!alone && c->x->step_bytes + size <= STEP_BYTES_MAX) return false;
-  *reason = arena_printf(tx_arena(c->tx), "its result has %zu bytes; limit %llu for %s", size,
-                         (unsigned long long)(alone ? each : STEP_BYTES_MAX),
-                         alone ? "a result" : "all steps of an execution");
+  *reason = arena_printf(tx_arena(c->tx),
+                         "the result of %zu bytes exceeds the limit of %llu for %s; store it "
+                         "elsewhere and return a reference",
+                         size, (unsigned long long)(alone ? each : STEP_BYTES_MAX),
+                         alone ? "one result" : "all steps of a run");
   return true;
 }
 
 static enum ff_rc note_unused(struct step_call *c, struct ff_error *e) {
-  if (!c->stored) return error_field(e, FF_CODE_invalid_input, "name", "no such step is there");
+  if (!c->stored)
+    return error_field(e, FF_CODE_invalid_input, "name",
+                       "only an existing step can be marked as unused");
   c->x = tx_edit_execution(c->tx, c->read);
   lease_extend(c->tx, c->x, c->handle->lease_ttl_ms);
   tx_edit_step(c->tx, c->stored)->unused_in = c->x->attempt_index + 1;

@@ -29,7 +29,8 @@ static enum ff_rc check_frame_type(struct ff_str type, struct ff_error *e) {
   TRY(text_check(type, "frame_type", FRAME_TYPE_MAX_BYTES, e));
   for (size_t i = 0; i < type.len; i++)
     if ((unsigned char)type.ptr[i] < ' ' || type.ptr[i] == 0x7f)
-      return error_field(e, FF_CODE_invalid_input, "frame_type", "control character at %zu", i);
+      return error_field(e, FF_CODE_invalid_input, "frame_type",
+                         "contains a control character at byte %zu", i);
   return FF_OK;
 }
 
@@ -43,7 +44,7 @@ static enum ff_rc check_frame(const struct ff_frame_input *f, struct ff_error *e
   TRY(check_frame_type(f->frame_type, e));
   TRY(text_check(f->correlation_id, "correlation_id", CORRELATION_MAX_BYTES, e));
   if (f->has_seq && f->seq > INT64_MAX)
-    return error_field(e, FF_CODE_invalid_input, "seq", "%llu is above 2^63-1",
+    return error_field(e, FF_CODE_invalid_input, "seq", "must be at most 2^63-1, got %llu",
                        (unsigned long long)f->seq);
   if (f->mode >= FF_frame_mode_COUNT)
     return error_field(e, FF_CODE_invalid_input, "mode", "unknown value %u", f->mode);
@@ -104,7 +105,7 @@ static enum ff_rc append_many_prepare(const struct op_config *config, const void
   size_t bytes = 0;
   TRY(handle_check_tag(config, &a->handle, e));
   if (a->frames.count > FRAMES_MAX)
-    return error_field(e, FF_CODE_invalid_input, "frames", "at most %d items a call, got %zu",
+    return error_field(e, FF_CODE_invalid_input, "frames", "at most %d items per call, got %zu",
                        FRAMES_MAX, a->frames.count);
   p->many = true;
   p->request_id = a->request_id;
@@ -115,7 +116,7 @@ static enum ff_rc append_many_prepare(const struct op_config *config, const void
     bytes += a->frames.items[i].bytes.len;
   }
   if (bytes > FRAMES_MAX_BYTES)
-    return error_field(e, FF_CODE_invalid_input, "frames", "at most %u bytes a call, got %zu",
+    return error_field(e, FF_CODE_invalid_input, "frames", "at most %u bytes per call, got %zu",
                        FRAMES_MAX_BYTES, bytes);
   return prepare_entries(config, &a->handle, p, arena, e);
 }
@@ -184,7 +185,8 @@ static enum ff_rc check_stored(const struct stream *s, struct ff_error *e) {
       s->retained_summary <= s->retained &&
       s->retained_best_effort <= s->retained - s->retained_summary && s->last_append_ts_ms >= 0)
     return FF_OK;
-  return error_field(e, FF_CODE_corruption, "stream", "append_frame: stream: impossible counts");
+  return error_field(e, FF_CODE_corruption, "stream",
+                     "append_frame: stream: inconsistent frame counts");
 }
 
 static enum ff_rc open_stream(struct tx *tx, const struct execution *x,

@@ -57,7 +57,8 @@ static enum ff_rc read_answer(struct tx *tx, const struct frame *last, struct ap
   size_t size = last->request_answer.len;
   uint64_t count = size > AT_SUMMARIES ? get(bytes + AT_COUNT, 4) : 0;
   if (!count || size != AT_SUMMARIES + (count + 7) / 8 || last->n + 1 < count)
-    return error_field(e, FF_CODE_corruption, "frame", "append_frame: frame: impossible answer");
+    return error_field(e, FF_CODE_corruption, "frame",
+                       "append_frame: frame: invalid stored response");
   uint64_t frames = get(bytes, 8), version = get(bytes + AT_VERSION, 8);
   answer->count = count;
   answer->slots = ARENA_ARRAY(tx_arena(tx), struct ff_frame_slot, count);

@@ -65,7 +65,8 @@ static enum ff_rc tail_prepare(const struct op_config *config, const void *args,
   TRY(exec_id_parse(a->execution_id, "execution_id", config->flow_partitions, &p->id, e));
   TRY(check_count(a->count_limit, p, e));
   if (text_equal_c(a->after, "start") || text_equal_c(a->after, "end"))
-    return error_field(e, FF_CODE_invalid_input, "after", "a tail starts behind <ms> or <ms>-<n>");
+    return error_field(e, FF_CODE_invalid_input, "after",
+                       "must be a position of the form <ms> or <ms>-<n>, not start or end");
   return stream_position_parse(a->after, "after", false, &p->from, e);
 }
 

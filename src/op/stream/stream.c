@@ -26,7 +26,7 @@ enum ff_rc stream_position_parse(struct ff_str text, const char *field, bool upp
     return FF_OK;
   }
   if (text_equal_c(text, "-") || text_equal_c(text, "+"))
-    return error_field(e, FF_CODE_invalid_input, field, "write start or end, not - or +");
+    return error_field(e, FF_CODE_invalid_input, field, "use start or end instead of - or +");
   if (text.len && take_number(&rest, &out->ms)) {
     out->n = upper ? UINT64_MAX : 0;
     if (rest.len == 0) return FF_OK;
@@ -36,7 +36,7 @@ enum ff_rc stream_position_parse(struct ff_str text, const char *field, bool upp
     }
   }
   return error_field(e, FF_CODE_invalid_input, field,
-                     "a position is start, end, <ms> or <ms>-<n> of 64-bit numbers");
+                     "must be start, end, <ms> or <ms>-<n>, where both numbers fit in 64 bits");
 }
 
 struct ff_str stream_position_print(struct arena *arena, uint64_t ms, uint64_t n) {

@@ -14,7 +14,7 @@ static enum ff_rc parse_stored(const char *op, const struct summary *stored, str
   struct json_error error;
   if (json_parse_nul(stored->document, arena, out, &error) && (*out)->type == JSON_OBJECT)
     return FF_OK;
-  return error_field(e, FF_CODE_corruption, "document", "%s: summary: document: no JSON object",
+  return error_field(e, FF_CODE_corruption, "document", "%s: summary: document: not a JSON object",
                      op);
 }
 
@@ -31,7 +31,7 @@ enum ff_rc summary_load(struct tx *tx, const struct stream *s, struct summary_dr
   draft->version = draft->stored->summary_version;
   if (draft->version >= INT64_MAX)
     return error_field(e, FF_CODE_corruption, "summary_version",
-                       "append_frame: summary: summary_version: impossible");
+                       "append_frame: summary: summary_version: out of range");
   return parse_stored("append_frame", draft->stored, tx_arena(tx), &draft->document, e);
 }
 
@@ -51,9 +51,10 @@ enum ff_rc summary_store(struct tx *tx, const struct stream *s, const struct sum
   struct ff_str document = arena_text(tx_arena(tx), text_of(text.ptr, text.len));
   buffer_fini(&text);
   if (document.len > DOCUMENT_MAX_BYTES)
-    return error_field(e, FF_CODE_retention_limit_exceeded, "bytes",
-                       "the summary document would have %zu bytes, at most %u", document.len,
-                       DOCUMENT_MAX_BYTES);
+    return error_field(
+        e, FF_CODE_retention_limit_exceeded, "bytes",
+        "the summary document would grow to %zu bytes, which exceeds the limit of %u", document.len,
+        DOCUMENT_MAX_BYTES);
   struct summary *edit = draft->stored ? tx_edit_summary(tx, draft->stored)
                                        : tx_insert_summary(tx, &key);
   if (!draft->stored) edit->first_applied_ms = tx_now(tx);
