@@ -26,7 +26,7 @@ delayed=$(cat out)
 expect 0 get "$delayed" -o json
 equal "$(json out '["public_state"]')" delayed
 expect 0 why "$id"
-has out 'it is next in lane images: no worker has asked for work there'
+has out 'next in queue images, waiting for a worker to poll that queue'
 expect 0 why "$delayed"
 has out 'eligible in 59 min'
 expect 0 why "$delayed" -o json

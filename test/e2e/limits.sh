@@ -33,4 +33,4 @@ has out "$waiting"
 
 expect 0 submit chat --limit opnai --url sqlite:c.db
 expect 0 why "$(cat out)" --url sqlite:c.db
-has out 'nobody has defined its limit opnai'
+has out 'limit opnai is not defined'

@@ -116,7 +116,7 @@ static void check_ends(const struct job *jobs) {
     if (i == POISON) {
       assert_int_equal(jobs[i].runs, 6);
       assert_non_null(strstr(why.sentence.ptr, "max_reclaims_exceeded"));
-      assert_non_null(strstr(why.sentence.ptr, "(workers lost with it: 6)"));
+      assert_non_null(strstr(why.sentence.ptr, "(workers lost while running it: 6)"));
     } else {
       assert_int_equal(why.public_state, FF_public_state_completed);
       assert_in_range(jobs[i].runs, 2, 5);

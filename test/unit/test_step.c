@@ -304,7 +304,7 @@ static void an_unused_step_is_told(void **state) {
   said[0] = '\0';
   assert_int_equal(run(is_changed, THREE_TRIES).public_state, FF_public_state_completed);
   assert_int_equal(world.charged, 3);
-  assert_non_null(strstr(said, "1 kept step is unused: `charge`"));
+  assert_non_null(strstr(said, "1 saved step was not used (a renamed step runs again): `charge`"));
   said[0] = '\0';
   assert_int_equal(run(order, THREE_TRIES).public_state, FF_public_state_completed);
   assert_string_equal(said, "");

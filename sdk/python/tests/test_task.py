@@ -476,7 +476,7 @@ def test_delay(test_app: TestApp) -> None:
 
 def test_limits_and_shares(test_app: TestApp) -> None:
     run = greet.options(limits=["openai", "tenant:acme"], share="acme", lane="nobody").submit("Ann")
-    assert "its limit openai" in test_app.client.call("why", execution_id=run.id).body["sentence"]
+    assert "throttled by limit openai" in test_app.client.call("why", execution_id=run.id).body["sentence"]
     with pytest.raises(FlowFabricError, match="'openai' is no list of names"):
         greet.options(limits="openai")
     with pytest.raises(FlowFabricError, match="letters, digits"):

@@ -224,7 +224,7 @@ def test_who_waits_in_vain_is_told(start: Start, tmp_path: Path, caplog: pytest.
     def lonely(task: Task) -> None: ...
 
     run = lonely.submit()
-    with pytest.raises(TimeoutError, match="no worker has asked for work there"):
+    with pytest.raises(TimeoutError, match="waiting for a worker to poll that queue"):
         run.result(timeout="100ms")
     with ThreadPoolExecutor(1) as pool:
         waits = pool.submit(run.result, timeout="1m")
