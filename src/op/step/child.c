@@ -142,7 +142,6 @@ static enum ff_rc tell_parent(struct tx *tx, const struct execution *x,
   if (!read || !stored || !child_goes_on(stored) || !uuid_equal(stored->child_id, x->id))
     return FF_OK;
   struct execution *p = tx_edit_execution(tx, read);
-  if (p->open_children) p->open_children--;
   child_end_step(tx, p, tx_edit_step(tx, stored), x, outcome);
   bool awaited = p->awaited_children && (p->awaits_any || !text_nonempty(p->awaited_step) ||
                                          (text_equal(p->awaited_step, at.name) &&

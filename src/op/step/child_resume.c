@@ -87,6 +87,7 @@ enum ff_rc child_resume(struct tx *tx, struct execution *parent, struct step *s,
   struct ff_error why = {0};
   /* Always written, so that a concurrent change of the child conflicts with this transaction. */
   tx_edit_execution(tx, child)->parent_generation = parent->generation;
+  parent->open_children++;
   if (child->terminal_outcome == FF_terminal_outcome_success) {
     child_end_step(tx, parent, s, child, FF_terminal_outcome_success);
     return FF_OK;
@@ -94,8 +95,7 @@ enum ff_rc child_resume(struct tx *tx, struct execution *parent, struct step *s,
   bool finished = child->lifecycle_phase == FF_lifecycle_phase_terminal;
   enum ff_rc rc = finished ? execution_replay(tx, child, &plain, &why) : FF_OK;
   if (rc == FF_MISS || rc == FF_UNREADABLE) return rc;
-  if (rc == FF_OK) parent->open_children++;
-  else fail_unresumable(tx, parent, s, child, &why);
+  if (rc != FF_OK) fail_unresumable(tx, parent, s, child, &why);
   return FF_OK;
 }
 

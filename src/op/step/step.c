@@ -4,7 +4,7 @@
  * Both extend the lease in the same commit, so that a handler which gets on with its steps never loses it. A step that
  * is kept is never changed again: who repeats a call, or runs beside another handler, gets what was kept first.
  */
-#include "op/step/step.h"
+#include "op/step/child.h"
 
 #define REASON_MAX_BYTES 65536
 #define WORD_MAX_BYTES 256
@@ -105,6 +105,7 @@ static unsigned metric_of(enum ff_step_state state) {
 
 void step_end(struct tx *tx, struct execution *x, struct step *s, enum ff_step_state state) {
   tx_count(tx, METRIC_step_outcome, x->lane_id, metric_of(state), 1);
+  if (child_goes_on(s) && x->open_children) x->open_children--; /* also if save_step ends it */
   s->state = (uint8_t)state;
   s->saved = ++x->steps_saved;
   s->ended_at = tx_now(tx);
