@@ -49,9 +49,21 @@ async function findAll(filter: Filter, abort: AbortSignal, tell: (n: number) => 
   return { all: found.slice(0, mostOf(filter)), more: Boolean(cursor) || found.length > mostOf(filter) };
 }
 
-function deedOf(deed: Deed, x: Execution, priority: number) {
+/** Retrying a parent resumes its unsuccessful children, so they need no retry of their own. */
+async function isRetriedByParent(x: Execution, selected: Set<string>) {
+  if (x.public_state === 'completed' || selected.size < 2) return false;
+  const { fields } = await call<{ fields?: { parent_execution_id?: string } }>('read_exec_core_fields', {
+    partition: x.execution_id.slice(0, x.execution_id.indexOf('}') + 1),
+    execution_id: x.execution_id,
+    names: ['parent_execution_id'],
+  });
+  return selected.has(fields?.parent_execution_id ?? '');
+}
+
+async function deedOf(deed: Deed, x: Execution, priority: number, selected: Set<string>) {
   const execution_id = x.execution_id;
   if (deed === 'cancel') return call('cancel_execution', { execution_id, reason: 'from the console' });
+  if (deed === 'replay' && (await isRetriedByParent(x, selected))) return;
   if (deed === 'replay') return call('replay_execution', { execution_id });
   return call('change_priority', { execution_id, new_priority: priority });
 }
@@ -85,12 +97,13 @@ export function Bulk(props: { deed: Deed; filter: Filter; close: () => void; don
 
   async function begin() {
     const left = [...found!];
+    const selected = new Set(left.map((x) => x.execution_id));
     let ended = 0;
     let refused = 0;
     let why = '';
     const work = async () => {
       for (let x = left.shift(); x && !stop.signal.aborted; x = left.shift()) {
-        await deedOf(deed, x, priority).catch((e: Error) => {
+        await deedOf(deed, x, priority, selected).catch((e: Error) => {
           refused++;
           why = e.message;
         });
