@@ -55,7 +55,7 @@ static enum ff_rc check_tags(struct ff_pairs tags, struct ff_error *e) {
     total += tags.items[i].key.len + tags.items[i].value.len;
   }
   if (total > TAGS_MAX_BYTES)
-    return error_field(e, FF_CODE_invalid_input, "tags", "%zu bytes, limit %d", total,
+    return error_field(e, FF_CODE_invalid_input, "tags", "%zu bytes exceeds the limit of %d", total,
                        TAGS_MAX_BYTES);
   return FF_OK;
 }
@@ -71,14 +71,15 @@ enum ff_rc create_check(const struct op_config *config, const struct ff_create_e
   TRY(text_check(a->idempotency_key, "idempotency_key", NAME_MAX_BYTES, e));
   TRY(check_tags(a->tags, e));
   if (a->input_payload.len > config->max_input_payload_bytes) {
-    enum ff_rc rc = error_field(e, FF_CODE_payload_too_large, "input_payload", "%zu bytes",
-                                a->input_payload.len);
+    enum ff_rc rc = error_field(e, FF_CODE_payload_too_large, "input_payload",
+                                "%zu bytes exceeds the limit of %llu", a->input_payload.len,
+                                (unsigned long long)config->max_input_payload_bytes);
     error_context(e, "limit_bytes", "%llu", (unsigned long long)config->max_input_payload_bytes);
     return rc;
   }
   if (a->policy.len > POLICY_MAX_BYTES)
-    return error_field(e, FF_CODE_invalid_input, "policy", "%zu bytes, limit %d", a->policy.len,
-                       POLICY_MAX_BYTES);
+    return error_field(e, FF_CODE_invalid_input, "policy", "%zu bytes exceeds the limit of %d",
+                       a->policy.len, POLICY_MAX_BYTES);
   return policy_parse(a->policy, arena, &p->policy, e);
 }
 
@@ -125,7 +126,7 @@ static enum ff_rc choose_key(const struct op_config *config, const struct ff_sub
   if (!p->key_by_kind) return FF_OK;
   if (text_present(a->flow_id) || a->join)
     return error_field(e, FF_CODE_invalid_input, "key_by_kind",
-                       "a member of a flow has a key of its flow");
+                       "cannot be used for a run in a flow");
   p->id.partition = key_partition(a->idempotency_key, config);
   return FF_OK;
 }
@@ -214,7 +215,8 @@ enum ff_rc create_check_lane(struct tx *tx, struct ff_str lane_id, struct ff_err
   TRY(tx_get_lane(tx, &(struct lane){.lane_id = lane_id}, &lane));
   enum ff_lane_state state = lane ? lane->lane_state : FF_lane_state_active;
   if (state != FF_lane_state_draining && state != FF_lane_state_disabled) return FF_OK;
-  enum ff_rc rc = error_field(e, FF_CODE_lane_not_accepting, "lane_id", "lane is %s",
+  enum ff_rc rc = error_field(e, FF_CODE_lane_not_accepting, "lane_id",
+                              "the queue is %s and does not accept new runs",
                               ff_word(FF_WORD_lane_state, state));
   error_context(e, "lane_id", TEXT_FMT, TEXT_ARG(lane->lane_id));
   error_context(e, "state", "%s", ff_word(FF_WORD_lane_state, state));
