@@ -28,7 +28,7 @@ equal "$(json out '["public_state"]')" delayed
 expect 0 why "$id"
 has out 'next in queue images, waiting for a worker to poll that queue'
 expect 0 why "$delayed"
-has out 'eligible in 59 min'
+has out 'ready to run in 59 min'
 expect 0 why "$delayed" -o json
 equal "$(json out '["reason"]')" delayed
 expect 0 list
