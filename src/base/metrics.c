@@ -274,17 +274,33 @@ static void render_number(const struct info *m, uint64_t value, struct ff_str la
   else buffer_printf(out, " %llu\n", (unsigned long long)value);
 }
 
-static void render_row(const struct info *m, unsigned name, struct ff_str text,
+static void merge_times(struct metric_times *sum, const struct metric_times *t) {
+  for (unsigned i = 0; i <= METRIC_BOUNDS; i++) sum->buckets[i] += t->buckets[i];
+  sum->sum_us += t->sum_us;
+}
+
+/* One series for `name` and `also` together; they are equal for a single row. */
+static void render_cell(const struct info *m, unsigned name, unsigned also, unsigned word,
+                        struct ff_str labels, struct buffer *out) {
+  if (is_times(m)) {
+    struct metric_times sum = {0};
+    merge_times(&sum, times_at(m, name, word));
+    if (also != name) merge_times(&sum, times_at(m, also, word));
+    render_times(&sum, m->name, labels, m->kind == WORK ? WORK_FROM : 0,
+                 m->kind == WORK ? METRIC_BOUNDS : CALL_BOUNDS, out);
+    return;
+  }
+  uint64_t value = *number_at(m, name, word), more = also != name ? *number_at(m, also, word) : 0;
+  render_number(m, m->kind != SPAN ? value + more : value > more ? value : more, labels, out);
+}
+
+static void render_row(const struct info *m, unsigned name, unsigned also, struct ff_str text,
                        struct buffer *labels, struct buffer *out) {
   for (unsigned word = 0; word < m->columns; word++) {
     buffer_clear(labels);
     if (m->names) add_names(labels, &tables[m->names], text);
     if (m->words[0]) add_label(labels, m->label, ff_text(m->words[word]));
-    if (is_times(m))
-      render_times(times_at(m, name, word), m->name, buffer_text(labels),
-                   m->kind == WORK ? WORK_FROM : 0, m->kind == WORK ? METRIC_BOUNDS : CALL_BOUNDS,
-                   out);
-    else render_number(m, *number_at(m, name, word), buffer_text(labels), out);
+    render_cell(m, name, also, word, buffer_text(labels), out);
   }
 }
 
@@ -297,13 +313,18 @@ static bool is_blank(const struct info *m, unsigned name) {
   return true;
 }
 
+/* A real name may be `other` too. Prometheus rejects duplicate series, so it shares that of the overflow. */
 static void render_names(const struct info *m, struct buffer *labels, struct buffer *out) {
   struct names *t = &tables[m->names];
+  struct ff_str other = t->labels[1] ? TEXT_LIT("other\0other\0other") : TEXT_LIT("other");
+  unsigned namesake = OTHER;
   for (unsigned at = 0; at < PLACES; at++) {
     const struct name *n = atomic_load_explicit(&t->places[at], memory_order_acquire);
-    if (n && (!is_times(m) || !is_blank(m, at))) render_row(m, at, n->text, labels, out);
+    if (!n || (is_times(m) && is_blank(m, at))) continue;
+    if (text_equal(n->text, other)) namesake = at;
+    else render_row(m, at, at, n->text, labels, out);
   }
-  if (!is_blank(m, OTHER)) render_row(m, OTHER, TEXT_LIT("other"), labels, out);
+  if (namesake != OTHER || !is_blank(m, OTHER)) render_row(m, OTHER, namesake, other, labels, out);
 }
 
 void metrics_render(struct buffer *out) {
@@ -316,7 +337,7 @@ void metrics_render(struct buffer *out) {
     buffer_printf(out, "# HELP %s %s\n# TYPE %s %s\n", m->name, m->help, m->name, types[m->kind]);
     if ((m->kind == GAUGE || m->kind == SPAN) && !known[i]) continue;
     if (m->names) render_names(m, &labels, out);
-    else render_row(m, 0, (struct ff_str){0}, &labels, out);
+    else render_row(m, 0, 0, (struct ff_str){0}, &labels, out);
   }
   buffer_fini(&labels);
 }

@@ -95,6 +95,9 @@ static bool may_repeat(enum op_id op, const void *args) {
   const struct op_info *info = &op_infos[op];
   struct ff_str key;
   if (info->class_ == FF_OPERATION_READ) return true;
+  if (op == OP_capabilities || op == OP_doctor || op == OP_engine_stats ||
+      op == OP_list_scanners || op == OP_list_waitpoint_hmac_kids)
+    return true; /* of the class ADMIN, but they only read */
   if (op == OP_suspend_waitpoints) return false; /* takes no key */
   for (size_t i = 0; i < ARRAY_LEN(keys); i++) {
     const struct ff_field *f = values_field(info->args, ff_text(keys[i]));
@@ -133,13 +136,15 @@ static enum ff_rc read_answer(const struct op_info *info, const struct answer *a
   if (a->status != 200) {
     wire_error_read(a->status, body, a->retry_after_ms, arena, &told);
     if (told.rc == FF_TRANSPORT && !told.detail[0])
-      snprintf(told.detail, sizeof told.detail, "the server's store failed: its log says why");
+      snprintf(told.detail, sizeof told.detail, "the server's store failed; see the server log");
     if (e) *e = told;
     return told.rc;
   }
   void *view = arena_zalloc(arena, info->result_size);
   if (!wire_result_read(info->result, body, arena, view))
-    return error_set(e, FF_CODE_transport, "the server's answer is none of %s", info->name);
+    return error_set(e, FF_CODE_transport,
+                     "invalid response to %s; check that the URL points to an ff-server",
+                     info->name);
   values_deep_copy(info->result, view, result, (struct ff_memory **)result);
   return FF_OK;
 }
@@ -159,6 +164,7 @@ static enum ff_rc run(struct client *c, enum op_id op, const void *args, void *r
   args = with_request_id(c, info, args, &arena);
   int64_t wait_ms = op_wait_ms(op, args);
   answer.waits = wait_ms > 0;
+  answer.any_status_is_final = op == OP_ping; /* a health check reports an outage at once */
   memset(result, 0, info->result_size);
   if (wire_args_write(info->args, args, &body, e))
     rc = transport_ask(c, path, buffer_text(&body), c->timeout_ms + wait_ms,
@@ -259,8 +265,8 @@ enum ff_rc client_call_async(struct client *c, enum op_id op, const void *args,
   }
   async_free(a);
   leave(c);
-  (void)error_set(e, FF_CODE_resource_exhausted, "%u asynchronous calls wait for their end already",
-                  c->async_limit);
+  (void)error_set(e, FF_CODE_resource_exhausted,
+                  "the limit of %u pending asynchronous calls is reached", c->async_limit);
   error_context(e, "pool", "async");
   error_context(e, "max", "%u", c->async_limit);
   return FF_RESOURCE_EXHAUSTED;

@@ -16,13 +16,19 @@ struct client;
 bool client_takes(struct ff_str url);
 /* Equal for two opens that may share one client. `size` holds the URL and 66 bytes more. */
 void client_key(const char *url, const char *token, char *out, size_t size);
-/* http[s]://HOST[:PORT][?timeout_ms=N&tls_ca=FILE]. The token is the option api_token, else
+/* http[s]://HOST[:PORT][/PREFIX][?timeout_ms=N&tls_ca=FILE]. The token is the option api_token, else
  * $FF_API_TOKEN. Asks the server once who it is.
  * Without one, on a server that wants one, only deliver_signal with a waitpoint token will do. Errors:
  * config (also: the server's certificate is not believed, context `tls`), transport (nobody answers
  * there), unavailable (no TLS installed), unauthorized (the server does not know the token). */
 enum ff_rc client_open(struct ff_str url, const struct ff_open_options *, struct client **,
                        struct ff_error *) MUST_USE;
+/* The ports that a URL without one stands for. Tests pass ports of their own. */
+struct client_ports {
+  uint16_t first, second;
+};
+enum ff_rc client_open_at(struct ff_str url, const struct ff_open_options *, struct client_ports,
+                          struct client **, struct ff_error *) MUST_USE;
 /* The same through the socket a local owner of a store listens at; no token. Errors: transport,
  * timeout (it does not answer at once). */
 enum ff_rc client_open_socket(const char *path, const struct ff_open_options *, struct client **,
@@ -61,9 +67,14 @@ struct client_other {
 /* Asks nobody anything. Errors: config, unavailable (no TLS installed). */
 enum ff_rc client_open_other(const struct client_other *, struct client **,
                              struct ff_error *) MUST_USE;
-/* The same may arrive twice when an answer is lost. After client_quiesce it is still sent, once. Errors:
- * transport, timeout. */
+struct client_response {
+  int status;
+  int64_t retry_after_ms; /* -1: not given */
+  struct buffer body;     /* the caller frees it, also after an error */
+};
+/* The same may arrive twice when an answer is lost, but no status makes it send again. After client_quiesce it
+ * is still sent, once. Errors: transport, timeout. */
 enum ff_rc client_post(struct client *, const char *path, struct ff_str json, int64_t timeout_ms,
-                       int *status, struct ff_error *) MUST_USE;
+                       struct client_response *, struct ff_error *) MUST_USE;
 
 #endif

@@ -6,6 +6,7 @@
 
 #include "base/channel.h"
 #include "client/client.h"
+#include "client/proxy.h"
 #include "wire/http.h"
 #include "wire/wire.h"
 
@@ -30,6 +31,9 @@ struct client_wait {
 
 struct client {
   char host[256], port[8];
+  char prefix[256]; /* the path of the URL, without a final slash */
+  struct proxy proxy;
+  atomic_bool prefers_direct; /* the proxy failed last time and a direct connection worked */
   char *socket; /* the path of a socket of this machine, then host is localhost; NULL: TCP */
   char *headers; /* whole lines sent with every request, secrets among them; NULL: none */
   bool secure;             /* https */
@@ -53,6 +57,7 @@ struct client {
 /* What one exchange brought back. */
 struct answer {
   bool waits; /* set before: the answer takes as long as the caller wants to wait, unless the client closes */
+  bool any_status_is_final; /* set before: no response is a reason to send the request again */
   int status; /* 0: none */
   struct buffer body;
   int64_t retry_after_ms; /* Retry-After; -1: not said */
@@ -63,11 +68,19 @@ struct answer {
  * (both with the context `tls`, base/tls.h). */
 enum ff_rc transport_ask(struct client *, const char *path, struct ff_str body, int64_t timeout_ms,
                          bool again, struct answer *, struct ff_error *) MUST_USE;
+/* Opens a connection and keeps it for the next request. Sends nothing to the server. */
+bool transport_connect(struct client *, int64_t timeout_ms) MUST_USE;
 /* Whoever waits is told that the engine is closing. Lock held. */
 void transport_end_waits(struct client *);
 /* Closes the idle connections. Lock held. */
 void transport_drop_idle(struct client *);
 /* The same in a child, whose parent goes on with them. */
 void transport_forget_idle(struct client *);
+
+/* ---- retry.c ---- */
+enum retry { RETRY_NEVER, RETRY_IF_IDEMPOTENT, RETRY_ALWAYS };
+enum retry retry_classify(const struct answer *);
+/* In milliseconds; -1 if the response has no valid Retry-After. */
+int64_t retry_after_of(const struct http_head *);
 
 #endif

@@ -10,6 +10,7 @@
 
 #define TIMEOUT_MS 30000
 #define ASYNC_THREADS_MAX 256
+#define PROBE_MS 3000 /* for each port that a URL without one may stand for */
 #define OWNER_MS 3000 /* an owner that is stopped, or hangs, is no owner to wait for */
 
 const char *client_label(const struct client *c) { return c->label; }
@@ -24,7 +25,7 @@ bool client_takes(struct ff_str url) {
 
 static enum ff_rc bad_url(struct ff_error *e, const char *why) {
   return error_set(e, FF_CODE_config,
-                   "%s: expected http[s]://HOST[:PORT][?timeout_ms=N&tls_ca=FILE]", why);
+                   "%s; expected http[s]://HOST[:PORT][/PREFIX][?timeout_ms=N&tls_ca=FILE]", why);
 }
 
 static enum ff_rc read_query(struct client *c, struct ff_str query, struct ff_error *e) {
@@ -32,24 +33,25 @@ static enum ff_rc read_query(struct client *c, struct ff_str query, struct ff_er
   while (url_parameter(&query, &pair, &key, &value)) {
     if (text_equal_c(key, "timeout_ms")) {
       if (!parse_i64(value, &c->timeout_ms) || c->timeout_ms < 1 || c->timeout_ms > 3600000)
-        return error_set(e, FF_CODE_config, "timeout_ms is no number from 1 to 3600000");
+        return error_set(e, FF_CODE_config, "timeout_ms must be an integer from 1 to 3600000");
     } else if (text_equal_c(key, "tls_ca") && c->secure) {
       if (!url_decode(value, c->ca_file, sizeof c->ca_file) || !c->ca_file[0])
-        return error_set(e, FF_CODE_config, "tls_ca is no path of a file");
+        return error_set(e, FF_CODE_config, "tls_ca must be the path of a PEM file");
     } else {
-      return error_set(e, FF_CODE_config, "unknown parameter `%.*s`",
+      return error_set(e, FF_CODE_config,
+                       "unknown parameter `%.*s`; use timeout_ms or, with https, tls_ca",
                        pair.len < 64 ? (int)pair.len : 64, pair.ptr);
     }
   }
   return FF_OK;
 }
 
-/* HOST[:PORT], HOST perhaps in brackets. */
+/* HOST[:PORT], HOST perhaps in brackets. Without a port c->port stays as it is. */
 static enum ff_rc read_authority(struct client *c, struct ff_str a, struct ff_error *e) {
-  struct ff_str host = a, port = ff_text(c->port);
+  struct ff_str host = a, port = {NULL, 0};
   uint64_t number;
   if (a.len && memchr(a.ptr, '@', a.len))
-    return bad_url(e, "no user or password in a URL: set FF_API_TOKEN");
+    return bad_url(e, "a server URL cannot contain a user or password (set FF_API_TOKEN)");
   const char *bracket = a.len && a.ptr[0] == '[' ? memchr(a.ptr, ']', a.len) : NULL;
   size_t after = bracket ? (size_t)(bracket - a.ptr) + 1 : 0;
   const char *colon = after < a.len ? memchr(a.ptr + after, ':', a.len - after) : NULL;
@@ -60,19 +62,31 @@ static enum ff_rc read_authority(struct client *c, struct ff_str a, struct ff_er
   if (bracket) host = text_of(host.ptr + 1, host.len - 2);
   for (size_t i = 0; i < host.len; i++)
     if ((unsigned char)host.ptr[i] <= ' ' || (unsigned char)host.ptr[i] > '~')
-      return bad_url(e, "the host is no name");
+      return bad_url(e, "the host name has invalid characters");
   if (!host.len || host.len >= sizeof c->host) return bad_url(e, "the host is missing or too long");
-  if (!parse_u64(port, &number) || number < 1 || number > 65535)
-    return bad_url(e, "the port is no number from 1 to 65535");
   snprintf(c->host, sizeof c->host, TEXT_FMT, TEXT_ARG(host));
+  if (!colon) return FF_OK;
+  if (!parse_u64(port, &number) || number < 1 || number > 65535)
+    return bad_url(e, "the port must be an integer from 1 to 65535");
   snprintf(c->port, sizeof c->port, "%u", (unsigned)number);
+  return FF_OK;
+}
+
+static enum ff_rc read_prefix(struct client *c, struct ff_str path, struct ff_error *e) {
+  while (path.len && path.ptr[path.len - 1] == '/') path.len--;
+  if (path.len >= sizeof c->prefix) return bad_url(e, "the path is longer than 255 characters");
+  for (size_t i = 0; i < path.len; i++)
+    if (path.ptr[i] <= ' ' || path.ptr[i] > '~' || strchr("#@", path.ptr[i]))
+      return bad_url(e, "the path has characters that must be percent-encoded");
+  snprintf(c->prefix, sizeof c->prefix, TEXT_FMT, TEXT_ARG(path));
   return FF_OK;
 }
 
 static enum ff_rc read_url(struct client *c, struct ff_str url, struct ff_error *e) {
   c->secure = url.len >= 6 && memcmp(url.ptr, "https:", 6) == 0;
   size_t skip = c->secure ? 8 : 7;
-  if (url.len < skip || memcmp(url.ptr + skip - 3, "://", 3) != 0) return bad_url(e, "no host");
+  if (url.len < skip || memcmp(url.ptr + skip - 3, "://", 3) != 0)
+    return bad_url(e, "the host is missing");
   struct ff_str rest = text_of(url.ptr + skip, url.len - skip), query = {NULL, 0};
   const char *mark = rest.len ? memchr(rest.ptr, '?', rest.len) : NULL;
   if (mark) {
@@ -80,8 +94,12 @@ static enum ff_rc read_url(struct client *c, struct ff_str url, struct ff_error 
     query = text_of(mark + 1, rest.len - len - 1);
     rest.len = len;
   }
-  if (rest.len && rest.ptr[rest.len - 1] == '/') rest.len--;
-  if (rest.len && memchr(rest.ptr, '/', rest.len)) return bad_url(e, "a URL with a path");
+  const char *slash = rest.len ? memchr(rest.ptr, '/', rest.len) : NULL;
+  if (slash) {
+    size_t len = (size_t)(slash - rest.ptr);
+    TRY(read_prefix(c, text_of(slash, rest.len - len), e));
+    rest.len = len;
+  }
   enum ff_rc rc = read_authority(c, rest, e);
   return rc == FF_OK ? read_query(c, query, e) : rc;
 }
@@ -106,7 +124,7 @@ static enum ff_rc read_token(struct client *c, const char *given, struct ff_erro
   if (!token || !*token) return FF_OK;
   for (const char *p = token; *p; p++)
     if (*p <= ' ' || *p > '~')
-      return error_set(e, FF_CODE_config, "%s: not visible ASCII characters alone",
+      return error_set(e, FF_CODE_config, "%s must contain only visible ASCII characters",
                        given ? "api_token" : "FF_API_TOKEN");
   struct buffer line;
   buffer_init(&line);
@@ -115,22 +133,53 @@ static enum ff_rc read_token(struct client *c, const char *given, struct ff_erro
   return FF_OK;
 }
 
-/* What a server tells whoever asks; false when it does not. */
-static bool read_readiness(struct client *c) {
-  struct answer a = {0};
+enum readiness { NO_FLOWFABRIC, NOT_READY, READY };
+
+/* GET /readyz, which needs no token. A server that is ready also names its store. */
+static enum readiness read_readiness(struct client *c, int64_t timeout_ms) {
+  struct answer a = {.any_status_is_final = true};
   struct arena arena;
-  const struct json *ready = NULL, *backend = NULL;
+  const struct json *body = NULL;
   struct json_error problem;
   arena_init(&arena);
   buffer_init(&a.body);
-  bool answered = transport_ask(c, "/readyz", (struct ff_str){NULL, 0}, c->timeout_ms, true, &a,
-                                NULL) == FF_OK;
-  if (answered && a.status == 200 && json_parse(buffer_text(&a.body), &arena, &ready, &problem))
-    backend = json_member(ready, "backend");
-  if (backend) snprintf(c->label, sizeof c->label, TEXT_FMT, TEXT_ARG(backend->text));
+  if (transport_ask(c, "/readyz", (struct ff_str){NULL, 0}, timeout_ms, true, &a, NULL) != FF_OK ||
+      !json_parse(buffer_text(&a.body), &arena, &body, &problem))
+    body = NULL;
+  const struct json *status = json_member(body, "status"), *backend = json_member(body, "backend");
+  enum readiness found = NO_FLOWFABRIC;
+  if (status && text_equal_c(status->text, "not_ready") && json_member(body, "reason"))
+    found = NOT_READY;
+  if (status && text_equal_c(status->text, "ready") && backend) {
+    found = READY;
+    snprintf(c->label, sizeof c->label, TEXT_FMT, TEXT_ARG(backend->text));
+  }
   buffer_fini(&a.body);
   arena_fini(&arena);
-  return backend != NULL;
+  return found;
+}
+
+/* NO_PROXY may name a port, so the proxy is chosen with it. */
+static void choose_proxy(struct client *c) {
+  if (c->secure) proxy_from_environment(c->host, c->port, &c->proxy);
+  c->prefers_direct = false;
+}
+
+static void use_port(struct client *c, uint16_t port) {
+  transport_drop_idle(c); /* no other thread knows the client yet */
+  snprintf(c->port, sizeof c->port, "%u", port);
+  choose_proxy(c);
+}
+
+/* The first port is the one that such URLs have always meant, so it is used whenever it accepts a connection.
+ * Another service may listen on the second, which gets no token until it has responded as FlowFabric does. */
+static void choose_port(struct client *c, struct client_ports ports) {
+  int64_t timeout_ms = c->timeout_ms < PROBE_MS ? c->timeout_ms : PROBE_MS;
+  INVARIANT(!c->headers);
+  use_port(c, ports.first);
+  if (transport_connect(c, timeout_ms)) return;
+  use_port(c, ports.second);
+  if (read_readiness(c, timeout_ms) == NO_FLOWFABRIC) use_port(c, ports.first);
 }
 
 /* Who has no token for the server may still have one for a waitpoint (AU-2): deliver_signal works, any
@@ -140,7 +189,8 @@ static enum ff_rc ask_who(struct client *c, struct ff_error *e) {
   struct ff_capabilities_result who;
   struct ff_error refused;
   enum ff_rc rc = client_call(c, OP_capabilities, &args, &who, &refused);
-  if (rc != FF_OK && refused.code == FF_CODE_unauthorized && !c->headers && read_readiness(c))
+  if (rc != FF_OK && refused.code == FF_CODE_unauthorized && !c->headers &&
+      read_readiness(c, c->timeout_ms) == READY)
     return FF_OK;
   if (rc != FF_OK) {
     if (e) *e = refused;
@@ -164,18 +214,31 @@ static struct client *client_new(const struct ff_open_options *options) {
   return c;
 }
 
-enum ff_rc client_open(struct ff_str url, const struct ff_open_options *options,
-                       struct client **out, struct ff_error *e) {
+enum ff_rc client_open_at(struct ff_str url, const struct ff_open_options *options,
+                          struct client_ports ports, struct client **out, struct ff_error *e) {
   struct client *c = client_new(options);
-  snprintf(c->port, sizeof c->port, "9090");
   enum ff_rc rc = read_url(c, url, e);
+  bool has_port = c->port[0];
   if (rc == FF_OK) rc = read_trust(c, e);
+  if (rc == FF_OK && has_port) choose_proxy(c);
+  if (rc == FF_OK && !has_port) choose_port(c, ports);
   if (rc == FF_OK) rc = read_token(c, options->api_token, e);
   if (rc == FF_OK) rc = ask_who(c, e);
+  if (e && rc == FF_TRANSPORT && !has_port && !c->label[0]) {
+    size_t len = strlen(e->detail);
+    snprintf(e->detail + len, sizeof e->detail - len, " (a URL without a port means %u or %u)",
+             ports.first, ports.second);
+  }
   c->open = rc == FF_OK;
   if (rc != FF_OK) client_close(c);
   *out = rc == FF_OK ? c : NULL;
   return rc;
+}
+
+enum ff_rc client_open(struct ff_str url, const struct ff_open_options *options,
+                       struct client **out, struct ff_error *e) {
+  bool secure = url.len >= 6 && memcmp(url.ptr, "https:", 6) == 0;
+  return client_open_at(url, options, (struct client_ports){9090, secure ? 443 : 80}, out, e);
 }
 
 enum ff_rc client_open_socket(const char *path, const struct ff_open_options *options,
@@ -205,6 +268,7 @@ enum ff_rc client_open_other(const struct client_other *other, struct client **o
   enum ff_rc rc = client_takes(other->url) ? read_url(c, other->url, NULL) : FF_CONFIG;
   if (rc != FF_OK) rc = error_set(e, FF_CODE_config, "expected http[s]://HOST[:PORT][/PATH]");
   if (rc == FF_OK) rc = read_trust(c, e);
+  if (rc == FF_OK) choose_proxy(c);
   c->headers = heap_alloc(other->headers.len + 1);
   snprintf(c->headers, other->headers.len + 1, TEXT_FMT, TEXT_ARG(other->headers));
   c->open = true; /* it may be away for a moment */
@@ -214,11 +278,10 @@ enum ff_rc client_open_other(const struct client_other *other, struct client **o
 }
 
 enum ff_rc client_post(struct client *c, const char *path, struct ff_str json, int64_t timeout_ms,
-                       int *status, struct ff_error *e) {
-  struct answer a = {0};
+                       struct client_response *out, struct ff_error *e) {
+  struct answer a = {.any_status_is_final = true, .retry_after_ms = -1};
   buffer_init(&a.body);
   enum ff_rc rc = transport_ask(c, path, json, timeout_ms, true, &a, e);
-  *status = a.status;
-  buffer_fini(&a.body);
+  *out = (struct client_response){a.status, a.retry_after_ms, a.body};
   return rc;
 }

@@ -21,7 +21,7 @@
 #define TRIES 13               /* within 10 s: a restart of the server is survived */
 #define PAUSE_MS 100           /* after the first; then doubled */
 #define PAUSE_MAX_MS 1000
-#define RETRY_AFTER_MAX_S 3600
+#define FIRST_ROUTE_MS 5000 /* for the proxy, before a direct connection is tried; or the reverse */
 
 static int64_t now_ms(void) { return clock_monotonic_us() / 1000; }
 
@@ -67,20 +67,17 @@ static int connect_one(const struct addrinfo *a, int64_t until) {
   return -1;
 }
 
-static enum ff_rc dial(struct client *c, int64_t until, int *fd, struct ff_error *e) {
-  if (c->socket) {
-    *fd = local_socket_connect(c->socket);
-    return *fd >= 0 ? FF_OK : no_answer(c, strerror(errno), e);
-  }
+/* NULL, or why it failed. */
+static const char *dial(const char *host, const char *port, int64_t until, int *fd) {
   struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV};
   struct addrinfo *found = NULL;
-  int rc = getaddrinfo(c->host, c->port, &hints, &found);
-  if (rc != 0) return no_answer(c, gai_strerror(rc), e);
+  int rc = getaddrinfo(host, port, &hints, &found);
+  if (rc != 0) return gai_strerror(rc);
   *fd = -1;
   for (const struct addrinfo *a = found; a && *fd < 0; a = a->ai_next) *fd = connect_one(a, until);
   int problem = errno;
   freeaddrinfo(found);
-  return *fd >= 0 ? FF_OK : no_answer(c, strerror(problem), e);
+  return *fd >= 0 ? NULL : strerror(problem);
 }
 
 /* After an answer of a channel that is no count: false when it is over, or too late. */
@@ -94,29 +91,18 @@ static bool may_go_on(const struct channel *ch, long answer, int64_t until, bool
  * configuration; later it passes when somebody has renewed a certificate. */
 static enum ff_rc greet(const struct client *c, const struct channel *ch, int64_t until,
                         struct ff_error *e) {
-  const char *word = NULL, *why = "the connection ended during the handshake";
+  const char *word = NULL, *why = "the connection was closed during the TLS handshake";
   bool late = false;
   long got;
   do got = tls_handshake(ch->tls);
   while (got != 1 && may_go_on(ch, got, until, &late));
   if (got == 1) return FF_OK;
-  if (late) return too_late(e, "the TLS handshake had no answer in time");
+  if (late) return too_late(e, "the TLS handshake timed out");
   if (got == IO_BROKEN) why = tls_problem(ch->tls, &word);
   if (!word) return no_answer(c, why, e);
   enum ff_rc rc = error_set(e, c->open ? FF_CODE_transport : FF_CODE_config, "https://%s:%s: %s",
                             c->host, c->port, why);
   error_context(e, "tls", "%s", word);
-  return rc;
-}
-
-static enum ff_rc connect_to(struct client *c, int64_t until, struct channel *ch,
-                             struct ff_error *e) {
-  *ch = (struct channel){-1, NULL};
-  TRY(dial(c, until, &ch->fd, e));
-  if (!c->tls) return FF_OK;
-  ch->tls = tls_connect(c->tls, ch->fd, c->host);
-  enum ff_rc rc = greet(c, ch, until, e);
-  if (rc != FF_OK) channel_close(ch);
   return rc;
 }
 
@@ -225,14 +211,6 @@ static enum outcome receive(const struct channel *ch, struct buffer *in, int64_t
   }
 }
 
-/* -1: not said, or as a date. */
-static int64_t retry_after(const struct http_head *h) {
-  uint64_t seconds;
-  struct ff_str said = http_header(h, "retry-after", NULL);
-  if (!said.len || !parse_u64(said, &seconds)) return -1;
-  return (int64_t)(seconds < RETRY_AFTER_MAX_S ? seconds : RETRY_AFTER_MAX_S) * 1000;
-}
-
 /* The head of the answer; what servers say before it (100 Continue, 103 Early Hints) is left out. */
 static enum outcome receive_head(const struct channel *ch, struct buffer *in, struct http_head *h,
                                  int64_t *retry_after_ms, int64_t until) {
@@ -243,7 +221,7 @@ static enum outcome receive_head(const struct channel *ch, struct buffer *in, st
     seen = in->len;
     if (end > 0) {
       if (http_answer_read(in->ptr, (size_t)end, h) != 0) return BROKEN;
-      *retry_after_ms = retry_after(h); /* its texts are about to move */
+      *retry_after_ms = retry_after_of(h); /* its texts are about to move */
       memmove(in->ptr, in->ptr + end, in->len - (size_t)end);
       in->len -= (size_t)end;
       seen = 0;
@@ -325,12 +303,92 @@ static enum outcome exchange(struct client *c, struct channel *ch, struct ff_str
   return got;
 }
 
+/* ---- new connections ---- */
+
+static void write_authority(const struct client *c, struct buffer *out) {
+  bool v6 = strchr(c->host, ':') != NULL;
+  buffer_printf(out, "%s%s%s%s%s", v6 ? "[" : "", c->host, v6 ? "]" : "", c->port[0] ? ":" : "",
+                c->port);
+}
+
+/* Asks the proxy for a tunnel to the server. The API token travels only inside of TLS. */
+static enum ff_rc open_tunnel(const struct client *c, int64_t until, struct channel *ch,
+                              struct ff_error *e) {
+  const char *problem = dial(c->proxy.host, c->proxy.port, until, &ch->fd);
+  if (problem) return error_set(e, FF_CODE_transport, "%s", problem);
+  struct buffer text;
+  struct http_head h = {0};
+  int64_t retry_after_ms;
+  buffer_init(&text);
+  buffer_append_c(&text, "CONNECT ");
+  write_authority(c, &text);
+  buffer_append_c(&text, " HTTP/1.1\r\nHost: ");
+  write_authority(c, &text);
+  buffer_printf(&text, "\r\n%s\r\n", c->proxy.authorization);
+  enum outcome got = send_all(ch, buffer_text(&text), until);
+  secret_wipe(text.ptr, text.len);
+  buffer_clear(&text);
+  if (got == DONE) got = receive_head(ch, &text, &h, &retry_after_ms, until);
+  buffer_fini(&text);
+  if (got != DONE) return error_set(e, FF_CODE_transport, "no valid response to CONNECT");
+  return h.status / 100 == 2 ? FF_OK : error_set(e, FF_CODE_transport, "HTTP %d", h.status);
+}
+
+static enum ff_rc open_direct(const struct client *c, int64_t until, struct channel *ch,
+                              struct ff_error *e) {
+  const char *problem = NULL;
+  if (!c->socket) problem = dial(c->host, c->port, until, &ch->fd);
+  else if ((ch->fd = local_socket_connect(c->socket)) < 0) problem = strerror(errno);
+  return problem ? no_answer(c, problem, e) : FF_OK;
+}
+
+static enum ff_rc connect_by(const struct client *c, bool direct, int64_t until,
+                             struct channel *ch, struct ff_error *e) {
+  *ch = (struct channel){-1, NULL};
+  enum ff_rc rc = direct ? open_direct(c, until, ch, e) : open_tunnel(c, until, ch, e);
+  if (rc == FF_OK && c->tls) {
+    ch->tls = tls_connect(c->tls, ch->fd, c->host);
+    rc = greet(c, ch, until, e);
+  }
+  if (rc != FF_OK) channel_close(ch);
+  return rc;
+}
+
+/* With a proxy there are two routes, and the one that worked last is tried first. */
+static enum ff_rc connect_to(struct client *c, int64_t until, struct channel *ch,
+                             struct ff_error *e) {
+  if (!c->proxy.host[0]) return connect_by(c, true, until, ch, e);
+  struct ff_error by_proxy = {0};
+  bool direct = c->prefers_direct;
+  int64_t half_ms = (until - now_ms()) / 2;
+  int64_t first_until = now_ms() + (half_ms < FIRST_ROUTE_MS ? half_ms : FIRST_ROUTE_MS);
+  if (connect_by(c, direct, first_until, ch, direct ? e : &by_proxy) == FF_OK) return FF_OK;
+  if (connect_by(c, !direct, until, ch, direct ? &by_proxy : e) == FF_OK) {
+    c->prefers_direct = !direct;
+    return FF_OK;
+  }
+  size_t len = strlen(e->detail);
+  snprintf(e->detail + len, sizeof e->detail - len, "; the proxy %.60s:%s also failed: %.160s",
+           c->proxy.host, c->proxy.port, by_proxy.detail);
+  return e->rc;
+}
+
+bool transport_connect(struct client *c, int64_t timeout_ms) {
+  struct channel ch;
+  struct ff_error ignored;
+  if (connect_to(c, now_ms() + timeout_ms, &ch, &ignored) != FF_OK) return false;
+  keep(c, &ch);
+  return true;
+}
+
+/* ---- requests ---- */
+
 static void write_request(const struct client *c, const char *path, struct ff_str body,
                           struct buffer *out) {
-  bool v6 = strchr(c->host, ':') != NULL;
   const char *trace = ff_trace_get();
-  buffer_printf(out, "%s %s HTTP/1.1\r\nHost: %s%s%s%s%s\r\n", body.len ? "POST" : "GET", path,
-                v6 ? "[" : "", c->host, v6 ? "]" : "", c->port[0] ? ":" : "", c->port);
+  buffer_printf(out, "%s %s%s HTTP/1.1\r\nHost: ", body.len ? "POST" : "GET", c->prefix, path);
+  write_authority(c, out);
+  buffer_append_c(out, "\r\n");
   if (c->headers) buffer_append_c(out, c->headers);
   if (*trace) buffer_printf(out, "traceparent: %s\r\n", trace);
   buffer_printf(out, "Content-Type: application/json\r\nContent-Length: %zu\r\n\r\n", body.len);
@@ -349,16 +407,16 @@ static enum outcome ask_once(struct client *c, struct ff_str request, int64_t un
   return exchange(c, &ch, request, out, until);
 }
 
-/* How long to wait before the same once more; -1: the outcome stands. Who says 503 may be a proxy whose
- * server has done it all. Refusals of the engine are the caller's, as without a network. */
-static int64_t pause_before(const struct answer *a, enum outcome got, bool again, int64_t pause) {
-  switch (got) {
-    case UNSENT: return pause;
-    case DEAD:
-    case BROKEN: return again ? pause : -1;
-    case DONE: return again && a->status == 503 ? a->retry_after_ms : -1;
-    default: return -1;
-  }
+/* How long to wait before the same once more; -1: the outcome stands. While the client opens, only a response
+ * shows that a server is there to wait for. */
+static int64_t pause_before(const struct client *c, const struct answer *a, enum outcome got,
+                            bool again, int64_t pause) {
+  if (!c->open && (got != DONE || c->socket)) return -1;
+  if (got == UNSENT) return pause;
+  if (got == DEAD || got == BROKEN) return again ? pause : -1;
+  enum retry retry = got == DONE && !a->any_status_is_final ? retry_classify(a) : RETRY_NEVER;
+  if (retry == RETRY_NEVER || (retry == RETRY_IF_IDEMPOTENT && !again)) return -1;
+  return a->retry_after_ms > pause ? a->retry_after_ms : pause;
 }
 
 static bool is_closing(struct client *c) {
@@ -388,9 +446,8 @@ static enum outcome ask(struct client *c, struct ff_str request, int64_t until, 
   int64_t pause = PAUSE_MS;
   for (int tries = 1;; tries++, pause = pause * 2 < PAUSE_MAX_MS ? pause * 2 : PAUSE_MAX_MS) {
     enum outcome got = ask_once(c, request, until, again, out, e);
-    int64_t wait = pause_before(out, got, again, pause);
-    if (wait < 0 || !c->open || tries == TRIES || now_ms() + wait >= until || !rest(c, wait))
-      return got;
+    int64_t wait = pause_before(c, out, got, again, pause);
+    if (wait < 0 || tries == TRIES || now_ms() + wait >= until || !rest(c, wait)) return got;
   }
 }
 
@@ -398,7 +455,7 @@ enum ff_rc transport_ask(struct client *c, const char *path, struct ff_str body,
                          int64_t timeout_ms, bool again, struct answer *out, struct ff_error *e) {
   struct buffer request;
   struct ff_error unsent;
-  char late[48];
+  char late[56];
   buffer_init(&request);
   write_request(c, path, body, &request);
   enum outcome got =
@@ -407,13 +464,13 @@ enum ff_rc transport_ask(struct client *c, const char *path, struct ff_str body,
   buffer_fini(&request);
   if (got != DONE && out->waits && is_closing(c))
     return error_set(e, FF_CODE_unavailable, "the engine is closing");
-  snprintf(late, sizeof late, "no answer within %lld ms", (long long)timeout_ms);
+  snprintf(late, sizeof late, "no response within %lld ms", (long long)timeout_ms);
   switch (got) {
     case DONE: return FF_OK;
     case LATE: return too_late(e, late);
-    case DEAD: return no_answer(c, "the connection ended before the answer", e);
+    case DEAD: return no_answer(c, "the connection was closed before the server responded", e);
     case UNSENT: break;
-    default: return no_answer(c, "the answer is malformed or cut short", e);
+    default: return no_answer(c, "the response is malformed or truncated", e);
   }
   if (e) *e = unsent;
   return unsent.rc;

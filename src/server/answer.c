@@ -273,7 +273,7 @@ static void tell_more(struct connection *c, struct ff_doctor_result *r) {
   if (o->open_to_all)
     items[r->checks.count++] = (struct ff_check){
         TEXT_LIT("access"), FF_check_status_warn,
-        TEXT_LIT("whoever reaches this machine may read and change everything: no token is set")};
+        TEXT_LIT("any client on the network can read and change all data; set FF_API_TOKEN")};
   r->checks.items = items;
 }
 

@@ -98,7 +98,7 @@ static enum ff_rc open_patiently(const struct config *c, const struct ff_open_op
     }
     if (rc == FF_OK && waited) notify_state("STATUS="); /* no longer */
     if (rc == FF_OK || left <= 0 || !may_pass(c, e)) return rc;
-    if (!waited) say_waiting(c, "waiting for the store, for a minute at most", e);
+    if (!waited) say_waiting(c, "waiting for the store for up to one minute", e);
     waited = true;
     if (pause > left) pause = left;
     struct timespec time = {pause / 1000, pause % 1000 * 1000000};
@@ -119,7 +119,7 @@ static void *stop_at_once(void *guard) {
   const struct guard *g = guard;
   int got = 0;
   if (sigwait(&g->signals, &got) != 0 || got == SIGUSR1) return NULL;
-  log_write(g->log, FF_LOG_INFO, "server", "stopped before the store was open", NULL, 0);
+  log_write(g->log, FF_LOG_INFO, "server", "stopped before the store was opened", NULL, 0);
   _exit(0);
 }
 

@@ -20,7 +20,7 @@ static const char *given(const char *name) {
 }
 
 static void invalid(struct config *c, const char *name, const char *expected, const char *value) {
-  buffer_printf(&c->problems, "invalid value for %s: %s", name, expected);
+  buffer_printf(&c->problems, "invalid value for %s: expected %s", name, expected);
   if (value) buffer_printf(&c->problems, ", got '%s'", value);
   buffer_append_char(&c->problems, '\n');
 }
@@ -32,7 +32,7 @@ static int64_t number(struct config *c, const char *name, int64_t low, int64_t h
   int64_t n;
   if (!value) return otherwise;
   if (parse_i64(ff_text(value), &n) && n >= low && n <= high) return n;
-  snprintf(expected, sizeof expected, "a whole number from %lld to %lld", (long long)low,
+  snprintf(expected, sizeof expected, "an integer from %lld to %lld", (long long)low,
            (long long)high);
   invalid(c, name, expected, value);
   return otherwise;
@@ -117,7 +117,7 @@ static void read_store(struct config *c) {
     if (scheme < 0 || strlen(url) >= sizeof c->url)
       invalid(c, "FF_STORE_URL", "valkey://…, postgres://…, sqlite:PATH or memory:", NULL);
     else if (backend >= 0 && backend != scheme)
-      invalid(c, "FF_STORE_URL", "the store FF_BACKEND names", NULL);
+      invalid(c, "FF_STORE_URL", "a URL of the store that FF_BACKEND selects", NULL);
     snprintf(c->url, sizeof c->url, "%s", url);
     c->backend = scheme < 0 ? "" : backends[scheme];
     return;
@@ -152,17 +152,18 @@ static void read_listen(struct config *c) {
   snprintf(c->listen, sizeof c->listen, "%.299s", value);
   c->local_only = strcmp(value, "none") == 0;
   if (c->local_only && strcmp(c->backend, "sqlite") != 0)
-    invalid(c, "FF_LISTEN_ADDR", "host:port: only a SQLite file has a socket beside it", value);
+    invalid(c, "FF_LISTEN_ADDR", "host:port (none works only with a SQLite file)", value);
   if (c->local_only) return;
   if (!server_address(value, &c->server)) {
-    invalid(c, "FF_LISTEN_ADDR", "host:port, an IPv6 host in brackets, or none", value);
+    invalid(c, "FF_LISTEN_ADDR", "host:port, [IPv6]:port or none", value);
     return;
   }
   c->server.open_to_all = !is_loopback(&c->server.address) && !c->auth.count;
   if (c->server.open_to_all && !c->open_to_all)
     buffer_printf(&c->problems,
-                  "FF_LISTEN_ADDR=%s is not loopback and no token is set: set FF_API_TOKEN (or "
-                  "FF_API_TOKEN_HASHES), or FF_ALLOW_UNAUTHENTICATED=1\n",
+                  "FF_LISTEN_ADDR=%s is not a loopback address and no token is set; set "
+                  "FF_API_TOKEN or FF_API_TOKEN_HASHES, or allow access without a token with "
+                  "FF_ALLOW_UNAUTHENTICATED=1\n",
                   value);
 }
 
@@ -178,8 +179,8 @@ struct tls_context *config_certificate(struct buffer *problems) {
 static void read_certificate(struct config *c) {
   bool certificate = given("FF_TLS_CERT"), key = given("FF_TLS_KEY");
   if (certificate && key) c->server.tls = config_certificate(&c->problems);
-  else if (certificate) invalid(c, "FF_TLS_KEY", "needed with FF_TLS_CERT", NULL);
-  else if (key) invalid(c, "FF_TLS_CERT", "needed with FF_TLS_KEY", NULL);
+  else if (certificate) invalid(c, "FF_TLS_KEY", "a path, because FF_TLS_CERT is set", NULL);
+  else if (key) invalid(c, "FF_TLS_CERT", "a path, because FF_TLS_KEY is set", NULL);
 }
 
 static void read_tokens(struct config *c) {
@@ -188,7 +189,7 @@ static void read_tokens(struct config *c) {
     bool plain = true;
     for (const char *p = token; *p; p++) plain &= *p > ' ' && *p <= '~';
     if (plain) auth_add_token(&c->auth, ff_text(token));
-    else invalid(c, "FF_API_TOKEN", "visible ASCII characters without blanks", NULL);
+    else invalid(c, "FF_API_TOKEN", "visible ASCII characters without spaces", NULL);
   }
   struct ff_strs lines = hashes ? list(c, hashes) : (struct ff_strs){0};
   for (size_t i = 0; i < lines.count; i++)
@@ -229,7 +230,7 @@ static void read_origins(struct config *c) {
     else buffer_printf(&c->no_origins, "%s" TEXT_FMT, c->no_origins.len ? "," : "", TEXT_ARG(o));
   }
   if (!c->origins.count)
-    invalid(c, "FF_CORS_ORIGINS", "*, or http[s]://HOST[:PORT] as browsers send it", value);
+    invalid(c, "FF_CORS_ORIGINS", "* or origins of the form http[s]://HOST[:PORT]", value);
 }
 
 /* ---- the rest ---- */
@@ -242,15 +243,15 @@ static void read_lanes(struct config *c) {
     return;
   }
   struct ff_strs lanes = list(c, value);
-  if (lanes.count == 0) invalid(c, "FF_LANES", "at least one lane", value);
+  if (lanes.count == 0) invalid(c, "FF_LANES", "at least one queue name", value);
   for (size_t i = 0; i < lanes.count; i++) {
     bool fine = lanes.items[i].len <= 64;
     for (size_t k = 0; k < lanes.items[i].len; k++)
       fine &= lanes.items[i].ptr[k] >= ' ' && lanes.items[i].ptr[k] <= '~';
-    if (!fine) invalid(c, "FF_LANES", "lanes of 1 to 64 printable ASCII characters", value);
+    if (!fine) invalid(c, "FF_LANES", "names of 1 to 64 printable ASCII characters", value);
     for (size_t k = 0; k < i; k++)
       if (text_equal(lanes.items[i], lanes.items[k]))
-        invalid(c, "FF_LANES", "each lane once", lanes.items[i].ptr);
+        invalid(c, "FF_LANES", "no duplicate queue names", lanes.items[i].ptr);
   }
 }
 
@@ -281,7 +282,7 @@ static void read_levels(struct config *c) {
       if ((strchr(wishes.items[i].ptr, '=') != NULL) == of_one &&
           !take_level(&c->log, wishes.items[i].ptr) && !shared)
         invalid(c, "FF_LOG",
-                "error, warn, info or debug, or TARGET=LEVEL of server, engine, http or audit",
+                "error, warn, info, debug, or TARGET=LEVEL for server, engine, http or audit",
                 wishes.items[i].ptr);
 }
 
@@ -317,6 +318,15 @@ static void read_engine(struct config *c) {
 }
 
 /* ---- traces (M-43): without an endpoint nothing else is looked at ---- */
+
+/* These variables are shared with other programs, which may accept more values. As the OpenTelemetry
+ * specification asks, a value that cannot be used is a warning. */
+static void ignore_variable(struct config *c, const char *name, const char *expected,
+                            const char *value, const char *consequence) {
+  buffer_printf(&c->warnings, "unsupported value for %s: %s", name, expected);
+  if (value) buffer_printf(&c->warnings, ", got '%.*s'", (int)strcspn(value, "\n"), value);
+  buffer_printf(&c->warnings, "; %s\n", consequence);
+}
 
 /* What is said for traces alone wins over what is said for all that is sent. */
 struct otlp_variable {
@@ -359,8 +369,8 @@ static void read_headers(struct config *c, struct buffer *lines) {
   struct ff_strs items = v.value ? list(c, v.value) : (struct ff_strs){0};
   for (size_t i = 0; i < items.count; i++)
     if (!add_header(items.items[i], lines)) {
-      invalid(c, v.name, "NAME=VALUE, … for a request's head, values percent-encoded", NULL);
-      return;
+      ignore_variable(c, v.name, "expected NAME=VALUE,… with percent-encoded values", NULL,
+                      "skipping one header");
     }
 }
 
@@ -377,13 +387,15 @@ static void read_collector(struct config *c, struct otlp_variable at) {
   snprintf(o->path, sizeof o->path, TEXT_FMT "%s", TEXT_ARG(path),
            whole ? path.len ? "" : "/" : "/v1/traces");
   if (path.len > 1000 || !is_printable(path, '!')) {
-    invalid(c, at.name, "a path of at most 1000 visible ASCII characters", NULL);
+    ignore_variable(c, at.name, "expected a path of at most 1000 visible ASCII characters", NULL,
+                    "tracing is off");
     return;
   }
   buffer_init(&headers);
   read_headers(c, &headers);
   struct client_other other = {text_of(at.value, len), buffer_text(&headers), ca ? ca : ""};
-  if (client_open_other(&other, &o->collector, &e) != FF_OK) invalid(c, at.name, e.detail, NULL);
+  if (client_open_other(&other, &o->collector, &e) != FF_OK)
+    ignore_variable(c, at.name, e.detail, NULL, "tracing is off");
   buffer_fini(&headers);
 }
 
@@ -391,32 +403,56 @@ static void read_sampler(struct config *c) {
   static const char *const words[] = {
       "always_on", "always_off", "traceidratio", "parentbased_always_on", "parentbased_always_off",
       "parentbased_traceidratio", NULL};
-  int which = word(c, "OTEL_TRACES_SAMPLER", words, 3);
+  const char *name = given("OTEL_TRACES_SAMPLER");
+  int which = name ? 0 : 3;
+  while (name && words[which] && strcasecmp(words[which], name) != 0) which++;
+  if (!words[which]) {
+    ignore_variable(c, "OTEL_TRACES_SAMPLER",
+                    "expected always_on, always_off or traceidratio, optionally after parentbased_",
+                    name, "using parentbased_always_on");
+    which = 3;
+  }
   const char *said = given("OTEL_TRACES_SAMPLER_ARG");
   char *end = NULL;
   double part = which % 3 == 1 ? 0 : 1;
   if (which % 3 == 2 && said) {
     part = strtod(said, &end);
     if (*end || !(part >= 0 && part <= 1)) {
-      invalid(c, "OTEL_TRACES_SAMPLER_ARG", "a number from 0 to 1", said);
-      part = 0;
+      ignore_variable(c, "OTEL_TRACES_SAMPLER_ARG", "expected a number from 0 to 1", said,
+                      "using 1");
+      part = 1;
     }
   }
   c->traces.sampler = (struct sampler){which >= 3, (uint64_t)(part * (double)SAMPLE_ALL)};
 }
 
+/* OTEL_TRACES_EXPORTER is a list. Traces are sent only if it is unset or names otlp. */
+static bool wants_otlp(struct config *c) {
+  const char *value = given("OTEL_TRACES_EXPORTER");
+  struct ff_strs names = list(c, value ? value : "otlp");
+  bool wanted = false;
+  for (size_t i = 0; i < names.count; i++) {
+    const char *name = names.items[i].ptr;
+    if (strcasecmp(name, "otlp") == 0) wanted = true;
+    else if (strcasecmp(name, "none") != 0)
+      ignore_variable(c, "OTEL_TRACES_EXPORTER", "expected otlp or none", name,
+                      "skipping this exporter");
+  }
+  return wanted;
+}
+
 static void read_traces(struct config *c) {
   struct otlp_variable at = otlp("ENDPOINT"), protocol = otlp("PROTOCOL");
-  const char *service = given("OTEL_SERVICE_NAME");
-  const char *disabled = given("OTEL_SDK_DISABLED"), *exporter = given("OTEL_TRACES_EXPORTER");
-  if (disabled && strcasecmp(disabled, "true") == 0) return;
-  if (!at.value || (exporter && strcmp(exporter, "none") == 0)) return;
-  if (exporter && strcmp(exporter, "otlp") != 0)
-    invalid(c, "OTEL_TRACES_EXPORTER", "otlp or none", exporter);
-  if (protocol.value && strncmp(protocol.value, "http/", 5) != 0)
-    invalid(c, protocol.name, "http/json, which is how traces are sent", protocol.value);
+  const char *service = given("OTEL_SERVICE_NAME"), *disabled = given("OTEL_SDK_DISABLED");
+  if (!at.value || (disabled && strcasecmp(disabled, "true") == 0) || !wants_otlp(c)) return;
+  if (protocol.value && strncasecmp(protocol.value, "http/", 5) != 0)
+    ignore_variable(c, protocol.name, "expected http/json or http/protobuf", protocol.value,
+                    "using http/json, so the endpoint must be the collector's HTTP port");
+  if (service && !text_is_utf8(ff_text(service))) {
+    ignore_variable(c, "OTEL_SERVICE_NAME", "expected UTF-8", NULL, "using ff-server");
+    service = NULL;
+  }
   c->traces.service = service ? service : "ff-server";
-  if (!text_is_utf8(ff_text(c->traces.service))) invalid(c, "OTEL_SERVICE_NAME", "UTF-8", NULL);
   read_collector(c, at);
   read_sampler(c);
 }
@@ -426,6 +462,7 @@ bool config_read(struct config *c) {
   arena_init(&c->arena);
   buffer_init(&c->problems);
   buffer_init(&c->no_origins);
+  buffer_init(&c->warnings);
   c->server = (struct server_options)SERVER_OPTIONS_INIT;
   long cpus = sysconf(_SC_NPROCESSORS_ONLN);
   c->server.threads =
@@ -456,6 +493,7 @@ void config_fini(struct config *c) {
   auth_fini(&c->auth);
   buffer_fini(&c->problems);
   buffer_fini(&c->no_origins);
+  buffer_fini(&c->warnings);
   arena_fini(&c->arena);
 }
 
@@ -488,10 +526,10 @@ static const struct replaced {
   const char *instead;
 } replaced[] = {
     {"FF_POSTGRES_POOL_SIZE", "",
-     "writers=N in the URL of the store says how many connections write at the same time"},
-    {"FF_SCHEDULER_MODE", "global", "claims take the work of all partitions in one order"},
+     "set writers=N in the store URL to choose the number of write connections"},
+    {"FF_SCHEDULER_MODE", "global", "runs are always claimed in one order across all partitions"},
     {"FF_EXEC_PARTITIONS", "", "FF_FLOW_PARTITIONS"},
-    {"FF_SENTRY_DSN", "", "OTEL_EXPORTER_OTLP_ENDPOINT sends traces, errors among them"}};
+    {"FF_SENTRY_DSN", "", "set OTEL_EXPORTER_OTLP_ENDPOINT to export errors in traces"}};
 
 /* Says so where somebody relies on it. */
 static bool is_replaced(const struct config *c, struct ff_str name) {
@@ -501,10 +539,18 @@ static bool is_replaced(const struct config *c, struct ff_str name) {
     const char *value = given(r->variable);
     struct log_field fields[] = {{"variable", name}, {"instead", ff_text(r->instead)}};
     if (value && strcmp(value, r->usual) != 0)
-      log_write(&c->log, FF_LOG_WARN, "server", "a variable has no effect", fields, 2);
+      log_write(&c->log, FF_LOG_WARN, "server", "environment variable has no effect", fields, 2);
     return true;
   }
   return false;
+}
+
+void config_warn_of_values(const struct config *c) {
+  char line[600];
+  for (const char *at = buffer_text(&c->warnings).ptr; at && *at; at = strchr(at, '\n') + 1) {
+    snprintf(line, sizeof line, "%.*s", (int)strcspn(at, "\n"), at);
+    log_write(&c->log, FF_LOG_WARN, "server", line, NULL, 0);
+  }
 }
 
 void config_warn(const struct config *c, char **environment) {
@@ -520,11 +566,11 @@ void config_warn(const struct config *c, char **environment) {
   }
   struct log_field field = {"variables", buffer_text(&names)};
   if (names.len)
-    log_write(&c->log, FF_LOG_WARN, "server", "unknown variables are ignored", &field, 1);
+    log_write(&c->log, FF_LOG_WARN, "server", "ignoring unknown environment variables", &field, 1);
   buffer_fini(&names);
   field = (struct log_field){"origins", buffer_text(&c->no_origins)};
   if (c->no_origins.len)
-    log_write(&c->log, FF_LOG_WARN, "server", "FF_CORS_ORIGINS: what is no origin is ignored",
+    log_write(&c->log, FF_LOG_WARN, "server", "ignoring invalid entries in FF_CORS_ORIGINS",
               &field, 1);
 }
 

@@ -22,6 +22,7 @@ struct config {
   bool dev_mode, open_to_all; /* FF_ALLOW_UNAUTHENTICATED */
   int64_t grace_ms;
   struct buffer problems; /* one line each */
+  struct buffer warnings; /* likewise, of values that are ignored */
   struct arena arena;
 };
 /* Reads everything, does no I/O but looking up the name to listen on and reading the certificate. False:
@@ -30,6 +31,8 @@ bool config_read(struct config *) MUST_USE;
 /* The certificate of FF_TLS_CERT and FF_TLS_KEY as it is now; NULL: lines in `problems`. */
 struct tls_context *config_certificate(struct buffer *problems) MUST_USE;
 void config_fini(struct config *);
+/* Logs `warnings`. */
+void config_warn_of_values(const struct config *);
 /* Warns of what is ignored: FF_ variables nobody knows, origins that are none. */
 void config_warn(const struct config *, char **environment);
 /* Sets the variables a file lists, one NAME=VALUE a line, that are not set already; false when it

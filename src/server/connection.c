@@ -139,13 +139,15 @@ static void refuse_plain(struct connection *c) {
   tls_connection_free(c->channel.tls);
   c->channel.tls = NULL;
   reset_request(c);
-  refuse_message(c, 400, "this port speaks TLS: use https://");
+  refuse_message(c, 400, "this port requires TLS; use https://");
 }
 
 static void log_broken(const struct connection *c) {
   const char *word, *why = tls_problem(c->channel.tls, &word);
   struct log_field fields[] = {{"peer", ff_text(c->peer)}, {"reason", ff_text(why)}};
-  if (word) log_write(c->loop->server->options.log, FF_LOG_DEBUG, "server", "no TLS", fields, 2);
+  if (!word) return;
+  log_write(c->loop->server->options.log, FF_LOG_DEBUG, "server", "TLS handshake failed", fields,
+            2);
 }
 
 static enum fill fill(struct connection *c) {
@@ -193,7 +195,7 @@ static void begin_body(struct connection *c, const struct http_head *h) {
 /* True when the state has changed. */
 static bool take_head(struct connection *c) {
   struct http_head h;
-  const char *problem = "malformed request head";
+  const char *problem = "malformed request line or headers";
   size_t len = c->in_len - c->in_used;
   const char *octets = c->in + c->in_used;
   if (len == 0) return false;
@@ -458,6 +460,6 @@ void connection_expired(struct connection *c) {
   }
   if (c->state == CONNECTION_HEAD) reset_request(c);
   c->begun = false;
-  refuse_message(c, 408, "the request took too long to arrive");
+  refuse_message(c, 408, "timed out while reading the request");
   connection_advance(c);
 }

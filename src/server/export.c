@@ -5,6 +5,7 @@
 #define _GNU_SOURCE /* pthread_timedjoin_np */
 #include "server/export.h"
 
+#include "base/json.h"
 #include "base/metrics.h"
 #include "base/thread.h"
 
@@ -33,8 +34,8 @@ static void say(struct exporter *x, bool refused, const char *reason) {
   if (refused == x->refused) return;
   x->refused = refused;
   log_write(&x->log, refused ? FF_LOG_WARN : FF_LOG_INFO, "server",
-            refused ? "the collector takes no traces" : "the collector takes traces again", &why,
-            refused);
+            refused ? "trace export failed; spans are being dropped" : "trace export has recovered",
+            &why, refused);
 }
 
 /* The same for all spans, so that no call begins before its request, until somebody sets the clock. */
@@ -50,27 +51,64 @@ static bool may_pass(enum ff_rc rc, int status) {
   return rc != FF_OK || status == 429 || (status >= 502 && status <= 504);
 }
 
+/* Retries within POST_MS. The first wait that the collector asks for comes on top of that. */
+static enum ff_rc post_batch(struct exporter *x, struct client_response *response,
+                             struct ff_error *e) {
+  int64_t until_ms = clock_monotonic_us() / 1000 + POST_MS;
+  bool extended = false;
+  for (int64_t backoff_ms = AGAIN_MS;; backoff_ms *= 2) {
+    enum ff_rc rc = client_post(x->options.collector, x->options.path, buffer_text(&x->body),
+                                until_ms - clock_monotonic_us() / 1000, response, e);
+    if (!may_pass(rc, response->status)) return rc;
+    int64_t asked_ms = rc == FF_OK ? response->retry_after_ms : -1;
+    int64_t pause_ms = asked_ms > backoff_ms ? asked_ms : backoff_ms;
+    if (asked_ms > 0 && !extended) until_ms += asked_ms;
+    extended |= asked_ms > 0;
+    if (clock_monotonic_us() / 1000 + pause_ms >= until_ms || !spans_pause(&x->spans, pause_ms))
+      return rc;
+    buffer_fini(&response->body);
+  }
+}
+
+/* How many spans a successful response reports as rejected. Protobuf's JSON writes the count as a string. */
+static size_t read_rejected(struct ff_str body, size_t sent, char *reason, size_t size) {
+  struct arena arena;
+  const struct json *root = NULL;
+  struct json_error problem;
+  uint64_t rejected = 0;
+  arena_init(&arena);
+  if (!json_parse(body, &arena, &root, &problem)) root = NULL;
+  const struct json *partial = json_member(root, "partialSuccess");
+  const struct json *count = json_member(partial, "rejectedSpans");
+  const struct json *message = json_member(partial, "errorMessage");
+  if (!count || !parse_u64(count->text, &rejected)) rejected = 0;
+  if (rejected > sent) rejected = sent;
+  struct ff_str why = message && message->text.len ? message->text : TEXT_LIT("no reason given");
+  snprintf(reason, size, "%zu of %zu spans rejected: " TEXT_FMT, (size_t)rejected, sent,
+           TEXT_ARG(why));
+  arena_fini(&arena);
+  return (size_t)rejected;
+}
+
 static void send_batch(struct exporter *x, size_t count) {
   struct ff_error e;
-  enum ff_rc rc;
-  int status;
+  struct client_response response;
   char reason[400] = "";
-  int64_t pause = AGAIN_MS, until = clock_monotonic_us() + POST_MS * 1000;
+  size_t dropped = count;
   follow_clock(x);
   buffer_clear(&x->body);
   otlp_write(&x->options, x->batch, count, x->wall_us, &x->body);
-  for (;; pause *= 2) {
-    int64_t left = (until - clock_monotonic_us()) / 1000;
-    rc = client_post(x->options.collector, x->options.path, buffer_text(&x->body), left, &status,
-                     &e);
-    left = (until - clock_monotonic_us()) / 1000;
-    if (!may_pass(rc, status) || pause >= left || !spans_pause(&x->spans, pause)) break;
-  }
-  bool refused = rc != FF_OK || status < 200 || status > 299;
+  enum ff_rc rc = post_batch(x, &response, &e);
   if (rc != FF_OK) ff_error_format(&e, reason, sizeof reason);
-  else snprintf(reason, sizeof reason, "status %d", status);
-  metric_add(refused ? METRIC_spans_dropped : METRIC_spans_exported, 0, 0, count);
-  say(x, refused, reason);
+  else if (response.status / 100 != 2) snprintf(reason, sizeof reason, "HTTP %d", response.status);
+  else dropped = read_rejected(buffer_text(&response.body), count, reason, sizeof reason);
+  buffer_fini(&response.body);
+  metric_add(METRIC_spans_dropped, 0, 0, dropped);
+  metric_add(METRIC_spans_exported, 0, 0, count - dropped);
+  say(x, dropped > 0, reason);
+  /* The batch is given up, but the request to wait applies to the next one too. */
+  if (rc == FF_OK && may_pass(rc, response.status) && response.retry_after_ms > 0)
+    (void)spans_pause(&x->spans, response.retry_after_ms);
 }
 
 static void *export_run(void *user) {
@@ -112,6 +150,6 @@ void export_stop(struct exporter *x) {
   until.tv_sec += STOP_S;
   if (pthread_timedjoin_np(x->thread, NULL, &until) == 0) release(x);
   else
-    log_write(&x->log, FF_LOG_WARN, "server", "the collector was too slow to take the last traces",
+    log_write(&x->log, FF_LOG_WARN, "server", "timed out exporting the last spans at shutdown",
               NULL, 0);
 }

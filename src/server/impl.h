@@ -72,6 +72,7 @@ struct request {
   char ignored[176]; /* members of the body that mean nothing (wire/meant.h) */
   char origin[256]; /* Access-Control-Allow-Origin, "" for none */
   bool head_only, keep_alive, takes_body;
+  bool accepts_text; /* /v1/changes: Accept is text/plain */
   bool by_token; /* nobody has shown a bearer token: the waitpoint token must do */
   unsigned scopes;
   size_t body_max;

@@ -24,34 +24,43 @@ enum { EXIT_CONFIG = 1, EXIT_USAGE = 2, EXIT_TWICE = 130 };
 
 static const char help[] =
     "usage: ff-server [OPTIONS]\n"
-    "Serves one store over HTTP: POST /v1/ops/OPERATION for every operation (ff ops lists them),\n"
-    "named routes, GET /healthz and GET /readyz. Configured by environment variables; see man\n"
-    "ff-server.\n"
+    "Serves one FlowFabric store over HTTP: the API (/v1/runs and /v1/ops), the web console (/),\n"
+    "health checks (/healthz and /readyz) and Prometheus metrics (/metrics).\n"
     "\n"
-    "  --listen HOST:PORT    FF_LISTEN_ADDR (127.0.0.1:9090; port 0 = any free one; none: only\n"
-    "                        programs of this user, through the socket beside a SQLite file)\n"
-    "  --backend NAME        FF_BACKEND: sqlite (default), postgres, valkey, memory\n"
-    "  --store-url URL       FF_STORE_URL: sqlite:PATH, postgres://…, valkey://…, memory:\n"
-    "                        (one with a password: rather in the variable or in --env-file,\n"
-    "                        others may see arguments for a moment)\n"
-    "  --tls-cert PATH       FF_TLS_CERT: serve https with this certificate and its chain (PEM)\n"
-    "  --tls-key PATH        FF_TLS_KEY: its private key\n"
-    "  --search WHAT         FF_SEARCH: tags (default): finds words in tags, kinds, keys, errors;\n"
-    "                        payloads: in inputs and results, too; off\n"
-    "  --env-file PATH       NAME=VALUE lines for variables that are not set\n"
-    "  --users FILE          for programs that start a server of their own: print {\"port\":N}\n"
-    "                        when it serves, stop when nobody holds a lock on FILE any more\n"
-    "  --check-config        read the configuration, say what is wrong with it, exit 0 or 1\n"
-    "  --routes              list the named routes\n"
-    "  --hash-token          read a token from standard input, print its hash for\n"
-    "                        FF_API_TOKEN_HASHES\n"
-    "  --version, --help\n"
+    "Example:\n"
+    "  ff-server --store-url sqlite:app.db\n"
     "\n"
-    "A PostgreSQL or Valkey that cannot be reached yet is waited for, a minute at most.\n"
-    "Signals: SIGTERM and SIGINT drain and stop; a second one stops at once. SIGHUP reads the\n"
-    "certificate and its key again.\n"
-    "Exit: 0 stopped; 1 configuration, store or listening failed; 2 usage, or the module of the\n"
-    "store is not installed.\n";
+    "Options override the environment variable named in brackets. See man ff-server for the\n"
+    "settings that have only a variable, such as FF_API_TOKEN.\n"
+    "\n"
+    "  --listen HOST:PORT    Address to listen on (default 127.0.0.1:9090). Port 0 selects a free\n"
+    "                        port. With none, serve only the Unix socket next to the SQLite\n"
+    "                        file. [FF_LISTEN_ADDR]\n"
+    "  --store-url URL       Store to serve: sqlite:PATH, postgres://…, valkey://… or memory:.\n"
+    "                        If the URL has a password, use the variable, because other users\n"
+    "                        can briefly see arguments. [FF_STORE_URL]\n"
+    "  --backend NAME        Type of store when no URL is given: sqlite (default), postgres,\n"
+    "                        valkey or memory. [FF_BACKEND]\n"
+    "  --tls-cert PATH       Serve HTTPS with this PEM certificate chain. [FF_TLS_CERT]\n"
+    "  --tls-key PATH        Private key of the certificate. [FF_TLS_KEY]\n"
+    "  --search MODE         What search covers: tags (default: tags, tasks, keys and errors),\n"
+    "                        payloads (inputs and results as well) or off. [FF_SEARCH]\n"
+    "  --env-file PATH       Read NAME=VALUE lines. Variables that are already set are kept.\n"
+    "  --users FILE          Run as an embedded server: print {\"port\":N} when ready, and stop\n"
+    "                        when no process holds a lock on FILE.\n"
+    "  --check-config        Validate the configuration, print all errors and exit with 0 or 1.\n"
+    "  --routes              List the named HTTP routes.\n"
+    "  --hash-token          Read a token from standard input and print its hash, for use in\n"
+    "                        FF_API_TOKEN_HASHES.\n"
+    "  --version             Print the version.\n"
+    "  --help                Print this help.\n"
+    "\n"
+    "At startup, the server waits up to a minute for PostgreSQL or Valkey to become reachable.\n"
+    "SIGTERM and SIGINT start a graceful shutdown, and a second signal stops the server at once.\n"
+    "SIGHUP reloads the TLS certificate and key.\n"
+    "\n"
+    "Exit codes: 0 after a shutdown; 1 if the configuration is invalid, the store cannot be\n"
+    "opened or the address cannot be bound; 2 for a usage error or a missing store module.\n";
 
 static int usage(const char *problem) {
   fprintf(stderr, "ff-server: %s; see ff-server --help\n", problem);
@@ -97,7 +106,7 @@ static void banners(const struct config *c, const struct ff_engine *engine) {
   struct log_field durability = {"durability", ff_text(ff_durability(engine))};
   bool is_sqlite = strcmp(c->backend, "sqlite") == 0;
   if (strcmp(c->backend, "memory") == 0)
-    log_write(&c->log, FF_LOG_WARN, "server", "memory store: nothing persists", NULL, 0);
+    log_write(&c->log, FF_LOG_WARN, "server", "memory store: all data is lost on exit", NULL, 0);
   else if (strcmp(c->backend, "valkey") != 0 && !text_equal_c(durability.value, "fsync"))
     log_write(&c->log, FF_LOG_WARN, "server",
               is_sqlite ? "SQLite with FF_DEV_MODE=1 is dev-only, not supported in production"
@@ -105,9 +114,10 @@ static void banners(const struct config *c, const struct ff_engine *engine) {
               &durability, 1);
   if (c->auth.count) return;
   log_write(&c->log, FF_LOG_WARN, "server",
-            "no token is set: administration is open to whoever can connect", NULL, 0);
+            "no token is set: any client that can connect has admin access", NULL, 0);
   log_write(&c->log, FF_LOG_WARN, "server",
-            "no token is set: tokens and results can be read by whoever can connect", NULL, 0);
+            "no token is set: any client that can connect can read results and waitpoint tokens",
+            NULL, 0);
 }
 
 static int failed(const char *what, const struct ff_error *e) {
@@ -152,7 +162,8 @@ static void reload_certificate(struct config *c, struct server *server) {
   for (char *line = problems.ptr, *end; line && *line; line = end + 1) {
     end = strchr(line, '\n');
     struct log_field why = {"reason", text_of(line, (size_t)(end - line))};
-    log_write(&c->log, FF_LOG_ERROR, "server", "the former certificate stays in use", &why, 1);
+    log_write(&c->log, FF_LOG_ERROR, "server", "certificate reload failed; using the old one",
+              &why, 1);
   }
   buffer_fini(&problems);
 }
@@ -258,7 +269,7 @@ static void *drain(void *stop) {
   if (s->server) httpd_leave(s->server, c->grace_ms / 3);
   if (s->server) httpd_drain(s->server);
   if (ff_shutdown_prepare(s->engine, c->grace_ms, NULL) != FF_OK)
-    log_write(&c->log, FF_LOG_WARN, "server", "calls were still under way after the grace", NULL,
+    log_write(&c->log, FF_LOG_WARN, "server", "shutdown grace period ended with calls active", NULL,
               0);
   if (s->server) httpd_stop(s->server, c->grace_ms);
   ff_close(s->engine);
@@ -274,7 +285,7 @@ static bool drain_in_time(struct stop *s) {
   if (thread_start(&thread, NULL, drain, s) != 0) return !drain(s);
   int64_t patience_us = (int64_t)(3 * c->grace_ms + 1000) * 1000;
   if (park_wait(&s->over, patience_us)) return pthread_join(thread, NULL) == 0;
-  log_write(&c->log, FF_LOG_WARN, "server", "the store does not answer: stopped without closing it",
+  log_write(&c->log, FF_LOG_WARN, "server", "store not responding; exiting without closing it",
             NULL, 0);
   return false;
 }
@@ -296,7 +307,7 @@ static struct exporter *start_export(struct config *c) {
   struct exporter *exporter = export_start(&c->traces, &c->log);
   c->traces.collector = NULL;
   if (exporter) c->server.spans = export_spans(exporter);
-  else log_write(&c->log, FF_LOG_ERROR, "server", "no thread to send traces", NULL, 0);
+  else log_write(&c->log, FF_LOG_ERROR, "server", "cannot start the trace exporter", NULL, 0);
   return exporter;
 }
 
@@ -390,6 +401,7 @@ static int run(bool check, const char *users) {
   bool fine = config_read(&c);
   int code = fine ? 0 : EXIT_CONFIG;
   if (!fine) fputs(buffer_text(&c.problems).ptr, stderr);
+  config_warn_of_values(&c);
   if (fine && !check) {
     config_warn(&c, environ);
     code = serve(&c, users);

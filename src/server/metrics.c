@@ -95,7 +95,7 @@ static void labels(uint64_t key, struct buffer *out) {
 }
 
 static void write_counts(const struct metrics *m, struct buffer *out) {
-  buffer_append_c(out, "# HELP ff_http_requests_total Requests answered.\n"
+  buffer_append_c(out, "# HELP ff_http_requests_total HTTP requests served.\n"
                        "# TYPE ff_http_requests_total counter\n");
   for (size_t i = 0; i < SLOTS; i++) {
     uint64_t key = atomic_load(&m->slots[i].key);
@@ -110,7 +110,7 @@ static void write_durations(const struct metrics *m, struct buffer *out) {
   static const char name[] = "ff_http_request_duration_seconds";
   struct buffer shown;
   buffer_init(&shown);
-  buffer_printf(out, "# HELP %s Time from head to answer.\n# TYPE %s histogram\n", name, name);
+  buffer_printf(out, "# HELP %s Duration of HTTP requests.\n# TYPE %s histogram\n", name, name);
   for (size_t i = 0; i < SLOTS; i++) {
     if (!m->slots[i].key) continue;
     buffer_clear(&shown);
@@ -124,7 +124,7 @@ static void write_operations(const struct metrics *m, struct buffer *out) {
   static const char name[] = "ff_operation_duration_seconds";
   char shown[100];
   buffer_printf(out,
-                "# HELP %s Calls of operations; those with wait=yes may wait for something.\n"
+                "# HELP %s Duration of operations. Long polls have the label wait=yes.\n"
                 "# TYPE %s histogram\n",
                 name, name);
   for (size_t op = 0; op < OP_COUNT; op++)
@@ -138,7 +138,7 @@ static void write_operations(const struct metrics *m, struct buffer *out) {
 }
 
 static void write_errors(const struct metrics *m, struct buffer *out) {
-  buffer_append_c(out, "# HELP ff_operation_errors_total Calls of operations that failed.\n"
+  buffer_append_c(out, "# HELP ff_operation_errors_total Operations that failed.\n"
                        "# TYPE ff_operation_errors_total counter\n");
   for (size_t i = 0; i < ERRORS; i++) {
     uint64_t key = m->errors[i].key;
@@ -165,13 +165,13 @@ static void write_former(const char *backend, struct buffer *out) {
 void metrics_write(const struct server *s, struct buffer *out) {
   const char *commit = s->options.commit && s->options.commit[0] ? s->options.commit : NULL;
   buffer_printf(out,
-                "# HELP ff_build_info The version and the store of this server.\n"
+                "# HELP ff_build_info Version and store type of this server.\n"
                 "# TYPE ff_build_info gauge\n"
                 "ff_build_info{version=\"%s\",backend=\"%s\"%s%s%s} 1\n"
-                "# HELP ff_http_connections Connections that are open.\n"
+                "# HELP ff_http_connections Open HTTP connections.\n"
                 "# TYPE ff_http_connections gauge\n"
                 "ff_http_connections %u\n"
-                "# HELP ff_event_streams Streams of events that are open.\n"
+                "# HELP ff_event_streams Open event streams.\n"
                 "# TYPE ff_event_streams gauge\n"
                 "ff_event_streams %u\n",
                 ff_version(), s->options.label, commit ? ",commit=\"" : "", commit ? commit : "",

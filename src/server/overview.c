@@ -10,6 +10,8 @@
 
 #include <stdlib.h>
 
+#define LINES_TYPE "application/x-ndjson"
+#define TEXT_TYPE "text/plain; charset=utf-8"
 #define LOOK_MS 1000
 #define SILENCE_MS 5000 /* a window that hears nothing for much longer knows that the server is gone */
 #define MINUTE_MS 60000
@@ -230,7 +232,7 @@ static void answer_overview(struct connection *c) {
   buffer_append_text(body, buffer_text(&o->text));
   pthread_mutex_unlock(&o->lock);
   if (error.rc == FF_OK && !body->len) /* it was let go before the first look */
-    (void)error_set(&error, FF_CODE_unavailable, "the server stops");
+    (void)error_set(&error, FF_CODE_unavailable, "the server is shutting down");
   if (error.rc != FF_OK) answer_error(c, &error);
   else answer_begin(c, 200, buffer_text(body), "Cache-Control: no-store\r\n");
 }
@@ -260,7 +262,7 @@ void overview_answered(struct connection *c) {
     answer_overview(c);
     return;
   }
-  if (!s->begun) answer_begin_stream(c, "application/x-ndjson");
+  if (!s->begun) answer_begin_stream(c, c->request.accepts_text ? TEXT_TYPE : LINES_TYPE);
   s->begun = true;
   bool ends = c->request.head_only || c->gone || c->loop->server->draining;
   if (!ends) write_line(c);

@@ -88,7 +88,7 @@ static bool judge_origin(struct connection *c, const struct http_head *h) {
   const struct server_options *o = &c->loop->server->options;
   bool many, open = o->auth->count == 0, any = is_listed(o->cors_origins, TEXT_LIT("*"));
   struct ff_str host = http_header(h, "host", NULL), origin = http_header(h, "origin", &many);
-  if (many) return refuse(c, 400, "more than one Origin", "");
+  if (many) return refuse(c, 400, "the request has more than one Origin header", "");
   if (o->metrics_only) return true; /* they are nobody's secret */
   bool listed = any || (origin.ptr && is_listed(o->cors_origins, origin));
   if (listed && c->request.route != ROUTE_METRICS && origin.len < sizeof c->request.origin)
@@ -96,10 +96,11 @@ static bool judge_origin(struct connection *c, const struct http_head *h) {
              TEXT_ARG(any ? TEXT_LIT("*") : origin));
   if (!open) return true;
   if (host.ptr && !is_loopback(host_name(host)))
-    return refuse(c, 403, "without a token only loopback hosts are served", "");
+    return refuse(c, 403, "the Host header must be a loopback name unless FF_API_TOKEN is set", "");
   if (origin.ptr && !listed && !same_host(origin, host))
-    return refuse(c, 403, "this origin is not allowed", "");
-  if (is_forwarded(h)) return refuse(c, 403, "a forwarded request needs a token", "");
+    return refuse(c, 403, "this origin is not allowed; add it to FF_CORS_ORIGINS", "");
+  if (is_forwarded(h))
+    return refuse(c, 403, "proxied requests need a token; set FF_API_TOKEN on the server", "");
   return true;
 }
 
@@ -238,7 +239,7 @@ static bool judge_token(struct connection *c, const struct http_head *h) {
 const char *request_lacks(const struct connection *c, unsigned asks, char *text, size_t size) {
   bool open = c->loop->server->options.auth->count == 0;
   if (open && asks == SCOPE_ADMIN && !c->local)
-    return "maintenance needs a token, or a peer on this machine";
+    return "remote admin operations need a token; set FF_API_TOKEN on the server";
   if (c->request.scopes & asks) return NULL;
   snprintf(text, size, "this token lacks the scope %s", scope_name(asks));
   return text;
@@ -264,10 +265,10 @@ static bool refuse_method(struct connection *c, const struct http_head *h, const
   const char *query = memchr(h->target.ptr, '?', h->target.len);
   struct ff_str path = query ? text_of(h->target.ptr, (size_t)(query - h->target.ptr)) : h->target;
   snprintf(extra, sizeof extra, "Allow: %s\r\n", allow);
-  snprintf(text, sizeof text, "%.*s takes %.*s, not %.*s%s", (int)(path.len < 80 ? path.len : 80),
-           path.ptr, (int)strcspn(allow, ","), allow,
+  snprintf(text, sizeof text, "%.*s requires %.*s, not %.*s%s",
+           (int)(path.len < 80 ? path.len : 80), path.ptr, (int)strcspn(allow, ","), allow,
            (int)(h->method.len < 20 ? h->method.len : 20), h->method.ptr,
-           strncmp(allow, "POST", 4) == 0 ? ": curl -d sends one" : "");
+           strncmp(allow, "POST", 4) == 0 ? "; with curl, use -d or -X POST" : "");
   return refuse(c, 405, text, extra);
 }
 
@@ -324,6 +325,8 @@ bool request_judge(struct connection *c, const struct http_head *h) {
   r->head_only = text_equal_c(h->method, "HEAD");
   find_route(c, h->method, text_of(h->target.ptr, len));
   if (r->route == ROUTE_NONE) console_take_stray(c, h);
+  if (r->route == ROUTE_CHANGES)
+    r->accepts_text = http_same(http_header(h, "accept", NULL), "text/plain");
   if (c->loop->server->options.spans) trace_begin(c, h);
   if (r->route == ROUTE_NAMED || r->route == ROUTE_RUNS) {
     buffer_clear(&c->target);
@@ -443,7 +446,7 @@ static void call_read(struct connection *c, void *args, struct ff_str ignored) {
     call_allowed(c, args);
     return;
   }
-  (void)error_field(&e, FF_CODE_invalid_input, "body", "unknown members: %s", c->request.ignored);
+  (void)error_field(&e, FF_CODE_invalid_input, "body", "unknown fields: %s", c->request.ignored);
   answer_bad_argument(c, &e);
 }
 
@@ -507,7 +510,7 @@ static void run_ready(struct connection *c) {
 static void run_metrics(struct connection *c) {
   static const struct ff_engine_stats_args args = {sizeof args};
   if (c->loop->server->metrics) request_call(c, &args);
-  else answer_refuse(c, 404, "metrics are off", "");
+  else answer_refuse(c, 404, "metrics are disabled (FF_METRICS=0)", "");
 }
 
 static void run_openapi(struct connection *c) {

@@ -94,7 +94,8 @@ static bool accept_some(struct loop *loop) {
     }
     if (errno == EMFILE || errno == ENFILE || errno == ENOMEM || errno == ENOBUFS) {
       struct log_field why = {"reason", ff_text(strerror(errno))};
-      log_write(loop->server->options.log, FF_LOG_WARN, "server", "cannot accept", &why, 1);
+      log_write(loop->server->options.log, FF_LOG_WARN, "server", "cannot accept connections",
+                &why, 1);
       listen_again(loop, false);
     }
     return false;

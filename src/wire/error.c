@@ -201,9 +201,9 @@ void wire_error_read(int status, struct ff_str body, int64_t retry_after_ms, str
     const struct json *limit = json_member(object, "limit_bytes"); /* HT-10 */
     int64_t most;
     if (limit && json_i64(limit, &most))
-      detail = arena_printf(arena, "the server takes requests of at most %lld bytes",
+      detail = arena_printf(arena, "the server accepts requests of at most %lld bytes",
                             (long long)most);
-    if (!detail.ptr) detail = arena_printf(arena, "the server answered %d", status);
+    if (!detail.ptr) detail = arena_printf(arena, "the server returned HTTP %d", status);
   }
   (void)error_field(e, code, arena_text(arena, text_member(context, "field")).ptr, TEXT_FMT,
                     TEXT_ARG(detail));

@@ -87,13 +87,13 @@ static struct ff_str take_word(struct ff_str *line) {
 
 static int read_header(struct ff_str line, struct http_head *h, const char **problem) {
   const char *colon = memchr(line.ptr, ':', line.len);
-  *problem = "a header line is no `name: value`";
+  *problem = "a header line has no colon";
   if (!colon) return 400;
   struct ff_str name = text_of(line.ptr, (size_t)(colon - line.ptr));
   struct ff_str value = text_of(colon + 1, line.len - name.len - 1);
-  *problem = "the name of a header is no token";
+  *problem = "a header name has invalid characters";
   if (!all_tokens(name)) return 400;
-  *problem = "too many headers";
+  *problem = "too many headers; the limit is 64";
   if (h->header_count == HTTP_HEADERS_MAX) return 431;
   while (value.len && (*value.ptr == ' ' || *value.ptr == '\t')) value.ptr++, value.len--;
   while (value.len && (value.ptr[value.len - 1] == ' ' || value.ptr[value.len - 1] == '\t'))
@@ -126,9 +126,9 @@ struct ff_str http_header_find(const struct http_head *h, struct ff_str name, bo
 static int read_length(struct http_head *h, const char **problem) {
   bool many;
   struct ff_str length = http_header(h, "content-length", &many);
-  *problem = "more than one Content-Length";
+  *problem = "more than one Content-Length header";
   if (many) return 400;
-  *problem = "Content-Length is no number";
+  *problem = "Content-Length is not a number";
   h->has_length = length.ptr != NULL;
   if (h->has_length) {
     while (length.len > 1 && *length.ptr == '0') length.ptr++, length.len--;
@@ -136,11 +136,11 @@ static int read_length(struct http_head *h, const char **problem) {
   }
   struct ff_str coding = http_header(h, "transfer-encoding", &many);
   if (!coding.ptr) return 0;
-  *problem = "both Transfer-Encoding and Content-Length";
+  *problem = "send either Transfer-Encoding or Content-Length, not both";
   if (h->has_length) return 400;
-  *problem = "Transfer-Encoding other than chunked";
+  *problem = "the only supported Transfer-Encoding is chunked";
   if (many || !http_same(coding, "chunked")) return 400;
-  *problem = "Transfer-Encoding in HTTP/1.0";
+  *problem = "Transfer-Encoding requires HTTP/1.1";
   h->chunked = true;
   return h->minor == 0 ? 400 : 0;
 }
@@ -180,17 +180,17 @@ static bool host_is_plain(struct ff_str host) {
 static int read_host(const struct http_head *h, const char **problem) {
   bool many;
   struct ff_str host = http_header(h, "host", &many);
-  *problem = "more than one Host";
+  *problem = "more than one Host header";
   if (many) return 400;
-  *problem = "no Host";
+  *problem = "the Host header is missing";
   if (!host.ptr) return h->minor == 1 ? 400 : 0;
-  *problem = "Host is no name and port";
+  *problem = "the Host header is not of the form HOST[:PORT]";
   return host_is_plain(host) ? 0 : 400;
 }
 
 static int read_expect(struct http_head *h, const char **problem) {
   struct ff_str expect = http_header(h, "expect", NULL);
-  *problem = "Expect other than 100-continue";
+  *problem = "the only supported Expect value is 100-continue";
   if (!expect.ptr) return 0;
   h->expects_continue = h->minor == 1;
   return http_same(expect, "100-continue") ? 0 : 417;
@@ -199,20 +199,20 @@ static int read_expect(struct http_head *h, const char **problem) {
 /* ---- heads ---- */
 
 static int read_version(struct ff_str version, struct http_head *h, const char **problem) {
-  *problem = "no version of HTTP";
+  *problem = "the request line has no valid HTTP version";
   bool shaped = version.len == 8 && memcmp(version.ptr, "HTTP/", 5) == 0 &&
                 version.ptr[5] >= '0' && version.ptr[5] <= '9' && version.ptr[6] == '.' &&
                 version.ptr[7] >= '0' && version.ptr[7] <= '9';
   if (!shaped) return 400;
-  *problem = "neither HTTP/1.0 nor HTTP/1.1";
+  *problem = "only HTTP/1.0 and HTTP/1.1 are supported";
   h->minor = version.ptr[7] - '0';
   return version.ptr[5] == '1' && h->minor <= 1 ? 0 : 505;
 }
 
 static int read_target(const struct http_head *h, const char **problem) {
-  *problem = "the target is too long";
+  *problem = "the URL is longer than 8192 bytes";
   if (h->target.len > HTTP_TARGET_MAX) return 414;
-  *problem = "the target is no path";
+  *problem = "the request target is not a valid path";
   if (http_same(h->method, "options") && text_equal_c(h->target, "*")) return 0;
   if (!h->target.len || h->target.ptr[0] != '/') return 400;
   for (size_t i = 0; i < h->target.len; i++) {
@@ -231,12 +231,12 @@ int http_request_read(const char *octets, size_t len, struct http_head *h, const
   h->has_length = h->chunked = h->expects_continue = false;
   h->status = 0;
   if (!take_line(&rest, &line) && !take_line(&rest, &line)) {
-    *problem = "no request line";
+    *problem = "the request line is missing";
     return 400;
   }
   h->method = take_word(&line);
   h->target = take_word(&line);
-  *problem = "the request line is no `METHOD target HTTP/1.1`";
+  *problem = "the request line is not of the form `METHOD /path HTTP/1.1`";
   if (!all_tokens(h->method) || h->method.len > 32) return 400;
   int status = read_version(line, h, problem);
   if (status == 0) status = read_target(h, problem);

@@ -317,7 +317,7 @@ static void put_operation(struct wanted *w, const struct ff_operation *op, struc
   w->sending = true;
   put_ref(w, op->args, out);
   w->sending = false;
-  buffer_append_c(out, "}}},\"responses\":{\"200\":{\"description\":\"the outcome\",\"content\":{"
+  buffer_append_c(out, "}}},\"responses\":{\"200\":{\"description\":\"Success\",\"content\":{"
                        "\"application/json\":{\"schema\":");
   put_answer(w, op, out);
   buffer_append_c(out, "}}}," FAILS "}}}");
@@ -328,7 +328,10 @@ void openapi_write(struct buffer *out) {
   size_t count;
   const struct ff_operation *operations = ff_operations(&count);
   buffer_printf(out,
-                "{\"openapi\":\"3.1.0\",\"info\":{\"title\":\"FlowFabric\",\"version\":\"%s\"},"
+                "{\"openapi\":\"3.1.0\",\"info\":{\"title\":\"FlowFabric\",\"version\":\"%s\","
+                "\"description\":\"Use /v1/runs to submit, inspect, signal and cancel runs. "
+                "/v1/ops and the other routes expose the low-level operations, in which a run is "
+                "an execution, a task is an execution kind and a queue is a lane.\"},"
                 "\"security\":[{},{\"bearer\":[]}],\"paths\":{",
                 ff_version());
   for (size_t i = 0; i < count; i++) {
@@ -340,7 +343,7 @@ void openapi_write(struct buffer *out) {
   openapi_overview(out);
   buffer_append_c(out, "},\"components\":{");
   put_schemas(&wanted, out);
-  buffer_append_c(out, ",\"responses\":{\"error\":{\"description\":\"refused, or failed\","
+  buffer_append_c(out, ",\"responses\":{\"error\":{\"description\":\"An error\","
                        "\"content\":{\"application/json\":{\"schema\":{\"$ref\":\"" SCHEMAS
                        "error\"}}}}},\"securitySchemes\":{\"bearer\":{\"type\":\"http\","
                        "\"scheme\":\"bearer\"}}}}");

@@ -12,21 +12,25 @@
 #define LIST(members) \
   "{\"type\":\"array\",\"items\":{\"type\":\"object\",\"properties\":{" members "}}}"
 
-static void put_path(const char *path, const char *id, const char *about, const char *type,
-                     const char *schema, struct buffer *out) {
+static void put_path(const char *path, const char *id, const char *summary, const char *response,
+                     const char *content, struct buffer *out) {
   buffer_printf(out,
                 ",\"%s\":{\"get\":{\"operationId\":\"%s\",\"summary\":\"%s\","
-                "\"tags\":[\"overview\"],\"responses\":{\"200\":{\"description\":"
-                "\"what there is\""
-                ",\"content\":{\"%s\":{\"schema\":{\"$ref\":\"" SCHEMAS "%s\"}}}}," FAILS "}}}",
-                path, id, about, type, schema);
+                "\"tags\":[\"overview\"],\"responses\":{\"200\":{\"description\":\"%s\","
+                "\"content\":{%s}}," FAILS "}}}",
+                path, id, summary, response, content);
 }
 
+/* Client generators know no NDJSON, so the same lines are also offered as plain text. */
 void openapi_overview(struct buffer *out) {
-  put_path("/v1/overview", "overview", "What needs somebody, the lanes, the newest executions",
-           "application/json", "overview", out);
-  put_path("/v1/changes", "changes", "A line of JSON when the overview has changed",
-           "application/x-ndjson", "change", out);
+  put_path("/v1/overview", "overview",
+           "Get the runs that need attention, the queues and the newest runs", "The overview",
+           "\"application/json\":{\"schema\":{\"$ref\":\"" SCHEMAS "overview\"}}", out);
+  put_path("/v1/changes", "changes", "Stream the overview whenever it changes",
+           "An endless stream with one JSON object on each line",
+           "\"application/x-ndjson\":{\"schema\":{\"$ref\":\"" SCHEMAS "change\"}},"
+           "\"text/plain\":{\"schema\":" TEXT "}",
+           out);
 }
 
 void openapi_overview_schemas(struct wanted *w, struct buffer *out) {

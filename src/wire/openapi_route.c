@@ -162,7 +162,7 @@ static void put_status(struct wanted *w, const struct route *rows, size_t count,
   }
   buffer_clear(&schema);
   openapi_forms_write(&forms, &schema);
-  if (found) buffer_printf(out, "\"%d\":{\"description\":\"the outcome\"", status);
+  if (found) buffer_printf(out, "\"%d\":{\"description\":\"Success\"", status);
   if (schema.len)
     buffer_printf(out, ",\"content\":{\"application/json\":{\"schema\":%s}}", schema.ptr);
   else if (other) buffer_append_c(out, other);
@@ -271,7 +271,7 @@ static void put_route(struct wanted *w, const struct route *rows, size_t count,
   for (; rows->method[len]; len++) method[len] = (char)(rows->method[len] + 32);
   method[len] = '\0';
   buffer_printf(out,
-                "\"%s\":{\"summary\":\"%s\",\"description\":\"The operation %s.\","
+                "\"%s\":{\"summary\":\"%s\",\"description\":\"Calls the operation `%s`.\","
                 "\"tags\":[\"routes\"],",
                 method, op->summary, op->name);
   put_parameters(w, rows, count, out);

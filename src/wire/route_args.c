@@ -124,7 +124,7 @@ static bool computed(struct gathering *g, struct ff_str *argument, struct ff_str
   if (text_equal_c(*argument, "*partition")) {
     *argument = TEXT_LIT("partition");
     if (!parse_u64(*text, &n) || n > UINT16_MAX)
-      return refuse(g, 400, "partition", "partition: not a number from 0 to 65535");
+      return refuse(g, 400, "partition", "partition: must be an integer from 0 to 65535");
     *text = arena_printf(g->arena, "{fp:%u}", (unsigned)n);
   }
   if (text_equal_c(*argument, "*after")) {
@@ -140,7 +140,7 @@ static bool computed(struct gathering *g, struct ff_str *argument, struct ff_str
   if (text_equal_c(*argument, "*frames")) {
     *argument = TEXT_LIT("count_limit");
     if (!parse_u64(*text, &n) || n < 1 || n > ROUTE_FRAMES_MAX)
-      return refuse(g, 400, "limit", "limit: not a number from 1 to %d", ROUTE_FRAMES_MAX);
+      return refuse(g, 400, "limit", "limit: must be an integer from 1 to %d", ROUTE_FRAMES_MAX);
   }
   return true;
 }
@@ -163,7 +163,7 @@ static bool set_cursor(struct gathering *g, struct ff_str text) {
   struct ff_bytes *out = (void *)((char *)g->values + cursor->offset);
   bool other = memchr(text.ptr, '+', text.len) || memchr(text.ptr, '/', text.len);
   if (!other && base64_decode(text_of(plain, text.len + padding), g->arena, out)) return true;
-  return refuse(g, 400, "cursor", "cursor: neither `start` nor the id of an event");
+  return refuse(g, 400, "cursor", "cursor: must be `start` or an event ID");
 }
 
 static enum json_type json_type_of(enum ff_field_type type, struct ff_str text) {
@@ -232,7 +232,7 @@ static bool take_params(struct gathering *g, struct ff_str path) {
   while (next_param(&template, &path, &text, &raw)) {
     INVARIANT(take_word(&names, &name));
     if (!route_decode(raw, false, g->arena, &text))
-      return refuse(g, 400, NULL, "the path has a broken escape, or is not UTF-8");
+      return refuse(g, 400, NULL, "the path is not valid percent-encoded UTF-8");
     if (!refuse_text(g, route_check_param(name, text, &g->problem->error))) return false;
     if (!set_text(g, name, text)) return false;
   }
@@ -278,12 +278,12 @@ static bool take_query(struct gathering *g, struct ff_str query) {
     struct source s = read_source(word);
     struct ff_str raw = query_value(query, s.name, &twice);
     const char *name = arena_text(g->arena, s.name).ptr;
-    if (twice) return refuse(g, 400, name, "%s: more than once in the query", name);
+    if (twice) return refuse(g, 400, name, "%s: appears more than once in the query", name);
     if (s.required && !raw.len) return refuse(g, 400, name, "%s: is missing", name);
     if (!raw.ptr) raw = s.otherwise;
     if (!raw.len && !s.otherwise.ptr) continue;
     if (!route_decode(raw, true, g->arena, &text))
-      return refuse(g, 400, name, "%s: a broken escape, or not UTF-8", name);
+      return refuse(g, 400, name, "%s: not valid percent-encoded UTF-8", name);
     bool resumes = text_equal_c(s.name, "last-event-id"); /* overrides the position (EV-1) */
     if (!resumes && !agrees_with_alias(g, s.argument, text))
       return refuse(g, 400, name, "%s: `" TEXT_FMT "` contradicts its alias; send only one", name,
@@ -435,9 +435,9 @@ static bool take_fence(struct gathering *g, const struct json *body) {
                              .worker_instance_id = TEXT_LIT("")};
   struct ff_fence fence = {0};
   uint64_t attempt_index;
-  if (!is_given(body, "fence")) return refuse(g, 400, "handle", "neither a handle nor a fence");
+  if (!is_given(body, "fence")) return refuse(g, 400, "handle", "send a handle or a fence");
   if (!json_u64(index, &attempt_index) || attempt_index > UINT32_MAX)
-    return refuse(g, 422, "attempt_index", "a fence needs the index of its attempt");
+    return refuse(g, 422, "attempt_index", "attempt_index is required with a fence");
   held.attempt_index = (uint32_t)attempt_index;
   if (values_parse_json(&op_struct_fence, &fence, json_member(body, "fence"), g->arena, e) !=
       FF_OK)
@@ -484,7 +484,7 @@ static bool take_body(struct gathering *g, const struct json *body) {
   bool odd;
   if (!body) return true;
   if (g->holds && is_given(body, "handle") && is_given(body, "fence"))
-    return refuse(g, 400, "fence", "a handle and a fence: one of them is enough");
+    return refuse(g, 400, "fence", "send either a handle or a fence, not both");
   struct json object = *body;
   if (values_field(g->args, TEXT_LIT("resume_condition"))) route_suspension(&object, g->arena);
   object = adapted(g, g->args, &object);

@@ -105,7 +105,7 @@ bool route_check_policy(const struct ff_struct *args, const void *values, struct
   if (text_equal_c(word, "cancel_flow_only") ||
       ff_word_parse(FF_WORD_flow_cancel_policy, word) > FF_flow_cancel_policy_none)
     return true;
-  (void)error_field(e, FF_CODE_invalid_input, f->name, "no such word");
+  (void)error_field(e, FF_CODE_invalid_input, f->name, "unknown value");
   return false;
 }
 

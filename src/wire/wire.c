@@ -83,7 +83,7 @@ enum wire_fault wire_object_read(struct ff_str body, struct arena *arena,
     return twice ? WIRE_SHAPE : WIRE_SYNTAX;
   }
   if ((*object)->type == JSON_OBJECT) return WIRE_FINE;
-  (void)error_set(e, FF_CODE_invalid_input, "the arguments are no object");
+  (void)error_set(e, FF_CODE_invalid_input, "the body must be a JSON object");
   return WIRE_SHAPE;
 }
 
@@ -109,7 +109,7 @@ bool wire_args_write(const struct ff_struct *s, const void *args, struct buffer 
   size_t start = out->len;
   values_json(s, args, out);
   if (text_is_utf8(text_of(out->ptr + start, out->len - start))) return true;
-  (void)error_set(e, FF_CODE_invalid_input, "a text of the arguments is not UTF-8");
+  (void)error_set(e, FF_CODE_invalid_input, "a string argument is not valid UTF-8");
   return false;
 }
 

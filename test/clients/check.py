@@ -57,11 +57,9 @@ def python(document: pathlib.Path, url: str) -> None:
     install(HERE / "requirements.txt", tools, how)
     path = f"{tools / 'venv/bin'}:{os.environ['PATH']}"
     client = WORK / "client"
-    lines = tools / "lines.json"  # it knows no other name for answers of one JSON object a line
-    lines.write_text('{"content_type_overrides": {"application/x-ndjson": "application/json"}}')
-    generate = ["openapi-python-client", "generate", "--config", lines, "--path", document]
+    generate = ["openapi-python-client", "generate", "--fail-on-warning", "--path", document]
     said = run(*generate, "--output-path", client, "--overwrite", PATH=path)
-    if "WARNING" in said or "ERROR" in said:
+    if re.search("warning|error", said, re.IGNORECASE):
         sys.exit(f"openapi-python-client complains:\n{said}")
     run("python", "-m", "compileall", "-q", client, PATH=path)
     run("mypy", "--strict", HERE / "submit.py", PATH=path, MYPYPATH=str(client), MYPY_CACHE_DIR=str(WORK / "mypy"))
@@ -79,7 +77,9 @@ def typescript(document: pathlib.Path, url: str) -> None:
 
     install(HERE / "package.json", tools, how)
     shutil.copy(HERE / "submit.ts", tools)
-    run(tools / "node_modules/.bin/openapi-typescript", document, "-o", tools / "schema.ts")
+    said = run(tools / "node_modules/.bin/openapi-typescript", document, "-o", tools / "schema.ts")
+    if re.search("⚠|warn", said, re.IGNORECASE):
+        sys.exit(f"openapi-typescript complains:\n{said}")
     options = ["--strict", "--module", "nodenext", "--target", "es2022", "--lib", "es2022,dom"]
     run(tools / "node_modules/.bin/tsc", *options, tools / "submit.ts")
     run("node", tools / "submit.js", url)

@@ -131,13 +131,13 @@ says 'invalid_input: wait: must be sent in the body'
 type_in 422 /n%2F1/cancel -d '{"kind": "nobody"}'
 says 'invalid_input: kind: must be sent in the query string'
 type_in 405 ''
-says '/v1/runs takes POST, not GET: curl -d sends one'
+says '/v1/runs requires POST, not GET; with curl, use -d or -X POST'
 curl -sSi "$FF_URL/v1/runs" >out
 has out 'Allow: POST'
 curl -sS "$FF_URL/v1/ops/submit" >out
-says '/v1/ops/submit takes POST, not GET: curl -d sends one'
+says '/v1/ops/submit requires POST, not GET; with curl, use -d or -X POST'
 curl -sS "$FF_URL/v1/submit" >out
-says '/v1/submit takes POST, not GET: curl -d sends one'
+says '/v1/submit requires POST, not GET; with curl, use -d or -X POST'
 type_in 404 /nobody-knows
 says 'run not found: no run has the ID or key `nobody-knows`'
 type_in 404 /order-7/signal/x -d 1
@@ -187,6 +187,12 @@ expect 0 send 8 paid 1
 equal "$(cat out)" accepted
 expect 0 cancel 8
 expect 6 wait 8
+
+# ---- the stream of changes has the content type that openapi.json promises ----
+curl -sSI -H 'Accept: text/plain' "$FF_URL/v1/changes" >out
+has out 'Content-Type: text/plain'
+curl -sSI "$FF_URL/v1/changes" >out
+has out 'Content-Type: application/x-ndjson'
 
 # ---- who hangs up, and a server that ends ----
 curl -sS -m 0.3 "$FF_URL/v1/runs" -d '{"kind": "nobody", "wait": "1h"}' >out 2>err && fail 'it has not waited'

@@ -91,7 +91,7 @@ cmp -s routes documented || fail "doc/reference/server.md lists other routes: $(
 FF_BOGUS=1 FF_POSTGRES_POOL_SIZE=10 FF_SCHEDULER_MODE=global FF_FORCE_LUA_RELOAD=1 FF_RETENTION_MS=604800000 \
   start_server --store-url "sqlite:$work/a.db"
 has log FF_BOGUS
-has log 'variable=FF_POSTGRES_POOL_SIZE instead="writers=N'
+has log 'variable=FF_POSTGRES_POOL_SIZE instead="set writers=N'
 hasnt log FF_SCHEDULER_MODE
 hasnt log FF_FORCE_LUA_RELOAD
 has log 'partitions=256'
@@ -254,7 +254,7 @@ has answer '200 '
 kill -STOP "$server"
 FF_API_TOKEN=$canary expect 5 --url "$url" --timeout 1s list
 kill -CONT "$server"
-has err 'no answer within 1000 ms'
+has err 'no response within 1000 ms'
 kill -TERM "$server"
 wait "$server"
 equal $? 0

@@ -57,7 +57,7 @@ while not any(end in open("log").read() for end in ("without closing it", "serve
     time.sleep(0.05)
 PY
 wait "$server" || fail "the server ended with $?: $(cat log)"
-has log 'the store does not answer: stopped without closing it'
+has log 'store not responding; exiting without closing it'
 expect 0 --url "sqlite:$work/b.db" list
 has out kept
 

@@ -22,7 +22,7 @@ for none in nonsense https://a.example/ HTTPS://a.example https://A.example http
 done
 config 1 FF_CORS_ORIGINS=
 FF_CORS_ORIGINS='nonsense,https://a.example,null' start_server --backend memory
-has log 'what is no origin is ignored origins=nonsense,null'
+has log 'ignoring invalid entries in FF_CORS_ORIGINS origins=nonsense,null'
 kill "$server"
 wait "$server"
 
@@ -79,7 +79,7 @@ one_more() { [ "$(opened)" -gt "$before" ]; }
 until_true 60 one_more || fail "it does not call: $(cat claim_err)"
 cp second.pem cert.pem
 kill -HUP "$server"
-until_true 20 grep -q 'the former certificate stays in use' log || fail "nothing said: $(cat log)"
+until_true 20 grep -q 'certificate reload failed; using the old one' log || fail "nothing said: $(cat log)"
 has log 'cert.key: not the key of the certificate in cert.pem'
 expect 0 --url "$url?tls_ca=first.pem" list
 cp second.key cert.key

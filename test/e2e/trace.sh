@@ -6,7 +6,7 @@
 unset TRACEPARENT
 canary=canary-of-a-token-$$
 
-# ---- wrong configurations: all at once, the headers' values never shown ----
+# ---- unsupported values are warnings: all at once, the headers' values never shown ----
 config() {
   want=$1
   shift
@@ -14,43 +14,58 @@ config() {
   equal $? "$want" "exit code of --check-config with $*"
 }
 at=OTEL_EXPORTER_OTLP_ENDPOINT=http://127.0.0.1:4318
-config 1 $at OTEL_EXPORTER_OTLP_HEADERS="$canary" OTEL_EXPORTER_OTLP_PROTOCOL=grpc OTEL_TRACES_SAMPLER=some FF_LOG=loud
-for name in OTEL_EXPORTER_OTLP_HEADERS OTEL_EXPORTER_OTLP_PROTOCOL OTEL_TRACES_SAMPLER FF_LOG; do has err "$name"; done
+config 0 $at OTEL_EXPORTER_OTLP_HEADERS="$canary" OTEL_EXPORTER_OTLP_PROTOCOL=grpc OTEL_TRACES_SAMPLER=some
+for name in OTEL_EXPORTER_OTLP_HEADERS OTEL_EXPORTER_OTLP_PROTOCOL OTEL_TRACES_SAMPLER; do
+  has err "unsupported value for $name"
+done
 for bad in "a b=$canary" "a=$canary%0d%0ab: c"; do
-  config 1 $at "OTEL_EXPORTER_OTLP_TRACES_HEADERS=$bad"
+  config 0 $at "OTEL_EXPORTER_OTLP_TRACES_HEADERS=$bad"
   has err OTEL_EXPORTER_OTLP_TRACES_HEADERS
   hasnt err "$canary"
 done
 for bad in collector:4318 "http://user:$canary@a" 'http://a/b c'; do
-  config 1 "OTEL_EXPORTER_OTLP_ENDPOINT=$bad"
+  config 0 "OTEL_EXPORTER_OTLP_ENDPOINT=$bad"
   has err OTEL_EXPORTER_OTLP_ENDPOINT
+  has err 'tracing is off'
   hasnt err "$canary"
 done
 for bad in 1.1 nan; do
-  config 1 $at OTEL_TRACES_SAMPLER=traceidratio OTEL_TRACES_SAMPLER_ARG=$bad
+  config 0 $at OTEL_TRACES_SAMPLER=traceidratio OTEL_TRACES_SAMPLER_ARG=$bad
   has err OTEL_TRACES_SAMPLER_ARG
 done
-config 1 OTEL_EXPORTER_OTLP_ENDPOINT=https://a OTEL_EXPORTER_OTLP_CERTIFICATE=none.pem
+config 0 OTEL_EXPORTER_OTLP_ENDPOINT=https://a OTEL_EXPORTER_OTLP_CERTIFICATE=none.pem
 has err none.pem
-config 0 $at OTEL_TRACES_SAMPLER=parentbased_traceidratio OTEL_TRACES_SAMPLER_ARG=0.25 OTEL_EXPORTER_OTLP_HEADERS='a=b%20c, d=e=f'
-config 0 OTEL_TRACES_SAMPLER=some # nobody wants any
-config 0 $at OTEL_SDK_DISABLED=True OTEL_TRACES_SAMPLER=some
-config 0 $at OTEL_TRACES_EXPORTER=none OTEL_TRACES_SAMPLER=some
-config 1 $at OTEL_TRACES_EXPORTER=zipkin
+config 0 $at OTEL_TRACES_EXPORTER=zipkin
 has err OTEL_TRACES_EXPORTER
+no_warning() {
+  config 0 "$@"
+  equal "$(cat err)" '' "warnings with $*"
+}
+no_warning $at OTEL_TRACES_SAMPLER=parentbased_traceidratio OTEL_TRACES_SAMPLER_ARG=0.25 OTEL_EXPORTER_OTLP_HEADERS='a=b%20c, d=e=f'
+no_warning OTEL_TRACES_SAMPLER=some # nobody wants any
+no_warning $at OTEL_SDK_DISABLED=True OTEL_TRACES_SAMPLER=some
+no_warning $at OTEL_TRACES_EXPORTER=None OTEL_TRACES_SAMPLER=some
 
 # ---- a collector: each request a line of ./got ----
 cat >collector.py <<'PY'
-import http.server, json, ssl, sys
+import http.server, json, ssl, sys, time
+arrivals = []
 class Collector(http.server.BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
     def do_POST(self):
         body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
         with open("got", "a") as got: got.write(json.dumps([self.path, dict(self.headers), body]) + "\n")
-        self.send_response(200)
-        self.send_header("Content-Length", "2")
+        status, reply = 200, b"{}"
+        if self.path.startswith("/busy/"):  # asks for a pause, then rejects one span
+            arrivals.append(time.monotonic())
+            with open("pause", "w") as pause: pause.write(str(int(arrivals[-1] - arrivals[0])))
+            if len(arrivals) == 1: status = 429
+            if len(arrivals) == 2: reply = b'{"partialSuccess": {"rejectedSpans": "1", "errorMessage": "span too old"}}'
+        self.send_response(status)
+        if status == 429: self.send_header("Retry-After", "2")
+        self.send_header("Content-Length", str(len(reply)))
         self.end_headers()
-        self.wfile.write(b"{}")
+        self.wfile.write(reply)
     def log_message(self, *_): pass
 server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Collector)
 if len(sys.argv) > 1:
@@ -77,6 +92,7 @@ stop_server() {
 start_collector
 trace=0af7651916cd43dd8448eb211c80319c
 OTEL_EXPORTER_OTLP_ENDPOINT=http://127.0.0.1:$collector_port/base/ OTEL_EXPORTER_OTLP_HEADERS="x-key=a%20$canary" \
+  OTEL_EXPORTER_OTLP_PROTOCOL=grpc OTEL_TRACES_EXPORTER=console,otlp OTEL_TRACES_SAMPLER=xray \
   OTEL_SERVICE_NAME='my "queue"' FF_API_TOKEN=$canary FF_LOG=debug start_server --backend memory
 export FF_API_TOKEN="$canary"
 TRACEPARENT=00-$trace-b7ad6b7169203331-01 expect 0 --url "http://127.0.0.1:$port" submit hello --payload "$canary"
@@ -124,6 +140,15 @@ assert refused["attributes"]["error_code"] == {"stringValue": "invalid_input"}
 [call] = below(refused["spanId"])
 assert call["status"] == {"code": 2} and call["attributes"]["error_code"] == {"stringValue": "invalid_input"}, call
 PY
+
+# ---- Retry-After is honored, and rejected spans count as dropped ----
+OTEL_EXPORTER_OTLP_ENDPOINT=http://127.0.0.1:$collector_port/busy start_server --backend memory
+curl -sS -H "Authorization: Bearer $canary" "http://127.0.0.1:$port/v1/time" >out # two spans: request and call
+until_true 60 grep -q 'spans rejected: span too old' log || fail "no partial success is logged: $(cat log)"
+[ "$(cat pause)" -ge 2 ] || fail "the batch was sent again after $(cat pause) s"
+curl -sS "http://127.0.0.1:$port/metrics" >metrics
+has metrics 'ff_trace_spans_dropped_total 1'
+stop_server
 kill "$collector"
 
 # ---- https, for traces alone: the path is used as it is ----
@@ -155,7 +180,7 @@ dropped() {
 }
 until_true 60 dropped || fail "nothing is counted: $(grep ff_trace metrics)"
 has metrics 'ff_trace_spans_exported_total 0'
-has log 'the collector takes no traces'
+has log 'trace export failed'
 stop_server
 
 # ---- one that takes the connection and says nothing: it holds up neither requests nor the end ----
@@ -168,5 +193,5 @@ until_true 60 test -s silent_port || fail 'no silent collector'
 OTEL_EXPORTER_OTLP_ENDPOINT=http://127.0.0.1:$(cat silent_port) start_server --backend memory
 for _ in 1 2 3; do expect 0 --url "http://127.0.0.1:$port" submit hello; done
 stop_server
-has log 'too slow to take the last traces'
+has log 'timed out exporting the last spans'
 echo ok

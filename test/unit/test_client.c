@@ -17,6 +17,7 @@
 #include "flowfabric/flowfabric.h"
 #include "flowfabric/runtime.h"
 #include "server/server.h"
+#include "test/lib/canned_server.h"
 
 #define T(literal) {literal, sizeof(literal) - 1}
 
@@ -42,7 +43,7 @@ static void bad_urls(void **state) {
                                      "http://a:x",
                                      "http://a:",
                                      "http://a:1:2",
-                                     "http://a/path",
+                                     "http://a/a path",
                                      "http://user@a",
                                      "http://user:secret@a:1",
                                      "http://a b",
@@ -55,7 +56,7 @@ static void bad_urls(void **state) {
                                      "http://a?tls_ca=x",
                                      "https:",
                                      "https://",
-                                     "https://a/path",
+                                     "https://user:pass/secret@a",
                                      "https://user:secret@a",
                                      "https://a?tls_ca=",
                                      "https://a?tls_ca=/no/such/file",
@@ -80,57 +81,6 @@ static void nobody_there(void **state) {
 }
 
 /* ---- a server of canned answers ---- */
-
-#define WHO "{\"family\":\"memory\",\"version\":\"0\",\"stage\":\"x\",\"supports\":{}}"
-
-struct canned {
-  int listener;
-  pthread_t thread;
-  char url[64];
-  const char *answers[8]; /* of one connection each; NULL ends it without one */
-  int count;
-  atomic_int served;
-};
-
-static void serve_one(struct canned *c, int fd, const char *answer) {
-  char octets[8192];
-  ssize_t n = recv(fd, octets, sizeof octets, 0);
-  c->served++; /* first: who has the answer may ask for the count */
-  if (n > 0 && answer) (void)!send(fd, answer, strlen(answer), MSG_NOSIGNAL);
-}
-
-static void *serve(void *user) {
-  struct canned *c = user;
-  for (int i = 0; i < c->count; i++) {
-    int fd = accept(c->listener, NULL, NULL);
-    if (fd < 0) break;
-    serve_one(c, fd, c->answers[i]);
-    close(fd);
-  }
-  shutdown(c->listener, SHUT_RDWR); /* who asks for more does not sit out a time-out */
-  return NULL;
-}
-
-static void canned_start(struct canned *c) {
-  struct sockaddr_in at = {.sin_family = AF_INET};
-  socklen_t size = sizeof at;
-  at.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-  c->listener = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-  assert_int_equal(bind(c->listener, (struct sockaddr *)&at, sizeof at), 0);
-  assert_int_equal(listen(c->listener, 16), 0);
-  assert_int_equal(getsockname(c->listener, (struct sockaddr *)&at, &size), 0);
-  snprintf(c->url, sizeof c->url, "http://127.0.0.1:%u", ntohs(at.sin_port));
-  assert_int_equal(pthread_create(&c->thread, NULL, serve, c), 0);
-}
-
-static void canned_stop(struct canned *c) {
-  shutdown(c->listener, SHUT_RDWR);
-  pthread_join(c->thread, NULL);
-  close(c->listener);
-}
-
-#define ANSWER(status, body, len) \
-  "HTTP/1.1 " status "\r\nContent-Length: " len "\r\nConnection: close\r\n\r\n" body
 
 /* What a first answer makes of ff_open. */
 static void assert_open(const char *answer, enum ff_code wanted) {
@@ -159,7 +109,8 @@ static void answers_that_are_none(void **state) {
       ANSWER("204 No Content", "", "0"), ANSWER("502 Bad Gateway", "<html>", "6")};
   for (size_t i = 0; i < ARRAY_LEN(broken); i++) assert_open(broken[i], FF_CODE_transport);
   assert_open(ANSWER("401 Unauthorized", "{}", "2"), FF_CODE_unauthorized);
-  assert_open(ANSWER("503 Service Unavailable", "", "0"), FF_CODE_unavailable);
+  assert_open("HTTP/1.1 503 Service Unavailable\r\nRetry-After: 600\r\nContent-Length: 0\r\n\r\n",
+              FF_CODE_unavailable); /* longer than the call may take */
 }
 
 /* What proxies make of an answer, and may. */
@@ -233,14 +184,13 @@ static enum ff_rc ask_time(struct ff_engine *engine) {
 }
 
 /* N-11: who is told when to come back comes back then, if asking twice does no harm: a proxy may say so of
- * what its server has done. Without a time the refusal is the answer, and so is one of the engine (N-12). */
+ * what its server has done. A refusal of the engine is the answer (N-12). */
 static void come_back_later(void **state) {
   (void)state;
   static const char full[] = ANSWER("429 Full", "{\"code\":\"resource_exhausted\"}", "29");
   struct canned c = {.answers = {ANSWER("200 OK", WHO, "59"), LATER,
-                                 ANSWER("200 OK", "{\"now_ms\":7}", "12"), LATER,
-                                 ANSWER("503 Service Unavailable", "", "0"), full},
-                     .count = 6};
+                                 ANSWER("200 OK", "{\"now_ms\":7}", "12"), LATER, full},
+                     .count = 5};
   struct ff_engine *engine = open_canned(&c);
   int64_t since = clock_monotonic_us();
   if (ask_time(engine) != FF_OK) fail_msg("%s", error.detail);
@@ -248,11 +198,10 @@ static void come_back_later(void **state) {
   assert_int_equal(change_priority(engine), FF_UNAVAILABLE);
   assert_int_equal(error.retry_after_ms, 1000);
   assert_int_equal(c.served, 4);
-  assert_int_equal(ask_time(engine), FF_UNAVAILABLE);
   assert_int_equal(change_priority(engine), FF_RESOURCE_EXHAUSTED);
   ff_close(engine);
   canned_stop(&c);
-  assert_int_equal(c.served, 6);
+  assert_int_equal(c.served, 5);
 }
 
 /* The same for a worker, which asks again until it is told something that does not pass. */
@@ -409,7 +358,7 @@ static void the_log_says_why(void **state) {
   assert_int_equal(ff_ping(world.remote, &args, &result, &error), FF_TRANSPORT);
   store_is_gone = false;
   assert_int_equal(error.code, FF_CODE_store_read_only);
-  assert_string_equal(error.detail, "the server's store failed: its log says why");
+  assert_string_equal(error.detail, "the server's store failed; see the server log");
   FILE *log = world.log.out;
   world.log.out = NULL;
   fclose(log);

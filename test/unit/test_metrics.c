@@ -624,6 +624,7 @@ static void an_impatient_stop(void **state) {
 /* Labels are bounded. */
 static void too_many_names(void **state) {
   (void)state;
+  metric_add_to(METRIC_budget_hit, ff_text("other"), 0, 1000); /* a real name, before the overflow */
   for (int i = 0; i < 60; i++) {
     char name[32];
     snprintf(name, sizeof name, "made-up-%d", i);
@@ -632,7 +633,9 @@ static void too_many_names(void **state) {
   metric_add_to(METRIC_store_errors, ff_text("a\"b\\c\n"), 0, 1);
   scrape();
   assert_some("ff_budget_hit_total{dimension=\"made-up-1\"}");
-  assert_some("ff_budget_hit_total{dimension=\"other\"}");
+  uint64_t overflow = metric_get(METRIC_budget_hit, METRIC_NAMES - 1, 0);
+  assert_true(overflow > 0);
+  assert_told("ff_budget_hit_total{dimension=\"other\"}", 1000 + (double)overflow);
   assert_told("ff_budget_hit_total{dimension=\"made-up-59\"}", -1);
   assert_told("ff_store_errors_total{kind=\"a\\\"b\\\\c\\n\"}", 1);
 }
@@ -643,6 +646,8 @@ static void too_much_work(void **state) {
   struct arena arena;
   (void)state;
   arena_init(&arena);
+  struct ff_str other = ff_text("other");
+  metric_add_to(METRIC_work_duration, metric_work(&arena, other, other, other), 0, 1);
   for (int i = 0; i < 110; i++) {
     struct ff_str kind = arena_printf(&arena, "made-up-%d", i);
     struct ff_str work = metric_work(&arena, ff_text("n"), kind, ff_text("l\"m"));
@@ -657,8 +662,10 @@ static void too_much_work(void **state) {
   HAS("bucket" OF("n", "made-up-1", "l\\\"m") ",le=\"3600\"} 0");
   HAS("bucket" OF("n", "made-up-1", "l\\\"m") ",le=\"21600\"} 1");
   HAS("sum" OF("n", "made-up-1", "l\\\"m") "} 7200.000000");
-  assert_non_null(
-      strstr(text.ptr, "\nff_work_duration_seconds_count" OF("other", "other", "other")));
+  static const char others[] = "\nff_work_duration_seconds_count" OF("other", "other", "other");
+  const char *series = strstr(text.ptr, others);
+  assert_non_null(series);
+  assert_null(strstr(series + 1, others));
   assert_null(strstr(text.ptr, "made-up-109"));
   buffer_fini(&text);
   arena_fini(&arena);

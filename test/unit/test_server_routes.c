@@ -445,7 +445,7 @@ static void misused_routes(void **state) {
   assert_ask("DELETE " AT, "", NULL, 405, "Allow: GET, HEAD\r\n");
   assert_ask("PATCH /v1/executions", JSON, "{}", 405, "Allow: GET, HEAD, POST\r\n");
   assert_ask("GET /v1/executions/nonsense", "", NULL, 400, "execution_id");
-  assert_ask("GET /v1/executions/%ff", "", NULL, 400, "not UTF-8");
+  assert_ask("GET /v1/executions/%ff", "", NULL, 400, "not valid percent-encoded UTF-8");
   assert_ask("POST " AT "/cancel", "", "{}", 415, NULL);
   assert_ask("POST " AT "/cancel", JSON, "{", 400, "invalid JSON: Bad Request");
   assert_ask("POST " AT "/cancel", JSON, "[]", 422, "invalid JSON: Unprocessable Entity");

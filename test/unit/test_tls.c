@@ -240,7 +240,7 @@ static void slow_handshakes(void **state) {
 
 static void not_tls(void **state) {
   (void)state;
-  assert_ask("GET /healthz", "", NULL, 400, "{\"error\":\"this port speaks TLS: use https://\"}");
+  assert_ask("GET /healthz", "", NULL, 400, "{\"error\":\"this port requires TLS; use https://\"}");
   static const char noise[] = "\x01\x02\x03 nothing that anybody speaks";
   int fd = wire_connect(world.port);
   wire_send(fd, noise, sizeof noise - 1);
@@ -327,7 +327,7 @@ static void whom_to_believe(void **state) {
   assert_refused("https", NULL, "unknown_authority", "tls_ca");
   assert_refused("https", "none.pem", NULL, "none.pem: cannot be read");
   assert_refused("https", "ca.key", NULL, "ca.key: no certificates");
-  assert_refused("http", NULL, NULL, "this port speaks TLS");
+  assert_refused("http", NULL, NULL, "this port requires TLS");
   stop();
   serve_as("elsewhere", (struct server_options)SERVER_OPTIONS_INIT);
   assert_refused("https", "ca.pem", "wrong_name", "mismatch");
@@ -412,7 +412,8 @@ static void refused_while_sending(void **state) {
   enum { MORE_THAN_THE_KERNEL_TAKES = 16 << 20 };
   struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
   socklen_t size = sizeof at;
-  int listener = socket(AF_INET, SOCK_STREAM, 0), status = 0, yes = 1;
+  int listener = socket(AF_INET, SOCK_STREAM, 0), yes = 1;
+  struct client_response response;
   struct refuser refuser = {listener, identity("server")};
   pthread_t thread;
   struct client *client;
@@ -427,11 +428,12 @@ static void refused_while_sending(void **state) {
   assert_int_equal(client_open_other(&other, &client, &error), FF_OK);
   char *upload = heap_zalloc(MORE_THAN_THE_KERNEL_TAKES);
   enum ff_rc rc = client_post(client, "/", text_of(upload, MORE_THAN_THE_KERNEL_TAKES), 60000,
-                              &status, &error);
+                              &response, &error);
   pthread_join(thread, NULL);
   tls_context_free(refuser.context);
   if (rc != FF_OK) fail_msg("%s", error.detail);
-  assert_int_equal(status, 413);
+  assert_int_equal(response.status, 413);
+  buffer_fini(&response.body);
   free(upload);
   client_close(client);
 }

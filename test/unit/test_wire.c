@@ -361,10 +361,10 @@ static void bodies_without_a_code(void **state) {
        "missing or invalid Authorization header"},
       {413, "{\"error\":\"payload_too_large\"}", FF_CODE_payload_too_large, "payload_too_large"},
       {413, "{\"error\":\"payload_too_large\",\"limit_bytes\":65536,\"route\":\"/\"}",
-       FF_CODE_payload_too_large, "the server takes requests of at most 65536 bytes"},
-      {502, "<html>", FF_CODE_transport, "the server answered 502"},
-      {503, "", FF_CODE_unavailable, "the server answered 503"},
-      {400, "{\"code\":7,\"error\":[]}", FF_CODE_invalid_input, "the server answered 400"},
+       FF_CODE_payload_too_large, "the server accepts requests of at most 65536 bytes"},
+      {502, "<html>", FF_CODE_transport, "the server returned HTTP 502"},
+      {503, "", FF_CODE_unavailable, "the server returned HTTP 503"},
+      {400, "{\"code\":7,\"error\":[]}", FF_CODE_invalid_input, "the server returned HTTP 400"},
   };
   for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
     struct ff_error e;

@@ -1,4 +1,4 @@
-//! A worker of `ff-sdk`. One line is not that of a worker on Valkey: the one that makes it.
+//! A long-running `ff-sdk` worker. Only the line that creates the worker is specific to FlowFabric.
 //!
 //! `cargo run --example worker -- shop.db`
 

@@ -471,9 +471,10 @@ impl EngineBackend for Engine {
 
     // ---- executions ----
 
-    async fn create_execution(&self, args: CreateExecutionArgs) -> Result<CreateExecutionResult> {
+    async fn create_execution(&self, mut args: CreateExecutionArgs) -> Result<CreateExecutionResult> {
+        // Taken out, because `with` would first turn each byte into a JSON number.
         let own = json!({
-            "input_payload": bytes(&args.input_payload),
+            "input_payload": bytes(&std::mem::take(&mut args.input_payload)),
             "policy": args.policy.as_ref().map(text),
             "deadline_at": args.execution_deadline_at,
         });
@@ -564,8 +565,9 @@ impl EngineBackend for Engine {
         self.ask("cancel_execution", with(&args, json!({ "fence": fence }))).await?.tagged()
     }
 
-    async fn complete_execution(&self, args: CompleteExecutionArgs) -> Result<CompleteExecutionResult> {
-        let own = json!({ "has_attempt_index": true, "result_payload": args.result_payload.as_deref().map(bytes) });
+    async fn complete_execution(&self, mut args: CompleteExecutionArgs) -> Result<CompleteExecutionResult> {
+        let own =
+            json!({ "has_attempt_index": true, "result_payload": args.result_payload.take().as_deref().map(bytes) });
         self.ask("complete_execution", with(&args, own)).await?.tagged()
     }
 

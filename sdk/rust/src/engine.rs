@@ -12,7 +12,9 @@ use crate::eligible::Eligible;
 use crate::http::{Answer, Http};
 use crate::server::FileServer;
 
-/// An engine on a file or behind an `ff-server`. It is an [`EngineBackend`](ff_core::engine_backend::EngineBackend) and a
+/// A connection to FlowFabric, on a SQLite file or through an `ff-server`. Create one with [`open`] or [`connect`].
+///
+/// It implements [`EngineBackend`](ff_core::engine_backend::EngineBackend) and
 /// [`CompletionBackend`](ff_core::completion_backend::CompletionBackend).
 pub struct Engine {
     pub(crate) http: Http,
@@ -21,9 +23,13 @@ pub struct Engine {
     pub(crate) claims: Option<Claims>,
 }
 
-/// The engine that a running `ff-server` serves, with the token in `FF_API_TOKEN` if there is one.
+/// Connects to a running `ff-server` at `http[s]://HOST[:PORT][/PREFIX]`, using the token in `FF_API_TOKEN` if it is set.
 ///
-/// `https` trusts the authorities of the system, or those in the PEM file that `FF_TLS_CA` names.
+/// A URL without a port means the default port of its scheme. If nothing responds there and FlowFabric responds on
+/// port 9090, that port is used instead.
+///
+/// For `https`, the client trusts the system's certificate authorities, or the ones in the PEM file that `FF_TLS_CA`
+/// names. It honors `HTTPS_PROXY` and `NO_PROXY`, and connects directly if the proxy fails.
 ///
 /// ```no_run
 /// # async fn example() -> Result<(), ff_core::EngineError> {
@@ -34,18 +40,19 @@ pub struct Engine {
 /// ```
 pub async fn connect(url: &str) -> Result<Arc<Engine>, EngineError> {
     let token = std::env::var("FF_API_TOKEN").ok().filter(|token| !token.is_empty());
-    Engine::new(Http::to_url(url, token)?).await
+    Engine::new(Http::to_url(url, token).await?).await
 }
 
-/// As [`connect`], with this token.
+/// Like [`connect`], but with an explicit API token.
 pub async fn connect_with_token(url: &str, token: impl Into<String>) -> Result<Arc<Engine>, EngineError> {
-    Engine::new(Http::to_url(url, Some(token.into()))?).await
+    Engine::new(Http::to_url(url, Some(token.into())).await?).await
 }
 
-/// The engine on a SQLite file, which is made when there is none.
+/// Opens a SQLite store, creating the file if it does not exist.
 ///
-/// The process that serves the file is joined. When there is none, `ff-server` is started: the one that `FF_SERVER` names,
-/// one beside the program, or one in `PATH`. It ends with the last program that uses the file.
+/// If another process already serves the file, this connects to it. Otherwise it starts an embedded `ff-server`, which
+/// stops when the last program closes the file. The executable is the one that `FF_SERVER` names, the one next to your
+/// program, or the first one in `PATH`.
 ///
 /// ```no_run
 /// # async fn example() -> Result<(), ff_core::EngineError> {
@@ -64,16 +71,16 @@ impl Engine {
         Ok(Arc::new(Self { http, capabilities, eligible: Eligible::default(), claims: None }))
     }
 
-    /// Any operation by its name, with arguments and answer as `POST /v1/ops/{operation}` has them.
+    /// Calls any operation by name. The arguments and the result are the JSON of `POST /v1/ops/{operation}`.
     pub async fn call(&self, operation: &'static str, arguments: Value) -> Result<Value, EngineError> {
         self.http.call(operation, arguments).await.map(Answer::whole)
     }
 
-    /// The worker of `ff-sdk` on this engine. `config.backend` means nothing here.
+    /// Creates an `ff-sdk` worker for this engine. `config.backend` is ignored.
     ///
-    /// It makes two calls a task, one that claims in all partitions and one that ends the task, and it is admitted by budgets,
-    /// quotas and limits as every other worker. Beside its lanes it takes the work of kinds with their names that was submitted
-    /// without a lane.
+    /// The worker makes two calls for each run: one to claim it and one to finish it. Budgets, quotas and limits apply
+    /// as they do to any other worker. It claims runs from the queues in `config.lanes`, and also runs that were
+    /// submitted without a queue if their task has the same name as one of those queues.
     #[cfg(feature = "sdk")]
     pub async fn worker(
         self: &Arc<Self>,
@@ -84,11 +91,12 @@ impl Engine {
         ff_sdk::FlowFabricWorker::connect_with(config, backend, Some(self.clone())).await
     }
 
-    /// This engine as the backend of one worker, for `FlowFabricWorker::connect_with`: [`worker`](Self::worker) is that call.
+    /// Returns the backend for one worker, to pass to `FlowFabricWorker::connect_with`. [`worker`](Self::worker) does
+    /// both in one call.
     ///
-    /// `scan_eligible_executions` of it claims for that worker, and so does `claim_for_worker` with the worker's ids, whose
-    /// grant is to be handed to `claim_from_grant` at once. With the engine itself `connect_with` works, too, but makes six
-    /// calls a task and needs a token with the scope `admin`, for it grants itself what it has chosen.
+    /// On this backend, `scan_eligible_executions` claims a run for the worker. So does `claim_for_worker` with the
+    /// worker's IDs, so pass its grant to `claim_from_grant` immediately. `connect_with` also accepts the engine itself,
+    /// but the worker then makes six calls for each run and needs the `admin` scope to issue its own grants.
     #[cfg(feature = "sdk")]
     pub fn for_worker(&self, config: &ff_sdk::WorkerConfig) -> Arc<Self> {
         let claims =

@@ -25,7 +25,7 @@ pub(crate) fn invalid(field: &str, why: impl Display) -> EngineError {
 
 /// An answer that is not what its operation is described to answer.
 pub(crate) fn unreadable(why: &dyn Display) -> EngineError {
-    validation(Validation::Corruption, format!("answer of the server: {why}"))
+    validation(Validation::Corruption, format!("invalid response from the server: {why}"))
 }
 
 fn validation(kind: Validation, detail: String) -> EngineError {
@@ -75,10 +75,15 @@ fn without_code(op: &'static str, status: StatusCode, body: &Value) -> EngineErr
     match (status, body["error"].as_str()) {
         (_, Some("no such route")) => EngineError::Unavailable { op }, // the server is older than this crate
         (StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN, said) => {
-            validation(Validation::Unauthorized, said.unwrap_or("the server wants another token").to_owned())
+            validation(Validation::Unauthorized, said.unwrap_or("the server rejected the token").to_owned())
+        }
+        (StatusCode::TOO_MANY_REQUESTS, _) => EngineError::ResourceExhausted { pool: op, max: 0, retry_after_ms: None },
+        (StatusCode::PAYLOAD_TOO_LARGE, _) => {
+            let limit = body["limit_bytes"].as_u64().map(|bytes| format!(" ({bytes} bytes)")).unwrap_or_default();
+            validation(Validation::PayloadTooLarge, format!("payload_too_large: the request exceeds the limit{limit}"))
         }
         (status, Some(said)) if status.is_client_error() => validation(kind_of_validation(said), said.to_owned()),
-        (status, said) => transport(format!("status {status}: {}", said.unwrap_or("is that an ff-server?"))),
+        (status, said) => transport(format!("HTTP {status}: {}", said.unwrap_or("check the URL and any proxy"))),
     }
 }
 

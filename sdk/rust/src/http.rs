@@ -2,16 +2,17 @@
 
 use std::error::Error;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime};
 
 use ff_core::EngineError;
 use reqwest::header::RETRY_AFTER;
-use reqwest::{Certificate, Client, ClientBuilder, StatusCode, Url};
+use reqwest::{Client, RequestBuilder};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use crate::error::{self, invalid, transport};
-use crate::repeat;
+use crate::address::{self, Routes};
+use crate::error::{self, transport};
+use crate::repeat::{self, Failure};
 use crate::server::FileServer;
 
 /// How long a call may take beside the time it asked to wait.
@@ -21,7 +22,7 @@ const PATIENCE: Duration = Duration::from_secs(30);
 
 #[derive(Clone)]
 pub(crate) struct Http {
-    client: Client,
+    routes: Routes,
     base: String,
     token: Option<String>,
     server: Option<Arc<FileServer>>,
@@ -30,34 +31,25 @@ pub(crate) struct Http {
 /// Why there is no answer yet.
 struct Trouble {
     error: EngineError,
-    is_away: bool, // nothing was sent
+    failure: Failure,
+    retry_after: Duration,
+}
+
+impl Trouble {
+    fn new(error: EngineError, failure: Failure) -> Self {
+        Self { error, failure, retry_after: Duration::ZERO }
+    }
 }
 
 impl Http {
-    pub fn to_url(url: &str, token: Option<String>) -> Result<Self, EngineError> {
-        let no_server = || invalid("url", format!("{url:?} names no server: give http://host:port, or open a file"));
-        let parts = Url::parse(url).map_err(|_| no_server())?;
-        let is_plain = parts.path() == "/" && parts.query().is_none();
-        if !matches!(parts.scheme(), "http" | "https") || !is_plain {
-            return Err(no_server());
-        }
-        let client = if parts.scheme() == "https" { trusting(Client::builder())? } else { no_tls(Client::builder()) };
-        Self::new(client, parts.as_str().trim_end_matches('/'), token, None)
+    pub async fn to_url(url: &str, token: Option<String>) -> Result<Self, EngineError> {
+        let (routes, base) = address::resolve(url).await?;
+        Ok(Self { routes, base, token, server: None })
     }
 
     pub fn to_file(server: Arc<FileServer>) -> Result<Self, EngineError> {
-        let client = no_tls(Client::builder()).unix_socket(server.socket());
-        Self::new(client, "http://localhost", None, Some(server))
-    }
-
-    fn new(
-        client: ClientBuilder,
-        base: &str,
-        token: Option<String>,
-        server: Option<Arc<FileServer>>,
-    ) -> Result<Self, EngineError> {
-        let client = client.no_proxy().tcp_nodelay(true).build().map_err(transport)?;
-        Ok(Self { client, base: base.to_owned(), token, server })
+        let routes = Routes::direct(address::no_tls().unix_socket(server.socket()))?;
+        Ok(Self { routes, base: "http://localhost".to_owned(), token: None, server: Some(server) })
     }
 
     pub async fn call(&self, op: &'static str, args: Value) -> Result<Answer, EngineError> {
@@ -68,21 +60,25 @@ impl Http {
     pub async fn wait(&self, op: &'static str, mut args: Value, wait: Duration) -> Result<Answer, EngineError> {
         repeat::give_request_id(op, &mut args);
         let may_repeat = repeat::is_harmless(op, &args);
-        let over = Instant::now() + PATIENCE;
-        let mut pause = Duration::from_millis(20);
+        let started = Instant::now();
+        let mut over = None;
+        let mut backoff = Duration::from_millis(20);
         loop {
             let trouble = match self.ask(op, &args, ANSWER.saturating_add(wait)).await? {
                 Ok(answer) => return Ok(answer),
                 Err(trouble) => trouble,
             };
-            if !(trouble.is_away || may_repeat) || Instant::now() + pause > over {
+            // The time that a long poll has spent waiting is no part of the outage.
+            let over = *over.get_or_insert_with(|| started + started.elapsed().min(wait) + PATIENCE);
+            let pause = backoff.max(trouble.retry_after);
+            if trouble.failure == Failure::OutcomeUnknown && !may_repeat || Instant::now() + pause > over {
                 return Err(trouble.error);
             }
             match &self.server {
-                Some(server) if trouble.is_away && server.start().await? => continue,
+                Some(server) if trouble.failure == Failure::NotConnected && server.start().await? => continue,
                 _ => tokio::time::sleep(pause).await,
             }
-            pause = (pause * 2).min(Duration::from_secs(1));
+            backoff = (backoff * 2).min(Duration::from_secs(1));
         }
     }
 
@@ -92,49 +88,41 @@ impl Http {
         args: &Value,
         timeout: Duration,
     ) -> Result<Result<Answer, Trouble>, EngineError> {
-        let mut request = self.client.post(format!("{}/v1/ops/{op}", self.base)).json(args).timeout(timeout);
-        if let Some(token) = &self.token {
-            request = request.bearer_auth(token);
-        }
-        let response = match request.send().await {
+        let request = |client: &Client| {
+            let request = client.post(format!("{}/v1/ops/{op}", self.base)).json(args).timeout(timeout);
+            self.token.iter().fold(request, RequestBuilder::bearer_auth)
+        };
+        let response = match self.routes.send(request).await {
             Ok(response) => response,
             Err(e) if shows_no_good_certificate(&e) => return Err(transport(e)),
-            Err(e) => return Ok(Err(Trouble { is_away: e.is_connect(), error: transport(e) })),
+            Err(e) if e.is_connect() => return Ok(Err(Trouble::new(transport(e), Failure::NotConnected))),
+            Err(e) => return Ok(Err(Trouble::new(transport(e), Failure::OutcomeUnknown))),
         };
         let status = response.status();
-        let says_when = response.headers().contains_key(RETRY_AFTER);
+        let header = response.headers().get(RETRY_AFTER).and_then(|value| value.to_str().ok());
+        let retry_after = header.and_then(|value| repeat::retry_after(value, SystemTime::now()));
         let text = match response.bytes().await {
             Ok(text) => text,
-            Err(e) => return Ok(Err(Trouble { is_away: false, error: transport(e) })),
+            Err(e) => return Ok(Err(Trouble::new(transport(e), Failure::OutcomeUnknown))),
         };
-        let body: Value = serde_json::from_slice(&text).unwrap_or_default();
-        let is_closing = body["detail"] == "the engine is closing";
-        let lost_races = body["code"] == "retry_exhausted";
-        let is_of_proxy = matches!(status.as_u16(), 502..=504) && body["code"].is_null(); // whose server is away
-        if lost_races || is_of_proxy || status == StatusCode::SERVICE_UNAVAILABLE && (says_when || is_closing) {
-            return Ok(Err(Trouble { is_away: false, error: error::refusal(op, status, &body) }));
+        let parsed = serde_json::from_slice::<Value>(&text);
+        if status.is_success() {
+            // A response that a proxy has cut short must not pass for an empty result.
+            let invalid = |e| transport(format!("the response to {op} is not valid JSON ({e})"));
+            return Ok(parsed.map(Answer::read).map_err(|e| Trouble::new(invalid(e), Failure::OutcomeUnknown)));
         }
-        if status.is_success() { Ok(Ok(Answer::read(body))) } else { Err(error::refusal(op, status, &body)) }
+        let body = parsed.unwrap_or_default();
+        let error = error::refusal(op, status, &body);
+        match repeat::temporary_failure(op, status, &body, retry_after.is_some()) {
+            Some(failure) => Ok(Err(Trouble { error, failure, retry_after: retry_after.unwrap_or_default() })),
+            None => Err(error),
+        }
     }
 }
 
 /// Asking again changes nothing about that.
 fn shows_no_good_certificate(e: &reqwest::Error) -> bool {
     std::iter::successors(e.source(), |&cause| cause.source()).any(|cause| cause.to_string().contains("certificate"))
-}
-
-fn no_tls(client: ClientBuilder) -> ClientBuilder {
-    client.tls_built_in_root_certs(false) // reading them takes long
-}
-
-fn trusting(client: ClientBuilder) -> Result<ClientBuilder, EngineError> {
-    let Some(file) = std::env::var_os("FF_TLS_CA").filter(|name| !name.is_empty()) else {
-        return Ok(client);
-    };
-    let unusable = |e: &dyn std::fmt::Display| invalid("FF_TLS_CA", format!("{}: {e}", file.display()));
-    let pem = std::fs::read(&file).map_err(|e| unusable(&e))?;
-    let authorities = Certificate::from_pem_bundle(&pem).map_err(|e| unusable(&e))?;
-    Ok(authorities.into_iter().fold(no_tls(client), ClientBuilder::add_root_certificate))
 }
 
 /// `{"Outcome":{…}}`, `"Outcome"`, or the plain object of an operation that has only one.
@@ -148,7 +136,7 @@ impl Answer {
         match body {
             Value::String(outcome) => Self { outcome, body: Value::Null },
             Value::Object(object) if object.len() == 1 && is_outcome(object.keys().next()) => {
-                object.into_iter().map(|(outcome, body)| Self { outcome, body }).next().expect("one member")
+                object.into_iter().map(|(outcome, body)| Self { outcome, body }).next().expect("one field")
             }
             body => Self { outcome: String::new(), body },
         }

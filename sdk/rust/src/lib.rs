@@ -1,5 +1,5 @@
-//! Workers and clients of FlowFabric in Rust: [`EngineBackend`](ff_core::engine_backend::EngineBackend) of `ff-core` on a file,
-//! or on an `ff-server`.
+//! The Rust SDK of FlowFabric. It implements the [`EngineBackend`](ff_core::engine_backend::EngineBackend) trait of
+//! `ff-core` on a SQLite file or an `ff-server`, so you can submit runs and write workers with `ff-sdk`.
 //!
 //! ```no_run
 //! # async fn example(config: ff_sdk::WorkerConfig) -> Result<(), Box<dyn std::error::Error>> {
@@ -11,11 +11,12 @@
 //! # Ok(()) }
 //! ```
 //!
-//! Methods of the trait are calls of `POST /v1/ops/{operation}`; [`Engine::call`] makes those that the trait does not have.
-//! Errors are the trait's own, [`EngineError`](ff_core::EngineError).
+//! Each method of the trait calls `POST /v1/ops/{operation}`. Use [`Engine::call`] for operations that the trait does
+//! not cover. All errors are of type [`EngineError`](ff_core::EngineError).
 
 #![allow(clippy::result_large_err)] // the trait's own error type
 
+mod address;
 mod args;
 mod backend;
 mod claims;

@@ -1,6 +1,9 @@
 //! Which calls may be made again when their outcome is unknown: those of `may_repeat` in the C client, and creations that
 //! bring their own id.
 
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use reqwest::StatusCode;
 use serde_json::{Value, json};
 use uuid::Uuid;
 
@@ -56,6 +59,63 @@ fn only_reads(op: &str) -> bool {
         "why",
     ];
     op.split('_').next().is_some_and(|verb| VERBS.contains(&verb)) || OTHERS.contains(&op)
+}
+
+/// How far a request came before it failed in a way that may pass.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Failure {
+    NotConnected,
+    /// Rejected before the server looked at it, so any call may be sent again.
+    NotProcessed,
+    OutcomeUnknown,
+}
+
+/// `None` for errors that go to the caller at once, such as the engine's own rate limits.
+pub(crate) fn temporary_failure(op: &str, status: StatusCode, body: &Value, has_retry_after: bool) -> Option<Failure> {
+    let is_of_proxy = !(body["code"].is_string() && body["error"].is_string());
+    let pool = &body["context"]["pool"];
+    let is_temporary = match status.as_u16() {
+        429 if is_of_proxy || pool == "bodies" => return Some(Failure::NotProcessed),
+        429 => pool == "answers",
+        408 | 500 | 502..=504 if is_of_proxy => true,
+        500 if body["code"] == "retry_exhausted" => true,
+        // A health check reports an outage of the store at once.
+        500 => op != "ping" && (body["code"] == "transport" || body["code"] == "store_busy"),
+        503 => has_retry_after || body["detail"] == "the engine is closing",
+        _ => false,
+    };
+    is_temporary.then_some(Failure::OutcomeUnknown)
+}
+
+/// The value of `Retry-After`: seconds, or a date such as "Sun, 06 Nov 1994 08:49:37 GMT". At most an hour.
+pub(crate) fn retry_after(value: &str, now: SystemTime) -> Option<Duration> {
+    let until = |at: u64| at.saturating_sub(now.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs());
+    let seconds = value.parse().ok().or_else(|| parse_http_date(value).map(until))?;
+    Some(Duration::from_secs(seconds.min(3600)))
+}
+
+/// Seconds since 1970.
+fn parse_http_date(value: &str) -> Option<u64> {
+    let [_, day, month, year, hour, minute, second, "GMT"] = value.split([' ', ':']).collect::<Vec<_>>()[..] else {
+        return None;
+    };
+    let number = |digits: &str| digits.parse::<u16>().ok().map(u64::from);
+    // In a year that starts in March, the leap day comes last.
+    let month = "MarAprMayJunJulAugSepOctNovDecJanFeb".find(month)? as u64 / 3;
+    let year = number(year)?.checked_sub(month / 10)?;
+    let days = year * 365 + year / 4 - year / 100 + year / 400 + (153 * month + 2) / 5 + number(day)?;
+    Some(days.checked_sub(719_469)? * 86_400 + number(hour)? * 3600 + number(minute)? * 60 + number(second)?)
+}
+
+#[test]
+fn retry_after_is_seconds_or_a_date() {
+    let now = UNIX_EPOCH + Duration::from_secs(951_868_790); // 10 s before March 2000
+    let seconds = |value| retry_after(value, now).map(|wait| wait.as_secs());
+    assert_eq!(seconds("7"), Some(7));
+    assert_eq!(seconds("Tue, 29 Feb 2000 23:59:55 GMT"), Some(5));
+    assert_eq!(seconds("Wed, 01 Mar 2000 00:01:00 GMT"), Some(70));
+    assert_eq!(seconds("Sun, 06 Nov 1994 08:49:37 GMT"), Some(0));
+    assert_eq!(seconds("soon"), None);
 }
 
 #[test]

@@ -14,6 +14,7 @@ use std::sync::Arc;
 
 use ff_core::EngineError;
 
+use crate::address::without_secrets;
 use crate::error::{invalid, transport};
 
 /// Settings in the environment that are meant for other servers.
@@ -29,6 +30,9 @@ const OTHERS: [&str; 9] = [
     "FF_TLS_CA",
 ];
 
+/// Variables for the application's own telemetry and service manager. The server must not speak in its name.
+const APPLICATION_PREFIXES: [&str; 5] = ["OTEL_", "NOTIFY_SOCKET", "WATCHDOG_", "LISTEN_", "JOURNAL_STREAM"];
+
 pub(crate) struct FileServer {
     file: PathBuf,
     folder: File,
@@ -38,10 +42,15 @@ pub(crate) struct FileServer {
 impl FileServer {
     /// Waits while a server without users is ending.
     pub async fn use_file(path: &Path) -> Result<Arc<Self>, EngineError> {
+        let text = path.to_string_lossy();
+        if text.split_once("://").is_some_and(|(scheme, _)| !scheme.contains('/')) {
+            let advice = "serve that store with ff-server and call connect() with the server's URL";
+            return Err(invalid("file", format!("{} is a URL, not a file; {advice}", without_secrets(&text))));
+        }
         let file = std::path::absolute(path).map_err(|e| invalid("file", e))?;
         blocking(move || {
             let file = file.canonicalize().unwrap_or(file); // the socket lies beside the file, not beside a link to it
-            let unusable = |e: Error| invalid("file", format!("{}: {e}", file.display()));
+            let unusable = |e: Error| invalid("file", format!("cannot open {}: {e}", file.display()));
             let folder = File::open(file.parent().unwrap_or(&file)).map_err(unusable)?;
             let users = open(&beside(&file, ".users")).map_err(unusable)?;
             users.lock_shared().map_err(unusable)?;
@@ -76,6 +85,11 @@ impl FileServer {
         let mut command = Command::new(find_server()?);
         for name in OTHERS {
             command.env_remove(name);
+        }
+        for (name, _) in std::env::vars_os() {
+            if APPLICATION_PREFIXES.iter().any(|prefix| name.as_bytes().starts_with(prefix.as_bytes())) {
+                command.env_remove(name);
+            }
         }
         let mut server = command
             .args(["--listen", "none", "--store-url"])
@@ -141,7 +155,7 @@ fn find_server() -> Result<PathBuf, EngineError> {
     places.find(|place| place.is_file()).ok_or_else(|| {
         transport(Error::new(
             ErrorKind::NotFound,
-            "no ff-server beside this program or in PATH: install FlowFabric, or set FF_SERVER to its ff-server",
+            "cannot find ff-server next to this program or in PATH; install FlowFabric or set FF_SERVER to its path",
         ))
     })
 }

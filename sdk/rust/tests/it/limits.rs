@@ -105,3 +105,17 @@ async fn a_claim_waits_on_when_its_first_call_has_ended() -> Tried {
     engine.create_execution(args).await?;
     claim(&engine, &lane).await.map(drop)
 }
+
+#[tokio::test]
+async fn values_of_16_mib_arrive_whole() -> Tried {
+    let (_folder, _server, engine) = serve("large").await?;
+    let (lane, value) = (LaneId::new("default"), "0123456789abcdef".repeat(1 << 20));
+    let id = submit(&engine, &lane, &value).await?;
+    let config = ff_sdk::WorkerConfig { lease_ttl_ms: 600_000, ..crate::worker::config(&lane) };
+    let worker = engine.worker(config).await?;
+    let task = crate::worker::next(&worker).await?;
+    assert!(task.input_payload() == value.as_bytes());
+    task.complete(Some(value.clone().into_bytes())).await?;
+    assert!(engine.get_execution_result(&id).await? == Some(value.into_bytes()));
+    Ok(())
+}

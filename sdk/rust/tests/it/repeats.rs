@@ -2,9 +2,9 @@
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
 
 use ff_core::backend::{Frame, FrameKind, UsageDimensions};
 use ff_core::contracts::{ListPendingWaitpointsArgs, RecordSpendArgs, StreamCursor};
@@ -27,6 +27,8 @@ struct Losses {
     answer: AtomicBool,
     races: AtomicBool,
     server: AtomicBool,
+    /// Sent instead of forwarding the request.
+    response: Mutex<Option<String>>,
 }
 
 impl Proxy {
@@ -45,6 +47,11 @@ impl Proxy {
 
     fn lose_next_answer(&self) {
         self.loses.answer.store(true, Ordering::SeqCst);
+    }
+
+    fn respond_next(&self, head: &str, body: &str) {
+        let response = format!("HTTP/1.1 {head}\r\nContent-Length: {}\r\n\r\n{body}", body.len());
+        *self.loses.response.lock().expect("not poisoned") = Some(response);
     }
 
     fn lose_next_races(&self) {
@@ -66,7 +73,12 @@ fn pass_on(mut client: &TcpStream, server: &str, loses: &Losses) -> std::io::Res
             write!(client, "HTTP/1.1 502 Bad Gateway\r\nContent-Length: 6\r\n\r\n<html>")?;
             continue;
         }
-        server.write_all(&request)?;
+        if let Some(response) = loses.response.lock().expect("not poisoned").take() {
+            client.write_all(response.as_bytes())?;
+            continue;
+        }
+        let request = String::from_utf8_lossy(&request).replacen(" /prefix/v1/", " /v1/", 1);
+        server.write_all(request.as_bytes())?;
         let answer = message(&server)?;
         client.write_all(if loses.answer.swap(false, Ordering::SeqCst) { FULL } else { &answer })?;
     }
@@ -146,5 +158,44 @@ async fn a_call_that_lost_its_races_is_made_again() -> Tried {
     proxy.lose_next_races();
     let without_key = engine.call("submit", json!({ "lane_id": lane })).await;
     assert!(matches!(without_key, Err(EngineError::Contention(ContentionKind::RetryExhausted))), "{without_key:?}");
+    Ok(())
+}
+
+#[tokio::test]
+async fn temporary_failures_are_retried_where_that_is_safe() -> Tried {
+    const STORE: &str = r#"{"error":"transport","code":"transport"}"#;
+    const BODIES: &str = r#"{"error":"full","code":"resource_exhausted","context":{"pool":"bodies"}}"#;
+    const ANSWERS: &str = r#"{"error":"full","code":"resource_exhausted","context":{"pool":"answers"}}"#;
+    const QUOTA: &str = r#"{"error":"rate_limit_exceeded","code":"rate_limit_exceeded"}"#;
+    const DISK: &str = r#"{"error":"store_full","code":"store_full"}"#;
+    // The response; whether a read is retried; whether a submit without a key is.
+    let rows = [
+        ("429 Too Many Requests", "<html>", true, true),
+        ("429 Too Many Requests", BODIES, true, true),
+        ("429 Too Many Requests", ANSWERS, true, false),
+        ("429 Too Many Requests", QUOTA, false, false),
+        ("500 Internal Server Error", STORE, true, false),
+        ("500 Internal Server Error", DISK, false, false),
+        ("502 Bad Gateway", r#"{"code":"bad_gateway"}"#, true, false),
+        ("504 Gateway Timeout", "", true, false),
+        ("200 OK", r#"{"now_ms":"#, true, false),
+    ];
+    let (_folder, server, _) = serve("temporary").await?;
+    let proxy = Proxy::before(&server)?;
+    let engine = flowfabric::connect(&format!("{}/prefix/", proxy.url)).await?;
+    let mut checked = 0;
+    for (head, body, read_is_retried, submit_is_retried) in rows {
+        proxy.respond_next(head, body);
+        let time = engine.call("server_time_ms", json!({})).await;
+        assert_eq!(time.is_ok_and(|time| time["now_ms"].is_u64()), read_is_retried, "{head} {body}");
+        proxy.respond_next(head, body);
+        assert_eq!(engine.call("submit", json!({})).await.is_ok(), submit_is_retried, "{head} {body}");
+        checked += 1;
+    }
+    assert_eq!(checked, 9);
+    proxy.respond_next("429 Too Many Requests\r\nRetry-After: 1", "");
+    let started = Instant::now();
+    engine.server_time_ms().await?;
+    assert!(started.elapsed() >= Duration::from_secs(1));
     Ok(())
 }

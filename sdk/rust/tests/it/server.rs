@@ -1,7 +1,10 @@
 //! The server of a file: found, shared, started again, ended.
 
+use std::io::{Read, Write};
+use std::net::{TcpListener, TcpStream};
 use std::path::Path;
 use std::process::{Command, Stdio};
+use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
 use ff_core::engine_backend::EngineBackend;
@@ -64,6 +67,51 @@ async fn a_server_that_was_killed_is_started_again() -> Tried {
     Ok(())
 }
 
+/// A proxy that tunnels to `target`, or that rejects every request. Returns its URL and the requests.
+fn start_proxy(target: Option<String>) -> std::io::Result<(String, mpsc::Receiver<String>)> {
+    let listener = TcpListener::bind("127.0.0.1:0")?;
+    let url = format!("http://{}", listener.local_addr()?);
+    let (sender, requests) = mpsc::channel();
+    let tunnel = move |mut client: TcpStream| {
+        let mut request = [0; 4096];
+        let length = client.read(&mut request)?;
+        let _ = sender.send(String::from_utf8_lossy(&request[..length]).into_owned());
+        let Some(target) = &target else { return client.write_all(b"HTTP/1.1 403 Forbidden\r\n\r\n") };
+        let server = TcpStream::connect(target)?;
+        client.write_all(b"HTTP/1.1 200 OK\r\n\r\n")?;
+        for (mut from, mut to) in [(client.try_clone()?, server.try_clone()?), (server, client)] {
+            std::thread::spawn(move || std::io::copy(&mut from, &mut to));
+        }
+        Ok(())
+    };
+    std::thread::spawn(move || listener.incoming().flatten().try_for_each(tunnel));
+    Ok((url, requests))
+}
+
+#[test]
+fn an_embedded_server_does_not_inherit_the_variables_of_the_application() -> Tried {
+    let done = Command::new(std::env::current_exe()?)
+        .args(["--ignored", "--exact", "server::inspect_the_environment_of_an_embedded_server"])
+        .envs([("OTEL_SERVICE_NAME", "shop"), ("NOTIFY_SOCKET", "/nonexistent"), ("FF_RETENTION_MS", "5000")])
+        .output()?;
+    let output = String::from_utf8_lossy(&done.stdout);
+    assert!(done.status.success() && output.contains("1 passed"), "{output}");
+    Ok(())
+}
+
+#[tokio::test]
+#[ignore = "a part of the test above"]
+async fn inspect_the_environment_of_an_embedded_server() -> Tried {
+    let folder = Folder::new("environment");
+    let _engine = flowfabric::open(folder.file("shop.db")).await?;
+    let lock = std::fs::read_to_string(folder.file("shop.db.lock"))?;
+    let server = lock.split_whitespace().next().ok_or("no owner")?;
+    let environment = std::fs::read(format!("/proc/{server}/environ"))?;
+    let has = |name: &str| environment.split(|&byte| byte == 0).any(|entry| entry.starts_with(name.as_bytes()));
+    assert_eq!((has("FF_RETENTION_MS="), has("OTEL_"), has("NOTIFY_SOCKET=")), (true, false, false));
+    Ok(())
+}
+
 /// A program on another machine, with the authority that it trusts in its environment.
 #[tokio::test]
 async fn https_is_spoken_with_whom_an_authority_vouches_for() -> Tried {
@@ -85,13 +133,25 @@ async fn https_is_spoken_with_whom_an_authority_vouches_for() -> Tried {
     let path = |file: &Path| file.display().to_string();
     let server = Server::start(&folder, &[("FF_TLS_CERT", &path(&cert)), ("FF_TLS_KEY", &path(&key))]);
     let url = server.url.replace("http:", "https:");
-    let program = |authority: &str| {
+    let with_proxy = |authority: &str, proxy: &str, exempt: &str| {
         Command::new(std::env::current_exe()?)
             .args(["--ignored", "--exact", "server::one_task_at_the_server_of_the_environment"])
             .env("FLOWFABRIC_TEST_URL", &url)
             .env("FF_TLS_CA", folder.file(authority))
+            .envs([("https_proxy", ""), ("no_proxy", ""), ("HTTPS_PROXY", proxy), ("NO_PROXY", exempt)])
             .output()
     };
+    let mut checked = 0;
+    for (is_open, exempt, is_asked) in [(true, "", true), (false, "", true), (true, "127.0.0.0/8", false)] {
+        let (proxy, requests) = start_proxy(is_open.then(|| url.replace("https://", "")))?;
+        let done = with_proxy("own.pem", &proxy, exempt)?;
+        assert!(done.status.success(), "{}", String::from_utf8_lossy(&done.stdout));
+        let connect = format!("CONNECT {} ", url.replace("https://", ""));
+        assert_eq!(requests.try_iter().any(|request| request.starts_with(&connect)), is_asked);
+        checked += 1;
+    }
+    assert_eq!(checked, 3);
+    let program = |authority: &str| with_proxy(authority, "", "");
     let trusted = program("own.pem")?;
     let said = String::from_utf8_lossy(&trusted.stdout).into_owned();
     assert!(trusted.status.success() && said.contains("1 passed"), "{said}");
@@ -122,6 +182,15 @@ async fn what_is_no_server_is_named() -> Tried {
     let no_folder = flowfabric::open(folder.file("no/shop.db")).await.map(drop).map_err(said);
     assert!(no_folder.clone().is_err_and(|e| e.contains("no/shop.db")), "{no_folder:?}");
     let no_url = flowfabric::connect("shop.db").await.map(drop).map_err(said);
-    assert!(no_url.clone().is_err_and(|e| e.contains("names no server")), "{no_url:?}");
+    assert!(no_url.clone().is_err_and(|e| e.contains("is not a server URL")), "{no_url:?}");
+    let mut checked = 0;
+    for url in ["postgresql+psycopg://app:secret@db/shop", "postgres://db/shop?password=secret"] {
+        for error in [flowfabric::open(url).await.err(), flowfabric::connect(url).await.err()] {
+            let message = error.map(said).ok_or("no error")?;
+            assert!(message.contains("postgres") && !message.contains("secret"), "{message}");
+            checked += 1;
+        }
+    }
+    assert_eq!(checked, 4);
     Ok(())
 }
