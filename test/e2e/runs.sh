@@ -27,7 +27,7 @@ type_in 200 "/$id"
 equal "$(sed 's/"id":"[0-9]*\.[0-9a-f-]*"/ID/' out)" \
   '{ID,"state":"completed","task":"resize","queue":"default","kind":"resize","input":{"photo": 7},"result":{"url": "of 7"}}'
 type_in 200 '' -d '{"kind": "nobody", "key": "n/1", "wait": "100ms"}'
-has out '"state":"waiting","why":"it is next in lane default: no worker has asked for work there, or for the kind `nobody`"'
+has out '"state":"waiting","why":"next in queue default, waiting for a worker to poll that queue or task \"nobody\""'
 first=$(json out '["id"]')
 type_in 200 '' -d '{"kind": "nobody", "key": "n/1"}' -H 'Content-Type: text/plain'
 equal "$(json out '["id"]')" "$first" 'the run of a key'
@@ -62,7 +62,7 @@ held=$(handle)
 expect 0 call save_step "{\"handle\":$held,\"name\":\"charge\",\"result\":\"WzEuNTBd\",\"result_encoding\":\"json\"}"
 expect 0 call await_step "{\"handle\":$held,\"name\":\"ship\",\"signal\":\"ship\",\"question\":\"Ship it?\"}"
 type_in 200 /order-7
-has out '"why":"its step `ship` asks: Ship it?"'
+has out '"why":"waiting for an answer: Ship it? (step \"ship\")"'
 type_in 200 /order-7/approve -d '{"by": "ann"}'
 type_in 409 /order-7/approve -X POST
 has out 'the run is not waiting for an approval'

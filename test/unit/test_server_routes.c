@@ -185,7 +185,7 @@ static void suspending_routes(void **state) {
            "\"resume_condition\":\"OperatorOnly\",\"reason_code\":\"WaitingForSignal\"}}",
            handle);
   assert_ask("POST " AT "/attempt/suspend", JSON, body, 400,
-             "waitpoints[0].waitpoint_id is missing; uuidgen makes a new one");
+             "waitpoints[0].waitpoint_id is missing; generate one, for example with uuidgen");
   snprintf(body, sizeof body,
            "{%s,\"suspend\":{\"suspension_id\":\"01234567-89ab-7cde-8f00-0000000000a0\","
            "\"waitpoints\":[{\"Fresh\":{\"waitpoint_id\":\"" WAITPOINT "\","
