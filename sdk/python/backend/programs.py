@@ -5,11 +5,19 @@ import subprocess
 import sys
 from pathlib import Path
 
-TREE = Path(__file__).parents[3]
-ADVICE = "run `./dev setup` in a clone first, or leave it out with `pip install --config-settings programs=no`"
+TREE = Path(__file__).resolve().parent.parent.parent.parent  # the root directory if the SDK was copied to /app
+ADVICE = (
+    "run `./dev setup` in a clone first to install the build tools, "
+    "or install the SDK without a server: `pip install --config-settings programs=no`"
+)
 SERVER = b"""#!/bin/sh
 exec "$(dirname "$(readlink -f "$0")")/ff" ff-server "$@"
 """
+
+
+def is_in_repository() -> bool:
+    """False for an unpacked sdist or a copy, even if that happens to be inside another CMake project."""
+    return (TREE / "include/flowfabric").is_dir() and (TREE / "CMakePresets.json").exists()
 
 
 def find_programs(wanted: str) -> dict[str, bytes]:
@@ -18,13 +26,13 @@ def find_programs(wanted: str) -> dict[str, bytes]:
         return {}
     if wanted:
         return programs_of(Path(wanted))
-    if not sys.platform.startswith("linux") or not (TREE / "CMakePresets.json").exists():
+    if not sys.platform.startswith("linux") or not is_in_repository():
         return {}
     try:
         compile_programs()
     except (OSError, subprocess.CalledProcessError) as problem:
         said = getattr(problem, "stdout", None) or str(problem)
-        sys.exit(f"{said}\nflowfabric: ff-server cannot be compiled here: {ADVICE}")
+        sys.exit(f"{said}\nflowfabric: cannot compile ff-server: {ADVICE}")
     return programs_of(TREE / "build/static")
 
 

@@ -13,11 +13,25 @@ THEN = (2020, 1, 1, 0, 0, 0)
 
 def read_project(folder: Path) -> dict[str, Any]:
     """What pyproject.toml says, as far as it is needed here: Python 3.10 has no reader for it."""
-    text = (folder / "pyproject.toml").read_text()
+    text = (folder / "pyproject.toml").read_text(encoding="utf-8")
     project = dict(re.findall(r'^([\w-]+) = "(.*)"$', text, re.MULTILINE))
     project["plugin"] = project.pop("flowfabric")
-    project["readme"] = (folder / "README.md").read_text()
+    project["readme"] = (folder / "README.md").read_text(encoding="utf-8")
     return project
+
+
+def core_metadata(project: dict[str, Any]) -> bytes:
+    """METADATA of a wheel and PKG-INFO of an sdist, which requires version 2.2 or later."""
+    return f"""Metadata-Version: 2.2
+Name: flowfabric
+Version: {project["version"]}
+Summary: {project["description"]}
+License: Apache-2.0
+Classifier: Typing :: Typed
+Requires-Python: {project["requires-python"]}
+Description-Content-Type: text/markdown
+
+{project["readme"]}""".encode()
 
 
 class WheelFile:
@@ -58,19 +72,9 @@ class WheelFile:
 
     def _add_description(self) -> None:
         project = self._project
-        about = f"""Metadata-Version: 2.1
-Name: flowfabric
-Version: {project["version"]}
-Summary: {project["description"]}
-License: Apache-2.0
-Classifier: Typing :: Typed
-Requires-Python: {project["requires-python"]}
-Description-Content-Type: text/markdown
-
-{project["readme"]}"""
         tags = "".join(f"Tag: py3-none-{part}\n" for part in self._platform.split("."))
         kind = f"Wheel-Version: 1.0\nGenerator: flowfabric_build\nRoot-Is-Purelib: true\n{tags}"
-        self.add_about("METADATA", about.encode())
+        self.add_about("METADATA", core_metadata(project))
         self.add_about("WHEEL", kind.encode())
         self.add_about("entry_points.txt", f"[pytest11]\nflowfabric = {project['plugin']}\n".encode())
         self._record.append(f"{self._info}/RECORD,,")

@@ -1,4 +1,4 @@
-"""An agent: calls tools, asks a person before it spends money, and stops at its token budget."""
+"""An AI agent that calls tools, asks for approval before it spends money, and stops at its token budget."""
 
 from dataclasses import dataclass
 from itertools import count
@@ -16,7 +16,7 @@ class Reply:
 
 
 def think(messages: list[str]) -> Reply:
-    """Stands in for a language model: put the call of yours here."""
+    """Stands in for a language model. Replace it with a call to yours."""
     plan = [Reply("a red bicycle", 300, "search"), Reply("the first one, for 200", 300, "buy")]
     return plan[len(messages) - 1] if len(messages) <= len(plan) else Reply(f"Done: {messages[-1]}", 300)
 
@@ -33,23 +33,23 @@ def buy(what: str) -> str:
 def agent(task: Task, goal: str) -> str:
     messages = [goal]
     for turn in count():
-        this = task.options(key=turn)  # steps of one name are told apart by their key
-        reply = this.step("think", think, messages)
+        this_turn = task.options(key=turn)  # the key lets each turn reuse the same step names
+        reply = this_turn.step("think", think, messages)
         try:
-            this.charge("tokens", reply.tokens)
-        except BudgetExceeded as over:
-            return f"stopped after {over.used} tokens: {messages[-1]}"
+            this_turn.charge("tokens", reply.tokens)
+        except BudgetExceeded as exceeded:
+            return f"stopped after {exceeded.used} tokens: {messages[-1]}"
         if not reply.tool:
             return reply.text
-        if reply.tool == "buy" and not this.approval("allow", f"Buy {reply.text}?", timeout="1d"):
+        if reply.tool == "buy" and not this_turn.approval("allow", f"Buy {reply.text}?", timeout="1d"):
             messages.append("not allowed")
         else:
-            messages.append(this.step(reply.tool, {"search": search, "buy": buy}[reply.tool], reply.text))
+            messages.append(this_turn.step(reply.tool, {"search": search, "buy": buy}[reply.tool], reply.text))
     raise AssertionError
 
 
 if __name__ == "__main__":
     with app.worker():
         run = agent.submit("Find a bicycle for my daughter")
-        run.approve("allow")  # or `ff approve`, from any machine
+        run.approve("allow")  # or run `ff approve` in a shell
         print(run.result())

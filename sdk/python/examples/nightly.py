@@ -1,4 +1,4 @@
-"""A report each night at half past two, also in the night when clocks jump from two to three."""
+"""A report at 02:30 every night, including the night when daylight saving time skips from 02:00 to 03:00."""
 
 from flowfabric import App, Task, TestApp
 
@@ -17,7 +17,6 @@ def report(task: Task) -> None:
 
 
 if __name__ == "__main__":
-    with TestApp(
-        app, start="2027-03-26T12:00:00Z"
-    ) as test:  # `python -m flowfabric work nightly:app` takes the real clock
+    # Fast-forwards through four nights. To use the real clock, run `python -m flowfabric work nightly:app`.
+    with TestApp(app, start="2027-03-26T12:00:00Z") as test:
         test.advance(days=4)

@@ -1,4 +1,4 @@
-"""A pipeline over 1,000 files: each is a task of its own, on any worker, and the last step sees all results."""
+"""Fan-out and fan-in over 1,000 files. Each file is a child run on any worker, and the parent adds up the results."""
 
 import tempfile
 from pathlib import Path
@@ -15,7 +15,7 @@ def count_words(task: Task, file: Path) -> int:
 
 @app.task()
 def count_all(task: Task, folder: Path) -> int:
-    files = task.step("list", list_files, folder)  # once: files that come later change nothing
+    files = task.step("list", list_files, folder)  # saved, so files added later are ignored
     counts = task.all("count", {file.name: count_words.call(file) for file in files})
     return sum(counts.values())
 

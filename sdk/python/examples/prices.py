@@ -1,4 +1,4 @@
-"""Prices of many shops at the same time: a shop that is down is tried again alone, the others are not asked twice."""
+"""Fetches prices from several shops concurrently. Only the requests that fail are retried."""
 
 import asyncio
 
@@ -6,15 +6,15 @@ from flowfabric import App, AsyncTask, StepFailed
 
 app = App("prices.db")
 PRICES = {"north": 19, "south": 17, "west": 23}
-tries: list[str] = []
+requests: list[str] = []
 
 
 async def ask(shop: str) -> int:
-    """Stands in for a request: use httpx, aiohttp or what you like."""
-    tries.append(shop)
-    if shop == "south" and tries.count(shop) == 1:
+    """Stands in for an HTTP request, for example with httpx or aiohttp."""
+    requests.append(shop)
+    if shop == "south" and requests.count(shop) == 1:
         raise ConnectionError("try again")
-    return PRICES[shop]  # KeyError: there is no such shop
+    return PRICES[shop]  # raises KeyError for an unknown shop
 
 
 @app.task(retries=2)
@@ -23,7 +23,7 @@ async def cheapest(task: AsyncTask, shops: list[str]) -> str:
         try:
             return await task.options(key=shop).step("ask", ask, shop), shop
         except StepFailed as failed:
-            await task.log(shop, "is left out:", failed.category)
+            await task.log(shop, "was skipped:", failed.category)
             return 10**9, shop
 
     return min(await asyncio.gather(*(price(shop) for shop in shops)))[1]
@@ -31,6 +31,5 @@ async def cheapest(task: AsyncTask, shops: list[str]) -> str:
 
 if __name__ == "__main__":
     with app.worker():
-        print(
-            cheapest.run(["north", "south", "west", "east"]), "is cheapest;", tries.count("north"), "request to north"
-        )
+        winner = cheapest.run(["north", "south", "west", "east"])
+        print(winner, "is cheapest;", requests.count("north"), "request to north")

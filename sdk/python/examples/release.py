@@ -1,4 +1,4 @@
-"""A release: built while two people are asked. The first who says no ends it."""
+"""A release that builds while it waits for two approvals, and is published only if both people approve."""
 
 import asyncio
 

@@ -1,4 +1,4 @@
-"""Who signs up is asked to confirm, reminded after three days, and forgotten after ten."""
+"""A signup that asks the user to confirm, sends a reminder after three days, and gives up after ten."""
 
 from flowfabric import App, Task, TestApp
 
@@ -12,9 +12,9 @@ def mail(address: str, text: str) -> None:
 @app.task(retries=5)
 def signup(task: Task, address: str) -> bool:
     task.step("ask", mail, address, "please confirm")
-    for name, length, text in (("first", "3d", "do you still want to join?"), ("second", "7d", "goodbye")):
+    for name, timeout, text in (("first", "3d", "do you still want to join?"), ("second", "7d", "goodbye")):
         try:
-            task.options(key=name).signal("confirmed", timeout=length)
+            task.options(key=name).signal("confirmed", timeout=timeout)
         except TimeoutError:
             task.options(key=name).step("remind", mail, address, text)
         else:

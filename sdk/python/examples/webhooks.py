@@ -1,13 +1,13 @@
-"""Webhooks behind FastAPI: answered at once, handled once, however often they are sent.
+"""Webhooks in FastAPI. Each request returns immediately, and duplicate deliveries share one run through its key.
 
-uvicorn webhooks:web
+Start it with: uvicorn webhooks:web
 """
 
 from fastapi import FastAPI
 from flowfabric import App, Task
 
 app = App("hooks.db")
-web = FastAPI(lifespan=app.lifespan)  # with a worker in the same process
+web = FastAPI(lifespan=app.lifespan)  # runs a worker in the same process
 
 
 def add_to_books(cents: int) -> str:
@@ -16,13 +16,13 @@ def add_to_books(cents: int) -> str:
 
 @app.task(retries=10)
 def paid(task: Task, payment: str, cents: int) -> str:
-    if cents >= 100_000 and not task.approval("large", f"Is payment {payment} right?"):
+    if cents >= 100_000 and not task.approval("large", f"Approve payment {payment}?"):
         return "rejected"
     return task.step("book", add_to_books, cents)
 
 
 @web.post("/paid/{payment}")
-def hear(payment: str, cents: int) -> dict[str, str]:
+def receive_payment(payment: str, cents: int) -> dict[str, str]:
     return {"run": paid.options(key=payment).submit(payment, cents).id}
 
 
@@ -33,5 +33,5 @@ def answer(payment: str, right: bool) -> None:
 
 
 @web.get("/paid/{payment}")
-async def look(payment: str) -> dict[str, str]:
+async def get_result(payment: str) -> dict[str, str]:
     return {"result": await paid.find(payment)}

@@ -1,4 +1,8 @@
-"""Write one function, and it is durable: what its steps gave is kept, and it goes on where it was."""
+"""Durable execution for Python: background jobs and workflows that survive crashes.
+
+Create an `App`, define tasks with `@app.task`, and put each side effect in `task.step`. When a run resumes after a
+crash, a retry or a wait, steps that were saved return their results without running again.
+"""
 
 from typing import TYPE_CHECKING, Any
 

@@ -1,4 +1,4 @@
-"""python -m flowfabric work MODULE:APP"""
+"""The command `python -m flowfabric work MODULE:APP`, which runs a worker."""
 
 import argparse
 import os
@@ -18,11 +18,23 @@ USAGE = "python -m flowfabric work shop:app"
 
 
 def main(words: list[str]) -> int:
-    parser = argparse.ArgumentParser(prog="python -m flowfabric", description="Runs the tasks of an app.")
-    parser.add_argument("verb", choices=["work"])
-    parser.add_argument("app", metavar="MODULE:APP", help="such as shop:app, for `app` in shop.py")
-    parser.add_argument("--threads", type=int, default=8, help="tasks at once in a process (%(default)s)")
-    parser.add_argument("--processes", type=int, default=1, help="for tasks that compute: one for each core")
+    parser = argparse.ArgumentParser(
+        prog="python -m flowfabric",
+        description="Run a worker for the tasks of an app, until SIGTERM or Ctrl-C.",
+        epilog=f"Example: {USAGE} --threads 16",
+    )
+    parser.add_argument("command", choices=["work"], help="start a worker")
+    parser.add_argument("app", metavar="MODULE:APP", help="the App to load, such as shop:app for `app` in shop.py")
+    parser.add_argument(
+        "--threads", type=int, default=8, metavar="N", help="concurrent runs per process (default: %(default)s)"
+    )
+    parser.add_argument(
+        "--processes",
+        type=int,
+        default=1,
+        metavar="N",
+        help="worker processes; use one per core for CPU-bound tasks (default: %(default)s)",
+    )
     queues = parser.add_mutually_exclusive_group()
     queues.add_argument(
         "--queue",
@@ -36,14 +48,22 @@ def main(words: list[str]) -> int:
     )
     queues.add_argument("--lanes", default="", metavar="QUEUES", help="alias of --queue")
     parser.add_argument(
-        "--lease", default="15s", help="how soon others take over when this machine fails (%(default)s)"
+        "--lease",
+        default="15s",
+        metavar="DURATION",
+        help="how long after a crash other workers can take over this worker's runs (default: %(default)s)",
     )
-    parser.add_argument("--grace", default="30s", help="how long work may go on after SIGTERM (%(default)s)")
+    parser.add_argument(
+        "--grace",
+        default="30s",
+        metavar="DURATION",
+        help="how long active runs get to finish after SIGTERM before they are released (default: %(default)s)",
+    )
     parser.add_argument(
         "--reload",
         action=argparse.BooleanOptionalAction,
         default=sys.stderr.isatty(),
-        help="begin again when a source file changes (default: in a terminal)",
+        help="restart when a source file changes (default: on if stderr is a terminal)",
     )
     options = parser.parse_args(words)
     if options.processes > 1:
@@ -77,10 +97,10 @@ def run(app: App, options: argparse.Namespace, sources: Sources) -> bool:
     """Until SIGTERM; True: a source file has changed."""
     queues = [name for name in ",".join([*options.queues, options.lanes]).split(",") if name]
     with app.worker(queues=queues, threads=options.threads, lease=options.lease, grace=options.grace) as worker:
-        say(", ".join(app.tasks))
+        say(f"{', '.join(app.tasks)} (worker started)")
         while not worker.wait(0.5 if options.reload else None):
             if options.reload and (changed := sources.changed()):
-                say(f"{changed} has changed")
+                say(f"{changed} has changed, restarting")
                 worker.stop(grace="1s")
                 return True
     return False
@@ -112,7 +132,7 @@ def supervise(words: list[str], count: int) -> int:
             code = running[place].wait()
             if code >= 0 or stopping.is_set():
                 return code
-            say(f"a process has ended by signal {-code}: another one begins")
+            say(f"a worker process was killed by signal {-code}, starting a replacement")
 
     signal.signal(signal.SIGTERM, stop)
     signal.signal(signal.SIGINT, stop)

@@ -20,6 +20,7 @@ from .run import Run
 from .task import Task
 from .tasks import Tasks
 from .trial import check_retries
+from .urls import is_meant_as_url
 from .worker import Worker
 
 if TYPE_CHECKING:
@@ -30,7 +31,6 @@ if TYPE_CHECKING:
 P = ParamSpec("P")
 R = TypeVar("R")
 H = TypeVar("H", bound=Handler[..., Any])
-IS_URL = re.compile(r"\w+://|[\w.-]+:\d+$|(sqlite|memory|postgres|postgresql|valkey|redis):")  # or is meant as one
 IS_ID = re.compile(r"(\d+\.|\{fp:\d+\}:)[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 
 
@@ -55,7 +55,23 @@ class StandIn(Protocol):
 
 
 class App:
-    """store: a file such as shop.db, or the URL of an ff-server. Nothing is opened before the first call."""
+    """A set of tasks and the store that holds their runs.
+
+    Creating an app opens no file and no connection. That happens on the first call that needs the store.
+
+    Args:
+        store: The path of a SQLite file such as `"shop.db"`, or the `http://` or `https://` URL of an `ff-server`. For
+            a file, the SDK starts an embedded server, which all processes of the same user share (Linux only). A URL
+            may have a path prefix. A URL without a port tries port 9090 and then 80 or 443.
+        token: The API token for a URL. Defaults to the environment variable `FF_API_TOKEN`.
+
+    Attributes:
+        tasks: The app's tasks, as a dict of `Handler` objects by name.
+
+    Raises:
+        FlowFabricError: `store` is neither a file name nor the URL of a server. For PostgreSQL or Valkey, start
+            `ff-server` on the database and pass the server's URL.
+    """
 
     stand_in: StandIn | None = None  # a TestApp, for one app or for the whole class
 
@@ -64,7 +80,9 @@ class App:
         self.client = Client(place_of(store, token))
 
     def __reduce__(self) -> NoReturn:
-        raise BadValue("app", "it and its tasks stay in their process", "hand over a plain function that calls them")
+        raise BadValue(
+            "app", "an App and its tasks cannot be pickled or copied", "pass a plain function that calls the task"
+        )
 
     @overload
     def task(self, function: Callable[Concatenate["AsyncTask", P], Awaitable[R]], /) -> Handler[P, R]: ...
@@ -98,14 +116,37 @@ class App:
         share: str | None = None,
         lane: str | None = None,
     ) -> Any:
-        """Makes a function a task. It is called like the function, and has a lane of that name.
+        """Define a task. Use it as `@app.task` or `@app.task(retries=3)`.
 
-        retries: tries after the first, of the task and of each step. timeout: of one try. deadline: of all of them,
-        from submitting on. budget: what task.charge may add up to in a run, such as {"tokens": 1000}. limits, share:
-        how many run at once, and whose turn it is, as `ff limit` says.
+        The function receives a `Task` as its first argument, or an `AsyncTask` if it is an `async def`. Its other
+        arguments and its result are stored as JSON and converted back according to their type annotations.
+
+        Args:
+            function: The task function, when the decorator is used without parentheses.
+            name: The task's name, at most 256 bytes. Defaults to the function's name. Runs find their task by this
+                name.
+            queue: The queue in which runs wait for a worker, 1 to 64 printable ASCII characters. Defaults to the task's
+                name.
+            retries: The number of attempts after the first, for each step and for the code outside steps. Defaults to
+                0.
+            timeout: The time limit for one attempt, not counting time spent suspended. Defaults to no limit.
+            deadline: The time limit for the whole run, counted from submission. Defaults to no limit.
+            budget: The most that `Task.charge` may add up to in one run, by unit, such as `{"tokens": 1000}`.
+            limits: The names of the concurrency and rate limits that apply to each run. Define them with `ff limit`.
+            share: The group, such as a tenant, that fair scheduling counts the runs toward.
+            lane: An alias of `queue`.
+
+        Returns:
+            A `Handler`, which submits runs of the task.
+
+        Raises:
+            BadValue: An option is invalid, or the function has no parameter for the `Task`.
+            FlowFabricError: The app already has a task with this name.
         """
         if function is not None and not callable(function):
-            raise BadValue("task", f"{function!r} is no function", "name the option, as in @app.task(name=…)")
+            raise BadValue(
+                "task", f"expected a function, got {function!r}", "pass options by keyword, as in @app.task(name=…)"
+            )
         check_retries(retries)
         queue = choose_queue(queue, lane)
         # No pause after a lost lease: whoever takes over has waited for that, or knows that its owner is gone.
@@ -122,11 +163,14 @@ class App:
 
         def define(function: Callable[..., Any]) -> Handler[..., Any]:
             if not name and not hasattr(function, "__name__"):
-                raise BadValue("name", f"{function!r} has none", "write app.task(name=…)(function)")
+                raise BadValue("name", f"{function!r} has no __name__", "name the task with app.task(name=…)(function)")
             called = check_name(name or function.__name__)
             if called in self.tasks and not is_typed(function):
                 raise FlowFabricError(
-                    f"there are two tasks {called}", code="config", field="name", advice="give one another name="
+                    f"a task named {called!r} is already defined",
+                    code="config",
+                    field="name",
+                    advice="rename one of them with @app.task(name=…)",
                 )
             options = Options(lane=check_queue(queue or lane_of(called), "lane"), limits=limits, share=share)
             handler: Handler[..., Any] = Handler(self, function, called, policy, options, budget or {})
@@ -136,9 +180,18 @@ class App:
         return define(function) if function else define
 
     def cron(self, expression: str, *, zone: str = "UTC") -> Plan:
-        """Also runs a task at the times of the calendar, such as "0 9 * * mon-fri": put it above @app.task().
+        """Run a task on a cron schedule. Put `@app.cron(…)` above `@app.task(…)`, or use it alone.
 
-        The schedule has the task's name: `ff schedule list` shows it, `ff schedule delete` ends it.
+        A worker saves the schedule under the task's name when it starts, and reports an invalid expression or zone
+        then. A task has one schedule. Removing the decorator does not delete the schedule, so use `ff schedule delete`
+        for that.
+
+        Args:
+            expression: A cron expression such as `"0 9 * * mon-fri"`.
+            zone: The IANA time zone of the expression, such as `"Europe/Berlin"`. Defaults to `"UTC"`.
+
+        Raises:
+            BadValue: The task has a parameter without a default value. A schedule passes no arguments.
         """
 
         def define(function: Callable[..., Any]) -> Handler[..., Any]:
@@ -150,6 +203,7 @@ class App:
         return cast(Plan, define)
 
     def connect(self) -> Client:
+        """Return the low-level client that the SDK uses internally. Applications do not need to call this."""
         return self.stand_in.work_for(self) if self.stand_in else self.client
 
     def worker(
@@ -162,17 +216,28 @@ class App:
         loop: "asyncio.AbstractEventLoop | None" = None,
         lanes: Collection[str] = (),
     ) -> Worker:
-        """Runs the tasks of this app while its `with` block lasts.
+        """Create a worker that runs the app's tasks in background threads for the duration of a `with` block.
 
-        lanes: instead of those of its tasks. threads: tasks at once. lease: how soon other
-        machines take over when this process dies. grace: how long work may go on after the end of the block, before it
-        is given back. loop: for async tasks, instead of one of its own.
+        Args:
+            queues: The queues to take runs from. Defaults to the queues of the app's tasks.
+            threads: The maximum number of concurrent runs, async ones included. Suspended runs do not count. Defaults
+                to 8.
+            lease: How long after a crash other workers can take over this worker's runs. The worker renews its leases
+                automatically, so this does not limit how long a run may take. At least 1 second. Defaults to 15
+                seconds.
+            grace: How long active runs get to finish when the worker stops, before they are released to other workers.
+                Defaults to 30 seconds.
+            loop: The event loop for async tasks. By default, the worker runs its own loop in a thread.
+            lanes: An alias of `queues`.
+
+        Raises:
+            BadValue: An argument is invalid.
         """
         lease_ms, grace_ms = milliseconds(lease, "lease"), milliseconds(grace, "grace")
         if lease_ms < 1000:
-            raise BadValue("lease", f"{lease!r} is shorter than a second", 'give "1s" or more')
+            raise BadValue("lease", f"{lease!r} is too short", 'use "1s" or longer')
         if not isinstance(threads, int) or threads < 1:
-            raise BadValue("threads", f"{threads!r} is no number of threads", "give a whole number from 1 on")
+            raise BadValue("threads", f"{threads!r} is not a valid number of threads", "use an integer of 1 or more")
         return Worker(
             self.connect(),
             self.tasks,
@@ -185,7 +250,11 @@ class App:
 
     @contextlib.asynccontextmanager
     async def lifespan(self, _server: object = None) -> "AsyncIterator[None]":
-        """For web servers, as in FastAPI(lifespan=app.lifespan): a worker, with async tasks on the server's loop."""
+        """Run a worker for the lifetime of an ASGI application, as in `FastAPI(lifespan=app.lifespan)`.
+
+        This is an async context manager. The worker has the default options, and async tasks run on the web server's
+        event loop.
+        """
         import asyncio
 
         from .in_thread import in_thread
@@ -198,7 +267,15 @@ class App:
             await in_thread(worker.stop)
 
     def find(self, key: str) -> Run[Any]:
-        """The run that was submitted with this key, or has this id."""
+        """Return an existing run of any task.
+
+        Args:
+            key: The key that the run was submitted with, or its `Run.id`.
+
+        Raises:
+            FlowFabricError: No run matches (`code` is `"execution_not_found"`), or runs of several tasks have this key.
+                In that case, use `Handler.find`.
+        """
         run_id = self.find_id(key, None)
         client = self.connect()
         kind = client.call("describe_execution", execution_id=run_id).body["execution"].get("execution_kind")
@@ -206,15 +283,16 @@ class App:
         return Run(client, run_id, lambda: handler.signature.returns if handler else Any)
 
     def find_id(self, key: str, kind: str | None) -> str:
+        """Return the ID of the run that `find` would return. `kind` is a task name, or `None` for any task."""
         if not isinstance(key, str):
-            raise BadValue("key", f"{key!r} is no text", "give the key of the run, or run.id")
+            raise BadValue("key", f"expected a string, got {key!r}", "pass the key of the run, or run.id")
         found = self.connect().call("find_executions", idempotency_key=key, execution_kind=kind).body["execution_ids"]
         if not found and IS_ID.fullmatch(key):
             run = self.connect().call("describe_execution", execution_id=key).body.get("execution")
             found = [key] if run and kind in (None, run.get("execution_kind")) else []
         if not found:
             word = "id" if IS_ID.fullmatch(key) else "key"
-            advice = "give run.id, or the key of options(key=…); `ff list` shows the runs"
+            advice = "pass run.id or the key from options(key=…), or look for the run with `ff list`"
             said = f"no run has the {word} {key!r}"
             raise FlowFabricError(said, code="execution_not_found", field="key", advice=advice)
         if len(found) > 1:
@@ -222,7 +300,7 @@ class App:
                 f"runs of several tasks have the key {key!r}",
                 code="config",
                 field="key",
-                advice="ask the task for it: order.find(key)",
+                advice="call find on the task instead of the app, as in order.find(key)",
             )
         return str(found[0])
 
@@ -234,17 +312,18 @@ def is_typed(function: Callable[..., Any]) -> bool:
 
 def place_of(store: str | os.PathLike[str], token: str | None) -> Place:
     if not isinstance(store, str | os.PathLike):
-        raise BadValue("store", f"{store!r} is no file and no URL", "give the name of one, such as shop.db")
-    if isinstance(store, str) and IS_URL.match(store):
-        return Url(store, token)
+        problem = f"expected a file name or a URL, got {type(store).__name__}"  # its repr may contain a password
+        raise BadValue("store", problem, 'pass a string such as "shop.db"')
+    if is_meant_as_url(store):
+        return Url(os.fspath(store), token)
     if store == ":memory:":
         raise FlowFabricError(
-            "':memory:' is no file", code="config", field="store", advice="TestApp is an engine in memory"
+            "App does not support ':memory:'", code="config", field="store", advice="use TestApp for an in-memory store"
         )
     path = Path(store)
     if not path.name or path.is_dir():
         raise FlowFabricError(
-            f"{str(store)!r} is no file", code="config", field="store", advice="give the name of one, such as shop.db"
+            f"{str(store)!r} is not a file name", code="config", field="store", advice="pass a name such as shop.db"
         )
     need_linux(f"App({str(store)!r})")
     from .embedded import File

@@ -24,7 +24,15 @@ K = TypeVar("K")
 
 
 class AsyncTask:
-    """Steps and waits of several branches go on at the same time: use gather or a TaskGroup."""
+    """The first argument of an `async def` task. It has the same methods as `Task`, and you await all but `options`.
+
+    Use `asyncio.gather` or a `TaskGroup` to run steps and waits concurrently. The run is suspended when every branch is
+    waiting. Suspending raises `asyncio.CancelledError` in the task, which you must let propagate.
+
+    Attributes:
+        id: The run's ID. It is the same on every attempt.
+        attempt: The index of the current attempt, starting at 0.
+    """
 
     def __init__(self, task: Task, branches: Branches) -> None:
         self.id = task.id
@@ -33,7 +41,7 @@ class AsyncTask:
         self._branches = branches
 
     def options(self, *, key: str | int | None = None, retries: int | None = None) -> "AsyncTask":
-        """For the next call: key tells steps of the same name apart, retries are its own instead of the task's."""
+        """Return a copy whose calls use this step `key` or number of `retries`. See `Task.options`."""
         changed = copy.copy(self)
         changed._task = self._task.options(key=key, retries=retries)
         return changed
@@ -43,7 +51,14 @@ class AsyncTask:
     @overload
     async def step(self, name: str, function: Callable[P, R], /, *args: P.args, **kwargs: P.kwargs) -> R: ...
     async def step(self, name: str, function: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Any:
-        """Runs the function once and keeps what it returns; later passes get that. What is not async has a thread."""
+        """Call `function(*args, **kwargs)`, save its result and return it. See `Task.step`.
+
+        An async function is awaited on the event loop, and any other function runs in a thread. A step runs at least
+        once, and later invocations reuse its saved result.
+
+        Raises:
+            StepFailed: The function raised an exception and has no retries left, or its result cannot be saved.
+        """
         session, steps, key = self._task._session, self._task._steps, self._task._key
         returns = return_type(function)
         problem: Exception | None = None
@@ -71,7 +86,7 @@ class AsyncTask:
         return value_of(name, step, returns, problem)
 
     async def sleep(self, name: str, length: Duration | datetime.datetime) -> None:
-        """For a length of time, or until a date. No worker is busy with it meanwhile."""
+        """Wait durably for a duration or until a `datetime`, while other branches continue. See `Task.sleep`."""
         await self._wait(name, **sleep_terms(name, length))
 
     @overload
@@ -81,17 +96,27 @@ class AsyncTask:
     @overload
     async def signal(self, name: str, kind: object, /, *, timeout: Duration | None = None) -> Any: ...
     async def signal(self, name: str, kind: Any = Any, /, *, timeout: Duration | None = None) -> Any:
-        """Waits for run.signal(name, value) and returns the value. TimeoutError: none has come in time."""
+        """Wait for a signal with this name, and return its value converted to `kind`. See `Task.signal`.
+
+        Raises:
+            TimeoutError: No signal arrived within `timeout`. Use this option instead of `asyncio.wait_for`, whose timer
+                is lost when the run is suspended.
+        """
         return signal_of(name, await self._wait(name, **signal_terms(name, timeout)), kind)
 
     async def approval(self, name: str, question: str, *, timeout: Duration | None = None) -> bool:
-        """Asks a person: run.approve(name) or run.reject(name) answers. TimeoutError: nobody has in time."""
+        """Wait until a person answers the question, and return whether it was approved. See `Task.approval`.
+
+        Raises:
+            TimeoutError: No answer arrived within `timeout`.
+        """
         return answer_of(name, await self._wait(name, **signal_terms(name, timeout), question=question))
 
     async def all(self, name: str, calls: "Mapping[K, Call[R]]") -> dict[K, R]:
-        """Runs other tasks as children, on any worker, and returns their results under the same keys.
+        """Start child runs in parallel and return their results under the same keys. See `Task.all`.
 
-        StepFailed: one of them has failed. All have ended then.
+        Raises:
+            StepFailed: A child failed, was cancelled or expired. It is raised after all children have finished.
         """
         session, steps = self._task._session, self._task._steps
         children = Children(session, steps, name, self._task._key, calls)
@@ -103,15 +128,19 @@ class AsyncTask:
         return await self._branches.call(children.results)
 
     async def progress(self, percent: float | None = None, message: str | None = None) -> None:
-        """Shown by `ff get`."""
+        """Report the run's progress as a percentage, a message or both. See `Task.progress`."""
         await self._branches.call(lambda: self._task.progress(percent, message))
 
     async def log(self, *values: object) -> None:
-        """Writes a line, as print does, for `ff tail`. Later passes do not repeat it."""
+        """Write a line to the run's log, which `ff tail` and the console show. See `Task.log`."""
         await self._branches.call(lambda: self._task.log(*values))
 
     async def charge(self, unit: str, amount: int) -> int:
-        """Adds to what the run has used, once, and returns the sum. BudgetExceeded: it is above the task's budget."""
+        """Add to the run's usage of a unit, and return the total so far. See `Task.charge`.
+
+        Raises:
+            BudgetExceeded: The total is over the task's `budget`. The charge is still recorded.
+        """
         charges, in_branch = self._task._charges, self._branches.is_in_branch()
         async with self._branches.at_work():
             step = await self._branches.call(lambda: charges.add(unit, amount, self._task._key, in_branch))

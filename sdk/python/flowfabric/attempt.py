@@ -24,7 +24,11 @@ def perform(session: Session, handler: Handler[..., Any], loop: Loop) -> str | N
         result = run(session, handler, loop)
         if session.ended.is_set():
             caught = "CancelledError" if handler.is_async else "TaskEnded"
-            log.warning("%s has caught %s, and what it returned is dropped: let that pass", handler.name, caught)
+            log.warning(
+                "task %s caught %s, so its return value is discarded. Let that exception propagate.",
+                handler.name,
+                caught,
+            )
             return None
         return result
     except TaskEnded:
@@ -36,7 +40,11 @@ def perform(session: Session, handler: Handler[..., Any], loop: Loop) -> str | N
         elif not session.ended.is_set():
             fail(session, handler.name, problem)
         elif isinstance(problem.__context__, TaskEnded) and isinstance(problem, Exception):
-            log.warning("%s has caught TaskEnded, and its %r is dropped: let that pass", handler.name, problem)
+            log.warning(
+                "task %s caught TaskEnded and raised %r, which is ignored. Let TaskEnded propagate.",
+                handler.name,
+                problem,
+            )
     return None
 
 
@@ -66,9 +74,13 @@ def fail(session: Session, name: str, problem: BaseException) -> None:
     try:
         reason = reason_of(problem)
         answer = session.fail(reason, category_of(problem), failure_class)
-        then = "it is tried again" if answer.outcome == "RetryScheduled" else "`ff get` shows where"
-        log.warning("%s %s has failed, %s: %s", name, session.run_id, then, reason.partition("\n")[0])
+        then = (
+            "and will be retried"
+            if answer.outcome == "RetryScheduled"
+            else "permanently (`ff get` shows the traceback)"
+        )
+        log.warning("run %s of task %s failed %s: %s", session.run_id, name, then, reason.partition("\n")[0])
     except TaskEnded:
         pass
     except FlowFabricError as refused:
-        log.error("%s: its failure could not be told: %s", session.run_id, refused)
+        log.error("cannot record the failure of run %s: %s", session.run_id, refused)

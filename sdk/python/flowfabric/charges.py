@@ -16,10 +16,12 @@ log = logging.getLogger("flowfabric")
 
 def check_budget(budget: Mapping[str, int]) -> None:
     if not isinstance(budget, Mapping):
-        raise BadValue("budget", f"{budget!r} names no unit", 'write it like {"tokens": 1000}')
+        raise BadValue(
+            "budget", f"expected a dict of units and limits, got {budget!r}", 'use a value such as {"tokens": 1000}'
+        )
     for unit, limit in budget.items():
         if isinstance(limit, bool) or not isinstance(limit, int) or limit < 0:
-            raise BadValue(f"budget[{unit!r}]", f"{limit!r} is no limit", "give a whole number")
+            raise BadValue(f"budget[{unit!r}]", f"{limit!r} is not a valid limit", "use an integer of 0 or more")
 
 
 class Charges:
@@ -37,7 +39,9 @@ class Charges:
         are known by amount, so that only equal ones can be taken for each other.
         """
         if isinstance(amount, bool) or not isinstance(amount, int) or amount < 0:
-            raise BadValue(unit, f"{amount!r} is no amount", "charge whole numbers, such as cents")
+            raise BadValue(
+                unit, f"{amount!r} is not a valid amount", "use an integer of 0 or more, such as a number of cents"
+            )
         name = f"charge {unit}"
         with self._lock, self._session.step_at_work(name):
             if not key:
@@ -59,7 +63,9 @@ class Charges:
         import difflib
 
         for meant in difflib.get_close_matches(str(unit).lower(), map(str, self._budget), n=1, cutoff=0.8):
-            log.warning("%s charges %r, which no budget bounds: did you mean %r?", self._session.run_id, unit, meant)
+            log.warning(
+                "run %s charged %r, which is not in its budget. Did you mean %r?", self._session.run_id, unit, meant
+            )
 
     def used(self, unit: str, step: dict[str, Any]) -> int:
         used = int(load(step.get("result"), int, step["name"]))

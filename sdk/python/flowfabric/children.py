@@ -50,8 +50,8 @@ def scoped_key(scope: str, key: str) -> str:
 class Children(Generic[K, R]):
     def __init__(self, session: Session, steps: Steps, name: str, scope: str, calls: "Mapping[K, Call[R]]") -> None:
         if not isinstance(calls, Mapping) or not all(hasattr(call, "returns") for call in calls.values()):
-            advice = "write {photo: resize.call(photo) for photo in photos}"
-            raise BadValue(name, "it takes a dictionary of calls", advice)
+            advice = "pass a value such as {photo: resize.call(photo) for photo in photos}"
+            raise BadValue(name, "task.all expects a dict of calls", advice)
         self._session = session
         self._steps = steps
         self._name = name
@@ -59,7 +59,7 @@ class Children(Generic[K, R]):
         self._calls = calls
         self._keys = {key: text_of(key, name) for key in calls}
         if len(set(self._keys.values())) < len(calls):
-            raise BadValue(name, "two of its keys are the same text in JSON", "use keys of one type")
+            raise BadValue(name, "two keys become the same string in JSON", "use keys of one type")
 
     def start(self) -> None:
         if self._scope:

@@ -91,7 +91,7 @@ class Claims:
             for session in claimed:  # perhaps no place is free
                 session.give_back()
         except FlowFabricError as problem:  # the next claim meets it, too
-            log.info("a claim has failed: %s", problem)
+            log.info("cannot claim runs: %s", problem)
         with self._changed:
             self._end(line, [])
 

@@ -46,7 +46,9 @@ class Client:
         begin_anew_in_children(self)
 
     def __reduce__(self) -> NoReturn:
-        raise BadValue("value", "a run or a task stays in its process", "hand over plain values: run.id for app.find")
+        raise BadValue(
+            "value", "a Run or Task cannot be pickled or copied", "pass run.id, and look the run up with app.find"
+        )
 
     def begin_anew(self) -> None:
         self._idle: list[Connection] = []
@@ -167,11 +169,11 @@ def read_answer(status: int, text: bytes) -> Answer:
 
 
 ADVICE = {
-    "http_401": "give App its token=, or set FF_API_TOKEN",
-    "http_403": "give App a token= that has it",
-    "payload_too_large": "keep large data in a file, and pass its name",
-    "target_not_signalable": "run.result() tells how",
-    "store_full": "make room on the disk of the server",
+    "http_401": "pass a valid token= to App, or set FF_API_TOKEN",
+    "http_403": "pass a token= with the required scope to App",
+    "payload_too_large": "put large data in a file or object storage, and pass its location",
+    "target_not_signalable": "call run.result() to get its outcome",
+    "store_full": "free up space in the server's store",
 }
 
 FOR_GOOD = {"config", "http_401", "old_server", "store_full", "transport"}  # a worker would ask again in vain
@@ -182,12 +184,18 @@ HERE = {"idempotency_key": "key", "lane_id": "lane"}  # what the server's fields
 def error_of(body: dict[str, Any], status: int) -> FlowFabricError:
     said = str(body.get("error", ""))
     if said == "no such route":
-        return FlowFabricError("the server is older than this package", code="old_server", advice="update ff-server")
+        return FlowFabricError(
+            "the server is older than this SDK, or the path in its URL is wrong",
+            code="old_server",
+            advice="upgrade ff-server or correct the URL",
+        )
     code = str(body.get("code") or (said if said.isidentifier() else f"http_{status}"))
     named = str((body.get("context") or {}).get("field", ""))
     field = HERE.get(named, named)
     if "limit_bytes" in body:
-        said = f"the server takes calls of up to {body['limit_bytes']} bytes, in which values count a third more"
+        said = (
+            f"the request exceeds the server's limit of {body['limit_bytes']} bytes (encoding adds a third to a value)"
+        )
     parts = [code, field, str(body.get("detail") or said).replace(f"{named}:", f"{field}:", 1)]
     if parts[2].startswith((field + ":", code)):  # it has named that itself
         parts[1 if parts[2] != code else 2] = ""

@@ -14,7 +14,10 @@ class Response(NamedTuple):
 
 
 class Connection:
-    def __init__(self, opened: socket.socket, host: str, headers: Mapping[str, str] | None = None) -> None:
+    def __init__(
+        self, opened: socket.socket, host: str, headers: Mapping[str, str] | None = None, prefix: str = ""
+    ) -> None:
+        self._prefix = prefix.encode()
         self._socket = opened
         self._unread = b""
         self._timeout_s = -1.0
@@ -24,12 +27,21 @@ class Connection:
 
     def call(self, operation: str, body: bytes, timeout_s: float) -> Response:
         """OSError: nobody knows whether it has happened."""
+        request = b"POST %s/v1/ops/%s%s%d\r\n\r\n%s" % (self._prefix, operation.encode(), self._head, len(body), body)
+        return self._exchange(request, timeout_s)
+
+    def get(self, path: str, timeout_s: float) -> Response:
+        return self._exchange(b"GET %s%s%s0\r\n\r\n" % (self._prefix, path.encode(), self._head), timeout_s)
+
+    def _exchange(self, request: bytes, timeout_s: float) -> Response:
         if timeout_s != self._timeout_s:
             self._socket.settimeout(timeout_s)
             self._timeout_s = timeout_s
         try:
-            self._socket.sendall(b"POST /v1/ops/%s%s%d\r\n\r\n%s" % (operation.encode(), self._head, len(body), body))
-        except (BrokenPipeError, ConnectionResetError):
+            self._socket.sendall(request)
+        except TimeoutError:
+            raise
+        except OSError:
             response = self._read_response()  # a 413 is sent before the whole request has arrived
             self.is_over = True
             return response

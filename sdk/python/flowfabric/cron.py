@@ -17,7 +17,9 @@ def check(task: Handler[..., Any]) -> None:
     try:
         task.signature.inner.bind()
     except TypeError as problem:
-        raise BadValue(task.name, f"{problem}: the calendar starts it without arguments", "give defaults") from None
+        raise BadValue(
+            task.name, f"a cron schedule passes no arguments ({problem})", "give every parameter a default value"
+        ) from None
 
 
 def put_schedules(client: Client, tasks: Mapping[str, Handler[..., Any]]) -> None:
@@ -30,5 +32,5 @@ def put_schedules(client: Client, tasks: Mapping[str, Handler[..., Any]]) -> Non
             except ServerAway:
                 raise
             except FlowFabricError as problem:
-                said = f"the times of {task.name}: {problem}"
+                said = f"cannot save the cron schedule of task {task.name}: {problem}"
                 raise FlowFabricError(said, code=problem.code, field=problem.field) from None

@@ -17,14 +17,18 @@ def milliseconds(value: Duration, field: str) -> int:
     if isinstance(value, str):
         parts = PART.findall(value)
         if not parts or "".join(number + unit for number, unit in parts) != value:
-            raise BadValue(field, f"{value!r} is no length of time", 'write it like "90s", "10m", "1h30m" or "3d"')
+            raise BadValue(
+                field, f"{value!r} is not a valid duration", 'use a value such as "90s", "10m", "1h30m" or "3d"'
+            )
         total = sum(float(number) * UNITS_MS[unit] for number, unit in parts)
     elif isinstance(value, timedelta):
         total = value.total_seconds() * 1000
     elif isinstance(value, int | float) and not isinstance(value, bool):
         total = value * 1000
     else:
-        raise BadValue(field, f"{value!r} is no length of time", "give text, seconds or a timedelta")
+        raise BadValue(
+            field, f"{value!r} is not a valid duration", 'use a string such as "90s", seconds or a timedelta'
+        )
     if not 0 <= total <= LONGEST_MS:
-        raise BadValue(field, f"{value!r} is not between 0 and 100 years", "give a length within that")
+        raise BadValue(field, f"{value!r} is out of range", "use a duration between 0 and 100 years")
     return round(total)

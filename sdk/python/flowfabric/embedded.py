@@ -2,9 +2,9 @@
 
 import contextlib
 import fcntl
+import json
 import os
 import subprocess
-import sys
 import threading
 from collections.abc import Mapping
 from pathlib import Path
@@ -16,8 +16,9 @@ from .place import InUse, Owner
 from .refusal import not_yours, refusal
 from .upgrade import makes_room
 
-# What is meant for other servers.
-OTHERS = (
+# Environment variables that are meant for other servers, or for the application's own telemetry and service manager.
+NOT_INHERITED_PREFIXES = ("OTEL_", "WATCHDOG_", "LISTEN_")
+NOT_INHERITED = (
     "FF_API_TOKEN",
     "FF_API_TOKEN_HASHES",
     "FF_LISTEN_ADDR",
@@ -25,9 +26,14 @@ OTHERS = (
     "FF_TLS_CERT",
     "FF_TLS_KEY",
     "FF_ENV_FILE",
+    "JOURNAL_STREAM",
+    "NOTIFY_SOCKET",
 )
+SHELL = "/bin/sh"
 NAME_MAX = 80  # octets: with /proc/self/fd/N/ and .sock it must fit into the address of a socket
 NOBODY = (FileNotFoundError, ConnectionRefusedError)  # serves the file
+
+child_servers: "list[subprocess.Popen[bytes]]" = []  # those started without a shell
 
 
 def find_server() -> str:
@@ -39,11 +45,13 @@ def find_server() -> str:
     for program in [named] if named else [*beside, "ff-server"]:
         if found := shutil.which(program):
             return found
-    advice = "set FLOWFABRIC_SERVER to an ff-server"
+    advice = "set FLOWFABRIC_SERVER to the path of ff-server"
     if not named:
-        advice = f"run `./dev setup` in a clone of FlowFabric and install the package from there, or {advice}"
+        advice = f"run `./dev setup` in a clone of FlowFabric and install the SDK from there, or {advice}"
     raise FlowFabricError(
-        f"{named} is no program" if named else "this package came without ff-server, and there is none in PATH",
+        f"{named} is not an executable file"
+        if named
+        else "ff-server was not installed with the SDK and is not in PATH",
         code="config",
         field="FLOWFABRIC_SERVER",
         advice=advice,
@@ -59,23 +67,47 @@ def use(lock: Path) -> int:
 
 def start(store_url: str, lock: Path, log: Path, listen: str, settings: Mapping[str, str]) -> int:
     """The port on which it listens. The caller holds the lock."""
-    environment = {name: value for name, value in os.environ.items() if name not in OTHERS}
+    environment = {
+        name: value
+        for name, value in os.environ.items()
+        if name not in NOT_INHERITED and not name.startswith(NOT_INHERITED_PREFIXES)
+    }
     environment |= {"FF_LOG": "warn,server=info", "FF_LOG_FORMAT": "text"}
     environment |= {"FF_SHUTDOWN_GRACE_MS": "300", **settings}  # it ends when nobody is there
-    command = [find_server(), "--listen", listen, "--store-url", store_url]
-    keeper = str(Path(__file__).with_name("keeper.py"))
-    python = sys.executable or "python3"
-    started = subprocess.run(
-        [python, "-I", "-S", keeper, str(lock), str(log), *command],
-        env=environment,
-        stdin=subprocess.DEVNULL,
-        stdout=subprocess.PIPE,
-        text=True,
-    )
-    if started.returncode == 0:
-        return int(started.stdout)
-    said = log.read_text(errors="replace").strip().splitlines() if log.exists() else []
-    raise ServerAway(said[-1] if said else "ff-server did not start")
+    command = [find_server(), "--listen", listen, "--store-url", store_url, "--users", str(lock)]
+    if announcement := spawn_detached(command, environment, log):
+        return int(json.loads(announcement)["port"])
+    output = log.read_text(errors="replace").partition("usage: ff-server")[0]  # help follows an unknown option
+    raise ServerAway(output.strip().rpartition("\n")[2] or "ff-server exited without a message")
+
+
+def spawn_detached(command: list[str], environment: Mapping[str, str], log: Path) -> bytes:
+    """Returns the first line that the program prints, or nothing if it exits first.
+
+    The server may outlive this process, so a shell starts it in the background and exits. That keeps it out of the
+    application's child processes. Some container images have no shell, and there it stays a child.
+    """
+    has_shell = os.access(SHELL, os.X_OK)
+    with log.open("wb") as errors:
+        try:
+            process = subprocess.Popen(
+                [SHELL, "-c", '"$@" &', "sh", *command] if has_shell else command,
+                env=environment,
+                stdin=subprocess.DEVNULL,
+                stdout=subprocess.PIPE,
+                stderr=errors,
+                start_new_session=True,
+            )
+        except OSError as problem:
+            raise ServerAway(f"cannot start {command[0]} ({problem.strerror})") from None
+    assert process.stdout
+    with process.stdout:
+        line = process.stdout.readline()
+    if has_shell or not line:
+        process.wait()
+    else:
+        child_servers[:] = [server for server in [*child_servers, process] if server.poll() is None]
+    return line
 
 
 class File(Owner):
@@ -84,8 +116,8 @@ class File(Owner):
     def __init__(self, path: Path) -> None:
         self.path = Path(os.path.realpath(path))  # the socket lies beside the file, not beside a link to it
         if (octets := len(os.fsencode(self.path.name))) > NAME_MAX:
-            problem = f"the name of {self.path} has {octets} bytes, limit {NAME_MAX}"
-            raise FlowFabricError(problem, code="config", field="store", advice="give the file a shorter one")
+            problem = f"the file name of {self.path} is {octets} bytes long, and the limit is {NAME_MAX}"
+            raise FlowFabricError(problem, code="config", field="store", advice="use a shorter name")
         super().__init__(str(self.path))
         self._users = -1
         self._has_joined = False
@@ -114,7 +146,7 @@ class File(Owner):
         if not self._has_joined:
             self._has_joined = True
             if makes_room(connection):
-                raise ConnectionRefusedError("an older server is ending")
+                raise ConnectionRefusedError("an older server is shutting down")
         return connection
 
     def _beside(self, ending: str) -> Path:
@@ -132,4 +164,4 @@ class File(Owner):
         except ServerAway as problem:
             if "store_busy" not in str(problem):
                 raise refusal(self.path, str(problem)) from None
-            raise InUse(f"another program uses {self.path}") from None  # or its last owner is still ending
+            raise InUse(f"another program is using {self.path}") from None  # or its last owner is still ending

@@ -1,10 +1,16 @@
-"""What goes wrong, as exceptions."""
+"""The exceptions of the SDK."""
 
 from typing import Any
 
 
 class FlowFabricError(Exception):
-    """A refusal. code is for programs, field names the argument at fault, advice says what to do instead."""
+    """The base class of the SDK's errors. Errors that the server returns are raised as this class.
+
+    Attributes:
+        code: A stable identifier for programs to check, such as `"execution_not_found"`.
+        field: The argument or field that caused the error. It may be empty.
+        advice: A suggestion for fixing the problem. It may be empty.
+    """
 
     _was_resent = False  # the rejected call was a retry, so an earlier copy of it may have succeeded
 
@@ -20,26 +26,40 @@ class FlowFabricError(Exception):
 
 
 class ServerAway(FlowFabricError, ConnectionError):
-    """The server cannot be reached or started, or has not answered in time."""
+    """The server or its database was unavailable for 30 seconds, or the server of a `TestApp` could not start.
+
+    The SDK raises it after retrying connection errors and temporary HTTP errors such as 429, 502 and 503. The call may
+    or may not have taken effect.
+    """
 
     def __init__(self, message: str, *, advice: str = "") -> None:
         super().__init__(message, code="transport", advice=advice)
 
 
 class BadValue(FlowFabricError, TypeError):
-    """A value that JSON cannot hold, or that does not fit its annotation; field says where it is."""
+    """An argument is invalid, or a value cannot be stored as JSON or does not match its type annotation.
+
+    `field` is the path to the value, such as `order.items[2]`. If this error leaves a task, the run fails without a
+    retry.
+    """
 
     def __init__(self, field: str, problem: str, advice: str = "") -> None:
         super().__init__(f"{field}: {problem}", code="bad_value", field=field, advice=advice)
-        self.advice = advice or "mend the value, or its annotation"  # too plain to be in the text
+        self.advice = advice or "correct the value or its type annotation"  # too plain to be in the text
 
 
 class WouldChange(BadValue):
-    """A value that fits its annotation, but would arrive as another."""
+    """A value matches its annotation, but would be different after a round trip through JSON."""
 
 
 class RunFailed(FlowFabricError):
-    """The run has ended without a result. category is the name of the exception that ended it."""
+    """The run finished without a result. `Run.result` and `Handler.run` raise it.
+
+    Attributes:
+        run_id: The run's ID.
+        reason: The error message and traceback, or the reason for the cancellation or expiry.
+        category: The class name of the exception that ended the run, such as `"StepFailed"`. It may be empty.
+    """
 
     def __init__(self, run_id: str, reason: str, *, code: str = "run_failed", category: str = "") -> None:
         super().__init__(reason, code=code)
@@ -49,15 +69,24 @@ class RunFailed(FlowFabricError):
 
 
 class RunCancelled(RunFailed):
-    """Somebody has cancelled it."""
+    """The run was cancelled."""
 
 
 class RunExpired(RunFailed):
-    """It took longer than it may."""
+    """The run exceeded its `timeout` or `deadline`."""
 
 
 class StepFailed(FlowFabricError):
-    """A step has failed for good. Later passes of the handler get the same."""
+    """A step or child run failed permanently. `Task.step` and `Task.all` raise it instead of the original exception.
+
+    The failure is saved, so every later invocation raises it again. Catch it to fall back or to undo earlier steps. If
+    it leaves the task, the run fails without a retry.
+
+    Attributes:
+        step: The step's name. For a child run, it includes the key, as in `resize['a.jpg']`.
+        reason: The message and traceback of the original exception, up to 60,000 bytes.
+        category: The class name of the original exception.
+    """
 
     def __init__(self, step: str, reason: str, category: str) -> None:
         super().__init__(f"{step}: {reason}", code="step_failed", field=step)
@@ -67,16 +96,33 @@ class StepFailed(FlowFabricError):
 
 
 class BudgetExceeded(FlowFabricError):
-    """A run has used more than its budget. What was charged stays charged."""
+    """`Task.charge` took the run over its budget. If this error leaves the task, the run fails without a retry.
+
+    Attributes:
+        field: The unit, such as `"tokens"`.
+        used: The run's total, including the charge that exceeded the budget.
+        limit: The budget for the unit.
+    """
 
     def __init__(self, unit: str, used: int, limit: int) -> None:
-        super().__init__(f"{used} {unit} are used, of {limit}", code="budget_exceeded", field=unit)
+        super().__init__(
+            f"budget exceeded: the run has used {used} {unit}, and its limit is {limit}",
+            code="budget_exceeded",
+            field=unit,
+        )
         self.used = used
         self.limit = limit
 
 
 class CancelAsked(FlowFabricError):
-    """Somebody has asked this run to end: undo what is to be undone, in steps as ever, and raise this again."""
+    """`Run.cancel(ask=True)` requested cancellation. The task's next new step or wait raises it.
+
+    Catch it to clean up, using steps as usual, and then raise it again. If the task swallows it, the run continues.
+    `except Exception` catches it too.
+
+    Attributes:
+        reason: The reason that was passed to `Run.cancel`.
+    """
 
     def __init__(self, reason: str) -> None:
         super().__init__(reason, code="cancel_asked")
@@ -84,4 +130,7 @@ class CancelAsked(FlowFabricError):
 
 
 class TaskEnded(BaseException):
-    """Unwinds a handler whose task was given back, or is no longer this worker's. Let it pass."""
+    """Unwinds a task function when its run is suspended or no longer belongs to this worker. Let it propagate.
+
+    It is a `BaseException`, so `except Exception` does not catch it. `finally` blocks run each time it is raised.
+    """

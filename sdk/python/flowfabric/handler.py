@@ -43,18 +43,28 @@ def check_limits(limits: Collection[str] | None, field: str = "limits") -> None:
     if limits is None:
         return
     if isinstance(limits, str) or not isinstance(limits, Collection) or any(not isinstance(n, str) for n in limits):
-        raise BadValue(field, f"{limits!r} is no list of names", 'write it like ["openai", "tenant:acme"]')
+        raise BadValue(
+            field, f"expected a list of limit names, got {limits!r}", 'use a value such as ["openai", "tenant:acme"]'
+        )
 
 
 @dataclasses.dataclass(frozen=True)
 class Call(Generic[R]):
-    """A task with its arguments, not submitted yet: for task.all."""
+    """A task with its arguments, ready to be started as a child run. `Handler.call` creates it for `Task.all`."""
 
     submission: Mapping[str, Any]
     returns: Callable[[], Any]
 
 
 class Handler(Generic[P, R]):
+    """A task, as returned by `@app.task`. Use it to submit and find runs.
+
+    Attributes:
+        name: The task's name.
+        queue: The queue that the task was defined with.
+        function: The undecorated function.
+    """
+
     def __init__(
         self,
         app: "App",
@@ -89,10 +99,19 @@ class Handler(Generic[P, R]):
     @overload
     def __call__(self, task: "AsyncTask", /, *args: P.args, **kwargs: P.kwargs) -> Awaitable[R]: ...
     def __call__(self, task: "Task | AsyncTask", /, *args: P.args, **kwargs: P.kwargs) -> Any:
-        """The plain function, within a task that runs."""
+        """Call the task's function inside another task, as in `order(task, "visa", 4200)`.
+
+        This creates no run. The function's steps become steps of the current run.
+
+        Raises:
+            FlowFabricError: The first argument is not a `Task` or `AsyncTask`. Outside a task, use `submit` or `run`.
+        """
         if not hasattr(task, "step"):
             raise FlowFabricError(
-                f"{self.name} is a task", code="config", field="task", advice=f"write {self.name}.run(…) or .submit(…)"
+                f"{self.name} is a task and cannot be called directly",
+                code="config",
+                field="task",
+                advice=f"use {self.name}.run(…) or {self.name}.submit(…)",
             )
         return self.function(task, *args, **kwargs)
 
@@ -109,16 +128,35 @@ class Handler(Generic[P, R]):
         share: str | None = None,
         lane: str | None = None,
     ) -> "Handler[P, R]":
-        """The same task, submitted in another way. A key names one run: who submits it again gets that run."""
+        """Return a copy of the task that submits runs with these options. Options that you omit keep their values.
+
+        Args:
+            key: Makes submitting idempotent. Submitting the same task with the same key returns the existing run, until
+                that run has finished and is at least a day old.
+            queue: The queue to use instead of the task's. A worker must list it in `queues`, unless it is the queue of
+                one of the worker's tasks.
+            priority: Runs with a higher priority leave their queue first. Defaults to 0.
+            delay: How long to wait before the run can start. Defaults to no delay.
+            tags: String labels to search and filter by, such as `{"customer": "acme"}`.
+            limits: Replaces the task's limits. If a non-empty list leaves out one of them, a warning is logged once.
+            extra_limits: Limits that apply in addition to the task's, such as `["tenant:acme"]`.
+            share: The fair scheduling group to use instead of the task's.
+            lane: An alias of `queue`.
+
+        Raises:
+            BadValue: An option is invalid.
+        """
         if key is not None and (not isinstance(key, str) or not key):
-            raise BadValue("key", f"{key!r} is no key", "give a text that names the run, such as order-7")
+            raise BadValue("key", f"{key!r} is not a valid key", 'use a non-empty string such as "order-7"')
         if priority is not None and (isinstance(priority, bool) or not isinstance(priority, int)):
-            raise BadValue("priority", f"{priority!r} is no whole number", "give one; the higher goes first")
+            raise BadValue(
+                "priority", f"{priority!r} is not an integer", "use an integer (higher priorities run first)"
+            )
         if tags is not None and not isinstance(tags, Mapping):
-            raise BadValue("tags", f"{tags!r} is no dictionary", 'write it like {"shop": "a"}')
+            raise BadValue("tags", f"expected a dict, got {tags!r}", 'use a value such as {"shop": "a"}')
         for tag, value in (tags or {}).items():
             if not isinstance(value, str):
-                raise BadValue(f"tags[{tag!r}]", f"{value!r} is no text", f"write {str(value)!r}")
+                raise BadValue(f"tags[{tag!r}]", f"expected a string, got {value!r}", f"use {str(value)!r}")
         check_limits(limits)
         check_limits(extra_limits, "extra_limits")
         extra = (*self._options.extra_limits, *(extra_limits or ()))
@@ -132,7 +170,16 @@ class Handler(Generic[P, R]):
         return changed
 
     def submit(self, *args: P.args, **kwargs: P.kwargs) -> Run[R]:
-        """Returns at once; a worker runs it."""
+        """Queue a run with these arguments, and return it as soon as it is stored.
+
+        If the server is temporarily unavailable, the call is retried for 30 seconds. Those retries never create a
+        second run.
+
+        Raises:
+            BadValue: The arguments do not match the function's signature or cannot be stored as JSON.
+            ServerAway: The server stayed unavailable. The run may have been created, so use a `key` if you submit
+                again.
+        """
         options = self._options
         client = self.app.connect()
         client.refuse_old_server()
@@ -146,24 +193,43 @@ class Handler(Generic[P, R]):
         return self._run(answer.body["execution_id"])
 
     def run(self, *args: P.args, **kwargs: P.kwargs) -> R:
-        """Submits it and waits for its result."""
+        """Submit a run, wait for it to finish and return its result. This is short for `submit(…).result()`.
+
+        A worker must be running, in this process or another one. In async code, use `await handler.submit(…)`.
+
+        Raises:
+            RunFailed: The run failed, was cancelled or expired.
+        """
         refuse_to_block(f"{self.name}.run(…)", f"await {self.name}.submit(…)")
         return self.submit(*args, **kwargs).result()
 
     def call(self, *args: P.args, **kwargs: P.kwargs) -> Call[R]:
+        """Prepare a child run with these arguments for `Task.all`. Nothing is submitted yet.
+
+        Raises:
+            BadValue: The arguments do not match the function's signature or cannot be stored as JSON.
+            FlowFabricError: The `key` or `delay` option is set. Child runs support neither.
+        """
         options = self._options
         if options.key is not None or options.delay_ms:
             raise FlowFabricError(
-                f"{self.name}.call takes neither a key nor a delay",
+                f"a child run of {self.name} cannot have the key or delay option",
                 code="config",
                 field="key" if options.key is not None else "delay",
-                advice="a child is known by the key it has in task.all",
+                advice="remove the option, because the dict key in task.all identifies the child",
             )
         self.app.connect()  # in a test its tasks are run from here on
         return Call(self.submission(*args, **kwargs), lambda: self.signature.returns)
 
     def find(self, key: str) -> Run[R]:
-        """The run that was submitted with this key, or has this id."""
+        """Return an existing run of this task.
+
+        Args:
+            key: The key that the run was submitted with, or its `Run.id`.
+
+        Raises:
+            FlowFabricError: No run of this task matches (`code` is `"execution_not_found"`).
+        """
         return self._run(self.app.find_id(key, self.name))
 
     def _warn_of_dropped_limits(self, remaining: set[str]) -> None:
@@ -188,6 +254,7 @@ class Handler(Generic[P, R]):
         return json.dumps({**self._policy, "limits": list(limits), **share})
 
     def submission(self, *args: Any, **kwargs: Any) -> dict[str, Any]:
+        """Return the low-level fields that `submit` sends for these arguments. The SDK uses this internally."""
         options = self._options
         return {
             "lane_id": options.lane,

@@ -24,7 +24,9 @@ def write_model(model: Any, where: str) -> Any:
         try:
             forms.append(model.model_dump(mode="json", by_alias=by_alias, round_trip=True))
         except ValueError as problem:
-            raise BadValue(where, f"{type(model).__name__} has no JSON: {problem}", "give it a serializer") from problem
+            raise BadValue(
+                where, f"{type(model).__name__} is not JSON serializable ({problem})", "add a serializer to the model"
+            ) from problem
         try:
             found = difference(model, read_model(forms[-1], type(model), where), where)
         except BadValue:
@@ -35,9 +37,9 @@ def write_model(model: Any, where: str) -> Any:
     if changed:
         raise WouldChange(
             changed,
-            f"{type(model).__name__} would read another value there than it has",
-            "pass the name of a secret instead of a SecretStr, set populate_by_name=True beside a validation_alias, "
-            "annotate exact types, exclude nothing",
+            f"this field of {type(model).__name__} would change in a round trip through JSON",
+            "pass the name of a secret instead of a SecretStr, set populate_by_name=True with a validation_alias, "
+            "annotate the exact type, and do not exclude the field",
         )
     return forms[0]  # made without validation: reading it as this model says what does not fit
 

@@ -12,8 +12,8 @@ NAME_MAX = 256  # octets
 
 def check_name(name: str) -> str:
     if not isinstance(name, str) or not name.isprintable() or len(name.encode()) > NAME_MAX:
-        problem = f"{name!r} is no printable text of up to {NAME_MAX} bytes"
-        raise BadValue("name", problem, "give the task another name=")
+        problem = f"{name!r} is not a valid task name"
+        raise BadValue("name", problem, f"pass a printable string of up to {NAME_MAX} bytes as name=")
     return name
 
 
@@ -39,7 +39,7 @@ def choose_queues(queues: Collection[str], lanes: Collection[str]) -> list[str]:
         raise BadValue("queues", problem, "pass only queues=")
     field, names = ("lanes", lanes) if lanes or isinstance(lanes, str) else ("queues", queues)
     if isinstance(names, str):
-        raise BadValue(field, f"expected a list of queue names, got {names!r}", f"write [{names!r}]")
+        raise BadValue(field, f"expected a list of queue names, got {names!r}", f"use [{names!r}]")
     return [check_queue(name, field) for name in names]
 
 

@@ -1,20 +1,14 @@
 """Where the server is: at a URL, or beside a file."""
 
 import os
-import re
 import socket
 import sys
-import urllib.parse
-from typing import TYPE_CHECKING, Protocol
+from typing import Protocol
 
 from .connection import Connection
+from .dialer import Dialer
 from .errors import FlowFabricError
-
-if TYPE_CHECKING:
-    import ssl
-
-PORT = 9090  # of ff-server; a URL for a proxy names its own
-EXAMPLE = "give a file such as shop.db, or http://host:port of an ff-server"
+from .urls import parse_url
 
 
 class InUse(ConnectionError):
@@ -33,78 +27,31 @@ class Place(Protocol):
         ...
 
 
-def tls_context() -> "ssl.SSLContext":
-    import ssl  # takes long, and most have no use for it
-
-    return ssl.create_default_context()
-
-
-def read_url(url: str) -> tuple[str, str, int]:
-    """Scheme, host and port. Nothing behind the colon is no port: a variable was empty there."""
-    try:
-        parts = urllib.parse.urlsplit(url)
-        port = PORT if parts.port is None else parts.port
-    except ValueError:
-        raise no_server(url, EXAMPLE) from None
-    if not port or not parts.hostname or parts.scheme not in ("http", "https") or parts.netloc[-1] in "@:":
-        raise no_server(url, EXAMPLE)
-    if "@" in parts.netloc:
-        raise no_server(url, "leave out what stands before the @, and give token=")
-    if parts.path.strip("/") or parts.query or parts.fragment:
-        raise no_server(url, f"leave out what follows {parts.netloc}")
-    return parts.scheme, parts.hostname, port
-
-
 def need_linux(what: str) -> None:
     """For what ff-server must run beside."""
     if not sys.platform.startswith("linux"):
         raise FlowFabricError(
-            f"{what} needs Linux, and this is {sys.platform}",
+            f"{what} requires Linux, but the platform is {sys.platform}",
             code="config",
             field="store",
-            advice="run this in a Linux container or WSL, or give App the URL of an ff-server",
+            advice="use a Linux container or WSL, or pass the URL of an ff-server to App",
         )
-
-
-def no_server(url: str, advice: str) -> FlowFabricError:
-    shown = re.sub("//.*@", "//", url)  # without a password
-    return FlowFabricError(f"{shown} names no server", code="config", field="store", advice=advice)
-
-
-def tls_problem(name: str, problem: OSError) -> Exception:
-    """What another try would not change is a refusal."""
-    reason = getattr(problem, "reason", "")
-    if reason == "CERTIFICATE_VERIFY_FAILED":
-        said = f"the certificate of {name} is not trusted here ({getattr(problem, 'verify_message', '')})"
-        advice = "set SSL_CERT_FILE to the file with that of its authority"
-    elif reason in ("WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE"):
-        said, advice = f"{name} has no TLS", "write http://"
-    else:
-        return problem
-    return FlowFabricError(said, code="transport", field="store", advice=advice)
 
 
 class Url:
     def __init__(self, url: str, token: str | None = None) -> None:
-        scheme, self.host, self.port = read_url(url)
-        self._address = f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
-        self.name = f"{scheme}://{self._address}"
-        self.context = tls_context() if scheme == "https" else None
+        parsed = parse_url(url)
+        self.name = str(parsed)
+        self._dialer = Dialer(parsed)
         self._url = url
         self._token = (token or os.environ.get("FF_API_TOKEN") or "").strip()
         if not self._token.isascii() or not self._token.isprintable():
-            raise FlowFabricError("this is no token", code="config", field="token", advice="a token is a line of ASCII")
+            problem = "the API token contains a line break or a character that is not printable ASCII"
+            raise FlowFabricError(problem, code="config", field="token", advice="check token= or FF_API_TOKEN")
         self._headers = {"Authorization": f"Bearer {self._token}"} if self._token else {}
 
     def connect(self, timeout_s: float) -> Connection:
-        opened = socket.create_connection((self.host, self.port), timeout_s)
-        opened.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        if self.context:
-            try:
-                opened = self.context.wrap_socket(opened, server_hostname=self.host)
-            except OSError as problem:
-                raise tls_problem(self.name, problem) from None
-        return Connection(opened, self._address, self._headers)
+        return self._dialer.connect(self._headers, timeout_s)
 
     def terms(self) -> dict[str, str]:
         return {"url": self._url, "token": self._token}

@@ -20,15 +20,16 @@ from typing import Any
 
 from .errors import BadValue, WouldChange
 from .models import is_model, read_model
+from .timestamps import parse_datetime, parse_time
 from .writing import PLAIN, Json, to_json
 
 UNKNOWN: Any = object()  # what was sent
 
 # What is kept as text, and how it is read again.
 TEXTS: dict[type, collections.abc.Callable[[str], Any]] = {
-    datetime.datetime: lambda text: datetime.datetime.fromisoformat(text.replace("Z", "+00:00")),
+    datetime.datetime: parse_datetime,
     datetime.date: datetime.date.fromisoformat,
-    datetime.time: datetime.time.fromisoformat,
+    datetime.time: parse_time,
     uuid.UUID: uuid.UUID,
     decimal.Decimal: decimal.Decimal,
     pathlib.Path: pathlib.Path,
@@ -104,7 +105,7 @@ def from_json(value: Json, annotation: Any, where: str, sent: Any = UNKNOWN) -> 
 def misfit(value: Json, annotation: Any, where: str) -> BadValue:
     name = annotation.__name__ if isinstance(annotation, type) else str(annotation)
     shown = json.dumps(value, ensure_ascii=False)
-    return BadValue(where, f"{shown if len(shown) < 80 else shown[:77] + '...'} is no {name}")
+    return BadValue(where, f"{shown if len(shown) < 80 else shown[:77] + '...'} is not a valid {name}")
 
 
 def is_same(one: Any, other: Any) -> bool:
@@ -139,15 +140,15 @@ def choose(value: Json, fitting: list[tuple[Any, Any]], where: str, sent: Any) -
     choice, read = exact[0]
     records = dict.fromkeys(type(one).__name__ for _, one in exact if is_record(type(one)))
     if len(records) > 1 and is_record(type(read)):
-        advice = f'give each a field such as kind: Literal["{type(read).__name__.lower()}"]'
-        raise WouldChange(where, f"{' and '.join(records)} look the same in JSON", advice)
+        advice = f'add a field to each, such as kind: Literal["{type(read).__name__.lower()}"]'
+        raise WouldChange(where, f"{' and '.join(records)} cannot be told apart in JSON", advice)
     meant = [other for other, one in fitting if is_same(one, sent)]
     if meant and read != sent:
         names = [one.__name__ if isinstance(one, type) else str(one) for one in (meant[0], choice)]
         raise WouldChange(
             where,
-            f"this {names[0]} would arrive as {names[1]}, for they look the same in JSON",
-            "annotate one of them, or give each a field of its own in a dataclass",
+            f"this {names[0]} would be read back as {names[1]}, because both have the same JSON",
+            "annotate only one of the types, or use a dataclass with a separate field for each",
         )
     return choice, read
 
@@ -175,7 +176,7 @@ def from_tuple(value: Json, items: tuple[Any, ...], annotation: Any, where: str,
     if len(items) == 2 and items[1] is Ellipsis:
         items = items[:1] * len(value)
     if len(items) != len(value):
-        raise BadValue(where, f"it has {len(value)} items, not {len(items)}")
+        raise BadValue(where, f"expected {len(items)} items, got {len(value)}")
     return tuple(from_items(value, items, where, sent))
 
 
@@ -191,7 +192,9 @@ def from_mapping(value: dict[str, Json], kind: Any, arguments: tuple[Any, ...], 
     made = typing.get_origin(item) or item
     default: Any = made if made in EMPTY else None
     if getattr(sent, "default_factory", default) is not default:
-        raise WouldChange(where, "its default is not the empty value of its annotation", "write dict(…) of it")
+        raise WouldChange(
+            where, "the default_factory of this defaultdict would be lost in JSON", "convert it with dict(…)"
+        )
     return kind(default, read)
 
 
@@ -205,7 +208,7 @@ def from_key(text: str, annotation: Any, where: str, sent: Any) -> Any:
             raise
         return from_json(int(text), annotation, where)
     if type(sent) is int and typing.get_origin(annotation) in UNIONS:
-        raise WouldChange(where, f"its key {sent} would arrive as {key!r}", "use keys of one type")
+        raise WouldChange(where, f"the key {sent} would be read back as {key!r}", "use keys of one type")
     return key
 
 
@@ -231,7 +234,7 @@ def from_class(value: Json, kind: type, where: str, arguments: tuple[Any, ...], 
     name = type(sent).__name__
     # pydantic makes Box[int] a subclass of Box.
     if is_record(kind) and isinstance(sent, kind) and kind.__name__ not in (name, name.partition("[")[0]):
-        raise WouldChange(where, f"this {name} would arrive as {kind.__name__}", f"annotate it as {name}")
+        raise WouldChange(where, f"this {name} would be read back as {kind.__name__}", f"annotate it as {name}")
     if is_model(kind):
         return read_model(value, kind, where)
     if dataclasses.is_dataclass(kind) and isinstance(value, dict):
@@ -246,7 +249,7 @@ def from_enum(value: Json, kind: type[enum.Enum], where: str) -> Any:
     if issubclass(kind, enum.Flag) and type(value) is int:
         with contextlib.suppress(ValueError):
             return kind(value)
-    raise BadValue(where, f"{value!r} is none of {', '.join(str(to_json(m, where)) for m in kind)}")
+    raise BadValue(where, f"{value!r} is not one of {', '.join(str(to_json(m, where)) for m in kind)}")
 
 
 def mark_of(hint: Any) -> str:
@@ -262,7 +265,7 @@ def from_typed_dict(value: dict[str, Json], kind: Any, where: str, sent: Any) ->
     needed = {name for name in kind.__required_keys__ if mark_of(hints[name]) != "NotRequired"}
     needed |= {name for name, hint in hints.items() if mark_of(hint) == "Required"}
     if lacking := needed - members.keys():
-        raise BadValue(where, f"{kind.__name__} needs {', '.join(sorted(lacking))}")
+        raise BadValue(where, f"{kind.__name__} is missing required fields: {', '.join(sorted(lacking))}")
     return members
 
 
@@ -281,7 +284,11 @@ def from_dataclass(value: dict[str, Json], kind: Any, where: str, arguments: tup
             object.__setattr__(made, name, read)  # it may be frozen
     for name, member in members.items() if type(sent) is kind else ():
         if getattr(made, name) not in (member, getattr(sent, name)):
-            raise WouldChange(f"{where}.{name}", f"{kind.__name__}(…) changes it again", "convert it outside the class")
+            raise WouldChange(
+                f"{where}.{name}",
+                f"{kind.__name__}(…) would change this field again when it is read back",
+                "convert the value before you pass it to the class",
+            )
     return made
 
 
@@ -299,7 +306,7 @@ def hints_with(known: dict[Any, Any], kind: type) -> dict[str, Any]:
 def from_members(value: dict[str, Json], hints: dict[str, Any], where: str, sent: Any) -> dict[str, Any]:
     for name in value:
         if name not in hints:
-            raise BadValue(f"{where}.{name}", f"there is no such member, only {', '.join(hints) or 'none at all'}")
+            raise BadValue(f"{where}.{name}", f"unknown field (known fields: {', '.join(hints) or 'none'})")
     return {
         name: from_json(item, hints[name], f"{where}.{name}", member_of(sent, name)) for name, item in value.items()
     }

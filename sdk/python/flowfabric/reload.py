@@ -18,7 +18,12 @@ LIBRARIES = tuple(
 def load(name: str, example: str) -> App:
     module, _, attribute = name.partition(":")
     if not module or not attribute or module.endswith(".py") or "/" in module:
-        raise FlowFabricError(f"{name!r} is no MODULE:APP", code="config", field="app", advice=f"write: {example}")
+        raise FlowFabricError(
+            f"{name!r} does not have the form MODULE:APP",
+            code="config",
+            field="app",
+            advice=f"use a command such as `{example}`",
+        )
     if os.getcwd() not in sys.path:
         sys.path.insert(0, os.getcwd())
     if "DJANGO_SETTINGS_MODULE" in os.environ:  # its models can only be imported after this
@@ -30,10 +35,10 @@ def load(name: str, example: str) -> App:
         if problem.name != module.partition(".")[0]:
             raise
         raise FlowFabricError(
-            f"there is no module {problem.name} in {os.getcwd()}",
+            f"cannot find the module {problem.name} in {os.getcwd()} or on the Python path",
             code="config",
             field="app",
-            advice=f"write: {example}",
+            advice=f"use a command such as `{example}`",
         ) from None
     for part in attribute.split("."):
         found = getattr(found, part, None)
@@ -41,7 +46,10 @@ def load(name: str, example: str) -> App:
         return found
     apps = [f"{module}:{other}" for other, value in vars(sys.modules[module]).items() if isinstance(value, App)]
     raise FlowFabricError(
-        f"{name} is no App", code="config", field="app", advice=f"write: {', or '.join(apps)}" if apps else "define one"
+        f"{name} is not an App",
+        code="config",
+        field="app",
+        advice=f"use {' or '.join(apps)}" if apps else "define one in that module, as in app = App('shop.db')",
     )
 
 

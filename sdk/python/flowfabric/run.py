@@ -27,6 +27,15 @@ def plain_id(execution_id: str) -> str:
 
 
 class Run(Generic[R]):
+    """One submission of a task. `Handler.submit`, `Handler.find` and `App.find` return it.
+
+    A run is stored durably, so it continues if you drop this object. To refer to it from another process, pass its
+    `id`.
+
+    Attributes:
+        id: The run's unique ID, which `App.find` and the `ff` commands accept.
+    """
+
     def __init__(self, client: Client, run_id: str, returns: Callable[[], Any]) -> None:
         self.id = plain_id(run_id)
         self._client = client
@@ -37,11 +46,25 @@ class Run(Generic[R]):
 
     @property
     def state(self) -> str:
-        """waiting, delayed, active, completed, failed, cancelled, expired …"""
+        """The run's current state, read from the server on each access.
+
+        Common states are `"waiting"` (queued), `"active"` (running) and `"delayed"` (scheduled for later, suspended or
+        waiting to retry). A finished run is `"completed"`, `"failed"`, `"cancelled"`, `"expired"` or `"skipped"`.
+        """
         return str(self._describe()["public_state"])
 
     def result(self, timeout: Duration | None = None) -> R:
-        """Waits until it has ended. TimeoutError: it has not yet; RunFailed: it never will with a result."""
+        """Wait for the run to finish and return the task's return value.
+
+        Args:
+            timeout: How long to wait. Defaults to no limit.
+
+        Raises:
+            RunFailed: The run failed. The subclasses `RunCancelled` and `RunExpired` mean that it was cancelled or ran
+                out of time.
+            TimeoutError: The run has not finished within `timeout`. The run continues.
+            ServerAway: The server was unavailable for 30 seconds. The run is not affected.
+        """
         refuse_to_block(f"{self!r}.result()", "await run")
         over = None if timeout is None else time.monotonic() + milliseconds(timeout, "timeout") / 1000
         longest = HINT_MS
@@ -51,21 +74,31 @@ class Run(Generic[R]):
             if answer.outcome != "TimedOut":
                 return self._result_of(answer.body["execution"])
             if over is not None and time.monotonic() >= over:
-                raise TimeoutError(f"{self.id} has not ended yet: {self._why()['sentence']}")
+                raise TimeoutError(f"run {self.id} has not finished yet: {self._why()['sentence']}")
             if self._client.clock_stands and over is None:
                 self._refuse_to_wait_for_time(is_first=longest == HINT_MS)
             if longest == HINT_MS and (why := self._why())["reason"] == "claimable":
-                log.warning("%s waits: %s", self.id, why["sentence"])
+                log.warning("run %s has not started: %s", self.id, why["sentence"])
             longest = ROUND_MS
 
     def __await__(self) -> Generator[Any, None, R]:
-        """Its result, for async code."""
+        """`await run` waits for the result like `result()`, without blocking the event loop."""
         from .in_thread import in_thread
 
         return in_thread(self.result).__await__()
 
     def signal(self, name: str, value: Any = None) -> None:
-        """For the task.signal of that name, also before it is reached."""
+        """Send a signal to the run. If the task has not reached the matching `Task.signal` yet, the signal is stored
+        until it does.
+
+        Args:
+            name: The name that the task passes to `Task.signal`.
+            value: The value for the task, at most 64 KiB of JSON. Defaults to `None`.
+
+        Raises:
+            BadValue: The value cannot be stored as JSON.
+            FlowFabricError: The run has already finished, or the value is too large.
+        """
         self._client.call(
             "send_signal",
             execution_id=self.id,
@@ -76,15 +109,42 @@ class Run(Generic[R]):
         )
 
     def approve(self, name: str) -> None:
+        """Answer an approval with yes, so that `Task.approval` returns `True`.
+
+        Args:
+            name: The name that the task passes to `Task.approval`.
+
+        Raises:
+            FlowFabricError: The run has already finished, or the question was already answered or has timed out.
+        """
         self.signal(name, True)
 
     def reject(self, name: str) -> None:
+        """Answer an approval with no, so that `Task.approval` returns `False`.
+
+        Args:
+            name: The name that the task passes to `Task.approval`.
+
+        Raises:
+            FlowFabricError: The run has already finished, or the question was already answered or has timed out.
+        """
         self.signal(name, False)
 
     def cancel(self, reason: str = "", *, ask: bool = False) -> None:
-        """ask: its function gets CancelAsked from its next step or wait, and may clean up."""
+        """Cancel the run and its unfinished child runs.
+
+        A synchronous step that is in progress cannot be interrupted. It runs to its end, and its result is discarded.
+
+        Args:
+            reason: Stored with the run, and reported as `RunCancelled.reason`.
+            ask: If `True`, let the task clean up first. Its next new step or wait raises `CancelAsked`, and the run is
+                cancelled when that exception leaves the task. Defaults to `False`, which cancels immediately.
+
+        Raises:
+            FlowFabricError: The run has already finished.
+        """
         if not isinstance(reason, str | None):
-            raise BadValue("reason", f"{reason!r} is no text", "write str(…) of it")
+            raise BadValue("reason", f"expected a string, got {reason!r}", "convert it with str(…)")
         try:
             self._client.call("cancel_execution", execution_id=self.id, reason=reason or None, ask=ask or None)
         except FlowFabricError as problem:
@@ -93,8 +153,10 @@ class Run(Generic[R]):
             state = self.state
             if state == "cancelled" and problem._was_resent:
                 return
-            said = f"{self.id} cannot be cancelled, it has ended as {state}"
-            raise FlowFabricError(said, code=problem.code, field="run", advice="run.result() tells how") from None
+            said = f"cannot cancel run {self.id} because it has already finished ({state})"
+            raise FlowFabricError(
+                said, code=problem.code, field="run", advice="call run.result() to get its outcome"
+            ) from None
 
     def _describe(self) -> dict[str, Any]:
         answer = self._client.call("describe_execution", execution_id=self.id)
@@ -109,11 +171,11 @@ class Run(Generic[R]):
         may_be_told = any(blocker["kind"] == "step" for blocker in why["blockers"])
         if why["public_state"] != "delayed" or not (why.get("until") or may_be_told):
             return
-        said = f"the clock of a TestApp stands still, and {self.id} waits ({why['sentence']})"
+        said = f"run {self.id} is waiting ({why['sentence']}), and the TestApp clock does not advance by itself"
         if may_be_told and is_first:
             log.warning("%s", said)
             return
-        advice = f"submit it, {'answer it or ' if may_be_told else ''}advance(…), then result()"
+        advice = f"use submit(), then {'signal the run or ' if may_be_told else ''}call advance(…) before result()"
         raise FlowFabricError(said, code="config", field="run", advice=advice)
 
     def _result_of(self, ended: dict[str, Any]) -> R:
@@ -134,10 +196,10 @@ def refuse_to_block(call: str, instead: str) -> None:
     """On the event loop of a worker, async tasks would wait for each other."""
     if at_work and sys.modules["asyncio"]._get_running_loop() in at_work:
         raise FlowFabricError(
-            f"{call} would hold up the async tasks on this event loop",
+            f"{call} would block the event loop that runs async tasks",
             code="config",
             field="run",
-            advice=f"write: {instead}",
+            advice=f"use `{instead}` instead",
         )
 
 

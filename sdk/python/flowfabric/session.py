@@ -164,5 +164,8 @@ class Session:
     def refuse_inside(self, name: str) -> None:
         if inside_step.get():
             raise FlowFabricError(
-                f"{name} is called inside of a step", code="config", field=name, advice="call it beside that step"
+                f"{name!r} was called inside another step",
+                code="config",
+                field=name,
+                advice="steps and waits cannot be nested, so move the call to the task function",
             )

@@ -59,8 +59,8 @@ def hints_of(function: Callable[..., Any], names: Collection[str]) -> dict[str, 
         return typing.get_type_hints(wanted, getattr(inner, "__globals__", {}), variables, include_extras=True)
     except NameError as problem:
         name = getattr(function, "__qualname__", str(function))
-        advice = "import it outside of TYPE_CHECKING"
-        raise BadValue(name, f"an annotation cannot be read ({problem})", advice) from None
+        advice = "import that name at run time, outside `if TYPE_CHECKING`"
+        raise BadValue(name, f"cannot resolve a type annotation ({problem})", advice) from None
 
 
 def parameters_of(function: Callable[..., Any]) -> list[inspect.Parameter]:
@@ -83,7 +83,11 @@ class Signature:
             inspect.Parameter.POSITIONAL_ONLY,
             inspect.Parameter.POSITIONAL_OR_KEYWORD,
         ):
-            raise BadValue(name, "its first parameter is the task", f"write def {name}(task: Task, …)")
+            raise BadValue(
+                name,
+                "the first parameter of a task function must be the Task",
+                f"define it as def {name}(task: Task, …)",
+            )
         self.inner = inspect.Signature(parameters[1:])
         usual = all(parameter.kind is inspect.Parameter.POSITIONAL_OR_KEYWORD for parameter in parameters)
         self._names = [parameter.name for parameter in parameters[1:]] if usual else None
@@ -122,26 +126,32 @@ class Signature:
             return self.inner.bind(*args, **kwargs).arguments
         except TypeError as problem:
             first = parameters_of(self.function)[0].name
-            advice = f"give it ({', '.join(self.inner.parameters)}); its first parameter, {first}, is the task"
+            advice = f"pass ({', '.join(self.inner.parameters)}) and leave out {first}, which the worker supplies"
             raise BadValue(self.name, str(problem), advice) from None
 
     def unpack(self, packed: Json) -> tuple[tuple[Any, ...], dict[str, Any]]:
         if packed is None:
             packed = {}
         if not isinstance(packed, dict):
-            raise BadValue(self.name, "its input is no object", "send one with the names of the parameters")
+            raise BadValue(
+                self.name, "the run's input is not a JSON object", "submit an object whose keys are the parameter names"
+            )
         values = {}
         for name, value in packed.items():
             if name not in self.hints:
                 known = ", ".join(self.hints) or "none"
-                raise BadValue(f"{self.name}.{name}", f"there is no such parameter; there are: {known}")
+                raise BadValue(f"{self.name}.{name}", f"unknown parameter (known parameters: {known})")
             values[name] = from_json(value, self.hints[name], f"{self.name}.{name}")
         if self._names and len(values) == len(self._names):
             return tuple(values[name] for name in self._names), {}
         for name, parameter in self.inner.parameters.items():
             variable = parameter.kind in (inspect.Parameter.VAR_POSITIONAL, inspect.Parameter.VAR_KEYWORD)
             if name not in values and parameter.default is inspect.Parameter.empty and not variable:
-                raise BadValue(f"{self.name}.{name}", "this parameter is missing", "send it, or give it a default")
+                raise BadValue(
+                    f"{self.name}.{name}",
+                    "missing required parameter",
+                    "add it to the run's input, or give it a default value",
+                )
         ordered = {name: values[name] for name in self.inner.parameters if name in values}
         bound = inspect.BoundArguments(self.inner, ordered)
         bound.apply_defaults()

@@ -44,10 +44,10 @@ class Steps:
         with self._lock:
             if (name, key) in self._called:
                 raise FlowFabricError(
-                    f"{name} is called twice{f' with the key {key!r}' if key else ''}",
+                    f"the step name {name!r} was used twice{f' with the key {key!r}' if key else ''}",
                     code="config",
                     field=name,
-                    advice="tell the calls apart with task.options(key=…)",
+                    advice="give each call its own key with task.options(key=…)",
                 )
             self._called.add((name, key))
 
@@ -56,10 +56,10 @@ class Steps:
         step = self.look(name, key)
         if step and kind_of(step) != kind:
             raise FlowFabricError(
-                f"{name} is the name of a {kind_of(step)} of this run",
+                f"this run already has a {kind_of(step)} named {name!r}",
                 code="config",
                 field=name,
-                advice=f"give this {kind} another one",
+                advice=f"use a different name for this {kind}",
             )
         if step is None:
             self.reserve(name, [key])
@@ -87,7 +87,9 @@ class Steps:
     def look(self, name: str, key: str) -> dict[str, Any] | None:
         """The same, but a large result or that of a child may be missing."""
         if not isinstance(name, str):
-            raise BadValue("name", f"{name!r} is no name", 'write it first, as in step("charge", charge, card)')
+            raise BadValue(
+                "name", f"expected a step name, got {name!r}", 'pass the name first, as in step("charge", charge, card)'
+            )
         with self._lock:
             if not self._loaded:
                 self._load()

@@ -14,6 +14,7 @@ from .errors import BadValue, FlowFabricError
 from .place import Url, need_linux
 from .run import epoch_ms
 from .tasks import Tasks
+from .timestamps import parse_datetime
 from .worker import Worker
 
 KEEP_MS = 100 * 366 * 86_400_000  # what has ended stays there to be looked at
@@ -25,25 +26,40 @@ def moment(text: datetime.datetime | str) -> datetime.datetime:
     if isinstance(text, datetime.datetime):
         return text
     try:
-        return datetime.datetime.fromisoformat(text.replace("Z", "+00:00"))
+        return parse_datetime(text)
     except ValueError:
-        raise BadValue("start", f"{text!r} is no date", 'write it like "2027-03-28T00:55:00Z"') from None
+        raise BadValue(
+            "start", f"{text!r} is not a valid date and time", 'use a value such as "2027-03-28T00:55:00Z"'
+        ) from None
 
 
 class NotEntered:
     name = "TestApp"
 
     def connect(self, timeout_s: float) -> Connection:
-        raise FlowFabricError("this TestApp does not run", code="config", advice="write: with TestApp(app) as test")
+        raise FlowFabricError(
+            "this TestApp has not been started",
+            code="config",
+            advice="use it in a with statement: `with TestApp(app) as test`",
+        )
 
     def terms(self) -> dict[str, str]:
         return {}
 
 
 class TestApp(App):
-    """Takes the place of an app's store while its `with` block lasts, and runs the tasks; without an app, of every App.
+    """An in-memory store with a worker and a clock that your test controls. Use it in a `with` statement.
 
-    start: what its clock says first, such as "2027-03-28T00:55:00Z". It stands still until advance() moves it.
+    Inside the block, the app uses this store instead of its own, and its tasks run without `app.worker()`. The clock
+    moves only when you call `advance`. The pytest fixture `flowfabric_app` provides a started `TestApp()`. Linux only.
+
+    Args:
+        app: The app to test. By default, every `App` in the process is redirected.
+        start: The initial time, as a `datetime` or a string such as `"2027-03-28T00:55:00Z"`. Defaults to the current
+            time.
+
+    Raises:
+        BadValue: `start` is not a valid date and time.
     """
 
     __test__ = False  # pytest would take it for a test
@@ -82,7 +98,7 @@ class TestApp(App):
         return self.work_for(self)
 
     def work_for(self, app: App) -> Client:
-        """An app's tasks are run from its first call on."""
+        """Start a worker for the app's tasks, unless it has one. The SDK calls this on the app's first call."""
         with self._lock:
             if app.tasks and not any(app.tasks is tasks for tasks in self._at_work):
                 self._at_work.append(app.tasks)
@@ -91,7 +107,7 @@ class TestApp(App):
 
     @property
     def now(self) -> datetime.datetime:
-        """What its clock says, in UTC."""
+        """The current time of the test clock, in UTC."""
         return datetime.datetime.fromtimestamp(self._now_ms() / 1000, datetime.timezone.utc)
 
     def advance(
@@ -104,14 +120,33 @@ class TestApp(App):
         minutes: float = 0,
         seconds: float = 0,
     ) -> None:
-        """Moves the clock by a length or to a date. All that falls due on the way is done, and workers finish it."""
+        """Move the clock forward, and run everything that becomes due on the way: sleeps, timeouts, retries and
+        schedules.
+
+        It returns when the worker has processed that work. It waits at most 30 seconds of real time for a task that is
+        still running.
+
+        Args:
+            length: A duration, or the `datetime` to advance to. Defaults to 0, which only runs what is already due.
+            days: Days to add to a duration.
+            hours: Hours to add to a duration.
+            minutes: Minutes to add to a duration.
+            seconds: Seconds to add to a duration.
+
+        Raises:
+            BadValue: The duration is invalid, or the `datetime` is before `now`.
+        """
         if isinstance(length, datetime.datetime):
             to = epoch_ms(length)
         else:
             more = datetime.timedelta(days=days, hours=hours, minutes=minutes, seconds=seconds)
             to = self._now_ms() + milliseconds(length, "length") + milliseconds(more, "length")
         if to < self._now_ms():
-            raise BadValue("length", f"{length} has passed", "give a later time, for the clock only goes forward")
+            raise BadValue(
+                "length",
+                f"{length} is before the current test time",
+                "use a later time, because the clock only moves forward",
+            )
         self.client.call("advance_clock", waiting_ms=ADVANCE_MS, to=to, has_wait_ms=True, wait_ms=HANDLER_MS)
 
     def _now_ms(self) -> int:

@@ -45,10 +45,10 @@ class Timeouts:
     def _expire(self, session: Session, timeout_ms: int) -> None:
         try:
             if session.field("attempt_timeout_at") == "":
-                reason = f"it has taken longer than its timeout of {timeout_ms / 1000:g} s"
+                reason = f"the attempt exceeded its timeout of {timeout_ms / 1000:g} s"
                 session.fail(reason, "attempt_timeout", "timeout")
                 session.end()
         except TaskEnded:
             pass
         except FlowFabricError as problem:
-            log.warning("%s is past its timeout, and cannot be ended: %s", session.run_id, problem)
+            log.warning("run %s exceeded its timeout, but the timeout cannot be recorded: %s", session.run_id, problem)

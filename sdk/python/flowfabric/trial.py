@@ -14,7 +14,7 @@ from .values import dump_step
 
 def check_retries(retries: int) -> int:
     if isinstance(retries, bool) or not isinstance(retries, int) or retries < 0:
-        raise BadValue("retries", f"{retries!r} is no number of retries", "give a whole number from 0 on")
+        raise BadValue("retries", f"{retries!r} is not a valid number of retries", "use an integer of 0 or more")
     return retries
 
 
@@ -23,7 +23,11 @@ class Trial:
         self, session: Session, steps: Steps, name: str, key: str, function: object, retries: int | None
     ) -> None:
         if not callable(function):
-            raise BadValue(f"step {name}", f"{function!r} is no function", f'write step("{name}", print, "hello")')
+            raise BadValue(
+                f"step {name}",
+                f"expected a function, got {function!r}",
+                f'pass the function without calling it, as in step("{name}", print, "hello")',
+            )
         session.begin_something()
         before = steps.get(name, key)
         self._session = session
@@ -40,8 +44,8 @@ class Trial:
             value.close()
             raise BadValue(
                 f"step {self._name}",
-                "its function is async",
-                "make the task `async def`, whose first parameter is AsyncTask",
+                "the step function is async, but the task is not",
+                "define the task with `async def` and annotate its first parameter as AsyncTask",
             )
         self._has_happened = True  # whatever becomes of its result
         return dump_step(value, f"step {self._name}", returns)

@@ -25,7 +25,7 @@ def makes_room(connection: Connection) -> bool:
         return False
     os.kill(server, signal.SIGTERM)
     over = time.monotonic() + ANSWER_S
-    while Path(f"/proc/{server}").exists() and time.monotonic() < over:
+    while command_line(server) and time.monotonic() < over:
         time.sleep(0.01)
     return True
 
@@ -35,9 +35,17 @@ def number_of(version: str) -> list[int]:
 
 
 def is_kept(server: int) -> bool:
-    """keeper.py is its parent."""
+    """Whether an SDK started it: with --users, or, up to release 6aa13a2f, as a child of keeper.py."""
     try:
-        parent = Path(f"/proc/{server}/stat").read_text().rpartition(")")[2].split()[1]
-        return b"keeper.py" in Path(f"/proc/{parent}/cmdline").read_bytes()
+        parent = int(Path(f"/proc/{server}/stat").read_text().rpartition(")")[2].split()[1])
     except OSError:
         return False
+    return b"\0--users\0" in command_line(server) or b"keeper.py" in command_line(parent)
+
+
+def command_line(pid: int) -> bytes:
+    """Empty once the process has exited, even if nothing has reaped it."""
+    try:
+        return Path(f"/proc/{pid}/cmdline").read_bytes()
+    except OSError:
+        return b""

@@ -24,7 +24,7 @@ def dump_and_read(value: Any, where: str, annotation: Any) -> tuple[str, Any]:
     try:
         written = to_json(value, where)
     except RecursionError:
-        raise BadValue(where, "it is nested too deeply, or contains itself", "make it flatter") from None
+        raise BadValue(where, "the value is nested too deeply or contains itself", "flatten the value") from None
     data = encode(written, where)  # first: a __post_init__ may change what it is given
     try:
         read = from_json(written, annotation, where, value)
@@ -52,8 +52,8 @@ def load_step(data: str | None, annotation: Any, where: str) -> Any:
         if may_be_model(annotation) and has_model(value):
             member = renamed_member(load(data, Any, where), value, reader(annotation, where), where)
     if member:
-        advice = "keep the field while runs have it, or give its successor that name in AliasChoices"
-        raise BadValue(member, "it was kept, and the model has no such field any more", advice)
+        advice = "keep the field until those runs have finished, or add the old name to the new field's AliasChoices"
+        raise BadValue(member, "the saved result has this field, but the model does not", advice)
     return value
 
 
@@ -70,12 +70,14 @@ def encode(value: Json, where: str) -> str:
     try:
         return base64.b64encode(ENCODER.encode(value).encode()).decode()
     except RecursionError:
-        raise BadValue(where, "it is nested too deeply, or contains itself", "make it flatter") from None
+        raise BadValue(where, "the value is nested too deeply or contains itself", "flatten the value") from None
     except UnicodeEncodeError:
-        advice = 'write text.encode(errors="replace").decode()'
-        raise BadValue(where, "its text has half a surrogate pair, which is no character", advice) from None
+        advice = 'clean it with text.encode(errors="replace").decode()'
+        raise BadValue(where, "a string contains an unpaired surrogate, which is not valid Unicode", advice) from None
     except ValueError:
-        raise BadValue(where, "a number in it is not finite, or has thousands of digits", "use None or text") from None
+        raise BadValue(
+            where, "a number is not finite or has too many digits for JSON", "use None or a string"
+        ) from None
 
 
 def load(data: str | None, annotation: Any, where: str) -> Any:

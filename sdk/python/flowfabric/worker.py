@@ -43,7 +43,14 @@ UNKNOWN_MS = 10_000  # before another worker may get what this one does not know
 
 
 class Worker:
-    """Used in a `with` statement. SIGTERM ends the block like an exception, and work that has begun may finish."""
+    """Runs an app's tasks in background threads. Create it with `App.worker` and use it in a `with` statement.
+
+    Leaving the block calls `stop`. If the worker was started on the main thread and the program has no SIGTERM handler,
+    SIGTERM also leaves the block: it makes `wait` return, or raises `SystemExit` if `wait` was never called.
+
+    If the server or its database is unavailable, the worker logs a warning and keeps retrying. The error is never
+    raised in a task or recorded as its failure.
+    """
 
     def __init__(
         self,
@@ -83,11 +90,17 @@ class Worker:
     def __enter__(self) -> "Worker":
         if not self._tasks:
             raise FlowFabricError(
-                "this app has no task", code="config", field="tasks", advice="define one with @app.task()"
+                "cannot start a worker because the app has no tasks",
+                code="config",
+                field="tasks",
+                advice="define one with @app.task()",
             )
         if sys.platform == "win32":
             raise FlowFabricError(
-                "workers do not run on Windows", code="config", field="tasks", advice="run them in a container or WSL"
+                "workers are not supported on Windows",
+                code="config",
+                field="tasks",
+                advice="use a Linux container or WSL",
             )
         with contextlib.suppress(ServerAway):  # it may still come
             self._asks_once.refuse_old_server()
@@ -106,12 +119,25 @@ class Worker:
             sigterm.release(self._terminate)
 
     def wait(self, timeout: Duration | None = None) -> bool:
-        """Until SIGTERM, for programs that only work. False: the time is over."""
+        """Block until the process receives SIGTERM. Use it in a program that only runs a worker.
+
+        Args:
+            timeout: How long to block. Defaults to no limit.
+
+        Returns:
+            `True` after SIGTERM, or `False` if the timeout passed first.
+        """
         self._waits = True
         return self._terminated.wait(None if timeout is None else milliseconds(timeout, "timeout") / 1000)
 
     def stop(self, grace: Duration | None = None) -> None:
-        """Claims no more, lets work finish until the grace has ended, and gives back what is left."""
+        """Stop taking new runs, wait for active runs to finish, and release the rest to other workers.
+
+        Releasing a run does not use a retry. A step that was still in progress runs again on the next worker.
+
+        Args:
+            grace: How long to wait for active runs. Defaults to the worker's `grace`.
+        """
         if self._process != os.getpid() or self._stopping.is_set():
             return  # a fork has none of the threads, and the tasks are its parent's
         grace_s = self._grace_s if grace is None else milliseconds(grace, "grace") / 1000
@@ -142,7 +168,11 @@ class Worker:
             self._changed.wait_for(lambda: not self._sessions, min(grace_s, LOOK_S))
             if at_work() and grace_s > LOOK_S:
                 names = ", ".join(sorted(at_work()))
-                log.warning("%s may go on for %g s; Ctrl-C gives it back at once", names, grace_s - LOOK_S)
+                log.warning(
+                    "waiting up to %g s for %s to finish. Press Ctrl-C to release the runs now.",
+                    grace_s - LOOK_S,
+                    names,
+                )
                 self._changed.wait_for(lambda: not at_work(), grace_s - LOOK_S)
 
     def _terminate(self, _number: int, _frame: types.FrameType | None) -> None:
@@ -169,7 +199,9 @@ class Worker:
         try:
             take_over(self._client, {*self._sought(), "default"})
         except FlowFabricError as problem:
-            log.info("work of dead processes comes back when its leases end: %s", problem)
+            log.info(
+                "cannot take over the runs of crashed workers, so they resume when their leases expire: %s", problem
+            )
         while not self._stopping.is_set():
             with self._changed:
                 self._changed.wait_for(lambda: self._free() > 0 or self._stopping.is_set(), LOOK_S)
@@ -190,7 +222,7 @@ class Worker:
                     else:
                         self._begin(session)
             except FlowFabricError as problem:
-                log.warning("no work can be claimed: %s", problem)
+                log.warning("cannot claim runs, and will keep retrying: %s", problem)
                 self._stopping.wait(AWAY_S)
 
     def _free(self) -> int:
@@ -225,7 +257,11 @@ class Worker:
         if self._stopping.is_set():
             session.give_back()
         elif handler is None:
-            log.warning("%s is of the kind %r, which this worker does not know", session.run_id, kind)
+            log.warning(
+                "run %s belongs to the task %r, which this worker does not define. Releasing it for another worker.",
+                session.run_id,
+                kind,
+            )
             session.give_back(self._client.call("server_time_ms").body["now_ms"] + UNKNOWN_MS)
         else:
             with self._changed:

@@ -31,12 +31,12 @@ def to_json(value: Any, where: str) -> Json:
         return value
     if isinstance(value, float):
         if not math.isfinite(value):
-            raise BadValue(where, f"JSON has no {value}", "use None or text")
+            raise BadValue(where, f"{value} cannot be represented in JSON", "use None or a string")
         return value
     if isinstance(value, collections.abc.Mapping):
         members = {key_text(key, where): to_json(item, f"{where}[{key!r}]") for key, item in value.items()}
         if len(members) < len(value):
-            raise BadValue(where, "two of its keys are the same text in JSON", "use keys of one type")
+            raise BadValue(where, "two keys become the same string in JSON", "use keys of one type")
         return members
     if isinstance(value, list | tuple | set | frozenset):
         return [to_json(item, f"{where}[{i}]") for i, item in enumerate(value)]
@@ -53,8 +53,14 @@ def to_json(value: Any, where: str) -> Json:
     if isinstance(value, bytes):
         return base64.b64encode(value).decode()
     if isinstance(value, collections.abc.Coroutine):
-        raise BadValue(where, "it is not awaited", "write await before it, also before the calls of an AsyncTask")
-    raise BadValue(where, f"{type(value).__name__} has no JSON", "use a dataclass, a dict or what it is made of")
+        raise BadValue(
+            where, "the value is a coroutine that was not awaited", "add await, which AsyncTask methods also need"
+        )
+    raise BadValue(
+        where,
+        f"{type(value).__name__} is not JSON serializable",
+        "convert it to a dataclass, a dict or another supported type",
+    )
 
 
 def fields_of(value: Any, where: str) -> dict[str, Json]:
@@ -80,5 +86,5 @@ def fields_of(value: Any, where: str) -> dict[str, Json]:
 def key_text(key: Any, where: str) -> str:
     text = to_json(key, where)
     if isinstance(text, bool) or not isinstance(text, str | int):
-        raise BadValue(where, f"{key!r} cannot be a key in JSON", "use text or a whole number")
+        raise BadValue(where, f"{key!r} cannot be a key in JSON", "use a string or an integer")
     return str(text)

@@ -46,5 +46,5 @@ def processes(*words: str) -> list[int]:
 
 def server_of(folder: Path) -> int:
     """The process that serves the file in this folder."""
-    [found] = {*processes(os.environ["FLOWFABRIC_SERVER"], str(folder))} - {*processes("keeper.py")}
+    [found] = processes(os.environ["FLOWFABRIC_SERVER"], str(folder))
     return found

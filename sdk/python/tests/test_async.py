@@ -198,7 +198,7 @@ async def waits_for_a_run(task: AsyncTask) -> int:
 
 
 def test_runs_are_awaited(flowfabric_app: TestApp) -> None:
-    with pytest.raises(RunFailed, match=r"write: await resize\.submit"):
+    with pytest.raises(RunFailed, match=r"use `await resize\.submit"):
         blocks.run()
     assert waits_for_a_run.run() == 4
 
@@ -214,7 +214,7 @@ def forgets(task: Task) -> str:
 
 
 def test_an_async_step_needs_an_async_task(flowfabric_app: TestApp) -> None:
-    with pytest.raises(RunFailed, match="make the task `async def`"):
+    with pytest.raises(RunFailed, match="define the task with `async def`"):
         forgets.run()
     with pytest.raises(FlowFabricError):
         resize.run("x")  # type: ignore[arg-type]

@@ -45,13 +45,13 @@ def test_a_misspelled_unit_is_told_once(
     run = counts.submit(unit)
     flowfabric_app.advance("1d")
     assert run.result() == 2
-    assert caplog.text.count(f"charges {unit!r}, which no budget bounds: did you mean 'tokens'?") == warnings
+    assert caplog.text.count(f"charged {unit!r}, which is not in its budget. Did you mean 'tokens'?") == warnings
 
 
 def test_a_budget_ends_the_run(flowfabric_app: TestApp) -> None:
     run = agent.submit(9)
     flowfabric_app.advance("1d")
-    with pytest.raises(RunFailed, match="1200 tokens are used, of 1000") as caught:
+    with pytest.raises(RunFailed, match="used 1200 tokens, and its limit is 1000") as caught:
         run.result()
     assert caught.value.category == "BudgetExceeded"
 
@@ -98,7 +98,7 @@ def test_branches_charge_in_any_order(flowfabric_app: TestApp) -> None:
 
 
 def test_amounts_are_whole_numbers() -> None:
-    with pytest.raises(FlowFabricError, match="give a whole number"):
+    with pytest.raises(FlowFabricError, match="use an integer of 0 or more"):
         app.task(budget={"usd": 0.5})  # type: ignore[dict-item]
 
 

@@ -61,7 +61,7 @@ def test_errors_name_everything_once() -> None:
     assert error_of({"error": "payload_too_large"}, 413).code == "payload_too_large"
     assert "token=" in error_of({"error": "unauthorized"}, 401).advice
     assert error_of({}, 502).code == "http_502"
-    assert "update ff-server" in str(error_of({"error": "no such route"}, 404))
+    assert "upgrade ff-server" in str(error_of({"error": "no such route"}, 404))
 
 
 def answers(*parts: bytes) -> Connection:
@@ -141,8 +141,8 @@ def test_tls_that_another_try_would_not_change(tmp_path: Path) -> None:
     with socket.create_server(("127.0.0.1", 0)) as listening:
         client = Client(Url(f"https://127.0.0.1:{listening.getsockname()[1]}"))
         for has_tls, said in (
-            (True, "is not trusted here .*: set SSL_CERT_FILE"),
-            (False, "has no TLS: write http://"),
+            (True, "is not trusted .*: set FF_TLS_CA"),
+            (False, "does not use TLS: use an http:// URL"),
         ):
             threading.Thread(target=serve, args=(has_tls,), daemon=True).start()
             with pytest.raises(FlowFabricError, match=said):

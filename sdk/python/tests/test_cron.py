@@ -37,7 +37,7 @@ def test_they_begin_when_clocks_say_so() -> None:
 
 def test_what_cannot_be_planned() -> None:
     other = App("never-opened.db")
-    with pytest.raises(BadValue, match="without arguments: give defaults"):
+    with pytest.raises(BadValue, match=r"passes no arguments .*: give every parameter a default value"):
 
         @other.cron("@daily")
         @other.task()
@@ -48,5 +48,8 @@ def test_what_cannot_be_planned() -> None:
     @other.cron("at nine")
     def unclear(task: Task) -> None: ...
 
-    with pytest.raises(FlowFabricError, match=r"the times of unclear: .*expression"), TestApp(other):
+    with (
+        pytest.raises(FlowFabricError, match=r"cannot save the cron schedule of task unclear: .*expression"),
+        TestApp(other),
+    ):
         pass

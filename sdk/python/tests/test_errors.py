@@ -39,11 +39,11 @@ def test_they_come_out_of_a_pool_of_processes_whole() -> None:
 def test_a_bad_value_has_its_advice() -> None:
     with pytest.raises(BadValue) as caught:
         App("never-opened.db").task(timeout="soon")(lambda task: None)
-    assert caught.value.advice.startswith('write it like "90s"')
-    assert str(caught.value) == f"timeout: 'soon' is no length of time: {caught.value.advice}"
+    assert caught.value.advice.startswith('use a value such as "90s"')
+    assert str(caught.value) == f"timeout: 'soon' is not a valid duration: {caught.value.advice}"
     with pytest.raises(BadValue) as caught:
         load(dump("seven", "cents"), int, "cents")
-    assert caught.value.advice == "mend the value, or its annotation"
+    assert caught.value.advice == "correct the value or its type annotation"
 
 
 def test_slips_are_told_what_to_write(flowfabric_app: object) -> None:

@@ -50,8 +50,8 @@ class Web:
 def test_webhooks(flowfabric_app: TestApp, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "fastapi", types.SimpleNamespace(FastAPI=Web))  # type: ignore[arg-type]
     program = runpy.run_path(str(EXAMPLES / "webhooks.py"))
-    assert program["hear"]("p-1", 50) == program["hear"]("p-1", 50)
+    assert program["receive_payment"]("p-1", 50) == program["receive_payment"]("p-1", 50)
     assert program["paid"].find("p-1").result() == "50 cents are in the books"
-    program["hear"]("p-2", 100_000)
+    program["receive_payment"]("p-2", 100_000)
     program["answer"]("p-2", False)
     assert program["paid"].find("p-2").result() == "rejected"

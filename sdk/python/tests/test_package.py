@@ -5,8 +5,10 @@ With the programs of the build that is tested; FLOWFABRIC_WHEEL names a finished
 
 import os
 import re
+import shutil
 import subprocess
 import sys
+import tarfile
 import zipfile
 from collections.abc import Callable
 from pathlib import Path
@@ -73,6 +75,30 @@ def test_a_small_one_for_any_platform(tmp_path: Path) -> None:
     names = zipfile.ZipFile(tmp_path / made).namelist()
     assert {"flowfabric/app.py", "flowfabric/py.typed"} < set(names)
     assert not [name for name in names if "/scripts/" in name]
+
+
+def test_an_sdist_has_metadata_and_installs(install: Install, tmp_path: Path) -> None:
+    build = f"import flowfabric_build as b; b.build_sdist(sdist_directory={str(tmp_path)!r}, config_settings=None)"
+    subprocess.run([sys.executable, "-B", "-c", build], cwd=SDK / "backend", check=True)
+    stem = f"flowfabric-{VERSION}"
+    with tarfile.open(tmp_path / f"{stem}.tar.gz") as archive:
+        assert f"{stem}/LICENSE" in archive.getnames()
+        metadata = archive.extractfile(f"{stem}/PKG-INFO")
+        assert metadata
+        assert metadata.read().startswith(f"Metadata-Version: 2.2\nName: flowfabric\nVersion: {VERSION}\n".encode())
+    check(install(str(tmp_path / f"{stem}.tar.gz")), tmp_path)
+
+
+def test_a_copy_builds_with_the_keyword_arguments_of_pep_517(tmp_path: Path) -> None:
+    shutil.copytree(SDK, tmp_path / "app")
+    build = """
+import pathlib, flowfabric_build as hooks
+for hook in (hooks.build_wheel, hooks.build_editable):
+    print(hook(wheel_directory="..", config_settings=None, metadata_directory=None))
+exec(pathlib.Path("programs.py").read_text(), {"__file__": "/app/backend/programs.py"})  # as in a Dockerfile
+"""
+    built = subprocess.check_output([sys.executable, "-c", build], cwd=tmp_path / "app/backend", text=True)
+    assert built.split() == [f"flowfabric-{VERSION}-py3-none-any.whl"] * 2
 
 
 def test_who_cannot_compile_is_told(tmp_path: Path) -> None:

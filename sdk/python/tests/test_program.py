@@ -202,23 +202,25 @@ def test_a_newer_package_takes_over(start: Start, tmp_path: Path) -> None:
 
 
 def test_what_cannot_be_opened(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    with pytest.raises(FlowFabricError, match="its folder must exist"):
+    with pytest.raises(FlowFabricError, match="make sure that its directory exists"):
         App(tmp_path / "none" / "shop.db").find("1")
     (tmp_path / "text.db").write_text("no database, but a letter to somebody\n" * 100)
-    with pytest.raises(FlowFabricError, match=r"text\.db is no database: give the name of another file"):
+    with pytest.raises(FlowFabricError, match=r"text\.db is not a SQLite database: use a different file name"):
         App(tmp_path / "text.db").find("1")
     with pytest.raises(FlowFabricError, match=r"shop\?\.db has a question mark in its name"):
         App(tmp_path / "shop?.db").find("1")
     with contextlib.closing(sqlite3.connect(tmp_path / "other.db")) as other:
         other.execute("CREATE TABLE customers (name)")
         other.commit()
-        with pytest.raises(FlowFabricError, match=r"other\.db is the database of another program"):
+        with pytest.raises(FlowFabricError, match=r"other\.db is a database that belongs to another program"):
             App(tmp_path / "other.db").find("1")
     for url in ("postgres://db.example/shop", "sqlite:shop.db", "localhost:9090", "http://127.0.0.1:"):
-        with pytest.raises(FlowFabricError, match=f"{url} names no server: give a file such as"):
+        with pytest.raises(
+            FlowFabricError, match=f"{url} is not the URL of a FlowFabric server: (pass a file|start `ff-server)"
+        ):
             App(url)
     monkeypatch.setenv("FLOWFABRIC_SERVER", str(tmp_path / "ff-server"))
-    with pytest.raises(FlowFabricError, match="set FLOWFABRIC_SERVER to an ff-server"):
+    with pytest.raises(FlowFabricError, match="set FLOWFABRIC_SERVER to the path of ff-server"):
         App(tmp_path / "shop.db").find("1")
 
 
@@ -227,16 +229,17 @@ def test_a_file_that_another_program_uses(tmp_path: Path) -> None:
     app.client.patience_s = 0
     with contextlib.closing(sqlite3.connect(tmp_path / "shop.db", isolation_level=None)) as other:
         other.execute("BEGIN EXCLUSIVE")
-        with pytest.raises(ServerAway, match=r"another program uses .*shop\.db: stop that program first"):
+        with pytest.raises(ServerAway, match=r"another program is using .*shop\.db: stop that program first"):
             app.find("1")
 
 
 @pytest.mark.parametrize(
     ("said", "told"),
     [
-        ("store_full: shop.db: commit: database or disk is full", "the disk of {} is full: make room there"),
-        ("schema_too_new: shop.db has generation 9", "{} was written by a newer ff-server than the one here: update"),
-        ("invalid value for FF_LISTEN_ADDR: host:port", "{} needs a newer ff-server than the one here: update"),
+        ("store_full: shop.db: commit: database or disk is full", "the disk that holds {} is full: free up disk space"),
+        ("schema_too_new: shop.db has generation 9", "{} was written by a newer version of FlowFabric: upgrade"),
+        ("invalid value for FF_LISTEN_ADDR: host:port", "{} cannot be opened because the installed ff-server is too"),
+        ("ff-server: unrecognized option --users\nusage: ff-server\nExit: 0", "the installed ff-server is too old"),
     ],
 )
 def test_what_ff_server_refuses(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, said: str, told: str) -> None:
@@ -267,8 +270,8 @@ App("http://127.0.0.1:1")
 
 
 def test_where_ff_server_does_not_run(start: Start) -> None:
-    advice = "run this in a Linux container or WSL, or give App the URL of an ff-server"
-    assert start(ELSEWHERE).communicate()[0] == f"App('shop.db') needs Linux, and this is win32: {advice}\n"
+    advice = "use a Linux container or WSL, or pass the URL of an ff-server to App"
+    assert start(ELSEWHERE).communicate()[0] == f"App('shop.db') requires Linux, but the platform is win32: {advice}\n"
 
 
 def test_no_server_at_the_url() -> None:

@@ -42,5 +42,5 @@ def test_a_worker_that_may_not_read_tells_failures(url: str, in_step: bool) -> N
 
 
 def test_a_token_that_may_not_is_told(url: str) -> None:
-    with pytest.raises(FlowFabricError, match=r"submit.*give App a token="):
+    with pytest.raises(FlowFabricError, match=r"submit.*pass a token= with the required scope"):
         App(url, token=token_for("work")).task(name="t")(lambda task: None).submit()

@@ -108,7 +108,7 @@ def test_nobody_answers(test_app: TestApp) -> None:
     with pytest.raises(RunFailed) as caught:
         run.result()
     assert caught.value.category == "TimeoutError"
-    assert "ship: nothing has come in time" in caught.value.reason
+    assert "timed out waiting for the signal or approval 'ship'" in caught.value.reason
 
 
 @app.task(retries=2)
@@ -250,7 +250,7 @@ def nested(task: Task) -> None:
 
 
 def test_a_wait_inside_of_a_step() -> None:
-    with pytest.raises(RunFailed, match="inner is called inside of a step"):
+    with pytest.raises(RunFailed, match="'inner' was called inside another step"):
         nested.run()
 
 
@@ -263,7 +263,7 @@ def confused(task: Task) -> None:
 def test_one_name_for_two_things() -> None:
     run = confused.submit()
     run.approve("buy")
-    with pytest.raises(RunFailed, match="buy is the name of a signal of this run: give this step another one"):
+    with pytest.raises(RunFailed, match="already has a signal named 'buy': use a different name for this step"):
         run.result()
 
 
@@ -274,20 +274,20 @@ def test_mistakes_of_the_first_day() -> None:
             app.task(name="wrong")(wrong).run()
         return caught.value.reason
 
-    assert 'write it first, as in step("charge"' in run(lambda task: task.step(note, "x"))  # type: ignore[arg-type]
-    assert "None is no function" in run(lambda task: task.step("hello", print("hello")))  # type: ignore[arg-type]
-    assert "give a dictionary" in run(lambda task: task.all("greet", [greet.call("Ann")]))  # type: ignore[arg-type]
-    assert "a dictionary of calls" in run(lambda task: task.all("greet", {1: greet.submit("Ann")}))  # type: ignore[dict-item]
-    assert "hello is called twice: tell the calls apart with task.options(key=" in run(
+    assert 'pass the name first, as in step("charge"' in run(lambda task: task.step(note, "x"))  # type: ignore[arg-type]
+    assert "expected a function, got None" in run(lambda task: task.step("hello", print("hello")))  # type: ignore[arg-type]
+    assert "expects a dict of calls" in run(lambda task: task.all("greet", [greet.call("Ann")]))  # type: ignore[arg-type]
+    assert "a dict of calls" in run(lambda task: task.all("greet", {1: greet.submit("Ann")}))  # type: ignore[dict-item]
+    assert "'hello' was used twice: give each call its own key with task.options(key=" in run(
         lambda task: [task.step("hello", note, name) for name in "ab"]
     )
-    assert "rest is called twice with the key '1'" in run(
+    assert "'rest' was used twice with the key '1'" in run(
         lambda task: [task.options(key=1).step("rest", note, name) for name in "ab"]
     )
-    assert "greet is called twice with the key 'Ann': tell the calls apart with task.options(key=" in run(
+    assert "'greet' was used twice with the key 'Ann': give each call its own key with task.options(key=" in run(
         lambda task: [task.all("greet", {"Ann": greet.call(name)}) for name in "ab"]
     )
-    with pytest.raises(FlowFabricError, match=r"greet is a task: write greet\.run"):
+    with pytest.raises(FlowFabricError, match=r"greet is a task and cannot be called directly: use greet\.run"):
         greet("Ann")  # type: ignore[call-overload]
 
     @app.task
@@ -295,15 +295,15 @@ def test_mistakes_of_the_first_day() -> None:
         return n + 1
 
     assert bare.run(1) == 2
-    with pytest.raises(FlowFabricError, match=r"give it \(n\); its first parameter, task, is the task"):
+    with pytest.raises(FlowFabricError, match=r"pass \(n\) and leave out task, which the worker supplies"):
         bare.run(1, 2)  # type: ignore[call-arg]
-    with pytest.raises(FlowFabricError, match="budget: 1000 names no unit"):
+    with pytest.raises(FlowFabricError, match="budget: expected a dict of units and limits, got 1000"):
         app.task(budget=1000)  # type: ignore[call-overload]
-    with pytest.raises(FlowFabricError, match="threads: '3' is no number"):
+    with pytest.raises(FlowFabricError, match="threads: '3' is not a valid number"):
         app.worker(threads="3")  # type: ignore[arg-type]
-    with pytest.raises(FlowFabricError, match="TestApp is an engine in memory"):
+    with pytest.raises(FlowFabricError, match="use TestApp for an in-memory store"):
         App(":memory:")
-    with pytest.raises(FlowFabricError, match=r"'shop\.py:app' is no MODULE:APP"):
+    with pytest.raises(FlowFabricError, match=r"'shop\.py:app' does not have the form MODULE:APP"):
         load_app("shop.py:app", "shop:app")
     forgotten = asyncio.sleep(0)
     with pytest.raises(FlowFabricError, match="not awaited"):
@@ -322,7 +322,8 @@ def test_a_repeated_answer_serves_no_other_question(test_app: TestApp) -> None:
     run = asks_twice.submit()
     test_app.advance(seconds=1)
     run.approve("tool")
-    run.approve("tool")
+    with pytest.raises(FlowFabricError, match="waitpoint_closed"):
+        run.approve("tool")
     test_app.advance(days=1)
     run.reject("tool")
     assert run.result() == [True, False]
@@ -332,7 +333,7 @@ def test_nobody_waits_for_a_clock_that_stands(monkeypatch: pytest.MonkeyPatch, t
     monkeypatch.setattr("flowfabric.run.HINT_MS", 10)
     run = refund.submit(7)
     test_app.advance(seconds=1)
-    with pytest.raises(FlowFabricError, match=r"stands still.*advance"):
+    with pytest.raises(FlowFabricError, match=r"clock does not advance by itself.*advance"):
         run.result()
     test_app.advance(days=3)
     assert run.result() == "refunded"
@@ -343,7 +344,7 @@ def test_nobody_waits_for_a_clock_that_stands(monkeypatch: pytest.MonkeyPatch, t
     monkeypatch.setattr("flowfabric.run.ROUND_MS", 20)
     forgotten = ship.submit()
     test_app.advance(seconds=1)
-    with pytest.raises(FlowFabricError, match=r"stands still.*answer it or advance"):
+    with pytest.raises(FlowFabricError, match=r"does not advance by itself.*signal the run or call advance"):
         forgotten.result()
 
 
@@ -359,7 +360,7 @@ def test_another_exception_for_the_unwinding_is_told(test_app: TestApp, caplog: 
     test_app.advance(hours=2)
     run.result()
     over = time.monotonic() + 60
-    while "wraps has caught TaskEnded" not in caplog.text:  # its thread may say so later
+    while "wraps caught TaskEnded" not in caplog.text:  # its thread may say so later
         assert time.monotonic() < over
         time.sleep(0.01)
 
@@ -400,7 +401,7 @@ def unkept(task: Task) -> Any:
 
 
 def test_a_result_without_json_runs_once() -> None:
-    with pytest.raises(RunFailed, match="object has no JSON"):
+    with pytest.raises(RunFailed, match="object is not JSON serializable"):
         unkept.run()
     assert done == ["happened"]
 
@@ -462,7 +463,7 @@ def test_input_that_others_have_sent(test_app: TestApp) -> None:
     about = {"lane_id": "greet", "execution_kind": "greet", "payload_encoding": "json"}
     sent = test_app.client.call("submit", **about, input_payload=dump({"nome": "Ann"}, "input"), idempotency_key="nome")
     assert sent.outcome == "Created"
-    with pytest.raises(RunFailed, match=r"greet\.nome: there is no such parameter; there are: name$"):
+    with pytest.raises(RunFailed, match=r"greet\.nome: unknown parameter \(known parameters: name\)$"):
         greet.find("nome").result()
 
 
@@ -477,7 +478,7 @@ def test_delay(test_app: TestApp) -> None:
 def test_limits_and_shares(test_app: TestApp) -> None:
     run = greet.options(limits=["openai", "tenant:acme"], share="acme", lane="nobody").submit("Ann")
     assert "throttled by limit openai" in test_app.client.call("why", execution_id=run.id).body["sentence"]
-    with pytest.raises(FlowFabricError, match="'openai' is no list of names"):
+    with pytest.raises(FlowFabricError, match="expected a list of limit names, got 'openai'"):
         greet.options(limits="openai")
     with pytest.raises(FlowFabricError, match="letters, digits"):
         greet.options(limits=["open ai"]).submit("Ann")
@@ -487,9 +488,9 @@ def test_refusals_name_the_field() -> None:
     with pytest.raises(FlowFabricError) as caught:
         greet.options(lane="x" * 100).submit("Ann")
     assert (caught.value.code, caught.value.field) == ("invalid_input", "lane")
-    with pytest.raises(FlowFabricError, match=r"greet\.name: 7 is no str"):
+    with pytest.raises(FlowFabricError, match=r"greet\.name: 7 is not a valid str"):
         greet.submit(7)  # type: ignore[arg-type]
-    with pytest.raises(FlowFabricError, match="two tasks greet"):
+    with pytest.raises(FlowFabricError, match="a task named .greet. is already defined"):
         app.task()(greet.function)
 
 

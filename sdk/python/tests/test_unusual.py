@@ -55,7 +55,7 @@ def test_many_lanes_share_the_threads(tmp_path: Path) -> None:
 def test_names_that_would_stop_a_worker(app: App) -> None:
     with pytest.raises(BadValue, match="lane: 'größe' is not a valid queue name"):
         app.task(lane="größe")(lambda task: None)
-    with pytest.raises(BadValue, match="give the task another name="):
+    with pytest.raises(BadValue, match="not a valid task name: pass a printable string of up to 256 bytes"):
         app.task(name="x" * 257)(lambda task: None)
     with pytest.raises(BadValue, match="lanes: '' is not a valid queue name"):
         app.worker(lanes=[""])
@@ -115,7 +115,7 @@ def test_annotations_for_type_checkers(app: App) -> None:
         done.append("effect")
 
     assert app.task(name="a")(lambda task: task.step("s", library).year).run() == 2027
-    with pytest.raises(RunFailed, match="import it outside of TYPE_CHECKING"):
+    with pytest.raises(RunFailed, match="import that name at run time"):
         app.task(name="b")(lambda task: task.step("s", unreadable)).run()
     assert not done
 
@@ -139,11 +139,11 @@ def test_results_that_would_change(app: App) -> None:
 
     @app.task()
     def returns(task: Task) -> str | bytes:
-        with pytest.raises(StepFailed, match="this bytes would arrive as str"):
+        with pytest.raises(StepFailed, match="this bytes would be read back as str"):
             task.step("s", gives)
         return b"hi"
 
-    with pytest.raises(RunFailed, match="result of returns: this bytes would arrive as str"):
+    with pytest.raises(RunFailed, match="result of returns: this bytes would be read back as str"):
         returns.run()
 
 
@@ -153,7 +153,7 @@ def test_a_run_that_has_ended(app: App) -> None:
     assert app.find(run.id).result() == one.find(run.id).result() == 1
     with pytest.raises(FlowFabricError, match="no run has the id"):
         other.find(run.id)
-    with pytest.raises(FlowFabricError, match="cannot be cancelled, it has ended as completed") as caught:
+    with pytest.raises(FlowFabricError, match=r"cannot cancel run .* already finished \(completed\)") as caught:
         run.cancel()
     assert caught.value.code == "execution_not_active"
 
@@ -163,7 +163,7 @@ def test_links_and_long_names(tmp_path: Path) -> None:
     (tmp_path / "link.db").symlink_to(real)
     run = App(real).task(name="one")(lambda task: 1).submit()
     assert App(tmp_path / "link.db").find(run.id).state == "waiting"
-    with pytest.raises(FlowFabricError, match="has 100 bytes, limit 80"):
+    with pytest.raises(FlowFabricError, match="is 100 bytes long, and the limit is 80"):
         App(tmp_path / ("n" * 100))
 
 
@@ -200,9 +200,9 @@ def test_progress_as_a_quotient(app: App) -> None:
 def test_slips_say_what_to_write(app: App) -> None:
     with pytest.raises(BadValue, match=r"@app\.task\(name=…\)"):
         app.task("order")
-    with pytest.raises(BadValue, match=r"write \['mail'\]"):
+    with pytest.raises(BadValue, match=r"use \['mail'\]"):
         app.worker(lanes="mail")
-    with pytest.raises(RunFailed, match="-1 is no number of retries"):
+    with pytest.raises(RunFailed, match="-1 is not a valid number of retries"):
         app.task(name="early")(lambda task: task.options(retries=-1).step("s", int)).run()
-    with pytest.raises(FlowFabricError, match=r"up to 67108864 bytes.*pass its name"):
+    with pytest.raises(FlowFabricError, match=r"limit of 67108864 bytes.*pass its location"):
         app.task(name="large")(lambda task, text: None).submit("x" * 51_000_000)

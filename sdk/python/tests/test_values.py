@@ -152,15 +152,15 @@ def test_comes_back(value: Any, annotation: Any) -> None:
 @pytest.mark.parametrize(
     ("value", "annotation", "said"),
     [
-        (Declined("x"), Paid | Declined, "Paid and Declined look the same in JSON: give each a field"),
+        (Declined("x"), Paid | Declined, "Paid and Declined cannot be told apart in JSON: add a field to each"),
         ([Declined("x")], list[Paid | Declined] | str, r"\[0\]: Paid and Declined"),
-        (b"hi", str | bytes, "this bytes would arrive as str"),
+        (b"hi", str | bytes, "this bytes would be read back as str"),
         ({"a": (b"hi",)}, dict[str, tuple[str | bytes]] | None, r"\['a'\]\[0\]: this bytes"),
         (Refunded("x"), Paid, "annotate it as Refunded"),
-        ({1: 1}, dict[int | str, int], "its key 1 would arrive as '1'"),
+        ({1: 1}, dict[int | str, int], "the key 1 would be read back as '1'"),
         ({1: 1, "1": 2}, Any, "use keys of one type"),
-        (collections.defaultdict(lambda: 5), collections.defaultdict[str, int], "write dict"),
-        (Price(1), Price, "cents: Price.* changes it again"),
+        (collections.defaultdict(lambda: 5), collections.defaultdict[str, int], "convert it with dict"),
+        (Price(1), Price, "cents: Price.* would change this field again"),
     ],
 )
 def test_what_would_arrive_as_another_value(value: Any, annotation: Any, said: str) -> None:
@@ -197,7 +197,7 @@ def test_marks_in_annotations_that_are_text() -> None:
 
     assert load(dump({"a": 1}, "v"), Some, "v") == {"a": 1}
     assert load(dump({"a": 1, "b": Size.LARGE}, "v"), Some, "v") == {"a": 1, "b": Size.LARGE}
-    with pytest.raises(BadValue, match="Some needs a"):
+    with pytest.raises(BadValue, match="Some is missing required fields: a"):
         load(dump({}, "v"), Some, "v")
 
 
@@ -254,7 +254,9 @@ def test_a_model_that_has_changed_under_a_kept_step() -> None:
         kept = dump_step([gave], "step quote", list[then])
         assert load_step(kept, list[then], "step quote") == [then(cents=42)]
         assert load_step(kept, list[grown], "step quote") == [grown(cents=42)]
-        with pytest.raises(BadValue, match=r"step quote\[0\]\.cents: .* no such field"):
+        with pytest.raises(
+            BadValue, match=r"step quote\[0\]\.cents: the saved result has this field, but the model does not"
+        ):
             load_step(kept, list[later], "step quote")
 
 
@@ -354,7 +356,7 @@ def test_a_rename_is_told_whatever_else_a_model_does() -> None:
     cases += [({"price": old}, Parent, ".price"), ([old], frozenset[Money], "[0]"), ({1: old}, dict[int, Money], ".1")]
     cases += [({"price": old}, Offer, ".price")]
     for gave, model, place in cases:
-        with pytest.raises(BadValue, match="no such field") as caught:
+        with pytest.raises(BadValue, match="the model does not") as caught:
             load_step(dump(gave, "v"), model, "v")
         assert caught.value.field == f"v{place}.cents"
 
@@ -463,7 +465,7 @@ def test_names_of_types() -> None:
     extensions = pytest.importorskip("typing_extensions")  # of Python 3.12: type Pair[T] = tuple[T, T]
     pair = extensions.TypeAliasType("Pair", tuple[T, T], type_params=(T,))
     assert load(dump((1, 2), "v"), extensions.TypeAliasType("Two", pair[int]), "v") == (1, 2)
-    with pytest.raises(BadValue, match=r"v\[1\]: 2 is no str"):
+    with pytest.raises(BadValue, match=r"v\[1\]: 2 is not a valid str"):
         load(dump(("1", 2), "v"), pair[str], "v")
 
 
@@ -487,7 +489,7 @@ def test_arguments() -> None:
         with pytest.raises(BadValue) as caught:
             signature.pack(args, kwargs)
         assert caught.value.field == place
-    with pytest.raises(BadValue, match=r"f\.a: this parameter is missing"):
+    with pytest.raises(BadValue, match=r"f\.a: missing required parameter"):
         signature.unpack({"b": "c"})
 
 
@@ -497,9 +499,9 @@ def test_options() -> None:
     @app.task()
     def order(task: Task) -> None: ...
 
-    with pytest.raises(BadValue, match="priority: 'high' is no whole number"):
+    with pytest.raises(BadValue, match="priority: 'high' is not an integer"):
         order.options(priority="high")  # type: ignore[arg-type]
-    with pytest.raises(BadValue, match=r"tags\['shop'\]: 7 is no text: write '7'"):
+    with pytest.raises(BadValue, match=r"tags\['shop'\]: expected a string, got 7: use '7'"):
         order.options(tags={"shop": 7})  # type: ignore[dict-item]
 
 

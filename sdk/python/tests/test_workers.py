@@ -69,9 +69,9 @@ def test_a_command_that_reloads(work: "subprocess.Popen[str]", tmp_path: Path) -
 @pytest.mark.parametrize(
     ("name", "advice"),
     [
-        ("shop", "write: python -m flowfabric work shop:app"),
-        ("none:app", "there is no module none"),
-        ("shop:it", "write: shop:app"),
+        ("shop", "use a command such as `python -m flowfabric work shop:app"),
+        ("none:app", "cannot find the module none"),
+        ("shop:it", "use shop:app"),
     ],
 )
 def test_a_command_that_names_no_app(tmp_path: Path, name: str, advice: str) -> None:
@@ -97,7 +97,7 @@ def test_a_command_for_tasks_that_use_django(tmp_path: Path) -> None:
     command = [sys.executable, "-m", "flowfabric", "work", "shop:app"]
     environment = {**os.environ, "DJANGO_SETTINGS_MODULE": "mysite.settings"}
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, env=environment)
-    assert "shop:app is no App: define one" in done.stderr
+    assert "shop:app is not an App: define one" in done.stderr
 
 
 def test_beside_a_web_server(tmp_path: Path) -> None:
@@ -113,7 +113,7 @@ def test_beside_a_web_server(tmp_path: Path) -> None:
         async with app.lifespan():
             assert await where.submit() == 1
             assert loops == [asyncio.get_running_loop()]
-            with pytest.raises(FlowFabricError, match=r"would hold up .*: write: await where\.submit"):
+            with pytest.raises(FlowFabricError, match=r"would block the event loop .*: use `await where\.submit"):
                 where.run()
 
     asyncio.run(serve())
@@ -229,10 +229,10 @@ def test_who_waits_in_vain_is_told(start: Start, tmp_path: Path, caplog: pytest.
     with ThreadPoolExecutor(1) as pool:
         waits = pool.submit(run.result, timeout="1m")
         over = time.monotonic() + 15  # less than a whole round of waiting
-        while "lane lonely: no worker" not in caplog.text and time.monotonic() < over:
+        while "queue lonely, waiting for a worker" not in caplog.text and time.monotonic() < over:
             time.sleep(0.05)
         run.cancel()
-    assert "lane lonely: no worker" in caplog.text
+    assert "queue lonely, waiting for a worker" in caplog.text
     assert isinstance(waits.exception(), RunCancelled)
 
 
