@@ -51,7 +51,7 @@ wait $worker
 
 # ---- a port that is taken, a file that is ----
 expect 5 dev --memory --port "${url##*:}"
-has err 'is taken'
+has err 'another program is using it'
 expect 5 dev --port 0
 has err store_busy
 [ "$(wc -c <out | tr -d ' ')" = 0 ] || fail 'it has said that it runs'
@@ -86,7 +86,7 @@ ids="$ids $holder"
 until_true 30 grep -q held held || fail 'no python'
 start_dev --memory --no-demo
 kill $holder
-has noted 'port 9090 is taken'
+has noted 'cannot listen on port 9090'
 [ "$url" != http://127.0.0.1:9090 ] || fail 'the same port'
 kill -TERM $dev
 wait $dev || fail "ff dev ended with $?"

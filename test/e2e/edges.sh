@@ -12,7 +12,7 @@ build() {
   flow=$(cat out)
   expect 0 flow create nightly --id "$flow" -o json
   equal "$(json out '["flow_id"]')" "$flow"
-  has err 'there already'
+  has err 'already exists'
   expect 0 flow describe "$flow"
   has out nightly
   expect 1 flow create --id nonsense
@@ -64,7 +64,7 @@ build() {
   equal "$(json out '[1]["edge_state"]')" applied
   expect 0 flow edges "$flow" -o jsonl --limit 1
   equal "$(lines out)" 1
-  has err 'there are more'
+  has err 'more rows exist'
   expect 3 flow edges 018bcfe5-7b88-7000-800f-34e65c2b3150
   expect 0 edge add "a-$flow" "b-$flow"
   has out applied

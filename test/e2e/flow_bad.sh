@@ -24,14 +24,14 @@ steps:
   none: {}
 FLOW
 expect 2 flow run many.yaml
-has err 'many.yaml:4:5: unknown member "retry"; expected run, approve'
+has err 'many.yaml:4:5: unknown field "retry"; expected run, approve'
 has err 'many.yaml:5:14: "timeout" expects seconds or a duration'
-has err 'many.yaml:7:13: there is no step "biuld"'
-has err 'many.yaml:7:20: a cycle: test needs test'
-has err 'a cycle: a needs c needs b needs a'
-has err 'many.yaml:12:3: expected the name of a step'
-has err 'many.yaml:13:9: a step has run or approve, not both'
-has err 'many.yaml:14:9: the step "none" has neither run nor approve'
+has err 'many.yaml:7:13: unknown step "biuld"'
+has err 'many.yaml:7:20: dependency cycle: test needs test'
+has err 'dependency cycle: a needs c needs b needs a'
+has err 'many.yaml:12:3: expected a step name'
+has err 'many.yaml:13:9: a step cannot have both "run" and "approve"'
+has err 'many.yaml:14:9: step "none" must have "run" or "approve"'
 [ ! -e .flowfabric ] || fail 'a bad file made a store'
 
 printf 'steps:\n  a: {run: x\n  b: {run: y}\n' >bad.yaml
@@ -49,33 +49,33 @@ bad 3:3 'this name is there already'
 printf 'steps: {a: {run: x}}\n---\nb: 1\n' >bad.yaml
 bad 2:1 'expected one document'
 printf 'steps: []\n' >bad.yaml
-bad 1:8 '"steps" expects steps'
+bad 1:8 '"steps" expects a mapping'
 printf 'steps: {}\n' >bad.yaml
-bad 1:8 '"steps" expects steps, NAME: {run: COMMAND}, got an empty object'
+bad 1:8 '"steps" expects a mapping of NAME: {run: COMMAND}, got an empty object'
 printf 'steps:\n  a: {run: x, approvals: 2}\n' >bad.yaml
-bad 2:6 '"approvals" is for a step that asks'
+bad 2:6 '"approvals" requires "approve"'
 printf 'steps:\n  a: {approve: x, env: {B: c}}\n' >bad.yaml
-bad 2:19 '"env" is for a step that runs'
+bad 2:19 'a step with "approve" cannot have "env"'
 printf 'name: x\n' >bad.yaml
-bad 1:1 'the member "steps" is missing'
+bad 1:1 'the required field "steps" is missing'
 printf '' >bad.yaml
 bad 1:1 'expected a mapping with "steps", got null'
 printf 'steps:\n  a: {run: ~}\n' >bad.yaml
 bad 2:12 'expected a shell command, got null'
 printf 'steps:\n  é: {run: x}\n  a: {run: x, ü: 1}\n' >bad.yaml
-bad 3:15 'unknown member'
+bad 3:15 'unknown field'
 printf 'steps:\n  a: {run: x}\n  b: {run: x, needs: {quorum: 2, of: a}}\n' >bad.yaml
-bad 3:22 '"quorum" expects 1 to 1'
+bad 3:22 '"quorum" expects a number from 1 to 1 '
 printf 'steps:\n  a: {run: x}\n  b: {run: x, needs: {all_of: [a], cancel_rest: true}}\n' >bad.yaml
-bad 3:22 '"cancel_rest" expects'
+bad 3:22 '"cancel_rest" requires'
 printf 'steps:\n  a: {run: x, matrix: {x-y: [1], FF_A: [1], c: 1, d: []}}\n' >bad.yaml
-bad 2:24 'expected the name of a variable'
-has err 'variables that begin with FF_'
+bad 2:24 'expected a variable name'
+has err 'variable names that start with FF_'
 has err '"c" expects a list of at least one value, got a number'
 has err '"d" expects a list of at least one value'
 printf 'steps:\n  a: {run: true, capabilities: [gpu]}\n' >gpu.yaml
 expect 2 flow run gpu.yaml
-has err 'the step "a" needs --capability gpu'
+has err 'step "a" requires a capability; add --capability gpu'
 expect 0 flow run gpu.yaml -c gpu
 python3 - <<'PY'
 ten = str(list(range(10)))
@@ -86,9 +86,9 @@ open("deep.yaml", "w").write("steps: " + "[" * 100)
 open("nul.json", "w").write('{"steps": {"a": {"run": "x\\u0000"}}}')
 PY
 expect 2 flow run large.yaml
-has err 'the matrix makes more than 1000 steps'
+has err 'the matrix has more than 1000 combinations'
 expect 2 flow run edges.yaml
-has err 'more than 5000 pairs of steps'
+has err 'more than 5000 dependencies'
 expect 2 flow run deep.yaml
 has err 'nested deeper than 32'
 expect 2 flow run nul.json

@@ -94,8 +94,8 @@ expect 0 flow cancel "$(json out '["flow_id"]')"
 wait $runner
 equal $? 1 'the exit code of a cancelled flow'
 ids=
-has run.out 'the flow was cancelled and never goes on'
-hasnt run.out 'run them again'
+has run.out 'the flow was cancelled and cannot be resumed'
+hasnt run.out 'retry them'
 
 # an approval has a time limit; a changed file is a new flow, what is left of the old one is left alone
 echo 'steps: {ask: {approve: x, timeout: 1s, retries: 0}}' >late.yaml
@@ -107,4 +107,4 @@ until_true 20 sh -c "\"$FF\" -q flow show change.yaml | grep -q active" || fail 
 killed
 echo 'steps: {a: {run: echo new}}' >change.yaml
 expect 0 flow run change.yaml
-has out '1 unfinished steps of an earlier flow of this file'
+has out 'did not run 1 unfinished step from an earlier version of the file'

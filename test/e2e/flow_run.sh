@@ -59,7 +59,7 @@ for verb in show describe members; do expect 3 flow $verb 11111111-1111-4111-811
 has err 'no such flow'
 echo '# changed' >>words.yaml
 expect 0 flow show words.yaml
-has err 'has not begun'
+has err 'has not started'
 has out 'after count'
 
 # a flow that a program made: drawn along its edges
@@ -73,7 +73,7 @@ equal "$(head -n 1 out | cut -d '"' -f 4)" $other 'the newest flow'
 expect 0 --url sqlite:.flowfabric/flowfabric.db flow list --limit 1
 has out $other
 equal "$(lines out)" 2 'lines of a list of one flow'
-has err 'there are more'
+has err 'more rows exist'
 expect 0 flow show $other
 grep -q '^{fp:[0-9]*}:[^ ]* plan  *waiting ' out || fail "the first: $(cat out)"
 grep -q '^  {fp:[0-9]*}:[^ ]* answer  *waiting_children .*waits for {fp:' out || fail "the second: $(cat out)"
@@ -104,7 +104,7 @@ equal "$(lines flaky)" 2 'tries of the flaky step'
 expect 0 flow show fails.json
 has out 'exit 1'
 expect 1 flow run fails.json
-has out '5 had ended before'
+has out '5 finished earlier'
 expect 0 flow show fails.json -o json
 expect 0 why "$(json out '["steps"][3]["execution_id"]')"
 has out 'skipped: what it depends on did not end as it must'

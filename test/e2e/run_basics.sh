@@ -124,10 +124,10 @@ equal "$(cat windows)" crlf
 # unfinished lines that are no longer in the file do not run, and come back with their line
 printf '%s\n' '{"command": "echo first >>later", "capabilities": ["later"]}' 'echo second >>later' >later.txt
 expect 1 run later.txt
-has out 'capabilities'
+has out 'lack of a required capability'
 printf '\necho second >>later\n' >later2.txt && mv later2.txt later.txt
 expect 0 run later.txt --capability later
-has out 'left alone'
+has out 'from an earlier version of the file'
 equal "$(cat later)" second 'a removed line'
 printf '%s\n' '{"command": "echo first >>later", "capabilities": ["later"]}' 'echo second >>later' >later.txt
 expect 0 run later.txt --capability other,later

@@ -39,17 +39,17 @@ bad() {
   # shellcheck disable=SC2059
   printf "$1" >bad.txt
   expect 2 run bad.txt
-  has err "bad.txt:$2: a shell cannot read $3"
+  has err "bad.txt:$2: invalid shell command: $3"
   [ ! -e ran ] || fail "a command ran: $(cat bad.txt)"
 }
-bad 'touch ran\n  && echo b\n' 2:3 'this: no command stands before the operator'
-bad 'touch ran\necho "a\ntouch ran\n' 2:6 'this: the quote " is not closed'
-bad 'touch ran\ncat <<END\ntouch ran\n' 2:7 'this: the here-document has no line END'
-bad 'touch ran\nfor i in 1 2; do\ntouch ran\n' 2:1 'this: "for" has no "done"'
-bad '{"command": "touch ran; echo (a"}' 1:13 'the command: "(" has no ")"'
+bad 'touch ran\n  && echo b\n' 2:3 'the line starts with an operator'
+bad 'touch ran\necho "a\ntouch ran\n' 2:6 'missing closing quote (")'
+bad 'touch ran\ncat <<END\ntouch ran\n' 2:7 'the here-document has no closing END line'
+bad 'touch ran\nfor i in 1 2; do\ntouch ran\n' 2:1 '"for" has no matching "done"'
+bad '{"command": "touch ran; echo (a"}' 1:13 '"(" has no matching ")"'
 echo 'touch ran' | "$FF" run /dev/stdin 2>err
 equal $? 2 'the exit code with a pipe'
-has err '/dev/stdin is a pipe, and it must be a file'
+has err '/dev/stdin is a pipe; save its contents to a regular file'
 printf 'steps:\n  a: {run: touch ran}\n  b: {run: "if true; then false"}\n' >flow.yaml
 expect 2 flow run flow.yaml
-has err 'flow.yaml:3:12: a shell cannot read the command: "if" has no "fi"'
+has err 'flow.yaml:3:12: invalid shell command: "if" has no matching "fi"'

@@ -44,7 +44,7 @@ expect 0 revoke "$(cat id)" --url sqlite:.flowfabric/flowfabric.db
 wait $runner
 equal $? 0 'the exit code'
 ids=
-has run.err 'lost its lease'
+has run.err 'its lease was lost'
 equal "$(attempts lost.txt)" 'completed 2 1' 'a line whose lease was lost'
 equal "$(lines pids2)" 2
 kill -0 "$(head -n 1 pids2)" 2>/dev/null && fail 'the command that lost its lease is still there'

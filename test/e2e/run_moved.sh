@@ -18,7 +18,7 @@ begin one
 equal "$(cat .flowfabric/origin)" "$work/one"
 cd jobs || exit 1
 expect 0 run jobs.txt
-has out '1 had ended before'
+has out '1 finished earlier'
 cd "$work/two" || exit 1
 expect 0 run ../one/jobs/jobs.txt
 expect 0 flow run ../one/flow.yaml
@@ -54,7 +54,7 @@ cd "$work/older" || exit 1
 expect 0 run later.txt
 equal "$(grep -c killed "$log")" 2 'begun, and taken over'
 expect 0 run later.txt
-has out '1 had ended before'
+has out '1 finished earlier'
 
 # a file beside the directory that has the store: they move together
 mkdir -p "$work/both/inner"
@@ -64,10 +64,10 @@ expect 0 run ../beside.txt
 mv "$work/both" "$work/gone"
 cd "$work/gone/inner" || exit 1
 expect 0 run ../beside.txt
-has out '1 had ended before'
+has out '1 finished earlier'
 mv ../beside.txt ../renamed.txt # is new, and that is said whatever the options
 expect 0 -q run ../renamed.txt
-has err 'from a file of another path'
+has err 'already ran from another path'
 
 # in a store of several directories equal files are several; whoever renames one is told
 cd "$work" || exit 1
@@ -76,7 +76,7 @@ echo "echo shared >>$log" | tee a/jobs.txt >b/jobs.txt
 expect 0 run a/jobs.txt --url sqlite:shared.db
 hasnt err 'another path'
 expect 0 run b/jobs.txt --url sqlite:shared.db
-has err 'from a file of another path'
+has err 'already ran from another path'
 equal "$(grep -c shared "$log")" 2
 expect 0 run b/jobs.txt --url sqlite:shared.db
 hasnt err 'another path'

@@ -29,7 +29,7 @@ expect 2 schedule next @daily --from 2027-02-30T00:00:00Z
 expect 2 schedule next @daily --from 2027-02-28T00:00:00
 expect 2 schedule next @daily -n 0
 expect 2 schedule next 30 2 28 2 7
-has err 'in quotes'
+has err 'quoted as one argument'
 
 equal "$(find "$work" -type f | sort)" "$work/err
 $work/out"

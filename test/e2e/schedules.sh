@@ -7,13 +7,13 @@ export FF_URL
 expect 0 schedule put tick 'every 1s' tick --lane ticks --overlap allow --payload now
 has out 'tick  created, next at'
 expect 0 schedule put tick 'every 1s' tick --lane ticks --overlap allow --payload now
-has out 'is just like this already'
+has out 'unchanged'
 expect 1 schedule put tick '61 * * * *' tick
 has err "minute '61'"
 expect 2 schedule put tick 'every 1s' tick --overlap often
 has err 'skip, queue, allow or cancel'
 expect 2 schedule put tick 'every 1s'
-has err "schedule put expects NAME 'EXPRESSION' (one word, in quotes) KIND"
+has err "schedule put expects NAME 'EXPRESSION' (quoted as one argument) TASK"
 expect 2 schedule start tick
 has err "got 'start'"
 expect 0 schedule put report '30 2 * * *' report --zone Europe/Berlin
@@ -58,7 +58,7 @@ EOF
 expect 0 schedule apply plan.yaml
 has out 'daily  created'
 expect 0 schedule apply plan.yaml
-has out 'hourly  is just like this already'
+has out 'hourly  unchanged'
 sed -i '/hourly/,$d' plan.yaml
 expect 0 schedule apply plan.yaml
 has out 'hourly  deleted'
@@ -81,17 +81,17 @@ schedules:
 EOF
 expect 2 schedule apply bad.yaml
 has err "minute '61'"
-has err 'unknown member "at"'
+has err 'unknown field "at"'
 for wrong in 'jitter: 3d' "policy: '{\"retry_polcy\":{}}'"; do # nothing of such a file is applied
   printf 'schedules:\n  good:\n    times: 0 0 * * *\n    kind: k\n  bad:\n    times: 0 0 * * *\n    kind: k\n    %s\n' "$wrong" >half.yaml
   ! "$FF" schedule apply half.yaml >out 2>err || fail "applied: $wrong"
   expect 3 schedule get good
 done
 expect 2 schedule pause daily --until 2030-01-01T00:00:00Z
-has err '--until means nothing to schedule pause'
+has err '--until does not apply to schedule pause'
 expect 0 schedule delete daily
 expect 0 schedule delete daily
-has out 'is not there'
+has out 'does not exist'
 
 start_server --store-url memory:
 status=$(curl -s -o out -w '%{http_code}' -X PUT -H 'Content-Type: application/json' "127.0.0.1:$port/v1/schedules/z" \

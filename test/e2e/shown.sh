@@ -43,9 +43,9 @@ folder="it's \"my\" folder; \$HOME"
 mkdir "$folder" && cd "$folder" || exit 1
 printf 'echo fine\nfalse\n' >"jobs of ann's.txt"
 "$FF" run "jobs of ann's.txt" --retries 0 --url "sqlite:$PWD/s.db" >out 2>err && fail 'nothing failed'
-sed -n 's/^more of them: ff //p' out >rest
-sed -n 's/^run them again: ff //p' out >again
-grep -q 'deleted from 20' out || fail "how long it is kept is not said: $(cat out)"
+sed -n 's/^list them: ff //p' out >rest
+sed -n 's/^retry them: ff //p' out >again
+grep -q 'kept until 20' out || fail "how long it is kept is not said: $(cat out)"
 eval "'$FF' $(cat rest)" >out 2>err || fail "not to be copied: $(cat rest)"
 # line 2 is named, and until when it is there
 grep -q ' 2  *exit 1' out || fail "no line is named: $(cat out)"
@@ -53,7 +53,7 @@ grep -q 'records of what failed are deleted' err || fail 'how long it is kept is
 eval "'$FF' $(cat again)" >out 2>err
 grep -q '2 lines: 1 completed, 1 failed' out || fail "not to be copied: $(cat again)"
 "$FF" run -q "jobs of ann's.txt" --retries 0 >out 2>err
-grep -q 'again:\|deleted' out err && fail 'hints with -q'
+grep -q 'them:\|kept until\|deleted' out err && fail 'hints with -q'
 cd "$work" || exit 1
 
 # ---- times of waiting work, why a run stands still ----

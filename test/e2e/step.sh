@@ -101,7 +101,7 @@ wait
 for i in 1 2 3; do head -c 300000 /bin/sh | cmp - part.$i.$FF_ATTEMPT || exit 65; done
 ff step much -- sh -c 'echo much >>effects; head -c 16777217 /dev/zero' >much.$FF_ATTEMPT 2>much.err
 [ $? = 1 ] || exit 66
-grep -q 'more than 16777216 bytes' much.err || exit 67
+grep -q 'exceeds the limit of 16777216 bytes' much.err || exit 67
 ff step most -- head -c 16777216 /dev/zero | wc -c
 [ "$FF_ATTEMPT" = 1 ] || exit 9
 EOF
@@ -142,10 +142,10 @@ has out 'a line2:1:ff: '
 equal "$(grep -c '2:1:ff: ' out)" 4 'refusals of one line'
 has out 'at most 128 bytes'
 has out 'at most 256 bytes'
-has out 'begun before'
+has out 'already used in this invocation'
 effects refused 0
 expect 2 step name -- sh -c 'echo refused >>effects'
-has err 'no task around it'
+has err 'must be called from a command started by'
 effects refused 0
 
 # Who is told to end has not failed: the step is done by the next run.

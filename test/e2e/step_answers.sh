@@ -40,7 +40,7 @@ for wait in 'sleep z 1s' 'ask q Why?' 'receive r'; do
 done
 EOT
 expect 0 result "$id"
-equal "$(grep -c 'inside of ff step' out) $(grep -c 'code 2' out)" '3 3'
+equal "$(grep -c 'cannot wait inside ff step' out) $(grep -c 'code 2' out)" '3 3'
 
 # A time-out takes no retry from the execution. A step has as many as that, unless it says otherwise.
 line timeout 0 <<'EOT'

@@ -116,5 +116,5 @@ expect 2 sleep name soon
 expect 2 ask name ''
 expect 2 receive
 expect 2 receive name
-has err 'no task around it'
+has err 'must be called from a command started by'
 echo ok

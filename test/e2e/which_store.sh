@@ -67,7 +67,7 @@ cd ../two || exit 1
 "$FF" dev --memory --port 0 >said 2>noted &
 dev=$!
 ids="$ids $dev"
-until_true 60 grep -q 'demo flow has ended' said || fail "no server: $(cat noted)"
+until_true 60 grep -q 'demo flow finished' said || fail "no server: $(cat noted)"
 export FF_API_TOKEN=of-another-server
 expect 0 submit greet --lane demo -p Ada --wait
 equal "$(cat out)" 'hello Ada'
@@ -115,13 +115,13 @@ ids="$ids $dev"
 until_true 60 grep -q 'FlowFabric is at' said || fail "no server: $(cat noted)"
 echo 'echo more' >>jobs.txt
 expect 0 run jobs.txt
-has out '2 completed, 0 failed, 1 had ended before'
+has out '2 completed, 0 failed, 1 finished earlier'
 expect 0 list
 has out "$second"
 kill $dev
 wait $dev
 expect 0 run jobs.txt
-has out '2 had ended before'
+has out '2 finished earlier'
 
 # ---- from another directory: what ff dev serves is told of ----
 mkdir -p ../five/inner ../six
@@ -131,7 +131,7 @@ for store in --memory --file=my.db; do
   "$FF" dev "$store" --port 0 >said 2>noted &
   dev=$!
   ids="$ids $dev"
-  until_true 60 grep -q 'demo flow has ended' said || fail "no server: $(cat noted)"
+  until_true 60 grep -q 'demo flow finished' said || fail "no server: $(cat noted)"
   cd ../six || exit 1
   expect 0 list
   has err 'this is the default store'

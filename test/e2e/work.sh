@@ -48,7 +48,7 @@ until_true 20 test -s ready
 until_true 20 sh -c "'$FF' tail '$id' | grep -q 'a line'"
 expect 0 get "$id"
 has out "half way"
-has log "descriptor 3 says nothing"
+has log "ignored an invalid line on file descriptor 3"
 expect 0 cancel "$id" --yes
 until_true 20 test -s told
 until_true 20 grep -q 'it was cancelled' log
@@ -86,8 +86,8 @@ hasnt out FF_TAG_old
 expect 0 submit know --lane agents --wait
 grep -qx FF_FLOW_ID= out || fail 'the flow of another task'
 expect 0 submit spend --lane agents --tag budget=$budget --wait
-has log 'needs a "budget_id" beside it'
-has log "budget $budget: tokens 90/50, a warning"
+has log 'requires a "budget_id" string'
+has log "budget $budget: tokens 90/50; soft limit reached"
 expect 0 submit finish --lane agents --tag budget=$budget --wait
 has out 'as far as it went'
 expect 6 submit overspend --lane agents --tag budget=$budget --wait

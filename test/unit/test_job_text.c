@@ -97,13 +97,20 @@ static void test_wrong_commands(void **state) {
     const char *text, *what;
     size_t at;
   } all[] = {
-      {"echo \"a", "quote \" is not closed", 5}, {"a; 'b", "quote ' is not closed", 3},
-      {"a `b", "backquote", 2},                  {"echo ${x", "${ is not closed", 5},
-      {"cat <<END\nEND x", "no line END", 6},    {"a $(b", "\"$(\" has no \")\"", 2},
-      {"a; for i in b; do", "no \"done\"", 3},     {"if a; then b", "no \"fi\"", 0},
-      {"case a in b) c;;", "no \"esac\"", 0},      {"a &&\n", "nothing follows \"&&\"", 5},
-      {"a; done", "\"done\" without", 3},          {"a )", "closes nothing", 2},
-      {"a;; b", "outside of \"case\"", 1},         {"a \\\n", "nothing follows the backslash", 3},
+      {"echo \"a", "missing closing quote (\")", 5},
+      {"a; 'b", "missing closing quote (')", 3},
+      {"a `b", "backquote", 2},
+      {"echo ${x", "\"${\" has no matching \"}\"", 5},
+      {"cat <<END\nEND x", "no closing END line", 6},
+      {"a $(b", "\"$(\" has no matching \")\"", 2},
+      {"a; for i in b; do", "no matching \"done\"", 3},
+      {"if a; then b", "no matching \"fi\"", 0},
+      {"case a in b) c;;", "no matching \"esac\"", 0},
+      {"a &&\n", "expected a command after \"&&\"", 5},
+      {"a; done", "unexpected \"done\"", 3},
+      {"a )", "unexpected \")\"", 2},
+      {"a;; b", "outside \"case\"", 1},
+      {"a \\\n", "another line after the backslash", 3},
       {"for\xc2\xa0i in a; do b; done", "no-break space", 3},
   };
   struct shell_problem problem;

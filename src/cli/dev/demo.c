@@ -144,7 +144,8 @@ void dev_demo_look(struct dev_demo *demo) {
   if (ff_describe_flow(demo->cli->engine, &args, &found, NULL) != FF_OK) return;
   demo->over = found.outcome == FF_outcome_none || found.flow.members_alive == 0;
   if (demo->over && found.outcome == FF_outcome_ok && demo->cli->format == CLI_TABLE) {
-    printf("\nThe demo flow has ended: %" PRIu32 " of %zu steps completed in %s. To see it:\n"
+    printf("\n"
+           "The demo flow finished: %" PRIu32 " of %zu steps completed in %s. To see it:\n"
            "  ff --url %s flow show %s\n",
            found.flow.members_completed, CLI_COUNT(steps),
            cli_span_text(cli_monotonic_ms() - demo->begun, span), demo->cli->url,

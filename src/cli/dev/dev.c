@@ -35,7 +35,7 @@ static void say_commands(const struct cli *cli, const struct dev_options *option
   else snprintf(named, sizeof named, " --url %s", cli->url);
   printf("  ff%s submit greet -p Ada%s\n"
          "  ff%s top\n"
-         "  curl %s/v1/runs -d '{\"kind\": \"greet\", \"input\": \"Lin\"%s}'\n",
+         "  curl %s/v1/runs -d '{\"task\": \"greet\", \"input\": \"Lin\"%s}'\n",
          named, demo ? " --wait" : "", named, cli->url, demo ? ", \"wait\": \"20s\"" : "");
 }
 
@@ -46,8 +46,10 @@ static void say_hello(const struct cli *cli, const struct dev_options *options, 
     puts("}");
   } else {
     char *store = cli_clean_copy(options->store_url);
-    printf("FlowFabric is at %s\nA browser shows there what runs, waits and needs somebody.\n"
-           "Its store is %s; Ctrl-C ends it.\n\n",
+    printf("FlowFabric is at %s\n"
+           "Open this URL in a browser to see the console.\n"
+           "The store is %s. Press Ctrl-C to stop.\n"
+           "\n",
            cli->url, store);
     free(store);
     say_commands(cli, options, demo);
@@ -69,7 +71,8 @@ static int attend(struct dev_server *server, struct dev_demo *demo, int stop_fd)
     (void)poll(fds, CLI_COUNT(fds), demo->over ? pause_ms : LOOK_MS);
     if (fds[0].revents) return CLI_OK;
     if (fds[1].revents && !dev_server_relay(server))
-      return cli_error(CLI_UNREACHABLE, "the server has ended by itself");
+      return cli_error(CLI_UNREACHABLE,
+                       "ff-server exited unexpectedly; run ff dev -v to see its log");
     if (!demo->over) dev_demo_look(demo);
     if (demo->runtime) dev_demo_greet(demo);
   }
@@ -113,11 +116,11 @@ static int start(struct cli *cli, const struct dev_options *options, bool with_d
 
 enum { PORT, PATH, MEMORY, LANES, NO_DEMO };
 static const struct cli_option options_of_dev[] = {
-    [PORT] = {"port", 'p', "N", "listen there (default 9090, or a free one when that is taken)"},
+    [PORT] = {"port", 'p', "N", "port to listen on (default: 9090, or a free port if in use)"},
     [PATH] = {"file", 'f', "FILE", "the SQLite file (default " CLI_RUN_PATH ")"},
-    [MEMORY] = {"memory", 0, NULL, "keep everything in memory; it is gone at the end"},
-    [LANES] = {"lanes", 0, "A,B", "lanes that are there from the beginning"},
-    [NO_DEMO] = {"no-demo", 0, NULL, "only the server: no worker, no flow"},
+    [MEMORY] = {"memory", 0, NULL, "use an in-memory store, which is lost on exit"},
+    [LANES] = {"queues", 0, "A,B", "queues to create at startup"},
+    [NO_DEMO] = {"no-demo", 0, NULL, "start only the server, without the demo worker and flow"},
     {NULL, 0, NULL, NULL},
 };
 
@@ -132,7 +135,8 @@ static int choose_store(const char *file, bool memory, char *url, size_t size) {
     cli_close(&usual);
     int failed = code == CLI_OK && strcmp(usual.url, CLI_RUN_URL) == 0 ? cli_make_own_store() : 0;
     if (failed)
-      code = cli_error(CLI_UNREACHABLE, "cannot make %s: %s", CLI_RUN_DIRECTORY, strerror(failed));
+      code = cli_error(CLI_UNREACHABLE, "cannot create %s: %s",
+                       CLI_RUN_DIRECTORY, strerror(failed));
     else if (code == CLI_OK) snprintf(url, size, "%s", usual.url);
   }
   return code;
@@ -154,14 +158,17 @@ static int run_dev(struct cli *cli, int argc, char **argv) {
     if (option != PORT) continue;
     options.port_given = true;
     if (!cli_parse_number(args.value, 0, 65535, &options.port))
-      return cli_usage(cli, "--port takes a number from 0 to 65535, not '%s'", args.value);
+      return cli_usage(cli, "--port expects a number from 0 to 65535, got '%s'", args.value);
   }
   if (option != CLI_ARGS_END) return cli_args_stop(option);
-  if (args.word_count) return cli_usage(cli, "dev expects no '%s'", args.words[0]);
-  if (file && memory) return cli_usage(cli, "--file and --memory exclude each other");
-  if (file && strlen(file) > 4000) return cli_usage(cli, "the name of the file is too long");
+  if (args.word_count) return cli_usage(cli, "dev takes no arguments, got '%s'", args.words[0]);
+  if (file && memory) return cli_usage(cli, "--file and --memory cannot be used together");
+  if (file && strlen(file) > 4000)
+    return cli_usage(cli, "--file expects a path of at most 4000 bytes");
   if (cli->url_from == CLI_URL_OPTION || cli->profile)
-    return cli_usage(cli, "dev starts a server of its own; it takes --file, not --url, --profile");
+    return cli_usage(cli,
+                     "dev starts its own server, so --url and --profile do not apply; use "
+                     "--file to choose the store");
   int code = choose_store(file, memory, store_url, sizeof store_url);
   options.store_url = store_url;
   return code == CLI_OK ? start(cli, &options, demo) : code;
@@ -169,17 +176,20 @@ static int run_dev(struct cli *cli, int argc, char **argv) {
 
 const struct cli_verb cli_verb_dev = {
     .name = "dev",
-    .summary = "start a local server with a worker and a flow to look at",
-    .usage = "dev [--port N] [--file FILE | --memory] [--lanes A,B] [--no-demo]",
-    .examples = "ff dev                        then open another terminal\n"
-                "ff dev --memory --port 0      leaves nothing behind, takes any free port\n"
-                "ff dev --no-demo --lanes mail,thumbs",
-    .notes = "It serves this machine only, without tokens, and shows commands to try. The\n"
-             "demo worker takes the lane `demo`: kinds `greet` and `step`. In the lanes\n"
-             "`default`, `greet` and `step` it answers them while no other worker is there.\n"
-             "Work that was stored is there again next time. While it runs, other commands\n"
-             "in this directory work on its store, without --url.\n"
-             "Ctrl-C lets what is under way finish; again ends it at once.",
+    .summary = "start a local server with the console and a demo worker",
+    .usage = "dev [--port N] [--file FILE | --memory] [--queues A,B] [--no-demo]",
+    .examples = "ff dev                        prints commands to try in another terminal\n"
+                "ff dev --memory --port 0      save nothing and use any free port\n"
+                "ff dev --no-demo --queues mail,thumbs",
+    .notes = "The server accepts only local connections and needs no token. While it is running,\n"
+             "other ff commands in this directory use its store without --url. Runs persist\n"
+             "across restarts unless you use --memory.\n"
+             "\n"
+             "The demo worker runs the tasks `greet` and `step` from the queue `demo`. It also\n"
+             "runs them when they are submitted without a queue, unless your own worker serves\n"
+             "`default`, `greet` or `step`.\n"
+             "\n"
+             "Ctrl-C lets work in progress finish. Press it again to stop immediately.",
     .options = options_of_dev,
     .storeless = true,
     .run = run_dev,

@@ -37,11 +37,13 @@ static int choose_port(const struct cli *cli, const struct dev_options *options,
   int failed = options->port ? try_port(options->port) : 0;
   *port = failed ? 0 : options->port;
   if (!failed) return CLI_OK;
-  const char *why = failed == EADDRINUSE ? "another program listens there" : strerror(failed);
+  const char *why = failed == EADDRINUSE ? "another program is using it" : strerror(failed);
   if (options->port_given)
-    return cli_error(CLI_UNREACHABLE, "port %d is taken: %s; without --port a free one is chosen",
+    return cli_error(CLI_UNREACHABLE,
+                     "cannot listen on port %d: %s; omit --port to use a free port",
                      (int)options->port, why);
-  cli_note(cli, "ff: note: port %d is taken: %s; a free one was chosen", (int)options->port, why);
+  cli_note(cli, "ff: note: cannot listen on port %d: %s; using a free port instead",
+           (int)options->port, why);
   return CLI_OK;
 }
 
@@ -98,16 +100,17 @@ int dev_server_start(struct dev_server *server, const struct dev_options *option
   snprintf(listen, sizeof listen, "127.0.0.1:%d", (int)port);
   set_environment(options);
   if (!child_pipe(&server->log_fd, &theirs, true))
-    return cli_error(CLI_UNREACHABLE, "cannot make a pipe: %s", strerror(errno));
+    return cli_error(CLI_UNREACHABLE, "cannot create a pipe: %s", strerror(errno));
   int failed = spawn(server, guard, listen, options->store_url, theirs);
   child_close(&theirs);
   if (failed == ENOENT)
-    return cli_error(CLI_UNREACHABLE, "there is no ff-server beside ff and none in $PATH");
+    return cli_error(CLI_UNREACHABLE,
+                     "cannot find ff-server; install it in the same directory as ff, or in $PATH");
   if (failed) return cli_error(CLI_UNREACHABLE, "cannot start ff-server: %s", strerror(failed));
   while (!server->url[0]) {
     if (is_readable(stop_fd, server->log_fd, -1)) return CLI_INTERRUPTED;
     if (!dev_server_relay(server))
-      return cli_error(CLI_UNREACHABLE, "the server did not start; the lines above say why");
+      return cli_error(CLI_UNREACHABLE, "ff-server failed to start; see the errors above");
   }
   return CLI_OK;
 }

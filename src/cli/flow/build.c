@@ -41,7 +41,7 @@ int cli_flow_create(struct cli *cli, const char *kind, const char *id) {
   call.namespace_ = ff_text(cli->namespace_ ? cli->namespace_ : "default");
   if (ff_create_flow(cli->engine, &call, &result, &error) != FF_OK) return cli_fail(cli, &error);
   if (result.outcome == FF_outcome_already_satisfied)
-    cli_note(cli, "ff: note: it is there already, and stays as it is");
+    cli_note(cli, "ff: note: the flow already exists and was not changed");
   if (cli->format == CLI_TABLE) {
     puts(result.flow_id.text);
   } else {

@@ -25,7 +25,7 @@ static struct ff_str shown(struct ff_str text) {
 
 static bool unknown(struct run_reader *r, const struct cli_json *member, const char *expected) {
   struct ff_str key = shown(member->key);
-  return run_wrong(r, member->key_offset, "unknown member \"%.*s\"; expected %s", (int)key.len,
+  return run_wrong(r, member->key_offset, "unknown field \"%.*s\"; expected %s", (int)key.len,
                    key.ptr, expected);
 }
 
@@ -43,7 +43,8 @@ static bool take_text(struct run_reader *r, const struct cli_json *v, const char
     return run_wrong(r, v->offset, "expected %s, got %s", expected, cli_json_type_name(v->type));
   }
   if (!memchr(out->ptr, 0, out->len)) return true;
-  return run_wrong(r, v->offset, "expected %s, got one with a NUL character", expected);
+  return run_wrong(r, v->offset, "expected %s, got a string that contains a NUL character",
+                   expected);
 }
 
 static bool take_words(struct run_reader *r, const struct cli_json *v, const char *expected,
@@ -51,7 +52,7 @@ static bool take_words(struct run_reader *r, const struct cli_json *v, const cha
   if (!take_text(r, v, expected, out)) return false;
   for (size_t i = 0; i < out->len; i++)
     if (!strchr(" \t\r\n", out->ptr[i])) return true;
-  return run_wrong(r, v->offset, "expected %s, got only white space", expected);
+  return run_wrong(r, v->offset, "expected %s, got only whitespace", expected);
 }
 
 static bool check_variable(struct run_reader *r, const struct cli_json *member) {
@@ -62,19 +63,20 @@ static bool check_variable(struct run_reader *r, const struct cli_json *member) 
          (i && c >= '0' && c <= '9');
   }
   if (ok && member->key.len >= 3 && memcmp(member->key.ptr, "FF_", 3) == 0)
-    return run_wrong(r, member->key_offset, "variables that begin with FF_ are set by ff");
+    return run_wrong(r, member->key_offset,
+                     "variable names that start with FF_ are reserved; choose another name");
   struct ff_str key = shown(member->key);
   return ok || run_wrong(r, member->key_offset,
-                         "expected the name of a variable (letters, digits, _), got \"%.*s\"",
+                         "expected a variable name (letters, digits and _), got \"%.*s\"",
                          (int)key.len, key.ptr);
 }
 
 static bool take_env(struct run_reader *r, const struct cli_json *v, struct ff_pairs *out) {
-  if (v->type != CLI_JSON_OBJECT) return run_wrong_type(r, v, "variables, NAME: VALUE");
+  if (v->type != CLI_JSON_OBJECT) return run_wrong_type(r, v, "a mapping of NAME: VALUE");
   struct ff_pair *items = cli_arena_alloc(&r->file->arena, (v->count + 1) * sizeof(*items));
   size_t count = 0;
   for (const struct cli_json *m = v->first; m; m = m->next) {
-    if (!check_variable(r, m) || !take_text(r, m, "the text of a variable", &items[count].value))
+    if (!check_variable(r, m) || !take_text(r, m, "a string value", &items[count].value))
       continue;
     items[count++].key = m->key;
   }
@@ -86,13 +88,13 @@ static bool take_env(struct run_reader *r, const struct cli_json *v, struct ff_p
 
 static bool take_need(struct run_reader *r, struct flow_step *step, const struct cli_json *v) {
   if (v->type != CLI_JSON_STRING && v->type != CLI_JSON_NUMBER)
-    return run_wrong(r, v->offset, "\"needs\" expects names of steps, got %s",
+    return run_wrong(r, v->offset, "\"needs\" expects step names, got %s",
                      cli_json_type_name(v->type));
   for (size_t i = 0; i < step->need_count; i++)
     if (step->needs[i].name.len == v->text.len &&
         memcmp(step->needs[i].name.ptr, v->text.ptr, v->text.len) == 0)
-      return run_wrong(r, v->offset, "\"%.*s\" is needed twice", (int)shown(v->text).len,
-                       v->text.ptr);
+      return run_wrong(r, v->offset, "\"%.*s\" is listed twice in \"needs\"",
+                       (int)shown(v->text).len, v->text.ptr);
   step->needs[step->need_count++] = (struct flow_need){.name = v->text, .offset = v->offset};
   return true;
 }
@@ -102,20 +104,20 @@ static bool take_names(struct run_reader *r, struct flow_step *step, const struc
   step->needs = cli_arena_alloc(&r->file->arena, (room + 1) * sizeof(*step->needs));
   step->need_count = 0;
   if (v->type != CLI_JSON_ARRAY) return take_need(r, step, v);
-  if (!v->count) return run_wrong(r, v->offset, "expected names of steps, the list is empty");
+  if (!v->count) return run_wrong(r, v->offset, "expected step names, got an empty list");
   bool ok = true;
   for (const struct cli_json *m = v->first; m; m = m->next) ok = take_need(r, step, m) && ok;
   return ok;
 }
 
 static bool take_policy(struct run_reader *r, struct flow_step *step, const struct cli_json *v) {
-  static const char expected[] = "all_of, any_of, or quorum and of, and cancel_rest";
+  static const char expected[] = "all_of, any_of, or quorum with of (and optionally cancel_rest)";
   const struct cli_json *names = NULL, *quorum = NULL;
   bool ok = true;
   for (const struct cli_json *m = v->first; m; m = m->next) {
     bool list = is_named(m, "all_of") || is_named(m, "any_of") || is_named(m, "of");
     if (list && names)
-      ok = run_wrong(r, m->key_offset, "expected one list of steps, here is another");
+      ok = run_wrong(r, m->key_offset, "\"needs\" accepts only one of all_of, any_of and of");
     else if (list) {
       names = m;
       if (is_named(m, "any_of")) step->policy = FLOW_ANY_OF;
@@ -133,9 +135,12 @@ static bool take_policy(struct run_reader *r, struct flow_step *step, const stru
   }
   if (!names) return run_wrong(r, v->offset, "\"needs\" expects %s", expected);
   if ((quorum != NULL) != (step->policy == FLOW_QUORUM))
-    return run_wrong(r, v->offset, "\"quorum\" says how many, \"of\" which steps: expected both");
+    return run_wrong(r, v->offset,
+                     "\"quorum\" and \"of\" must be used together, as in "
+                     "{quorum: 2, of: [a, b, c]}");
   if (step->cancel_rest && step->policy == FLOW_ALL_OF)
-    return run_wrong(r, v->offset, "\"cancel_rest\" expects any_of or quorum: all_of has no rest");
+    return run_wrong(r, v->offset,
+                     "\"cancel_rest\" requires any_of or quorum, because all_of needs every step");
   return take_names(r, step, names) && ok;
 }
 
@@ -149,7 +154,7 @@ static bool take_needs(struct run_reader *r, struct flow_step *step, const struc
 static bool take_matrix(struct run_reader *r, struct flow_step *step, const struct cli_json *v) {
   struct ff_str text;
   if (v->type != CLI_JSON_OBJECT || !v->count)
-    return run_wrong_type(r, v, "variables with lists of values, NAME: [VALUE, VALUE]");
+    return run_wrong_type(r, v, "a mapping of NAME: [VALUE, ...]");
   bool ok = true;
   size_t count = 1;
   for (const struct cli_json *m = v->first; m; m = m->next) {
@@ -157,10 +162,11 @@ static bool take_matrix(struct run_reader *r, struct flow_step *step, const stru
     if (m->type != CLI_JSON_ARRAY || !m->count)
       ok = run_wrong_type(r, m, "a list of at least one value");
     for (const struct cli_json *value = m->first; value; value = value->next)
-      ok = take_text(r, value, "a value of the matrix", &text) && ok;
+      ok = take_text(r, value, "a string as a matrix value", &text) && ok;
     count = count * (m->count ? m->count : 1);
     if (count > FLOW_MEMBERS_MAX)
-      return run_wrong(r, m->key_offset, "the matrix makes more than %d steps", FLOW_MEMBERS_MAX);
+      return run_wrong(r, m->key_offset, "the matrix has more than %d combinations",
+                       FLOW_MEMBERS_MAX);
   }
   if (ok) step->matrix = v;
   return ok;
@@ -172,10 +178,11 @@ static bool take_member(struct run_reader *r, struct flow_step *step, const stru
   if (is_named(m, "run"))
     return take_words(r, m, "a shell command", &step->run) &&
            (m->type != CLI_JSON_STRING || run_check_shell(r, m));
-  if (is_named(m, "approve")) return take_words(r, m, "what is to be approved", &step->approve);
+  if (is_named(m, "approve")) return take_words(r, m, "the question to ask", &step->approve);
   if (is_named(m, "approvals"))
     return run_take_integer(r, m, 100, &step->approvals) &&
-           (step->approvals || run_wrong(r, m->offset, "\"approvals\" expects 1 to 100, got 0"));
+           (step->approvals || run_wrong(r, m->offset,
+                                         "\"approvals\" expects a number from 1 to 100, got 0"));
   if (is_named(m, "needs")) return take_needs(r, step, m);
   if (is_named(m, "matrix")) return take_matrix(r, step, m);
   if (is_named(m, "env")) return take_env(r, m, &step->env);
@@ -187,8 +194,8 @@ static bool take_member(struct run_reader *r, struct flow_step *step, const stru
   if (is_named(m, "limits")) return run_take_limits(r, &step->job, m);
   if (is_named(m, "share")) return run_take_share(r, &step->job, m);
   return unknown(r, m,
-                 "run, approve, approvals, needs, matrix, env, retries, timeout, priority, lane, "
-                 "capabilities, limits or share");
+                 "run, approve, approvals, needs, matrix, env, retries, timeout, priority, "
+                 "queue, capabilities, limits or share");
 }
 
 /* A name is a file name too, of the results others read. */
@@ -201,8 +208,8 @@ static bool check_name(struct run_reader *r, const struct cli_json *m) {
   }
   struct ff_str key = shown(m->key);
   return ok || run_wrong(r, m->key_offset,
-                         "expected the name of a step (1 to %d letters, digits, _ - .), got "
-                         "\"%.*s\"",
+                         "expected a step name of 1 to %d letters, digits, '_', '-' or '.' that "
+                         "does not start with '-' or '.', got \"%.*s\"",
                          FLOW_NAME_MAX, (int)key.len, key.ptr);
 }
 
@@ -218,25 +225,26 @@ static void take_step(struct run_reader *r, struct flow_step *step, const struct
   for (const struct cli_json *m = v->first; m; m = m->next) take_member(r, step, m);
   if (r->errors != errors) return;
   if (!step->run.ptr && !step->approve.ptr)
-    run_wrong(r, v->offset, "the step \"%.*s\" has neither run nor approve", (int)step->name.len,
+    run_wrong(r, v->offset, "step \"%.*s\" must have \"run\" or \"approve\"", (int)step->name.len,
               step->name.ptr);
   if (step->run.ptr && step->approve.ptr)
     run_wrong(r, v->offset,
-              "a step has run or approve, not both: let the one that runs need the one that asks");
+              "a step cannot have both \"run\" and \"approve\"; move the approval to its own "
+              "step and list that step in \"needs\"");
   if (!step->approve.ptr && step->approvals)
-    run_wrong(r, v->offset, "\"approvals\" is for a step that asks: this one has no approve");
+    run_wrong(r, v->offset, "\"approvals\" requires \"approve\" in the same step");
   for (const struct cli_json *m = v->first; m; m = m->next)
     if (step->approve.ptr && is_named(m, "env"))
-      run_wrong(r, m->key_offset, "\"env\" is for a step that runs: this one asks for approval");
+      run_wrong(r, m->key_offset, "a step with \"approve\" cannot have \"env\"");
   if (!step->approvals) step->approvals = 1;
   if (step->approve.ptr && step->matrix)
-    run_wrong(r, step->matrix->key_offset, "a step that asks for approval has no matrix");
+    run_wrong(r, step->matrix->key_offset, "a step with \"approve\" cannot have \"matrix\"");
 }
 
 static void take_steps(struct run_reader *r, struct flow_plan *plan, const struct cli_json *v,
                        const struct run_job *usual) {
   if (v->type != CLI_JSON_OBJECT || !v->count) {
-    run_wrong_type(r, v, "steps, NAME: {run: COMMAND}");
+    run_wrong_type(r, v, "a mapping of NAME: {run: COMMAND}");
     return;
   }
   plan->steps = cli_arena_alloc(&r->file->arena, v->count * sizeof(*plan->steps));
@@ -271,9 +279,9 @@ void flow_file_read(struct run_reader *r, bool json, struct flow_plan *plan) {
     else if (is_named(m, "timeout")) run_take_timeout(r, &usual, m);
     else unknown(r, m, "name, env, retries, timeout or steps");
   }
-  if (plan->name.len > 200) run_wrong(r, 0, "the name of the flow is longer than 200 bytes");
+  if (plan->name.len > 200) run_wrong(r, 0, "the flow's name is longer than 200 bytes");
   if (steps) take_steps(r, plan, steps, &usual);
-  else run_wrong(r, root->offset, "the member \"steps\" is missing");
+  else run_wrong(r, root->offset, "the required field \"steps\" is missing");
   flow_graph_check(r, plan);
   if (!r->errors) flow_graph_expand(r, plan);
 }
@@ -290,7 +298,7 @@ int flow_file_load(struct cli *cli, const char *name, const char *key, struct in
   if (code != CLI_OK) return code;
   if (!cli_read_file(file->path, FLOW_FILE_MAX, &file->data, &file->size))
     return cli_error(CLI_USAGE, "config: cannot read %s: %s", name,
-                     errno == EFBIG ? "it is larger than 1 MiB" : strerror(errno));
+                     errno == EFBIG ? "the file is larger than 1 MiB" : strerror(errno));
   file->known_path = run_place_find(cli, file->path, "flow", key);
   run_file_lanes(file, "flow", key);
   file->hash = run_hash(file->data, file->size);

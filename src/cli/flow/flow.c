@@ -12,27 +12,28 @@
 
 enum { ALL = RUN_OPTION_COUNT, LIMIT, POLICY, REASON, WAIT, KEY, DRY_RUN, WATCH, ID, DOT };
 static const struct cli_option options[] = {
-    [RUN_JOBS] = {"jobs", 'j', "N", "run: so many steps at once (default: one per processor)"},
+    [RUN_JOBS] = {"jobs", 'j', "N", "run: number of concurrent steps (default: one per CPU)"},
     [RUN_RETRY_FAILED] = {"retry-failed", 0, NULL,
-                          "run: steps that failed or were skipped in an earlier run again"},
+                          "run: also retry failed and skipped steps"},
     [RUN_LEASE] = {"lease", 0, "DURATION",
-                   "run: how long a step is ours without renewal (default 15s)"},
+                   "run: how long a lease lasts unless renewed (default: 15s)"},
     [RUN_RETRIES_OPTION] = {"retries", 0, "N",
-                            "run: retries of a step that does not say (default 2)"},
+                            "run: retries for steps that set none (default: 2)"},
     [RUN_CAPABILITY] = {"capability", 'c', "NAMES",
-                        "run: what this run can do, for steps with capabilities"},
-    [RUN_CONSOLE] = {"console", 0, NULL, "run: pages for a browser while it runs"},
-    [RUN_SHELL] = {"shell", 0, "SHELL", "run: run commands with this shell (default: /bin/sh)"},
-    [ALL] = {"all", 'a', NULL, "every one, not only the first 50"},
-    [LIMIT] = {"limit", 'n', "N", "at most so many (default 50)"},
-    [POLICY] = {"policy", 'p', "POLICY", "cancel_all (default), cancel_pending or flow_only"},
-    [REASON] = {"reason", 0, "TEXT", "why, kept with the flow and its members"},
-    [WAIT] = {"wait", 'w', NULL, "until every member that is owed a cancel has ended"},
-    [KEY] = {"key", 'k', "TEXT", "run, show: another flow of the same file, for example a date"},
-    [DRY_RUN] = {"dry-run", 0, NULL, "run: only check the file and draw its graph"},
-    [WATCH] = {"watch", 0, NULL, "show: again and again until the flow has ended"},
-    [ID] = {"id", 0, "FLOW", "create: the flow id instead of a new one"},
-    [DOT] = {"dot", 0, NULL, "graph: in the language of Graphviz"},
+                        "run: capabilities of this worker, separated by commas"},
+    [RUN_CONSOLE] = {"console", 0, NULL, "run: serve the web console while running"},
+    [RUN_SHELL] = {"shell", 0, "SHELL", "run: the shell for commands (default: /bin/sh)"},
+    [ALL] = {"all", 'a', NULL, "list, members, edges: show all rows"},
+    [LIMIT] = {"limit", 'n', "N", "list, members, edges: maximum rows (default: 50)"},
+    [POLICY] = {"policy", 'p', "POLICY",
+                "cancel: cancel_all (default), cancel_pending or flow_only"},
+    [REASON] = {"reason", 0, "TEXT", "cancel: the reason to record on the flow and its runs"},
+    [WAIT] = {"wait", 'w', NULL, "cancel: wait until the cancelled runs have finished"},
+    [KEY] = {"key", 'k', "TEXT", "run, show: use a separate flow for this key, such as a date"},
+    [DRY_RUN] = {"dry-run", 0, NULL, "run: check the file and show its graph without running it"},
+    [WATCH] = {"watch", 0, NULL, "show: refresh until the flow finishes"},
+    [ID] = {"id", 0, "FLOW", "create: use this flow ID instead of generating one"},
+    [DOT] = {"dot", 0, NULL, "graph: print in Graphviz DOT format"},
     {NULL, 0, NULL, NULL},
 };
 
@@ -60,7 +61,7 @@ static void begin(struct listing *l, const char *const *headings, size_t count) 
 static int end(struct listing *l, int code, bool more, const char *what) {
   cli_end_rows(l->cli, code, &l->table, &l->list, what);
   if (code == CLI_OK && more)
-    cli_partial(l->cli, l->limited, "ff: note: there are more: --all or --limit N");
+    cli_partial(l->cli, l->limited, "ff: note: more rows exist; use --all or --limit N");
   return code;
 }
 
@@ -107,10 +108,10 @@ static void print_flow(const struct ff_flow *f) {
   char kind[300], namespace_[300], created[32], reason[300];
   printf("flow       %s\n", f->flow_id.text);
   printf("state      %s\n", ff_word(FF_WORD_flow_public_state, f->public_flow_state));
-  printf("kind       %s\n", cli_line(f->flow_kind, kind, sizeof(kind)));
+  printf("name       %s\n", cli_line(f->flow_kind, kind, sizeof(kind)));
   printf("namespace  %s\n", cli_line(f->namespace_, namespace_, sizeof(namespace_)));
   printf("created    %s\n", cli_time_text(f->created_at, created));
-  printf("members    %" PRIu32 ": %" PRIu32 " alive, %" PRIu32 " completed, %" PRIu32
+  printf("runs       %" PRIu32 ": %" PRIu32 " unfinished, %" PRIu32 " completed, %" PRIu32
          " failed, %" PRIu32 " cancelled, %" PRIu32 " expired, %" PRIu32 " skipped\n",
          f->node_count, f->members_alive, f->members_completed, f->members_failed,
          f->members_cancelled, f->members_expired, f->members_skipped);
@@ -150,14 +151,14 @@ static void add_member(struct listing *l, const struct ff_flow_member *m) {
   }
   snprintf(seq, sizeof(seq), "%" PRIu32, m->seq);
   const char *outcome = m->last_outcome == FF_terminal_outcome_none
-                            ? "alive"
+                            ? "unfinished"
                             : ff_word(FF_WORD_terminal_outcome, m->last_outcome);
   const char *cells[] = {m->execution_id.text, seq, outcome};
   cli_table_add(&l->table, cells);
 }
 
 static int list_members(struct cli *cli, const char *id, int64_t limit) {
-  static const char *const headings[] = {"EXECUTION", "SEQ", "OUTCOME"};
+  static const char *const headings[] = {"RUN", "SEQ", "OUTCOME"};
   struct listing l = {.cli = cli, .limited = limit != CLI_LIMIT};
   struct ff_error error = {0};
   struct ff_list_flow_members_args call = FF_ARGS(list_flow_members);
@@ -242,7 +243,7 @@ static int cancel_flow(struct cli *cli, const char *id, const struct wishes *w) 
     printf("%s  %s, %s\n", id, ff_word(FF_WORD_outcome, result.outcome),
            ff_word(FF_WORD_flow_cancel_policy, result.cancellation_policy));
     for (size_t i = 0; i < result.failed_member_execution_ids.count; i++)
-      printf("%s  cannot be cancelled: its record is damaged\n",
+      printf("%s  cannot be cancelled: its record is corrupt\n",
              result.failed_member_execution_ids.items[i].execution_id.text);
   }
   ff_clear(&result);
@@ -259,14 +260,14 @@ static int run_words(struct cli *cli, const struct cli_args *args, struct wishes
   bool run = strcmp(what, "run") == 0, graph = strcmp(what, "graph") == 0;
   bool show = graph || strcmp(what, "show") == 0;
   bool edges = strcmp(what, "edges") == 0;
-  if (cli->format == CLI_DOT && !graph) return cli_usage(cli, "only flow graph takes --dot");
+  if (cli->format == CLI_DOT && !graph) return cli_usage(cli, "--dot applies only to flow graph");
   if (strcmp(what, "create") == 0 && args->word_count < 3)
     return cli_flow_create(cli, *which ? which : "ff-flow", w->id);
   if (strcmp(what, "tag") == 0 && args->word_count > 1)
     return cli_tags(cli, true, which, args->words + 2, args->word_count - 2);
   if (!list && !cancel && !describe && !members && !edges && !run && !show)
     return cli_usage(cli, "flow expects %s, got '%s'", expected, what);
-  if (list && args->word_count != 1) return cli_usage(cli, "flow list expects nothing more");
+  if (list && args->word_count != 1) return cli_usage(cli, "flow list takes no arguments");
   if (!list && args->word_count != 2)
     return cli_usage(cli, "flow %s expects one %s", what, run ? "flow file" : "FLOW");
   if (run) return cli_flow_run(&w->run, which, w->dry_run);
@@ -293,7 +294,7 @@ static int take_option(struct cli *cli, int option, const char *value, struct wi
   case LIMIT:
     return cli_parse_number(value, 1, INT64_MAX, &w->limit)
                ? CLI_OK
-               : cli_usage(cli, "--limit expects a number, got '%s'", value);
+               : cli_usage(cli, "--limit expects a positive number, got '%s'", value);
   default: return run_take_option(&w->run, (enum run_option)option, value);
   }
 }
@@ -315,19 +316,20 @@ static int run_flow(struct cli *cli, int argc, char **argv) {
 
 const struct cli_verb cli_verb_flow = {
     .name = "flow",
-    .summary = "run a flow file; make, draw, list, describe and cancel flows",
+    .summary = "run a flow file, or create, inspect and cancel flows",
     .usage = "flow run FILE | show|graph FILE|FLOW | list | describe FLOW | members FLOW\n"
-             "       | cancel FLOW | create [KIND] | edges FLOW | tag FLOW [KEY | KEY=VALUE...]",
-    .examples = "ff flow run release.yaml             killed whenever you like, the same goes on\n"
-                "ff flow run release.yaml --dry-run   check it, draw its graph\n"
-                "ff flow show release.yaml --watch    the steps and their states\n"
+             "       | cancel FLOW | create [NAME] | edges FLOW | tag FLOW [KEY | KEY=VALUE...]",
+    .examples = "ff flow run release.yaml             if interrupted, run it again to resume\n"
+                "ff flow run release.yaml --dry-run   check the file and show its graph\n"
+                "ff flow show release.yaml --watch    follow the state of each step\n"
                 "ff flow graph release.yaml --dot | dot -Tsvg > release.svg\n"
                 "ff flow run nightly.yaml --key 2026-12-18\n"
                 "ff flow list --all\n"
-                "ff flow create nightly               an empty one; ff help edge goes on\n"
+                "ff flow create nightly               create an empty flow; see ff help edge\n"
                 "ff flow tag 018bcfe5-7b88-7000-800f-34e65c2b3150 app.owner=ann\n"
                 "ff flow cancel 018bcfe5-7b88-7000-800f-34e65c2b3150 --wait",
-    .notes = "A flow file (YAML, or JSON when its name ends with .json):\n"
+    .notes = "A flow is a graph of runs with dependencies. A flow file describes one in YAML, or\n"
+             "in JSON if the file name ends with .json:\n"
              "\n"
              "  steps:\n"
              "    count:\n"
@@ -343,13 +345,13 @@ const struct cli_verb cli_verb_flow = {
              "      needs: [total, ok]\n"
              "      run: cp \"$FF_RESULTS/total\" published\n"
              "\n"
-             "doc/guides/flow-files.md describes the format. Exit codes count as in\n"
-             "ff run. A changed\n"
-             "file, or another --key, is a new flow. run and show use .flowfabric/flowfabric.db\n"
-             "in this directory unless --url says otherwise.\n"
+             "See doc/guides/flow-files.md for the format. Exit statuses and bash syntax are\n"
+             "handled as in ff run. Changing the file or --key starts a new flow. Without --url,\n"
+             "run and show use .flowfabric/flowfabric.db in this directory.\n"
              "\n"
-             "cancel --policy: cancel_all ends every member, cancel_pending those that are not\n"
-             "running, flow_only none: it seals the flow.",
+             "Cancelling stops the flow from accepting new runs. In addition, cancel_all cancels\n"
+             "all of its runs, cancel_pending cancels the runs that are not running, and\n"
+             "flow_only cancels none.",
     .options = options,
     .words = "run show graph create list describe members edges tag cancel",
     .run = run_flow,

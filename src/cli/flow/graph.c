@@ -36,7 +36,7 @@ static void resolve(struct run_reader *r, struct flow_plan *plan) {
           bsearch(&need->name, sorted, plan->step_count, sizeof(*sorted), to_name);
       if (found) need->step = *found;
       else
-        run_wrong(r, need->offset, "there is no step \"%.*s\"",
+        run_wrong(r, need->offset, "unknown step \"%.*s\"",
                   need->name.len > 64 ? 64 : (int)need->name.len, need->name.ptr);
     }
   free(sorted);
@@ -59,7 +59,7 @@ static void name_cycle(const struct path *path, const struct flow_need *need) {
   for (size_t i = first; i < path->length && shown < CYCLE_SHOWN; i++, shown++)
     used += (size_t)snprintf(text + used, sizeof(text) - used, "%.*s needs ",
                              (int)path->steps[i]->name.len, path->steps[i]->name.ptr);
-  run_wrong(path->reader, need->offset, "a cycle: %s%s%.*s", text,
+  run_wrong(path->reader, need->offset, "dependency cycle: %s%s%.*s", text,
             shown < path->length - first ? "... needs " : "", (int)need->name.len, need->name.ptr);
 }
 
@@ -151,13 +151,14 @@ static bool check_needs(struct run_reader *r, const struct flow_step *step, size
   *edges += upstream * step->count;
   if (*edges > FLOW_EDGES_MAX)
     return run_wrong(r, step->needs_offset,
-                     "more than %d pairs of steps wait for one another: let a step in between join "
-                     "them",
+                     "the flow has more than %d dependencies after expanding matrices; put a "
+                     "single step between two large matrices",
                      FLOW_EDGES_MAX);
   if (step->policy != FLOW_QUORUM || (step->quorum && (size_t)step->quorum <= upstream))
     return true;
   return run_wrong(r, step->needs_offset,
-                   "\"quorum\" expects 1 to %zu, as many as there are, got %" PRId32, upstream,
+                   "\"quorum\" expects a number from 1 to %zu (the number of steps in \"of\"), "
+                   "got %" PRId32, upstream,
                    step->quorum);
 }
 
@@ -172,8 +173,8 @@ void flow_graph_expand(struct run_reader *r, struct flow_plan *plan) {
     bytes += step->count * (step->run.len + step->approve.len);
     if (members > FLOW_MEMBERS_MAX || bytes > FLOW_COMMANDS_MAX) {
       run_wrong(r, step->offset,
-                "the flow is too large: at most %d steps, matrices multiplied, and %d MiB of "
-                "commands",
+                "the flow is too large; the limits are %d steps and %d MiB of commands, after "
+                "expanding matrices",
                 FLOW_MEMBERS_MAX, FLOW_COMMANDS_MAX >> 20);
       return;
     }

@@ -23,7 +23,9 @@ static int check_capabilities(const struct run *run, const struct flow_plan *pla
     for (size_t c = 0; c < step->job.capabilities.count; c++) {
       struct ff_str token = step->job.capabilities.items[c];
       if (can(run, token)) continue;
-      return cli_error(CLI_USAGE, "invalid_input: the step \"%.*s\" needs --capability %.*s",
+      return cli_error(CLI_USAGE,
+                       "invalid_input: step \"%.*s\" requires a capability; add --capability "
+                       "%.*s",
                        (int)step->name.len, step->name.ptr, (int)token.len, token.ptr);
     }
   }
@@ -61,7 +63,7 @@ static int show_file(struct cli *cli, const char *name, const char *key, bool wa
     if (!none) code = cli_open(cli, watch ? CLI_WATCH : CLI_READ);
     if (code == CLI_OK) code = none ? CLI_MISSING : cli_flow_show(cli, id, watch);
     if (code == CLI_MISSING) {
-      cli_note(cli, "ff: note: this flow has not begun, or the file was changed since");
+      cli_note(cli, "ff: note: this flow has not started, or the file has changed since it ran");
       code = cli_flow_show_plan(cli, &plan);
     }
   }

@@ -235,7 +235,7 @@ static const char *state_text(const struct row *row, char out[80]) {
                          : ff_word(FF_WORD_public_state, row->state);
   if (row->members < 2 || row->state == NOT_BEGUN) return word;
   if (row->ended == row->members) snprintf(out, 80, "%s", word);
-  else snprintf(out, 80, "%s, %zu of %zu ended", word, row->ended, row->members);
+  else snprintf(out, 80, "%s, %zu of %zu finished", word, row->ended, row->members);
   return out;
 }
 
@@ -520,7 +520,8 @@ int cli_flow_show(struct cli *cli, const char *flow_id, bool watch) {
   for (;;) {
     int code = show_once(cli, flow_id, redraw, watch ? until : 0, &over);
     if (code != CLI_OK || !watch || over) return code;
-    if (cli_monotonic_ms() >= until) return cli_error(CLI_UNREACHABLE, "timeout: the flow goes on");
+    if (cli_monotonic_ms() >= until) return cli_error(CLI_UNREACHABLE,
+                                                      "timeout: the flow has not finished yet");
     cli_sleep_ms(WATCH_MS);
   }
 }

@@ -115,8 +115,9 @@ static void not_recorded(struct run_attempt *a, const struct ff_error *error) {
   if (!lost) run_fatal(a->run, error);
   else if (a->outcome.end == RUN_LOST)
     run_show_event(a->run, a->line,
-                   a->line->state == RUN_SKIPPED ? "no longer needed, killed"
-                                                 : "lost its lease and was killed");
+                   a->line->state == RUN_SKIPPED ? "stopped because its result is not needed"
+                                                 : "stopped because the run was cancelled or "
+                                                   "its lease was lost");
 }
 
 static void settle_failed(struct run_attempt *a, const struct ff_job_ending *ending) {
@@ -130,7 +131,7 @@ static void settle_failed(struct run_attempt *a, const struct ff_job_ending *end
   if (!retried) run_show_event(run, a->line, "failed: %s%s%s", how, colon, last);
   if (!retried || !run->cli->verbose) return;
   char span[32];
-  run_show_event(run, a->line, "%s%s%s; it is tried again in %s", how, colon, last,
+  run_show_event(run, a->line, "%s%s%s; retrying in %s", how, colon, last,
                  cli_span_text(ending->delay_until - cli_now_ms(), span));
 }
 
@@ -184,7 +185,8 @@ static void say_end(struct run_attempt *a) {
   if (outcome.end == RUN_STOPPED) {
     ff_job_delay(a->job, 1);
   } else if (outcome.end == RUN_NOT_STARTED) {
-    run_show_event(a->run, a->line, "cannot be started now: %s", strerror(outcome.status));
+    run_show_event(a->run, a->line, "cannot start the command: %s; retrying",
+                   strerror(outcome.status));
     ff_job_delay(a->job, cli_now_ms() + RESTART_MS);
   } else if (outcome.end == RUN_EXITED && WIFEXITED(outcome.status) &&
              WEXITSTATUS(outcome.status) == 0) {

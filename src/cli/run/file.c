@@ -82,17 +82,17 @@ bool run_wrong_type(struct run_reader *line, const struct cli_json *member, cons
 bool run_check_shell(struct run_reader *reader, const struct cli_json *member) {
   struct shell_problem problem;
   if (!shell_text(member->text.ptr, member->text.len, &problem))
-    return run_wrong(reader, member->offset, "a shell cannot read the command: %s", problem.what);
+    return run_wrong(reader, member->offset, "invalid shell command: %s", problem.what);
   return !reader->shell || interpreter_check(reader->shell, reader, member->text, member->offset);
 }
 
 static bool take_command(struct run_reader *line, struct run_job *job,
                          const struct cli_json *member) {
   if (member->type != CLI_JSON_STRING)
-    return run_wrong_type(line, member, "a string, the shell command");
+    return run_wrong_type(line, member, "a shell command as a string");
   if (strspn(member->text.ptr, " \t\r\n") == member->text.len)
     return run_wrong(line, member->offset,
-                     "\"command\" expects a shell command, got only white space");
+                     "\"command\" expects a shell command, got only whitespace");
   job->command = member->text;
   return run_check_shell(line, member);
 }
@@ -114,11 +114,12 @@ bool run_take_lane(struct run_reader *line, struct run_job *job, const struct cl
   for (size_t i = 0; ok && i < member->text.len; i++)
     ok = member->text.ptr[i] >= 0x20 && member->text.ptr[i] <= 0x7e;
   if (!ok)
-    return run_wrong(line, member->offset, "\"lane\" expects 1 to %d printable ASCII characters",
+    return run_wrong(line, member->offset,
+                     "a queue name must be 1 to %d printable ASCII characters",
                  RUN_SUBLANE_MAX);
   job->lane = lane_index(line->file, member->text.ptr, member->text.len);
   if (job->lane == UINT32_MAX)
-    return run_wrong(line, member->offset, "a job file may name at most %d different lanes",
+    return run_wrong(line, member->offset, "too many queues; a file can name at most %d",
                  RUN_LANES_MAX - 1);
   return true;
 }
@@ -162,7 +163,7 @@ static bool check_capability(struct run_reader *line, const struct cli_json *tok
     ok = byte > 0x20 && byte != 0x7f && byte != ',';
   }
   return ok || run_wrong(line, token->offset,
-                     "a capability expects 1 to 256 bytes without white space and commas");
+                     "a capability must be 1 to 256 bytes long, without whitespace or commas");
 }
 
 bool run_take_capabilities(struct run_reader *line, struct run_job *job,
@@ -178,7 +179,7 @@ bool run_take_capabilities(struct run_reader *line, struct run_job *job,
     bytes += token->text.len + 1;
   }
   if (bytes > 4096)
-    return run_wrong(line, member->offset, "\"capabilities\" expects at most 4096 bytes together");
+    return run_wrong(line, member->offset, "\"capabilities\" expects at most 4096 bytes in total");
   job->capabilities = (struct ff_strs){items, count};
   return true;
 }
@@ -216,8 +217,8 @@ bool run_take_limits(struct run_reader *line, struct run_job *job, const struct 
   for (const struct cli_json *name = member->first; name; name = name->next) {
     if (name->type != CLI_JSON_STRING || !is_limit(name->text))
       return run_wrong(line, name->offset,
-                       "a limit is named by letters, digits, '.', '_' and '-', perhaps with a key "
-                       "behind a colon: openai, tenant:acme");
+                       "invalid limit name; expected NAME or NAME:KEY, such as openai or "
+                       "tenant:acme, where NAME has letters, digits, '.', '_' and '-'");
     items[count++] = name->text;
   }
   job->limits = (struct ff_strs){items, count};
@@ -228,7 +229,8 @@ bool run_take_share(struct run_reader *line, struct run_job *job, const struct c
   if (member->type != CLI_JSON_STRING) return run_wrong_type(line, member, "a string");
   job->share = member->text;
   return is_key(member->text) ||
-         run_wrong(line, member->offset, "\"share\" expects 1 to %d bytes without blanks", KEY_MAX);
+         run_wrong(line, member->offset, "\"share\" expects 1 to %d bytes without whitespace",
+                   KEY_MAX);
 }
 
 static bool take_member(struct run_reader *line, struct run_job *job,
@@ -251,7 +253,7 @@ static bool take_member(struct run_reader *line, struct run_job *job,
   case 7: return run_take_share(line, job, member);
   default:
     return run_wrong(line, member->key_offset,
-                 "unknown member \"%.*s\"; expected command, lane, priority, retries, timeout, "
+                 "unknown field \"%.*s\"; expected command, queue, priority, retries, timeout, "
                  "capabilities, limits or share",
                  member->key.len > 64 ? 64 : (int)member->key.len, member->key.ptr);
   }
@@ -264,12 +266,12 @@ static bool take_json(struct run_reader *line, struct run_job *job, size_t start
     const char *shell =
         error.offset > start + 2
             ? ""
-            : "; a line that begins with { is a JSON object: write a shell group as ( ... )";
+            : "; a line that starts with { is read as JSON, so write a shell group as ( ... )";
     return run_wrong(line, error.offset, "%s%s", error.message, shell);
   }
   for (const struct cli_json *member = object->first; member; member = member->next)
     if (!take_member(line, job, member)) return false;
-  if (!job->command.ptr) return run_wrong(line, start, "the member \"command\" is missing");
+  if (!job->command.ptr) return run_wrong(line, start, "the required field \"command\" is missing");
   return true;
 }
 
@@ -283,9 +285,11 @@ void run_file_add(struct run_file *file, const struct run_job *job) {
 
 static bool check_text(struct run_reader *line) {
   const char *nul = memchr(line->text, 0, line->len);
-  if (nul) return run_wrong(line, (size_t)(nul - line->text), "a NUL byte; expected text in UTF-8");
+  if (nul) return run_wrong(line, (size_t)(nul - line->text),
+                            "found a NUL byte; the file must be UTF-8 text");
   return line->len <= RUN_LINE_MAX ||
-         run_wrong(line, RUN_LINE_MAX, "the command is longer than 1 MiB");
+         run_wrong(line, RUN_LINE_MAX, "the command is longer than 1 MiB; move it to a script "
+                                       "file");
 }
 
 /* As many lines as a shell would read before it runs anything. */
@@ -296,7 +300,7 @@ static bool take_shell(struct run_reader *line, struct run_job *job, size_t star
   line->len = (size_t)(end - line->text);
   len = shell_command(line->text + start, line->len - start, &problem);
   *unclosed = problem.unclosed;
-  if (!len) run_wrong(line, start + problem.at, "a shell cannot read this: %s", problem.what);
+  if (!len) run_wrong(line, start + problem.at, "invalid shell command: %s", problem.what);
   line->len = len ? start + len : one;
   if (len && line->text[line->len - 1] == '\n') line->len--;
   job->command = (struct ff_str){line->text + start, line->len - start};
@@ -320,7 +324,7 @@ static bool take_line(struct run_reader *line, const char *end) {
 
 int run_reader_end(const struct run_reader *line) {
   if (line->errors > ERRORS_SHOWN)
-    cli_error(CLI_USAGE, "… and %zu more", line->errors - ERRORS_SHOWN);
+    cli_error(CLI_USAGE, "… and %zu more errors", line->errors - ERRORS_SHOWN);
   if (line->errors) return cli_error(CLI_USAGE, "%s: nothing was submitted", line->file->name);
   return CLI_OK;
 }
@@ -348,7 +352,9 @@ int run_file_resolve(struct cli *cli, const char *name, char **path) {
   if (strcmp(name, "-") != 0 && stat(name, &about) != 0)
     return cli_error(CLI_USAGE, "config: cannot read %s: %s", name, strerror(problem));
   return cli_usage(
-      cli, "%s is a pipe, and it must be a file: its name is what a later run goes on from", name);
+      cli,
+                   "%s is a pipe; save its contents to a regular file, because ff identifies "
+                   "the file by its path", name);
 }
 
 void run_lane_of(const char *kind, const char *path, const char *key, char *out, size_t out_size) {
@@ -384,7 +390,7 @@ int run_file_load(struct cli *cli, const char *name, struct interpreter *shell,
   if (code != CLI_OK) return code;
   if (!cli_read_file(file->path, RUN_FILE_MAX, &file->data, &file->size))
     return cli_error(CLI_USAGE, "config: cannot read the job file %s: %s", name,
-                     errno == EFBIG ? "it is larger than 1 GiB" : strerror(errno));
+                     errno == EFBIG ? "the file is larger than 1 GiB" : strerror(errno));
   file->known_path = run_place_find(cli, file->path, "run", NULL);
   run_file_lanes(file, "run", NULL);
   return take_lines(file, shell);

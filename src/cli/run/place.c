@@ -192,8 +192,8 @@ void run_place_note(struct run *run) {
     if (ours || !same_command(run->cli->engine, e, job->command)) continue;
     /* With -q, too: work that was done runs again. */
     fprintf(stderr,
-            "ff: note: this file is new here, all of it runs; its first command has run before, "
-            "from a file of another path: ff get %s\n",
+            "ff: note: this store has no runs for the file's path, so every command will run, "
+            "although the first one already ran from another path (see ff get %s)\n",
             e->execution_id.text);
     break;
   }

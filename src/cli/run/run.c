@@ -20,15 +20,15 @@ enum { LEASE_DEFAULT_MS = 15000, TICK_MS = 100, LINE_EVERY_MS = 2000, QUIET_MS =
 enum { FILE_PATIENCE_MS = 5000 };
 
 static const struct cli_option options[] = {
-    [RUN_JOBS] = {"jobs", 'j', "N", "so many lines at once (default: one per processor)"},
-    [RUN_RETRY_FAILED] = {"retry-failed", 0, NULL, "run lines that failed in an earlier run again"},
-    [RUN_LEASE] = {"lease", 0, "DURATION", "how long a line is ours without renewal (default 15s)"},
-    [RUN_RETRIES_OPTION] = {"retries", 0, "N", "retries of a line that does not say (default 2)"},
+    [RUN_JOBS] = {"jobs", 'j', "N", "number of concurrent commands (default: one per CPU)"},
+    [RUN_RETRY_FAILED] = {"retry-failed", 0, NULL, "also retry the lines that failed earlier"},
+    [RUN_LEASE] = {"lease", 0, "DURATION", "how long a lease lasts unless renewed (default: 15s)"},
+    [RUN_RETRIES_OPTION] = {"retries", 0, "N", "retries for lines that set none (default: 2)"},
     [RUN_CAPABILITY] = {"capability", 'c', "NAMES",
-                    "what this run can do, for lines with \"capabilities\""},
-    [RUN_CONSOLE] = {"console", 0, NULL, "pages for a browser while it runs; prints their address"},
+                    "capabilities of this worker, separated by commas"},
+    [RUN_CONSOLE] = {"console", 0, NULL, "serve the web console while running and print its URL"},
     [RUN_SHELL] = {"shell", 0, "SHELL", "run commands with this shell (default: /bin/sh)"},
-    [CHECK] = {"check", 0, NULL, "only check the job file"},
+    [CHECK] = {"check", 0, NULL, "check the job file without running it"},
     {NULL, 0, NULL, NULL},
 };
 
@@ -139,17 +139,19 @@ int run_take_option(struct run *run, enum run_option option, const char *value) 
   switch (option) {
   case RUN_JOBS:
     if (!cli_parse_number(value, 1, RUN_WORKERS_MAX, &number))
-      return cli_usage(run->cli, "-j expects 1 to %d, got '%s'", RUN_WORKERS_MAX, value);
+      return cli_usage(run->cli, "-j expects a number from 1 to %d, got '%s'",
+                       RUN_WORKERS_MAX, value);
     run->worker_count = (unsigned)number;
     return CLI_OK;
   case RUN_LEASE:
     if (!cli_parse_duration(value, &run->lease_ms) || run->lease_ms < 300 ||
         run->lease_ms > 86400000)
-      return cli_usage(run->cli, "--lease expects 300ms to 1d, got '%s'", value);
+      return cli_usage(run->cli, "--lease expects a duration from 300ms to 1d, got '%s'", value);
     return CLI_OK;
   case RUN_RETRIES_OPTION:
     if (!cli_parse_number(value, 0, RUN_RETRIES_MAX, &number))
-      return cli_usage(run->cli, "--retries expects 0 to %d, got '%s'", RUN_RETRIES_MAX, value);
+      return cli_usage(run->cli, "--retries expects a number from 0 to %d, got '%s'",
+                       RUN_RETRIES_MAX, value);
     run->retries = (int32_t)number;
     return CLI_OK;
   case RUN_RETRY_FAILED: run->retry_failed = true; return CLI_OK;
@@ -222,7 +224,9 @@ static void hear_runtime(void *user, enum ff_log_level level, const char *messag
   struct run *run = user;
   bool shown = level == FF_LOG_ERROR || run->cli->verbose;
   bool unused = level == FF_LOG_WARN && strstr(message, " unused: "); /* steps: no line tells of them */
-  if (shown || unused) run_show_event(run, NULL, "%s", message);
+  char clean[1024];
+  if (shown || unused)
+    run_show_event(run, NULL, "%s", cli_line(ff_text(message), clean, sizeof(clean)));
 }
 
 static enum ff_rc start_runtime(struct run *run, struct ff_error *error) {
@@ -248,7 +252,8 @@ static enum ff_rc start_runtime(struct run *run, struct ff_error *error) {
 static void stop(struct run *run) {
   int level = run_end(run);
   if (level == 0)
-    run_show_event(run, NULL, "stopping: commands get %d s to end (again: kill them)",
+    run_show_event(run, NULL,
+                   "stopping: commands have %d s to exit; press Ctrl-C again to kill them",
                    CHILD_GRACE_MS / 1000);
   if (level >= 3) {
     if (run->shown) fputc('\n', stderr);
@@ -278,7 +283,7 @@ static void say_idle(struct run *run) {
   if (!first) return;
   args.execution_id = ff_text(first->id.text);
   if (ff_why(run->cli->engine, &args, &why, NULL) != FF_OK) return;
-  if (waiting > 1) snprintf(others, sizeof(others), "; %zu more lines wait", waiting - 1);
+  if (waiting > 1) snprintf(others, sizeof(others), "; other lines waiting: %zu", waiting - 1);
   run_show_event(run, first, "%s%s", cli_line(why.sentence, sentence, sizeof(sentence)), others);
   ff_clear(&why);
 }
@@ -330,13 +335,13 @@ static int run_lines(struct run *run) {
 static void say_begin(struct run *run) {
   size_t before = run->counts.done_before + run->counts.failed_before;
   char url[4200];
-  cli_note(run->cli, "%zu %s%s%s, %u at once, in %s %s %s", run->file.job_count,
+  cli_note(run->cli, "%zu %s%s%s, concurrency %u, store %s, %s %s", run->file.job_count,
            run->plan ? "step" : "line", run->file.job_count == 1 ? "" : "s",
            !before               ? ""
-           : run->counts.left ? " (some ended in an earlier run)"
-                              : " (all ended in an earlier run)",
+           : run->counts.left ? " (some already finished)"
+                              : " (all already finished)",
            run->worker_count,
-           cli_url_shown(run->cli, url, sizeof(url)), run->plan ? "flow" : "lane",
+           cli_url_shown(run->cli, url, sizeof(url)), run->plan ? "flow" : "queue",
            run->plan ? run->flow_id : run->file.lanes[0]);
   for (size_t i = 0; i < run->file.job_count; i++)
     if (run->lines[i].asks) run_flow_show_question(run, &run->lines[i]);
@@ -371,10 +376,10 @@ void run_fini(struct run *run) {
 
 int run_start(struct run *run) {
   if (!runner_init(&run->runner))
-    return cli_error(CLI_UNREACHABLE, "cannot make a descriptor: %s", strerror(errno));
+    return cli_error(CLI_UNREACHABLE, "cannot create a file descriptor: %s", strerror(errno));
   const struct task_server *tasks = &run->runner.tasks;
   if (run->plan && !tasks->folder[0])
-    return cli_error(CLI_UNREACHABLE, "cannot make a folder in %s: %s",
+    return cli_error(CLI_UNREACHABLE, "cannot create a temporary directory in %s: %s",
                      getenv("TMPDIR") ? getenv("TMPDIR") : "/tmp", strerror(tasks->failed));
   if (!guard_start(&run->guard, tasks->folder))
     return cli_error(CLI_UNREACHABLE, "cannot start a process: %s", strerror(errno));
@@ -401,9 +406,13 @@ struct run run_new(struct cli *cli) {
 static int run_job_file(struct run *run, const char *name, bool check_only) {
   int code = run_file_load(run->cli, name, &run->shell, &run->file);
   if (code != CLI_OK && access(name, F_OK) != 0)
-    fputs("    hint: it has a shell command on each line: echo 'echo hello' > jobs.txt\n", stderr);
+    fputs("    hint: a job file has one shell command per line, for example: echo 'echo hello' "
+          "> jobs.txt\n", stderr);
   if (code != CLI_OK || !check_only) return code == CLI_OK ? run_start(run) : code;
-  printf("%s: %zu lines with work, all right\n", name, run->file.job_count);
+  char shown[PATH_MAX];
+  size_t count = run->file.job_count;
+  printf("%s: valid, %zu command%s\n", cli_line(ff_text(name), shown, sizeof(shown)), count,
+         count == 1 ? "" : "s");
   return CLI_OK;
 }
 
@@ -427,34 +436,39 @@ static int run_run(struct cli *cli, int argc, char **argv) {
 
 const struct cli_verb cli_verb_run = {
     .name = "run",
-    .summary = "run every line of a job file once, durably",
-    .usage = "run FILE [-j N] [--retry-failed]",
-    .examples = "ff run jobs.txt -j 8              killed whenever you like, the same goes on\n"
-                "ff run jobs.txt --retry-failed    run what failed again\n"
-                "ff list --run jobs.txt            the lines and their states",
-    .notes = "A line is a shell command, which goes on in the next one where a shell reads on\n"
-             "(\\, quotes, loops), or a JSON object with \"command\" and, if wanted,\n"
-             "  \"priority\": 5           0 to 9000, larger runs first\n"
-             "  \"retries\": 3            0 to 1000\n"
-             "  \"timeout\": \"10s\"        or seconds; the command is killed then\n"
-             "  \"lane\": \"gpu\"           a lane of its own, to pause with ff lanes\n"
-             "  \"capabilities\": [\"gpu\"] runs only where --capability gpu is given\n"
-             "  \"limits\": [\"openai\"]     as many at once as ff limit says\n"
-             "  \"share\": \"acme\"         shares take turns\n"
-             "Blank lines and lines that begin with # are skipped.\n"
+    .summary = "run the commands in a job file, and resume after a crash",
+    .usage = "run FILE [-j N] [--retry-failed] [--shell SHELL]",
+    .examples = "ff run jobs.txt -j 8              if interrupted, run it again to resume\n"
+                "ff run jobs.txt --retry-failed    retry the lines that failed\n"
+                "ff run jobs.txt --shell bash      allow bash syntax such as &>\n"
+                "ff list --run jobs.txt            show each line and its state",
+    .notes = "Each line is a shell command, and becomes one run. A command can span lines\n"
+             "(backslashes, quotes, loops). Blank lines and # comments are skipped. A line can\n"
+             "also be a JSON object with \"command\" and any of these fields:\n"
+             "  \"priority\": 5            0 to 9000; higher priorities start first\n"
+             "  \"retries\": 3             0 to 1000\n"
+             "  \"timeout\": \"10s\"         stop the command after this long\n"
+             "  \"queue\": \"gpu\"           a separate queue that you can pause with ff queues\n"
+             "  \"capabilities\": [\"gpu\"]  run only if --capability gpu is given\n"
+             "  \"limits\": [\"openai\"]     apply limits defined with ff limit\n"
+             "  \"share\": \"acme\"          the group for fair scheduling\n"
              "\n"
-             "How a command ends: exit 0 completes the line. Exit 64 to 78 (but not 75),\n"
-             "126 and 127 fail it for good. Any other exit, a timeout and death by a signal\n"
-             "are retried while retries are left. The last 64 KiB of output are kept: see\n"
-             "ff result EID, or the failure in ff get EID.\n"
+             "The whole file is checked first. Bash syntax that /bin/sh would silently misread,\n"
+             "such as &> or [[ ]], is rejected unless you use --shell bash.\n"
              "\n"
-             "A part of a command that must not run twice is a step: ff help step.\n"
+             "Exit status 0 completes a line. Statuses 64 to 78 (except 75), 126 and 127 fail it\n"
+             "permanently. Other statuses, timeouts and signals are retried. The last 64 KiB of\n"
+             "output are saved: see ff result RUN, or ff get RUN for a failure.\n"
              "\n"
-             "Ctrl-C gives the lines under way back; again kills their commands at once.\n"
-             "A line is known by the file's path, its number and its text: add lines at the\n"
-             "end; a changed line is a new one. The store is .flowfabric/flowfabric.db in\n"
-             "this directory unless --url says otherwise, or another directory's that knows\n"
-             "the file; it moves with its directory.",
+             "Completed lines are not repeated, but an interrupted command restarts from the\n"
+             "beginning. To skip the parts that it had finished, use steps: see ff help step.\n"
+             "Ctrl-C stops the running commands without using up a retry.\n"
+             "\n"
+             "A line is identified by the file's path, its line number and its text. Add new\n"
+             "lines at the end, because a line that is changed or moved runs again.\n"
+             "\n"
+             "Without --url, the store is .flowfabric/flowfabric.db in this directory, or in the\n"
+             "directory where the file ran before. You can move the store with its directory.",
     .options = options,
     .run = run_run,
 };

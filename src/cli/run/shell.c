@@ -78,7 +78,7 @@ static bool expansion(struct shell *r, bool in_quotes);
 /* What nests calls itself. */
 static bool deeper(struct shell *r) {
   return ++r->depth <= NESTED_MAX ||
-         wrong(r, r->at, false, "more than %d brackets inside of each other", NESTED_MAX);
+         wrong(r, r->at, false, "nested more than %d levels deep", NESTED_MAX);
 }
 
 /* `'…'`, and bash's `$'…'`, where a backslash hides a quote. */
@@ -88,7 +88,7 @@ static bool single_quotes(struct shell *r, bool escapes) {
     if (escapes && r->text[r->at] == '\\') escaped(r);
     else r->at++;
   }
-  if (r->at >= r->len) return wrong(r, begin, true, "the quote ' is not closed");
+  if (r->at >= r->len) return wrong(r, begin, true, "missing closing quote (')");
   r->at++;
   return true;
 }
@@ -110,7 +110,7 @@ static bool backquotes(struct shell *r) {
     if (r->text[r->at] == '\\') escaped(r);
     else r->at++;
   }
-  if (r->at >= r->len) return wrong(r, begin, true, "the backquote ` is not closed");
+  if (r->at >= r->len) return wrong(r, begin, true, "missing closing backquote (`)");
   /* With backslashes, the command inside differs from its text. */
   if (r->found && !memchr(r->text + begin, '\\', r->at - begin))
     find_bashisms(r->text, begin + 1, r->at, r->found);
@@ -126,7 +126,7 @@ static bool double_quotes(struct shell *r) {
     else if (c == '$' ? !expansion(r, true) : c == '`' ? !backquotes(r) : false) return false;
     else if (c != '$' && c != '`') r->at++;
   }
-  if (r->at >= r->len) return wrong(r, begin, true, "the quote \" is not closed");
+  if (r->at >= r->len) return wrong(r, begin, true, "missing closing quote (\")");
   r->at++;
   return true;
 }
@@ -160,7 +160,7 @@ static bool parameter(struct shell *r, bool in_quotes) {
   bool pattern = r->at < r->len && strchr("#%/", r->text[r->at]);
   while (r->at < r->len && r->text[r->at] != '}')
     if (!piece(r, in_quotes && !pattern)) return false;
-  if (r->at >= r->len) return wrong(r, begin, true, "${ is not closed");
+  if (r->at >= r->len) return wrong(r, begin, true, "\"${\" has no matching \"}\"");
   r->at++;
   if (r->found) bashism_check_parameter(r->found, r->text, since(r, begin));
   return true;
@@ -274,7 +274,7 @@ static bool read_document(struct shell *r, const struct document *d) {
   }
   if (r->lenient) return true;
   int len = d->len < 40 ? (int)d->len : 40;
-  return wrong(r, d->at, true, "the here-document has no line %.*s that ends it", len,
+  return wrong(r, d->at, true, "the here-document has no closing %.*s line", len,
                r->text + d->at);
 }
 
@@ -313,7 +313,7 @@ static bool redirection(struct shell *r, bool *target) {
   size_t at = r->at;
   if (!word(r, &plain)) return false;
   if (r->document_count == DOCUMENTS_MAX)
-    return wrong(r, begin, false, "more than %d here-documents in a line", DOCUMENTS_MAX);
+    return wrong(r, begin, false, "more than %d here-documents on one line", DOCUMENTS_MAX);
   r->documents[r->document_count++] = (struct document){at, r->at - at, tabs, !plain};
   *target = false;
   return true;
@@ -331,7 +331,7 @@ static bool pattern(struct shell *r, size_t begin) {
     else if (!piece(r, false)) return false;
     if (c == ')' && !--depth) return true;
   }
-  return wrong(r, begin, true, "\"case\" has no \"esac\"");
+  return wrong(r, begin, true, "\"case\" has no matching \"esac\"");
 }
 
 /* Behind `case`. */
@@ -355,7 +355,7 @@ static bool condition(struct shell *r, size_t begin) {
   bashism_note(r->found, BASHISM_CONDITION, begin, 2);
   while (r->at < r->len && !is(r, " ]]"))
     if (!piece(r, false)) return false;
-  if (r->at >= r->len) return wrong(r, begin, true, "\"[[\" has no \"]]\"");
+  if (r->at >= r->len) return wrong(r, begin, true, "\"[[\" has no matching \"]]\"");
   r->at++;
   r->at += 2;
   return true;
@@ -373,7 +373,7 @@ static bool behind_word(struct shell *r, bool *head) {
     else if (!piece(r, false)) return false;
     if (c == ')' && !--depth) return true;
   }
-  return wrong(r, begin, true, "\"(\" has no \")\"");
+  return wrong(r, begin, true, "\"(\" has no matching \")\"");
 }
 
 struct state {
@@ -415,7 +415,7 @@ static bool first_word(struct shell *r, struct state *s, size_t begin) {
   const char *text = r->text + begin, *odd = memchr(text, 0xc2, len);
   if (odd && odd + 1 < text + len && odd[1] == '\xa0')
     return wrong(r, (size_t)(odd - r->text), false,
-                 "a no-break space (U+00A0), which is no blank to a shell");
+                 "found a no-break space (U+00A0); replace it with a normal space");
   s->first = false;
   s->wanted = NULL;
   if (len == 4 && memcmp(text, "case", 4) == 0) return s->first = true, items(r, begin);
@@ -436,7 +436,7 @@ static bool first_word(struct shell *r, struct state *s, size_t begin) {
   s->first = true;
   if (reserved[i].opens) return opened(r, reserved[i].opens, begin, reserved[i].word);
   if (reserved[i].closes && reserved[i].closes != s->end)
-    return wrong(r, begin, false, "\"%s\" without what it belongs to", reserved[i].word);
+    return wrong(r, begin, false, "unexpected \"%s\"", reserved[i].word);
   s->over = !reserved[i].goes_on;
   return true;
 }
@@ -449,7 +449,7 @@ static bool separator(struct shell *r, struct state *s) {
   if (c == ';' && (next == ';' || next == '&')) {
     r->at += is(r, ";;&") ? 3 : 2;
     s->over = true;
-    return s->end == END_ITEM || wrong(r, begin, false, "\";;\" outside of \"case\"");
+    return s->end == END_ITEM || wrong(r, begin, false, "unexpected \";;\" outside \"case\"");
   }
   if (c == '&' && next == '>') {
     bashism_note(r->found, BASHISM_REDIRECT, begin, is(r, "&>>") ? 3 : 2);
@@ -471,7 +471,7 @@ static bool token(struct shell *r, struct state *s) {
   if (c == ')') {
     r->at++;
     s->over = true;
-    return s->end == END_PAREN || wrong(r, begin, false, "\")\" closes nothing");
+    return s->end == END_PAREN || wrong(r, begin, false, "unexpected \")\"");
   }
   if (c == '(' && s->first) {
     s->wanted = NULL;
@@ -495,8 +495,8 @@ static bool token(struct shell *r, struct state *s) {
 static bool ended(struct shell *r, const struct state *s, size_t begin, const char *opener) {
   static const char *const closers[] = {"", "", ")", "}", "fi", "done", "esac"};
   if (s->end > END_TEXT)
-    return wrong(r, begin, true, "\"%s\" has no \"%s\"", opener, closers[s->end]);
-  if (s->wanted) return wrong(r, r->len, true, "nothing follows \"%s\"", s->wanted);
+    return wrong(r, begin, true, "\"%s\" has no matching \"%s\"", opener, closers[s->end]);
+  if (s->wanted) return wrong(r, r->len, true, "expected a command after \"%s\"", s->wanted);
   if (r->document_count && !r->lenient) return new_line(r);
   return true;
 }
@@ -525,11 +525,12 @@ static bool list(struct shell *r, enum end end, size_t begin, const char *opener
 size_t shell_command(const char *text, size_t len, struct shell_problem *problem) {
   struct shell r = {.text = text, .len = len, .problem = problem};
   if (is(&r, "&&") || is(&r, "|")) {
-    (void)wrong(&r, 0, false, "no command stands before the operator; end the line above with it");
+    (void)wrong(&r, 0, false,
+                "the line starts with an operator; move it to the end of the previous line");
     return 0;
   }
   if (!list(&r, END_LINE, 0, "")) return 0;
-  if (r.dangling) (void)wrong(&r, len - 1, true, "nothing follows the backslash");
+  if (r.dangling) (void)wrong(&r, len - 1, true, "expected another line after the backslash");
   return r.dangling ? 0 : r.at;
 }
 

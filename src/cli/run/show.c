@@ -176,23 +176,23 @@ static void show_again(const struct run *run) {
   if (!run->shell.chosen) shell[0] = '\0';
   else cli_quoted(run->shell.chosen, shell + strlen(shell), sizeof(shell) - strlen(shell));
   if (run->plan) {
-    printf("all of it: ff flow show %s%s%s%s%s\n", name, key, value, option, url);
+    printf("show the flow: ff flow show %s%s%s%s%s\n", name, key, value, option, url);
     if (is_sealed(run)) {
-      printf("the flow was cancelled and never goes on; another of the same file: "
-             "ff flow run %s --key TEXT%s%s%s\n",
+      printf("the flow was cancelled and cannot be resumed; start a new one: ff flow run %s "
+             "--key TEXT%s%s%s\n",
              name, shell, option, url);
       return;
     }
-    printf("run them again: ff flow run %s --retry-failed%s%s%s%s%s\n", name, key, value, shell,
+    printf("retry them: ff flow run %s --retry-failed%s%s%s%s%s\n", name, key, value, shell,
            option, url);
     return;
   }
-  printf("more of them: ff list --run %s --state failed%s%s\n", name, option, url);
-  printf("run them again: ff run %s --retry-failed%s%s%s\n", name, shell, option, url);
+  printf("list them: ff list --run %s --state failed%s%s\n", name, option, url);
+  printf("retry them: ff run %s --retry-failed%s%s%s\n", name, shell, option, url);
 }
 
 static void show_failures(struct run *run, const struct run_counts *c) {
-  const char *const headings[] = {run->plan ? "STEP" : "LINE", "HOW", "ATTEMPTS", "LAST OUTPUT"};
+  const char *const headings[] = {run->plan ? "STEP" : "LINE", "ERROR", "ATTEMPTS", "LAST OUTPUT"};
   struct cli_table table;
   const char *first = NULL;
   size_t shown = 0;
@@ -216,7 +216,7 @@ static void show_failures(struct run *run, const struct run_counts *c) {
   if (run->cli->quiet || cli_store_is_memory(run->cli)) return; /* it is gone by then */
   show_again(run);
   char kept[32];
-  if (cli_kept_until(run->cli, first, kept)) printf("their records are deleted from %s on\n", kept);
+  if (cli_kept_until(run->cli, first, kept)) printf("their records are kept until %s\n", kept);
 }
 
 static void summary_text(struct run *run, const struct run_counts *c, int64_t elapsed) {
@@ -224,21 +224,21 @@ static void summary_text(struct run *run, const struct run_counts *c, int64_t el
   printf("%zu %s%s: %zu completed, %zu failed", c->total, run->plan ? "step" : "line",
          c->total == 1 ? "" : "s", c->done, c->failed);
   if (c->skipped) printf(", %zu skipped", c->skipped);
-  if (c->left + c->unmatched) printf(", %zu not ended", c->left + c->unmatched);
+  if (c->left + c->unmatched) printf(", %zu unfinished", c->left + c->unmatched);
   if (c->retried) printf(", %zu retr%s", c->retried, c->retried == 1 ? "y" : "ies");
   size_t before = c->done_before + c->failed_before + c->skipped_before;
-  if (before) printf(", %zu had ended before", before);
+  if (before) printf(", %zu finished earlier", before);
   if (run->plan) printf("; %s\n", cli_span_text(elapsed, span));
   else printf("; %s, %.1f lines/s\n", cli_span_text(elapsed, span), rate_of(run, c));
   if (c->forgotten)
-    printf("%zu of them ran before and their records are gone: they do not run again\n",
+    printf("%zu ran earlier and will not run again, although their records have been deleted\n",
            c->forgotten);
   if (c->unmatched)
-    printf("%zu lines need capabilities this run does not have (--capability): they wait\n",
+    printf("%zu did not run for lack of a required capability; add --capability NAME\n",
            c->unmatched);
   if (run->leftovers)
-    printf("%zu unfinished %s of an earlier %s were left alone\n", run->leftovers,
-           run->plan ? "steps" : "lines", run->plan ? "flow of this file" : "version of the file");
+    printf("did not run %zu unfinished %s%s from an earlier version of the file\n", run->leftovers,
+           run->plan ? "step" : "line", run->leftovers == 1 ? "" : "s");
   show_failures(run, c);
 }
 
@@ -249,7 +249,7 @@ int run_show_summary(struct run *run) {
   else if (!run->cli->quiet || c.failed) summary_text(run, &c, elapsed);
   if (run->code != CLI_OK) return run->code;
   if (atomic_load(&run->runner.ending)) {
-    cli_note(run->cli, "interrupted; the same command goes on from here");
+    cli_note(run->cli, "interrupted; run the same command again to resume");
     return CLI_INTERRUPTED;
   }
   return c.failed || c.unmatched || c.left ? CLI_REFUSED : CLI_OK;

@@ -218,7 +218,7 @@ static enum ff_rc do_revoke(struct ff_engine *engine, struct ff_str id, struct f
   struct ff_revoke_lease_args args = FF_ARGS(revoke_lease);
   struct ff_revoke_lease_result result;
   args.execution_id = id;
-  args.reason = ff_text("the ff run that held it is gone");
+  args.reason = ff_text("the ff run process that held the lease has exited");
   enum ff_rc rc = ff_revoke_lease(engine, &args, &result, error);
   if (rc == FF_OK) ff_clear(&result);
   return rc;

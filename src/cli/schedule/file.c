@@ -32,7 +32,7 @@ static bool is_named(const struct cli_json *member, const char *name) {
 
 static bool take_text(struct run_reader *r, const struct cli_json *m, struct ff_str *out) {
   if (m->type != CLI_JSON_STRING && m->type != CLI_JSON_NUMBER)
-    return run_wrong_type(r, m, "a text");
+    return run_wrong_type(r, m, "a string");
   *out = m->text;
   return true;
 }
@@ -54,13 +54,13 @@ static bool take_jitter(struct run_reader *r, const struct cli_json *m, uint64_t
   int64_t ms;
   if (!take_text(r, m, &text)) return false;
   if (!cli_parse_duration(cli_str(text, copy, sizeof(copy)), &ms))
-    return run_wrong(r, m->offset, "\"jitter\" expects a time, as 30s");
+    return run_wrong(r, m->offset, "\"jitter\" expects a duration such as 30s");
   *out = (uint64_t)ms;
   return true;
 }
 
 static bool take_tags(struct run_reader *r, const struct cli_json *m, struct ff_pairs *out) {
-  if (m->type != CLI_JSON_OBJECT) return run_wrong_type(r, m, "tags, KEY: VALUE");
+  if (m->type != CLI_JSON_OBJECT) return run_wrong_type(r, m, "a mapping of KEY: VALUE");
   struct ff_pair *items = cli_arena_alloc(&r->file->arena, (m->count + 1) * sizeof(*items));
   size_t count = 0;
   bool ok = true;
@@ -94,7 +94,7 @@ static bool take_member(struct run_reader *r, struct ff_put_schedule_args *s,
   }
   return run_wrong(
       r, m->key_offset,
-      "unknown member \"%.*s\"; expected times, kind, zone, lane, payload, missed, overlap, "
+      "unknown field \"%.*s\"; expected times, task, zone, queue, payload, missed, overlap, "
       "jitter, priority, tags or policy",
       (int)m->key.len, m->key.ptr);
 }
@@ -106,13 +106,13 @@ static void take_schedule(struct run_reader *r, struct ff_put_schedule_args *s,
   size_t errors = r->errors;
   s->name = v->key;
   if (v->type != CLI_JSON_OBJECT) {
-    run_wrong_type(r, v, "a mapping with times and kind");
+    run_wrong_type(r, v, "a mapping with times and task");
     return;
   }
   for (const struct cli_json *m = v->first; m; m = m->next) take_member(r, s, m);
   if (r->errors != errors) return;
   if (!s->expression.len || !s->execution_kind.len)
-    run_wrong(r, v->offset, "the schedule \"%.*s\" needs times and kind", (int)v->key.len,
+    run_wrong(r, v->offset, "schedule \"%.*s\" must have \"times\" and \"task\"", (int)v->key.len,
               v->key.ptr);
   else if (ff_calendar_next(s->expression, s->zone, cli_now_ms(), &next, &error) != FF_OK)
     run_wrong(r, v->offset, "%s", error.detail);
@@ -134,12 +134,13 @@ static void read_plan(struct run_reader *r, const struct cli *cli, bool json, st
     else if (is_named(m, "name"))
       take_text(r, m, &plan->source);
     else
-      run_wrong(r, m->key_offset, "unknown member \"%.*s\"; expected name or schedules",
+      run_wrong(r, m->key_offset, "unknown field \"%.*s\"; expected name or schedules",
                 (int)m->key.len, m->key.ptr);
   }
   bool none = schedules && schedules->type == CLI_JSON_NULL;
   if (!schedules || (!none && schedules->type != CLI_JSON_OBJECT)) {
-    run_wrong(r, root->offset, "expected \"schedules\", NAME: {times: …, kind: …}");
+    run_wrong(r, root->offset,
+              "expected a \"schedules\" field with a mapping of NAME: {times: …, task: …}");
     return;
   }
   plan->items = cli_arena_alloc(&r->file->arena, (schedules->count + 1) * sizeof(*plan->items));
@@ -253,7 +254,7 @@ int cli_schedule_apply(struct cli *cli, const char *name,
   if (code != CLI_OK) return code;
   if (!cli_read_file(file.path, FLOW_FILE_MAX, &file.data, &file.size))
     code = cli_error(CLI_USAGE, "config: cannot read %s: %s", name,
-                     errno == EFBIG ? "it is larger than 1 MiB" : strerror(errno));
+                     errno == EFBIG ? "the file is larger than 1 MiB" : strerror(errno));
   const char *problem = code == CLI_OK ? cli_text_decode(&file.data, &file.size) : NULL;
   if (problem) code = cli_error(CLI_USAGE, "config: cannot read %s: %s", name, problem);
   if (code == CLI_OK) code = read_file(cli, &file, options, &plan);

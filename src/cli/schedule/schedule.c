@@ -29,20 +29,22 @@ enum {
   TASK
 };
 static const struct cli_option options[] = {
-    [ZONE] = {"zone", 0, "ZONE", "whose clocks count, as Europe/Berlin (default: UTC)"},
-    [LANE] = {"lane", 'l', "LANE", "where its runs wait; without it, for all that know KIND"},
-    [PAYLOAD] = {"payload", 'p', "DATA", "their input: text, @file or - for standard input"},
-    [POLICY] = {"policy", 0, "JSON", "their retries, timeouts …; @file or - as well"},
-    [TAG] = {"tag", 't', "KEY=VALUE", "a tag of theirs; may be given several times"},
-    [PRIORITY] = {"priority", 0, "N", "0 to 9000, the highest first"},
-    [MISSED] = {"missed", 0, "WHICH", "times nobody was there: latest (default), all, none"},
-    [OVERLAP] = {"overlap", 0, "HOW", "while one runs: skip (default), queue, allow, cancel"},
-    [JITTER] = {"jitter", 0, "TIME", "starts up to so much later, each time by something else"},
-    [NOTE] = {"note", 0, "TEXT", "of pause: why"},
-    [MAKE_UP] = {"make-up", 0, NULL, "of resume: runs the times of the pause, too"},
-    [FROM] = {"from", 0, "WHEN", "2027-03-28T00:00:30Z, @MS, or 2h: next ahead, backfill ago"},
-    [UNTIL] = {"until", 0, "WHEN", "of backfill: up to there (default: now)"},
-    [COUNT] = {"count", 'n', "N", "of next: so many (default 5)"},
+    [ZONE] = {"zone", 0, "ZONE", "time zone, such as Europe/Berlin (default: UTC)"},
+    [LANE] = {"queue", 'l', "QUEUE", "queue for the runs (default: any worker of the task)"},
+    [PAYLOAD] = {"payload", 'p', "DATA", "put: input for each run: text, @FILE or - for stdin"},
+    [POLICY] = {"policy", 0, "JSON", "put: retries, timeouts and so on: JSON, @FILE or -"},
+    [TAG] = {"tag", 't', "KEY=VALUE", "put: tag each run; can be repeated"},
+    [PRIORITY] = {"priority", 0, "N", "put: 0 to 9000; higher priorities start first"},
+    [MISSED] = {"missed", 0, "WHICH", "put: catch up after downtime: latest (default), all or "
+                                      "none"},
+    [OVERLAP] = {"overlap", 0, "HOW",
+                 "put: if a run is unfinished: skip (default), queue, allow or cancel"},
+    [JITTER] = {"jitter", 0, "DURATION", "put: delay each run by a varying amount up to this"},
+    [NOTE] = {"note", 0, "TEXT", "pause: the reason to record"},
+    [MAKE_UP] = {"make-up", 0, NULL, "resume: also start the runs missed while paused"},
+    [FROM] = {"from", 0, "WHEN", "next, backfill: the start time"},
+    [UNTIL] = {"until", 0, "WHEN", "backfill: the end time (default: now)"},
+    [COUNT] = {"count", 'n', "N", "next: number of times to show (default: 5)"},
     [TASK] = {"task", 0, "TASK", "apply: read FILE as a crontab whose lines run this task"},
     {NULL, 0, NULL, NULL},
 };
@@ -62,7 +64,8 @@ struct wishes {
 static int answer(const struct cli *cli, const char *operation, const void *result,
                   const char *name, const char *text) {
   if (cli->format == CLI_TABLE) {
-    printf("%s  %s\n", name, text);
+    char clean[300];
+    printf("%s  %s\n", cli_line(ff_text(name), clean, sizeof(clean)), text);
     return CLI_OK;
   }
   cli_json_struct(stdout, ff_operation_find(ff_text(operation))->result, result);
@@ -81,7 +84,7 @@ int cli_schedule_put(struct cli *cli, const struct ff_put_schedule_args *args) {
     return cli_fail_about(cli, name, &error);
   const char *done = result.outcome == FF_outcome_created   ? "created"
                      : result.outcome == FF_outcome_updated ? "changed"
-                                                            : "is just like this already";
+                                                            : "unchanged";
   snprintf(text, sizeof(text), "%s, next at %s", done, cli_time_text(result.next_at, at));
   int code = answer(cli, "put_schedule", &result, name, text);
   ff_clear(&result);
@@ -105,7 +108,7 @@ int cli_schedule_delete(struct cli *cli, struct ff_str namespace_, const char *n
   if (ff_delete_schedule(cli->engine, &call, &result, &error) != FF_OK)
     return cli_fail_about(cli, name, &error);
   int code = answer(cli, "delete_schedule", &result, name,
-                    result.outcome == FF_outcome_deleted ? "deleted" : "is not there");
+                    result.outcome == FF_outcome_deleted ? "deleted" : "does not exist");
   ff_clear(&result);
   return code;
 }
@@ -119,8 +122,8 @@ static int delete(struct cli *cli, char **words, struct wishes *w) {
 
 static const char *skipped_line(const struct ff_schedule *s, char *line, size_t size) {
   snprintf(line, size,
-           "%" PRIu64 " missed, %" PRIu64 " for another run, %" PRIu64 " in a pause, %" PRIu64
-           " refused",
+           "%" PRIu64 " missed, %" PRIu64 " overlapping, %" PRIu64 " while paused, %" PRIu64 " "
+           "rejected",
            s->missed_count, s->overlap_count, s->paused_count, s->refused_count);
   return s->missed_count + s->overlap_count + s->paused_count + s->refused_count ? line : "";
 }
@@ -131,8 +134,8 @@ static void show(const struct ff_get_schedule_result *r) {
   cli_show(stdout, "schedule", cli_line(s->name, line, sizeof(line)));
   cli_show(stdout, "times", cli_line(s->expression, line, sizeof(line)));
   cli_show(stdout, "zone", cli_line(s->zone, line, sizeof(line)));
-  cli_show(stdout, "runs", cli_line(s->execution_kind, line, sizeof(line)));
-  cli_show(stdout, "lane", cli_line(s->lane_id, line, sizeof(line)));
+  cli_show(stdout, "task", cli_line(s->execution_kind, line, sizeof(line)));
+  cli_show(stdout, "queue", cli_line(s->lane_id, line, sizeof(line)));
   cli_show(stdout, "missed", ff_word(FF_WORD_schedule_missed, s->missed));
   cli_show(stdout, "overlap", ff_word(FF_WORD_schedule_overlap, s->overlap));
   cli_show(stdout, "jitter", s->jitter_ms ? cli_span_text((int64_t)s->jitter_ms, at) : "");
@@ -141,12 +144,12 @@ static void show(const struct ff_get_schedule_result *r) {
   cli_show(stdout, "paused", cli_time_text(s->paused_at, at));
   cli_show(stdout, "note", cli_line(s->note, line, sizeof(line)));
   cli_show(stdout, "last", cli_time_text(s->run_at, at));
-  cli_show(stdout, "execution", s->execution_id.text);
+  cli_show(stdout, "last run", s->execution_id.text);
   snprintf(line, sizeof(line), "%" PRIu64, s->run_count);
   cli_show(stdout, "started", line);
   if (s->waiting) snprintf(line, sizeof(line), "%u", s->waiting);
   cli_show(stdout, "waiting", s->waiting ? line : "");
-  cli_show(stdout, "without", skipped_line(s, line, sizeof(line)));
+  cli_show(stdout, "not started", skipped_line(s, line, sizeof(line)));
   for (size_t i = 0; i < r->skips.count; i++) {
     const struct ff_schedule_skip *k = &r->skips.items[i];
     char reason[40];
@@ -208,7 +211,7 @@ static int list_pages(struct cli *cli, struct cli_table *table, struct cli_list 
 }
 
 static int list(struct cli *cli, char **words, struct wishes *w) {
-  static const char *const headings[] = {"SCHEDULE", "NEXT", "LAST", "RUNS", "TIMES"};
+  static const char *const headings[] = {"SCHEDULE", "NEXT", "LAST", "TASK", "TIMES"};
   struct cli_table table = {0};
   struct cli_list items;
   (void)words, (void)w;
@@ -232,7 +235,7 @@ static int hold(struct cli *cli, char **words, struct wishes *w) {
   if (ff_pause_schedule(cli->engine, &call, &result, &error) != FF_OK)
     return cli_fail_about(cli, words[0], &error);
   int code = answer(cli, "pause_schedule", &result, words[0],
-                    result.outcome == FF_outcome_updated ? "paused" : "was paused already");
+                    result.outcome == FF_outcome_updated ? "paused" : "already paused");
   ff_clear(&result);
   return code;
 }
@@ -286,7 +289,8 @@ static int backfill(struct cli *cli, char **words, struct wishes *w) {
   if (ff_backfill_schedule(cli->engine, &call, &result, &error) != FF_OK)
     return cli_fail_about(cli, words[0], &error);
   int code = answer(cli, "backfill_schedule", &result, words[0],
-                    "its runs start one behind the other, while it is not paused");
+                    "backfill accepted; its runs start one at a time unless the schedule is "
+                    "paused");
   ff_clear(&result);
   return code;
 }
@@ -306,7 +310,7 @@ static int apply(struct cli *cli, char **words, struct wishes *w) {
   return cli_schedule_apply(cli, words[0], &w->put);
 }
 
-#define EXPRESSION "'EXPRESSION' (one word, in quotes)"
+#define EXPRESSION "'EXPRESSION' (quoted as one argument)"
 static const struct action {
   const char *name, *expects;
   int words;
@@ -315,8 +319,8 @@ static const struct action {
   unsigned takes; /* options */
 } actions[] = {
     {"next", EXPRESSION, 1, NO_STORE, next, WITH(ZONE) | WITH(FROM) | WITH(COUNT)},
-    {"put", "NAME " EXPRESSION " KIND", 3, WRITES, put, WITH(JITTER + 1) - 1},
-    {"list", "nothing more", 0, READS, list, 0},
+    {"put", "NAME " EXPRESSION " TASK", 3, WRITES, put, WITH(JITTER + 1) - 1},
+    {"list", "no arguments", 0, READS, list, 0},
     {"get", "NAME", 1, READS, get, 0},
     {"pause", "NAME", 1, WRITES, hold, WITH(NOTE)},
     {"resume", "NAME", 1, WRITES, resume, WITH(MAKE_UP)},
@@ -336,7 +340,8 @@ static int run_words(struct cli *cli, const struct cli_args *args, struct wishes
   if (given != a->words) return cli_usage(cli, "schedule %s expects %s", a->name, a->expects);
   for (int option = 0; options[option].name; option++)
     if (w->given & ~a->takes & WITH(option))
-      return cli_usage(cli, "--%s means nothing to schedule %s", options[option].name, a->name);
+      return cli_usage(cli, "--%s does not apply to schedule %s", cli_option_name(&options[option]),
+                       a->name);
   int code =
       a->opens == NO_STORE ? CLI_OK : cli_open(cli, a->opens == WRITES ? CLI_WRITE : CLI_READ);
   return code == CLI_OK ? a->run(cli, args->words + 1, w) : code;
@@ -359,7 +364,9 @@ static int take_time(struct cli *cli, struct wishes *w, int option, const char *
   if (cli_parse_duration(value, out)) return CLI_OK;
   w->lengths &= ~WITH(option);
   if (cli_parse_time(value, out)) return CLI_OK;
-  return cli_usage(cli, "--%s expects 2027-03-28T00:00:30Z, 10s or @MS, got '%s'",
+  return cli_usage(cli,
+                   "--%s expects a time such as 2027-03-28T00:00:30Z, 10s or @MILLISECONDS, got "
+                   "'%s'",
                    options[option].name, value);
 }
 
@@ -392,14 +399,14 @@ static int take(struct cli *cli, struct wishes *w, int option, const char *value
                  : cli_usage(cli, "--tag expects KEY=VALUE, got '%s'", value);
     case PRIORITY:
       if (!cli_parse_number(value, 0, 9000, &n))
-        return cli_usage(cli, "--priority expects 0 to 9000, got '%s'", value);
+        return cli_usage(cli, "--priority expects a number from 0 to 9000, got '%s'", value);
       w->put.priority = (int32_t)n;
       return CLI_OK;
     case MISSED: return take_word(cli, option, value, &w->put.missed);
     case OVERLAP: return take_word(cli, option, value, &w->put.overlap);
     case JITTER:
       if (!cli_parse_duration(value, &n))
-        return cli_usage(cli, "--jitter expects a time, got '%s'", value);
+        return cli_usage(cli, "--jitter expects a duration such as 30s, got '%s'", value);
       w->put.jitter_ms = (uint64_t)n;
       return CLI_OK;
     case TASK: w->put.execution_kind = ff_text(value); return CLI_OK;
@@ -410,7 +417,8 @@ static int take(struct cli *cli, struct wishes *w, int option, const char *value
     default:
       return cli_parse_number(value, 1, TIMES_MAX, &w->count)
                  ? CLI_OK
-                 : cli_usage(cli, "--count expects 1 to %d, got '%s'", TIMES_MAX, value);
+                 : cli_usage(cli, "--count expects a number from 1 to %d, got '%s'",
+                             TIMES_MAX, value);
   }
 }
 
@@ -432,12 +440,13 @@ static int run_schedule(struct cli *cli, int argc, char **argv) {
 
 const struct cli_verb cli_verb_schedule = {
     .name = "schedule",
-    .summary = "work by the calendar: schedules, their pauses and their times",
+    .summary = "run tasks on a cron schedule or at an interval",
     .usage =
-        "schedule put NAME 'EXPRESSION' KIND [--zone ZONE] [--lane LANE] …\n"
+        "schedule put NAME 'EXPRESSION' TASK [--zone ZONE] [--queue QUEUE] …\n"
         "       | list | get NAME | pause NAME | resume NAME [--make-up] | run NAME\n"
-        "       | backfill NAME --from WHEN [--until WHEN] | delete NAME | apply FILE\n"
-        "       | next 'EXPRESSION' [--zone ZONE] [--from WHEN] [-n N]",
+        "       | backfill NAME --from WHEN [--until WHEN] | delete NAME\n"
+        "       | apply FILE [--task TASK] | next 'EXPRESSION' [--zone ZONE] [--from WHEN] [-n "
+        "N]",
     .examples =
         "ff schedule put report '30 2 * * *' report --zone Europe/Berlin\n"
         "ff schedule put sync 'every 90s' sync --overlap queue --payload '{\"full\":false}'\n"
@@ -445,11 +454,21 @@ const struct cli_verb cli_verb_schedule = {
         "ff schedule resume report --make-up\n"
         "ff schedule next '0 9 * * mon-fri' --zone America/New_York -n 10",
     .notes =
-        "The five fields are minute, hour, day of month, month and day of week.\n"
-        "An hour that a change of clocks skips comes at the end of the gap, one that\n"
-        "comes twice the first time; where the hour is * real time counts.\n"
-        "next opens no store, run works while paused, apply removes only what its file\n"
-        "had put there.",
+        "A cron expression has five fields: minute, hour, day of month, month and day of\n"
+        "week. If daylight saving time (DST) skips a scheduled time, the run starts at the\n"
+        "end of the gap. If DST repeats a time, the run starts at the first occurrence.\n"
+        "Expressions with * as the hour follow elapsed time instead.\n"
+        "\n"
+        "WHEN is a time (2027-03-28T00:00:30Z or @MILLISECONDS) or a duration such as 2h,\n"
+        "which means \"from now\" for next and \"ago\" for backfill.\n"
+        "\n"
+        "next previews an expression without opening a store. run starts a run now, even if\n"
+        "the schedule is paused. apply creates and updates the schedules in a YAML or JSON\n"
+        "file, and deletes the schedules that were removed from that file.\n"
+        "\n"
+        "apply --task cron reads a crontab instead. Each line becomes a schedule, and\n"
+        "`ff work cron -- sh` runs the commands. Times are in UTC unless you set --zone or\n"
+        "CRON_TZ. See doc/guides/shell-jobs.md.",
     .options = options,
     .words = "put list get pause resume run backfill delete apply next",
     .run = run_schedule,

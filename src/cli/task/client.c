@@ -20,14 +20,18 @@ int task_client_open(const struct cli *cli, struct task_client *client) {
   const char *verb = cli->verb->name, *task = getenv("FF_TASK");
   const char *path = task ? strchr(task, ':') : NULL;
   if (!path)
-    return cli_error(CLI_USAGE, "%s: there is no task around it; it belongs into a command of ff "
-                                "run, ff work or ff flow run", verb);
+    return cli_error(CLI_USAGE,
+                     "`ff %s` must be called from a command started by `ff run`, `ff work` or "
+                     "`ff flow run`", verb);
   if (*++path != '/')
-    return cli_error(CLI_USAGE, "%s: the runner could not make its folder: %s", verb, path);
+    return cli_error(CLI_USAGE,
+                     "%s: the worker could not create its temporary directory: %s; check $TMPDIR",
+                     verb, path);
   snprintf(address.sun_path, sizeof address.sun_path, "%s", path);
   client->fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
   if (client->fd < 0 || connect(client->fd, (struct sockaddr *)&address, sizeof address) != 0)
-    return cli_error(CLI_USAGE, "%s: the task around it is over: %s: %s", verb, path,
+    return cli_error(CLI_USAGE, "%s: cannot reach the worker that started this command: %s: %s",
+                     verb, path,
                      strerror(errno));
   bool known = getsockopt(client->fd, SOL_SOCKET, SO_PEERCRED, &peer, &size) == 0;
   client->runner = known ? peer.pid : 0;
@@ -49,7 +53,7 @@ bool task_client_ask(const struct task_client *client, const struct task_message
                      struct task_message *answer) {
   if (question->texts_len > TASK_TEXTS_MAX) {
     task_message_add(answer, "state", "refused");
-    task_message_add(answer, "why", "its texts are too long");
+    task_message_add(answer, "why", "the name, key or question is too long");
     return true;
   }
   return task_message_send(client->fd, question) && task_message_receive(client->fd, answer) &&
@@ -58,7 +62,7 @@ bool task_client_ask(const struct task_client *client, const struct task_message
 
 void task_client_wait_for_end(void) {
   cli_sleep_ms(2 * CHILD_GRACE_MS);
-  _exit(cli_error(CLI_UNREACHABLE, "the runner of this task is gone"));
+  _exit(cli_error(CLI_UNREACHABLE, "lost the connection to the worker that started this command"));
 }
 
 int task_client_refused(const char *name, const struct task_message *answer) {

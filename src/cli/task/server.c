@@ -93,7 +93,7 @@ static void take_message(struct task_call *call, const struct task_message *aske
   else if (strcmp(what, "wait") == 0) task_wait(call, asked, answer);
   else {
     task_message_add(answer, "state", "refused");
-    task_message_add(answer, "why", "the runner is of a version that does not know this");
+    task_message_add(answer, "why", "the worker is too old to support this command; upgrade it");
   }
 }
 

@@ -174,7 +174,8 @@ bool task_step_take_up(struct task_call *call, const struct task_message *asked,
     return !task_step_is_over(call, answer);
   task_message_add(answer, "state", "refused");
   task_message_add(answer, "why",
-                   "it was begun before in this pass; tell steps of one name apart with --key");
+                   "this name and key were already used in this invocation; give each step in a "
+                   "loop its own --key");
   return false;
 }
 
@@ -183,7 +184,8 @@ bool task_step_may_begin(const struct task_call *call, const struct task_message
   const char *reason = ff_job_cancel_asked(call->task->job);
   char why[400];
   if (!reason || task_message_number(asked, "cleanup")) return true;
-  snprintf(why, sizeof why, "the execution is to end, so that only steps with --cleanup run: %s",
+  snprintf(why, sizeof why,
+           "the run is being cancelled, so only steps with --cleanup can start: %s",
            reason);
   task_message_add(answer, "state", "refused");
   task_message_add(answer, "why", why);
@@ -323,14 +325,15 @@ void task_step_end(struct task_call *call, const struct task_message *asked,
   if (cut) {
     failure.output = (struct ff_bytes){NULL, 0};
     snprintf(failure.reason, sizeof failure.reason,
-             "its standard output has more than %d bytes, which is the limit", TASK_BYTES_MAX);
+             "standard output exceeds the limit of %d bytes; write it to a file instead",
+             TASK_BYTES_MAX);
   }
   enum ff_rc rc = done ? save(call, failure.output, answer, &error)
                        : fail(call, &failure, answer, &error);
   if (rc != FF_OK && error.code == FF_CODE_payload_too_large) { /* for the server on the way */
     failure.output = (struct ff_bytes){NULL, 0};
     failure.final = true;
-    snprintf(failure.reason, sizeof failure.reason, "its standard output is too large: %s",
+    snprintf(failure.reason, sizeof failure.reason, "standard output is too large: %s",
              error.detail);
     rc = fail(call, &failure, answer, &error);
   }

@@ -79,12 +79,13 @@ void task_wait(struct task_call *call, const struct task_message *asked,
   const char *question = task_message_text(asked, "question");
   int64_t length = task_message_number(asked, "wait_ms"), began = cli_monotonic_ms();
   if (strlen(question) > QUESTION_MAX || !cli_is_text(question, strlen(question))) {
-    refuse(answer, "a question is a text of at most 4096 bytes");
+    refuse(answer, "the question must be UTF-8 text of at most 4096 bytes");
     return;
   }
   if (is_within_step(call, task_message_text(asked, "within"))) {
-    refuse(answer, "it cannot wait inside of ff step, since the task is given back for a wait: "
-                   "put it before or behind that step");
+    refuse(answer,
+           "cannot wait inside ff step, because waiting suspends the whole run; move the wait "
+           "before or after that step");
     return;
   }
   if (!task_step_take_up(call, asked, answer) || !task_step_may_begin(call, asked, answer)) return;

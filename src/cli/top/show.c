@@ -53,7 +53,7 @@ static void print_rest(size_t shown, size_t count, const char *what) {
 }
 
 static void show_lanes(const struct top *top, size_t most) {
-  static const char *const headings[] = {"LANE",    "WAITING", "RUNNING", "DELAYED",
+  static const char *const headings[] = {"QUEUE",   "WAITING", "RUNNING", "DELAYED",
                                          "BLOCKED", "DONE/S",  "STATE"};
   struct cli_table table;
   size_t i = 0;
@@ -72,15 +72,15 @@ static void show_lanes(const struct top *top, size_t most) {
     cli_table_add(&table, cells);
   }
   cli_table_print(&table, stdout);
-  print_rest(i, top->lane_count, "lanes");
+  print_rest(i, top->lane_count, "queues");
 }
 
 static void show_workers(const struct top *top, size_t live, size_t most) {
-  static const char *const headings[] = {"WORKER", "RUNNING", "HEARD", "LANES"};
+  static const char *const headings[] = {"WORKER", "RUNNING", "HEARTBEAT", "QUEUES"};
   struct cli_table table;
   size_t i = 0;
   if (!live) {
-    puts("no worker is live");
+    puts("no live workers");
     return;
   }
   cli_table_init(&table, headings, CLI_COUNT(headings));
@@ -98,7 +98,7 @@ static void show_workers(const struct top *top, size_t live, size_t most) {
 }
 
 static void show_failures(const struct top *top, size_t most) {
-  static const char *const headings[] = {"FAILED", "EXECUTION", "LANE", "KIND", "WHY"};
+  static const char *const headings[] = {"FAILED", "RUN", "QUEUE", "TASK", "ERROR"};
   struct cli_table table;
   if (!top->failures.count) return;
   putchar('\n');
@@ -130,10 +130,10 @@ static void show_heading(const struct top *top, bool once) {
   if (has_rates(top)) printf(", %.1f done/s", rate_of(top, ended));
   putchar('\n');
   if (!top->counted_at && once)
-    printf("counted: the oldest %zu that have not ended; --timeout 10s counts on\n",
+    printf("counted only the oldest %zu unfinished runs; use --timeout 10s to count more\n",
            top->sweep.seen);
   else if (!top->counted_at)
-    printf("still counting: the oldest %zu that have not ended\n", top->sweep.seen);
+    printf("still counting: showing the oldest %zu unfinished runs\n", top->sweep.seen);
   else if (age > OLD_MS) printf("counted %s ago\n", cli_span_text(age, span));
   putchar('\n');
 }

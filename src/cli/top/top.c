@@ -109,7 +109,7 @@ static int look_once(struct top *top) {
 
 enum { ONCE };
 static const struct cli_option options[] = {
-    [ONCE] = {"once", '1', NULL, "show it once, as where the output is no terminal"},
+    [ONCE] = {"once", '1', NULL, "print once and exit (default if output is not a terminal)"},
     {NULL, 0, NULL, NULL},
 };
 
@@ -121,7 +121,7 @@ static int run_top(struct cli *cli, int argc, char **argv) {
   cli_args_init(&args, cli, argc, argv);
   while ((option = cli_args_next(&args)) >= 0) once = true;
   if (option != CLI_ARGS_END) return cli_args_stop(option);
-  if (args.word_count) return cli_usage(cli, "top expects no '%s'", args.words[0]);
+  if (args.word_count) return cli_usage(cli, "top takes no arguments, got '%s'", args.words[0]);
   once = once || cli->format != CLI_TABLE || !isatty(STDOUT_FILENO);
   int code = cli_open_of(cli, once ? CLI_READ : CLI_WATCH, NULL);
   if (code == CLI_OK) code = once ? look_once(&top) : watch(&top);
@@ -131,18 +131,21 @@ static int run_top(struct cli *cli, int argc, char **argv) {
 
 const struct cli_verb cli_verb_top = {
     .name = "top",
-    .summary = "watch lanes, workers and the newest failures",
+    .summary = "watch queues, workers and recent failures",
     .usage = "top [--once]",
-    .examples = "ff top                                 q ends it\n"
+    .examples = "ff top                                 press q to quit\n"
                 "ff top --url http://127.0.0.1:9090\n"
                 "ff top --once -o json | jq '.lanes[] | select(.waiting > 100)'",
-    .notes = "Looks again each second. A store with very many executions is counted over\n"
-             "several looks; a line at the top says how old the counts are.\n"
-             "BLOCKED: suspended, or waiting for children or dependencies. DONE/S: ended in\n"
-             "whatever way; above 50 a second the lanes are those of a sample.\n"
-             "Shown once, it says at once what one look tells: no rates, and of very many\n"
-             "executions the counts of the oldest; --timeout 10s counts so long. -o json takes a\n"
-             "second and has rates; its `counted_all` says whether all were counted.",
+    .notes = "The display refreshes every second. Counting a very large store takes several\n"
+             "refreshes, and a line at the top then shows the age of the counts.\n"
+             "\n"
+             "BLOCKED counts runs that are suspended or waiting for children or dependencies.\n"
+             "DONE/S counts runs that finish with any outcome. Above 50 per second, its split\n"
+             "by queue is estimated from a sample.\n"
+             "\n"
+             "--once prints immediately and omits rates. In a very large store it counts only\n"
+             "the oldest runs, unless you allow more time with --timeout. -o json takes a second\n"
+             "and includes rates. Its `counted_all` field is false if the count is incomplete.",
     .options = options,
     .run = run_top,
 };

@@ -4,6 +4,7 @@
 #include "cli/child/child.h"
 #include "cli/json.h"
 #include "cli/run/run.h"
+#include "cli/terminal.h"
 #include "work.h"
 
 #include <errno.h>
@@ -41,6 +42,7 @@ struct command {
   int errors;          /* its standard error */
   char said[SAID_MAX]; /* the end of what came from there */
   size_t said_len;
+  struct cli_output shown; /* a command often echoes its input, which anyone may have submitted */
 };
 
 /* ---- starting ---- */
@@ -152,17 +154,15 @@ static void take_errors(void *user) {
   struct command *c = user;
   char text[SAID_MAX];
   for (int turn = 0; turn < TURNS * READ_SIZE / SAID_MAX; turn++) {
-    ssize_t n = read(c->errors, text, sizeof text), shown = 0;
+    ssize_t n = read(c->errors, text, sizeof text);
     if (n < 0 && (errno == EINTR || errno == EAGAIN)) return;
     if (n <= 0) {
       child_close(&c->errors);
       return;
     }
-    while (shown < n) {
-      ssize_t more = write(STDERR_FILENO, text + shown, (size_t)(n - shown));
-      if (more < 0 && errno != EINTR) break;
-      shown += more > 0 ? more : 0;
-    }
+    flockfile(stderr);
+    cli_output_write(&c->shown, (struct ff_bytes){text, (size_t)n});
+    funlockfile(stderr);
     keep_end(c, text, (size_t)n);
   }
 }
@@ -182,7 +182,9 @@ static int watch(struct command *c) {
   struct child_care care = {
       .streams = streams, .count = CLI_COUNT(streams), .look = look, .user = c};
   runner_wakes(&c->work->runner, &c->task, care.wake);
+  cli_output_begin(&c->shown, stderr, c->work->raw);
   int status = child_watch(&c->child, &care);
+  cli_output_end(&c->shown);
   if (c->reports.len) work_report(&c->told, c->reports.text, c->reports.len);
   return status;
 }
@@ -202,7 +204,8 @@ static void say_end(struct command *c, int status) {
     ff_job_result(c->job, (struct ff_bytes){c->out.text ? c->out.text : "", c->out.len});
   } else if (!signalled && number == 0) {
     ff_job_fail(c->job, FF_failure_class_permanent, "result_too_large",
-                "the command has written more than %d bytes", RESULT_MAX);
+                "standard output exceeds the limit of %d bytes; write it to a file instead",
+                RESULT_MAX);
   } else if (c->told.breach[0]) {
     ff_job_fail(c->job, FF_failure_class_permanent, "budget_hard_breach", "%s", c->told.breach);
   } else if (c->child.ending) {

@@ -22,7 +22,7 @@ static const char *take_progress(struct work_reports *r, const struct cli_json *
   int64_t percent;
   char text[256] = "";
   if (!cli_json_integer(progress, &percent) || percent < 0 || percent > 100)
-    return "\"progress\" is a whole number from 0 to 100";
+    return "\"progress\" must be an integer from 0 to 100";
   if (message && message->type == CLI_JSON_STRING) cli_str(message->text, text, sizeof text);
   (void)ff_job_progress(r->job, (uint32_t)percent, message ? text : NULL, NULL);
   return NULL;
@@ -31,7 +31,7 @@ static const char *take_progress(struct work_reports *r, const struct cli_json *
 static const char *take_frame(struct work_reports *r, const struct cli_json *frame) {
   struct ff_append_frame_args args = FF_ARGS(append_frame);
   struct ff_append_frame_result result;
-  if (frame->type != CLI_JSON_STRING) return "\"frame\" is a text";
+  if (frame->type != CLI_JSON_STRING) return "\"frame\" must be a string";
   args.handle = ff_job_task(r->job)->handle;
   args.bytes = (struct ff_bytes){frame->text.ptr, frame->text.len};
   if (ff_append_frame(r->cli->engine, &args, &result, NULL) == FF_OK) ff_clear(&result);
@@ -49,7 +49,8 @@ static void hear_answer(struct work_reports *r, const char *budget,
   snprintf(text, sizeof text, "budget %s: %s %" PRIu64 "/%" PRIu64, budget,
            cli_line(answer->dimension, dimension, sizeof dimension), answer->current_usage,
            hard ? answer->hard_limit : answer->soft_limit);
-  cli_note(r->cli, "%s: %s%s", id, text, hard ? "; its command is told to end" : ", a warning");
+  cli_note(r->cli, "%s: %s%s", id, text,
+           hard ? "; hard limit reached, stopping the command" : "; soft limit reached");
   r->warned = true;
   if (hard) memcpy(r->breach, text, sizeof text);
 }
@@ -63,12 +64,13 @@ static const char *take_usage(struct work_reports *r, struct cli_arena *arena,
   struct ff_error error = {0};
   char id[64], own_key[FF_ID_MAX + 16];
   if (usage->type != CLI_JSON_OBJECT || !budget || budget->type != CLI_JSON_STRING)
-    return "\"usage\" is an object of amounts, and needs a \"budget_id\" beside it";
-  if (key && key->type != CLI_JSON_STRING) return "\"dedup_key\" is a text";
+    return "\"usage\" must be an object of amounts and requires a \"budget_id\" string";
+  if (key && key->type != CLI_JSON_STRING) return "\"dedup_key\" must be a string";
   struct ff_budget_amount *amounts = cli_arena_alloc(arena, (usage->count + 1) * sizeof *amounts);
   for (const struct cli_json *m = usage->first; m; m = m->next) {
     int64_t amount;
-    if (!cli_json_integer(m, &amount) || amount < 0) return "an amount is a whole number from 0 on";
+    if (!cli_json_integer(m, &amount) || amount < 0) return "each amount in \"usage\" must be a "
+                                                            "non-negative integer";
     amounts[args.custom.count++] = (struct ff_budget_amount){m->key, (uint64_t)amount};
   }
   snprintf(own_key, sizeof own_key, "%s %u", ff_job_task(r->job)->lease_id.text, r->charges++);
@@ -97,14 +99,14 @@ static const char *take_line(struct work_reports *r, struct cli_arena *arena, co
     if ((m = member(line, "frame"))) return take_frame(r, m);
     if ((m = member(line, "usage"))) return take_usage(r, arena, line, m);
   }
-  return "neither progress, a frame nor usage";
+  return "expected an object with \"progress\", \"frame\" or \"usage\"";
 }
 
 void work_report(struct work_reports *r, const char *text, size_t len) {
   struct cli_arena arena = {0};
   const char *wrong = take_line(r, &arena, text, len);
   if (wrong)
-    cli_note(r->cli, "%s: a line on descriptor 3 says nothing: %s",
+    cli_note(r->cli, "%s: ignored an invalid line on file descriptor 3: %s",
              ff_job_task(r->job)->execution_id.text, wrong);
   cli_arena_fini(&arena);
 }

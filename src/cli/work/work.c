@@ -4,6 +4,7 @@
  */
 #include "cli/args.h"
 #include "cli/run/run.h"
+#include "cli/terminal.h"
 #include "work.h"
 
 #include <errno.h>
@@ -17,7 +18,9 @@ static void hear_runtime(void *user, enum ff_log_level level, const char *messag
   struct work *work = user;
   int64_t never = 0;
   if (level > FF_LOG_WARN) return;
-  fprintf(stderr, "ff: %s\n", message);
+  char *clean = cli_clean_copy(message);
+  fprintf(stderr, "ff: %s\n", clean);
+  free(clean);
   atomic_compare_exchange_strong(&work->failed_at, &never, cli_monotonic_ms());
 }
 
@@ -62,7 +65,8 @@ static int work_on(struct work *work, const struct ff_runtime_options *options) 
   heard.log_user = work;
   if (runner_start(&work->runner, work->cli->engine, &heard, work_handle, work, &error) != FF_OK)
     return cli_fail(work->cli, &error);
-  cli_note(work->cli, "working on %.*s%s, %u at once; Ctrl-C ends it", (int)lane.len, lane.ptr,
+  cli_note(work->cli, "working on %.*s%s, concurrency %u; press Ctrl-C to stop",
+           (int)lane.len, lane.ptr,
            options->lane_ids.count > 1 ? " and others" : "", options->max_concurrent);
   wait_for_end(work);
   return runner_join(&work->runner, &error) ? cli_fail(work->cli, &error) : CLI_OK;
@@ -70,31 +74,32 @@ static int work_on(struct work *work, const struct ff_runtime_options *options) 
 
 /* ---- the command line ---- */
 
-enum { JOBS, CAPABILITY, LEASE };
+enum { JOBS, CAPABILITY, LEASE, RAW };
 static const struct cli_option options_of_work[] = {
-    {"jobs", 'j', "N", "so many tasks at once (default 1)"},
-    {"capability", 'c', "NAME", "what this worker can do; may be repeated"},
-    {"lease", 0, "DURATION", "how long a task is ours without renewal (default 30s)"},
+    {"jobs", 'j', "N", "number of concurrent commands (default: 1)"},
+    {"capability", 'c', "NAME", "a capability of this worker; can be repeated"},
+    {"lease", 0, "DURATION", "how long a lease lasts unless renewed (default: 30s)"},
+    CLI_RAW_OPTION,
     {NULL, 0, NULL, NULL}};
 
 static int take(struct cli *cli, struct ff_runtime_options *o, struct ff_str *capabilities,
                 int option, const char *value) {
   int64_t n = 0;
   if (option == JOBS && !cli_parse_number(value, 1, RUN_WORKERS_MAX, &n))
-    return cli_usage(cli, "--jobs takes a number from 1 to %d, not '%s'", RUN_WORKERS_MAX, value);
+    return cli_usage(cli, "--jobs expects a number from 1 to %d, got '%s'", RUN_WORKERS_MAX, value);
   if (option == JOBS) o->max_concurrent = (uint32_t)n;
   if (option == LEASE && (!cli_parse_duration(value, &n) || n < 1000))
-    return cli_usage(cli, "--lease takes a duration of at least 1s, not '%s'", value);
+    return cli_usage(cli, "--lease expects a duration of at least 1s, got '%s'", value);
   if (option == LEASE) o->lease_ttl_ms = (uint64_t)n;
   if (option == CAPABILITY) capabilities[o->capabilities.count++] = ff_text(value);
   return CLI_OK;
 }
 
-static int run_with(struct cli *cli, struct ff_runtime_options *options, char **command) {
-  struct work work = {.cli = cli, .command = command, .runner = {.end_fd = -1}};
+static int run_with(struct cli *cli, struct ff_runtime_options *options, char **command, bool raw) {
+  struct work work = {.cli = cli, .command = command, .raw = raw, .runner = {.end_fd = -1}};
   int code = CLI_OK;
   if (!runner_init(&work.runner))
-    code = cli_error(CLI_UNREACHABLE, "cannot make a descriptor: %s", strerror(errno));
+    code = cli_error(CLI_UNREACHABLE, "cannot create a file descriptor: %s", strerror(errno));
   else if (!guard_start(&work.guard, work.runner.tasks.folder))
     code = cli_error(CLI_UNREACHABLE, "cannot start a process: %s", strerror(errno));
   if (code == CLI_OK) code = cli_open_beside(cli);
@@ -111,6 +116,7 @@ static int run_work(struct cli *cli, int argc, char **argv) {
   struct ff_runtime_options options = FF_RUNTIME_OPTIONS_INIT;
   struct cli_args args;
   int own = 0, option, code = CLI_OK;
+  bool raw = false;
   while (own < argc && strcmp(argv[own], "--") != 0) own++;
   struct ff_str *texts = cli_alloc(2 * (size_t)argc * sizeof *texts);
   options.capabilities.items = texts;
@@ -119,46 +125,48 @@ static int run_work(struct cli *cli, int argc, char **argv) {
   if (cli->namespace_) options.namespace_ = ff_text(cli->namespace_);
   cli_args_init(&args, cli, own, argv);
   while (code == CLI_OK && (option = cli_args_next(&args)) >= 0)
-    code = take(cli, &options, texts, option, args.value);
+    if (option == RAW) raw = true;
+    else code = take(cli, &options, texts, option, args.value);
   if (code == CLI_OK && option != CLI_ARGS_END) {
     free(texts);
     return cli_args_stop(option);
   }
   for (int i = 0; i < args.word_count; i++) texts[argc + i] = ff_text(args.words[i]);
   options.kinds = options.lane_ids = (struct ff_strs){texts + argc, (size_t)args.word_count};
-  if (code == CLI_OK && !args.word_count) code = cli_usage(cli, "name a lane or a kind to work on");
-  if (code == CLI_OK && own + 1 >= argc) code = cli_usage(cli, "give a command behind --");
-  if (code == CLI_OK) code = run_with(cli, &options, argv + own + 1);
+  if (code == CLI_OK && !args.word_count) code = cli_usage(cli, "work expects a task or queue "
+                                                                "name");
+  if (code == CLI_OK && own + 1 >= argc) code = cli_usage(cli, "work expects a command after --");
+  if (code == CLI_OK) code = run_with(cli, &options, argv + own + 1, raw);
   free(texts);
   return code;
 }
 
 const struct cli_verb cli_verb_work = {
     "work",
-    "run a command for every task of a lane or a kind",
+    "start a worker that executes a command for each run",
     "work NAME… [-j N] [--capability NAME] -- COMMAND [ARG…]",
-    "  ff work thumbs -j 4 -- python3 thumb.py    payload on stdin, result on stdout\n"
-    "  ff submit resize --lane thumbs -p @photo.jpg --wait > small.jpg\n"
-    "  ff work gpu -c cuda --url http://host:9090 -- ./train.sh\n",
-    "  NAME is a lane, and the kind of work that was submitted without a lane.\n"
-    "  \n"
-    "  The command gets the payload on its standard input; what it writes to its\n"
-    "  standard output is the result, at most 8 MiB. Its environment says more:\n"
-    "  FF_EXECUTION_ID, FF_FLOW_ID, FF_ATTEMPT, FF_KIND, FF_LANE, and a variable\n"
-    "  for each tag: FF_TAG_app_owner has the value of app.owner.\n"
-    "  \n"
-    "  On file descriptor 3 it may say how it gets on, a line of JSON each:\n"
-    "    {\"progress\": 40, \"message\": \"half way\"}    ff get shows it\n"
-    "    {\"frame\": \"any text\"}                      ff tail shows it\n"
-    "    {\"usage\": {\"tokens\": 90}, \"budget_id\": \"…\"} charges a budget\n"
-    "  A command that comes to the budget's hard limit is told to end, as a cancelled\n"
-    "  one is, and fails for good.\n"
-    "  \n"
-    "  A part of a command that must not run twice is a step: ff help step.\n"
-    "  \n"
-    "  How it ends: exit 0 completes the task. Exit 64 to 78 (but not 75), 126\n"
-    "  and 127 fail it for good. Any other exit and death by a signal are retried\n"
-    "  as the task's policy says. The last line on standard error is kept as the\n"
-    "  reason. A cancelled task's command gets TERM within 2 s, and KILL 5 s\n"
-    "  later. Ctrl-C lets what is under way finish, for 30 s; again ends it.\n",
+    "ff work thumbs -j 4 -- python3 thumb.py    input on stdin, result on stdout\n"
+    "ff submit resize --queue thumbs -p @photo.jpg --wait > small.jpg\n"
+    "ff work gpu -c cuda --url http://host:9090 -- ./train.sh\n",
+    "The worker claims runs from the queue NAME, and runs of the task NAME that were\n"
+    "submitted without a queue. It starts COMMAND directly, without a shell.\n"
+    "\n"
+    "The command reads the run's input from standard input. Its standard output, up to\n"
+    "8 MiB, becomes the result. Its environment has FF_EXECUTION_ID (the run's ID),\n"
+    "FF_KIND (the task), FF_LANE (the queue), FF_FLOW_ID, FF_ATTEMPT and a variable for\n"
+    "each tag, such as FF_TAG_app_owner for app.owner.\n"
+    "\n"
+    "The command can write reports to file descriptor 3, one JSON object per line:\n"
+    "  {\"progress\": 40, \"message\": \"half way\"}      shown by ff get\n"
+    "  {\"frame\": \"any text\"}                        shown by ff tail\n"
+    "  {\"usage\": {\"tokens\": 90}, \"budget_id\": \"…\"}  charges a budget\n"
+    "At the budget's hard limit, the command is stopped and the run fails permanently.\n"
+    "\n"
+    "Exit status 0 completes the run. Statuses 64 to 78 (except 75), 126 and 127 fail it\n"
+    "permanently. Other statuses and signals are retried under the run's retry policy.\n"
+    "The last line of standard error is saved as the failure reason. A retried command\n"
+    "restarts from the beginning. To skip finished parts, use steps: see ff help step.\n"
+    "\n"
+    "If a run is cancelled, its command gets SIGTERM within 2 s and SIGKILL 5 s later.\n"
+    "Ctrl-C gives running commands 30 s to finish. Press it again to stop them.\n",
     options_of_work, NULL, run_work};

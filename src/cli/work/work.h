@@ -9,6 +9,7 @@
 struct work {
   struct cli *cli;
   char **command; /* ended by NULL; no shell */
+  bool raw;       /* pass the command's standard error to a terminal unfiltered */
   struct guard guard;
   struct runner runner;
   struct ff_engine *owner;   /* of the file, once the process that had it has ended; else NULL */
