@@ -100,7 +100,7 @@ static bool pass_all(struct kept *k, double *ms) {
   ff_runtime_free(k->runtime);
   if (ok && !k->passed_ns) {
     error = (struct ff_error){
-        .rc = FF_STATE, .code = FF_CODE_corruption, .detail = "a step is gone"};
+        .rc = FF_STATE, .code = FF_CODE_corruption, .detail = "a saved step is missing"};
     return bench_give_up(&k->trouble, &error);
   }
   *ms = (double)(k->passed_ns - start) / 1e6;
@@ -124,8 +124,9 @@ int bench_steps_kept(struct bench *b) {
   if (code == CLI_OK) {
     bench_line_init(&line, "steps.kept", store.durability, k.count);
     line.p50_ms = ms;
-    bench_line_note(&line, "a new worker from its start until it has passed over %" PRIu64
-                           " kept steps of one execution", k.count);
+    bench_line_note(&line,
+                    "time for a new worker to start and skip %" PRIu64 " saved steps of one run",
+                    k.count);
     bench_print(b, &line);
   }
   sem_destroy(&k.saved);
@@ -219,11 +220,13 @@ int bench_steps_asleep(struct bench *b) {
   if (code == CLI_OK) {
     bench_line_init(&line, "steps.asleep", store.durability, s.count);
     line.per_s = (double)s.due / s.due_s;
-    bench_line_note(&line, "%.1f B of memory for each of %" PRIu64 " that sleep", s.bytes_each,
+    bench_line_note(&line, "%.1f B of memory for each of %" PRIu64 " sleeping runs", s.bytes_each,
                     s.count);
-    bench_line_note(&line, "%" PRIu64 " that are due at once claimed in %.3f s, as many fresh ones "
-                           "in %.3f s", s.due, s.due_s, s.fresh_s);
-    bench_line_note(&line, "%.1f and %.1f us CPU each", s.due_cpu_us, s.fresh_cpu_us);
+    bench_line_note(&line,
+                    "claimed %" PRIu64 " runs that woke together in %.3f s, and as many new "
+                    "runs in %.3f s", s.due, s.due_s, s.fresh_s);
+    bench_line_note(&line, "CPU per run: %.1f us (woken), %.1f us (new)",
+                    s.due_cpu_us, s.fresh_cpu_us);
     bench_print(b, &line);
   }
   bench_store_close(&store);

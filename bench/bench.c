@@ -17,29 +17,23 @@ enum { N, PAYLOAD, CALLERS, SECONDS, RUNS, BULK, STORED, RATE, FLOOR };
 
 static const struct cli_option options[] = {
     [N] = {"n", 'n', "N",
-           "how many executions (default 100,000; latency 1,000; growth 10,000), chains, diamonds, "
-           "children, members to cancel, reports; the largest quorum"},
-    [PAYLOAD] = {"payload", 'p', "BYTES", "size of each input (default 100)"},
+           "workload size (see below)"},
+    [PAYLOAD] = {"payload", 'p', "BYTES", "size of each input (default: 100)"},
     [CALLERS] = {"callers", 'c', "N",
-                 "callers at the same time: threads, or asynchronous calls of throughput.async and "
-                 "chain.c64 (default 64; throughput.bulk 1, http.throughput.bulk 64)"},
+                 "concurrent callers (default: 64, or 1 for throughput.bulk)"},
     [SECONDS] = {"seconds", 's', "N",
-                 "how long tail, idle and http.idle take (default 60), and steady (default 300; up "
-                 "to 30: tasks and leases a tenth as long)"},
+                 "duration of the timed workloads (see below)"},
     [RUNS] =
         {"runs", 'r', "N",
-         "runs, each beside a run of the floor; medians are printed (default 5; tail and idle 1)"},
+         "number of trials (default: 5, or 1 for tail and idle)"},
     [BULK] = {"bulk", 0, "N",
-              "executions a call of throughput.bulk and growth, frames of frames.bulk (default "
-              "100, at most 1,000)"},
+              "runs or frames per batch call (default: 100, maximum: 1,000)"},
     [STORED] = {"stored", 0, "N",
-                "the most executions growth stores before it measures (default 1,000,000), and "
-                "that signal leaves suspended (at most 100,000)"},
+                "runs to store before measuring (see below)"},
     [RATE] = {"rate", 0, "N",
-              "lifecycles a second of tail (default: half of what throughput reaches)"},
-    [FLOOR] = {"floor", 0, "KIND",
-               "the bare SQLite probe: bare (default), full (its row has all that is kept of one "
-               "execution) or none"},
+              "tail: runs per second (default: half of the throughput)"},
+    [FLOOR] = {"floor", 0, "MODE",
+               "SQLite baseline: bare (default), full or none"},
     {NULL, 0, NULL, NULL},
 };
 
@@ -202,7 +196,7 @@ static void print_row(const struct bench *b, const struct bench_line *line) {
 
 void bench_print(struct bench *b, const struct bench_line *line) {
   struct bench_line said = *line;
-  if (b->in_memory) bench_line_note(&said, "ON A FILE SYSTEM IN MEMORY");
+  if (b->in_memory) bench_line_note(&said, "ON AN IN-MEMORY FILE SYSTEM");
   if (strcmp(store_name(b), "valkey") == 0) /* what the server's settings give, not ours */
     bench_line_note(&said, "durability %s", line->durability);
   if (b->cli->format == CLI_TABLE)
@@ -250,11 +244,13 @@ static int choose(struct bench *b, char **words, int count, bool chosen[BENCH_WO
   for (int i = 0; i < count; i++) {
     int w = 0;
     while (w < BENCH_WORKS && strcmp(works[w].name, words[i]) != 0) w++;
-    if (w == BENCH_WORKS) return cli_usage(b->cli, "there is no workload '%s'", words[i]);
+    if (w == BENCH_WORKS) return cli_usage(b->cli, "unknown workload '%s'", words[i]);
     chosen[w] = true;
   }
   if ((chosen[BENCH_BULK] || chosen[BENCH_GROWTH]) && b->payload_bytes * b->bulk > 8 << 20)
-    return cli_usage(b->cli, "--payload times --bulk is at most 8 MiB: one call carries no more");
+    return cli_usage(b->cli,
+                     "--payload multiplied by --bulk must not exceed 8 MiB, the limit for one "
+                     "call");
   return CLI_OK;
 }
 
@@ -273,9 +269,8 @@ static int run_chosen(struct bench *b, const bool chosen[BENCH_WORKS]) {
 const struct cli_verb cli_verb_bench = {
     .name = "bench",
     .summary =
-        "measure the store: throughput, latency, flows, routing, idle cost, beside a bare SQLite "
-        "probe",
-    .usage = "bench [WORK…] [OPTIONS]",
+        "measure throughput, latency and idle cost",
+    .usage = "bench [WORKLOAD…] [OPTIONS]",
     .examples =
         "ff bench throughput -n 20000 --runs 1\n"
         "ff bench throughput throughput.bulk latency -o jsonl > ours.jsonl\n"
@@ -283,19 +278,30 @@ const struct cli_verb cli_verb_bench = {
         "ff bench throughput.bulk --url memory:\n"
         "ff bench growth --stored 10000000",
     .notes =
-        "WORK is throughput, throughput.async, throughput.bulk, latency, signal, tail, growth, "
-        "frames, feed, idle, steps, steps.kept,\n"
-        "steps.asleep, chain, chain.c64, fanout, diamond, routing, quorum, cancel, budget, "
-        "limits, limits.one, limits.waiting or steady; through an ff-server\n"
-        "that bench starts schedules, schedules.idle, http.idle, http.throughput, "
-        "http.throughput.bulk, http.latency,\n"
-        "http.signal or http.steady;\n"
-        "without any all of them run, for about an hour. Without --url each run has a fresh file "
-        "under .flowfabric/\n"
-        "of the current directory,\n"
-        "removed afterwards; $FF_URL is not used. With --url the executions stay in that store. "
-        "doc/internals/benchmarks.md says what\n"
-        "each figure means.",
+        "Workloads on the embedded engine:\n"
+        "  throughput throughput.async throughput.bulk latency signal tail growth frames\n"
+        "  feed idle steps steps.kept steps.asleep chain chain.c64 fanout diamond routing\n"
+        "  quorum cancel budget limits limits.one limits.waiting steady\n"
+        "Workloads that start an ff-server:\n"
+        "  schedules schedules.idle http.idle http.throughput http.throughput.bulk\n"
+        "  http.latency http.signal http.steady\n"
+        "If you name none, all of them run, which takes about an hour.\n"
+        "\n"
+        "Results are the median of the trials. Trials alternate with the floor, a baseline\n"
+        "that makes the same commits in plain SQLite. With --floor full, the baseline writes\n"
+        "every column that FlowFabric stores for a run.\n"
+        "\n"
+        "-n is the number of runs (default: 100,000; latency 1,000; growth 10,000). In other\n"
+        "workloads it is the number of flows, children, reports or quorum members.\n"
+        "Callers are threads, or asynchronous calls in throughput.async and chain.c64.\n"
+        "--seconds defaults to 60 for tail, idle and http.idle, and to 300 for steady. At\n"
+        "30 or less, steady shortens its tasks and leases to a tenth.\n"
+        "--stored is the largest store size for growth (default: 1,000,000), and the number\n"
+        "of suspended runs for signal (at most 100,000).\n"
+        "\n"
+        "Each trial uses a temporary file under .flowfabric/ in the current directory, and\n"
+        "$FF_URL is ignored. With --url, the benchmark's runs remain in that store.\n"
+        "See doc/internals/benchmarks.md for the meaning of each figure.",
     .options = options,
     .words = "throughput throughput.async throughput.bulk latency signal tail growth frames feed "
              "idle steps steps.kept steps.asleep schedules schedules.idle chain chain.c64 fanout "

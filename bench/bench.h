@@ -80,7 +80,7 @@ struct bench_line {
   const char *durability; /* as the store states it */
   uint64_t n;
   double per_s, p50_ms, p99_ms, p999_ms, floor_per_s;
-  char note[768];
+  char note[1024];
 };
 void bench_line_init(struct bench_line *line, const char *work, const char *durability, uint64_t n);
 void bench_line_note(struct bench_line *line, const char *format, ...)

@@ -120,11 +120,12 @@ static void print(struct bench *b, uint64_t n, unsigned runs, const char *durabi
   line.per_s = bench_series_median(&f->per_s);
   line.p50_ms = bench_series_median(&f->p50);
   line.p99_ms = bench_series_median(&f->p99);
-  bench_line_note(&line, "reports of %d workers on one budget until it is used up", WORKERS);
-  bench_line_note(&line, "overrun at most %llu reports", (unsigned long long)f->overrun);
-  bench_line_note(&line, "%.1f reports a commit, %.1f us CPU each", bench_series_median(&f->group),
+  bench_line_note(&line, "%d workers charge one budget until it is exhausted", WORKERS);
+  bench_line_note(&line, "overrun of at most %llu reports", (unsigned long long)f->overrun);
+  bench_line_note(&line, "%.1f reports per commit, %.1f us CPU each",
+                  bench_series_median(&f->group),
                   bench_series_median(&f->cpu));
-  bench_line_note(&line, "median of %u run%s", runs, runs == 1 ? "" : "s");
+  bench_line_note(&line, "median of %u trial%s", runs, runs == 1 ? "" : "s");
   bench_print(b, &line);
 }
 

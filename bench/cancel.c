@@ -149,7 +149,7 @@ static int run_ours(struct cancel *c, uint32_t n, unsigned callers, struct figur
   if (code == CLI_OK && bench_parallel(callers + 1, take_part, c) < 0) code = CLI_UNREACHABLE;
   if (code == CLI_OK) code = bench_outcome(c->b, &c->trouble);
   if (code == CLI_OK && c->cancelled != n)
-    code = cli_error(CLI_REFUSED, "%u of %u members were cancelled", c->cancelled, n);
+    code = cli_error(CLI_REFUSED, "only %u of the flow's %u runs were cancelled", c->cancelled, n);
   if (code == CLI_OK) keep(c, callers, f);
   free(c->members);
   bench_graph_fini(&g);
@@ -190,14 +190,14 @@ static void print(struct bench *b, uint32_t n, unsigned callers, unsigned runs,
   line.per_s = n * 1000 / taken;
   line.p50_ms = bench_series_median(&f->p50);
   line.p99_ms = bench_series_median(&f->p99);
-  bench_line_note(&line, "all members cancelled after %.1f ms, which is what PER S counts", taken);
-  bench_line_note(&line, "the times are of the callers' calls meanwhile");
+  bench_line_note(&line, "cancelled the whole flow in %.1f ms (the basis of PER S)", taken);
+  bench_line_note(&line, "latencies are those of other calls during the cancellation");
   if (f->floor.count)
-    bench_line_note(&line, "the same rows bare: %.1f ms, a call p99 %.3f ms",
+    bench_line_note(&line, "floor: %.1f ms, p99 %.3f ms per call",
                     bench_series_median(&f->floor), bench_series_median(&f->floor_p99));
-  bench_line_note(&line, "callers before it p99 %.3f ms, longest meanwhile %.3f ms",
+  bench_line_note(&line, "p99 before the cancellation %.3f ms, max during it %.3f ms",
                   bench_series_median(&f->before_p99), bench_series_median(&f->max));
-  bench_line_note(&line, "%u callers; median of %u run%s", callers, runs, runs == 1 ? "" : "s");
+  bench_line_note(&line, "%u callers; median of %u trial%s", callers, runs, runs == 1 ? "" : "s");
   bench_print(b, &line);
 }
 

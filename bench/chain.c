@@ -361,20 +361,20 @@ static void print(struct bench *b, const struct shape *shape, uint32_t n, unsign
   line.p50_ms = bench_series_median(&f->p50);
   line.p99_ms = bench_series_median(&f->p99);
   line.floor_per_s = bench_series_median(&f->floor);
-  bench_line_note(&line, "flows of %u members and %zu edges", shape->members, shape->edge_count);
+  bench_line_note(&line, "flows of %u runs and %zu edges", shape->members, shape->edge_count);
   bench_line_note(&line, "first claim to last completion; max %.3f ms",
                   bench_series_median(&f->max));
   if (f->floor_p50.count)
-    bench_line_note(&line, "the same commits bare: p50 %.3f p99 %.3f ms",
+    bench_line_note(&line, "floor: p50 %.3f p99 %.3f ms",
                     bench_series_median(&f->floor_p50), bench_series_median(&f->floor_p99));
-  bench_line_note(&line, "%.0f graphs/s made before", bench_series_median(&f->made_per_s));
+  bench_line_note(&line, "flows created in advance at %.0f/s", bench_series_median(&f->made_per_s));
   if (f->with_p50.count)
-    bench_line_note(&line, "with its making p50 %.3f ms", bench_series_median(&f->with_p50));
-  bench_line_note(&line, "%s%.2f commits a flow, %.2f loads each, %.1f us CPU a member",
-                  f->with_p50.count ? "with it " : "",
+    bench_line_note(&line, "including creation: p50 %.3f ms", bench_series_median(&f->with_p50));
+  bench_line_note(&line, "%s%.2f commits per flow, %.2f loads per commit, %.1f us CPU per run",
+                  f->with_p50.count ? "including creation: " : "",
                   bench_series_median(&f->batches), bench_series_median(&f->rounds),
                   bench_series_median(&f->cpu));
-  bench_line_note(&line, "%u asynchronous caller%s, payload %lld B; median of %u run%s", callers,
+  bench_line_note(&line, "%u asynchronous caller%s, payload %lld B; median of %u trial%s", callers,
                   callers == 1 ? "" : "s", (long long)b->payload_bytes, runs, runs == 1 ? "" : "s");
   bench_print(b, &line);
 }

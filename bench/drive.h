@@ -13,7 +13,7 @@
 
 #define DRIVE_LEASE_MS 30000
 #define DRIVE_PATIENCE_MS 1000 /* a claim that finds nothing for this long has lost an execution */
-#define DRIVE_LOST "a claim found nothing although executions were left"
+#define DRIVE_LOST "a claim returned nothing although runs were waiting"
 
 /* One phase under way. */
 struct drive {

@@ -166,17 +166,17 @@ static void print(struct fanout *f, uint32_t n, const char *durability) {
   line.p50_ms = bench_times_ms(&f->worked, 0.5);
   line.p99_ms = bench_times_ms(&f->worked, 0.99);
   line.per_s = 1000 / line.p50_ms;
-  bench_line_note(&line, "one member, %u children, a join; first claim to the join's completion",
+  bench_line_note(&line, "one run, %u children and a join; first claim to the join's completion",
                   f->children);
   if (f->floor.count)
-    bench_line_note(&line, "the same rows bare: p50 %.3f p99 %.3f ms",
+    bench_line_note(&line, "floor: p50 %.3f p99 %.3f ms",
                     bench_times_ms(&f->floor, 0.5), bench_times_ms(&f->floor, 0.99));
-  bench_line_note(&line, "making it p50 %.3f ms, both together %.3f ms",
+  bench_line_note(&line, "creation p50 %.3f ms, creation and execution %.3f ms",
                   bench_times_ms(&f->made, 0.5), bench_times_ms(&f->both, 0.5));
-  bench_line_note(&line, "%.1f commits, %.2f loads each, %.1f us CPU a member",
+  bench_line_note(&line, "%.1f commits, %.2f loads per commit, %.1f us CPU per run",
                   (double)f->batches / (double)f->runs, (double)f->rounds / (double)f->batches,
                   (double)f->cpu_ns / 1e3 / (double)f->runs / (f->children + 2));
-  bench_line_note(&line, "one worker, up to %d a call, payload %lld B", BENCH_GRAPH_MAX,
+  bench_line_note(&line, "one worker, up to %d runs per call, payload %lld B", BENCH_GRAPH_MAX,
                   (long long)f->b->payload_bytes);
   bench_print(f->b, &line);
 }

@@ -113,7 +113,7 @@ static int end_all(struct shared *s, struct bench *b, struct ff_engine *engine, 
     heard = await(s, i);
   }
   if (heard) return bench_stopped() ? CLI_INTERRUPTED : CLI_OK;
-  return cli_error(CLI_UNREACHABLE, "the subscriber in another process heard nothing");
+  return cli_error(CLI_UNREACHABLE, "the subscriber process received no events");
 }
 
 static void print(struct bench *b, const struct shared *s, const char *durability) {
@@ -122,8 +122,10 @@ static void print(struct bench *b, const struct shared *s, const char *durabilit
   line.p50_ms = bench_times_ms(&s->whole, 0.5);
   line.p99_ms = bench_times_ms(&s->whole, 0.99);
   line.p999_ms = bench_times_ms(&s->whole, 0.999);
-  bench_line_note(&line, "complete call to the event in a subscriber of another process");
-  bench_line_note(&line, "behind the return of the call: p50 %.3f p99 %.3f ms",
+  bench_line_note(&line,
+                  "time from calling complete until a subscriber in another process receives "
+                  "the event");
+  bench_line_note(&line, "after the call returns: p50 %.3f p99 %.3f ms",
                   bench_times_ms(&s->behind, 0.5), bench_times_ms(&s->behind, 0.99));
   bench_print(b, &line);
 }

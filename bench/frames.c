@@ -213,13 +213,13 @@ static void print_rate(struct bench *b, const char *durability, enum work work, 
   line.p99_ms = bench_series_median(&g->p99);
   line.p999_ms = bench_series_median(&g->p999);
   line.floor_per_s = bench_series_median(&g->floor);
-  bench_line_note(&line, "frames of %d B, %u caller%s, %u a call", FRAME_BYTES, f->callers,
+  bench_line_note(&line, "frames of %d B, %u caller%s, %u per call", FRAME_BYTES, f->callers,
                   f->callers == 1 ? "" : "s", f->bulk);
-  if (work == CROWDED) bench_line_note(&line, "%d tails waiting elsewhere", CROWD);
-  bench_line_note(&line, "%.1f frames a commit, %.1f us CPU each", bench_series_median(&g->group),
+  if (work == CROWDED) bench_line_note(&line, "%d readers waiting on other streams", CROWD);
+  bench_line_note(&line, "%.1f frames per commit, %.1f us CPU each", bench_series_median(&g->group),
                   bench_series_median(&g->cpu));
   if (g->floor.count) bench_line_note(&line, "%.2f of the floor", bench_series_median(&g->ratio));
-  bench_line_note(&line, "median of %u run%s", runs, runs == 1 ? "" : "s");
+  bench_line_note(&line, "median of %u trial%s", runs, runs == 1 ? "" : "s");
   bench_print(b, &line);
 }
 
@@ -333,8 +333,10 @@ static int measure_wake(struct bench *b) {
     line.p50_ms = bench_times_ms(&w->whole, 0.5);
     line.p99_ms = bench_times_ms(&w->whole, 0.99);
     line.p999_ms = bench_times_ms(&w->whole, 0.999);
-    bench_line_note(&line, "append call to the return of the tail that waits, one at a time");
-    bench_line_note(&line, "behind the return of the append: p50 %.3f p99 %.3f ms",
+    bench_line_note(&line,
+                    "time from calling append until a waiting reader receives the frame, one at "
+                    "a time");
+    bench_line_note(&line, "after append returns: p50 %.3f p99 %.3f ms",
                     bench_times_ms(&w->behind, 0.5), bench_times_ms(&w->behind, 0.99));
     bench_print(b, &line);
   }

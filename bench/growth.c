@@ -112,13 +112,13 @@ static void print(struct growth *g, const char *work, const struct figures *f, u
   line.p99_ms = bench_series_median(&f->p99);
   line.p999_ms = bench_series_median(&f->p999);
   if (f->ratio.count)
-    bench_line_note(&line, "%s %.2f of that with 1,000, run beside it; CPU %.2f",
+    bench_line_note(&line, "relative to a store with 1,000 runs: %s %.2f, CPU %.2f",
                     strcmp(work, "claim") == 0 ? "claim p50" : "cost",
                     bench_series_median(&f->ratio), bench_series_median(&f->cpu_ratio));
   bench_line_note(&line, "%.1f us CPU each", bench_series_median(&f->cpu));
   if (bytes)
-    bench_line_note(&line, "%.0f bytes on disk per execution", (double)bytes / (double)stored);
-  bench_line_note(&line, "median of %u run%s", f->per_s.count, f->per_s.count == 1 ? "" : "s");
+    bench_line_note(&line, "%.0f bytes on disk per run", (double)bytes / (double)stored);
+  bench_line_note(&line, "median of %u trial%s", f->per_s.count, f->per_s.count == 1 ? "" : "s");
   bench_print(g->b, &line);
 }
 
@@ -209,7 +209,7 @@ static int claims(struct growth *g) {
 
 int bench_growth(struct bench *b) {
   if (b->kind == BENCH_STORE_OTHER)
-    return cli_error(CLI_USAGE, "growth needs scratch stores: a file or memory:");
+    return cli_error(CLI_USAGE, "growth creates its own stores; omit --url, or use --url memory:");
   struct growth *g = cli_alloc(sizeof(*g));
   memset(g, 0, sizeof(*g));
   g->b = b;

@@ -59,7 +59,7 @@ static void watch(struct bench *b, const struct bench_store *store, const char *
   if (bench_stopped()) return;
   struct bench_usage now = bench_usage_of(pid);
   bench_line_init(&line, work, store->durability, connections);
-  bench_line_note(&line, "%lld s, %u connections that wait", (long long)seconds, connections);
+  bench_line_note(&line, "%lld s, %u waiting connections", (long long)seconds, connections);
   bench_line_note(&line, "RSS %.1f MiB", (double)bench_resident_bytes(pid) / 1048576);
   bench_line_note(&line, "%.4f%% of a core", 100 * (double)(now.cpu_ns - before.cpu_ns) /
                                                  (double)(now.wall_ns - before.wall_ns));

@@ -196,20 +196,20 @@ static void print(struct bench *b, uint64_t n, const char *durability, unsigned 
   line.p50_ms = bench_series_median(&f->p50);
   line.p99_ms = bench_series_median(&f->p99);
   line.p999_ms = bench_series_median(&f->p999);
-  bench_line_note(&line, "enqueue call to handler entry, 5 ms apart, one idle worker; max %.3f ms",
+  bench_line_note(&line, "submit call to handler start, 5 ms apart, one idle worker; max %.3f ms",
                   bench_series_median(&f->max));
   if (embedded)
-    bench_line_note(&line, "embedded in the same runs: p50 %.3f p99 %.3f max %.3f ms",
+    bench_line_note(&line, "embedded: p50 %.3f p99 %.3f max %.3f ms",
                     bench_series_median(&embedded->p50), bench_series_median(&embedded->p99),
                     bench_series_median(&embedded->max));
   if (f->floor_p50.count)
-    bench_line_note(&line, "the same commits bare: p50 %.3f p99 %.3f max %.3f ms",
+    bench_line_note(&line, "floor: p50 %.3f p99 %.3f max %.3f ms",
                     bench_series_median(&f->floor_p50), bench_series_median(&f->floor_p99),
                     bench_series_median(&f->floor_max));
-  bench_line_note(&line, "%.1f batches each", bench_series_median(&f->batches));
-  bench_line_note(&line, "worker %.1f us CPU each; process %.3f%% of a core while it waits",
+  bench_line_note(&line, "%.1f batches per run", bench_series_median(&f->batches));
+  bench_line_note(&line, "worker %.1f us CPU per run; the process uses %.3f%% of a core while idle",
                   bench_series_median(&f->worker_us), bench_series_median(&f->idle));
-  bench_line_note(&line, "payload %lld B; median of %u run%s", (long long)b->payload_bytes, runs,
+  bench_line_note(&line, "payload %lld B; median of %u trial%s", (long long)b->payload_bytes, runs,
                   runs == 1 ? "" : "s");
   bench_print(b, &line);
 }

@@ -122,7 +122,7 @@ static int compare(struct bench *b, const struct limited *limited) {
   struct bench_line line;
   bench_line_init(&line, limited->work, f.durability, n);
   line.per_s = bench_series_median(&with);
-  bench_line_note(&line, "%.2f of the same without limits (%.0f a second)",
+  bench_line_note(&line, "%.2f of the rate without limits (%.0f/s)",
                   bench_series_median(&ratio), bench_series_median(&without));
   bench_line_note(&line, "%s; %.1f us CPU each", limited->says, bench_series_median(&cpu));
   bench_line_note(&line, "median of %u pair%s, %u engine%s", runs, runs == 1 ? "" : "s", engines,
@@ -133,7 +133,7 @@ static int compare(struct bench *b, const struct limited *limited) {
 
 int bench_limits(struct bench *b) {
   static const struct limited by_key = {.work = "limits",
-                                        .says = "two limits by key on each execution, 1000 keys",
+                                        .says = "two keyed limits per run, 1000 keys",
                                         .keys = KEYS,
                                         .limits = {"tenant:*", "user:*"},
                                         .engines = 1};
@@ -142,7 +142,7 @@ int bench_limits(struct bench *b) {
 
 int bench_limits_one(struct bench *b) {
   static const struct limited one = {.work = "limits.one",
-                                     .says = "one limit on each execution",
+                                     .says = "one limit per run",
                                      .limit = "everybody",
                                      .limits = {"everybody"},
                                      .engines = ENGINES_MAX};

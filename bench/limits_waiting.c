@@ -64,7 +64,8 @@ static bool claim(struct waiting *w, const char *lane, uint32_t count, struct be
     bool claimed = result.outcome == FF_outcome_claimed;
     ff_clear(&result);
     if (!claimed) {
-      snprintf(w->error.detail, sizeof w->error.detail, "%u of %u were claimed in %s", i, count,
+      snprintf(w->error.detail, sizeof w->error.detail, "only %u of %u runs were claimed from %s",
+               i, count,
                lane);
       return false;
     }
@@ -119,10 +120,11 @@ int bench_limits_waiting(struct bench *b) {
     line.p99_ms = bench_times_ms(&f->waiting, 0.99);
     line.p999_ms = bench_times_ms(&f->waiting, 0.999);
     bench_line_note(
-        &line, "beside an empty lane p50 %.2f, p99 %.2f, the first claim %.2f ms and %.2f ms",
+        &line, "relative to no backlog: p50 %.2f, p99 %.2f; first claim %.2f ms and %.2f ms",
         line.p50_ms / bench_times_ms(&f->empty, 0.5), line.p99_ms / bench_times_ms(&f->empty, 0.99),
         f->first_waiting, f->first_empty);
-    bench_line_note(&line, "%u after their limit was raised: %.2f of that time", f->claims,
+    bench_line_note(&line, "%u claims after raising the limit: %.2f of the time with no backlog",
+                    f->claims,
                     f->all_raised / f->all_empty);
     bench_print(b, &line);
   }

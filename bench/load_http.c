@@ -99,7 +99,7 @@ static bool send_request(struct traffic *t, struct line *l, const char *request)
   l->len = 0;
   l->asked_ns = bench_now_ns();
   return send(l->fd, request, (size_t)len, MSG_NOSIGNAL) == len ||
-         drive_give_up_saying(t->drive, "the server ended a connection");
+         drive_give_up_saying(t->drive, "the server closed a connection");
 }
 
 /* The next of the phase; one line less when there is none. */
@@ -143,7 +143,7 @@ static bool is_whole(struct traffic *t, struct line *l) {
 static void hear(struct traffic *t, struct line *l) {
   ssize_t n = recv(l->fd, l->answer + l->len, t->answer_size - 1 - l->len, 0);
   if (n <= 0) {
-    drive_give_up_saying(t->drive, "the server ended a connection");
+    drive_give_up_saying(t->drive, "the server closed a connection");
     t->busy--;
     return;
   }

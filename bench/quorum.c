@@ -71,7 +71,7 @@ static bool claim_half(struct quorum *q, struct ff_handle *winner) {
     if (count && !claimed) *winner = result.tasks.items[0].handle;
     ff_clear(&result);
     if (!count) {
-      snprintf(q->error.detail, sizeof(q->error.detail), "a sibling was not to be claimed");
+      snprintf(q->error.detail, sizeof(q->error.detail), "could not claim a sibling");
       return false;
     }
     claimed += (uint32_t)count;
@@ -88,7 +88,7 @@ static bool is_over(struct quorum *q, const struct bench_graph *g) {
   if (ff_describe_flow(q->engine, &args, &result, &q->error) != FF_OK) return false;
   bool over = result.flow.members_cancelled_quorum == q->siblings - 1;
   if (!over)
-    snprintf(q->error.detail, sizeof(q->error.detail), "%u of %u siblings were cancelled",
+    snprintf(q->error.detail, sizeof(q->error.detail), "only %u of %u siblings were cancelled",
              result.flow.members_cancelled_quorum, q->siblings - 1);
   ff_clear(&result);
   return over;
@@ -158,12 +158,12 @@ static void print(const struct quorum *q, uint32_t rounds, const char *durabilit
   bench_line_init(&line, work, durability, rounds);
   line.p50_ms = bench_times_ms(&q->ours, 0.5);
   line.p99_ms = bench_times_ms(&q->ours, 0.99);
-  bench_line_note(&line, "%u siblings, half of them running; first success to last cancelled",
+  bench_line_note(&line, "%u siblings, half of them running; first success to last cancellation",
                   q->siblings);
   if (q->floor.count)
-    bench_line_note(&line, "as many rows ended bare in one commit: p50 %.3f p99 %.3f ms",
+    bench_line_note(&line, "floor (one commit): p50 %.3f p99 %.3f ms",
                     bench_times_ms(&q->floor, 0.5), bench_times_ms(&q->floor, 0.99));
-  bench_line_note(&line, "the winner's answer p50 %.3f p99 %.3f ms",
+  bench_line_note(&line, "the winner's complete call: p50 %.3f p99 %.3f ms",
                   bench_times_ms(&q->answers, 0.5), bench_times_ms(&q->answers, 0.99));
   bench_print(q->b, &line);
 }

@@ -254,8 +254,9 @@ static void print_idle(struct idle *idle, const struct bench_times *times,
   bench_line_init(&line, "routing.idle", ff_durability(idle->engine), jobs);
   line.p50_ms = bench_times_ms(times, 0.5);
   line.p99_ms = bench_times_ms(times, 0.99);
-  bench_line_note(&line, "one job for %d idle workers; submit to claim", IDLE_WORKERS);
-  bench_line_note(&line, "store tries for it: median %.0f, most %.0f", bench_series_median(tries),
+  bench_line_note(&line, "one run for %d idle workers; submit to claim", IDLE_WORKERS);
+  bench_line_note(&line, "claim attempts in the store: median %.0f, max %.0f",
+                  bench_series_median(tries),
                   most);
   bench_print(idle->b, &line);
 }
@@ -302,12 +303,12 @@ static void print(struct bench *b, const struct mode *mode, uint32_t n, unsigned
   bench_line_note(&line, "%.3f claimed by a capable worker; submit to claim, max %.3f ms",
                   1 - (double)f->wrong / (double)f->claimed, bench_series_median(&f->max));
   if (f->floor_p50.count)
-    bench_line_note(&line, "the same commits bare: p50 %.3f p99 %.3f ms",
+    bench_line_note(&line, "floor: p50 %.3f p99 %.3f ms",
                     bench_series_median(&f->floor_p50), bench_series_median(&f->floor_p99));
-  bench_line_note(&line, "%.2f store tries a claim", bench_series_median(&f->tries));
-  bench_line_note(&line, "%d workers, %u with the rare capability, every %uth execution needs it",
+  bench_line_note(&line, "%.2f store attempts per claim", bench_series_median(&f->tries));
+  bench_line_note(&line, "%d workers, %u with the rare capability, which 1 run in %u requires",
                   WORKERS, mode->capable, mode->every);
-  bench_line_note(&line, "median of %u run%s", runs, runs == 1 ? "" : "s");
+  bench_line_note(&line, "median of %u trial%s", runs, runs == 1 ? "" : "s");
   bench_print(b, &line);
 }
 

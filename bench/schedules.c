@@ -73,7 +73,7 @@ static int wait_for_runs(struct schedules *s, int64_t until_ms) {
     if (ran) cli_str(page.next_cursor, cursor, sizeof cursor);
     ff_clear(&page);
     if (!ran && cli_now_ms() > until_ms)
-      return cli_error(CLI_REFUSED, "some have made no run for %d s", PATIENCE_MS / 1000);
+      return cli_error(CLI_REFUSED, "some schedules did not fire within %d s", PATIENCE_MS / 1000);
     if (!ran) bench_sleep_until_ns(bench_now_ns() + LOOK_NS);
   }
   return bench_stopped() ? CLI_INTERRUPTED : CLI_OK;
@@ -116,7 +116,7 @@ static int race(struct schedules *s, const struct bench_store *store, int server
   int64_t last_ms = 0, at_ms = choose_instant(s);
   int code = put_all(s);
   if (code == CLI_OK && cli_now_ms() > at_ms)
-    code = cli_error(CLI_REFUSED, "making them took too long; try a smaller -n");
+    code = cli_error(CLI_REFUSED, "creating the schedules took too long; try a smaller -n");
   if (code == CLI_OK) bench_sleep_until_ns(bench_now_ns() + (at_ms - cli_now_ms()) * 1000000);
   if (code == CLI_OK) code = wait_for_runs(s, at_ms + PATIENCE_MS);
   if (code == CLI_OK) code = count_runs(s, &runs, &last_ms);
@@ -124,8 +124,9 @@ static int race(struct schedules *s, const struct bench_store *store, int server
   double seconds = (double)(last_ms - at_ms) / 1e3;
   bench_line_init(&line, "schedules", store->durability, s->count);
   line.per_s = (double)runs / seconds;
-  bench_line_note(&line, "%" PRIu64 " runs of %" PRIu64 " schedules, the last one %.2f s behind "
-                         "the instant", runs, s->count, seconds);
+  bench_line_note(&line,
+                  "%" PRIu64 " runs from %" PRIu64 " schedules, the last %.2f s after the due "
+                  "time", runs, s->count, seconds);
   bench_line_note(&line, "%d server%s", servers, servers == 1 ? "" : "s");
   bench_print(s->b, &line);
   return CLI_OK;

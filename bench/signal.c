@@ -263,18 +263,18 @@ static int measure(struct bench *b, const char *name, uint64_t n, unsigned runs,
     bench_line_note(&line, "signal to resumed claim p50 %.3f p99 %.3f ms",
                     bench_series_median(&f->resume_p50), bench_series_median(&f->resume_p99));
     if (http)
-      bench_line_note(&line, "embedded in the same runs: p50 %.3f, %.3f and %.3f ms",
+      bench_line_note(&line, "embedded: p50 %.3f, %.3f and %.3f ms",
                       bench_series_median(&embedded->p50),
                       bench_series_median(&embedded->claim_p50),
                       bench_series_median(&embedded->resume_p50));
     const struct figures *bare = http ? embedded : f;
     if (bare->floor_claim_p50.count)
-      bench_line_note(&line, "the same commits bare: p50 %.3f and %.3f ms",
+      bench_line_note(&line, "floor: p50 %.3f and %.3f ms",
                       bench_series_median(&bare->floor_claim_p50),
                       bench_series_median(&bare->floor_resume_p50));
-    bench_line_note(&line, "%llu others suspended; median of %u run%s", (unsigned long long)others,
-                    runs, runs == 1 ? "" : "s");
-    if (others) bench_line_note(&line, "%.1f B of memory for each of them", f->bytes_each);
+    bench_line_note(&line, "%llu others suspended; median of %u trial%s",
+                    (unsigned long long)others, runs, runs == 1 ? "" : "s");
+    if (others) bench_line_note(&line, "%.1f B of memory per suspended run", f->bytes_each);
     bench_print(b, &line);
   }
   free(f);

@@ -165,9 +165,9 @@ static void print(struct steady *s) {
   bench_line_note(&line, "%d workers for %lld s, tasks of %lld ms, leases of %lld ms", WORKERS,
                   (long long)s->seconds, (long long)s->task_ms,
                   (long long)(s->task_ms * LEASE_MS / TASK_MS));
-  bench_line_note(&line, "%.2f%% of a core for renewals and all else",
+  bench_line_note(&line, "%.2f%% of a core in total, including lease renewals",
                   100 * (double)s->used.cpu_ns / (double)s->used.wall_ns);
-  bench_line_note(&line, "RSS %.1f MiB, %+.2f MiB a minute", (double)s->resident_last / 1048576,
+  bench_line_note(&line, "RSS %.1f MiB, %+.2f MiB per minute", (double)s->resident_last / 1048576,
                   ((double)s->resident_last - (double)s->resident_first) / 1048576 / minutes);
   bench_print(s->b, &line);
 }

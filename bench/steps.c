@@ -132,10 +132,10 @@ int bench_steps(struct bench *b) {
     line.per_s = bench_series_median(&f->per_s);
     line.p50_ms = bench_series_median(&f->p50);
     line.p99_ms = bench_series_median(&f->p99);
-    bench_line_note(&line, "executions of %d steps, claim to completion", STEPS);
-    bench_line_note(&line, "%.2f commits and %.1f us CPU each, with its making",
+    bench_line_note(&line, "runs of %d steps, claim to completion", STEPS);
+    bench_line_note(&line, "%.2f commits and %.1f us CPU per run, including creation",
                     bench_series_median(&f->batches), bench_series_median(&f->cpu));
-    bench_line_note(&line, "1 caller, payload and results %lld B; median of %u run%s",
+    bench_line_note(&line, "1 caller, payload and results %lld B; median of %u trial%s",
                     (long long)b->payload_bytes, runs, runs == 1 ? "" : "s");
     bench_print(b, &line);
   }

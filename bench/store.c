@@ -43,7 +43,9 @@ static int use_directory_of(struct bench *b, const char *path) {
   if (slash == path) len = 1;
   int written = snprintf(b->directory, sizeof(b->directory), "%.*s", len, slash ? path : ".");
   if (written < 0 || (size_t)written >= sizeof(b->directory))
-    return cli_error(CLI_USAGE, "the path is too long");
+    return cli_error(CLI_USAGE,
+                     "the path of the benchmark's store is too long; run from a directory with "
+                     "a shorter path");
   return CLI_OK;
 }
 
@@ -53,7 +55,8 @@ static void look_at_medium(struct bench *b) {
   b->in_memory = about.f_type == MAGIC_TMPFS || (unsigned long)about.f_type == MAGIC_RAMFS;
   if (b->in_memory)
     fprintf(stderr,
-            "ff: warning: %s is in memory: syncing costs nothing there, figures of disks differ\n",
+            "ff: warning: %s is on an in-memory file system, where fsync is free; results on a "
+            "disk will differ\n",
             b->directory);
 }
 
@@ -64,8 +67,8 @@ int bench_place_init(struct bench *b) {
   b->url = b->cli->url;
   /* A store named by the environment is somebody's real one: only --url makes us write into it. */
   if (b->url && b->cli->url_from == CLI_URL_ENVIRONMENT) {
-    cli_note(b->cli, "ff: note: the store of the environment is not used by bench; give --url to "
-                     "measure it");
+    cli_note(b->cli,
+             "ff: note: bench ignores $FF_URL and $FF_PROFILE; use --url to measure that store");
     b->url = NULL;
   }
   if (b->url && strncmp(b->url, "memory:", 7) == 0) {

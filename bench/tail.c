@@ -118,7 +118,7 @@ static void claimed(void *user, enum ff_rc rc, struct ff_claim_task_result *resu
   }
   if (result->outcome != FF_outcome_claimed) {
     snprintf(error.detail, sizeof(error.detail),
-             "a claim found nothing although executions were left");
+             "a claim returned nothing although runs were waiting");
     fail(c, &error);
     return;
   }
@@ -255,7 +255,7 @@ static void print(const struct tail *t) {
                   bench_times_max_ms(&t->calls));
   if (t->floor.count)
     bench_line_note(&line,
-                    "the same steps bare, in turns: p50 %.3f p99 %.3f p99.9 %.3f, longest %.2f ms",
+                    "floor: p50 %.3f p99 %.3f p99.9 %.3f, max %.2f ms",
                     bench_times_ms(&t->floor, 0.5), bench_times_ms(&t->floor, 0.99),
                     bench_times_ms(&t->floor, 0.999), bench_times_max_ms(&t->floor));
   bench_line_note(&line, "whole lifecycles p50 %.3f p99 %.3f p99.9 %.3f ms",
@@ -264,7 +264,7 @@ static void print(const struct tail *t) {
   bench_line_note(&line, "%u asynchronous callers at %.0f lifecycles/s for %.0f s, payload %lld B",
                   t->callers, t->rate_per_s, (double)t->wall_ns / 1e9,
                   (long long)t->b->payload_bytes);
-  bench_line_note(&line, "%.1f steps a commit, %.1f us CPU a lifecycle",
+  bench_line_note(&line, "%.1f operations per commit, %.1f us CPU per lifecycle",
                   3 * (double)t->n / (double)t->batches, (double)t->cpu_ns / 1e3 / (double)t->n);
   bench_print(t->b, &line);
 }

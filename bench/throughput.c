@@ -169,8 +169,8 @@ static void note_cost(const struct s1 *s, enum part part, struct bench_line *lin
   const struct figures *f = &s->parts[part];
   const char *what = part == ENQUEUE ? "creates"
                      : part == DRAIN ? "claims and completions"
-                                     : "steps";
-  bench_line_note(line, "%.1f %s a commit", bench_series_median(&f->group), what);
+                                     : "operations";
+  bench_line_note(line, "%.1f %s per commit", bench_series_median(&f->group), what);
   bench_line_note(line, "%.2f pages and %.1f us CPU each", bench_series_median(&f->pages),
                   bench_series_median(&f->cpu));
   if (!f->floor.count) return;
@@ -198,9 +198,11 @@ static void print_part(const struct s1 *s, enum part part) {
                          : s->http && s->bulk == 1 ? "connection"
                                                    : "caller";
     bench_line_note(
-        &line, "%u %s%s, %u a call, payload %lld B, minted ids, no idempotency keys, no quotas",
+        &line,
+                    "%u %s%s, %u per call, payload %lld B, generated IDs, no idempotency keys, "
+                    "no quotas",
         s->callers, caller, s->callers == 1 ? "" : "s", s->bulk, (long long)s->b->payload_bytes);
-    bench_line_note(&line, "median of %u run%s", s->runs, s->runs == 1 ? "" : "s");
+    bench_line_note(&line, "median of %u trial%s", s->runs, s->runs == 1 ? "" : "s");
   }
   if (part == DRAIN)
     bench_line_note(&line, "claim p50 %.3f p99 %.3f ms, complete p50 %.3f p99 %.3f ms",

@@ -59,24 +59,26 @@ int main(void) {
        .max_requests_per_window = 2, .max_concurrent = 1);
   struct ff_id first = submit(), second = submit(), third = submit();
 
-  step(ask(&first, NULL) == FF_outcome_admitted, "the first is admitted");
-  step(ask(&first, NULL) == FF_outcome_already_admitted, "asking again takes no second place");
+  step(ask(&first, NULL) == FF_outcome_admitted, "the first run is admitted");
+  step(ask(&first, NULL) == FF_outcome_already_admitted,
+       "a repeated request does not use another slot");
   step(ask(&second, NULL) == FF_outcome_concurrency_exceeded,
-       "the second must wait: one at a time");
+       "the second run must wait: the concurrency limit is 1");
   release(&first);
-  step(ask(&second, NULL) == FF_outcome_admitted, "the first is done, the second is admitted");
+  step(ask(&second, NULL) == FF_outcome_admitted,
+       "the first run finished, so the second is admitted");
   release(&second);
   release(&second);
-  step(running() == 0, "giving a place back twice frees one place");
+  step(running() == 0, "releasing a slot twice frees only one slot");
   step(ask(&third, &retry_after_ms) == FF_outcome_rate_exceeded && retry_after_ms > 0,
-       "the third must wait: two a minute");
+       "the third run must wait: the rate limit is 2 per minute");
 
   call(ff_claim, &claimed, .lane_id = ff_text("calls"), .worker_id = worker,
        .worker_instance_id = worker, .lease_ttl_ms = 30000);
-  step(claimed.outcome == FF_outcome_none, "a worker gets none of them either");
+  step(claimed.outcome == FF_outcome_none, "a worker cannot claim it either");
   call(ff_describe_execution, &waiting, .execution_id = ff_text(third.text));
   step(waiting.execution.blocking_reason == FF_blocking_reason_waiting_for_quota,
-       "the third is waiting_for_quota");
+       "the third run reports waiting_for_quota");
   call(ff_why, &why, .execution_id = ff_text(third.text));
   step(why.reason == FF_why_reason_quota, "%.*s", FF_SHOW(why.sentence));
   cancel(&first);

@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-"""An agent's worker in Python, with nothing but its standard library, and a server (ff-server, ff dev).
+"""An agent worker that uses only Python's standard library and the HTTP API of ff-server or ff dev.
 
-    python3 agent.py work                     answers questions until Ctrl-C; FF_URL, FF_API_TOKEN
-    python3 agent.py ask "why is it blue?"    asks one and waits for the answer
+    python3 agent.py work                     answer questions until Ctrl-C (reads FF_URL and FF_API_TOKEN)
+    python3 agent.py ask "why is it blue?"    submit a question and wait for the answer
 
-It streams what it thinks (`ff tail ID -f`), charges tokens to a budget when the task names one, and asks a
-person before it answers: the printed curl command says yes.
+The worker streams its output (`ff tail RUN -f`), charges tokens to the budget in the run's `budget` tag, and
+waits for approval before it answers. To approve, run the curl command that it prints.
 """
 import base64, json, os, sys, threading, time, urllib.error, urllib.request, uuid
 

@@ -89,7 +89,7 @@ static void suspend(const struct ff_handle *handle, const struct invitation *inv
   args.timeout_at = now_ms() + patience_ms;
   args.timeout_behavior = ff_text("auto_resume_with_timeout_signal");
   check(ff_suspend(engine, &args, &result, &error));
-  printf("  the job is %s: no worker is busy with it\n", ff_word(FF_WORD_outcome, result.outcome));
+  printf("  the run is %s and holds no worker\n", ff_word(FF_WORD_outcome, result.outcome));
   ff_clear(&result);
 }
 
@@ -102,14 +102,15 @@ static void finish(const struct ff_handle *handle) {
   size_t approvals = 0;
   args.handle = complete.handle = *handle;
   check(ff_observe_signals(engine, &args, &seen, &error));
-  printf("  the job goes on and reads:");
+  printf("  the resumed run received:");
   for (size_t i = 0; i < seen.signals.count; i++) {
     const struct ff_resume_signal *s = &seen.signals.items[i];
     printf("%s %.*s by %.*s", i ? "," : "", (int)s->signal_name.len, s->signal_name.ptr,
            (int)s->source_identity.len, s->source_identity.ptr);
     approvals += s->signal_name.len == 8 && memcmp(s->signal_name.ptr, "approved", 8) == 0;
   }
-  const char *verdict = approvals >= 2 ? "released" : "not released: too few said yes in time";
+  const char *verdict =
+      approvals >= 2 ? "released" : "not released: too few approvals before the timeout";
   printf("\n  %s\n", verdict);
   complete.result_payload = (struct ff_bytes){verdict, strlen(verdict)};
   check(ff_complete(engine, &complete, &completed, &error));
@@ -121,11 +122,11 @@ static void finish(const struct ff_handle *handle) {
 
 static const char *meaning(uint8_t effect) {
   switch (effect) {
-    case FF_signal_effect_buffered_for_pending_waitpoint: return "kept until the job waits";
+    case FF_signal_effect_buffered_for_pending_waitpoint: return "buffered until the run waits";
     case FF_signal_effect_appended_to_waitpoint: return "counted, one more is needed";
-    case FF_signal_effect_appended_to_waitpoint_duplicate: return "counted before";
-    case FF_signal_effect_signal_ignored_matcher_failed: return "heard, but no yes";
-    case FF_signal_effect_resume_condition_satisfied: return "that is two";
+    case FF_signal_effect_appended_to_waitpoint_duplicate: return "duplicate, not counted again";
+    case FF_signal_effect_signal_ignored_matcher_failed: return "recorded, but not an approval";
+    case FF_signal_effect_resume_condition_satisfied: return "second approval, so the run resumes";
     default: return ff_word(FF_WORD_signal_effect, effect);
   }
 }
@@ -162,7 +163,8 @@ static struct ff_handle begin(const char *what, struct invitation *invitations) 
     invite(&handle, people[i], &invitations[i]);
   }
   ff_clear(&result);
-  printf("%s\n  ann, bob and cid are asked\n", what);
+  printf("%s\n"
+         "  asked ann, bob and cid\n", what);
   return handle;
 }
 
@@ -172,7 +174,7 @@ int main(void) {
   enum { ANN, BOB, CID };
   check(ff_open("sqlite:approval.db", NULL, &engine, &error));
 
-  handle = begin("Release 1 needs two yes of three, within a minute.", invitations);
+  handle = begin("Release 1 needs two of three approvals within a minute.", invitations);
   answer(invitations, ANN, "approved", "00000000-0000-4000-8000-000000000001");
   suspend(&handle, invitations, "00000000-0000-4000-8000-0000000000a1", 60000);
   answer(invitations, ANN, "approved", "00000000-0000-4000-8000-000000000002");
@@ -181,7 +183,7 @@ int main(void) {
   handle = claim();
   finish(&handle);
 
-  handle = begin("Release 2 needs the same, within a second.", invitations);
+  handle = begin("Release 2 needs two of three approvals within a second.", invitations);
   suspend(&handle, invitations, "00000000-0000-4000-8000-0000000000a2", 1000);
   answer(invitations, BOB, "approved", "00000000-0000-4000-8000-000000000005");
   handle = claim(); /* time resumes it */

@@ -17,7 +17,7 @@ static void wait_for_payment(struct ff_handle handle, const char *waitpoint) {
        .waitpoints = {&binding, 1}, .reason_code = ff_text("waiting_for_callback"),
        .resume_condition = ff_text("{\"Single\":{\"waitpoint_key\":\"payment\","
                                    "\"matcher\":{\"ByName\":\"paid\"}}}"));
-  step(suspended.outcome == FF_outcome_suspended, "the order waits and no worker is busy with it");
+  step(suspended.outcome == FF_outcome_suspended, "the order is suspended and holds no worker");
   ff_clear(&suspended);
 }
 
@@ -52,22 +52,24 @@ int main(void) {
   char *last = &token[made.waitpoint_token.len - 1], right = *last;
   *last = right == '0' ? '1' : '0';
   enum ff_rc rc = call_back(order, waitpoint, token, NULL);
-  step(rc != FF_OK && error.code == FF_CODE_invalid_token, "a forged token is refused");
+  step(rc != FF_OK && error.code == FF_CODE_invalid_token, "a forged token is rejected");
   struct ff_read_execution_state_result state;
   call(ff_read_execution_state, &state, .execution_id = ff_text(order));
-  step(state.public_state == FF_public_state_suspended, "the order still waits");
+  step(state.public_state == FF_public_state_suspended, "the order is still suspended");
 
   *last = right;
   struct ff_deliver_signal_result delivered;
   check(call_back(order, waitpoint, token, &delivered));
-  step(delivered.effect == FF_signal_effect_resume_condition_satisfied, "the service says: paid");
+  step(delivered.effect == FF_signal_effect_resume_condition_satisfied,
+       "the payment service sent its signal");
 
   struct ff_claim_task_result second = claim("orders");
-  step(second.task.attempt_index == first.task.attempt_index, "it is the same attempt, going on");
+  step(second.task.attempt_index == first.task.attempt_index,
+       "the run resumed in the same attempt");
   const struct ff_resume_signals *came = &second.task.resume_signals;
-  step(came->count == 1, "it has what came: %.*s", FF_SHOW(came->items[0].payload));
+  step(came->count == 1, "the run received: %.*s", FF_SHOW(came->items[0].payload));
   call(ff_complete, NULL, .handle = second.task.handle);
-  step(true, "the order is done");
+  step(true, "the order completed");
 
   ff_clear(&second);
   ff_clear(&delivered);

@@ -48,7 +48,7 @@ static void ask_two_people(const struct ff_task *task) {
   const uint8_t enough = FF_signal_effect_resume_condition_satisfied;
   step(approve(id, at, "ann", "1") != enough, "ann approves, one more is needed");
   step(approve(id, at, "ann", "2") != enough, "ann approves again, which does not count");
-  step(approve(id, at, "bob", "1") == enough, "bob approves, the deployment goes on");
+  step(approve(id, at, "bob", "1") == enough, "bob approves, so the deployment resumes");
   ff_clear(&waits);
 }
 
@@ -57,11 +57,11 @@ static void work(const char *kind, bool works) {
   struct ff_claim_task_result claimed = claim("release");
   struct ff_handle handle = claimed.task.handle;
   if (strcmp(kind, "test") != 0) /* tests come in any order */
-    step(ff_text_is(claimed.task.execution_kind, kind), "it is the turn of %s", kind);
+    step(ff_text_is(claimed.task.execution_kind, kind), "the next task is %s", kind);
   if (works)
     call(ff_complete, NULL, .handle = handle);
   else
-    call(ff_fail, NULL, .handle = handle, .reason = ff_text("it does not answer"));
+    call(ff_fail, NULL, .handle = handle, .reason = ff_text("the service is not responding"));
   ff_clear(&claimed);
 }
 
@@ -76,7 +76,7 @@ static void release(bool works, enum ff_flow_public_state wanted) {
   work("verify", works);
   if (!works)
     call(ff_cancel_flow, NULL, .flow_id = ff_text(flow.text),
-         .cancellation_policy = ff_text("cancel_all"), .reason = ff_text("it does not work"));
+         .cancellation_policy = ff_text("cancel_all"), .reason = ff_text("the release is broken"));
   call(ff_describe_flow, &end, .flow_id = ff_text(flow.text));
   step(end.flow.public_flow_state == wanted && end.flow.members_alive == 0, "the release is %s",
        ff_word(FF_WORD_flow_public_state, wanted));

@@ -35,7 +35,7 @@ FF_PRINTF(2, 3) static inline void step(bool holds, const char *format, ...) {
   va_list values;
   va_start(values, format);
   fflush(stdout);
-  if (!holds) fputs("FAILED, this is not so: ", stderr);
+  if (!holds) fputs("FAILED, expected: ", stderr);
   vfprintf(holds ? stdout : stderr, format, values);
   fputc('\n', holds ? stdout : stderr);
   va_end(values);
@@ -54,7 +54,7 @@ static inline struct ff_claim_task_result claim(const char *lane) {
   struct ff_claim_task_result claimed;
   call(ff_claim_task, &claimed, .lane_ids = {&lane_id, 1}, .worker_id = worker,
        .worker_instance_id = worker, .lease_ttl_ms = 30000, .max_wait_ms = 5000);
-  step(claimed.outcome == FF_outcome_claimed, "a worker has work of the lane %s", lane);
+  step(claimed.outcome == FF_outcome_claimed, "a worker claimed a run from the queue %s", lane);
   return claimed;
 }
 
@@ -70,7 +70,7 @@ static inline struct ff_suspend_result suspend(struct ff_handle handle, const ch
   call(ff_suspend, &suspended, .handle = handle, .suspension_id = ff_text(suspension.text),
        .waitpoints = {&binding, 1}, .resume_condition = ff_text(condition),
        .reason_code = ff_text("waiting_for_approval"));
-  step(suspended.outcome == FF_outcome_suspended, "it waits, and no worker with it");
+  step(suspended.outcome == FF_outcome_suspended, "the run is suspended and holds no worker");
   return suspended;
 }
 

@@ -46,19 +46,19 @@ int main(void) {
   ff_new_uuid(&budget);
   call(ff_create_budget, NULL, .budget_id = ff_text(budget.text), .limits = {&limit, 1});
 
-  step(spend(0, 250, "invoice 1") == FF_outcome_ok, "the first execution spends 250");
-  step(spend(1, 4200, "invoice 2") == FF_outcome_ok, "the second one 4200");
+  step(spend(0, 250, "invoice 1") == FF_outcome_ok, "the first run spends 250");
+  step(spend(1, 4200, "invoice 2") == FF_outcome_ok, "the second run spends 4200");
   step(usage() == 4450, "together 4450");
   step(spend(1, 4200, "invoice 2") == FF_outcome_already_applied && usage() == 4450,
-       "invoice 2 again: known, and still 4450");
+       "invoice 2 is reported again: a duplicate, so usage stays at 4450");
   step(spend(0, 9000, "invoice 3") == FF_outcome_hard_breach && usage() == 4450,
-       "9000 more would be too much: refused, nothing recorded");
+       "9000 more would exceed the limit: rejected and not recorded");
   release(1);
-  step(usage() == 250, "the second one gives its share back: 250 are left");
+  step(usage() == 250, "the second run's spending is released: usage is 250");
   release(1);
-  step(usage() == 250, "giving it back again changes nothing");
+  step(usage() == 250, "releasing it again changes nothing");
   release(0);
-  step(usage() == 0, "so does the first: 0");
+  step(usage() == 0, "the first run's spending is released: usage is 0");
   ff_close(engine);
   return 0;
 }

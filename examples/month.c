@@ -63,11 +63,11 @@ int main(void) {
 
   struct ff_id bill = submit("bill", 0), reminder = submit("reminder", 30 * DAY_MS);
   call(ff_advance_clock, &moved, .by_ms = 29 * DAY_MS);
-  step(moved.stops == 2, "on two days there was something to do");
-  expect(bill, FF_public_state_completed, 3, "the bill was sent at the third try");
-  expect(reminder, FF_public_state_delayed, 0, "the reminder has not gone out yet");
+  step(moved.stops == 2, "the test clock stopped twice, once for each retry");
+  expect(bill, FF_public_state_completed, 3, "the bill was sent on the third attempt");
+  expect(reminder, FF_public_state_delayed, 0, "the reminder has not been sent yet");
   call(ff_advance_clock, &moved, .by_ms = DAY_MS);
-  expect(reminder, FF_public_state_completed, 1, "now it has");
+  expect(reminder, FF_public_state_completed, 1, "after 30 days, the reminder was sent");
 
   ff_runtime_stop(runtime, 0);
   pthread_join(thread, NULL);

@@ -40,7 +40,8 @@ static struct ff_str id(int which) { return ff_text(work[which].text); }
 static struct ff_handle take(int which, const char *lane) {
   struct ff_claim_task_result claimed = claim(lane);
   struct ff_handle handle = claimed.task.handle;
-  step(strcmp(claimed.task.execution_id.text, work[which].text) == 0, "it is %s", names[which]);
+  step(strcmp(claimed.task.execution_id.text, work[which].text) == 0, "the claimed run is %s",
+       names[which]);
   ff_clear(&claimed);
   return handle;
 }
@@ -55,7 +56,7 @@ static void reports(void) {
   struct ff_handle handle = take(GLOBEX, "reports");
   call(ff_fail, NULL, .handle = handle, .reason = ff_text("no paper"));
   call(ff_replay_execution, NULL, .execution_id = id(GLOBEX));
-  step(true, "it has failed, and is run again");
+  step(true, "the run failed and is retried");
   for (int i = GLOBEX; i >= ACME; i--) {
     handle = take(i, "reports");
     call(ff_complete, NULL, .handle = handle);
@@ -83,17 +84,18 @@ static void imports(void) {
   call(ff_list_pending_waitpoints, &pending, .execution_id = id(WAITING));
   step(pending.entries.count == 1 &&
            ff_text_is(pending.entries.items[0].required_signal_names.items[0], "approved"),
-       "it waits to be approved");
+       "the waiting import needs an approval");
 
   call(ff_cancel_flow_header, &sealed, .flow_id = flow_id,
        .cancellation_policy = ff_text("cancel_all"), .reason = ff_text("not today"));
-  step(sealed.member_execution_ids.count == 2, "nothing of the flow begins any more; 2 are left");
+  step(sealed.member_execution_ids.count == 2,
+       "the flow starts no more runs; 2 runs remain to be cancelled");
   for (int i = HANGING; i <= WAITING; i++) {
     call(ff_cancel_execution, NULL, .execution_id = id(i), .reason = ff_text("not today"));
     call(ff_ack_cancel_member, NULL, .flow_id = flow_id, .execution_id = id(i));
   }
   call(ff_wait_for_flow_cancellation, &done, .flow_id = flow_id, .timeout_ms = 5000);
-  step(done.outcome == FF_outcome_ok, "both are cancelled, and so is the flow");
+  step(done.outcome == FF_outcome_ok, "both runs and the flow are cancelled");
   ff_clear(&pending);
   ff_clear(&sealed);
   ff_clear(&done);

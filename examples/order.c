@@ -1,7 +1,7 @@
 /*
- * An order as one function: charge the card, mail a receipt, wait two weeks for the parcel, pay back when it does not
- * come. Each step runs once, however often the function does: kill this program at any point, start it again, and it
- * goes on. While it waits for the parcel nothing is held: no worker, no thread, no lease.
+ * An order as one function: charge the card, mail a receipt, wait two weeks for the parcel, and refund if it does not
+ * arrive. A saved step is skipped when the function is invoked again. A step that is interrupted before it is saved
+ * runs again, so the payment uses an idempotency key. While the run waits, it holds no worker, thread or lease.
  *
  *   cc order.c $(pkg-config --cflags --libs flowfabric) -o order && ./order
  */
@@ -14,7 +14,7 @@ static int charges, refunds, passes;
 
 static struct ff_bytes bytes(const char *text) { return (struct ff_bytes){text, strlen(text)}; }
 
-/* What others do for us. The effect key is the same on every try: a payment API charges once for it. */
+/* Stands in for a payment API, which charges once for each idempotency key. */
 static bool pay(const char *effect_key) {
   charges++;
   return effect_key[0] != '\0' && charges > 1; /* the bank is busy, the first time */
@@ -33,13 +33,13 @@ static int order(struct ff_job *job, void *user) {
   struct ff_await_step_args shipped = FF_ARGS(await_step);
   shipped.name = shipped.signal = ff_text("shipped");
   shipped.wait_ms = strcmp(user, "patient") == 0 ? 14 * 86400000ull : 50;
-  if (!ff_job_wait(job, &shipped, &parcel)) return 0; /* it runs again when there is news */
+  if (!ff_job_wait(job, &shipped, &parcel)) return 0; /* invoked again when the wait is over */
 
   while (!parcel->done && ff_job_step(job, "refund", NULL, &refund)) {
     refunds++;
-    ff_step_save(refund, bytes("paid back"));
+    ff_step_save(refund, bytes("refunded"));
   }
-  ff_job_result(job, parcel->done ? parcel->result : bytes("paid back"));
+  ff_job_result(job, parcel->done ? parcel->result : bytes("refunded"));
   ff_runtime_stop(runtime, 10000);
   return 0;
 }
@@ -68,7 +68,7 @@ static void expect_result(struct ff_id id, const char *text) {
   struct ff_get_execution_result_result got;
   call(ff_get_execution_result, &got, .execution_id = ff_text(id.text));
   step(got.payload.len == strlen(text) && memcmp(got.payload.ptr, text, got.payload.len) == 0,
-       "the order ends with: %s", text);
+       "the order's result is: %s", text);
   ff_clear(&got);
 }
 
@@ -81,16 +81,16 @@ int main(void) {
        .payload = bytes("parcel 42"));
   ff_clear(&sent);
   work("patient");
-  step(charges == 2, "the card was charged once, at the second try");
+  step(charges == 2, "the charge succeeded on its second attempt");
   expect_result(id, "parcel 42");
 
   charges = 1;
   passes = 0;
   id = submit();
   work("impatient");
-  step(passes == 2 && charges == 2, "the function ran twice, and charged once");
-  step(refunds == 1, "no parcel came in time: the money went back");
-  expect_result(id, "paid back");
+  step(passes == 2 && charges == 2, "the function was invoked twice and reused the saved charge");
+  step(refunds == 1, "the parcel did not arrive in time, so the order was refunded");
+  expect_result(id, "refunded");
   ff_close(engine);
   return 0;
 }

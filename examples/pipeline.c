@@ -40,8 +40,9 @@ static struct ff_claim_task_result claim_for(const char *capability, uint64_t ma
   struct ff_claim_task_result claimed;
   call(ff_claim_task, &claimed, .lane_ids = {&lane, 1}, .capabilities = {&can, 1}, .worker_id = can,
        .worker_instance_id = can, .lease_ttl_ms = 30000, .max_wait_ms = max_wait_ms);
-  step((claimed.outcome == FF_outcome_claimed) == (max_wait_ms > 0), "a worker for %s has %s",
-       capability, max_wait_ms ? "work" : "none");
+  step((claimed.outcome == FF_outcome_claimed) == (max_wait_ms > 0),
+       "a worker with the capability %s finds %s",
+       capability, max_wait_ms ? "a run" : "no run");
   return claimed;
 }
 
@@ -71,7 +72,7 @@ static void follow(struct ff_str id) {
   }
   for (int ms = 0; ms < 5000 && !refused; ms++)
     nanosleep(&(struct timespec){.tv_nsec = 1000000}, NULL);
-  step(refused == 1, "two may follow the stream, the third is refused at once");
+  step(refused == 1, "two readers can follow the stream, and a third is rejected");
 }
 
 /* The summary waits for a reviewer, who has the token. */
@@ -89,10 +90,11 @@ static void review(struct ff_handle handle) {
   char *last = &token[strlen(token) - 1], right = *last;
   *last = right == '0' ? '1' : '0';
   enum ff_rc rc = ff_deliver_signal(engine, fine, NULL, &error);
-  step(rc != FF_OK && error.code == FF_CODE_invalid_token, "a forged review is refused");
+  step(rc != FF_OK && error.code == FF_CODE_invalid_token,
+       "a review with a forged token is rejected");
   *last = right;
   check(ff_deliver_signal(engine, fine, NULL, &error));
-  step(true, "the reviewer finds it fine");
+  step(true, "the reviewer approves");
   ff_clear(&waits);
 }
 
@@ -117,7 +119,7 @@ int main(void) {
   struct ff_str last = ff_text(steps.items[2].id.text);
   call(ff_why, &why, .execution_id = last);
   step(why.blockers.count == 1 && ff_text_is(why.blockers.items[0].kind, "capability"),
-       "the last step says: %.*s", FF_SHOW(why.sentence));
+       "why the last step is waiting: %.*s", FF_SHOW(why.sentence));
   work = claim_for("vectors", 5000);
   complete(&work, "done");
   call(ff_describe_flow, &end, .flow_id = ff_text(flow.text));

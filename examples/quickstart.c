@@ -18,14 +18,14 @@ static struct ff_id add_member(const char *kind) {
   call(ff_add_execution_to_flow, NULL, .flow_id = ff_text(flow.text),
        .execution_id = ff_text(id.text));
   ff_clear(&submitted);
-  step(true, "%s is a member of the flow", kind);
+  step(true, "added %s to the flow", kind);
   return id;
 }
 
 static void expect(struct ff_id id, enum ff_public_state state, int32_t priority) {
   struct ff_read_execution_info_result info;
   call(ff_read_execution_info, &info, .execution_id = ff_text(id.text));
-  step(info.public_state == state && info.priority == priority, "%.*s is %s, its priority is %d",
+  step(info.public_state == state && info.priority == priority, "%.*s is %s, with priority %d",
        FF_SHOW(info.execution_kind), ff_word(FF_WORD_public_state, state), priority);
   ff_clear(&info);
 }
@@ -46,13 +46,13 @@ int main(void) {
   call(ff_change_priority, NULL, .execution_id = ff_text(goodbye.text), .new_priority = 100);
   expect(goodbye, FF_public_state_waiting, 100);
   call(ff_cancel_execution, NULL, .execution_id = ff_text(goodbye.text),
-       .reason = ff_text("we stay"));
+       .reason = ff_text("not needed"));
   expect(goodbye, FF_public_state_cancelled, 100);
 
   call(ff_subscribe_completion, &ends, .cursor = from_now.next_cursor, .max_wait_ms = 5000);
   step(ends.events.count == 2 && ends.events.items[0].outcome == FF_terminal_outcome_success &&
            ends.events.items[1].outcome == FF_terminal_outcome_cancelled,
-       "who had subscribed was told of both ends");
+       "the subscriber received both completion events");
   ff_clear(&from_now);
   ff_clear(&claimed);
   ff_clear(&ends);

@@ -78,7 +78,7 @@ static void race(void) {
   }
   const struct ff_task *first = &runners[WINNER].task;
   call(ff_read_summary, &summary, .execution_id = ff_text(first->execution_id.text));
-  step(summary.version == 2, "a provider shows %.*s", FF_SHOW(summary.document_json));
+  step(summary.version == 2, "a provider's partial answer: %.*s", FF_SHOW(summary.document_json));
   call(ff_complete, NULL, .handle = first->handle, .result_payload = {"42", 2});
   for (int i = 0; i < PROVIDERS; i++) {
     pthread_join(readers[i].thread, NULL);
@@ -94,14 +94,14 @@ static void race(void) {
 static void approve(void) {
   struct ff_claim_task_result asked = claim("answers");
   step(asked.task.input_payload.len == 2 && memcmp(asked.task.input_payload.ptr, "42", 2) == 0,
-       "the answer is that of the winner: %.*s", FF_SHOW(asked.task.input_payload));
+       "the winner's answer is: %.*s", FF_SHOW(asked.task.input_payload));
   struct ff_suspend_result waits = suspend(
       asked.task.handle, "approval",
       "{\"Single\":{\"waitpoint_key\":\"approval\",\"matcher\":{\"ByName\":\"approved\"}}}");
   call(ff_deliver_approval_signal, NULL, .execution_id = ff_text(asked.task.execution_id.text),
        .lane_id = ff_text("answers"), .waitpoint_id = ff_text(waits.details.waitpoint_id.text),
        .signal_name = ff_text("approved"), .source_identity = ff_text("ann"));
-  step(true, "ann approves it");
+  step(true, "ann approves the answer");
   struct ff_claim_task_result approved = claim("answers");
   call(ff_complete, NULL, .handle = approved.task.handle);
   ff_clear(&approved);
@@ -116,7 +116,7 @@ int main(void) {
   race();
   approve();
   call(ff_describe_flow, &end, .flow_id = ff_text(flow.text));
-  step(end.flow.public_flow_state == FF_flow_public_state_completed, "the flow is completed");
+  step(end.flow.public_flow_state == FF_flow_public_state_completed, "the flow completed");
   ff_clear(&end);
   ff_close(engine);
   return 0;

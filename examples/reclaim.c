@@ -18,9 +18,9 @@ static void wait_for_loss(void) {
     ff_clear(&seen);
     call(ff_wait_execution, &seen, .execution_id = ff_text(incident.text), .until_change = true,
          .after_version = version, .timeout_ms = 10000);
-    if (seen.outcome != FF_outcome_ok) step(false, "the lease runs out");
+    if (seen.outcome != FF_outcome_ok) step(false, "the lease expires");
   } while (seen.execution.ownership_state != FF_ownership_state_lease_expired_reclaimable);
-  step(true, "the lease has run out, the incident is nobody's");
+  step(true, "the lease expired, so the incident has no worker");
   ff_clear(&seen);
 }
 
@@ -63,20 +63,22 @@ int main(void) {
   struct ff_frame_input steps[] = {{.bytes = {"restarted the database", 22}},
                                    {.bytes = {"it is still slow", 16}}};
   call(ff_append_frames, NULL, .handle = claimed.handle, .frames = {steps, 2});
-  step(true, "ann works on the incident, notes 2 steps, and is heard of no more");
+  step(true, "ann works on the incident, logs 2 steps and then stops responding");
 
   wait_for_loss();
-  step(grant("bob") == FF_outcome_granted, "the supervisor asks bob");
+  step(grant("bob") == FF_outcome_granted, "the supervisor offers the incident to bob");
   take_over("bob", 1);
   wait_for_loss();
-  step(grant("cid") == FF_outcome_granted, "the supervisor asks cid");
+  step(grant("cid") == FF_outcome_granted, "the supervisor offers the incident to cid");
   take_over("cid", 2);
   enum ff_rc rc = ff_complete(engine, FF_WITH(complete, .handle = claimed.handle), NULL, &error);
-  step(rc != FF_OK, "ann is back and says it is done: refused, %s", ff_code_name(error.code));
+  step(rc != FF_OK, "ann returns and tries to complete it: rejected with %s",
+       ff_code_name(error.code));
   wait_for_loss();
-  step(grant("dan") == FF_outcome_reclaim_cap_exceeded, "dan is not asked: twice was enough");
+  step(grant("dan") == FF_outcome_reclaim_cap_exceeded,
+       "dan cannot take over: the limit is two takeovers");
   call(ff_describe_execution, &end, .execution_id = ff_text(incident.text));
-  step(end.execution.public_state == FF_public_state_failed, "the incident has failed: %.*s",
+  step(end.execution.public_state == FF_public_state_failed, "the run failed: %.*s",
        FF_SHOW(end.execution.failure_reason));
   ff_clear(&submitted);
   ff_clear(&claimed);

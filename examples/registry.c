@@ -51,18 +51,19 @@ int main(void) {
   me = ff_text(instance.text);
 
   struct ff_register_worker_result first = announce((struct ff_strs){can, 1});
-  step(first.outcome == FF_outcome_registered, "a worker registers: it has a GPU");
+  step(first.outcome == FF_outcome_registered, "a worker registers with a GPU capability");
   struct ff_register_worker_result second = announce((struct ff_strs){can, 2});
-  step(second.outcome == FF_outcome_refreshed, "it registers again: it knows H.264 too");
-  step(list(&capabilities) == 1 && capabilities == 2, "the list shows it once, with both");
+  step(second.outcome == FF_outcome_refreshed, "the worker registers again and adds H.264");
+  step(list(&capabilities) == 1 && capabilities == 2,
+       "the worker is listed once, with both capabilities");
   struct ff_heartbeat_worker_result beat = heartbeat();
   step(beat.outcome == FF_outcome_refreshed && beat.next_expiry_ms >= second.next_expiry_ms,
-       "it is heard of and lives longer");
-  step(mark_dead() == FF_outcome_marked, "an operator declares it dead");
-  step(mark_dead() == FF_outcome_not_registered, "once is enough");
+       "a heartbeat extends its registration");
+  step(mark_dead() == FF_outcome_marked, "an operator marks the worker as dead");
+  step(mark_dead() == FF_outcome_not_registered, "marking it again changes nothing");
   step(list(&capabilities) == 0, "the list is empty");
   struct ff_heartbeat_worker_result late = heartbeat();
-  step(late.outcome == FF_outcome_not_registered, "its next heartbeat says: register again");
+  step(late.outcome == FF_outcome_not_registered, "its next heartbeat returns not_registered");
   ff_clear(&first);
   ff_clear(&second);
   ff_clear(&beat);

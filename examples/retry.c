@@ -15,7 +15,7 @@ static bool fail_once(unsigned attempt) {
   struct ff_claim_task_result claimed = claim("retry");
   struct ff_fail_result failed;
   char reason[32];
-  snprintf(reason, sizeof reason, "no luck, number %u", attempt);
+  snprintf(reason, sizeof reason, "attempt %u failed", attempt);
   call(ff_fail, &failed, .handle = claimed.task.handle, .reason = ff_text(reason));
   bool again = failed.outcome == FF_outcome_retry_scheduled;
   ff_clear(&claimed);
@@ -32,8 +32,8 @@ static void retries(void) {
   call(ff_describe_execution, &end, .execution_id = ff_text(submitted.execution_id.text));
   const struct ff_execution *e = &end.execution;
   step(attempts == 3 && e->total_attempt_count == 3 && e->public_state == FF_public_state_failed,
-       "it has failed for good after 3 attempts");
-  step(ff_text_is(e->failure_reason, "no luck, number 3"), "the last reason is kept: %.*s",
+       "the run failed permanently after 3 attempts");
+  step(ff_text_is(e->failure_reason, "attempt 3 failed"), "the last failure reason is saved: %.*s",
        FF_SHOW(e->failure_reason));
   ff_clear(&submitted);
   ff_clear(&end);
@@ -56,11 +56,11 @@ static void cancels(void) {
        .cancellation_policy = ff_text("cancel_all"), .reason = ff_text("not needed"),
        .wait = FF_flow_wait_wait_timeout, .timeout_ms = 5000);
   step(cancelled.outcome == FF_outcome_cancelled && cancelled.member_execution_ids.count == 2,
-       "the flow is cancelled with its 2 members");
+       "the flow and its 2 runs are cancelled");
   call(ff_describe_flow, &end, .flow_id = ff_text(flow.text));
   step(end.flow.public_flow_state == FF_flow_public_state_cancelled &&
            end.flow.members_cancelled == 2,
-       "neither will begin");
+       "neither run will start");
   ff_clear(&now);
   ff_clear(&made);
   ff_clear(&cancelled);

@@ -69,7 +69,7 @@ static void answer(struct ff_str id, const char *review) {
   call(ff_deliver_signal, NULL, .execution_id = id, .waitpoint_id = waitpoint,
        .waitpoint_token = token.token, .signal_id = ff_text(signal.text),
        .signal_name = ff_text("review_response"), .payload = {review, strlen(review)});
-  step(drafts.frames.count > 0, "the editor reads %.*s and says: %s",
+  step(drafts.frames.count > 0, "the editor reads %.*s and replies: %s",
        FF_SHOW(drafts.frames.items[drafts.frames.count - 1].payload), review);
   ff_clear(&drafts);
   ff_clear(&pending);

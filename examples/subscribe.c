@@ -28,7 +28,7 @@ static struct ff_id run(const char *instance) {
   struct ff_id id = submitted.execution_id;
   ff_clear(&submitted);
   ff_clear(&claimed);
-  printf("work of %s is done\n", instance);
+  printf("the run of customer %s completed\n", instance);
   return id;
 }
 
@@ -60,10 +60,10 @@ int main(void) {
     for (size_t i = 0; i < count; i++, seen++) {
       const struct ff_lease_history_event *e = &heard.events.items[i];
       step(seen < 3 && e->kind == expected[seen] && strcmp(e->execution_id.text, wanted.text) == 0,
-           "a lease of a: %s", ff_word(FF_WORD_lease_event, e->kind));
+           "lease event for customer a: %s", ff_word(FF_WORD_lease_event, e->kind));
     }
   }
-  step(seen == 3, "that is all: its worker gave it back at the end, and nothing of b was told");
+  step(seen == 3, "received all 3 events for customer a, and none for customer b");
   ff_clear(&heard);
   ff_close(engine);
   return 0;

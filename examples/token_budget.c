@@ -40,7 +40,7 @@ static uint8_t report(const struct ff_task *task, int answer) {
     if (sent == 0) first = result.outcome;
     if (first == FF_outcome_hard_breach) sent = 2; /* refused: nothing to repeat */
     if (sent == 1 && result.outcome != FF_outcome_already_applied)
-      step(false, "a repeated report counts once");
+      step(false, "a repeated report is counted once");
     ff_clear(&result);
   }
   return first;
@@ -64,8 +64,8 @@ static bool work(void) {
   else if (found)
     call(ff_complete, NULL, .handle = claimed.task.handle);
   if (found)
-    printf("an agent %s%s\n", broke ? "fails: out of tokens" : "has its answers",
-           warned ? ", warned before" : "");
+    printf("an agent %s%s\n", broke ? "failed: out of tokens" : "completed",
+           warned ? " (after a soft limit warning)" : "");
   ff_clear(&claimed);
   return found;
 }
@@ -78,17 +78,17 @@ int main(void) {
   open_store("sqlite:token_budget.db");
   begin();
   while (work()) begun++;
-  step(begun == 3, "3 of 5 agents have begun, nobody gets the others");
+  step(begun == 3, "3 of 5 agents started, and the budget blocks the other 2");
   call(ff_get_budget_status, &used, .budget_id = ff_text(budget.text));
   step(used.usage.count == 1 && used.usage.items[0].amount == 13 * TOKENS && used.exhausted,
-       "13 answers of 90 tokens are counted, each once");
+       "13 responses of 90 tokens were each counted once");
   call(ff_cancel_flow, &cancelled, .flow_id = ff_text(flow.text),
        .cancellation_policy = ff_text("cancel_pending"), .reason = ff_text("out of tokens"),
        .wait = FF_flow_wait_wait_indefinite);
   call(ff_describe_flow, &end, .flow_id = ff_text(flow.text));
   step(end.flow.members_completed == 2 && end.flow.members_failed == 1 &&
            end.flow.members_cancelled == 2,
-       "the flow is cancelled: 2 agents completed, 1 failed, 2 never began");
+       "the flow is cancelled: 2 agents completed, 1 failed, 2 never started");
   ff_clear(&used);
   ff_clear(&cancelled);
   ff_clear(&end);

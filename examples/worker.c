@@ -39,7 +39,7 @@ static int bad(struct ff_job *job, void *user) {
 /* What the runtime has to tell; without this it goes to standard error. */
 static void tell(void *user, enum ff_log_level level, const char *message) {
   (void)user, (void)level;
-  printf("the runtime says: %s\n", message);
+  printf("runtime log: %s\n", message);
 }
 
 static void interrupted(int number) {
@@ -64,7 +64,7 @@ static void expect_end(struct ff_id id, enum ff_public_state state, const char *
   struct ff_wait_execution_result end;
   call(ff_wait_execution, &end, .execution_id = ff_text(id.text), .timeout_ms = 10000);
   step(end.execution.public_state == state && ff_text_is(end.execution.failure_category, category),
-       "an execution of kind %.*s is %s%s%s", FF_SHOW(end.execution.execution_kind),
+       "a run of the task %.*s is %s%s%s", FF_SHOW(end.execution.execution_kind),
        ff_word(FF_WORD_public_state, state), *category ? ": " : "", category);
   ff_clear(&end);
 }
@@ -74,7 +74,7 @@ static void expect_alive(struct ff_id id) {
   struct ff_describe_execution_result found;
   call(ff_describe_execution, &found, .execution_id = ff_text(id.text));
   step(found.execution.lifecycle_phase != FF_lifecycle_phase_terminal,
-       "an execution of kind %.*s waits for another worker",
+       "a run of the task %.*s is left for another worker",
        FF_SHOW(found.execution.execution_kind));
   ff_clear(&found);
 }

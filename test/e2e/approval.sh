@@ -9,21 +9,21 @@ cd "$work"
 said=$("$approval")
 again=$("$approval")
 [ "$said" = "$again" ] || { echo "approval: says something else the second time: $again" >&2; exit 1; }
-[ "$said" = "Release 1 needs two yes of three, within a minute.
-  ann, bob and cid are asked
-  ann: approved (kept until the job waits)
-  the job is suspended: no worker is busy with it
-  ann: approved (counted before)
-  bob: rejected (heard, but no yes)
-  cid: approved (that is two)
-  the job goes on and reads: approved by ann, approved by cid
+[ "$said" = "Release 1 needs two of three approvals within a minute.
+  asked ann, bob and cid
+  ann: approved (buffered until the run waits)
+  the run is suspended and holds no worker
+  ann: approved (duplicate, not counted again)
+  bob: rejected (recorded, but not an approval)
+  cid: approved (second approval, so the run resumes)
+  the resumed run received: approved by ann, approved by cid
   released
-Release 2 needs the same, within a second.
-  ann, bob and cid are asked
-  the job is suspended: no worker is busy with it
+Release 2 needs two of three approvals within a second.
+  asked ann, bob and cid
+  the run is suspended and holds no worker
   bob: approved (counted, one more is needed)
-  the job goes on and reads: approved by bob, timeout by suspension_timeout
-  not released: too few said yes in time" ] || { echo "approval: says: $said" >&2; exit 1; }
+  the resumed run received: approved by bob, timeout by suspension_timeout
+  not released: too few approvals before the timeout" ] || { echo "approval: says: $said" >&2; exit 1; }
 
 # No secret and no token of it anywhere but in the key store itself.
 url=sqlite:approval.db
