@@ -280,7 +280,7 @@ const struct cli_verb cli_verb_bench = {
     .notes =
         "Workloads on the embedded engine:\n"
         "  throughput throughput.async throughput.bulk latency signal tail growth frames\n"
-        "  feed idle steps steps.kept steps.asleep chain chain.c64 fanout diamond routing\n"
+        "  feed idle steps steps.asleep steps.kept chain chain.c64 fanout diamond routing\n"
         "  quorum cancel budget limits limits.one limits.waiting steady\n"
         "Workloads that start an ff-server:\n"
         "  schedules schedules.idle http.idle http.throughput http.throughput.bulk\n"
@@ -304,7 +304,7 @@ const struct cli_verb cli_verb_bench = {
         "See doc/internals/benchmarks.md for the meaning of each figure.",
     .options = options,
     .words = "throughput throughput.async throughput.bulk latency signal tail growth frames feed "
-             "idle steps steps.kept steps.asleep schedules schedules.idle chain chain.c64 fanout "
+             "idle steps steps.asleep steps.kept schedules schedules.idle chain chain.c64 fanout "
              "diamond routing quorum cancel budget limits limits.one limits.waiting steady "
              "http.idle http.throughput http.throughput.bulk http.latency http.signal http.steady",
     .run = cli_bench,

@@ -37,17 +37,17 @@ has err 'many.yaml:14:9: step "none" must have "run" or "approve"'
 printf 'steps:\n  a: {run: x\n  b: {run: y}\n' >bad.yaml
 bad 3:4 'did not find expected'
 printf 'steps:\n\ta: 1\n' >bad.yaml
-bad 2:1 'a tab; YAML is indented with spaces'
+bad 2:1 'found a tab; indent YAML with spaces'
 printf 'name:\302\240x\nsteps:\n  a: {run: x}\n' >bad.yaml
-bad 1:6 'a no-break space'
+bad 1:6 'found a no-break space'
 printf 'steps: &x\n  a: {run: *x}\n' >bad.yaml
-bad 1:8 'anchors and aliases are not read'
+bad 1:8 'anchors and aliases are not supported'
 printf 'steps:\n  a: {run: !!str x}\n' >bad.yaml
-bad 2:12 'tags are not read'
+bad 2:12 'YAML tags are not supported'
 printf 'steps:\n  a: {run: x}\n  a: {run: y}\n' >bad.yaml
-bad 3:3 'this name is there already'
+bad 3:3 'duplicate key in this mapping'
 printf 'steps: {a: {run: x}}\n---\nb: 1\n' >bad.yaml
-bad 2:1 'expected one document'
+bad 2:1 'expected one YAML document'
 printf 'steps: []\n' >bad.yaml
 bad 1:8 '"steps" expects a mapping'
 printf 'steps: {}\n' >bad.yaml

@@ -42,11 +42,11 @@ bad 38 'strings' '{"command": "true", "capabilities": [1]}'
 bad 38 'whitespace' '{"command": "true", "capabilities": ["a b"]}'
 bad 38 'commas' '{"command": "true", "capabilities": ["a,b"]}'
 bad 38 '1 to 256' '{"command": "true", "capabilities": [""]}'
-bad 21 'twice' '{"command": "true", "command": "false"}'
-bad 2 'member name' '{command: "true"}'
+bad 21 'duplicate field' '{"command": "true", "command": "false"}'
+bad 2 'field name' '{command: "true"}'
 bad 12 "expected ':'" '{"command" "true"}'
 bad 20 "expected ','" '{"command": "true" "lane": "x"}'
-bad 13 'no end' '{"command": "true}'
+bad 13 'unterminated string' '{"command": "true}'
 bad 21 'after the end' '{"command": "true"} x'
 bad 13 'JSON value' '{"command": tru}'
 bad 3 'shell group' '{ echo a shell group; }'
@@ -54,8 +54,8 @@ bad 18 'escape' '{"command": "echo\q"}'
 bad 14 'surrogate' '{"command": "\ud800"}'
 bad 18 'hexadecimal' '{"command": "\u12"}'
 bad 13 'begin with 0' '{"command": 01}'
-bad 12 'too early' '{"command":'
-bad 20 'member name' '{"command": "true",}'
+bad 12 'unexpected end' '{"command":'
+bad 20 'field name' '{"command": "true",}'
 
 # bytes a shell string cannot carry
 printf 'true\necho a\000b\n' >nul.txt
@@ -83,7 +83,7 @@ expect 2 run deep.txt
 has err deeper
 awk 'BEGIN { printf "{"; for (i = 0; i < 1100; i++) printf "\"a%d\": 1, ", i; print "\"z\": 1}" }' >members.txt
 expect 2 run members.txt
-has err 'more than 1000 members'
+has err 'at most 1000 fields'
 awk 'BEGIN { for (i = 0; i < 30; i++) print "{}" }' >many.txt
 expect 2 run many.txt
 has err 'and 10 more'

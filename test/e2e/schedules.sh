@@ -70,7 +70,7 @@ has out 'jitter'
 has out 'plan'
 printf 'schedules:\n  often:\n    times: */5 * * * *\n' >star.yaml
 expect 2 schedule apply star.yaml
-has err 'star.yaml:3:12: a text that begins with'
+has err 'star.yaml:3:12: a string that starts with * must be quoted'
 cat >bad.yaml <<'EOF'
 schedules:
   daily:

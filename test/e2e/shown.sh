@@ -49,7 +49,7 @@ grep -q 'kept until 20' out || fail "how long it is kept is not said: $(cat out)
 eval "'$FF' $(cat rest)" >out 2>err || fail "not to be copied: $(cat rest)"
 # line 2 is named, and until when it is there
 grep -q ' 2  *exit 1' out || fail "no line is named: $(cat out)"
-grep -q 'records of what failed are deleted' err || fail 'how long it is kept is not said'
+grep -q 'failed runs are deleted after their retention period' err || fail 'how long it is kept is not said'
 eval "'$FF' $(cat again)" >out 2>err
 grep -q '2 lines: 1 completed, 1 failed' out || fail "not to be copied: $(cat again)"
 "$FF" run -q "jobs of ann's.txt" --retries 0 >out 2>err
@@ -64,7 +64,7 @@ printf 'false\n' >jobs.txt
 "$FF" run jobs.txt --retries 9 >said 2>noted &
 run=$!
 ids="$ids $run"
-until_true 30 grep -q 'jobs.txt:1: attempt .* is tried again in' noted || fail "nothing is said: $(cat noted)"
+until_true 30 grep -q 'jobs.txt:1: attempt .* retrying in' noted || fail "nothing is said: $(cat noted)"
 kill $run
 wait $run
 

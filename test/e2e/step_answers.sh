@@ -74,7 +74,7 @@ ff step stays -- true
 ff step new -- true
 EOT
 cat out err >both
-has both '1 kept step is unused: `old`'
+has both '1 saved step was not used (a renamed step runs again): `old`'
 expect 0 steps "$id"
 equal "$(grep unused out | cut -d' ' -f1)" old
 expect 0 steps "$id" -o json
@@ -94,5 +94,5 @@ has out "part 7 waiting: child $child"
 expect 0 steps "$id"
 has out "child $child"
 expect 1 approve "$id"
-has err 'asks nothing'
+has err 'has no pending approval'
 echo ok

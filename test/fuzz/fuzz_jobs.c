@@ -54,7 +54,7 @@ static void check_json(struct ff_str text) {
   if (mine) INVARIANT(strict);
   else INVARIANT(error.message && error.offset <= text.len);
   if (strict && !mine)
-    INVARIANT(strstr(error.message, "deeper") != NULL || strstr(error.message, "members") != NULL);
+    INVARIANT(strstr(error.message, "deeper") != NULL || strstr(error.message, "1000 fields"));
   cli_arena_fini(&own);
   arena_fini(&theirs);
 }

@@ -223,7 +223,7 @@ static int open_store(struct run *run) {
 static void hear_runtime(void *user, enum ff_log_level level, const char *message) {
   struct run *run = user;
   bool shown = level == FF_LOG_ERROR || run->cli->verbose;
-  bool unused = level == FF_LOG_WARN && strstr(message, " unused: "); /* steps: no line tells of them */
+  bool unused = level == FF_LOG_WARN && strstr(message, " not used "); /* saved steps */
   char clean[1024];
   if (shown || unused)
     run_show_event(run, NULL, "%s", cli_line(ff_text(message), clean, sizeof(clean)));
