@@ -107,7 +107,7 @@ expect 1 flow run fails.json
 has out '5 finished earlier'
 expect 0 flow show fails.json -o json
 expect 0 why "$(json out '["steps"][3]["execution_id"]')"
-has out 'skipped: what it depends on did not end as it must'
+has out 'skipped: its dependencies did not complete'
 equal "$(lines bad)" 1 'tries of the failed step'
 touch fixed
 expect 0 flow run fails.json --retry-failed -o json

@@ -51,7 +51,7 @@ has out "half way"
 has log "ignored an invalid line on file descriptor 3"
 expect 0 cancel "$id" --yes
 until_true 20 test -s told
-until_true 20 grep -q 'it was cancelled' log
+until_true 20 grep -q 'the run was cancelled' log
 expect 0 list --lane slow --state cancelled -o jsonl
 equal "$(lines out)" 1 "cancelled tasks"
 kill -TERM $pid
