@@ -27,6 +27,9 @@ struct ff_calendar_time {
  * `@yearly`, `@monthly`, `@weekly`, `@daily` and `@hourly` stand for the usual ones. `every 90s` (`s`, `m`, `h`, `d`)
  * counts from the epoch, so that it comes to the same times on every machine.
  *
+ * A step may be of any size, and `5/20` runs from 5 to the end of its field. A leading `CRON_TZ=ZONE` or `TZ=ZONE` sets
+ * the time zone; `zone` must then be absent, UTC or the same zone. doc/reference/cron.md has the full syntax.
+ *
  * The zone has a name of the IANA, as `Europe/Berlin`; absent is UTC. Where clocks are changed, an hour field other
  * than the bare `*` names hours that come once each: a time that a gap skips comes at its end (not when the gap is
  * longer than 3 hours), a time that clocks show twice comes the first time. Under `*` it comes whenever clocks show it.

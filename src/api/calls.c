@@ -15,11 +15,12 @@ enum ff_rc api_sized_copy(void *full, size_t full_size, const void *given, uint3
                           const char *field, struct ff_error *error) {
   if (size < sizeof size || size > full_size + UNKNOWN_MEMBERS_MAX)
     return error_field(error, FF_CODE_invalid_input, field,
-                       "size is %u: initialise the struct with its INIT macro", size);
+                       "invalid size %u; initialize the struct with its INIT macro", size);
   for (size_t i = full_size; i < size; i++)
     if (((const uint8_t *)given)[i] != 0)
       return error_field(error, FF_CODE_invalid_input, field,
-                         "the struct has members this library does not know");
+                         "the struct sets fields that this version of the library does not "
+                         "support; upgrade the library");
   memcpy(full, given, size < full_size ? size : full_size);
   return FF_OK;
 }
@@ -69,7 +70,8 @@ static const struct ff_field *hollow_member(const struct ff_struct *s, const voi
 static enum ff_rc check_spans(const struct ff_struct *s, const void *args, struct ff_error *error) {
   const struct ff_field *f = hollow_member(s, args);
   if (!f) return FF_OK;
-  return error_field(error, FF_CODE_invalid_input, f->name, "has a length but no memory");
+  return error_field(error, FF_CODE_invalid_input, f->name,
+                     "has a nonzero length but a NULL pointer");
 }
 
 /* What a caller has made large is refused when there is no room for it; for the small allocations of a call the
@@ -84,7 +86,7 @@ static enum ff_rc check_room(const struct ff_struct *s, const void *args, struct
   bool there_is = room != NULL;
   free(room);
   if (there_is) return FF_OK;
-  return error_set(error, FF_CODE_no_memory, "no room for arguments of %zu bytes", size);
+  return error_set(error, FF_CODE_no_memory, "cannot allocate %zu bytes for the arguments", size);
 }
 
 enum ff_rc api_dispatch(struct ff_engine *e, enum op_id op, const void *args, void *result,

@@ -30,7 +30,7 @@ static bool end_wait(void *user, const void *done_user) { return ff_end_wait(use
 
 static void warn(const struct ff_open_options *options, const char *why) {
   char text[400];
-  snprintf(text, sizeof text, "there is no console: %s", why);
+  snprintf(text, sizeof text, "the console could not be started: %s", why);
   if (options->log) options->log(options->log_user, FF_LOG_WARN, text);
   else fprintf(stderr, "flowfabric: warning: %s\n", text);
 }

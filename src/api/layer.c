@@ -187,8 +187,8 @@ enum ff_rc ff_engine_with_layers(struct ff_engine *engine, const struct ff_layer
   if (count < 1 || count > LAYERS_MAX) {
     for (size_t i = 0; i < count; i++)
       if (layers[i].release) layers[i].release(layers[i].user);
-    return error_field(error, FF_CODE_invalid_input, "count", "1 to %d layers, not %zu", LAYERS_MAX,
-                       count);
+    return error_field(error, FF_CODE_invalid_input, "count", "must be 1 to %d layers, got %zu",
+                       LAYERS_MAX, count);
   }
   struct ff_engine *e = heap_zalloc(sizeof *e);
   struct layers *l = heap_zalloc(sizeof *l);

@@ -54,7 +54,7 @@ enum ff_rc ff_metrics_serve(const char *address, struct ff_engine *engine,
   *out = NULL;
   if (!address || !server_address(address, &o))
     return error_field(error, FF_CODE_config, "address",
-                       "must be host:port, an IPv6 host in brackets");
+                       "must be host:port, with an IPv6 host in brackets");
   o.backend = (struct backend){engine, look, NULL};
   o.label = engine ? ff_backend_label(engine) : "none";
   o.auth = &no_tokens;

@@ -26,8 +26,8 @@ uint32_t api_forks;
 
 enum ff_rc api_refuse_forked(struct ff_error *error) {
   return error_set(error, FF_CODE_unavailable,
-                   "the engine was opened before this process was forked, and works in its parent "
-                   "only: open one here");
+                   "the engine was opened before this process was forked and works only in the "
+                   "parent; open a new engine in the child");
 }
 
 /* With the locks held a child finds whole what it goes on with. */
@@ -69,7 +69,7 @@ static enum ff_rc make_directory(const char *path, struct ff_error *error) {
   char partial[PATH_MAX];
   size_t len = strlen(path);
   if (len >= sizeof partial)
-    return error_set(error, FF_CODE_config, "path longer than %d bytes", PATH_MAX);
+    return error_set(error, FF_CODE_config, "the path is longer than %d bytes", PATH_MAX);
   for (size_t i = 1; i <= len; i++) {
     if (path[i] != '/' && path[i] != '\0') continue;
     memcpy(partial, path, i);
@@ -95,13 +95,14 @@ enum ff_rc api_default_url(char *url, size_t size, struct ff_error *error) {
     n = snprintf(directory, sizeof directory, "%s/.local/state/flowfabric", home);
   else
     return error_set(error, FF_CODE_config,
-                     "no store named and none of FF_DATA_DIR, XDG_STATE_HOME, HOME is set");
+                     "cannot choose a default store; pass a store URL, or set FF_DATA_DIR, "
+                     "XDG_STATE_HOME or HOME");
   if (n < 0 || (size_t)n >= sizeof directory)
-    return error_set(error, FF_CODE_config, "path longer than %d bytes", PATH_MAX);
+    return error_set(error, FF_CODE_config, "the path is longer than %d bytes", PATH_MAX);
   TRY(make_directory(directory, error));
   n = snprintf(url, size, "sqlite:%s/flowfabric.db", directory);
   if (n < 0 || (size_t)n >= size)
-    return error_set(error, FF_CODE_config, "path longer than %d bytes", PATH_MAX);
+    return error_set(error, FF_CODE_config, "the path is longer than %d bytes", PATH_MAX);
   return FF_OK;
 }
 
@@ -162,7 +163,7 @@ static void registry_remove(struct ff_engine *e) {
 /* Who shares a file answers at once, unless it is stopped. */
 static void tell_hanging(struct ff_error *busy) {
   size_t len = strlen(busy->detail);
-  snprintf(busy->detail + len, sizeof busy->detail - len, "; it does not answer");
+  snprintf(busy->detail + len, sizeof busy->detail - len, "; that process is not responding");
   error_context(busy, "owner", "silent");
 }
 
@@ -215,7 +216,7 @@ static enum ff_rc await_open(const char *url, const char *token, char *key, size
     /* The close may be waiting for this very callback. */
     if ((*held)->state == API_CLOSING && api_in_callback())
       return error_set(error, FF_CODE_store_busy,
-                       "this process is closing the store; a callback cannot wait for that");
+                       "this process is closing the store, so a callback cannot reopen it");
     pthread_cond_wait(&registry_changed, &registry_lock);
   }
 }
@@ -241,11 +242,11 @@ enum ff_rc ff_open(const char *url, const struct ff_open_options *options, struc
     TRY(api_default_url(default_text, sizeof default_text, error));
     size_t len = strlen(default_text), room = sizeof default_text - len;
     if (bare && (size_t)snprintf(default_text + len, room, "%s", url + 7) >= room)
-      return error_set(error, FF_CODE_config, "URL longer than %d bytes", PATH_MAX);
+      return error_set(error, FF_CODE_config, "the URL is longer than %d bytes", PATH_MAX);
     url = default_text;
   }
   if (strlen(url) >= sizeof default_text)
-    return error_set(error, FF_CODE_config, "URL longer than %d bytes", PATH_MAX);
+    return error_set(error, FF_CODE_config, "the URL is longer than %d bytes", PATH_MAX);
   static pthread_once_t once = PTHREAD_ONCE_INIT;
   struct ff_engine *held;
   pthread_once(&once, watch_forks);
@@ -317,7 +318,7 @@ enum ff_rc ff_shutdown_prepare(struct ff_engine *engine, int64_t grace_ms, struc
                      : engine_quiesce(engine->engine, grace_ms))
     return FF_OK;
   metric_add(METRIC_shutdown_timeout, 0, 0, 1);
-  (void)error_set(error, FF_CODE_timeout, "calls were still under way after %lld ms",
+  (void)error_set(error, FF_CODE_timeout, "calls were still in progress after %lld ms",
                   (long long)grace_ms);
   error_context(error, "op", "shutdown_prepare");
   return FF_TIMEOUT;

@@ -42,7 +42,8 @@ static bool end_wait(void *user, const void *done_user) { return ff_end_wait(use
 
 static void warn(const struct ff_open_options *options, const char *path, const char *why) {
   char text[PATH_MAX + 400];
-  snprintf(text, sizeof text, "the file is not shared with other processes: %s: %s", path, why);
+  snprintf(text, sizeof text, "other processes cannot use this store while it is open: %s: %s",
+           path, why);
   if (options->log) options->log(options->log_user, FF_LOG_WARN, text);
   else fprintf(stderr, "flowfabric: warning: %s\n", text);
 }

@@ -10,7 +10,7 @@
 
 static void *must_have(void *ptr, size_t size) {
   if (ptr == NULL) {
-    fprintf(stderr, "flowfabric: out of memory (%zu bytes wanted)\n", size);
+    fprintf(stderr, "flowfabric: out of memory (%zu bytes requested)\n", size);
     abort();
   }
   return ptr;

@@ -78,8 +78,7 @@ static enum ff_rc load(const struct module_name *n, uint64_t fingerprint, const 
   if (!find(&s))
     return error_set(e, FF_CODE_unavailable,
                      "%s is not installed: no flowfabric-%s.so in %s; install it or set "
-                     "FF_MODULE_DIR to its folder",
-                     n->product, n->module, s.looked);
+                     "FF_MODULE_DIR to its directory", n->product, n->module, s.looked);
   void *handle = dlopen(s.path, RTLD_NOW | RTLD_LOCAL);
   if (!handle)
     return error_set(e, FF_CODE_unavailable, "%s cannot be loaded (it needs %s): %s", n->product,
@@ -87,9 +86,8 @@ static enum ff_rc load(const struct module_name *n, uint64_t fingerprint, const 
   uint64_t (*const *theirs)(void) = dlsym(handle, n->symbol);
   if (!theirs || (*theirs)() != fingerprint)
     return error_set(e, FF_CODE_unavailable,
-                     "%s is of another build of FlowFabric: install the one that came with this "
-                     "library",
-                     s.path);
+                     "%s belongs to a different build of FlowFabric; install the module that came "
+                     "with this library", s.path);
   *table = theirs;
   return FF_OK;
 }

@@ -92,7 +92,8 @@ enum ff_rc prepare_run(struct engine *e, const void *args, void *result, struct 
   bool applied = false;
   (void)args;
   if (!e->slots.count)
-    return error_set(error, FF_CODE_store_read_only, "the store was opened with mode=ro");
+    return error_set(error, FF_CODE_store_read_only,
+                     "the store is read-only because it was opened with mode=ro");
   TRY(e->store->vtable->migrate(e->store, &applied, error));
   struct arena arena;
   arena_init(&arena);
@@ -183,7 +184,8 @@ enum ff_rc run_scanner_run(struct engine *e, const void *args, void *result,
   bool all = !text_nonempty(a->name);
   int which = -1;
   if (!e->slots.count)
-    return error_set(error, FF_CODE_store_read_only, "the store was opened with mode=ro");
+    return error_set(error, FF_CODE_store_read_only,
+                     "the store is read-only because it was opened with mode=ro");
   for (int i = 0; i < SCANNER_COUNT; i++)
     if (text_equal_c(a->name, scanner_infos[i].name)) which = i;
   if (!all && which < 0)

@@ -191,8 +191,8 @@ static void run_rounds(struct batch *b) {
       return;
     }
     if (round == ROUNDS_MAX) {
-      (void)error_set(&error, FF_CODE_resource_exhausted, "the operation needed more than %d loads",
-                      ROUNDS_MAX);
+      (void)error_set(&error, FF_CODE_resource_exhausted,
+                      "the operation needed more than %d round trips to the store", ROUNDS_MAX);
       fail_pending(b, &error);
       return;
     }
@@ -267,7 +267,8 @@ static void retry_request(struct engine *e, struct request *r, const struct ff_e
   if (error)
     r->error = *error;
   else
-    (void)error_set(&r->error, FF_CODE_retry_exhausted, "lost too many races in a row");
+    (void)error_set(&r->error, FF_CODE_retry_exhausted,
+                    "the call conflicted with concurrent writes too many times; retry it");
   r->rc = r->error.rc;
 }
 
@@ -278,7 +279,7 @@ static void settle(struct batch *b, enum store_outcome outcome) {
   bool is_unknown = outcome == STORE_UNKNOWN;
   if (outcome == STORE_APPLIED) return;
   (void)error_set(&unknown, FF_CODE_transport,
-                  "the outcome of the commit is unknown; repeat the call");
+                  "the outcome of the commit is unknown; retry the call");
   if (is_unknown) {
     e->counts.unknowns++;
     metric_add_to(METRIC_store_errors, ff_text(ff_code_name(unknown.code)), 0, 1);

@@ -186,7 +186,8 @@ static enum ff_rc flip(struct engine *e, struct ff_str flow_id, struct ff_str re
                        struct ff_error *error) {
   struct flip_flow_args args = {sizeof args, flow_id, reason, policy};
   if (!e->slots.count)
-    return error_set(error, FF_CODE_store_read_only, "the store was opened with mode=ro");
+    return error_set(error, FF_CODE_store_read_only,
+                     "the store is read-only because it was opened with mode=ro");
   return run_step(e, OP_flip_flow, &args, out, error);
 }
 
@@ -231,8 +232,8 @@ enum ff_rc cancel_flow_header_run(struct engine *e, const void *args, void *resu
 static enum ff_rc check_wait(const struct ff_cancel_flow_args *a, int64_t *wait_ms,
                              struct ff_error *error) {
   if (a->wait >= FF_flow_wait_COUNT)
-    return error_field(error, FF_CODE_invalid_input, "wait", "no_wait, wait_timeout or "
-                                                             "wait_indefinite");
+    return error_field(error, FF_CODE_invalid_input, "wait",
+                       "must be no_wait, wait_timeout or wait_indefinite");
   if (a->wait == FF_flow_wait_wait_timeout && a->timeout_ms > WAIT_MAX_MS)
     return error_field(error, FF_CODE_invalid_input, "timeout_ms", "must be at most %d, got %llu",
                        WAIT_MAX_MS, (unsigned long long)a->timeout_ms);
@@ -254,7 +255,8 @@ static enum ff_rc drain_until(struct engine *e, struct own_cancel at, int64_t wa
     if (!step.more) break;
     service_give_way(e);
     if (engine_now(e) < deadline) continue;
-    rc = error_set(error, FF_CODE_timeout, "cancel_flow: members are still owed after %lld ms",
+    rc = error_set(error, FF_CODE_timeout,
+                   "cancel_flow: some runs of the flow are not cancelled yet after %lld ms",
                    (long long)wait_ms);
     error_context(error, "op", "cancel_flow");
     error_context(error, "elapsed_ms", "%lld", (long long)wait_ms);

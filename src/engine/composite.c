@@ -14,11 +14,11 @@
 static enum ff_rc many_check(const char *field, size_t count, size_t bytes,
                              struct ff_error *error) {
   if (count > MANY_MAX)
-    return error_field(error, FF_CODE_invalid_input, field, "at most %d items a call, got %zu",
-                       MANY_MAX, count);
+    return error_field(error, FF_CODE_invalid_input, field,
+                       "must contain at most %d items per call, got %zu", MANY_MAX, count);
   if (bytes > MANY_BYTES_MAX)
-    return error_field(error, FF_CODE_invalid_input, field, "at most %u bytes a call, got %zu",
-                       MANY_BYTES_MAX, bytes);
+    return error_field(error, FF_CODE_invalid_input, field,
+                       "must contain at most %u bytes per call, got %zu", MANY_BYTES_MAX, bytes);
   return FF_OK;
 }
 

@@ -97,7 +97,8 @@ static enum ff_rc enqueue(struct engine *e, struct call *call, struct ff_error *
   count_begin(call);
   if (queue_offer(&e->queue, call, limit, &waiting)) return FF_OK;
   gate_leave(e);
-  (void)error_set(error, FF_CODE_resource_exhausted, "%u operations are waiting already", waiting);
+  (void)error_set(error, FF_CODE_resource_exhausted,
+                  "too many pending operations (%u); retry with backoff", waiting);
   error_context(error, "pool", "inbox");
   error_context(error, "max", "%u", limit);
   return FF_RESOURCE_EXHAUSTED;

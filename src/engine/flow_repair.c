@@ -13,7 +13,8 @@
 
 static enum ff_rc writable(const struct engine *e, struct ff_error *error) {
   if (e->slots.count) return FF_OK;
-  return error_set(error, FF_CODE_store_read_only, "the store was opened with mode=ro");
+  return error_set(error, FF_CODE_store_read_only,
+                   "the store is read-only because it was opened with mode=ro");
 }
 
 /* ---- cascade_completion ---- */
@@ -127,12 +128,14 @@ static enum ff_rc check_arguments(const struct engine *e,
   TRY(text_check(a->tag_key, "tag_key", TAG_KEY_MAX_BYTES, error));
   TRY(text_check(a->tag_value, "tag_value", TAG_VALUE_MAX_BYTES, error));
   if (text_present(a->tag_value) && !text_present(a->tag_key))
-    return error_field(error, FF_CODE_invalid_input, "tag_key", "tag_value needs a tag_key");
+    return error_field(error, FF_CODE_invalid_input, "tag_key",
+                       "is required when tag_value is set");
   if (!text_nonempty(a->cursor)) return FF_OK;
   TRY(exec_id_parse(a->cursor, "cursor", e->config.flow_partitions, &cursor, error));
   out->after = cursor.uuid;
   if (cursor.partition == out->partition) return FF_OK;
-  return error_field(error, FF_CODE_invalid_input, "cursor", "partition mismatch");
+  return error_field(error, FF_CODE_invalid_input, "cursor",
+                     "partition mismatch: the cursor belongs to a different partition");
 }
 
 enum ff_rc reconcile_execution_index_run(struct engine *e, const void *args, void *result,

@@ -30,8 +30,8 @@ enum ff_rc gate_enter_async(struct engine *e, const struct call *c, struct ff_er
   bool small = !bytes || bytes + c->async_bytes <= o->async_bytes_limit;
   if (few && small) return FF_OK;
   (void)error_set(error, FF_CODE_resource_exhausted,
-                  few ? "the arguments of asynchronous calls occupy %llu bytes already"
-                      : "%llu asynchronous calls wait for their end already",
+                  few ? "pending asynchronous calls already hold %llu bytes of arguments"
+                      : "too many pending asynchronous calls (%llu)",
                   (unsigned long long)(few ? bytes : calls));
   error_context(error, "pool", few ? "async_bytes" : "async");
   error_context(error, "max", "%llu",
@@ -82,7 +82,8 @@ enum ff_rc gate_enter_stream(struct engine *e, enum op_id op, struct ff_error *e
   }
   if (atomic_fetch_add(&e->gate.stream_ops, 1) < max) return FF_OK;
   e->gate.stream_ops--;
-  (void)error_set(error, FF_CODE_resource_exhausted, "%u stream reads are under way already", max);
+  (void)error_set(error, FF_CODE_resource_exhausted,
+                  "too many stream reads in progress (%u); retry with backoff", max);
   error_context(error, "pool", "stream_ops");
   error_context(error, "max", "%u", max);
   if (error) error->retry_after_ms = 25 * (int64_t)max;

@@ -43,8 +43,8 @@ static enum ff_rc read_interval(const char *variable, int64_t *ms, struct ff_err
   bool seconds = variable[strlen(variable) - 2] == '_'; /* …_S, not …_MS */
   if (!text || !*text || parse_interval(text, seconds, ms)) return FF_OK;
   return error_field(error, FF_CODE_config, variable,
-                     "must be a %snumber of %s, 0 = never, got \"%.64s\"", seconds ? "" : "whole ",
-                     seconds ? "seconds" : "milliseconds", text);
+                     "must be a %snumber of %s, or 0 to disable the scanner, got \"%.64s\"",
+                     seconds ? "" : "whole ", seconds ? "seconds" : "milliseconds", text);
 }
 
 enum ff_rc intervals_read(struct engine *e, struct ff_error *error) {
@@ -65,8 +65,8 @@ enum ff_rc intervals_read(struct engine *e, struct ff_error *error) {
 void intervals_warn(const struct engine *e) {
   for (int i = 0; i < SCANNER_COUNT; i++)
     if (!e->duties.intervals_ms[i])
-      engine_log(e, FF_LOG_WARN, "%s does not run here: %s=0", scanner_infos[i].name,
-                 scanner_infos[i].variable);
+      engine_log(e, FF_LOG_WARN, "the %s scanner is disabled in this process by %s=0",
+                 scanner_infos[i].name, scanner_infos[i].variable);
 }
 
 int64_t interval_ms(const struct engine *e, enum scanner_id scanner) {

@@ -112,7 +112,7 @@ static enum ff_rc seed_one(struct engine *e, struct call *call, struct ff_str la
                            struct ff_error *error) {
   struct ff_error why;
   if (lane_check(lane, "FF_LANES", &why) != FF_OK)
-    return error_field(error, FF_CODE_config, "FF_LANES", "lane \"" TEXT_FMT "\": %s",
+    return error_field(error, FF_CODE_config, "FF_LANES", "invalid queue \"" TEXT_FMT "\": %s",
                        TEXT_ARG(lane), why.detail);
   struct ff_register_lane_args *args = ARENA_NEW(&call->arena, struct ff_register_lane_args);
   *args = (struct ff_register_lane_args){

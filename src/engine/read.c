@@ -60,8 +60,8 @@ static enum ff_rc run_read(struct engine *e, struct store_session *session,
     enum ff_rc rc = overlay_run(o, run, result_size, &wrote, error);
     if (rc != FF_MISS) return rc;
   }
-  return error_set(error, FF_CODE_resource_exhausted, "the read needed more than %d loads",
-                   READ_ROUNDS_MAX);
+  return error_set(error, FF_CODE_resource_exhausted,
+                   "the read needed more than %d round trips to the store", READ_ROUNDS_MAX);
 }
 
 enum ff_rc read_step(struct engine *e, enum op_id op, const void *args, void *result,

@@ -172,7 +172,8 @@ uint32_t scan_untold_ends(struct engine *e, uint32_t *errors) {
     if (rc != FF_OK || !done.resolved) continue;
     exec_id_format(found.items[i].member, &id);
     repaired++;
-    engine_log(e, FF_LOG_WARN, "%s: %s had ended and %u edges were never told: mended",
+    engine_log(e, FF_LOG_WARN,
+               "%s: run %s had finished without resolving %u dependencies; they are now resolved",
                scanner_infos[SCANNER_DEPENDENCIES].name, id.text, done.resolved);
   }
   if (rc != FF_OK) {

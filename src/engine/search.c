@@ -111,7 +111,7 @@ static enum ff_rc no_such_state(struct ff_str word, struct ff_error *error) {
   for (int i = 0; (name = ff_word(FF_WORD_public_state, i)); i++)
     buffer_printf(&all, "%s%s", i ? ", " : "", name);
   enum ff_rc rc = error_field(error, FF_CODE_invalid_input, "public_state",
-                              "there is no state `%.*s`; there are %s",
+                              "unknown state `%.*s`; use one of %s",
                               (int)(word.len < 64 ? word.len : 64), word.ptr, all.ptr);
   buffer_fini(&all);
   return rc;
@@ -192,10 +192,10 @@ static enum ff_rc read_question(const struct ff_search_args *args, struct questi
   words_fold(a->words, &q->words);
   if (text_nonempty(a->cursor) && q->words.len &&
       (!parse_i64(a->cursor, &q->before) || q->before <= 0))
-    return error_field(error, FF_CODE_invalid_input, "cursor", "not a cursor of search");
+    return error_field(error, FF_CODE_invalid_input, "cursor", "not a cursor returned by search");
   if (!q->words.len && a->words.len)
     return error_field(error, FF_CODE_invalid_input, "words",
-                       "`%.*s` has no letter or digit to look for",
+                       "`%.*s` must contain a letter or digit to search for",
                        (int)(a->words.len < 64 ? a->words.len : 64), a->words.ptr);
   if (!q->words.len) return FF_OK;
   read_id(q);
@@ -302,7 +302,7 @@ static enum ff_rc answer_words(struct engine *e, struct question *q, struct answ
                                struct ff_error *error) {
   struct search *s = e->search;
   if (s->setting == OFF)
-    return error_set(error, FF_CODE_unavailable, "searching is turned off here (FF_SEARCH=off)");
+    return error_set(error, FF_CODE_unavailable, "search is disabled by FF_SEARCH=off");
   pthread_mutex_lock(&s->lock);
   enum ff_rc rc = catch_up(e, error);
   if (rc == FF_OK) rc = choose_way(e, q, error);

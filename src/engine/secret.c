@@ -28,18 +28,19 @@ static enum ff_rc environment_secret(uint8_t *out, size_t *len, struct ff_error 
   if (!text_nonempty(hex)) return FF_OK;
   if (hex.len > 2 * SECRET_MAX || !hex_decode(hex, out))
     return error_field(error, FF_CODE_config, SECRET_ENVIRONMENT,
-                       "must be hex digits, an even number up to %d", 2 * SECRET_MAX);
+                       "must be an even number of hex digits, at most %d", 2 * SECRET_MAX);
   *len = hex.len / 2;
   return FF_OK;
 }
 
 static void report(const struct engine *e, const struct request *r, bool configured) {
   if (r->wrote)
-    engine_log(e, FF_LOG_INFO, "waitpoint tokens: %s secret is now kid k1",
+    engine_log(e, FF_LOG_INFO, "installed %s secret for waitpoint tokens as key k1",
                configured ? "the configured" : "a random");
   else if (r->rc != FF_OK)
     engine_log(e, FF_LOG_WARN,
-               SECRET_ENVIRONMENT " differs from the stored secret, which stays: rotate instead");
+               SECRET_ENVIRONMENT " is ignored because it differs from the stored secret; to "
+               "change the secret, run `ff secret rotate`");
 }
 
 static enum ff_rc install(struct engine *e, struct ff_bytes secret, bool configured,

@@ -60,13 +60,14 @@ enum ff_rc test_clock_open(struct engine *e, struct ff_str url, struct ff_error 
   long long start = strtoll(text, &end, 10); /* 1 = at the present */
   if (*end || errno || start < 1 || start > LATEST)
     return error_field(error, FF_CODE_config, "FF_TEST_CLOCK",
-                       "must be 0, 1 or the time to begin with in ms, got \"%.64s\"", text);
+                       "must be 0, 1 or a start time in milliseconds since the epoch, got "
+                       "\"%.64s\"", text);
   if (url.len < 7 || memcmp(url.ptr, "memory:", 7) != 0)
     return error_field(error, FF_CODE_config, "FF_TEST_CLOCK",
-                       "only a store at memory: can have a test clock: unset it, or open memory:");
+                       "a test clock requires a memory: store; unset the variable or use memory:");
   if (e->options.open.clock_ms)
     return error_field(error, FF_CODE_config, "FF_TEST_CLOCK",
-                       "the program has a clock of its own for this engine (clock_ms)");
+                       "cannot be combined with the clock_ms option; unset one of them");
   e->clock = heap_zalloc(sizeof *e->clock);
   pthread_mutex_init(&e->clock->lock, NULL);
   atomic_store(&e->clock->now, start == 1 ? clock_wall_ms() : start);
@@ -280,8 +281,7 @@ static enum ff_rc check(const struct ff_advance_clock_args *a, int64_t now, int6
                         struct ff_error *error) {
   if (!a->by_ms == !a->to)
     return error_field(error, FF_CODE_invalid_input, "by_ms",
-                       "say either how far (by_ms) or until when (to), got %s",
-                       a->to ? "both" : "neither");
+                       "set exactly one of by_ms and to, got %s", a->to ? "both" : "neither");
   if (a->by_ms > (uint64_t)(LATEST - now))
     return error_field(error, FF_CODE_invalid_input, "by_ms", "must be at most %lld, got %llu",
                        (long long)(LATEST - now), (unsigned long long)a->by_ms);
@@ -301,12 +301,13 @@ enum ff_rc test_clock_begin(struct engine *e, struct call *call, struct ff_error
   int64_t target = 0;
   if (!c)
     return error_set(error, FF_CODE_unavailable,
-                     "this engine has no test clock: open memory: with FF_TEST_CLOCK=1 in the "
-                     "environment");
+                     "this engine has no test clock; open a memory: store with FF_TEST_CLOCK=1 in "
+                     "the environment");
   pthread_mutex_lock(&c->lock);
   enum ff_rc rc = check(args, c->now, &target, error);
   if (rc == FF_OK && atomic_load(&c->moving))
-    rc = error_set(error, FF_CODE_resource_exhausted, "another call is moving the clock");
+    rc = error_set(error, FF_CODE_resource_exhausted,
+                   "another call is already advancing the clock");
   if (rc == FF_OK) {
     c->target = target;
     c->began_us = clock_monotonic_us();

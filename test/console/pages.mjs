@@ -635,7 +635,7 @@ test('a filter that means nothing says so', async ({ page, server }) => {
     ['executions?newer=soon', /“soon” is no age/],
     ['executions?status=failed', /“status” is no filter/],
     ['executions?kind=mail&kind=other', /“kind” is given twice/],
-    ['executions?q=%22', /has no letter or digit/],
+    ['executions?q=%22', /must contain a letter or digit/],
     ['executions?kind=none', /No execution is like that/],
     ['execution/nothing', /No execution has the id or the key “nothing”/],
     ['flow/nothing', /flow_id|There is no flow/],

@@ -143,7 +143,7 @@ expect 2 workers alive w-1
 # ops, doctor, completion, help
 expect 0 ops
 has out claim_task
-has out 'Claims work of several lanes'
+has out 'Claims a run from several queues'
 expect 0 ops claim_task
 has out lane_ids
 has out lease_ttl_ms

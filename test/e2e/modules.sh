@@ -28,7 +28,7 @@ const struct { unsigned long (*fingerprint)(void); void *open; } ff_store_module
 C
 cc -shared -fPIC -o other/flowfabric-postgres.so other.c || fail "no compiler"
 FF_MODULE_DIR=$work/other expect 5 --url "$url" list
-has err 'of another build of FlowFabric'
+has err 'a different build of FlowFabric'
 
 # Without FF_MODULE_DIR it is looked for beside the program; SQLite needs none.
 unset FF_MODULE_DIR

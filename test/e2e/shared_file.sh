@@ -49,7 +49,7 @@ until_true 10 there up || fail 'the second run did not start'
 kill -STOP $owner
 expect 5 --url $url submit kind
 has err store_busy
-has err 'does not answer'
+has err 'is not responding'
 expect 1 --url $url doctor
 has out 'is not responding'
 has err 'may be missing'

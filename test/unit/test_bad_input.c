@@ -384,7 +384,7 @@ static void attack_items(const struct attack *a) {
     for (size_t k = 0; k < 9; k++) memcpy(items + k * size + f->offset, &payload, sizeof payload);
     list.count = 9;
     memcpy(a->at, &list, sizeof list);
-    refused(a, "of 9 MiB", FF_CODE_invalid_input, "bytes a call");
+    refused(a, "of 9 MiB", FF_CODE_invalid_input, "bytes per call");
   }
   free(items);
 }

@@ -126,7 +126,7 @@ static void async_calls_are_counted(void **state) {
   steps(engine);
   assert_int_equal(seen.answered, 0);
   assert_int_equal(wait_for_work(engine, TEXT_LIT("a"), &error), FF_RESOURCE_EXHAUSTED);
-  assert_string_equal(error.detail, "2 asynchronous calls wait for their end already");
+  assert_string_equal(error.detail, "too many pending asynchronous calls (2)");
   assert_context(&error, "pool", "async");
   assert_context(&error, "max", "2");
 

@@ -85,7 +85,7 @@ static enum ff_rc seed(const char *kid, const char *hex, uint8_t *outcome) {
 static void random_unless_configured(void **state) {
   (void)state;
   assert_int_equal(boot(0), FF_OK);
-  assert_logged("random secret is now kid k1");
+  assert_logged("a random secret for waitpoint tokens as key k1");
   engine_close(engine);
   assert_int_equal(boot(0), FF_OK);
   assert_string_equal(buffer_text(&logged).ptr, "");
@@ -96,7 +96,7 @@ static void configured(void **state) {
   (void)state;
   setenv(ENVIRONMENT, SECRET, 1);
   assert_int_equal(boot(0), FF_OK);
-  assert_logged("the configured secret is now kid k1");
+  assert_logged("the configured secret for waitpoint tokens as key k1");
   assert_int_equal(seed("k1", SECRET, &outcome), FF_OK);
   assert_int_equal(outcome, FF_outcome_already_seeded);
   engine_close(engine);
@@ -105,7 +105,7 @@ static void configured(void **state) {
   engine_close(engine);
   setenv(ENVIRONMENT, OTHER, 1);
   assert_int_equal(boot(0), FF_OK);
-  assert_logged(ENVIRONMENT " differs from the stored secret");
+  assert_logged(ENVIRONMENT " is ignored because it differs from the stored secret");
   assert_null(strstr(buffer_text(&logged).ptr, OTHER));
   assert_null(strstr(buffer_text(&logged).ptr, SECRET));
 }

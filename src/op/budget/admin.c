@@ -39,7 +39,7 @@ static enum ff_rc limits_check(struct ff_budget_limits limits, struct ff_error *
     TRY(budget_name_check(l->dimension, "limits", e));
     if (l->hard_limit > INT64_MAX || l->soft_limit > INT64_MAX)
       return error_field(e, FF_CODE_invalid_input, "limits",
-                         "a limit is at most %lld, that of " TEXT_FMT " is not",
+                         "a limit must be at most %lld, but the limit of " TEXT_FMT " is larger",
                          (long long)INT64_MAX, TEXT_ARG(l->dimension));
     for (size_t j = 0; j < i; j++)
       if (text_equal(limits.items[j].dimension, l->dimension))
@@ -56,7 +56,7 @@ static enum ff_rc limits_set(struct budget_dimensions *d, struct ff_budget_limit
     struct budget_dimension *at = budget_at(d, limits.items[i].dimension);
     if (!at)
       return error_field(e, FF_CODE_invalid_input, "limits",
-                         "too_many_dimensions: limit=%d tracked", BUDGET_TRACKED_MAX);
+                         "too_many_dimensions: limit=%d tracked by one budget", BUDGET_TRACKED_MAX);
     at->hard = limits.items[i].hard_limit;
     at->soft = limits.items[i].soft_limit;
     at->limited = true;
@@ -92,7 +92,7 @@ static enum ff_rc create_prepare(const struct op_config *config, const void *arg
                        (long long)INT64_MAX);
   if (text_equal_c(a->scope_type, "flow") && !flow_scope_valid(a->scope_id))
     return error_field(e, FF_CODE_invalid_input, "scope_id",
-                       "of a budget of a flow: the flow id, a uuid in lower case");
+                       "must be the ID of a flow, as a lowercase UUID, when scope_type is flow");
   return limits_check(a->limits, e);
 }
 
@@ -136,7 +136,7 @@ static enum ff_rc update_prepare(const struct op_config *config, const void *arg
   const struct ff_update_budget_limits_args *a = args;
   TRY(budget_prepare_id(config, args, prep, arena, e));
   if (a->limits.count == 0)
-    return error_field(e, FF_CODE_invalid_input, "limits", "at least one dimension");
+    return error_field(e, FF_CODE_invalid_input, "limits", "must contain at least one dimension");
   return limits_check(a->limits, e);
 }
 

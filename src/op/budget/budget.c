@@ -56,7 +56,8 @@ enum ff_rc budget_decode(const struct budget *b, struct arena *arena, struct bud
   *out = (struct budget_dimensions){0};
   if (decode(b ? b->dimensions : (struct ff_str){0}, arena, out)) return FF_OK;
   enum ff_rc rc = error_field(e, FF_CODE_corruption, "dimensions",
-                              "budget: dimensions: no map of usage and limits in byte order");
+                              "budget: dimensions: the stored value is not a sorted map of usage "
+                              "and limits");
   char id[37];
   uuid_format(b->budget_id, id);
   error_context(e, "budget_id", "%s", id);
@@ -85,7 +86,7 @@ enum ff_rc budget_ledger_decode(const struct budget_ledger *l, uint64_t epoch, s
   const char *field = held ? "kept" : "amounts";
   if (!held || !decode(l ? l->kept : none, arena, &out->kept))
     return error_field(e, FF_CODE_corruption, field,
-                       "budget_ledger: %s: no map of usage in byte order", field);
+                       "budget_ledger: %s: the stored value is not a sorted map of usage", field);
   if (!l || l->epoch == epoch || !out->held.count) return FF_OK;
   gather(arena, &out->kept, &out->held);
   out->held.count = 0;
@@ -198,7 +199,8 @@ enum ff_rc budget_name_check(struct ff_str name, const char *field, struct ff_er
     plain &= (uint8_t)name.ptr[i] >= 0x20 && (uint8_t)name.ptr[i] != 0x7f;
   if (plain) return FF_OK;
   return error_field(e, FF_CODE_invalid_input, field,
-                     "a dimension is 1 to %d bytes without control characters", NAME_MAX);
+                     "a dimension name must be 1 to %d bytes long and contain no control "
+                     "characters", NAME_MAX);
 }
 
 static void sort_and_sum(struct ff_budget_amount *items, size_t *count) {
@@ -229,8 +231,9 @@ enum ff_rc budget_amounts_prepare(struct ff_budget_amounts in, const char *field
     TRY(budget_name_check(in.items[i].dimension, field, e));
     if (in.items[i].amount > INT64_MAX)
       return error_field(e, FF_CODE_invalid_input, field,
-                         "an amount is at most %lld, got %llu for " TEXT_FMT, (long long)INT64_MAX,
-                         (unsigned long long)in.items[i].amount, TEXT_ARG(in.items[i].dimension));
+                         "an amount must be at most %lld, got %llu for " TEXT_FMT,
+                         (long long)INT64_MAX, (unsigned long long)in.items[i].amount,
+                         TEXT_ARG(in.items[i].dimension));
   }
   struct ff_budget_amount *items =
       in.count ? arena_copy(arena, in.items, in.count * sizeof *items) : NULL;

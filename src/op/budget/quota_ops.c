@@ -37,7 +37,8 @@ TAKES_ID(release_admission);
 
 static enum ff_rc check_number(uint64_t value, const char *field, struct ff_error *e) {
   if (value < NUMBER_MAX) return FF_OK;
-  return error_field(e, FF_CODE_invalid_input, field, "must be below 2^53");
+  return error_field(e, FF_CODE_invalid_input, field, "must be less than 2^53, got %llu",
+                     (unsigned long long)value);
 }
 
 /* ---- create_quota_policy, update_quota_policy ---- */

@@ -40,20 +40,24 @@ static enum ff_rc acquire_prepare(const struct op_config *config, const void *ar
   const struct acquire_args *a = args;
   (void)config, (void)prep, (void)arena;
   if (a->lane_ids.count < 1 || a->lane_ids.count > LANES_MAX)
-    return error_field(e, FF_CODE_invalid_input, "lane_ids", "1 to %d lanes", LANES_MAX);
+    return error_field(e, FF_CODE_invalid_input, "lane_ids", "must list 1 to %d queues, got %zu",
+                       LANES_MAX, a->lane_ids.count);
   for (size_t i = 0; i < a->lane_ids.count; i++)
     TRY(lane_check(a->lane_ids.items[i], a->lane_ids.count == 1 ? "lane_id" : "lane_ids", e));
   if (a->kinds.count > KINDS_MAX)
-    return error_field(e, FF_CODE_invalid_input, "kinds", "at most %d kinds", KINDS_MAX);
+    return error_field(e, FF_CODE_invalid_input, "kinds", "must list at most %d tasks, got %zu",
+                       KINDS_MAX, a->kinds.count);
   for (size_t i = 0; i < a->kinds.count; i++)
     TRY(text_check(a->kinds.items[i], "kinds", KIND_MAX_BYTES, e));
   TRY(worker_id_check(a->worker_id, "worker_id", e));
   TRY(worker_id_check(a->worker_instance_id, "worker_instance_id", e));
   if (a->lease_ttl_ms < 1 || a->lease_ttl_ms > UINT32_MAX)
-    return error_field(e, FF_CODE_invalid_input, "lease_ttl_ms", "must be 1 to %u", UINT32_MAX);
+    return error_field(e, FF_CODE_invalid_input, "lease_ttl_ms", "must be 1 to %u, got %llu",
+                       UINT32_MAX, (unsigned long long)a->lease_ttl_ms);
   TRY(text_check(a->request_id, "request_id", REQUEST_ID_MAX_BYTES, e));
   if (a->max < 1 || a->max > TASKS_MAX)
-    return error_field(e, FF_CODE_invalid_input, "max", "must be 1 to %d", TASKS_MAX);
+    return error_field(e, FF_CODE_invalid_input, "max", "must be 1 to %d, got %llu", TASKS_MAX,
+                       (unsigned long long)a->max);
   return FF_OK;
 }
 

@@ -100,7 +100,7 @@ void execution_unblock(struct tx *tx, const struct execution *read) {
 static enum ff_rc unblock(struct tx *tx, const struct execution *x, struct ff_error *e) {
   bool resumes = x->attempt_state == FF_attempt_state_attempt_interrupted, refused = false;
   TRY(flow_refuses(tx, x, resumes, &refused));
-  if (refused) return error_set(e, FF_CODE_execution_not_eligible, "its flow is cancelled");
+  if (refused) return error_set(e, FF_CODE_execution_not_eligible, "the run's flow is cancelled");
   execution_unblock(tx, x);
   return FF_OK;
 }

@@ -72,7 +72,8 @@ static enum ff_rc check_flow(struct tx *tx, const struct execution *x, bool resu
                              struct ff_error *e) {
   bool refused = false;
   TRY(flow_refuses(tx, x, resumes, &refused));
-  return refused ? error_set(e, FF_CODE_execution_not_leaseable, "its flow is cancelled") : FF_OK;
+  return refused ? error_set(e, FF_CODE_execution_not_leaseable,
+                             "the run's flow is cancelled") : FF_OK;
 }
 
 /* L-85, its middle part. */
@@ -97,7 +98,8 @@ static enum ff_rc check_grant(struct tx *tx, const struct execution *x, struct f
     return error_set(e, FF_CODE_invalid_claim_grant, NULL);
   if (grant->expires_at <= tx_now(tx)) return error_set(e, FF_CODE_claim_grant_expired, NULL);
   if (grant->grant_kind == FF_grant_kind_reclaim)
-    return error_set(e, FF_CODE_invalid_claim_grant, "a reclaim grant: use reclaim_execution");
+    return error_set(e, FF_CODE_invalid_claim_grant,
+                     "the grant is a reclaim grant; use reclaim_execution");
   tx_valid_before(tx, grant->expires_at);
   return FF_OK;
 }

@@ -30,8 +30,8 @@ enum ff_rc grant_check_terms(const struct grant_terms *t, struct ff_error *e) {
   TRY(text_check(t->route_snapshot_json, "route_snapshot_json", SNAPSHOT_MAX_BYTES, e));
   TRY(text_check(t->admission_summary, "admission_summary", SNAPSHOT_MAX_BYTES, e));
   if (t->ttl_ms < 1 || t->ttl_ms > GRANT_TTL_MAX_MS)
-    return error_field(e, FF_CODE_invalid_input, "grant_ttl_ms", "must be 1 to %d",
-                       GRANT_TTL_MAX_MS);
+    return error_field(e, FF_CODE_invalid_input, "grant_ttl_ms", "must be 1 to %d, got %llu",
+                       GRANT_TTL_MAX_MS, (unsigned long long)t->ttl_ms);
   return FF_OK;
 }
 
@@ -111,7 +111,7 @@ static enum ff_rc check_grantable(struct tx *tx, const struct execution *x, stru
     return error_set(e, FF_CODE_execution_not_eligible, NULL);
   bool resumes = x->attempt_state == FF_attempt_state_attempt_interrupted, refused = false;
   TRY(flow_refuses(tx, x, resumes, &refused)); /* FX-15 */
-  if (refused) return error_set(e, FF_CODE_execution_not_eligible, "its flow is cancelled");
+  if (refused) return error_set(e, FF_CODE_execution_not_eligible, "the run's flow is cancelled");
   if (grant_is_live(x, tx_now(tx))) return error_set(e, FF_CODE_grant_already_exists, NULL);
   if (!text_equal(x->lane_id, lane_id))
     return error_field(e, FF_CODE_execution_not_in_eligible_set, "lane_id", NULL);

@@ -53,9 +53,9 @@ enum ff_rc limit_say(struct tx *tx, struct ff_str name, const struct limit_want 
   struct arena *arena = tx_arena(tx);
   uint32_t running = own ? own->running : 0, open = own ? own->open : 0;
   if (is_full(bounds->max_running, running))
-    *words = arena_printf(arena, "%u of %lld run", running, (long long)bounds->max_running);
+    *words = arena_printf(arena, "%u of %lld running", running, (long long)bounds->max_running);
   else if (w->opens && is_full(bounds->max_open, open))
-    *words = arena_printf(arena, "%u of %lld are open", open, (long long)bounds->max_open);
+    *words = arena_printf(arena, "%u of %lld open", open, (long long)bounds->max_open);
   else
     *words = windows_print(bounds->per, arena);
   return FF_OK;

@@ -42,7 +42,8 @@ static enum ff_rc set_prepare(const struct op_config *config, const void *args, 
   TRY(windows_parse(a->per, "per", arena, &p->per, e));
   if (a->running || a->open || p->per.len) return FF_OK;
   return error_field(e, FF_CODE_invalid_input, "running",
-                     "a limit bounds running, open or per; delete_limit removes one");
+                     "set at least one of running, open and per; to remove a limit, use "
+                     "delete_limit");
 }
 
 static void set_declare(struct declare *d, const void *args, const void *prep) {

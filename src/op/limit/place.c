@@ -34,32 +34,35 @@ enum ff_rc limit_name_check(struct ff_str name, const char *field, bool all, str
   bool with_key = colon < name.len;
   struct ff_str key = with_key ? text_of(name.ptr + colon + 1, name.len - colon - 1) : name;
   if (colon > LIMIT_NAME_MAX)
-    return error_field(e, FF_CODE_invalid_input, field, "the name has %zu bytes, limit %d", colon,
+    return error_field(e, FF_CODE_invalid_input, field,
+                       "the limit name is %zu bytes long; the maximum is %d", colon,
                        LIMIT_NAME_MAX);
   if (!is_name(text_of(name.ptr, colon)))
-    return error_field(
-        e, FF_CODE_invalid_input, field,
-        "\"" TEXT_FMT
-        "\": a limit is named by letters, digits, '.', '_' and '-', perhaps with a key "
-        "behind a colon: openai, tenant:acme",
-        TEXT_ARG(name));
+    return error_field(e, FF_CODE_invalid_input, field,
+                       "invalid limit name \"" TEXT_FMT "\": use letters, digits, '.', '_' and "
+                       "'-', optionally followed by a colon and a key, as in openai or tenant:acme",
+                       TEXT_ARG(name));
   if (!with_key) return FF_OK;
   if (key.len > LIMIT_KEY_MAX)
-    return error_field(e, FF_CODE_invalid_input, field, "the key has %zu bytes, limit %d", key.len,
+    return error_field(e, FF_CODE_invalid_input, field,
+                       "the limit key is %zu bytes long; the maximum is %d", key.len,
                        LIMIT_KEY_MAX);
   if (!is_key(key))
     return error_field(e, FF_CODE_invalid_input, field,
-                       "\"" TEXT_FMT "\": a key is text without blanks", TEXT_ARG(name));
+                       "invalid limit \"" TEXT_FMT "\": the key must be non-empty UTF-8 without "
+                       "spaces or control characters", TEXT_ARG(name));
   if (all || !text_equal_c(key, "*")) return FF_OK;
   return error_field(e, FF_CODE_invalid_input, field,
-                     "\"" TEXT_FMT "\" stands for every key, work names one", TEXT_ARG(name));
+                     "\"" TEXT_FMT "\" matches every key; a run must name a specific key",
+                     TEXT_ARG(name));
 }
 
 enum ff_rc share_check(struct ff_str share, const char *field, struct ff_error *e) {
   TRY(text_check(share, field, SHARE_MAX, e));
   if (is_key(share)) return FF_OK;
   return error_field(e, FF_CODE_invalid_input, field,
-                     "\"" TEXT_FMT "\": a share is text without blanks", TEXT_ARG(share));
+                     "invalid share \"" TEXT_FMT "\": must be non-empty UTF-8 without spaces or "
+                     "control characters", TEXT_ARG(share));
 }
 
 /* ---- making ---- */
@@ -92,8 +95,8 @@ enum ff_rc place_make(struct ff_strs limits, struct ff_str share, struct arena *
   struct parts p = {.count = 0};
   *out = (struct ff_str){NULL, 0};
   if (limits.count > LIMITS_MAX)
-    return error_field(e, FF_CODE_invalid_input, "limits", "%zu limits, at most %d", limits.count,
-                       LIMITS_MAX);
+    return error_field(e, FF_CODE_invalid_input, "limits",
+                       "got %zu limits, but a run can have at most %d", limits.count, LIMITS_MAX);
   for (size_t i = 0; i < limits.count; i++) {
     TRY(limit_name_check(limits.items[i], "limits", false, e));
     add(&p, text_of(limits.items[i].ptr, colon_in(limits.items[i])));

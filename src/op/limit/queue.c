@@ -282,8 +282,9 @@ enum ff_rc queue_check_room(struct tx *tx, const struct execution *x, struct ff_
   struct queue_refusal r;
   TRY(queue_refusal(tx, x, &r));
   if (!r.name.len) return FF_OK;
-  return error_set(e, FF_CODE_execution_not_eligible, "its limit " TEXT_FMT " is full: " TEXT_FMT,
-                   TEXT_ARG(r.name), TEXT_ARG(r.words));
+  return error_set(e, FF_CODE_execution_not_eligible,
+                   "the limit " TEXT_FMT " is at capacity: " TEXT_FMT, TEXT_ARG(r.name),
+                   TEXT_ARG(r.words));
 }
 
 enum ff_rc queue_undefined(struct tx *tx, const struct execution *x, struct ff_str *name) {

@@ -72,14 +72,13 @@ enum ff_rc windows_parse(struct ff_str text, const char *field, struct arena *ar
     int64_t length_ms;
     uint64_t max;
     if (!read_window(&rest, &length_ms, &max))
-      return error_field(
-          e, FF_CODE_invalid_input, field,
-          "\"" TEXT_FMT
-          "\": a span and how many may start in it, at least 1, as 1m=500 or 1h=100,1d=1000; at "
-          "most 366 days",
-          TEXT_ARG(text));
+      return error_field(e, FF_CODE_invalid_input, field,
+                         "invalid rate \"" TEXT_FMT "\": use WINDOW=COUNT, such as 1m=500 or "
+                         "1h=100,1d=1000, with a count of at least 1 and a window of at most 366 "
+                         "days", TEXT_ARG(text));
     if (count == WINDOWS_MAX)
-      return error_field(e, FF_CODE_invalid_input, field, "more than %d spans", WINDOWS_MAX);
+      return error_field(e, FF_CODE_invalid_input, field, "a rate can have at most %d windows",
+                         WINDOWS_MAX);
     *out = arena_printf(arena, TEXT_FMT "%s%lld=%llu", TEXT_ARG(*out), count ? " " : "",
                         (long long)length_ms, (unsigned long long)max);
   }

@@ -95,9 +95,10 @@ static enum ff_rc backfill_prepare(const struct op_config *config, const void *a
   const struct ff_backfill_schedule_args *a = args;
   TRY(schedule_prepare(config, args, prep, arena, e));
   if (a->from <= 0)
-    return error_field(e, FF_CODE_invalid_input, "from", "must be a time since 1970");
+    return error_field(e, FF_CODE_invalid_input, "from",
+                       "must be a time after 1970-01-01, in milliseconds");
   if (a->until > a->from) return FF_OK;
-  return error_field(e, FF_CODE_invalid_input, "until", "must lie behind `from`");
+  return error_field(e, FF_CODE_invalid_input, "until", "must be later than `from`");
 }
 
 static enum ff_rc backfill_run(struct tx *tx, const void *args, const void *prep, void *result,
@@ -108,12 +109,13 @@ static enum ff_rc backfill_run(struct tx *tx, const void *args, const void *prep
   const struct execution *going = NULL;
   if (a->until > tx_now(tx))
     return error_field(e, FF_CODE_invalid_input, "until",
-                       "must not lie ahead: those times run by themselves");
+                       "must not be in the future; a backfill only creates past runs");
   TRY(schedule_load(tx, prep, &read, e));
   TRY(schedule_running(tx, read, &going));
   if (read->backfill_from)
-    return error_field(e, FF_CODE_invalid_input, "from", "another span is under way, until %lld",
-                       (long long)tx_from_clock(tx, read->backfill_until));
+    return error_field(e, FF_CODE_invalid_input, "from",
+                       "another backfill, which ends at %lld, is still in progress; wait for it to "
+                       "finish", (long long)tx_from_clock(tx, read->backfill_until));
   struct schedule *s = tx_edit_schedule(tx, read);
   s->backfill_from = tx_clock(tx, a->from);
   s->backfill_until = tx_clock(tx, a->until);

@@ -81,7 +81,7 @@ static enum ff_rc start(struct fire *f, int64_t at, bool *there) {
 
 static enum ff_rc cancel_going(struct fire *f) {
   if (!f->going) return FF_OK;
-  TRY(execution_cancel(f->tx, f->going, TEXT_LIT("the next run of its schedule has come"),
+  TRY(execution_cancel(f->tx, f->going, TEXT_LIT("replaced by the next run of its schedule"),
                        TEXT_LIT("schedule"), FF_revoked_by_reconciler));
   f->going = NULL;
   return FF_OK;

@@ -41,7 +41,8 @@ static enum ff_rc check_runs(const struct op_config *config, const struct ff_put
                                           .policy = a->policy};
   struct create_prep create = {.id = {0}};
   if (a->input_payload.len > PAYLOAD_MAX_BYTES) {
-    enum ff_rc rc = error_field(e, FF_CODE_payload_too_large, "input_payload", "%zu bytes",
+    enum ff_rc rc = error_field(e, FF_CODE_payload_too_large, "input_payload",
+                                "the input is %zu bytes; the maximum for a schedule is 1 MiB",
                                 a->input_payload.len);
     error_context(e, "limit_bytes", "%u", PAYLOAD_MAX_BYTES);
     return rc;

@@ -17,7 +17,8 @@ enum ff_rc schedule_check_name(struct ff_str namespace_, struct ff_str name, str
   TRY(text_check(name, "name", NAME_MAX_BYTES, e));
   for (size_t i = 0; i < name.len; i++)
     if ((unsigned char)name.ptr[i] < ' ' || name.ptr[i] == 0x7f)
-      return error_field(e, FF_CODE_invalid_input, "name", "control character at %zu", i);
+      return error_field(e, FF_CODE_invalid_input, "name",
+                         "must not contain control characters, found one at byte %zu", i);
   return text_check(namespace_, "namespace", NAME_MAX_BYTES, e);
 }
 
@@ -38,7 +39,7 @@ enum ff_rc schedule_load(struct tx *tx, const void *prep, const struct schedule 
                          struct ff_error *e) {
   TRY(tx_get_schedule(tx, prep, out));
   return *out ? FF_OK
-              : error_set(e, FF_CODE_schedule_not_found, "there is no schedule of that name");
+              : error_set(e, FF_CODE_schedule_not_found, "no schedule has this name");
 }
 
 /* ---- runs ---- */

@@ -111,7 +111,8 @@ static enum ff_rc set_prepare(const struct op_config *config, const void *args, 
   TRY(lane_check(a->lane_id, "lane_id", e));
   int state = ff_word_parse(FF_WORD_lane_state, a->state);
   if (state < 0)
-    return error_field(e, FF_CODE_invalid_input, "state", "active, paused, draining or disabled");
+    return error_field(e, FF_CODE_invalid_input, "state",
+                       "must be active, paused, draining or disabled");
   ((struct set_prep *)prep)->state = (uint8_t)state;
   return FF_OK;
 }

@@ -24,7 +24,8 @@ static enum ff_rc lanes_join(struct ff_strs lanes, struct arena *arena, struct f
                              struct ff_error *e) {
   size_t bytes = 0;
   if (lanes.count > LANES_MAX)
-    return error_field(e, FF_CODE_invalid_input, "lanes", "%zu lanes, limit %d", lanes.count,
+    return error_field(e, FF_CODE_invalid_input, "lanes",
+                       "got %zu queues, but a worker can register at most %d", lanes.count,
                        LANES_MAX);
   for (size_t i = 0; i < lanes.count; i++) {
     TRY(lane_check(lanes.items[i], "lanes", e));
@@ -129,7 +130,9 @@ static enum ff_rc register_run(struct tx *tx, const void *args, const void *prep
   TRY(tx_get_worker(tx, &p->key, &read));
   bool live = worker_is_live(read, tx_now(tx));
   if (live && !text_equal(read->worker_id, a->worker_id))
-    return error_field(e, FF_CODE_invalid_input, "worker_instance_id", "instance_id reassigned");
+    return error_field(e, FF_CODE_invalid_input, "worker_instance_id",
+                       "instance_id reassigned: this instance is already registered with a "
+                       "different worker_id");
   struct worker *w = read ? tx_edit_worker(tx, read) : tx_insert_worker(tx, &p->key);
   w->worker_id = a->worker_id;
   w->lanes = p->lanes;
