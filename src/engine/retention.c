@@ -76,7 +76,7 @@ enum ff_rc trim_retention_run(struct engine *e, const void *args, void *result,
   struct arena cursors;
   if (!e->slots.count)
     return error_set(error, FF_CODE_store_read_only,
-                     "the store is read-only because it was opened with mode=ro");
+                     "the store is read-only because it was opened read-only (mode=ro)");
   TRY(trim_arguments(e, args, &t, error));
   struct ff_query_executions_args q = {
       .size = sizeof q,

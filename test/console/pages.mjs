@@ -360,7 +360,7 @@ test('lists say times as people do, and long names push nothing out of view', as
 test('an execution says why it is not further, and what it was given', async ({ page, server }) => {
   await fill(server);
   await open(page, server, 'execution/order-1');
-  await shows(page, /asks: Deliver it/);
+  await shows(page, /waiting for an answer: Deliver it/i);
   await shows(page, '<img src=x onerror=alert(1)>');
   assert.equal(await page.locator('img').count(), 0);
   await button(page, 'reserve').click();
