@@ -61,6 +61,9 @@ done <<'EOT'
 EOT
 equal $rows 4 'the numbers of rows'
 has err '@reboot'
+: >./crontab
+expect 2 schedule apply crontab --task cron
+has err 'the file is empty'
 expect 0 schedule list -o jsonl
 equal "$(lines out)" 2 'the numbers of schedules after rejected files'
 

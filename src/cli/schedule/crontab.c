@@ -182,6 +182,8 @@ struct ff_put_schedule_args *crontab_read(struct run_reader *reader,
     run_wrong(reader, 0,
               "a system crontab names a user before each command, which is not supported; copy "
               "the lines to another file and remove the user names");
+  else if (!text.len) /* what a failed `crontab -l >FILE` leaves */
+    run_wrong(reader, 0, "the file is empty; to delete all its schedules, leave a comment in it");
   else if (lines > LINES_MAX)
     run_wrong(reader, 0, "a crontab can have at most %d lines, got %zu", LINES_MAX, lines);
   *count = 0;
