@@ -48,7 +48,7 @@ build() {
   expect 0 submit b --flow "$flow" --key "b-$flow" --delay 1h
   expect 0 edge policy "b-$flow" any_of
   expect 1 edge add "a-$flow" "c-$flow"
-  has err 'no execution has the key'
+  has err 'no run has the key'
   for words in 'add x' 'nonsense a b' 'add a b --let-run' ''; do expect 2 edge $words; done
 
   # one that was staged and not applied
@@ -78,7 +78,7 @@ build() {
   has out app.stage=1
   expect 3 flow tag "$flow" app.none
   expect 3 flow tag 018bcfe5-7b88-7000-800f-34e65c2b3150
-  has err 'no such flow'
+  has err 'was not found'
   expect 2 flow tag
   expect 2 flow tag "$flow" a=b c
 

@@ -172,7 +172,7 @@ says 'invalid_input: several runs have this key; select one with ?task=NAME'
 type_in 200 '/7?kind=notify'
 equal "$(json out '["id"]')" "$notify"
 expect 2 get 7
-has err "several executions have the key '7'"
+has err "more than one run has the key '7'"
 expect 0 submit invoice --key 8 --lane a
 invoice=$(cat out)
 expect 0 submit invoice --key 8 --lane b
@@ -181,7 +181,7 @@ type_in 200 '' -d '{"kind": "invoice", "key": "8"}'
 has out "${invoice#*\}:}"
 expect 0 submit invoice --key 9
 expect 0 submit mail --key 9
-hasnt err 'submitted before'
+hasnt err 'already submitted'
 for verb in get why events attempts steps tags input; do expect 0 $verb 8; done
 expect 0 send 8 paid 1
 equal "$(cat out)" accepted

@@ -43,7 +43,7 @@ equal "$(json out '[4]["key"]')" eve
 expect 0 steps "$id" -o jsonl
 is_jsonl out
 expect 0 get "$id"
-has out '5 kept'
+has out '5 saved'
 expect 3 steps '{fp:7}:550e8400-e29b-41d4-a716-446655440000'
 
 # A failed try is made again, and nothing of it reaches a variable; the last failure is kept with its output and code.
@@ -66,7 +66,7 @@ id=$(json rows.jsonl '["execution_id"]')
 expect 0 steps "$id"
 has out 'exit 7'
 expect 0 why "$id"
-has out '2 kept; bad failed: exit 7'
+has out '2 saved; bad failed: exit 7'
 touch mended
 expect 0 run fails.txt --retry-failed
 effects flaky 2

@@ -16,7 +16,7 @@ first=$(cat out)
 cd ../two || exit 1
 expect 0 get "$first"
 expect 0 list --kind none
-has err "no such executions in sqlite:$usual"
+has err "no matching runs in sqlite:$usual"
 expect 0 -q list --kind none
 equal "$(cat err)" '' 'notes of -q'
 
@@ -27,8 +27,8 @@ expect 0 list
 has out completed
 hasnt out first
 equal "$(lines err)" 1 'notes'
-has err "this is the store of ff run here, $own"
-sed -n 's/.*elsewhere, too: ff //p' err >copied
+has err "using this directory's store, $own"
+sed -n 's/.*in use: ff //p' err >copied
 eval "'$FF' $(cat copied)" >out 2>err || fail "not to be copied: $(cat copied)"
 has out "$first"
 expect 0 submit second
@@ -51,7 +51,7 @@ expect 3 get "$second"
 "$FF" submit greet --lane mail --wait >waited 2>wait.err &
 waiter=$!
 ids="$ids $waiter"
-until_true 20 grep -q 'no worker is on lane mail' wait.err || fail "nothing is said: $(cat wait.err)"
+until_true 20 grep -q 'no worker is serving queue mail' wait.err || fail "nothing is said: $(cat wait.err)"
 has wait.err 'ff work mail -- COMMAND'
 "$FF" work mail -- echo sent >/dev/null 2>&1 &
 worker=$!
@@ -73,7 +73,7 @@ expect 0 submit greet --lane demo -p Ada --wait
 equal "$(cat out)" 'hello Ada'
 unset FF_API_TOKEN
 expect 0 list --kind ff-run
-has err 'no such executions in http://127.0.0.1:'
+has err 'no matching runs in http://127.0.0.1:'
 expect 0 list --run jobs.txt # a job file's lines stay where they ran
 has out completed
 kill -KILL $dev
@@ -94,10 +94,10 @@ for other in --memory --file=my.db; do
   until_true 60 grep -q 'FlowFabric is at' said || fail "no server: $(cat noted)"
   expect 0 run jobs.txt
   expect 0 list
-  has err 'this is the store of ff dev here'
-  has err "there is work elsewhere, too: ff list --url $own and"
+  has err 'using the store served by ff dev'
+  has err "other stores are in use: ff list --url $own and"
   expect 0 flow list
-  has err "there is work elsewhere, too: ff list --url $own and"
+  has err "other stores are in use: ff list --url $own and"
   expect 0 list --url "$own"
   has out completed
   expect 0 submit any
@@ -134,15 +134,15 @@ for store in --memory --file=my.db; do
   until_true 60 grep -q 'demo flow finished' said || fail "no server: $(cat noted)"
   cd ../six || exit 1
   expect 0 list
-  has err 'this is the default store'
-  sed -n 's/.*elsewhere, too: ff //p' err >copied
+  has err 'using the default store'
+  sed -n 's/.*in use: ff //p' err >copied
   eval "'$FF' $(cat copied)" >out 2>err || fail "not to be copied: $(cat copied)"
   has out completed
   id=$(sed -n 's/^\({[^ ]*\).*/\1/p' out | head -n 1)
   expect 3 get "$id"
-  has err 'there is work elsewhere, too'
+  has err 'other stores are in use'
   expect 0 submit any
-  has err 'there is work elsewhere, too'
+  has err 'other stores are in use'
   cd ../five || exit 1
   kill $dev
   wait $dev
