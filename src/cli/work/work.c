@@ -149,7 +149,8 @@ const struct cli_verb cli_verb_work = {
     "ff submit resize --queue thumbs -p @photo.jpg --wait > small.jpg\n"
     "ff work gpu -c cuda --url http://host:9090 -- ./train.sh\n",
     "The worker claims runs from the queue NAME, and runs of the task NAME that were\n"
-    "submitted without a queue. It starts COMMAND directly, without a shell.\n"
+    "submitted without --queue (or its alias --lane). It starts COMMAND directly,\n"
+    "without a shell.\n"
     "\n"
     "The command reads the run's input from standard input. Its standard output, up to\n"
     "8 MiB, becomes the result. Its environment has FF_EXECUTION_ID (the run's ID),\n"
