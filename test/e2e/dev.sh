@@ -18,7 +18,7 @@ export FF_API_TOKEN=of-another-server
 start_dev --port 0 --lanes mail,thumbs
 unset FF_API_TOKEN
 until_true 60 grep -q '4 of 4 steps completed' said || fail "the demo flow has not run: $(cat said noted)"
-equal "$(grep -vc 'unknown variables' noted)" 0 'lines of warnings' # those of a test are unknown
+equal "$(grep -vc 'unknown environment variables' noted)" 0 'lines of warnings' # those of a test are unknown
 sed -n "s|^  ff |'$FF' |p; s|^  curl |curl |p" said >commands
 equal "$(lines commands)" 4 'commands to try'
 sh -eu commands >out 2>err || fail 'a command to try fails'
@@ -96,5 +96,5 @@ expect 2 dev --port 70000
 expect 2 dev --memory --file a.db
 expect 2 dev --url memory:
 expect 5 dev --port 0 --lanes a,a
-has err 'each lane once'
+has err 'no duplicate queue names'
 echo "dev: ok"
