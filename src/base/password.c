@@ -28,8 +28,9 @@ static const char *find_any(const char *from, const char *end, const char *chars
 
 /* `?name=` or `&name=` of a parameter whose value may contain an @. */
 static bool is_parameter_with_at(const char *p) {
-  static const char *const names[] = {"user=",   "password=", "host=",   "dbname=", "options=",
-                                      "schema=", "passfile=", "ssl",     "tls_",    "application_name="};
+  static const char *const names[] = {
+      "user=",   "password=", "host=", "dbname=", "options=",
+      "schema=", "passfile=", "ssl",   "tls_",    "application_name="};
   for (size_t i = 0; (*p == '?' || *p == '&') && i < ARRAY_LEN(names); i++)
     if (starts_with(p + 1, names[i])) return true;
   return false;
@@ -50,7 +51,8 @@ static bool is_port(const char *p, const char *end) {
   const char *digits = p;
   while (p < end && isdigit((unsigned char)*p)) p++;
   if (p > digits) return p == end || !isalnum((unsigned char)*p);
-  return p == end || strchr("</?,%", *p) || strncmp(p, "PORT", 4) == 0 || strncmp(p, "port", 4) == 0;
+  return p == end || strchr("</?,%", *p) || strncmp(p, "PORT", 4) == 0 ||
+         strncmp(p, "port", 4) == 0;
 }
 
 /* The password with the colon before it; empty if there is none. Without an @ the URL may have been cut short. */

@@ -13,8 +13,8 @@ bool url_decode(struct ff_str text, char *out, size_t size) MUST_USE;
 /* For a URL whose password ends it early, and then stands where something else should: it is never
  * shown. */
 #define URL_ENCODING \
-  "special characters of user and password are written percent-encoded: @ as %40, / as %2F, " \
-  "? as %3F"
+  "percent-encode special characters in the user name and password (@ as %40, / as %2F, " \
+  "? as %3F)"
 
 /* Takes the next `key=value` of a query without its `?`; false at the end. An absent `=` leaves
  * value absent. */

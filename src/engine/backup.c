@@ -79,7 +79,9 @@ static enum ff_rc save_records(struct transfer_side *side, struct save_file *fil
   if (!rc) rc = write_all(side, &w, &phase, e);
   if (!rc) rc = copy_log_end(side->reader, &after, e);
   if (!rc && (after != end || memcmp(w.counts, counts, sizeof counts) != 0))
-    rc = error_set(e, FF_CODE_store_busy, "%s changes while it is saved", side->shown);
+    rc = error_set(e, FF_CODE_store_busy,
+                   "%s changed during the backup; stop everything that writes to it and try again",
+                   side->shown);
   dump_writer_fini(&w);
   return rc;
 }
@@ -118,7 +120,8 @@ enum ff_rc engine_compact(const char *url, const struct ff_transfer_options *o,
   struct store *store;
   if (!is_file(url))
     return error_field(e, FF_CODE_config, "url",
-                       "only SQLite files are written anew: other stores use their room again");
+                       "only SQLite files can be compacted; other stores reuse their free space "
+                       "automatically");
   char *reading = transfer_reading(url);
   enum ff_rc rc = store_open(ff_text(reading), &options, &store, e); /* which makes no file */
   free(reading);
@@ -149,7 +152,7 @@ static enum ff_rc fill(struct transfer_side *to, struct dump_reader *r,
     if (!count) break;
     TRY(copy_insert(to->writer, kind, records, count, e));
     if (!transfer_progress(&phase, kind, count))
-      return error_set(e, FF_CODE_unavailable, "interrupted: empty %s and restore again",
+      return error_set(e, FF_CODE_unavailable, "interrupted; empty %s and restore again",
                        to->shown);
   }
   if (!r->counts[RECORD_KIND_event] && r->log_end)
@@ -157,7 +160,9 @@ static enum ff_rc fill(struct transfer_side *to, struct dump_reader *r,
   TRY(copy_count(to->reader, counts, e));
   transfer_report_counts(report, counts);
   if (memcmp(counts, r->counts, sizeof counts) == 0) return FF_OK;
-  return error_set(e, FF_CODE_corruption, "%s holds other counts than %s", to->shown, r->path);
+  return error_set(e, FF_CODE_corruption,
+                   "the record counts in %s do not match those in %s",
+                   to->shown, r->path);
 }
 
 /* A file of records, or a SQLite database. */

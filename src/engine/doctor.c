@@ -54,15 +54,19 @@ static enum ff_rc check_store(struct doctor *d, struct ff_error *error) {
     SAY(d, fail, "maxmemory-policy is now %s, which lets the server delete runs when memory is "
         "low; set it to noeviction", use.eviction);
   else if (use.limit && use.used > use.limit)
-    SAY(d, fail, "its memory is full, it refuses every write: %.1f of %.1f MiB used; raise %s, "
-        "then purge ended executions (trim_retention)", used, limit, use.setting);
+    SAY(d, fail,
+        "memory is full (%.1f of %.1f MiB used), so the store rejects all writes; raise %s, then "
+        "delete finished runs (trim_retention)",
+        used, limit, use.setting);
   else if (use.limit && used > NEARLY_FULL * limit)
-    SAY(d, warn, "its memory is nearly full: %.1f of %.1f MiB used, beyond that it refuses every "
-        "write; raise %s or purge ended executions (trim_retention)", used, limit, use.setting);
-  else if (use.refuses || use.waits) SAY(d, warn, "answers in %lld ms, but takes no writes: %s",
+    SAY(d, warn,
+        "memory is nearly full (%.1f of %.1f MiB used), and a full store rejects all writes; raise "
+        "%s or delete finished runs (trim_retention)",
+        used, limit, use.setting);
+  else if (use.refuses || use.waits) SAY(d, warn, "responds in %lld ms, but accepts no writes: %s",
                                          took_ms, use.refuses ? use.refuses : use.waits);
-  else if (use.risk) SAY(d, warn, "answers in %lld ms, but %s", took_ms, use.risk);
-  else SAY(d, ok, "answers in %lld ms", took_ms);
+  else if (use.risk) SAY(d, warn, "responds in %lld ms, but %s", took_ms, use.risk);
+  else SAY(d, ok, "responds in %lld ms", took_ms);
   return FF_OK;
 }
 
@@ -79,10 +83,10 @@ static enum ff_rc check_schema(struct doctor *d, struct ff_error *error) {
   const struct op_config *c = &d->e->config;
   TRY(settle_partitions(d->e, true, error));
   const struct store_traits *t = &d->e->store->traits;
-  SAY(d, ok, "generation %d%s; %u flow, %u budget, %u quota partitions, as configured",
+  SAY(d, ok, "format %d%s; %u flow, %u budget and %u quota partitions, as configured",
       t->schema_generation,
       t->schema_generation < t->newest_generation
-          ? ", which takes no later version beside this one until `ff schema upgrade`"
+          ? " (run `ff schema upgrade` before you start a newer version)"
           : "",
       c->flow_partitions, c->budget_partitions, c->quota_partitions);
   return FF_OK;
@@ -99,8 +103,8 @@ static struct ff_str last_step(const struct doctor *d, bool *recent) {
   const char *way = step_ms < 0 ? "back" : "forward";
   double by_s = (double)(step_ms < 0 ? -step_ms : step_ms) / 1000.0;
   return arena_printf(d->arena,
-                      "; it was set %s by %.1f s %.1f min ago: times move along, durations last as "
-                      "long as they say (doc/reference/time.md)",
+                      "; it was set %s by %.1f s, %.1f min ago, which shifts dates but not "
+                      "durations (see doc/reference/time.md)",
                       way, by_s, (double)ago_ms / 60000.0);
 }
 
@@ -114,7 +118,9 @@ static enum ff_rc check_clock(struct doctor *d, struct ff_error *error) {
   bool recent;
   struct ff_str step = last_step(d, &recent);
   (void)error;
-  SAY(d, ok, "the store's is %lld ms %s this machine's" TEXT_FMT, apart, where, TEXT_ARG(step));
+  SAY(d, ok,
+      "the store's clock is %lld ms %s this machine's"
+      TEXT_FMT, apart, where, TEXT_ARG(step));
   if (apart > SKEW_MS || recent) d->check->status = FF_check_status_warn;
   return FF_OK;
 }
@@ -124,9 +130,9 @@ static enum ff_rc check_secrets(struct doctor *d, struct ff_error *error) {
   struct ff_list_waitpoint_hmac_kids_result kids;
   TRY(read_step(d->e, OP_list_waitpoint_hmac_kids, &args, &kids, d->arena, error));
   if (text_nonempty(kids.current_kid))
-    SAY(d, ok, "waitpoint tokens are signed with " TEXT_FMT ", %zu older ones still verify",
+    SAY(d, ok, "waitpoint tokens are signed with key " TEXT_FMT "; older keys still accepted: %zu",
         TEXT_ARG(kids.current_kid), kids.verifying.count);
-  else SAY(d, fail, "there is none: no waitpoint token can be made or verified");
+  else SAY(d, fail, "no signing key exists, so waitpoint tokens cannot be created or verified");
   return FF_OK;
 }
 
@@ -172,12 +178,16 @@ static enum ff_rc check_scanners(struct doctor *d, struct ff_error *error) {
   (void)error;
   if (here) late = name_scanners(d, is_late), off = name_scanners(d, is_off);
   exec_id_format(o->first_due, &id);
-  if (late.len) SAY(d, fail, "late by three intervals: " TEXT_FMT, TEXT_ARG(late));
+  if (late.len) SAY(d, fail,
+                    "these scanners are more than three intervals late: "
+                    TEXT_FMT, TEXT_ARG(late));
   else if (o->due)
-    SAY(d, warn, "%u%s executions have been due for more than a minute, for example %s%s", o->due,
+    SAY(d, warn, "runs overdue by more than a minute: %u%s, for example %s%s", o->due,
         or_more(o->due), id.text, here ? "" : "; no scanners run in this process");
-  else if (off.len) SAY(d, warn, "nothing is overdue, but these are off: " TEXT_FMT, TEXT_ARG(off));
-  else SAY(d, ok, "nothing is overdue%s", here ? "" : "; none run in this process");
+  else if (off.len) SAY(d, warn,
+                        "nothing is overdue, but these scanners are disabled: "
+                        TEXT_FMT, TEXT_ARG(off));
+  else SAY(d, ok, "nothing is overdue%s", here ? "" : "; no scanners run in this process");
   return FF_OK;
 }
 
@@ -187,9 +197,9 @@ static enum ff_rc check_leases(struct doctor *d, struct ff_error *error) {
   (void)error;
   exec_id_format(o->first_lease, &id);
   if (o->leases)
-    SAY(d, warn, "%u%s executions lost their worker more than a minute ago, for example %s",
+    SAY(d, warn, "runs that lost their worker more than a minute ago: %u%s, for example %s",
         o->leases, or_more(o->leases), id.text);
-  else SAY(d, ok, "none has been expired for long");
+  else SAY(d, ok, "no lease has been expired for more than a minute");
   return FF_OK;
 }
 
@@ -202,9 +212,9 @@ static enum ff_rc check_cancels(struct doctor *d, struct ff_error *error) {
   while (stuck < owing.count && owing.items[stuck].due_at < d->overdue.now - LATE_MS) stuck++;
   if (stuck) uuid_format_id(owing.items[0].flow_id, &id);
   if (stuck)
-    SAY(d, warn, "%u%s cancelled flows still have members to cancel, for example %s", stuck,
+    SAY(d, warn, "cancelled flows that still have runs to cancel: %u%s, for example %s", stuck,
         or_more(stuck), id.text);
-  else SAY(d, ok, "no cancelled flow has had members left for long");
+  else SAY(d, ok, "no flow cancellation is overdue");
   return FF_OK;
 }
 
@@ -217,9 +227,9 @@ static enum ff_rc check_submissions(struct doctor *d, struct ff_error *error) {
   const struct submission *first = refused.count ? refused.items[0] : NULL;
   if (first) exec_id_format((struct exec_id){first->partition, first->execution_id}, &id);
   if (first)
-    SAY(d, warn, "%u%s handed in by SQL are no executions, for example %s: " TEXT_FMT,
+    SAY(d, warn, "SQL submissions that could not become runs: %u%s, for example %s: " TEXT_FMT,
         refused.count, or_more(refused.count), id.text, TEXT_ARG(first->problem));
-  else SAY(d, ok, "nothing that SQL has handed in was refused");
+  else SAY(d, ok, "no SQL submission was rejected");
   return FF_OK;
 }
 
@@ -243,9 +253,10 @@ static enum ff_rc check_limits(struct doctor *d, struct ff_error *error) {
     if (!known) unknown = name;
   }
   if (text_present(unknown))
-    SAY(d, warn, "work names the limit " TEXT_FMT ", which nobody has defined: it bounds nothing",
+    SAY(d, warn, "runs use the limit " TEXT_FMT ", which is not defined and has no effect; "
+                                                  "define it or correct the name",
         TEXT_ARG(unknown));
-  else SAY(d, ok, "%zu defined, work waits for %zu", defined, full);
+  else SAY(d, ok, "%zu defined, %zu with waiting runs", defined, full);
   return FF_OK;
 }
 
@@ -258,7 +269,7 @@ static enum ff_rc check_lanes(struct doctor *d, struct ff_error *error) {
   TRY(read_step(d->e, OP_list_lanes, &args, &found, d->arena, error));
   d->lanes = found.lanes;
   for (size_t i = 0; i < d->lanes.count; i++) states[d->lanes.items[i].state]++;
-  SAY(d, ok, "%zu lanes, %zu paused, %zu draining, %zu disabled", d->lanes.count,
+  SAY(d, ok, "queues: %zu in total, %zu paused, %zu draining, %zu disabled", d->lanes.count,
       states[FF_lane_state_paused], states[FF_lane_state_draining],
       states[FF_lane_state_disabled]);
   if (states[FF_lane_state_active] < d->lanes.count) d->check->status = FF_check_status_warn;
@@ -332,9 +343,10 @@ static enum ff_rc check_workers(struct doctor *d, struct ff_error *error) {
     service_give_way(d->e);
   }
   if (deserted)
-    SAY(d, warn, "work has waited for more than a minute in %u lanes without a worker, for example "
+    SAY(d, warn,
+        "queues whose runs have waited more than a minute without a worker: %u, for example "
         TEXT_FMT, deserted, TEXT_ARG(first));
-  else SAY(d, ok, "%zu registered; no work waits for want of one", found.workers.count);
+  else SAY(d, ok, "%zu registered; no queue is missing a worker", found.workers.count);
   return FF_OK;
 }
 
@@ -345,8 +357,8 @@ static enum ff_rc check_rows(struct doctor *d, struct ff_error *error) {
   unsigned long long count = atomic_load(&d->e->unreadable.rows);
   (void)error;
   if (count)
-    SAY(d, fail, "%llu stored rows cannot be read; the log names each with its field", count);
-  else SAY(d, ok, "every row that was read parses");
+    SAY(d, fail, "unreadable rows in the store: %llu; the log names each row and field", count);
+  else SAY(d, ok, "no unreadable rows found");
   return FF_OK;
 }
 

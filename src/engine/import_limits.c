@@ -28,7 +28,7 @@ static enum ff_rc put(struct transfer_side *to, enum record_kind kind, const voi
   head->version = base + 1;
   TRY(store_apply(to->writer, &group, 1, e));
   if (group.outcome == STORE_APPLIED) return FF_OK;
-  return error_set(e, FF_CODE_store_busy, "somebody else is at work on %s", to->shown);
+  return error_set(e, FF_CODE_store_busy, "another process is writing to %s; try again", to->shown);
 }
 
 static enum ff_rc open_lane(struct transfer_side *to, struct arena *arena, struct ff_str lane_id,

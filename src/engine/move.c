@@ -34,18 +34,19 @@ static enum ff_rc judge(struct move *m, struct ff_error *e) {
   struct mark inner;
   TRY(mark_read(m->from.reader, MARK_TARGET, &inner, e));
   if (inner.state != MARK_NONE)
-    return error_set(e, FF_CODE_config, "%s is not whole: it is the target of a copy from %s",
+    return error_set(e, FF_CODE_config,
+                     "%s is incomplete, because it is the target of an unfinished copy from %s",
                      m->from.shown, inner.other);
   if (m->source.state != MARK_NONE && same_move(m)) return FF_OK;
   if (m->source.state == MARK_MOVED)
-    return error_set(e, FF_CODE_config, "%s has moved to %s already", m->from.shown,
+    return error_set(e, FF_CODE_config, "%s has already moved to %s", m->from.shown,
                      m->source.other);
   if (m->target.state != MARK_NONE)
     return error_set(e, FF_CODE_config, "%s is the target of another copy, from %s; empty it first",
                      m->to.shown, m->target.other);
   if (m->source.state == MARK_MOVING && strcmp(m->source.other, m->to.shown) != 0)
     return error_set(e, FF_CODE_config,
-                     "%s is being moved to %s: finish that, or take it back with --cancel",
+                     "%s is being moved to %s; finish that move, or undo it with --cancel",
                      m->from.shown, m->source.other);
   return transfer_check_empty(&m->to, e);
 }
@@ -107,7 +108,9 @@ static enum ff_rc cancel(const char *from, const struct ff_transfer_options *o,
   enum ff_rc rc = transfer_alone(&side, e);
   if (!rc) rc = mark_read(side.reader, MARK_SOURCE, &mark, e);
   if (!rc && mark.state == MARK_MOVED)
-    rc = error_set(e, FF_CODE_config, "%s has moved to %s: that is over", side.shown, mark.other);
+    rc = error_set(e, FF_CODE_config,
+                   "%s has moved to %s, and a finished move cannot be cancelled",
+                   side.shown, mark.other);
   else if (!rc && mark.state == MARK_NONE)
     rc = error_set(e, FF_CODE_config, "%s is not being moved", side.shown);
   mark.state = MARK_NONE;

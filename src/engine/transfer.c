@@ -96,7 +96,8 @@ enum ff_rc transfer_alone(struct transfer_side *s, struct ff_error *e) {
   bool any;
   TRY(store_others(s->store, &any, e));
   if (!any) return FF_OK;
-  return error_set(e, FF_CODE_store_busy, "an engine is at work on %s: stop it first", s->shown);
+  return error_set(e, FF_CODE_store_busy,
+                   "a server or worker is using %s; stop it first", s->shown);
 }
 
 /* What an engine makes by itself in a store that is new. Without work a secret has signed nothing. */
@@ -116,7 +117,7 @@ enum ff_rc transfer_check_empty(struct transfer_side *s, struct ff_error *e) {
   if (kind == RECORD_KIND_COUNT) TRY(copy_log_end(s->reader, &end, e));
   if (kind != RECORD_KIND_COUNT || end)
     return error_set(e, FF_CODE_config,
-                     "%s is not empty: it holds records of %s; empty it, or name another file, "
+                     "%s is not empty (it contains %s records); empty it, or choose another file, "
                      "database, schema or prefix",
                      s->shown, kind == RECORD_KIND_COUNT ? "event" : record_infos[kind].name);
   return FF_OK;
@@ -151,7 +152,7 @@ enum ff_rc transfer_count(struct transfer_side *from, const struct ff_transfer_o
                           struct ff_error *e) {
   struct transfer_phase phase = {.options = o, .name = "count"};
   if (!transfer_progress(&phase, (enum record_kind)0, 0))
-    return error_set(e, FF_CODE_unavailable, "interrupted; run it again to go on");
+    return error_set(e, FF_CODE_unavailable, "interrupted; run the same command again to resume");
   TRY(copy_count(from->reader, counts, e));
   transfer_report_counts(report, counts);
   return FF_OK;
@@ -171,7 +172,10 @@ enum ff_rc transfer_copy(struct transfer_side *from, struct transfer_side *to,
                            .user = &phase};
     TRY(copy_run(&job, e));
     if (memcmp(job.counts, counts, sizeof job.counts) != 0)
-      return error_set(e, FF_CODE_store_busy, "%s changes while it is copied", from->shown);
+      return error_set(e, FF_CODE_store_busy,
+                       "%s changed during the copy; stop everything that writes to it and try "
+                       "again",
+                       from->shown);
   }
   return FF_OK;
 }

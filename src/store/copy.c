@@ -115,9 +115,11 @@ static enum ff_rc write_all(struct store_session *writer, enum record_write_kind
   if (rc || !count || group.outcome == STORE_APPLIED) return rc;
   if (group.outcome == STORE_UNKNOWN)
     return error_set(e, FF_CODE_transport,
-                     "the connection was lost while records of %s were written; run it again",
+                     "the connection was lost while writing %s records; run the command again",
                      record_infos[kind].name);
-  return error_set(e, FF_CODE_store_busy, "somebody else writes the target's records of %s",
+  return error_set(e, FF_CODE_store_busy,
+                   "another process is writing %s records to the target; stop it and run the "
+                   "command again",
                    record_infos[kind].name);
 }
 
@@ -172,7 +174,7 @@ static bool same_version(enum record_kind kind, const void *a, const void *b) {
 static enum ff_rc tell(struct copy_job *job, enum record_kind kind, uint64_t more,
                        struct ff_error *e) {
   if (!job->progress || job->progress(job->user, kind, more)) return FF_OK;
-  return error_set(e, FF_CODE_unavailable, "interrupted; run it again to go on");
+  return error_set(e, FF_CODE_unavailable, "interrupted; run the same command again to resume");
 }
 
 /* The part that both have. *left: the first record that only the source has, NULL = none. */
@@ -184,9 +186,9 @@ static enum ff_rc compare_kind(struct copy_job *job, struct copy_walk *source,
     TRY(copy_walk_step(target, &theirs, e));
     if (!theirs) return tell(job, source->kind, job->counts[source->kind] % BATCH_MAX, e);
     if (!*left || !same_key(source->kind, *left, theirs))
-      return differs(job, source->kind, theirs, "the source has no such record at this place", e);
+      return differs(job, source->kind, theirs, "does not exist in the source", e);
     if (!record_equal(source->kind, *left, theirs) || !same_version(source->kind, *left, theirs))
-      return differs(job, source->kind, theirs, "is not as in the source", e);
+      return differs(job, source->kind, theirs, "differs from the source", e);
     if (++job->counts[source->kind] % BATCH_MAX == 0) TRY(tell(job, source->kind, BATCH_MAX, e));
   }
 }
@@ -229,7 +231,8 @@ static enum ff_rc run_log_end(struct copy_job *job, struct ff_error *e) {
   if (source == target) return FF_OK;
   if (job->writer && job->counts[RECORD_KIND_event] == 0)
     return store_restore_log(job->writer, NULL, 0, source, e);
-  return error_set(e, FF_CODE_corruption, "%s: its log ends at %llu, the source's at %llu",
+  return error_set(e, FF_CODE_corruption,
+                   "%s: the event log ends at id %llu, but the source's ends at id %llu",
                    job->target_name, (unsigned long long)target, (unsigned long long)source);
 }
 

@@ -12,7 +12,7 @@
 #include <stdlib.h>
 
 static enum ff_rc damaged(const struct dump_reader *r, const char *how, struct ff_error *e) {
-  enum ff_rc rc = error_set(e, FF_CODE_corruption, "%s is damaged at offset %llu: %s", r->path,
+  enum ff_rc rc = error_set(e, FF_CODE_corruption, "%s is corrupt at offset %llu: %s", r->path,
                             (unsigned long long)r->offset, how);
   error_context(e, "offset", "%llu", (unsigned long long)r->offset);
   return rc;
@@ -37,7 +37,7 @@ static enum ff_rc take_block(struct dump_reader *r, char *letter, struct ff_erro
   char head[5], sum[4];
   long at = ftell(r->file);
   r->offset = at < 0 ? 0 : (uint64_t)at;
-  if (r->offset >= r->size) return damaged(r, "the end is missing", e);
+  if (r->offset >= r->size) return damaged(r, "the file is truncated", e);
   TRY(take(r, head, sizeof head, e));
   size_t size = number(head + 1, 4);
   if (size > r->size - r->offset) return damaged(r, "the file ends in the middle of a block", e);
@@ -49,7 +49,7 @@ static enum ff_rc take_block(struct dump_reader *r, char *letter, struct ff_erro
   TRY(take(r, r->block, size, e));
   TRY(take(r, sum, sizeof sum, e));
   if (crc32c(crc32c(0, head, sizeof head), r->block, size) != number(sum, 4))
-    return damaged(r, "its checksum is wrong", e);
+    return damaged(r, "checksum mismatch", e);
   r->block[size] = '\0';
   r->block_size = size;
   *letter = head[0];
@@ -78,13 +78,15 @@ enum ff_rc dump_open(struct dump_reader *r, FILE *file, const char *path, struct
   rewind(file);
   if (fread(magic, 1, sizeof magic, file) != sizeof magic ||
       memcmp(magic, DUMP_MAGIC, sizeof magic) != 0)
-    return error_set(e, FF_CODE_config, "%s is no file that ff backup wrote", path);
+    return error_set(e, FF_CODE_config,
+                     "%s is not a backup; use a file written by `ff backup`", path);
   TRY(take_block(r, &letter, e));
   if (letter != 'H' || !line(r, "format", text, sizeof text) || !parse_u64(ff_text(text), &format))
-    return damaged(r, "no header", e);
+    return damaged(r, "the header is missing", e);
   if (format != DUMP_FORMAT)
     return error_set(e, FF_CODE_schema_too_new,
-                     "%s has format %llu; this program reads format %d: use a newer one", path,
+                     "%s has backup format %llu, but this version reads format %d; upgrade "
+                     "FlowFabric to restore it", path,
                      (unsigned long long)format, DUMP_FORMAT);
   if (!line(r, "source", r->source, sizeof r->source) ||
       !line(r, "made_by", r->made_by, sizeof r->made_by) ||
@@ -99,8 +101,8 @@ enum ff_rc dump_open(struct dump_reader *r, FILE *file, const char *path, struct
 static enum ff_rc unknown(const struct dump_reader *r, const char *what, const char *name,
                           struct ff_error *e) {
   return error_set(e, FF_CODE_schema_too_new,
-                   "%s (made by %s) holds the %s %.60s, which this program does not know: use a "
-                   "newer one",
+                   "%s (written by %s) contains the unknown %s %.60s; upgrade FlowFabric to "
+                   "restore it",
                    r->path, r->made_by, what, name);
 }
 
@@ -112,27 +114,28 @@ static enum ff_rc take_fields(struct dump_reader *r, const char *p, const char *
     uint8_t type = (uint8_t)*p++;
     size_t len = strnlen(p, (size_t)(end - p));
     if (len == (size_t)(end - p) || r->field_count == DUMP_FIELDS_MAX)
-      return damaged(r, "a list of fields without end", e);
+      return damaged(r, "a field list is truncated", e);
     const struct field *f = record_field((enum record_kind)r->kind, text_of(p, len));
     if (!f) return unknown(r, "field", p, e);
-    if (f->type != type) return damaged(r, "a field of another type", e);
+    if (f->type != type) return damaged(r, "a field has the wrong type", e);
     for (unsigned i = 0; i < r->field_count; i++)
-      if (r->fields[i] == f) return damaged(r, "a field twice", e);
+      if (r->fields[i] == f) return damaged(r, "a field is listed twice", e);
     r->fields[r->field_count] = f;
     keys += (f->flags & FIELD_KEY) != 0;
     p += len + 1;
   }
-  return keys == info->key_count ? FF_OK : damaged(r, "a kind without its key", e);
+  return keys == info->key_count ? FF_OK : damaged(r, "a record type lacks its key fields", e);
 }
 
 static enum ff_rc take_kind(struct dump_reader *r, struct ff_error *e) {
   size_t len = strnlen(r->block, r->block_size);
-  if (len == r->block_size) return damaged(r, "a kind without a name", e);
+  if (len == r->block_size) return damaged(r, "a record type has no name", e);
   unsigned before = r->kind;
   for (r->kind = 0; r->kind < RECORD_KIND_COUNT; r->kind++)
     if (strcmp(record_infos[r->kind].name, r->block) == 0) break;
-  if (r->kind == RECORD_KIND_COUNT) return unknown(r, "kind of record", r->block, e);
-  if (before == r->kind || r->counts[r->kind]) return damaged(r, "a kind twice", e);
+  if (r->kind == RECORD_KIND_COUNT) return unknown(r, "record type", r->block, e);
+  if (before == r->kind || r->counts[r->kind]) return damaged(r, "a record type is listed "
+                                                                 "twice", e);
   return take_fields(r, r->block + len + 1, r->block + r->block_size, e);
 }
 
@@ -216,10 +219,12 @@ static enum ff_rc take_records(struct dump_reader *r, const void ***out, uint32_
   const char *p = r->block, *end = r->block + r->block_size;
   uint32_t room = 64;
   const void **records = ARENA_ARRAY(&r->arena, const void *, room);
-  if (r->kind == RECORD_KIND_COUNT) return damaged(r, "records of no kind", e);
+  if (r->kind == RECORD_KIND_COUNT) return damaged(r,
+                                                   "records appear before their type is "
+                                                   "declared", e);
   for (*count = 0; p < end; ++*count) {
     if (end - p < 4 || number(p, 4) > (uint64_t)(end - p - 4))
-      return damaged(r, "a record without end", e);
+      return damaged(r, "a record is truncated", e);
     struct span s = {p + 4, p + 4 + number(p, 4)};
     if (*count == room) {
       const void **more = ARENA_ARRAY(&r->arena, const void *, 2 * room);
@@ -228,7 +233,7 @@ static enum ff_rc take_records(struct dump_reader *r, const void ***out, uint32_
       room *= 2;
     }
     p = s.end;
-    if (!take_record(r, &s, &records[*count])) return damaged(r, "a record that is none", e);
+    if (!take_record(r, &s, &records[*count])) return damaged(r, "a record is malformed", e);
   }
   r->counts[r->kind] += *count;
   *out = records;
@@ -241,14 +246,17 @@ static enum ff_rc take_end(struct dump_reader *r, struct ff_error *e) {
     char name[64];
     unsigned long long count;
     unsigned kind = 0;
-    if (sscanf(p, "%63s %llu", name, &count) != 2) return damaged(r, "no counts", e);
+    if (sscanf(p, "%63s %llu", name, &count) != 2) return damaged(r, "the record counts are "
+                                                                     "missing", e);
     while (kind < RECORD_KIND_COUNT && strcmp(record_infos[kind].name, name) != 0) kind++;
-    if (kind == RECORD_KIND_COUNT && count) return unknown(r, "kind of record", name, e);
+    if (kind == RECORD_KIND_COUNT && count) return unknown(r, "record type", name, e);
     if (kind < RECORD_KIND_COUNT && r->counts[kind] != count)
-      return damaged(r, "the counts at the end are not those of the records", e);
+      return damaged(r, "the record counts do not match the records", e);
   }
-  if (!lines) return damaged(r, "no counts", e);
-  if ((uint64_t)ftell(r->file) != r->size) return damaged(r, "something lies behind the end", e);
+  if (!lines) return damaged(r, "the record counts are missing", e);
+  if ((uint64_t)ftell(r->file) != r->size) return damaged(r,
+                                                          "unexpected data follows the last "
+                                                          "block", e);
   r->ended = true;
   return FF_OK;
 }
@@ -264,7 +272,7 @@ enum ff_rc dump_next(struct dump_reader *r, enum record_kind *kind, const void *
       case 'K': TRY(take_kind(r, e)); break;
       case 'R': TRY(take_records(r, records, count, e)); break;
       case 'E': TRY(take_end(r, e)); break;
-      default: return damaged(r, "a block of an unknown sort", e);
+      default: return damaged(r, "unknown block type", e);
     }
   }
   *kind = (enum record_kind)(r->ended ? 0 : r->kind);

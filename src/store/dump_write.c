@@ -59,7 +59,9 @@ static enum ff_rc put_block(struct dump_writer *w, char letter, const struct buf
                             struct ff_error *e) {
   struct buffer head;
   if (content->len > UINT32_MAX)
-    return error_set(e, FF_CODE_payload_too_large, "%s: a record of %zu bytes", w->path,
+    return error_set(e, FF_CODE_payload_too_large,
+                     "%s: a record of %zu bytes exceeds the backup format's limit of 4 "
+                     "GiB", w->path,
                      content->len);
   buffer_init(&head);
   buffer_append_char(&head, letter);

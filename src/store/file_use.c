@@ -101,7 +101,8 @@ enum ff_rc file_use_check_read(const char *path, struct ff_error *e) {
   struct look look = look_at(path);
   if (!look.here || !look.locked) return FF_OK;
   return error_field(e, FF_CODE_config, "file",
-                     "%s is a database that this process has open: make a backup, and read that",
+                     "cannot read %s while this process has it open as a database; read a backup "
+                     "of it instead",
                      path);
 }
 
@@ -117,7 +118,8 @@ enum ff_rc file_use_check_name(const char *path, struct ff_error *e) {
     enum ff_rc rc = FF_OK;
     if (is_database(&look))
       rc = error_field(e, FF_CODE_config, "file",
-                       "%s is a name for a file of the database %s: choose another one", path,
+                       "the file name %s is reserved for the database %s; choose another "
+                       "name", path,
                        database);
     free(database);
     return rc;
@@ -144,7 +146,7 @@ static enum ff_rc check_left(const char *path, struct ff_error *e) {
   buffer_init(&name);
   if (find_left(path, LOGS, &name))
     rc = error_field(e, FF_CODE_config, "file",
-                     "beside %s lies %s, the log of a database that was not closed: open that "
+                     "cannot write %s: the log %s of an unclosed database is in the way; open that "
                      "database once, or choose another name",
                      path, name.ptr);
   buffer_fini(&name);
@@ -164,8 +166,8 @@ enum ff_rc file_use_check_gone(const char *path, struct ff_error *e) {
   /* Who makes the file at this moment makes its log after it. */
   if (find_left(path, NEWEST, &name) && is_gone(path))
     rc = error_set(e, FF_CODE_corruption,
-                   "%s was moved or removed while in use, and %s has its newest work: put it back "
-                   "under this name, or, to begin a new store, remove %s-wal, -redo0 and -redo1",
+                   "%s was moved or deleted while in use, and %s holds its latest writes; put the "
+                   "file back, or delete %s-wal, -redo0 and -redo1 to start a new store",
                    path, name.ptr, path);
   buffer_fini(&name);
   return rc;
@@ -175,11 +177,12 @@ enum ff_rc file_use_check_write(const char *path, struct ff_error *e) {
   TRY(reject_url(path, e));
   struct look look = look_at(path);
   if (look.locked)
-    return error_field(e, FF_CODE_config, "file", "%s is a database in use: choose another file",
+    return error_field(e, FF_CODE_config, "file",
+                       "%s is a database that is in use; choose another file",
                        path);
   if (is_log(&look))
     return error_field(e, FF_CODE_config, "file",
-                       "%s is the log of a database in use, or of one that was not closed: choose "
+                       "%s is the log of a database that is in use or was not closed; choose "
                        "another file",
                        path);
   TRY(file_use_check_name(path, e));
@@ -197,7 +200,8 @@ static enum ff_rc check_links(const char *database, struct ff_error *e) {
   buffer_fini(&name);
   if (by_this_name) return FF_OK;
   return error_set(e, FF_CODE_store_busy,
-                   "%s is in use under another name (it has %lu): open it by that one", database,
+                   "%s is in use under another name (the file has %lu hard links); open it by that "
+                   "name", database,
                    (unsigned long)st.st_nlink);
 }
 
@@ -213,8 +217,9 @@ enum ff_rc file_use_check_database(const char *database, struct ff_error *e) {
     for (int fd = STDOUT_FILENO; fd <= STDERR_FILENO && !rc; fd++)
       if (same(fd, &st))
         rc = error_field(e, FF_CODE_config, "file",
-                         "standard %s goes to %s, a file of the store: send it elsewhere",
-                         fd == STDOUT_FILENO ? "output" : "errors", name.ptr);
+                         "standard %s is redirected to %s, which belongs to the store; redirect it "
+                         "to another file",
+                         fd == STDOUT_FILENO ? "output" : "error", name.ptr);
   }
   buffer_fini(&name);
   return rc ? rc : check_links(database, e);

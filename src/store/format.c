@@ -17,22 +17,23 @@ enum ff_rc store_fit_error(enum store_fit fit, const char *shown, struct store_f
   enum ff_rc rc;
   if (fit == STORE_BEYOND) {
     rc = error_set(e, FF_CODE_schema_too_new,
-                   "%s: the schema was upgraded to format %lld by a newer program; this one knows "
-                   "formats up to %lld: update it",
+                   "%s: a newer version upgraded the store to format %lld, and this version "
+                   "supports formats up to %lld; upgrade FlowFabric",
                    shown, (long long)stored.format, (long long)own.format);
   } else if (!stored.format) {
     rc = error_set(e, FF_CODE_unavailable,
-                   "%s: nothing is stored there yet: a server makes it, or `ff schema`", shown);
+                   "%s: the store has not been created yet; start a server on it or run `ff "
+                   "schema`", shown);
   } else if (fit == STORE_WAITS) {
     rc = error_set(e, FF_CODE_unavailable,
-                   "%s: the schema has format %lld, this program needs %lld, and programs of the "
-                   "version before stop with it: `ff schema upgrade` does it when they may",
+                   "%s: the store needs a schema upgrade (format %lld to %lld); stop all older "
+                   "servers, then run `ff schema upgrade`",
                    shown, (long long)stored.format, (long long)own.format);
     error_context(e, "waits_for", "schema");
   } else {
     rc = error_set(e, FF_CODE_unavailable,
-                   "%s: the schema has format %lld, this program reads %lld: a server of this "
-                   "version brings it up to date, or `ff schema`",
+                   "%s: the store has format %lld, but this version reads format %lld; start a "
+                   "server of this version or run `ff schema` to upgrade it",
                    shown, (long long)stored.format, (long long)own.format);
   }
   error_context(e, "stored", "%lld", (long long)stored.format);

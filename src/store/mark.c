@@ -58,7 +58,8 @@ static enum ff_rc put(struct store_session *writer, enum mark_place place,
   bool nothing = mark->state == MARK_NONE && !stored;
   TRY(store_apply(writer, &group, nothing ? 0 : 1, e));
   if (nothing || group.outcome == STORE_APPLIED) return FF_OK;
-  return error_set(e, FF_CODE_store_busy, "another move is at work on this store");
+  return error_set(e, FF_CODE_store_busy,
+                   "another move is in progress on this store; wait for it to finish");
 }
 
 enum ff_rc mark_write(struct store_session *writer, enum mark_place place, const struct mark *mark,

@@ -25,7 +25,8 @@ static enum ff_rc failed(const struct save_file *s, const char *doing, int probl
 }
 
 static enum ff_rc exists(const struct save_file *s, struct ff_error *e) {
-  return error_field(e, FF_CODE_config, "file", "%s exists already; --force replaces it", s->path);
+  return error_field(e, FF_CODE_config, "file",
+                     "%s already exists; use --force to replace it", s->path);
 }
 
 enum ff_rc save_file_begin(struct save_file *s, const char *path, bool force, struct ff_error *e) {
@@ -34,7 +35,8 @@ enum ff_rc save_file_begin(struct save_file *s, const char *path, bool force, st
   if (lstat(path, &st) == 0) {
     if (!force) return exists(s, e);
     if (!S_ISREG(st.st_mode))
-      return error_field(e, FF_CODE_config, "file", "%s is no ordinary file", path);
+      return error_field(e, FF_CODE_config, "file",
+                         "%s is not a regular file; choose another path", path);
   }
   TRY(file_use_check_write(path, e));
   size_t size = strlen(path) + sizeof ".XXXXXX";

@@ -71,7 +71,7 @@ static const char schema[] =
     "CREATE TABLE position(one INTEGER PRIMARY KEY, value BLOB NOT NULL)";
 
 static enum ff_rc failed(const struct search_file *f, struct ff_error *e) {
-  return error_set(e, FF_CODE_transport, "the search index: %s", sqlite3_errmsg(f->db));
+  return error_set(e, FF_CODE_transport, "cannot use the search index: %s", sqlite3_errmsg(f->db));
 }
 
 /* ---- opening ---- */

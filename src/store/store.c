@@ -72,8 +72,8 @@ static enum ff_rc reject_without_scheme(struct ff_str url, const char *likely, s
   if (!url.len || url.len > 200 || has_any(url, "?@="))
     return error_field(e, FF_CODE_config, "url", "the store URL has no scheme; " SCHEMES_ACCEPTED);
   return error_field(e, FF_CODE_config, "url",
-                     "the store URL has no scheme (did you mean %s" TEXT_FMT "?); " SCHEMES_ACCEPTED,
-                     likely, TEXT_ARG(url));
+                     "the store URL has no scheme (did you mean %s" TEXT_FMT "?); "
+                     SCHEMES_ACCEPTED, likely, TEXT_ARG(url));
 }
 
 /* The part behind the scheme may contain a password, so it is never shown. */
@@ -86,8 +86,8 @@ static enum ff_rc reject_scheme(struct ff_str url, struct ff_str scheme, struct 
   for (size_t i = 0; plus && i < ARRAY_LEN(schemes); i++)
     if (text_equal_c(text_of(scheme.ptr, (size_t)(plus - scheme.ptr)), schemes[i].scheme))
       return error_field(e, FF_CODE_config, "url",
-                         "unknown store scheme `%.*s:`; remove the driver name and use `%s:`", shown,
-                         scheme.ptr, schemes[i].scheme);
+                         "unknown store scheme `%.*s:`; remove the driver name and use `%s:`",
+                         shown, scheme.ptr, schemes[i].scheme);
   return error_field(e, FF_CODE_config, "url", "unknown store scheme `%.*s:`; " SCHEMES_ACCEPTED,
                      shown, scheme.ptr);
 }
@@ -114,8 +114,10 @@ static enum ff_rc open_by_scheme(struct ff_str url, const char *terminated,
     if (schemes[i].open) return schemes[i].open(rest, options, out, e);
     enum ff_rc rc = open_module(schemes[i].module, url, options, out, e);
     if (!rc || !e || !password_overruns_host(terminated)) return rc;
-    return error_field(e, e->code, "url", "cannot open the store, and its URL has an @ after a / "
-                       "or ?; %s", URL_ENCODING);
+    return error_field(e, e->code, "url",
+                       "cannot open the store (details are hidden, because the URL has an @ after "
+                       "a / or ?); %s",
+                       URL_ENCODING);
   }
   return reject_scheme(url, scheme, rest, e);
 }

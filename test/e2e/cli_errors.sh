@@ -167,7 +167,7 @@ expect 0 --url sqlite:spoiled.db submit kind
 expect 0 --url sqlite:spoiled.db submit kind
 sqlite3 spoiled.db "UPDATE execution SET priority='high' WHERE row=1"
 expect 1 --url sqlite:spoiled.db doctor
-has out '1 stored rows cannot be read'
+has out 'unreadable rows in the store: 1;'
 has err 'execution: priority: not an integer'
 expect 1 --url sqlite:spoiled.db list
 has err corruption

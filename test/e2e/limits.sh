@@ -17,7 +17,7 @@ expect 0 list --state waiting -o jsonl
 equal "$(grep -c execution_id out)" 0
 equal "$(sqlite3 a.db "SELECT count(*) FROM v_execution WHERE public_state='rate_limited'")" 2
 expect 0 doctor
-has out '1 defined, work waits for 1'
+has out '1 defined, 1 with waiting runs'
 
 # in another store they are found by claims, and take their places
 waiting=$(first rate_limited)

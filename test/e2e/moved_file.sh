@@ -12,7 +12,7 @@ submit_until_refused() {
     sleep 0.05
   done
   has err transport
-  has log 'served.db was moved or removed while in use'
+  has log 'served.db was moved or deleted while in use'
 }
 all_are_there() {
   [ -s acknowledged ] || fail "no run was acknowledged"
@@ -35,7 +35,7 @@ expect 0 submit kind
 cat out >acknowledged
 mv served.db away.db
 submit_until_refused
-equal "$(grep -c 'warn .*moved or removed' log)" 1 'lines of the log about it'
+equal "$(grep -c 'warn .*moved or deleted' log)" 1 'lines of the log about it'
 
 # back while the server works: it goes on
 mv away.db served.db
@@ -56,7 +56,7 @@ all_are_there
 sleep 1
 mv served.db away.db
 stop
-equal "$(grep -c 'warn .*moved or removed' log)" 1 'lines of the log about the end'
+equal "$(grep -c 'warn .*moved or deleted' log)" 1 'lines of the log about the end'
 mv away.db served.db
 start
 all_are_there
@@ -96,18 +96,18 @@ for left in none empty; do
   [ $left = none ] || : >served.db
   for verb in list 'submit kind' 'work default -- true' 'schema upgrade' doctor; do
     # shellcheck disable=SC2086 # a verb and its arguments
-    refused 'was moved or removed while in use' sqlite:served.db $verb
+    refused 'was moved or deleted while in use' sqlite:served.db $verb
   done
   ! "$FFSERVER" --listen 127.0.0.1:0 --store-url sqlite:served.db >out 2>&1 || fail 'a server on nothing'
-  has out 'was moved or removed while in use'
+  has out 'was moved or deleted while in use'
 done
-refused 'was copied or moved while it was in use' sqlite:away.db submit kind
+refused 'was copied or moved while in use' sqlite:away.db submit kind
 
 # another file under that name gets nothing of that log
 expect 0 --url sqlite:other.db submit another
 cp other.db served.db
-refused 'is not the file that' sqlite:served.db list
-refused 'is not the file that' sqlite:served.db submit kind
+refused 'is not the database that' sqlite:served.db list
+refused 'is not the database that' sqlite:served.db submit kind
 cmp other.db served.db || fail 'the other file was changed'
 mv away.db served.db
 start
@@ -123,7 +123,7 @@ wait "$server" 2>/dev/null
 mv served.db killed.db
 cp saved.db served.db
 unset FF_URL
-refused 'is not the file that' sqlite:served.db list
+refused 'is not the database that' sqlite:served.db list
 cmp saved.db served.db || fail 'the backup was changed'
 mv killed.db served.db
 start

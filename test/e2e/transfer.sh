@@ -46,7 +46,7 @@ expect 0 backup --url sqlite:a.db pages.db
 has out 'a SQLite database'
 equal "$(stat -c %a pages.db)" 600
 expect 2 backup --url sqlite:a.db pages.db
-has err 'exists already'
+has err 'already exists'
 expect 0 backup --url sqlite:a.db --force pages.db
 expect 0 backup --url sqlite:a.db --portable -o json portable
 is_json out
@@ -66,7 +66,7 @@ for file in pages.db portable; do
 done
 head -c 700 portable >half
 expect 1 restore --url sqlite:half.db half
-has err 'is damaged at offset'
+has err 'is corrupt at offset'
 expect 0 restore --url sqlite:half.db portable
 expect 2 restore --url sqlite:none.db nofile
 has err 'cannot open nofile'
@@ -94,7 +94,7 @@ expect 2 list --url sqlite:a.db
 has err 'this store has moved; use sqlite:b.db instead'
 expect 2 --yes move sqlite:a.db sqlite:c.db
 expect 2 move --cancel sqlite:a.db sqlite:c.db
-has err 'that is over'
+has err 'a finished move cannot be cancelled'
 expect 0 submit job --url sqlite:b.db --payload 4
 
 # one execution, and a flow with its members, as text and back as they were
@@ -109,7 +109,7 @@ expect 0 export --url sqlite:f.db "$flow" flow.jsonl
 equal "$(stat -c %a flow.jsonl)" 600
 is_jsonl flow.jsonl
 expect 2 export --url sqlite:f.db "$flow" flow.jsonl
-has err 'exists already'
+has err 'already exists'
 expect 0 import --url sqlite:g.db flow.jsonl -o json
 equal "$(json out '["records"]')" $(($(lines flow.jsonl) - 2))
 shown() { "$FF" list --url "$1" -o jsonl; "$FF" flow describe "$flow" --url "$1"; "$FF" flow edges "$flow" --url "$1"; }
@@ -169,7 +169,7 @@ expect 5 --yes move sqlite:b.db sqlite:c.db
 # a copy of the database file alone is no copy; one of all its files is, and so is the file of a store that was closed
 copied() { cp b.db alone.db && ! "$FF" list --url sqlite:alone.db >out 2>err; }
 until_true 10 copied || fail 'an old state passes for the store'
-has err 'make copies with'
+has err 'to make copies'
 expect 5 list --url 'sqlite:alone.db?mode=ro'
 expect 1 restore --url sqlite:from-alone.db alone.db
 : >alone.db-redo0
@@ -217,7 +217,7 @@ for file in b.db another-name b.db-wal b.db-redo0 b.db-journal; do
 done
 expect 0 list --url sqlite:f.db --state completed -o jsonl
 expect 2 result --url sqlite:f.db "$(cut -d '"' -f 4 out)" --out f.db
-has err 'is a database in use'
+has err 'is a database that is in use'
 expect 5 list --url sqlite:another-name
 has err 'in use under another name'
 "$FF" list --url sqlite:b.db >>b.db 2>err

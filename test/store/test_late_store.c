@@ -143,7 +143,7 @@ static void a_wrong_password_is_not_waited_for(void **state) {
   snprintf(url, sizeof url, "%.*swrong%s", (int)(password - server.url), server.url,
            password + strlen(server.password));
   assert_int_equal(code_of(start(url)), 1);
-  assert_non_null(strstr(said(), "check user and password"));
+  assert_non_null(strstr(said(), "check the user name and password"));
   assert_null(strstr(said(), "waiting"));
 }
 

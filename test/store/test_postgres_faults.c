@@ -140,7 +140,7 @@ static void a_writer_stopped_while_it_sends_is_thrown_out(void **state) {
   open_on(&rival, server.port[0], "half",
           "&statement_timeout_ms=1000&idle_in_transaction_timeout_ms=300");
   PGconn *stopped = stopped_while_it_sends();
-  assert_refused(load(rival.writer, numbered(1), &record), FF_CODE_transport, "longer than");
+  assert_refused(load(rival.writer, numbered(1), &record), FF_CODE_transport, "timed out");
   assert_fine(load(rival.writer, numbered(1), &record));
   assert_fine(store_apply(rival.writer, NULL, 0, &error));
   PQfinish(stopped);
@@ -391,7 +391,7 @@ static void wrong_settings_say_what_to_do(void **state) {
   char url[320];
   uint16_t port = server.port[0];
   snprintf(url, sizeof url, "postgres://ff:wrong-%s@127.0.0.1:%u/postgres", server.password, port);
-  assert_refused(try_open(url), FF_CODE_config, "check user and password");
+  assert_refused(try_open(url), FF_CODE_config, "check the user name and password");
   snprintf(url, sizeof url, "postgres://ff:%s@127.0.0.1:%u/nowhere", server.password, port);
   assert_refused(try_open(url), FF_CODE_config, "create the database");
   snprintf(url, sizeof url, "postgres://ff:%s@127.0.0.1:1/postgres", server.password);
@@ -405,7 +405,7 @@ static void wrong_settings_say_what_to_do(void **state) {
   snprintf(url, sizeof url, "postgres://guest:guest@127.0.0.1:%u/postgres?schema=closed", port);
   assert_refused(try_open(url), FF_CODE_config, "privilege");
   sql("ALTER ROLE guest CONNECTION LIMIT 0");
-  assert_refused(try_open(url), FF_CODE_transport, "raise the limit of connections");
+  assert_refused(try_open(url), FF_CODE_transport, "raise the connection limit");
   sql("CREATE DATABASE latin ENCODING 'LATIN1' LOCALE 'C' TEMPLATE template0");
   snprintf(url, sizeof url, "postgres://ff:%s@127.0.0.1:%u/latin", server.password, port);
   assert_refused(try_open(url), FF_CODE_config, "ENCODING 'UTF8'");
@@ -414,7 +414,7 @@ static void wrong_settings_say_what_to_do(void **state) {
   assert_refused(try_open(url), FF_CODE_requires_dev_mode, "fsync=off");
   setenv("FF_DEV_MODE", "1", 1);
   url_on(port, "wrong", "&mode=ro", url, sizeof url);
-  assert_refused(try_open(url), FF_CODE_unavailable, "nothing is stored there yet");
+  assert_refused(try_open(url), FF_CODE_unavailable, "has not been created yet");
 }
 
 static void wrong_urls_say_what_is_wrong(void **state) {
@@ -422,7 +422,7 @@ static void wrong_urls_say_what_is_wrong(void **state) {
   static const struct {
     const char *url, *cause;
   } wrong[] = {
-      {"postgres:db", "reads postgres://"},
+      {"postgres:db", "the form postgres://"},
       {"postgres://h/d?colour=blue", "unknown parameter `colour`"},
       {"postgres://h/d?writers=0", "writers must be 1..8"},
       {"postgres://h/d?writers=9", "writers must be 1..8"},
@@ -463,8 +463,8 @@ static void a_role_that_is_away_comes_back(void **state) {
   sql("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename='once'");
   while (load(p.reader, numbered(1), &record) == FF_OK) usleep(10000);
   assert_int_equal(error.code, FF_CODE_transport);
-  assert_non_null(strstr(error.detail, "check user and password"));
-  assert_refused(try_open(url), FF_CODE_config, "check user and password");
+  assert_non_null(strstr(error.detail, "check the user name and password"));
+  assert_refused(try_open(url), FF_CODE_config, "check the user name and password");
   sql("ALTER ROLE once PASSWORD 'once'");
   assert_true(is_there(&p, numbered(1)));
   place_close(&p);
@@ -572,7 +572,7 @@ static void a_migration_waits_for_no_dump(void **state) {
   sql("UPDATE dumped.meta SET fingerprint=0");
   PGconn *dump = PQconnectdb(server.url);
   PQclear(PQexec(dump, "BEGIN; SELECT 1 FROM dumped.meta"));
-  assert_refused(try_open(hasty), FF_CODE_store_busy, "a dump perhaps");
+  assert_refused(try_open(hasty), FF_CODE_store_busy, "such as pg_dump");
   PQfinish(dump);
   assert_fine(try_open(url));
 }

@@ -265,10 +265,10 @@ static void a_shared_schema(void **state) {
   sql("%s", theirs);
   assert_string_equal(answer, "4");
   sql("UPDATE mixed.meta SET fingerprint=0; CREATE VIEW mixed.busy AS SELECT * FROM mixed.v_lane");
-  assert_refused(try_open(url), FF_CODE_config, "drop what was built on our views");
+  assert_refused(try_open(url), FF_CODE_config, "drop the objects that depend on");
   sql("CREATE SCHEMA taken; CREATE TABLE taken.setting(name text, value text)");
   assert_refused(try_open(url_at(server.port[0], "schema=taken")), FF_CODE_config,
-                 "a table setting of another program");
+                 "a table setting that belongs to another application");
 }
 
 /* Published tables without a key would refuse updates: of lanes, of what has ended, of the log. */
@@ -469,7 +469,7 @@ static void an_old_server(void **state) {
   assert_int_equal(pthread_create(&thread, NULL, old_server, &listener), 0);
   const char *more = "sslmode=disable&gssencmode=disable&target_session_attrs=any";
   assert_refused(try_open(url_at(port, more)), FF_CODE_config,
-                 "the server is PostgreSQL 13.4; at least 14 is needed");
+                 "PostgreSQL 13.4 is not supported; upgrade the server to version 14");
   assert_string_equal(ff_error_context_get(&error, "waits_for"), "upgrade");
   pthread_join(thread, NULL);
   close(listener);
@@ -498,7 +498,7 @@ static void errors_in_any_language(void **state) {
   assert_int_equal(listen(listener, 4), 0);
   assert_int_equal(pthread_create(&thread, NULL, german_server, &listener), 0);
   assert_refused(try_open(url_at(port, "sslmode=disable&gssencmode=disable")), FF_CODE_config,
-                 "check user and password");
+                 "check the user name and password");
   assert_non_null(strstr(error.detail, "fehlgeschlagen"));
   shutdown(listener, SHUT_RDWR);
   pthread_join(thread, NULL);
@@ -586,8 +586,8 @@ static void time_out_holds(const char *setting, const char *cause) {
 
 static void shorter_time_outs_hold(void **state) {
   (void)state;
-  time_out_holds("statement_timeout='200ms'", "longer than its time-out");
-  time_out_holds("lock_timeout='200ms'", "others are at work");
+  time_out_holds("statement_timeout='200ms'", "the statement timed out");
+  time_out_holds("lock_timeout='200ms'", "has locked the tables");
 }
 
 /* ---- long silence ---- */
@@ -611,7 +611,7 @@ static void a_guard_outlives_idle_time_outs(void **state) {
   struct ff_open_options options = FF_OPEN_OPTIONS_INIT;
   struct ff_engine *engine;
   assert_refused(ff_open(url_at(server.port[0], "schema=guarded"), &options, &engine, &error),
-                 FF_CODE_store_busy, "moved, saved or restored");
+                 FF_CODE_store_busy, "moved, backed up or restored");
   store_close(store);
   set_default("RESET idle_session_timeout");
 }

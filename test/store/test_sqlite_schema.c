@@ -312,14 +312,14 @@ static void test_damaged_rows_name_kind_and_field(void **state) {
   expect_corrupt("UPDATE execution SET attempt_id=x'0102'", "attempt_id",
                  "execution: attempt_id: not 16 bytes");
   expect_corrupt("UPDATE execution SET worker_id=x'0102'", "worker_id",
-                 "execution: worker_id: not a text");
+                 "execution: worker_id: not a string");
   expect_corrupt("UPDATE execution SET payload='text'", "payload",
                  "execution: payload: not a blob");
   expect_corrupt("UPDATE execution SET version=0", "version", "execution: version: ");
   expect_corrupt("UPDATE execution SET cold='{\"retry_count\":'", "cold", "execution: cold: ");
   expect_corrupt("UPDATE execution SET cold='{\"retry_count\":\"x\"}'", "retry_count",
                  "execution: retry_count: ");
-  expect_corrupt("UPDATE execution SET cold=x'00'", "cold", "execution: cold: not a text");
+  expect_corrupt("UPDATE execution SET cold=x'00'", "cold", "execution: cold: not a string");
 }
 
 static void test_rows_are_read_as_written(void **state) {

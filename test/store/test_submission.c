@@ -172,7 +172,7 @@ static void rows_become_executions(void **state) {
   assert_true(waits(engine, 3, "lane_id: "));
   assert_true(waits(engine, 4, "lane_not_accepting"));
 
-  assert_doctor(engine, "warn", "3 handed in by SQL are no executions, for example {fp:2}:");
+  assert_doctor(engine, "warn", "could not become runs: 3, for example {fp:2}:");
 
   /* What can never be is not tried again; a lane is asked again, and that is not said twice. */
   assert_int_equal(scan(engine), 0);

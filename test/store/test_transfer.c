@@ -307,14 +307,14 @@ static void a_move_is_taken_back(void **state) {
                  "is not being moved");
   assert_refused(move(from.url, to.url, &stops, NULL), FF_CODE_unavailable, "interrupted");
   assert_refused(move(from.url, other.url, NULL, NULL), FF_CODE_config, "is being moved to");
-  assert_refused(move(to.url, other.url, NULL, NULL), FF_CODE_config, "is not whole");
+  assert_refused(move(to.url, other.url, NULL, NULL), FF_CODE_config, "is incomplete");
   assert_fine(ff_move(from.url, to.url, &options, NULL, &error));
   assert_fine(try_engine(from.url, &engine));
   engine_close(engine);
   assert_no_engine(to.url, FF_CODE_unavailable, "is incomplete");
   assert_refused(move(from.url, to.url, NULL, NULL), FF_CODE_config, "empty it first");
   assert_fine(move(from.url, other.url, NULL, NULL));
-  assert_refused(ff_move(from.url, to.url, &options, NULL, &error), FF_CODE_config, "that is over");
+  assert_refused(ff_move(from.url, to.url, &options, NULL, &error), FF_CODE_config, "cannot be cancelled");
   place_remove(&from);
   place_remove(&to);
   place_remove(&other);
@@ -345,9 +345,9 @@ static void differences_are_found(void **state) {
   (void)state;
   static const struct {
     const char *sql, *cause;
-  } changes[] = {{"UPDATE execution SET priority=priority+1 WHERE row=3", "is not as in"},
-                 {"UPDATE execution SET version=version+1 WHERE row=2", "is not as in"},
-                 {"DELETE FROM execution WHERE row=5", "no such record at this place"},
+  } changes[] = {{"UPDATE execution SET priority=priority+1 WHERE row=3", "differs from"},
+                 {"UPDATE execution SET version=version+1 WHERE row=2", "differs from"},
+                 {"DELETE FROM execution WHERE row=5", "does not exist in the source"},
                  {"DELETE FROM setting WHERE name='num_flow_partitions'", ""}};
   for (size_t i = 0; i < ARRAY_LEN(changes); i++) {
     struct ff_transfer_options options = FF_TRANSFER_OPTIONS_INIT;
@@ -447,7 +447,7 @@ static void every_format(void **state) {
       assert_int_equal(stat(file_name, &st), 0);
       assert_int_equal(st.st_mode & 0777, 0600);
       assert_int_equal(saved.bytes, st.st_size);
-      assert_refused(save(from.url, portable, false, NULL), FF_CODE_config, "exists already");
+      assert_refused(save(from.url, portable, false, NULL), FF_CODE_config, "already exists");
       assert_fine(save(from.url, portable, true, NULL));
       bool same_file = !portable && !saved.by_pages; /* as the portable one, which goes everywhere */
       for (size_t j = same_file ? i : 0; j < (same_file ? i + 1 : store_count); j++) {
@@ -627,7 +627,7 @@ static void a_file_in_use_is_saved(void **state) {
     int64_t there = number_in(file_name, "SELECT count(*) FROM execution");
     assert_true(there >= least && there <= most);
     assert_int_equal(number_in(file_name, "SELECT count(*) FROM payload"), there);
-    assert_refused(save(from.url, true, true, NULL), FF_CODE_store_busy, "an engine is at work");
+    assert_refused(save(from.url, true, true, NULL), FF_CODE_store_busy, "a server or worker");
   }
   w.stop = true;
   pthread_join(thread, NULL);
@@ -713,7 +713,7 @@ static void a_refused_file_changes_nothing(void **state) {
   put_file(bytes, size - 10);
   assert_refused(bring(to.url, NULL), FF_CODE_corruption, "at offset");
   put_file("no such file at all", 19);
-  assert_refused(bring(to.url, NULL), FF_CODE_config, "is no file that ff backup wrote");
+  assert_refused(bring(to.url, NULL), FF_CODE_config, "is not a backup; use a file");
   put_file(bytes, size);
   assert_fine(bring(to.url, NULL));
   unlink(file_name);
@@ -750,7 +750,7 @@ static void later_files_are_refused(void **state) {
       for (unsigned b = 0; b < 4; b++) copy[at + 5 + len + b] = (char)(crc >> (8 * b));
       at += len + 9;
     }
-    assert_refused(read_through(copy, size), FF_CODE_schema_too_new, "use a newer one");
+    assert_refused(read_through(copy, size), FF_CODE_schema_too_new, "upgrade FlowFabric");
     free(copy);
   }
   free(bytes);

@@ -151,7 +151,7 @@ static void scripts_serve_where_functions_may_not(void **state) {
   check_hints(url);
   place_close(&p);
   snprintf(url, sizeof url, "redis://app:app-secret@127.0.0.1:%u?prefix=other", server.port[0]);
-  assert_refused(try_open(url), FF_CODE_config, "lacks a right");
+  assert_refused(try_open(url), FF_CODE_config, "lacks a permission");
 }
 
 /* What was right when a store was opened is not a mistake later: who waits for the server goes on. */
@@ -166,10 +166,10 @@ static void a_password_that_is_changed_back(void **state) {
   insert_one(&p, 1);
   run("ACL SETUSER once resetpass >second");
   run("CLIENT KILL USER once");
-  while (load(p.reader, numbered(1), &record) == FF_OK || !strstr(error.detail, "check user"))
+  while (load(p.reader, numbered(1), &record) == FF_OK || !strstr(error.detail, "check the user name"))
     usleep(10000);
   assert_int_equal(error.code, FF_CODE_transport);
-  assert_refused(try_open(url), FF_CODE_config, "check user and password");
+  assert_refused(try_open(url), FF_CODE_config, "check the user name and password");
   run("ACL SETUSER once >first");
   assert_true(is_there(&p, numbered(1)));
   place_close(&p);
@@ -374,21 +374,21 @@ static void wrong_settings_say_what_to_do(void **state) {
   char url[320];
   uint16_t port = server.port[0];
   snprintf(url, sizeof url, "valkey://default:wrong-%s@127.0.0.1:%u", server.password, port);
-  assert_refused(try_open(url), FF_CODE_config, "check user and password");
+  assert_refused(try_open(url), FF_CODE_config, "check the user name and password");
   snprintf(url, sizeof url, "valkey://127.0.0.1:%u", port);
-  assert_refused(try_open(url), FF_CODE_config, "put user and password into the URL");
+  assert_refused(try_open(url), FF_CODE_config, "add the user name and password");
   snprintf(url, sizeof url, "valkey://:%s@127.0.0.1:1", server.password);
   assert_refused(try_open(url), FF_CODE_transport, "refused");
   snprintf(url, sizeof url, "valkey://:%s@host.invalid", server.password);
-  assert_refused(try_open(url), FF_CODE_transport, "look up the host");
+  assert_refused(try_open(url), FF_CODE_transport, "host lookup failed");
   snprintf(url, sizeof url, "valkey://:%s@127.0.0.1:%u/999", server.password, port);
-  assert_refused(try_open(url), FF_CODE_config, "fewer databases");
+  assert_refused(try_open(url), FF_CODE_config, "lower database number");
   /* A server without TLS waits for the rest of what it takes for a command. */
   snprintf(url, sizeof url, "valkeys://:%s@127.0.0.1:%u?timeout_ms=1000", server.password, port);
   assert_refused(try_open(url), FF_CODE_config, "TLS");
   snprintf(url, sizeof url, "valkey://:%s@127.0.0.1:%u?mode=ro&prefix=nothing", server.password,
            port);
-  assert_refused(try_open(url), FF_CODE_unavailable, "nothing is stored there yet");
+  assert_refused(try_open(url), FF_CODE_unavailable, "has not been created yet");
 }
 
 static void an_evicting_server_is_refused(void **state) {
@@ -487,13 +487,13 @@ static void the_doctor_knows_a_full_server(void **state) {
   assert_fine(ff_cancel_execution(engine, &cancel, &cancelled, &error));
   ff_clear(&submitted);
   ff_clear(&cancelled);
-  assert_store_check(engine, FF_check_status_ok, "answers in");
+  assert_store_check(engine, FF_check_status_ok, "responds in");
   set_limit(2 * info("used_memory:"));
-  assert_store_check(engine, FF_check_status_ok, "answers in");
+  assert_store_check(engine, FF_check_status_ok, "responds in");
   set_limit(info("used_memory:") * 100 / 95);
   assert_store_check(engine, FF_check_status_warn, "nearly full");
   set_limit(1 << 20);
-  assert_store_check(engine, FF_check_status_fail, "of 1.0 MiB used; raise maxmemory");
+  assert_store_check(engine, FF_check_status_fail, "of 1.0 MiB used), so the store rejects");
   assert_refused(ff_submit(engine, &submit, &submitted, &error), FF_CODE_store_full,
                  "raise maxmemory");
   assert_refused(trim(engine, &count), FF_CODE_store_full, "raise maxmemory");
@@ -598,7 +598,7 @@ static void wrong_urls_say_what_is_wrong(void **state) {
   static const struct {
     const char *url, *cause;
   } wrong[] = {
-      {"valkey:host", "reads valkey://"},
+      {"valkey:host", "the form valkey://"},
       {"valkey://h?colour=blue", "unknown parameter `colour`"},
       {"valkey://h?writers=0", "writers must be 1..8"},
       {"valkey://h?writers=9", "writers must be 1..8"},
@@ -613,7 +613,7 @@ static void wrong_urls_say_what_is_wrong(void **state) {
       {"valkey://h?tls_ca=", "tls_ca must be"},
       {"valkey://h:0", "the port must be"},
       {"valkey://h:65536", "the port must be"},
-      {"valkey://h:6379/x", "the database behind the host"},
+      {"valkey://h:6379/x", "the database after the host"},
       {"valkey://u:secret%zz@h", "percent-encode"},
       {"valkey://u:a?secret@h", "? as %3F"},
       {"valkey://u:secret/b@h", "/ as %2F"},

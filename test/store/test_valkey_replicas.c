@@ -89,14 +89,14 @@ static void the_doctor_names_what_bounds_a_fail_over(void **state) {
   char url[256];
   url_on(&server, "", url);
   struct ff_engine *engine = open_engine(url);
-  assert_store_check(engine, FF_check_status_ok, "answers in");
+  assert_store_check(engine, FF_check_status_ok, "responds in");
   follow();
   for (int i = 0; i < 1200 && !server_ask(&server, 0, "INFO replication\r\n", "state=online"); i++)
     usleep(50000);
   assert_store_check(engine, FF_check_status_warn, "set min-replicas-to-write 1");
   assert_true(server_ask(&server, 0,
                          "CONFIG SET min-replicas-to-write 1 min-replicas-max-lag 2\r\n", "+OK"));
-  assert_store_check(engine, FF_check_status_ok, "answers in");
+  assert_store_check(engine, FF_check_status_ok, "responds in");
   assert_true(server_ask(&server, 0, "CONFIG SET min-replicas-to-write 0\r\n", "+OK"));
   ff_close(engine);
   server_stop(&replica);

@@ -59,10 +59,10 @@ static void a_newer_schema_stops_who_cannot_go_on(void **state) {
   redisContext *c = dial();
   (void)make_newer(c, "newer", "generation 99\noldest 98\n");
   redisFree(c);
-  assert_refused(load(p.reader, numbered(1), &none), FF_CODE_schema_too_new, "newer program");
+  assert_refused(load(p.reader, numbered(1), &none), FF_CODE_schema_too_new, "newer version");
   assert_refused(write_one(p.writer, RECORD_INSERT, numbered(2), 0, &outcome),
-                 FF_CODE_schema_too_new, "newer program");
-  assert_refused(try_open(url), FF_CODE_schema_too_new, "newer program");
+                 FF_CODE_schema_too_new, "newer version");
+  assert_refused(try_open(url), FF_CODE_schema_too_new, "newer version");
   place_close(&p);
 }
 
@@ -161,7 +161,7 @@ static void a_missing_index_is_built(void **state) {
   freeReplyObject(redisCommand(c, "ZREMRANGEBYRANK %s 0 99", index));
   freeReplyObject(redisCommand(c, "ZADD %s 0 left", index));
   assert_refused(write_one(p.writer, RECORD_INSERT, numbered(ROWS), 0, &outcome),
-                 FF_CODE_unavailable, "brings it up to date");
+                 FF_CODE_unavailable, "run `ff schema` to upgrade");
   place_close(&p);
   check_failed(url);
   redisReply *entries = redisCommand(c, "ZCARD %s", index);

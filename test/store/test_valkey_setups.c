@@ -121,9 +121,9 @@ static void a_user_with_few_rights(void **state) {
   ff_close(engine);
   check_hints(url);
   snprintf(url, sizeof url, "valkey://app:secret@127.0.0.1:%u?prefix=others", server.port[0]);
-  assert_refused(try_open(url), FF_CODE_config, "right");
+  assert_refused(try_open(url), FF_CODE_config, "permission");
   snprintf(url, sizeof url, "valkey://app:wrong@127.0.0.1:%u", server.port[0]);
-  assert_refused(try_open(url), FF_CODE_config, "check user and password");
+  assert_refused(try_open(url), FF_CODE_config, "check the user name and password");
 }
 
 /* Who may watch and may not begin a transaction works through the function; loose commands would write over
@@ -172,7 +172,7 @@ static void a_guard_outlives_idle_time_outs(void **state) {
   struct ff_open_options options = FF_OPEN_OPTIONS_INIT;
   struct ff_engine *engine;
   assert_refused(ff_open(url, &options, &engine, &error), FF_CODE_store_busy,
-                 "moved, saved or restored");
+                 "moved, backed up or restored");
   store_close(store);
   ask("CONFIG SET timeout 0\r\n", "+OK");
 }
@@ -231,19 +231,19 @@ static void full_disk(void **state) {
   snprintf(url, sizeof url, "%s?prefix=disk", server.url);
   struct ff_engine *engine = open_engine(url);
   assert_fine(work(engine, &error));
-  assert_check(engine, "store", FF_check_status_ok, "answers in");
+  assert_check(engine, "store", FF_check_status_ok, "responds in");
   fill_disk(true);
   enum ff_rc rc = FF_OK;
   for (int i = 0; i < 500 && !rc; i++, usleep(10000)) rc = submit(engine, &error);
-  assert_refused(rc, FF_CODE_store_full, "make room on its disk");
+  assert_refused(rc, FF_CODE_store_full, "free space on its disk");
   assert_fine(try_open(url));
   snprintf(url, sizeof url, "%s?prefix=disk&writers=1", server.url); /* an engine of its own */
   struct ff_engine *late = open_engine(url);
-  assert_check(late, "store", FF_check_status_fail, "make room on its disk");
+  assert_check(late, "store", FF_check_status_fail, "free space on its disk");
   assert_fine(ff_query_executions(late, &query, &page, &error));
   assert_true(page.executions.count > 0);
   ff_clear(&page);
-  assert_refused(submit(late, &error), FF_CODE_store_full, "make room on its disk");
+  assert_refused(submit(late, &error), FF_CODE_store_full, "free space on its disk");
   fill_disk(false);
   for (int i = 0; i < 500 && submit(late, &error); i++) usleep(10000);
   assert_fine(work(engine, &error));

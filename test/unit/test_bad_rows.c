@@ -439,16 +439,16 @@ static void names_what_is_wrong(void **state) {
     const char *sql, *field, *detail;
   } bad[] = {
       {"UPDATE execution SET priority='high'", "priority", "execution: priority: not an integer"},
-      {"UPDATE execution SET lane_id=x'00'", "lane_id", "execution: lane_id: not a text"},
+      {"UPDATE execution SET lane_id=x'00'", "lane_id", "execution: lane_id: not a string"},
       {"UPDATE execution SET lease_id=x'00'", "lease_id", "execution: lease_id: not 16 bytes"},
       {"UPDATE execution SET lifecycle_phase=99", "lifecycle_phase",
        "execution: lifecycle_phase: unknown value"},
       {"UPDATE execution SET attempt_index=-1", "attempt_index",
        "execution: attempt_index: out of range"},
       {"UPDATE execution SET version=0", "version", "execution: version: out of range"},
-      {"UPDATE execution SET cold='{'", "cold", "execution: cold: does not parse"},
+      {"UPDATE execution SET cold='{'", "cold", "execution: cold: cannot be parsed"},
       {"UPDATE execution SET cold='{\"retry_count\":-1}'", "retry_count",
-       "execution: retry_count: does not parse"},
+       "execution: retry_count: cannot be parsed"},
       {"UPDATE execution SET tags='[]'", "tags", "tags"}};
   struct ff_describe_execution_args args = FF_ARGS(describe_execution);
   struct ff_describe_execution_result result;

@@ -47,7 +47,7 @@ static void says_what_to_do(void **state) {
   assert_int_equal(e.code, FF_CODE_schema_too_new);
   assert_null(ff_error_context_get(&e, "waits_for"));
   (void)store_fit_error(STORE_ADDS, "db", own, none, &e);
-  assert_non_null(strstr(e.detail, "nothing is stored"));
+  assert_non_null(strstr(e.detail, "has not been created yet"));
 }
 
 /* ---- the tables ---- */

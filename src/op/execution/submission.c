@@ -141,9 +141,9 @@ static struct uuid hash_json_array(const struct ff_str *items, size_t count) {
 
 void submission_ids_of(const struct op_config *config, const struct key_name *key,
                        struct ff_str lane, struct submission_ids *out) {
-  *out = (struct submission_ids){.possible = key->of_kind && config->backend == FF_backend_postgres};
+  out->possible = key->of_kind && config->backend == FF_backend_postgres;
   if (!out->possible) return;
-  struct ff_str space = is_default_namespace(key->namespace_) ? TEXT_LIT("default") : key->namespace_;
+  struct ff_str space = key->namespace_.len ? key->namespace_ : TEXT_LIT("default");
   struct uuid old = hash_json_array((struct ff_str[]){space, lane, key->kind, key->key}, 4);
   out->of_key.partition = key->partition;
   out->of_key.uuid = hash_json_array((struct ff_str[]){space, key->kind, key->key}, 3);

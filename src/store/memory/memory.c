@@ -267,7 +267,7 @@ enum ff_rc store_memory_open(struct ff_str name, const struct store_options *opt
   const char *question = name.len ? memchr(name.ptr, '?', name.len) : NULL;
   *out = NULL;
   if (question)
-    return error_field(e, FF_CODE_config, "url", "a memory: URL takes no parameters (got `%.*s`)",
+    return error_field(e, FF_CODE_config, "url", "a memory: URL takes no parameters, got `%.*s`",
                        (int)(name.len - (size_t)(question - name.ptr)) < 64
                            ? (int)(name.len - (size_t)(question - name.ptr))
                            : 64,

@@ -18,7 +18,7 @@ static bool spoiled(const struct memory_store *m, enum record_kind kind, const v
   if (!m->faults.spoiled) return false;
   const char *field = m->faults.spoiled(m->faults.user, kind, record);
   if (!field) return false;
-  (void)error_field(why, FF_CODE_corruption, field, "%s: %s: does not parse",
+  (void)error_field(why, FF_CODE_corruption, field, "%s: %s: cannot be parsed",
                     record_infos[kind].name, field);
   error_context(why, "row", "%llu",
                 (unsigned long long)((const struct record_head *)record)->store_row);

@@ -272,7 +272,7 @@ static enum ff_rc conclude(struct postgres_session *c, struct store_group *group
     all(groups, count, STORE_CONFLICT); /* thrown out before the COMMIT: the batch runs again */
   } else if (c->pipe.too_large) {
     rc = error_set(e, FF_CODE_payload_too_large,
-                   "%s: PostgreSQL takes rows of at most %zu bytes", c->store->target.shown,
+                   "%s: a row exceeds PostgreSQL's limit of %zu bytes", c->store->target.shown,
                    POSTGRES_VALUE_MAX);
   } else if (said) {
     rc = postgres_error(c->store, c->conn, bad, "write", e);

@@ -40,7 +40,8 @@ enum ff_rc postgres_connect_with(struct postgres_store *s, const char *const *ke
   TRY(postgres_log_in(s, keywords, values, &conn, e));
   enum ff_rc rc = FF_OK;
   if (PQserverVersion(conn) < SERVER_MIN) {
-    rc = error_set(e, FF_CODE_config, "%s: the server is PostgreSQL %s; at least 14 is needed",
+    rc = error_set(e, FF_CODE_config,
+                   "%s: PostgreSQL %s is not supported; upgrade the server to version 14 or later",
                    s->target.shown, PQparameterStatus(conn, "server_version"));
     error_context(e, "waits_for", "upgrade");
   }

@@ -33,33 +33,35 @@ static const struct {
 } known[] = {
     {"25006",
      {FF_CODE_store_read_only,
-      "default_transaction_read_only is on, or this is a replica: goes on when writes are allowed",
+      "default_transaction_read_only is on, or this is a replica; work resumes when writes are "
+      "allowed",
       "writes"}},
     {"42501",
      {FF_CODE_config,
-      "the role lacks a privilege: see doc/reference/stores.md; a role that has it may open the "
-      "store once"}},
+      "the role lacks a privilege; see doc/reference/stores.md, or open the store once as its "
+      "owner"}},
     {"2BP01",
-     {FF_CODE_config, "drop what was built on our views, and make it anew afterwards"}},
-    {"28P01", {FF_CODE_config, "check user and password"}},
-    {"28", {FF_CODE_config, "check user, password and pg_hba.conf"}},
+     {FF_CODE_config,
+      "drop the objects that depend on FlowFabric's views, and recreate them after the upgrade"}},
+    {"28P01", {FF_CODE_config, "check the user name and password"}},
+    {"28", {FF_CODE_config, "check the user name, the password and pg_hba.conf"}},
     {"3D000", {FF_CODE_config, "create the database first"}},
     {"53100", {FF_CODE_store_full, "the server's disk is full"}},
     {"53200", {FF_CODE_transport, "the server is out of memory"}},
-    {"53300", {FF_CODE_transport, "raise the limit of connections, or lower writers"}},
-    {"53", {FF_CODE_store_full, "the server is out of a resource"}},
+    {"53300", {FF_CODE_transport, "raise the connection limit, or lower `writers` in the URL"}},
+    {"53", {FF_CODE_store_full, "the server has run out of a resource"}},
     {"55P03",
      {FF_CODE_store_busy,
-      "others are at work on the tables, a dump perhaps: try again when that has ended"}},
-    {"57014", {FF_CODE_transport, "the statement took longer than its time-out"}},
+      "another session, such as pg_dump, has locked the tables; retry when it has finished"}},
+    {"57014", {FF_CODE_transport, "the statement timed out"}},
     {"57P0", {FF_CODE_transport, "the server is stopping or starting"}},
     {"25P03",
-     {FF_CODE_transport, "the transaction was idle for longer than its time-out"}},
-    {"22021", {FF_CODE_invalid_input, "a text is not valid UTF-8"}},
-    {"54", {FF_CODE_payload_too_large, "larger than the server takes"}},
+     {FF_CODE_transport, "the idle transaction timed out"}},
+    {"22021", {FF_CODE_invalid_input, "a string is not valid UTF-8"}},
+    {"54", {FF_CODE_payload_too_large, "the value exceeds a limit of the server"}},
     {"58", {FF_CODE_transport, "the server failed to read or write its files"}},
-    {"XX001", {FF_CODE_corruption, "the server found damaged data"}},
-    {"XX002", {FF_CODE_corruption, "the server found a damaged index"}},
+    {"XX001", {FF_CODE_corruption, "the server found corrupt data"}},
+    {"XX002", {FF_CODE_corruption, "the server found a corrupt index"}},
 };
 
 static struct cause cause_of(const char *state) {
@@ -74,7 +76,7 @@ static int message_length(const char *text) { return (int)strcspn(text, "\n"); }
 
 static enum ff_rc fail(const struct postgres_store *s, struct cause cause, const char *text,
                        const char *doing, struct ff_error *e) {
-  enum ff_rc rc = error_set(e, cause.code, "%s: %s: %.*s%s%s%s", s->target.shown, doing,
+  enum ff_rc rc = error_set(e, cause.code, "%s: cannot %s: %.*s%s%s%s", s->target.shown, doing,
                             message_length(text), text, cause.advice ? " (" : "",
                             cause.advice ? cause.advice : "", cause.advice ? ")" : "");
   if (cause.waits_for) error_context(e, "waits_for", "%s", cause.waits_for);
@@ -110,13 +112,14 @@ static struct cause cause_in(const char *text) {
     struct cause cause;
   } causes[] = {
       {"certificate", {FF_CODE_config, "check sslrootcert, sslcert and the host name"}},
-      {"server does not support SSL", {FF_CODE_config, "set sslmode=prefer or enable TLS there"}},
+      {"server does not support SSL", {FF_CODE_config,
+                                       "set sslmode=prefer, or enable TLS on the server"}},
       /* A container's name is known from its start on. */
       {"could not translate host name", {FF_CODE_config, "check the host name", "host"}},
-      {"session is read-only", {FF_CODE_store_read_only, "no host of the URL can be written"}},
-      {"hot standby mode", {FF_CODE_store_read_only, "no host of the URL can be written"}},
+      {"session is read-only", {FF_CODE_store_read_only, "no host in the URL accepts writes"}},
+      {"hot standby mode", {FF_CODE_store_read_only, "no host in the URL accepts writes"}},
       {"definition of service", {FF_CODE_config, "check PGSERVICEFILE"}},
-      {"invalid ", {FF_CODE_config, "check the URL and the PG… environment"}},
+      {"invalid ", {FF_CODE_config, "check the URL and the PG* environment variables"}},
   };
   for (size_t i = 0; i < ARRAY_LEN(causes); i++)
     if (strstr(text, causes[i].words)) return causes[i].cause;
@@ -127,7 +130,7 @@ static enum ff_rc connection_error(const struct postgres_store *s, const PGconn 
                                    const char *doing, struct ff_error *e) {
   const char *text = conn ? PQerrorMessage(conn) : "";
   char state[6] = "";
-  struct cause cause = {FF_CODE_config, "put a password into the URL or PGPASSWORD"};
+  struct cause cause = {FF_CODE_config, "add a password to the URL, or set PGPASSWORD"};
   if (state_in(text, state)) cause = cause_of(state);
   else if (!conn || !PQconnectionNeedsPassword(conn)) cause = cause_in(text);
   /* Once we were let in the settings were right: a name, a role or a certificate is away for now. */

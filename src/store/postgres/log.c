@@ -21,7 +21,7 @@ static enum ff_rc failure(const struct postgres_session *c, const char *doing,
 }
 
 static enum ff_rc no_mark(const struct postgres_store *s, struct ff_error *e) {
-  return error_set(e, FF_CODE_corruption, "%s: the table event_mark has not one row",
+  return error_set(e, FF_CODE_corruption, "%s: the table event_mark must have exactly one row",
                    s->target.shown);
 }
 
@@ -80,8 +80,8 @@ static enum ff_rc read_again(struct postgres_session *c, struct log_read *r, str
     if (rc) return rc;
     if (postgres_is_replica(c))
       return error_set(e, FF_CODE_store_read_only,
-                       "%s: the event log cannot be followed on a replica, which does not know "
-                       "what is still being written; connect to the primary",
+                       "%s: cannot follow the event log on a replica, because it does not see "
+                       "uncommitted events; connect to the primary",
                        c->store->target.shown);
     rc = r->from_end ? read_end(c, r, e) : read_page(c, r, e);
     again = c->pipe.lost;

@@ -111,7 +111,7 @@ static bool is_at_work(const struct postgres_session *c) {
            "coalesce(wait_event,'') NOT IN ('ClientRead','SyncRep')",
            PQbackendPID(c->conn));
   bool is = false;
-  if (postgres_run(c->store, conn, sql, "look at the server", &r, &ignored) == FF_OK) {
+  if (postgres_run(c->store, conn, sql, "query the server's status", &r, &ignored) == FF_OK) {
     is = PQntuples(r) == 1;
     PQclear(r);
   }

@@ -17,7 +17,7 @@ static const uint8_t turns[] = {0, 0, 1, 0, 1, 1, 0, 0, 1, 0, 1, 1};
 static enum ff_rc probe_backend(struct postgres_store *s, PGconn *conn, const char *sql,
                                 int64_t *pid, struct ff_error *e) {
   PGresult *r;
-  TRY(postgres_run(s, conn, sql, "cannot check for a connection pooler", &r, e));
+  TRY(postgres_run(s, conn, sql, "check for a connection pooler", &r, e));
   if (!parse_i64(ff_text(PQgetvalue(r, 0, 0)), pid)) *pid = 0;
   PQclear(r);
   return FF_OK;

@@ -26,7 +26,8 @@ static enum ff_rc session_open(struct store *store, enum store_session_kind kind
                                struct store_session **out, struct ff_error *e) {
   struct postgres_store *s = postgres_store_of(store);
   if (kind != STORE_READER && s->target.read_only)
-    return error_set(e, FF_CODE_store_read_only, "%s is open read-only (mode=ro)",
+    return error_set(e, FF_CODE_store_read_only,
+                     "%s was opened read-only; remove mode=ro from the URL to write",
                      s->target.shown);
   struct postgres_session *c = heap_zalloc(sizeof *c);
   c->store = s;

@@ -32,7 +32,7 @@ static enum ff_rc try_presence(struct postgres_store *s, PGconn *conn, bool engi
   if (engine) say_program(s->target.schema, says, sizeof says);
   snprintf(sql, sizeof sql, "SELECT pg_try_advisory_lock%s(%lld)%s", engine ? "_shared" : "",
            (long long)postgres_lock_key(s->target.schema, "engines"), says);
-  enum ff_rc rc = postgres_run(s, conn, sql, "look for other engines", &r, e);
+  enum ff_rc rc = postgres_run(s, conn, sql, "check for other processes", &r, e);
   if (rc) return rc;
   *got = PQgetvalue(r, 0, 0)[0] == 't';
   PQclear(r);
@@ -44,7 +44,8 @@ enum ff_rc postgres_enter(struct postgres_store *s, PGconn *conn, struct ff_erro
   enum ff_rc rc = got ? FF_OK : try_presence(s, conn, true, &got, e);
   if (rc || got) return rc;
   return error_set(e, FF_CODE_store_busy,
-                   "%s: the store is being moved, saved or restored; wait until that has ended",
+                   "%s: the store is being moved, backed up or restored; retry when that has "
+                   "finished",
                    s->target.shown);
 }
 
@@ -56,7 +57,7 @@ enum ff_rc postgres_check_marks(struct postgres_store *s, PGconn *conn, struct f
   postgres_table(&sql, s->target.schema, "setting", "");
   buffer_printf(&sql, " WHERE name IN ('%s','%s') ORDER BY name", mark_names[MARK_SOURCE],
                 mark_names[MARK_TARGET]);
-  enum ff_rc rc = postgres_run(s, conn, sql.ptr, "cannot check for a move", &r, e);
+  enum ff_rc rc = postgres_run(s, conn, sql.ptr, "check for a move", &r, e);
   buffer_fini(&sql);
   if (rc) return rc;
   if (PQntuples(r)) rc = mark_check_value(ff_text(PQgetvalue(r, 0, 0)), s->running, e);
@@ -69,7 +70,8 @@ enum ff_rc postgres_check_marks(struct postgres_store *s, PGconn *conn, struct f
 static enum ff_rc connect_guard(struct postgres_store *s, struct ff_error *e) {
   PQfinish(s->guard);
   TRY(postgres_connect(s, &s->guard, e));
-  return postgres_run(s, s->guard, "SET idle_session_timeout=0", "keep a connection", NULL, e);
+  return postgres_run(s, s->guard, "SET idle_session_timeout=0",
+                      "disable the idle timeout", NULL, e);
 }
 
 /* A connection that was just closed may still be there for a moment. */
@@ -120,7 +122,7 @@ enum ff_rc postgres_programs(struct store *store,
                 "l.classid=%u AND l.objid=%u AND l.mode='ShareLock' AND l.granted AND "
                 "a.datname=current_database() GROUP BY 1,2,3 ORDER BY 3,1,2",
                 class_of(s->target.schema), (unsigned)(engines >> 32), (unsigned)engines);
-  enum ff_rc rc = postgres_run(s, conn, sql.ptr, "look who is at work", &r, e);
+  enum ff_rc rc = postgres_run(s, conn, sql.ptr, "list the connected programs", &r, e);
   buffer_fini(&sql);
   for (int row = 0; !rc && row < PQntuples(r); row++) tell(r, row, each, user);
   if (!rc) PQclear(r);

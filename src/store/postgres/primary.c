@@ -96,8 +96,8 @@ static enum ff_rc refuse(const struct postgres_store *s, uint32_t timeline, uint
                          struct ff_error *e) {
   enum ff_rc rc = error_set(
       e, FF_CODE_store_read_only,
-      "%s: the server is an old primary: it is on timeline %u, and a standby that was promoted has "
-      "begun timeline %u; goes on when that one is reached",
+      "%s: the server is an old primary on timeline %u, and a promoted standby is on timeline %u; "
+      "work resumes when the new primary is reachable",
       s->target.shown, timeline, newest);
   error_context(e, "waits_for", "writes");
   return rc;
@@ -171,7 +171,7 @@ static bool is_there(struct postgres_session *c, const struct postgres_wrote *w,
   postgres_table(&sql, c->store->target.schema, "execution", "");
   buffer_printf(&sql, " WHERE partition=%u AND id='%s' AND version>=%llu", w->partition, id,
                 (unsigned long long)w->version);
-  enum ff_rc rc = postgres_run(c->store, c->conn, sql.ptr, "look for a commit", &r, &ignored);
+  enum ff_rc rc = postgres_run(c->store, c->conn, sql.ptr, "check for lost commits", &r, &ignored);
   buffer_fini(&sql);
   if (rc) return true;
   bool is = PQntuples(r) == 1;
@@ -187,8 +187,8 @@ static void tell_of_loss(struct postgres_session *c, const struct postgres_wrote
   hints_doubt(s->hints);
   if (atomic_exchange(&s->lost_before, c->timeline) == c->timeline || !s->warn) return;
   snprintf(text, sizeof text,
-           "%s: the server has lost acknowledged writes, such as the last one to execution "
-           "{fp:%u}:%s: a standby without the newest data was promoted",
+           "%s: the server has lost acknowledged writes, including the last write to run "
+           "{fp:%u}:%s, because a standby without the latest data was promoted",
            s->target.shown, w->partition, id);
   s->warn(s->warn_user, text);
 }

@@ -319,7 +319,7 @@ enum ff_rc postgres_row_load(const PGresult *r, int row, int column, enum record
   if (record_infos[kind].has_cold && (!fresh || rest.value)) cold = next_cell(&cells);
   const char *bad = "cold";
   if (cold.value && !record_cold_decode(kind, text_of(cold.value, cold.len), record, arena, &bad))
-    return store_corrupt(kind, record, bad, "does not parse", e);
+    return store_corrupt(kind, record, bad, "cannot be parsed", e);
   *out = record;
   return FF_OK;
 }

@@ -222,7 +222,8 @@ static enum ff_rc schema_read(struct postgres_store *s, PGconn *conn, struct sto
   if (PQntuples(r) != 1 || !parse_i64(ff_text(PQgetvalue(r, 0, 0)), &out->format.format) ||
       !parse_i64(ff_text(PQgetvalue(r, 0, 1)), &out->format.oldest) ||
       !parse_i64(ff_text(PQgetvalue(r, 0, 2)), &print))
-    rc = error_set(e, FF_CODE_corruption, "%s: the table meta of schema %s has not one row",
+    rc = error_set(e, FF_CODE_corruption,
+                   "%s: the table meta in schema %s must have exactly one valid row",
                    s->target.shown, s->target.schema);
   out->fingerprint = (uint64_t)print;
   PQclear(r);
@@ -429,8 +430,8 @@ static enum ff_rc refuse_strangers(struct postgres_store *s, PGconn *conn, struc
   for (int i = 0; i < PQntuples(r) && !rc; i++)
     if (is_table(PQgetvalue(r, i, 0)) || strcmp(PQgetvalue(r, i, 0), "meta") == 0)
       rc = error_field(e, FF_CODE_config, "url",
-                       "%s: schema %s has a table %s of another program; name another schema in "
-                       "the URL (schema=…)",
+                       "%s: schema %s already has a table %s that belongs to another application; "
+                       "choose another schema with schema=NAME in the URL",
                        s->target.shown, s->target.schema, PQgetvalue(r, i, 0));
   PQclear(r);
   return rc;
@@ -459,7 +460,7 @@ static enum ff_rc lock_writers(struct postgres_store *s, PGconn *conn, struct ff
   buffer_init(&sql);
   buffer_append_c(&sql, "LOCK TABLE ");
   postgres_table(&sql, s->target.schema, "meta", "");
-  enum ff_rc rc = postgres_run(s, conn, sql.ptr, "migrate", NULL, e);
+  enum ff_rc rc = postgres_run(s, conn, sql.ptr, "upgrade the schema", NULL, e);
   buffer_fini(&sql);
   return rc;
 }
@@ -483,7 +484,7 @@ static enum ff_rc change(struct postgres_store *s, PGconn *conn, const struct st
     buffer_append_text(&steps, buffer_text(&derived));
     postgres_submit_ddl(s->target.schema, &steps);
     rows_sql(s, &steps);
-    rc = postgres_run(s, conn, steps.ptr, "bring the schema up to date", NULL, e);
+    rc = postgres_run(s, conn, steps.ptr, "upgrade the schema", NULL, e);
   }
   PQclear(things);
   buffer_fini(&tables);
@@ -552,7 +553,7 @@ static void identify_rows(struct postgres_store *s, PGconn *conn) {
     buffer_append_c(&sql, " REPLICA IDENTITY FULL");
   }
   buffer_append_c(&sql, ";COMMIT");
-  if (postgres_run(s, conn, sql.ptr, "identify rows", NULL, &ignored))
+  if (postgres_run(s, conn, sql.ptr, "set the replica identity", NULL, &ignored))
     PQclear(PQexec(conn, "ROLLBACK"));
   buffer_fini(&sql);
 }
@@ -568,9 +569,9 @@ enum ff_rc postgres_schema_migrate(struct postgres_store *s, PGconn *conn, bool 
            "SELECT pg_advisory_xact_lock(%lld);SET LOCAL lock_timeout=%lld",
            (long long)postgres_lock_key(s->target.schema, "migrate"),
            (long long)s->target.statement_timeout_ms / 2);
-  enum ff_rc rc = postgres_run(s, conn, begin, "migrate", NULL, e);
+  enum ff_rc rc = postgres_run(s, conn, begin, "upgrade the schema", NULL, e);
   if (!rc) rc = bring_up(s, conn, applied, e);
-  if (!rc) rc = postgres_run(s, conn, "COMMIT", "migrate", NULL, e);
+  if (!rc) rc = postgres_run(s, conn, "COMMIT", "upgrade the schema", NULL, e);
   if (rc) {
     *applied = false;
     PQclear(PQexec(conn, "ROLLBACK"));

@@ -9,8 +9,8 @@ static enum ff_rc demand_consent(struct postgres_store *s, const char *what, str
   const char *environment = getenv("FF_DEV_MODE");
   if (s->dev_mode || (environment && strcmp(environment, "1") == 0)) return FF_OK;
   return error_set(e, FF_CODE_requires_dev_mode,
-                   "%s: %s is dev-only and requires FF_DEV_MODE=1: a crash of the server can lose "
-                   "acknowledged work",
+                   "%s: %s requires FF_DEV_MODE=1, because a server crash can lose acknowledged "
+                   "work; turn the setting on for production",
                    s->target.shown, what);
 }
 
@@ -34,7 +34,7 @@ enum ff_rc postgres_look(struct postgres_store *s, PGconn *conn, struct ff_error
   const char *encoding = PQparameterStatus(conn, "server_encoding");
   if (!encoding || strcmp(encoding, "UTF8") != 0)
     return error_set(e, FF_CODE_config,
-                     "%s: the database's encoding is %s; create it with ENCODING 'UTF8'",
+                     "%s: the database's encoding is %s; create the database with ENCODING 'UTF8'",
                      s->target.shown, encoding ? encoding : "unknown");
   snprintf(s->base.traits.version, sizeof s->base.traits.version, "PostgreSQL %.40s",
            PQparameterStatus(conn, "server_version"));
@@ -43,7 +43,7 @@ enum ff_rc postgres_look(struct postgres_store *s, PGconn *conn, struct ff_error
       s, conn,
       "SELECT current_setting('synchronous_commit'),current_setting('fsync'),"
       "current_setting('full_page_writes'),pg_is_in_recovery()",
-      "look at the server", &r, e);
+      "query the server's status", &r, e);
   if (rc) return rc;
   if (PQgetvalue(r, 0, 3)[0] == 't' && !s->target.read_only)
     rc = error_set(e, FF_CODE_store_read_only,
@@ -74,13 +74,13 @@ enum ff_rc postgres_room(struct store *store, struct store_use *out, struct ff_e
       "pg_database_size(current_database()),"
       "'off' IN (current_setting('fsync'),current_setting('synchronous_commit'),"
       "current_setting('full_page_writes'))",
-      "look at the server", &r, e);
-  if (!rc && PQgetvalue(r, 0, 0)[0] == 't') out->refuses = "it is a replica";
+      "query the server's status", &r, e);
+  if (!rc && PQgetvalue(r, 0, 0)[0] == 't') out->refuses = "the server is a replica";
   else if (!rc && strcmp(PQgetvalue(r, 0, 1), "on") == 0)
     out->refuses = "default_transaction_read_only is on";
   else if (!rc && PQgetvalue(r, 0, 2)[0] == 't')
-    out->waits = "commits wait for a synchronous standby (pg_stat_replication shows who is "
-                 "there, synchronous_standby_names who must be)";
+    out->waits = "commits are waiting for a synchronous standby (compare pg_stat_replication with "
+                 "synchronous_standby_names)";
   if (!rc && store->traits.durable && PQgetvalue(r, 0, 4)[0] == 't')
     out->risk = "a crash can now lose acknowledged work: fsync, synchronous_commit or "
                 "full_page_writes has been turned off; set all three to on";

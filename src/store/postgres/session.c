@@ -47,7 +47,9 @@ bool postgres_is_replica(const struct postgres_session *c) {
  * than who reads what was written. */
 static enum ff_rc refuse_standby(const struct postgres_session *c, struct ff_error *e) {
   if (c->store->target.read_only || !postgres_is_replica(c)) return FF_OK;
-  return error_set(e, FF_CODE_store_read_only, "%s: the server is a read-only replica now",
+  return error_set(e, FF_CODE_store_read_only,
+                   "%s: the server has become a read-only replica; work resumes when the URL leads "
+                   "to a primary",
                    c->store->target.shown);
 }
 

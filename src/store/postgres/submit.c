@@ -188,8 +188,8 @@ static bool is_outdated(const struct postgres_store *s, PGconn *conn) {
   return outdated;
 }
 
-/* Replacing a function keeps its grants and waits for none of its callers. Only its owner may do it, and the store works
- * with the old one, so a failure is a warning. */
+/* Replacing a function keeps its grants and waits for none of its callers. Only its owner may do it, and the store
+ * works with the old one, so a failure is a warning. */
 bool postgres_submit_upgrade(struct postgres_store *s, PGconn *conn) {
   struct buffer sql;
   struct ff_error why;
@@ -198,7 +198,7 @@ bool postgres_submit_upgrade(struct postgres_store *s, PGconn *conn) {
   buffer_printf(&sql, "SET LOCAL synchronous_commit=local;SELECT pg_advisory_xact_lock(%lld);",
                 (long long)postgres_lock_key(s->target.schema, "migrate"));
   postgres_submit_ddl(s->target.schema, &sql);
-  enum ff_rc rc = postgres_run(s, conn, sql.ptr, "cannot replace the function", NULL, &why);
+  enum ff_rc rc = postgres_run(s, conn, sql.ptr, "replace the function", NULL, &why);
   buffer_clear(&sql);
   if (rc && s->warn) {
     buffer_printf(&sql,

@@ -30,8 +30,8 @@ static const char postgres_submit_format5[] =
     "  ELSIF octet_length(namespace)>256 THEN\n"
     "    " OLD_REJECT("'namespace: at most 256 bytes, got %',octet_length(namespace)")
     "  ELSIF octet_length(payload)>1048576 THEN\n"
-    "    " OLD_REJECT("'payload: at most 1048576 bytes, got %; keep it in a table of yours and hand "
-                  "in its key',octet_length(payload)")
+    "    " OLD_REJECT("'payload: at most 1048576 bytes, got %; keep it in a table of yours "
+                      "and hand in its key',octet_length(payload)")
     "  ELSIF jsonb_typeof(policy)<>'object' THEN\n"
     "    " OLD_REJECT("'policy: must be a JSON object, not %',jsonb_typeof(policy)")
     "  ELSIF jsonb_typeof(tags)<>'object' THEN\n"

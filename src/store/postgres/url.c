@@ -12,7 +12,7 @@
 #include <stdlib.h>
 
 #define PARAMETERS_ACCEPTED \
-  "schema, mode, writers, statement_timeout_ms, idle_in_transaction_timeout_ms and those of libpq"
+  "schema, mode, writers, statement_timeout_ms, idle_in_transaction_timeout_ms or a libpq parameter"
 
 static bool is_libpq_parameter(struct ff_str key) {
   PQconninfoOption *all = PQconndefaults();
@@ -31,7 +31,8 @@ static enum ff_rc take_number(struct ff_str key, struct ff_str value, int64_t mi
     return FF_OK;
   }
   return error_field(e, FF_CODE_config, "url",
-                     "postgres: " TEXT_FMT " must be %lld..%lld, got \"%.32s\"", TEXT_ARG(key),
+                     "postgres: " TEXT_FMT " must be from %lld to %lld, got \"%.32s\"",
+                     TEXT_ARG(key),
                      (long long)min, (long long)max, value.len ? value.ptr : "");
 }
 
@@ -41,7 +42,8 @@ static enum ff_rc take_schema(struct ff_str value, struct postgres_target *out,
       text_is_utf8(ff_text(out->schema)) && strncmp(out->schema, "pg_", 3) != 0)
     return FF_OK;
   return error_field(e, FF_CODE_config, "url",
-                     "postgres: schema must be a name of 1..%d bytes that does not begin with pg_",
+                     "postgres: schema must be a name of 1 to %d bytes that does not begin with "
+                     "pg_",
                      POSTGRES_NAME_MAX);
 }
 
@@ -72,7 +74,7 @@ static enum ff_rc take_parameter(struct ff_str key, struct ff_str value, struct 
   if (key.len && memchr(key.ptr, '@', key.len))
     return error_field(e, FF_CODE_config, "url", "postgres: %s", URL_ENCODING);
   return error_field(e, FF_CODE_config, "url",
-                     "postgres: unknown parameter `%.*s`; accepted are " PARAMETERS_ACCEPTED,
+                     "postgres: unknown parameter `%.*s`; use " PARAMETERS_ACCEPTED,
                      key.len < 64 ? (int)key.len : 64, key.ptr);
 }
 
@@ -161,7 +163,7 @@ static enum ff_rc check_address(const PQconninfoOption *all, struct ff_error *e)
   if (!at && (!port || !port->val || strspn(port->val, "0123456789,") == strlen(port->val)))
     return FF_OK;
   return error_field(e, FF_CODE_config, "url", "postgres: the %s; %s",
-                     at ? "host holds an @" : "port is not a number", URL_ENCODING);
+                     at ? "host name contains an @" : "port is not a number", URL_ENCODING);
 }
 
 static void show(struct postgres_target *t, const PQconninfoOption *all) {
@@ -184,7 +186,7 @@ enum ff_rc postgres_target_parse(struct ff_str url, struct postgres_target *out,
   struct ff_str text = buffer_text(&rest);
   if (!rc && (!strstr(text.ptr, "://") || strlen(text.ptr) != text.len))
     rc = error_field(e, FF_CODE_config, "url",
-                     "a PostgreSQL URL reads "
+                     "a PostgreSQL URL must have the form "
                      "postgres://<user>:<password>@<host>:<port>/<database>");
   char *message = NULL;
   PQconninfoOption *all = rc ? NULL : PQconninfoParse(text.ptr, &message);

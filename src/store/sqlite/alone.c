@@ -61,8 +61,8 @@ static void warn(const struct sqlite_store *s) {
   if (!s->warn) return;
   buffer_init(&text);
   buffer_printf(&text,
-                "%s was copied while it was in use, without its redo log: what was acknowledged in "
-                "the last moments before may be missing; make copies with `ff backup FILE`",
+                "%s was copied while in use, without its redo log, so the latest acknowledged "
+                "writes may be missing; use `ff backup FILE` to make copies",
                 s->target.path);
   s->warn(s->warn_user, text.ptr);
   buffer_fini(&text);
@@ -73,14 +73,14 @@ enum ff_rc sqlite_alone_check(struct sqlite_store *s, sqlite3 *db, struct ff_err
   if (s->target.memory || (!s->db && sqlite_owned(s->name))) return FF_OK;
   int code = find_row(db, false, &alone);
   if (!code) code = find_row(db, true, &with_logs);
-  if (code) return sqlite_error(s, db, code, "read what is beside it", e);
+  if (code) return sqlite_error(s, db, code, "check the log files", e);
   if (is_there(s, "-redo0", 0) || is_there(s, "-redo1", 0)) return FF_OK;
   if (with_logs && is_there(s, "-wal", 1)) warn(s);
   if (!alone) return FF_OK;
   return error_set(e, FF_CODE_corruption,
-                   "%s was copied or moved while it was in use, without the files beside it that "
-                   "have the newest work: make copies with `ff backup FILE`. To open it as it is, "
-                   "make an empty file %s-redo0",
+                   "%s was copied or moved while in use, without the log files that hold its "
+                   "latest writes; use `ff backup FILE` to make copies. To open it anyway, create "
+                   "an empty file %s-redo0",
                    s->target.path, s->target.path);
 }
 
@@ -115,8 +115,8 @@ enum ff_rc sqlite_alone_check_log(struct sqlite_store *s, struct ff_error *e) {
   enum row row = look(s, true);
   if (row != ROW_SPOILED && row != ROW_UNSAID) return FF_OK;
   return error_set(e, FF_CODE_corruption,
-                   "%s is not the file that %s-wal belongs to: put that one back, or, to go on "
-                   "with this one and without the work of the other's last moments, remove %s-wal, "
-                   "-redo0 and -redo1",
+                   "%s is not the database that %s-wal belongs to; put the original back, or "
+                   "delete %s-wal, -redo0 and -redo1 to use this file and discard the original's "
+                   "latest writes",
                    s->target.path, s->target.path, s->target.path);
 }

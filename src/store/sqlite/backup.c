@@ -58,9 +58,11 @@ static enum ff_rc snapshot(struct sqlite_store *s, sqlite3 *db, struct ff_error 
     if (!code) code = sqlite3_exec(db, "BEGIN", NULL, NULL, NULL);
     if (!code) code = sqlite_alone_says(db, &says);
   }
-  if (code) return sqlite_error(s, db, code, "begin to read", e);
+  if (code) return sqlite_error(s, db, code, "start reading", e);
   if (!says) return FF_OK;
-  return error_set(e, FF_CODE_store_busy, "%s: its owner does not end its checkpoint", s->name);
+  return error_set(e, FF_CODE_store_busy,
+                   "%s: the process that owns the file has not finished its checkpoint; try "
+                   "again", s->name);
 }
 
 /* The owner writes its tables behind what it acknowledges: waits until they have all that was
@@ -75,7 +77,8 @@ static enum ff_rc await_owner(struct sqlite_store *s, sqlite3 *db, struct ff_err
     usleep(LOOK_MS * 1000);
     if (i == LOOKS)
       rc = error_set(e, FF_CODE_store_busy,
-                     "%s: its owner has not written its tables for %d s: is it stopped?", s->name,
+                     "%s: the process that owns the file has not updated the tables for %d s; "
+                     "check whether it is suspended", s->name,
                      LOOKS * LOOK_MS / 1000);
     if (!rc && !sqlite_owned(s->name)) rc = sqlite_left_behind(s->name, e);
     if (!rc) rc = sqlite_mark_get(c, SQLITE_FIXED_REDO_MARK, &written, e);
@@ -181,7 +184,8 @@ static enum ff_rc check_room(struct sqlite_store *s, struct ff_error *e) {
   TRY(sqlite_room(&s->base, &use, e));
   if (use.disk_free >= wanted) return FF_OK;
   return error_set(e, FF_CODE_store_full,
-                   "%s: writing it anew needs %llu MiB of free disk, there are %llu", s->name,
+                   "%s: compacting needs %llu MiB of free disk space, but only %llu MiB are "
+                   "available", s->name,
                    (unsigned long long)(wanted >> 20) + 1, (unsigned long long)use.disk_free >> 20);
 }
 
@@ -217,8 +221,10 @@ static enum ff_rc take_over(struct sqlite_store *s, sqlite3 **out, struct ff_err
   if (!code) code = sqlite3_finalize(st);
   if (done) return FF_OK;
   enum ff_rc rc = code && (code & 0xff) != SQLITE_BUSY
-                      ? sqlite_error(s, *out, code, "take over", e)
-                      : error_set(e, FF_CODE_store_busy, "somebody reads %s", s->target.path);
+                      ? sqlite_error(s, *out, code, "lock the database", e)
+                      : error_set(e, FF_CODE_store_busy,
+                                  "another process is reading %s; try again when it has finished",
+                                  s->target.path);
   sqlite3_close(*out);
   *out = NULL;
   return rc;

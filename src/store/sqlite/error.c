@@ -47,8 +47,9 @@ enum ff_rc sqlite_error(struct sqlite_store *s, sqlite3 *db, int code, const cha
   if ((extended & 0xff) != (code & 0xff)) extended = code;
   const char *text = db ? sqlite3_errmsg(db) : sqlite3_errstr(code);
   int quota = extended == SQLITE_IOERR_WRITE && db ? quota_reached(db) : 0;
-  enum ff_rc rc = error_set(e, quota ? FF_CODE_store_full : sqlite_code(code), "%s: %s: %s",
-                            s->target.path, doing, quota ? strerror(quota) : text);
+  enum ff_rc rc = error_set(e, quota ? FF_CODE_store_full : sqlite_code(code),
+                            "%s: cannot %s: %s", s->target.path, doing,
+                            quota ? strerror(quota) : text);
   error_context(e, "sqlite_code", "%d", extended);
   return rc;
 }
@@ -63,11 +64,12 @@ enum ff_rc sqlite_usable(struct sqlite_store *s, struct ff_error *e) {
   if (!code) return FF_OK;
   if (code == SQLITE_MISUSE)
     return error_set(e, FF_CODE_unavailable,
-                     "%s was opened before this process was forked: only its parent may write",
+                     "%s was opened before this process was forked, so only the parent process can "
+                     "write to it",
                      s->target.path);
   enum ff_rc rc = error_set(
       e, FF_CODE_transport,
-      "%s: an earlier write failed (%s); nothing is written until the store is opened again",
+      "%s: an earlier write failed (%s); reopen the store to resume writing",
       s->target.path, sqlite3_errstr(code));
   error_context(e, "sqlite_code", "%d", code);
   return rc;

@@ -64,7 +64,7 @@ static enum ff_rc sync_written(struct sqlite_store *s, struct ff_error *e) {
   if (!code && log && log->pMethods) code = log->pMethods->xSync(log, SQLITE_SYNC_NORMAL);
   if (!code) return FF_OK;
   sqlite_poison(s, code); /* nobody knows what of it is there */
-  return sqlite_error(s, NULL, code, "sync what was written", e);
+  return sqlite_error(s, NULL, code, "sync the database", e);
 }
 
 /* The entries are in the tables. Answers how many bytes they had. */

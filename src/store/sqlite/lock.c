@@ -106,7 +106,8 @@ static enum ff_rc busy(const char *canonical, int fd, struct ff_error *e) {
   else
     rc = error_set(
         e, FF_CODE_store_busy,
-        "%s is open in process %s (%s), which alone may write; stop it, or read with ?mode=ro",
+        "%s is open in process %s (%s), and only one process can write; stop that process, or read "
+        "with ?mode=ro",
         canonical, owner[0] ? owner : "?", space ? space + 1 : "?");
   error_context(e, "owner_pid", "%s", owner);
   return rc;
@@ -176,8 +177,8 @@ static enum ff_rc refuse_inherited(const char *canonical, struct ff_error *e) {
   for (const struct inherited *i = inherited; i; i = i->next)
     if (strcmp(i->name, canonical) == 0)
       return error_set(e, FF_CODE_unavailable,
-                       "%s was open when this process was forked, and SQLite cannot open it here "
-                       "again: fork or daemonize first, then open it",
+                       "%s was open when this process was forked, so SQLite cannot reopen it here; "
+                       "fork or daemonize first, then open the store",
                        canonical);
   return FF_OK;
 }
@@ -257,8 +258,8 @@ enum ff_rc sqlite_left_behind(const char *canonical, struct ff_error *e) {
   buffer_fini(&name);
   if (!left || sqlite_owned(canonical)) return FF_OK;
   return error_set(e, FF_CODE_unavailable,
-                   "%s: the process that owned it died and its last work may be missing from the "
-                   "tables: open it for writing once, as `ff schema upgrade` does",
+                   "%s needs recovery, because the process that owned it crashed; open it for "
+                   "writing once, for example with `ff schema upgrade`",
                    canonical);
 }
 

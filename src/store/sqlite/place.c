@@ -12,7 +12,6 @@ enum ff_rc sqlite_in_place(const struct sqlite_store *s, struct ff_error *e) {
   if (s->file) (void)s->file->pMethods->xFileControl(s->file, SQLITE_FCNTL_HAS_MOVED, &moved);
   if (!moved) return FF_OK;
   return error_set(e, FF_CODE_transport,
-                   "%s was moved or removed while in use, and nothing is written until it is put "
-                   "back",
+                   "%s was moved or deleted while in use; put the file back to resume writing",
                    s->target.path);
 }

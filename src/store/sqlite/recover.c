@@ -49,5 +49,5 @@ enum ff_rc sqlite_harden_log(struct sqlite_store *s, struct ff_error *e) {
   int code = name ? rewrite_log(vfs, sqlite3_filename_wal(name)) : SQLITE_NOMEM;
   sqlite3_free_filename(name);
   buffer_fini(&log);
-  return code ? sqlite_error(s, NULL, code, "secure the write-ahead log", e) : FF_OK;
+  return code ? sqlite_error(s, NULL, code, "sync the write-ahead log", e) : FF_OK;
 }

@@ -22,8 +22,9 @@ enum ff_rc redo_error(const struct redo_file *f, int code, const char *doing, st
   if (f->file && f->file->pMethods)
     f->file->pMethods->xFileControl(f->file, SQLITE_FCNTL_LAST_ERRNO, &system);
   bool quota = code == SQLITE_IOERR_WRITE && file_use_no_room(system);
-  enum ff_rc rc = error_set(e, quota ? FF_CODE_store_full : sqlite_code(code), "%s: %s: %s",
-                            f->name, doing, quota ? strerror(system) : sqlite3_errstr(code));
+  enum ff_rc rc = error_set(e, quota ? FF_CODE_store_full : sqlite_code(code),
+                            "%s: cannot %s: %s", f->name, doing,
+                            quota ? strerror(system) : sqlite3_errstr(code));
   error_context(e, "sqlite_code", "%d", code);
   return rc;
 }
@@ -194,7 +195,8 @@ enum ff_rc redo_append(struct redo *r, struct ff_bytes entry, uint64_t *sequence
                        struct ff_error *e) {
   INVARIANT(r->next);
   if (r->failed)
-    return redo_error(&r->files[r->current], r->failed, "an earlier write of the redo log failed",
+    return redo_error(&r->files[r->current], r->failed,
+                      "write the redo log after an earlier failure",
                       e);
   struct redo_file *f = file_for_next(r);
   uint64_t end = f->end + redo_span(entry.len);

@@ -111,8 +111,8 @@ static enum ff_rc count_following(const struct search *s, size_t *count, struct 
   for (size_t i = n; i < s->count; i++) secured |= s->found[i].head.secured;
   if (!secured) return FF_OK;
   return error_set(e, FF_CODE_corruption,
-                   "%s: the redo log lacks the entries from %llu on and has %llu: "
-                   "it is damaged, or the database is older than it",
+                   "%s: the redo log lacks entry %llu but has entry %llu; the log is corrupt, or "
+                   "the database is older than the log",
                    s->found[n].file->name, (unsigned long long)(s->released + 1 + n),
                    (unsigned long long)s->found[n].head.sequence);
 }
@@ -174,7 +174,7 @@ static enum ff_rc replay(struct search *s, const struct redo_reader *reader, str
   TRY(count_following(s, &count, e));
   TRY(give(s, count, reader, e));
   code = secure(s, count);
-  if (code) return redo_error(&r->files[r->current], code, "secure the redo log", e);
+  if (code) return redo_error(&r->files[r->current], code, "sync the redo log", e);
   while (!r->salt) r->salt = random_u64();
   r->next = s->released + count + 1;
   return FF_OK;

@@ -225,10 +225,10 @@ int sqlite_bind_fields(struct sqlite_prepared *p, int at, const struct field *co
 
 static const char *load_text(sqlite3_value *v, const struct field *f, void *at,
                              struct arena *arena) {
-  if (sqlite3_value_type(v) != SQLITE_TEXT) return "not a text";
+  if (sqlite3_value_type(v) != SQLITE_TEXT) return "not a string";
   const char *text = (const char *)sqlite3_value_text(v);
   size_t len = (size_t)sqlite3_value_bytes(v);
-  if (len && memchr(text, 0, len)) return "holds a NUL byte";
+  if (len && memchr(text, 0, len)) return "contains a NUL byte";
   if (f->flags & FIELD_KEY && len == 0) *(struct ff_str *)at = TEXT_LIT("");
   else *(struct ff_str *)at = arena_text(arena, text_of(len ? text : "", len));
   return NULL;
@@ -293,13 +293,13 @@ enum ff_rc sqlite_row_load(sqlite3_stmt *st, enum record_kind kind, struct arena
     sqlite3_value *v = sqlite3_column_value(st, layout->hot_count + 2);
     int type = sqlite3_value_type(v);
     if (type != SQLITE_NULL && type != SQLITE_TEXT)
-      return corrupt(kind, row, "cold", "not a text", e);
+      return corrupt(kind, row, "cold", "not a string", e);
     if (type == SQLITE_TEXT) {
       struct ff_str cold =
           text_of((const char *)sqlite3_value_text(v), (size_t)sqlite3_value_bytes(v));
       const char *bad = "cold";
       if (!record_cold_decode(kind, cold, record, arena, &bad))
-        return corrupt(kind, row, bad, "does not parse", e);
+        return corrupt(kind, row, bad, "cannot be parsed", e);
     }
   }
   *out = record;

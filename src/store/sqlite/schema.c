@@ -94,11 +94,12 @@ enum ff_rc sqlite_schema_read(struct sqlite_store *s, sqlite3 *db, int64_t *gene
   if (application == 0 && objects == 0) return FF_OK;
   if (application != SQLITE_APPLICATION_ID)
     return error_set(e, FF_CODE_config,
-                     "%s is a SQLite database of another program (application_id 0x%llx)",
+                     "%s is a SQLite database of another program (application_id 0x%llx); "
+                     "choose another file",
                      s->target.path, (unsigned long long)application);
   code = query_int(db, "SELECT value FROM meta WHERE name='schema_generation'", generation);
   if (!code) code = query_int(db, "SELECT value FROM meta WHERE name='schema_fingerprint'", &print);
-  if (code) return sqlite_error(s, db, code, "read the schema generation", e);
+  if (code) return sqlite_error(s, db, code, "read the store's format", e);
   *fingerprint = (uint64_t)print;
   return FF_OK;
 }
@@ -106,7 +107,8 @@ enum ff_rc sqlite_schema_read(struct sqlite_store *s, sqlite3 *db, int64_t *gene
 static enum ff_rc too_new(struct sqlite_store *s, int64_t generation, struct ff_error *e) {
   enum ff_rc rc =
       error_set(e, FF_CODE_schema_too_new,
-                "%s has schema generation %lld; this program knows generations up to %d",
+                "%s has format %lld, but this version supports formats up to %d; upgrade "
+                "FlowFabric",
                 s->target.path, (long long)generation, SQLITE_SCHEMA_GENERATION);
   error_context(e, "stored", "%lld", (long long)generation);
   error_context(e, "known", "%d", SQLITE_SCHEMA_GENERATION);
@@ -129,8 +131,7 @@ enum ff_rc sqlite_schema_check(struct sqlite_store *s, sqlite3 *db, struct ff_er
   if (fit == STORE_BEYOND) return too_new(s, generation, e);
   if (fit != STORE_FITS)
     return error_set(e, FF_CODE_unavailable,
-                     "%s has schema generation %lld and needs %d: `ff schema upgrade` brings it up "
-                     "to date",
+                     "%s needs a schema upgrade (format %lld to %d); run `ff schema upgrade`",
                      s->target.path, (long long)generation, SQLITE_SCHEMA_GENERATION);
   return FF_OK;
 }
@@ -280,8 +281,8 @@ enum ff_rc sqlite_schema_current(struct sqlite_store *s, bool *current, struct f
 
 static enum ff_rc other_version(struct sqlite_store *s, struct ff_error *e) {
   enum ff_rc rc = error_set(e, FF_CODE_unavailable,
-                            "%s has the schema of another version: `ff schema upgrade` brings it "
-                            "up to date",
+                            "%s has the schema of another version; run `ff schema upgrade` to "
+                            "update it",
                             s->target.path);
   error_context(e, "waits_for", "schema");
   return rc;

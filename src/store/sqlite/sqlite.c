@@ -24,9 +24,12 @@ static void session_close(struct store_session *session) {
 
 static enum ff_rc writer_claim(struct sqlite_store *s, struct ff_error *e) {
   if (!s->db)
-    return error_set(e, FF_CODE_store_read_only, "%s is open read-only (mode=ro)", s->target.path);
+    return error_set(e, FF_CODE_store_read_only,
+                     "%s was opened read-only; remove mode=ro from the URL to write",
+                     s->target.path);
   if (atomic_exchange(&s->writing, true))
-    return error_set(e, FF_CODE_store_busy, "%s has one writer session, which is open",
+    return error_set(e, FF_CODE_store_busy,
+                     "%s allows only one writer session, and it is already open",
                      s->target.path);
   return FF_OK;
 }
@@ -153,7 +156,7 @@ static void traits_fill(struct sqlite_store *s) {
   t->durable = !s->target.memory && s->target.synchronous == 2;
   snprintf(t->durability, sizeof t->durability, "%s",
            s->target.memory ? "none (memory)" : words[s->target.synchronous]);
-  t->remedy = s->target.memory ? NULL : "open it with synchronous=full";
+  t->remedy = s->target.memory ? NULL : "open the store with synchronous=full";
   snprintf(t->version, sizeof t->version, "SQLite %s", sqlite3_libversion());
 }
 
@@ -166,7 +169,9 @@ static enum ff_rc prepare_file(struct sqlite_store *s, struct ff_error *e) {
   if (rc) return rc;
   if (s->keeps_schema) TRY(sqlite_schema_keep(s, generation, fingerprint, e));
   if (sqlite3_db_readonly(s->db, "main") == 1)
-    return error_set(e, FF_CODE_store_read_only, "%s: the file may not be written", s->target.path);
+    return error_set(e, FF_CODE_store_read_only,
+                     "%s: the file is read-only; check its permissions",
+                     s->target.path);
   if (generation) TRY(sqlite_alone_check(s, s->db, e));
   if (s->target.memory) return FF_OK;
   if (generation == 0)
@@ -180,7 +185,9 @@ static enum ff_rc prepare_file(struct sqlite_store *s, struct ff_error *e) {
     code = sqlite3_finalize(st);
   }
   if (!code && !wal)
-    return error_set(e, FF_CODE_transport, "%s: this file system cannot hold a write-ahead log",
+    return error_set(e, FF_CODE_transport,
+                     "%s: this file system does not support SQLite's write-ahead log; use a local "
+                     "disk",
                      s->target.path);
   return code ? sqlite_error(s, s->db, code, "recover", e) : FF_OK;
 }

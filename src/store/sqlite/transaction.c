@@ -19,7 +19,7 @@ enum ff_rc sqlite_sync_commits(struct sqlite_session *c, bool on, struct ff_erro
   if (c->lax == !on || c->store->target.synchronous < 2 || c->store->target.memory) return FF_OK;
   const char *sql = on ? "PRAGMA synchronous=FULL" : "PRAGMA synchronous=NORMAL";
   int code = sqlite3_exec(c->db, sql, NULL, NULL, NULL);
-  if (code) return sqlite_error(c->store, c->db, code, "choose when to sync", e);
+  if (code) return sqlite_error(c->store, c->db, code, "set the sync mode", e);
   c->lax = !on;
   return FF_OK;
 }

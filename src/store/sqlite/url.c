@@ -102,11 +102,11 @@ static enum ff_rc demand_consent(const struct sqlite_target *t, bool dev_mode, s
   if (dev_mode || (environment && strcmp(environment, "1") == 0)) return FF_OK;
   if (t->memory)
     return error_set(e, FF_CODE_requires_dev_mode,
-                     "an in-memory SQLite store is dev-only and requires FF_DEV_MODE=1: everything "
-                     "is gone at exit");
+                     "an in-memory SQLite store requires FF_DEV_MODE=1, because all data is lost "
+                     "on exit");
   if (t->synchronous < 2)
     return error_set(e, FF_CODE_requires_dev_mode,
-                     "synchronous=%s is dev-only and requires FF_DEV_MODE=1: a power cut can lose "
+                     "synchronous=%s requires FF_DEV_MODE=1, because a power failure can lose "
                      "acknowledged work",
                      t->synchronous ? "normal" : "off");
   return FF_OK;
@@ -130,7 +130,7 @@ enum ff_rc sqlite_target_parse(struct ff_str url, bool dev_mode, struct sqlite_t
   if (!out->memory && path.len == 0)
     return error_field(e, FF_CODE_config, "url", "sqlite: the path is empty");
   if (memchr(path.ptr, 0, path.len))
-    return error_field(e, FF_CODE_config, "url", "sqlite: the path holds a NUL byte");
+    return error_field(e, FF_CODE_config, "url", "sqlite: the path contains a NUL byte");
   enum ff_rc rc = demand_consent(out, dev_mode, e);
   if (rc) return rc;
   out->path = out->memory ? copy_path(TEXT_LIT(":memory:"), false) : copy_path(path, state.uri);

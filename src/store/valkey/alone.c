@@ -79,7 +79,8 @@ static void put_watched_values(struct valkey_session *c) {
   const struct buffer *fence = valkey_move_fence(c->store);
   struct valkey_words *words = &c->watch_words;
   valkey_word_c(words, "MGET");
-  for (size_t i = 0; i < ARRAY_LEN(names); i++) valkey_word(words, n[names[i]].ptr, n[names[i]].len);
+  for (size_t i = 0; i < ARRAY_LEN(names); i++)
+    valkey_word(words, n[names[i]].ptr, n[names[i]].len);
   valkey_word_c(words, c->link.alone.until_key);
   if (fence) valkey_word(words, fence->ptr, fence->len);
   valkey_words_flush(words, &c->request);

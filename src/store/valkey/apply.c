@@ -353,7 +353,8 @@ static bool waited(const struct valkey_session *c, const struct valkey_reply *r)
   if (r->integer >= t->wait_replicas) return true;
   char text[600];
   snprintf(text, sizeof text,
-           "%s: wait=%u, but only %lld replicas had a write after %lld ms: its outcome is unknown",
+           "%s: wait=%u, but only %lld replicas confirmed a write within %lld ms, so the outcome "
+           "of the write is unknown",
            t->shown, t->wait_replicas, (long long)r->integer, (long long)patience_ms(t));
   valkey_warn(c->store, text);
   return false;
@@ -434,7 +435,7 @@ static void conclude_plain(struct apply *a, struct store_group *g, const struct 
   struct valkey_session *c = a->c;
   const struct valkey_reply *exec = r[0];
   if (!valkey_is(multi, VALKEY_STATUS, 0)) {
-    give_up(c, "no transactions any more");
+    give_up(c, "the server has stopped accepting transactions");
     g->outcome = STORE_UNKNOWN;
     *done = true;
     return;
@@ -514,7 +515,7 @@ static enum ff_rc send_plain(struct apply *a, struct store_group *g, struct valk
     else if (behind) c->link.alone.watching = c->link.wire != NULL;
     return FF_OK;
   }
-  give_up(c, "no answer to a transaction");
+  give_up(c, "no response to a transaction");
   g->outcome = STORE_UNKNOWN;
   *done = true;
   return FF_OK;

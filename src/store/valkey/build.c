@@ -168,9 +168,9 @@ enum ff_rc valkey_build(struct valkey_store *s, struct valkey_wire *w,
                         bool empty, bool *again, struct ff_error *e) {
   if (index == INDEX_event_by_execution)
     return error_set(e, FF_CODE_unavailable,
-                     "%s: the log below {%s} lacks the index %s, which is not built: `ff backup` "
-                     "it with the program that wrote it, `ff restore` it with this one under "
-                     "another prefix",
+                     "%s: the event log under prefix {%s} lacks the index %s; run `ff backup` with "
+                     "the version that wrote it, then `ff restore` with this version under another "
+                     "prefix",
                      s->target.shown, s->target.prefix, index_infos[index].name);
   struct build b = {.s = s, .w = w, .layouts = layouts, .mark = mark, .index = index};
   struct buffer *buffers[] = {&b.request, &b.text, &b.words.text, &b.entries.text, &b.from};

@@ -5,33 +5,36 @@
  */
 #include "store/valkey/connection.h"
 
-#define MOVING "the slot is being moved; valkey-cli --cluster fix ends a move that was left open"
+#define MOVING \
+  "the slot is being migrated; if the migration is stuck, run `valkey-cli --cluster fix`"
 
 static const struct {
   const char *begin;
   enum ff_code code;
   const char *advice;
 } known[] = {
-    {"WRONGPASS", FF_CODE_config, "check user and password"},
-    {"NOAUTH", FF_CODE_config, "put user and password into the URL"},
-    {"NOPERM", FF_CODE_config, "the user lacks a right: see doc/reference/stores.md"},
-    {"ERR AUTH", FF_CODE_config, "the server has no password: take it out of the URL"},
-    {"ERR Client sent AUTH", FF_CODE_config, "the server has no password: take it out of the URL"},
-    {"ERR invalid password", FF_CODE_config, "check user and password"},
-    {"DENIED", FF_CODE_config, "the server is in protected mode: give it a password"},
-    {"ERR DB index", FF_CODE_config, "the server has fewer databases"},
-    {"ERR SELECT is not allowed", FF_CODE_config, "a cluster has database 0 only"},
+    {"WRONGPASS", FF_CODE_config, "check the user name and password"},
+    {"NOAUTH", FF_CODE_config, "add the user name and password to the URL"},
+    {"NOPERM", FF_CODE_config, "the user lacks a permission; see doc/reference/stores.md"},
+    {"ERR AUTH", FF_CODE_config, "the server has no password; remove the password from the URL"},
+    {"ERR Client sent AUTH", FF_CODE_config,
+     "the server has no password; remove the password from the URL"},
+    {"ERR invalid password", FF_CODE_config, "check the user name and password"},
+    {"DENIED", FF_CODE_config, "the server is in protected mode; set a password on it"},
+    {"ERR DB index", FF_CODE_config, "use a lower database number in the URL"},
+    {"ERR SELECT is not allowed", FF_CODE_config, "a cluster has only database 0"},
     {"READONLY", FF_CODE_store_read_only,
-     "the server is a replica: connect to the primary, or read with mode=ro"},
-    {"OOM", FF_CODE_store_full, "its memory is full: raise maxmemory, then purge ended executions"},
+     "the server is a replica; connect to the primary, or read with mode=ro"},
+    {"OOM", FF_CODE_store_full,
+     "the server's memory is full; raise maxmemory, then delete finished runs"},
     {"MISCONF", FF_CODE_store_full,
-     "the server cannot write its files and takes no writes until it can: make room on its disk"},
+     "the server rejects writes because it cannot save its files; free space on its disk"},
     {"LOADING", FF_CODE_transport, "the server is starting"},
     {"BUSY", FF_CODE_transport, "the server is busy with a script"},
     {"MASTERDOWN", FF_CODE_transport, "the replica has lost its primary"},
     {"NOREPLICAS", FF_CODE_transport, "too few replicas are connected"},
     {"UNBLOCKED", FF_CODE_transport, "the server changed its role"},
-    {"WRONGTYPE", FF_CODE_corruption, "a key with our prefix is somebody else's"},
+    {"WRONGTYPE", FF_CODE_corruption, "another application uses a key with FlowFabric's prefix"},
     {"ERR max number of clients", FF_CODE_transport, "raise maxclients"},
     {"CLUSTERDOWN", FF_CODE_transport, "the cluster does not serve this slot"},
     {"TRYAGAIN", FF_CODE_transport, MOVING},
@@ -48,17 +51,21 @@ enum ff_rc valkey_error(const struct valkey_store *s, const struct valkey_reply 
   bool login = valkey_error_is(r, "WRONGPASS") || valkey_error_is(r, "NOAUTH");
   if (login && s->base.traits.version[0]) code = FF_CODE_transport;
   int shown = (int)strcspn(r->text.ptr, "\r\n");
-  return error_set(e, code, "%s: %s: %.*s%s%s%s", s->target.shown, doing, shown < 200 ? shown : 200,
+  return error_set(e, code,
+                   "%s: cannot %s: %.*s%s%s%s",
+                   s->target.shown, doing, shown < 200 ? shown : 200,
                    r->text.ptr, advice ? " (" : "", advice ? advice : "", advice ? ")" : "");
 }
 
 enum ff_rc valkey_lost(const struct valkey_store *s, const struct valkey_wire *w, const char *doing,
                        struct ff_error *e) {
   const char *problem = w ? valkey_wire_problem(w) : "";
-  return error_set(e, FF_CODE_transport, "%s: %s: %s", s->target.shown, doing,
+  return error_set(e, FF_CODE_transport, "%s: cannot %s: %s", s->target.shown, doing,
                    *problem ? problem : "the connection was lost");
 }
 
 enum ff_rc valkey_strange(const struct valkey_store *s, const char *doing, struct ff_error *e) {
-  return error_set(e, FF_CODE_transport, "%s: %s: an answer that is none", s->target.shown, doing);
+  return error_set(e, FF_CODE_transport,
+                   "%s: cannot %s: unexpected response from the server",
+                   s->target.shown, doing);
 }

@@ -41,7 +41,7 @@ enum ff_rc valkey_event_load(struct valkey_store *s, uint64_t event_id,
   if (!body.ptr || !event_id)
     return store_corrupt(RECORD_KIND_event, &blank, "row", "too short", e);
   enum ff_rc rc = valkey_row_load(s, RECORD_KIND_event, 0, body, arena, &record, &why);
-  if (rc) return store_corrupt(RECORD_KIND_event, &blank, why.field, "does not parse", e);
+  if (rc) return store_corrupt(RECORD_KIND_event, &blank, why.field, "cannot be parsed", e);
   *out = (struct event *)(uintptr_t)record; /* made just now */
   (*out)->event_id = event_id;
   return FF_OK;
@@ -61,5 +61,5 @@ enum ff_rc valkey_log_go_on(struct valkey_store *s, struct valkey_wire *w, uint6
   valkey_log_call(s, VALKEY_RESTORE_LOG, &words);
   valkey_word_number(&words, (int64_t)end);
   valkey_word_number(&words, 0);
-  return valkey_ask_number(s, w, &words, "go on with the event log", &ignored, e);
+  return valkey_ask_number(s, w, &words, "advance the event ids", &ignored, e);
 }

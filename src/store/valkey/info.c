@@ -23,8 +23,8 @@ bool valkey_is_sentinel(struct ff_str text) {
 
 enum ff_rc valkey_refuse_sentinel(const struct valkey_store *s, struct ff_error *e) {
   return error_set(e, FF_CODE_config,
-                   "%s: this is the port of a Sentinel, which stores nothing: put the address of "
-                   "the primary into the URL",
+                   "%s: this is the port of a Sentinel, which stores no data; use the address of "
+                   "the primary in the URL",
                    s->target.shown);
 }
 

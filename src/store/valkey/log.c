@@ -136,6 +136,6 @@ enum ff_rc valkey_restore_log(struct valkey_session *c, const struct event *cons
   rc = change_log(c, "restore the event log", &done, e);
   if (rc || done == 1) return rc;
   return error_set(e, FF_CODE_invalid_input,
-                   "%s: the event log has ids above %llu already; restore into an empty store",
+                   "%s: the event log already has ids above %llu; restore into an empty store",
                    c->store->target.shown, (unsigned long long)(count ? events[0]->event_id : end));
 }

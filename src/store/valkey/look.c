@@ -7,7 +7,8 @@
 #define VALKEY_MIN "7.2"
 #define REDIS_MIN "7.0"
 #define REMEDY \
-  "set appendonly yes, appendfsync always and no-appendfsync-on-rewrite no, or wait=aof in the URL"
+  "set appendonly yes, appendfsync always and no-appendfsync-on-rewrite no, or add wait=aof to " \
+  "the URL"
 
 /* major.minor as one number; -1 when it is none. */
 static int version_number(struct ff_str version) {
@@ -34,7 +35,8 @@ static enum ff_rc look_at_version(struct valkey_store *s, struct ff_str text, st
   snprintf(s->base.traits.version, sizeof s->base.traits.version, "%s %.*s", product,
            version.len < 40 ? (int)version.len : 40, version.ptr ? version.ptr : "");
   if (version_number(version) >= version_number(ff_text(least))) return FF_OK;
-  enum ff_rc rc = error_set(e, FF_CODE_config, "%s: the server is %s; at least %s %s is needed",
+  enum ff_rc rc = error_set(e, FF_CODE_config,
+                            "%s: %s is not supported; upgrade the server to %s %s or later",
                             s->target.shown, s->base.traits.version, product, least);
   error_context(e, "waits_for", "upgrade");
   return rc;
@@ -57,7 +59,8 @@ static enum ff_rc look_at_memory(struct valkey_store *s, struct ff_str text, str
   struct ff_str policy = evicting_policy(text);
   if (!policy.len) return FF_OK;
   return error_set(e, FF_CODE_config,
-                   "%s: maxmemory-policy %.*s lets the server drop our keys; set it to noeviction",
+                   "%s: maxmemory-policy %.*s lets the server delete runs when memory is low; set "
+                   "it to noeviction",
                    s->target.shown, (int)policy.len, policy.ptr);
 }
 
@@ -78,7 +81,7 @@ static enum ff_rc look_at_wait(struct valkey_store *s, struct ff_str text, struc
     missing = "appendonly yes on the server";
   else if (text_equal_c(fsync, "no")) missing = "appendfsync everysec or always on the server";
   if (!missing) return FF_OK;
-  return error_set(e, FF_CODE_config, "%s: wait=aof needs %s", s->target.shown, missing);
+  return error_set(e, FF_CODE_config, "%s: wait=aof requires %s", s->target.shown, missing);
 }
 
 /* What CONFIG GET answered. While the server writes a snapshot or a new log, `lax` lets it leave out every sync, be it
@@ -114,7 +117,7 @@ static void look_at_durability(struct valkey_store *s, struct ff_str text,
   t->remedy = REMEDY;
   if (t->durable || s->target.read_only) return;
   snprintf(warning, sizeof warning,
-           "%s: durability is \"%s\": a crash of the server can lose acknowledged work; " REMEDY,
+           "%s: durability is \"%s\", so a server crash can lose acknowledged work; " REMEDY,
            s->target.shown, t->durability);
   valkey_warn(s, warning);
 }
@@ -145,9 +148,9 @@ enum ff_rc valkey_look(struct valkey_store *s, struct valkey_wire *w, struct ff_
   bool lost = !valkey_wire_send(w, request.ptr, request.len);
   for (size_t i = 0; i < ARRAY_LEN(replies) && !lost; i++)
     lost = !(replies[i] = valkey_wire_receive(w, &arena));
-  if (lost) rc = valkey_lost(s, w, "look at the server", e);
+  if (lost) rc = valkey_lost(s, w, "query the server's status", e);
   else if (replies[0]->type == VALKEY_ERROR)
-    rc = valkey_error(s, replies[0], "look at the server", e);
+    rc = valkey_error(s, replies[0], "query the server's status", e);
   struct ff_str text = rc ? text_of("", 0) : replies[0]->text;
   if (!rc && valkey_is_sentinel(text)) rc = valkey_refuse_sentinel(s, e);
   if (!rc) rc = look_at_version(s, text, e);
@@ -165,7 +168,7 @@ enum ff_rc valkey_look(struct valkey_store *s, struct valkey_wire *w, struct ff_
  * writes of ours, however much room it has. */
 static void look_at_room(struct ff_str text, struct store_use *out) {
   uint64_t used, limit, uncounted;
-  if (text_equal_c(valkey_info(text, "role"), "slave")) out->refuses = "it is a replica";
+  if (text_equal_c(valkey_info(text, "role"), "slave")) out->refuses = "the server is a replica";
   if (out->refuses || !parse_u64(valkey_info(text, "maxmemory"), &limit) ||
       !parse_u64(valkey_info(text, "used_memory"), &used))
     return;
@@ -183,8 +186,8 @@ static void look_at_replicas(struct ff_str text, struct store_use *out) {
       valkey_info(text, "min_slaves_good_slaves").ptr ||
       text_equal_c(valkey_info(text, "cluster_enabled"), "1"))
     return;
-  out->risk = "it goes on writing when a fail-over has left it behind: set min-replicas-to-write 1 "
-              "and min-replicas-max-lag 2";
+  out->risk = "after a failover the old primary would accept writes and lose them; set "
+              "min-replicas-to-write 1 and min-replicas-max-lag 2";
 }
 
 /* Settings can change after the store was opened, on a provider's settings page or by a failover. */
@@ -225,7 +228,7 @@ enum ff_rc valkey_room(struct store *store, struct store_use *out, struct ff_err
   arena_init(&arena);
   valkey_command(&request, "INFO", NULL);
   valkey_command(&request, "PING", NULL);
-  enum ff_rc rc = valkey_ask(s, w, &request, &arena, replies, 2, "look at its room", e);
+  enum ff_rc rc = valkey_ask(s, w, &request, &arena, replies, 2, "query the server's status", e);
   if (!rc) look_at_room(valkey_text(replies[0]), out);
   if (!rc && !s->target.wait_replicas) look_at_replicas(valkey_text(replies[0]), out);
   if (!rc) check_changed_settings(s, valkey_text(replies[0]), ask_appendfsync(s, w, &arena), out);

@@ -1,8 +1,8 @@
 /*
  * Keeps an engine from writing to a store that has moved (mark.h).
  *
- * A move cannot see an engine that has no connection, so every new connection checks the marks. Where the server rejects
- * CLIENT, a move may overlook a connected engine too. There every write also requires the source's mark to be absent.
+ * A move cannot see an engine that has no connection, so every new connection checks the marks. Where the server
+ * rejects CLIENT, a move may overlook a connected engine too, so every write requires the source's mark to be absent.
  */
 #include "store/valkey/connection.h"
 
@@ -31,7 +31,7 @@ static enum ff_rc check_row(struct valkey_store *s, struct ff_str row, struct ar
   return mark_check_value(((const struct setting *)record)->value, s->running, e);
 }
 
-/* A slot that is migrating redirects reads of absent keys. A write then fails the same way, so that is no error here. */
+/* A migrating slot redirects reads of absent keys. That is not an error here, because the marks are usually absent. */
 static bool is_migrating(const struct valkey_reply *r) {
   return r && (valkey_error_is(r, "ASK ") || valkey_error_is(r, "TRYAGAIN"));
 }
@@ -49,7 +49,7 @@ enum ff_rc valkey_check_marks(struct valkey_store *s, struct valkey_wire *w, str
     valkey_word(&words, s->mark_keys[place].ptr, s->mark_keys[place].len);
     valkey_words_flush(&words, &request);
   }
-  enum ff_rc rc = valkey_ask(s, w, &request, &arena, r, MARK_PLACES, "cannot check for a move", e);
+  enum ff_rc rc = valkey_ask(s, w, &request, &arena, r, MARK_PLACES, "check for a move", e);
   if (r[MARK_PLACES - 1] && (is_migrating(r[0]) || is_migrating(r[1]))) rc = FF_OK;
   for (unsigned place = 0; place < MARK_PLACES && !rc; place++)
     rc = check_row(s, valkey_text(r[place]), &arena, e);

@@ -11,7 +11,7 @@
 
 #include <unistd.h>
 
-#define LISTING_FAILED "cannot list the connected clients"
+#define LISTING_FAILED "list the connected clients"
 #define CHANNEL_MAX (VALKEY_PREFIX_MAX + 64)
 #define LOOKS 20
 #define LOOK_PAUSE_US 25000
@@ -71,8 +71,9 @@ static enum ff_rc enter_by_name(struct valkey_store *s, struct valkey_wire *w, e
 static void channel_of(const struct valkey_store *s, enum role role, char out[CHANNEL_MAX]) {
   char hints[32];
   hints_channel(s->target.prefix, hints);
-  int n = role == ROLE_ENGINE ? snprintf(out, CHANNEL_MAX, "%s", hints)
-                              : snprintf(out, CHANNEL_MAX, "%s_guard_%u", hints, s->target.database);
+  int n = role == ROLE_ENGINE
+              ? snprintf(out, CHANNEL_MAX, "%s", hints)
+              : snprintf(out, CHANNEL_MAX, "%s_guard_%u", hints, s->target.database);
   if (s->cluster) snprintf(out + n, (size_t)(CHANNEL_MAX - n), "{%s}", s->target.prefix);
 }
 
@@ -107,7 +108,8 @@ enum ff_rc valkey_enter(struct valkey_store *s, struct valkey_wire *w, struct ff
   }
   if (!guarded) return FF_OK;
   return error_set(e, FF_CODE_store_busy,
-                   "%s: the store is being moved, saved or restored; wait until that has ended",
+                   "%s: the store is being moved, backed up or restored; retry when that has "
+                   "finished",
                    s->target.shown);
 }
 
@@ -124,7 +126,7 @@ static enum ff_rc guard_by_subscription(struct valkey_store *s, struct valkey_wi
   buffer_init(&request);
   arena_init(&arena);
   valkey_command(&request, s->cluster ? "SSUBSCRIBE" : "SUBSCRIBE", channel, NULL);
-  enum ff_rc rc = valkey_ask(s, guard, &request, &arena, &r, 1, "cannot subscribe", e);
+  enum ff_rc rc = valkey_ask(s, guard, &request, &arena, &r, 1, "subscribe", e);
   if (!rc) rc = valkey_connect(s, &w, e);
   *any = true;
   for (int i = 0; i < LOOKS && !rc && *any; i++) {

@@ -67,7 +67,7 @@ static enum ff_rc ask_node(struct valkey_store *s, const struct valkey_node *nod
   buffer_init(&request);
   arena_init(&arena);
   valkey_command(&request, "CLUSTER", "SLOTS", NULL);
-  rc = valkey_ask(s, w, &request, &arena, &slots, 1, "look at the cluster", e);
+  rc = valkey_ask(s, w, &request, &arena, &slots, 1, "read the cluster's slots", e);
   if (!rc && !take_slots(s, slots, node))
     rc = error_set(e, FF_CODE_transport, "%s: no node of the cluster serves slot %u of {%s}",
                    s->target.shown, slot_of(s), s->target.prefix);

@@ -110,7 +110,7 @@ static bool get_octets(struct reader *r, bool text, void *at) {
 
 /* NULL, or what is wrong with it. */
 static const char *get_value(struct reader *r, const struct field *f, void *at) {
-  static const char bad[] = "does not parse";
+  static const char bad[] = "cannot be parsed";
   uint64_t u;
   int64_t i;
   switch (f->type) {
@@ -185,10 +185,10 @@ enum ff_rc valkey_row_decode(const struct valkey_layouts *layouts, enum record_k
     uint64_t number;
     const uint8_t *from = r.next;
     if (!get_varint(&r, &number) || number >= l->field_count)
-      return store_corrupt(kind, record, "row", "a field that is not there", e);
+      return store_corrupt(kind, record, "row", "unknown field", e);
     if (l->field_of[number] >= VALKEY_FIELDS_MAX) {
       if (!pass_value(&r, (enum valkey_shape)(l->field_of[number] - VALKEY_FIELDS_MAX)))
-        return store_corrupt(kind, record, "row", "a field that does not parse", e);
+        return store_corrupt(kind, record, "row", "a field cannot be parsed", e);
       keep_unknown(record, from, r.next, arena);
       continue;
     }
@@ -198,7 +198,7 @@ enum ff_rc valkey_row_decode(const struct valkey_layouts *layouts, enum record_k
     keys += (f->flags & FIELD_KEY) != 0;
   }
   if (info->tag != RECORD_TAG_LOG && keys != info->key_count)
-    return store_corrupt(kind, record, "row", "no whole key", e);
+    return store_corrupt(kind, record, "row", "the key is incomplete", e);
   *out = record;
   return FF_OK;
 }

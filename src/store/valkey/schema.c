@@ -97,8 +97,8 @@ struct stored {
 /* Of a schema whose format this program should know. */
 static enum ff_rc too_new(const struct valkey_store *s, struct ff_str what, struct ff_error *e) {
   return error_set(e, FF_CODE_schema_too_new,
-                   "%s: what is stored below {%s} is of a newer program (%.*s); this one writes no "
-                   "more: update it",
+                   "%s: a newer version wrote the data under prefix {%s} (unknown: %.*s), so this "
+                   "version has stopped writing; upgrade FlowFabric",
                    s->target.shown, s->target.prefix, what.len < 64 ? (int)what.len : 64, what.ptr);
 }
 
@@ -128,7 +128,7 @@ static enum ff_rc read_kind(const struct valkey_store *s, struct ff_str line, st
     if (!f && newer && give_unknown(l, word)) continue;
     if (!f) return too_new(s, word, e);
     if (!give_number(l, (unsigned)(f - record_infos[k].fields)))
-      return error_set(e, FF_CODE_corruption, "%s: the schema below {%s} names %s twice",
+      return error_set(e, FF_CODE_corruption, "%s: the schema under prefix {%s} lists %s twice",
                        s->target.shown, s->target.prefix, f->name);
   }
   return FF_OK;
@@ -142,7 +142,7 @@ static enum ff_rc read_line(const struct valkey_store *s, struct ff_str line, st
   if (text_equal_c(word, "kind")) return read_kind(s, line, out, e);
   if (!format && !text_equal_c(word, "oldest")) return FF_OK; /* an index: compared as a whole */
   if (!parse_u64(line, &number) || number == 0 || number > INT32_MAX)
-    return error_set(e, FF_CODE_corruption, "%s: the schema below {%s} does not parse",
+    return error_set(e, FF_CODE_corruption, "%s: the schema under prefix {%s} cannot be parsed",
                      s->target.shown, s->target.prefix);
   out->format.oldest = (int64_t)number; /* the format's line comes first */
   if (format) out->format.format = (int64_t)number;
@@ -193,7 +193,7 @@ static enum store_fit fit_of(const struct stored *stored, struct ff_str text) {
 static enum ff_rc unfit(const struct valkey_store *s, enum store_fit fit,
                         struct store_format stored, struct ff_error *e) {
   char shown[sizeof s->target.shown + VALKEY_PREFIX_MAX + 16];
-  snprintf(shown, sizeof shown, "%s, below {%s}", s->target.shown, s->target.prefix);
+  snprintf(shown, sizeof shown, "%s, prefix {%s}", s->target.shown, s->target.prefix);
   return store_fit_error(fit, shown, own, stored, e);
 }
 

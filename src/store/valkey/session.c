@@ -84,8 +84,8 @@ static enum ff_rc look_for_losses(struct valkey_store *s, struct valkey_wire *w,
   if (rc || last >= before) return rc;
   *lost_end = before;
   snprintf(text, sizeof text,
-           "%s: the server has lost acknowledged writes (its event log ends at %llu, this process "
-           "has seen %llu): a fail-over or restart without the newest data",
+           "%s: the server has lost acknowledged writes in a failover or restart (its event log "
+           "ends at %llu, but this process has seen %llu)",
            s->target.shown, (unsigned long long)last, (unsigned long long)before);
   if (atomic_compare_exchange_strong(&s->last_event, &before, last)) valkey_warn(s, text);
   hints_doubt(s->hints);

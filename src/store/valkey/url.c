@@ -56,7 +56,7 @@ static const char *take_value(struct ff_str key, struct ff_str value, struct val
   uint64_t n = 0;
   *known = true;
   if (text_equal_c(key, "prefix"))
-    return take_prefix(value, t->prefix) ? NULL : "1..64 letters, digits and any of _-.:";
+    return take_prefix(value, t->prefix) ? NULL : "1 to 64 letters, digits or characters from _-.:";
   if (text_equal_c(key, "mode")) {
     t->read_only = text_equal_c(value, "ro");
     return t->read_only || text_equal_c(value, "rw") ? NULL : "ro or rw";
@@ -64,15 +64,15 @@ static const char *take_value(struct ff_str key, struct ff_str value, struct val
   if (text_equal_c(key, "writers")) {
     bool ok = take_number(value, 1, 8, &n);
     t->writers = (uint32_t)n;
-    return ok ? NULL : "1..8";
+    return ok ? NULL : "from 1 to 8";
   }
   if (text_equal_c(key, "timeout_ms")) {
     bool ok = take_number(value, 100, 3600000, &n);
     t->timeout_ms = (int64_t)n;
-    return ok ? NULL : "100..3600000";
+    return ok ? NULL : "from 100 to 3600000";
   }
   if (text_equal_c(key, "wait"))
-    return take_wait(value, t) ? NULL : "aof, or a number of replicas 0..16";
+    return take_wait(value, t) ? NULL : "aof, or a number of replicas from 0 to 16";
   if (text_equal_c(key, "tls")) return take_flag(value, &t->tls) ? NULL : "0 or 1";
   if (text_equal_c(key, "tls_insecure"))
     return take_flag(value, &t->tls_insecure) ? NULL : "0 or 1";
@@ -99,8 +99,8 @@ static enum ff_rc take_query(struct ff_str query, struct valkey_target *t, struc
                          key.ptr, wanted, value.len < 32 ? (int)value.len : 32,
                          value.len ? value.ptr : "");
     return error_field(e, FF_CODE_config, "url",
-                       "valkey: unknown parameter `%.*s`; accepted are prefix, mode, writers, "
-                       "timeout_ms, wait, tls, tls_insecure, tls_ca, tls_cert and tls_key",
+                       "valkey: unknown parameter `%.*s`; use prefix, mode, writers, timeout_ms, "
+                       "wait, tls, tls_insecure, tls_ca, tls_cert or tls_key",
                        shown, key.ptr);
   }
   return FF_OK;
@@ -121,7 +121,9 @@ static enum ff_rc take_user(struct ff_str text, struct valkey_target *t, struct 
   struct ff_str user = cut(&text, ':', &colon);
   if (!url_decode(user, t->user, sizeof t->user) ||
       !url_decode(text, t->password, sizeof t->password))
-    return refuse(e, "user or password is malformed or too long; percent-encode what is special");
+    return refuse(e,
+                  "the user name or password is malformed or too long; percent-encode special "
+                  "characters");
   return FF_OK;
 }
 
@@ -132,13 +134,14 @@ static enum ff_rc take_host(struct ff_str text, struct valkey_target *t, struct 
   if (text.len && text.ptr[0] == '[') { /* an IPv6 address */
     text = text_of(text.ptr + 1, text.len - 1);
     host = cut(&text, ']', &found);
-    if (!found || (text.len && text.ptr[0] != ':')) return refuse(e, "an IPv6 address reads [::1]");
+    if (!found || (text.len && text.ptr[0] != ':')) return refuse(e, "write an IPv6 address in "
+                                                                     "brackets, as in [::1]");
     if (text.len) text = text_of(text.ptr + 1, text.len - 1);
   } else {
     host = cut(&text, ':', &found);
   }
   if (text.len && !take_number(text, 1, 65535, &port))
-    return refuse(e, "the port must be 1..65535; " URL_ENCODING);
+    return refuse(e, "the port must be from 1 to 65535; " URL_ENCODING);
   t->port = (uint16_t)port;
   if (!host.len) host = TEXT_LIT("localhost");
   return url_decode(host, t->host, sizeof t->host) ? FF_OK : refuse(e, "the host is malformed");
@@ -159,7 +162,7 @@ static enum ff_rc take_address(struct ff_str text, struct valkey_target *t, stru
   }
   if (!rc) rc = take_host(authority, t, e);
   if (!rc && text.len && !take_number(text, 0, 65535, &database))
-    rc = refuse(e, "the database behind the host must be a number");
+    rc = refuse(e, "the database after the host must be a number");
   t->database = (uint32_t)database;
   return rc;
 }
@@ -172,7 +175,8 @@ enum ff_rc valkey_target_parse(struct ff_str url, struct valkey_target *out, str
   struct ff_str address = cut(&rest, '?', &query);
   enum ff_rc rc = take_query(rest, out, e);
   if (!rc && (address.len < 2 || memcmp(address.ptr, "//", 2) != 0))
-    rc = refuse(e, "a URL reads valkey://<user>:<password>@<host>:<port>/<database>");
+    rc = refuse(e,
+                "the URL must have the form valkey://<user>:<password>@<host>:<port>/<database>");
   if (!rc) rc = take_address(text_of(address.ptr + 2, address.len - 2), out, e);
   if (!rc)
     snprintf(out->shown, sizeof out->shown, "valkey %s:%u/%u", out->host, out->port,

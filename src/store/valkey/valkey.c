@@ -16,7 +16,8 @@ static enum ff_rc session_open(struct store *store, enum store_session_kind kind
                                struct store_session **out, struct ff_error *e) {
   struct valkey_store *s = valkey_store_of(store);
   if (kind != STORE_READER && s->target.read_only)
-    return error_set(e, FF_CODE_store_read_only, "%s is open read-only (mode=ro)",
+    return error_set(e, FF_CODE_store_read_only,
+                     "%s was opened read-only; remove mode=ro from the URL to write",
                      s->target.shown);
   struct valkey_session *c = valkey_session_new(s, kind != STORE_READER);
   if (kind == STORE_RECALLER) valkey_line_join(c);

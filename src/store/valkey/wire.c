@@ -42,7 +42,7 @@ const char *valkey_wire_problem(const struct valkey_wire *w) {
 int valkey_wire_socket(const struct valkey_wire *w) { return w->channel.fd; }
 
 void valkey_wire_break(struct valkey_wire *w, const char *why) {
-  (void)fail(w, "given up", why);
+  (void)fail(w, "connection closed", why);
   (void)shutdown(w->channel.fd, SHUT_RDWR);
 }
 
@@ -60,9 +60,9 @@ static bool wait_connected(struct valkey_wire *w, int timeout_ms) {
   struct pollfd ready = {w->channel.fd, POLLOUT, 0};
   int problem = 0;
   socklen_t size = sizeof problem;
-  if (poll(&ready, 1, timeout_ms) != 1) return fail(w, "connect", "timed out");
+  if (poll(&ready, 1, timeout_ms) != 1) return fail(w, "connection failed", "timed out");
   if (getsockopt(w->channel.fd, SOL_SOCKET, SO_ERROR, &problem, &size) || problem)
-    return fail(w, "connect", strerror(problem));
+    return fail(w, "connection failed", strerror(problem));
   return true;
 }
 
@@ -73,7 +73,7 @@ static bool dial_one(struct valkey_wire *w, const struct addrinfo *a) {
       descriptor_above(socket(a->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
   if (w->channel.fd < 0) return fail(w, "socket", strerror(errno));
   if (connect(w->channel.fd, a->ai_addr, a->ai_addrlen) == 0) return true;
-  if (errno != EINPROGRESS) return fail(w, "connect", strerror(errno));
+  if (errno != EINPROGRESS) return fail(w, "connection failed", strerror(errno));
   return wait_connected(w, CONNECT_MS);
 }
 
@@ -98,7 +98,7 @@ static bool dial(struct valkey_wire *w, const struct valkey_node *t) {
   struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_family = AF_UNSPEC}, *all = NULL;
   snprintf(port, sizeof port, "%u", t->port);
   int problem = getaddrinfo(t->host, port, &hints, &all);
-  if (problem) return fail(w, "look up the host", gai_strerror(problem));
+  if (problem) return fail(w, "host lookup failed", gai_strerror(problem));
   bool ok = false;
   for (const struct addrinfo *a = all; a && !ok; a = a->ai_next) {
     ok = dial_one(w, a);
@@ -131,7 +131,8 @@ static bool tls_open(struct valkey_wire *w, const struct valkey_target *t, const
   long rc = tls_handshake(w->channel.tls);
   if (rc == 1) return true;
   return fail(w, "TLS", rc == IO_BROKEN ? tls_problem(w->channel.tls, NULL)
-                                        : "no answer; does the server speak TLS at this port?");
+                                        : "no response; check that the server accepts TLS on this "
+                                          "port");
 }
 
 /* certified: the name that the server's certificate must have. *rejected: TLS failed on a connection that was made. */
@@ -184,7 +185,7 @@ bool valkey_wire_send(struct valkey_wire *w, const void *ptr, size_t len) {
   if (w->lost) return false;
   while (len) {
     long n = channel_write(&w->channel, at, len);
-    if (n <= 0) return lost(w, "send", n);
+    if (n <= 0) return lost(w, "send failed", n);
     at += n;
     len -= (size_t)n;
   }
@@ -194,8 +195,9 @@ bool valkey_wire_send(struct valkey_wire *w, const void *ptr, size_t len) {
 static bool receive_some(struct valkey_wire *w) {
   char bytes[65536];
   long n = channel_read(&w->channel, bytes, sizeof bytes);
-  if (n <= 0) return lost(w, "receive", n);
-  return valkey_reader_feed(w->reader, bytes, (size_t)n) || fail(w, "receive", "no memory");
+  if (n <= 0) return lost(w, "receive failed", n);
+  return valkey_reader_feed(w->reader, bytes, (size_t)n) ||
+         fail(w, "receive failed", "out of memory");
 }
 
 const struct valkey_reply *valkey_wire_receive(struct valkey_wire *w, struct arena *arena) {
@@ -203,13 +205,13 @@ const struct valkey_reply *valkey_wire_receive(struct valkey_wire *w, struct are
   int64_t until = 0;
   while (!w->lost) {
     if (!valkey_reader_next(w->reader, arena, &reply)) {
-      fail(w, "receive", "not the protocol of Valkey");
+      fail(w, "receive failed", "the response is not in the Valkey protocol");
       break;
     }
     if (reply) return reply;
     int64_t now = clock_monotonic_us();
     if (!until) until = now + w->timeout_us;
-    if (now > until) fail(w, "receive", "timed out");
+    if (now > until) fail(w, "receive failed", "timed out");
     else if (!receive_some(w)) break;
   }
   return NULL;
@@ -227,7 +229,7 @@ bool valkey_wire_poll(struct valkey_wire *w, struct arena *arena,
   while (!w->lost) {
     struct pollfd ready = {w->channel.fd, POLLIN, 0};
     if (!valkey_reader_next(w->reader, arena, out))
-      return fail(w, "receive", "not the protocol of Valkey");
+      return fail(w, "receive failed", "the response is not in the Valkey protocol");
     /* TLS keeps nothing back: a read here has room for its largest record. */
     if (*out || poll(&ready, 1, 0) != 1) return true;
     if (!receive_some(w)) break;
