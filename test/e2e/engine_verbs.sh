@@ -93,7 +93,7 @@ expect 5 schema --check --url sqlite:none.db
 expect 0 schema --url sqlite:old.db
 sqlite3 old.db "UPDATE meta SET value=1 WHERE name='schema_generation'"
 expect 5 schema --check --url sqlite:old.db
-has err 'generation 1'
+has err 'upgrade (format 1 to'
 expect 5 schema --check --url sqlite:old.db
 expect 0 schema --url sqlite:old.db
 expect 0 schema --check --url sqlite:old.db

@@ -424,8 +424,8 @@ static void wrong_urls_say_what_is_wrong(void **state) {
   } wrong[] = {
       {"postgres:db", "the form postgres://"},
       {"postgres://h/d?colour=blue", "unknown parameter `colour`"},
-      {"postgres://h/d?writers=0", "writers must be 1..8"},
-      {"postgres://h/d?writers=9", "writers must be 1..8"},
+      {"postgres://h/d?writers=0", "writers must be from 1 to 8"},
+      {"postgres://h/d?writers=9", "writers must be from 1 to 8"},
       {"postgres://h/d?statement_timeout_ms=x", "statement_timeout_ms must be"},
       {"postgres://h/d?idle_in_transaction_timeout_ms=5", "idle_in_transaction_timeout_ms must be"},
       {"postgres://h/d?mode=rx", "mode must be ro or rw"},

@@ -129,7 +129,7 @@ static void half_of_the_pages_is_no_store(void **state) {
     assert_int_equal(waitpid(child, &status, 0), child);
     assert_true(kills ? WIFSIGNALED(status) : WIFEXITED(status) && WEXITSTATUS(status) == 7);
     assert_int_equal(ff_open(w->url, &options, &engine, &w->to.error), FF_UNAVAILABLE);
-    assert_non_null(strstr(w->to.error.detail, "empty it and restore again"));
+    assert_non_null(strstr(w->to.error.detail, "empty the store and restore again"));
     assert_int_equal(stat(w->to.path, &st), 0);
     assert_true(st.st_size < 1 << 20);
     empty(w);
@@ -148,7 +148,7 @@ static void half_of_the_records_is_no_store(void **state) {
   save(w, w->portable, true);
   assert_int_equal(restore(w, w->portable, stop_records, NULL), FF_UNAVAILABLE);
   assert_int_equal(ff_open(w->url, &options, &engine, &w->to.error), FF_UNAVAILABLE);
-  assert_non_null(strstr(w->to.error.detail, "empty it and restore again"));
+  assert_non_null(strstr(w->to.error.detail, "empty the store and restore again"));
 }
 
 /* What is wrong with an index alone does not come along. */

@@ -75,8 +75,8 @@ static void test_consent_comes_before_the_path_is_touched(void **state) {
   for (size_t i = 0; i <= ARRAY_LEN(words); i++) {
     expect_refused(url, FF_CODE_requires_dev_mode, "requires FF_DEV_MODE=1");
     expect_refused(":memory:", FF_CODE_requires_dev_mode, "requires FF_DEV_MODE=1");
-    expect_refused("file::memory:?cache=shared", FF_CODE_requires_dev_mode, "dev-only");
-    expect_refused("file:any?mode=memory", FF_CODE_requires_dev_mode, "dev-only");
+    expect_refused("file::memory:?cache=shared", FF_CODE_requires_dev_mode, "is lost");
+    expect_refused("file:any?mode=memory", FF_CODE_requires_dev_mode, "is lost");
     if (i < ARRAY_LEN(words)) setenv("FF_DEV_MODE", words[i], 1);
   }
   expect_missing(f.path);
@@ -451,7 +451,7 @@ static void test_reading_needs_a_schema(void **state) {
   (void)state;
   write_file(f.path, "");
   assert_int_equal(fixture_open(&f, "?mode=ro"), FF_UNAVAILABLE);
-  assert_non_null(strstr(f.error.detail, "schema generation 0"));
+  assert_non_null(strstr(f.error.detail, "upgrade (format 0 to"));
 }
 
 /* ---- memory ---- */

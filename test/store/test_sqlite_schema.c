@@ -237,7 +237,7 @@ static void test_a_newer_schema_is_refused(void **state) {
   assert_int_equal(f.error.code, FF_CODE_schema_too_new);
   char known[32];
   snprintf(known, sizeof known, "up to %d", SQLITE_SCHEMA_GENERATION);
-  assert_non_null(strstr(f.error.detail, "generation 99"));
+  assert_non_null(strstr(f.error.detail, "format 99"));
   assert_non_null(strstr(f.error.detail, known));
   assert_int_equal(fixture_open(&f, "?mode=ro"), FF_TRANSPORT);
   assert_int_equal(f.error.code, FF_CODE_schema_too_new);

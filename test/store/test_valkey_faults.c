@@ -166,7 +166,8 @@ static void a_password_that_is_changed_back(void **state) {
   insert_one(&p, 1);
   run("ACL SETUSER once resetpass >second");
   run("CLIENT KILL USER once");
-  while (load(p.reader, numbered(1), &record) == FF_OK || !strstr(error.detail, "check the user name"))
+  while (load(p.reader, numbered(1), &record) == FF_OK ||
+         !strstr(error.detail, "check the user name"))
     usleep(10000);
   assert_int_equal(error.code, FF_CODE_transport);
   assert_refused(try_open(url), FF_CODE_config, "check the user name and password");
@@ -600,8 +601,8 @@ static void wrong_urls_say_what_is_wrong(void **state) {
   } wrong[] = {
       {"valkey:host", "the form valkey://"},
       {"valkey://h?colour=blue", "unknown parameter `colour`"},
-      {"valkey://h?writers=0", "writers must be 1..8"},
-      {"valkey://h?writers=9", "writers must be 1..8"},
+      {"valkey://h?writers=0", "writers must be from 1 to 8"},
+      {"valkey://h?writers=9", "writers must be from 1 to 8"},
       {"valkey://h?timeout_ms=x", "timeout_ms must be"},
       {"valkey://h?mode=rx", "mode must be ro or rw"},
       {"valkey://h?prefix=", "prefix must be"},

@@ -76,6 +76,11 @@ static int message_length(const char *text) { return (int)strcspn(text, "\n"); }
 
 static enum ff_rc fail(const struct postgres_store *s, struct cause cause, const char *text,
                        const char *doing, struct ff_error *e) {
+  /* libpq repeats the address first. That goes when the advice would be cut off. */
+  const char *reason = strstr(text, " failed: ");
+  size_t others = strlen(s->target.shown) + strlen(doing) + strlen(": cannot :  ()");
+  size_t length = others + (size_t)message_length(text) + (cause.advice ? strlen(cause.advice) : 0);
+  if (reason && length >= sizeof e->detail) text = reason + strlen(" failed: ");
   enum ff_rc rc = error_set(e, cause.code, "%s: cannot %s: %.*s%s%s%s", s->target.shown, doing,
                             message_length(text), text, cause.advice ? " (" : "",
                             cause.advice ? cause.advice : "", cause.advice ? ")" : "");
