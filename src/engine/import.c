@@ -39,12 +39,13 @@ struct limited {
 };
 
 static enum ff_rc damaged(const struct import *m, const char *what, struct ff_error *e) {
-  return error_set(e, FF_CODE_corruption, "%s is damaged in line %lu: %s", m->path, m->line, what);
+  return error_set(e, FF_CODE_corruption, "%s is corrupt at line %lu: %s", m->path, m->line, what);
 }
 
 static enum ff_rc unknown(const struct import *m, struct ff_str name, struct ff_error *e) {
   return error_set(e, FF_CODE_schema_too_new,
-                   "%s is of a newer program, which this one does not read: line %lu has %.*s",
+                   "%s was written by a newer version (line %lu has %.*s); upgrade FlowFabric to "
+                   "import it",
                    m->path, m->line, name.len < 64 ? (int)name.len : 64, name.ptr);
 }
 
@@ -68,7 +69,9 @@ static enum ff_rc flush(struct import *m, struct ff_error *e) {
   if (m->write_count || m->event_count)
     TRY(apply(m, m->writes, m->write_count, m->event_count, &there, e));
   if (there)
-    return error_set(e, FF_CODE_config, "%s has some of what is in %s already", m->to->shown,
+    return error_set(e, FF_CODE_config,
+                     "%s already contains some of the records in %s",
+                     m->to->shown,
                      m->path);
   if (!transfer_progress(&m->phase, RECORD_KIND_execution, m->write_count + m->event_count))
     return error_set(e, FF_CODE_unavailable, "interrupted");
@@ -84,7 +87,9 @@ static enum ff_rc same_setting(struct import *m, const struct setting *ours, str
   TRY(store_fetch(m->to->reader, &m->arena, &get, 1, NULL, 0, &now, e));
   const struct setting *theirs = get.record;
   if (theirs && text_equal(theirs->value, ours->value)) return FF_OK;
-  return error_set(e, FF_CODE_config, "%s has another %.*s than the store %s is from", m->to->shown,
+  return error_set(e, FF_CODE_config,
+                   "%s has a different %.*s than the store that %s was exported from",
+                   m->to->shown,
                    (int)ours->name.len, ours->name.ptr, m->path);
 }
 
@@ -161,7 +166,7 @@ static enum ff_rc read_line(struct import *m, const struct json *line, struct ff
   const struct json *version = json_member(line, "version");
   unsigned kind = 0;
   if (!name || name->type != JSON_STRING || !fields || fields->type != JSON_OBJECT || !version)
-    return damaged(m, "it is no record", e);
+    return damaged(m, "the line is not a record", e);
   while (kind < RECORD_KIND_COUNT && !text_equal_c(name->text, record_infos[kind].name)) kind++;
   if (kind == RECORD_KIND_COUNT) return unknown(m, name->text, e);
   struct record_head *record = arena_alloc(&m->arena, record_infos[kind].size);
@@ -178,8 +183,8 @@ static enum ff_rc read_head(struct import *m, const struct json *line, struct ff
   const struct json *format = line ? json_member(line, "export") : NULL;
   uint64_t number;
   if (!format || !json_u64(format, &number))
-    return error_field(e, FF_CODE_config, "file", "%s was not written by ff export", m->path);
-  return number == EXPORT_FORMAT ? FF_OK : unknown(m, TEXT_LIT("another format"), e);
+    return error_field(e, FF_CODE_config, "file", "%s was not written by `ff export`", m->path);
+  return number == EXPORT_FORMAT ? FF_OK : unknown(m, TEXT_LIT("an unknown format"), e);
 }
 
 static enum ff_rc read_lines(struct import *m, FILE *file, char **text, struct ff_error *e) {
@@ -198,14 +203,14 @@ static enum ff_rc read_lines(struct import *m, FILE *file, char **text, struct f
       return damaged(m, wrong.message, e);
     } else if ((end = json_member(line, "records"))) {
       if (!json_u64(end, &records) || records != m->report->records)
-        return damaged(m, "the count is not that of the records", e);
+        return damaged(m, "the record count does not match the records", e);
       TRY(flush(m, e));
       return take_places(m, e);
     } else {
       TRY(read_line(m, line, e));
     }
   }
-  return m->line ? damaged(m, "it ends too early", e) : read_head(m, NULL, e);
+  return m->line ? damaged(m, "the file is truncated", e) : read_head(m, NULL, e);
 }
 
 static enum ff_rc read_file(struct transfer_side *to, FILE *file, const char *path,

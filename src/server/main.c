@@ -2,6 +2,7 @@
  * ff-server: configuration, boot, signals, drain.
  */
 #include "base/park.h"
+#include "base/password.h"
 #include "base/thread.h"
 #include "base/tls.h"
 #include "program/program.h"
@@ -63,7 +64,19 @@ static const char help[] =
     "opened or the address cannot be bound; 2 for a usage error or a missing store module.\n";
 
 static int usage(const char *problem) {
-  fprintf(stderr, "ff-server: %s; see ff-server --help\n", problem);
+  char shown[1024];
+  snprintf(shown, sizeof shown, "%s", problem);
+  password_strip_message(shown);
+  fprintf(stderr, "ff-server: %s; see ff-server --help\n", shown);
+  return EXIT_USAGE;
+}
+
+/* getopt's own message would quote the value too, which may be a URL with a password. */
+static int reject_option(const char *argument, bool lacks_value) {
+  const char *problem = lacks_value ? "missing value for" : "invalid option";
+  if (strncmp(argument, "--", 2) != 0) fprintf(stderr, "ff-server: %s -%c\n", problem, optopt);
+  else fprintf(stderr, "ff-server: %s %.*s\n", problem, (int)strcspn(argument, "=: "), argument);
+  fputs(help, stderr);
   return EXIT_USAGE;
 }
 
@@ -400,6 +413,7 @@ static int run(bool check, const char *users) {
   if (users) setenv("FF_SHUTDOWN_GRACE_MS", "300", 0); /* nobody is left who could ask */
   bool fine = config_read(&c);
   int code = fine ? 0 : EXIT_CONFIG;
+  if (c.problems.len) password_strip_message(c.problems.ptr);
   if (!fine) fputs(buffer_text(&c.problems).ptr, stderr);
   config_warn_of_values(&c);
   if (fine && !check) {
@@ -433,7 +447,7 @@ int main(int argc, char **argv) {
   signal(SIGPIPE, SIG_IGN); /* whoever reads our log may go away */
   signal(SIGXFSZ, SIG_IGN); /* a file that may not grow is full, as a disk is */
   if (getpid() == 1) signal(SIGCHLD, SIG_IGN); /* of a container: it is given orphans, nobody waits for them */
-  for (int option; (option = getopt_long(argc, argv, "", options, NULL)) != -1;) {
+  for (int option; (option = getopt_long(argc, argv, ":", options, NULL)) != -1;) {
     switch (option) {
       case ENV_FILE:
         if (config_env_file(optarg, problem, sizeof problem)) break;
@@ -447,7 +461,8 @@ int main(int argc, char **argv) {
                program_commit);
         return 0;
       case HELP: fputs(help, stdout); return 0;
-      case '?': fputs(help, stderr); return EXIT_USAGE;
+      case ':':
+      case '?': return reject_option(argv[optind - 1], option == ':');
       default: set_variable(option, optarg); break;
     }
   }

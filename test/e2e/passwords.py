@@ -87,7 +87,7 @@ def in_the_wrong_place(work: pathlib.Path) -> None:
         assert_no_password([os.environ["FF"], *command])
     assert len(commands) == 8
     assert "expected the path of a file, got a postgresql+psycopg URL" in ff(*store, "backup", url).stderr
-    for arguments in ([url],):
+    for arguments in ([url], [f"--url={url}"], ["--backend", url], ["--listen", url], ["--env-file", url]):
         assert "hunter2" not in server_output(arguments), arguments
     assert "got a URL" in server_output([], FF_SQLITE_PATH=url)
     assert "hunter2" not in server_output([], FF_BACKEND="postgres", FF_POSTGRES_URL=url)

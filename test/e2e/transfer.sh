@@ -125,18 +125,18 @@ for verb in get attempts result tail events; do
 done
 equal "$(shown sqlite:g.db)" "$(shown sqlite:f.db)" 'the flow of an import'
 expect 2 import --url sqlite:g.db flow.jsonl
-has err 'has some of what is in flow.jsonl already'
+has err 'already contains some of the records in flow.jsonl'
 head -n 5 flow.jsonl >half.jsonl
 expect 1 import --url sqlite:h.db half.jsonl
-has err 'damaged in line 5: it ends too early'
+has err 'corrupt at line 5: the file is truncated'
 sed 's/"partition":/"partition_of_tomorrow":/' flow.jsonl >new.jsonl
 expect 5 import --url sqlite:h.db new.jsonl
-has err 'of a newer program'
+has err 'written by a newer version'
 sed 's/"num_flow_partitions","value":"256"/"num_flow_partitions","value":"8"/' flow.jsonl >other.jsonl
 expect 2 import --url sqlite:g.db other.jsonl
-has err 'has another num_flow_partitions'
+has err 'has a different num_flow_partitions'
 expect 2 import --url sqlite:h.db flow.yaml
-has err 'was not written by ff export'
+has err 'was not written by `ff export`'
 expect 3 export --url sqlite:f.db 11111111-1111-4111-8111-111111111111 none
 expect 3 export --url sqlite:f.db '{fp:1}:11111111-1111-4111-8111-111111111111' none
 expect 1 export --url sqlite:f.db nonsense none

@@ -375,7 +375,7 @@ static void partition_counts(void **state) {
   ff_close(engine);
   options.flow_partitions = 32;
   assert_refused(ff_open(url, &options, &engine, &error), FF_CODE_corruption,
-                 "partition_mismatch: num_flow_partitions: stored=64, config=32; it is fixed");
+                 "partition_mismatch: num_flow_partitions: stored=64, config=32; this setting");
   snprintf(url, sizeof url, "%s", url_at(server.port[0], "schema=counts&mode=ro"));
   assert_refused(ff_open(url, &options, &engine, &error), FF_CODE_corruption, "partition_mismatch");
 }

@@ -200,7 +200,7 @@ static void go_on(struct place *at, size_t store, const char *label, const struc
   assert_holds(to.url, before);
   assert_true(report.records > 100 && report.events > 20);
   assert_no_engine(at->url, FF_CODE_config, "this store has moved");
-  assert_refused(move(at->url, to.url, NULL, NULL), FF_CODE_config, "has moved to");
+  assert_refused(move(at->url, to.url, NULL, NULL), FF_CODE_config, "has already moved to");
   assert_fine(try_engine(to.url, &engine));
   engine_close(engine);
   place_remove(at);
@@ -314,7 +314,7 @@ static void a_move_is_taken_back(void **state) {
   assert_no_engine(to.url, FF_CODE_unavailable, "is incomplete");
   assert_refused(move(from.url, to.url, NULL, NULL), FF_CODE_config, "empty it first");
   assert_fine(move(from.url, other.url, NULL, NULL));
-  assert_refused(ff_move(from.url, to.url, &options, NULL, &error), FF_CODE_config, "cannot be cancelled");
+  assert_refused(ff_move(from.url, to.url, &options, NULL, &error), FF_CODE_config, "be cancelled");
   place_remove(&from);
   place_remove(&to);
   place_remove(&other);

@@ -266,8 +266,8 @@ static void partition_counts(void **state) {
   ff_close(engine);
   options.flow_partitions = 32;
   assert_refused(ff_open(url, &options, &engine, &error), FF_CODE_corruption,
-                 "partition_mismatch: num_flow_partitions: stored=64, config=32; it is fixed when "
-                 "a store is made: leave it unset");
+                 "partition_mismatch: num_flow_partitions: stored=64, config=32; this setting "
+                 "cannot change after the store is created, so leave it unset");
   snprintf(url, sizeof url, "%s?prefix=counts&mode=ro", server.url);
   assert_refused(ff_open(url, &options, &engine, &error), FF_CODE_corruption, "partition_mismatch");
   options.flow_partitions = 0;
@@ -301,7 +301,7 @@ static void an_old_server(void **state) {
   assert_int_equal(pthread_create(&thread, NULL, old_server, &listener), 0);
   snprintf(url, sizeof url, "redis://127.0.0.1:%u", port);
   assert_refused(try_open(url), FF_CODE_config,
-                 "the server is Redis 6.2.14; at least Redis 7.0 is needed");
+                 "Redis 6.2.14 is not supported; upgrade the server to Redis 7.0 or later");
   pthread_join(thread, NULL);
   close(listener);
 }
