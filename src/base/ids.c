@@ -56,13 +56,13 @@ enum ff_rc exec_id_parse(struct ff_str text, const char *field, uint32_t partiti
   if (text.len >= 4 && memcmp(text.ptr, "{fp:", 4) == 0) close = find_close(text, 4);
   if (close == SIZE_MAX)
     return error_field(e, FF_CODE_invalid_input, field,
-                       "MissingTag: an execution id is {fp:N}:<uuid>");
+                       "MissingTag: a run ID must have the form {fp:N}:<uuid>");
   if (!parse_u16(text_of(text.ptr + 4, close - 4), &id.partition))
     return error_field(e, FF_CODE_invalid_input, field,
-                       "InvalidPartitionIndex: N of {fp:N} is 0..65535");
+                       "InvalidPartitionIndex: the N in {fp:N} must be 0 to 65535");
   if (!uuid_parse(text_of(text.ptr + close + 2, text.len - close - 2), &id.uuid))
     return error_field(e, FF_CODE_invalid_input, field,
-                       "InvalidUuid: a uuid has 36 characters, hyphenated");
+                       "InvalidUuid: expected a UUID of 36 characters, including hyphens");
   enum ff_rc rc = check_partition(id.partition, field, "fp", partitions, e);
   if (rc == FF_OK) *out = id;
   return rc;
@@ -105,22 +105,22 @@ enum ff_rc uuid_parse_field(struct ff_str text, const char *field, struct uuid *
                             struct ff_error *e) {
   if (uuid_parse(text, out)) return FF_OK;
   return error_field(e, FF_CODE_invalid_input, field,
-                     "InvalidUuid: a uuid has 36 characters, hyphenated");
+                     "InvalidUuid: expected a UUID of 36 characters, including hyphens");
 }
 
 enum ff_rc own_uuid_parse(struct ff_str text, const char *field, struct uuid *out,
                           struct ff_error *e) {
   enum ff_rc rc = uuid_parse_field(text, field, out, e);
   if (rc != FF_OK || !uuid_is_nil(*out)) return rc;
-  return error_field(e, FF_CODE_invalid_input, field, "must not be the nil uuid");
+  return error_field(e, FF_CODE_invalid_input, field, "must not be the nil UUID");
 }
 
 /* ---- partitions ---- */
 
 static enum ff_rc bad_partition(const char *field, const char *problem, const char *family,
                                 struct ff_error *e) {
-  return error_field(e, FF_CODE_invalid_input, field, "%s: a partition key is {%s:N}", problem,
-                     family);
+  return error_field(e, FF_CODE_invalid_input, field,
+                     "%s: a partition key must have the form {%s:N}", problem, family);
 }
 
 enum ff_rc partition_parse_family(struct ff_str text, const char *field, const char *wanted,
@@ -170,9 +170,9 @@ uint16_t partition_of_uuid(struct uuid u, uint32_t partitions) {
 #define LANE_MAX_BYTES 64
 #define WORKER_MAX_BYTES 256
 /* Programs know the word before the colon, people need what follows. */
-#define LANE_ALLOWED "a lane is named in 1 to 64 printable ASCII characters"
+#define LANE_ALLOWED "a queue name must be 1 to 64 printable ASCII characters"
 #define WORKER_ALLOWED \
-  "a worker is named in 1 to 256 bytes of UTF-8 without spaces and control characters"
+  "a worker ID must be 1 to 256 bytes of UTF-8 without spaces or control characters"
 
 enum ff_rc lane_check(struct ff_str lane, const char *field, struct ff_error *e) {
   if (lane.len == 0)
@@ -183,7 +183,7 @@ enum ff_rc lane_check(struct ff_str lane, const char *field, struct ff_error *e)
   while (i < lane.len && lane.ptr[i] >= 0x20 && lane.ptr[i] <= 0x7e) i++;
   if (i == lane.len) return FF_OK;
   return error_field(e, FF_CODE_invalid_input, field,
-                     "NonPrintable(%zu): " LANE_ALLOWED "; character %zu is not one", i, i + 1);
+                     "NonPrintable(%zu): " LANE_ALLOWED "; character %zu is not allowed", i, i + 1);
 }
 
 /* The White_Space property of Unicode beyond ASCII, and ASCII space. */
@@ -215,10 +215,11 @@ enum ff_rc worker_id_check(struct ff_str id, const char *field, struct ff_error 
 
 enum ff_rc text_check(struct ff_str text, const char *field, size_t max, struct ff_error *e) {
   if (text.len > max)
-    return error_field(e, FF_CODE_invalid_input, field,
-                       "TooLong(%zu): at most %zu bytes", text.len, max);
+    return error_field(e, FF_CODE_invalid_input, field, "TooLong(%zu): must be at most %zu bytes",
+                       text.len, max);
   if (!text_is_utf8(text))
-    return error_field(e, FF_CODE_invalid_input, field, "InvalidUtf8: text is UTF-8 without NUL");
+    return error_field(e, FF_CODE_invalid_input, field,
+                       "InvalidUtf8: must be valid UTF-8 without NUL bytes");
   return FF_OK;
 }
 

@@ -68,16 +68,16 @@ static bool read_number(struct reader *r, struct json *value) {
   if (peek(r) == '0')
     r->pos++;
   else if (!skip_digits(r))
-    return fail(r, "a digit is missing");
-  if (peek(r) >= '0' && peek(r) <= '9') return fail(r, "a number must not start with 0");
+    return fail(r, "expected a digit");
+  if (peek(r) >= '0' && peek(r) <= '9') return fail(r, "a number must not have a leading zero");
   if (peek(r) == '.') {
     r->pos++;
-    if (!skip_digits(r)) return fail(r, "a digit is missing after the point");
+    if (!skip_digits(r)) return fail(r, "expected a digit after the decimal point");
   }
   if (peek(r) == 'e' || peek(r) == 'E') {
     r->pos++;
     if (peek(r) == '+' || peek(r) == '-') r->pos++;
-    if (!skip_digits(r)) return fail(r, "a digit is missing in the exponent");
+    if (!skip_digits(r)) return fail(r, "expected a digit in the exponent");
   }
   size_t len = r->pos - from;
   memcpy(r->store, r->text + from, len);
@@ -101,7 +101,7 @@ static bool read_hex4(struct reader *r, uint32_t *unit) {
   uint32_t value = 0;
   for (int i = 0; i < 4; i++, r->pos++) {
     int digit = hex_value(peek(r));
-    if (digit < 0) return fail(r, "\\u wants four hex digits");
+    if (digit < 0) return fail(r, "expected four hex digits after \\u");
     value = value << 4 | (uint32_t)digit;
   }
   *unit = value;
@@ -132,7 +132,7 @@ static bool read_unicode_escape(struct reader *r, char **out) {
   size_t from = r->pos - 2;
   uint32_t c = 0, low = 0;
   if (!read_hex4(r, &c)) return false;
-  if (c == 0 && !r->takes_nul) return fail_at(r, from, "text must not contain NUL");
+  if (c == 0 && !r->takes_nul) return fail_at(r, from, "a string must not contain NUL");
   if (c >= 0xdc00 && c <= 0xdfff) return fail_at(r, from, "lone surrogate");
   if (c >= 0xd800 && c <= 0xdbff) {
     if (r->len - r->pos < 2 || memcmp(r->text + r->pos, "\\u", 2) != 0)
@@ -160,7 +160,7 @@ static bool read_escape(struct reader *r, char **out) {
   case 'r': c = '\r'; break;
   case 't': c = '\t'; break;
   case 'u': return read_unicode_escape(r, out);
-  default: return fail_at(r, r->pos - 2, "unknown escape");
+  default: return fail_at(r, r->pos - 2, "unknown escape sequence");
   }
   *(*out)++ = (char)c;
   return true;
@@ -169,7 +169,7 @@ static bool read_escape(struct reader *r, char **out) {
 /* The unescaped form is never longer than the source and its closing quote pays for the NUL: the
  * block always suffices. */
 static bool read_string(struct reader *r, struct ff_str *text) {
-  if (peek(r) != '"') return fail(r, "a string is missing");
+  if (peek(r) != '"') return fail(r, "expected a string");
   size_t from = r->pos++;
   char *start = r->store, *out = start;
   for (;;) {
@@ -178,7 +178,7 @@ static bool read_string(struct reader *r, struct ff_str *text) {
     out += plain;
     r->pos += plain;
     int c = peek(r);
-    if (c < 0) return fail_at(r, from, "the string does not end");
+    if (c < 0) return fail_at(r, from, "unterminated string");
     if (c < 0x20) return fail(r, "control character in a string");
     if (c == '"') break;
     if (c == '\\') {
@@ -188,7 +188,7 @@ static bool read_string(struct reader *r, struct ff_str *text) {
     }
     uint32_t code_point = 0;
     size_t step = utf8_step(r->text + r->pos, r->len - r->pos, &code_point);
-    if (step == 0) return fail(r, "ill-formed UTF-8");
+    if (step == 0) return fail(r, "invalid UTF-8");
     memcpy(out, r->text + r->pos, step);
     out += step;
     r->pos += step;
@@ -257,7 +257,7 @@ static bool read_array(struct reader *r, struct json *array, unsigned depth) {
     array->count++;
     skip_space(r);
     int c = peek(r);
-    if (c != ',' && c != ']') return fail(r, "`,` or `]` is missing");
+    if (c != ',' && c != ']') return fail(r, "expected `,` or `]`");
     r->pos++;
     if (c == ']') return true;
     skip_space(r);
@@ -276,7 +276,7 @@ static bool read_object(struct reader *r, struct json *object, unsigned depth) {
     struct ff_str key;
     if (!read_string(r, &key)) return false;
     skip_space(r);
-    if (peek(r) != ':') return fail(r, "`:` is missing");
+    if (peek(r) != ':') return fail(r, "expected `:`");
     r->pos++;
     skip_space(r);
     struct json *member = read_value(r, depth);
@@ -287,7 +287,7 @@ static bool read_object(struct reader *r, struct json *object, unsigned depth) {
     object->count++;
     skip_space(r);
     int c = peek(r);
-    if (c != ',' && c != '}') return fail(r, "`,` or `}` is missing");
+    if (c != ',' && c != '}') return fail(r, "expected `,` or `}`");
     r->pos++;
     if (c == '}') break;
     skip_space(r);
@@ -299,7 +299,7 @@ static bool read_object(struct reader *r, struct json *object, unsigned depth) {
 
 static bool read_word(struct reader *r, struct ff_str word) {
   if (r->len - r->pos < word.len || memcmp(r->text + r->pos, word.ptr, word.len) != 0)
-    return fail(r, "a value is missing");
+    return fail(r, "expected a value");
   r->pos += word.len;
   return true;
 }
@@ -359,7 +359,7 @@ static bool parse(struct reader *r, struct ff_str text, const struct json **out,
       *out = value;
       return true;
     }
-    fail(r, "bytes after the end of the document");
+    fail(r, "unexpected data after the end of the document");
   }
   if (error != NULL) {
     json_locate(text, r->problem_at, r->problem, error);

@@ -49,16 +49,16 @@ static bool skip_digits(struct scan *s, const char *problem) {
 static bool skip_number(struct scan *s) {
   if (peek(s) == '-') s->pos++;
   if (peek(s) == '0') s->pos++;
-  else if (!skip_digits(s, "a digit is missing")) return false;
-  if (is_digit(peek(s))) return fail(s, "a number must not start with 0");
+  else if (!skip_digits(s, "expected a digit")) return false;
+  if (is_digit(peek(s))) return fail(s, "a number must not have a leading zero");
   if (peek(s) == '.') {
     s->pos++;
-    if (!skip_digits(s, "a digit is missing after the point")) return false;
+    if (!skip_digits(s, "expected a digit after the decimal point")) return false;
   }
   if (peek(s) != 'e' && peek(s) != 'E') return true;
   s->pos++;
   if (peek(s) == '+' || peek(s) == '-') s->pos++;
-  return skip_digits(s, "a digit is missing in the exponent");
+  return skip_digits(s, "expected a digit in the exponent");
 }
 
 static bool is_hex(int c) {
@@ -69,9 +69,10 @@ static bool skip_escape(struct scan *s) {
   size_t from = s->pos++;
   int c = peek(s);
   s->pos++;
-  if (c != 'u') return c > 0 && strchr("\"\\/bfnrt", c) ? true : fail_at(s, from, "unknown escape");
+  if (c != 'u') return c > 0 && strchr("\"\\/bfnrt", c) ? true : fail_at(s, from,
+      "unknown escape sequence");
   for (int i = 0; i < 4; i++, s->pos++)
-    if (!is_hex(peek(s))) return fail(s, "\\u wants four hex digits");
+    if (!is_hex(peek(s))) return fail(s, "expected four hex digits after \\u");
   return true;
 }
 
@@ -83,19 +84,19 @@ static uint64_t is_odd(uint64_t eight) {
 
 static bool skip_string(struct scan *s) {
   size_t from = s->pos;
-  if (peek(s) != '"') return fail(s, "a string is missing");
+  if (peek(s) != '"') return fail(s, "expected a string");
   for (s->pos++;;) {
     uint32_t code_point;
     s->pos += eight_span(s->text.ptr + s->pos, s->text.len - s->pos, is_odd);
     int c = peek(s);
-    if (c < 0) return fail_at(s, from, "the string does not end");
+    if (c < 0) return fail_at(s, from, "unterminated string");
     if (c < ' ') return fail(s, "control character in a string");
     if (c == '\\') {
       if (!skip_escape(s)) return false;
       continue;
     }
     size_t step = utf8_step(s->text.ptr + s->pos, s->text.len - s->pos, &code_point);
-    if (!step) return fail(s, "ill-formed UTF-8");
+    if (!step) return fail(s, "invalid UTF-8");
     s->pos += step;
     if (c == '"') return true;
   }
@@ -109,7 +110,7 @@ static bool skip_word(struct scan *s) {
     s->pos += len;
     return true;
   }
-  return fail(s, "a value is missing");
+  return fail(s, "expected a value");
 }
 
 static bool skip_scalar(struct scan *s) {
@@ -126,7 +127,7 @@ static bool is_in_object(const struct scan *s) { return s->open.ptr[s->open.len 
 static bool skip_key(struct scan *s) {
   if (!skip_string(s)) return false;
   skip_blanks(s);
-  if (peek(s) != ':') return fail(s, "`:` is missing");
+  if (peek(s) != ':') return fail(s, "expected `:`");
   s->pos++;
   return true;
 }
@@ -143,7 +144,7 @@ static bool end_value(struct scan *s) {
       return !object || skip_key(s);
     }
     if (c != (object ? '}' : ']'))
-      return fail(s, object ? "`,` or `}` is missing" : "`,` or `]` is missing");
+      return fail(s, object ? "expected `,` or `}`" : "expected `,` or `]`");
     s->pos++;
     s->open.len--;
   }
@@ -184,6 +185,6 @@ bool json_scan_all(struct ff_str text, struct ff_str *value, struct json_error *
   if (!json_scan(text, &at, value, error)) return false;
   at = json_skip_blanks(text, at);
   if (at == text.len) return true;
-  if (error) json_locate(text, at, "bytes after the end of the document", error);
+  if (error) json_locate(text, at, "unexpected data after the end of the document", error);
   return false;
 }

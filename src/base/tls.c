@@ -101,7 +101,7 @@ static void load_pair(SSL_CTX *ssl, const char *certificate, const char *key,
   EVP_PKEY *private = NULL;
   bool certified = is_readable(certificate, problems);
   if (certified && SSL_CTX_use_certificate_chain_file(ssl, certificate) != 1) {
-    complain(problems, certificate, "not a certificate in PEM form");
+    complain(problems, certificate, "not a certificate in PEM format");
     certified = false;
   }
   const X509 *own = certified ? SSL_CTX_get0_certificate(ssl) : NULL;
@@ -111,10 +111,11 @@ static void load_pair(SSL_CTX *ssl, const char *certificate, const char *key,
     BIO *file = BIO_new_file(key, "r");
     private = file ? PEM_read_bio_PrivateKey(file, NULL, no_passphrase, NULL) : NULL;
     BIO_free(file);
-    if (!private) complain(problems, key, "not a private key in PEM form without a passphrase");
+    if (!private)
+      complain(problems, key, "not a private key in PEM format, or protected by a passphrase");
   }
   if (certified && private && X509_check_private_key(own, private) != 1)
-    buffer_printf(problems, "%s: not the key of the certificate in %s\n", key, certificate);
+    buffer_printf(problems, "%s: the key does not match the certificate in %s\n", key, certificate);
   else if (certified && private && SSL_CTX_use_PrivateKey(ssl, private) != 1)
     complain(problems, key, "cannot be used");
   EVP_PKEY_free(private);
@@ -142,7 +143,7 @@ static struct tls_context *client_context(const struct tls_trust *t, struct buff
   SSL_CTX_set_verify(c->ssl, t->insecure ? SSL_VERIFY_NONE : SSL_VERIFY_PEER, NULL);
   if (!t->ca[0]) (void)SSL_CTX_set_default_verify_paths(c->ssl);
   else if (is_readable(t->ca, problems) && SSL_CTX_load_verify_file(c->ssl, t->ca) != 1)
-    complain(problems, t->ca, "no certificates of authorities in PEM form");
+    complain(problems, t->ca, "contains no CA certificates in PEM format");
   if (t->certificate[0]) load_pair(c->ssl, t->certificate, t->key, problems);
   ERR_clear_error();
   return unless_problems(c, problems, before);
@@ -223,7 +224,7 @@ static struct tls *connect_on(struct tls_context *c, int fd, const char *host) {
   if (named) return t;
   t->broken = true; /* no certificate can be for it */
   t->word = "wrong_name";
-  snprintf(t->problem, sizeof t->problem, "the host is no name");
+  snprintf(t->problem, sizeof t->problem, "the host name is invalid");
   ERR_clear_error();
   return t;
 }
@@ -260,12 +261,13 @@ static long broken(struct tls *t) {
   t->broken = true;
   if (reason == SSL_R_CERTIFICATE_VERIFY_FAILED && verified != X509_V_OK) {
     t->word = word_of_certificate(verified);
-    snprintf(t->problem, sizeof t->problem, "the server's certificate: %s%s",
+    snprintf(t->problem, sizeof t->problem, "cannot verify the server's certificate: %s%s",
              X509_verify_cert_error_string(verified),
-             strcmp(t->word, "unknown_authority") ? "" : " (tls_ca=FILE names its authority)");
+             strcmp(t->word, "unknown_authority") ? ""
+                 : " (to trust its CA, add tls_ca=FILE to the URL)");
   } else if (reason == SSL_R_WRONG_VERSION_NUMBER || reason == SSL_R_HTTP_REQUEST) {
     t->word = "not_tls";
-    snprintf(t->problem, sizeof t->problem, "the other side does not speak TLS");
+    snprintf(t->problem, sizeof t->problem, "the peer does not use TLS");
   } else {
     t->word = problem && !SSL_is_init_finished(t->ssl) ? "handshake" : NULL;
     snprintf(t->problem, sizeof t->problem, "%s", why ? why : "the connection was lost");

@@ -49,7 +49,7 @@ has err 'none.pem: cannot be read'
 has err 'none.key: cannot be read'
 has err FF_LOG
 config 1 FF_TLS_CERT=first.pem FF_TLS_KEY=second.key
-has err 'second.key: not the key of the certificate in first.pem'
+has err 'second.key: the key does not match the certificate in first.pem'
 
 cp first.pem cert.pem
 cp first.key cert.key
@@ -80,7 +80,7 @@ until_true 60 one_more || fail "it does not call: $(cat claim_err)"
 cp second.pem cert.pem
 kill -HUP "$server"
 until_true 20 grep -q 'certificate reload failed; using the old one' log || fail "nothing said: $(cat log)"
-has log 'cert.key: not the key of the certificate in cert.pem'
+has log 'cert.key: the key does not match the certificate in cert.pem'
 expect 0 --url "$url?tls_ca=first.pem" list
 cp second.key cert.key
 kill -HUP "$server"

@@ -198,14 +198,14 @@ static void field_causes_hd4(void **state) {
   } vectors[] = {
       {AT_EXECUTION + 4, 0xff, "InvalidUtf8{field=execution_id}"},
       {AT_EXECUTION + 4, 'x',
-       "ParseField{field=execution_id, detail=MissingTag: an execution id is "
+       "ParseField{field=execution_id, detail=MissingTag: a run ID must have the form "
                               "{fp:N}:<uuid>}"},
       {AT_EXECUTION + 8, 'x',
-       "ParseField{field=execution_id, detail=InvalidPartitionIndex: N of {fp:N} is "
-                              "0..65535}"},
+       "ParseField{field=execution_id, detail=InvalidPartitionIndex: the N in {fp:N} must be "
+                              "0 to 65535}"},
       {AT_EXECUTION + 11, 'x',
-       "ParseField{field=execution_id, detail=InvalidUuid: a uuid has 36 characters, "
-                               "hyphenated}"},
+       "ParseField{field=execution_id, detail=InvalidUuid: expected a UUID of 36 characters, "
+                               "including hyphens}"},
       {AT_ATTEMPT + 4, 0x80, "InvalidUtf8{field=attempt_id}"},
       {AT_ATTEMPT + 4, 'g', "ParseField{field=attempt_id, detail=InvalidUuid}"},
       {AT_LEASE + 4, 0, "InvalidUtf8{field=lease_id}"},

@@ -90,7 +90,7 @@ static void invalid_documents_are_refused(void **state) {
 /* CV-1: text has no NUL, written out or escaped. */
 static void nul_is_refused(void **state) {
   (void)state;
-  assert_string_equal(refusal(ff_text("\"a\\u0000b\"")).message, "text must not contain NUL");
+  assert_string_equal(refusal(ff_text("\"a\\u0000b\"")).message, "a string must not contain NUL");
   refusal(ff_text("{\"\\u0000\":1}"));
   refusal(text_of("\"a\0b\"", 5));
   refusal(text_of("1\0", 2));
@@ -114,7 +114,7 @@ static void ill_formed_utf8_is_refused(void **state) {
                                     "\"\xed\xa0\x80\"", "\"\xf4\x90\x80\x80\"", "\"\xff\"",
                                     "{\"\xfe\":1}", "\"\xf0\x9f\x98\""};
   for (size_t i = 0; i < ARRAY_LEN(bad); i++)
-    assert_string_equal(refusal(ff_text(bad[i])).message, "ill-formed UTF-8");
+    assert_string_equal(refusal(ff_text(bad[i])).message, "invalid UTF-8");
   refusal(text_of("\"\xe2\x82", 3)); /* cut off at the end of the text */
 }
 
@@ -307,7 +307,7 @@ static bool is_scanned(struct ff_str text, struct ff_str *value) {
 /* What json_parse refuses and json_scan does not. */
 static bool is_for_readers(const char *message) {
   static const char *const left[] = {"duplicate key", "nested too deeply", "lone surrogate",
-                                     "text must not contain NUL"};
+                                     "a string must not contain NUL"};
   for (size_t i = 0; i < ARRAY_LEN(left); i++)
     if (strcmp(message, left[i]) == 0) return true;
   return false;

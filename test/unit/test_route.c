@@ -295,7 +295,8 @@ static void bad_arguments(void **state) {
   assert_refused("POST", "/v1/executions/{fp:65536}:" WAITPOINT "/cancel", NULL, "{", 400,
                  "execution_id");
   assert_string_equal(problem.error.detail,
-                      "invalid execution_id: InvalidPartitionIndex: N of {fp:N} is 0..65535");
+                      "invalid execution_id: InvalidPartitionIndex: "
+                      "the N in {fp:N} must be 0 to 65535");
   assert_refused("GET", "/v1/flows/x", NULL, "", 400, "flow_id");
   assert_true(strncmp(problem.error.detail, "invalid flow_id: ", 17) == 0);
   assert_refused("GET", "/v1/executions/" PLAIN "/waitpoints/x/token", NULL, "", 400,

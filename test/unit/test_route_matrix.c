@@ -180,7 +180,7 @@ static void the_document_is_served(void **state) {
   assert_non_null(strstr(text, "\"required\":[\"new_kid\",\"new_secret_hex\"]}"));
   assert_non_null(
       strstr(buffer_text(&document).ptr,
-                         "\"summary\":\"Extends a lease, identified by its handle\""));
+             "\"summary\":\"Extends a lease, identified by its handle\""));
   snprintf(length, sizeof length, "Content-Length: %zu\r\n", document.len);
   assert_ask("HEAD /v1/openapi.json", AS(READER), NULL, 200, length);
   buffer_fini(&document);

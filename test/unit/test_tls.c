@@ -274,7 +274,7 @@ static void bad_pairs(void **state) {
     const char *certificate, *key, *problems[2];
   } cases[] = {{"none.pem", "none.key", {"none.pem: cannot be read", "none.key: cannot be read"}},
                {"server.key", "server.pem", {"server.key: not a", "server.pem: not a"}},
-               {"server.pem", "other.key", {"other.key: not the key of", NULL}},
+               {"server.pem", "other.key", {"other.key: the key does not match", NULL}},
                {"expired.pem", "expired.key", {"expired.pem: the certificate expired on", NULL}},
                {"expired.pem", "none.key", {"expired on", "none.key: cannot be read"}},
                {"server.pem", "locked.key", {"locked.key: not a private key", NULL}}};
@@ -326,14 +326,14 @@ static void whom_to_believe(void **state) {
   unsetenv("FF_TLS_CA");
   assert_refused("https", NULL, "unknown_authority", "tls_ca");
   assert_refused("https", "none.pem", NULL, "none.pem: cannot be read");
-  assert_refused("https", "ca.key", NULL, "ca.key: no certificates");
+  assert_refused("https", "ca.key", NULL, "ca.key: contains no CA certificates");
   assert_refused("http", NULL, NULL, "this port requires TLS");
   stop();
   serve_as("elsewhere", (struct server_options)SERVER_OPTIONS_INIT);
   assert_refused("https", "ca.pem", "wrong_name", "mismatch");
   stop();
   world_start(false, &(struct server_options)SERVER_OPTIONS_INIT);
-  assert_refused("https", "ca.pem", "not_tls", "does not speak TLS");
+  assert_refused("https", "ca.pem", "not_tls", "does not use TLS");
   world_stop();
 }
 
