@@ -29,15 +29,15 @@ static void end(const struct transfer_call *c, struct ff_transfer_report *report
 
 static enum ff_rc given(const char *text, const char *field, struct ff_error *error) {
   if (text && *text) return FF_OK;
-  return error_field(error, FF_CODE_config, field, "must be given");
+  return error_field(error, FF_CODE_config, field, "is required");
 }
 
 /* Copies read and write the records themselves; a server has no route for that. */
 static enum ff_rc no_server(const char *url, const char *field, struct ff_error *error) {
   if (!client_takes(ff_text(url))) return FF_OK;
   return error_field(error, FF_CODE_config, field,
-                     "a server does not copy its store: name the store itself, as the server's "
-                     "--store-url does (sqlite:FILE, postgres://…)");
+                     "a store cannot be copied through a server; use the store's own URL, as in "
+                     "the server's --store-url (sqlite:FILE, postgres://…)");
 }
 
 enum ff_rc ff_move(const char *from, const char *to, const struct ff_transfer_options *options,
@@ -124,7 +124,7 @@ enum ff_rc ff_programs(const char *url, void (*each)(void *user, const struct ff
   TRY(given(url, "url", error));
   if (client_takes(ff_text(url)))
     return error_field(error, FF_CODE_config, "url",
-                       "a server does not tell who shares its store: name the store itself, as the "
-                       "server's --store-url does (postgres://…)");
+                       "the programs that use a store cannot be listed through a server; use the "
+                       "store's own URL, as in the server's --store-url (postgres://…)");
   return engine_programs(url, each, user, error);
 }

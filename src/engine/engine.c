@@ -158,7 +158,8 @@ static enum ff_rc stored_partitions(struct engine *e, struct arena *arena, const
   if (rc != FF_OK || !get.record) return rc;
   struct ff_str value = ((const struct setting *)get.record)->value;
   if (parse_u64(value, count) && *count >= 1 && *count <= 65535) return FF_OK;
-  return error_field(error, FF_CODE_corruption, "value", "setting: value: no partition count");
+  return error_field(error, FF_CODE_corruption, "value",
+                     "setting: value: the stored partition count is invalid");
 }
 
 /* Who asks for no count gets the stored one. A reader has nothing to store and compares here. */
@@ -173,9 +174,9 @@ static enum ff_rc settle_count(struct engine *e, const struct partition_count *c
   uint32_t *wanted = count_of(e, c);
   if (compare && *wanted && stored && *wanted != stored)
     return error_set(error, FF_CODE_corruption,
-                     "partition_mismatch: %s: stored=%u, config=%u; it is fixed when a store is "
-                     "made: leave it unset",
-                     c->setting, (unsigned)stored, *wanted);
+                     "partition_mismatch: %s: stored=%u, config=%u; this setting cannot change "
+                     "after the store is created, so leave it unset", c->setting, (unsigned)stored,
+                     *wanted);
   if (!*wanted) *wanted = stored ? (uint32_t)stored : c->usual;
   return FF_OK;
 }
@@ -412,7 +413,8 @@ void engine_close(struct engine *e) {
 
 static enum ff_rc writable(const struct engine *e, struct ff_error *error) {
   if (e->slots.count) return FF_OK;
-  return error_set(error, FF_CODE_store_read_only, "the store was opened with mode=ro");
+  return error_set(error, FF_CODE_store_read_only,
+                   "the store is read-only because it was opened with mode=ro");
 }
 
 static enum ff_rc run_direct(struct engine *e, enum op_id op, const void *args, void *result,

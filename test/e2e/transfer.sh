@@ -74,7 +74,7 @@ has err 'cannot open nofile'
 # a server is not the store; a look at the target does not spoil it
 for verb in 'backup file' 'restore portable' 'export id file' 'import file'; do
   expect 2 --url http://127.0.0.1:1 $verb
-  has err 'name the store itself'
+  has err 'cannot be copied through a server'
 done
 expect 0 call prepare --url sqlite:b.db
 
