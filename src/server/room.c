@@ -12,6 +12,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#define NO_MEMORY "the server has no memory free for large requests and responses; retry later"
 #define COUNTED_FROM 65536
 #define OCTETS_MAX ((size_t)256 << 20)
 #define COPIES \
@@ -78,7 +79,7 @@ enum ff_rc room_take(struct connection *c, size_t octets, const char *pool, stru
   size_t before = atomic_fetch_add(&s->octets, octets);
   if (!is_short(s) && (!before || before + octets <= s->octets_max)) return FF_OK;
   room_leave(c);
-  (void)error_set(e, FF_CODE_resource_exhausted, NULL);
+  (void)error_set(e, FF_CODE_resource_exhausted, NO_MEMORY);
   error_context(e, "pool", "%s", pool);
   error_context(e, "max", "%zu", s->octets_max);
   return e->rc;
@@ -92,7 +93,7 @@ bool room_is_left(struct connection *c) {
   size_t i = 0;
   while (i < ARRAY_LEN(large) && strcmp(c->request.op->name, large[i]) != 0) i++;
   if (i == ARRAY_LEN(large) || !is_short(c->loop->server)) return true;
-  (void)error_set(&e, FF_CODE_resource_exhausted, NULL);
+  (void)error_set(&e, FF_CODE_resource_exhausted, NO_MEMORY);
   error_context(&e, "pool", "answers");
   error_context(&e, "max", "%zu", c->loop->server->octets_max);
   answer_error(c, &e);
