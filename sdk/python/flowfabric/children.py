@@ -1,12 +1,14 @@
 """Other tasks as steps of one: started together, and waited for together."""
 
+import functools
 from collections.abc import Callable, Collection, Mapping
 from typing import TYPE_CHECKING, Generic, TypeVar
 
 from .errors import BadValue, StepFailed
 from .session import Session
 from .step_limits import MAX_KEY_BYTES, is_storable
-from .steps import Steps
+from .steps import Steps, kind_of
+from .unscoped_children import count_replays, had_child
 from .values import ENCODER, load
 from .writing import to_json
 
@@ -63,19 +65,26 @@ class Children(Generic[K, R]):
 
     def start(self) -> None:
         if self._scope:
-            self._keys = {key: self._key_in_scope(text) for key, text in self._keys.items()}
+            self._apply_scope()
         new = [key for key in self._calls if self._steps.look(self._name, self._keys[key]) is None]
         for text in self._keys.values():
             self._steps.call(self._name, text)
         self._steps.reserve(self._name, [self._keys[key] for key in new])
         at_once(self._start, new)
 
-    def _key_in_scope(self, key: str) -> str:
+    def _apply_scope(self) -> None:
         """Release 6aa13a2f ignored the scope. A child that it started keeps its key, so it is not started again."""
-        scoped = scoped_key(self._scope, key)
-        if self._steps.look(self._name, scoped) is None and self._steps.is_unclaimed_child(self._name, key):
-            return key
-        return scoped
+        replays = functools.cache(lambda: count_replays(self._session))
+
+        def step_key(key: str) -> str:
+            scoped = scoped_key(self._scope, key)
+            if self._steps.look(self._name, scoped) or self._steps.was_called(self._name, key):
+                return scoped
+            if step := self._steps.peek(self._name, key):
+                return key if kind_of(step) == "child" else scoped
+            return key if had_child(self._session, replays(), self._name, key) else scoped
+
+        self._keys = {key: step_key(text) for key, text in self._keys.items()}
 
     def _start(self, key: K) -> None:
         about = {"name": self._name, "key": self._keys[key], "behind": self._steps.saved}

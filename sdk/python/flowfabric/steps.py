@@ -52,7 +52,7 @@ class Steps:
             self._called.add((name, key))
 
     def get(self, name: str, key: str, kind: str = "step") -> dict[str, Any] | None:
-        """With its result, when it has one."""
+        """With its result, when it has one. If the step is new and could not be stored, raises InvalidStep."""
         step = self.look(name, key)
         if step and kind_of(step) != kind:
             raise FlowFabricError(
@@ -61,17 +61,21 @@ class Steps:
                 field=name,
                 advice=f"use a different name for this {kind}",
             )
-        if step is None:
-            self.reserve(name, [key])
-            return None
-        return self.with_result(step)
+        if step:
+            return self.with_result(step)
+        if (name, key) not in self._counted:
+            check_name_and_key(name, key)
+            with self._lock:
+                check_step_count(name, len(self._counted) + 1)
+                self._counted.add((name, key))
+        return None
 
     def with_result(self, step: dict[str, Any]) -> dict[str, Any]:
         """Only read_step returns a result of more than 64 KiB."""
         return self.read(step["name"], step["key"]) if lacks_result(step) else step
 
     def reserve(self, name: str, keys: Collection[str]) -> None:
-        """Before new steps have any effect: raises InvalidStep, and reserves none, unless all can be stored."""
+        """Checks several new steps as get checks one. It reserves none of them unless all can be stored."""
         for key in keys:
             check_name_and_key(name, key)
         with self._lock:
@@ -79,10 +83,13 @@ class Steps:
             check_step_count(name, len(self._counted) + len(new))
             self._counted |= new
 
-    def is_unclaimed_child(self, name: str, key: str) -> bool:
-        """Whether an earlier invocation started this child, and no call of this invocation has taken it yet."""
-        step = self._kept.get((name, key))
-        return step is not None and kind_of(step) == "child" and (name, key) not in self._called
+    def was_called(self, name: str, key: str) -> bool:
+        """In this invocation."""
+        return (name, key) in self._called
+
+    def peek(self, name: str, key: str) -> dict[str, Any] | None:
+        """Unlike look, it neither loads the steps nor marks this one as used."""
+        return self._kept.get((name, key))
 
     def look(self, name: str, key: str) -> dict[str, Any] | None:
         """The same, but a large result or that of a child may be missing."""

@@ -4,7 +4,7 @@ import json
 from typing import Any
 
 import pytest
-from flowfabric import AsyncTask, BadValue, Handler, Task, TestApp
+from flowfabric import AsyncTask, BadValue, Handler, RunFailed, Task, TestApp
 
 
 def limits_of(handler: Handler[[], Any]) -> list[str]:
@@ -70,3 +70,26 @@ def test_children_saved_without_the_key_are_not_started_again(flowfabric_app: Te
     upgraded = True
     flowfabric_app.advance("30d")
     assert (run.result(timeout=60), paid) == ([1, 2], [1, 2])
+
+
+def test_a_retried_parent_resumes_a_child_saved_without_the_key(flowfabric_app: TestApp) -> None:
+    paid: list[str] = []
+    upgraded = False
+
+    @flowfabric_app.task
+    def pay(task: Task) -> str:
+        task.step("transfer", paid.append, "ann")
+        if not upgraded:
+            raise ValueError("fixed in the next deploy")
+        return "paid"
+
+    @flowfabric_app.task
+    def payroll(task: Task) -> str:
+        return task.options(key="january" if upgraded else None).all("pay", {"ann": pay.call()})["ann"]
+
+    run = payroll.submit()
+    with pytest.raises(RunFailed, match="fixed in the next deploy"):
+        run.result(timeout=60)
+    upgraded = True
+    flowfabric_app.client.call("replay_execution", execution_id=run.id)
+    assert (run.result(timeout=60), paid) == ("paid", ["ann"])
