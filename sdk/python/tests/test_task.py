@@ -490,7 +490,7 @@ def test_refusals_name_the_field() -> None:
     assert (caught.value.code, caught.value.field) == ("invalid_input", "lane")
     with pytest.raises(FlowFabricError, match=r"greet\.name: 7 is not a valid str"):
         greet.submit(7)  # type: ignore[arg-type]
-    with pytest.raises(FlowFabricError, match="a task named .greet. is already defined"):
+    with pytest.raises(FlowFabricError, match="a task named 'greet' is already defined"):
         app.task()(greet.function)
 
 
