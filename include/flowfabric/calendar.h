@@ -56,7 +56,7 @@ struct ff_put_schedule_args {
   struct ff_str namespace_, name; /* name: 1 to 256 bytes */
   struct ff_str expression, zone; /* as ff_calendar_next has them */
   struct ff_str lane_id, execution_kind;
-  struct ff_bytes input_payload; /* at most 1 MiB */
+  struct ff_bytes input_payload; /* as of submit */
   struct ff_str payload_encoding;
   int32_t priority;
   struct ff_str creator_identity;

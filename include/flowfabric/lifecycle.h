@@ -97,7 +97,7 @@ struct ff_create_list {
 };
 /* Creates up to 1,000 executions in one transaction; each succeeds or is refused by itself, answers
  * in the same order. An item with an absent execution_id gets one minted for its lane.
- * Errors of the whole call: invalid_input (more than 1,000 items or 8 MiB). */
+ * Errors of the whole call: invalid_input (more than 1,000 items, or more than 8 MiB besides one larger input). */
 struct ff_create_executions_args {
   uint32_t size;
   struct ff_create_list items;

@@ -11,8 +11,20 @@
 #define MANY_MAX 1000
 #define MANY_BYTES_MAX (8u << 20)
 
-static enum ff_rc many_check(const char *field, size_t count, size_t bytes,
+struct batch_size {
+  size_t total, largest_value;
+};
+
+static void batch_size_add(struct batch_size *size, size_t value) {
+  size->total += value;
+  if (value > size->largest_value) size->largest_value = value;
+}
+
+/* One value that is larger than a whole batch doesn't count, because the caller cannot split it. The limit for a
+ * single input or result still applies to it. */
+static enum ff_rc many_check(const char *field, size_t count, struct batch_size size,
                              struct ff_error *error) {
+  size_t bytes = size.total - (size.largest_value > MANY_BYTES_MAX ? size.largest_value : 0);
   if (count > MANY_MAX)
     return error_field(error, FF_CODE_invalid_input, field,
                        "must contain at most %d items per call, got %zu", MANY_MAX, count);
@@ -211,7 +223,10 @@ static bool asked_already(const struct call *call, struct ff_str lane) {
  * say. */
 static enum ff_rc build_graph(struct engine *e, struct call *call, struct ff_error *error) {
   const struct ff_create_flow_graph_args *args = call->args;
-  size_t bytes = values_dynamic_size(op_infos[OP_create_flow_graph].args, args);
+  struct batch_size bytes = {0};
+  for (size_t i = 0; i < args->members.count && i < MANY_MAX; i++)
+    batch_size_add(&bytes, args->members.items[i].input_payload.len);
+  bytes.total = values_dynamic_size(op_infos[OP_create_flow_graph].args, args);
   TRY(many_check("members", args->members.count, bytes, error));
   call_reserve(call, (uint32_t)args->members.count + 1);
   call->chained = true;
@@ -253,9 +268,9 @@ struct request *call_add_create(struct engine *e, struct creates *c,
 
 static enum ff_rc build_create_many(struct engine *e, struct call *call, struct ff_error *error) {
   const struct ff_create_executions_args *args = call->args;
-  size_t bytes = 0;
+  struct batch_size bytes = {0};
   for (size_t i = 0; i < args->items.count && i < MANY_MAX; i++)
-    bytes += args->items.items[i].input_payload.len;
+    batch_size_add(&bytes, args->items.items[i].input_payload.len);
   TRY(many_check("items", args->items.count, bytes, error));
   call->requests = ARENA_ARRAY(&call->arena, struct request, 2 * args->items.count + 1);
   struct creates creates = {.call = call};
@@ -426,7 +441,7 @@ static enum ff_rc build_complete_and_claim(struct engine *e, struct call *call,
 
 static enum ff_rc build_renew_many(struct engine *e, struct call *call, struct ff_error *error) {
   const struct ff_renew_many_args *a = call->args;
-  TRY(many_check("items", a->items.count, 0, error));
+  TRY(many_check("items", a->items.count, (struct batch_size){0}, error));
   struct ff_renew_args *each = ARENA_ARRAY(&call->arena, struct ff_renew_args, a->items.count + 1);
   call->requests = ARENA_ARRAY(&call->arena, struct request, a->items.count + 1);
   for (size_t i = 0; i < a->items.count; i++) {
@@ -464,9 +479,9 @@ static enum ff_rc finish_renew_many(struct engine *e, struct call *call, void *v
 
 static enum ff_rc build_complete_many(struct engine *e, struct call *call, struct ff_error *error) {
   const struct ff_complete_many_args *a = call->args;
-  size_t bytes = 0;
+  struct batch_size bytes = {0};
   for (size_t i = 0; i < a->items.count && i < MANY_MAX; i++)
-    bytes += a->items.items[i].result_payload.len;
+    batch_size_add(&bytes, a->items.items[i].result_payload.len);
   TRY(many_check("items", a->items.count, bytes, error));
   struct ff_complete_args *each =
       ARENA_ARRAY(&call->arena, struct ff_complete_args, a->items.count + 1);
@@ -503,8 +518,9 @@ static enum ff_rc finish_complete_many(struct engine *e, struct call *call, void
 
 static enum ff_rc build_fail_many(struct engine *e, struct call *call, struct ff_error *error) {
   const struct ff_fail_many_args *a = call->args;
-  size_t bytes = 0;
-  for (size_t i = 0; i < a->items.count && i < MANY_MAX; i++) bytes += a->items.items[i].reason.len;
+  struct batch_size bytes = {0};
+  for (size_t i = 0; i < a->items.count && i < MANY_MAX; i++)
+    batch_size_add(&bytes, a->items.items[i].reason.len);
   TRY(many_check("items", a->items.count, bytes, error));
   struct ff_fail_args *each = ARENA_ARRAY(&call->arena, struct ff_fail_args, a->items.count + 1);
   call->requests = ARENA_ARRAY(&call->arena, struct request, a->items.count + 1);
@@ -545,9 +561,9 @@ static enum ff_rc finish_fail_many(struct engine *e, struct call *call, void *vi
 static enum ff_rc build_deliver_signals(struct engine *e, struct call *call,
                                         struct ff_error *error) {
   const struct ff_deliver_signals_args *a = call->args;
-  size_t bytes = 0;
+  struct batch_size bytes = {0};
   for (size_t i = 0; i < a->items.count && i < MANY_MAX; i++)
-    bytes += a->items.items[i].payload.len;
+    batch_size_add(&bytes, a->items.items[i].payload.len);
   TRY(many_check("items", a->items.count, bytes, error));
   call->requests = ARENA_ARRAY(&call->arena, struct request, a->items.count + 1);
   for (size_t i = 0; i < a->items.count; i++)

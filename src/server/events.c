@@ -12,7 +12,7 @@
 #define SILENCE_MS 15000 /* EV-2 */
 #define FRAMES_A_CALL 256
 
-_Static_assert(sizeof(struct ff_bytes) == sizeof(struct ff_str), "a position is a text or octets");
+_Static_assert(sizeof(struct ff_bytes) == sizeof(struct ff_str), "a position is a string or bytes");
 
 static void set(const struct connection *c, void *args, const char *name, const void *value,
                 size_t size) {

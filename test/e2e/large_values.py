@@ -50,6 +50,22 @@ def check_operations() -> None:
     assert request("/v1/ops/get_execution_result", {"execution_id": task["execution_id"]})["payload"] == VALUE
 
 
+def check_batches_and_schedules() -> None:
+    large, small = ({"lane_id": "batch", "input_payload": value} for value in (VALUE, "eA=="))
+    request("/v1/ops/create_executions", {"items": [large, small]})
+    task = claim("batch")
+    assert task["input_payload"] == VALUE
+    request("/v1/ops/complete_many", {"items": [{"handle": task["handle"], "result_payload": VALUE}]})
+    assert request("/v1/ops/get_execution_result", {"execution_id": task["execution_id"]})["payload"] == VALUE
+    error = request("/v1/ops/create_executions", {"items": [large, large]}, status=400)
+    assert "8388608 bytes per call" in error["detail"], error
+
+    schedule = {"name": "large", "expression": "@yearly", "execution_kind": "large", "lane_id": "scheduled"}
+    request("/v1/ops/put_schedule", {**schedule, "input_payload": VALUE})
+    request("/v1/ops/run_schedule", {"name": "large"})
+    assert claim("scheduled")["input_payload"] == VALUE
+
+
 def check_socket() -> None:
     request("/v1/submit", {"lane_id": "socket", "input_payload": VALUE}, status=201, local=True)
     assert claim("socket", local=True)["input_payload"] == VALUE
@@ -85,6 +101,7 @@ def check_bounded_memory() -> None:
 
 
 check_operations()
+check_batches_and_schedules()
 check_socket()
 check_runs()
 check_bounded_memory()

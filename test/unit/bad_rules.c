@@ -37,7 +37,6 @@ static const struct rule rules[] = {
     {"missed", WORD, 0, NULL, 0},
     {"overlap", WORD, 0, NULL, 0},
     {"put_schedule.jitter_ms", AT_MOST, 86400000, NULL, 1},
-    {"put_schedule.input_payload", ANY, 0, NULL, 0}, /* a limit of its own */
     {"list_schedules.cursor", CHOICE, 0, NULL, 0},
     {"note", TEXT, 1024, NULL, 0},
     {"make_up", ANY, 0, NULL, 0},

@@ -171,7 +171,7 @@ class Run(Generic[R]):
         may_be_told = any(blocker["kind"] == "step" for blocker in why["blockers"])
         if why["public_state"] != "delayed" or not (why.get("until") or may_be_told):
             return
-        said = f"run {self.id} is waiting ({why['sentence']}), and the TestApp clock does not advance by itself"
+        said = f"run {self.id} is waiting ({why['sentence']}), and the TestApp clock does not advance automatically"
         if may_be_told and is_first:
             log.warning("%s", said)
             return

@@ -333,7 +333,7 @@ def test_nobody_waits_for_a_clock_that_stands(monkeypatch: pytest.MonkeyPatch, t
     monkeypatch.setattr("flowfabric.run.HINT_MS", 10)
     run = refund.submit(7)
     test_app.advance(seconds=1)
-    with pytest.raises(FlowFabricError, match=r"clock does not advance by itself.*advance"):
+    with pytest.raises(FlowFabricError, match=r"clock does not advance automatically.*advance"):
         run.result()
     test_app.advance(days=3)
     assert run.result() == "refunded"
@@ -344,7 +344,7 @@ def test_nobody_waits_for_a_clock_that_stands(monkeypatch: pytest.MonkeyPatch, t
     monkeypatch.setattr("flowfabric.run.ROUND_MS", 20)
     forgotten = ship.submit()
     test_app.advance(seconds=1)
-    with pytest.raises(FlowFabricError, match=r"does not advance by itself.*signal the run or call advance"):
+    with pytest.raises(FlowFabricError, match=r"does not advance automatically.*signal the run or call advance"):
         forgotten.result()
 
 

@@ -153,7 +153,7 @@ const struct cli_verb cli_verb_work = {
     "without a shell.\n"
     "\n"
     "The command reads the run's input from standard input. Its standard output, up to\n"
-    "8 MiB, becomes the result. Its environment has FF_EXECUTION_ID (the run's ID),\n"
+    "16 MiB, becomes the result. Its environment has FF_EXECUTION_ID (the run's ID),\n"
     "FF_KIND (the task), FF_LANE (the queue), FF_FLOW_ID, FF_ATTEMPT and a variable for\n"
     "each tag, such as FF_TAG_app_owner for app.owner.\n"
     "\n"

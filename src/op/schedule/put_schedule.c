@@ -6,7 +6,6 @@
  */
 #include "op/schedule/schedule.h"
 
-#define PAYLOAD_MAX_BYTES (1u << 20)
 #define JITTER_MAX_MS 86400000u
 
 struct put_prep {
@@ -40,13 +39,6 @@ static enum ff_rc check_runs(const struct op_config *config, const struct ff_put
                                           .tags = a->tags,
                                           .policy = a->policy};
   struct create_prep create = {.id = {0}};
-  if (a->input_payload.len > PAYLOAD_MAX_BYTES) {
-    enum ff_rc rc = error_field(e, FF_CODE_payload_too_large, "input_payload",
-                                "the input is %zu bytes; the maximum for a schedule is 1 MiB",
-                                a->input_payload.len);
-    error_context(e, "limit_bytes", "%u", PAYLOAD_MAX_BYTES);
-    return rc;
-  }
   TRY(create_check(config, &args, &create, arena, e));
   p->lane = create.lane;
   p->tags = tags_encode(arena, a->tags);

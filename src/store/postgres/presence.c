@@ -18,7 +18,7 @@ static int32_t class_of(const char *schema) {
 /* What a statement that enters has more, to say which program it is. */
 static void say_program(const char *schema, char *out, size_t size) {
   unsigned major = 0, minor = 0, patch = 0;
-  static_assert(RECORD_FORMAT < 128, "an octet of a signed number");
+  static_assert(RECORD_FORMAT < 128, "one byte of a signed number");
   (void)sscanf(PROGRAM_VERSION, "%3u.%3u.%3u", &major, &minor, &patch);
   snprintf(out, size, ",pg_advisory_lock_shared(%d,%d)", class_of(schema),
            RECORD_FORMAT << 24 | (int)(major & 255) << 16 | (int)(minor & 255) << 8 |
