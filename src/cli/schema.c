@@ -139,7 +139,9 @@ static int run_schema(struct cli *cli, int argc, char **argv) {
   if (option != CLI_ARGS_END) return cli_args_stop(option);
   if (args.word_count == 1 && strcmp(args.words[0], "status") == 0) only_check = true;
   else if (args.word_count == 1 && strcmp(args.words[0], "upgrade") == 0) upgrades = true;
-  else if (args.word_count) return cli_usage(cli, "schema expects status, upgrade or no argument");
+  else if (args.word_count)
+    return cli_usage(cli, "schema expects status, upgrade or no argument, got '%s'",
+                     args.words[args.word_count - 1]);
   if (upgrades && only_check)
     return cli_usage(cli, "schema upgrade cannot be combined with --check");
   int code = upgrades     ? cli_open_upgrade(cli)

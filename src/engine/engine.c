@@ -58,8 +58,9 @@ static enum ff_rc environment_number(const char *name, int64_t min, int64_t max,
   int64_t parsed;
   if (!text || !*text) return FF_OK;
   if (!parse_i64(ff_text(text), &parsed) || parsed < min || parsed > max)
-    return error_field(error, FF_CODE_config, name, "must be %lld..%lld, got \"%.64s\"",
-                       (long long)min, (long long)max, text);
+    return error_field(error, FF_CODE_config, name,
+                       "must be an integer from %lld to %lld, got \"%.64s\"", (long long)min,
+                       (long long)max, text);
   *value = parsed;
   return FF_OK;
 }
@@ -71,7 +72,9 @@ static enum ff_rc reclaim_delay(const struct ff_open_options *o, int64_t *delay,
   if (o->auto_reclaim_delay_ms == -1) {
     *delay = INT64_MAX;
   } else if (o->auto_reclaim_delay_ms < 0) {
-    return error_field(error, FF_CODE_config, "auto_reclaim_delay_ms", "must be at least -1");
+    return error_field(error, FF_CODE_config, "auto_reclaim_delay_ms",
+                       "must be a delay in milliseconds, 0 for the default or -1 to disable "
+                       "auto-reclaim, got %lld", (long long)o->auto_reclaim_delay_ms);
   } else if (o->auto_reclaim_delay_ms > 0) {
     *delay = o->auto_reclaim_delay_ms == 1 ? 0 : o->auto_reclaim_delay_ms;
   } else if (text && strcmp(text, "off") == 0) {
@@ -100,8 +103,8 @@ static enum ff_rc config_make(struct engine *e, struct ff_error *error) {
   if (!o->flow_partitions)
     TRY(environment_number(partition_counts[0].variable, 1, 65535, &partitions, error));
   if (partitions > 65535)
-    return error_field(error, FF_CODE_config, "flow_partitions", "must be 1..65535, got %lld",
-                       (long long)partitions);
+    return error_field(error, FF_CODE_config, "flow_partitions",
+                       "must be from 1 to 65535, got %lld", (long long)partitions);
   int64_t counts[ARRAY_LEN(partition_counts)] = {partitions};
   for (size_t i = 1; i < ARRAY_LEN(partition_counts); i++)
     TRY(environment_number(partition_counts[i].variable, 1, 65535, &counts[i], error));
@@ -132,7 +135,7 @@ static enum ff_rc config_make(struct engine *e, struct ff_error *error) {
   e->config.max_result_payload_bytes = e->config.max_input_payload_bytes;
   if (o->cascade_steps == 0) o->cascade_steps = 256;
   if (o->cascade_steps < 16 || o->cascade_steps > 4096)
-    return error_field(error, FF_CODE_config, "cascade_steps", "must be 16..4096, got %u",
+    return error_field(error, FF_CODE_config, "cascade_steps", "must be from 16 to 4096, got %u",
                        o->cascade_steps);
   e->config.cascade_steps = o->cascade_steps;
   TRY(gate_configure(e, error));

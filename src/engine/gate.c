@@ -65,8 +65,8 @@ enum ff_rc gate_configure(struct engine *e, struct ff_error *error) {
   *places = PLACES;
   if (!text || !*text) return FF_OK;
   if (!parse_i64(ff_text(text), &parsed) || parsed < 1 || parsed > PLACES_MAX)
-    return error_field(error, FF_CODE_config, name, "must be 1..%d, got \"%.64s\"", PLACES_MAX,
-                       text);
+    return error_field(error, FF_CODE_config, name,
+                       "must be an integer from 1 to %d, got \"%.64s\"", PLACES_MAX, text);
   *places = (uint32_t)parsed;
   return FF_OK;
 }

@@ -160,7 +160,9 @@ static void *service_main(void *user) {
 
 enum ff_rc service_start(struct engine *e, struct ff_error *error) {
   if (thread_start(&e->service.thread, NULL, service_main, e) != 0)
-    return error_set(error, FF_CODE_resource_exhausted, "cannot start the service thread");
+    return error_set(error, FF_CODE_resource_exhausted,
+                     "cannot start the engine's background thread; check the process's limits on "
+                     "threads and memory");
   e->service.started = true;
   return FF_OK;
 }

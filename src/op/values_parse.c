@@ -27,6 +27,27 @@ static enum ff_rc bad_unless(bool good, const struct reader *r, const struct ff_
   return good ? FF_OK : bad(r, f, problem);
 }
 
+static enum ff_rc reject_unknown_word(const struct reader *r, const struct ff_field *f) {
+  struct buffer allowed;
+  const char *word;
+  buffer_init(&allowed);
+  buffer_printf(&allowed, "must be one of");
+  for (int i = 0, listed = 0; (word = ff_word((enum ff_word_enum)f->words, i)); i++)
+    if (*word) buffer_printf(&allowed, "%s %s", listed++ ? "," : "", word);
+  enum ff_rc rc = bad(r, f, allowed.ptr);
+  buffer_fini(&allowed);
+  return rc;
+}
+
+static const char *integer_requirement(enum ff_field_type type) {
+  switch (type) {
+    case FF_FIELD_I32: return "must be a 32-bit integer";
+    case FF_FIELD_U32: return "must be a non-negative 32-bit integer";
+    case FF_FIELD_I64: return "must be a 64-bit integer";
+    default: return "must be a non-negative 64-bit integer";
+  }
+}
+
 /* Names the holder of the member an error is about: `name.field` or `name[index].field`. */
 static enum ff_rc inside(const struct reader *r, enum ff_rc rc, const char *name, size_t index) {
   char path[128], number[24] = "", *field = r->error ? r->error->field : NULL;
@@ -347,12 +368,11 @@ static enum ff_rc set_json(const struct reader *r, const struct ff_field *f, voi
     case FF_FIELD_I64:
     case FF_FIELD_U64:
       return bad_unless(value->type == JSON_NUMBER && set_number(f->type, at, value->text), r, f,
-                        "must be an integer within the field's range");
+                        integer_requirement(f->type));
     case FF_FIELD_F64: return bad_unless(json_double(value, at), r, f, "must be a finite number");
     case FF_FIELD_TEXT: return json_text(r, f, at, value);
     case FF_FIELD_WORD:
-      return bad_unless(text && set_word(f->words, at, value->text), r, f,
-                        "is not one of the allowed values");
+      return text && set_word(f->words, at, value->text) ? FF_OK : reject_unknown_word(r, f);
     case FF_FIELD_ID: return bad_unless(text && set_id(at, value->text), r, f, "is not a valid id");
     case FF_FIELD_BYTES: return json_octets(r, f, at, value);
     case FF_FIELD_HANDLE: return json_handle(r, f, at, value);
@@ -502,14 +522,12 @@ enum ff_rc values_parse_field(const struct ff_struct *s, const struct ff_field *
     case FF_FIELD_U32:
     case FF_FIELD_I64:
     case FF_FIELD_U64:
-      return bad_unless(set_number(f->type, at, text), r, f,
-                        "must be an integer within the field's range");
+      return bad_unless(set_number(f->type, at, text), r, f, integer_requirement(f->type));
     case FF_FIELD_F64: return set_from_json(r, f, at, text);
     case FF_FIELD_TEXT:
       return bad_unless(set_text(r, at, text), r, f, "is not a valid quoted string");
     case FF_FIELD_BYTES: return set_bytes(r, f, at, text);
-    case FF_FIELD_WORD:
-      return bad_unless(set_word(f->words, at, text), r, f, "is not one of the allowed values");
+    case FF_FIELD_WORD: return set_word(f->words, at, text) ? FF_OK : reject_unknown_word(r, f);
     case FF_FIELD_ID: return bad_unless(set_id(at, text), r, f, "is too long to be an id");
     case FF_FIELD_STRS: return set_strs(r, f, at, text);
     case FF_FIELD_PAIRS: return set_pairs(r, f, at, text);

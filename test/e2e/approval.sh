@@ -109,7 +109,7 @@ PY
 head -c 32 /dev/zero >other
 swap_secret || fail "the secret cannot be changed"
 if "$FF" approve --url $url "$next" --by ann 2>err; then fail "approved under a changed secret"; fi
-grep -q 'invalid_token: the secret of kid k2 has changed' err || fail "no invalid_token: $(cat err)"
+grep -q 'invalid_token: the secret of signing key k2 has changed' err || fail "no invalid_token: $(cat err)"
 swap_secret
 rm other
 "$FF" secret rotate k5 --grace 0 --url $url -o json >out || fail "rotate without grace"

@@ -179,7 +179,9 @@ static void bounds(struct ff_engine *engine) {
   items[0].dimension = ff_text(names[256]);
   assert_int_not_equal(charge(engine, items, 1, (struct ff_str){0}, &outcome, &error), FF_OK);
   assert_int_equal(error.code, FF_CODE_invalid_input);
-  assert_string_equal(error.detail, "too_many_dimensions: limit=256 tracked by one budget");
+  assert_string_equal(error.detail,
+                      "too_many_dimensions: limit=256 tracked by one budget; each distinct name, "
+                      "such as tokens, is a dimension, so reuse a name or use another budget");
   items[0].dimension = ff_text(names[255]);
   assert_int_equal(charge(engine, items, 1, (struct ff_str){0}, &outcome, &error), FF_OK);
 }

@@ -56,7 +56,9 @@ static enum ff_rc limits_set(struct budget_dimensions *d, struct ff_budget_limit
     struct budget_dimension *at = budget_at(d, limits.items[i].dimension);
     if (!at)
       return error_field(e, FF_CODE_invalid_input, "limits",
-                         "too_many_dimensions: limit=%d tracked by one budget", BUDGET_TRACKED_MAX);
+                         "too_many_dimensions: limit=%d tracked by one budget; each distinct "
+                         "name, such as tokens, is a dimension, so reuse a name or use another "
+                         "budget", BUDGET_TRACKED_MAX);
     at->hard = limits.items[i].hard_limit;
     at->soft = limits.items[i].soft_limit;
     at->limited = true;
@@ -88,8 +90,9 @@ static enum ff_rc create_prepare(const struct op_config *config, const void *arg
   TRY(text_check(a->on_hard_limit, "on_hard_limit", BUDGET_TEXT_MAX_BYTES, e));
   TRY(text_check(a->on_soft_limit, "on_soft_limit", BUDGET_TEXT_MAX_BYTES, e));
   if (a->reset_interval_ms > INT64_MAX)
-    return error_field(e, FF_CODE_invalid_input, "reset_interval_ms", "must be at most %lld",
-                       (long long)INT64_MAX);
+    return error_field(e, FF_CODE_invalid_input, "reset_interval_ms",
+                       "must be at most %lld ms, got %llu", (long long)INT64_MAX,
+                       (unsigned long long)a->reset_interval_ms);
   if (text_equal_c(a->scope_type, "flow") && !flow_scope_valid(a->scope_id))
     return error_field(e, FF_CODE_invalid_input, "scope_id",
                        "must be the ID of a flow, as a lowercase UUID, when scope_type is flow");

@@ -95,7 +95,9 @@ static enum ff_rc add(struct budget_dimensions *d, const struct ff_budget_amount
     struct budget_dimension *at = budget_at(d, deltas->items[i].dimension);
     if (!at)
       return error_field(e, FF_CODE_invalid_input, "dimension",
-                         "too_many_dimensions: limit=%d tracked by one budget", BUDGET_TRACKED_MAX);
+                         "too_many_dimensions: limit=%d tracked by one budget; each distinct "
+                         "name, such as tokens, is a dimension, so reuse a name or use another "
+                         "budget", BUDGET_TRACKED_MAX);
     at->usage = budget_add(at->usage, deltas->items[i].amount);
     at->used = true;
   }

@@ -68,8 +68,8 @@ static enum ff_rc expire_prepare(const struct op_config *config, const void *arg
   (void)arena;
   TRY(exec_id_parse(a->execution_id, "execution_id", config->flow_partitions, prep, e));
   if (a->phase >= FF_expire_phase_COUNT)
-    return error_field(e, FF_CODE_invalid_input, "phase", "%u is not a phase that can expire",
-                       a->phase);
+    return error_field(e, FF_CODE_invalid_input, "phase",
+                       "must be attempt_timeout or execution_deadline, got %u", a->phase);
   return FF_OK;
 }
 

@@ -15,7 +15,8 @@ static enum ff_rc check_result(const struct op_config *config, struct ff_bytes p
   if (payload.len > config->max_result_payload_bytes) {
     unsigned long long limit = config->max_result_payload_bytes;
     enum ff_rc rc = error_field(e, FF_CODE_payload_too_large, "result_payload",
-                                "%zu bytes exceeds the limit of %llu", payload.len, limit);
+                                "%zu bytes exceeds the limit of %llu; store the result elsewhere "
+                                "and pass a reference to it", payload.len, limit);
     error_context(e, "limit_bytes", "%llu", limit);
     return rc;
   }

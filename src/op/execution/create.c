@@ -55,8 +55,9 @@ static enum ff_rc check_tags(struct ff_pairs tags, struct ff_error *e) {
     total += tags.items[i].key.len + tags.items[i].value.len;
   }
   if (total > TAGS_MAX_BYTES)
-    return error_field(e, FF_CODE_invalid_input, "tags", "%zu bytes exceeds the limit of %d", total,
-                       TAGS_MAX_BYTES);
+    return error_field(e, FF_CODE_invalid_input, "tags",
+                       "the keys and values of all tags total %zu bytes, which exceeds the limit "
+                       "of %d; remove or shorten some tags", total, TAGS_MAX_BYTES);
   return FF_OK;
 }
 
@@ -72,7 +73,8 @@ enum ff_rc create_check(const struct op_config *config, const struct ff_create_e
   TRY(check_tags(a->tags, e));
   if (a->input_payload.len > config->max_input_payload_bytes) {
     enum ff_rc rc = error_field(e, FF_CODE_payload_too_large, "input_payload",
-                                "%zu bytes exceeds the limit of %llu", a->input_payload.len,
+                                "%zu bytes exceeds the limit of %llu; store the input elsewhere "
+                                "and pass a reference to it", a->input_payload.len,
                                 (unsigned long long)config->max_input_payload_bytes);
     error_context(e, "limit_bytes", "%llu", (unsigned long long)config->max_input_payload_bytes);
     return rc;

@@ -66,7 +66,8 @@ static enum ff_rc fail_prepare(const struct op_config *config, const void *args,
   TRY(text_check(a->reason, "reason", REASON_MAX_BYTES, e));
   TRY(text_check(a->detail, "detail", CATEGORY_MAX_BYTES, e));
   if (a->failure_class >= FF_failure_class_COUNT)
-    return error_field(e, FF_CODE_invalid_input, "failure_class", "%u is not a valid failure class",
+    return error_field(e, FF_CODE_invalid_input, "failure_class",
+                       "must be transient, permanent, infra_crash, timeout or cancelled, got %u",
                        a->failure_class);
   return handle_decode(&a->handle, config->backend, config->flow_partitions, prep, e);
 }

@@ -20,8 +20,9 @@ enum ff_rc tags_check_total(struct ff_pairs tags, struct ff_error *e) {
   size_t total = 0;
   for (size_t i = 0; i < tags.count; i++) total += tags.items[i].key.len + tags.items[i].value.len;
   if (total <= TAGS_TOTAL_MAX_BYTES) return FF_OK;
-  return error_field(e, FF_CODE_invalid_input, "tags", "%zu bytes exceeds the limit of %d", total,
-                     TAGS_TOTAL_MAX_BYTES);
+  return error_field(e, FF_CODE_invalid_input, "tags",
+                     "the keys and values of all tags total %zu bytes, which exceeds the limit "
+                     "of %d; remove or shorten some tags", total, TAGS_TOTAL_MAX_BYTES);
 }
 
 enum ff_rc tags_merge(struct arena *arena, struct ff_pairs old, struct ff_pairs set,

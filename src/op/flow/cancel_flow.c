@@ -28,7 +28,8 @@ static enum ff_rc parse_policy(struct ff_str text, uint8_t *policy, struct ff_er
     return FF_OK;
   }
   return error_field(e, FF_CODE_invalid_input, "cancellation_policy",
-                     "unknown cancellation_policy: " TEXT_FMT, TEXT_ARG(text));
+                     "unknown cancellation_policy: %.*s; use cancel_all, cancel_pending or "
+                     "flow_only", TEXT_ARG(text));
 }
 
 struct flip_prep {

@@ -83,7 +83,8 @@ static enum ff_rc sort_names(const struct ff_graph_members *members, struct name
   for (uint32_t i = 1; i < members->count; i++)
     if (text_equal(names[i].text, names[i - 1].text))
       return at_member(
-          error_field(e, FF_CODE_invalid_input, "members", "two members have the same name"),
+          error_field(e, FF_CODE_invalid_input, "members",
+                      "two members have the same name, \"%.*s\"", TEXT_ARG(names[i].text)),
           names[i].place, e);
   return FF_OK;
 }
@@ -94,7 +95,7 @@ static enum ff_rc find_name(const struct name *names, size_t count, struct ff_st
   const struct name *found = bsearch(&key, names, count, sizeof key, by_text);
   if (!found)
     return error_field(e, FF_CODE_invalid_input, "edges",
-                       "the edge names a member that does not exist");
+                       "the edge names \"%.*s\", which is not in members", TEXT_ARG(text));
   *place = found->place;
   return FF_OK;
 }
@@ -219,11 +220,11 @@ static enum ff_rc graph_prepare(const struct op_config *config, const void *args
   TRY(flow_check_labels(a->flow_kind, a->namespace_, e));
   TRY(text_check(a->creator_identity, "creator_identity", NAME_MAX_BYTES, e));
   if (a->members.count < 1 || a->members.count > MEMBERS_MAX)
-    return error_field(e, FF_CODE_invalid_input, "members", "must be 1..%d, got %zu", MEMBERS_MAX,
-                       a->members.count);
+    return error_field(e, FF_CODE_invalid_input, "members", "must list 1 to %d runs, got %zu",
+                       MEMBERS_MAX, a->members.count);
   if (a->edges.count > EDGES_MAX)
-    return error_field(e, FF_CODE_invalid_input, "edges", "at most %d, got %zu", EDGES_MAX,
-                       a->edges.count);
+    return error_field(e, FF_CODE_invalid_input, "edges", "must list at most %d edges, got %zu",
+                       EDGES_MAX, a->edges.count);
   struct name *names = ARENA_ARRAY(arena, struct name, a->members.count);
   TRY(sort_names(&a->members, names, e));
   TRY(check_members(config, a, p, arena, e));

@@ -34,7 +34,7 @@ enum ff_rc edge_check_terms(struct ff_str kind, struct ff_str ref, struct ff_err
   TRY(text_check(ref, "data_passing_ref", DATA_PASSING_REF_MAX_BYTES, e));
   if (is_success_only(kind)) return FF_OK;
   return error_field(e, FF_CODE_invalid_input, "dependency_kind",
-                     "unsupported dependency_kind: " TEXT_FMT, TEXT_ARG(kind));
+                     "unsupported dependency_kind: %.*s; use success_only", TEXT_ARG(kind));
 }
 
 static struct edge key_of(const struct edge_prep *p) {

@@ -18,7 +18,7 @@ static enum ff_rc parse_k(const struct json *object, uint32_t *out, struct ff_er
   if (!value || value->type != JSON_NUMBER) return bad(e, "quorum needs a number k");
   if (!json_u64(value, &k)) return bad(e, "quorum k must be a positive integer");
   if (k == 0) return bad(e, "quorum k must be >= 1");
-  if (k > INT32_MAX) return bad(e, "quorum k exceeds supported maximum");
+  if (k > INT32_MAX) return bad(e, "quorum k must be at most 2147483647");
   *out = (uint32_t)k;
   return FF_OK;
 }
@@ -106,7 +106,8 @@ static enum ff_rc policy_run(struct tx *tx, const void *args, const void *prep, 
   TRY(edge_group_get(tx, p->flow, p->down.uuid, &group));
   if (group && group->n) {
     enum ff_rc rc = error_field(e, FF_CODE_edge_group_policy_fixed, "downstream_execution_id",
-                                "dependencies already staged; set the policy before adding edges");
+                                "the run already has dependencies; set the policy before adding "
+                                "edges");
     error_context(e, "downstream", TEXT_FMT, TEXT_ARG(a->downstream_execution_id));
     return rc;
   }

@@ -13,8 +13,9 @@ static enum ff_rc check_partition(const struct op_config *config, struct ff_str 
   uint16_t given;
   TRY(partition_parse(partition, field, config->flow_partitions, &given, e));
   if (given == flow.partition) return FF_OK;
-  return error_field(e, FF_CODE_invalid_input, field, "got {fp:%u}, but the flow is in {fp:%u}",
-                     given, flow.partition);
+  return error_field(e, FF_CODE_invalid_input, field,
+                     "got partition {fp:%u}, but the flow is in partition {fp:%u}; pass the "
+                     "flow's partition", given, flow.partition);
 }
 
 /* ---- reconcile_sibling_cancel_group, and the arguments of drain_sibling_cancel_group ---- */

@@ -19,8 +19,12 @@ static enum ff_rc parse_states(struct ff_str words, uint32_t *states, struct ff_
   for (size_t start = 0; text_present(words) && start <= words.len;) {
     size_t end = start;
     while (end < words.len && words.ptr[end] != ',') end++;
-    int state = ff_word_parse(FF_WORD_public_state, text_of(words.ptr + start, end - start));
-    if (state < 0) return error_field(e, FF_CODE_invalid_input, "public_state", "unknown state");
+    struct ff_str word = text_of(words.ptr + start, end - start);
+    int state = ff_word_parse(FF_WORD_public_state, word);
+    if (state < 0)
+      return error_field(e, FF_CODE_invalid_input, "public_state",
+                         "unknown state `%.*s`; use a state such as waiting, active or failed",
+                         TEXT_ARG(word));
     *states |= UINT32_C(1) << state;
     start = end + 1;
   }

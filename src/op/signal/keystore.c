@@ -64,8 +64,9 @@ enum ff_rc keystore_mint(struct tx *tx, const struct keystore *store, struct exe
   if (!text_nonempty(store->current_kid))
     return error_set(e, FF_CODE_hmac_secret_not_initialized, NULL);
   if (!key || !token_mint(key->kid, key->secret, execution, waitpoint, &token))
-    return error_set(e, FF_CODE_invalid_secret, "the secret of kid " TEXT_FMT " is unusable",
-                     TEXT_ARG(store->current_kid));
+    return error_set(e, FF_CODE_invalid_secret,
+                     "the secret of signing key %.*s is unusable; replace it with `ff secret "
+                     "rotate`", TEXT_ARG(store->current_kid));
   if (key->expires_at == KEY_UNUSED) tx_edit_token_key(tx, key)->expires_at = 0;
   struct ff_str text = arena_text(tx_arena(tx), text_of(token.text, token.len));
   *out = (struct minted_token){.token = text};
@@ -99,7 +100,7 @@ enum ff_rc keystore_verify(struct tx *tx, const struct keystore *store, struct f
   if (!key) return error_set(e, FF_CODE_invalid_token, NULL);
   if (!keystore_verifies(store, key, tx_now(tx)))
     return error_set(e, FF_CODE_token_expired,
-                     "the token was signed with kid " TEXT_FMT ", which is no longer valid",
+                     "the token was signed with key %.*s, which is no longer valid",
                      TEXT_ARG(parts.kid));
   switch (token_check(&parts, key->secret, execution, waitpoint)) {
     case TOKEN_MATCH: break;

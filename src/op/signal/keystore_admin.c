@@ -109,8 +109,8 @@ static enum ff_rc seed(struct tx *tx, struct ff_str kid, struct ff_bytes secret,
   if (known || current) return FF_OK;
   if (text_nonempty(store.current_kid))
     return error_field(e, FF_CODE_invalid_input, "kid",
-                       "kid " TEXT_FMT
-                       " is already installed; use rotate_waitpoint_hmac_secret_all to replace it",
+                       "signing key %.*s is already installed; use "
+                       "rotate_waitpoint_hmac_secret_all to replace it",
                        TEXT_ARG(store.current_kid));
   *outcome = FF_outcome_seeded;
   *same = true;
@@ -143,7 +143,7 @@ static enum ff_rc install_run(struct tx *tx, const void *args, const void *prep,
   if (text_nonempty(store.current_kid) || store.count) {
     if (!a->configured || (current && same_secret(current, a->secret))) return FF_OK;
     return error_set(e, FF_CODE_invalid_secret,
-                     "a different secret is already stored for this kid");
+                     "a different secret is already stored under this key ID");
   }
   r->outcome = FF_outcome_seeded;
   return make_current(tx, TEXT_LIT("k1"), a->secret, a->configured ? 0 : KEY_UNUSED);
@@ -163,8 +163,9 @@ static enum ff_rc rotate_prepare(const struct op_config *config, const void *arg
       a->new_secret_hex, "new_secret_hex", "must be an even number of hex characters, 2 to 512",
       a->new_secret_hex.len > 0 && a->new_secret_hex.len <= ROTATE_HEX_MAX, arena, &p->secret, e));
   if (a->grace_ms > GRACE_MS_MAX)
-    return error_field(e, FF_CODE_invalid_grace_ms, "grace_ms", "must be between 0 and %llu",
-                       (unsigned long long)GRACE_MS_MAX);
+    return error_field(e, FF_CODE_invalid_grace_ms, "grace_ms",
+                       "must be at most %llu ms, got %llu", (unsigned long long)GRACE_MS_MAX,
+                       (unsigned long long)a->grace_ms);
   return FF_OK;
 }
 
@@ -212,7 +213,7 @@ static enum ff_rc rotate_replica(struct tx *tx,
     return replace_current(tx, &store, a, secret, entry);
   entry->outcome = FF_outcome_none;
   (void)error_set(&entry->error, FF_CODE_rotation_conflict,
-                  "kid " TEXT_FMT " was used before; choose a new one", TEXT_ARG(a->new_kid));
+                  "the key ID %.*s was used before; choose a new one", TEXT_ARG(a->new_kid));
   error_context(&entry->error, "kid", TEXT_FMT, TEXT_ARG(a->new_kid));
   return FF_OK;
 }

@@ -85,8 +85,9 @@ static enum ff_rc signal_prepare(const struct op_config *config, const void *arg
   TRY(check_texts(d, e));
   TRY(text_check(d->idempotency_key, "idempotency_key", IDENTITY_MAX_BYTES, e));
   if (a->payload.len <= PAYLOAD_MAX_BYTES) return FF_OK;
-  enum ff_rc rc = error_field(e, FF_CODE_payload_too_large, "payload", "at most %d bytes, got %zu",
-                              PAYLOAD_MAX_BYTES, a->payload.len);
+  enum ff_rc rc = error_field(e, FF_CODE_payload_too_large, "payload",
+                              "must be at most %d bytes, got %zu", PAYLOAD_MAX_BYTES,
+                              a->payload.len);
   error_context(e, "limit_bytes", "%d", PAYLOAD_MAX_BYTES);
   return rc;
 }

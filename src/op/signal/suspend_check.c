@@ -50,15 +50,20 @@ static enum ff_rc check_words(const struct ff_suspend_args *a, struct suspend_re
   struct ff_str requester = text_present(a->requested_by) ? a->requested_by : TEXT_LIT("worker");
   r->reason_code = stored_word(reasons, ARRAY_LEN(reasons), a->reason_code);
   if (!text_present(r->reason_code))
-    return error_field(e, FF_CODE_invalid_input, "reason_code", "is not a valid suspension reason");
+    return error_field(e, FF_CODE_invalid_input, "reason_code",
+                       "unknown reason \"%.*s\"; use a reason such as waiting_for_signal, "
+                       "waiting_for_approval or manual_pause", TEXT_ARG(a->reason_code));
   r->requested_by = stored_word(requesters, ARRAY_LEN(requesters), requester);
   if (!text_present(r->requested_by))
-    return error_field(e, FF_CODE_invalid_input, "requested_by", "is not a valid requester");
+    return error_field(e, FF_CODE_invalid_input, "requested_by",
+                       "must be worker, operator, policy or system_timeout_policy, got \"%.*s\"",
+                       TEXT_ARG(requester));
   if (!text_present(a->timeout_behavior)) return FF_OK;
   r->timeout_behavior = suspend_behavior_word(a->timeout_behavior);
   if (text_present(r->timeout_behavior)) return FF_OK;
   return error_field(e, FF_CODE_invalid_input, "timeout_behavior",
-                     "is not a valid timeout behavior");
+                     "must be fail, cancel, expire, auto_resume, auto_resume_with_timeout_signal "
+                     "or escalate, got \"%.*s\"", TEXT_ARG(a->timeout_behavior));
 }
 
 /* ---- the resume policy ---- */
@@ -163,8 +168,9 @@ static enum ff_rc take_bindings(const struct ff_suspend_args *a, struct arena *a
   if (a->waitpoints.count == 0)
     return error_field(e, FF_CODE_invalid_input, "waitpoints", "waitpoints_empty");
   if (a->waitpoints.count > BINDINGS_MAX)
-    return error_field(e, FF_CODE_invalid_input, "waitpoints", "at most %d bindings, got %zu",
-                       BINDINGS_MAX, a->waitpoints.count);
+    return error_field(e, FF_CODE_invalid_input, "waitpoints",
+                       "must list at most %d waitpoints, got %zu", BINDINGS_MAX,
+                       a->waitpoints.count);
   r->bindings = ARENA_ARRAY(arena, struct suspend_binding, a->waitpoints.count);
   for (size_t i = 0; i < a->waitpoints.count; i++) {
     const struct ff_waitpoint_binding *given = &a->waitpoints.items[i];

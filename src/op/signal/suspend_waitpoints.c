@@ -14,8 +14,8 @@ enum { MATCHER_MAX_BYTES = 512, OLD_TOKEN_MAX_BYTES = 512 };
 static enum ff_rc check_spec(const struct ff_waitpoint_spec *spec, struct ff_error *e) {
   struct ff_str matcher = text_of(spec->matcher.ptr, spec->matcher.len);
   if (spec->kind >= FF_waitpoint_kind_COUNT)
-    return error_field(e, FF_CODE_invalid_input, "waitpoints", "%u is not a valid waitpoint kind",
-                       spec->kind);
+    return error_field(e, FF_CODE_invalid_input, "waitpoints",
+                       "kind must be signal_name, correlation_id or external, got %u", spec->kind);
   if (spec->kind != FF_waitpoint_kind_external)
     TRY(text_check(matcher, "waitpoints", MATCHER_MAX_BYTES, e));
   return text_check(spec->waitpoint_token, "waitpoints", OLD_TOKEN_MAX_BYTES, e);
@@ -31,8 +31,9 @@ static enum ff_rc older_prepare(const struct op_config *config, const void *args
   if (a->waitpoints.count == 0)
     return error_field(e, FF_CODE_invalid_input, "waitpoints", "waitpoints_empty");
   if (a->waitpoints.count > BINDINGS_MAX)
-    return error_field(e, FF_CODE_invalid_input, "waitpoints", "at most %d bindings, got %zu",
-                       BINDINGS_MAX, a->waitpoints.count);
+    return error_field(e, FF_CODE_invalid_input, "waitpoints",
+                       "must list at most %d waitpoints, got %zu", BINDINGS_MAX,
+                       a->waitpoints.count);
   for (size_t i = 0; i < a->waitpoints.count; i++) TRY(check_spec(&a->waitpoints.items[i], e));
   return handle_decode(&a->handle, config->backend, config->flow_partitions, prep, e);
 }

@@ -67,8 +67,9 @@ enum ff_rc waitpoint_token(struct tx *tx, const struct keystore *keys, const str
   if (!key) return FF_OK;
   *out = keystore_token(tx, key, (struct exec_id){w->partition, w->execution_id}, w->waitpoint_id);
   if (text_present(*out)) return FF_OK;
-  return error_set(e, FF_CODE_invalid_secret, "the secret of kid " TEXT_FMT " is unusable",
-                   TEXT_ARG(key->kid));
+  return error_set(e, FF_CODE_invalid_secret,
+                   "the secret of signing key %.*s is unusable; replace it with `ff secret "
+                   "rotate`", TEXT_ARG(key->kid));
 }
 
 enum ff_rc waitpoint_check_token(struct tx *tx, const struct keystore *keys,
@@ -76,7 +77,7 @@ enum ff_rc waitpoint_check_token(struct tx *tx, const struct keystore *keys,
   const struct token_key *own = keystore_find(keys, w->token_kid);
   struct exec_id id = {w->partition, w->execution_id};
   if (!own || keystore_fits(tx, own, id, w->waitpoint_id, w->token_fingerprint)) return FF_OK;
-  return error_set(e, FF_CODE_invalid_token, "the secret of kid " TEXT_FMT " has changed",
+  return error_set(e, FF_CODE_invalid_token, "the secret of signing key %.*s has changed",
                    TEXT_ARG(w->token_kid));
 }
 

@@ -13,7 +13,8 @@ static enum ff_rc prepare(const struct op_config *config, const void *args, void
   TRY(handle_check_tag(config, &a->handle, e));
   if (a->input_payload.len > config->max_input_payload_bytes)
     return error_field(e, FF_CODE_payload_too_large, "input_payload",
-                       "%zu bytes exceeds the limit of %llu", a->input_payload.len,
+                       "%zu bytes exceeds the limit of %llu; store the input elsewhere and pass "
+                       "a reference to it", a->input_payload.len,
                        (unsigned long long)config->max_input_payload_bytes);
   return handle_decode(&a->handle, config->backend, config->flow_partitions, prep, e);
 }

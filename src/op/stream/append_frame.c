@@ -36,7 +36,8 @@ static enum ff_rc check_frame_type(struct ff_str type, struct ff_error *e) {
 
 static enum ff_rc check_size(const struct ff_frame_input *f, struct ff_error *e) {
   if (f->bytes.len <= FRAME_MAX_BYTES) return FF_OK;
-  return error_field(e, FF_CODE_retention_limit_exceeded, "bytes", "at most %d bytes, got %zu",
+  return error_field(e, FF_CODE_retention_limit_exceeded, "bytes",
+                     "must be at most %d bytes, got %zu; split the data into several frames",
                      FRAME_MAX_BYTES, f->bytes.len);
 }
 
@@ -47,7 +48,8 @@ static enum ff_rc check_frame(const struct ff_frame_input *f, struct ff_error *e
     return error_field(e, FF_CODE_invalid_input, "seq", "must be at most 2^63-1, got %llu",
                        (unsigned long long)f->seq);
   if (f->mode >= FF_frame_mode_COUNT)
-    return error_field(e, FF_CODE_invalid_input, "mode", "unknown value %u", f->mode);
+    return error_field(e, FF_CODE_invalid_input, "mode",
+                       "must be durable, summary or best_effort, got %u", f->mode);
   return FF_OK;
 }
 
@@ -105,8 +107,9 @@ static enum ff_rc append_many_prepare(const struct op_config *config, const void
   size_t bytes = 0;
   TRY(handle_check_tag(config, &a->handle, e));
   if (a->frames.count > FRAMES_MAX)
-    return error_field(e, FF_CODE_invalid_input, "frames", "at most %d items per call, got %zu",
-                       FRAMES_MAX, a->frames.count);
+    return error_field(e, FF_CODE_invalid_input, "frames",
+                       "must contain at most %d items per call, got %zu", FRAMES_MAX,
+                       a->frames.count);
   p->many = true;
   p->request_id = a->request_id;
   p->count = a->frames.count;
@@ -116,8 +119,8 @@ static enum ff_rc append_many_prepare(const struct op_config *config, const void
     bytes += a->frames.items[i].bytes.len;
   }
   if (bytes > FRAMES_MAX_BYTES)
-    return error_field(e, FF_CODE_invalid_input, "frames", "at most %u bytes per call, got %zu",
-                       FRAMES_MAX_BYTES, bytes);
+    return error_field(e, FF_CODE_invalid_input, "frames",
+                       "must contain at most %u bytes per call, got %zu", FRAMES_MAX_BYTES, bytes);
   return prepare_entries(config, &a->handle, p, arena, e);
 }
 

@@ -61,7 +61,8 @@ static enum ff_rc tail_prepare(const struct op_config *config, const void *args,
   p->behind = true;
   p->visibility = a->visibility;
   if (a->visibility >= FF_tail_visibility_COUNT)
-    return error_field(e, FF_CODE_invalid_input, "visibility", "unknown value %u", a->visibility);
+    return error_field(e, FF_CODE_invalid_input, "visibility",
+                       "must be all or exclude_best_effort, got %u", a->visibility);
   TRY(exec_id_parse(a->execution_id, "execution_id", config->flow_partitions, &p->id, e));
   TRY(check_count(a->count_limit, p, e));
   if (text_equal_c(a->after, "start") || text_equal_c(a->after, "end"))

@@ -25,7 +25,8 @@ static enum ff_rc parse_cursor(struct ff_str cursor, struct list_prep *p, struct
   size_t len = space ? (size_t)(space - cursor.ptr) : cursor.len;
   if (p->all && !space)
     return error_field(e, FF_CODE_invalid_input, "after",
-                       "expected <worker_instance_id> <namespace>");
+                       "must be the cursor returned by the previous list_workers call, got "
+                       "\"%.*s\"", TEXT_ARG(cursor));
   p->from.worker_instance_id = text_of(cursor.ptr, len);
   if (space) p->from.namespace_ = text_of(space + 1, cursor.len - len - 1);
   return worker_id_check(p->from.worker_instance_id, "after", e);

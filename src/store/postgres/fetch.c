@@ -176,8 +176,9 @@ static enum ff_rc read_clock(struct fetch *f, int64_t *now, struct ff_error *e) 
   if (f->clock) {
     const PGresult *r = postgres_pipe_result(f->c, f->clock_entry);
     if (PQntuples(r) != 1)
-      return error_set(e, FF_CODE_corruption, "%s: the table meta must have exactly one row",
-                       s->target.shown);
+      return error_set(e, FF_CODE_corruption,
+                       "%s: the store is corrupt, because the table meta does not have exactly "
+                       "one row; restore it from a backup", s->target.shown);
     server = postgres_get_i64(PQgetvalue(r, 0, 0));
     server_clock_read(&s->clock, server);
     if (PQnfields(r) == 4) {

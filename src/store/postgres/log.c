@@ -21,8 +21,9 @@ static enum ff_rc failure(const struct postgres_session *c, const char *doing,
 }
 
 static enum ff_rc no_mark(const struct postgres_store *s, struct ff_error *e) {
-  return error_set(e, FF_CODE_corruption, "%s: the table event_mark must have exactly one row",
-                   s->target.shown);
+  return error_set(e, FF_CODE_corruption,
+                   "%s: the store is corrupt, because the table event_mark does not have exactly "
+                   "one row; restore it from a backup", s->target.shown);
 }
 
 static enum ff_rc take(struct log_read *r, const PGresult *rows, uint64_t horizon,

@@ -223,8 +223,9 @@ static enum ff_rc schema_read(struct postgres_store *s, PGconn *conn, struct sto
       !parse_i64(ff_text(PQgetvalue(r, 0, 1)), &out->format.oldest) ||
       !parse_i64(ff_text(PQgetvalue(r, 0, 2)), &print))
     rc = error_set(e, FF_CODE_corruption,
-                   "%s: the table meta in schema %s must have exactly one valid row",
-                   s->target.shown, s->target.schema);
+                   "%s: the store is corrupt, because the table meta in schema %s does not have "
+                   "exactly one valid row; restore it from a backup", s->target.shown,
+                   s->target.schema);
   out->fingerprint = (uint64_t)print;
   PQclear(r);
   return rc;
@@ -298,8 +299,10 @@ enum ff_rc postgres_types_load(struct postgres_session *c, struct ff_error *e) {
   PQclear(r);
   for (unsigned kind = 0; kind < RECORD_KIND_COUNT && !rc; kind++)
     if (!c->types[kind][POSTGRES_ROW])
-      rc = error_set(e, FF_CODE_corruption, "%s: schema %s lacks the type %s_row",
-                     c->store->target.shown, c->store->target.schema, record_infos[kind].name);
+      rc = error_set(e, FF_CODE_corruption,
+                     "%s: the store is corrupt, because schema %s lacks the type %s_row; restore "
+                     "it from a backup", c->store->target.shown, c->store->target.schema,
+                     record_infos[kind].name);
   return rc;
 }
 

@@ -280,7 +280,8 @@ enum ff_rc sqlite_flush_start(struct sqlite_store *s, struct ff_error *e) {
     atomic_store(&s->recent->flushed_event, end);
     if (thread_start(&f->thread, NULL, flusher_main, s) != 0)
       rc = error_set(e, FF_CODE_resource_exhausted,
-                     "cannot start the thread that writes the tables");
+                     "cannot start the SQLite store's background thread; check the process's "
+                     "limits on threads and memory");
   }
   f->started = !rc;
   if (rc) sqlite_flush_stop(s);

@@ -69,8 +69,9 @@ static enum ff_rc ask_node(struct valkey_store *s, const struct valkey_node *nod
   valkey_command(&request, "CLUSTER", "SLOTS", NULL);
   rc = valkey_ask(s, w, &request, &arena, &slots, 1, "read the cluster's slots", e);
   if (!rc && !take_slots(s, slots, node))
-    rc = error_set(e, FF_CODE_transport, "%s: no node of the cluster serves slot %u of {%s}",
-                   s->target.shown, slot_of(s), s->target.prefix);
+    rc = error_set(e, FF_CODE_transport,
+                   "%s: no cluster node serves hash slot %u, which holds the prefix {%s}; run "
+                   "`valkey-cli --cluster check`", s->target.shown, slot_of(s), s->target.prefix);
   buffer_fini(&request);
   arena_fini(&arena);
   valkey_wire_close(w);
