@@ -394,8 +394,8 @@ static enum ff_rc build_claim_tasks(struct engine *e, struct call *call, struct 
   const struct ff_claim_tasks_args *a = call->args;
   TRY(wait_check(e, call, a->max_wait_ms, error));
   if (a->max < 1 || a->max > MANY_MAX)
-    return error_field(error, FF_CODE_invalid_input, "max", "must be 1..%d, got %u", MANY_MAX,
-                       a->max);
+    return error_field(error, FF_CODE_invalid_input, "max", "must be from 1 to %d, got %u",
+                       MANY_MAX, a->max);
   call->acquire = ACQUIRE_FOR(a, a->max);
   call->acquire.apart = a->apart;
   call->acquire.kinds = a->kinds;

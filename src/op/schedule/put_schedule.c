@@ -21,7 +21,7 @@ static enum ff_rc check_words(const struct ff_put_schedule_args *a, struct ff_er
     return error_field(e, FF_CODE_invalid_input, "overlap", "must be skip, queue, allow or cancel");
   if (a->jitter_ms > JITTER_MAX_MS)
     return error_field(e, FF_CODE_invalid_input, "jitter_ms",
-                       "must be at most %u (a day), got %llu", JITTER_MAX_MS,
+                       "must be at most %u ms (one day), got %llu", JITTER_MAX_MS,
                        (unsigned long long)a->jitter_ms);
   return text_check(a->source, "source", NAME_MAX_BYTES, e);
 }
