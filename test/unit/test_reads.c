@@ -293,7 +293,7 @@ static void tags(void **state) {
   struct ff_set_execution_tags_args m = FF_ARGS(set_execution_tags);
   struct ff_set_execution_tags_result mr;
   m.execution_id = TEXT_LIT(ID("98"));
-  REFUSED(set_execution_tags, m, mr, invalid_input, "no tags");
+  REFUSED(set_execution_tags, m, mr, invalid_input, "at least one tag");
   m.tags = (struct ff_pairs){one_bad, 2};
   REFUSED(set_execution_tags, m, mr, execution_not_found, "");
   m.execution_id = s.execution_id;
