@@ -179,7 +179,8 @@ static int no_file(struct cli *cli, const char *path, int why) {
   else cli_error(CLI_UNREACHABLE, "no store was found in this directory or at %s", path);
   fprintf(stderr, "    hint: %s\n",
           named ? "check --url, or create the file with `ff submit` or `ff run`"
-                : "`ff dev`, `ff submit` and `ff run` create a store");
+                : "`ff dev`, `ff submit` and `ff run` create a store; to open an existing one, "
+                  "pass --url sqlite:FILE or set FF_URL");
   return CLI_UNREACHABLE;
 }
 

@@ -18,6 +18,11 @@ const struct cli_verb *const *cli_verbs(size_t *count) {
   *count = 0;
   return NULL;
 }
+
+const struct cli_group *cli_groups(size_t *count) {
+  *count = 0;
+  return NULL;
+}
 const struct cli_verb *cli_verb_find(const char *name) {
   (void)name;
   return NULL;

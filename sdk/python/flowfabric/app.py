@@ -162,6 +162,9 @@ class App:
         check_limits(limits)
 
         def define(function: Callable[..., Any]) -> Handler[..., Any]:
+            if not name and isinstance(function, Handler):
+                advice = "if you also use @app.cron, put it above @app.task"
+                raise BadValue("task", f"{function.name} is already a task", advice)
             if not name and not hasattr(function, "__name__"):
                 raise BadValue("name", f"{function!r} has no __name__", "name the task with app.task(name=…)(function)")
             called = check_name(name or function.__name__)

@@ -53,3 +53,12 @@ def test_what_cannot_be_planned() -> None:
         TestApp(other),
     ):
         pass
+
+
+def test_decorators_in_the_wrong_order() -> None:
+    other = App("never-opened.db")
+    with pytest.raises(FlowFabricError, match=r"report is already a task.*put it above @app\.task"):
+
+        @other.task()
+        @other.cron("@daily")
+        def report(task: Task) -> None: ...
