@@ -1,4 +1,4 @@
-# ff-server, with every store, as a user of its own. From the root of the repository:
+# An image that runs ff-server as a non-root user and supports every store. From the repository root:
 #   docker build -f packaging/Dockerfile -t flowfabric .
 #   docker run -e FF_API_TOKEN=… -p 127.0.0.1:9090:9090 -v flowfabric:/var/lib/flowfabric flowfabric
 FROM debian:12 AS build
@@ -20,7 +20,7 @@ USER flowfabric
 ENV FF_DATA_DIR=/var/lib/flowfabric FF_LISTEN_ADDR=0.0.0.0:9090
 VOLUME /var/lib/flowfabric
 EXPOSE 9090
-# 400: it speaks TLS, and says so to whoever does not.
+# A server that uses TLS responds to this plain HTTP request with 400, which also counts as healthy.
 HEALTHCHECK --interval=10s --timeout=5s --start-period=60s CMD ["bash", "-c", \
   "exec 3<>/dev/tcp/127.0.0.1/9090 && printf 'GET /healthz HTTP/1.1\\r\\nHost: localhost\\r\\nConnection: close\\r\\n\\r\\n' >&3 && grep -qE '^HTTP/1.1 (200|400)' <&3"]
 ENTRYPOINT ["ff-server"]
