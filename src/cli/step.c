@@ -36,7 +36,7 @@ enum { RETRIES_MAX = 1000, READ_SIZE = 65536 };
 struct step {
   struct cli *cli;
   const char *name, *key;
-  int64_t retries; /* -1: as the execution */
+  int64_t retries;
   bool reads; /* standard input */
   bool cleanup;
   char **command;
@@ -237,7 +237,7 @@ static int run_in_task(struct step *step) {
 
 /* Everything up to `--` is ours, what follows is the command. */
 static int run_step(struct cli *cli, int argc, char **argv) {
-  struct step step = {.cli = cli, .key = "", .retries = -1};
+  struct step step = {.cli = cli, .key = ""};
   struct cli_args args;
   int own = 0, option;
   while (own < argc && strcmp(argv[own], "--") != 0) own++;
@@ -276,9 +276,9 @@ const struct cli_verb cli_verb_step = {
              "runs again. $FF_STEP_KEY is the same on every attempt, so pass it as the\n"
              "idempotency key to payment APIs and similar services.\n"
              "\n"
-             "If COMMAND exits with a nonzero code, it is retried after 1, 2, 4 and 8\n"
-             "seconds, then every 10 seconds. Without --retries, a step gets as many retries\n"
-             "as its run (`ff run --retries`), or 3 if the run has no retry policy. The last\n"
+             "If COMMAND exits with a nonzero code, the step fails. It is retried only if you\n"
+             "pass --retries, after 1, 2, 4 and 8 seconds and then every 10 seconds. The\n"
+             "retries of the run (`ff run --retries`) do not apply to its steps. The last\n"
              "failure is saved too. If the script then exits with that code, the run fails\n"
              "permanently.\n"
              "\n"

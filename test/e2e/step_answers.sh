@@ -52,6 +52,12 @@ ff step once -- sh -c 'echo try >>tries; exit 3'
 EOT
 equal "$(lines tries)" 1 tries
 
+# A step does not inherit the retries of its run, so a script can use its exit code as a condition.
+line fallback 0 --retries 2 <<'EOT'
+ff step primary -- sh -c 'echo primary >>calls; exit 1' || echo fallback >>calls
+EOT
+equal "$(xargs <calls)" 'primary fallback' calls
+
 # The replay that is suggested can be typed, for a step with a key too.
 line keyed 1 --retries 0 <<'EOT'
 ff step mail --key "ann's" -- test -e whole

@@ -18,7 +18,7 @@ work() {
 work flaky "http://127.0.0.1:$(head -n 1 proxy.log)" <<'EOT'
 set -e
 ff step big -- sh -c 'echo x >>effects; head -c 200000 /dev/zero | tr "\0" x' >big
-ff step second -- sh -c '[ -e failed ] || { touch failed; exit 1; }'
+ff step second --retries 1 -- sh -c '[ -e failed ] || { touch failed; exit 1; }'
 ff sleep nap 1s
 wc -c <big
 EOT

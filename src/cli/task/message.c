@@ -42,7 +42,7 @@ const char *task_message_text(const struct task_message *m, const char *name) {
 
 int64_t task_message_number(const struct task_message *m, const char *name) {
   int64_t value;
-  return cli_parse_number(task_message_text(m, name), -1, INT64_MAX, &value) ? value : 0;
+  return cli_parse_number(task_message_text(m, name), 0, INT64_MAX, &value) ? value : 0;
 }
 
 /* ---- on a socket ---- */

@@ -78,7 +78,7 @@ struct task_call {
   struct ff_str name, key;
   char effect_key[FF_EFFECT_KEY_SIZE]; /* set before it runs */
   uint32_t generation, tries;
-  int64_t retries; /* -1: as the execution */
+  int64_t retries;
   uint64_t behind;
   int64_t began_at; /* monotonic ms */
 };

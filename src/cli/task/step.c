@@ -64,7 +64,7 @@ static void say_run(const struct task_call *call, struct task_message *answer, u
   task_message_add(answer, "state", "run");
   task_message_add(answer, "effect_key", call->effect_key);
   task_message_add_number(answer, "pause_ms", (int64_t)pause_ms);
-  task_message_add_number(answer, "last", call->retries >= 0 && call->tries >= call->retries);
+  task_message_add_number(answer, "last", call->tries >= call->retries);
 }
 
 /* A failure is known by its category, as that of a whole command is. */
@@ -276,13 +276,11 @@ static enum ff_rc fail(struct task_call *call, const struct failure *failure,
                        struct task_message *answer, struct ff_error *error) {
   struct ff_fail_step_args args = FF_ARGS(fail_step);
   struct ff_fail_step_result failed;
-  char policy[160], count[48] = ""; /* without it the execution's policy counts */
-  if (call->retries >= 0)
-    snprintf(count, sizeof count, "\"max_retries\":%" PRId64 ",", call->retries);
+  char policy[160];
   snprintf(policy, sizeof policy,
-           "{%s\"backoff\":{\"type\":\"exponential\","
+           "{\"max_retries\":%" PRId64 ",\"backoff\":{\"type\":\"exponential\","
            "\"initial_delay_ms\":1000,\"max_delay_ms\":%d}}",
-           count, BETWEEN_TRIES_MAX_MS);
+           call->retries, BETWEEN_TRIES_MAX_MS);
   args.handle = ff_job_task(call->task->job)->handle;
   args.name = call->name;
   args.key = call->key;
