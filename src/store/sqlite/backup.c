@@ -8,7 +8,6 @@
 #include "store/sqlite/sqlite.h"
 
 #include "store/file_use.h"
-#include "store/sqlite/redo.h"
 #include "store/save_file.h"
 
 #include <sys/stat.h>
@@ -63,28 +62,6 @@ static enum ff_rc snapshot(struct sqlite_store *s, sqlite3 *db, struct ff_error 
   return error_set(e, FF_CODE_store_busy,
                    "%s: the process that owns the file has not finished its checkpoint; try "
                    "again", s->name);
-}
-
-/* The owner writes its tables behind what it acknowledges: waits until they have all that was
- * acknowledged before the call. */
-static enum ff_rc await_owner(struct sqlite_store *s, sqlite3 *db, struct ff_error *e) {
-  if (s->immutable || !sqlite_owned(s->name)) return FF_OK;
-  uint64_t newest, written = 0;
-  TRY(redo_newest(NULL, s->name, &newest, e));
-  struct sqlite_session *c = sqlite_session_new(s, db);
-  enum ff_rc rc = sqlite_mark_get(c, SQLITE_FIXED_REDO_MARK, &written, e);
-  for (int i = 0; !rc && written < newest; i++) {
-    usleep(LOOK_MS * 1000);
-    if (i == LOOKS)
-      rc = error_set(e, FF_CODE_store_busy,
-                     "%s: the process that owns the file has not updated the tables for %d s; "
-                     "check whether it is suspended", s->name,
-                     LOOKS * LOOK_MS / 1000);
-    if (!rc && !sqlite_owned(s->name)) rc = sqlite_left_behind(s->name, e);
-    if (!rc) rc = sqlite_mark_get(c, SQLITE_FIXED_REDO_MARK, &written, e);
-  }
-  sqlite_session_free(c);
-  return rc;
 }
 
 static enum ff_rc copied(struct sqlite_store *s, sqlite3 *db, int code, bool stopped,
@@ -153,7 +130,7 @@ enum ff_rc store_sqlite_backup(struct store *store, const struct save_file *file
   if (s->flusher) TRY(sqlite_flush(s, e));
   enum ff_rc rc = sqlite_connect(s, false, &from, e);
   if (rc) return rc;
-  if (!s->flusher) rc = await_owner(s, from, e);
+  if (!s->flusher) rc = sqlite_await_owner(s, from, LOOKS * LOOK_MS, e);
   bool loose = !rc && sqlite_is_loose(from); /* having read it locks it, for the next check */
   if (!rc) rc = file_use_check_write(file->path, e); /* the store itself, with nobody at work on it */
   if (!rc) rc = (loose ? save_packed : save_as_it_is)(s, from, file->temporary, progress, user, e);

@@ -146,6 +146,12 @@ bool sqlite_owned(const char *canonical);
 /* Refuses a file whose owner died with work acknowledged that only an owner can put into the tables. */
 enum ff_rc sqlite_left_behind(const char *canonical, struct ff_error *e) MUST_USE;
 
+/* ---- catch_up.c ---- */
+/* Waits until the tables have every write that the file's owner, if any, acknowledged before this
+ * call. Fails with store_busy on timeout. */
+enum ff_rc sqlite_await_owner(struct sqlite_store *s, sqlite3 *db, int timeout_ms,
+                              struct ff_error *e) MUST_USE;
+
 /* ---- alone.c: a database file without its logs ---- */
 /* Around a checkpoint: what the file has of it says that it is not alone, what the log has does not. SQLite's codes. */
 int sqlite_alone_say(sqlite3 *db);

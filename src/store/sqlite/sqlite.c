@@ -209,6 +209,14 @@ static bool no_log(const char *path) {
   return none;
 }
 
+/* Reading must stay possible when the owner hangs or its redo log is unreadable, so this cannot fail. */
+static void catch_up(struct sqlite_store *s, sqlite3 *db) {
+  enum { TIMEOUT_MS = 3000 };
+  struct ff_error problem;
+  if (sqlite_await_owner(s, db, TIMEOUT_MS, &problem) == FF_OK) return;
+  if (problem.code == FF_CODE_store_busy && s->warn) s->warn(s->warn_user, problem.detail);
+}
+
 static enum ff_rc look(struct sqlite_store *s, struct ff_error *e) {
   sqlite3 *db;
   int64_t generation;
@@ -217,6 +225,7 @@ static enum ff_rc look(struct sqlite_store *s, struct ff_error *e) {
   if (rc) return rc;
   rc = sqlite_schema_read(s, db, &generation, &fingerprint, e);
   if (!rc && generation) rc = sqlite_alone_check(s, db, e);
+  if (!rc && generation) catch_up(s, db);
   sqlite3_close(db);
   return rc;
 }
