@@ -161,7 +161,8 @@ FF_OPERATION(await_step);
  * came. Each signal serves one step. duplicate: one was sent under this idempotency_key before. No token: the right to
  * write is enough; outsiders are given a waitpoint of signal.h.
  * Errors: invalid_input; execution_not_found; target_not_signalable (it has ended); signal_limit_exceeded;
- * waitpoint_closed (a question with this signal is answered or timed out, and no step is waiting for the signal).
+ * waitpoint_closed (only with `answer`: a question with this signal is answered or timed out, and no step is waiting
+ * for the signal).
  */
 struct ff_send_signal_args {
   uint32_t size;
@@ -171,6 +172,7 @@ struct ff_send_signal_args {
   struct ff_str payload_encoding;
   struct ff_str sender;     /* who; shown with the step */
   struct ff_str idempotency_key;
+  bool answer; /* it answers a question: fail instead of storing what the next question would discard */
 };
 struct ff_send_signal_result {
   struct ff_memory *memory;

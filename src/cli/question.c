@@ -38,6 +38,7 @@ int cli_answer(struct cli *cli, const char *id, const char *signal, const char *
   call.name = ff_text(signal);
   call.payload = (struct ff_bytes){answer, strlen(answer)};
   call.sender = ff_text(by);
+  call.answer = true;
   if (ff_send_signal(cli->engine, &call, &sent, &error) != FF_OK)
     return cli_fail_about(cli, id, &error);
   if (cli->format == CLI_TABLE) printf("%s  %s\n", ff_word(FF_WORD_outcome, sent.outcome), answer);

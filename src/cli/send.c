@@ -6,10 +6,11 @@
 
 #include <stdlib.h>
 
-enum { BY, KEY };
+enum { BY, KEY, ANSWER };
 static const struct cli_option options[] = {
     [BY] = {"by", 0, "NAME", "sender, shown with the step (default: your user name)"},
     [KEY] = {"key", 0, "KEY", "idempotency key; a repeat is ignored as a duplicate"},
+    [ANSWER] = {"answer", 0, NULL, "fail if the question was already answered or timed out"},
     {NULL, 0, NULL, NULL},
 };
 
@@ -37,6 +38,7 @@ static int run_send(struct cli *cli, int argc, char **argv) {
   cli_args_init(&args, cli, argc, argv);
   while ((option = cli_args_next(&args)) >= 0)
     if (option == BY) call.sender = ff_text(args.value);
+    else if (option == ANSWER) call.answer = true;
     else call.idempotency_key = ff_text(args.value);
   if (option != CLI_ARGS_END) return cli_args_stop(option);
   if (args.word_count != 2 && args.word_count != 3)
@@ -52,15 +54,16 @@ static int run_send(struct cli *cli, int argc, char **argv) {
 const struct cli_verb cli_verb_send = {
     .name = "send",
     .summary = "send a signal or an answer to a waiting step",
-    .usage = "send RUN NAME [TEXT|@FILE|-] [--by NAME] [--key KEY]",
-    .examples = "ff send RUN deploy yes\n"
+    .usage = "send RUN NAME [TEXT|@FILE|-] [--by NAME] [--key KEY] [--answer]",
+    .examples = "ff send RUN deploy yes --answer\n"
                 "ff send RUN shipped @parcel.json --key parcel-7",
     .notes = "A script waits for a signal with `ff receive` or `ff ask`, a Python task with\n"
              "task.signal, and a C task with ff_job_wait.\n"
              "\n"
              "Prints \"resumed\" if a step was waiting for the signal, or \"accepted\" if the\n"
              "signal was saved for a later step. An answer that arrives before its question\n"
-             "is used only by the first question with that name.\n"
+             "is used only by the first question with that name. Later questions discard it,\n"
+             "so pass --answer to get an error instead.\n"
              "\n"
              "For a run that is suspended on a waitpoint, use `ff signal` or `ff approve`.",
     .options = options,

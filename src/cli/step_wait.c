@@ -152,8 +152,8 @@ const struct cli_verb cli_verb_ask = {
     .notes = NOTES
              "`ff suspended` shows the question. Answer yes or no with\n"
              "`ff approve RUN [--reject]`, or give any other answer with\n"
-             "`ff send RUN NAME TEXT`. A late or repeated answer is not used for a later\n"
-             "question.\n"
+             "`ff send RUN NAME TEXT --answer`. A late or repeated answer is not used for a\n"
+             "later question.\n"
              "\n"
              "Prints the answer. Exits with 0 if the answer is yes, y, ok, true, approve or\n"
              "approved, with 1 for any other answer, and with 124 on timeout.",

@@ -167,6 +167,7 @@ static void asked(struct connection *c, const struct ff_wait_execution_result *r
 static void answer_question(struct connection *c, struct ff_str signal) {
   struct ff_send_signal_args *args = c->run->request.args;
   args->name = signal;
+  args->answer = true;
   args->payload = c->run->request.reject ? (struct ff_bytes){"no", 2} : (struct ff_bytes){"yes", 3};
   args->payload_encoding = TEXT_LIT("text");
   call(c, ACTING, "send_signal", args);

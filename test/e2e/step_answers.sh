@@ -24,13 +24,17 @@ for answer in yes Yes true '"ok"' no No '{"approved":false}' nope ''; do
   printf %s $?
 done
 ff ask late 'Delete staging?' --key 1 --timeout 100ms
-ff send "$FF_EXECUTION_ID" late yes --key late --url "sqlite:$PWD/work.db" >/dev/null 2>late.err
+ff send "$FF_EXECUTION_ID" late yes --answer --url "sqlite:$PWD/work.db" >/dev/null 2>late.err
+ff send "$FF_EXECUTION_ID" late plain --url "sqlite:$PWD/work.db" >/dev/null
+ff receive late --key plain --timeout 100ms >received
+ff send "$FF_EXECUTION_ID" late yes --key late --url "sqlite:$PWD/work.db" >/dev/null
 ff ask late 'Delete production?' --key 2 --timeout 100ms
 echo " $?"
 EOT
 expect 0 result "$id"
 equal "$(cat out)" '000011111 124'
 has late.err 'already answered or has timed out'
+has received plain
 
 # A wait inside of a step could never end.
 line inside 0 <<'EOT'

@@ -99,10 +99,14 @@ class Run(Generic[R]):
             BadValue: The value cannot be stored as JSON.
             FlowFabricError: The run has already finished, or the value is too large.
         """
+        self._send(name, value)
+
+    def _send(self, name: str, value: Any, *, answer: bool = False) -> None:
         self._client.call(
             "send_signal",
             execution_id=self.id,
             name=name,
+            answer=answer or None,
             payload=dump(value, f"signal {name}"),
             payload_encoding="json",
             idempotency_key=uuid.uuid4().hex,
@@ -117,7 +121,7 @@ class Run(Generic[R]):
         Raises:
             FlowFabricError: The run has already finished, or the question was already answered or has timed out.
         """
-        self.signal(name, True)
+        self._send(name, True, answer=True)
 
     def reject(self, name: str) -> None:
         """Answer an approval with no, so that `Task.approval` returns `False`.
@@ -128,7 +132,7 @@ class Run(Generic[R]):
         Raises:
             FlowFabricError: The run has already finished, or the question was already answered or has timed out.
         """
-        self.signal(name, False)
+        self._send(name, False, answer=True)
 
     def cancel(self, reason: str = "", *, ask: bool = False) -> None:
         """Cancel the run and its unfinished child runs.

@@ -329,6 +329,21 @@ def test_a_repeated_answer_serves_no_other_question(test_app: TestApp) -> None:
     assert run.result() == [True, False]
 
 
+def test_a_plain_signal_may_have_the_name_of_a_closed_question(test_app: TestApp) -> None:
+    @test_app.task
+    def ship(task: Task) -> list[bool]:
+        approved = task.options(key="ask").approval("ship", "Ship it?")
+        task.sleep("pack", "1h")
+        return [approved, task.options(key="confirm").signal("ship", bool)]
+
+    run = ship.submit()
+    test_app.advance(seconds=1)
+    run.approve("ship")
+    run.signal("ship", False)
+    test_app.advance(days=1)
+    assert run.result() == [True, False]
+
+
 def test_nobody_waits_for_a_clock_that_stands(monkeypatch: pytest.MonkeyPatch, test_app: TestApp) -> None:
     monkeypatch.setattr("flowfabric.run.HINT_MS", 10)
     run = refund.submit(7)

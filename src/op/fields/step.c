@@ -73,7 +73,7 @@ STRUCT_TABLE(op_result_await_step, ff_await_step_result,
 STRUCT_TABLE(op_args_send_signal, ff_send_signal_args,
              FIELD(S, TEXT, execution_id), FIELD(S, TEXT, name), FIELD(S, BYTES, payload),
              FIELD(S, TEXT, payload_encoding), FIELD(S, TEXT, sender),
-             FIELD(S, TEXT, idempotency_key));
+             FIELD(S, TEXT, idempotency_key), FIELD(S, BOOL, answer));
 #undef S
 
 #define S struct ff_send_signal_result

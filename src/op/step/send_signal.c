@@ -62,7 +62,8 @@ static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *r
     return error_set(e, FF_CODE_target_not_signalable, "the run has already finished");
   TRY(step_awaited(tx, read, &awaited));
   bool waits = awaited && text_equal(awaited->signal, a->name);
-  if (!waits) TRY(step_reject_late_answer(tx, read, a->name, e));
+  /* Any other signal may be meant for a plain wait that the run has yet to reach. */
+  if (a->answer && !waits) TRY(step_reject_late_answer(tx, read, a->name, e));
   if (!waits && read->mail_count >= MAIL_MAX)
     return error_field(
         e, FF_CODE_signal_limit_exceeded, "name",

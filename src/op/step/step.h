@@ -62,7 +62,7 @@ enum ff_rc step_retry_is_rate_limited(struct tx *, const struct execution *, boo
 enum ff_rc step_awaited(struct tx *, const struct execution *, const struct step **) MUST_USE;
 /* Its time is over: says so in the commit that lets the execution go on. */
 enum ff_rc step_wait_over(struct tx *, struct execution *, const struct step *) MUST_USE;
-/* Rejects a signal that would be a late answer, which the next question would drop (KS-8). */
+/* Rejects a late answer, which the next question would drop (KS-8). */
 enum ff_rc step_reject_late_answer(struct tx *, const struct execution *, struct ff_str signal,
                                    struct ff_error *) MUST_USE;
 /* Removes the signals that no step has taken: those of a name or, when it is absent, all. */
