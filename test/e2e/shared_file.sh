@@ -61,7 +61,7 @@ expect 0 --url $url submit kind
 
 # a path longer than the address of a socket; ff-server shares its file too, if wanted with nobody else
 "$FFSERVER" --listen none --store-url memory: 2>log && fail 'nobody can reach this server'
-has log 'only a SQLite file'
+has log 'none works only with a SQLite file'
 deep=$(printf 'deep%.0s' 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20 21 22 23 24 25 26 27 28 29 30)
 mkdir "$deep"
 "$FFSERVER" --listen none --store-url "sqlite:$work/$deep/a.db" 2>log &
