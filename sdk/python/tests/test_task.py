@@ -331,12 +331,12 @@ def test_a_repeated_answer_serves_no_other_question(test_app: TestApp) -> None:
 
 def test_a_plain_signal_may_have_the_name_of_a_closed_question(test_app: TestApp) -> None:
     @test_app.task
-    def ship(task: Task) -> list[bool]:
+    def ask_then_confirm(task: Task) -> list[bool]:
         approved = task.options(key="ask").approval("ship", "Ship it?")
         task.sleep("pack", "1h")
         return [approved, task.options(key="confirm").signal("ship", bool)]
 
-    run = ship.submit()
+    run = ask_then_confirm.submit()
     test_app.advance(seconds=1)
     run.approve("ship")
     run.signal("ship", False)
