@@ -2,7 +2,9 @@
 
 import contextlib
 import logging
+import math
 import os
+import queue
 import signal
 import sys
 import threading
@@ -38,6 +40,7 @@ LOOK_S = 1.0  # at threads whose task was lost
 WAIT_S = 0.1  # for the end of others
 TOGETHER_S = 0.001
 AWAY_S = 1.0  # before the next claim, after one that was refused
+SIGNAL_CHECK_S = 0.5
 RELEASE_S = 5.0  # how long a stopping worker keeps trying to release its runs
 UNKNOWN_MS = 10_000  # before another worker may get what this one does not know
 
@@ -74,7 +77,8 @@ class Worker:
         self._grace_s = grace_ms / 1000
         self._process = os.getpid()
         self._stopping = threading.Event()
-        self._terminated = threading.Event()
+        self._is_terminated = False
+        self._wakeups: queue.SimpleQueue[None] = queue.SimpleQueue()  # unlike an Event, safe in a signal handler
         self._waits = False
         self._changed = threading.Condition()
         self._sessions: set[Session] = set()  # tasks that are held
@@ -128,7 +132,12 @@ class Worker:
             `True` after SIGTERM, or `False` if the timeout passed first.
         """
         self._waits = True
-        return self._terminated.wait(None if timeout is None else milliseconds(timeout, "timeout") / 1000)
+        deadline = math.inf if timeout is None else time.monotonic() + milliseconds(timeout, "timeout") / 1000
+        while not self._is_terminated and (remaining_s := deadline - time.monotonic()) > 0:
+            # A signal that reaches another thread does not wake this one, and Python runs handlers only here.
+            with contextlib.suppress(queue.Empty):
+                self._wakeups.get(timeout=min(remaining_s, SIGNAL_CHECK_S))
+        return self._is_terminated
 
     def stop(self, grace: Duration | None = None) -> None:
         """Stop taking new runs, wait for active runs to finish, and release the rest to other workers.
@@ -176,7 +185,8 @@ class Worker:
                 self._changed.wait_for(lambda: not at_work(), grace_s - LOOK_S)
 
     def _terminate(self, _number: int, _frame: types.FrameType | None) -> None:
-        self._terminated.set()
+        self._is_terminated = True
+        self._wakeups.put(None)
         if not self._waits:
             raise SystemExit(128 + signal.SIGTERM)
 

@@ -75,3 +75,16 @@ except ChildProcessError:
     print("no children")
 """
     assert start(program).communicate()[0] == "no children\n"
+
+
+def test_sigterm_stops_the_worker_whichever_thread_receives_it(start: Start) -> None:
+    program = """
+import signal, threading
+from flowfabric import App
+app = App("shop.db")
+app.task(name="order")(lambda task: None)
+with app.worker() as worker:
+    threading.Timer(0.5, lambda: signal.pthread_kill(threading.get_ident(), signal.SIGTERM)).start()
+    print(worker.wait())
+"""
+    assert start(program).communicate(timeout=30)[0] == "True\n"
