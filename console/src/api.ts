@@ -29,7 +29,7 @@ function headers(): Record<string, string> {
 /** A failure as a sentence: what the server says in detail, not its code. */
 async function refusal(answer: Response): Promise<Refusal> {
   const body = await answer.json().catch(() => ({}));
-  const text = body.detail || body.error || `the server answered ${answer.status}`;
+  const text = body.detail || body.error || `The server returned HTTP ${answer.status}.`;
   const field = body.context?.field ? ` (${body.context.field})` : '';
   return new Refusal(answer.status, text + field, body.code);
 }
@@ -39,7 +39,7 @@ export async function request(path: string, options: RequestInit = {}): Promise<
   try {
     answer = await fetch(path, { ...options, headers: { ...headers(), ...options.headers } });
   } catch (e) {
-    if ((e as Error).name !== 'AbortError') away.value = 'The server does not answer. Trying again …';
+    if ((e as Error).name !== 'AbortError') away.value = 'Connection lost. Reconnecting…';
     throw e;
   }
   away.value = '';

@@ -27,7 +27,8 @@ export function relative(at: number, now: number): string {
   const ms = Math.abs(at - now);
   if (ms < 1500) return 'now';
   const [unit, name] = UNITS.find(([size]) => ms >= size)!;
-  const text = `${Math.floor(ms / unit)} ${name}`;
+  const round = at > now ? Math.round : Math.floor; // a 7-day timeout that was just set is not "in 6 d"
+  const text = `${round(ms / unit)} ${name}`;
   return at > now ? `in ${text}` : `${text} ago`;
 }
 
@@ -54,11 +55,14 @@ export const nameOf = (x: { execution_kind: string; tags?: Record<string, string
 
 export const bytes = (n: number) =>
   n < 1024 ? `${n} B` : n < 1048576 ? `${(n / 1024).toFixed(1)} KiB` : `${(n / 1048576).toFixed(1)} MiB`;
-export const count = (n: number) => n.toLocaleString('en').replaceAll(',', '\u202f');
+export const count = (n: number) => n.toLocaleString('en');
 export const many = (n: number, one: string, more = `${one}s`) => `${count(n)} ${n === 1 ? one : more}`;
 
-/** A word of a shell command. */
-export const quoted = (word: string) => (/^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`);
+export const capitalized = (text: string) => text.charAt(0).toUpperCase() + text.slice(1);
 
-/** `1m=500,1h=9000`, how many may start in which time, as `500 in 1m, 9000 in 1h` */
-export const startsOf = (per = '') => per.replace(/([^,=]+)=(\d+)/g, '$2 in $1').replaceAll(',', ', ');
+/** Quotes a value as one shell word. Backslashes go outside the quotes, because fish treats them as escapes inside. */
+export const quoted = (word: string) =>
+  /^\w[\w@%+=:,./-]*$/.test(word) ? word : `'${word.replace(/['\\]/g, "'\\$&'")}'`;
+
+/** `1m=500,1h=9000`, how many may start in which time, as `500 per 1m, 9000 per 1h` */
+export const startsOf = (per = '') => per.replace(/([^,=]+)=(\d+)/g, '$2 per $1').replaceAll(',', ', ');

@@ -18,14 +18,14 @@ import { Workers } from './pages/workers';
 import './style.css';
 
 const PAGES: [path: string, name: string, show: () => preact.JSX.Element][] = [
-  ['', 'Now', Now],
-  ['executions', 'Executions', Executions],
-  ['people', 'People', People],
+  ['', 'Overview', Now],
+  ['executions', 'Runs', Executions],
+  ['people', 'Approvals', People],
   ['schedules', 'Schedules', Schedules],
-  ['lanes', 'Lanes', Lanes],
+  ['lanes', 'Queues', Lanes],
   ['workers', 'Workers', Workers],
   ['flows', 'Flows', Flows],
-  ['budgets', 'Budgets', Budgets],
+  ['budgets', 'Queues & limits', Budgets],
   ['health', 'Health', Health],
 ];
 const HIDDEN: Record<string, [under: string, show: () => preact.JSX.Element]> = {
@@ -45,8 +45,8 @@ function Search() {
     form.reset();
   };
   return (
-    <form class="find" role="search" aria-label="Everywhere" onSubmit={submit}>
-      <input name="q" type="search" aria-label="Search executions, or an id" placeholder="Search, or an id" />
+    <form class="find" role="search" aria-label="All runs" onSubmit={submit}>
+      <input name="q" type="search" aria-label="Search runs or enter a run ID" placeholder="Search or run ID" />
     </form>
   );
 }
@@ -71,7 +71,7 @@ function LogIn() {
     event.preventDefault();
     const token = String(new FormData(event.currentTarget as HTMLFormElement).get('token')).trim();
     await logIn(token).catch((e: Error & { status?: number }) =>
-      set(e.status === 401 ? 'The server does not know this token.' : e.message),
+      set(e.status === 401 ? 'Invalid token. Check it and try again.' : e.message),
     );
   };
   return (
@@ -82,7 +82,7 @@ function LogIn() {
           API token
           <input name="token" type="password" autocomplete="off" required autofocus />
         </label>
-        <p class="dim">It is kept for this tab alone.</p>
+        <p class="dim">The token is stored only for this browser tab.</p>
         {problem && (
           <p class="problem" role="alert">
             {problem}
@@ -95,9 +95,9 @@ function LogIn() {
 }
 
 const NotHere = () => (
-  <Page title="No such page">
+  <Page title="Page not found">
     <p>
-      There is no page “{route.value.page}”. <a href={link('')}>Now</a> says what needs somebody.
+      There is no page “{route.value.page}”. Go to the <a href={link('')}>overview</a>.
     </p>
   </Page>
 );
@@ -116,7 +116,7 @@ function Shown() {
   return (
     <>
       <header class="top">
-        <a class="brand" href={link('')} aria-label="FlowFabric: Now">
+        <a class="brand" href={link('')} aria-label="FlowFabric overview">
           FlowFabric
         </a>
         <Navigation current={under} />
@@ -162,7 +162,7 @@ function App() {
         {said && (
           <>
             {said.text}
-            <button class="quiet" onClick={() => (notice.value = null)} aria-label="Close this message">
+            <button class="quiet" onClick={() => (notice.value = null)} aria-label="Dismiss message">
               ×
             </button>
           </>

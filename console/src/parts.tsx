@@ -3,7 +3,7 @@ import { signal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { may, textOf, type Scope } from './api';
-import { bytes, exactly, plainId, relative, shortId, span } from './format';
+import { bytes, capitalized, exactly, plainId, relative, shortId, span } from './format';
 import { link } from './route';
 import type { Read } from './live';
 
@@ -59,9 +59,13 @@ const SIGNS: Record<string, [sign: string, tone: string]> = {
   skipped: ['⊘', 'calm'],
 };
 const WORDS: Record<string, string> = {
+  waiting: 'queued',
   active: 'running',
-  rate_limited: 'over a limit',
-  waiting_children: 'waits for others',
+  rate_limited: 'throttled',
+  waiting_children: 'awaiting dependencies',
+  ok: 'OK',
+  warn: 'warning',
+  fail: 'failed',
   ended_success: 'completed',
   ended_failure: 'failed',
   ended_cancelled: 'cancelled',
@@ -69,7 +73,7 @@ const WORDS: Record<string, string> = {
   trying: 'running',
   started: 'running',
 };
-export const wordOf = (state: string) => WORDS[state] ?? state.replaceAll('_', ' ');
+export const wordOf = (state: string) => capitalized(WORDS[state] ?? state.replaceAll('_', ' '));
 
 export function State({ of, as }: { of: string; as?: string }) {
   const [sign, tone] = SIGNS[of] ?? ['·', 'calm'];
@@ -95,12 +99,13 @@ export function Command({ text }: { text: string }) {
     set(true);
     setTimeout(() => set(false), 1500);
   };
+  if (/\p{Cc}/u.test(text)) return null; // a terminal acts on pasted control characters, even inside quotes
   return (
     <div class="command">
       <code>{text}</code>
       {isSecureContext && (
         <button class="quiet" onClick={copy} aria-label={`Copy the command ${text}`}>
-          {copied ? 'copied' : 'copy'}
+          {copied ? 'Copied' : 'Copy'}
         </button>
       )}
     </div>
@@ -149,7 +154,7 @@ export function Loaded<T>({ read, children }: { read: Read<T>; children: (data: 
           {read.error} <button onClick={read.again}>Try again</button>
         </p>
       )}
-      {read.data !== undefined ? children(read.data) : read.loading && <p class="dim loading">Reading …</p>}
+      {read.data !== undefined ? children(read.data) : read.loading && <p class="dim loading">Loading…</p>}
     </>
   );
 }
@@ -240,8 +245,8 @@ export function Value({ base64, label }: { base64: string | undefined; label: st
   const [whole, set] = useState(false);
   const octets = base64 ? Math.floor((base64.length * 3) / 4) : 0;
   const text = textOf(base64);
-  if (!octets) return <span class="dim">empty</span>;
-  if (text === null) return <span class="dim">{bytes(octets)} that are no text</span>;
+  if (!octets) return <span class="dim">Empty</span>;
+  if (text === null) return <span class="dim">Binary data ({bytes(octets)})</span>;
   const shown = pretty(text);
   const lines = shown.split('\n');
   const long = lines.length > SHORT || shown.length > 2000;
@@ -253,10 +258,10 @@ export function Value({ base64, label }: { base64: string | undefined; label: st
       </pre>
       {long && (
         <button class="quiet" onClick={() => set(!whole)} aria-expanded={whole}>
-          {whole ? 'show less' : `show all ${bytes(octets)}`}
+          {whole ? 'Show less' : `Show all (${bytes(octets)})`}
         </button>
       )}
-      {whole && shown.length > SHOWN && <span class="dim"> the first {bytes(SHOWN)} of it</span>}
+      {whole && shown.length > SHOWN && <span class="dim"> Showing the first {bytes(SHOWN)}.</span>}
     </div>
   );
 }
@@ -328,7 +333,9 @@ export function Ask(props: {
   field?: string;
   initial?: string;
   button: string;
+  dismiss?: string; // replaces "Cancel" where the action itself is a cancellation
   danger?: boolean;
+  disabled?: boolean;
   close: () => void;
   go: (value: string) => Promise<boolean>;
 }) {
@@ -352,9 +359,9 @@ export function Ask(props: {
         {props.more}
         <footer>
           <button type="button" onClick={props.close}>
-            Leave it
+            {props.dismiss ?? 'Cancel'}
           </button>
-          <button class={props.danger ? 'danger' : 'main'} disabled={busy}>
+          <button class={props.danger ? 'danger' : 'main'} disabled={busy || props.disabled}>
             {props.button}
           </button>
         </footer>

@@ -50,7 +50,8 @@ export interface Step {
   reason?: string;
   tries: number;
   attempt_index: number;
-  saved: number;
+  saved: number; // the order in which it was saved, from 1; 0 if it has not been saved
+  behind: number; // how many steps had been saved when it started
   began_at: number;
   ended_at: number;
   next_try_at: number;

@@ -24,6 +24,7 @@ const open = async (page, server, where) => {
   await page.goto(`${server.url}#/${where}`);
   await page.getByRole('heading', { level: 1 }).waitFor();
 };
+const confirm = (page, name) => page.getByRole('dialog').getByRole('button', { name, exact: true }).click();
 const shows = (page, text) => page.getByText(text).first().waitFor();
 
 async function until(what, look) {
@@ -39,7 +40,7 @@ const sleep = (ms) => new Promise((done) => setTimeout(done, ms));
 async function answer(page, word, name) {
   await button(page, `${word}: `).first().click();
   await page.getByLabel('Your name').fill(name);
-  await button(page, `Answer ${word}`).click();
+  await confirm(page, word);
 }
 
 async function logIn(page, token) {
@@ -158,11 +159,11 @@ const PAGES = [
 
 test('an empty store shows how to begin', async ({ page, server }) => {
   await open(page, server, '');
-  const lines = await page.getByLabel('commands').innerText();
+  const lines = await page.getByLabel('Commands').innerText();
   assert.match(lines, /ff submit greet/);
   assert.ok(lines.includes(new URL(server.url).origin));
   await server.submit('greet', 'Ada');
-  await shows(page, 'Newest'); // without a reload
+  await shows(page, 'Recent runs'); // without a reload
 });
 
 test('every page is there, for everybody, in any light and width', async ({ page, server }) => {
@@ -175,7 +176,7 @@ test('every page is there, for everybody, in any light and width', async ({ page
     await page.emulateMedia({ colorScheme });
     for (const where of PAGES) {
       await open(page, server, where);
-      await page.getByText('Reading …').waitFor({ state: 'detached' });
+      await page.getByText('Loading…').waitFor({ state: 'detached' });
       assert.equal(await page.getByRole('alert').count(), 0, `${where} shows a problem`);
       await page.evaluate(`${axe};0`);
       const found = await page.evaluate(() => axe.run());
@@ -193,13 +194,13 @@ test('what failed is found and runs again, all at once', async ({ page, server }
   const ids = [];
   for (let i = 0; i < 8; i++) ids.push(await server.fail('resize', `no such file: ${i}.jpg`));
   await open(page, server, '');
-  await page.getByRole('link', { name: 'Look, run again' }).click();
+  await page.getByRole('link', { name: 'View failures' }).click();
   await until('the address has the filter', () => page.url().includes('ended=1h'));
   await row(page, 'no such file: 7.jpg').waitFor();
-  await button(page, 'Run all again').click();
-  await page.getByRole('heading', { name: 'Run again 8 executions' }).waitFor();
-  await button(page.getByRole('dialog'), 'Run again 8').click();
-  await shows(page, '8 executions run again');
+  await button(page, 'Retry all').click();
+  await page.getByRole('heading', { name: 'Retry 8 runs' }).waitFor();
+  await button(page.getByRole('dialog'), 'Retry 8').click();
+  await shows(page, 'Retried 8 runs.');
   for (const id of ids) assert.equal((await server.read(id)).state, 'waiting');
 });
 
@@ -207,14 +208,14 @@ test('one of many is cancelled or moved forward only when the filter finds it', 
   const mail = await server.submit('mail', 1);
   const order = await server.submit('order', 1);
   await open(page, server, 'executions?kind=mail');
-  await button(page, 'Priority of all').click();
-  await page.getByLabel('Priority, 0 to 9000').fill('70');
+  await button(page, 'Change priority').click();
+  await page.getByLabel('Priority (0 to 9000').fill('70');
   await button(page.getByRole('dialog'), 'Change the priority of 1').click();
-  await shows(page, '1 execution changed');
+  await shows(page, 'Changed the priority of 1 run.');
   const { executions } = await server.call('query_executions', { execution_kind: 'mail' });
   assert.equal(executions[0].priority, 70);
   await button(page, 'Cancel all').click();
-  await button(page.getByRole('dialog'), 'Cancel 1 execution').click();
+  await button(page.getByRole('dialog'), 'Cancel 1 run').click();
   await until('cancelled', async () => (await server.read(mail)).state === 'cancelled');
   assert.equal((await server.read(order)).state, 'waiting');
 });
@@ -223,8 +224,8 @@ test('a question is answered where it is asked', async ({ page, server }) => {
   await fill(server);
   await open(page, server, 'people');
   await shows(page, 'Deliver it <b>today</b>?');
-  await answer(page, 'yes', 'Ann');
-  await shows(page, 'Nobody is asked anything.');
+  await answer(page, 'Approve', 'Ann');
+  await shows(page, 'No pending approvals.');
   const { steps } = await server.call('list_steps', { execution_id: (await server.read('order-1')).id });
   const step = steps.find((s) => s.name === 'deliver');
   assert.deepEqual([step.state, atob(step.result), step.sender], ['done', 'yes', 'Ann']);
@@ -233,16 +234,22 @@ test('a question is answered where it is asked', async ({ page, server }) => {
 test('an answer to a question that is over serves no other', async ({ page, server }) => {
   const id = await server.submit('order', 1);
   const ask = async (key) =>
-    server.call('await_step', { handle: await server.claim('order'), name: 'ship', key, signal: 'ship', question: key });
+    server.call('await_step', {
+      handle: await server.claim('order'),
+      name: 'ship',
+      key,
+      signal: 'ship',
+      question: key,
+    });
   await ask('first');
   await open(page, server, 'people');
-  await button(page, 'Yes: first').click();
+  await button(page, 'Approve: first').click();
   await page.route('**/list_waits', () => {}); // the page has not heard of it yet
   await server.ask(`v1/runs/${id}/approve`, { by: 'Bob' });
   await ask('second');
   await page.getByLabel('Your name').fill('Ann');
-  await button(page, 'Answer yes').click();
-  await shows(page, 'This question is over');
+  await confirm(page, 'Approve');
+  await shows(page, 'This approval is no longer pending');
   assert.equal((await server.read(id)).state, 'delayed');
 });
 
@@ -250,24 +257,24 @@ test('an approval that takes two counts each name once', async ({ page, server }
   await suspend(server, 'book', 'waiting_for_approval', approvedBy(2));
   await open(page, server, 'people');
   await shows(page, 'Publish book?');
-  await answer(page, 'yes', 'Ann');
-  await shows(page, 'Answered yes: it waits for more');
-  await answer(page, 'yes', 'Ann');
-  await shows(page, 'Ann has answered already');
+  await answer(page, 'Approve', 'Ann');
+  await shows(page, 'Approved: the run is waiting for more responses');
+  await answer(page, 'Approve', 'Ann');
+  await shows(page, 'Ann has already responded');
   await page.getByLabel('Your name').fill('Bob');
-  await button(page, 'Answer yes').click();
-  await shows(page, 'Nobody is asked anything.');
+  await confirm(page, 'Approve');
+  await shows(page, 'No pending approvals.');
   assert.notEqual((await server.read('book')).state, 'suspended');
 });
 
 test('all approvals are counted and listed', async ({ page, server }) => {
   for (let i = 0; i < 30; i++) await suspend(server, `book-${i}`, 'waiting_for_approval', approvedBy(1));
   await open(page, server, '');
-  await shows(page, '28 more questions');
+  await shows(page, '28 more approvals');
   assert.equal(await page.locator('.badge').innerText(), '30');
   await open(page, server, 'people');
   await shows(page, 'Publish book-29?');
-  assert.equal(await button(page, 'Yes: ').count(), 30);
+  assert.equal(await button(page, 'Approve: ').count(), 30);
 });
 
 test('a signal wakes what is suspended at a waitpoint', async ({ page, server }) => {
@@ -276,14 +283,14 @@ test('a signal wakes what is suspended at a waitpoint', async ({ page, server })
   });
   await open(page, server, 'execution/bill');
   const send = async (name) => {
-    await button(page, 'Signal …').click();
-    await page.getByLabel('Its name').fill(name);
-    await button(page, 'Send it').click();
+    await button(page, 'Send signal…').click();
+    await page.getByLabel('Signal name').fill(name);
+    await confirm(page, 'Send');
     await page.getByRole('dialog').waitFor({ state: 'detached' });
   };
   await send('payed');
-  await shows(page, 'Sent: it waits for something else');
-  assert.equal(await button(page, 'Yes').count(), 0);
+  await shows(page, 'Signal sent: the run is waiting for a different signal');
+  assert.equal(await button(page, 'Approve').count(), 0);
   await send('paid');
   assert.notEqual((await server.read('bill')).state, 'suspended');
 });
@@ -295,9 +302,9 @@ test('a quota whose starts are used up is told', async ({ page, server }) => {
   for (let i = 0; i < 3; i++) await server.call('submit', { lane_id: 'chat', policy });
   await server.call('complete', { handle: await server.claim('chat') });
   await open(page, server, '');
-  await shows(page, /1 of 1 starts, room in/);
+  await shows(page, /1 of 1 starts, next slot in/);
   await open(page, server, 'budgets');
-  await row(page, 'room in').getByText('full').waitFor();
+  await row(page, 'next slot in').getByText('full').waitFor();
 });
 
 test('the command of a dialog takes what the dialog takes', async ({ page, server }) => {
@@ -309,16 +316,16 @@ test('the command of a dialog takes what the dialog takes', async ({ page, serve
   const env = { ...process.env, PATH, FF_URL: new URL(server.url).origin };
   for (const [filter, deed] of [
     ['', 'Cancel all'],
-    ['', 'Priority of all'],
-    ['q=harbour', 'Run all again'],
+    ['', 'Change priority'],
+    ['q=harbour', 'Retry all'],
     ['q=-harbour', 'Cancel all'],
-    ['state=completed,failed', 'Run all again'],
-    ['state=completed', 'Run all again'],
+    ['state=completed,failed', 'Retry all'],
+    ['state=completed', 'Rerun all'],
   ]) {
     await open(page, server, `executions?${filter}`);
     await button(page, deed).click();
     const dialog = page.getByRole('dialog');
-    await dialog.getByRole('heading', { name: / 1 execution$/ }).waitFor();
+    await dialog.getByRole('heading', { name: / 1 run$/ }).waitFor();
     const command = await dialog.locator('code').innerText();
     const ran = spawnSync('sh', ['-c', `${command} --dry-run`], { env, encoding: 'utf8' });
     const ids = ran.stdout.match(/[0-9a-f]{4}-[0-9a-f]{12}/g);
@@ -350,9 +357,9 @@ test('lists say times as people do, and long names push nothing out of view', as
   await server.submit(lane_id, 1);
   await page.setViewportSize({ width: 360, height: 800 });
   await open(page, server, '');
-  await shows(page, /^tries again in \d+ min after: refused$/);
-  await shows(page, /^begins in \d+/);
-  await page.getByRole('table', { name: 'Lanes' }).getByText(lane_id).waitFor();
+  await shows(page, /^Next attempt in \d+ min \(last error: refused\)$/);
+  await shows(page, /^Starts in \d+/);
+  await page.getByRole('table', { name: 'Queues' }).getByText(lane_id).waitFor();
   const hidden = await page.locator('.table').evaluateAll((all) => all.map((t) => t.scrollWidth - t.clientWidth));
   assert.deepEqual(hidden, [0, 0]);
 });
@@ -365,17 +372,18 @@ test('an execution says why it is not further, and what it was given', async ({ 
   assert.equal(await page.locator('img').count(), 0);
   await button(page, 'reserve').click();
   assert.equal(await page.getByLabel('result of reserve').innerText(), '{"shelf": "B4"}');
-  await button(page, 'Signal …').click();
-  await page.getByLabel('Its name').fill('deliver');
-  await page.getByLabel('What it brings').fill('no');
-  await button(page, 'Send it').click();
-  await shows(page, /no worker has asked/i); // it goes on without a reload
-  await button(page, 'Cancel …').click();
-  await page.getByLabel('Why, for people').fill('sold out');
-  await button(page, 'Cancel it').click();
+  await button(page, 'Send signal…').click();
+  await page.getByLabel('Signal name').fill('deliver');
+  await page.getByLabel('Payload').fill('no');
+  await confirm(page, 'Send');
+  await shows(page, /waiting for a worker to poll that queue/i); // it goes on without a reload
+  await button(page, 'Cancel run…').click();
+  await page.getByLabel('Reason').fill('sold out');
+  await confirm(page, 'Cancel run');
   await shows(page, 'sold out');
   assert.equal((await server.read('order-1')).reason, 'sold out');
-  await button(page, 'Run again').first().click();
+  await button(page, 'Retry…').click();
+  await confirm(page, 'Retry');
   await until('it waits again', async () => (await server.read('order-1')).state === 'waiting');
 });
 
@@ -387,7 +395,7 @@ test('a step that no code asks for any more is shown as unused', async ({ page, 
   await server.call('complete', { handle });
   await open(page, server, `execution/${id}`);
   await button(page, 'bill unused').click();
-  await shows(page, 'without asking for this step');
+  await shows(page, 'without using this step');
   assert.equal(await button(page, 'unused').count(), 1);
 });
 
@@ -403,7 +411,7 @@ test('an execution says what it has cost', async ({ page, server }) => {
     });
   await report(7);
   await open(page, server, `execution/${id}`);
-  await shows(page, 'Cost, team a');
+  await shows(page, 'Cost (team a)');
   await shows(page, '7 tokens');
   await report(5);
   await server.call('complete', { handle });
@@ -413,16 +421,16 @@ test('an execution says what it has cost', async ({ page, server }) => {
 test('a limit that holds work back is told, and raised', async ({ page, server }) => {
   await hold(server);
   await open(page, server, '');
-  await shows(page, 'limit openai');
+  await shows(page, 'Limit openai');
   await shows(page, '1 of 1 running');
-  await page.getByRole('link', { name: /^Who waits/ }).click();
-  await page.getByRole('heading', { name: 'Executions' }).waitFor();
+  await page.getByRole('link', { name: /^View throttled runs/ }).click();
+  await page.getByRole('heading', { name: 'Runs', exact: true }).waitFor();
   assert.match(page.url(), /state=rate_limited/);
   await open(page, server, 'budgets');
   await row(page, 'openai').getByText('full').waitFor();
-  await button(page, 'Change …: openai').click();
-  await page.getByLabel('How many may run at once').fill('2');
-  await button(page, 'Set it').click();
+  await button(page, 'Edit…: openai').click();
+  await page.getByLabel('Maximum concurrent runs').fill('2');
+  await confirm(page, 'Save');
   await row(page, 'openai').getByText('1 of 2 running').waitFor();
   await server.claim('chat');
 });
@@ -434,10 +442,10 @@ test('limits say each of their bounds, and what holds for each key', async ({ pa
   await server.claim('chat');
   await open(page, server, 'budgets');
   await shows(page, 'tenant:acme');
-  const used = await page.locator('td[data-head=Used]').allInnerTexts();
+  const used = await page.locator('td[data-head=Usage]').allInnerTexts();
   assert.deepEqual(
     used.map((text) => text.trim()),
-    ['at most 2 in 1h may start', 'at most 2 running', '1 of 2 running'],
+    ['Rate limit: 2 per 1h', 'Up to 2 running', '1 of 2 running'],
   );
 });
 
@@ -482,8 +490,8 @@ test('output comes as it is made, and ten megabytes do no harm', async ({ page, 
   for (let i = 0; i < 160; i++) await put(line.repeat(648)); // a frame has 64 KiB at most
   await put('the last line\n');
   await shows(page, 'the last line');
-  await shows(page, /before this are left out/);
-  assert.ok((await page.getByLabel('output', { exact: true }).innerText()).length < 300_000);
+  await shows(page, /The first .* are not shown/);
+  assert.ok((await page.getByLabel('Log output', { exact: true }).innerText()).length < 300_000);
 });
 
 test('words find executions, whatever became of them', async ({ page, server }) => {
@@ -491,19 +499,19 @@ test('words find executions, whatever became of them', async ({ page, server }) 
   await server.submit('harbour', 1);
   await server.submit('mail', 1);
   await open(page, server, 'executions');
-  await page.getByLabel('Search executions, or an id').fill('harbour');
+  await page.getByLabel('Search runs or enter a run ID').fill('harbour');
   await page.keyboard.press('Enter');
   await until('both are found', async () => {
     await page.reload(); // the index follows what happens
-    await row(page, 'State').waitFor();
+    await row(page, 'Status').waitFor();
     return (await page.getByRole('row').count()) === 3;
   });
-  await page.getByLabel('State').selectOption('failed');
+  await page.getByLabel('Status').selectOption('failed');
   await row(page, 'no such file: harbour.jpg').waitFor();
   await until('one is left', async () => (await page.getByRole('row').count()) === 2);
-  await button(page, 'Run all again').click();
-  await button(page.getByRole('dialog'), 'Run again 1 execution').click();
-  await shows(page, '1 execution run again');
+  await button(page, 'Retry all').click();
+  await button(page.getByRole('dialog'), 'Retry 1 run').click();
+  await shows(page, 'Retried 1 run.');
 });
 
 test('a flow is drawn by levels, and follows what happens', async ({ page, server }) => {
@@ -517,43 +525,43 @@ test('a flow is drawn by levels, and follows what happens', async ({ page, serve
   await server.call('complete', { handle: await server.claim('etl') });
   await server.call('complete', { handle: await server.claim('etl') });
   await shows(page, /extract → clean/);
-  await button(page, 'Cancel …').click();
-  await button(page, 'Cancel them').click();
-  await graph.getByTitle('load: cancelled').waitFor();
+  await button(page, 'Cancel flow…').click();
+  await confirm(page, 'Cancel flow');
+  await graph.getByTitle('load: Cancelled').waitFor();
 });
 
 test('schedules, lanes and budgets are changed by a button', async ({ page, server }) => {
   await fill(server);
   await open(page, server, 'schedules');
   await button(page, 'Run now').click();
-  await shows(page, 'nightly runs');
-  await button(page, 'Pause …').click();
-  await page.getByLabel('Why, for people').fill('new disk');
-  await button(page, 'Pause it').click();
+  await shows(page, 'Submitted a run of nightly');
+  await button(page, 'Pause…').click();
+  await page.getByLabel('Reason').fill('new disk');
+  await confirm(page, 'Pause schedule');
   await shows(page, 'new disk');
   await button(page, 'Resume').click();
-  await shows(page, 'nightly goes on');
+  await shows(page, 'Resumed nightly');
   const { schedules } = await server.call('list_schedules');
   assert.deepEqual([schedules[0].run_count, schedules[0].paused_at], [1, 0]);
 
   await open(page, server, 'lanes');
   await button(page, 'Pause: invoice').click();
   await row(page, 'invoice').getByText('paused').waitFor();
-  await button(page, 'Open: invoice').click();
-  await row(page, 'invoice').getByText('open').waitFor();
+  await button(page, 'Resume: invoice').click();
+  await row(page, 'invoice').getByText('Active').waitFor();
 
   await open(page, server, 'budgets');
-  await button(page, 'Raise …').click();
-  await page.getByLabel('The new limit').fill('250');
-  await button(page, 'Set it').click();
+  await button(page, 'Raise…').click();
+  await page.getByLabel('New limit').fill('250');
+  await confirm(page, 'Save');
   await shows(page, /of 250 tokens/);
 });
 
 test('a schedule says which times made no run', async ({ page, server }) => {
   await server.call('put_schedule', { name: 'tick', expression: 'every 1s', lane_id: 'tick', execution_kind: 'tick' });
   await open(page, server, 'schedules');
-  await button(page, 'the last one had not ended').click();
-  await page.getByRole('dialog').getByText('the last one had not ended').first().waitFor();
+  await button(page, 'Previous run had not finished').click();
+  await page.getByRole('dialog').getByText('Previous run had not finished').first().waitFor();
   await button(page, 'Close').click();
   await page.getByRole('dialog').waitFor({ state: 'detached' });
 });
@@ -563,7 +571,7 @@ test('lanes say how long their oldest work has waited', async ({ page, server })
   await new Promise((done) => setTimeout(done, 1100));
   await server.claim('mail');
   await open(page, server, 'lanes');
-  await page.getByRole('img', { name: /^the oldest in mail had waited [1-9]/ }).waitFor();
+  await page.getByRole('img', { name: /^Longest wait in mail in the last hour: [1-9]/ }).waitFor();
 });
 
 test('a server that dies is missed, and found again', async ({ page, server }) => {
@@ -571,10 +579,10 @@ test('a server that dies is missed, and found again', async ({ page, server }) =
   await open(page, server, 'executions');
   await row(page, 'mail').waitFor();
   await server.end('SIGKILL');
-  await shows(page, /The server does not answer/);
+  await shows(page, /Connection lost/);
   await row(page, 'mail').waitFor(); // what was known stays
   await server.start();
-  await page.getByText(/The server does not answer/).waitFor({ state: 'detached' });
+  await page.getByText(/Connection lost/).waitFor({ state: 'detached' });
   await server.submit('after', 1);
   await row(page, 'after').waitFor();
 });
@@ -594,8 +602,8 @@ test(
     await suspend(server, 'book', 'waiting_for_approval', approvedBy(1));
     await page.goto(`${server.url}#/execution/book`);
     await logIn(page, 'clerk');
-    await shows(page, 'An answer needs a token with the scope admin.');
-    assert.equal(await page.getByRole('button', { name: /^(Yes|Signal)/ }).count(), 0);
+    await shows(page, 'To approve or reject, use a token with the admin scope.');
+    assert.equal(await page.getByRole('button', { name: /^(Approve|Send signal)/ }).count(), 0);
     await open(page, server, '');
     await shows(page, 'Publish book?');
     await button(page, 'Log out').click();
@@ -611,9 +619,9 @@ test(
   async ({ page, server }) => {
     await page.goto(`${server.url}#/executions`);
     await logIn(page, 'nobody');
-    await shows(page, 'The server does not know this token.');
+    await shows(page, 'Invalid token.');
     await logIn(page, 'reader');
-    await page.getByRole('heading', { name: 'Executions' }).waitFor();
+    await page.getByRole('heading', { name: 'Runs', exact: true }).waitFor();
     await server.ask('v1/runs', { kind: 'mail', input: 1 }, { Authorization: 'Bearer chief' });
     await row(page, 'mail').waitFor();
     assert.equal(await button(page, 'Cancel all').count(), 0);
@@ -631,16 +639,16 @@ test(
 test('a filter that means nothing says so', async ({ page, server }) => {
   await server.submit('mail', 1);
   for (const [where, said] of [
-    ['executions?state=lost', /“lost” is no state/],
-    ['executions?newer=soon', /“soon” is no age/],
-    ['executions?status=failed', /“status” is no filter/],
-    ['executions?kind=mail&kind=other', /“kind” is given twice/],
+    ['executions?state=lost', /Unknown status “lost”/],
+    ['executions?newer=soon', /Invalid value “soon” for “Created within”/],
+    ['executions?status=failed', /Unknown filter “status”/],
+    ['executions?kind=mail&kind=other', /“kind” appears more than once/],
     ['executions?q=%22', /must contain a letter or digit/],
-    ['executions?kind=none', /No execution is like that/],
-    ['execution/nothing', /No execution has the id or the key “nothing”/],
-    ['flow/nothing', /flow_id|There is no flow/],
+    ['executions?kind=none', /No matching runs/],
+    ['execution/nothing', /No run has the ID or key “nothing”/],
+    ['flow/nothing', /flow_id|Flow nothing was not found/],
     ['elsewhere', /There is no page “elsewhere”/],
-    ['execution/%zz', /No execution has the id or the key “%zz”/],
+    ['execution/%zz', /No run has the ID or key “%zz”/],
   ]) {
     await open(page, server, where);
     await shows(page, said);
@@ -648,6 +656,158 @@ test('a filter that means nothing says so', async ({ page, server }) => {
   }
   await page.goto(`${server.url}executions?kind=mail`); // without the #
   await row(page, 'mail').waitFor();
+});
+
+test('copied commands: an invalid filter or ID offers none', async ({ page, server }) => {
+  await server.submit('mail', 1);
+  const text = encodeURIComponent('1h; echo hi');
+  const links = [
+    `executions?newer=${text}`,
+    `executions?ended=${text}`,
+    `executions?state=${text}`,
+    `executions?q=mail&newer=${text}`,
+    'executions?status=failed',
+    'executions?q=%22',
+    `flow/${text}`,
+    'execution/--help',
+  ];
+  let checked = 0;
+  for (const where of links) {
+    await page.goto('about:blank'); // so that the previous link's error cannot satisfy the wait
+    await open(page, server, where);
+    await page.getByRole('alert').waitFor();
+    assert.equal(await page.locator('.command').count(), 0, where);
+    checked++;
+  }
+  assert.equal(checked, 8);
+  await open(page, server, 'executions?q=mail%03x'); // Ctrl-C
+  await shows(page, 'No matching runs');
+  assert.equal(await page.locator('.command').count(), 0);
+});
+
+test('copied commands: each value reaches ff as one argument', async ({ page, server }) => {
+  const values = ['a; echo hi', '$(echo hi) `echo hi`', "it's", "\\'; echo hi; #", '~ * "x"'];
+  let checked = 0;
+  for (const value of values) {
+    await page.goto('about:blank');
+    const filter = new URLSearchParams({ state: 'failed,expired', kind: value, lane: 'mail', newer: '1h' });
+    await open(page, server, `executions?${filter}`);
+    const command = await page.locator('.command code').textContent();
+    const ran = spawnSync('sh', ['-c', `ff() { printf '%s\\n' "$@"; }; ${command}`], { encoding: 'utf8' });
+    const expected = ['list', '--state', 'failed,expired', '--task', value, '--queue', 'mail', '--newer', '1h', ''];
+    assert.deepEqual(ran.stdout.split('\n'), expected, command);
+    checked++;
+  }
+  assert.equal(checked, 5);
+});
+
+const listSteps = async (server, execution_id) => (await server.call('list_steps', { execution_id })).steps;
+const stepNames = async (server, id) => (await listSteps(server, id)).map((step) => step.name);
+const failRun = (server, handle) => server.call('fail', { handle, reason: 'declined', failure_class: 'permanent' });
+const failStep = (server, handle, name, behind) =>
+  server.call('fail_step', { handle, name, behind, reason: 'declined', final: true });
+
+async function stepsInDialog(page) {
+  const list = page.getByRole('list', { name: 'Steps that will run again' });
+  await list.waitFor();
+  return (await list.getByRole('listitem').allTextContents()).map((text) => text.slice(1)).sort(); // drops the icon
+}
+
+test('confirmation: a rerun names the steps that repeat, and only those are cleared', async ({ page, server }) => {
+  const id = await server.submit('order', 1);
+  const handle = await server.claim('order');
+  // `audit` is saved after `charge` but started concurrently with it, so it does not repeat.
+  for (const [name, behind] of Object.entries({ reserve: 0, charge: 1, audit: 1, receipt: 3 }))
+    await server.call('save_step', { handle, name, behind });
+  await server.call('complete', { handle });
+  await open(page, server, `execution/${id}`);
+  await button(page, 'Rerun…').click();
+  await shows(page, 'No completed steps will run again.');
+  await confirm(page, 'Cancel');
+  await button(page, 'charge').click();
+  await button(page, 'Rerun from this step…').click();
+  assert.deepEqual(await stepsInDialog(page), ['charge', 'receipt']);
+  assert.equal((await server.read(id)).state, 'completed');
+  assert.deepEqual(await stepNames(server, id), ['audit', 'charge', 'receipt', 'reserve']);
+  await confirm(page, 'Rerun');
+  await shows(page, 'Rerun requested');
+  assert.equal((await server.read(id)).state, 'waiting');
+  assert.deepEqual(await stepNames(server, id), ['audit', 'reserve']);
+});
+
+test('confirmation: a retry names the failed step and any steps that followed it', async ({ page, server }) => {
+  const retry = async (refunded) => {
+    const id = await server.submit(`order-${refunded}`, 1);
+    const handle = await server.claim(`order-${refunded}`);
+    await server.call('save_step', { handle, name: 'charge' });
+    await failStep(server, handle, 'ship', 1);
+    if (refunded) await server.call('save_step', { handle, name: 'refund', behind: 2 });
+    await failRun(server, handle);
+    await open(page, server, `execution/${id}`);
+    await page.getByRole('heading', { name: `order-${refunded}` }).waitFor();
+    await button(page, 'Retry…').click();
+    const named = await stepsInDialog(page);
+    assert.equal(await page.getByText('The run continued after step ship failed').count(), refunded ? 1 : 0);
+    assert.equal((await server.read(id)).state, 'failed');
+    await confirm(page, 'Retry');
+    await until('it is queued', async () => (await server.read(id)).state === 'waiting');
+    assert.deepEqual(await stepNames(server, id), ['charge']);
+    return named;
+  };
+  assert.deepEqual(await retry(false), ['ship']);
+  assert.deepEqual(await retry(true), ['refund', 'ship']);
+});
+
+test('confirmation: draining a queue and resetting a budget ask first', async ({ page, server }) => {
+  await fill(server);
+  await open(page, server, 'lanes');
+  await button(page, 'Drain…: invoice').click();
+  await shows(page, 'New submissions to this queue will fail');
+  await confirm(page, 'Cancel');
+  await server.submit('invoice', 2);
+  await button(page, 'Drain…: invoice').click();
+  await confirm(page, 'Drain queue');
+  await row(page, 'invoice').getByText('Draining').waitFor();
+  await assert.rejects(server.submit('invoice', 3), /draining/);
+
+  await server.call('report_usage', {
+    handle: await server.claim('invoice'),
+    budget_id: '11111111-1111-4111-8111-111111111111',
+    custom: [{ dimension: 'tokens', amount: 7 }],
+  });
+  await open(page, server, 'budgets');
+  await button(page, 'Reset…: team a').click();
+  await page.getByRole('dialog').waitFor();
+  assert.equal((await server.call('list_budgets', { limit: 1000 })).budgets[0].usage[0].amount, 7);
+  await confirm(page, 'Reset budget');
+  await shows(page, '0 of 100 tokens');
+});
+
+test('a bulk retry handles each family once', async ({ page, server }) => {
+  const startPayout = (handle) =>
+    server.call('start_child', { handle, name: 'payout', lane_id: 'payout', execution_kind: 'payout' });
+  const parent = await server.submit('payroll', 1);
+  const parentHandle = await server.claim('payroll');
+  const child = (await startPayout(parentHandle)).step.child_execution_id;
+  const childHandle = await server.claim('payout');
+  await server.call('save_step', { handle: childHandle, name: 'transfer' });
+  await failRun(server, childHandle);
+  await failRun(server, parentHandle);
+  const unrelated = await server.fail('resize', 'no such file');
+
+  await open(page, server, 'executions?state=failed');
+  await button(page, 'Retry all').click();
+  await confirm(page, 'Retry 3 runs');
+  await page.getByRole('dialog').waitFor({ state: 'detached' });
+  await shows(page, 'Retried 2 runs. Skipped 1 child run');
+  const describe = async (execution_id) => (await server.call('describe_execution', { execution_id })).execution;
+  const states = async () => (await Promise.all([parent, child, unrelated].map(describe))).map((x) => x.public_state);
+  assert.deepEqual(await states(), ['waiting', 'failed', 'waiting']);
+
+  assert.equal((await startPayout(await server.claim('payroll'))).step.child_execution_id, child);
+  assert.deepEqual(await states(), ['active', 'waiting', 'waiting']);
+  assert.equal((await describe(child)).replay_count, 1);
+  assert.deepEqual(await stepNames(server, child), ['transfer']);
 });
 
 test('all of it works by keyboard', async ({ page, server }) => {
@@ -693,7 +853,7 @@ test('other pages can neither show it nor use it', async ({ page, server }) => {
   const asked = [];
   page.on('request', (r) => asked.push(new URL(r.url())));
   await open(page, server, 'executions');
-  await shows(page, 'There are no executions.');
+  await shows(page, 'No runs yet.');
   assert.deepEqual(
     asked.filter((url) => url.protocol !== 'data:' && url.origin !== new URL(server.url).origin),
     [],

@@ -14,7 +14,9 @@ interface Delivered {
 function effectOf(sent: Delivered): string {
   const effect = sent.Accepted?.effect ?? '';
   if (effect === 'resume_condition_satisfied') return '';
-  return effect.startsWith('appended') ? 'it waits for more' : 'it waits for something else';
+  return effect.startsWith('appended')
+    ? 'the run is waiting for more responses'
+    : 'the run is waiting for a different signal';
 }
 
 /* ---- answers ---- */
@@ -28,11 +30,11 @@ export const awaitsApproval = (x: Execution) => x.blocking_reason === 'waiting_f
 async function checkOpen(execution_id: string, { name, key, began_at }: Step) {
   const { step } = await call<{ step?: Step }>('read_step', { execution_id, name, key });
   if (step?.state === 'waiting' && step.began_at === began_at) return;
-  throw new Error('This question is over: somebody has answered it, or its time has run out.');
+  throw new Error('This approval is no longer pending. It has already been answered or has timed out.');
 }
 
 async function answer(asked: Asked, yes: boolean, by: string): Promise<string> {
-  if (!by) throw new Error('An answer needs the name of who gives it.');
+  if (!by) throw new Error('Enter your name.');
   signAs(by);
   if ('step' in asked) {
     await checkOpen(asked.id, asked.step);
@@ -52,31 +54,33 @@ async function answer(asked: Asked, yes: boolean, by: string): Promise<string> {
     source_identity: by,
     signal_dedup_ttl_ms: 86_400_000,
   });
-  if (!sent.Accepted) throw new Error(`${by} has answered already, and counts once.`);
+  if (!sent.Accepted) throw new Error(`${by} has already responded. Each name counts only once.`);
   return effectOf(sent);
 }
 
 export function Answers({ asked, about, then }: { asked: Asked; about: string; then: () => void }) {
-  const [word, choose] = useState<'yes' | 'no' | null>(null);
+  const [word, choose] = useState<'Approve' | 'Reject' | null>(null);
   if (!may('submit') && !may('admin')) return null;
   const scope = 'step' in asked ? 'submit' : 'admin';
-  if (!may(scope)) return <span class="dim">An answer needs a token with the scope {scope}.</span>;
+  if (!may(scope)) return <span class="dim">To approve or reject, use a token with the {scope} scope.</span>;
   return (
     <span class="deeds">
-      <button class="main" aria-label={`Yes: ${about}`} onClick={() => choose('yes')}>
-        Yes
+      <button class="main" aria-label={`Approve: ${about}`} onClick={() => choose('Approve')}>
+        Approve
       </button>
-      <button aria-label={`No: ${about}`} onClick={() => choose('no')}>
-        No
+      <button aria-label={`Reject: ${about}`} onClick={() => choose('Reject')}>
+        Reject
       </button>
       {word && (
         <Ask
           title={about}
           field="Your name"
           initial={signer()}
-          button={`Answer ${word}`}
+          button={word}
           close={() => choose(null)}
-          go={(by) => act(`Answered ${word}`, () => answer(asked, word === 'yes', by.trim()), then)}
+          go={(by) =>
+            act(word === 'Approve' ? 'Approved' : 'Rejected', () => answer(asked, word === 'Approve', by.trim()), then)
+          }
         />
       )}
     </span>
@@ -99,7 +103,7 @@ async function signalWaitpoint(x: Execution, signal_name: string, payload: strin
     entries.find((w) => w.required_signal_names.includes(signal_name))?.waitpoint_id ?? x.current_waitpoint_id;
   const partition = execution_id.slice(0, execution_id.indexOf('}') + 1);
   const found = await call<{ token?: string } | null>('read_waitpoint_token', { partition, waitpoint_id });
-  if (!found?.token) throw new Error('It waits there no longer.');
+  if (!found?.token) throw new Error('The run is no longer waiting for this signal.');
   const signal = { signal_name, payload, source_type: 'operator', source_identity: by, waitpoint_token: found.token };
   return effectOf(await call('deliver_signal', { execution_id, waitpoint_id, ...signal }));
 }
@@ -109,7 +113,7 @@ async function signal(x: Execution, name: string, text: string, by: string): Pro
   signAs(by);
   if (x.current_waitpoint_id) return signalWaitpoint(x, name, payload, by || 'console');
   const args = { execution_id: x.execution_id, name, payload, sender: by || 'console' };
-  return (await call<string>('send_signal', args)) === 'Resumed' ? '' : 'it is kept until a step asks for it';
+  return (await call<string>('send_signal', args)) === 'Resumed' ? '' : 'it is stored until a step waits for it';
 }
 
 export function Signal({ x, close, then }: { x: Execution; close: () => void; then: () => void }) {
@@ -118,11 +122,11 @@ export function Signal({ x, close, then }: { x: Execution; close: () => void; th
   return (
     <Ask
       title="Send a signal"
-      field="Its name"
+      field="Signal name"
       more={
         <>
           <label>
-            What it brings: JSON, or text
+            Payload (JSON or text)
             <textarea rows={4} value={payload} onInput={(e) => setPayload(e.currentTarget.value)} />
           </label>
           <label>
@@ -131,9 +135,9 @@ export function Signal({ x, close, then }: { x: Execution; close: () => void; th
           </label>
         </>
       }
-      button="Send it"
+      button="Send"
       close={close}
-      go={(name) => act('Sent', () => signal(x, name, payload, by.trim()), then)}
+      go={(name) => act('Signal sent', () => signal(x, name, payload, by.trim()), then)}
     />
   );
 }

@@ -50,7 +50,7 @@ function Used({ used, limit, name }: { used: number; limit: number; name: string
         high={limit * 0.8}
         optimum={0}
         value={Math.min(used, limit)}
-        aria-label={`${name || 'running'}: used`}
+        aria-label={`Usage: ${name || 'running'}`}
       />
       {count(used)} of {count(limit)} {name}
     </span>
@@ -75,7 +75,7 @@ async function readAll(abort: AbortSignal) {
 
 /** Raises one limit; the others stay as they are. */
 function raise(b: Budget, dimension: string, hard: string) {
-  if (!/^\d{1,18}$/.test(hard)) throw new Error(`A limit is a whole number, not “${hard}”`);
+  if (!/^\d{1,18}$/.test(hard)) throw new Error(`Invalid limit “${hard}”. Enter a whole number.`);
   const limits = b.limits.map((l) => (l.dimension === dimension ? { ...l, hard_limit: Number(hard) } : l));
   return call('update_budget_limits', { budget_id: b.budget_id, limits });
 }
@@ -86,56 +86,56 @@ const isTold = (l: Limit) => !l.defined || l.max_running || l.max_open || l.per;
 const isPattern = (l: Limit) => l.limit.endsWith(':*');
 
 function LimitState({ l }: { l: Limit }) {
-  if (!l.defined) return <State of="none" as="not defined" />;
-  if (isPattern(l)) return <State of="none" as="for each key" />;
+  if (!l.defined) return <State of="none" as="Not defined" />;
+  if (isPattern(l)) return <State of="none" as="Per key" />;
   const taken = (n: number, max: number) => max > 0 && n >= max;
   const full = l.waits || taken(l.running, l.max_running) || taken(l.open, l.max_open);
-  return <State of={l.waits ? 'warn' : full ? 'none' : 'ok'} as={full ? 'full' : 'open'} />;
+  return <State of={l.waits ? 'warn' : full ? 'none' : 'ok'} as={full ? 'Full' : 'Available'} />;
 }
 
 /** Of what bounds it, how much is taken: a line for each bound. */
 function LimitUse({ l }: { l: Limit }) {
   const bound = (name: string, used: number, limit: number) =>
     limit > 0 &&
-    (isPattern(l) ? <div>{`at most ${count(limit)} ${name}`}</div> : <Used name={name} used={used} limit={limit} />);
+    (isPattern(l) ? <div>{`Up to ${count(limit)} ${name}`}</div> : <Used name={name} used={used} limit={limit} />);
   return (
     <>
       {!l.defined && <Used name="running" used={l.running} limit={0} />}
       {bound('running', l.running, l.max_running)}
-      {bound('begun and not ended', l.open, l.max_open)}
-      {l.per && <div>at most {startsOf(l.per)} may start</div>}
+      {bound('in progress', l.open, l.max_open)}
+      {l.per && <div>Rate limit: {startsOf(l.per)}</div>}
     </>
   );
 }
 
 const limitColumns = (change: (l: Limit) => void): Column<Limit>[] => [
   { head: 'Limit', cell: (l) => <b>{l.limit}</b> },
-  { head: 'State', cell: (l) => <LimitState l={l} /> },
-  { head: 'Used', cell: (l) => <LimitUse l={l} />, kind: 'grow' },
+  { head: 'Status', cell: (l) => <LimitState l={l} /> },
+  { head: 'Usage', cell: (l) => <LimitUse l={l} />, kind: 'grow' },
   {
-    head: 'Waiting',
+    head: 'Throttled',
     cell: (l) =>
       l.waits ? (
         <>
-          <a href={link('executions', '', { state: 'rate_limited' })} aria-label={`who waits for ${l.limit}`}>
-            who waits
+          <a href={link('executions', '', { state: 'rate_limited' })} aria-label={`View throttled runs: ${l.limit}`}>
+            View throttled runs
           </a>
           {l.room_at > 0 && (
             <>
-              , room <Time at={l.room_at} />
+              , next slot <Time at={l.room_at} />
             </>
           )}
         </>
       ) : (
-        <span class="dim">nobody waits</span>
+        <span class="dim">None</span>
       ),
   },
   {
     head: 'Actions',
     cell: (l) =>
       l.defined && (
-        <Action scope="admin" label={`Change …: ${l.limit}`} onClick={() => change(l)}>
-          Change …
+        <Action scope="admin" label={`Edit…: ${l.limit}`} onClick={() => change(l)}>
+          Edit…
         </Action>
       ),
     kind: 'buttons',
@@ -144,24 +144,27 @@ const limitColumns = (change: (l: Limit) => void): Column<Limit>[] => [
 
 function QuotaState({ q }: { q: Quota }) {
   const full = q.room_at || (q.active_concurrency_cap && q.active_concurrency >= q.active_concurrency_cap);
-  return <State of={full ? 'warn' : 'ok'} as={full ? 'full' : 'open'} />;
+  return <State of={full ? 'warn' : 'ok'} as={full ? 'Full' : 'Available'} />;
 }
 
 /** Sets how much may run; what else bounds it stays. */
 function changeLimit(l: Limit, running: string) {
-  if (!/^\d{1,9}$/.test(running)) throw new Error(`A limit is a whole number, not “${running}”`);
+  if (!/^\d{1,9}$/.test(running)) throw new Error(`Invalid limit “${running}”. Enter a whole number.`);
   return call('set_limit', { limit: l.limit, running: Number(running), open: l.max_open, per: l.per });
 }
 
+const budgetName = (b: Budget) => `${b.scope_type} ${b.scope_id}`.trim() || b.budget_id.slice(0, 8);
+
 export function Budgets() {
   const read = useRead('budgets', readAll, REST.long);
+  const [resetting, setResetting] = useState<Budget | null>(null);
   const [changing, change] = useState<Limit | null>(null);
   const [raising, begin] = useState<{ b: Budget; dimension: string; limit: number } | null>(null);
   const budgetColumns: Column<Budget>[] = [
-    { head: 'Budget of', cell: (b) => <b>{`${b.scope_type} ${b.scope_id}`.trim() || b.budget_id.slice(0, 8)}</b> },
-    { head: 'State', cell: (b) => <State of={b.exhausted ? 'warn' : 'ok'} as={b.exhausted ? 'full' : 'open'} /> },
+    { head: 'Budget', cell: (b) => <b>{budgetName(b)}</b> },
+    { head: 'Status', cell: (b) => <State of={b.exhausted ? 'warn' : 'ok'} as={b.exhausted ? 'Full' : 'Available'} /> },
     {
-      head: 'Used',
+      head: 'Usage',
       cell: (b) =>
         b.limits.map((l) => (
           <Used
@@ -173,8 +176,8 @@ export function Budgets() {
         )),
       kind: 'grow',
     },
-    { head: 'Id', cell: (b) => <span class="id">{b.budget_id.slice(0, 8)}</span>, kind: 'wide' },
-    { head: 'Starts anew', cell: (b) => <Time at={b.next_reset_at} />, kind: 'wide' },
+    { head: 'ID', cell: (b) => <span class="id">{b.budget_id.slice(0, 8)}</span>, kind: 'wide' },
+    { head: 'Next reset', cell: (b) => <Time at={b.next_reset_at} />, kind: 'wide' },
     {
       head: 'Actions',
       cell: (b) => (
@@ -183,20 +186,14 @@ export function Budgets() {
             <Action
               key={l.dimension}
               scope="admin"
-              label={`Raise …: ${l.dimension}`}
+              label={`Raise…: ${l.dimension}`}
               onClick={() => begin({ b, dimension: l.dimension, limit: l.hard_limit })}
             >
-              {b.limits.length > 1 ? `Raise ${l.dimension} …` : 'Raise …'}
+              {b.limits.length > 1 ? `Raise ${l.dimension}…` : 'Raise…'}
             </Action>
           ))}
-          <Action
-            scope="admin"
-            label={`Reset: ${b.budget_id}`}
-            onClick={() =>
-              act('Reset: it starts from nothing', () => call('reset_budget', { budget_id: b.budget_id }), read.again)
-            }
-          >
-            Reset
+          <Action scope="admin" label={`Reset…: ${budgetName(b)}`} onClick={() => setResetting(b)}>
+            Reset…
           </Action>
         </>
       ),
@@ -205,22 +202,22 @@ export function Budgets() {
   ];
   const quotaColumns: Column<Quota>[] = [
     { head: 'Quota', cell: (q) => <span class="id">{q.quota_policy_id.slice(0, 8)}</span> },
-    { head: 'State', cell: (q) => <QuotaState q={q} /> },
+    { head: 'Status', cell: (q) => <QuotaState q={q} /> },
     {
-      head: 'Running at once',
+      head: 'Concurrency',
       cell: (q) => <Used name="" used={q.active_concurrency} limit={q.active_concurrency_cap} />,
       kind: 'grow',
     },
     {
-      head: 'Starts',
+      head: 'Rate limit',
       cell: (q) => (
         <>
           {q.max_requests_per_window
-            ? `${count(q.max_requests_per_window)} in ${many(q.requests_per_window_seconds || 60, 'second')}`
-            : 'any number'}
+            ? `${count(q.max_requests_per_window)} per ${many(q.requests_per_window_seconds || 60, 'second')}`
+            : 'Unlimited'}
           {q.room_at && (
             <>
-              , room <Time at={q.room_at} />
+              , next slot <Time at={q.room_at} />
             </>
           )}
         </>
@@ -228,7 +225,11 @@ export function Budgets() {
     },
   ];
   return (
-    <Page title="Budgets, quotas and limits" command="ff budget list; ff quota list; ff limit list">
+    <Page
+      title="Queues & limits"
+      side={<a href={link('lanes')}>View queues</a>}
+      command="ff budget list; ff quota list; ff limit list"
+    >
       <Loaded read={read}>
         {({ budgets, quotas, limits }) => (
           <>
@@ -237,7 +238,7 @@ export function Budgets() {
                 <Table rows={limits} columns={limitColumns(change)} id={(l) => l.limit} label="Limits" />
               ) : (
                 <Nothing>
-                  There are none. One that lets two run at once: <code>ff limit set openai --running 2</code>
+                  No limits. To allow two concurrent runs, for example: <code>ff limit set openai --running 2</code>
                 </Nothing>
               )}
             </Section>
@@ -245,37 +246,47 @@ export function Budgets() {
               {budgets.length ? (
                 <Table rows={budgets} columns={budgetColumns} id={(b) => b.budget_id} label="Budgets" />
               ) : (
-                <Nothing>There are none.</Nothing>
+                <Nothing>No budgets</Nothing>
               )}
             </Section>
             <Section title="Quotas">
               {quotas.length ? (
                 <Table rows={quotas} columns={quotaColumns} id={(q) => q.quota_policy_id} label="Quotas" />
               ) : (
-                <Nothing>There are none.</Nothing>
+                <Nothing>No quotas</Nothing>
               )}
             </Section>
           </>
         )}
       </Loaded>
+      {resetting && (
+        <Ask
+          title={`Reset the budget for ${budgetName(resetting)}?`}
+          more={<p>Its usage returns to zero, so runs can spend the full budget again. This cannot be undone.</p>}
+          button="Reset budget"
+          danger
+          close={() => setResetting(null)}
+          go={() => act('Budget reset', () => call('reset_budget', { budget_id: resetting.budget_id }), read.again)}
+        />
+      )}
       {raising && (
         <Ask
-          title={`Raise ${raising.dimension}`}
-          field="The new limit; 0 for none"
+          title={`Raise the ${raising.dimension} limit`}
+          field="New limit (0 for unlimited)"
           initial={String(raising.limit)}
-          button="Set it"
+          button="Save"
           close={() => begin(null)}
-          go={(hard) => act('Set', async () => raise(raising.b, raising.dimension, hard), read.again)}
+          go={(hard) => act('Limit saved', async () => raise(raising.b, raising.dimension, hard), read.again)}
         />
       )}
       {changing && (
         <Ask
-          title={`Change ${changing.limit}`}
-          field="How many may run at once; 0 for any number"
+          title={`Edit limit ${changing.limit}`}
+          field="Maximum concurrent runs (0 for unlimited)"
           initial={String(changing.max_running)}
-          button="Set it"
+          button="Save"
           close={() => change(null)}
-          go={(running) => act('Set', async () => changeLimit(changing, running), read.again)}
+          go={(running) => act('Limit saved', async () => changeLimit(changing, running), read.again)}
         />
       )}
     </Page>

@@ -1,7 +1,7 @@
 // One thing done to all that a filter finds: first how many and which, then the deed, then what became of it.
 import { useEffect, useState } from 'preact/hooks';
 import { call } from '../api';
-import { count } from '../format';
+import { count, many, quoted } from '../format';
 import { Command, Dialog, say } from '../parts';
 import type { Execution } from '../types';
 import { ExecutionTable, find, flagsOf, howMany, searchOf, type Filter } from './executions';
@@ -16,14 +16,14 @@ const DEEDS: Record<Deed, { title: string; states: string; usual?: string; done:
   cancel: {
     title: 'Cancel',
     states: 'waiting,delayed,rate_limited,waiting_children,active,suspended,resumable',
-    done: 'cancelled',
+    done: 'Cancelled',
   },
-  replay: { title: 'Run again', states: 'failed,expired,cancelled,skipped', done: 'run again' },
+  replay: { title: 'Retry', states: 'failed,expired,cancelled,skipped', done: 'Retried' },
   priority: {
     title: 'Change the priority of',
     states: 'waiting,delayed,rate_limited,waiting_children,resumable',
     usual: 'waiting',
-    done: 'changed',
+    done: 'Changed the priority of',
   },
 };
 
@@ -60,16 +60,15 @@ async function isRetriedByParent(x: Execution, selected: Set<string>) {
   return selected.has(fields?.parent_execution_id ?? '');
 }
 
-async function deedOf(deed: Deed, x: Execution, priority: number, selected: Set<string>) {
+function deedOf(deed: Deed, x: Execution, priority: number) {
   const execution_id = x.execution_id;
-  if (deed === 'cancel') return call('cancel_execution', { execution_id, reason: 'from the console' });
-  if (deed === 'replay' && (await isRetriedByParent(x, selected))) return;
+  if (deed === 'cancel') return call('cancel_execution', { execution_id, reason: 'Cancelled from the console' });
   if (deed === 'replay') return call('replay_execution', { execution_id });
   return call('change_priority', { execution_id, new_priority: priority });
 }
 
 function commandOf(deed: Deed, filter: Filter, priority: number) {
-  const all = deed === 'priority' ? ` ${priority}` : '';
+  const all = deed === 'priority' ? ` ${quoted(String(priority))}` : '';
   if (!filter.q) return `ff ${deed}${flagsOf(filter)}${all}`;
   const search = searchOf(filter, ` -n ${mostOf(filter)} -o jsonl`);
   return `${search} | jq -r .execution_id | ff ${deed} --stdin --yes${all}`;
@@ -78,7 +77,7 @@ function commandOf(deed: Deed, filter: Filter, priority: number) {
 export function Bulk(props: { deed: Deed; filter: Filter; close: () => void; done: () => void }) {
   const { deed } = props;
   const filter = { ...props.filter, state: statesOf(deed, props.filter.state) }; // for the dialog and its command alike
-  const { title, done } = DEEDS[deed];
+  const { title, done } = filter.state === 'completed' ? { title: 'Rerun', done: 'Reran' } : DEEDS[deed];
   const [found, setFound] = useState<Execution[] | null>(null);
   const [more, setMore] = useState(false);
   const [seen, setSeen] = useState(0);
@@ -100,19 +99,28 @@ export function Bulk(props: { deed: Deed; filter: Filter; close: () => void; don
     const selected = new Set(left.map((x) => x.execution_id));
     let ended = 0;
     let refused = 0;
+    let leftToParent = 0;
     let why = '';
     const work = async () => {
       for (let x = left.shift(); x && !stop.signal.aborted; x = left.shift()) {
-        await deedOf(deed, x, priority, selected).catch((e: Error) => {
+        try {
+          if (deed === 'replay' && (await isRetriedByParent(x, selected))) leftToParent++;
+          else await deedOf(deed, x, priority);
+        } catch (e) {
           refused++;
-          why = e.message;
-        });
+          why = (e as Error).message;
+        }
         setSettled(++ended);
       }
     };
     setSettled(0);
     await Promise.all(Array.from({ length: AT_ONCE }, work));
-    say(`${howMany(ended - refused)} ${done}${refused ? `; ${count(refused)} refused: ${why}` : ''}`, refused > 0);
+    const summary = [
+      `${done} ${howMany(ended - refused - leftToParent)}.`,
+      leftToParent && `Skipped ${many(leftToParent, 'child run')}, because retrying a parent resumes its children.`,
+      refused && `The request failed for ${howMany(refused)}: ${why}`,
+    ];
+    say(summary.filter(Boolean).join(' '), refused > 0);
     props.done();
     props.close();
   }
@@ -124,22 +132,26 @@ export function Bulk(props: { deed: Deed; filter: Filter; close: () => void; don
           {problem}
         </p>
       )}
-      {!found && !problem && <p class="dim">Looking: {howMany(seen)} so far</p>}
-      {found?.length === 0 && <p>The filter finds none that this can be done to.</p>}
+      {!found && !problem && <p class="dim">Searching… Found {howMany(seen)} so far.</p>}
+      {found?.length === 0 && <p>This action does not apply to any of the matching runs.</p>}
       {found && found.length > 0 && (
         <>
           {more && (
             <p>
-              There are more: these are the newest {count(found.length)}.{!filter.q && ' The command takes all.'}
+              Only the newest {count(found.length)} matching runs are included.
+              {!filter.q && ' To include all of them, use the command below.'}
             </p>
           )}
           <ExecutionTable rows={found.slice(0, 6)} />
           {found.length > 6 && <p class="dim">and {count(found.length - 6)} more</p>}
         </>
       )}
+      {deed === 'replay' && (
+        <p>Failed steps and code outside steps run again. Completed steps keep their saved results.</p>
+      )}
       {deed === 'priority' && (
         <label>
-          Priority, 0 to 9000, larger runs first
+          Priority (0 to 9000, higher starts first)
           <input
             type="number"
             min={0}
@@ -150,9 +162,9 @@ export function Bulk(props: { deed: Deed; filter: Filter; close: () => void; don
         </label>
       )}
       <Command text={commandOf(deed, filter, priority)} />
-      {settled >= 0 && <progress max={found!.length} value={settled} aria-label="done so far" />}
+      {settled >= 0 && <progress max={found!.length} value={settled} aria-label="Progress" />}
       <footer>
-        <button onClick={props.close}>{settled >= 0 ? 'Stop here' : 'Leave it'}</button>
+        <button onClick={props.close}>{settled >= 0 ? 'Stop' : deed === 'cancel' ? 'Go back' : 'Cancel'}</button>
         <button class={deed === 'cancel' ? 'danger' : 'main'} disabled={!found?.length || settled >= 0} onClick={begin}>
           {title} {found ? howMany(found.length) : '…'}
         </button>

@@ -1,13 +1,26 @@
 // One execution: why it is not further, what it has done, what it was given and gave, what can be done with it.
 import { useState } from 'preact/hooks';
 import { call, may } from '../api';
-import { count, DAY, dayAndTime, exactly, nameOf, plainId, quoted, span, storedId, timeOfDay } from '../format';
+import {
+  capitalized,
+  count,
+  DAY,
+  dayAndTime,
+  exactly,
+  nameOf,
+  plainId,
+  quoted,
+  span,
+  storedId,
+  timeOfDay,
+} from '../format';
 import { REST, usePulse, useRead } from '../live';
-import { act, Action, Ask, Loaded, Page, Section, State, Time, Took, Value } from '../parts';
+import { act, Ask, Loaded, Page, Section, State, Time, Took, Value } from '../parts';
 import { link, route } from '../route';
 import type { Attempt, Execution, Step } from '../types';
 import { Answers, awaitsApproval, maySignal, Signal } from './answers';
 import { Output } from './output';
+import { RetryDialog, retryVerb } from './retry';
 import { Waterfall } from './waterfall';
 
 interface Why {
@@ -52,7 +65,7 @@ async function readWhole(execution_id: string, abort: AbortSignal): Promise<Whol
   const x = (await ask<{ execution: Execution } | null>('describe_execution'))?.execution;
   if (!x)
     throw new Error(
-      `There is no execution ${plainId(execution_id)}. What has ended is kept for a day, if nothing else is set.`,
+      `Run ${plainId(execution_id)} was not found. Finished runs are deleted when their retention period ends.`,
     );
   const completed = x.public_state === 'completed';
   const [why, attempts, steps, events, input, result] = await Promise.all([
@@ -91,22 +104,23 @@ function useChanges(x: Execution | undefined, then: () => void) {
 
 /* ---- what can be done ---- */
 
-type Question = 'cancel' | 'signal' | 'priority' | null;
+type Question = 'cancel' | 'signal' | 'priority' | 'retry' | null;
 
 function Questions({ x, open, close, again }: { x: Execution; open: Question; close: () => void; again: () => void }) {
   const execution_id = x.execution_id;
   if (open === 'cancel')
     return (
       <Ask
-        title="Cancel this execution"
-        field="Why, for people"
-        button="Cancel it"
+        title="Cancel this run?"
+        field="Reason"
+        button="Cancel run"
+        dismiss="Go back"
         danger
         close={close}
         go={(reason) =>
           act(
-            'Cancelled',
-            () => call('cancel_execution', { execution_id, reason: reason || 'from the console' }),
+            'Run cancelled',
+            () => call('cancel_execution', { execution_id, reason: reason || 'Cancelled from the console' }),
             again,
           )
         }
@@ -115,17 +129,17 @@ function Questions({ x, open, close, again }: { x: Execution; open: Question; cl
   if (open === 'priority')
     return (
       <Ask
-        title="Change its priority"
-        field="0 to 9000, larger runs first"
+        title="Change priority"
+        field="Priority (0 to 9000, higher starts first)"
         initial={String(x.priority)}
-        button="Change it"
+        button="Save"
         close={close}
         go={(n) =>
           act(
-            'Changed',
+            'Priority saved',
             async () => {
               if (!/^\d{1,4}$/.test(n) || Number(n) > 9000)
-                throw new Error(`A priority is a number from 0 to 9000, not “${n}”`);
+                throw new Error(`Invalid priority “${n}”. Enter a whole number from 0 to 9000.`);
               await call('change_priority', { execution_id, new_priority: Number(n) });
             },
             again,
@@ -133,6 +147,7 @@ function Questions({ x, open, close, again }: { x: Execution; open: Question; cl
         }
       />
     );
+  if (open === 'retry') return <RetryDialog x={x} close={close} then={again} />;
   if (open === 'signal') return <Signal x={x} close={close} then={again} />;
   return null;
 }
@@ -142,7 +157,6 @@ function Deeds({ whole, again }: { whole: Whole; again: () => void }) {
   const [open, ask] = useState<Question>(null);
   const ended = x.lifecycle_phase === 'terminal';
   const question = steps.find((s) => s.state === 'waiting' && s.question);
-  const replay = () => act('Runs again', () => call('replay_execution', { execution_id: x.execution_id }), again);
   return (
     <div class="deeds" role="group" aria-label="Actions">
       {question && (
@@ -153,18 +167,18 @@ function Deeds({ whole, again }: { whole: Whole; again: () => void }) {
           then={again}
         />
       )}
-      {!question && awaitsApproval(x) && <Answers asked={{ x }} about="May it go on?" then={again} />}
-      {ended && (
-        <Action scope="admin" kind="main" onClick={replay}>
-          Run again
-        </Action>
+      {!question && awaitsApproval(x) && <Answers asked={{ x }} about="Allow this run to continue?" then={again} />}
+      {ended && may('admin') && (
+        <button class={x.public_state === 'completed' ? undefined : 'main'} onClick={() => ask('retry')}>
+          {retryVerb(x)}…
+        </button>
       )}
       {!ended && may('submit') && (
         <>
-          {maySignal(x) && <button onClick={() => ask('signal')}>Signal …</button>}
-          {x.lifecycle_phase === 'runnable' && <button onClick={() => ask('priority')}>Priority …</button>}
+          {maySignal(x) && <button onClick={() => ask('signal')}>Send signal…</button>}
+          {x.lifecycle_phase === 'runnable' && <button onClick={() => ask('priority')}>Change priority…</button>}
           <button class="danger" onClick={() => ask('cancel')}>
-            Cancel …
+            Cancel run…
           </button>
         </>
       )}
@@ -176,29 +190,31 @@ function Deeds({ whole, again }: { whole: Whole; again: () => void }) {
 /* ---- what there is ---- */
 
 const PLACES: Record<string, [page: string, name: string]> = {
-  budget: ['budgets', 'Budgets'],
-  quota: ['budgets', 'Quotas'],
-  limit: ['budgets', 'Limits'],
-  capability: ['workers', 'Workers'],
-  lane_closed: ['lanes', 'Lanes'],
-  claimable: ['workers', 'Workers'],
+  budget: ['budgets', 'View budgets'],
+  quota: ['budgets', 'View quotas'],
+  limit: ['budgets', 'View limits'],
+  capability: ['workers', 'View workers'],
+  lane_closed: ['lanes', 'View queues'],
+  claimable: ['workers', 'View workers'],
 };
 
 /** Where to go on: what it waits for, or the page that shows it. */
 function waysOn(why: Why): [to: string, name: string][] {
   const others = why.blockers.filter((b) => b.kind === 'dependency' && b.id).slice(0, 3);
   if (others.length)
-    return others.map((b, i) => [link('execution', plainId(b.id!)), `What it waits for${i ? ` (${i + 1})` : ''}`]);
+    return others.map((b, i) => [
+      link('execution', plainId(b.id!)),
+      `View dependency${others.length > 1 ? ` ${i + 1}` : ''}`,
+    ]);
   const place = PLACES[why.reason] ?? why.blockers.map((b) => PLACES[b.kind]).find(Boolean);
   return place ? [[link(place[0]), place[1]]] : [];
 }
 
 /** Of what has ended the state is said already: what is left is the reason. */
 function sentenceOf(x: Execution, why: Why): string {
-  const sentence = `${why.sentence[0].toUpperCase()}${why.sentence.slice(1)}`;
+  const sentence = capitalized(why.sentence);
   if (why.reason !== 'ended') return sentence;
-  if (x.public_state === 'completed')
-    return `It has ended well, ${span(x.completed_at - x.created_at)} after it was made`;
+  if (x.public_state === 'completed') return `Completed in ${span(x.completed_at - x.created_at)}`;
   return x.failure_reason || x.cancellation_reason || sentence;
 }
 
@@ -214,7 +230,7 @@ function Sentence({ x, why }: { x: Execution; why: Why }) {
         </a>
       ))}
       {rest.length > 0 && (
-        <pre tabIndex={0} aria-label="the rest of the reason">
+        <pre tabIndex={0} aria-label="Details">
           {rest.join('\n')}
         </pre>
       )}
@@ -234,7 +250,7 @@ const costs = (spends: Spend[]): [string, string][] =>
   spends
     .filter((s) => s.used.length)
     .map((s) => [
-      `Cost, ${[s.scope_type, s.scope_id].filter(Boolean).join(' ') || `budget ${s.budget_id.slice(0, 8)}`}`,
+      `Cost (${[s.scope_type, s.scope_id].filter(Boolean).join(' ') || `budget ${s.budget_id.slice(0, 8)}`})`,
       s.used.map((u) => `${count(u.amount)} ${u.dimension}`).join(', '),
     ]);
 
@@ -246,14 +262,14 @@ function Facts({ x }: { x: Execution }) {
     x.lifecycle_phase === 'terminal' ? REST.ever : REST.usual,
   );
   const facts: [string, preact.ComponentChildren][] = [
-    ['Kind', x.execution_kind && <a href={link('executions', '', { kind: x.execution_kind })}>{x.execution_kind}</a>],
-    ['Lane', <a href={link('executions', '', { lane: x.lane_id })}>{x.lane_id}</a>],
-    ['Made', <Time at={x.created_at} />],
-    ['Ran for', x.started_at ? <Took from={x.started_at} to={x.completed_at} /> : null],
+    ['Task', x.execution_kind && <a href={link('executions', '', { kind: x.execution_kind })}>{x.execution_kind}</a>],
+    ['Queue', <a href={link('executions', '', { lane: x.lane_id })}>{x.lane_id}</a>],
+    ['Created', <Time at={x.created_at} />],
+    ['Duration', x.started_at ? <Took from={x.started_at} to={x.completed_at} /> : null],
     ['Worker', x.worker_instance_id],
     ['Priority', x.priority || null],
     ['Flow', x.flow_id && <a href={link('flow', x.flow_id)}>{x.flow_id.slice(-8)}</a>],
-    ['Progress', x.has_progress ? `${x.progress_percent} % ${x.progress_message ?? ''}` : null],
+    ['Progress', x.has_progress ? `${x.progress_percent}% ${x.progress_message ?? ''}` : null],
     ...costs(spent.data?.spends ?? []),
     ...Object.entries(x.tags ?? {}).map(([k, v]): [string, string] => [k, v]),
   ];
@@ -272,24 +288,25 @@ function Facts({ x }: { x: Execution }) {
 }
 
 const RELEASES: Record<string, string> = {
-  failed_retry_scheduled: 'failed, tries again',
-  suspend: 'waits for a signal',
-  worker_delay: 'waits',
-  waiting_children: 'waits for others',
-  begin_again: 'begins anew',
-  auto_reclaimed: 'its worker was lost',
+  failed_retry_scheduled: 'Attempt failed, retry scheduled',
+  suspend: 'Waiting for a signal',
+  worker_delay: 'Waiting',
+  waiting_children: 'Waiting for child runs',
+  begin_again: 'Continued as new',
+  auto_reclaimed: 'Worker lost',
 };
 const EVENTS: Record<string, string> = {
-  acquired: 'taken by a worker',
-  released: 'given back',
-  expired: 'not heard of in time',
-  revoked: 'taken from its worker',
-  reclaimed: 'taken over by another worker',
-  replay_initiated: 'run again',
-  success: 'completed',
-  'signal satisfied': 'a signal came',
-  'signal buffered': 'a signal came before it was waited for',
-  'signal deduped': 'a signal came again',
+  acquired: 'Started',
+  released: 'Released by the worker',
+  expired: 'Timed out',
+  revoked: 'Lease revoked',
+  reclaimed: 'Taken over by another worker',
+  replay_initiated: 'Retry or rerun requested',
+  replayed: 'Retry or rerun requested',
+  success: 'Completed',
+  'signal satisfied': 'Signal received',
+  'signal buffered': 'Signal received early and stored',
+  'signal deduped': 'Duplicate signal ignored',
 };
 const USUAL = /^(completed|failed_terminal|cancelled|claim_resumed|attempt_\w+)$/; // reasons that say no more than the event
 
@@ -298,7 +315,7 @@ function told(e: Event): string {
   if (e.lease_event === 'released' && RELEASES[e.reason ?? '']) return RELEASES[e.reason!];
   const signal = e.signal_delivery === 'none' ? 'none' : `signal ${e.signal_delivery}`;
   const word = [e.operator_event, e.completion, signal, e.lease_event].find((w) => w && w !== 'none') ?? 'changed';
-  return EVENTS[word] ?? word.replaceAll('_', ' ');
+  return EVENTS[word] ?? capitalized(word.replaceAll('_', ' '));
 }
 
 function History({ events }: { events: Event[] }) {
@@ -325,17 +342,7 @@ function History({ events }: { events: Event[] }) {
 
 function Shown({ whole, again }: { whole: Whole; again: () => void }) {
   const { x, why, input, result, attempts } = whole;
-  const from = (step: Step) =>
-    act(
-      `Runs again from ${step.name}`,
-      () =>
-        call('replay_execution', {
-          execution_id: x.execution_id,
-          from_step: step.name,
-          from_key: step.key || undefined,
-        }),
-      again,
-    );
+  const [from, setFrom] = useState<Step | null>(null);
   return (
     <>
       <Sentence x={x} why={why} />
@@ -343,11 +350,11 @@ function Shown({ whole, again }: { whole: Whole; again: () => void }) {
       <Facts x={x} />
       <div class="columns">
         <Section title="Input">
-          <Value base64={input.input_payload} label="input" />
+          <Value base64={input.input_payload} label="Input value" />
         </Section>
         {result && (
           <Section title="Result">
-            <Value base64={result.payload} label="result" />
+            <Value base64={result.payload} label="Result value" />
           </Section>
         )}
       </div>
@@ -356,12 +363,17 @@ function Shown({ whole, again }: { whole: Whole; again: () => void }) {
           x={x}
           attempts={attempts}
           steps={whole.steps}
-          replayFrom={x.lifecycle_phase === 'terminal' ? from : undefined}
+          replayFrom={x.lifecycle_phase === 'terminal' ? setFrom : undefined}
         />
-        {whole.moreSteps && <p class="dim">The first 1000 steps; ff steps {plainId(x.execution_id)} lists all.</p>}
+        {whole.moreSteps && (
+          <p class="dim">
+            Showing the first 1,000 steps. To list all steps, run <code>ff steps {plainId(x.execution_id)}</code>.
+          </p>
+        )}
       </Section>
       {attempts.length > 0 && <Output id={x.execution_id} attempts={attempts} />}
       <History events={whole.events} />
+      {from && <RetryDialog x={x} from={from} close={() => setFrom(null)} then={again} />}
     </>
   );
 }
@@ -374,7 +386,7 @@ async function idOf(subject: string, abort: AbortSignal): Promise<string> {
     { idempotency_key: subject },
     abort,
   );
-  if (!execution_ids.length) throw new Error(`No execution has the id or the key “${subject}”.`);
+  if (!execution_ids.length) throw new Error(`No run has the ID or key “${subject}”.`);
   return execution_ids[0];
 }
 
@@ -386,8 +398,8 @@ export function OneExecution() {
   const id = x ? plainId(x.execution_id) : subject;
   return (
     <Page
-      title={(x && nameOf(x)) || 'Execution'}
-      command={`ff why ${quoted(id)}`}
+      title={(x && nameOf(x)) || 'Run'}
+      command={x && `ff why ${quoted(id)}`}
       side={x && <span class="id dim">{id}</span>}
     >
       <Loaded read={read}>{(whole) => <Shown whole={whole} again={read.again} />}</Loaded>

@@ -1,7 +1,7 @@
 // The list with its filters, which are in the address, and what can be done to many at once.
 import { useState } from 'preact/hooks';
 import { call, get, may } from '../api';
-import { many, nameOf, plainId, quoted, span } from '../format';
+import { capitalized, many, nameOf, plainId, quoted, span } from '../format';
 import { REST, useRead } from '../live';
 import { IdLink, Loaded, Nothing, Page, State, Table, Time, Took, wordOf, type Column } from '../parts';
 import { go, link, route } from '../route';
@@ -28,17 +28,17 @@ const PATIENCE_MS = 1000;
 const BEHIND_MS = 2000; // less is not worth a word
 
 const WAITS: Record<string, string> = {
-  waiting_for_retry_backoff: 'tries again',
-  waiting_for_resume_delay: 'goes on',
-  waiting_for_delay: 'begins',
-  waiting_for_signal: 'waits for a signal',
-  waiting_for_approval: 'waits for an answer',
-  waiting_for_callback: 'waits for a callback',
-  waiting_for_tool_result: 'waits for a tool',
-  waiting_for_budget: 'its budget is used up',
-  waiting_for_quota: 'its quota is full',
-  waiting_for_capable_worker: 'no worker can do it',
-  paused_by_operator: 'held back by somebody',
+  waiting_for_retry_backoff: 'Next attempt',
+  waiting_for_resume_delay: 'Resumes',
+  waiting_for_delay: 'Starts',
+  waiting_for_signal: 'Waiting for a signal',
+  waiting_for_approval: 'Waiting for approval',
+  waiting_for_callback: 'Waiting for a callback',
+  waiting_for_tool_result: 'Waiting for a tool result',
+  waiting_for_budget: 'Budget exhausted',
+  waiting_for_quota: 'Quota reached',
+  waiting_for_capable_worker: 'No worker has the required capabilities',
+  paused_by_operator: 'On hold',
 };
 
 const TIMED = /^(retry backoff|delayed) until \d/; // details for programs, with the time as a number
@@ -60,14 +60,14 @@ function Said({ x }: { x: Execution }) {
   if (waits)
     return (
       <>
-        {waits} {waits !== x.blocking_detail && x.delay_until > 0 && <Time at={x.delay_until} />}
-        {reason && <span class="dim"> after: {reason}</span>}
+        {capitalized(waits)} {waits !== x.blocking_detail && x.delay_until > 0 && <Time at={x.delay_until} />}
+        {reason && <span class="dim"> (last error: {reason})</span>}
       </>
     );
   if (x.has_progress && x.public_state === 'active')
     return (
       <>
-        <progress max={100} value={x.progress_percent} aria-label="progress" /> {x.progress_percent} %{' '}
+        <progress max={100} value={x.progress_percent} aria-label="Progress" /> {x.progress_percent}%{' '}
         {x.progress_message}
       </>
     );
@@ -75,23 +75,23 @@ function Said({ x }: { x: Execution }) {
 }
 
 const COLUMNS: Column<Execution>[] = [
-  { head: 'State', cell: (x) => <State of={x.public_state} /> },
-  { head: 'Kind', cell: (x) => <a href={link('execution', plainId(x.execution_id))}>{x.execution_kind || '–'}</a> },
-  { head: 'Id', cell: (x) => <IdLink id={x.execution_id} />, kind: 'wide' },
-  { head: 'Lane', cell: (x) => x.lane_id, kind: 'wide' },
-  { head: 'Says', cell: (x) => <Said x={x} />, kind: 'grow' },
-  { head: 'Took', cell: (x) => <Took from={x.started_at} to={x.completed_at} />, kind: 'wide' },
-  { head: 'Made', cell: (x) => <Time at={x.created_at} /> },
+  { head: 'Status', cell: (x) => <State of={x.public_state} /> },
+  { head: 'Task', cell: (x) => <a href={link('execution', plainId(x.execution_id))}>{x.execution_kind || '–'}</a> },
+  { head: 'ID', cell: (x) => <IdLink id={x.execution_id} />, kind: 'wide' },
+  { head: 'Queue', cell: (x) => x.lane_id, kind: 'wide' },
+  { head: 'Details', cell: (x) => <Said x={x} />, kind: 'grow' },
+  { head: 'Duration', cell: (x) => <Took from={x.started_at} to={x.completed_at} />, kind: 'wide' },
+  { head: 'Created', cell: (x) => <Time at={x.created_at} /> },
 ];
 
 const MEMBER_COLUMNS = COLUMNS.map((c): Column<Execution> =>
-  c.head === 'Kind'
-    ? { head: 'Member', cell: (x) => <a href={link('execution', plainId(x.execution_id))}>{nameOf(x) || '–'}</a> }
+  c.head === 'Task'
+    ? { head: 'Step', cell: (x) => <a href={link('execution', plainId(x.execution_id))}>{nameOf(x) || '–'}</a> }
     : c,
 );
 
 export const ExecutionTable = ({ rows, members }: { rows: readonly Execution[]; members?: boolean }) => (
-  <Table rows={rows} columns={members ? MEMBER_COLUMNS : COLUMNS} id={(x) => x.execution_id} label="Executions" />
+  <Table rows={rows} columns={members ? MEMBER_COLUMNS : COLUMNS} id={(x) => x.execution_id} label="Runs" />
 );
 
 /* ---- filters ---- */
@@ -108,34 +108,27 @@ export interface Filter {
 const UNIT: Record<string, number> = { s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
 function ageOf(text: string, name: string): number {
   const found = /^(\d{1,9})([smhd])$/.exec(text);
-  if (!found) throw new Error(`“${text}” is no age: 90s, 20m, 2h or 7d are (${name})`);
+  if (!found) throw new Error(`Invalid value “${text}” for ${name}. Enter a duration, such as 20m or 7d.`);
   return Number(found[1]) * UNIT[found[2]];
 }
 
 /** The arguments of query_executions but the words; throws a sentence when a filter means nothing. */
 export function queryOf(f: Filter) {
   const unknown = f.state.split(',').find((s) => s && !STATES.includes(s));
-  if (unknown) throw new Error(`“${unknown}” is no state: ${STATES.join(', ')} are`);
+  if (unknown) throw new Error(`Unknown status “${unknown}”. Use one of: ${STATES.join(', ')}.`);
   return {
     public_state: f.state || undefined,
     execution_kind: f.kind || undefined,
     lane_id: f.lane || undefined,
-    created_from: f.newer ? Date.now() - ageOf(f.newer, 'newer') : undefined,
-    ended_from: f.ended ? Date.now() - ageOf(f.ended, 'ended') : undefined,
+    created_from: f.newer ? Date.now() - ageOf(f.newer, '“Created within”') : undefined,
+    ended_from: f.ended ? Date.now() - ageOf(f.ended, '“Finished within”') : undefined,
     newest_first: true,
   };
 }
 
 export const flagsOf = (f: Filter) =>
-  [
-    f.state && `--state ${f.state}`,
-    f.kind && `--kind ${quoted(f.kind)}`,
-    f.lane && `--lane ${quoted(f.lane)}`,
-    !f.q && f.newer && `--newer ${f.newer}`,
-    !f.q && f.ended && `--ended ${f.ended}`,
-  ]
-    .filter(Boolean)
-    .map((flag) => ` ${flag}`)
+  Object.entries({ state: f.state, task: f.kind, queue: f.lane, ...(!f.q && { newer: f.newer, ended: f.ended }) })
+    .map(([flag, value]) => (value ? ` --${flag} ${quoted(value)}` : ''))
     .join('');
 
 /** Words that begin like an option stand behind `--`. */
@@ -148,8 +141,9 @@ export const searchOf = (f: Filter, more = '') =>
 function checkNames(query: URLSearchParams, f: Filter) {
   for (const name of query.keys()) {
     if (name !== 'after' && !Object.hasOwn(f, name))
-      throw new Error(`“${name}” is no filter: ${Object.keys(f).join(', ')} are`);
-    if (query.getAll(name).length > 1) throw new Error(`“${name}” is given twice; a filter takes one value`);
+      throw new Error(`Unknown filter “${name}”. Use one of: ${Object.keys(f).join(', ')}.`);
+    if (query.getAll(name).length > 1)
+      throw new Error(`The filter “${name}” appears more than once. Give it a single value.`);
   }
 }
 
@@ -202,13 +196,13 @@ function Filters({ f }: { f: Filter }) {
   return (
     <form class="filters" role="search" onSubmit={apply} key={JSON.stringify(f)}>
       <label class="grow">
-        Words
-        <input name="q" type="search" defaultValue={f.q} placeholder="in tags, kinds, keys, errors and ids" />
+        Search
+        <input name="q" type="search" defaultValue={f.q} placeholder="Tags, tasks, keys, errors and IDs" />
       </label>
       <label>
-        State
+        Status
         <select name="state" onChange={apply}>
-          <option value="">any</option>
+          <option value="">Any</option>
           {!known && (
             <option value={f.state} selected>
               {f.state}
@@ -222,19 +216,19 @@ function Filters({ f }: { f: Filter }) {
         </select>
       </label>
       <label>
-        Kind
+        Task
         <input name="kind" defaultValue={f.kind} size={12} />
       </label>
       <label>
-        Lane
+        Queue
         <input name="lane" defaultValue={f.lane} size={12} />
       </label>
       <label>
-        Made within
+        Created within
         <input name="newer" defaultValue={f.newer} size={5} placeholder="2h, 7d" />
       </label>
       <label>
-        Ended within
+        Finished within
         <input name="ended" defaultValue={f.ended} size={5} placeholder="1h" />
       </label>
       <button class="main">Filter</button>
@@ -263,8 +257,10 @@ export function Executions() {
   );
   const [deed, begin] = useState<Deed | null>(null);
   const there = (page: Found) => page.rows.length > 0;
+  // Filters come from links. Offer a command only for one that this page and the server have accepted.
+  const command = read.data && (f.q ? searchOf(f) : `ff list${flagsOf(f)}`);
   return (
-    <Page title="Executions" command={f.q ? searchOf(f) : `ff list${flagsOf(f)}`}>
+    <Page title="Runs" command={command}>
       <Filters f={f} />
       <Loaded read={read}>
         {(page) => (
@@ -272,7 +268,7 @@ export function Executions() {
             {there(page) ? <ExecutionTable rows={page.rows} /> : <Nothing>{nothing(f, page)}</Nothing>}
             {(page.behind_ms ?? 0) > BEHIND_MS && (
               <p class="dim">
-                The search is still reading: what happened in the last {span(page.behind_ms!)} may be missing.
+                The search index is catching up. Changes from the last {span(page.behind_ms!)} may be missing.
               </p>
             )}
             <footer class="pages">
@@ -284,28 +280,30 @@ export function Executions() {
           </>
         )}
       </Loaded>
-      {deed && <Bulk deed={deed} filter={f} close={() => begin(null)} done={read.again} />}
+      {deed && read.data && <Bulk deed={deed} filter={f} close={() => begin(null)} done={read.again} />}
     </Page>
   );
 }
 
 const nothing = (f: Filter, page: Found) =>
   page.next
-    ? 'None among those looked through so far; there are older ones.'
+    ? 'No matches so far. Select Older to keep searching.'
     : Object.values(f).some(Boolean)
-      ? `No execution is like that.${page.payloads === false ? ' Inputs and results are searched with: ff-server --search payloads' : ''}`
-      : 'There are no executions.';
+      ? `No matching runs.${page.payloads === false ? ' To search inputs and results too, start ff-server with --search payloads.' : ''}`
+      : 'No runs yet.';
 
 /** Only what can be done to some of the states that the filter lets through. */
 function Deeds({ states, begin }: { states: string; begin: (deed: Deed) => void }) {
   const fits = (deed: Deed) => statesOf(deed, states) !== '';
   return (
-    <span class="deeds" role="group" aria-label="To all that the filter finds">
-      {may('submit') && fits('cancel') && <button onClick={() => begin('cancel')}>Cancel all …</button>}
-      {may('admin') && fits('replay') && <button onClick={() => begin('replay')}>Run all again …</button>}
-      {may('submit') && fits('priority') && <button onClick={() => begin('priority')}>Priority of all …</button>}
+    <span class="deeds" role="group" aria-label="Actions for all matching runs">
+      {may('submit') && fits('cancel') && <button onClick={() => begin('cancel')}>Cancel all…</button>}
+      {may('admin') && fits('replay') && (
+        <button onClick={() => begin('replay')}>{states === 'completed' ? 'Rerun' : 'Retry'} all…</button>
+      )}
+      {may('submit') && fits('priority') && <button onClick={() => begin('priority')}>Change priority…</button>}
     </span>
   );
 }
 
-export const howMany = (n: number) => many(n, 'execution');
+export const howMany = (n: number) => many(n, 'run');

@@ -1,7 +1,7 @@
 // Flows, and the graph of one: who waits for whom, how each is, and the way that took longest.
 import { useMemo, useState } from 'preact/hooks';
 import { call, get } from '../api';
-import { many, nameOf, plainId, span } from '../format';
+import { many, nameOf, plainId, quoted, span } from '../format';
 import { REST, useRead } from '../live';
 import { act, Action, Ask, Loaded, Nothing, Page, Section, State, Table, Time, wordOf, type Column } from '../parts';
 import { link, route } from '../route';
@@ -36,10 +36,10 @@ async function readFlows(cursor: string, abort: AbortSignal) {
 }
 
 const COLUMNS: Column<Flow>[] = [
-  { head: 'State', cell: (f) => <State of={f.public_flow_state} /> },
+  { head: 'Status', cell: (f) => <State of={f.public_flow_state} /> },
   { head: 'Flow', cell: (f) => <a href={link('flow', f.flow_id)}>{f.flow_kind || f.flow_id.slice(0, 8)}</a> },
   {
-    head: 'Members',
+    head: 'Steps',
     cell: (f) => (
       <>
         {f.members_completed} of {f.node_count} completed
@@ -48,7 +48,7 @@ const COLUMNS: Column<Flow>[] = [
     ),
     kind: 'grow',
   },
-  { head: 'Made', cell: (f) => <Time at={f.created_at} /> },
+  { head: 'Created', cell: (f) => <Time at={f.created_at} /> },
 ];
 
 export function Flows() {
@@ -63,7 +63,7 @@ export function Flows() {
               <Table rows={flows} columns={COLUMNS} id={(f) => f.flow_id} label="Flows" />
             ) : (
               <Nothing>
-                There are none. A file with steps that need one another is one: <code>ff flow run FILE</code>
+                No flows yet. To start one from a flow file: <code>ff flow run FILE</code>
               </Nothing>
             )}
             <footer class="pages">
@@ -88,7 +88,7 @@ interface Whole {
 
 async function readFlow(flow_id: string, abort: AbortSignal): Promise<Whole> {
   const described = await call<{ flow: Flow } | null>('describe_flow', { flow_id }, abort);
-  if (!described) throw new Error(`There is no flow ${flow_id}.`);
+  if (!described) throw new Error(`Flow ${flow_id} was not found.`);
   const graph = await get<{ members: Member[]; edges: Edge[] }>(`v1/flows/${encodeURIComponent(flow_id)}/graph`, abort);
   return { flow: described.flow, ...graph };
 }
@@ -111,7 +111,7 @@ function Graph({ members, edges, path, before }: Whole & { path: number[]; befor
   const width = Math.max(...members.map((m) => m.level)) * WIDE + BOX + 2;
   const height = Math.max(...rows) * HIGH + 26;
   return (
-    <div class="graph" tabIndex={0} role="group" aria-label="Graph: the table below says the same">
+    <div class="graph" tabIndex={0} role="group" aria-label="Graph of the steps listed in the table below">
       <div style={{ width: `${width}px`, height: `${height}px` }}>
         <svg width={width} height={height} aria-hidden="true">
           <path d={edges.map(line).join('')} />
@@ -142,7 +142,7 @@ function Longest({ members, path }: { members: Member[]; path: number[] }) {
   const left = names.length - TOLD;
   return (
     <p>
-      What takes longest, {span(took)}: {names.slice(0, TOLD).join(' → ')}
+      Critical path ({span(took)}): {names.slice(0, TOLD).join(' → ')}
       {left > 0 && ` → ${left} more`}
     </p>
   );
@@ -153,13 +153,13 @@ function Members(whole: Whole) {
   const before = upstreams(members.length, edges);
   const path = criticalPath(members, before);
   return (
-    <Section title={many(members.length, 'member')}>
+    <Section title={many(members.length, 'step')}>
       <Longest members={members} path={path} />
       <Graph {...whole} path={path} before={before} />
       <ExecutionTable rows={members.slice(0, LISTED)} members />
       {members.length > LISTED && (
         <p class="dim">
-          The first {LISTED}; all of them: ff flow members {whole.flow.flow_id}
+          Showing the first {LISTED} steps. To list all steps, run <code>ff flow members {whole.flow.flow_id}</code>.
         </p>
       )}
     </Section>
@@ -173,13 +173,17 @@ export function OneFlow() {
   const running = flow && flow.members_alive > 0;
   const [asking, ask] = useState(false);
   const cancel = (reason: string) => {
-    const args = { flow_id: subject, cancellation_policy: 'cancel_all', reason: reason || 'from the console' };
-    return act('Cancelled', () => call('cancel_flow', args), read.again);
+    const args = {
+      flow_id: subject,
+      cancellation_policy: 'cancel_all',
+      reason: reason || 'Cancelled from the console',
+    };
+    return act('Flow cancelled', () => call('cancel_flow', args), read.again);
   };
   return (
     <Page
       title={flow?.flow_kind || 'Flow'}
-      command={`ff flow describe ${subject}`}
+      command={flow && `ff flow describe ${quoted(flow.flow_id)}`}
       side={flow && <State of={flow.public_flow_state} />}
     >
       <Loaded read={read}>
@@ -188,19 +192,20 @@ export function OneFlow() {
             {running && (
               <div class="deeds">
                 <Action scope="submit" kind="danger" onClick={() => ask(true)}>
-                  Cancel …
+                  Cancel flow…
                 </Action>
               </div>
             )}
-            {whole.members.length ? <Members {...whole} /> : <Nothing>It has no members so far.</Nothing>}
+            {whole.members.length ? <Members {...whole} /> : <Nothing>This flow has no steps yet.</Nothing>}
           </>
         )}
       </Loaded>
       {asking && (
         <Ask
-          title={`Cancel ${many(flow!.members_alive, 'member')} that have not ended`}
-          field="Why, for people"
-          button="Cancel them"
+          title={`Cancel this flow and its ${many(flow!.members_alive, 'unfinished step')}?`}
+          field="Reason"
+          button="Cancel flow"
+          dismiss="Go back"
           danger
           close={() => ask(false)}
           go={cancel}

@@ -21,9 +21,9 @@ async function readHealth(abort: AbortSignal) {
 }
 
 const columns: Column<Check>[] = [
-  { head: 'Is', cell: (c) => <State of={c.status} /> },
+  { head: 'Status', cell: (c) => <State of={c.status} /> },
   { head: 'Check', cell: (c) => c.name },
-  { head: 'Says', cell: (c) => c.detail, kind: 'grow' },
+  { head: 'Details', cell: (c) => c.detail, kind: 'grow' },
 ];
 
 /** `retention_ms` 86400000 as people say it: retention, 1 d. */

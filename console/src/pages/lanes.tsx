@@ -1,9 +1,10 @@
 // Lanes: what they take and do. A paused one keeps its work.
+import { useState } from 'preact/hooks';
 import { call } from '../api';
 import { count, many, roughly, span } from '../format';
 import { Curve } from '../curve';
 import { overview, REST, useRead } from '../live';
-import { act, Action, Loaded, Nothing, Page, State, Table, type Column } from '../parts';
+import { act, Action, Ask, Loaded, Nothing, Page, State, Table, type Column } from '../parts';
 import { link } from '../route';
 import type { LaneNow } from '../types';
 
@@ -16,30 +17,30 @@ const MINUTE = 60_000;
 const quiet = (n: number) => <span class={n ? undefined : 'dim'}>{count(n)}</span>;
 
 const NAME: Column<LaneNow> = {
-  head: 'Lane',
+  head: 'Queue',
   cell: (l) => <a href={link('executions', '', { lane: l.lane })}>{l.lane}</a>,
 };
 const NUMBERS: Column<LaneNow>[] = [
   { head: 'Running', cell: (l) => quiet(l.running), kind: 'number' },
-  { head: 'Waiting', cell: (l) => quiet(l.waiting), kind: 'number' },
+  { head: 'Queued', cell: (l) => quiet(l.waiting), kind: 'number' },
   {
-    head: 'Ended, last hour',
+    head: 'Finished attempts, last hour',
     cell: (l) => (
       <>
-        <Curve values={l.per_minute} label={`${many(endedIn(l), 'attempt')} ended in ${l.lane} in the last hour`} />
+        <Curve values={l.per_minute} label={`${many(endedIn(l), 'attempt')} finished in ${l.lane} in the last hour`} />
         {quiet(endedIn(l))}
       </>
     ),
     kind: 'trend',
   },
   {
-    head: 'Oldest, last hour',
+    head: 'Longest wait, last hour',
     cell: (l) => (
       <>
         <Curve
           values={l.oldest_per_minute}
           least={MINUTE}
-          label={`the oldest in ${l.lane} had waited ${span(Math.max(...l.oldest_per_minute))} at most in the last hour`}
+          label={`Longest wait in ${l.lane} in the last hour: ${span(Math.max(...l.oldest_per_minute))}`}
         />
         <span class={l.waiting ? undefined : 'dim'}>{l.waiting ? roughly(l.oldest_ms) : '–'}</span>
       </>
@@ -49,7 +50,7 @@ const NUMBERS: Column<LaneNow>[] = [
 ];
 
 export const LaneTable = ({ lanes }: { lanes: LaneNow[] }) => (
-  <Table rows={lanes} columns={[NAME, ...NUMBERS]} id={(l) => l.lane} label="Lanes" />
+  <Table rows={lanes} columns={[NAME, ...NUMBERS]} id={(l) => l.lane} label="Queues" />
 );
 
 /* ---- the page ---- */
@@ -65,28 +66,41 @@ const withNumbers = ({ lane_id: lane, state }: { lane_id: string; state: string 
   state,
 });
 
-const NEXT: [state: string, word: string, done: string][] = [
-  ['active', 'Open', 'is open'],
-  ['paused', 'Pause', 'is paused: nothing is claimed'],
-  ['draining', 'Drain', 'takes no new work'],
+const NEXT: [state: string, word: string][] = [
+  ['active', 'Resume'],
+  ['paused', 'Pause'],
+  ['draining', 'Drain…'],
 ];
+const CHANGED: Record<string, string> = {
+  active: 'is active',
+  paused: 'is paused. Its runs stay queued until you resume it.',
+  draining: 'is draining. New submissions are rejected.',
+};
 
 export function Lanes() {
   const read = useRead('lanes', readLanes, REST.long);
-  const set = (lane_id: string, state: string, done: string) => () =>
-    act(`${lane_id} ${done}`, () => call('set_lane_state', { lane_id, state }), read.again);
+  const [toDrain, setToDrain] = useState<string | null>(null);
+  const set = (lane_id: string, state: string) =>
+    act(`Queue ${lane_id} ${CHANGED[state]}`, () => call('set_lane_state', { lane_id, state }), read.again);
   const columns: Column<Lane>[] = [
     NAME,
     {
-      head: 'State',
-      cell: (l) => <State of={l.state === 'active' ? 'ok' : l.state} as={l.state === 'active' ? 'open' : l.state} />,
+      head: 'Status',
+      cell: (l) => (
+        <State of={l.state === 'active' ? 'ok' : l.state} as={l.state === 'active' ? 'Active' : undefined} />
+      ),
     },
     ...NUMBERS,
     {
       head: 'Actions',
       cell: (l) =>
-        NEXT.filter(([state]) => state !== l.state).map(([state, word, done]) => (
-          <Action key={state} scope="admin" label={`${word}: ${l.lane}`} onClick={set(l.lane, state, done)}>
+        NEXT.filter(([state]) => state !== l.state).map(([state, word]) => (
+          <Action
+            key={state}
+            scope="admin"
+            label={`${word}: ${l.lane}`}
+            onClick={() => (state === 'draining' ? setToDrain(l.lane) : set(l.lane, state))}
+          >
             {word}
           </Action>
         )),
@@ -94,16 +108,32 @@ export function Lanes() {
     },
   ];
   return (
-    <Page title="Lanes" command="ff lanes">
+    <Page title="Queues" command="ff queues">
       <Loaded read={read}>
         {({ lanes }) =>
           lanes.length ? (
-            <Table rows={lanes.map(withNumbers)} columns={columns} id={(l) => l.lane} label="Lanes" />
+            <Table rows={lanes.map(withNumbers)} columns={columns} id={(l) => l.lane} label="Queues" />
           ) : (
-            <Nothing>A lane is there with the first work for it.</Nothing>
+            <Nothing>No queues yet. A queue is created when you first submit a run to it.</Nothing>
           )
         }
       </Loaded>
+      {toDrain && (
+        <Ask
+          title={`Drain queue ${toDrain}?`}
+          more={
+            <p>
+              New submissions to this queue will fail until you resume it, and its scheduled runs will be skipped.
+              Workers continue with the runs that are already queued. To hold runs without rejecting new ones, pause the
+              queue instead.
+            </p>
+          }
+          button="Drain queue"
+          danger
+          close={() => setToDrain(null)}
+          go={() => set(toDrain, 'draining')}
+        />
+      )}
     </Page>
   );
 }

@@ -1,5 +1,5 @@
 // What needs somebody, how the lanes do, what came last.
-import { count, span, startsOf } from '../format';
+import { capitalized, count, quoted, span, startsOf } from '../format';
 import { overview, REST, useRead } from '../live';
 import { get } from '../api';
 import { Age, Loaded, Nothing, Page, Section, State, Time } from '../parts';
@@ -8,15 +8,10 @@ import type { LaneNow, Overview } from '../types';
 import type { ComponentChildren } from 'preact';
 import { ExecutionTable } from './executions';
 import { endedIn, LaneTable } from './lanes';
+import { skipReason } from './schedules';
 
 const SHOWN = 3; // of each: all has to fit on the first screen,
 const ROWS = 12; // of needs and lanes together
-
-const SKIPPED: Record<string, string> = {
-  missed: 'nobody was there',
-  overlap: 'the last one had not ended',
-  refused: 'its lane took nothing',
-};
 
 interface Need {
   key: string;
@@ -31,10 +26,12 @@ interface Need {
 function Fullness({ f }: { f: Overview['attention']['full'][number] }) {
   return (
     <>
-      {f.per ? `${startsOf(f.per)} have started` : `${count(f.used)} of ${count(f.limit)} ${f.dimension ?? ''}`}
+      {f.per
+        ? `Rate limit of ${startsOf(f.per)} reached`
+        : `${count(f.used)} of ${count(f.limit)} ${f.dimension ?? ''}`}
       {f.room_at && (
         <>
-          , room <Time at={f.room_at} />
+          , next slot <Time at={f.room_at} />
         </>
       )}
     </>
@@ -46,7 +43,7 @@ function few<T>(all: T[], need: (x: T) => Need, others: string, to: string, tota
   if (total <= SHOWN || !all.length) return all.map(need);
   const shown = all.slice(0, SHOWN - 1).map(need);
   const { state, as, action } = shown[0];
-  const text = `${more ? 'at least ' : ''}${count(total - shown.length)} more ${others}`;
+  const text = `${more ? 'At least ' : ''}${count(total - shown.length)} more ${others}`;
   return [...shown, { key: others, state, as, text, to, action }];
 }
 
@@ -54,11 +51,11 @@ const ALL_FAILED = link('executions', '', { state: 'failed,expired', ended: '1h'
 const UNCOUNTED: Need = {
   key: 'uncounted',
   state: 'failed',
-  as: 'failed',
-  text: 'maybe others in the last hour',
-  detail: 'more failures are stored than are counted here',
+  as: 'Failed',
+  text: 'More runs may have failed in the last hour',
+  detail: 'There are too many failures to count them all',
   to: ALL_FAILED,
-  action: 'Look',
+  action: 'View failures',
 };
 
 const needs = ({ attention: a }: Overview): Need[] => [
@@ -67,18 +64,19 @@ const needs = ({ attention: a }: Overview): Need[] => [
     (f) => ({
       key: `failed ${f.kind} ${f.state}`,
       state: 'failed',
-      as: 'failed',
+      as: 'Failed',
       text: (
         <>
-          {a.more_failed && 'at least '}
-          <b>{count(f.count)}</b> {f.kind} {f.state === 'expired' ? 'too late' : ''} in the last hour
+          {a.more_failed && 'At least '}
+          <b>{count(f.count)}</b> {f.kind} {f.count === 1 ? 'run' : 'runs'}{' '}
+          {f.state === 'expired' ? 'timed out' : 'failed'} in the last hour
         </>
       ),
       detail: f.last_error?.split('\n', 1)[0],
       to: link('executions', '', { state: f.state ?? 'failed', kind: f.kind, ended: '1h' }),
-      action: 'Look, run again',
+      action: 'View failures',
     }),
-    'kinds',
+    'tasks with failures',
     ALL_FAILED,
   ),
   ...(a.more_failed ? [UNCOUNTED] : []),
@@ -87,17 +85,17 @@ const needs = ({ attention: a }: Overview): Need[] => [
     (w) => ({
       key: `approval ${w.id} ${w.name}`,
       state: 'suspended',
-      as: 'asks',
+      as: 'Approval',
       text: w.question || w.name,
       detail: (
         <>
-          {w.kind}, since <Age since={w.since} />
+          {w.kind}, waiting for <Age since={w.since} />
         </>
       ),
       to: link('people'),
-      action: 'Answer',
+      action: 'Review',
     }),
-    'questions',
+    'approvals',
     link('people'),
     a.approvals_count,
     a.more_approvals,
@@ -107,17 +105,17 @@ const needs = ({ attention: a }: Overview): Need[] => [
     (l) => ({
       key: `lane ${l.lane}`,
       state: 'warn',
-      as: 'no worker',
+      as: 'No worker',
       text: (
         <>
-          <b>{count(l.waiting)}</b> wait in the lane {l.lane}
+          <b>{count(l.waiting)}</b> {l.waiting === 1 ? 'run is' : 'runs are'} waiting in queue {l.lane}
         </>
       ),
-      detail: `the oldest for ${span(l.oldest_ms)}`,
+      detail: `Longest wait: ${span(l.oldest_ms)}`,
       to: link('executions', '', { state: 'waiting', lane: l.lane }),
-      action: 'Look',
+      action: 'View runs',
     }),
-    'lanes',
+    'queues without a worker',
     link('lanes'),
   ),
   ...few(
@@ -125,13 +123,13 @@ const needs = ({ attention: a }: Overview): Need[] => [
     (f) => ({
       key: `full ${f.kind} ${f.name} ${f.dimension}`,
       state: 'warn',
-      as: 'full',
-      text: `${f.kind} ${f.scope ?? f.name}`,
+      as: 'Full',
+      text: `${capitalized(f.kind)} ${f.scope ?? f.name}`,
       detail: <Fullness f={f} />,
       to: f.kind === 'limit' ? link('executions', '', { state: 'rate_limited' }) : link('budgets'),
-      action: { limit: 'Who waits', quota: 'Look', budget: 'Raise or reset' }[f.kind],
+      action: { limit: 'View throttled runs', quota: 'View quota', budget: 'Raise or reset' }[f.kind],
     }),
-    'of them',
+    'limits, quotas or budgets',
     link('budgets'),
   ),
   ...few(
@@ -139,15 +137,15 @@ const needs = ({ attention: a }: Overview): Need[] => [
     (s) => ({
       key: `schedule ${s.namespace} ${s.name}`,
       state: 'warn',
-      as: 'no run',
-      text: `schedule ${s.name}`,
+      as: 'Skipped',
+      text: `Schedule ${s.name}`,
       detail: (
         <>
-          {SKIPPED[s.reason] ?? s.reason}, <Time at={s.at} />
+          {skipReason(s.reason)}, <Time at={s.at} />
         </>
       ),
       to: link('schedules'),
-      action: 'Look',
+      action: 'View schedules',
     }),
     'schedules',
     link('schedules'),
@@ -158,7 +156,7 @@ function Needs({ all }: { all: Need[] }) {
   if (!all.length)
     return (
       <p class="fine">
-        <State of="ok" as="Nothing needs anybody." />
+        <State of="ok" as="Nothing needs attention." />
       </p>
     );
   return (
@@ -191,10 +189,10 @@ function mostTelling(lanes: LaneNow[], shown: number) {
 function First() {
   const url = location.origin;
   return (
-    <Section title="A first run">
-      <p>Nothing has run here so far. Three lines in a terminal change that:</p>
-      <pre tabIndex={0} aria-label="commands">
-        {`export FF_URL=${url}\nff work greet -- sed 's/^/Hello /' &\nff submit greet -p Ada --wait`}
+    <Section title="Start your first run">
+      <p>There are no runs yet. To start a worker and submit a run, enter these commands in a terminal:</p>
+      <pre tabIndex={0} aria-label="Commands">
+        {`export FF_URL=${quoted(url)}\nff work greet -- sed 's/^/Hello /' &\nff submit greet -p Ada --wait`}
       </pre>
     </Section>
   );
@@ -206,13 +204,13 @@ function Overviewed({ now }: { now: Overview }) {
   const lanes = mostTelling(now.lanes, Math.max(4, ROWS - all.length));
   return (
     <>
-      <Section title="Needs somebody">
+      <Section title="Needs attention">
         <Needs all={all} />
       </Section>
-      <Section title="Lanes" more={<a href={link('lanes')}>all lanes</a>}>
-        {lanes.length ? <LaneTable lanes={lanes} /> : <Nothing>No lane has done or waits for anything.</Nothing>}
+      <Section title="Queues" more={<a href={link('lanes')}>All queues</a>}>
+        {lanes.length ? <LaneTable lanes={lanes} /> : <Nothing>No queue activity in the last hour.</Nothing>}
       </Section>
-      <Section title="Newest" more={<a href={link('executions')}>all executions</a>}>
+      <Section title="Recent runs" more={<a href={link('executions')}>All runs</a>}>
         <ExecutionTable rows={now.newest} />
       </Section>
     </>
@@ -226,7 +224,7 @@ export function Now() {
     REST.none,
   );
   return (
-    <Page title="Now" command="ff top">
+    <Page title="Overview" command="ff top">
       <Loaded read={read}>{(now) => <Overviewed now={now} />}</Loaded>
     </Page>
   );

@@ -21,7 +21,7 @@ const PAGE = 5000;
 const PAUSE_MS = 700; // between two looks: a call that waits would hold a connection, and browsers have few
 
 const textOf = (f: Frame) =>
-  f.encoding === 'utf8' ? (f.payload ?? '') : `[${f.payload?.length ?? 0} letters of base64]\n`;
+  f.encoding === 'utf8' ? (f.payload ?? '') : `[binary data: ${f.payload?.length ?? 0} characters of base64]\n`;
 
 function useOutput(execution_id: string, attempt_index: number) {
   const [state, set] = useState({ text: '', dropped: 0, closed: false });
@@ -75,12 +75,12 @@ export function Output({ id, attempts }: { id: string; attempts: Attempt[] }) {
   if (!text && attempts.length === 1) return null;
   return (
     <Section
-      title="Output"
+      title="Logs"
       more={
         <>
           {attempts.length > 1 && (
             <label>
-              attempt{' '}
+              Attempt{' '}
               <select value={chosen ?? last} onChange={(e) => choose(Number(e.currentTarget.value))}>
                 {attempts.map((a) => (
                   <option key={a.attempt_index} value={a.attempt_index}>
@@ -90,21 +90,21 @@ export function Output({ id, attempts }: { id: string; attempts: Attempt[] }) {
               </select>
             </label>
           )}
-          {!closed && <span class="dim">as it comes</span>}
+          {!closed && <span class="dim">Live</span>}
         </>
       }
     >
       {dropped > 0 && (
         <p class="dim">
-          {bytes(dropped)} before this are left out; all of it: ff tail {plainId(id)}
+          The first {bytes(dropped)} are not shown. For the full log, run <code>ff tail {plainId(id)}</code>.
         </p>
       )}
       {text ? (
-        <pre class="output" ref={box} onScroll={scrolled} tabIndex={0} aria-label="output">
+        <pre class="output" ref={box} onScroll={scrolled} tabIndex={0} aria-label="Log output">
           {text}
         </pre>
       ) : (
-        <p class="dim">This attempt has put out nothing.</p>
+        <p class="dim">No logs</p>
       )}
     </Section>
   );

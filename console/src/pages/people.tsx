@@ -40,7 +40,7 @@ async function readText(execution_id: string, abort: AbortSignal): Promise<strin
   type Input = { input_payload?: string; payload_encoding?: string };
   const input = await call<Input>('read_execution_context', { execution_id }, abort);
   const text = PLAIN.test(input.payload_encoding ?? '') && textOf(input.input_payload);
-  return text && text.length <= QUESTION_LETTERS ? text : 'May it go on?';
+  return text && text.length <= QUESTION_LETTERS ? text : 'Allow this run to continue?';
 }
 
 /** Questions of steps, and what is suspended until somebody approves. */
@@ -66,18 +66,18 @@ export function People() {
   const [texts] = useState<Texts>(() => new Map());
   const read = useRead('people', (abort) => readQuestions(texts, abort));
   return (
-    <Page title="Waiting for people" command="ff approve ID">
+    <Page title="Approvals" command="ff approve RUN">
       <Loaded read={read}>
         {({ all, left, more }) => (
           <>
-            {!all.length && <Nothing>Nobody is asked anything.</Nothing>}
+            {!all.length && <Nothing>No pending approvals.</Nothing>}
             <ul class="questions" hidden={!all.length}>
               {all.map((q) => (
                 <li key={q.key}>
                   <div>
                     <p>{texts.get(q.key)}</p>
                     <small>
-                      <a href={link('execution', plainId(q.id))}>{q.kind || plainId(q.id)}</a> has waited for{' '}
+                      <a href={link('execution', plainId(q.id))}>{q.kind || plainId(q.id)}</a> has been waiting for{' '}
                       <Age since={q.since} />
                     </small>
                   </div>
@@ -87,11 +87,13 @@ export function People() {
             </ul>
             {left > 0 && (
               <p class="dim">
-                These are the oldest; {more && 'at least '}
-                {count(left)} more come as they are answered.
+                Showing the oldest {SHOWN} approvals, with {more && 'at least '}
+                {count(left)} more pending.
               </p>
             )}
-            {more && !left && <p class="dim">There may be more: so much waits that not all of it is looked through.</p>}
+            {more && !left && (
+              <p class="dim">More approvals may be pending. There are too many waiting runs to check them all.</p>
+            )}
           </>
         )}
       </Loaded>

@@ -26,11 +26,12 @@ interface Schedule {
 }
 
 const REASONS: [count: keyof Schedule, reason: string, why: string][] = [
-  ['missed_count', 'missed', 'nobody was there'],
-  ['overlap_count', 'overlap', 'the last one had not ended'],
-  ['paused_count', 'paused', 'paused'],
-  ['refused_count', 'refused', 'its lane took nothing'],
+  ['missed_count', 'missed', 'FlowFabric was not running'],
+  ['overlap_count', 'overlap', 'Previous run had not finished'],
+  ['paused_count', 'paused', 'Schedule was paused'],
+  ['refused_count', 'refused', 'Queue was draining'],
 ];
+export const skipReason = (reason: string) => REASONS.find(([, r]) => r === reason)?.[2] ?? reason;
 
 interface Skip {
   at: number;
@@ -46,9 +47,8 @@ function Skips({ s, close }: { s: Schedule; close: () => void }) {
   const read = useRead(`skips ${namespace}/${name}`, (abort) =>
     call<{ skips: Skip[] }>('get_schedule', { namespace, name }, abort),
   );
-  const whyOf = (reason: string) => REASONS.find(([, r]) => r === reason)?.[2] ?? reason;
   return (
-    <Dialog title={`Times without a run of ${name}`} close={close}>
+    <Dialog title={`Skipped runs of ${name}`} close={close}>
       <Loaded read={read}>
         {({ skips }) => (
           <ol class="history">
@@ -56,14 +56,14 @@ function Skips({ s, close }: { s: Schedule; close: () => void }) {
               <li key={`${k.at} ${k.from}`}>
                 <time>{dayAndTime(k.from)}</time>
                 {k.count > 1 && ` to ${dayAndTime(k.until)}, ${many(k.count, 'time')}`}{' '}
-                <span class="dim">{whyOf(k.reason)}</span>
+                <span class="dim">{skipReason(k.reason)}</span>
               </li>
             ))}
-            {!skips.length && <li>They are too long ago to be known one by one.</li>}
+            {!skips.length && <li>Details of these skipped runs are no longer stored.</li>}
           </ol>
         )}
       </Loaded>
-      <Command text={`ff schedule get ${quoted(name)}`} />
+      <Command text={`ff schedule get ${name.startsWith('-') ? '-- ' : ''}${quoted(name)}`} />
       <footer>
         <button onClick={close}>Close</button>
       </footer>
@@ -73,10 +73,10 @@ function Skips({ s, close }: { s: Schedule; close: () => void }) {
 
 function Skipped({ s, show }: { s: Schedule; show: () => void }) {
   const all = REASONS.filter(([member]) => s[member]);
-  if (!all.length) return <span class="dim">none</span>;
+  if (!all.length) return <span class="dim">None</span>;
   return (
     <button class="link" onClick={show}>
-      {all.map(([member, , why]) => `${count(s[member] as number)}: ${why}`).join(', ')}
+      {all.map(([member, , why]) => `${why} (${count(s[member] as number)})`).join(', ')}
     </button>
   );
 }
@@ -91,7 +91,7 @@ export function Schedules() {
   const columns: Column<Schedule>[] = [
     { head: 'Name', cell: (s) => <b>{s.name}</b> },
     {
-      head: 'Next',
+      head: 'Next run',
       cell: (s) =>
         s.paused_at ? (
           <State of="paused" />
@@ -102,7 +102,7 @@ export function Schedules() {
         ),
     },
     {
-      head: 'When',
+      head: 'Schedule',
       cell: (s) => (
         <>
           <code>{s.expression}</code> <small>{s.zone ?? 'UTC'}</small>
@@ -112,7 +112,7 @@ export function Schedules() {
       kind: 'grow',
     },
     {
-      head: 'Starts',
+      head: 'Task',
       cell: (s) => <a href={link('executions', '', { kind: s.execution_kind })}>{s.execution_kind}</a>,
       kind: 'roomy',
     },
@@ -128,7 +128,7 @@ export function Schedules() {
         ),
       kind: 'roomy',
     },
-    { head: 'Left out', cell: (s) => <Skipped s={s} show={() => show(s)} />, kind: 'wide' },
+    { head: 'Skipped', cell: (s) => <Skipped s={s} show={() => show(s)} />, kind: 'wide' },
     {
       head: 'Actions',
       cell: (s) => (
@@ -136,7 +136,7 @@ export function Schedules() {
           <Action
             scope="submit"
             label={`Run now: ${s.name}`}
-            onClick={() => act(`${s.name} runs`, () => call('run_schedule', named(s)), read.again)}
+            onClick={() => act(`Submitted a run of ${s.name}`, () => call('run_schedule', named(s)), read.again)}
           >
             Run now
           </Action>
@@ -144,13 +144,13 @@ export function Schedules() {
             <Action
               scope="submit"
               label={`Resume: ${s.name}`}
-              onClick={() => act(`${s.name} goes on`, () => call('resume_schedule', named(s)), read.again)}
+              onClick={() => act(`Resumed ${s.name}`, () => call('resume_schedule', named(s)), read.again)}
             >
               Resume
             </Action>
           ) : (
-            <Action scope="submit" label={`Pause …: ${s.name}`} onClick={() => pause(s)}>
-              Pause …
+            <Action scope="submit" label={`Pause…: ${s.name}`} onClick={() => pause(s)}>
+              Pause…
             </Action>
           )}
         </>
@@ -167,23 +167,28 @@ export function Schedules() {
               <Table rows={schedules} columns={columns} id={(s) => `${s.namespace}/${s.name}`} label="Schedules" />
             ) : (
               <Nothing>
-                There are none. One that runs each night: <code>ff schedule put report '30 2 * * *' report</code>
+                No schedules yet. To run a task every night, for example:{' '}
+                <code>ff schedule put report '30 2 * * *' report</code>
               </Nothing>
             )}
-            {next_cursor && <p class="dim">The first 1000; ff schedule list shows all.</p>}
+            {next_cursor && (
+              <p class="dim">
+                Showing the first 1,000 schedules. To list all schedules, run <code>ff schedule list</code>.
+              </p>
+            )}
           </>
         )}
       </Loaded>
       {shown && <Skips s={shown} close={() => show(null)} />}
       {pausing && (
         <Ask
-          title={`Pause ${pausing.name}`}
-          field="Why, for people"
-          button="Pause it"
+          title={`Pause schedule ${pausing.name}?`}
+          field="Reason"
+          button="Pause schedule"
           close={() => pause(null)}
           go={(note) =>
             act(
-              `${pausing.name} is paused`,
+              `Paused ${pausing.name}`,
               () => call('pause_schedule', { ...named(pausing), note: note || undefined }),
               read.again,
             )

@@ -4,6 +4,7 @@ import { may } from '../api';
 import { plainId } from '../format';
 import { State, Time, Took, Value } from '../parts';
 import { link } from '../route';
+import { retryVerb } from './retry';
 import type { Attempt, Execution, Step } from '../types';
 
 interface Row {
@@ -22,7 +23,7 @@ function rowsOf(x: Execution, attempts: Attempt[], steps: Step[]): Row[] {
   const began = attempts[0]?.started_at ?? x.completed_at;
   const waited: Row = {
     key: 'wait',
-    name: began ? 'waited to begin' : 'waits to begin',
+    name: 'Queued',
     state: 'waiting',
     from: x.created_at,
     to: began,
@@ -30,7 +31,7 @@ function rowsOf(x: Execution, attempts: Attempt[], steps: Step[]): Row[] {
   const tried = attempts.map((a): Row => ({
     at: a.attempt_index,
     key: `attempt ${a.attempt_index}`,
-    name: `attempt ${a.attempt_index + 1}`,
+    name: `Attempt ${a.attempt_index + 1}`,
     state: a.attempt_state,
     from: a.started_at || a.created_at,
     to: a.ended_at,
@@ -50,19 +51,19 @@ function rowsOf(x: Execution, attempts: Attempt[], steps: Step[]): Row[] {
   return [waited, ...[...tried, ...kept].sort((a, b) => a.at! - b.at! || rank(a) - rank(b) || a.from - b.from)];
 }
 
-function Detail({ row, replayFrom }: { row: Row; replayFrom?: (s: Step) => void }) {
+function Detail({ x, row, replayFrom }: { x: Execution; row: Row; replayFrom?: (s: Step) => void }) {
   const { step: s, attempt: a } = row;
   const reason = s?.reason || a?.failure_reason;
   return (
     <div class="detail">
       {reason && (
-        <pre tabIndex={0} aria-label="reason">
+        <pre tabIndex={0} aria-label="Error">
           {reason}
         </pre>
       )}
-      {a?.worker_instance_id && <p>on {a.worker_instance_id}</p>}
-      {s?.unused && <p>The handler has come to its end without asking for this step.</p>}
-      {s?.question && <p>It asked: {s.question}</p>}
+      {a?.worker_instance_id && <p>Worker: {a.worker_instance_id}</p>}
+      {s?.unused && <p>The task finished without using this step.</p>}
+      {s?.question && <p>Approval request: {s.question}</p>}
       {s?.signal && (
         <p>
           Signal <b>{s.signal}</b>
@@ -74,23 +75,22 @@ function Detail({ row, replayFrom }: { row: Row; replayFrom?: (s: Step) => void 
           )}
           {s.state === 'waiting' && s.due_at > 0 && (
             <>
-              {' '}
-              or <Time at={s.due_at} />
+              . Times out <Time at={s.due_at} />
             </>
           )}
         </p>
       )}
-      {s?.child_execution_id && (
-        <a href={link('execution', plainId(s.child_execution_id))}>the execution that it started</a>
-      )}
+      {s?.child_execution_id && <a href={link('execution', plainId(s.child_execution_id))}>View child run</a>}
       {s &&
         s.result_size > 0 &&
         (s.result ? (
-          <Value base64={s.result} label={`result of ${s.name}`} />
+          <Value base64={s.result} label={`Result of ${s.name}`} />
         ) : (
-          <p class="dim">The result is larger than 64 KiB: ff call read_step shows it.</p>
+          <p class="dim">
+            Results over 64 KiB are not shown. To read this one, use <code>ff call read_step</code>.
+          </p>
         ))}
-      {s && replayFrom && may('admin') && <button onClick={() => replayFrom(s)}>Run again from here</button>}
+      {s && replayFrom && may('admin') && <button onClick={() => replayFrom(s)}>{retryVerb(x)} from this step…</button>}
     </div>
   );
 }
@@ -116,7 +116,7 @@ export function Waterfall(props: { x: Execution; attempts: Attempt[]; steps: Ste
           <>
             <State of={row.state} as={row.name} />
             {row.step?.unused && <small> unused</small>}
-            {row.tries && row.tries > 1 ? <small> {row.tries} tries</small> : null}
+            {row.tries && row.tries > 1 ? <small> {row.tries} attempts</small> : null}
             {row.step?.sender && <small> by {row.step.sender}</small>}
           </>
         );
@@ -139,7 +139,7 @@ export function Waterfall(props: { x: Execution; attempts: Attempt[]; steps: Ste
                 <Took from={row.from} to={row.to} />
               </span>
             </div>
-            {isOpen && <Detail row={row} replayFrom={props.replayFrom} />}
+            {isOpen && <Detail x={x} row={row} replayFrom={props.replayFrom} />}
           </li>
         );
       })}

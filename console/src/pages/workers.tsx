@@ -29,10 +29,10 @@ async function readWorkers(abort: AbortSignal): Promise<Hands> {
 }
 
 const inHand: Column<Execution>[] = [
-  { head: 'Kind', cell: (x) => <a href={link('execution', plainId(x.execution_id))}>{x.execution_kind}</a> },
-  { head: 'Lane', cell: (x) => x.lane_id, kind: 'wide' },
-  { head: 'On', cell: (x) => x.worker_instance_id, kind: 'grow' },
-  { head: 'For', cell: (x) => <Took from={x.started_at} to={0} /> },
+  { head: 'Task', cell: (x) => <a href={link('execution', plainId(x.execution_id))}>{x.execution_kind}</a> },
+  { head: 'Queue', cell: (x) => x.lane_id, kind: 'wide' },
+  { head: 'Worker', cell: (x) => x.worker_instance_id, kind: 'grow' },
+  { head: 'Duration', cell: (x) => <Took from={x.started_at} to={0} /> },
 ];
 
 export function Workers() {
@@ -40,15 +40,15 @@ export function Workers() {
   const columns = (running: Execution[]): Column<Worker>[] => [
     { head: 'Worker', cell: (w) => <b>{w.worker_instance_id}</b> },
     { head: 'Name', cell: (w) => w.worker_id, kind: 'wide' },
-    { head: 'Lanes', cell: (w) => w.lanes.join(', '), kind: 'grow' },
-    { head: 'Can do', cell: (w) => w.capabilities.join(', ') || <span class="dim">–</span>, kind: 'wide' },
+    { head: 'Queues', cell: (w) => w.lanes.join(', '), kind: 'grow' },
+    { head: 'Capabilities', cell: (w) => w.capabilities.join(', ') || <span class="dim">–</span>, kind: 'wide' },
     {
-      head: 'In hand',
+      head: 'Running',
       cell: (w) => running.filter((x) => x.worker_instance_id === w.worker_instance_id).length,
       kind: 'number',
     },
-    { head: 'Heard of', cell: (w) => <Time at={w.last_heartbeat_ms} /> },
-    { head: 'There since', cell: (w) => <Time at={w.registered_at_ms} />, kind: 'wide' },
+    { head: 'Last seen', cell: (w) => <Time at={w.last_heartbeat_ms} /> },
+    { head: 'Started', cell: (w) => <Time at={w.registered_at_ms} />, kind: 'wide' },
   ];
   return (
     <Page title="Workers" command="ff workers">
@@ -63,13 +63,15 @@ export function Workers() {
                 label="Workers"
               />
             ) : (
-              <Nothing>No worker has registered. Those of ff run and ff work need not: what they do is below.</Nothing>
+              <Nothing>
+                No registered workers. Workers can run tasks without registering, and their runs appear below.
+              </Nothing>
             )}
-            <Section title="In hand">
+            <Section title="Running">
               {running.length ? (
-                <Table rows={running} columns={inHand} id={(x) => x.execution_id} label="Running executions" />
+                <Table rows={running} columns={inHand} id={(x) => x.execution_id} label="Running tasks" />
               ) : (
-                <Nothing>Nothing runs.</Nothing>
+                <Nothing>No tasks are running.</Nothing>
               )}
             </Section>
           </>
