@@ -784,11 +784,13 @@ test('confirmation: draining a queue and resetting a budget ask first', async ({
 });
 
 test('a bulk retry handles each family once', async ({ page, server }) => {
-  const startPayout = (handle) =>
-    server.call('start_child', { handle, name: 'payout', lane_id: 'payout', execution_kind: 'payout' });
   const parent = await server.submit('payroll', 1);
+  const startPayout = async (handle) => {
+    await server.call('start_child', { handle, name: 'payout', lane_id: 'payout', execution_kind: 'payout' });
+    return (await listSteps(server, parent))[0].child_execution_id;
+  };
   const parentHandle = await server.claim('payroll');
-  const child = (await startPayout(parentHandle)).step.child_execution_id;
+  const child = await startPayout(parentHandle);
   const childHandle = await server.claim('payout');
   await server.call('save_step', { handle: childHandle, name: 'transfer' });
   await failRun(server, childHandle);
@@ -804,7 +806,7 @@ test('a bulk retry handles each family once', async ({ page, server }) => {
   const states = async () => (await Promise.all([parent, child, unrelated].map(describe))).map((x) => x.public_state);
   assert.deepEqual(await states(), ['waiting', 'failed', 'waiting']);
 
-  assert.equal((await startPayout(await server.claim('payroll'))).step.child_execution_id, child);
+  assert.equal(await startPayout(await server.claim('payroll')), child);
   assert.deepEqual(await states(), ['active', 'waiting', 'waiting']);
   assert.equal((await describe(child)).replay_count, 1);
   assert.deepEqual(await stepNames(server, child), ['transfer']);
