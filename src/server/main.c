@@ -125,7 +125,7 @@ static void banners(const struct config *c, const struct ff_engine *engine) {
               is_sqlite ? "SQLite with FF_DEV_MODE=1 is dev-only, not supported in production"
                         : "PostgreSQL with FF_DEV_MODE=1 is dev-only, not supported in production",
               &durability, 1);
-  if (c->auth.count || strcmp(c->listen, "none") == 0) return; /* only the socket's owner can connect */
+  if (c->auth.count || c->local_only) return; /* only the socket's owner can connect */
   log_write(&c->log, FF_LOG_WARN, "server",
             "no token is set: any client that can connect has admin access", NULL, 0);
   log_write(&c->log, FF_LOG_WARN, "server",
