@@ -1,9 +1,9 @@
 /*
- * Steps: what a handler has done once and keeps. It runs again after a crash, a retry or days of waiting, and passes
- * over the steps that are done.
+ * Steps: the parts of a run whose results are saved. The handler is invoked again after a crash, a retry or a wait,
+ * and skips the completed steps. A step runs at least once, because a worker can crash before the result is saved.
  *
- * A step is known by its name and, where a name is used several times, a key; both are compared byte by byte. Their
- * order means nothing. ff_job_step (runtime.h) does all of this for a C handler.
+ * A step is identified by its name and an optional key, which are compared byte by byte. The order of steps doesn't
+ * matter. ff_job_step (runtime.h) does all of this for a C handler.
  */
 #ifndef FLOWFABRIC_STEP_H
 #define FLOWFABRIC_STEP_H
@@ -19,41 +19,41 @@ extern "C" {
 #define FF_STEP_KEY_MAX 256  /* bytes of UTF-8 without NUL */
 #define FF_STEPS_MAX 10000   /* per execution and generation */
 
-/* A step as it is kept. */
+/* A saved step. */
 struct ff_step {
   struct ff_str name, key;
-  uint8_t state; /* enum ff_step_state: trying, done, failed (for good), waiting, timed_out (no signal came) */
+  uint8_t state; /* enum ff_step_state: trying, done, failed (permanently), waiting, timed_out */
   struct ff_bytes result; /* absent in lists when larger than 64 KiB: read_step has it */
   struct ff_str result_encoding;
   uint64_t result_size;
   struct ff_str reason, category; /* of the last failure */
   uint32_t tries;
-  uint32_t attempt_index; /* in which it was written last */
-  uint64_t saved;         /* the how-manieth step of this execution that was kept; 0 = it is not yet */
-  uint64_t behind;        /* how many were kept when it was begun */
+  uint32_t attempt_index; /* the attempt that last wrote the step */
+  uint64_t saved;         /* order in which the step was saved, starting at 1; 0 = not saved yet */
+  uint64_t behind;        /* number of steps that had been saved when this step started */
   int64_t began_at, ended_at;
   int64_t next_try_at;
-  int64_t due_at;         /* when its wait ends by itself, 0 = never */
-  struct ff_str signal;   /* that it waits for or has taken; absent = a sleep */
-  struct ff_str question; /* which the signal answers */
-  struct ff_str sender;   /* of the signal, as that said */
-  struct ff_id child_execution_id; /* absent = it is no child. Its result is the child's: read_step has it */
-  bool unused; /* the handler has come to its end without asking for it; of list_steps and read_step */
+  int64_t due_at;         /* when the sleep ends or the wait times out; 0 = never */
+  struct ff_str signal;   /* the signal that the step waits for or received; absent = a sleep */
+  struct ff_str question; /* the question that the signal answers */
+  struct ff_str sender;   /* the sender that was passed to send_signal */
+  struct ff_id child_execution_id; /* set if the step is a child run; read_step returns the child's result */
+  bool unused; /* the handler completed without using the step; set by list_steps and read_step */
 };
 struct ff_steps {
   const struct ff_step *items;
   size_t count;
 };
 
-/* A claim brings this beside the task: the steps that earlier passes have kept, up to 64 KiB, and how it is to run. All
- * zero when there is nothing to tell. */
+/* Returned with a claim: up to 64 KiB of the steps that earlier invocations saved, and instructions for the worker.
+ * All fields are zero if there is nothing to report. */
 struct ff_kept_steps {
   struct ff_id execution_id;
-  struct ff_steps steps; /* by name and key, as list_steps has them */
-  bool more;             /* list_steps has those behind the last one */
-  uint64_t saved;        /* so many were kept so far: see `behind` of save_step */
-  uint32_t generation;   /* how often the execution has begun again */
-  struct ff_str cancel_asked; /* as of save_step */
+  struct ff_steps steps; /* sorted by name and key, as in list_steps */
+  bool more;             /* there are more steps; fetch them with list_steps */
+  uint64_t saved;        /* number of steps saved so far; see `behind` of save_step */
+  uint32_t generation;   /* number of times the run has been restarted */
+  struct ff_str cancel_asked; /* as in save_step */
   uint64_t alone_ms; /* its worker died: nothing else may run here until it has ended, or for so long; 0 = others may */
   uint32_t deaths;   /* then how often one has */
   uint64_t next_signal; /* the task has not all signals that resumed it: `after` of observe_signals for the others */
@@ -64,10 +64,10 @@ struct ff_kept_lists {
 };
 
 /*
- * Keeps the result of a step and extends the lease, in one commit. outcome: created; duplicate (it was kept
- * before, and `step` is that one: the result of this call is dropped); terminal_failed (larger than
- * max_result_payload_bytes, or than what is left of the 64 MiB of an execution: kept as a failure that says so, since
- * its effect has happened).
+ * Saves the result of a step and extends the lease, in one commit. outcome: created; duplicate (a result was saved
+ * earlier and is returned in `step`, so this call's result is discarded); terminal_failed (the result exceeds
+ * max_result_payload_bytes or the rest of the run's 64 MiB, and is saved as a failure because the step's side
+ * effect has already happened).
  * Errors: those of renew; invalid_input; step_limit_exceeded (10,000 steps).
  */
 struct ff_save_step_args {
@@ -77,16 +77,16 @@ struct ff_save_step_args {
   struct ff_str key;  /* up to 256 bytes */
   struct ff_bytes result;
   struct ff_str result_encoding;
-  uint64_t behind;  /* how many saved steps this worker knew of when it began this one */
-  uint64_t took_ms; /* since then */
-  bool unused; /* keeps nothing: this pass ends without having asked for that step, which is there. outcome duplicate */
+  uint64_t behind;  /* the highest `saved` value that the worker had seen when this step started */
+  uint64_t took_ms; /* how long the step took */
+  bool unused; /* save no result, only mark an existing step as unused by this invocation; outcome duplicate */
 };
 struct ff_save_step_result {
   struct ff_memory *memory;
   uint8_t outcome;
   int64_t lease_expires_at;
   struct ff_step step;
-  struct ff_str cancel_asked; /* why the execution is to end; absent = it is not (cancel_execution) */
+  struct ff_str cancel_asked; /* the reason, if cancellation was requested (cancel_execution) */
 };
 FF_OPERATION(save_step);
 
@@ -105,8 +105,8 @@ struct ff_fail_step_args {
   struct ff_str category; /* a failure class or any other word, as in retry_policy.retryable_categories */
   struct ff_str retry_policy_json; /* JSON, as retry_policy in a policy; absent = that of the execution's policy, whose
                                       max_retries also stands in for a missing one */
-  uint32_t tries;   /* how many there have been with this one: a repeated call counts once. 0 = one more than before */
-  bool final;       /* no further try, whatever the policy says */
+  uint32_t tries;   /* attempts so far, including this one, so a repeated call counts once; 0 = add one */
+  bool final;       /* don't retry, regardless of the policy */
   uint64_t behind, took_ms;
   struct ff_bytes result; /* what it has given all the same; kept with the last try, unless it is too large */
   struct ff_str result_encoding;
@@ -115,9 +115,9 @@ struct ff_fail_step_result {
   struct ff_memory *memory;
   uint8_t outcome;
   uint64_t pause_ms;
-  int64_t lease_expires_at; /* 0 = given back */
+  int64_t lease_expires_at; /* 0 = the lease was released */
   struct ff_step step;
-  struct ff_str cancel_asked; /* why the execution is to end; absent = it is not (cancel_execution) */
+  struct ff_str cancel_asked; /* the reason, if cancellation was requested (cancel_execution) */
   bool rate_limited;          /* the retry counts as a start for a limit that has a rate */
 };
 FF_OPERATION(fail_step);
@@ -148,9 +148,9 @@ struct ff_await_step_args {
 struct ff_await_step_result {
   struct ff_memory *memory;
   uint8_t outcome;
-  int64_t lease_expires_at; /* 0 = given back */
+  int64_t lease_expires_at; /* 0 = the lease was released */
   struct ff_step step;
-  struct ff_str cancel_asked; /* why the execution is to end; absent = it is not (cancel_execution) */
+  struct ff_str cancel_asked; /* the reason, if cancellation was requested (cancel_execution) */
   uint64_t news;              /* grows with every signal and every step that is kept */
 };
 FF_OPERATION(await_step);
@@ -223,7 +223,7 @@ struct ff_await_children_result {
   struct ff_memory *memory;
   uint8_t outcome;
   uint32_t open;            /* children that have not ended */
-  int64_t lease_expires_at; /* 0 = given back */
+  int64_t lease_expires_at; /* 0 = the lease was released */
 };
 FF_OPERATION(await_children);
 
@@ -292,7 +292,7 @@ struct ff_read_step_result {
   struct ff_memory *memory;
   uint8_t outcome;
   struct ff_step step;
-  uint32_t generation; /* how often the execution has begun again */
+  uint32_t generation; /* number of times the run has been restarted */
   uint32_t step_count; /* how many steps it has, finished or not */
 };
 FF_OPERATION(read_step);
@@ -308,8 +308,8 @@ struct ff_list_steps_result {
   struct ff_memory *memory;
   struct ff_steps steps;
   bool more;
-  uint32_t generation; /* how often it has begun again */
-  struct ff_str cancel_asked; /* as of save_step */
+  uint32_t generation; /* number of times the run has been restarted */
+  struct ff_str cancel_asked; /* as in save_step */
 };
 FF_OPERATION(list_steps);
 

@@ -20,8 +20,9 @@ static enum ff_rc prepare(const struct op_config *config, const void *args, void
   TRY(text_check(a->sender, "sender", WORD_MAX_BYTES, e));
   TRY(text_check(a->idempotency_key, "idempotency_key", WORD_MAX_BYTES, e));
   if (a->payload.len <= PAYLOAD_MAX_BYTES) return FF_OK;
-  return error_field(e, FF_CODE_invalid_input, "payload", "%zu bytes exceeds the limit of %d",
-                     a->payload.len, PAYLOAD_MAX_BYTES);
+  return error_field(e, FF_CODE_invalid_input, "payload",
+                     "%zu bytes exceeds the limit of %d; store the data elsewhere and send a "
+                     "reference to it", a->payload.len, PAYLOAD_MAX_BYTES);
 }
 
 static enum ff_rc remembered(struct tx *tx, const struct execution *x, struct ff_str key,
