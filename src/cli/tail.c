@@ -13,6 +13,7 @@
 #include <string.h>
 
 enum { PAGE = 500, SLICE_MS = 1000 };
+enum { PAGE_BYTES = 8 << 20 }; /* tail_stream ends a page early once it has more */
 
 enum { ATTEMPT, AFTER, FOLLOW, EXCLUDE, RAW };
 static const struct cli_option tail_options[] = {
@@ -95,8 +96,12 @@ static int read_page(struct tail *t, bool *over) {
   args.block_ms = t->follow ? (uint64_t)slice(t) : 0;
   while (ff_tail_stream(t->cli->engine, &args, &page, &error) != FF_OK)
     if (!is_to_ask_again(t, &error)) return cli_fail_about(t->cli, t->execution_id, &error);
-  for (size_t i = 0; i < page.frames.count; i++) print_frame(t, &page.frames.items[i]);
-  bool last = page.frames.count < PAGE;
+  size_t bytes = 0;
+  for (size_t i = 0; i < page.frames.count; i++) {
+    print_frame(t, &page.frames.items[i]);
+    bytes += page.frames.items[i].payload.len;
+  }
+  bool last = page.frames.count < PAGE && bytes <= PAGE_BYTES;
   *over = last && (page.closed_at || !t->follow);
   bool late = last && page.frames.count == 0 && !*over && slice(t) == 0;
   ff_clear(&page);
