@@ -15,7 +15,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { RESULT_MAX = 16 * 1024 * 1024, REPORT_MAX = 64 * 1024, READ_SIZE = 65536 };
+enum { RESULT_MAX = 16 * 1024 * 1024, READ_SIZE = 65536 };
+enum { REPORT_MAX = 512 * 1024 }; /* holds a frame of 64 KiB even if every byte is escaped */
 enum { SAID_MAX = 4096, TAGS_MAX = 256, RESTART_MS = 1000 };
 /* What a pipe holds, and some more: who writes without end does not keep us from looking after the rest. */
 enum { TURNS = 4 };

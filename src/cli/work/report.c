@@ -32,6 +32,7 @@ static const char *take_frame(struct work_reports *r, const struct cli_json *fra
   struct ff_append_frame_args args = FF_ARGS(append_frame);
   struct ff_append_frame_result result;
   if (frame->type != CLI_JSON_STRING) return "\"frame\" must be a string";
+  if (frame->text.len > 65536) return "\"frame\" exceeds the limit of 65536 bytes; split it";
   args.handle = ff_job_task(r->job)->handle;
   args.bytes = (struct ff_bytes){frame->text.ptr, frame->text.len};
   if (ff_append_frame(r->cli->engine, &args, &result, NULL) == FF_OK) ff_clear(&result);
