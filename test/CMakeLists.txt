@@ -217,6 +217,22 @@ if(TARGET ff)
     "PYTHONPATH=${CMAKE_SOURCE_DIR}/sdk/python" "PYTHONDONTWRITEBYTECODE=1" "FLOWFABRIC_SERVER=$<TARGET_FILE:ff-server>")
 endif()
 
+# ---- values just below, at and just above each limit, through every client ----
+if(TARGET ff)
+  add_executable(c_client boundaries/c_client.c)
+  target_link_libraries(c_client PRIVATE flowfabric_static ff_options)
+  add_dependencies(tests c_client)
+  foreach(client py py_async py_file py_async_file shell c c_file runs ops sql batches)
+    set(command run.py ${client})
+    if(client STREQUAL batches)
+      set(command batches.py)
+    endif()
+    ff_test(boundaries/${client} "e2e;long" 900 python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/boundaries/${command})
+    set_property(TEST boundaries/${client} APPEND PROPERTY ENVIRONMENT "FF_C_CLIENT=$<TARGET_FILE:c_client>"
+      "PYTHONPATH=${CMAKE_SOURCE_DIR}/sdk/python:${CMAKE_CURRENT_SOURCE_DIR}/e2e" "FLOWFABRIC_SERVER=$<TARGET_FILE:ff-server>")
+  endforeach()
+endif()
+
 # ---- the Rust crate, built with what the other tests leave of the processors; a machine without cargo skips it ----
 if(TARGET ff)
   ff_test(sdk/rust e2e 3600 ${CMAKE_SOURCE_DIR}/tool/check-rust test)

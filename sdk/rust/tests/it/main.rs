@@ -1,6 +1,7 @@
 //! The crate against the real `ff-server`, which FF_SERVER names.
 
 mod absent;
+mod boundaries;
 mod errors;
 mod limits;
 mod repeats;

@@ -61,7 +61,8 @@ impl Proxy {
 
 fn pass_on(mut client: &TcpStream, server: &str, loses: &Losses) -> std::io::Result<()> {
     const FULL: &[u8] = b"HTTP/1.1 503 Service Unavailable\r\nRetry-After: 0\r\nContent-Length: 0\r\n\r\n";
-    const LOST: &str = r#"{"code":"retry_exhausted","detail":"the call conflicted with concurrent writes too many times; retry it"}"#;
+    const LOST: &str =
+        r#"{"code":"retry_exhausted","detail":"the call conflicted with concurrent writes too many times; retry it"}"#;
     let mut server = TcpStream::connect(server)?;
     loop {
         let request = message(client)?;

@@ -1,0 +1,292 @@
+"""Limits on how much one call, page or worker can have, each just below, at and just above it: batches.py [CHECK…]."""
+
+import base64
+import concurrent.futures
+import contextlib
+import json
+import os
+import sys
+import tempfile
+import uuid
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+from callers import Http, output_of, to_base64, to_json
+from cases import KIB, MIB, Case, Plan, RejectedError, rejected_if, text
+from clients import open_client
+from private_servers import check, serving
+
+WORKER = {"worker_id": "w", "worker_instance_id": "w-1", "lease_ttl_ms": 3_600_000}
+
+
+class Probe(Http):
+    """One size of one check, with a queue of its own."""
+
+    def __init__(self, port: int, name: str, size: int, limit: int) -> None:
+        super().__init__(port)
+        self.port, self.size, self.limit, self.queue = port, size, limit, f"{name}-{size}"
+        self.url = f"http://127.0.0.1:{port}"
+
+    def ff(self, *args: str, stdin: bytes = b"") -> bytes:
+        return output_of(os.environ["FF"], "--url", self.url, *args, stdin=stdin)
+
+    def rejected_if_over(self) -> contextlib.AbstractContextManager[None]:
+        return rejected_if(self.size > self.limit, self.limit)
+
+    def create(self, inputs: list[bytes]) -> None:
+        items = [{"lane_id": self.queue, "input_payload": to_base64(value)} for value in inputs]
+        self.call("create_executions", items=items)
+
+    def claim(self, count: int = 1000) -> list[Any]:
+        return self.outcome("claim_tasks", lane_ids=[self.queue], max=count, **WORKER)[1].get("tasks", [])
+
+    def claim_inputs(self) -> list[bytes]:
+        return sorted(base64.b64decode(task["input_payload"]) for task in self.claim())
+
+    def start_run(self) -> Any:
+        self.create([b"x"])
+        return self.claim()[0]
+
+    def call_many(self, operation: str, count: int, args_of: Callable[[int], dict[str, Any]]) -> None:
+        def call_part(first: int) -> None:
+            http = Http(self.port)
+            for index in range(first, count, 8):
+                http.call(operation, **args_of(index))
+
+        with concurrent.futures.ThreadPoolExecutor(8) as pool:
+            list(pool.map(call_part, range(8)))
+
+
+def check_batch(probe: Probe, inputs: list[bytes]) -> None:
+    with probe.rejected_if_over():
+        probe.create(inputs)
+    assert probe.claim_inputs() == ([] if probe.size > probe.limit else sorted(inputs))
+
+
+def batch_items(probe: Probe) -> None:
+    check_batch(probe, [text(16) for _ in range(probe.size)])
+
+
+def batch_bytes(probe: Probe) -> None:
+    check_batch(probe, [text(100), text(probe.size - 100)])
+
+
+def claimed_runs(probe: Probe) -> None:
+    probe.create([b"x"])
+    with probe.rejected_if_over():
+        assert len(probe.claim(probe.size)) == 1
+
+
+def claimed_bytes(probe: Probe) -> None:
+    """The runs that don't fit into a claim come with the next one."""
+    inputs = [text(8 * MIB), text(4 * MIB), text(probe.size - 12 * MIB), text(300), text(300)]
+    for value in inputs:
+        probe.create([value])
+    assert sorted(probe.claim_inputs() + probe.claim_inputs() + probe.claim_inputs()) == sorted(inputs)
+
+
+def claimed_tasks(probe: Probe) -> None:
+    tasks = [f"{probe.queue}-{index}" for index in range(probe.size)]
+    probe.request("/v1/runs", to_json({"task": tasks[-1]}))
+    with probe.rejected_if_over():
+        claimed = probe.outcome("claim_task", lane_ids=[probe.queue], kinds=tasks, **WORKER)[1]
+        assert claimed["task"]["execution_kind"] == tasks[-1]
+
+
+def worker_queues(probe: Probe) -> None:
+    """A worker serves its last queue. Only a Python worker can have more queues than one claim."""
+    queues = [f"queue-{index}" for index in range(probe.size)]
+    is_over = probe.size > probe.limit
+    for name in ["py", "py_async_file"] + ([] if is_over else ["shell", "c", "ops"]):
+        with open_client(name, queues) as client:
+            Case(client, probe.size, probe.limit, fails=False).run(Plan(), queue=queues[-1])
+    if not is_over:
+        return
+    with probe.rejected_if_over():
+        probe.ff("work", *queues, "--", "true")
+    with probe.rejected_if_over():
+        output_of(os.environ["FF_C_CLIENT"], probe.url, "work", *queues)
+    with probe.rejected_if_over():
+        probe.call("claim_task", lane_ids=queues, **WORKER)
+
+
+def listed_runs(probe: Probe) -> None:
+    probe.create([b"x"] * (probe.size - 1))
+    probe.create([b"x"])
+    lines = probe.ff("list", "--queue", probe.queue, "--all", "-o", "jsonl").splitlines()
+    assert len({json.loads(line)["execution_id"] for line in lines}) == len(lines) == probe.size
+    listed, cursor = [], None
+    while cursor or not listed:
+        page = probe.call("query_executions", lane_id=probe.queue, limit=probe.limit, cursor=cursor)
+        listed += [run["execution_id"] for run in page["executions"]]
+        cursor = page.get("next_cursor")
+    assert len(set(listed)) == len(listed) == probe.size
+
+
+def listed_steps(probe: Probe) -> None:
+    task, keys = probe.start_run(), [f"{index:05}" for index in range(probe.size)]
+    probe.call_many("save_step", probe.size, lambda index: {"handle": task["handle"], "name": "s", "key": keys[index]})
+    lines = probe.ff("steps", task["execution_id"], "-o", "jsonl").splitlines()
+    assert sorted(json.loads(line)["key"] for line in lines) == keys
+    path = "/v1/runs/" + task["execution_id"].replace("{fp:", "").replace("}:", ".") + "/steps"
+    pages = [probe.request(path)]
+    while pages[-1].get("more"):
+        pages.append(probe.request(f"{path}?after=s&after_key={pages[-1]['steps'][-1]['key']}"))
+    assert [step["key"] for page in pages for step in page["steps"]] == keys
+
+
+def appended_frames(probe: Probe) -> None:
+    task, lines = probe.start_run(), [text(9) for _ in range(probe.size)]
+    with probe.rejected_if_over():
+        probe.call("append_frames", handle=task["handle"], frames=[{"bytes": to_base64(line)} for line in lines])
+    assert probe.ff("tail", task["execution_id"]) == (b"" if probe.size > probe.limit else b"".join(lines))
+
+
+def schedule_input(probe: Probe) -> None:
+    value = text(probe.size)
+    schedule = {"name": probe.queue, "lane_id": probe.queue, "execution_kind": "t", "expression": "@yearly"}
+    with probe.rejected_if_over():
+        probe.call("put_schedule", input_payload=to_base64(value), **schedule)
+        probe.call("run_schedule", name=probe.queue)
+        assert probe.claim_inputs() == [value]
+
+
+def all_tags(probe: Probe) -> None:
+    tags = {key: text(4 * KIB - 100).decode() for key in "abcd"}
+    tags["e"] = text(probe.size - 5 - 4 * (4 * KIB - 100)).decode()
+    with probe.rejected_if_over():
+        probe.ff("submit", "t", "--queue", probe.queue, *(f"--tag={key}={value}" for key, value in tags.items()))
+        assert probe.claim()[0]["tags"] == tags
+
+
+def priority(probe: Probe) -> None:
+    with probe.rejected_if_over():
+        probe.ff("submit", "t", "--queue", probe.queue, "--priority", str(probe.size))
+    with probe.rejected_if_over():
+        probe.request("/v1/runs", to_json({"task": "t", "queue": probe.queue, "priority": probe.size}))
+    probe.call("submit", lane_id=probe.queue, priority=probe.size)
+    priorities = [run["priority"] for run in probe.call("query_executions", lane_id=probe.queue)["executions"]]
+    assert priorities == ([probe.limit] if probe.size > probe.limit else [probe.size] * 3)
+
+
+def named_limits(probe: Probe) -> None:
+    names = [f"limit-{letter}" for letter in "abcde"[: probe.size]]
+    with probe.rejected_if_over():
+        probe.ff("submit", "t", "--queue", probe.queue, *(f"--limit={name}" for name in names))
+    with probe.rejected_if_over():
+        probe.request("/v1/runs", to_json({"task": "t", "queue": probe.queue, "limits": names}))
+    assert len(probe.claim()) == (0 if probe.size > probe.limit else 2)
+
+
+def check_limit(probe: Probe, name: str, window: str) -> None:
+    """The limit admits one of two runs."""
+    with probe.rejected_if_over():
+        probe.ff("limit", "set", name, "--per", f"{window}=1")
+        for _ in range(2):
+            probe.request("/v1/runs", to_json({"task": "t", "queue": probe.queue, "limits": [name]}))
+        assert len(probe.claim()) == 1
+
+
+def limit_name(probe: Probe) -> None:
+    check_limit(probe, "n" * probe.size, "1d")
+
+
+def limit_key(probe: Probe) -> None:
+    check_limit(probe, "tenant:" + "k" * probe.size, "1d")
+
+
+def window_days(probe: Probe) -> None:
+    check_limit(probe, probe.queue, f"{probe.size}d")
+
+
+def cron_expression(probe: Probe) -> None:
+    expression = "0" + " " * (probe.size - 8) + "0 1 1 *"
+    with probe.rejected_if_over():
+        probe.call("put_schedule", name=probe.queue, execution_kind="t", expression=expression)
+
+
+def flow_members(probe: Probe) -> None:
+    members = [{"name": f"m{index}", "lane_id": probe.queue} for index in range(probe.size)]
+    flow = {"flow_id": str(uuid.uuid4()), "flow_kind": "dag", "namespace": "default"}
+    with probe.rejected_if_over():
+        probe.call("create_flow_graph", members=members, **flow)
+    assert len(probe.claim()) == (0 if probe.size > probe.limit else probe.size)
+
+
+def job_output(probe: Probe) -> None:
+    """`ff run` saves the end of a command's output."""
+    value, jobs = text(probe.size), Path(f"{probe.queue}.txt")
+    Path("output").write_bytes(value)
+    jobs.write_text("cat output\n")
+    probe.ff("run", str(jobs))
+    run = json.loads(probe.ff("list", "--run", str(jobs), "-o", "jsonl"))["execution_id"]
+    marker = b"[ff run: the first 1 bytes of the output were cut]\n" if probe.size > probe.limit else b""
+    assert probe.ff("result", run) == marker + value[-probe.limit :]
+
+
+def unread_signals(probe: Probe) -> None:
+    task = probe.start_run()
+    run = task["execution_id"]
+    probe.call_many("send_signal", probe.size - 1, lambda _: {"execution_id": run, "name": "other"})
+    with probe.rejected_if_over():
+        probe.ff("send", run, "last", "value")
+        step = probe.outcome("await_step", handle=task["handle"], name="last", signal="last")[1]["step"]
+        assert base64.b64decode(step["result"]) == b"value"
+
+
+def children_of_continued_run(probe: Probe) -> None:
+    task = probe.start_run()
+    child = {"handle": task["handle"], "name": "child", "lane_id": "children"}
+    probe.call_many("start_child", probe.size, lambda index: {**child, "key": str(index)})
+    with probe.rejected_if_over():
+        probe.call("begin_again", handle=task["handle"], input_payload=to_base64(b"again"))
+        assert probe.claim_inputs() == [b"again"]
+
+
+QUICK = [
+    (batch_items, 1000),
+    (batch_bytes, 8 * MIB),
+    (claimed_runs, 1000),
+    (claimed_tasks, 1000),
+    (worker_queues, 64),
+    (listed_runs, 50),
+    (listed_runs, 1000),
+    (listed_steps, 100),
+    (appended_frames, 1000),
+    (schedule_input, MIB),
+    (all_tags, 16 * KIB),
+    (priority, 9000),
+    (named_limits, 4),
+    (limit_name, 64),
+    (limit_key, 128),
+    (window_days, 366),
+    (cron_expression, 256),
+    (flow_members, 1000),
+    (job_output, 64 * KIB),
+]
+LONG = [(claimed_bytes, 16 * MIB), (listed_steps, 1000), (unread_signals, 10_000), (children_of_continued_run, 1000)]
+
+
+def main() -> None:
+    rows, expected = (QUICK + LONG, 69) if os.environ.get("FF_SOAK") else (QUICK, 57)
+    if sys.argv[1:]:
+        rows = [row for row in QUICK + LONG if row[0].__name__ in sys.argv[1:]]
+        expected = 3 * len(rows)
+    passed = 0
+    with tempfile.TemporaryDirectory() as folder:
+        os.chdir(folder)
+        check.alone(folder)
+        with serving(f"sqlite:{folder}/batches.db", Path(folder)) as server:
+            for function, limit in rows:
+                for size in (limit - 1, limit, limit + 1):
+                    try:
+                        function(Probe(server.port, function.__name__, size, limit))
+                        passed += 1
+                    except (AssertionError, RejectedError) as error:
+                        print(f"FAILED {function.__name__} {size}: {error!r:.500}", flush=True)
+    assert passed == expected > 0, f"{passed} cases passed instead of {expected}"
+
+
+if __name__ == "__main__":
+    main()
