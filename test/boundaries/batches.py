@@ -254,7 +254,6 @@ QUICK = [
     (listed_runs, 1000),
     (listed_steps, 100),
     (appended_frames, 1000),
-    (schedule_input, MIB),
     (all_tags, 16 * KIB),
     (priority, 9000),
     (named_limits, 4),
@@ -265,11 +264,17 @@ QUICK = [
     (flow_members, 1000),
     (job_output, 64 * KIB),
 ]
-LONG = [(claimed_bytes, 16 * MIB), (listed_steps, 1000), (unread_signals, 10_000), (children_of_continued_run, 1000)]
+LONG = [
+    (claimed_bytes, 16 * MIB),
+    (schedule_input, 16 * MIB),
+    (listed_steps, 1000),
+    (unread_signals, 10_000),
+    (children_of_continued_run, 1000),
+]
 
 
 def main() -> None:
-    rows, expected = (QUICK + LONG, 69) if os.environ.get("FF_SOAK") else (QUICK, 57)
+    rows, expected = (QUICK + LONG, 69) if os.environ.get("FF_SOAK") else (QUICK, 54)
     if sys.argv[1:]:
         rows = [row for row in QUICK + LONG if row[0].__name__ in sys.argv[1:]]
         expected = 3 * len(rows)
