@@ -1,10 +1,12 @@
 /*
- * Work by the calendar: which times an expression names (`30 2 * * *`, `@daily`, `every 90s`), and schedules, which
- * start a run at each.
+ * Cron expressions and schedules. An expression such as `30 2 * * *`, `@daily` or `every 90s` defines a series of
+ * times, and a schedule starts a run at each of those times.
  *
- * A schedule is a record in the store. Any process that does due work there starts its runs: the run and the next time
- * are one commit, and the id of a run follows from schedule and time, so that there is one for each time, however many
- * processes look. Runs have the tags `schedule` (its name) and `scheduled_for` (the time, as 2027-03-28T01:00:00Z).
+ * A schedule is a record in the store. Any process that handles the store's due work can fire it. The new run and the
+ * schedule's next time are saved in one commit, and the run's ID is derived from the schedule and the time. Each time
+ * therefore creates at most one run, however many processes there are. Only a backfill can recreate a purged run.
+ *
+ * Each run has the tags `schedule` (the schedule's name) and `scheduled_for` (the time, such as 2027-03-28T01:00:00Z).
  */
 #ifndef FLOWFABRIC_CALENDAR_H
 #define FLOWFABRIC_CALENDAR_H
@@ -17,46 +19,65 @@ extern "C" {
 
 struct ff_calendar_time {
   int64_t at_ms;    /* since the Unix epoch */
-  int32_t offset_s; /* local time there is then this much ahead of UTC */
+  int32_t offset_s; /* offset of local time from UTC at that moment; positive = ahead of UTC */
 };
 
-/* The first time behind `after_ms`.
+/*
+ * Computes the first time after `after_ms` that matches an expression. This function is thread-safe. It reads the
+ * system's time zone file on every call.
  *
- * The expression has the five fields of cron: minute, hour, day of month, month, day of week; with names of months and
- * days, and 7 for Sunday, too. A day of the month or one of the week is enough, unless one of the two begins with `*`.
- * `@yearly`, `@monthly`, `@weekly`, `@daily` and `@hourly` stand for the usual ones. `every 90s` (`s`, `m`, `h`, `d`)
- * counts from the epoch, so that it comes to the same times on every machine.
+ * The expression has the five cron fields: minute, hour, day of month, month and day of week. Month and day names are
+ * accepted, and 7 also means Sunday. A day matches if either day field matches. If one of the two starts with `*`, both
+ * must match. A step can be of any size, and `5/20` runs from 5 to the end of its field.
  *
- * A step may be of any size, and `5/20` runs from 5 to the end of its field. A leading `CRON_TZ=ZONE` or `TZ=ZONE` sets
- * the time zone; `zone` must then be absent, UTC or the same zone. doc/reference/cron.md has the full syntax.
+ * `@yearly`, `@monthly`, `@weekly`, `@daily` and `@hourly` have their usual cron meanings. An interval such as `every
+ * 90s` (units `s`, `m`, `h`, `d`) is counted from the Unix epoch, so every machine computes the same times. See
+ * doc/reference/cron.md for the full syntax.
  *
- * The zone has a name of the IANA, as `Europe/Berlin`; absent is UTC. Where clocks are changed, an hour field other
- * than the bare `*` names hours that come once each: a time that a gap skips comes at its end (not when the gap is
- * longer than 3 hours), a time that clocks show twice comes the first time. Under `*` it comes whenever clocks show it.
+ * `zone` is an IANA time zone name, such as `Europe/Berlin`, and defaults to UTC. A leading `CRON_TZ=ZONE` or `TZ=ZONE`
+ * in the expression also sets the time zone. In that case, `zone` must be absent, UTC or the same zone.
  *
- * Errors: invalid_input (field `expression`: also when nothing comes within 8 years; `zone`; `after_ms` is 0 to the end
- * of the year 9999). Any thread; reads the system's file of the zone each time. */
+ * The hour field determines what happens at a daylight saving time (DST) transition. If the field is exactly `*`, the
+ * expression matches whenever the clock shows a matching time. Otherwise, each local time matches once. A time that
+ * occurs twice matches at its first occurrence. A skipped time matches at the end of the gap, unless the gap is longer
+ * than 3 hours.
+ *
+ * Errors: invalid_input, for the field `expression` (also if there is no match within 8 years), `zone` or `after_ms`
+ * (which must be between 0 and the end of the year 9999).
+ */
 FF_API FF_MUST_USE enum ff_rc ff_calendar_next(struct ff_str expression, struct ff_str zone,
                                                int64_t after_ms, struct ff_calendar_time *out,
                                                struct ff_error *error);
 
-/* Makes the schedule of that name, or changes it. outcome: created, updated, already_set (it is just like this).
+/*
+ * Creates or replaces the named schedule. Pass the whole definition in every call, because an absent field does not
+ * keep its stored value. A new expression or zone takes effect from the time of the call. A paused schedule stays
+ * paused, and a run in progress continues.
  *
- * Another expression or zone counts from this moment. Each call gives the whole schedule: an absent member does not
- * keep its stored value. A pause goes on, and so does a run. `missed` says what becomes of times at which no process
- * was there: the latest of them runs, all do (the last 1,000, the oldest first, one behind the other), or none but what
- * is found within a minute. `overlap` says what becomes of a time while the run before it goes on: it is skipped, waits
- * (one does, others are skipped), runs beside it, or cancels it. With jitter_ms a run starts later by up to so much,
- * which follows from schedule and time. Jitter is cut to less than the shortest gap between two times; get_schedule
- * shows what counts.
+ * `missed` controls the times at which no process was available to fire the schedule:
+ * - latest: creates a run for the most recent missed time.
+ * - all: creates runs for the last 1,000 missed times. The runs execute one at a time, oldest first.
+ * - none: skips every time that is more than a minute late.
  *
- * Errors: invalid_input (the field that is wrong, and what it may be), invalid_policy_json, payload_too_large. */
+ * `overlap` controls what happens when a time arrives and the previous run hasn't finished:
+ * - skip: skips the new time.
+ * - queue: waits for the previous run. Only one time can wait, and later times are skipped.
+ * - allow: starts the new run concurrently.
+ * - cancel: cancels the previous run and starts the new run.
+ *
+ * Each run is delayed by up to jitter_ms. The delay is derived from the schedule and the time. Jitter is reduced to
+ * less than the shortest gap between two times, and get_schedule returns the value in effect.
+ *
+ * Outcomes: created; updated; already_set (the definition is unchanged).
+ *
+ * Errors: invalid_input (names the field and its valid values), invalid_policy_json, payload_too_large.
+ */
 struct ff_put_schedule_args {
   uint32_t size;
   struct ff_str namespace_, name; /* name: 1 to 256 bytes */
-  struct ff_str expression, zone; /* as ff_calendar_next has them */
+  struct ff_str expression, zone; /* as in ff_calendar_next */
   struct ff_str lane_id, execution_kind;
-  struct ff_bytes input_payload; /* as of submit */
+  struct ff_bytes input_payload; /* as in submit */
   struct ff_str payload_encoding;
   int32_t priority;
   struct ff_str creator_identity;
@@ -65,18 +86,18 @@ struct ff_put_schedule_args {
   uint8_t missed;     /* enum ff_schedule_missed */
   uint8_t overlap;    /* enum ff_schedule_overlap */
   uint64_t jitter_ms; /* at most a day */
-  struct ff_str source; /* where it comes from, for callers that keep many in line: a file */
+  struct ff_str source; /* origin of the definition, such as a file, for callers that sync many schedules */
 };
 struct ff_put_schedule_result {
   struct ff_memory *memory;
   uint8_t outcome;
-  int64_t next_at; /* without jitter; 0: none comes any more */
+  int64_t next_at; /* next time, without jitter; 0 = no more times */
 };
 FF_OPERATION(put_schedule);
 
 struct ff_schedule {
   struct ff_str namespace_, name, expression, zone, lane_id, execution_kind;
-  struct ff_bytes input_payload; /* of get_schedule alone, as policy */
+  struct ff_bytes input_payload; /* input_payload and policy are returned only by get_schedule */
   struct ff_str payload_encoding;
   int32_t priority;
   struct ff_str creator_identity;
@@ -86,32 +107,32 @@ struct ff_schedule {
   uint64_t jitter_ms;
   struct ff_str source;
   int64_t created_at, updated_at;
-  int64_t next_at;   /* the next time that the expression names */
-  int64_t paused_at; /* 0: it is not */
+  int64_t next_at;   /* the next time that matches the expression */
+  int64_t paused_at; /* 0 = not paused */
   struct ff_str note;
-  struct ff_id execution_id; /* the latest run that others wait for */
-  int64_t run_at;            /* its time */
-  uint32_t waiting;          /* times whose runs wait for it */
+  struct ff_id execution_id; /* the latest run that later runs wait for */
+  int64_t run_at;            /* the scheduled time of that run */
+  uint32_t waiting;          /* number of times that are waiting for that run to finish */
   uint64_t run_count;
-  uint64_t missed_count, overlap_count, paused_count, refused_count; /* times that made no run, by reason */
+  uint64_t missed_count, overlap_count, paused_count, refused_count; /* skipped times, by reason */
 };
 struct ff_schedules {
   const struct ff_schedule *items;
   size_t count;
 };
-/* Times that made no run. reason: missed, overlap, paused, or refused (its lane takes no work). */
+/* A range of skipped times. `reason` is missed, overlap, paused or refused (the queue was not accepting runs). */
 struct ff_schedule_skip {
-  int64_t at; /* when that was found */
+  int64_t at; /* when the skip was detected */
   struct ff_str reason;
-  int64_t from, until; /* the first and the last of them */
-  uint32_t count;      /* up to 1,000 are counted */
+  int64_t from, until; /* the first and last skipped times */
+  uint32_t count;      /* number of skipped times, capped at 1,000 */
 };
 struct ff_schedule_skips {
   const struct ff_schedule_skip *items;
   size_t count;
 };
 
-/* Errors: schedule_not_found. */
+/* Returns a schedule and its recently skipped times. Errors: schedule_not_found. */
 struct ff_get_schedule_args {
   uint32_t size;
   struct ff_str namespace_, name;
@@ -119,14 +140,14 @@ struct ff_get_schedule_args {
 struct ff_get_schedule_result {
   struct ff_memory *memory;
   struct ff_schedule schedule;
-  struct ff_schedule_skips skips; /* the last 20, the latest first, as long as events are kept */
+  struct ff_schedule_skips skips; /* the last 20, newest first; retained as long as events */
 };
 FF_OPERATION(get_schedule);
 
-/* By name. limit 0 = 100, above 1,000 acts as 1,000. */
+/* Lists schedules, sorted by name. `limit` is the page size: 0 = 100, and values above 1,000 act as 1,000. */
 struct ff_list_schedules_args {
   uint32_t size;
-  struct ff_str namespace_; /* absent = of all */
+  struct ff_str namespace_; /* absent = all namespaces */
   struct ff_str cursor;
   uint32_t limit;
 };
@@ -137,8 +158,13 @@ struct ff_list_schedules_result {
 };
 FF_OPERATION(list_schedules);
 
-/* A run that has begun goes on. outcome: updated, already_set (it was paused; the note is the new one). Errors:
- * schedule_not_found. */
+/*
+ * Pauses a schedule. A run that has already started continues.
+ *
+ * Outcomes: updated; already_set (the schedule was already paused, and its note is replaced).
+ *
+ * Errors: schedule_not_found.
+ */
 struct ff_pause_schedule_args {
   uint32_t size;
   struct ff_str namespace_, name;
@@ -150,8 +176,14 @@ struct ff_pause_schedule_result {
 };
 FF_OPERATION(pause_schedule);
 
-/* With make_up the times of the pause run now: the last 1,000, the oldest first, one behind the other. outcome:
- * resumed, already_satisfied (it was not paused). Errors: schedule_not_found. */
+/*
+ * Resumes a paused schedule. With make_up, also creates runs for the last 1,000 times that fell in the pause. Those
+ * runs execute one at a time, oldest first.
+ *
+ * Outcomes: resumed; already_satisfied (the schedule was not paused).
+ *
+ * Errors: schedule_not_found.
+ */
 struct ff_resume_schedule_args {
   uint32_t size;
   struct ff_str namespace_, name;
@@ -163,8 +195,13 @@ struct ff_resume_schedule_result {
 };
 FF_OPERATION(resume_schedule);
 
-/* Starts a run at once, also of a schedule that is paused or has one under way. outcome: created. Errors:
- * schedule_not_found, lane_not_accepting. */
+/*
+ * Starts a run immediately, even if the schedule is paused or has a run in progress.
+ *
+ * Outcome: created.
+ *
+ * Errors: schedule_not_found, lane_not_accepting.
+ */
 struct ff_run_schedule_args {
   uint32_t size;
   struct ff_str namespace_, name;
@@ -176,9 +213,14 @@ struct ff_run_schedule_result {
 };
 FF_OPERATION(run_schedule);
 
-/* Makes the runs of the times from <= t < until that the store does not have, the oldest first, one behind the other:
- * a run that was purged is made again. A pause stops them. outcome: accepted. Errors: schedule_not_found, invalid_input
- * (`until` lies ahead; another span is under way). */
+/*
+ * Creates a run for each scheduled time in the range `from <= t < until` that has no run in the store. A run that was
+ * purged is therefore created again. The runs execute one at a time, oldest first. Pausing the schedule stops them.
+ *
+ * Outcome: accepted.
+ *
+ * Errors: schedule_not_found; invalid_input (`until` is in the future, or another backfill is in progress).
+ */
 struct ff_backfill_schedule_args {
   uint32_t size;
   struct ff_str namespace_, name;
@@ -190,7 +232,7 @@ struct ff_backfill_schedule_result {
 };
 FF_OPERATION(backfill_schedule);
 
-/* Its runs stay. outcome: deleted, already_satisfied (there is none). */
+/* Deletes a schedule, but not its runs. Outcomes: deleted; already_satisfied (no such schedule). */
 struct ff_delete_schedule_args {
   uint32_t size;
   struct ff_str namespace_, name;

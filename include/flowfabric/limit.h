@@ -1,12 +1,16 @@
 /*
- * Limits by name and shares: how much of one kind may run at once or start in a span of time, and whose turn it is.
+ * Concurrency limits, rate limits and fair scheduling. A limit caps how many runs execute at the same time, or how many
+ * start in a time window.
  *
- * Work names up to four limits when it is submitted, as `openai` or, with a key, `tenant:acme`. A definition of
- * `tenant` bounds all its keys together, one of `tenant:*` each of them, and a definition of `tenant:acme`
- * stands in place of that. A limit that nobody has defined bounds nothing. A claim takes a place of each limit or none;
- * work that finds one full waits without a cost to claims, and goes on as soon as there is room.
+ * A run names up to four limits when it is submitted. A name can be plain, such as `openai`, or have a key, such as
+ * `tenant:acme`. A definition of `tenant` limits all of its keys together. A definition of `tenant:*` limits each key
+ * separately, and a definition of `tenant:acme` overrides `tenant:*` for that key. An undefined limit restricts
+ * nothing.
  *
- * Work may name a share, too: the shares of a lane take turns, by their weight.
+ * A claim takes a slot in all of the run's limits or in none. If a limit is full, the run waits without slowing down
+ * other claims, and becomes eligible as soon as there is capacity.
+ *
+ * A run can also name a share. Workers take runs from the shares of a queue in turn, according to their weights.
  */
 #ifndef FLOWFABRIC_LIMIT_H
 #define FLOWFABRIC_LIMIT_H
@@ -18,18 +22,24 @@ extern "C" {
 #endif
 
 /*
- * Defines a limit, or replaces its definition. At least one of three bounds:
- * running  so many leases at once; work that sleeps, is suspended or waits for its next try gives its place back
- * open     so many that have begun and not ended, sleeping ones included: 1 is a mutex. Children count with their
- *          parent
- * per      spans of time and how many attempts may begin in them: `1m=500` or `1m=500,1d=100000`; at most 4
- * More room acts at once, less on the next claims, never on what runs. outcome: created, updated, already_satisfied.
+ * Defines a limit or replaces its definition. Set at least one of these fields:
+ * - `running`: the maximum number of concurrent leases. A run releases its slot while it sleeps, is suspended or backs
+ *  off before a retry.
+ * - `open`: the maximum number of runs that have started and not finished, including sleeping runs. A value of 1 makes
+ *  the limit a mutex. A child run shares its parent's slot.
+ * - `per`: up to 4 time windows, each with the maximum number of attempts that can start in it, such as `1m=500` or
+ *  `1m=500,1d=100000`.
+ *
+ * Raising a limit takes effect immediately. Lowering a limit affects later claims and never interrupts a run.
+ *
+ * Outcomes: created, updated, already_satisfied.
+ *
  * Errors: invalid_input.
  */
 struct ff_set_limit_args {
   uint32_t size;
   struct ff_str limit;    /* `openai`, `tenant`, `tenant:acme` or `tenant:*` */
-  uint32_t running, open; /* 0 = any number */
+  uint32_t running, open; /* 0 = unlimited */
   struct ff_str per;
 };
 struct ff_set_limit_result {
@@ -38,7 +48,13 @@ struct ff_set_limit_result {
 };
 FF_OPERATION(set_limit);
 
-/* Removes a definition; work that waits for it goes on. outcome: deleted, already_satisfied. Errors: invalid_input. */
+/*
+ * Deletes the definition of a limit, which unblocks the runs that are waiting for it.
+ *
+ * Outcomes: deleted, already_satisfied.
+ *
+ * Errors: invalid_input.
+ */
 struct ff_delete_limit_args {
   uint32_t size;
   struct ff_str limit;
@@ -51,19 +67,24 @@ FF_OPERATION(delete_limit);
 
 struct ff_limit {
   struct ff_str limit;
-  bool defined; /* by its own name, or by `name:*`; else work names it, and nothing is bounded */
-  uint32_t max_running, max_open; /* 0 = any number */
+  bool defined; /* defined by its own name or by `name:*`; false = runs name the limit, but it restricts nothing */
+  uint32_t max_running, max_open; /* 0 = unlimited */
   struct ff_str per;
-  uint32_t running, open; /* taken */
-  bool waits;             /* work may wait for it */
-  int64_t room_at;        /* when time will make room; 0 = not by itself */
-  struct ff_str waiting_lane_id, waiting_share; /* of some of the work that waits */
+  uint32_t running, open; /* slots in use */
+  bool waits;             /* runs may be waiting for this limit */
+  int64_t room_at;        /* when capacity next becomes available; 0 = not through the passage of time alone */
+  struct ff_str waiting_lane_id, waiting_share; /* the queue and share of some of the waiting runs */
 };
 struct ff_limits {
   const struct ff_limit *items;
   size_t count;
 };
-/* By name, `limit` a page (0 = 100, at most 1,000). cursor: next_cursor of the page before. Errors: invalid_input. */
+/*
+ * Lists limits, sorted by name. `limit` is the page size (0 = 100, at most 1,000). To fetch the next page, pass the
+ * previous page's next_cursor as `cursor`.
+ *
+ * Errors: invalid_input.
+ */
 struct ff_list_limits_args {
   uint32_t size;
   struct ff_str cursor;
@@ -76,10 +97,16 @@ struct ff_list_limits_result {
 };
 FF_OPERATION(list_limits);
 
-/* How many turns a share takes for one of a share without a weight. outcome: updated. Errors: invalid_input. */
+/*
+ * Sets the weight of a share: the number of turns that it gets for each turn of a share with the default weight.
+ *
+ * Outcome: updated.
+ *
+ * Errors: invalid_input.
+ */
 struct ff_set_share_args {
   uint32_t size;
-  struct ff_str lane_id, share; /* share empty: work that names none */
+  struct ff_str lane_id, share; /* empty share = the default share, for runs that name none */
   uint32_t weight;              /* 1 to 1,000 */
 };
 struct ff_set_share_result {

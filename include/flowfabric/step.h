@@ -14,7 +14,7 @@
 extern "C" {
 #endif
 
-/* Check these before a step has its effect: save_step can only reject it afterwards. */
+/* Check these limits before running a step, because save_step can reject it only after its side effect. */
 #define FF_STEP_NAME_MAX 128 /* bytes of UTF-8 without NUL; at least 1 */
 #define FF_STEP_KEY_MAX 256  /* bytes of UTF-8 without NUL */
 #define FF_STEPS_MAX 10000   /* per execution and generation */
@@ -23,7 +23,7 @@ extern "C" {
 struct ff_step {
   struct ff_str name, key;
   uint8_t state; /* enum ff_step_state: trying, done, failed (permanently), waiting, timed_out */
-  struct ff_bytes result; /* absent in lists when larger than 64 KiB: read_step has it */
+  struct ff_bytes result; /* absent in lists if larger than 64 KiB; fetch it with read_step */
   struct ff_str result_encoding;
   uint64_t result_size;
   struct ff_str reason, category; /* of the last failure */
@@ -54,9 +54,13 @@ struct ff_kept_steps {
   uint64_t saved;        /* number of steps saved so far; see `behind` of save_step */
   uint32_t generation;   /* number of times the run has been restarted */
   struct ff_str cancel_asked; /* as in save_step */
-  uint64_t alone_ms; /* its worker died: nothing else may run here until it has ended, or for so long; 0 = others may */
-  uint32_t deaths;   /* then how often one has */
-  uint64_t next_signal; /* the task has not all signals that resumed it: `after` of observe_signals for the others */
+  /* After a worker crash, the run is isolated: the worker must run nothing else until this run finishes or this many
+   * milliseconds have passed. 0 = no isolation. */
+  uint64_t alone_ms;
+  uint32_t deaths;   /* number of worker crashes; set only with alone_ms */
+  /* Nonzero if the claim omits some of the signals that resumed the run. To fetch the rest, pass this value as
+   * `after` to observe_signals. */
+  uint64_t next_signal;
 };
 struct ff_kept_lists {
   const struct ff_kept_steps *items;
@@ -64,11 +68,15 @@ struct ff_kept_lists {
 };
 
 /*
- * Saves the result of a step and extends the lease, in one commit. outcome: created; duplicate (a result was saved
- * earlier and is returned in `step`, so this call's result is discarded); terminal_failed (the result exceeds
- * max_result_payload_bytes or the rest of the run's 64 MiB, and is saved as a failure because the step's side
- * effect has already happened).
- * Errors: those of renew; invalid_input; step_limit_exceeded (10,000 steps).
+ * Saves the result of a step and extends the lease, in one commit.
+ *
+ * Outcomes:
+ * - created: the result was saved.
+ * - duplicate: a result was saved earlier and is returned in `step`. This call's result is discarded.
+ * - terminal_failed: the result exceeds max_result_payload_bytes or the rest of the run's 64 MiB. The step is saved as
+ *  a failure, because its side effect has already happened.
+ *
+ * Errors: the same as renew; invalid_input; step_limit_exceeded (10,000 steps).
  */
 struct ff_save_step_args {
   uint32_t size;
@@ -91,11 +99,16 @@ struct ff_save_step_result {
 FF_OPERATION(save_step);
 
 /*
- * Counts a failed try. outcome: retry_scheduled (try again after pause_ms; the lease was extended), delayed (the pause
- * is longer than 10 s or the retry is rate limited: the lease is released, and the same attempt resumes later),
- * terminal_failed (no more tries: the failure is saved, and every later invocation gets it), duplicate (the step is
- * done). It does not use a retry of the execution.
- * Errors as of save_step; invalid_policy_json (also for an unknown member).
+ * Records a failed attempt of a step. Retrying a step doesn't use one of the run's retries.
+ *
+ * Outcomes:
+ * - retry_scheduled: run the step again after pause_ms. The lease was extended.
+ * - delayed: the backoff is longer than 10 seconds, or the retry is rate limited. The lease was released, and the same
+ *  attempt of the run resumes later.
+ * - terminal_failed: no attempts remain. The failure is saved and is returned to every later invocation.
+ * - duplicate: the step had already finished.
+ *
+ * Errors: the same as save_step; invalid_policy_json (also for an unknown field).
  */
 struct ff_fail_step_args {
   uint32_t size;
@@ -103,12 +116,13 @@ struct ff_fail_step_args {
   struct ff_str name, key;
   struct ff_str reason;   /* up to 64 KiB */
   struct ff_str category; /* a failure class or any other word, as in retry_policy.retryable_categories */
-  struct ff_str retry_policy_json; /* JSON, as retry_policy in a policy; absent = that of the execution's policy, whose
-                                      max_retries also stands in for a missing one */
+  /* Same format as retry_policy in a policy; absent = the run's retry policy. If max_retries is omitted, the run's
+   * max_retries applies. */
+  struct ff_str retry_policy_json;
   uint32_t tries;   /* attempts so far, including this one, so a repeated call counts once; 0 = add one */
   bool final;       /* don't retry, regardless of the policy */
   uint64_t behind, took_ms;
-  struct ff_bytes result; /* what it has given all the same; kept with the last try, unless it is too large */
+  struct ff_bytes result; /* output of the failed attempt; saved for the last attempt, unless it is too large */
   struct ff_str result_encoding;
 };
 struct ff_fail_step_result {
@@ -123,27 +137,43 @@ struct ff_fail_step_result {
 FF_OPERATION(fail_step);
 
 /*
- * A step that waits: for a time, for a signal, or for the answer to a question, which is a signal too. outcome: created
- * (it is over now: the time has passed, or a signal was there already; the lease was extended), duplicate (it was over
- * before), delayed (the task has been given back; the same attempt goes on when the wait is over, and finds what came
- * in the step). A wait that has begun stays as it was begun, whatever later calls ask for. Waiting costs no worker, no
- * thread and no retry. Several waits at once: each is begun with `stay`, then the one that ends first is called with
- * `news`. Once a question is answered or timed out, later questions with the same signal accept only answers that are
- * sent while they are open. Errors as of save_step.
+ * Waits for a time, a signal or the answer to a question. An answer is also a signal. A suspended run uses no worker,
+ * thread or retry. The first call fixes the wait's parameters, and later calls for the same step can't change them.
+ *
+ * Outcomes:
+ * - created: the wait ended in this call, because the time has passed or a signal had already arrived. The lease was
+ *  extended.
+ * - duplicate: the wait had already ended.
+ * - delayed: the run was suspended and the lease was released. When the wait ends, the same attempt resumes and finds
+ *  the result in the step.
+ * - accepted: the wait is still open and the lease is still held. See `stay` and `news`.
+ * - cancelled: cancellation was requested and `cleanup` is not set.
+ *
+ * To wait for several things at once, start each wait with `stay`. Then call await_step again, with `news`, for the
+ * wait that times out first.
+ *
+ * Once a question is answered or has timed out, later questions with the same signal accept only answers that are sent
+ * while they are open.
+ *
+ * Errors: the same as save_step.
  */
 struct ff_await_step_args {
   uint32_t size;
   struct ff_handle handle;
   struct ff_str name, key;
-  struct ff_str signal;   /* takes the oldest that send_signal has brought under this name; absent = a sleep */
-  struct ff_str question; /* for people, up to 4 KiB; needs a signal, whose payload is the answer */
-  uint64_t wait_ms; /* at most so long, whatever the clock does; 0 and no `until` = for ever, for signals only */
-  int64_t until;    /* or until a date, which follows the clock */
+  struct ff_str signal;   /* consumes the oldest signal with this name (send_signal); absent = a sleep */
+  struct ff_str question; /* shown to a person, up to 4 KiB; requires a signal, whose payload is the answer */
+  /* Maximum duration, unaffected by clock changes. If both wait_ms and `until` are 0, the wait has no timeout, which
+   * is allowed only with a signal. */
+  uint64_t wait_ms;
+  int64_t until;    /* alternatively, a point in time, which follows clock changes */
   uint64_t behind;  /* as in save_step */
-  bool cleanup;     /* waits also when the execution was asked to end: outcome cancelled without it */
-  bool stay;         /* only begins the wait: outcome accepted */
-  uint64_t news;     /* of the latest answer: goes on at any signal too. outcome accepted: there is more by now */
-  uint32_t children; /* and when so many more children have ended; 0 = whatever they do */
+  bool cleanup;     /* wait even if cancellation was requested, instead of returning cancelled */
+  bool stay;         /* start the wait without releasing the lease; outcome accepted */
+  /* The `news` value of the latest response. If set, any signal also resumes the run. If the value is out of date,
+   * the outcome is accepted and the run is not suspended. */
+  uint64_t news;
+  uint32_t children; /* with `news`: also resume when this many more children have finished; 0 = ignore children */
 };
 struct ff_await_step_result {
   struct ff_memory *memory;
@@ -151,16 +181,20 @@ struct ff_await_step_result {
   int64_t lease_expires_at; /* 0 = the lease was released */
   struct ff_step step;
   struct ff_str cancel_asked; /* the reason, if cancellation was requested (cancel_execution) */
-  uint64_t news;              /* grows with every signal and every step that is kept */
+  uint64_t news;              /* increases with every signal and every saved step */
 };
 FF_OPERATION(await_step);
 
 /*
- * Sends a signal to an execution, by name: the step that waits for it has it at once and the execution goes on (outcome
- * resumed); otherwise it is kept for the step that will ask (accepted), up to 10,000 of them in the order in which they
- * came. Each signal serves one step. duplicate: one was sent under this idempotency_key before. No token: the right to
- * write is enough; outsiders are given a waitpoint of signal.h.
- * Errors: invalid_input; execution_not_found; target_not_signalable (it has ended); signal_limit_exceeded;
+ * Sends a named signal to a run. Each signal is consumed by one step. The call needs only write permission, not a
+ * waitpoint token. To let an external party signal a run, use a waitpoint (signal.h).
+ *
+ * Outcomes:
+ * - resumed: a waiting step received the signal immediately, and the run resumes.
+ * - accepted: the signal is buffered until a step waits for it. A run buffers up to 10,000 signals in order of arrival.
+ * - duplicate: a signal was already sent with this idempotency_key.
+ *
+ * Errors: invalid_input; execution_not_found; target_not_signalable (the run has finished); signal_limit_exceeded;
  * waitpoint_closed (only with `answer`: a question with this signal is answered or timed out, and no step is waiting
  * for the signal).
  */
@@ -170,9 +204,9 @@ struct ff_send_signal_args {
   struct ff_str name;       /* 1 to 128 bytes */
   struct ff_bytes payload;  /* up to 64 KiB */
   struct ff_str payload_encoding;
-  struct ff_str sender;     /* who; shown with the step */
+  struct ff_str sender;     /* identifies the sender; shown with the step */
   struct ff_str idempotency_key;
-  bool answer; /* it answers a question: fail instead of storing what the next question would discard */
+  bool answer; /* the signal answers a question; reject a late answer that the next question would discard */
 };
 struct ff_send_signal_result {
   struct ff_memory *memory;
@@ -181,19 +215,25 @@ struct ff_send_signal_result {
 FF_OPERATION(send_signal);
 
 /*
- * Starts another execution as a step of this one, in the commit that extends the lease. outcome: created; duplicate (it
- * was started before, in this pass or an earlier one). Its id follows from this execution, name and key. The step is
- * `waiting` until the child has ended, then `done`, or `failed` for good with the child's reason, or with `cancelled`,
- * `expired` or `skipped`. Children are cancelled when their parent has ended or begun again, and kept as long as its
- * step is; a detached one has nothing to do with its parent but the step that started it, which is `done` at once.
- * After replay_execution has cleared the step of a failed child, this call resumes that child with its saved steps.
- * Errors: those of save_step and of submit.
+ * Starts a child run as a step of this run and extends the lease, in one commit. The child's ID is derived from the
+ * parent run and the step's name and key.
+ *
+ * The step is `waiting` until the child finishes, and then `done` or permanently `failed`. The reason of a failed step
+ * is the child's failure reason, `cancelled`, `expired` or `skipped`.
+ *
+ * Unfinished children are cancelled when their parent finishes or continues as new. A child is stored as long as its
+ * step. A `detached` child is independent of its parent, and its step is `done` immediately. After replay_execution has
+ * cleared the step of a failed child, this call resumes that child with its saved steps.
+ *
+ * Outcomes: created; duplicate (the child was already started, in this invocation or an earlier one).
+ *
+ * Errors: the same as save_step and submit.
  */
 struct ff_start_child_args {
   uint32_t size;
   struct ff_handle handle;
   struct ff_str name, key;
-  struct ff_str lane_id, execution_kind; /* these and the next as of submit */
+  struct ff_str lane_id, execution_kind; /* the fields from lane_id to policy are as in submit */
   struct ff_bytes input_payload;
   struct ff_str payload_encoding;
   int32_t priority;
@@ -210,9 +250,16 @@ struct ff_start_child_result {
 };
 FF_OPERATION(start_child);
 
-/* Gives the task back until the child of that step has ended or, without a name, until at most `open` children have
- * not. outcome: satisfied (so it is; the lease was extended), delayed (given back; the same attempt goes on then).
- * Errors: those of renew; invalid_input (no such child). */
+/*
+ * Suspends the run until the child of the named step has finished. Without a name, suspends the run until at most
+ * `open` children are unfinished.
+ *
+ * Outcomes:
+ * - satisfied: the condition already holds. The lease was extended.
+ * - delayed: the lease was released. The same attempt resumes when the condition holds.
+ *
+ * Errors: the same as renew; invalid_input (no such child).
+ */
 struct ff_await_children_args {
   uint32_t size;
   struct ff_handle handle;
@@ -222,22 +269,25 @@ struct ff_await_children_args {
 struct ff_await_children_result {
   struct ff_memory *memory;
   uint8_t outcome;
-  uint32_t open;            /* children that have not ended */
+  uint32_t open;            /* number of unfinished children */
   int64_t lease_expires_at; /* 0 = the lease was released */
 };
 FF_OPERATION(await_children);
 
 /*
- * Ends this pass and begins anew under the same id: without steps, with other effect keys, and with full retries and
- * time limits; only a deadline that was given as a date stays. Children that go on are cancelled. Loops
- * without an end need no growing history. outcome created; the next claim of the same attempt has the new input.
- * Errors: those of renew; payload_too_large; children_not_ended (more than 1,000 go on).
+ * Continues as new: ends this invocation and restarts the run under the same ID, which keeps the history of an endless
+ * loop short. The saved steps are deleted, the step idempotency keys change, and unfinished children are cancelled.
+ * Retries and timeouts are reset, except for a deadline that was set as a point in time.
+ *
+ * Outcome: created. The next claim continues the same attempt with the new input.
+ *
+ * Errors: the same as renew; payload_too_large; children_not_ended (more than 1,000 children are unfinished).
  */
 struct ff_begin_again_args {
   uint32_t size;
   struct ff_handle handle;
   struct ff_bytes input_payload;
-  bool keep_input; /* the same once more */
+  bool keep_input; /* reuse the current input */
 };
 struct ff_begin_again_result {
   struct ff_memory *memory;
@@ -246,7 +296,7 @@ struct ff_begin_again_result {
 };
 FF_OPERATION(begin_again);
 
-/* Steps that wait for a signal or an answer, those that have waited longest first. */
+/* A step that is waiting for a signal or an answer. list_waits returns the longest-waiting steps first. */
 struct ff_wait {
   struct ff_id execution_id;
   struct ff_str execution_kind, lane_id;
@@ -259,7 +309,7 @@ struct ff_waits {
 };
 struct ff_list_waits_args {
   uint32_t size;
-  bool questions; /* only those that ask people something */
+  bool questions; /* list only waits that have a question */
   uint32_t limit; /* 0 = 100; at most 1,000 */
 };
 struct ff_list_waits_result {
@@ -269,12 +319,17 @@ struct ff_list_waits_result {
 };
 FF_OPERATION(list_waits);
 
-/* The executions that were submitted under an idempotency key, whatever their lane; of a kind only the one that its key
- * names, if there is one (submit, key_by_kind). Errors: invalid_input. */
+/*
+ * Finds the runs that were submitted with an idempotency key, in any queue. Pass execution_kind to find only the runs
+ * of one task. If a run of that task was submitted with this key and key_by_kind (see submit), only that run is
+ * returned.
+ *
+ * Errors: invalid_input.
+ */
 struct ff_find_executions_args {
   uint32_t size;
   struct ff_str idempotency_key;
-  struct ff_str namespace_;     /* as it was submitted with; absent = none */
+  struct ff_str namespace_;     /* the namespace that was passed to submit; absent = none */
   struct ff_str execution_kind; /* absent = any */
 };
 struct ff_find_executions_result {
@@ -283,7 +338,7 @@ struct ff_find_executions_result {
 };
 FF_OPERATION(find_executions);
 
-/* One step with its result. outcome: ok, not_found. Errors: invalid_input, execution_not_found. */
+/* Returns one step with its result. Outcomes: ok, not_found. Errors: invalid_input, execution_not_found. */
 struct ff_read_step_args {
   uint32_t size;
   struct ff_str execution_id, name, key;
@@ -293,15 +348,19 @@ struct ff_read_step_result {
   uint8_t outcome;
   struct ff_step step;
   uint32_t generation; /* number of times the run has been restarted */
-  uint32_t step_count; /* how many steps it has, finished or not */
+  uint32_t step_count; /* number of steps in the run, including unfinished steps */
 };
 FF_OPERATION(read_step);
 
-/* The steps of an execution by name and key, up to 1 MiB a page. Errors: invalid_input, execution_not_found. */
+/*
+ * Lists the steps of a run, sorted by name and key, in pages of up to 1 MiB.
+ *
+ * Errors: invalid_input, execution_not_found.
+ */
 struct ff_list_steps_args {
   uint32_t size;
   struct ff_str execution_id;
-  struct ff_str after_name, after_key; /* of the last one seen; absent = from the first */
+  struct ff_str after_name, after_key; /* the last step of the previous page; absent = first page */
   uint32_t limit;                      /* 0 = 100; at most 1,000 */
 };
 struct ff_list_steps_result {
