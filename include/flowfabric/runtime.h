@@ -142,7 +142,7 @@ FF_API enum ff_rc ff_job_suspend(struct ff_job *job, const struct ff_suspend_arg
                                  struct ff_suspend_result *result, struct ff_error *error);
 
 /*
- * A step runs once in the life of an execution, however often its handler does (step.h):
+ * A step runs at least once, and later invocations of the handler reuse its saved result (step.h):
  *
  *   struct ff_step_run *charge = NULL;
  *   while (ff_job_step(job, "charge", NULL, &charge)) {
