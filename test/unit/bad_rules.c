@@ -206,6 +206,7 @@ static const struct rule rules[] = {
     {"await_children.key", ANY, 0, NULL, 0},
     {"open", ANY, 0, NULL, 0},
     {"keep_input", ANY, 0, NULL, 0},
+    {"answer", ANY, 0, NULL, 0},
     {"ask", ANY, 0, NULL, 0},
     {"commits", ANY, 0, NULL, 0},
     {"cleanup", ANY, 0, NULL, 0},

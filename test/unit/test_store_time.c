@@ -157,6 +157,9 @@ static void an_outage_of_the_store_is_a_standstill(void **state) {
   assert_int_equal(atomic_load(&t.still_ms), 30000);
   (void)at(&t, NOON + 90000, 140000);
   assert_int_equal(atomic_load(&t.awake_from), now);
+  atomic_store(&t.unreachable, true);
+  (void)at(&t, NOON + 3690000, 3740000); /* after an idle hour */
+  assert_int_equal(atomic_load(&t.still_ms), 60000);
 }
 
 /* ---- an engine ---- */
