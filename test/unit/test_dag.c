@@ -26,7 +26,7 @@ enum {
   MEMBERS_MAX = 200,
   EDGES_MAX = 4000,
   DEADLINE_MS = 100000,
-  RETENTION_MS = 86400000,
+  RETENTION_MS = 14 * 86400000, /* of a flow with failed members */
   LEASE_MS = 600000
 };
 enum fate { SUCCEEDS, FAILS, CANCELLED, EXPIRES };

@@ -250,7 +250,7 @@ static void ends_nobody_told_are_mended(void **state) {
   assert_true(run_scanner(e, "dependency_reconciler") > 0);
   settle(e);
   assert_int_equal(released(e), CHILDREN);
-  assert_non_null(strstr(last_warning, "never told"));
+  assert_non_null(strstr(last_warning, "without resolving"));
   assert_int_equal(run_scanner(e, "dependency_reconciler"), 0);
   engine_close(e);
   test_store_remove(1, "upkeep");
