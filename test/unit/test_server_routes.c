@@ -517,7 +517,8 @@ static void doctoring(void **state) {
   static const char route[] = "GET /v1/admin/doctor";
   assert_ask(route, AS(READER), NULL, 200, "\"checks\"");
   assert_ask(route, AS(ADMIN), NULL, 200,
-             "\r\n\r\n{\"checks\":[{\"name\":\"store\",\"status\":\"ok\",\"detail\":\"responds in ");
+             "\r\n\r\n{\"checks\":[{\"name\":\"store\",\"status\":\"ok\","
+             "\"detail\":\"responds in ");
   assert_non_null(strstr(reply.body, "{\"name\":\"durability\",\"status\":\"warn\",\"detail\":\""));
 }
 
