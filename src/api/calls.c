@@ -106,13 +106,13 @@ enum ff_rc api_dispatch(struct ff_engine *e, enum op_id op, const void *args, vo
   return rc;
 }
 
-/* Results that have grown since the release cd0cba5, with their size then: its FF_ARGS did not say it yet. */
+/* Results that have grown since a release, with their size then, for callers whose arguments don't state it. */
 static const uint32_t released_result_size[OP_COUNT] = {
     [OP_claim_task] = 920,      [OP_claim_tasks] = 32,
     [OP_claim_execution] = 744, [OP_claim_resumed_execution] = 744,
     [OP_renew] = 32,            [OP_complete_and_claim] = 920,
     [OP_renew_many] = 24,       [OP_observe_signals] = 24,
-    [OP_list_quota_policies] = 40};
+    [OP_list_quota_policies] = 40, [OP_fail_step] = 336};
 
 #define X(op, ...) \
   _Static_assert(FF_SIZES(op) >> 16 == sizeof(struct ff_##op##_result), "too large");

@@ -15,10 +15,14 @@ config() {
 # ---- origins: some that are none are warned of, none that is one refuses boot ----
 config 0 'FF_CORS_ORIGINS=https://a.example, http://[::1]:3000 ,http://localhost:5173'
 config 0 FF_CORS_ORIGINS=https://a.example,nonsense
-for none in nonsense https://a.example/ HTTPS://a.example https://A.example https://a.example:443 http://a:80 http://a:x http:// \
-  http://:80 http://a:b:1 null; do
+for none in nonsense https://a.example/ HTTPS://a.example https://A.example https://a.example:443 http://a:80 http:// \
+  http://:80 null; do
   config 1 "FF_CORS_ORIGINS=$none"
   has err "got '$none'"
+done
+for none in http://a:x http://a:b:1; do # what follows the colon could be a password, so the message omits it
+  config 1 "FF_CORS_ORIGINS=$none"
+  has err "got 'http://a"
 done
 config 1 FF_CORS_ORIGINS=
 FF_CORS_ORIGINS='nonsense,https://a.example,null' start_server --backend memory
