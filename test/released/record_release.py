@@ -16,6 +16,7 @@ import subprocess
 import sys
 import tarfile
 import tempfile
+import time
 
 import check
 
@@ -112,6 +113,8 @@ def save(release, name, was):
     with tarfile.open(release / f"{name}.tar.gz", "w:gz") as archive:
         for path in sorted(was.iterdir()):
             if path.is_file():
+                # check.unpack() sets the clock from these times, so they must come from the store's clock.
+                os.utime(path, (time.time(), time.time()))
                 archive.add(path, f"compat/{path.name}")
 
 
