@@ -13,6 +13,10 @@ set(CMAKE_C_EXTENSIONS ON) # gnu17: POSIX calls are declared; no trigraphs
 set(CMAKE_C_VISIBILITY_PRESET hidden)
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
+if(APPLE OR WIN32)
+  include(cmake/macos_windows.cmake)
+  return()
+endif()
 check_pie_supported(LANGUAGES C)
 
 set(FF_SANITIZE "" CACHE STRING "sanitizers, for example address,undefined")
@@ -113,20 +117,7 @@ if(PROJECT_IS_TOP_LEVEL AND FF_TESTS AND NOT FF_FUZZ AND NOT FF_LTO) # lld has n
   endforeach()
 endif()
 
-# ---- the pages for people, as console/ has built them: nobody needs Node to build this ----
-set(console "")
-foreach(file index.html=html console/app.js=js console/app.css=css)
-  string(REPLACE "=" ";" file ${file})
-  list(GET file 0 path)
-  list(GET file 1 name)
-  set(path ${PROJECT_SOURCE_DIR}/console/dist/${path})
-  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${path})
-  file(READ ${path} bytes HEX)
-  string(REGEX REPLACE "([0-9a-f][0-9a-f])" "0x\\1," bytes "${bytes}")
-  string(APPEND console "static const unsigned char console_${name}[] = {\n${bytes}};\n")
-endforeach()
-file(CONFIGURE OUTPUT ${PROJECT_BINARY_DIR}/made/console_dist.h CONTENT "@console@" @ONLY)
-set_source_files_properties(src/server/console.c PROPERTIES INCLUDE_DIRECTORIES ${PROJECT_BINARY_DIR}/made)
+include(cmake/console.cmake)
 
 # ---- layers, inner first ----
 set(layers base record op wire store engine client server api worker)
@@ -134,7 +125,8 @@ set(objects)
 foreach(layer ${layers})
   file(GLOB_RECURSE sources CONFIGURE_DEPENDS src/${layer}/*.c)
   list(FILTER sources EXCLUDE REGEX "/store/(postgres|valkey|linked|hints\\.|recall\\.)") # modules
-  list(FILTER sources EXCLUDE REGEX "/server/(main|config|await|notify|users|export|otlp)\\.") # ff-server alone
+  list(FILTER sources EXCLUDE REGEX "/server/((main|config|await|notify|users|export|otlp)\\.|join/)") # ff-server alone
+  list(FILTER sources EXCLUDE REGEX "/os/(windows|bundled)/|/os/posix/user\\.c") # other systems; ff alone
   list(FILTER sources EXCLUDE REGEX "/base/tls\\.c") # needs libssl: see below
   if(sources)
     add_library(ff_${layer} OBJECT ${sources})
@@ -264,8 +256,8 @@ add_dependencies(ff_program commit)
 # ---- command line: public headers only; fuzzers use its readers ----
 file(GLOB_RECURSE cli_sources CONFIGURE_DEPENDS src/cli/*.c)
 file(GLOB bench_sources CONFIGURE_DEPENDS bench/*.c)
-list(FILTER cli_sources EXCLUDE REGEX "/main.c$")
-add_library(ff_cli_parts STATIC ${cli_sources} ${bench_sources})
+list(FILTER cli_sources EXCLUDE REGEX "/main.c$|/src/cli/bundled/")
+add_library(ff_cli_parts STATIC ${cli_sources} ${bench_sources} src/base/os/posix/user.c)
 target_include_directories(ff_cli_parts PRIVATE ${PROJECT_SOURCE_DIR})
 target_link_libraries(ff_cli_parts PUBLIC flowfabric_static ff_options PkgConfig::YAML)
 add_executable(ff src/cli/main.c)
@@ -273,7 +265,8 @@ target_link_libraries(ff PRIVATE ff_cli_parts ff_tls ff_program)
 
 # ---- server: the library has what serves, which owners of a file use too; tests read configurations ----
 add_library(ff_server_parts STATIC src/server/config.c src/server/notify.c src/server/users.c
-  src/server/export.c src/server/otlp.c)
+  src/server/export.c src/server/otlp.c
+  src/server/join/join.c src/server/join/salted_name.c src/server/join/system.c src/server/join/target.c)
 target_link_libraries(ff_server_parts PUBLIC flowfabric_static ff_options)
 add_executable(ff-server src/server/main.c src/server/await.c)
 target_link_libraries(ff-server PRIVATE ff_server_parts ff_tls ff_program)

@@ -1,7 +1,7 @@
 /*
  * What durable steps cost when there are many. `steps.kept`: a new worker passes over 10,000 kept steps of one
  * execution. `steps.asleep`: memory for each of 100,000 executions that sleep in a step, and a tenth as many that
- * wake up at once, claimed beside as many fresh ones.
+ * wake up at once, claimed beside as many fresh ones. `steps.wake`: only that last comparison.
  */
 #include "cli/args.h"
 #include "bench.h"
@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { KEPT = 10000, ASLEEP = 100000, AT_ONCE = 1000, LEASE_MS = 600000 };
+enum { KEPT = 10000, ASLEEP = 100000, WOKEN = 10000, AT_ONCE = 1000, LEASE_MS = 600000 };
 #define DAY_MS 86400000
 
 /* ---- kept ---- */
@@ -227,6 +227,28 @@ int bench_steps_asleep(struct bench *b) {
                     "runs in %.3f s", s.due, s.due_s, s.fresh_s);
     bench_line_note(&line, "CPU per run: %.1f us (woken), %.1f us (new)",
                     s.due_cpu_us, s.fresh_cpu_us);
+    bench_print(b, &line);
+  }
+  bench_store_close(&store);
+  return code;
+}
+
+int bench_steps_wake(struct bench *b) {
+  struct sleepers s = {.due = b->n ? (uint64_t)b->n : WOKEN};
+  struct bench_store store;
+  struct bench_line line;
+  struct ff_error error = {0};
+  int code = bench_store_open(b, false, &store);
+  if (code != CLI_OK) return code;
+  if (!wake(store.engine, &s, &error)) code = cli_fail(b->cli, &error);
+  else if (bench_stopped()) code = CLI_INTERRUPTED;
+  if (code == CLI_OK) {
+    bench_line_init(&line, "steps.wake", store.durability, s.due);
+    line.per_s = (double)s.due / s.due_s;
+    line.floor_per_s = (double)s.due / s.fresh_s;
+    bench_line_note(&line, "claims of runs that woke together, with new runs as the floor");
+    bench_line_note(&line, "CPU per run: %.1f us (woken), %.1f us (new)", s.due_cpu_us,
+                    s.fresh_cpu_us);
     bench_print(b, &line);
   }
   bench_store_close(&store);

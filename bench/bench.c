@@ -45,6 +45,8 @@ static const struct work {
     [BENCH_THROUGHPUT] = {"throughput", bench_throughput},
     [BENCH_ASYNC] = {"throughput.async", bench_async},
     [BENCH_BULK] = {"throughput.bulk", bench_bulk},
+    [BENCH_TYPICAL] = {"typical", bench_typical},
+    [BENCH_TAGS] = {"tags", bench_tags},
     [BENCH_LATENCY] = {"latency", bench_latency},
     [BENCH_SIGNAL] = {"signal", bench_signal},
     [BENCH_TAIL] = {"tail", bench_tail},
@@ -54,6 +56,7 @@ static const struct work {
     [BENCH_STEPS] = {"steps", bench_steps},
     [BENCH_STEPS_KEPT] = {"steps.kept", bench_steps_kept},
     [BENCH_STEPS_ASLEEP] = {"steps.asleep", bench_steps_asleep},
+    [BENCH_STEPS_WAKE] = {"steps.wake", bench_steps_wake},
     [BENCH_SCHEDULES] = {"schedules", bench_schedules},
     [BENCH_SCHEDULES_IDLE] = {"schedules.idle", bench_schedules_idle},
     [BENCH_CHAIN] = {"chain", bench_chain},
@@ -281,7 +284,8 @@ const struct cli_verb cli_verb_bench = {
         "Workloads on the embedded engine:\n"
         "  throughput throughput.async throughput.bulk latency signal tail growth frames\n"
         "  feed idle steps steps.asleep steps.kept chain chain.c64 fanout diamond routing\n"
-        "  quorum cancel budget limits limits.one limits.waiting steady\n"
+        "  quorum cancel budget limits limits.one limits.waiting steady typical tags\n"
+        "  steps.wake\n"
         "Workloads that start an ff-server:\n"
         "  schedules schedules.idle http.idle http.throughput http.throughput.bulk\n"
         "  http.latency http.signal http.steady\n"
@@ -306,6 +310,7 @@ const struct cli_verb cli_verb_bench = {
     .words = "throughput throughput.async throughput.bulk latency signal tail growth frames feed "
              "idle steps steps.asleep steps.kept schedules schedules.idle chain chain.c64 fanout "
              "diamond routing quorum cancel budget limits limits.one limits.waiting steady "
+             "typical tags steps.wake "
              "http.idle http.throughput http.throughput.bulk http.latency http.signal http.steady",
     .run = cli_bench,
 };

@@ -22,6 +22,8 @@ enum bench_work {
   BENCH_THROUGHPUT,
   BENCH_ASYNC,
   BENCH_BULK,
+  BENCH_TYPICAL,
+  BENCH_TAGS,
   BENCH_LATENCY,
   BENCH_SIGNAL,
   BENCH_TAIL,
@@ -31,6 +33,7 @@ enum bench_work {
   BENCH_STEPS,
   BENCH_STEPS_KEPT,
   BENCH_STEPS_ASLEEP,
+  BENCH_STEPS_WAKE,
   BENCH_SCHEDULES,
   BENCH_SCHEDULES_IDLE,
   BENCH_CHAIN,
@@ -93,6 +96,8 @@ bool bench_stopped(void);
 int bench_throughput(struct bench *b); /* throughput.c */
 int bench_async(struct bench *b);
 int bench_bulk(struct bench *b);
+int bench_typical(struct bench *b);
+int bench_tags(struct bench *b);    /* tags.c */
 int bench_latency(struct bench *b); /* latency.c */
 int bench_signal(struct bench *b);  /* signal.c */
 int bench_tail(struct bench *b);    /* tail.c */
@@ -103,6 +108,7 @@ int bench_idle(struct bench *b);    /* idle.c */
 int bench_steps(struct bench *b);   /* steps.c */
 int bench_steps_kept(struct bench *b); /* asleep.c */
 int bench_steps_asleep(struct bench *b);
+int bench_steps_wake(struct bench *b);
 int bench_schedules(struct bench *b); /* schedules.c */
 int bench_schedules_idle(struct bench *b);
 int bench_chain(struct bench *b);   /* chain.c */
@@ -234,6 +240,7 @@ struct bench_counters bench_counters_of(struct ff_engine *engine);
 
 /* ---- loads (load.c) ---- */
 enum bench_ids { BENCH_IDS_MINTED, BENCH_IDS_ORDERED, BENCH_IDS_RANDOM };
+enum { BENCH_TYPICAL_TAGS = 2, BENCH_TYPICAL_STEPS = 3, BENCH_TAG_VALUES = 100 };
 /* What a phase took. */
 struct bench_phase {
   struct bench_usage used;
@@ -248,6 +255,8 @@ struct bench_load {
   unsigned callers, bulk; /* bulk 1 = one operation a call */
   unsigned limit_keys; /* each names two limits, with one of so many keys; 0 = none */
   const char *limit;   /* that each names; NULL = none */
+  unsigned tags;       /* of each run, at most BENCH_TYPICAL_TAGS */
+  bool typical;        /* each run has a key, a trace context and BENCH_TYPICAL_STEPS steps */
   bool async;             /* the callers are asynchronous calls, not threads */
   size_t payload_bytes;
   enum bench_ids ids;
@@ -325,6 +334,7 @@ struct bench_floor_load {
   uint64_t n;
   unsigned create_group, drain_group; /* steps per transaction */
   bool bulk;
+  bool typical; /* also writes a key, a trace context, tags and steps for each run */
   struct bench_phase create, drain;
 };
 int bench_floor_run(struct bench_floor *floor, struct bench_floor_load *load);

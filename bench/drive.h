@@ -44,6 +44,16 @@ bool drive_give_up_saying(struct drive *, const char *detail);
 
 struct ff_create_execution_args drive_create_args(const struct drive *);
 struct ff_submit_args drive_submit_args(const struct drive *);
+
+/* typical.c. `strings` holds what the arguments point to. */
+struct drive_strings {
+  char key[FF_ID_MAX], trace[64], customer[16];
+  struct ff_pair tags[BENCH_TYPICAL_TAGS];
+};
+struct ff_pairs drive_tags(const struct drive *, struct drive_strings *strings);
+void drive_add_key_and_trace(struct ff_submit_args *, struct drive_strings *strings);
+bool drive_save_steps(struct drive *, struct ff_handle, struct ff_error *);
+
 void drive_worker_name(unsigned index, char out[32]);
 /* Points to both. */
 struct ff_claim_task_args drive_claim_args(const struct ff_str *lane, const char *worker);

@@ -21,7 +21,7 @@ static const char pragmas[] =
     "PRAGMA page_size=4096;PRAGMA journal_mode=WAL;PRAGMA temp_store=MEMORY;PRAGMA mmap_size=0;"
     "PRAGMA cache_size=-4096;PRAGMA wal_autocheckpoint=0;PRAGMA journal_size_limit=33554432;";
 
-enum { INSERT, CLAIM, COMPLETE, EVENT, FRAME, STREAM, BEGIN, COMMIT, STATEMENTS };
+enum { INSERT, CLAIM, COMPLETE, EVENT, FRAME, STREAM, KEY, TAG, STEP, BEGIN, COMMIT, STATEMENTS };
 /* Tables and statements. INSERT id, lane, created_at, payload; CLAIM lease, attempt, worker,
  * expiry, id; COMPLETE time, id; EVENT time, id, kind, lease, epoch, worker; FRAME execution, number,
  * time, payload; STREAM execution, count, bytes. */
@@ -38,6 +38,18 @@ struct shape {
 #define FRAME_TEXT "INSERT INTO frame VALUES(?1,?2,?3,'event',?4)"
 #define STREAM_TEXT "INSERT OR REPLACE INTO stream VALUES(?1,?2,?3)"
 
+/* The rows that `typical` adds, each found in one way: a run by its key or by a tag, and a step by
+ * its run. */
+#define TYPICAL_TABLES                                                                    \
+  "CREATE TABLE run_key(key BLOB PRIMARY KEY,execution BLOB,trace BLOB)WITHOUT ROWID;"    \
+  "CREATE TABLE tag(key INTEGER,value INTEGER,execution BLOB,"                            \
+  "PRIMARY KEY(key,value,execution))WITHOUT ROWID;"                                       \
+  "CREATE TABLE step(execution BLOB,number INTEGER,at INTEGER,result BLOB,"               \
+  "PRIMARY KEY(execution,number))WITHOUT ROWID;"
+#define TYPICAL_TEXTS                                    \
+  [KEY] = "INSERT INTO run_key VALUES(?1,?1,zeroblob(55))", \
+  [TAG] = "INSERT INTO tag VALUES(?1,?2,?3)", [STEP] = "INSERT INTO step VALUES(?1,?2,?3,?4)"
+
 /* The least that can be queued, leased and ended: twelve columns, seven in the event. */
 static const struct shape bare = {
     "CREATE TABLE execution(id BLOB PRIMARY KEY,lane TEXT,priority INTEGER,created_at INTEGER,"
@@ -46,7 +58,7 @@ static const struct shape bare = {
     "CREATE INDEX eligible ON execution(lane,priority DESC,created_at)WHERE state=1;"
     "CREATE INDEX lease_expiry ON execution(lease_expires_at)WHERE lease_expires_at IS NOT NULL;"
     "CREATE TABLE event(event_id INTEGER PRIMARY KEY,at INTEGER,execution BLOB,kind INTEGER,"
-    "lease_id BLOB,lease_epoch INTEGER,worker TEXT);" FRAME_TABLES,
+    "lease_id BLOB,lease_epoch INTEGER,worker TEXT);" FRAME_TABLES TYPICAL_TABLES,
     {[INSERT] = "INSERT INTO execution(id,lane,priority,created_at,state,lease_epoch,payload)"
                 "VALUES(?1,?2,0,?3,1,0,?4)",
      [CLAIM] = "UPDATE execution SET state=2,lease_epoch=1,lease_id=?1,attempt_id=?2,worker=?3,"
@@ -56,6 +68,7 @@ static const struct shape bare = {
                "VALUES(?1,?2,?3,?4,?5,?6)",
      [FRAME] = FRAME_TEXT,
      [STREAM] = STREAM_TEXT,
+     TYPICAL_TEXTS,
      [BEGIN] = "BEGIN IMMEDIATE",
      [COMMIT] = "COMMIT"},
 };
@@ -80,7 +93,7 @@ static const struct shape full = {
     "CREATE TABLE event(event_id INTEGER PRIMARY KEY,at INTEGER,partition INTEGER,execution BLOB,"
     "kind INTEGER,completion INTEGER,lease_id BLOB,lease_epoch INTEGER,attempt_id BLOB,"
     "attempt_index INTEGER,worker TEXT,worker_instance TEXT,reason TEXT,expires_at INTEGER);"
-    FRAME_TABLES,
+    FRAME_TABLES TYPICAL_TABLES,
     {[INSERT] = "INSERT INTO execution(partition,id,lane,kind,creator,required,created_at,payload,"
                 "priority,phase,ownership,eligibility,blocking,terminal,attempt_state,lease_epoch,"
                 "attempts,attempt_index,attempt_type,attempt_lifecycle,last_transition_at,"
@@ -102,6 +115,7 @@ static const struct shape full = {
                "VALUES(?1,7,?2,?3,0,?4,?5,?4,0,?6,?6,?1)",
      [FRAME] = FRAME_TEXT,
      [STREAM] = STREAM_TEXT,
+     TYPICAL_TEXTS,
      [BEGIN] = "BEGIN IMMEDIATE",
      [COMMIT] = "COMMIT"},
 };
@@ -118,6 +132,7 @@ struct bench_floor {
       completed; /* executions are numbered: those below have taken the step */
   uint64_t appended; /* frames */
   int frames, checkpointed;
+  bool typical;
   int code; /* the first failure */
 };
 
@@ -218,6 +233,29 @@ static void add_event(struct bench_floor *f, const unsigned char id[16], int kin
   step(f, EVENT);
 }
 
+static void add_key_and_tags(struct bench_floor *f, const unsigned char id[16]) {
+  sqlite3_bind_blob(f->statements[KEY], 1, id, 16, SQLITE_STATIC);
+  step(f, KEY);
+  for (int i = 0; i < BENCH_TYPICAL_TAGS; i++) {
+    sqlite3_stmt *st = f->statements[TAG];
+    sqlite3_bind_int(st, 1, i);
+    sqlite3_bind_int(st, 2, i ? 0 : (int)(f->created % BENCH_TAG_VALUES));
+    sqlite3_bind_blob(st, 3, id, 16, SQLITE_STATIC);
+    step(f, TAG);
+  }
+}
+
+static void add_steps(struct bench_floor *f, const unsigned char id[16]) {
+  for (int i = 0; i < BENCH_TYPICAL_STEPS; i++) {
+    sqlite3_stmt *st = f->statements[STEP];
+    sqlite3_bind_blob(st, 1, id, 16, SQLITE_STATIC);
+    sqlite3_bind_int(st, 2, i);
+    sqlite3_bind_int64(st, 3, f->started_ms);
+    sqlite3_bind_blob(st, 4, f->payload, (int)f->payload_bytes, SQLITE_STATIC);
+    step(f, STEP);
+  }
+}
+
 static void create_one(struct bench_floor *f) {
   unsigned char id[16];
   sqlite3_stmt *st = f->statements[INSERT];
@@ -228,6 +266,7 @@ static void create_one(struct bench_floor *f) {
   sqlite3_bind_blob(st, 4, f->payload, (int)f->payload_bytes, SQLITE_STATIC);
   step(f, INSERT);
   add_event(f, id, 1, NULL);
+  if (f->typical) add_key_and_tags(f, id);
   f->created++;
 }
 
@@ -244,6 +283,7 @@ static void claim_one(struct bench_floor *f) {
   sqlite3_bind_blob(st, 5, id, 16, SQLITE_STATIC);
   step(f, CLAIM);
   add_event(f, id, 2, lease);
+  if (f->typical) add_steps(f, id);
   f->claimed++;
 }
 
@@ -328,6 +368,7 @@ static bool drain_step(struct bench_floor *f, const struct bench_floor_load *loa
 int bench_floor_run(struct bench_floor *f, struct bench_floor_load *load) {
   uint64_t until = f->created + load->n, commits = 0;
   bool ok = true;
+  f->typical = load->typical;
   if (load->create_group < 1) load->create_group = 1;
   if (load->drain_group < 2 && !load->bulk) load->drain_group = 2;
   struct bench_usage start = bench_usage_now();

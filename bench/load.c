@@ -106,6 +106,9 @@ static bool create_minted(struct drive *d, struct ff_error *error) {
   struct ff_submit_result result;
   struct ff_str limits[2];
   char texts[2][32];
+  struct drive_strings strings;
+  if (d->load->tags) args.tags = drive_tags(d, &strings);
+  if (d->load->typical) drive_add_key_and_trace(&args, &strings);
   if (d->load->limit_keys) {
     unsigned key = (unsigned)(atomic_load(&d->next) % d->load->limit_keys);
     snprintf(texts[0], sizeof(texts[0]), "tenant:%u", key / 10);
@@ -190,6 +193,8 @@ static bool claim_and_complete(struct drive *d, const struct ff_claim_task_args 
   bool found = claimed.outcome == FF_outcome_claimed;
   ff_clear(&claimed);
   if (!found) return drive_give_up_saying(d, DRIVE_LOST);
+  if (d->load->typical && !drive_save_steps(d, complete.handle, &error))
+    return drive_give_up(d, &error);
   if (ff_complete(d->load->engine, &complete, &completed, &error) != FF_OK)
     return drive_give_up(d, &error);
   bench_times_add(&m->claims, between - start);

@@ -25,7 +25,7 @@ struct s1 {
   struct bench *b;
   const char *work;
   unsigned callers, bulk, runs;
-  bool async, http;
+  bool async, http, typical;
   uint64_t n;
   struct figures parts[PARTS];
   struct bench_series claim_p50, claim_p99, complete_p50, complete_p99;
@@ -109,6 +109,8 @@ static int run_load(struct s1 *s, bool served, struct bench_load *load) {
                               .callers = s->callers,
                               .bulk = s->bulk,
                               .async = s->async,
+                              .typical = s->typical,
+                              .tags = s->typical ? BENCH_TYPICAL_TAGS : 0,
                               .payload_bytes = (size_t)s->b->payload_bytes,
                               .creates = &s->creates,
                               .claims = &s->claims,
@@ -154,7 +156,8 @@ static int run_floor(struct s1 *s) {
   struct bench_floor_load load = {.n = s->n / 10,
                                   .create_group = last_group(&s->parts[ENQUEUE]),
                                   .drain_group = last_group(&s->parts[DRAIN]),
-                                  .bulk = s->bulk > 1};
+                                  .bulk = s->bulk > 1,
+                                  .typical = s->typical};
   int code = load.n ? bench_floor_run(floor, &load) : CLI_OK;
   load.n = s->n;
   if (code == CLI_OK) code = bench_floor_run(floor, &load);
@@ -170,6 +173,7 @@ static void note_cost(const struct s1 *s, enum part part, struct bench_line *lin
   const char *what = part == ENQUEUE ? "creates"
                      : part == DRAIN ? "claims and completions"
                                      : "operations";
+  if (s->typical && part == ALL) what = "creates, claims and completions";
   bench_line_note(line, "%.1f %s per commit", bench_series_median(&f->group), what);
   bench_line_note(line, "%.2f pages and %.1f us CPU each", bench_series_median(&f->pages),
                   bench_series_median(&f->cpu));
@@ -197,14 +201,13 @@ static void print_part(const struct s1 *s, enum part part) {
     const char *caller = s->async                    ? "asynchronous caller"
                          : s->http && s->bulk == 1 ? "connection"
                                                    : "caller";
-    bench_line_note(
-        &line,
-                    "%u %s%s, %u per call, payload %lld B, generated IDs, no idempotency keys, "
-                    "no quotas",
-        s->callers, caller, s->callers == 1 ? "" : "s", s->bulk, (long long)s->b->payload_bytes);
+    bench_line_note(&line, "%u %s%s, %u per call, payload %lld B, generated IDs, %s", s->callers,
+                    caller, s->callers == 1 ? "" : "s", s->bulk, (long long)s->b->payload_bytes,
+                    s->typical ? "a key, two tags, a trace context and three steps"
+                               : "no idempotency keys, no quotas");
     bench_line_note(&line, "median of %u trial%s", s->runs, s->runs == 1 ? "" : "s");
   }
-  if (part == DRAIN)
+  if (part == DRAIN && !s->typical)
     bench_line_note(&line, "claim p50 %.3f p99 %.3f ms, complete p50 %.3f p99 %.3f ms",
                     bench_series_median(&s->claim_p50), bench_series_median(&s->claim_p99),
                     bench_series_median(&s->complete_p50), bench_series_median(&s->complete_p99));
@@ -222,7 +225,7 @@ static int measure(struct s1 *s) {
   return code;
 }
 
-enum way { THREADS, ASYNC, HTTP };
+enum way { THREADS, ASYNC, HTTP, TYPICAL };
 static int run_s1(struct bench *b, const char *work, unsigned callers, unsigned bulk,
                   enum way way) {
   struct s1 *s = cli_alloc(sizeof(*s));
@@ -233,6 +236,7 @@ static int run_s1(struct bench *b, const char *work, unsigned callers, unsigned 
   s->bulk = bulk;
   s->async = way == ASYNC;
   s->http = way == HTTP;
+  s->typical = way == TYPICAL;
   s->runs = b->runs ? (unsigned)b->runs : 5;
   s->n = b->n ? (uint64_t)b->n : 100000;
   int code = measure(s);
@@ -244,6 +248,10 @@ static int run_s1(struct bench *b, const char *work, unsigned callers, unsigned 
 
 int bench_throughput(struct bench *b) {
   return run_s1(b, "throughput", b->callers ? (unsigned)b->callers : 64, 1, THREADS);
+}
+
+int bench_typical(struct bench *b) {
+  return run_s1(b, "typical", b->callers ? (unsigned)b->callers : 64, 1, TYPICAL);
 }
 
 int bench_async(struct bench *b) {

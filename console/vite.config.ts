@@ -1,5 +1,5 @@
-// Three files with fixed names, which ff-server embeds. The page names the other two with their digests, so that browsers may keep
-// them.
+// Builds three files with fixed names, which ff-server embeds. The page refers to the other two with their digests, so
+// that browsers can cache them.
 import { createHash } from 'node:crypto';
 import { defineConfig, type Plugin } from 'vite';
 

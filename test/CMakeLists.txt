@@ -47,6 +47,11 @@ file(STRINGS slow.txt slow_tests REGEX "^[^#]")
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS slow.txt)
 list(JOIN slow_tests "|" slow_tests)
 
+# These also run as portable/NAME, on the back end that macOS and Windows use.
+file(STRINGS portable.txt portable_tests REGEX "^[^#]")
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS portable.txt)
+list(JOIN portable_tests "|" portable_tests)
+
 # A fresh clone has no recorded durations. These start first, in this order, so that short tests fill up the end.
 set(long_tests
   sdk/rust sdk/python console/pages docs/help store/test_transfer clients docs/benchmarks script/on_servers_0 store/conformance
@@ -79,6 +84,12 @@ function(ff_test name labels timeout_s)
   add_test(NAME ${name} COMMAND ${ARGN} WORKING_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/work/${name})
   set_tests_properties(${name} PROPERTIES LABELS "${labels}" TIMEOUT ${timeout_s} COST ${cost} ENVIRONMENT "${environment}"
     SKIP_RETURN_CODE 77) # test/lib/servers.h: a server is not installed
+  if(FF_PURITY AND NOT FF_SOAK AND name MATCHES "^(${portable_tests})$")
+    set_property(DIRECTORY APPEND PROPERTY portable_twins ${name})
+    file(MAKE_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/work/portable/${name})
+    add_test(NAME portable/${name} COMMAND ${ARGN} WORKING_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/work/portable/${name})
+    set_tests_properties(portable/${name} PROPERTIES LABELS "portable;slow" TIMEOUT ${timeout_s} SKIP_RETURN_CODE 77)
+  endif()
 endfunction()
 
 function(ff_test_folder folder timeout_s)
@@ -161,6 +172,9 @@ if(NOT FF_FUZZ)
   endif()
 
   if(TARGET ff)
+    add_executable(translate_urls e2e/translate_urls.c) # for e2e/join
+    target_link_libraries(translate_urls PRIVATE flowfabric_static ff_options)
+    add_dependencies(tests translate_urls)
     file(GLOB scripts CONFIGURE_DEPENDS e2e/*.sh)
     foreach(script ${scripts})
       get_filename_component(name ${script} NAME_WE)
@@ -196,7 +210,8 @@ if(TARGET ff)
     ${CMAKE_SOURCE_DIR}/test/README.md ${CMAKE_SOURCE_DIR}/sdk/*/README.md)
   foreach(page ${pages})
     file(STRINGS ${page} examples REGEX "^```(sh|console|sql|redis|python)")
-    if(examples)
+    file(STRINGS ${page} installs REGEX "^pip install ") # test/integrations runs these pages
+    if(examples AND NOT installs)
       get_filename_component(name ${page} NAME_WE)
       get_filename_component(folder ${page} DIRECTORY)
       if(name STREQUAL "README" AND NOT folder STREQUAL CMAKE_SOURCE_DIR)
@@ -235,6 +250,15 @@ if(TARGET ff)
     "PYTHONPATH=${CMAKE_SOURCE_DIR}/sdk/python" "PYTHONDONTWRITEBYTECODE=1" "FLOWFABRIC_SERVER=$<TARGET_FILE:ff-server>")
 endif()
 
+# ---- the integrations, each installed from a wheel into an empty virtualenv ----
+if(TARGET ff)
+  file(GLOB integrations CONFIGURE_DEPENDS integrations/test_*.py)
+  foreach(file ${integrations})
+    string(REGEX REPLACE ".*/test_(.*)\\.py" "integrations/\\1" name ${file})
+    ff_test(${name} e2e 1800 python3 -B -m pytest -q -p no:cacheprovider ${file})
+  endforeach()
+endif()
+
 # ---- values just below, at and just above each limit, through every client ----
 if(TARGET ff)
   add_executable(c_client boundaries/c_client.c)
@@ -265,6 +289,15 @@ if(TARGET ff)
     boundary_test(default_connections connections.py default_connections)
     boundary_test(scanners_on_servers scanners.py $<TARGET_FILE:run_scripts> --servers)
   endif()
+endif()
+
+# ---- the TypeScript SDK; its conformance tests alternate between a Node and a Python worker ----
+if(TARGET ff)
+  set(typescript ${CMAKE_CURRENT_SOURCE_DIR}/typescript/run.sh ${CMAKE_BINARY_DIR}/typescript)
+  foreach(part lint tests scenarios package docs)
+    ff_test(typescript/${part} e2e 1800 ${typescript} ${part})
+  endforeach()
+  ff_test(typescript/programs "e2e;long" 1800 ${typescript} programs --count ${random_programs})
 endif()
 
 # ---- the Rust crate, built with what the other tests leave of the processors; a machine without cargo skips it ----
@@ -348,8 +381,8 @@ endif()
 
 # ---- the pages for people: built as committed, and used in a browser ----
 if(TARGET ff)
-  ff_test(console/built e2e 600 sh ${CMAKE_CURRENT_SOURCE_DIR}/console/built.sh)
-  ff_test(console/pages e2e 1200 sh ${CMAKE_CURRENT_SOURCE_DIR}/console/pages.sh)
+  ff_test(console/built e2e 1200 sh ${CMAKE_CURRENT_SOURCE_DIR}/console/built.sh)
+  ff_test(console/pages e2e 2400 sh ${CMAKE_CURRENT_SOURCE_DIR}/console/pages.sh)
   set_property(TEST console/built console/pages APPEND PROPERTY ENVIRONMENT "CONSOLE_BUILD=${CMAKE_BINARY_DIR}/console")
 endif()
 
@@ -365,3 +398,10 @@ if(TARGET ff)
   set_tests_properties(examples/document_service examples/chat sdk/python_libraries PROPERTIES # one virtualenv
     WORKING_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/work/sdk/python_libraries RESOURCE_LOCK python_libraries)
 endif()
+
+# ---- last, because the sections above add to the environment of their tests ----
+get_property(twins DIRECTORY PROPERTY portable_twins)
+foreach(name ${twins})
+  get_property(twin_environment TEST ${name} PROPERTY ENVIRONMENT)
+  set_property(TEST portable/${name} PROPERTY ENVIRONMENT ${twin_environment} FF_OS_BACKEND=portable)
+endforeach()

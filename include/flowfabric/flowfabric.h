@@ -20,6 +20,7 @@
 #include "flowfabric/lifecycle.h"
 #include "flowfabric/limit.h"
 #include "flowfabric/metrics.h"
+#include "flowfabric/operate.h"
 #include "flowfabric/quota.h"
 #include "flowfabric/read.h"
 #include "flowfabric/run.h"

@@ -100,6 +100,7 @@ struct ff_command {
   bool has_started_after;
   uint64_t started_after;
   uint64_t took_ms;
+  struct ff_bytes input; /* save_step and fail_step: JSON to record as the step's input, up to 64 KiB */
 
   /* fail_step and finish. A finish fails the attempt if `failed` is set or `error` has a field. */
   bool failed;

@@ -68,6 +68,7 @@ FF_OPERATION(delete_limit);
 struct ff_limit {
   struct ff_str limit;
   bool defined; /* defined by its own name or by `name:*`; false = runs name the limit, but it restricts nothing */
+  bool inherited; /* its bounds are those of `name:*` */
   uint32_t max_running, max_open; /* 0 = unlimited */
   struct ff_str per;
   uint32_t running, open; /* slots in use */

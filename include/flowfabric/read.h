@@ -68,6 +68,16 @@ struct ff_run_details {
   struct ff_str error_type, error_message; /* of the last failed attempt */
   struct ff_str error_details;             /* JSON */
   struct ff_pending_approvals approvals;   /* the oldest 100 */
+  /* If the run failed or is retrying because of a step or child: that step, and the original error's type and first
+   * line. */
+  struct ff_str step_name, step_key, cause_type, cause_message;
+  uint32_t step_attempts, step_max_attempts;
+  uint32_t max_attempts;      /* the number of the last allowed attempt, from 1; 0 until an attempt has failed */
+  uint32_t child_count;       /* children that it has started */
+  struct ff_str throttled_by; /* the limit that holds it back */
+  struct ff_strs limits;
+  struct ff_str share;
+  int64_t retained_until; /* the earliest time at which a finished run is deleted */
 };
 struct ff_run_details_list {
   const struct ff_run_details *items;
@@ -265,6 +275,15 @@ struct ff_query_executions_args {
   struct ff_pairs tags; /* up to 16, all of which must match */
   struct ff_str queue;  /* like lane_id, but compared with ff_run_details.queue */
   bool with_details;
+  struct ff_str error_type;   /* ff_run_details.cause_type if the run has one, else its error_type */
+  struct ff_str throttled_by; /* the name of a limit */
+  /* Up to 20 runs whose ID starts with this text. It needs at least 4 digits of the UUID after the partition,
+   * or 8 without one. */
+  struct ff_str id_prefix;
+  /* The runs with this key, followed by those whose ID starts with it and those in search_hits, which takes up to 1,000
+   * IDs that the operation search returned. */
+  struct ff_str search;
+  struct ff_strs search_hits;
 };
 struct ff_query_executions_result {
   struct ff_memory *memory;
@@ -288,6 +307,7 @@ struct ff_search_args {
   struct ff_str public_state, execution_kind, lane_id;
   struct ff_str cursor;
   uint32_t limit;
+  struct ff_str match; /* `words` (the default), or `prefix` to let the last word be the start of a word */
 };
 struct ff_search_result {
   struct ff_memory *memory;

@@ -11,6 +11,15 @@
 extern "C" {
 #endif
 
+struct ff_run_ancestor {
+  struct ff_id execution_id;
+  struct ff_str task, key;
+};
+struct ff_run_ancestors {
+  const struct ff_run_ancestor *items;
+  size_t count;
+};
+
 /* Returns a run with its status and, on request, its input and result, all from one read.
  * Outcomes: ok; none (there is no such run). */
 struct ff_describe_run_args {
@@ -18,6 +27,7 @@ struct ff_describe_run_args {
   struct ff_str execution_id;
   bool with_input;  /* also return the input */
   bool with_result; /* also return the result, if the run has completed */
+  bool with_ancestors;
 };
 struct ff_describe_run_result {
   struct ff_memory *memory;
@@ -28,6 +38,7 @@ struct ff_describe_run_result {
   struct ff_str payload_encoding;
   struct ff_bytes result_payload;
   struct ff_str result_encoding;
+  struct ff_run_ancestors ancestors; /* the nearest 16, ending with the parent */
 };
 FF_OPERATION(describe_run);
 

@@ -308,6 +308,7 @@ struct ff_deliver_approval_signal_args {
   struct ff_str source_identity;     /* who; counts for DistinctSources */
   uint64_t signal_dedup_ttl_ms;      /* 0 = no dedup */
   uint64_t max_signals_per_execution, signal_maxlen;
+  struct ff_str comment;             /* up to 1 KiB; list_approvals returns it */
 };
 struct ff_deliver_approval_signal_result {
   struct ff_memory *memory;

@@ -207,6 +207,7 @@ struct ff_send_signal_args {
   struct ff_str sender;     /* identifies the sender; shown with the step */
   struct ff_str idempotency_key;
   bool answer; /* the signal answers a question; reject a late answer that the next question would discard */
+  struct ff_str comment; /* up to 1 KiB; shown with the step */
 };
 struct ff_send_signal_result {
   struct ff_memory *memory;
@@ -365,11 +366,13 @@ struct ff_list_steps_args {
   struct ff_str execution_id;
   struct ff_str after_name, after_key; /* the last step of the previous page; absent = first page */
   uint32_t limit;                      /* 0 = 100; at most 1,000 */
+  struct ff_str omit;                  /* `results` returns only the size of each result, except answers */
 };
 /* What only the worker protocol stores about a step (invocation.h). */
 struct ff_step_detail {
   uint8_t state;               /* enum ff_history_state */
   struct ff_str error_details; /* JSON */
+  struct ff_str comment;       /* sent with its signal */
 };
 struct ff_step_details {
   const struct ff_step_detail *items;

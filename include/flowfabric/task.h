@@ -110,6 +110,7 @@ struct ff_lost_leases {
   const struct ff_lost_lease *items;
   size_t count;
 };
+#define FF_RENEW_CLAIMS_MAX 100
 /*
  * Keeps a worker live and renews up to 10,000 of its leases, in one commit. Each lease is extended by the duration that
  * it was claimed with. The leases are renewed even if the worker is not registered.
@@ -122,6 +123,7 @@ struct ff_renew_worker_args {
   uint32_t size;
   struct ff_str worker_instance_id;
   struct ff_renew_items leases;
+  struct ff_strs claims; /* request IDs: the leases that these claims gave the worker are renewed too */
 };
 struct ff_renew_worker_result {
   struct ff_memory *memory;

@@ -1,7 +1,6 @@
 """A private PostgreSQL or Valkey server that a scenario can stop and start again."""
 
 import os
-import pwd
 import shutil
 import signal
 import socket
@@ -40,6 +39,8 @@ class Database:
             self._ready = "Ready to accept connections"
             return
         if os.getuid() == 0:  # PostgreSQL does not run as root
+            import pwd  # Windows has none, and runs only the scenarios without a database
+
             user = pwd.getpwnam("nobody")
             folder.chmod(0o711)
             os.chown(data, user.pw_uid, user.pw_gid)

@@ -116,7 +116,7 @@ def main(words: list[str]) -> int:
     if not words:
         sys.exit(__doc__)
     failed = played = 0
-    for scenario in json.loads((HERE / "scenarios.json").read_text()):
+    for scenario in json.loads((HERE / "scenarios.json").read_text(encoding="utf-8")):
         if re.search(wanted, scenario["name"]):
             store = scenario.get("store", "sqlite")
             with tempfile.TemporaryDirectory() as folder, World(Path(folder), drivers, store) as world:

@@ -90,9 +90,10 @@ class Stage:
             while not self._connections.empty():
                 self._connections.get_nowait()[1].close()
             self.proxy.close()
+            is_killed = sys.platform == "win32" and self._server.poll() is None  # Windows has no SIGTERM
             self._server.terminate()
             status = self._server.wait()
-        if status:
+        if status and not is_killed:
             raise RuntimeError(f"The server exited with status {status}:\n{self._log.read_text()}")
 
     async def start_driver(self, through_proxy: bool) -> None:

@@ -81,7 +81,7 @@ class World:
 
     def effects(self) -> list[str]:
         file = self._folder / "effects"
-        return file.read_text().splitlines() if file.exists() else []
+        return file.read_text(encoding="utf-8").splitlines() if file.exists() else []
 
     def ask(self, path: str, text: str) -> Any:
         headers = {"Authorization": f"Bearer {self._token}", "Content-Type": "application/json"}
@@ -137,9 +137,9 @@ def start_server(store_url: str, log: Path, settings: dict[str, str]) -> tuple[s
     settings = {**settings, "FF_LOG": "warn,server=info", "FF_LOG_FORMAT": "text"}
     with log.open("wb") as output:
         process = subprocess.Popen(command, stdout=output, stderr=output, env={**os.environ, **settings})
-    while not (found := LISTENING.search(log.read_text())):
+    while not (found := LISTENING.search(log.read_text(encoding="utf-8"))):
         if process.poll() is not None:
-            raise RuntimeError(f"{server} exited: {log.read_text()}")
+            raise RuntimeError(f"{server} exited: {log.read_text(encoding='utf-8')}")
         time.sleep(0.01)
     return process, int(found[1])
 

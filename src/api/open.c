@@ -4,6 +4,7 @@
 #include "api/api.h"
 #include "api/console.h"
 #include "base/metrics.h"
+#include "base/os/file.h"
 #include "base/thread.h"
 #include "base/url.h"
 #include "api/share.h"
@@ -112,7 +113,7 @@ enum ff_rc api_default_url(char *url, size_t size, struct ff_error *error) {
 static bool real_path(const char *path, char real[PATH_MAX]) {
   char directory[PATH_MAX];
   if (realpath(path, real)) return true;
-  const char *slash = strrchr(path, '/'), *name = slash ? slash + 1 : path;
+  const char *slash = os_last_separator(path), *name = slash ? slash + 1 : path;
   if (errno != ENOENT || !*name) return false;
   snprintf(directory, sizeof directory, "%.*s", slash ? (int)(name - path) : 1, slash ? path : ".");
   if (!realpath(directory, real)) return false;

@@ -5,6 +5,7 @@
 #include "api/share.h"
 
 #include "base/local_socket.h"
+#include "base/os/file.h"
 #include "server/server.h"
 
 #include <errno.h>
@@ -27,7 +28,8 @@ static const struct log no_log;
 /* "sqlite:/path" of the registry, for a file that can be written. */
 static bool socket_path(const char *key, char *out, size_t size) {
   const char *last = strrchr(key, '?'); /* a path may have one, too */
-  if (strncmp(key, "sqlite:/", 8) != 0 || (last && strstr(last, "mode="))) return false;
+  if (strncmp(key, "sqlite:", 7) != 0 || !os_path_is_absolute(key + 7)) return false;
+  if (last && strstr(last, "mode=")) return false;
   int n = snprintf(out, size, "%s.sock", key + 7);
   return n > 0 && (size_t)n < size;
 }
@@ -58,7 +60,7 @@ struct share *share_start(struct ff_engine *engine, const char *key,
     free(s);
     return NULL;
   }
-  o.listener = local_socket_listen(s->path);
+  o.listener = local_socket_listen(s->path, o.local_token);
   o.backend = (struct backend){engine, call, end_wait};
   o.label = ff_backend_label(engine);
   o.auth = &no_tokens;

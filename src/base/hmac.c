@@ -2,11 +2,36 @@
  * The thin wrapper of the crypto library: digests, constant-time comparison, wiping.
  *
  * That library is Nettle: OpenSSL's, which base/tls.c needs, takes a megabyte and a half of every process that
- * is linked with it. Nothing here keeps, logs or formats a secret.
+ * is linked with it. The macOS and Windows programs contain OpenSSL anyway, and use that.
+ * Nothing here keeps, logs or formats a secret.
  */
 #define _DEFAULT_SOURCE /* explicit_bzero */
 #include "base/hmac.h"
 
+#ifdef FF_BUNDLED
+#include <openssl/evp.h>
+
+/* OpenSSL must not clean up at exit, while other threads still use it. */
+__attribute__((constructor)) static void start_openssl(void) {
+  (void)OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL);
+}
+
+bool hmac_sha256(struct ff_bytes key, struct ff_bytes message, uint8_t out[HMAC_SIZE]) {
+  memset(out, 0, HMAC_SIZE);
+  if (key.len == 0) return false;
+  INVARIANT(EVP_Q_mac(NULL, "HMAC", NULL, "SHA256", NULL, key.ptr, key.len,
+                      (const uint8_t *)message.ptr, message.len, out, HMAC_SIZE, NULL));
+  return true;
+}
+
+void sha256(struct ff_bytes message, uint8_t out[HMAC_SIZE]) {
+  INVARIANT(EVP_Digest(message.ptr, message.len, out, NULL, EVP_sha256(), NULL));
+}
+
+bool secret_equal(const void *a, const void *b, size_t len) {
+  return CRYPTO_memcmp(a, b, len) == 0;
+}
+#else
 #include <nettle/hmac.h>
 #include <nettle/memops.h>
 #include <nettle/sha2.h>
@@ -41,6 +66,7 @@ void sha256(struct ff_bytes message, uint8_t out[HMAC_SIZE]) {
 }
 
 bool secret_equal(const void *a, const void *b, size_t len) { return memeql_sec(a, b, len) != 0; }
+#endif
 
 void secret_wipe(void *ptr, size_t len) { explicit_bzero(ptr, len); }
 

@@ -1,15 +1,11 @@
 /*
- * park over Linux futexes. The only place of the project that knows them.
+ * See park.h.
  */
 #include "base/park.h"
 
-#include <errno.h>
-#include <limits.h>
-#include <linux/futex.h>
+#include "base/os/wait.h"
+
 #include <sched.h>
-#include <sys/syscall.h>
-#include <time.h>
-#include <unistd.h>
 
 /* 0 empty; or a thread is in the kernel, on the word or with its group: only then does a waker pay for a
  * system call. */
@@ -23,7 +19,7 @@ static uint32_t wait_in_group(struct park *p) {
   for (;;) {
     uint32_t wakes = __atomic_load_n(&p->group->wakes, __ATOMIC_SEQ_CST);
     if (__atomic_load_n(&p->word, __ATOMIC_SEQ_CST) != IN_GROUP) break;
-    syscall(SYS_futex, &p->group->wakes, FUTEX_WAIT_BITSET_PRIVATE, wakes, NULL, NULL, p->bits);
+    os_word_wait_bits(&p->group->wakes, wakes, p->bits);
   }
   return __atomic_exchange_n(&p->word, 0, __ATOMIC_ACQ_REL);
 }
@@ -44,23 +40,16 @@ uint32_t park_wait(struct park *p, int64_t timeout_us) {
   __atomic_compare_exchange_n(&p->word, &empty, SLEEPING, false, __ATOMIC_ACQ_REL,
                               __ATOMIC_ACQUIRE);
   while (__atomic_load_n(&p->word, __ATOMIC_ACQUIRE) == SLEEPING) {
-    struct timespec left, *timeout = NULL;
-    if (timeout_us >= 0) {
-      int64_t us = until - clock_monotonic_us();
-      if (us <= 0) break;
-      left = (struct timespec){.tv_sec = us / 1000000, .tv_nsec = (us % 1000000) * 1000};
-      timeout = &left;
-    }
-    if (syscall(SYS_futex, &p->word, FUTEX_WAIT_PRIVATE, SLEEPING, timeout, NULL, 0) == 0)
-      await_word(p);
+    int64_t left_us = timeout_us < 0 ? -1 : until - clock_monotonic_us();
+    if (timeout_us >= 0 && left_us <= 0) break;
+    if (os_word_wait(&p->word, SLEEPING, left_us)) await_word(p);
   }
   uint32_t said = __atomic_exchange_n(&p->word, 0, __ATOMIC_ACQ_REL);
   return said == SLEEPING ? 0 : said;
 }
 
 void park_wake_early(struct park *p) {
-  if (__atomic_load_n(&p->word, __ATOMIC_ACQUIRE) == SLEEPING)
-    syscall(SYS_futex, &p->word, FUTEX_WAKE_PRIVATE, 1, NULL, NULL, 0);
+  if (__atomic_load_n(&p->word, __ATOMIC_ACQUIRE) == SLEEPING) os_word_wake(&p->word);
 }
 
 struct wake_group *park_tell(struct park *p, uint32_t word) {
@@ -68,7 +57,7 @@ struct wake_group *park_tell(struct park *p, uint32_t word) {
   /* The sleeper may free the park as soon as it sees the word; a futex wake on freed memory is
    * harmless by the kernel's contract. */
   uint32_t was = __atomic_exchange_n(&p->word, word, __ATOMIC_SEQ_CST);
-  if (was == SLEEPING) syscall(SYS_futex, &p->word, FUTEX_WAKE_PRIVATE, 1, NULL, NULL, 0);
+  if (was == SLEEPING) os_word_wake(&p->word);
   return was == IN_GROUP ? group : NULL;
 }
 
@@ -80,5 +69,5 @@ void park_wake(struct park *p, uint32_t word) {
 
 void park_wake_group(struct wake_group *group, uint32_t bits) {
   __atomic_add_fetch(&group->wakes, 1, __ATOMIC_SEQ_CST);
-  syscall(SYS_futex, &group->wakes, FUTEX_WAKE_BITSET_PRIVATE, INT_MAX, NULL, NULL, bits);
+  os_word_wake_bits(&group->wakes, bits);
 }

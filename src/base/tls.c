@@ -5,15 +5,14 @@
  */
 #include "base/tls.h"
 
+#include "base/os/socket.h"
 #include "base/system_roots.h"
 
-#include <arpa/inet.h>
 #include <errno.h>
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <pthread.h>
 #include <stdlib.h>
-#include <sys/socket.h>
 #include <time.h>
 
 struct tls_context {
@@ -139,6 +138,19 @@ static struct tls_context *server_context(const char *certificate, const char *k
   return unless_problems(c, problems, before);
 }
 
+#ifdef _WIN32
+static void trust_root(void *ssl, const uint8_t *der, size_t size) {
+  X509 *root = d2i_X509(NULL, &der, (long)size);
+  if (root) (void)X509_STORE_add_cert(SSL_CTX_get_cert_store(ssl), root);
+  X509_free(root);
+}
+
+/* Any user can create /etc on a Windows drive, so the bundles of other systems must not count. */
+static void trust_system_roots(SSL_CTX *ssl) {
+  if (!getenv("SSL_CERT_FILE")) os_each_trusted_root(trust_root, ssl);
+  (void)SSL_CTX_set_default_verify_paths(ssl);
+}
+#else
 /* If OpenSSL's own directory is missing, the program was linked statically on another distribution. */
 static void trust_system_roots(SSL_CTX *ssl) {
   FILE *own = fopen(X509_get_default_cert_dir(), "re");
@@ -147,6 +159,7 @@ static void trust_system_roots(SSL_CTX *ssl) {
   (void)SSL_CTX_set_default_verify_paths(ssl);
   if (bundle) (void)SSL_CTX_load_verify_file(ssl, bundle);
 }
+#endif
 
 static struct tls_context *client_context(const struct tls_trust *t, struct buffer *problems) {
   size_t before = problems->len;
@@ -166,10 +179,8 @@ static struct tls_context *client_context(const struct tls_trust *t, struct buff
  * upload may have answered and hung up. */
 static int bio_write(BIO *bio, const char *octets, int len) {
   struct tls *t = BIO_get_data(bio);
-  ssize_t n;
   BIO_clear_retry_flags(bio);
-  do n = send(t->fd, octets, (size_t)len, MSG_NOSIGNAL);
-  while (n < 0 && errno == EINTR);
+  ssize_t n = os_send(t->fd, octets, (size_t)len);
   if (n < 0) BIO_set_retry_write(bio);
   if (n < 0 && errno != EAGAIN && errno != EWOULDBLOCK) t->deaf = true;
   return (int)n;
@@ -177,10 +188,8 @@ static int bio_write(BIO *bio, const char *octets, int len) {
 
 static int bio_read(BIO *bio, char *octets, int len) {
   struct tls *t = BIO_get_data(bio);
-  ssize_t n;
   BIO_clear_retry_flags(bio);
-  do n = recv(t->fd, octets, (size_t)len, 0);
-  while (n < 0 && errno == EINTR);
+  ssize_t n = os_recv(t->fd, octets, (size_t)len);
   if (n < 0 && (errno == EAGAIN || errno == EWOULDBLOCK)) BIO_set_retry_read(bio);
   t->ended = n == 0;
   return (int)n;

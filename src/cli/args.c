@@ -12,7 +12,7 @@ const struct cli_option cli_global_options[] = {
     {"url", 0, "URL",
      "store or server to use, such as sqlite:FILE or http://HOST:9090 (default: $FF_URL)"},
     {"profile", 0, "NAME", "connection profile to use (default: $FF_PROFILE)"},
-    {"output", 'o', "FORMAT", "table (default), json, or jsonl (one object per line)"},
+    {"output", 'o', "FORMAT", "table (default), wide, json, or jsonl (one object per line)"},
     {"json", 0, NULL, "same as -o json"},
     {"namespace", 0, "NAME", "namespace to filter by, or to submit to"},
     {"timeout", 0, "DURATION", "maximum time to wait, such as 30s"},
@@ -25,7 +25,8 @@ const struct cli_option cli_global_options[] = {
 };
 
 bool cli_take_format(struct cli *cli, const char *value) {
-  if (strcmp(value, "table") == 0) cli->format = CLI_TABLE;
+  cli->wide = strcmp(value, "wide") == 0;
+  if (cli->wide || strcmp(value, "table") == 0) cli->format = CLI_TABLE;
   else if (strcmp(value, "json") == 0) cli->format = CLI_JSON;
   else if (strcmp(value, "jsonl") == 0) cli->format = CLI_JSONL;
   else return false;
@@ -42,7 +43,7 @@ static int take_global(struct cli *cli, const char *name, const char *value) {
   } else if (strcmp(name, "output") == 0) {
     cli->format_given = true;
     if (!cli_take_format(cli, value)) {
-      cli_usage(cli, "-o expects table, json or jsonl, got '%s'", value);
+      cli_usage(cli, "-o expects table, wide, json or jsonl, got '%s'", value);
       return CLI_ARGS_BAD;
     }
   } else if (strcmp(name, "json") == 0) {

@@ -3,9 +3,12 @@
  * or all that a filter names, after showing how many and asking.
  */
 #include "args.h"
+#include "base/os/wait.h"
 #include "family.h"
 #include "out.h"
+#include "run_view.h"
 #include "select.h"
+#include "style.h"
 
 #include <errno.h>
 #include <pthread.h>
@@ -24,12 +27,18 @@ static const struct cli_option end_options[] = {
     {"ask", 0, NULL, "request cancellation, so that the task can clean up"},
     {NULL, 0, NULL, NULL},
 };
-static const struct cli_option replay_options[] = {
-    CHANGE_ROWS,
-    [OWN] = {"from", 0, "STEP", "repeat this step and every step that started after it"},
-    {"from-key", 0, "KEY", "key of the --from step, if it has one"},
-    {"fresh", 0, NULL, "discard all saved results and repeat every step"},
-    {"keep", 0, NULL, "reuse the saved results of failed steps too"},
+#define REPLAY_ROWS                                                              \
+  [OWN] = {"from", 0, "STEP", "repeat this step and every step that started after it"}, \
+  {"from-key", 0, "KEY", "key of the --from step, if it has one"},               \
+  {"fresh", 0, NULL, "discard all saved results and repeat every step"},         \
+  {"keep", 0, NULL, "reuse the saved results of failed steps too"}
+static const struct cli_option replay_options[] = {CHANGE_ROWS, REPLAY_ROWS, {NULL, 0, NULL, NULL}};
+static const struct cli_option retry_options[] = {
+    CLI_SELECT_ROWS,
+    [STDIN] = {"stdin", 0, NULL, "read run IDs from standard input, one per line"},
+    [DRY_RUN] = {"dry-run", 0, NULL, "show which results would be kept and which steps repeat"},
+    REPLAY_ROWS,
+    {"now", 0, NULL, "end the backoff of runs that are retrying"},
     {NULL, 0, NULL, NULL},
 };
 static const struct cli_option cancel_options[] = {
@@ -60,7 +69,8 @@ struct change {
   const char *reason;
   const char *waits_for; /* a word of FF_WORD_blocking_reason */
   const char *from_step, *from_key;
-  bool ask, fresh, keep;
+  bool ask, fresh, keep, now;
+  bool previews; /* a dry run shows the plan of each retry */
   int32_t priority;
   enum ff_rc (*apply)(struct change *change, size_t index, struct ff_error *error);
   struct cli_selection selection;
@@ -106,7 +116,8 @@ static void await_turn(struct change *change, size_t index) {
 static void print_changed(struct change *change, const char *operation, size_t index,
                           const char *now, const void *result) {
   await_turn(change, index);
-  if (change->cli->format == CLI_TABLE) printf("%s  %s\n", change->ids[index], now);
+  if (change->cli->format == CLI_TABLE)
+    printf("%s  %s\n", cli_id(change->ids[index], (char[FF_ID_MAX]){0}), now);
   else cli_list_item(list_of(change), ff_operation_find(ff_text(operation))->result, result);
 }
 
@@ -118,8 +129,31 @@ static enum ff_rc apply_cancel(struct change *change, size_t index, struct ff_er
   args.ask = change->ask;
   enum ff_rc rc = ff_cancel_execution(change->cli->engine, &args, &result, error);
   if (rc != FF_OK) return rc;
-  print_changed(change, "cancel_execution", index,
-                ff_word(FF_WORD_public_state, result.public_state), &result);
+  print_changed(change, "cancel_execution", index, cli_state_word(result.public_state), &result);
+  ff_clear(&result);
+  return rc;
+}
+
+static enum ff_rc preview(struct change *change, size_t index,
+                          const struct ff_replay_execution_args *retry, struct ff_error *error) {
+  struct ff_preview_retry_args args = {sizeof args,     retry->execution_id, retry->from_step,
+                                       retry->from_key, retry->fresh,        retry->keep};
+  struct ff_preview_retry_result plan;
+  enum ff_rc rc = ff_preview_retry(change->cli->engine, &args, &plan, error);
+  if (rc != FF_OK) return rc;
+  await_turn(change, index);
+  if (change->cli->format == CLI_TABLE) cli_show_retry_plan(change->cli, &plan);
+  else print_changed(change, "preview_retry", index, "", &plan);
+  ff_clear(&plan);
+  return rc;
+}
+
+static enum ff_rc apply_retry_now(struct change *change, size_t index, struct ff_error *error) {
+  struct ff_retry_now_args args = {sizeof args, ff_text(change->ids[index])};
+  struct ff_retry_now_result result;
+  enum ff_rc rc = ff_retry_now(change->cli->engine, &args, &result, error);
+  if (rc != FF_OK) return rc;
+  print_changed(change, "retry_now", index, "queued", &result);
   ff_clear(&result);
   return rc;
 }
@@ -137,10 +171,10 @@ static enum ff_rc apply_replay(struct change *change, size_t index, struct ff_er
                                     change->fresh, &covered, error);
   change->left_to_parent += covered;
   if (rc != FF_OK || covered) return rc;
+  if (change->dry_run) return preview(change, index, &args, error);
   rc = ff_replay_execution(change->cli->engine, &args, &result, error);
   if (rc != FF_OK) return rc;
-  print_changed(change, "replay_execution", index,
-                ff_word(FF_WORD_public_state, result.public_state), &result);
+  print_changed(change, "replay_execution", index, cli_state_word(result.public_state), &result);
   ff_clear(&result);
   return rc;
 }
@@ -261,13 +295,14 @@ static void add_id(struct change *change, const char *id) {
 
 static void show_chosen(struct change *change, const struct ff_execution *e) {
   if (change->cli->format == CLI_TABLE)
-    printf("%s  %s\n", e->execution_id.text, ff_word(FF_WORD_public_state, e->public_state));
+    printf("%s  %s\n", cli_id(e->execution_id.text, (char[FF_ID_MAX]){0}),
+           cli_state_word(e->public_state));
   else cli_list_item(list_of(change), cli_described("query_executions", "executions"), e);
 }
 
 static bool collect(void *user, const struct ff_execution *execution) {
   struct change *change = user;
-  if (change->dry_run) show_chosen(change, execution);
+  if (change->dry_run && !change->previews) show_chosen(change, execution);
   add_id(change, execution->execution_id.text);
   return true;
 }
@@ -318,11 +353,12 @@ static enum ff_rc look_again(struct change *change, const char *execution_id, bo
   *moved = now.outcome == FF_outcome_none ||
            !cli_select_has_state(&change->selection, now.public_state);
   ff_clear(&now);
-  return rc;
+  if (*moved) return rc;
+  return cli_select_lost_status(change->cli, &change->selection, execution_id, moved, error);
 }
 
-static void tell(struct change *change, size_t index, bool moved, enum ff_rc rc,
-                 const struct ff_error *error) {
+static void print_outcome(struct change *change, size_t index, bool moved, enum ff_rc rc,
+                          const struct ff_error *error) {
   if (rc == FF_OK) {
     if (moved) change->moved++;
     else change->changed++;
@@ -356,7 +392,7 @@ static void *apply_some(void *user) {
     if (rc == FF_OK && !moved) rc = change->apply(change, index, &error);
     await_turn(change, index);
     pthread_mutex_lock(&change->lock);
-    tell(change, index, moved, rc, &error);
+    print_outcome(change, index, moved, rc, &error);
     change->turn++;
     pthread_cond_signal(&change->turns[change->turn % CALLERS_MAX]);
     pthread_mutex_unlock(&change->lock);
@@ -373,7 +409,7 @@ static void apply_all(struct change *change) {
   if (change->apply == apply_replay && !change->keep)
     cli_family_init(&change->family, change->ids, change->count);
   if (wanted >= CALLERS_MAX) wanted = CALLERS_MAX - 1;
-  while (count < wanted && !pthread_create(&others[count], NULL, apply_some, change)) count++;
+  while (count < wanted && !os_thread_create(&others[count], NULL, apply_some, change)) count++;
   apply_some(change);
   while (count) pthread_join(others[--count], NULL);
   for (int i = 0; i < CALLERS_MAX; i++) pthread_cond_destroy(&change->turns[i]);
@@ -384,8 +420,8 @@ static void apply_all(struct change *change) {
 
 static void say_how_many(const struct change *change) {
   if (change->dry_run)
-    cli_note(change->cli, "ff: note: %zu would be %s; nothing was changed", change->count,
-             change->done);
+    cli_note(change->cli, "ff: note: %zu would be %s; nothing was changed",
+             change->previews ? change->changed : change->count, change->done);
   else if (change->count > 1 || change->passed || change->moved)
     cli_note(change->cli, "ff: note: %zu of %zu %s", change->changed, change->count, change->done);
   if (change->left_to_parent)
@@ -433,7 +469,7 @@ static int change_open(struct change *change) {
              cli_url_shown(change->cli, url, sizeof(url)));
     return CLI_OK;
   }
-  if (!change->dry_run) apply_all(change);
+  if (!change->dry_run || change->previews) apply_all(change);
   else if (!filter) show_ids(change);
   say_how_many(change);
   return change->code;
@@ -496,8 +532,22 @@ static int take_own(struct change *change, const char *name, const char *value) 
   else if (strcmp(name, "from") == 0) change->from_step = value;
   else if (strcmp(name, "from-key") == 0) change->from_key = value;
   else if (strcmp(name, "ask") == 0) change->ask = true;
+  else if (strcmp(name, "now") == 0) change->now = true;
   else if (strcmp(name, "fresh") == 0) change->fresh = true;
   else change->keep = true;
+  return CLI_OK;
+}
+
+static int take_now(struct change *change) {
+  struct cli_selection *selection = &change->selection;
+  if (change->from_step || change->from_key || change->fresh || change->keep)
+    return cli_usage(change->cli, "--now cannot be combined with --from, --fresh or --keep");
+  change->apply = apply_retry_now;
+  change->previews = false;
+  change->moot = FF_CODE_execution_not_eligible;
+  change->why = "they are not in backoff";
+  if (!(selection->given & 1U << CLI_SELECT_STATE)) selection->args.public_state = ff_text(NULL);
+  if (!selection->args.status.ptr) selection->args.status = ff_text("retrying");
   return CLI_OK;
 }
 
@@ -516,6 +566,8 @@ static int run_change(struct change *change, const char *states, int argc, char 
   }
   if (code == CLI_OK && option != CLI_ARGS_END) return cli_args_stop(option);
   if (code == CLI_OK && change->apply == apply_priority) code = take_priority(change, &args);
+  if (code == CLI_OK && change->now) code = take_now(change);
+  change->cli->wide |= change->cli->verb == &cli_verb_retry; /* no script expects the released words */
   if (code == CLI_OK) code = change_selected(change, &args);
   free(change->ids);
   return code;
@@ -524,7 +576,7 @@ static int run_change(struct change *change, const char *states, int argc, char 
 /* ---- the verbs ---- */
 
 #define BULK_NOTES                                                                    \
-  "\n\nFILTER is one or more of the options from --queue to --ended. A run must match\n" \
+  "\n\nFILTER is one or more of the options from --queue to --search. A run must match\n" \
   "all of them. If you give a filter or more than one run, ff asks you to\n"            \
   "confirm. Pass --yes to skip the question; without a terminal it is required."
 
@@ -556,17 +608,37 @@ const struct cli_verb cli_verb_cancel = {
 };
 
 static int run_replay(struct cli *cli, int argc, char **argv) {
+  bool retry = cli->verb == &cli_verb_retry;
   struct change change = {.cli = cli,
                           .apply = apply_replay,
-                          .done = "replayed",
+                          .previews = retry,
+                          .done = retry ? "retried" : "replayed",
                           .moot = FF_CODE_execution_not_terminal,
-                          .why = "they have not finished or were already replayed"};
+                          .why = retry ? "they have not finished or were already retried"
+                                       : "they have not finished or were already replayed"};
   return run_change(&change, "failed,expired,cancelled,skipped", argc, argv);
 }
 
+const struct cli_verb cli_verb_retry = {
+    .name = "retry",
+    .alias = "rerun",
+    .summary = "retry failed runs, or rerun completed runs",
+    .usage = "retry RUN... | --stdin | FILTER [--dry-run]\n"
+             "                [--from STEP [--from-key KEY] | --fresh | --keep | --now]",
+    .examples = "ff retry RUN --dry-run\n"
+                "ff retry --task sync_crm --error-type KeyError --ended 1h --yes",
+    .notes = "By default, completed steps reuse their saved results, failed steps run again\n"
+             "and failed children resume. The run gets its full number of retries again.\n"
+             "\n"
+             "Without --status, a filter matches failed, timed-out, cancelled and skipped\n"
+             "runs, or with --now the runs that are retrying." BULK_NOTES,
+    .options = retry_options,
+    .run = run_replay,
+};
+
 const struct cli_verb cli_verb_replay = {
     .name = "replay",
-    .summary = "retry failed runs, or rerun completed runs",
+    .summary = "like retry, but prints low-level states and IDs",
     .usage = "replay RUN... | --stdin | FILTER\n"
              "                 [--from STEP [--from-key KEY] | --fresh | --keep]",
     .examples = "ff replay RUN\n"

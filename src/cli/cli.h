@@ -84,6 +84,7 @@ struct cli {
   char *token;                    /* its token, for its URL; NULL = $FF_API_TOKEN. Never shown */
   enum cli_format format;
   bool format_given;
+  bool wide; /* -o wide: the table for people, with every column and nothing cut */
   bool quiet, verbose, yes, watch;
   const char *namespace_; /* NULL = any, or none */
   int64_t timeout_ms;     /* -1 = not given */
@@ -130,7 +131,7 @@ extern const struct cli_verb cli_verb_submit, cli_verb_get, cli_verb_list, cli_v
     cli_verb_sleep, cli_verb_ask, cli_verb_receive, cli_verb_send, cli_verb_schedule;
 extern const struct cli_verb cli_verb_block, cli_verb_unblock, cli_verb_reclaim, cli_verb_scanners,
     cli_verb_capabilities, cli_verb_config, cli_verb_schema, cli_verb_export, cli_verb_import,
-    cli_verb_compact;
+    cli_verb_compact, cli_verb_retry, cli_verb_logs, cli_verb_mcp, cli_verb_open;
 
 /* `ff bench`; bench/ defines it. */
 int cli_bench(struct cli *cli, int argc, char **argv);
@@ -184,6 +185,8 @@ enum cli_access {
 };
 /* Opens cli->engine; CLI_OK or the exit code after the error was printed. */
 int cli_open(struct cli *cli, enum cli_access access);
+/* Like cli_open, but returns the error instead of printing it. */
+enum ff_rc cli_try_open(struct cli *cli, enum cli_access access, struct ff_error *error);
 /* Which store is meant when none was named: what `ff dev` serves here, else this directory's own, else the default
  * file; for an execution or flow `id` the first of them that has it. Without an id a line says which when others are
  * in use. All that open choose so. */
@@ -204,6 +207,9 @@ int cli_open_of(struct cli *cli, enum cli_access how, const char *id);
  * (find.c). */
 int cli_open_execution(struct cli *cli, enum cli_access how, const char **id);
 int cli_take_key(struct cli *cli, const char **id);
+/* Up to 20 runs whose ID starts with the text. A server that predates this filter yields none. */
+enum ff_rc cli_find_by_prefix(struct ff_engine *engine, const char *namespace_, const char *text,
+                              struct ff_query_executions_result *found);
 bool cli_is_id(const char *word);
 enum ff_rc cli_find(struct ff_engine *engine, const char *namespace_, const char *key,
                     struct ff_find_executions_result *found, struct ff_error *error);

@@ -5,7 +5,9 @@
  * clock, the file.
  */
 #include "args.h"
+#include "base/os/file.h"
 #include "out.h"
+#include "self_test.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -13,7 +15,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 
 enum { SKEW_WARN_MS = 2000, WAL_WARN_MIB = 64, DISK_FAIL_MIB = 64, DISK_WARN_MIB = 1024 };
 
@@ -89,12 +90,12 @@ static void check_sizes(struct doctor *d, const char *path) {
 }
 
 static void check_disk(struct doctor *d, const char *directory) {
-  struct statvfs about;
-  if (statvfs(directory, &about) != 0) {
+  uint64_t available, total;
+  if (!os_disk_space(directory, &available, &total)) {
     say(d, WARN, "disk", "cannot read the free space of %s: %s", directory, strerror(errno));
     return;
   }
-  double free_mib = (double)about.f_bavail * (double)about.f_frsize / 1048576.0;
+  double free_mib = (double)available / 1048576.0;
   int status = free_mib < DISK_FAIL_MIB ? FAIL : free_mib < DISK_WARN_MIB ? WARN : PASS;
   say(d, status, "disk", "%.0f MiB free in %s", free_mib, directory);
 }
@@ -103,7 +104,7 @@ static void check_files(struct doctor *d) {
   char path[4096], directory[4096];
   if (!cli_store_path(d->cli, path, sizeof(path))) return;
   snprintf(directory, sizeof(directory), "%s", path);
-  char *slash = strrchr(directory, '/');
+  char *slash = os_last_separator(directory);
   if (slash) *(slash == directory ? slash + 1 : slash) = '\0';
   else snprintf(directory, sizeof(directory), ".");
   check_mode(d, "file mode", path, 0600);
@@ -166,18 +167,32 @@ static void check_all(struct doctor *d) {
   check_files(d);
 }
 
+static void report_self_test(void *doctor, const char *check, bool passed, const char *detail) {
+  show(doctor, ff_text(check), passed ? PASS : FAIL, ff_text(detail));
+}
+
+enum { SELF_TEST };
+static const struct cli_option options[] = {
+    [SELF_TEST] = {"self-test", 0, NULL, "test this machine instead of a store"},
+    {NULL, 0, NULL, NULL},
+};
+
 static int run_doctor(struct cli *cli, int argc, char **argv) {
   static const char *const headings[] = {"RESULT", "CHECK", "DETAIL"};
   struct cli_args args;
   struct doctor doctor = {.cli = cli};
   cli_args_init(&args, cli, argc, argv);
-  int code = cli_args_next(&args);
+  bool tests_machine = false;
+  int code;
+  while ((code = cli_args_next(&args)) == SELF_TEST) tests_machine = true;
   if (code != CLI_ARGS_END) return cli_args_stop(code);
   if (args.word_count) return cli_usage(cli, "doctor takes no arguments, got '%s'", args.words[0]);
-  code = cli_open(cli, CLI_READ);
+  if (tests_machine) self_test_serve_if_owner();
+  code = tests_machine ? CLI_OK : cli_open(cli, CLI_READ);
   if (code != CLI_OK) return code;
   if (cli->format == CLI_TABLE) cli_table_init(&doctor.table, headings, CLI_COUNT(headings));
-  check_all(&doctor);
+  if (tests_machine) self_test_run(".", report_self_test, &doctor);
+  else check_all(&doctor);
   if (cli->format == CLI_TABLE) cli_table_print(&doctor.table, stdout);
   if (cli->format == CLI_JSON) puts("\n]");
   cli_note(cli, "%zu ok, %zu warn, %zu fail", doctor.counts[PASS], doctor.counts[WARN],
@@ -188,10 +203,15 @@ static int run_doctor(struct cli *cli, int argc, char **argv) {
 const struct cli_verb cli_verb_doctor = {
     .name = "doctor",
     .summary = "check the health of the store",
-    .usage = "doctor",
-    .examples = "ff doctor\nff doctor --url sqlite:.flowfabric/flowfabric.db",
+    .usage = "doctor [--self-test]",
+    .options = options,
+    .examples = "ff doctor\nff doctor --url sqlite:.flowfabric/flowfabric.db\n"
+                "ff doctor --self-test",
     .notes = "Prints one line for each check, with the result ok, warn or fail. The store is\n"
              "not modified.\n"
+             "\n"
+             "--self-test checks locking, syncing, the local connection and crash recovery on\n"
+             "a temporary store in the current directory.\n"
              "\n"
              "Exits with 1 if a check fails, or with 5 if the store cannot be opened.",
     .run = run_doctor,

@@ -3,7 +3,9 @@
  */
 #include "args.h"
 #include "feed.h"
+#include "history.h"
 #include "out.h"
+#include "style.h"
 #include "watch.h"
 
 #include <inttypes.h>
@@ -117,6 +119,8 @@ static int follow_events(struct cli *cli, struct event_query *query) {
 
 static int list_events(struct cli *cli, struct event_query *query) {
   static const char *const headings[] = {"EVENT", "TIME", "TYPE", "ATTEMPT", "INSTANCE", "REASON"};
+  bool is_whole = !query->follow && !query->after && query->left == INT64_MAX;
+  if (is_whole && cli_for_people()) return cli_show_history(cli, query->execution_id);
   if (cli->format == CLI_TABLE && !query->follow)
     cli_table_init(&query->table, headings, CLI_COUNT(headings));
   if (cli->format != CLI_TABLE) cli_list_begin(&query->list, cli);
@@ -185,7 +189,10 @@ const struct cli_verb cli_verb_events = {
     .examples = "ff events RUN\n"
                 "ff events RUN --follow -o jsonl\n"
                 "ff events --family completion --follow -o jsonl --cursor CURSOR",
-    .notes = "With RUN, --follow stops when the run finishes. Without RUN, it prints new\n"
+    .notes = "On a terminal or with -o wide, `ff events RUN` shows who did what and when,\n"
+             "including approvals. A pipe, --after, --limit and --follow get the raw events.\n"
+             "\n"
+             "With RUN, --follow stops when the run finishes. Without RUN, it prints new\n"
              "events from the whole store until you stop it. Use --url to choose the store.\n"
              "\n"
              "Without RUN, each line of -o jsonl has a `cursor` field. Pass the last cursor\n"

@@ -6,6 +6,7 @@
  */
 #include "base/password.h"
 #include "out.h"
+#include "style.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -36,7 +37,7 @@ static const char *hint_of(const struct cli *cli, const struct ff_error *error) 
   bool of_file = code == FF_CODE_store_busy || code == FF_CODE_store_read_only;
   if (of_file && !cli_store_path(cli, path, sizeof(path))) return NULL;
   if (strcmp(error->field, "from_step") == 0)
-    return "by default, `ff replay RUN` repeats the failed steps. Use --from STEP [--from-key KEY] "
+    return "by default, `ff retry RUN` repeats the failed steps. Use --from STEP [--from-key KEY] "
            "to repeat a step and all later steps, --fresh to repeat all steps, or --keep to repeat "
            "none";
   switch (code) {
@@ -54,12 +55,12 @@ static const char *hint_of(const struct cli *cli, const struct ff_error *error) 
     return "this store can lose acknowledged work. Set FF_DEV_MODE=1 to use it anyway";
   case FF_CODE_execution_not_found:
     return "check that --url points to the store that the run was submitted to. A run ID looks "
-           "like {fp:7}:550e8400-e29b-41d4-a716-446655440000";
+           "like 7.550e8400-e29b-41d4-a716-446655440000";
   case FF_CODE_handle_from_other_backend:
     return "the handle belongs to another store. Check that --url points to the store where the "
            "run was claimed";
   case FF_CODE_execution_not_terminal:
-    return "only finished runs can be replayed. Use `ff get RUN` to check the state";
+    return "only finished runs can be retried. Use `ff get RUN` to check the state";
   case FF_CODE_invalid_blocking_reason:
     return "use `ff why RUN` to see what is blocking the run. If the run is on hold, use `ff "
            "release-hold RUN`";
@@ -79,6 +80,7 @@ static const char *hint_of(const struct cli *cli, const struct ff_error *error) 
 static void print_clean(const char *text) {
   char *copy = cli_clean_copy(text);
   password_strip_message(copy);
+  if (cli_for_people()) cli_plain_ids(copy);
   for (const char *at = copy; *at;) {
     size_t run = strspn(at, HEX_DIGITS);
     size_t step = run ? run : 1;
@@ -110,13 +112,14 @@ static bool is_shown_whole(const char *value) {
 }
 
 /* The replay that a refusal suggests, to be copied. */
-static void print_replay(const char *id, const struct ff_error *error) {
+static void print_replay(const struct cli *cli, const char *id, const struct ff_error *error) {
   const char *step = ff_error_context_get(error, "from_step");
   const char *key = ff_error_context_get(error, "from_key");
-  char quoted[3][300], line[1000];
+  char quoted[3][300], line[1000], shown[FF_ID_MAX];
   if (!id || !step || !is_shown_whole(step) || (key && !is_shown_whole(key))) return;
-  snprintf(line, sizeof line, "    ff replay %s --from %s%s%s",
-           cli_quoted(id, quoted[0], sizeof quoted[0]),
+  snprintf(line, sizeof line, "    ff %s %s --from %s%s%s",
+           cli->verb && strcmp(cli->verb->name, "retry") == 0 ? "retry" : "replay",
+           cli_quoted(cli_id(id, shown), quoted[0], sizeof quoted[0]),
            cli_quoted(step, quoted[1], sizeof quoted[1]), key ? " --from-key " : "",
            key ? cli_quoted(key, quoted[2], sizeof quoted[2]) : "");
   print_clean(line);
@@ -151,7 +154,7 @@ int cli_fail_about(const struct cli *cli, const char *subject, const struct ff_e
   fputc('\n', stderr);
   const char *hint = hint_of(cli, error);
   if (hint) fprintf(stderr, "    hint: %s\n", hint);
-  print_replay(subject, error);
+  print_replay(cli, subject, error);
   if (error->rc == FF_NOT_FOUND && cli->engine) {
     char url[4200];
     fputs("    searched ", stderr);

@@ -5,6 +5,7 @@
 
 #include "args.h"
 #include "out.h"
+#include "style.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -14,6 +15,7 @@ static int compare_ids(const void *a, const void *b) { return strcmp(a, b); }
 void cli_family_init(struct cli_family *family, const void *ids, size_t count) {
   family->count = count;
   family->ids = memcpy(cli_alloc(count * FF_ID_MAX), ids, count * FF_ID_MAX);
+  for (size_t i = 0; i < count; i++) cli_plain_ids(family->ids[i]);
   qsort(family->ids, count, FF_ID_MAX, compare_ids);
 }
 
@@ -25,10 +27,12 @@ enum ff_rc cli_family_covers(const struct cli_family *family, struct ff_engine *
   struct ff_read_exec_core_fields_args args = FF_ARGS(read_exec_core_fields);
   struct ff_read_exec_core_fields_result read;
   char parent[FF_ID_MAX], state[32];
-  const char *brace = strchr(id, '}');
+  char partition[32];
+  bool braces = strncmp(id, "{fp:", 4) == 0;
   *covered = false;
-  if (family->count < 2 || !brace) return FF_OK;
-  args.partition = (struct ff_str){id, (size_t)(brace + 1 - id)};
+  if (family->count < 2) return FF_OK;
+  snprintf(partition, sizeof partition, "{fp:%lu}", strtoul(id + (braces ? 4 : 0), NULL, 10));
+  args.partition = ff_text(partition);
   args.execution_id = ff_text(id);
   args.names = (struct ff_strs){names, 2};
   enum ff_rc rc = ff_read_exec_core_fields(engine, &args, &read, error);
@@ -38,7 +42,7 @@ enum ff_rc cli_family_covers(const struct cli_family *family, struct ff_engine *
     cli_str(read.fields.items[0].value, parent, sizeof parent);
     cli_str(read.fields.items[1].value, state, sizeof state);
     *covered = (fresh || strcmp(state, "completed") != 0) &&
-               bsearch(parent, family->ids, family->count, FF_ID_MAX, compare_ids);
+               bsearch(cli_plain_ids(parent), family->ids, family->count, FF_ID_MAX, compare_ids);
   }
   ff_clear(&read);
   return FF_OK;

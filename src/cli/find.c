@@ -1,8 +1,10 @@
 /*
- * Executions by the key under which they were submitted: every verb that takes an id takes that, too.
+ * Executions by the key under which they were submitted: every verb that takes an id takes that, too, and the
+ * start of an id if no key matches.
  */
 #include "args.h"
 #include "out.h"
+#include "style.h"
 
 #include <ctype.h>
 #include <stdlib.h>
@@ -31,6 +33,18 @@ enum ff_rc cli_find(struct ff_engine *engine, const char *namespace_, const char
   return ff_find_executions(engine, &args, found, error);
 }
 
+enum ff_rc cli_find_by_prefix(struct ff_engine *engine, const char *namespace_, const char *text,
+                              struct ff_query_executions_result *found) {
+  struct ff_query_executions_args args = FF_ARGS(query_executions);
+  if (!*text || text[strspn(text, "0123456789abcdefABCDEF-.{p:}")]) return FF_VALIDATION;
+  args.id_prefix = ff_text(text);
+  args.namespace_ = ff_text(namespace_);
+  args.with_details = true; /* a server that ignores the prefix ignores this too */
+  enum ff_rc rc = ff_query_executions(engine, &args, found, NULL);
+  if (rc == FF_OK) found->executions.count = found->details.count;
+  return rc;
+}
+
 /* Kept until the process ends: verbs use ids after the store was closed. */
 static const char *keep(struct ff_str id) {
   static struct kept {
@@ -48,16 +62,52 @@ static int say_unknown(const struct cli *cli, const char *key) {
       .rc = FF_VALIDATION, .code = FF_CODE_invalid_input, .field = "execution_id"};
   snprintf(error.detail, sizeof error.detail,
            "no run has the key '%.100s', and it is not a run ID such as "
-           "{fp:7}:550e8400-e29b-41d4-a716-446655440000",
+           "7.550e8400-e29b-41d4-a716-446655440000",
            key);
   return cli_fail(cli, &error);
+}
+
+/* The last 16 digits, such as 801e-9f84c618c84b, which only the search index can find. */
+static void take_id_ending(struct cli *cli, const char **id) {
+  enum { ENDING_LEN = 17 };
+  struct ff_search_args args = FF_ARGS(search);
+  struct ff_search_result found;
+  if (strlen(*id) != ENDING_LEN || (*id)[4] != '-' || (*id)[strspn(*id, "0123456789abcdef-")])
+    return;
+  args.words = ff_text(*id);
+  if (ff_search(cli->engine, &args, &found, NULL) != FF_OK) return;
+  const char *whole =
+      found.executions.count == 1 ? found.executions.items[0].execution_id.text : "";
+  if (*whole && strcmp(whole + strlen(whole) - ENDING_LEN, *id) == 0) *id = keep(ff_text(whole));
+  ff_clear(&found);
+}
+
+/* Leaves *id as it is if no run matches. */
+static int take_prefix(struct cli *cli, const char **id) {
+  struct ff_query_executions_result found;
+  char shown[FF_ID_MAX];
+  int code = CLI_OK;
+  if (cli_find_by_prefix(cli->engine, cli->namespace_, *id, &found) != FF_OK) return CLI_OK;
+  if (found.executions.count > 1) {
+    code = cli_error(CLI_USAGE, "more than one run has an ID that starts with '%s', such as:", *id);
+    for (size_t i = 0; i < found.executions.count; i++)
+      fprintf(stderr, "    %s\n", cli_id(found.executions.items[i].execution_id.text, shown));
+  } else if (found.executions.count) {
+    *id = keep(ff_text(found.executions.items[0].execution_id.text));
+  } else {
+    take_id_ending(cli, id);
+  }
+  ff_clear(&found);
+  return code;
 }
 
 /* alone: there are no others that go on without it. */
 static int take_key(struct cli *cli, const char **id, bool alone) {
   struct ff_find_executions_result found;
   struct ff_error error = {0};
-  if (cli_is_id(*id)) return CLI_OK;
+  const char *given = *id, *uuid = strpbrk(given, ".}");
+  bool is_id = cli_is_id(given);
+  if (is_id && uuid && strlen(uuid) > UUID_LEN + (*uuid == '}')) return CLI_OK;
   /* who is refused, or has mistyped an id, hears it of the verb's own call */
   if (cli_find(cli->engine, cli->namespace_, *id, &found, &error) != FF_OK) return CLI_OK;
   int code = CLI_OK;
@@ -68,8 +118,9 @@ static int take_key(struct cli *cli, const char **id, bool alone) {
               found.execution_ids.items[i].ptr);
   } else if (found.execution_ids.count) {
     *id = keep(found.execution_ids.items[0]);
-  } else if (alone) {
-    code = say_unknown(cli, *id);
+  } else {
+    code = take_prefix(cli, id);
+    if (code == CLI_OK && *id == given && alone && !is_id) code = say_unknown(cli, given);
   }
   ff_clear(&found);
   return code;

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 bool folder_make(const char *prefix, char *out, size_t out_size) {
   const char *parent = getenv("TMPDIR");

@@ -95,7 +95,7 @@ void cli_print_overview(FILE *out) {
         "  ff run jobs.txt                 run each line; rerun to resume after a crash\n"
         "  ff submit greet -p Ada          submit a run of the task greet\n"
         "  ff work greet -- tr a-z A-Z     start a worker for that task\n"
-        "  ff list                         list runs and their states\n"
+        "  ff list                         list runs and their statuses\n"
         "  ff dev                          start a local server with a demo\n",
         out);
   print_commands(out);

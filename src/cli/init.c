@@ -90,6 +90,28 @@ static const char shop_py[] =
     "    with app.worker():  # finishes running tasks on SIGTERM\n"
     "        print(order.options(key=\"order-7\").run(\"visa\", 4200))\n";
 
+static const char shop_mts[] =
+    "import { App } from \"flowfabric\";\n"
+    "\n"
+    "const app = new App(\"shop.db\"); // a SQLite file, or the URL of a FlowFabric server\n"
+    "\n"
+    "type Order = { card: string; cents: number };\n"
+    "\n"
+    "async function charge({ card, cents }: Order) {\n"
+    "  return `paid ${cents} with ${card}`;\n"
+    "}\n"
+    "\n"
+    "const order = app.task(\"order\", { retries: 5 }, async (task, input: Order) => {\n"
+    "  // A step runs at least once. After its result is saved, a retry reuses it.\n"
+    "  const receipt = await task.step(\"charge\", () => charge(input));\n"
+    "  await task.step(\"mail\", () => console.log(`mailing: ${receipt}`));\n"
+    "  return receipt;\n"
+    "});\n"
+    "\n"
+    "await app.worker(); // finishes running tasks on SIGTERM\n"
+    "console.log(await order.run({ card: \"visa\", cents: 4200 }, { key: \"order-7\" }));\n"
+    "await app.close();\n";
+
 /* What is written for a language, and what to do then, where %s is the folder. */
 struct file {
   const char *name, *text;
@@ -102,6 +124,7 @@ static const struct language {
      "run `ff dev` in another terminal, then: make -C %s && %s/worker",
      {{"worker.c", worker_c}, {"Makefile", makefile}, {"README.md", readme}}},
     {"python", "cd %s && python3 shop.py", {{"shop.py", shop_py}}},
+    {"typescript", "cd %s && npx tsx shop.mts", {{"shop.mts", shop_mts}}},
 };
 
 static const struct language *find_language(const char *name) {
@@ -153,7 +176,7 @@ static int run_init(struct cli *cli, int argc, char **argv) {
   int code = cli_args_next(&args);
   if (code != CLI_ARGS_END) return cli_args_stop(code);
   const struct language *l = args.word_count ? find_language(args.words[0]) : NULL;
-  if (!l) return cli_usage(cli, "init expects a language, either c or python");
+  if (!l) return cli_usage(cli, "init expects a language: c, python or typescript");
   if (args.word_count > 2) return cli_usage(cli, "init expects at most one directory");
   const char *folder = args.word_count == 2 ? args.words[1] : ".";
   if (!*folder || strlen(folder) > 4000)
@@ -163,15 +186,17 @@ static int run_init(struct cli *cli, int argc, char **argv) {
 
 const struct cli_verb cli_verb_init = {
     .name = "init",
-    .summary = "create a starter project in C or Python",
-    .usage = "init c|python [DIR]",
-    .examples = "ff init c hello && cd hello && make\nff init python shop",
+    .summary = "create a starter project in C, Python or TypeScript",
+    .usage = "init c|python|typescript [DIR]",
+    .examples = "ff init c hello && cd hello && make\nff init python shop\n"
+                "ff init typescript store",
     .notes = "For C, writes worker.c, Makefile and README.md. The Makefile finds the library\n"
              "with pkg-config. For Python, writes shop.py, which needs the Python SDK.\n"
+             "For TypeScript, writes shop.mts, which needs the TypeScript SDK.\n"
              "\n"
              "The files are written to DIR, or to the current directory. If any of them\n"
              "already exists, nothing is written.",
-    .words = "c python",
+    .words = "c python typescript",
     .storeless = true,
     .run = run_init,
 };

@@ -3,6 +3,7 @@
  */
 #include "args.h"
 #include "out.h"
+#include "style.h"
 
 #include <string.h>
 
@@ -20,6 +21,7 @@ struct wishes {
   int64_t running, open;
   char per[256];
   bool each;
+  unsigned given, removed; /* a bit for each option; removed: its value was `none` */
 };
 
 static int answer(const struct cli *cli, const char *operation, const void *result,
@@ -41,6 +43,43 @@ static const char *name_of(const char *word, const struct wishes *w, char out[25
   return out;
 }
 
+/* The bounds that apply to the name: its own, or those of its pattern. */
+static int read_bounds(struct cli *cli, const char *name, struct wishes *out) {
+  struct ff_list_limits_args call = FF_ARGS(list_limits);
+  struct ff_error error = {0};
+  char cursor[256] = "", pattern[260];
+  bool is_own = false;
+  snprintf(pattern, sizeof(pattern), "%.*s:*", (int)strcspn(name, ":"), name);
+  *out = (struct wishes){0};
+  call.limit = 1000;
+  do {
+    struct ff_list_limits_result page;
+    call.cursor = ff_text(cursor);
+    if (ff_list_limits(cli->engine, &call, &page, &error) != FF_OK) return cli_fail(cli, &error);
+    for (size_t i = 0; i < page.limits.count && !is_own; i++) {
+      const struct ff_limit *l = &page.limits.items[i];
+      is_own = cli_same(l->limit, ff_text(name));
+      if (!is_own && !(strchr(name, ':') && cli_same(l->limit, ff_text(pattern)))) continue;
+      *out = (struct wishes){.running = l->max_running, .open = l->max_open};
+      cli_str(l->per, out->per, sizeof(out->per));
+    }
+    cli_str(page.next_cursor, cursor, sizeof(cursor));
+    ff_clear(&page);
+  } while (cursor[0] && !is_own);
+  return CLI_OK;
+}
+
+static bool has_bounds(const struct wishes *w) { return w->running || w->open || w->per[0]; }
+
+static void show_bounds(const char *name, const struct wishes *w) {
+  char text[400] = "";
+  size_t len = 0;
+  if (w->running) len += (size_t)snprintf(text, 40, " --running %lld", (long long)w->running);
+  if (w->open) len += (size_t)snprintf(text + len, 40, " --open %lld", (long long)w->open);
+  if (w->per[0]) snprintf(text + len, sizeof(text) - len, " --per %s", w->per);
+  cli_show(stdout, name, has_bounds(w) ? text + 1 : "no limit");
+}
+
 static int set(struct cli *cli, const char *word, const struct wishes *w) {
   struct ff_error error = {0};
   struct ff_set_limit_args call = FF_ARGS(set_limit);
@@ -52,11 +91,32 @@ static int set(struct cli *cli, const char *word, const struct wishes *w) {
   call.per = ff_text(w->per);
   if (!w->running && !w->open && !w->per[0])
     return cli_usage(cli, "limit set requires at least one of --running, --open and --per");
+  struct wishes old;
+  bool compares = cli_for_people() && read_bounds(cli, name, &old) == CLI_OK;
   if (ff_set_limit(cli->engine, &call, &result, &error) != FF_OK)
     return cli_fail_about(cli, name, &error);
   int code = answer(cli, "set_limit", &result, name, result.outcome);
+  if (compares) show_bounds("before", &old), show_bounds("after", w);
   ff_clear(&result);
   return code;
+}
+
+static int update(struct cli *cli, const char *word, const struct wishes *w) {
+  struct wishes merged;
+  char name[256];
+  if (!w->given)
+    return cli_usage(cli, "limit update requires at least one of --running, --open and --per");
+  int code = read_bounds(cli, name_of(word, w, name), &merged);
+  if (code != CLI_OK) return code;
+  if (!has_bounds(&merged))
+    return cli_error(CLI_MISSING, "limit %s is not defined; use `ff limit set`", name);
+  if (w->given & 1U << RUNNING) merged.running = w->running;
+  if (w->given & 1U << OPEN) merged.open = w->open;
+  if (w->given & 1U << PER) memcpy(merged.per, w->per, sizeof(merged.per));
+  if (!has_bounds(&merged))
+    return cli_usage(cli, "this would remove every bound; use `ff limit delete`");
+  cli->wide = true; /* a pipe gets the comparison too */
+  return set(cli, name, &merged);
 }
 
 static int delete(struct cli *cli, const char *word, const struct wishes *w) {
@@ -87,7 +147,7 @@ static const char *detail(const struct ff_limit *l, char line[400]) {
   bool full = l->waits || (l->max_running && l->running >= l->max_running) ||
               (l->max_open && l->open >= l->max_open);
   if (!l->defined) return "not defined, so it has no effect";
-  if (!full) return "";
+  if (!full) return l->inherited && cli_for_people() ? "inherited from the pattern" : "";
   int len = snprintf(line, 400, "full");
   if (l->room_at)
     len += snprintf(line + len, 60, "; next slot at %s", cli_time_text(l->room_at, room));
@@ -168,6 +228,7 @@ static const struct action {
   int (*run)(struct cli *, const char *word, const struct wishes *);
 } actions[] = {{"list", 0, false, list},
                {"set", 1, true, set},
+               {"update", 1, true, update},
                {"delete", 1, true, delete},
                {"share", 3, true, NULL}};
 
@@ -179,6 +240,8 @@ static int run_words(struct cli *cli, const struct cli_args *args, const struct 
   int given = args->word_count ? args->word_count - 1 : 0;
   if (!a) return cli_unknown_subcommand(cli, name);
   if (given != a->words) return cli_usage(cli, "wrong number of arguments for `ff limit %s`", name);
+  if (w->removed && a->run != update)
+    return cli_usage(cli, "the value `none` applies only to `ff limit update`");
   if (w->each && given && strchr(args->words[1], ':'))
     return cli_usage(cli, "--each expects a limit name without a key, got '%s'", args->words[1]);
   int code = cli_open(cli, a->writes ? CLI_WRITE : CLI_READ);
@@ -188,8 +251,11 @@ static int run_words(struct cli *cli, const struct cli_args *args, const struct 
 
 static int take(struct cli *cli, struct wishes *w, int option, const char *value) {
   size_t used = strlen(w->per);
+  if (option != EACH) w->given |= 1U << option;
   if (option == EACH) {
     w->each = true;
+  } else if (strcmp(value, "none") == 0) {
+    w->removed |= 1U << option;
   } else if (option == PER) {
     if (used + strlen(value) + 2 > sizeof(w->per))
       return cli_usage(cli, "--per accepts at most 4 windows");
@@ -218,10 +284,12 @@ const struct cli_verb cli_verb_limit = {
     .summary = "manage concurrency limits, rate limits and fair shares",
     .usage = "limit list\n"
              "       ff limit set NAME[:KEY] [--each] [--running N] [--open N] [--per WINDOW=N]\n"
+             "       ff limit update NAME[:KEY] [the options of set]\n"
              "       ff limit delete NAME[:KEY] [--each]\n"
              "       ff limit share QUEUE SHARE WEIGHT",
     .examples =
         "ff limit set openai --running 20 --per 1m=500\n"
+        "ff limit update openai --running 30\n"
         "ff limit set tenant --each --running 2\n"
         "ff submit chat --limit openai --limit tenant:acme --share acme\n"
         "ff limit list",
@@ -229,9 +297,14 @@ const struct cli_verb cli_verb_limit = {
              "define it with `limit set`.\n"
              "\n"
              "`limit set` replaces the whole definition, so any option that you leave out is\n"
-             "removed. `limit share` sets the weight of a share, from 1 to 1000. See\n"
+             "removed. `limit update` changes only the options that you give, and the value\n"
+             "`none` removes one. Setting or updating NAME:KEY overrides NAME:* for that key\n"
+             "until you delete it. `limit update` reads the limit and then writes it, so don't\n"
+             "run two updates of one limit at the same time.\n"
+             "\n"
+             "`limit share` sets the weight of a share, from 1 to 1000. See\n"
              "doc/guides/concurrency.md.",
     .options = options,
-    .words = "list set delete share",
+    .words = "list set update delete share",
     .run = run_limit,
 };

@@ -4,20 +4,19 @@
 #include "args.h"
 #include "out.h"
 #include "run_details.h"
+#include "run_view.h"
 #include "select.h"
+#include "style.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 enum { PATIENCE_MS = 2000 }; /* of who asked neither for all, nor for so many, nor for JSON */
-enum { STATUS = CLI_SELECT_OPTIONS, PARENT, KEY, ALL, LIMIT, OLDEST_FIRST, CURSOR };
+enum { DAY_MS = 86400000 };
+enum { ALL = CLI_SELECT_OPTIONS, LIMIT, OLDEST_FIRST, CURSOR };
 static const struct cli_option options[] = {
     CLI_SELECT_ROWS,
-    [STATUS] = {"status", 0, "STATUSES", "filter by status (comma-separated)"},
-    [PARENT] = {"parent", 0, "RUN", "list the children of RUN, or top-level runs with none"},
-    [KEY] = {"key", 0, "KEY", "filter by key"},
     [ALL] = {"all", 'a', NULL, "list all matching runs, not only the first 50"},
     [LIMIT] = {"limit", 'n', "N", "list at most N runs (default: 50)"},
     [OLDEST_FIRST] = {"oldest-first", 0, NULL, "list the oldest runs first"},
@@ -29,7 +28,7 @@ struct listing {
   struct cli *cli;
   const struct cli_selection *selection; /* NULL in a search */
   bool shows_status; /* in place of the state */
-  bool unsupported;  /* the server has ignored a filter */
+  bool keys_first;   /* the table of run_view.h */
   bool lines; /* of a job file: each is named */
   bool any;   /* something was shown */
   struct ff_id failed; /* the first of these to end, "" = none */
@@ -70,8 +69,14 @@ static void add_row(const struct listing *listing, struct cli_table *table,
   cli_table_add(table, cells);
 }
 
-static bool has_run_filter(const struct ff_query_executions_args *args) {
-  return args->status.ptr || args->parent.ptr || args->idempotency_key.ptr;
+static void add_run(struct listing *listing, const struct ff_execution *e) {
+  struct ff_describe_run_result run = {0};
+  const struct ff_run_details *details = listing->selection ? listing->selection->details : NULL;
+  if (!listing->selection && cli_describe_run(listing->cli, e->execution_id.text, false, &run,
+                                              &(struct ff_error){0}) == FF_OK)
+    details = &run.details;
+  cli_run_table_add(listing->cli, &listing->table, e, details);
+  ff_clear(&run);
 }
 
 static void print_item(struct listing *listing, const struct ff_execution *e) {
@@ -85,16 +90,14 @@ static void print_item(struct listing *listing, const struct ff_execution *e) {
 
 static bool list_one(void *user, const struct ff_execution *e) {
   struct listing *listing = user;
-  const struct cli_selection *selection = listing->selection;
-  listing->unsupported = selection && !selection->details && has_run_filter(&selection->args);
-  if (listing->unsupported) return false;
   listing->any = true;
   bool failed = e->public_state == FF_public_state_failed;
   if (failed && (!listing->failed_at || e->completed_at < listing->failed_at)) {
     listing->failed = e->execution_id;
     listing->failed_at = e->completed_at;
   }
-  if (listing->cli->format == CLI_TABLE) add_row(listing, &listing->table, e);
+  if (listing->keys_first) add_run(listing, e);
+  else if (listing->cli->format == CLI_TABLE) add_row(listing, &listing->table, e);
   else print_item(listing, e);
   return true;
 }
@@ -125,17 +128,16 @@ static int list_executions(struct cli *cli, struct cli_selection *selection, int
   size_t columns = CLI_COUNT(headings) - !listing.lines;
   char *next = NULL;
   /* Scripts read the STATE column of a pipe. */
-  listing.shows_status = has_run_filter(&selection->args) || isatty(STDOUT_FILENO);
+  listing.shows_status = cli_select_needs_details(&selection->args) || cli_for_people();
+  listing.keys_first = cli_for_people() && !listing.lines;
   selection->args.with_details = listing.shows_status || cli->format != CLI_TABLE;
   if (listing.shows_status) headings[1] = "STATUS";
   if (listing.lines) headings[columns - 2] = "LINE";
-  if (cli->format == CLI_TABLE) cli_table_init(&listing.table, headings, columns);
+  if (listing.keys_first) cli_run_table_init(cli, &listing.table);
+  else if (cli->format == CLI_TABLE) cli_table_init(&listing.table, headings, columns);
   else cli_list_begin(&listing.list, cli);
   bool turns = selection->args.newest_first && !selection->args.cursor.len;
   int code = cli_select(cli, selection, limit, list_one, &listing, &next);
-  if (listing.unsupported)
-    code = cli_error(CLI_REFUSED, "the server does not support --status, --parent and --key; "
-                                  "upgrade the server");
   bool turned = turns && code == CLI_OK && selection->stopped && !listing.any;
   if (turned) code = list_oldest(selection, limit, &listing);
   cli_end_rows(cli, code, &listing.table, &listing.list,
@@ -158,9 +160,11 @@ static int list_executions(struct cli *cli, struct cli_selection *selection, int
                 "ff: note: more runs match; use --all or --limit N, or continue with %s--cursor %s",
                 oldest_first ? "--oldest-first " : "", cursor);
   free(next);
-  char kept[32];
+  char kept[32], tomorrow[32]; /* these times sort as text */
+  cli_time_text(cli_now_ms() + DAY_MS, tomorrow);
   if (code == CLI_OK && listing.failed_at && cli->format == CLI_TABLE && !cli->quiet &&
-      cli_kept_until(cli, listing.failed.text, kept))
+      cli_kept_until(cli, listing.failed.text, kept) &&
+      (!cli_for_people() || strcmp(kept, tomorrow) < 0))
     cli_note(cli,
              "ff: note: failed runs are deleted after their retention period; the oldest shown is "
              "retained until %s",
@@ -171,7 +175,6 @@ static int list_executions(struct cli *cli, struct cli_selection *selection, int
 static int run_list(struct cli *cli, int argc, char **argv) {
   struct cli_selection selection = {.args = FF_ARGS(query_executions)};
   struct cli_args args;
-  const char *parent = NULL;
   int64_t limit = CLI_LIMIT;
   bool oldest_first = false, first_page = true;
   cli_args_init(&args, cli, argc, argv);
@@ -181,9 +184,6 @@ static int run_list(struct cli *cli, int argc, char **argv) {
     if (option == ALL) limit = INT64_MAX;
     else if (option == OLDEST_FIRST) oldest_first = true;
     else if (option == CURSOR) selection.args.cursor = ff_text(args.value);
-    else if (option == STATUS) selection.args.status = ff_text(args.value);
-    else if (option == PARENT) parent = args.value;
-    else if (option == KEY) selection.args.idempotency_key = ff_text(args.value);
     else if (option != LIMIT) code = cli_select_option(cli, &selection, option, args.value);
     else if (!cli_parse_number(args.value, 0, INT64_MAX, &limit))
       code = cli_usage(cli, "--limit expects a number, got '%s'", args.value);
@@ -194,6 +194,7 @@ static int run_list(struct cli *cli, int argc, char **argv) {
   bool has_order = selection.run[0] || selection.args.flow_id.len;
   selection.args.newest_first = !oldest_first && !has_order;
   if (first_page && cli->format == CLI_TABLE) selection.patience_ms = PATIENCE_MS;
+  const char *parent = selection.args.parent.ptr;
   bool of_run = parent && strcmp(parent, "none") != 0;
   if (code == CLI_OK)
     code = of_run ? cli_open_execution(cli, CLI_READ, &parent) : cli_open(cli, CLI_READ);
@@ -213,8 +214,11 @@ const struct cli_verb cli_verb_list = {
                 "ff list --queue images --state waiting,delayed --all -o jsonl | wc -l",
     .notes = "The statuses are scheduled, queued, throttled, paused, running, sleeping,\n"
              "retrying, awaiting_signal, awaiting_approval, awaiting_children, completed,\n"
-             "failed, cancelled, timed_out and skipped. The table shows the status on a\n"
-             "terminal or with --status, --parent or --key, and otherwise the state.\n"
+             "failed, cancelled, timed_out and skipped.\n"
+             "\n"
+             "On a terminal, the table shows keys and statuses, and is cut to fit. -o wide\n"
+             "shows every column in full. A pipe gets the state in place of the status, unless\n"
+             "you filter by status, parent, key, error type, limit or search text.\n"
              "\n"
              "The states are waiting, delayed, rate_limited, waiting_children, active,\n"
              "suspended, resumable, completed, failed, cancelled, expired and skipped.\n"
@@ -246,9 +250,10 @@ static const struct cli_option search_options[] = {
 static int show_found(struct cli *cli, const struct ff_search_result *found) {
   static const char *const headings[] = {"RUN", "STATE",    "QUEUE",    "TASK",
                                          "ATTEMPTS",  "CREATED", "DETAIL"};
-  struct listing listing = {.cli = cli};
+  struct listing listing = {.cli = cli, .keys_first = cli_for_people()};
   char behind[32], next[64];
-  if (cli->format == CLI_TABLE) cli_table_init(&listing.table, headings, CLI_COUNT(headings));
+  if (listing.keys_first) cli_run_table_init(cli, &listing.table);
+  else if (cli->format == CLI_TABLE) cli_table_init(&listing.table, headings, CLI_COUNT(headings));
   else cli_list_begin(&listing.list, cli);
   for (size_t i = 0; i < found->executions.count; i++)
     list_one(&listing, &found->executions.items[i]);
@@ -311,7 +316,8 @@ const struct cli_verb cli_verb_search = {
     .examples = "ff search refund 4711\n"
                 "ff search card declined --state failed",
     .notes = "A run matches if it contains every WORD as a whole word. To search by ID, give\n"
-             "at least the first 8 hex digits of its UUID, or the last 16.\n"
+             "at least the first 8 hex digits of its UUID, or the last 16. To find the start\n"
+             "of a key, use `ff list --search`.\n"
              "\n"
              "Inputs and results are searched only if the server was started with --search\n"
              "payloads.",
@@ -330,6 +336,11 @@ static int list_lanes(struct cli *cli) {
   struct cli_list list;
   call.limit = 10000;
   if (ff_list_lanes(cli->engine, &call, &found, &error) != FF_OK) return cli_fail(cli, &error);
+  if (cli_for_people() && found.lanes.count && !found.next_cursor.len &&
+      cli_show_queues(cli, found.lanes)) {
+    ff_clear(&found);
+    return CLI_OK;
+  }
   if (cli->format == CLI_TABLE) cli_table_init(&table, headings, CLI_COUNT(headings));
   else cli_list_begin(&list, cli);
   for (size_t i = 0; i < found.lanes.count; i++) {
@@ -420,7 +431,10 @@ const struct cli_verb cli_verb_lanes = {
              "  disable   Workers claim no runs, and new runs are rejected.\n"
              "  resume    The queue returns to normal.\n"
              "\n"
-             "You can pause a queue before any run has been submitted to it.",
+             "You can pause a queue before any run has been submitted to it.\n"
+             "\n"
+             "On a terminal and with -o wide, the table counts unfinished runs. WAITING are\n"
+             "those that wait for a time, a signal or children. A + marks a lower bound.",
     .words = "pause resume drain disable",
     .run = run_lanes,
     .watches = true,

@@ -4,6 +4,7 @@
  * It owns the table of verbs and nothing else.
  */
 #include "args.h"
+#include "style.h"
 #include "program/program.h"
 #include "cli/child/shield.h"
 #include "cli/child/signals.h"
@@ -17,9 +18,10 @@
 static const struct cli_group groups[] = {
     {"Everyday commands",
      {&cli_verb_dev, &cli_verb_run, &cli_verb_submit, &cli_verb_work, &cli_verb_list, &cli_verb_get,
-      &cli_verb_why, &cli_verb_tail, &cli_verb_replay, &cli_verb_cancel}},
+      &cli_verb_why, &cli_verb_logs, &cli_verb_retry, &cli_verb_cancel}},
     {"Inspect runs",
-     {&cli_verb_search, &cli_verb_stats, &cli_verb_top, &cli_verb_wait, &cli_verb_result,
+     {&cli_verb_open, &cli_verb_search, &cli_verb_stats, &cli_verb_top, &cli_verb_wait,
+      &cli_verb_result,
       &cli_verb_input, &cli_verb_state, &cli_verb_steps, &cli_verb_attempts, &cli_verb_events,
       &cli_verb_summary, &cli_verb_stream, &cli_verb_tags}},
     {"Control runs",
@@ -39,9 +41,11 @@ static const struct cli_group groups[] = {
      {&cli_verb_doctor, &cli_verb_backup, &cli_verb_restore, &cli_verb_move, &cli_verb_export,
       &cli_verb_import, &cli_verb_compact, &cli_verb_schema, &cli_verb_config, &cli_verb_scanners}},
     {"Low-level tools",
-     {&cli_verb_ops, &cli_verb_call, &cli_verb_capabilities, &cli_verb_bench}},
+     {&cli_verb_tail, &cli_verb_replay, &cli_verb_ops, &cli_verb_call,
+      &cli_verb_capabilities, &cli_verb_bench}},
     {"Setup and help",
-     {&cli_verb_init, &cli_verb_profiles, &cli_verb_completion, &cli_verb_version, &cli_verb_help}},
+     {&cli_verb_init, &cli_verb_profiles, &cli_verb_mcp, &cli_verb_completion, &cli_verb_version,
+      &cli_verb_help}},
 };
 
 const struct cli_group *cli_groups(size_t *count) {
@@ -89,12 +93,13 @@ static size_t distance(const char *a, const char *b) {
 /* What other tools call it. */
 static const char *other_name(const char *name) {
   static const char *const names[][2] = {
-      {"ps", "top"},       {"status", "list"}, {"logs", "tail"},   {"log", "tail"},
-      {"server", "dev"},   {"serve", "dev"},   {"start", "dev"},   {"show", "get"},
-      {"describe", "get"}, {"retry", "replay"}, {"stop", "cancel"}, {"kill", "cancel"},
-      {"add", "submit"},   {"enqueue", "submit"}, {"jobs", "list"},   {"tasks", "list"},
-      {"delete", "cancel"}, {"rm", "cancel"},    {"remove", "cancel"},
-      {"rerun", "replay"}, {"runs", "list"}};
+      {"ps", "top"},        {"status", "list"}, {"log", "logs"},      {"console", "open"},
+      {"server", "dev"},    {"serve", "dev"},   {"start", "dev"},     {"show", "get"},
+      {"describe", "get"},  {"stop", "cancel"}, {"kill", "cancel"},   {"add", "submit"},
+      {"enqueue", "submit"}, {"jobs", "list"},  {"delete", "cancel"}, {"rm", "cancel"},
+      {"remove", "cancel"}, {"runs", "list"},
+      {"pause", "tasks pause"}, {"unpause", "tasks resume"},
+      {"approvals", "list --status awaiting_approval"}};
   for (size_t i = 0; i < CLI_COUNT(names); i++)
     if (strcmp(name, names[i][0]) == 0) return names[i][1];
   return NULL;
@@ -187,6 +192,7 @@ int main(int argc, char **argv) {
   bool help = false, version = false;
   open_standard_files();
   cli_hide_secrets(argc, argv);
+  cli_style_begin(&cli);
   cli_signals_begin();
   int verb = cli_args_global(&cli, argc, argv, &help, &version);
   if (verb < 0) return CLI_USAGE;

@@ -184,22 +184,40 @@ static int no_file(struct cli *cli, const char *path, int why) {
   return CLI_UNREACHABLE;
 }
 
-int cli_open(struct cli *cli, enum cli_access access) {
-  struct ff_error error = {0};
+/* Sets *missing to errno, and opens nothing, if a command that only reads finds no file at `path`. */
+static enum ff_rc open_chosen(struct cli *cli, enum cli_access access, char path[4096],
+                              int *missing, struct ff_error *error) {
   struct ff_open_options options = FF_OPEN_OPTIONS_INIT;
   options.no_scanners = true;
   cli_choose_store(cli, NULL, access == CLI_WRITE ? CLI_TO_WRITE : CLI_TO_READ);
   if (cli->watch) access = CLI_WATCH;
-  char path[4096];
-  bool file = cli_store_path(cli, path, sizeof(path));
+  bool file = cli_store_path(cli, path, 4096);
   struct stat about;
-  if (file && access != CLI_WRITE && stat(path, &about) != 0) return no_file(cli, path, errno);
-  enum ff_rc rc;
-  if (file && access == CLI_WATCH) rc = open_read_only(cli, path, &error);
-  else if (file && access == CLI_READ) rc = open_reader(cli, path, &error);
-  else if (access != CLI_WRITE && cli_store_is_database(cli)) rc = open_database(cli, &error);
-  else rc = open_owner(cli, &options, file ? WRITE_PATIENCE_MS : 0, &error);
-  return rc == FF_OK ? CLI_OK : not_opened(cli, &error);
+  *missing = file && access != CLI_WRITE && stat(path, &about) != 0 ? errno : 0;
+  if (*missing) return ff_code_family(FF_CODE_transport);
+  if (file && access == CLI_WATCH) return open_read_only(cli, path, error);
+  if (file && access == CLI_READ) return open_reader(cli, path, error);
+  if (access != CLI_WRITE && cli_store_is_database(cli)) return open_database(cli, error);
+  return open_owner(cli, &options, file ? WRITE_PATIENCE_MS : 0, error);
+}
+
+int cli_open(struct cli *cli, enum cli_access access) {
+  struct ff_error error = {0};
+  char path[4096];
+  int missing;
+  if (open_chosen(cli, access, path, &missing, &error) == FF_OK) return CLI_OK;
+  return missing ? no_file(cli, path, missing) : not_opened(cli, &error);
+}
+
+enum ff_rc cli_try_open(struct cli *cli, enum cli_access access, struct ff_error *error) {
+  char path[4096];
+  int missing;
+  enum ff_rc rc = open_chosen(cli, access, path, &missing, error);
+  if (!missing) return rc;
+  *error = (struct ff_error){.rc = rc, .code = FF_CODE_transport};
+  snprintf(error->detail, sizeof error->detail, "cannot open %.140s: %.40s; check --url", path,
+           strerror(missing));
+  return rc;
 }
 
 int cli_open_upgrade(struct cli *cli) {
@@ -229,7 +247,11 @@ static int look_for_key(struct ff_engine *engine, const char *key) {
   struct ff_find_executions_result found;
   if (cli_find(engine, NULL, key, &found, &error) != FF_OK) return -1;
   bool there = found.execution_ids.count > 0;
+  struct ff_query_executions_result matches;
   ff_clear(&found);
+  if (there || cli_find_by_prefix(engine, NULL, key, &matches) != FF_OK) return there;
+  there = matches.executions.count > 0;
+  ff_clear(&matches);
   return there;
 }
 
@@ -238,7 +260,10 @@ int cli_look_for(struct ff_engine *engine, const char *id) {
   struct ff_read_execution_state_args args = FF_ARGS(read_execution_state);
   struct ff_read_execution_state_result found;
   if (!cli_is_id(id)) return look_for_key(engine, id);
-  if (id[0] != '{' && !strchr(id, '.')) return look_for_flow(engine, id);
+  if (id[0] != '{' && !strchr(id, '.')) {
+    int flow = look_for_flow(engine, id);
+    return flow ? flow : look_for_key(engine, id) == 1;
+  }
   args.execution_id = ff_text(id);
   if (ff_read_execution_state(engine, &args, &found, &error) != FF_OK) return -1;
   bool there = found.outcome != FF_outcome_none;

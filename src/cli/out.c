@@ -4,12 +4,12 @@
 #include "out.h"
 
 #include "args.h"
+#include "style.h"
+#include "table_fit.h"
 
 #include <stdlib.h>
 #include <string.h>
-#include <sys/ioctl.h>
 #include <time.h>
-#include <unistd.h>
 
 /* How many columns a text takes; a code point counts one. */
 static size_t width_of(const char *text) {
@@ -32,45 +32,26 @@ void cli_table_add(struct cli_table *table, const char *const *cells) {
     table->cells[table->count++] = cli_clean_copy(cells[i] && *cells[i] ? cells[i] : "-");
 }
 
-/* Columns of the terminal standard output is, 0 when it is none. */
-static size_t terminal_width(FILE *out) {
-  struct winsize size;
-  int fd = fileno(out);
-  if (fd < 0 || !isatty(fd) || ioctl(fd, TIOCGWINSZ, &size) != 0) return 0;
-  return size.ws_col;
-}
-
-/* Prints at most `room` columns of a text (0 = all of it). */
-static void print_cut(FILE *out, const char *text, size_t room) {
-  if (!room || width_of(text) <= room) {
-    fputs(text, out);
-    return;
-  }
-  for (size_t used = 0; *text; text++) {
-    if (((unsigned char)*text & 0xc0) != 0x80 && ++used >= room) break;
-    fputc(*text, out);
-  }
-  fputs("…", out);
-}
-
-void cli_table_print(struct cli_table *table, FILE *out) {
+static void print_aligned(const struct cli_table *table, FILE *out) {
   size_t *widths = cli_alloc((table->columns + 1) * sizeof(*widths));
   memset(widths, 0, (table->columns + 1) * sizeof(*widths));
   for (size_t i = 0; i < table->count; i++) {
     size_t width = width_of(table->cells[i]), *widest = &widths[i % table->columns];
     if (width > *widest) *widest = width;
   }
-  size_t terminal = terminal_width(out), before = 0;
-  for (size_t i = 0; i + 1 < table->columns; i++) before += widths[i] + 2;
-  size_t room = terminal > before + 10 ? terminal - before : 0;
   for (size_t i = 0; i < table->count; i++) {
     size_t column = i % table->columns;
     bool last = column + 1 == table->columns;
-    print_cut(out, table->cells[i], last ? room : 0);
+    fputs(table->cells[i], out);
     if (last) fputc('\n', out);
     else fprintf(out, "%*s", (int)(widths[column] - width_of(table->cells[i]) + 2), "");
   }
   free(widths);
+}
+
+void cli_table_print(struct cli_table *table, FILE *out) {
+  if (table->count && cli_for_people()) cli_table_print_fitted(table, out);
+  else print_aligned(table, out);
   cli_table_fini(table);
 }
 
@@ -83,7 +64,9 @@ void cli_table_fini(struct cli_table *table) {
 void cli_show(FILE *out, const char *name, const char *value) {
   if (!value || !*value) return;
   char *clean = cli_clean_copy(value);
-  fprintf(out, "%-16s  %s\n", name, clean);
+  const char *color = strcmp(name, "status") == 0 ? cli_status_color(out, clean) : NULL;
+  if (cli_for_people()) cli_plain_ids(clean);
+  fprintf(out, "%-16s  %s%s%s\n", name, color ? color : "", clean, color ? CLI_COLOR_END : "");
   free(clean);
 }
 

@@ -16,7 +16,7 @@ struct cli_table {
 void cli_table_init(struct cli_table *table, const char *const *headings, size_t columns);
 /* Adds a row; NULL cells show as "-". Control characters become spaces. */
 void cli_table_add(struct cli_table *table, const char *const *cells);
-/* Prints and releases. The last column is cut at the terminal's width, never elsewhere. */
+/* Prints and releases. On a terminal, the table is fitted to its width (table_fit.c). */
 void cli_table_print(struct cli_table *table, FILE *out);
 /* Releases without printing. */
 void cli_table_fini(struct cli_table *table);

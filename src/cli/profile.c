@@ -8,6 +8,7 @@
 #include "profile.h"
 
 #include "args.h"
+#include "base/os/file.h"
 #include "cli/run/file.h"
 #include "text_file.h"
 #include "yaml.h"
@@ -48,7 +49,7 @@ static int read_private(const char *path, size_t limit, char **data, size_t *siz
 static bool find_file(char *out, size_t out_size) {
   const char *config = getenv("XDG_CONFIG_HOME"), *home = getenv("HOME");
   int len = 0;
-  if (config && *config == '/')
+  if (config && os_path_is_absolute(config))
     len = snprintf(out, out_size, "%s/flowfabric/profiles.yaml", config);
   else if (home && *home)
     len = snprintf(out, out_size, "%s/.config/flowfabric/profiles.yaml", home);
@@ -71,7 +72,7 @@ static const char *join(struct cli_arena *arena, const char *folder, size_t len,
 /* ~/ is the user's home; any other relative path begins where the profiles are. */
 static const char *expand(struct cli_profiles *profiles, const char *path) {
   const char *home = getenv("HOME");
-  if (!path || path[0] == '/') return path;
+  if (!path || os_path_is_absolute(path)) return path;
   if (strncmp(path, "~/", 2) == 0 && home)
     return join(&profiles->arena, home, strlen(home), path + 2);
   return join(&profiles->arena, profiles->path,

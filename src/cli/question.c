@@ -4,10 +4,13 @@
 #include "args.h"
 #include "out.h"
 #include "question.h"
+#include "style.h"
 
 #include <string.h>
 
-bool cli_question_of(const struct cli *cli, const char *id, char *signal, size_t size) {
+/* The first step that waits for the signal `wanted`, or for any if it is NULL. */
+static bool find_wait(const struct cli *cli, const char *id, const char *wanted, bool asks,
+                      char *signal, size_t size) {
   struct ff_list_steps_args call = FF_ARGS(list_steps);
   struct ff_list_steps_result page;
   char name[160], key[300];
@@ -18,7 +21,9 @@ bool cli_question_of(const struct cli *cli, const char *id, char *signal, size_t
     if (ff_list_steps(cli->engine, &call, &page, NULL) != FF_OK) return false;
     for (size_t i = 0; i < page.steps.count && !found; i++) {
       const struct ff_step *s = &page.steps.items[i];
-      found = s->state == FF_step_state_waiting && s->question.len;
+      found = s->state == FF_step_state_waiting && (!asks || s->question.len) &&
+              (!wanted || (s->signal.len && cli_same(s->signal, ff_text(wanted))) ||
+               (asks && cli_same(s->name, ff_text(wanted))));
       if (found) cli_str(s->signal, signal, size);
       call.after_name = ff_text(cli_str(s->name, name, sizeof name));
       call.after_key = ff_text(cli_str(s->key, key, sizeof key));
@@ -29,7 +34,18 @@ bool cli_question_of(const struct cli *cli, const char *id, char *signal, size_t
   return found;
 }
 
-int cli_answer(struct cli *cli, const char *id, const char *signal, const char *by, bool reject) {
+bool cli_question_of(const struct cli *cli, const char *id, const char *name, char *signal,
+                     size_t size) {
+  return find_wait(cli, id, name, true, signal, size);
+}
+
+bool cli_step_waits_for(const struct cli *cli, const char *id, const char *signal) {
+  char found[160];
+  return find_wait(cli, id, signal, false, found, sizeof found);
+}
+
+int cli_answer(struct cli *cli, const char *id, const char *signal, const char *by,
+               const char *comment, bool reject) {
   struct ff_send_signal_args call = FF_ARGS(send_signal);
   struct ff_send_signal_result sent;
   struct ff_error error;
@@ -38,10 +54,15 @@ int cli_answer(struct cli *cli, const char *id, const char *signal, const char *
   call.name = ff_text(signal);
   call.payload = (struct ff_bytes){answer, strlen(answer)};
   call.sender = ff_text(by);
+  call.comment = ff_text(comment);
   call.answer = true;
   if (ff_send_signal(cli->engine, &call, &sent, &error) != FF_OK)
     return cli_fail_about(cli, id, &error);
-  if (cli->format == CLI_TABLE) printf("%s  %s\n", ff_word(FF_WORD_outcome, sent.outcome), answer);
+  if (cli_for_people())
+    cli_print_line("%s %s of run %s", reject ? "Rejected" : "Approved", signal,
+                   cli_id(id, (char[FF_ID_MAX]){0}));
+  else if (cli->format == CLI_TABLE)
+    printf("%s  %s\n", ff_word(FF_WORD_outcome, sent.outcome), answer);
   else cli_json_struct(stdout, ff_operation_find(ff_text("send_signal"))->result, &sent), puts("");
   ff_clear(&sent);
   return CLI_OK;

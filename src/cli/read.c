@@ -4,6 +4,8 @@
 #include "args.h"
 #include "out.h"
 #include "run_details.h"
+#include "run_view.h"
+#include "style.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -134,10 +136,12 @@ static int run_get(struct cli *cli, int argc, char **argv) {
   if (code != CLI_OK || !id) return code;
   struct ff_error error = {0};
   struct ff_describe_run_result found;
-  if (cli_describe_run(cli, id, &found, &error) != FF_OK)
+  if (cli_describe_run(cli, id, cli_for_people(), &found, &error) != FF_OK)
     return cli_fail_about(cli, id, &error);
   if (found.outcome == FF_outcome_none) {
     code = cli_missing(cli, id);
+  } else if (cli_for_people() && found.details.status) {
+    cli_show_run(cli, &found);
   } else if (cli->format == CLI_TABLE) {
     show_execution(cli, &found.execution, &found.details);
   } else {
@@ -153,17 +157,31 @@ const struct cli_verb cli_verb_get = {
     .name = "get",
     .summary = "show the details of a run",
     .usage = "get RUN",
-    .examples = "ff get {fp:7}:550e8400-e29b-41d4-a716-446655440000\n"
+    .examples = "ff get 7.550e8400-e29b-41d4-a716-446655440000\n"
                 "ff get RUN -o json | jq .public_state",
-    .notes = "RUN is the ID of a run, or the key that it was submitted with.",
+    .notes = "RUN is the key that a run was submitted with, its ID in any form, or a unique\n"
+             "start of the ID with at least 4 digits after the dot. An exact key wins.\n"
+             "\n"
+             "An unknown key exits with 1, and an unknown ID exits with 3.",
     .run = run_get,
     .watches = true,
 };
 
 /* ---- why ---- */
 
+static void show_failed_attempt(const struct ff_blocker *b) {
+  char text[1024];
+  snprintf(text, sizeof(text), "%" PRIu64 " of %" PRIu64, b->current, b->limit);
+  cli_show(stdout, "attempt", text);
+  cli_show(stdout, "error", cli_first_line(b->detail, text, sizeof(text)));
+}
+
 static void show_blocker(const struct ff_blocker *b) {
   char id[160], detail[1024], until[32] = "", count[48] = "", line[1400];
+  if (b->limit && cli_same(b->kind, ff_text("attempt"))) {
+    show_failed_attempt(b);
+    return;
+  }
   if (b->limit) snprintf(count, sizeof(count), " %" PRIu64 "/%" PRIu64, b->current, b->limit);
   else if (b->current) snprintf(count, sizeof(count), " %" PRIu64, b->current);
   cli_line(b->id, id, sizeof(id));
@@ -175,11 +193,16 @@ static void show_blocker(const struct ff_blocker *b) {
   cli_show(stdout, cli_line(b->kind, kind, sizeof(kind)), line + (line[0] == ' '));
 }
 
-static void show_why(const struct ff_why_result *found) {
+static void show_why(struct cli *cli, const char *id, const struct ff_why_result *found) {
   char sentence[4096];
-  puts(cli_line(found->sentence, sentence, sizeof(sentence)));
-  cli_show(stdout, "state", ff_word(FF_WORD_public_state, found->public_state));
-  cli_show(stdout, "reason", ff_word(FF_WORD_why_reason, found->reason));
+  bool failed = found->public_state == FF_public_state_failed;
+  if (failed && cli_for_people() && cli_show_failed_step(cli, id)) return;
+  cli_line(found->sentence, sentence, sizeof(sentence));
+  puts(cli_for_people() ? cli_plain_ids(sentence) : sentence);
+  if (!cli_for_people() || !cli_show_status(cli, id)) {
+    cli_show(stdout, "state", ff_word(FF_WORD_public_state, found->public_state));
+    cli_show(stdout, "reason", ff_word(FF_WORD_why_reason, found->reason));
+  }
   show_time("until", found->until);
   for (size_t i = 0; i < found->blockers.count; i++) show_blocker(&found->blockers.items[i]);
 }
@@ -197,7 +220,7 @@ static int run_why(struct cli *cli, int argc, char **argv) {
   if (found.outcome == FF_outcome_none) {
     code = cli_missing(cli, id);
   } else if (cli->format == CLI_TABLE) {
-    show_why(&found);
+    show_why(cli, id, &found);
     cli_show_steps(cli, id);
   } else {
     cli_json_struct(stdout, ff_operation_find(ff_text("why"))->result, &found);
@@ -222,17 +245,20 @@ const struct cli_verb cli_verb_why = {
 
 static void add_attempt(struct cli_table *table, const struct ff_attempt *a) {
   char index[16], started[32], took[32] = "", worker[64], why[512];
-  snprintf(index, sizeof(index), "%" PRIu32, a->attempt_index);
+  bool people = cli_for_people();
+  snprintf(index, sizeof(index), "%" PRIu32, a->attempt_index + people);
   if (a->ended_at && a->started_at) cli_span_text(a->ended_at - a->started_at, took);
   struct ff_str reason = a->failure_reason.len ? a->failure_reason : a->suspension_id;
   const char *cells[] = {index,
                          ff_word(FF_WORD_attempt_type, a->attempt_type),
-                         ff_word(FF_WORD_attempt_lifecycle, a->attempt_state),
+                         people ? cli_attempt_status(a)
+                                : ff_word(FF_WORD_attempt_lifecycle, a->attempt_state),
                          cli_time_text(a->started_at, started),
                          took,
                          cli_line(a->worker_instance_id, worker, sizeof(worker)),
-                         cli_line(reason, why, sizeof(why))};
-  cli_table_add(table, cells);
+                         (people ? cli_first_line : cli_line)(reason, why, sizeof(why))};
+  const char *shown[] = {index, cells[2], cells[3], took, cells[5], cells[6]};
+  cli_table_add(table, people ? shown : cells);
 }
 
 static void print_attempts(struct cli *cli, const struct ff_attempts *attempts) {
@@ -240,7 +266,10 @@ static void print_attempts(struct cli *cli, const struct ff_attempts *attempts) 
                                          "DURATION",    "INSTANCE", "REASON"};
   if (cli->format == CLI_TABLE) {
     struct cli_table table;
-    cli_table_init(&table, headings, CLI_COUNT(headings));
+    static const char *const shown[] = {"ATTEMPT",  "STATUS", "STARTED",
+                                        "DURATION", "WORKER", "ERROR"};
+    if (cli_for_people()) cli_table_init(&table, shown, CLI_COUNT(shown));
+    else cli_table_init(&table, headings, CLI_COUNT(headings));
     for (size_t i = 0; i < attempts->count; i++) add_attempt(&table, &attempts->items[i]);
     cli_table_print(&table, stdout);
     return;
@@ -273,7 +302,8 @@ const struct cli_verb cli_verb_attempts = {
     .summary = "list the attempts of a run",
     .usage = "attempts RUN",
     .examples = "ff attempts RUN",
-    .notes = "The ATTEMPT column is the attempt index, which starts at 0.",
+    .notes = "Attempts count from 1 on a terminal and with -o wide. A pipe gets the attempt\n"
+             "index, which starts at 0.",
     .run = run_attempts,
     .watches = true,
 };

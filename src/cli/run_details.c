@@ -24,12 +24,13 @@ const struct ff_struct *cli_run_description(void) {
   return &description;
 }
 
-enum ff_rc cli_describe_run(struct cli *cli, const char *id, struct ff_describe_run_result *run,
-                            struct ff_error *error) {
+enum ff_rc cli_describe_run(struct cli *cli, const char *id, bool whole,
+                            struct ff_describe_run_result *run, struct ff_error *error) {
   struct ff_describe_run_args args = FF_ARGS(describe_run);
   struct ff_describe_execution_args older = FF_ARGS(describe_execution);
   struct ff_describe_execution_result found;
   args.execution_id = older.execution_id = ff_text(id);
+  args.with_input = args.with_result = args.with_ancestors = whole;
   enum ff_rc rc = ff_describe_run(cli->engine, &args, run, error);
   if (rc == FF_OK || rc == FF_TRANSPORT || rc == FF_TIMEOUT) return rc;
   rc = ff_describe_execution(cli->engine, &older, &found, error);

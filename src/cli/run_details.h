@@ -15,9 +15,9 @@ struct cli_run {
 /* The fields of an execution, followed by status, key and parent. */
 const struct ff_struct *cli_run_description(void);
 
-/* describe_run, or describe_execution on a server that lacks it. */
-enum ff_rc cli_describe_run(struct cli *, const char *id, struct ff_describe_run_result *,
-                            struct ff_error *);
+/* describe_run, or describe_execution on a server that lacks it. whole: with input, result and ancestors. */
+enum ff_rc cli_describe_run(struct cli *, const char *id, bool whole,
+                            struct ff_describe_run_result *, struct ff_error *);
 
 /* Submits, and reports an error if the server has ignored the options for a repeated key. */
 enum ff_rc cli_submit_with_options(struct cli *, struct ff_submit_args *, struct ff_submit_result *,

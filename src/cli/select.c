@@ -27,6 +27,33 @@ static int check_states(struct cli *cli, const char *value) {
   return CLI_OK;
 }
 
+/* The first word of the list that is not of this kind; NULL if all are. */
+static const char *first_other(const char *value, enum ff_word_enum kind) {
+  for (const char *at = value; *at;) {
+    size_t len = strcspn(at, ",");
+    if (ff_word_parse(kind, (struct ff_str){at, len}) < (kind == FF_WORD_run_status)) return at;
+    at += len + (at[len] == ',');
+  }
+  return NULL;
+}
+
+/* An explicit status replaces the states that the command selects by default. */
+static int select_statuses(struct cli *cli, struct cli_selection *selection, const char *value) {
+  const char *unknown = first_other(value, FF_WORD_run_status);
+  if (!(selection->given & 1U << CLI_SELECT_STATE))
+    selection->args.public_state = (struct ff_str){NULL, 0};
+  selection->args.status = ff_text(value);
+  if (!unknown) return CLI_OK;
+  if (!first_other(value, FF_WORD_public_state))
+    return cli_usage(cli, "--status: unknown status '%.*s'; it is a state, so use --state %s",
+                     (int)strcspn(unknown, ","), unknown, value);
+  return cli_usage(cli,
+                   "--status: unknown status '%.*s'; expected scheduled, queued, throttled, "
+                   "paused, running, sleeping, retrying, awaiting_signal, awaiting_approval, "
+                   "awaiting_children, completed, failed, cancelled, timed_out or skipped",
+                   (int)strcspn(unknown, ","), unknown);
+}
+
 /* The store and lane of a job file. */
 static int select_run(struct cli *cli, struct cli_selection *selection, const char *path) {
   int code = cli_run_lane(cli, path, selection->run, sizeof(selection->run));
@@ -48,7 +75,8 @@ static int check_given(struct cli *cli, struct cli_selection *selection, int opt
   const unsigned lanes = 1U << CLI_SELECT_LANE | 1U << CLI_SELECT_RUN;
   if (selection->given & 1U << option)
     return cli_usage(cli, "--%s was given twice%s", cli_option_name(&cli->verb->options[option]),
-                     option == CLI_SELECT_STATE
+                     option == CLI_SELECT_STATUS ? "; separate statuses with commas"
+                     : option == CLI_SELECT_STATE
                          ? "; separate states with commas, as in waiting,delayed"
                          : "; each filter takes one value");
   selection->given |= 1U << option;
@@ -60,6 +88,9 @@ static int check_given(struct cli *cli, struct cli_selection *selection, int opt
 
 int cli_select_option(struct cli *cli, struct cli_selection *selection, int option,
                       const char *value) {
+  if (option == CLI_SELECT_STATE && first_other(value, FF_WORD_public_state) &&
+      !first_other(value, FF_WORD_run_status))
+    option = CLI_SELECT_STATUS; /* as in --state running */
   int code = check_given(cli, selection, option);
   if (code != CLI_OK) return code;
   /* an unset variable of a script must not widen what is cancelled */
@@ -71,6 +102,12 @@ int cli_select_option(struct cli *cli, struct cli_selection *selection, int opti
     selection->args.public_state = ff_text(value);
     return check_states(cli, value);
   case CLI_SELECT_KIND: selection->args.execution_kind = ff_text(value); return CLI_OK;
+  case CLI_SELECT_STATUS: return select_statuses(cli, selection, value);
+  case CLI_SELECT_PARENT: selection->args.parent = ff_text(value); return CLI_OK;
+  case CLI_SELECT_KEY: selection->args.idempotency_key = ff_text(value); return CLI_OK;
+  case CLI_SELECT_ERROR_TYPE: selection->args.error_type = ff_text(value); return CLI_OK;
+  case CLI_SELECT_THROTTLED_BY: selection->args.throttled_by = ff_text(value); return CLI_OK;
+  case CLI_SELECT_SEARCH: selection->args.search = ff_text(value); return CLI_OK;
   case CLI_SELECT_RUN: return select_run(cli, selection, value);
   case CLI_SELECT_FLOW: selection->args.flow_id = ff_text(value); return CLI_OK;
   case CLI_SELECT_OLDER:
@@ -90,9 +127,7 @@ int cli_select_option(struct cli *cli, struct cli_selection *selection, int opti
   return CLI_OK;
 }
 
-bool cli_select_has_state(const struct cli_selection *selection, uint8_t public_state) {
-  struct ff_str states = selection->args.public_state;
-  const char *word = ff_word(FF_WORD_public_state, public_state);
+static bool allows(struct ff_str states, const char *word) {
   size_t len = strlen(word);
   for (size_t at = 0; at < states.len;) {
     const char *comma = memchr(states.ptr + at, ',', states.len - at);
@@ -101,6 +136,27 @@ bool cli_select_has_state(const struct cli_selection *selection, uint8_t public_
     at = end + 1;
   }
   return !states.len;
+}
+
+bool cli_select_has_state(const struct cli_selection *selection, uint8_t public_state) {
+  return allows(selection->args.public_state, ff_word(FF_WORD_public_state, public_state));
+}
+
+enum ff_rc cli_select_lost_status(struct cli *cli, const struct cli_selection *selection,
+                                  const char *id, bool *lost, struct ff_error *error) {
+  struct ff_describe_run_args args = {.size = sizeof args, .execution_id = ff_text(id)};
+  struct ff_describe_run_result run;
+  if (!selection->args.status.ptr) return FF_OK;
+  enum ff_rc rc = ff_describe_run(cli->engine, &args, &run, error);
+  if (rc != FF_OK) return rc;
+  *lost = !allows(selection->args.status, ff_word(FF_WORD_run_status, run.details.status));
+  ff_clear(&run);
+  return FF_OK;
+}
+
+bool cli_select_needs_details(const struct ff_query_executions_args *args) {
+  return args->status.ptr || args->parent.ptr || args->idempotency_key.ptr ||
+         args->error_type.ptr || args->throttled_by.ptr || args->search.ptr;
 }
 
 void cli_select_fini(struct cli_selection *selection) {
@@ -141,6 +197,12 @@ static int walk_pages(struct walk *walk) {
     walk->args->limit = walk->left < 1000 ? (uint32_t)walk->left : 1000;
     if (ff_query_executions(walk->cli->engine, walk->args, &page, &error) != FF_OK)
       return cli_fail(walk->cli, &error);
+    if (page.details.count < page.executions.count && cli_select_needs_details(walk->args)) {
+      ff_clear(&page);
+      return cli_error(CLI_REFUSED, "the server does not support --status, --parent and --key, or "
+                                    "--error-type, --throttled-by and --search; upgrade the "
+                                    "server");
+    }
     if (page.executions.count) walk->until_found = walk->until;
     for (size_t i = 0; i < page.executions.count && more; i++, walk->left--) {
       *walk->details = i < page.details.count ? &page.details.items[i] : NULL;
@@ -228,6 +290,26 @@ static int bound_ages(struct cli *cli, struct cli_selection *selection) {
   return CLI_OK;
 }
 
+/* Keys and IDs are found even if the search index is off. */
+static struct ff_strs find_search_hits(struct cli *cli,
+                                       const struct ff_query_executions_args *query,
+                                       struct ff_search_result *found) {
+  struct ff_search_args args = FF_ARGS(search);
+  args.words = query->search;
+  args.execution_kind = query->execution_kind;
+  args.match = ff_text("prefix");
+  args.limit = 1000;
+  if (!args.words.len || ff_search(cli->engine, &args, found, NULL) != FF_OK)
+    return (struct ff_strs){NULL, 0};
+  if (found->next_cursor.len)
+    cli_partial(cli, false, "ff: note: --search considers only its newest %zu matches",
+                found->executions.count);
+  struct ff_str *ids = cli_alloc((found->executions.count + 1) * sizeof *ids);
+  for (size_t i = 0; i < found->executions.count; i++)
+    ids[i] = ff_text(found->executions.items[i].execution_id.text);
+  return (struct ff_strs){ids, found->executions.count};
+}
+
 int cli_select(struct cli *cli, struct cli_selection *selection, int64_t limit,
                bool (*each)(void *user, const struct ff_execution *execution), void *user,
                char **next) {
@@ -238,10 +320,18 @@ int cli_select(struct cli *cli, struct cli_selection *selection, int64_t limit,
   walk.until = patience_ms ? cli_monotonic_ms() + patience_ms : INT64_MAX;
   walk.until_found = patience_ms ? walk.until - patience_ms * 3 / 4 : INT64_MAX;
   if (cli->namespace_) selection->args.namespace_ = ff_text(cli->namespace_);
+  struct ff_search_result hits = {0};
+  const char *parent = selection->args.parent.ptr;
   int code = bound_ages(cli, selection);
+  if (code == CLI_OK && parent && strcmp(parent, "none") != 0) code = cli_take_key(cli, &parent);
+  selection->args.parent = ff_text(parent);
+  selection->args.with_details |= cli_select_needs_details(&selection->args);
+  selection->args.search_hits = find_search_hits(cli, &selection->args, &hits);
   if (code == CLI_OK)
     code = selection->run[0] ? walk_run(&walk, selection->run) : walk_pages(&walk);
   selection->args.cursor = (struct ff_str){0};
+  free((void *)(uintptr_t)selection->args.search_hits.items);
+  ff_clear(&hits);
   selection->stopped = walk.stopped;
   if (next && code == CLI_OK) *next = walk.cursor;
   else free(walk.cursor);

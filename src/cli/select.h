@@ -17,6 +17,12 @@ enum {
   CLI_SELECT_OLDER,
   CLI_SELECT_NEWER,
   CLI_SELECT_ENDED,
+  CLI_SELECT_STATUS,
+  CLI_SELECT_PARENT,
+  CLI_SELECT_KEY,
+  CLI_SELECT_ERROR_TYPE,
+  CLI_SELECT_THROTTLED_BY,
+  CLI_SELECT_SEARCH,
   CLI_SELECT_OPTIONS
 };
 #define CLI_SELECT_ROWS                                                                        \
@@ -24,6 +30,12 @@ enum {
   [CLI_SELECT_STATE] = {"state", 's', "STATES", "filter by state (comma-separated)"},          \
   [CLI_SELECT_KIND] = {"task", 'k', "TASK", "filter by task"},                                 \
   [CLI_SELECT_TAG] = {"tag", 't', "KEY=VALUE", "filter by tag"},                               \
+  [CLI_SELECT_STATUS] = {"status", 0, "STATUSES", "filter by status (comma-separated)"},       \
+  [CLI_SELECT_PARENT] = {"parent", 0, "RUN", "children of RUN, or top-level runs with none"},  \
+  [CLI_SELECT_KEY] = {"key", 0, "KEY", "filter by key"},                                       \
+  [CLI_SELECT_ERROR_TYPE] = {"error-type", 0, "TYPE", "filter by the original error's type"},  \
+  [CLI_SELECT_THROTTLED_BY] = {"throttled-by", 0, "LIMIT", "runs that this limit holds back"}, \
+  [CLI_SELECT_SEARCH] = {"search", 0, "TEXT", "a key or ID, its start, or words to find"},     \
   [CLI_SELECT_RUN] = {"run", 'r', "FILE", "filter by the job file given to `ff run`"},         \
   [CLI_SELECT_FLOW] = {"flow", 0, "FLOW", "filter by flow ID"},                                \
   [CLI_SELECT_OLDER] = {"older", 0, "AGE", "created at least AGE ago, such as 90s, 2h or 7d"}, \
@@ -46,6 +58,11 @@ struct cli_selection {
 int cli_select_option(struct cli *cli, struct cli_selection *selection, int option,
                       const char *value);
 void cli_select_fini(struct cli_selection *selection);
+/* Whether it has a filter that is about statuses, keys or families, which released servers ignore. */
+bool cli_select_needs_details(const struct ff_query_executions_args *);
+/* Sets *lost if the run's status is not one that the filter selects any more. */
+enum ff_rc cli_select_lost_status(struct cli *cli, const struct cli_selection *selection,
+                                  const char *id, bool *lost, struct ff_error *error);
 /* Whether one in this state (a FF_public_state value) is still what the filter means. */
 bool cli_select_has_state(const struct cli_selection *selection, uint8_t public_state);
 /* Calls each for up to `limit` executions, page by page, until it answers false. *next (may be NULL) receives the

@@ -4,6 +4,7 @@
 #include "args.h"
 #include "out.h"
 #include "run_details.h"
+#include "style.h"
 
 #include <stdlib.h>
 
@@ -53,7 +54,8 @@ static int send_with_start(struct cli *cli, struct ff_submit_args *start, const 
     code = cli_fail(cli, &error);
   free(data);
   if (code != CLI_OK) return code;
-  if (cli->format == CLI_TABLE) puts(result.execution_id.text);
+  if (cli->format == CLI_TABLE)
+    puts(cli_id(result.execution_id.text, (char[FF_ID_MAX]){0}));
   else cli_json_struct(stdout, ff_operation_find(ff_text("submit"))->result, &result), puts("");
   ff_clear(&result);
   return CLI_OK;

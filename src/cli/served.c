@@ -7,13 +7,13 @@
 #include "store.h"
 
 #include "args.h"
+#include "base/os/file.h"
 
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -26,8 +26,8 @@ enum { URL_MAX = CLI_STORE_URL_MAX, TRIES = 20, PAUSE_MS = 10 };
 /* The lock on the record that is there now: an older `ff dev` may have taken its own away meanwhile. */
 static bool take(int fd, const char *path) {
   struct stat ours, there;
-  return flock(fd, LOCK_EX | LOCK_NB) == 0 && fstat(fd, &ours) == 0 && stat(path, &there) == 0 &&
-         ours.st_ino == there.st_ino;
+  return os_lock(fd, OS_LOCK_EXCLUSIVE, false) && fstat(fd, &ours) == 0 &&
+         stat(path, &there) == 0 && ours.st_ino == there.st_ino;
 }
 
 static int put(const char *path, const char *store_url, const char *server_url) {
@@ -54,7 +54,7 @@ static bool read_record(const char *path, char store_url[URL_MAX], char server_u
   int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
   if (fd < 0) return false;
   bool served = fstat(fd, &about) == 0 && S_ISREG(about.st_mode) && about.st_uid == geteuid() &&
-                flock(fd, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK;
+                !os_lock(fd, OS_LOCK_SHARED, false) && errno == EWOULDBLOCK;
   ssize_t len = served ? read(fd, text, sizeof text - 1) : 0;
   close(fd);
   text[len > 0 ? len : 0] = '\0';
@@ -91,7 +91,7 @@ static void remove_directories(char *path, int count) {
 /* From everywhere: names of files begin at the root. */
 static void make_absolute(const char *store_url, char out[URL_MAX]) {
   char folder[URL_MAX / 2];
-  bool relative = strncmp(store_url, "sqlite:", 7) == 0 && store_url[7] != '/';
+  bool relative = strncmp(store_url, "sqlite:", 7) == 0 && !os_path_is_absolute(store_url + 7);
   if (relative && getcwd(folder, sizeof folder))
     snprintf(out, URL_MAX, "sqlite:%s/%.2000s", folder, store_url + 7);
   else snprintf(out, URL_MAX, "%s", store_url);

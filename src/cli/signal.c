@@ -6,14 +6,16 @@
  * secret is taken from or put on a command line.
  */
 #include "args.h"
+#include "base/os/os.h"
+#include "children.h"
 #include "out.h"
 #include "question.h"
+#include "run_details.h"
+#include "style.h"
 
 #include <errno.h>
-#include <pwd.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/random.h>
 #include <unistd.h>
 
 /* ---- shared ---- */
@@ -125,6 +127,9 @@ static int read_line(const char *what, const char *path, char **out) {
 
 /* ---- suspended ---- */
 
+/* A pipe does not get KEY and TASK. */
+static size_t hidden_columns(void) { return cli_for_people() ? 0 : 2; }
+
 static bool show_suspended(struct cli *cli, struct cli_list *list, struct cli_table *table,
                            const struct ff_suspended_entry *entry) {
   char since[32], until[32], reason[64];
@@ -132,10 +137,18 @@ static bool show_suspended(struct cli *cli, struct cli_list *list, struct cli_ta
     cli_list_item(list, cli_described("list_suspended", "entries"), entry);
     return true;
   }
-  const char *cells[] = {entry->execution_id.text, cli_line(entry->reason, reason, sizeof(reason)),
+  struct ff_describe_run_result run = {0};
+  const char *id = entry->execution_id.text;
+  char key[300] = "", task[300] = "";
+  if (cli_for_people() && cli_describe_run(cli, id, false, &run, &(struct ff_error){0}) == FF_OK) {
+    cli_run_label(cli, id, run.details.key, run.details.parent.text, key, sizeof key);
+    cli_line(run.execution.execution_kind, task, sizeof task);
+    ff_clear(&run);
+  }
+  const char *cells[] = {key, task, id, cli_line(entry->reason, reason, sizeof(reason)),
                          cli_time_text(entry->suspended_since, since),
                          entry->timeout_at ? cli_time_text(entry->timeout_at, until) : NULL};
-  cli_table_add(table, cells);
+  cli_table_add(table, cells + hidden_columns());
   return true;
 }
 
@@ -187,7 +200,7 @@ static void show_wait(void *user, const struct ff_suspended_entry *entry) {
 }
 
 static int run_suspended(struct cli *cli, int argc, char **argv) {
-  static const char *const headings[] = {"RUN", "REASON", "SINCE", "UNTIL"};
+  static const char *const headings[] = {"KEY", "TASK", "RUN", "REASON", "SINCE", "UNTIL"};
   struct cli_list list;
   struct cli_table table;
   struct cli_args args;
@@ -199,7 +212,8 @@ static int run_suspended(struct cli *cli, int argc, char **argv) {
   int code = cli_open(cli, CLI_READ);
   if (code == CLI_OK) code = count_partitions(cli, &partitions);
   if (code != CLI_OK) return code;
-  if (cli->format == CLI_TABLE) cli_table_init(&table, headings, CLI_COUNT(headings));
+  if (cli->format == CLI_TABLE)
+    cli_table_init(&table, headings + hidden_columns(), CLI_COUNT(headings) - hidden_columns());
   else cli_list_begin(&list, cli);
   for (unsigned p = 0; p < partitions && code == CLI_OK; p++)
     code = list_partition(cli, p, &list, &table);
@@ -212,6 +226,8 @@ const struct cli_verb cli_verb_suspended = {
     .summary = "list the runs that are waiting for a signal or an approval",
     .usage = "suspended",
     .examples = "ff suspended\nff suspended -o jsonl",
+    .notes = "`ff list --status awaiting_signal,awaiting_approval` selects such runs too. The\n"
+             "low-level state `suspended` covers only runs that wait at a waitpoint.",
     .run = run_suspended,
     .watches = true,
 };
@@ -235,7 +251,7 @@ static const struct cli_option signal_options[] = {
 /* Random, of version 4: nobody needs its order. */
 static bool random_uuid(char out[37]) {
   unsigned char b[16];
-  if (getrandom(b, sizeof(b), 0) != (ssize_t)sizeof(b)) return false;
+  if (!os_random(b, sizeof(b))) return false;
   b[6] = (unsigned char)((b[6] & 0x0f) | 0x40);
   b[8] = (unsigned char)((b[8] & 0x3f) | 0x80);
   for (size_t i = 0, at = 0; i < sizeof(b); i++) {
@@ -285,6 +301,39 @@ static int send_signal(struct cli *cli, const char *id, const char *name,
   return CLI_OK;
 }
 
+static int signal_step(struct cli *cli, const char *id, const char *name, const struct sending *s) {
+  struct ff_send_signal_args args = FF_ARGS(send_signal);
+  struct ff_send_signal_result sent;
+  struct ff_error error;
+  char *payload = NULL, own[32];
+  size_t size = 0;
+  int code = s->payload ? cli_read_value(cli, "payload", s->payload, &payload, &size) : CLI_OK;
+  args.execution_id = ff_text(id);
+  args.name = ff_text(name);
+  args.payload = (struct ff_bytes){payload, size};
+  args.sender = ff_text(s->source ? s->source : cli_own_name(own));
+  args.idempotency_key = ff_text(s->key);
+  if (code == CLI_OK && ff_send_signal(cli->engine, &args, &sent, &error) != FF_OK)
+    code = cli_fail_about(cli, id, &error);
+  free(payload);
+  if (code != CLI_OK) return code;
+  if (cli->format == CLI_TABLE) puts(ff_word(FF_WORD_outcome, sent.outcome));
+  else print_json("send_signal", &sent);
+  ff_clear(&sent);
+  return CLI_OK;
+}
+
+static bool is_for_step(struct cli *cli, const char *id, const char *name,
+                        const struct sending *s) {
+  struct ff_read_execution_state_args args = {sizeof args, ff_text(id)};
+  struct ff_read_execution_state_result found;
+  if (s->waitpoint || s->token_file || s->correlation) return false;
+  if (ff_read_execution_state(cli->engine, &args, &found, NULL) != FF_OK) return false;
+  bool suspended = found.public_state == FF_public_state_suspended;
+  ff_clear(&found);
+  return !suspended && cli_step_waits_for(cli, id, name);
+}
+
 static int run_sending(struct cli *cli, const char *id, const char *name,
                        const struct sending *s) {
   struct target target = {0};
@@ -323,18 +372,20 @@ static int run_signal(struct cli *cli, int argc, char **argv) {
     return cli_usage(cli, "signal expects a run ID or key, and a signal name");
   const char *id = args.words[0];
   code = cli_open_execution(cli, CLI_WRITE, &id);
-  return code == CLI_OK ? run_sending(cli, id, args.words[1], &s) : code;
+  if (code != CLI_OK) return code;
+  const char *name = args.words[1];
+  return (is_for_step(cli, id, name, &s) ? signal_step : run_sending)(cli, id, name, &s);
 }
 
 const struct cli_verb cli_verb_signal = {
     .name = "signal",
-    .summary = "deliver a signal to a waitpoint of a suspended run",
+    .summary = "deliver a signal to a run that is waiting for it",
     .usage = "signal RUN NAME [OPTIONS]",
     .examples = "ff signal RUN paid --payload '{\"eur\":7}'\n"
                 "ff signal RUN ok --token-file - < token",
-    .notes = "Use this command for runs that were suspended on a waitpoint with the\n"
-             "low-level API. For a step that waits for a signal, such as `ff receive` or\n"
-             "task.signal in Python, use `ff send`.\n"
+    .notes = "The signal goes to the waitpoint that the run is suspended on, or to the step\n"
+             "that is waiting for NAME, such as `ff receive` or task.signal in Python. To send\n"
+             "a signal before a step waits for it, use `ff send`.\n"
              "\n"
              "Without --token-file, ff reads the waitpoint's token from the store.",
     .options = signal_options,
@@ -343,26 +394,32 @@ const struct cli_verb cli_verb_signal = {
 
 /* ---- approve ---- */
 
-enum { BY, REJECT, AT };
+enum { BY, REJECT, AT, COMMENT, APPROVAL };
 
 static const struct cli_option approve_options[] = {
     [BY] = {"by", 0, "NAME", "name of the approver (default: your user name)"},
     [REJECT] = {"reject", 0, NULL, "reject instead of approving"},
     [AT] = {"waitpoint", 0, "UUID", "waitpoint to signal (default: the run's current waitpoint)"},
+    [COMMENT] = {"comment", 0, "TEXT", "comment to store with the answer"},
+    [APPROVAL] = {"name", 0, "NAME", "approval to answer (default: the first by name)"},
     {NULL, 0, NULL, NULL},
 };
 
 static int approve(struct cli *cli, const char *id, const char *by, bool reject,
-                   const char *waitpoint) {
+                   const char *waitpoint, const char *comment, const char *name) {
   struct ff_deliver_approval_signal_args args = FF_ARGS(deliver_approval_signal);
   struct ff_deliver_approval_signal_result sent;
   struct ff_error error;
   struct target target = {.by = by};
   char question[160];
-  if (!waitpoint && cli_question_of(cli, id, question, sizeof question))
-    return cli_answer(cli, id, question, by, reject);
+  if (!waitpoint && cli_question_of(cli, id, name, question, sizeof question))
+    return cli_answer(cli, id, question, by, comment, reject);
+  if (name)
+    return cli_error(CLI_REFUSED, "%s has no pending approval named '%s'; see `ff steps RUN`", id,
+                     name);
   int code = find_target(cli, id, waitpoint, &target);
   if (code != CLI_OK) return code;
+  args.comment = ff_text(comment);
   args.execution_id = ff_text(id);
   args.lane_id = ff_text(target.lane);
   args.waitpoint_id = ff_text(target.waitpoint);
@@ -372,6 +429,8 @@ static int approve(struct cli *cli, const char *id, const char *by, bool reject,
   if (ff_deliver_approval_signal(cli->engine, &args, &sent, &error) != FF_OK)
     return cli_fail_about(cli, id, &error);
   if (cli->format != CLI_TABLE) print_json("deliver_approval_signal", &sent);
+  else if (cli_for_people() && sent.effect == FF_signal_effect_resume_condition_satisfied)
+    printf("%s run %s\n", reject ? "Rejected" : "Approved", cli_id(id, (char[FF_ID_MAX]){0}));
   else
     printf("%s  %s\n", ff_word(FF_WORD_outcome, sent.outcome),
            sent.outcome == FF_outcome_accepted ? ff_word(FF_WORD_signal_effect, sent.effect)
@@ -384,15 +443,15 @@ static int approve(struct cli *cli, const char *id, const char *by, bool reject,
 const char *cli_own_name(char out[32]) {
   const char *name = getenv("USER");
   if (name && *name) return name;
-  const struct passwd *user = getpwuid(geteuid());
-  if (user && user->pw_name && *user->pw_name) return user->pw_name;
+  name = os_user_name();
+  if (name) return name;
   snprintf(out, 32, "uid-%lu", (unsigned long)geteuid());
   return out;
 }
 
 static int run_approve(struct cli *cli, int argc, char **argv) {
   char number[32];
-  const char *by = cli_own_name(number), *waitpoint = NULL;
+  const char *by = cli_own_name(number), *waitpoint = NULL, *comment = NULL, *name = NULL;
   struct cli_args args;
   bool reject = false;
   int option;
@@ -400,25 +459,28 @@ static int run_approve(struct cli *cli, int argc, char **argv) {
   while ((option = cli_args_next(&args)) >= 0) {
     if (option == BY) by = args.value;
     else if (option == AT) waitpoint = args.value;
+    else if (option == COMMENT) comment = args.value;
+    else if (option == APPROVAL) name = args.value;
     else reject = true;
   }
   int code = cli_args_stop(option);
   if (code != CLI_OK || option != CLI_ARGS_END) return code;
   if (args.word_count != 1) return cli_usage(cli, "approve expects one run ID or key");
   if (!*by) return cli_usage(cli, "--by expects a name");
+  if (name && waitpoint) return cli_usage(cli, "--name cannot be combined with --waitpoint");
   const char *id = args.words[0];
   code = cli_open_execution(cli, CLI_WRITE, &id);
-  return code == CLI_OK ? approve(cli, id, by, reject, waitpoint) : code;
+  return code == CLI_OK ? approve(cli, id, by, reject, waitpoint, comment, name) : code;
 }
 
 const struct cli_verb cli_verb_approve = {
     .name = "approve",
     .summary = "approve or reject a run that is waiting for approval",
-    .usage = "approve RUN [--by NAME] [--reject]",
+    .usage = "approve RUN [--name NAME] [--by NAME] [--reject] [--comment TEXT]",
     .examples = "ff approve RUN\n"
                 "ff approve RUN --by ann --reject",
     .notes = "If a step of the run has asked a question, as `ff ask` does, the step receives\n"
-             "the answer \"yes\" or \"no\".\n"
+             "the answer \"yes\" or \"no\". If several are pending, choose one with --name.\n"
              "\n"
              "If the run is suspended on a waitpoint, the waitpoint receives the signal\n"
              "\"approved\" or \"rejected\" from the source operator:NAME. Repeated approvals\n"
@@ -513,7 +575,7 @@ static const struct cli_option secret_options[] = {
 
 static int random_secret(char out[65]) {
   unsigned char b[32];
-  if (getrandom(b, sizeof(b), 0) != (ssize_t)sizeof(b))
+  if (!os_random(b, sizeof(b)))
     return cli_error(CLI_UNREACHABLE, "cannot get random bytes from the operating system");
   for (size_t i = 0; i < sizeof(b); i++) snprintf(out + 2 * i, 3, "%02x", b[i]);
   explicit_bzero(b, sizeof(b));

@@ -6,6 +6,7 @@
  * program or a variable that takes our output.
  */
 #include "args.h"
+#include "base/os/process.h"
 #include "cli/child/child.h"
 #include "out.h"
 #include "cli/child/signals.h"
@@ -13,11 +14,9 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -60,7 +59,8 @@ static void hand_on(int number, siginfo_t *info, void *context) {
   (void)context;
   if (!command) _exit(128 + number);
   told = number;
-  if (info->si_code != SI_KERNEL && info->si_pid != runner && info->si_pid != 0)
+  bool from_terminal = number != SIGTERM && os_signal_is_from_keyboard(info->si_code);
+  if (!from_terminal && info->si_pid != runner && info->si_pid != 0)
     kill(command, number);
 }
 
@@ -86,7 +86,7 @@ static void ask(const struct step *step, const struct task_message *question,
 static void show(const char *data, size_t size) {
   while (size) {
     ssize_t put = write(STDOUT_FILENO, data, size);
-    if (put < 0 && errno == EAGAIN) poll(&(struct pollfd){STDOUT_FILENO, POLLOUT, 0}, 1, -1);
+    if (put < 0 && errno == EAGAIN) os_poll(&(struct pollfd){STDOUT_FILENO, POLLOUT, 0}, 1, -1);
     else if (put < 0 && errno != EINTR) return;
     if (put < 0) continue;
     data += put;
@@ -130,8 +130,7 @@ static void take_output(void *user) {
 /* The runner says nothing unasked: something to read is the end of the connection. */
 static int64_t look(void *user) {
   struct step *step = user;
-  char any;
-  if (recv(step->runner.fd, &any, 1, MSG_PEEK | MSG_DONTWAIT) == 0)
+  if (os_peek(step->runner.fd) == 0)
     child_end(&step->child, CHILD_GRACE_MS);
   return INT64_MAX;
 }

@@ -3,6 +3,7 @@
  */
 #include "args.h"
 #include "out.h"
+#include "style.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -10,10 +11,10 @@
 
 enum { SHOWN_BYTES = 300 }; /* of steps in ff get and ff why; the one that passes it is the last */
 
-static const char *first_line(struct ff_str text, char *out, size_t out_size) {
-  const char *end = text.len ? memchr(text.ptr, '\n', text.len) : NULL;
-  if (end) text.len = (size_t)(end - text.ptr);
-  return cli_line(text, out, out_size);
+static const char *state_of(const struct ff_step *s) {
+  if (cli_for_people() && s->state == FF_step_state_done) return "completed";
+  if (cli_for_people() && s->state == FF_step_state_trying) return s->tries ? "retrying" : "queued";
+  return ff_word(FF_WORD_step_state, s->state);
 }
 
 /* What it has given, lacks or waits for. Of a large result only the size comes with a list. */
@@ -30,26 +31,38 @@ static const char *result_text(const struct ff_step *s, char *out, size_t out_si
     snprintf(out, out_size, "until %s", cli_time_text(s->due_at, until));
     return out;
   }
-  if (s->state != FF_step_state_done) return first_line(s->reason, out, out_size);
+  if (s->state != FF_step_state_done) return cli_first_line(s->reason, out, out_size);
   if (whole && cli_is_text(s->result.ptr, s->result.len))
-    return first_line((struct ff_str){s->result.ptr, s->result.len}, out, out_size);
+    return cli_first_line((struct ff_str){s->result.ptr, s->result.len}, out, out_size);
   snprintf(out, out_size, "%" PRIu64 " bytes", s->result_size);
   return out;
 }
 
+/* People also see which child failed, and who answered. */
+static const char *outcome_text(const struct ff_step *s, char *out, size_t out_size) {
+  char result[512], sender[260];
+  result_text(s, result, sizeof result);
+  if (cli_for_people() && s->child_execution_id.text[0] && s->state == FF_step_state_failed)
+    snprintf(out, out_size, "child %s: %s", s->child_execution_id.text, result);
+  else if (cli_for_people() && s->sender.len)
+    snprintf(out, out_size, "%s (by %s)", result, cli_line(s->sender, sender, sizeof sender));
+  else
+    snprintf(out, out_size, "%s", result);
+  return out;
+}
+
 static void add_step(struct cli_table *table, const struct ff_step *s) {
-  char name[160], key[300], tries[16], at[32], took[32] = "", result[512], state[32];
-  snprintf(state, sizeof state, "%s%s", ff_word(FF_WORD_step_state, s->state),
-           s->unused ? ", unused" : "");
+  char name[160], key[300], tries[16], at[32], took[32] = "", result[800], state[32];
+  snprintf(state, sizeof state, "%s%s", state_of(s), s->unused ? ", unused" : "");
   if (s->ended_at && s->began_at) cli_span_text(s->ended_at - s->began_at, took);
   snprintf(tries, sizeof tries, "%" PRIu32, s->tries);
   const char *cells[] = {cli_line(s->name, name, sizeof name),
                          s->key.len ? cli_line(s->key, key, sizeof key) : NULL,
                          state,
-                         tries,
+                         cli_for_people() && s->child_execution_id.text[0] ? NULL : tries,
                          cli_time_text(s->ended_at ? s->ended_at : s->began_at, at),
                          took,
-                         result_text(s, result, sizeof result)};
+                         outcome_text(s, result, sizeof result)};
   cli_table_add(table, cells);
 }
 
@@ -61,8 +74,8 @@ static int compare(const void *a, const void *b) {
 }
 
 static void print_steps(struct cli *cli, const struct ff_step **steps, size_t count) {
-  static const char *const headings[] = {"STEP", "KEY",      "STATE", "ATTEMPTS",
-                                         "TIME", "DURATION", "RESULT"};
+  const char *const headings[] = {"STEP", "KEY", cli_for_people() ? "STATUS" : "STATE",
+                                  "ATTEMPTS", "TIME", "DURATION", "RESULT"};
   struct cli_table table;
   struct cli_list list;
   bool as_table = cli->format == CLI_TABLE;
@@ -123,12 +136,13 @@ void cli_show_steps(const struct cli *cli, const char *id) {
     bool over = s->state == FF_step_state_done || s->state == FF_step_state_timed_out ||
                 (s->state == FF_step_state_withdrawn && !s->reason.len);
     if (over && !s->unused) continue;
-    if (s->unused) *what = '\0';
+    bool failed_child = s->child_execution_id.text[0] && s->state == FF_step_state_failed;
+    if (s->unused || (failed_child && cli_for_people())) *what = '\0';
     else result_text(s, what, sizeof what);
     len += (size_t)snprintf(text + len, sizeof text - len, "; %s%s%s %s%s%s",
                             cli_line(s->name, name, sizeof name), s->key.len ? " " : "",
                             s->key.len ? cli_line(s->key, key, sizeof key) : "",
-                            s->unused ? "unused" : ff_word(FF_WORD_step_state, s->state),
+                            s->unused ? "unused" : state_of(s),
                             *what ? ": " : "", what);
   }
   if (page.steps.count) cli_show(stdout, "steps", text);

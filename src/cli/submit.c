@@ -5,6 +5,7 @@
 #include "cli/flow/build.h"
 #include "out.h"
 #include "run_details.h"
+#include "style.h"
 #include "watch.h"
 
 #include <stdlib.h>
@@ -203,7 +204,7 @@ static int submit(struct cli *cli, struct submission *s) {
   if (s->wait) {
     cli_note(cli, "%s", id.text);
   } else if (cli->format == CLI_TABLE) {
-    puts(id.text);
+    puts(cli_id(id.text, (char[FF_ID_MAX]){0}));
   } else {
     cli_json_struct(stdout, ff_operation_find(ff_text("submit"))->result, &result);
     putchar('\n');

@@ -4,7 +4,10 @@
  * A follower never owns a SQLite file, or nobody could work on what it follows: it reads beside the owner.
  */
 #include "args.h"
+#include "log_lines.h"
 #include "out.h"
+#include "run_details.h"
+#include "style.h"
 #include "terminal.h"
 #include "watch.h"
 
@@ -15,14 +18,23 @@
 enum { PAGE = 500, SLICE_MS = 1000 };
 enum { PAGE_BYTES = 8 << 20 }; /* tail_stream ends a page early once it has more */
 
-enum { ATTEMPT, AFTER, FOLLOW, EXCLUDE, RAW };
+enum { ATTEMPT, AFTER, FOLLOW, EXCLUDE, RAW, LINES, TIMESTAMPS };
+#define TAIL_ROWS                                                                               \
+  [AFTER] = {"after", 0, "ID", "print only the frames after this frame ID"},                    \
+  [FOLLOW] = {"follow", 'f', NULL, "keep printing until the run finishes"},                     \
+  [EXCLUDE] = {"exclude-best-effort", 0, NULL,                                                  \
+               "omit best-effort frames, which can be incomplete"},                             \
+  [RAW] = CLI_RAW_OPTION,                                                                       \
+  [LINES] = {"lines", 'n', "N", "start with the last N lines"},                                 \
+  [TIMESTAMPS] = {"timestamps", 't', NULL, "start each line with the time it was stored"}
 static const struct cli_option tail_options[] = {
     [ATTEMPT] = {"attempt", 'a', "N", "attempt index, from 0 (default: the latest)"},
-    [AFTER] = {"after", 0, "ID", "print only the frames after this frame ID"},
-    [FOLLOW] = {"follow", 'f', NULL, "keep printing until the run finishes"},
-    [EXCLUDE] = {"exclude-best-effort", 0, NULL,
-                 "omit best-effort frames, which can be incomplete"},
-    [RAW] = CLI_RAW_OPTION,
+    TAIL_ROWS,
+    {NULL, 0, NULL, NULL},
+};
+static const struct cli_option logs_options[] = {
+    [ATTEMPT] = {"attempt", 'a', "N", "attempt number, from 1 (default: the latest)"},
+    TAIL_ROWS,
     {NULL, 0, NULL, NULL},
 };
 
@@ -36,6 +48,7 @@ struct tail {
   int64_t until; /* monotonic ms */
   struct cli_list list;
   struct cli_output output;
+  struct log_lines lines;
 };
 
 /* What is known of the execution. */
@@ -79,7 +92,7 @@ static int timed_out(const struct tail *t) {
 static void print_frame(struct tail *t, const struct ff_frame *f) {
   if (t->cli->format != CLI_TABLE)
     cli_list_item(&t->list, cli_described("tail_stream", "frames"), f);
-  else cli_output_write(&t->output, (struct ff_bytes){f->payload.ptr, f->payload.len});
+  else log_lines_add(&t->lines, &t->output, f);
   cli_str(f->id, t->after, sizeof(t->after));
 }
 
@@ -115,6 +128,19 @@ static int read_attempt(struct tail *t) {
   int code = CLI_OK;
   while (!over && code == CLI_OK) code = read_page(t, &over);
   cli_output_end(&t->output);
+  return code;
+}
+
+static int read_last_lines(struct tail *t) {
+  bool over = false, follow = t->follow;
+  int code = CLI_OK;
+  t->follow = false;
+  while (!over && code == CLI_OK) {
+    code = read_page(t, &over);
+    log_lines_trim(&t->lines);
+  }
+  log_lines_flush(&t->lines, &t->output);
+  t->follow = follow;
   return code;
 }
 
@@ -157,7 +183,21 @@ static int follow_one(struct tail *t) {
   if (code != CLI_OK) return code;
   if (about.started && about.attempt >= t->attempt) return read_attempt(t);
   return cli_error(CLI_MISSING, "%s finished without reaching attempt %" PRIu32, t->execution_id,
-                   t->attempt);
+                   t->attempt + (t->cli->verb == &cli_verb_logs));
+}
+
+static void note_empty_log(struct tail *t) {
+  struct ff_describe_run_result run;
+  char id[FF_ID_MAX];
+  if (cli_describe_run(t->cli, t->execution_id, false, &run, &(struct ff_error){0}) != FF_OK)
+    return;
+  cli_note(t->cli, "ff: note: attempt %" PRIu32 " has no logs%s", t->attempt + 1,
+           t->attempt && !t->one_attempt ? "; use --attempt N for an earlier attempt" : "");
+  if (run.details.child_count) {
+    cli_note(t->cli, "ff: note: each child run has its own logs; to list the children, run");
+    cli_note(t->cli, "  ff list --parent %s", cli_id(t->execution_id, id));
+  }
+  ff_clear(&run);
 }
 
 static int tail(struct tail *t) {
@@ -165,9 +205,12 @@ static int tail(struct tail *t) {
   int code = look(t, &about);
   if (code != CLI_OK) return code;
   if (!t->one_attempt) t->attempt = about.attempt;
+  if (t->lines.last >= 0 && (code = read_last_lines(t)) != CLI_OK) return code;
   if (t->cli->format != CLI_TABLE) cli_list_begin(&t->list, t->cli);
   code = !t->follow ? read_attempt(t) : t->one_attempt ? follow_one(t) : follow_all(t, about);
   if (t->cli->format != CLI_TABLE) cli_list_end(&t->list);
+  bool empty = code == CLI_OK && !t->follow && strcmp(t->after, "0-0") == 0;
+  if (empty && t->cli->verb == &cli_verb_logs && cli_for_people()) note_empty_log(t);
   return code;
 }
 
@@ -179,7 +222,8 @@ static bool take_attempt(const char *text, uint32_t *attempt) {
 }
 
 static int run_tail(struct cli *cli, int argc, char **argv) {
-  struct tail t = {.cli = cli, .after = "0-0", .until = INT64_MAX};
+  struct tail t = {.cli = cli, .after = "0-0", .until = INT64_MAX, .lines.last = -1};
+  bool from_one = cli->verb == &cli_verb_logs;
   struct cli_args args;
   cli_args_init(&args, cli, argc, argv);
   int option;
@@ -187,15 +231,21 @@ static int run_tail(struct cli *cli, int argc, char **argv) {
   while ((option = cli_args_next(&args)) >= 0) {
     if (option == FOLLOW) t.follow = true;
     if (option == RAW) raw = true;
+    if (option == TIMESTAMPS) t.lines.timestamps = true;
+    if (option == LINES && !cli_parse_number(args.value, 0, INT64_MAX, &t.lines.last))
+      return cli_usage(cli, "--lines expects a number, got '%s'", args.value);
     if (option == EXCLUDE) t.visibility = FF_tail_visibility_exclude_best_effort;
     if (option == AFTER) snprintf(t.after, sizeof(t.after), "%s", args.value);
     if (option != ATTEMPT) continue;
     t.one_attempt = true;
     if (!take_attempt(args.value, &t.attempt))
       return cli_usage(cli, "--attempt expects a number, got '%s'", args.value);
+    if (from_one && !t.attempt--) return cli_usage(cli, "--attempt counts from 1, got '0'");
   }
   if (option != CLI_ARGS_END) return cli_args_stop(option);
-  if (args.word_count != 1) return cli_usage(cli, "tail expects one run ID or key");
+  if (args.word_count != 1) return cli_usage(cli, "%s expects one run ID or key", cli->verb->name);
+  if (t.lines.last >= 0 && cli->format != CLI_TABLE)
+    return cli_usage(cli, "--lines cannot be combined with JSON output, which prints frames");
   cli_output_begin(&t.output, stdout, raw);
   if (cli->timeout_ms >= 0) t.until = cli_monotonic_ms() + cli->timeout_ms;
   t.execution_id = args.words[0];
@@ -203,9 +253,24 @@ static int run_tail(struct cli *cli, int argc, char **argv) {
   return code == CLI_OK ? tail(&t) : code;
 }
 
+const struct cli_verb cli_verb_logs = {
+    .name = "logs",
+    .summary = "print or follow the logs of a run",
+    .usage = "logs RUN [--follow] [--lines N] [--timestamps] [--attempt N] [--raw]",
+    .examples = "ff logs RUN -n 20 --timestamps\n"
+                "ff logs RUN --follow --timeout 10m",
+    .notes = "A pipe or file receives the exact bytes. On a terminal, escape sequences other\n"
+             "than colors are removed unless you pass --raw.\n"
+             "\n"
+             "--follow continues through retries until the run finishes. It then exits with\n"
+             "0 if the run completed, and with 6 otherwise.",
+    .options = logs_options,
+    .run = run_tail,
+};
+
 const struct cli_verb cli_verb_tail = {
     .name = "tail",
-    .summary = "print or follow the logs of a run",
+    .summary = "like logs, but counts attempts from 0",
     .usage = "tail RUN [--follow] [--attempt N] [--after ID] [--raw]",
     .examples = "ff tail RUN\n"
                 "ff tail RUN --follow --timeout 10m",

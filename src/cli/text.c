@@ -66,8 +66,13 @@ char *cli_clean(char *text) {
 char *cli_clean_copy(const char *text) { return cli_clean(cli_copy(text, strlen(text))); }
 
 char *cli_formatted(const char *format, va_list values) {
-  char *text = NULL;
-  if (vasprintf(&text, format, values) < 0) return cli_copy("", 0);
+  va_list again;
+  va_copy(again, values);
+  int len = vsnprintf(NULL, 0, format, again);
+  va_end(again);
+  if (len < 0) return cli_copy("", 0);
+  char *text = cli_alloc((size_t)len + 1);
+  vsnprintf(text, (size_t)len + 1, format, values);
   password_strip_message(text);
   return cli_clean(text);
 }

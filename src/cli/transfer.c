@@ -3,6 +3,7 @@
  * ff import: one execution or flow, as text.
  */
 #include "args.h"
+#include "base/os/terminal.h"
 #include "out.h"
 #include "cli/child/signals.h"
 #include "store.h"
@@ -10,7 +11,6 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/ioctl.h>
 #include <unistd.h>
 
 enum { BAR_MAX = 30, BAR_PAUSE_MS = 100, LINE_PAUSE_MS = 5000 };
@@ -31,8 +31,8 @@ struct show {
 };
 
 static void show_bar(const struct ff_transfer_progress *p, double rate) {
-  struct winsize size;
-  size_t width = ioctl(STDERR_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_col ? size.ws_col : 80;
+  size_t columns = os_terminal_size(STDERR_FILENO).columns;
+  size_t width = columns ? columns : 80;
   char tail[160], bar[BAR_MAX + 1];
   uint64_t total = p->total ? p->total : 1, done = p->done < total ? p->done : total;
   snprintf(tail, sizeof(tail), " %s %" PRIu64 "/%" PRIu64 " %3" PRIu64 "%%  %.0f/s  %s", p->phase,

@@ -51,19 +51,20 @@ void cli_sleep_ms(int64_t ms) {
 }
 
 /* The unit's length in ms, 0 when it is no unit. */
-static int64_t unit_ms(const char *unit) {
+static int64_t unit_ms(const char *unit, size_t len) {
   static const struct {
     const char *name;
     int64_t ms;
   } units[] = {{"", 1000},     {"ms", 1},      {"s", 1000},    {"m", 60000},
-               {"min", 60000}, {"h", 3600000}, {"d", 86400000}};
+               {"min", 60000}, {"h", 3600000}, {"d", 86400000}, {"w", 604800000}};
   for (size_t i = 0; i < CLI_COUNT(units); i++)
-    if (strcmp(unit, units[i].name) == 0) return units[i].ms;
+    if (strlen(units[i].name) == len && strncmp(unit, units[i].name, len) == 0) return units[i].ms;
   return 0;
 }
 
-bool cli_parse_duration(const char *text, int64_t *out_ms) {
-  const char *at = text;
+/* One number and its unit. Only a number that stands alone may omit the unit. */
+static bool take_duration(const char **text, bool is_first, int64_t *out_ms) {
+  const char *at = *text;
   int64_t whole = 0, thousandths = 0;
   if (*at < '0' || *at > '9') return false;
   for (; *at >= '0' && *at <= '9'; at++) {
@@ -76,9 +77,19 @@ bool cli_parse_duration(const char *text, int64_t *out_ms) {
     for (int64_t weight = 100; *at >= '0' && *at <= '9'; at++, weight /= 10)
       thousandths += weight * (*at - '0');
   }
-  int64_t unit = unit_ms(at);
+  size_t len = strcspn(at, "0123456789");
+  int64_t unit = len || is_first ? unit_ms(at, len) : 0;
   if (!unit || whole > INT64_MAX / 4 / unit) return false;
   *out_ms = whole * unit + thousandths * unit / 1000;
+  *text = at + len;
+  return true;
+}
+
+bool cli_parse_duration(const char *text, int64_t *out_ms) {
+  int64_t total = 0, part;
+  for (const char *at = text; at == text || *at; total += part)
+    if (total > INT64_MAX / 4 || !take_duration(&at, at == text, &part)) return false;
+  *out_ms = total;
   return true;
 }
 

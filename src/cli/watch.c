@@ -8,6 +8,7 @@
 
 #include "args.h"
 #include "out.h"
+#include "style.h"
 #include "terminal.h"
 
 #include <errno.h>
@@ -238,7 +239,8 @@ static int wait_one(struct cli *cli, const char *execution_id) {
   int code = cli_watch(cli, execution_id, &found);
   if (code != CLI_OK) return code;
   if (cli->format == CLI_TABLE) {
-    printf("%s  %s\n", execution_id, ff_word(FF_WORD_public_state, found.execution.public_state));
+    printf("%s  %s\n", cli_id(execution_id, (char[FF_ID_MAX]){0}),
+           cli_state_word(found.execution.public_state));
   } else {
     cli_json_struct(stdout, cli_described("describe_execution", "execution"), &found.execution);
     putchar('\n');

@@ -3,10 +3,10 @@
  */
 #include "client/proxy.h"
 
+#include "base/os/socket.h"
 #include "base/url.h"
 #include "op/values.h"
 
-#include <arpa/inet.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>

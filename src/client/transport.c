@@ -4,17 +4,13 @@
  * Sockets do not block; waiting is done here. A request that may have been acted upon is sent again only
  * when the caller says that repeating it is harmless.
  */
-#include "base/descriptor.h"
 #include "base/hmac.h"
 #include "base/local_socket.h"
+#include "base/os/socket.h"
 #include "client/impl.h"
 #include "flowfabric/trace.h"
 
 #include <errno.h>
-#include <netdb.h>
-#include <netinet/tcp.h>
-#include <poll.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
 #define ANSWER_MAX (1u << 30)  /* octets of an answer's body */
@@ -33,7 +29,7 @@ static bool ready(int fd, short events, int64_t until) {
     int64_t left = until - now_ms();
     struct pollfd p = {.fd = fd, .events = events};
     if (left <= 0) return false;
-    int n = poll(&p, 1, left > 60000 ? 60000 : (int)left);
+    int n = os_poll(&p, 1, left > 60000 ? 60000 : (int)left);
     if (n > 0) return true;
     if (n < 0 && errno != EINTR) return false;
   }
@@ -52,17 +48,13 @@ static enum ff_rc too_late(struct ff_error *e, const char *what) {
 }
 
 static int connect_one(const struct addrinfo *a, int64_t until) {
-  int yes = 1, problem = 0;
-  socklen_t size = sizeof problem;
-  int fd = descriptor_above(
-      socket(a->ai_family, a->ai_socktype | SOCK_NONBLOCK | SOCK_CLOEXEC, a->ai_protocol));
+  int problem = 0, fd = os_socket(a->ai_family);
   if (fd < 0) return -1;
-  (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &yes, sizeof yes);
-  if (connect(fd, a->ai_addr, a->ai_addrlen) == 0) return fd;
-  bool done = errno == EINPROGRESS && ready(fd, POLLOUT, until) &&
-              getsockopt(fd, SOL_SOCKET, SO_ERROR, &problem, &size) == 0 && problem == 0;
-  if (done) return fd;
-  close(fd);
+  os_tcp_no_delay(fd);
+  if (os_connect(fd, a->ai_addr, a->ai_addrlen) == 0) return fd;
+  if (errno == EINPROGRESS && ready(fd, POLLOUT, until) && !(problem = os_socket_error(fd)))
+    return fd;
+  os_socket_close(fd);
   errno = problem ? problem : ETIMEDOUT;
   return -1;
 }
@@ -115,8 +107,7 @@ static void hang_up(struct channel *ch) {
 
 /* Nothing to read and not closed: an idle connection has nothing to say. */
 static bool is_alive(const struct channel *ch) {
-  char octet;
-  ssize_t n = recv(ch->fd, &octet, 1, MSG_PEEK | MSG_DONTWAIT);
+  ssize_t n = os_peek(ch->fd);
   return n < 0 && (errno == EAGAIN || errno == EWOULDBLOCK);
 }
 
@@ -175,7 +166,7 @@ static void wait_end(struct client *c, const struct client_wait *w) {
 
 /* They find their connection ended. */
 void transport_end_waits(struct client *c) {
-  for (const struct client_wait *w = c->waits; w; w = w->next) (void)shutdown(w->fd, SHUT_RDWR);
+  for (const struct client_wait *w = c->waits; w; w = w->next) os_shutdown(w->fd, SHUT_RDWR);
 }
 
 /* ---- one exchange ---- */
@@ -338,7 +329,8 @@ static enum ff_rc open_direct(const struct client *c, int64_t until, struct chan
                               struct ff_error *e) {
   const char *problem = NULL;
   if (!c->socket) problem = dial(c->host, c->port, until, &ch->fd);
-  else if ((ch->fd = local_socket_connect(c->socket)) < 0) problem = strerror(errno);
+  else if ((ch->fd = local_socket_connect(c->socket, (int)(until - now_ms()))) < 0)
+    problem = strerror(errno);
   return problem ? no_answer(c, problem, e) : FF_OK;
 }
 

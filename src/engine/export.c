@@ -153,6 +153,7 @@ static enum ff_rc put_parts(struct export *x, struct exec_id id, const struct ex
   TRY(put_range(x, INDEX_summary_by_execution, PART(summary), NULL, NULL, e));
   TRY(put_range(x, INDEX_frame_by_execution, PART(frame), NULL, NULL, e));
   TRY(put_range(x, INDEX_step_output_by_execution, PART(step_output), NULL, NULL, e));
+  TRY(put_range(x, INDEX_step_log_by_execution, PART(step_log), NULL, NULL, e));
   return put_range(x, INDEX_event_by_execution, &events, NULL, NULL, e);
 }
 

@@ -173,6 +173,12 @@ static void read_id(struct question *q) {
   if (digits >= ID_BEGINNING) q->id_len = digits / 2;
 }
 
+/* A single character would merge too many words of a large index. */
+static void mark_prefix(struct buffer *words) {
+  const char *end = words->ptr + words->len;
+  if (words->len >= 2 && end[-1] != ' ' && end[-2] != ' ') buffer_append_char(words, '*');
+}
+
 static void leave_out_empty(struct ff_str *text) {
   if (!text->len) *text = (struct ff_str){0};
 }
@@ -188,6 +194,9 @@ static enum ff_rc read_question(const struct ff_search_args *args, struct questi
   TRY(text_check(a->execution_kind, "execution_kind", NAME_MAX_BYTES, error));
   if (text_present(a->lane_id)) TRY(lane_check(a->lane_id, "lane_id", error));
   TRY(read_states(a->public_state, &q->states, error));
+  bool is_prefix = text_equal_c(a->match, "prefix");
+  if (a->match.len && !is_prefix && !text_equal_c(a->match, "words"))
+    return error_field(error, FF_CODE_invalid_input, "match", "must be words or prefix");
   q->limit = !a->limit ? PAGE_DEFAULT : a->limit < PAGE_MAX ? a->limit : PAGE_MAX;
   words_fold(a->words, &q->words);
   if (text_nonempty(a->cursor) && q->words.len &&
@@ -199,6 +208,7 @@ static enum ff_rc read_question(const struct ff_search_args *args, struct questi
                        (int)(a->words.len < 64 ? a->words.len : 64), a->words.ptr);
   if (!q->words.len) return FF_OK;
   read_id(q);
+  if (is_prefix) mark_prefix(&q->words);
   if (text_present(a->execution_kind)) words_mark(WORDS_KIND, a->execution_kind, &q->words);
   if (text_present(a->lane_id)) words_mark(WORDS_LANE, a->lane_id, &q->words);
   if (q->states != UINT32_MAX) mark_end(q);

@@ -117,6 +117,7 @@ enum ff_rc renew_worker_build(struct engine *e, struct call *call, struct ff_err
   struct refresh_worker_args *refresh = ARENA_NEW(&call->arena, struct refresh_worker_args);
   struct ff_renew_args *each = ARENA_ARRAY(&call->arena, struct ff_renew_args, a->leases.count + 1);
   refresh->heartbeat.worker_instance_id = a->worker_instance_id;
+  refresh->claims = a->claims;
   call_reserve(call, (uint32_t)a->leases.count + 1);
   struct request *r = call_request(e, call, OP_refresh_worker, refresh);
   if (r->refused && error) *error = r->error;

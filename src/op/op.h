@@ -592,6 +592,7 @@ struct store_tasks_result {
 };
 struct refresh_worker_args {
   struct ff_heartbeat_worker_args heartbeat;
+  struct ff_strs claims; /* request IDs */
 };
 struct refresh_worker_result {
   struct ff_heartbeat_worker_result heartbeat;

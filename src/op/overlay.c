@@ -46,7 +46,8 @@ static const void *key_record_new(struct overlay *o, enum record_kind kind, cons
   return record;
 }
 
-struct slot *overlay_slot(struct overlay *o, enum record_kind kind, const void *key_record) {
+static inline struct slot *find_slot(struct overlay *o, enum record_kind kind,
+                                     const void *key_record, bool copies_key) {
   uint64_t hash = record_key_hash(kind, key_record);
   for (uint32_t i = (uint32_t)hash & (o->table_size - 1); o->table[i];
        i = (i + 1) & (o->table_size - 1)) {
@@ -58,10 +59,18 @@ struct slot *overlay_slot(struct overlay *o, enum record_kind kind, const void *
   struct slot *s = ARENA_NEW(o->arena, struct slot);
   s->hash = hash;
   s->kind = kind;
-  s->key_record = key_record_new(o, kind, key_record);
+  s->key_record = copies_key ? key_record_new(o, kind, key_record) : key_record;
   table_put(o->table, o->table_size, s);
   o->slot_count++;
   return s;
+}
+
+struct slot *overlay_slot(struct overlay *o, enum record_kind kind, const void *key_record) {
+  return find_slot(o, kind, key_record, true);
+}
+
+struct slot *overlay_slot_of_row(struct overlay *o, enum record_kind kind, const void *row) {
+  return find_slot(o, kind, row, false);
 }
 
 void overlay_want(struct overlay *o, struct slot *s) {

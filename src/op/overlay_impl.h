@@ -132,6 +132,8 @@ void stats_sample_execution(struct tx *, const struct execution *before,
 void stats_sample_step(struct tx *, const struct step *before, const struct step *after);
 
 struct slot *overlay_slot(struct overlay *, enum record_kind, const void *key_record);
+/* The same for a row from the store. It outlives the batch, so it serves as the key uncopied. */
+struct slot *overlay_slot_of_row(struct overlay *, enum record_kind, const void *row);
 void overlay_want(struct overlay *, struct slot *);
 /* The range of these arguments, made when new. */
 struct range *range_find(struct overlay *, enum index_id, const void *from, bool after,

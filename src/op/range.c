@@ -162,7 +162,7 @@ static void row_unreadable(struct range *r, const struct ff_error *why) {
 }
 
 static struct slot *slot_of_row(struct overlay *o, struct range *r, const void *record) {
-  struct slot *s = overlay_slot(o, index_infos[r->index].kind, record);
+  struct slot *s = overlay_slot_of_row(o, index_infos[r->index].kind, record);
   if (!s->loaded) overlay_slot_load(o, s, record, NULL);
   if (s->unreadable) row_unreadable(r, s->unreadable);
   return s;

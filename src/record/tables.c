@@ -53,6 +53,7 @@
 #define WORDS_sibling_cancel_reason FF_WORD_sibling_cancel_reason
 #define WORDS_outcome FF_WORD_outcome
 #define WORDS_step_state FF_WORD_step_state
+#define WORDS_history_state FF_WORD_history_state
 #define WORDS_kind_offer FF_WORD_kind_offer
 #define WORDS_run_status FF_WORD_run_status
 #define WORDS_unique_until FF_WORD_unique_until
@@ -85,6 +86,7 @@
 #define F_mail(type, name, flags, words) POSITION(mail, name),
 #define F_sent_key(type, name, flags, words) POSITION(sent_key, name),
 #define F_step_output(type, name, flags, words) POSITION(step_output, name),
+#define F_step_log(type, name, flags, words) POSITION(step_log, name),
 #define F_restart(type, name, flags, words) POSITION(restart, name),
 #define F_token_key(type, name, flags, words) POSITION(token_key, name),
 #define F_worker(type, name, flags, words) POSITION(worker, name),
@@ -145,6 +147,7 @@ RECORD_KINDS(X)
 #define R_mail(...) ROW(mail, __VA_ARGS__)
 #define R_sent_key(...) ROW(sent_key, __VA_ARGS__)
 #define R_step_output(...) ROW(step_output, __VA_ARGS__)
+#define R_step_log(...) ROW(step_log, __VA_ARGS__)
 #define R_restart(...) ROW(restart, __VA_ARGS__)
 #define R_token_key(...) ROW(token_key, __VA_ARGS__)
 #define R_worker(...) ROW(worker, __VA_ARGS__)

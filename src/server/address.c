@@ -3,8 +3,6 @@
  */
 #include "server/server.h"
 
-#include <netdb.h>
-
 static bool resolve(const char *host, const char *port, struct server_options *o) {
   struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV | AI_PASSIVE};
   struct addrinfo *found = NULL;

@@ -9,12 +9,9 @@
  */
 #include "server/await.h"
 
-#include "base/thread.h"
-
+#include "base/os/stop.h"
 #include "server/notify.h"
 
-#include <pthread.h>
-#include <signal.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -110,36 +107,16 @@ static enum ff_rc open_patiently(const struct config *c, const struct ff_open_op
 
 /* ---- a stop meanwhile ---- */
 
-struct guard {
-  sigset_t signals; /* SIGINT, SIGTERM, and SIGUSR1: the opening has ended */
-  const struct log *log;
-};
-
 /* Nothing is under way, and what the opening has begun the next one ends (DR-3). */
-static void *stop_at_once(void *guard) {
-  const struct guard *g = guard;
-  int got = 0;
-  if (sigwait(&g->signals, &got) != 0 || got == SIGUSR1) return NULL;
-  log_write(g->log, FF_LOG_INFO, "server", "stopped before the store was opened", NULL, 0);
+static void stop_at_once(const void *log) {
+  log_write(log, FF_LOG_INFO, "server", "stopped before the store was opened", NULL, 0);
   _exit(0);
 }
 
 enum ff_rc await_store(const struct config *c, const struct ff_open_options *options,
                        struct ff_engine **out, struct ff_error *e) {
-  struct guard guard = {.log = &c->log};
-  sigset_t before;
-  pthread_t thread;
-  sigemptyset(&guard.signals);
-  sigaddset(&guard.signals, SIGINT);
-  sigaddset(&guard.signals, SIGTERM);
-  sigaddset(&guard.signals, SIGUSR1);
-  pthread_sigmask(SIG_BLOCK, &guard.signals, &before);
-  bool guarded = thread_start(&thread, NULL, stop_at_once, &guard) == 0;
+  os_stop_watch(stop_at_once, &c->log);
   enum ff_rc rc = open_patiently(c, options, out, e);
-  if (guarded) {
-    pthread_kill(thread, SIGUSR1);
-    pthread_join(thread, NULL);
-  }
-  pthread_sigmask(SIG_SETMASK, &before, NULL);
+  os_stop_unwatch();
   return rc;
 }

@@ -10,7 +10,6 @@
 
 #include <ctype.h>
 #include <stdlib.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
 /* Set and not empty, else NULL. */
@@ -199,7 +198,8 @@ static void read_tokens(struct config *c) {
   for (size_t i = 0; i < lines.count; i++)
     if (!auth_add_digest(&c->auth, lines.items[i]))
       invalid(c, "FF_API_TOKEN_HASHES",
-              "SCOPE[+SCOPE…]:<64 hex digits>, … with scopes read, submit, work, admin", NULL);
+              "SCOPE[+SCOPE…]:<64 hex digits>, … with scopes read, submit, work, admin, operate, "
+              "or the roles viewer, operator, administrator", NULL);
   const char *open = given("FF_ALLOW_UNAUTHENTICATED");
   c->open_to_all = open && strcmp(open, "1") == 0;
   if (open && !c->open_to_all) invalid(c, "FF_ALLOW_UNAUTHENTICATED", "exactly 1", open);
@@ -461,6 +461,22 @@ static void read_traces(struct config *c) {
   read_sampler(c);
 }
 
+static void read_base_path(struct config *c) {
+  static const char allowed[] =
+      "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.~/";
+  const char *value = given("FF_BASE_PATH");
+  size_t len = value ? strlen(value) : 0;
+  while (len && value[len - 1] == '/') len--;
+  if (!len) return;
+  const char *path = arena_text(&c->arena, text_of(value, len)).ptr;
+  bool is_api = strncmp(path, "/v1", 3) == 0 && (!path[3] || path[3] == '/');
+  if (path[0] == '/' && len <= 255 && !path[strspn(path, allowed)] && !strstr(path, "//") &&
+      !is_api)
+    c->server.base_path = path;
+  else
+    invalid(c, "FF_BASE_PATH", "a path such as /ff, outside /v1 and up to 255 bytes", value);
+}
+
 bool config_read(struct config *c) {
   memset(c, 0, sizeof *c);
   arena_init(&c->arena);
@@ -468,7 +484,7 @@ bool config_read(struct config *c) {
   buffer_init(&c->no_origins);
   buffer_init(&c->warnings);
   c->server = (struct server_options)SERVER_OPTIONS_INIT;
-  long cpus = sysconf(_SC_NPROCESSORS_ONLN);
+  long cpus = os_processor_count();
   c->server.threads =
       (uint32_t)number(c, "FF_WORKER_THREADS", 1, 256, cpus < 1 ? 1 : cpus > 64 ? 64 : cpus);
   c->server.connections = (uint32_t)number(c, "FF_MAX_CONNECTIONS", 1, 1000000, 20000);
@@ -476,6 +492,7 @@ bool config_read(struct config *c) {
   c->grace_ms = number(c, "FF_SHUTDOWN_GRACE_MS", 0, 3600000, 15000);
   c->server.no_metrics = number(c, "FF_METRICS", 0, 1, 1) == 0;
   c->server.console = number(c, "FF_CONSOLE", 0, 1, 1) == 1;
+  read_base_path(c);
   const char *dev = given("FF_DEV_MODE");
   c->dev_mode = dev && strcmp(dev, "1") == 0;
   (void)number(c, "FF_WAITPOINT_HMAC_GRACE_MS", 0, 9007199254740991, 0); /* read by its route */
@@ -513,7 +530,7 @@ static const char *const known[] = {SCANNERS(X) SCANNERS_GONE(V)
     "FF_API_TOKEN_HASHES", "FF_ALLOW_UNAUTHENTICATED", "FF_CORS_ORIGINS", "FF_MAX_CONNECTIONS",
     "FF_MAX_EVENT_STREAMS",
     "FF_WORKER_THREADS", "FF_SHUTDOWN_GRACE_MS", "FF_LOG", "FF_LOG_FORMAT", "FF_MODULE_DIR",
-    "FF_METRICS", "FF_CONSOLE",
+    "FF_METRICS", "FF_CONSOLE", "FF_BASE_PATH",
     "FF_MAX_CONCURRENT_STREAM_OPS", "FF_MAX_CONCURRENT_TAIL", "FF_WAITPOINT_HMAC_GRACE_MS",
     "FF_TLS", "FF_CLUSTER", "FF_TLS_CERT", "FF_TLS_KEY", "FF_TLS_CA",
     "FF_OUTBOX_RETENTION_MS", "FF_RETENTION_MS", "FF_AUTO_RECLAIM_DELAY_MS", "FF_URL",

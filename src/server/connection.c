@@ -5,12 +5,11 @@
  * is readable is read until there is no more.
  */
 #include "op/values.h"
+#include "base/os/memory.h"
+#include "base/os/poller.h"
 #include "server/endpoint.h"
 
-#include <arpa/inet.h>
-#include <malloc.h>
 #include <stdlib.h>
-#include <sys/epoll.h>
 
 #define IN_FIRST 2048
 #define IN_KEEP 4096 /* a larger buffer is given back between requests */
@@ -94,7 +93,7 @@ static void destroy(struct connection *c) {
  * Closing alone would not end its events: a child process that is about to be another program may hold
  * a copy of the descriptor for a moment. */
 void connection_close(struct connection *c) {
-  if (c->channel.fd >= 0) (void)epoll_ctl(c->loop->epoll, EPOLL_CTL_DEL, c->channel.fd, NULL);
+  if (c->channel.fd >= 0) os_poller_remove(c->loop->poller, c->channel.fd);
   channel_close(&c->channel);
   if (c->state != CONNECTION_CALL) destroy(c);
 }
@@ -219,6 +218,7 @@ static bool take_head(struct connection *c) {
   c->length = h.content_length;
   c->chunked = h.chunked;
   c->request.keep_alive = h.keep_alive;
+  h.target = console_strip_base(&c->loop->server->options, h.target, &c->loop->arena);
   if (request_judge(c, &h)) {
     begin_body(c, &h);
     return true;
@@ -425,7 +425,7 @@ void connection_answered(struct connection *c, struct exchange *x) {
     connection_close(c);
     return;
   }
-  size_t size = x->rc == FF_OK && x->result->memory ? malloc_usable_size(x->result->memory) : 0;
+  size_t size = x->rc == FF_OK && x->result->memory ? os_allocation_size(x->result->memory) : 0;
   if (room_take(c, size, "answers", &x->error) != FF_OK) {
     values_free(x->result->memory);
     x->rc = x->error.rc;

@@ -18,15 +18,15 @@
 /* The page is asked for each time; it names its script and style with their digests: these may be kept for ever. */
 #define PAGE "text/html; charset=utf-8", POLICY "Cache-Control: no-cache\r\n"
 #define KEPT POLICY "Cache-Control: public, max-age=31536000, immutable\r\n"
-#define TEXT(bytes) {(const char *)(bytes), sizeof(bytes)}
+#define BYTES(bytes) {(const char *)(bytes), sizeof(bytes)}
 
 static const struct console_file {
   const char *path, *type, *headers;
   struct ff_str text;
-} files[] = {{"/", PAGE, TEXT(console_html)},
-             {"/console", PAGE, TEXT(console_html)},
-             {"/console/app.js", "text/javascript; charset=utf-8", KEPT, TEXT(console_js)},
-             {"/console/app.css", "text/css; charset=utf-8", KEPT, TEXT(console_css)}};
+} files[] = {{"/", PAGE, BYTES(console_html)},
+             {"/console", PAGE, BYTES(console_html)},
+             {"/console/app.js", "text/javascript; charset=utf-8", KEPT, BYTES(console_js)},
+             {"/console/app.css", "text/css; charset=utf-8", KEPT, BYTES(console_css)}};
 
 bool console_find(struct connection *c, struct ff_str path) {
   struct request *r = &c->request;
@@ -40,6 +40,15 @@ bool console_find(struct connection *c, struct ff_str path) {
 
 static bool begins_with(struct ff_str text, const char *beginning) {
   return text.len >= strlen(beginning) && memcmp(text.ptr, beginning, strlen(beginning)) == 0;
+}
+
+struct ff_str console_strip_base(const struct server_options *o, struct ff_str target,
+                                 struct arena *arena) {
+  if (!o->base_path || !begins_with(target, o->base_path)) return target;
+  size_t len = strlen(o->base_path);
+  struct ff_str rest = text_of(target.ptr + len, target.len - len);
+  if (!rest.len || rest.ptr[0] == '?') return arena_printf(arena, "/" TEXT_FMT, TEXT_ARG(rest));
+  return rest.ptr[0] == '/' ? rest : target;
 }
 
 void console_take_stray(struct connection *c, const struct http_head *h) {
@@ -57,10 +66,23 @@ void console_take_stray(struct connection *c, const struct http_head *h) {
 static void redirect(struct connection *c) {
   struct buffer location;
   buffer_init(&location);
-  buffer_printf(&location, "Location: /#" TEXT_FMT "\r\n", TEXT_ARG(buffer_text(&c->target)));
+  const char *base = c->loop->server->options.base_path;
+  buffer_printf(&location, "Location: %s/#" TEXT_FMT "\r\n", base ? base : "",
+                TEXT_ARG(buffer_text(&c->target)));
   buffer_append_char(&location, '\0');
   answer_begin(c, 302, TEXT_LIT(""), location.ptr);
   buffer_fini(&location);
+}
+
+/* Relative links would miss the base path if the page's URL has no trailing slash. */
+static struct ff_str with_base_path(struct ff_str page, const char *base, struct buffer *out) {
+  buffer_clear(out);
+  for (size_t at = 0; at < page.len; at++) {
+    bool is_link = begins_with(text_of(page.ptr + at, page.len - at), "./console/");
+    if (is_link) buffer_append_c(out, base);
+    else buffer_append_char(out, page.ptr[at]);
+  }
+  return buffer_text(out);
 }
 
 void console_answer(struct connection *c) {
@@ -70,5 +92,9 @@ void console_answer(struct connection *c) {
     return;
   }
   c->request.content_type = file->type;
-  answer_begin(c, 200, file->text, file->headers);
+  const char *base = c->loop->server->options.base_path;
+  bool is_page = file->text.ptr == (const char *)console_html;
+  answer_begin(c, 200,
+               base && is_page ? with_base_path(file->text, base, &c->loop->scratch) : file->text,
+               file->headers);
 }

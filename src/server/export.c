@@ -2,11 +2,11 @@
  * The thread that sends spans. A collector that is away for a moment is asked again; what it does not take is
  * dropped and counted, and said once.
  */
-#define _GNU_SOURCE /* pthread_timedjoin_np */
 #include "server/export.h"
 
 #include "base/json.h"
 #include "base/metrics.h"
+#include "base/park.h"
 #include "base/thread.h"
 
 #include <stdlib.h>
@@ -22,6 +22,7 @@ struct exporter {
   struct export_options options;
   struct log log;
   pthread_t thread;
+  struct park finished;
   struct span *batch; /* SPANS_MAX */
   struct buffer body;
   int64_t wall_us; /* what clock_monotonic_us lacks to Unix time */
@@ -114,6 +115,7 @@ static void send_batch(struct exporter *x, size_t count) {
 static void *export_run(void *user) {
   struct exporter *x = user;
   for (size_t count; (count = spans_take(&x->spans, &x->batch));) send_batch(x, count);
+  park_wake(&x->finished, 1);
   return NULL;
 }
 
@@ -142,13 +144,10 @@ struct spans *export_spans(struct exporter *x) { return &x->spans; }
 /* A thread that still waits for a name or a silent collector is left to the end of the process, with all it
  * uses. */
 void export_stop(struct exporter *x) {
-  struct timespec until;
   if (!x) return;
   spans_close(&x->spans);
   (void)client_quiesce(x->options.collector, 0); /* no more pauses between tries */
-  clock_gettime(CLOCK_REALTIME, &until);
-  until.tv_sec += STOP_S;
-  if (pthread_timedjoin_np(x->thread, NULL, &until) == 0) release(x);
+  if (park_wait(&x->finished, STOP_S * 1000000) && pthread_join(x->thread, NULL) == 0) release(x);
   else
     log_write(&x->log, FF_LOG_WARN, "server", "timed out exporting the last spans at shutdown",
               NULL, 0);

@@ -111,6 +111,7 @@ struct connection {
   struct channel channel;
   enum connection_state state;
   bool local; /* the peer is on this machine */
+  bool has_local_token; /* see local_gate.h */
   bool readable, writable, closing, begun; /* begun: the head's first octet has come */
   bool gone;                               /* the peer will send nothing more */
   struct exchange *exchange;               /* of CONNECTION_CALL */
@@ -136,7 +137,8 @@ struct connection {
 struct loop {
   struct server *server;
   pthread_t thread;
-  int epoll, wake;
+  struct os_poller *poller;
+  int wake;
   bool accepting;
   struct connection *connections;
   uint32_t count;
@@ -297,6 +299,9 @@ void runs_close(struct connection *); /* nothing when there is none */
 bool console_find(struct connection *, struct ff_str path) MUST_USE;
 /* Takes a request without a route when a browser makes it for a page. */
 void console_take_stray(struct connection *, const struct http_head *);
+/* The target of a request without the base path, if it starts with that. */
+struct ff_str console_strip_base(const struct server_options *, struct ff_str target,
+                                 struct arena *);
 void console_answer(struct connection *);
 
 /* ---- request.c ---- */

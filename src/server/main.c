@@ -2,12 +2,14 @@
  * ff-server: configuration, boot, signals, drain.
  */
 #include "base/local_socket.h"
+#include "base/os/stop.h"
 #include "base/park.h"
 #include "base/password.h"
 #include "base/thread.h"
 #include "base/tls.h"
 #include "program/program.h"
 #include "server/await.h"
+#include "server/join/join.h"
 #include "server/notify.h"
 #include "server/users.h"
 #include "flowfabric/schedule.h"
@@ -16,10 +18,7 @@
 #include <errno.h>
 #include <getopt.h>
 #include <pthread.h>
-#include <signal.h>
 #include <stdlib.h>
-#include <sys/resource.h>
-#include <time.h>
 #include <unistd.h>
 
 enum { EXIT_CONFIG = 1, EXIT_USAGE = 2, EXIT_TWICE = 130 };
@@ -51,6 +50,9 @@ static const char help[] =
     "  --env-file PATH       Read NAME=VALUE lines. Variables that are already set are kept.\n"
     "  --users FILE          Run as an embedded server: print {\"port\":N} when ready, and stop\n"
     "                        when no process holds a lock on FILE.\n"
+    "  --join [STORE]        For SDKs: start or join the embedded server of a file or database\n"
+    "                        URL, print its address as JSON, and keep it running until standard\n"
+    "                        input is closed. [FF_STORE_URL]\n"
     "  --check-config        Validate the configuration, print all errors and exit with 0 or 1.\n"
     "  --routes              List the named HTTP routes.\n"
     "  --hash-token          Read a token from standard input and print its hash, for use in\n"
@@ -158,11 +160,6 @@ static int unusable(const char *users) {
   return EXIT_CONFIG;
 }
 
-static void stop_now(int signal) {
-  (void)signal;
-  _exit(EXIT_TWICE);
-}
-
 /* A pair that cannot be used changes nothing. */
 static void reload_certificate(struct config *c, struct server *server) {
   struct buffer problems;
@@ -183,46 +180,15 @@ static void reload_certificate(struct config *c, struct server *server) {
   buffer_fini(&problems);
 }
 
-/* Those the main thread waits for. */
-struct signals {
-  sigset_t all;
-  bool no_keyboard;
-};
-
-static bool is_ignored(int number) {
-  struct sigaction given;
-  return sigaction(number, NULL, &given) == 0 && given.sa_handler == SIG_IGN;
-}
-
-/* What was ignored when we were started stays ignored; but a shell ignores INT, with QUIT, for what it starts with `&`:
- * that is against the keyboard alone. HUP never ends us. */
-static struct signals take_signals(bool has_users) {
-  struct signals signals = {.no_keyboard = is_ignored(SIGINT)};
-  sigemptyset(&signals.all);
-  if (has_users) sigaddset(&signals.all, SIGTERM); /* tells that they have gone */
-  if (!is_ignored(SIGINT) || is_ignored(SIGQUIT)) sigaddset(&signals.all, SIGINT);
-  if (!is_ignored(SIGTERM)) sigaddset(&signals.all, SIGTERM);
-  sigaddset(&signals.all, SIGHUP);
-  pthread_sigmask(SIG_BLOCK, &signals.all, NULL);
-  return signals;
-}
-
 /* Meanwhile a service manager that watches hears that the store answers. */
-static void await_signal(const struct signals *signals, struct config *c, struct server *server) {
-  const struct backend *backend = &c->server.backend;
-  struct sigaction now = {.sa_handler = stop_now};
+static void await_signal(struct config *c, struct server *server) {
   int64_t every_ms = notify_watchdog_ms();
-  struct timespec every = {every_ms / 1000, every_ms % 1000 * 1000000};
-  for (int got = 0; got != SIGINT && got != SIGTERM;) {
-    if (every_ms) notify_watchdog(backend);
-    siginfo_t info;
-    got = every_ms ? sigtimedwait(&signals->all, &info, &every) : sigwaitinfo(&signals->all, &info);
-    if (got == SIGINT && signals->no_keyboard && info.si_code == SI_KERNEL) got = 0;
-    if (got == SIGHUP && server) reload_certificate(c, server);
+  for (enum os_stop got = OS_STOP_NONE; got != OS_STOP_REQUESTED;) {
+    if (every_ms) notify_watchdog(&c->server.backend);
+    got = os_stop_wait(every_ms ? every_ms : -1);
+    if (got == OS_STOP_RELOAD && server) reload_certificate(c, server);
   }
-  sigaction(SIGINT, &now, NULL);
-  sigaction(SIGTERM, &now, NULL);
-  pthread_sigmask(SIG_UNBLOCK, &signals->all, NULL);
+  os_stop_exits(EXIT_TWICE);
 }
 
 static struct ff_str setting(const struct ff_read_config_result *r, const char *name) {
@@ -307,14 +273,6 @@ static bool drain_in_time(struct stop *s) {
 
 /* ---- from start to end ---- */
 
-/* A connection is a descriptor: as many as the administrator allows, not as few as a shell begins with. */
-static void allow_descriptors(void) {
-  struct rlimit files;
-  if (getrlimit(RLIMIT_NOFILE, &files) != 0) return;
-  files.rlim_cur = files.rlim_max;
-  (void)setrlimit(RLIMIT_NOFILE, &files);
-}
-
 /* NULL: nobody wants traces. */
 static struct exporter *start_export(struct config *c) {
   if (!c->traces.collector) return NULL;
@@ -327,7 +285,8 @@ static struct exporter *start_export(struct config *c) {
 }
 
 static struct server *start_listening(struct config *c, struct ff_error *e) {
-  if (c->socket && (c->server.listener = local_socket_listen(c->socket)) < 0) {
+  if (c->socket) c->server.listener = local_socket_listen(c->socket, c->server.local_token);
+  if (c->server.listener < 0) {
     (void)error_set(e, FF_CODE_config, "cannot listen: %s", strerror(errno));
     return NULL;
   }
@@ -339,13 +298,13 @@ static int serve(struct config *c, const char *users) {
   struct ff_open_options options = FF_OPEN_OPTIONS_INIT;
   struct ff_engine *engine;
   struct ff_error e;
-  struct signals signals = take_signals(users != NULL);
+  os_stop_begin(users != NULL);
   if (users && !users_await(users)) return unusable(users);
   options.log = engine_log;
   options.log_user = &c->log;
   options.dev_mode = c->dev_mode;
   options.share = true;
-  allow_descriptors();
+  os_raise_descriptor_limit();
   c->server.overview = true;
   c->fails_fast = users && c->socket;
   if (await_store(c, &options, &engine, &e) != FF_OK) return failed_to_open(c, &e);
@@ -368,7 +327,7 @@ static int serve(struct config *c, const char *users) {
   say_listening(c, server, engine);
   if (users) users_tell(server ? httpd_port(server) : 0);
   notify_state("READY=1");
-  await_signal(&signals, c, server);
+  await_signal(c, server);
   notify_state("STOPPING=1");
   struct stop stop = {.config = c, .server = server, .engine = engine};
   if (!drain_in_time(&stop)) _exit(0); /* nothing is lost: DR-3 */
@@ -388,6 +347,7 @@ enum option_id {
   SEARCH,
   ENV_FILE,
   USERS,
+  JOIN,
   CHECK,
   ROUTES,
   HASH,
@@ -435,6 +395,16 @@ static int run(bool check, const char *users) {
   return code;
 }
 
+static int join(void) {
+  const char *store = getenv("FF_STORE_URL");
+  if (!store) return usage("--join needs a store, as an argument or in FF_STORE_URL");
+#ifdef main /* renamed, because this server is linked into ff */
+  return join_run(store, true);
+#else
+  return join_run(store, false);
+#endif
+}
+
 int main(int argc, char **argv) {
   program_begin();
   static const struct option options[] = {
@@ -446,24 +416,24 @@ int main(int argc, char **argv) {
       {"search", required_argument, NULL, SEARCH},
       {"env-file", required_argument, NULL, ENV_FILE},
       {"users", required_argument, NULL, USERS},
+      {"join", no_argument, NULL, JOIN},
       {"check-config", no_argument, NULL, CHECK},
       {"routes", no_argument, NULL, ROUTES},
       {"hash-token", no_argument, NULL, HASH},
       {"version", no_argument, NULL, VERSION},
       {"help", no_argument, NULL, HELP},
       {0}};
-  bool check = false;
+  bool check = false, joins = false;
   const char *users = NULL;
   char problem[400];
-  signal(SIGPIPE, SIG_IGN); /* whoever reads our log may go away */
-  signal(SIGXFSZ, SIG_IGN); /* a file that may not grow is full, as a disk is */
-  if (getpid() == 1) signal(SIGCHLD, SIG_IGN); /* of a container: it is given orphans, nobody waits for them */
+  os_stop_ignore_other_signals();
   for (int option; (option = getopt_long(argc, argv, ":", options, NULL)) != -1;) {
     switch (option) {
       case ENV_FILE:
         if (config_env_file(optarg, problem, sizeof problem)) break;
         return usage(problem);
       case USERS: users = optarg; break;
+      case JOIN: joins = true; break;
       case CHECK: check = true; break;
       case ROUTES: return list_routes();
       case HASH: return hash_token();
@@ -477,6 +447,7 @@ int main(int argc, char **argv) {
       default: set_variable(option, optarg); break;
     }
   }
+  if (joins && optind < argc) set_variable(STORE_URL, argv[optind++]);
   if (optind < argc) return usage("unexpected argument");
-  return run(check, users);
+  return joins ? join() : run(check, users);
 }

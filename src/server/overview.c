@@ -6,6 +6,7 @@
  */
 #include "base/park.h"
 #include "base/thread.h"
+#include "server/endpoint.h"
 #include "server/overview.h"
 
 #include <stdlib.h>
@@ -20,6 +21,7 @@ struct waiter {
   struct exchange *exchange;
   uint64_t seen;    /* the look it has been told of; 0: none */
   int64_t until_ms; /* then it is told that nothing has changed */
+  bool wants_failed;
 };
 
 struct overview {
@@ -31,6 +33,7 @@ struct overview {
   size_t waiting, room;
   bool stopping, released; /* released: nobody waits any more */
   int64_t looked_ms;       /* 0: never */
+  bool has_failed;         /* that look included `attention.failed` */
   struct buffer text;      /* as /v1/overview answers it */
   uint64_t look;           /* counts those that found something else */
   struct ff_error error;   /* of the last look, when it failed */
@@ -70,6 +73,7 @@ static void write_text(const struct overview *o, bool ages, struct buffer *out) 
   put_list(out, "schedules", &p->schedules);
   buffer_append_c(out, "},");
   put_list(out, "lanes", &lanes);
+  incidents_write(p, &o->curves, ages, out);
   buffer_append_char(out, ',');
   put_list(out, "newest", &p->newest);
   buffer_append_char(out, '}');
@@ -78,9 +82,9 @@ static void write_text(const struct overview *o, bool ages, struct buffer *out) 
 }
 
 /* Ages grow by themselves: they are no change. */
-static void look(struct overview *o) {
+static void look(struct overview *o, bool with_failed) {
   struct buffer text;
-  bool fine = parts_read(&o->parts, clock_wall_ms());
+  bool fine = parts_read(&o->parts, clock_wall_ms(), with_failed);
   buffer_init(&text);
   write_text(o, false, &text);
   uint64_t hash = hash_fnv1a64(text.ptr, text.len);
@@ -88,6 +92,7 @@ static void look(struct overview *o) {
   write_text(o, true, &text);
   pthread_mutex_lock(&o->lock);
   o->looked_ms = now_ms();
+  o->has_failed = with_failed;
   bool was_fine = o->error.rc == FF_OK;
   o->error = fine ? (struct ff_error){0} : o->parts.error;
   bool changed = !o->look || fine != was_fine || (fine && hash != o->hash);
@@ -105,12 +110,12 @@ static void look(struct overview *o) {
 /* ---- waiting ---- */
 
 /* Gives those back that have something to hear, or have waited long enough. */
-static void tell(struct overview *o, int64_t now) {
+static void publish(struct overview *o, int64_t now) {
   bool fresh = o->looked_ms && now - o->looked_ms < LOOK_MS;
   size_t left = 0;
   for (size_t i = 0; i < o->waiting; i++) {
     struct waiter *w = &o->waiters[i];
-    bool new = fresh && w->seen != o->look;
+    bool new = fresh && w->seen != o->look && (o->has_failed || !w->wants_failed);
     if (new || now >= w->until_ms || o->released) loop_give_back(w->exchange->loop, w->exchange);
     else o->waiters[left++] = *w;
   }
@@ -129,12 +134,15 @@ static void *run(void *user) {
   while (!o->stopping) {
     int64_t now = now_ms();
     bool wanted = o->waiting && (!o->looked_ms || now - o->looked_ms >= LOOK_MS);
+    bool with_failed = false;
+    for (size_t i = 0; i < o->waiting; i++) with_failed |= o->waiters[i].wants_failed;
+    wanted |= with_failed && !o->has_failed;
     pthread_mutex_unlock(&o->lock);
     curves_go_on(&o->curves, now);
-    if (wanted) look(o);
+    if (wanted) look(o, with_failed);
     pthread_mutex_lock(&o->lock);
     now = now_ms();
-    tell(o, now);
+    publish(o, now);
     int64_t left = sleep_ms(o, now);
     if (o->stopping) break;
     pthread_mutex_unlock(&o->lock);
@@ -163,7 +171,7 @@ void overview_release(struct overview *o) {
   if (!o) return;
   pthread_mutex_lock(&o->lock);
   o->released = true;
-  tell(o, now_ms());
+  publish(o, now_ms());
   pthread_mutex_unlock(&o->lock);
 }
 
@@ -185,11 +193,22 @@ void overview_forget(struct overview *o, const struct exchange *x) {
   pthread_mutex_lock(&o->lock);
   for (size_t i = 0; i < o->waiting; i++)
     if (o->waiters[i].exchange == x) o->waiters[i].until_ms = 0;
-  tell(o, now_ms());
+  publish(o, now_ms());
   pthread_mutex_unlock(&o->lock);
 }
 
 /* ---- requests ---- */
+
+/* `?failed=false`: the client reads `incidents` instead of `attention.failed`. */
+static bool wants_failed(const struct connection *c) {
+  struct ff_str query = {NULL, 0}, name, value;
+  size_t path_len = c->request.path_len;
+  if (c->target.len > path_len)
+    query = text_of(c->target.ptr + path_len + 1, c->target.len - path_len - 1);
+  while (endpoint_next_parameter(&query, &name, &value))
+    if (text_equal_c(name, "failed")) return !text_equal_c(value, "false");
+  return true;
+}
 
 static void wait_for(struct connection *c, uint64_t seen) {
   struct overview *o = c->loop->server->overview;
@@ -205,8 +224,9 @@ static void wait_for(struct connection *c, uint64_t seen) {
     o->room = o->room ? 2 * o->room : 16;
     o->waiters = heap_realloc(o->waiters, o->room * sizeof *o->waiters);
   }
-  o->waiters[o->waiting++] = (struct waiter){x, seen, seen ? now_ms() + SILENCE_MS : INT64_MAX};
-  tell(o, now_ms());
+  o->waiters[o->waiting++] =
+      (struct waiter){x, seen, seen ? now_ms() + SILENCE_MS : INT64_MAX, wants_failed(c)};
+  publish(o, now_ms());
   pthread_mutex_unlock(&o->lock);
   park_wake(&o->park, 1);
 }

@@ -5,6 +5,7 @@
  *   overview.c        the thread, who waits for it, answers
  *   overview_read.c   what it reads: work that needs somebody, the newest executions
  *   overview_lanes.c  lanes, and how many attempts ended there and how long work waited in each minute of the last hour
+ *   overview_incidents.c  runs that need attention, by cause, and the backlog
  */
 #ifndef SERVER_OVERVIEW_H
 #define SERVER_OVERVIEW_H
@@ -29,6 +30,7 @@ void curves_go_on(struct lane_curves *, int64_t now_ms);
 struct served_lanes {
   bool names[METRIC_NAMES];
 };
+bool lane_has_worker(const struct lane_curves *, const struct served_lanes *, struct ff_str name);
 /* Appends the lists `lanes` and, to the other buffer, `lanes_without_worker`, without brackets. ages: with how long the
  * oldest has waited, which is another number at every look. */
 void lanes_write(const struct lane_curves *, const struct served_lanes *, bool ages,
@@ -46,13 +48,25 @@ struct overview_parts {
   struct served_lanes served;
   struct skipped_schedule *skipped;
   size_t skipped_count;
+  struct incident_sources *incidents; /* NULL until they were read */
+  int64_t incidents_at;               /* when they are read again */
   int64_t rare_at;   /* when what changes seldom is read again */
   int64_t failed_at; /* and what has failed */
   bool known;        /* all of it was read at least once */
 };
 void parts_init(struct overview_parts *, const struct backend *);
 void parts_fini(struct overview_parts *);
-/* False: the store cannot be read; what was known stays. */
-bool parts_read(struct overview_parts *, int64_t now_ms) MUST_USE;
+/* False: the store cannot be read; what was known stays. `failed` can take 20,000 rows, so it is read on request. */
+bool parts_read(struct overview_parts *, int64_t now_ms, bool with_failed) MUST_USE;
+/* Calls an operation and waits for it. On failure, the error is in the parts. */
+bool parts_call(struct overview_parts *, const char *op, const void *args, void *result) MUST_USE;
+
+/* ---- overview_incidents.c ---- */
+
+bool incidents_read(struct overview_parts *, int64_t now_ms) MUST_USE;
+void incidents_fini(struct overview_parts *);
+/* Appends the fields `incidents` and `backlog`. */
+void incidents_write(const struct overview_parts *, const struct lane_curves *, bool ages,
+                     struct buffer *);
 
 #endif

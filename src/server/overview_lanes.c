@@ -111,6 +111,11 @@ static bool is_served(const struct lane_curves *c, const struct served_lanes *se
   return served->names[lane] || l->running || ended_in(c, lane, 0) || ended_in(c, lane, 1);
 }
 
+bool lane_has_worker(const struct lane_curves *c, const struct served_lanes *served,
+                     struct ff_str name) {
+  return is_served(c, served, metric_name_known(METRIC_LABEL_lane, name), &(struct lane_look){0});
+}
+
 /* By name, so that a lane stays where it is. */
 static unsigned order_lanes(unsigned lanes[METRIC_NAMES]) {
   unsigned count = 0;

@@ -18,7 +18,8 @@ enum {
   QUESTION_BYTES = 1024,
   LIMITS = 5,           /* by name, that hold work back */
   PAGE = 1000,
-  FAILED_PAGES = 20,    /* the newest by creation: no index has them by their end */
+  FAILED_PAGES = 20,    /* the newest by creation */
+  RECENT_PAGES = 2,     /* the index of recent failures helps only if they fit in these */
   SUSPENDED_PAGES = 2,  /* the oldest; some of them wait for approval */
   DEFINED = 1000        /* workers, budgets, quotas, schedules, kinds that failed */
 };
@@ -55,6 +56,20 @@ static bool call(struct overview_parts *p, const char *name, const void *args, v
   if (p->backend->call(p->backend->user, op, args, answered, &a, &p->error) != FF_OK) return false;
   (void)park_wait(&a.over, -1);
   return a.rc == FF_OK;
+}
+
+bool parts_call(struct overview_parts *p, const char *op, const void *args, void *result) {
+  return call(p, op, args, result);
+}
+
+/* The start of the last hour by the store's clock, which wrote the times that it is compared with. */
+static bool read_span_start(struct overview_parts *p, int64_t *since_ms) {
+  struct ff_server_time_ms_args args = FF_ARGS(server_time_ms);
+  struct ff_server_time_ms_result time;
+  if (!call(p, "server_time_ms", &args, &time)) return false;
+  *since_ms = time.now_ms > SPAN_MS ? time.now_ms - SPAN_MS : 1;
+  ff_clear(&time);
+  return true;
 }
 
 static void begin_item(struct buffer *out) { buffer_append_c(out, out->len ? ",{" : "{"); }
@@ -159,21 +174,25 @@ static void put_failures(struct buffer *out, struct failed_kinds *all) {
 static bool read_failed(struct overview_parts *p, int64_t now_ms) {
   struct walk w = {.args = FF_ARGS(query_executions)};
   bool fine = true;
+  int64_t since_ms;
   if (now_ms < p->failed_at) return true;
+  if (!read_span_start(p, &since_ms)) return false;
   struct failed_kinds *all = heap_zalloc(sizeof *all);
   arena_init(&all->arena);
   w.args.public_state = TEXT_LIT("failed,expired");
   w.args.newest_first = true;
   while (fine && walk_has_more(&w) && w.pages < FAILED_PAGES) {
+    w.args.ended_from = w.pages < RECENT_PAGES ? since_ms : 0;
     fine = walk_on(p, &w);
     for (size_t i = 0; i < w.page.executions.count; i++)
-      if (w.page.executions.items[i].completed_at >= now_ms - SPAN_MS)
+      if (w.page.executions.items[i].completed_at >= since_ms)
         add_failure(all, &w.page.executions.items[i]);
   }
   if (fine) {
     put_failures(&p->failed, all);
     p->more_failed = all->more || walk_has_more(&w);
-    p->failed_at = now_ms + (int64_t)(w.pages - 1) * PAGE_REST_MS;
+    int64_t rest_ms = (int64_t)(w.pages - 1) * PAGE_REST_MS;
+    p->failed_at = now_ms + (rest_ms > RARELY_MS ? rest_ms : RARELY_MS);
   }
   ff_clear(&w.page);
   arena_fini(&all->arena);
@@ -401,13 +420,14 @@ static void put_schedule(struct buffer *out, const struct ff_schedule *s,
   buffer_append_char(out, '}');
 }
 
-static bool read_schedules(struct overview_parts *p, int64_t now_ms) {
+static bool read_schedules(struct overview_parts *p) {
   struct ff_list_schedules_args args = FF_ARGS(list_schedules);
   struct ff_list_schedules_result page;
   size_t count = 0;
   bool fine = true;
+  int64_t since_ms;
   args.limit = DEFINED;
-  if (!call(p, "list_schedules", &args, &page)) return false;
+  if (!read_span_start(p, &since_ms) || !call(p, "list_schedules", &args, &page)) return false;
   struct skipped_schedule *all = heap_alloc((page.schedules.count + 1) * sizeof *all);
   buffer_clear(&p->schedules);
   for (size_t i = 0; fine && i < page.schedules.count; i++) {
@@ -419,7 +439,7 @@ static bool read_schedules(struct overview_parts *p, int64_t now_ms) {
     if (!skips) continue;
     all[count] = known ? *known : (struct skipped_schedule){.key = key, .count = skips};
     if (!known) fine = look_at_schedule(p, s, &all[count]);
-    if (all[count].at >= now_ms - SPAN_MS) put_schedule(&p->schedules, s, &all[count]);
+    if (all[count].at >= since_ms) put_schedule(&p->schedules, s, &all[count]);
     count++;
   }
   free(p->skipped);
@@ -466,14 +486,15 @@ void parts_fini(struct overview_parts *p) {
   buffer_fini(&p->full);
   buffer_fini(&p->schedules);
   buffer_fini(&p->newest);
+  incidents_fini(p);
   free(p->skipped);
 }
 
-bool parts_read(struct overview_parts *p, int64_t now_ms) {
-  if (!refresh_counts(p) || !read_newest(p)) return false;
+bool parts_read(struct overview_parts *p, int64_t now_ms, bool with_failed) {
+  if (with_failed && !read_failed(p, now_ms)) return false;
+  if (!refresh_counts(p) || !read_newest(p) || !incidents_read(p, now_ms)) return false;
   if (p->known && now_ms < p->rare_at) return true;
-  if (!read_approvals(p) || !read_failed(p, now_ms) || !read_full(p) ||
-      !read_schedules(p, now_ms) || !read_workers(p))
+  if (!read_approvals(p) || !read_full(p) || !read_schedules(p) || !read_workers(p))
     return false;
   p->rare_at = now_ms + RARELY_MS;
   p->known = true;

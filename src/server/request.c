@@ -6,6 +6,7 @@
 #include "op/op.h"
 #include "op/values.h"
 #include "server/endpoint.h"
+#include "server/local_gate.h"
 #include "wire/openapi.h"
 
 #include <stdlib.h>
@@ -247,7 +248,7 @@ static bool judge_token(struct connection *c, const struct http_head *h) {
 
 const char *request_lacks(const struct connection *c, unsigned asks, char *text, size_t size) {
   bool open = c->loop->server->options.auth->count == 0;
-  if (open && asks == SCOPE_ADMIN && !c->local)
+  if (open && (asks & ~SCOPE_OPERATE) == SCOPE_ADMIN && !c->local)
     return "remote admin operations need a token; set FF_API_TOKEN on the server";
   if (c->request.scopes & asks) return NULL;
   snprintf(text, size, "this token lacks the scope %s", scope_name(asks));
@@ -264,6 +265,7 @@ static bool judge_scope(struct connection *c) {
   const struct route *second = r->named ? route_second(r->named) : NULL;
   unsigned asks = r->endpoint ? r->endpoint->scopes : access_of(r->op).asks;
   if (second) asks |= access_of(ff_operation_find(ff_text(second->op))).asks;
+  if (r->route == ROUTE_RUNS && r->run->name == RUN_retry && r->scopes & SCOPE_READ) return true;
   const char *why = request_lacks(c, asks, text, sizeof text);
   return why ? refuse(c, 403, why, "") : true;
 }
@@ -339,15 +341,15 @@ bool request_judge(struct connection *c, const struct http_head *h) {
   if (r->route == ROUTE_CHANGES)
     r->accepts_text = http_same(http_header(h, "accept", NULL), "text/plain");
   if (c->loop->server->options.spans) trace_begin(c, h);
-  if (r->route == ROUTE_NAMED || r->route == ROUTE_RUNS || r->endpoint) {
+  if (r->route == ROUTE_NAMED || r->route == ROUTE_RUNS || r->endpoint || is_overview(r->route)) {
     buffer_clear(&c->target);
     buffer_append_text(&c->target, h->target);
     r->path_len = len;
     if ((r->named && route_is_stream(r->named)) || (r->endpoint && r->endpoint->flushed))
       resume_behind(c, http_header(h, "last-event-id", NULL));
   }
-  return judge_origin(c, h) && !is_preflight(c, h) && judge_token(c, h) && judge_method(c, h) &&
-         judge_scope(c) && judge_body(c, h);
+  return local_gate_admit(c, h) && judge_origin(c, h) && !is_preflight(c, h) &&
+         judge_token(c, h) && judge_method(c, h) && judge_scope(c) && judge_body(c, h);
 }
 
 /* ---- running ---- */
@@ -542,7 +544,7 @@ static void run_token(struct connection *c) {
   char text[80], between = '[';
   buffer_clear(body);
   buffer_printf(body, "{\"required\":%s,\"scopes\":", open ? "false" : "true");
-  for (unsigned scope = SCOPE_READ; scope <= SCOPE_ADMIN; scope *= 2) {
+  for (unsigned scope = SCOPE_READ; scope <= SCOPE_OPERATE; scope *= 2) {
     if (request_lacks(c, scope, text, sizeof text)) continue;
     buffer_printf(body, "%c\"%s\"", between, scope_name(scope));
     between = ',';

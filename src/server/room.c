@@ -7,10 +7,9 @@
  */
 #include "server/impl.h"
 
-#include <malloc.h>
+#include "base/os/memory.h"
+
 #include <stdlib.h>
-#include <sys/resource.h>
-#include <unistd.h>
 
 #define NO_MEMORY "the server has no memory free for large requests and responses; retry later"
 #define COUNTED_FROM 65536
@@ -19,23 +18,11 @@
   16 /* of what is counted: as it came, as arguments, in the store, and room for answers to others */
 #define COPIES_OF_ONE 8                   /* the same, of a request that is alone */
 #define LOOK_MS 20                        /* between two looks at what the process has */
-#define GROUP "/sys/fs/cgroup/memory.max" /* in a container, its own */
-
-static size_t read_number(const char *path, unsigned place) {
-  unsigned long long numbers[2] = {0, 0};
-  FILE *file = fopen(path, "re");
-  if (!file) return 0;
-  int count = fscanf(file, "%llu %llu", &numbers[0], &numbers[1]);
-  fclose(file);
-  return count > (int)place ? (size_t)numbers[place] : 0;
-}
 
 void room_init(struct server *s) {
-  struct rlimit space;
-  s->space_max = getrlimit(RLIMIT_AS, &space) == 0 && space.rlim_cur != RLIM_INFINITY
-                     ? (size_t)space.rlim_cur
-                     : 0;
-  s->memory_max = read_number(GROUP, 0);
+  struct os_memory limits = os_memory_limits();
+  s->space_max = limits.address_space;
+  s->memory_max = limits.resident;
   size_t least = s->space_max && (!s->memory_max || s->space_max < s->memory_max) ? s->space_max
                                                                                   : s->memory_max;
   s->octets_max = least && least / COPIES < OCTETS_MAX ? least / COPIES : OCTETS_MAX;
@@ -45,9 +32,7 @@ void room_init(struct server *s) {
   if (least && s->options.value_max > fits) s->options.value_max = fits;
 }
 
-static bool is_near(size_t pages, size_t max) {
-  return max && pages * (size_t)sysconf(_SC_PAGESIZE) > max - max / 8;
-}
+static bool is_near(size_t bytes, size_t max) { return max && bytes > max - max / 8; }
 
 /* What was freed may still be the process': it is given back before anybody is refused. */
 static bool is_short(struct server *s) {
@@ -56,12 +41,11 @@ static bool is_short(struct server *s) {
   if (now_ms < at_ms + LOOK_MS || !atomic_compare_exchange_strong(&s->looked_ms, &at_ms, now_ms))
     return s->is_short;
   for (int look = 0; look < 2; look++) {
-    s->is_short = is_near(read_number("/proc/self/statm", 0), s->space_max) ||
-                  is_near(read_number("/proc/self/statm", 1), s->memory_max);
+    struct os_memory used = os_memory_used();
+    s->is_short =
+        is_near(used.address_space, s->space_max) || is_near(used.resident, s->memory_max);
     if (!s->is_short) break;
-#ifdef __GLIBC__
-    if (!look) malloc_trim(0);
-#endif
+    if (!look) os_memory_trim();
   }
   return s->is_short;
 }

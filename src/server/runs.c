@@ -1,7 +1,8 @@
 /*
  * /v1/runs: each request is a few calls of the engine, one after the other (wire/runs.def says what it takes).
  *
- *   find   the run with that key, when the path has no id
+ *   find   the run with that key, when the path has no id, or else the one run whose id starts with it
+ *   search for `q`, before a list or a count
  *   act    submit, signal, cancel, replay; approving asks first what it waits for
  *   wait   for its end, if the request asks for that
  *   read   the run, its input and its result
@@ -16,7 +17,9 @@
 
 #include <stdlib.h>
 
-enum stage { FINDING, ASKING, LISTING, ACTING, WAITING, DESCRIBING, EXPLAINING };
+enum { SEARCH_HITS = 500 };
+enum stage { FINDING, MATCHING, SEARCHING, ASKING, LISTING, ACTING, WAITING, DESCRIBING,
+             EXPLAINING };
 
 struct run_call {
   struct arena arena;
@@ -26,6 +29,7 @@ struct run_call {
   int made_as, made_status;
   bool made; /* submitted by this request */
   bool sees;           /* may be shown more than id and state */
+  bool more_hits;      /* than the search returned */
   struct ff_str after_name, after_key; /* of the steps that were looked through */
   struct buffer body;
 };
@@ -95,6 +99,7 @@ static void describe(struct connection *c) {
   args.execution_id = c->run->id;
   args.with_input = request->route->name == RUN_get && !request->without_input;
   args.with_result = c->run->sees;
+  args.with_ancestors = request->route->name == RUN_get;
   call(c, DESCRIBING, "describe_run", &args);
 }
 
@@ -112,6 +117,38 @@ static void list_steps(struct connection *c) {
   call(c, LISTING, "list_steps", &args);
 }
 
+static void preview_retry(struct connection *c) {
+  const struct ff_replay_execution_args *retry = c->run->request.args;
+  struct ff_preview_retry_args args = {.size = sizeof args,
+                                       .execution_id = c->run->id,
+                                       .from_step = retry->from_step,
+                                       .from_key = retry->from_key,
+                                       .fresh = retry->fresh,
+                                       .keep = retry->keep};
+  call(c, ACTING, "preview_retry", &args);
+}
+
+static void query_runs(struct connection *c) {
+  const struct ff_query_executions_args *filter = c->run->request.args;
+  struct ff_count_runs_args count = {.size = sizeof count, .filter = *filter};
+  if (c->run->request.route->name == RUN_count) call(c, ACTING, "count_runs", &count);
+  else call(c, ACTING, "query_executions", filter);
+}
+
+/* The search index narrows its hits to a task, and to a single way of finishing. */
+static void search(struct connection *c) {
+  const struct ff_query_executions_args *filter = c->run->request.args;
+  struct ff_search_args args = FF_ARGS(search);
+  args.words = filter->search;
+  args.execution_kind = filter->execution_kind;
+  if (text_equal_c(filter->status, "failed") || text_equal_c(filter->status, "cancelled"))
+    args.public_state = filter->status;
+  args.match = TEXT_LIT("prefix");
+  args.limit = SEARCH_HITS;
+  if (args.words.len) call(c, SEARCHING, "search", &args);
+  else query_runs(c);
+}
+
 /* The operation of the route, of this execution. */
 static void act(struct connection *c) {
   struct run_call *run = c->run;
@@ -121,6 +158,8 @@ static void act(struct connection *c) {
   if (id) memcpy((char *)run->request.args + id->offset, &run->id, sizeof run->id);
   if (route->name == RUN_get) wait_and_describe(c);
   else if (route->name == RUN_approve) look(c, ASKING, 0);
+  else if (route->name == RUN_list || route->name == RUN_count) search(c);
+  else if (run->request.dry_run) preview_retry(c);
   else call(c, ACTING, route->op, run->request.args);
 }
 
@@ -131,12 +170,21 @@ static void find(struct connection *c) {
   call(c, FINDING, "find_executions", &args);
 }
 
+static void match_prefix(struct connection *c) {
+  struct ff_query_executions_args args = FF_ARGS(query_executions);
+  args.id_prefix = c->run->request.run;
+  args.execution_kind = c->run->request.kind;
+  args.limit = 2;
+  call(c, MATCHING, "query_executions", &args);
+}
+
 /* ---- what a call has brought ---- */
 
 static void found(struct connection *c, const struct ff_find_executions_result *r) {
   struct ff_error e;
-  if (!r->execution_ids.count) {
-    end_missing(c);
+  if (!r->execution_ids.count) { /* a token that cannot list runs must not guess their ids */
+    if (c->run->sees) match_prefix(c);
+    else end_missing(c);
     return;
   }
   if (r->execution_ids.count > 1) {
@@ -147,6 +195,32 @@ static void found(struct connection *c, const struct ff_find_executions_result *
   }
   c->run->id = arena_text(&c->run->arena, r->execution_ids.items[0]);
   act(c);
+}
+
+static void matched(struct connection *c, const struct ff_query_executions_result *r) {
+  struct ff_error e;
+  if (!r->executions.count) {
+    end_missing(c);
+  } else if (r->executions.count > 1) {
+    (void)error_field(&e, FF_CODE_invalid_input, "run",
+                      "the IDs of several runs start with `" TEXT_FMT "`; enter more of the ID",
+                      TEXT_ARG(c->run->request.run));
+    end_with_error(c, 0, &e);
+  } else {
+    c->run->id = arena_text(&c->run->arena, ff_text(r->executions.items[0].execution_id.text));
+    act(c);
+  }
+}
+
+static void searched(struct connection *c, const struct ff_search_result *r) {
+  struct run_call *run = c->run;
+  struct ff_query_executions_args *filter = run->request.args;
+  struct ff_str *ids = ARENA_ARRAY(&run->arena, struct ff_str, r->executions.count + 1);
+  for (size_t i = 0; i < r->executions.count; i++)
+    ids[i] = arena_text(&run->arena, ff_text(r->executions.items[i].execution_id.text));
+  filter->search_hits = (struct ff_strs){ids, r->executions.count};
+  run->more_hits = r->next_cursor.len > 0;
+  query_runs(c);
 }
 
 /* It is suspended on a waitpoint, as steps of flow files are. */
@@ -163,6 +237,7 @@ static void approve_waitpoint(struct connection *c, const struct ff_execution *x
     answer_refuse(c, 403, why, "");
     return;
   }
+  args.comment = said->comment;
   args.execution_id = run->id;
   args.lane_id = x->lane_id;
   args.waitpoint_id = ff_text(x->current_waitpoint_id.text);
@@ -247,7 +322,15 @@ static void acted(struct connection *c, const void *result) {
     case RUN_steps: run_write_steps(&run->body, result); break;
     case RUN_list: run_write_list(&run->body, result); break;
     case RUN_batch: run_write_batch(&run->body, &run->request, result); break;
-    default: describe(c); return;
+    case RUN_count: run_write_counts(&run->body, result, run->more_hits); break;
+    case RUN_attempts: run_write_attempts(&run->body, result); break;
+    case RUN_approvals: run_write_approvals(&run->body, result); break;
+    default:
+      if (!run->request.dry_run) {
+        describe(c);
+        return;
+      }
+      run_write_preview(&run->body, result);
   }
   run->body.len--; /* end() closes it */
   end(c);
@@ -275,6 +358,7 @@ static void described(struct connection *c, const struct ff_describe_run_result 
     return;
   }
   run_write_details(&run->body, x, &r->details);
+  if (get) run_write_context(&run->body, r);
   run_write_input(&run->body, r->input_payload, r->payload_encoding);
   run_write_result(&run->body, r->result_payload, r->result_encoding,
                    get ? run_is_plain(r->payload_encoding) : run->request.plain);
@@ -286,6 +370,8 @@ void runs_answered(struct connection *c, const struct exchange *x) {
   const void *result = x->result;
   switch (c->run->stage) {
     case FINDING: found(c, result); break;
+    case MATCHING: matched(c, result); break;
+    case SEARCHING: searched(c, result); break;
     case ASKING: asked(c, result); break;
     case LISTING: listed(c, result); break;
     case ACTING: acted(c, result); break;
@@ -303,6 +389,9 @@ void runs_failed(struct connection *c, const struct ff_error *e) {
   struct run_call *run = c->run;
   if (run->stage == EXPLAINING) {
     end(c);
+  } else if (run->stage == SEARCHING &&
+             (e->rc == FF_VALIDATION || e->code == FF_CODE_unavailable)) {
+    query_runs(c); /* keys and ids are found without the search index */
   } else if (run->made) {
     end_as_created(c);
   } else if (e->code == FF_CODE_execution_not_found) {
@@ -325,8 +414,15 @@ void runs_begin(struct connection *c, struct ff_str body) {
   if (c->target.len > path.len)
     query = text_of(c->target.ptr + path.len + 1, c->target.len - path.len - 1);
   run->sees = !request_lacks(c, SCOPE_READ, text, sizeof text);
-  if (!run_request_read(c->request.run, path, query, arena_text(&run->arena, body), &run->arena,
-                        &run->request, &status, &e)) {
+  bool is_valid = run_request_read(c->request.run, path, query, arena_text(&run->arena, body),
+                                   &run->arena, &run->request, &status, &e);
+  /* Only the body tells a retry from its preview. */
+  unsigned asks = run->request.dry_run ? SCOPE_READ : access_of(c->request.op).asks;
+  const char *lacks = request_lacks(c, asks, text, sizeof text);
+  if (lacks) {
+    runs_close(c);
+    answer_refuse(c, 403, lacks, "");
+  } else if (!is_valid) {
     end_with_error(c, status, &e);
   } else if (run->request.wait_ms && !run->sees) {
     runs_close(c);

@@ -9,9 +9,12 @@
 
 static const struct {
   const char *name;
-  enum scope scope;
+  unsigned scope;
 } scopes[] = {{"read", SCOPE_READ}, {"submit", SCOPE_SUBMIT}, {"work", SCOPE_WORK},
-              {"admin", SCOPE_ADMIN}};
+              {"admin", SCOPE_ADMIN}, {"operate", SCOPE_OPERATE},
+              /* roles */
+              {"viewer", SCOPE_READ}, {"operator", SCOPE_READ | SCOPE_SUBMIT | SCOPE_OPERATE},
+              {"administrator", SCOPE_ALL}};
 
 const char *scope_name(unsigned any) {
   for (size_t i = 0; i < ARRAY_LEN(scopes); i++)
@@ -34,7 +37,8 @@ enum {
   SUBMIT = SCOPE_SUBMIT,
   WORK = SCOPE_WORK,
   ADMIN = SCOPE_ADMIN,
-  ANY = SCOPE_ALL
+  OPERATE = SCOPE_ADMIN | SCOPE_OPERATE,
+  ANY = SCOPE_ALL | SCOPE_OPERATE
 };
 enum { QUIET = AUDIT_QUIET, TOLD = AUDIT_TOLD, OVERRIDE = AUDIT_OVERRIDE };
 

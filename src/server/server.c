@@ -5,24 +5,17 @@
  * second; that of /readyz when it is there. The listening socket is shared; a new connection wakes
  * one loop.
  */
-#define _GNU_SOURCE /* accept4 */
 #include "server/impl.h"
 
-#include "base/descriptor.h"
+#include "base/os/poller.h"
+#include "base/os/wakeup.h"
 #include "base/thread.h"
 
 #include <errno.h>
-#include <linux/filter.h>
-#include <netinet/tcp.h>
 #include <stdlib.h>
-#include <sys/epoll.h>
-#include <sys/eventfd.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
-#define EVENTS 256
 #define TICK_MS 1000
-#define BACKLOG 1024
 #define STACK_BYTES (1u << 20)
 #define QUIET_MS 1000 /* so long nobody has asked: nobody is busy */
 #define ARRIVE_MS 100 /* from a connection to its request */
@@ -32,11 +25,7 @@ static char listener_mark, wake_mark;
 
 static int64_t now_ms(void) { return clock_monotonic_us() / 1000; }
 
-static void wake(struct loop *loop) {
-  uint64_t one = 1;
-  ssize_t n = write(loop->wake, &one, sizeof one);
-  INVARIANT(n == sizeof one || errno == EAGAIN);
-}
+static void wake(struct loop *loop) { os_wakeup_signal(loop->wake); }
 
 void loop_give_back(struct loop *loop, struct exchange *x) {
   struct exchange *head = atomic_load(&loop->answered);
@@ -48,33 +37,28 @@ void loop_give_back(struct loop *loop, struct exchange *x) {
 /* ---- connections ---- */
 
 static void listen_again(struct loop *loop, bool on) {
-  struct epoll_event event = {.events = EPOLLIN | EPOLLEXCLUSIVE, .data.ptr = &listener_mark};
   if (on == loop->accepting) return;
-  int how = on ? EPOLL_CTL_ADD : EPOLL_CTL_DEL;
-  int rc = epoll_ctl(loop->epoll, how, loop->server->listener, &event);
-  INVARIANT(rc == 0);
+  int listener = loop->server->listener;
+  if (on) INVARIANT(os_poller_add_level(loop->poller, listener, true, &listener_mark));
+  else os_poller_remove(loop->poller, listener);
   loop->accepting = on;
 }
 
 static void adopt(struct loop *loop, int fd, const struct sockaddr_storage *peer) {
-  struct epoll_event event = {.events = EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET};
-  int yes = 1;
   if (loop->server->connections >= loop->server->options.connections) {
     static const char full[] =
         "HTTP/1.1 503 Service Unavailable\r\nContent-Type: application/json\r\n"
         "Retry-After: 1\r\nContent-Length: 32\r\nConnection: close\r\n\r\n"
         "{\"error\":\"too many connections\"}";
-    if (!loop->server->secure) (void)!send(fd, full, sizeof full - 1, MSG_NOSIGNAL);
-    close(fd);
+    if (!loop->server->secure) (void)os_send(fd, full, sizeof full - 1);
+    os_socket_close(fd);
     return;
   }
   /* After a close the kernel would keep an answer for minutes for a peer that does not read it. */
-  unsigned still_ms = (unsigned)loop->server->options.write_ms;
-  (void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &still_ms, sizeof still_ms);
-  (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &yes, sizeof yes);
+  os_tcp_send_timeout(fd, (unsigned)loop->server->options.write_ms);
+  os_tcp_no_delay(fd);
   struct connection *c = connection_new(loop, fd, peer);
-  event.data.ptr = c;
-  if (epoll_ctl(loop->epoll, EPOLL_CTL_ADD, fd, &event) != 0) {
+  if (!os_poller_add_connection(loop->poller, fd, &c->readable, &c->writable, c)) {
     connection_close(c);
     return;
   }
@@ -85,9 +69,7 @@ static void adopt(struct loop *loop, int fd, const struct sockaddr_storage *peer
 static bool accept_some(struct loop *loop) {
   for (int i = 0; i < 64; i++) {
     struct sockaddr_storage peer = {0};
-    socklen_t size = sizeof peer;
-    int fd = descriptor_above(accept4(loop->server->listener, (struct sockaddr *)&peer, &size,
-                                      SOCK_NONBLOCK | SOCK_CLOEXEC));
+    int fd = os_accept(loop->server->listener, &peer);
     if (fd >= 0) {
       adopt(loop, fd, &peer);
       continue;
@@ -108,7 +90,7 @@ static void stop_listening(struct loop *loop) {
   if (!loop->accepting) return;
   while (accept_some(loop)) {}
   listen_again(loop, false);
-  (void)shutdown(loop->server->listener, SHUT_RD);
+  os_listener_reject(loop->server->listener);
 }
 
 static void take_answers(struct loop *loop) {
@@ -154,33 +136,31 @@ static void tick(struct loop *loop) {
 
 /* ---- the loop ---- */
 
-static void look_at(struct loop *loop, const struct epoll_event *event) {
-  uint64_t count;
-  if (event->data.ptr == &listener_mark) {
+static void look_at(struct loop *loop, const struct os_event *event) {
+  if (event->user == &listener_mark) {
     (void)accept_some(loop);
     return;
   }
-  if (event->data.ptr == &wake_mark) {
-    (void)!read(loop->wake, &count, sizeof count);
+  if (event->user == &wake_mark) {
+    (void)os_wakeup_take(loop->wake);
     return;
   }
-  struct connection *c = event->data.ptr;
-  if (event->events & (EPOLLIN | EPOLLRDHUP | EPOLLHUP | EPOLLERR)) c->readable = true;
-  if (event->events & (EPOLLOUT | EPOLLHUP | EPOLLERR)) c->writable = true;
-  if (event->events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) connection_gone(c);
+  struct connection *c = event->user;
+  if (event->readable) c->readable = true;
+  if (event->writable) c->writable = true;
+  if (event->hung_up) connection_gone(c);
   connection_advance(c);
 }
 
 static void *loop_run(void *user) {
   struct loop *loop = user;
-  struct epoll_event events[EVENTS];
+  struct os_event events[OS_POLLER_EVENTS_MAX];
   while (!loop->server->stopping || loop->count || loop->server->late) {
     bool timed = loop->count || !loop->accepting;
     int64_t left_ms = loop->tick_ms > loop->now_ms ? loop->tick_ms - loop->now_ms : 0;
-    int n = epoll_wait(loop->epoll, events, EVENTS, timed ? (int)left_ms : -1);
-    INVARIANT(n >= 0 || errno == EINTR);
+    size_t n = os_poller_wait(loop->poller, events, timed ? (int)left_ms : -1);
     loop->now_ms = now_ms();
-    for (int i = 0; i < n; i++) look_at(loop, &events[i]);
+    for (size_t i = 0; i < n; i++) look_at(loop, &events[i]);
     take_answers(loop);
     if (loop->now_ms >= loop->tick_ms || loop->server->draining) tick(loop);
   }
@@ -188,23 +168,22 @@ static void *loop_run(void *user) {
 }
 
 static bool loop_init(struct loop *loop, struct server *s) {
-  struct epoll_event event = {.events = EPOLLIN, .data.ptr = &wake_mark};
   loop->server = s;
-  loop->epoll = descriptor_above(epoll_create1(EPOLL_CLOEXEC));
-  loop->wake = descriptor_above(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
+  loop->poller = os_poller_open();
+  loop->wake = os_wakeup_open();
   loop->now_ms = now_ms();
   loop->id_seed = random_u64();
   arena_init(&loop->arena);
   buffer_init(&loop->scratch);
-  if (loop->epoll < 0 || loop->wake < 0) return false;
-  if (epoll_ctl(loop->epoll, EPOLL_CTL_ADD, loop->wake, &event) != 0) return false;
+  if (!loop->poller || loop->wake < 0) return false;
+  if (!os_poller_add_level(loop->poller, loop->wake, false, &wake_mark)) return false;
   listen_again(loop, true);
   return true;
 }
 
 static void loop_fini(struct loop *loop) {
-  if (loop->epoll >= 0) close(loop->epoll);
-  if (loop->wake >= 0) close(loop->wake);
+  os_poller_close(loop->poller);
+  os_wakeup_close(loop->wake);
   arena_fini(&loop->arena);
   buffer_fini(&loop->scratch);
 }
@@ -218,7 +197,7 @@ static pthread_mutex_t servers_lock = PTHREAD_MUTEX_INITIALIZER;
 static void before_fork(void) { pthread_mutex_lock(&servers_lock); }
 static void after_fork(void) { pthread_mutex_unlock(&servers_lock); }
 static void in_child(void) {
-  for (; servers; servers = servers->next) close(servers->listener);
+  for (; servers; servers = servers->next) os_socket_close(servers->listener);
   after_fork();
 }
 static void watch_forks(void) { (void)pthread_atfork(before_fork, after_fork, in_child); }
@@ -247,25 +226,16 @@ static enum ff_rc refused(struct ff_error *e, const char *what) {
 }
 
 static int bind_to(const struct server_options *o, struct ff_error *e) {
-  const struct sockaddr *address = (const struct sockaddr *)&o->address;
-  int yes = 1, fd = descriptor_above(
-                   socket(address->sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
-  if (fd < 0) {
-    (void)refused(e, "open a socket");
-    return -1;
-  }
-  (void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes);
-  if (bind(fd, address, o->address_size) == 0 && listen(fd, BACKLOG) == 0) return fd;
-  (void)refused(e, "listen");
-  close(fd);
-  return -1;
+  int fd = os_listen((const struct sockaddr *)&o->address, o->address_size);
+  if (fd < 0) (void)refused(e, "listen");
+  return fd;
 }
 
 static void release(struct server *s) {
   overview_stop(s->overview);
   for (uint32_t i = 0; s->loops && i < s->options.threads; i++) loop_fini(&s->loops[i]);
   delist(s);
-  if (s->listener >= 0) close(s->listener);
+  if (s->listener >= 0) os_socket_close(s->listener);
   metrics_free(s->metrics);
   pthread_mutex_destroy(&s->tls_lock);
   free(s->loops);
@@ -303,7 +273,7 @@ struct server *httpd_start(const struct server_options *options, struct ff_error
   }
   enlist(s);
   s->loops = heap_zalloc(options->threads * sizeof *s->loops);
-  for (uint32_t i = 0; i < options->threads; i++) s->loops[i].epoll = s->loops[i].wake = -1;
+  for (uint32_t i = 0; i < options->threads; i++) s->loops[i].wake = -1;
   bool fine = true;
   for (uint32_t i = 0; fine && i < options->threads; i++) fine = loop_init(&s->loops[i], s);
   if (fine && options->overview) s->overview = overview_start(s);
@@ -313,14 +283,7 @@ struct server *httpd_start(const struct server_options *options, struct ff_error
   return NULL;
 }
 
-uint16_t httpd_port(const struct server *s) {
-  struct sockaddr_storage bound = {0};
-  socklen_t size = sizeof bound;
-  (void)getsockname(s->listener, (struct sockaddr *)&bound, &size);
-  if (bound.ss_family == AF_UNIX) return 0;
-  return ntohs(bound.ss_family == AF_INET6 ? ((struct sockaddr_in6 *)&bound)->sin6_port
-                                           : ((struct sockaddr_in *)&bound)->sin_port);
-}
+uint16_t httpd_port(const struct server *s) { return os_socket_port(s->listener); }
 
 struct tls_context *httpd_use_tls(struct server *s, struct tls_context *tls) {
   INVARIANT(s->secure && tls);
@@ -343,14 +306,7 @@ static void await_quiet(const struct server *s, int64_t quiet_ms, int64_t most_m
 
 /* Who begins to connect has no answer for now and tries again by itself, after a second: to meet the next
  * server, or to be refused. Whoever is between a first packet and being accepted would be reset instead. */
-static void hold_off(const struct server *s) {
-  struct sock_filter no_syn[] = {BPF_STMT(BPF_LD | BPF_B | BPF_ABS, 13), /* the flags of TCP */
-                                 BPF_JUMP(BPF_JMP | BPF_JSET | BPF_K, 0x02, 0, 1),
-                                 BPF_STMT(BPF_RET | BPF_K, 0),
-                                 BPF_STMT(BPF_RET | BPF_K, UINT32_MAX)};
-  struct sock_fprog program = {ARRAY_LEN(no_syn), no_syn};
-  (void)setsockopt(s->listener, SOL_SOCKET, SO_ATTACH_FILTER, &program, sizeof program);
-}
+static void hold_off(const struct server *s) { os_listener_defer(s->listener); }
 
 void httpd_leave(struct server *s, int64_t most_ms) {
   s->leaving = true;

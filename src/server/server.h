@@ -23,9 +23,9 @@
 
 #include "base/base.h"
 #include "base/error.h"
+#include "base/local_address.h"
+#include "base/os/socket.h"
 #include "flowfabric/engine.h"
-
-#include <netinet/in.h>
 
 /* ---- log lines ---- */
 
@@ -50,7 +50,11 @@ void log_write(const struct log *, enum ff_log_level, const char *target, const 
 
 /* ---- tokens ---- */
 
-enum scope { SCOPE_READ = 1, SCOPE_SUBMIT = 2, SCOPE_WORK = 4, SCOPE_ADMIN = 8, SCOPE_ALL = 15 };
+/* SCOPE_OPERATE is a part of SCOPE_ADMIN: whatever asks for it accepts either. */
+enum scope {
+  SCOPE_READ = 1, SCOPE_SUBMIT = 2, SCOPE_WORK = 4, SCOPE_ADMIN = 8, SCOPE_ALL = 15,
+  SCOPE_OPERATE = 16
+};
 struct token {
   uint8_t digest[32]; /* SHA-256 of the token */
   unsigned scopes;
@@ -101,6 +105,7 @@ struct server_options {
   const char *label;  /* of the store */
   const char *commit; /* ff-server was built from, "" when nobody knows; NULL: another program */
   int listener; /* a socket that listens already, to be closed with the server; 0: `address` */
+  char local_token[LOCAL_TOKEN_SIZE]; /* from local_socket_listen; see local_gate.h */
   struct sockaddr_storage address;
   socklen_t address_size;
   struct tls_context *tls; /* NULL: plain HTTP */
@@ -110,6 +115,7 @@ struct server_options {
   const struct ff_strs *cors_origins; /* NULL or empty: none; "*": any */
   bool open_to_all; /* others than this machine reach it, and no token is asked for */
   bool console;    /* has pages for people at / and /console */
+  const char *base_path; /* such as /ff: requests may start with it; NULL = none */
   bool is_private; /* listens on a Unix socket of its user, and offers POST /v1/console */
   bool no_metrics; /* /metrics answers 404 */
   bool overview;   /* /v1/overview and /v1/changes are there */

@@ -5,8 +5,8 @@
  */
 #include "flowfabric/task.h"
 #include "server/endpoint.h"
-#include "wire/json_writer.h"
 #include "wire/route_impl.h"
+#include "wire/tasks.h"
 
 enum variant { LIST_TASKS, GET_TASK, PAUSE_TASK, RESUME_TASK };
 enum { PAGE_MAX = 1000 };
@@ -72,76 +72,6 @@ static void begin_change(struct connection *c, struct ff_str body) {
 
 /* ---- responses ---- */
 
-static void write_json(struct buffer *out, const char *name, struct ff_str json) {
-  if (!json.len) return;
-  write_name(out, name);
-  buffer_append_text(out, json);
-}
-
-static void write_bool(struct buffer *out, const char *name, bool value) {
-  write_json(out, name, value ? TEXT_LIT("true") : TEXT_LIT("false"));
-}
-
-static void write_lists(struct buffer *out, const struct ff_registered_task *task) {
-  const struct ff_task_definition *d = &task->current;
-  write_open(out, "limits", '[');
-  for (size_t i = 0; i < d->limits.count; i++) {
-    write_item(out);
-    json_write_text(out, d->limits.items[i]);
-  }
-  buffer_append_char(out, ']');
-  write_open(out, "schedules", '[');
-  for (size_t i = 0; i < d->schedules.count; i++) {
-    write_item(out);
-    buffer_append_char(out, '{');
-    write_text(out, "cron", d->schedules.items[i].cron);
-    write_text(out, "zone", d->schedules.items[i].zone);
-    buffer_append_char(out, '}');
-  }
-  buffer_append_char(out, ']');
-  write_open(out, "deployments", '[');
-  for (size_t i = 0; i < task->deployments.count; i++) {
-    write_item(out);
-    buffer_append_char(out, '{');
-    write_text(out, "definition", task->deployments.items[i].definition);
-    write_number(out, "workers", task->deployments.items[i].workers);
-    buffer_append_char(out, '}');
-  }
-  buffer_append_char(out, ']');
-}
-
-static void write_task(struct buffer *out, const struct ff_registered_task *task) {
-  const struct ff_task_definition *d = &task->current;
-  buffer_append_char(out, '{');
-  write_text(out, "name", d->name);
-  write_text(out, "definition", d->definition);
-  write_text(out, "app", task->app);
-  write_text(out, "queue", d->lane_id);
-  write_bool(out, "paused", task->paused_at != 0);
-  write_bool(out, "queue_paused", task->lane_paused);
-  write_bool(out, "orphaned", task->orphaned);
-  write_name(out, "retries");
-  buffer_append_u64(out, d->retries);
-  write_json(out, "backoff", d->backoff);
-  write_number(out, "timeout_ms", d->timeout_ms);
-  write_number(out, "deadline_ms", d->deadline_ms);
-  write_text(out, "share", d->share);
-  write_json(out, "budget", d->budget);
-  write_number(out, "retention_ms", d->retention_ms);
-  if (d->batch_size) {
-    write_open(out, "batch", '{');
-    write_number(out, "size", d->batch_size);
-    write_number(out, "wait_ms", d->batch_wait_ms);
-    buffer_append_char(out, '}');
-  }
-  write_json(out, "input_schema", d->input_schema);
-  write_lists(out, task);
-  write_number(out, "registered_at", (uint64_t)task->registered_at);
-  write_number(out, "updated_at", (uint64_t)task->updated_at);
-  write_number(out, "paused_at", (uint64_t)task->paused_at);
-  buffer_append_char(out, '}');
-}
-
 static void answered_read(struct connection *c, const struct exchange *x) {
   const struct ff_list_tasks_result *r = (const void *)x->result;
   struct buffer *body = &c->loop->scratch;
@@ -152,18 +82,8 @@ static void answered_read(struct connection *c, const struct exchange *x) {
     failed(c, &e);
     return;
   }
-  if (variant_of(c) == GET_TASK) {
-    write_task(body, r->tasks.items);
-  } else {
-    buffer_append_c(body, "{\"tasks\":[");
-    for (size_t i = 0; i < r->tasks.count; i++) {
-      write_item(body);
-      write_task(body, &r->tasks.items[i]);
-    }
-    buffer_append_char(body, ']');
-    write_text(body, "next", r->next_cursor);
-    buffer_append_char(body, '}');
-  }
+  if (variant_of(c) == GET_TASK) task_write(body, r->tasks.items);
+  else task_write_list(body, r);
   answer_begin(c, 200, buffer_text(body), "");
 }
 
@@ -171,10 +91,9 @@ static void answered_change(struct connection *c, const struct exchange *x) {
   const struct ff_set_task_state_result *r = (const void *)x->result;
   struct buffer *body = &c->loop->scratch;
   buffer_clear(body);
-  buffer_append_char(body, '{');
-  write_bool(body, "paused", variant_of(c) == PAUSE_TASK);
-  write_bool(body, "changed", r->outcome == FF_outcome_set);
-  buffer_append_char(body, '}');
+  buffer_printf(body, "{\"paused\":%s,\"changed\":%s}",
+                variant_of(c) == PAUSE_TASK ? "true" : "false",
+                r->outcome == FF_outcome_set ? "true" : "false");
   answer_begin(c, 200, buffer_text(body), "");
 }
 
@@ -183,9 +102,9 @@ static void answered_change(struct connection *c, const struct exchange *x) {
 const struct endpoint task_endpoints[] = {
     {"GET", "/v1/tasks", "list_tasks", SCOPE_READ, ROUTE_LIMIT_C, LIST_TASKS, READS},
     {"GET", "/v1/tasks/{task}", "list_tasks", SCOPE_READ, ROUTE_LIMIT_C, GET_TASK, READS},
-    {"POST", "/v1/tasks/{task}/pause", "set_task_state", SCOPE_ADMIN, ROUTE_LIMIT_C, PAUSE_TASK,
-     CHANGES},
-    {"POST", "/v1/tasks/{task}/resume", "set_task_state", SCOPE_ADMIN, ROUTE_LIMIT_C, RESUME_TASK,
-     CHANGES},
+    {"POST", "/v1/tasks/{task}/pause", "set_task_state", SCOPE_ADMIN | SCOPE_OPERATE, ROUTE_LIMIT_C,
+     PAUSE_TASK, CHANGES},
+    {"POST", "/v1/tasks/{task}/resume", "set_task_state", SCOPE_ADMIN | SCOPE_OPERATE,
+     ROUTE_LIMIT_C, RESUME_TASK, CHANGES},
     {.path = NULL},
 };

@@ -3,21 +3,22 @@
  */
 #include "server/users.h"
 
+#include "base/os/file.h"
+#include "base/os/process.h"
+#include "base/os/stop.h"
 #include "base/thread.h"
+#include "server/local_gate.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <signal.h>
 #include <stdint.h>
 #include <stdio.h>
-#include <sys/file.h>
 #include <unistd.h>
 
 static void *await_last(void *lock) {
   int fd = (int)(intptr_t)lock;
-  while (flock(fd, LOCK_EX) != 0)
-    if (errno != EINTR) return NULL; /* a file system without locks: then signals end us */
-  kill(getpid(), SIGTERM);
+  if (!os_lock(fd, OS_LOCK_EXCLUSIVE, true)) return NULL; /* without locks, signals end us */
+  os_stop_request();
   return NULL; /* the lock is ours until the end of the process */
 }
 
@@ -25,7 +26,8 @@ bool users_await(const char *file) {
   pthread_t thread;
   int fd = open(file, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
   if (fd < 0) return false;
-  (void)setsid(); /* a Ctrl-C is meant for the users */
+  local_gate_allow_stop();
+  os_detach(); /* a Ctrl-C is meant for the users */
   errno = thread_start(&thread, NULL, await_last, (void *)(intptr_t)fd);
   if (errno) return false;
   pthread_detach(thread);

@@ -102,8 +102,7 @@ static void answered(struct connection *c, const struct exchange *x) {
 /* The event loop may deliver a result before it has seen that the connection was closed. By then the
  * worker may have repeated the claim and received nothing, so ask the socket itself. */
 static bool has_hung_up(const struct connection *c) {
-  char next;
-  return c->gone || recv(c->channel.fd, &next, 1, MSG_PEEK) == 0;
+  return c->gone || os_peek(c->channel.fd) == 0;
 }
 
 static void claim_answered(struct connection *c, const struct exchange *x) {

@@ -171,8 +171,8 @@ static bool same_version(enum record_kind kind, const void *a, const void *b) {
   return record_infos[kind].tag == RECORD_TAG_LOG || x->version == y->version;
 }
 
-static enum ff_rc tell(struct copy_job *job, enum record_kind kind, uint64_t more,
-                       struct ff_error *e) {
+static enum ff_rc report(struct copy_job *job, enum record_kind kind, uint64_t more,
+                         struct ff_error *e) {
   if (!job->progress || job->progress(job->user, kind, more)) return FF_OK;
   return error_set(e, FF_CODE_unavailable, "interrupted; run the same command again to resume");
 }
@@ -184,12 +184,12 @@ static enum ff_rc compare_kind(struct copy_job *job, struct copy_walk *source,
     const void *theirs;
     TRY(copy_walk_step(source, left, e));
     TRY(copy_walk_step(target, &theirs, e));
-    if (!theirs) return tell(job, source->kind, job->counts[source->kind] % BATCH_MAX, e);
+    if (!theirs) return report(job, source->kind, job->counts[source->kind] % BATCH_MAX, e);
     if (!*left || !same_key(source->kind, *left, theirs))
       return differs(job, source->kind, theirs, "does not exist in the source", e);
     if (!record_equal(source->kind, *left, theirs) || !same_version(source->kind, *left, theirs))
       return differs(job, source->kind, theirs, "differs from the source", e);
-    if (++job->counts[source->kind] % BATCH_MAX == 0) TRY(tell(job, source->kind, BATCH_MAX, e));
+    if (++job->counts[source->kind] % BATCH_MAX == 0) TRY(report(job, source->kind, BATCH_MAX, e));
   }
 }
 
@@ -206,7 +206,7 @@ static enum ff_rc insert_rest(struct copy_job *job, struct copy_walk *source, st
     job->counts[source->kind] += count;
     job->inserted += count;
     settle(job->writer);
-    TRY(tell(job, source->kind, count, e));
+    TRY(report(job, source->kind, count, e));
     TRY(copy_walk_next(source, e));
   }
   return FF_OK;

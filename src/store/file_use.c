@@ -4,20 +4,17 @@
  * A connection holds record locks on its database and on the index of its log as long as it is open.
  * Logs have no locks, but beginnings of their own, and lie beside their database.
  */
-#define _GNU_SOURCE /* F_OFD_GETLK */
 #include "store/file_use.h"
 
 #include "base/error.h"
+#include "base/os/file.h"
 #include "base/password.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
-
-#define DESCRIPTORS_TRIED 65536 /* where the system does not list them */
 
 static const char *const beside[] = {"-wal", "-redo0", "-redo1", "-journal",
                                      "-shm", ".lock",  ".sock"};
@@ -27,27 +24,6 @@ static const char *const beside[] = {"-wal", "-redo0", "-redo1", "-journal",
 static bool same(int fd, const struct stat *file) {
   struct stat st;
   return fstat(fd, &st) == 0 && st.st_dev == file->st_dev && st.st_ino == file->st_ino;
-}
-
-/* A descriptor that this process has of the file, or -1. */
-static int descriptor_of(const struct stat *file) {
-  DIR *all = opendir("/proc/self/fd");
-  int found = -1;
-  if (!all)
-    for (int fd = 0; fd < DESCRIPTORS_TRIED && found < 0; fd++)
-      if (same(fd, file)) found = fd;
-  for (struct dirent *entry; all && found < 0 && (entry = readdir(all));) {
-    int64_t fd;
-    if (parse_i64(ff_text(entry->d_name), &fd) && same((int)fd, file)) found = (int)fd;
-  }
-  if (all) closedir(all);
-  return found;
-}
-
-/* Locks of this kind meet those of every process, this one's too. */
-static bool locked(int fd) {
-  struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
-  return fcntl(fd, F_OFD_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
 }
 
 struct look {
@@ -61,10 +37,10 @@ static struct look look_at(const char *path) {
   if (stat(path, &st) != 0) return look;
   look.exists = true;
   if (!S_ISREG(st.st_mode)) return look;
-  int fd = descriptor_of(&st);
+  int fd = os_find_descriptor(&st);
   look.here = fd >= 0;
   if (!look.here) fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-  look.locked = fd >= 0 && locked(fd);
+  look.locked = fd >= 0 && os_has_database_lock(fd);
   if (fd >= 0 && !look.locked && pread(fd, look.head, sizeof look.head, 0) < 0)
     memset(look.head, 0, sizeof look.head);
   if (fd >= 0 && !look.here) close(fd);

@@ -6,6 +6,7 @@
 
 #include "base/descriptor.h"
 #include "base/error.h"
+#include "base/os/file.h"
 #include "store/file_use.h"
 
 #include <errno.h>
@@ -57,9 +58,7 @@ static int sync_directory(const char *path) {
   size_t len = slash ? (size_t)(slash - path) : 0;
   memcpy(directory, path, len);
   snprintf(directory + len, 2, "%s", slash ? (len ? "" : "/") : ".");
-  int fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC), problem = fd < 0 ? errno : 0;
-  if (fd >= 0 && fsync(fd) != 0) problem = errno == EINVAL ? 0 : errno;
-  if (fd >= 0) close(fd);
+  int problem = os_sync_directory(directory);
   free(directory);
   return problem;
 }
@@ -78,7 +77,7 @@ static int give_name(const struct save_file *s) {
 
 enum ff_rc save_file_end(struct save_file *s, uint64_t *bytes, struct ff_error *e) {
   struct stat st;
-  if (fflush(s->file) != 0 || fsync(fileno(s->file)) != 0 || fstat(fileno(s->file), &st) != 0)
+  if (fflush(s->file) != 0 || os_sync(fileno(s->file)) != 0 || fstat(fileno(s->file), &st) != 0)
     return failed(s, "write", errno, e);
   TRY(file_use_check_write(s->path, e)); /* somebody may have opened it meanwhile */
   int problem = give_name(s);

@@ -123,7 +123,8 @@ static bool open_file(const char *path, struct search_file *f) {
   }
   return sqlite3_open_v2(path, &f->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, NULL) ==
              SQLITE_OK &&
-         run(f->db, "PRAGMA locking_mode = EXCLUSIVE; PRAGMA journal_mode = WAL;"
+         run(f->db, "PRAGMA fullfsync = ON;"
+                    "PRAGMA locking_mode = EXCLUSIVE; PRAGMA journal_mode = WAL;"
                     "PRAGMA synchronous = NORMAL; PRAGMA cache_size = -16000") == SQLITE_OK;
 }
 
@@ -352,8 +353,9 @@ static void write_match(struct ff_str words, struct buffer *out) {
     size_t len = blank ? (size_t)(blank - words.ptr) - at : words.len - at;
     if (len) {
       buffer_append_c(out, out->len ? " AND \"" : "\"");
-      buffer_append(out, words.ptr + at, len);
-      buffer_append_char(out, '"');
+      bool is_prefix = words.ptr[at + len - 1] == '*'; /* never part of a user's word */
+      buffer_append(out, words.ptr + at, len - is_prefix);
+      buffer_append_c(out, is_prefix ? "\"*" : "\"");
     }
     at += len + 1;
   }

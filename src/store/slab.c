@@ -4,13 +4,11 @@
  *
  * Under AddressSanitizer every block is malloc's own, so that a use after free is seen.
  */
-#ifndef _GNU_SOURCE
-#define _GNU_SOURCE 1 /* madvise */
-#endif
 #include "store/slab.h"
 
+#include "base/os/memory.h"
+
 #include <stdlib.h>
-#include <sys/mman.h>
 
 #if defined(__SANITIZE_ADDRESS__)
 #define SLAB_SMALL_LIMIT 0u
@@ -63,10 +61,8 @@ static void large_free(void *block) {
  * time. */
 static struct slab_chunk *chunk_new(size_t size) {
   if (size < HUGE_PAGE) return heap_alloc(size);
-  void *chunk = aligned_alloc(HUGE_PAGE, size);
-  if (!chunk) return heap_alloc(size);
-  (void)madvise(chunk, size, MADV_HUGEPAGE);
-  return chunk;
+  void *chunk = os_allocate_huge(HUGE_PAGE, size);
+  return chunk ? chunk : heap_alloc(size);
 }
 
 /* What is left of the old chunk is lost: less than one small block of at most 64 to 1024 chunks'

@@ -47,7 +47,7 @@ static enum ff_rc open_module(const struct module_name *name, struct ff_str url,
   const void *table;
   TRY(module_load(name, store_module_fingerprint(), &table, e));
   const struct store_module *module = table;
-  return module->open(url, options, out, e);
+  return (module->open)(url, options, out, e);
 }
 
 /* HOST:PORT, as other tools take it. */
@@ -111,7 +111,7 @@ static enum ff_rc open_by_scheme(struct ff_str url, const char *terminated,
                        "expected the path of a SQLite file, got a URL; " SCHEMES_ACCEPTED);
   for (size_t i = 0; i < ARRAY_LEN(schemes); i++) {
     if (!text_equal_c(scheme, schemes[i].scheme)) continue;
-    if (schemes[i].open) return schemes[i].open(rest, options, out, e);
+    if (schemes[i].open) return (schemes[i].open)(rest, options, out, e);
     enum ff_rc rc = open_module(schemes[i].module, url, options, out, e);
     if (!rc || !e || !password_overruns_host(terminated)) return rc;
     return error_field(e, e->code, "url",

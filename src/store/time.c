@@ -5,7 +5,7 @@
 
 static int64_t size_of(int64_t ms) { return ms < 0 ? -ms : ms; }
 
-static int64_t tell(struct store_time *t, int64_t now) {
+static int64_t time_at(struct store_time *t, int64_t now) {
   int64_t told = atomic_load(&t->told);
   while (now > told)
     if (atomic_compare_exchange_weak(&t->told, &told, now)) return now;
@@ -46,7 +46,7 @@ static void note_step(struct store_time *t, int64_t step_ms, int64_t boot_ms) {
 
 int64_t store_time_read(struct store_time *t, int64_t clock_ms, int64_t asked_ms,
                         int64_t answered_ms) {
-  if (t->given) return tell(t, clock_ms);
+  if (t->given) return time_at(t, clock_ms);
   int64_t from = asked_ms - 1, to = answered_ms + 1, last = atomic_load(&t->read_at);
   if (!last) {
     atomic_store(&t->clock_base, clock_ms - answered_ms);
@@ -60,7 +60,7 @@ int64_t store_time_read(struct store_time *t, int64_t clock_ms, int64_t asked_ms
     int64_t at = clock_ms - base, beyond = at > to ? at - to : at < from ? at - from : 0;
     if (!beyond) break;
     bool step = size_of(beyond) > TIME_STEP_MS + (to - last) / 1000;
-    if (step && from <= atomic_load(&t->stepped_at)) return tell(t, store_time_at(t, asked_ms));
+    if (step && from <= atomic_load(&t->stepped_at)) return time_at(t, store_time_at(t, asked_ms));
     if (step) {
       atomic_store(&t->stepped_at, to);
       beyond = at - (asked_ms + answered_ms) / 2;
@@ -70,7 +70,7 @@ int64_t store_time_read(struct store_time *t, int64_t clock_ms, int64_t asked_ms
     if (step) note_step(t, beyond, answered_ms);
     else atomic_fetch_add(&t->time_base, beyond);
   }
-  return tell(t, clock_ms - base + atomic_load(&t->time_base));
+  return time_at(t, clock_ms - base + atomic_load(&t->time_base));
 }
 
 int64_t store_time_at(const struct store_time *t, int64_t boot_ms) {
@@ -91,7 +91,7 @@ void store_time_begin(struct store_time *t, int64_t ahead, int64_t latest, int64
   move(t, ahead, boot_ms);
   int64_t back = latest - store_time_at(t, boot_ms);
   if (back <= TIME_STEP_MS) {
-    (void)tell(t, latest);
+    (void)time_at(t, latest);
     return;
   }
   back++; /* what is there came before */
@@ -104,7 +104,7 @@ void store_time_agree(struct store_time *t, int64_t ahead, int64_t boot_ms) {
   if (t->given || ahead == ahead_before) return;
   bool near = size_of(ahead - ahead_before) <= TIME_STEP_MS;
   move(t, ahead, boot_ms);
-  if (near) (void)tell(t, told);
+  if (near) (void)time_at(t, told);
   else note_still(t, size_of(ahead_before - ahead), store_time_at(t, boot_ms));
 }
 

@@ -9,6 +9,7 @@
 #define COUNT "{\"type\":\"integer\"}"
 #define YES "{\"type\":\"boolean\"}"
 #define COUNTS "{\"type\":\"array\",\"items\":" COUNT "}"
+#define BY_STATUS "\"counts\":{\"type\":\"object\",\"additionalProperties\":" COUNT "}"
 #define LIST(members) \
   "{\"type\":\"array\",\"items\":{\"type\":\"object\",\"properties\":{" members "}}}"
 
@@ -16,6 +17,8 @@ static void put_path(const char *path, const char *id, const char *summary, cons
                      const char *content, struct buffer *out) {
   buffer_printf(out,
                 ",\"%s\":{\"get\":{\"operationId\":\"%s\",\"summary\":\"%s\","
+                "\"parameters\":[{\"name\":\"failed\",\"in\":\"query\",\"description\":"
+                "\"Set to `false` to skip updating `attention.failed`.\",\"schema\":" YES "}],"
                 "\"tags\":[\"overview\"],\"responses\":{\"200\":{\"description\":\"%s\","
                 "\"content\":{%s}}," FAILS "}}}",
                 path, id, summary, response, content);
@@ -55,6 +58,14 @@ void openapi_overview_schemas(struct wanted *w, struct buffer *out) {
                                             ",\"oldest_per_minute\":" COUNTS)
                        ",\"newest\":");
   openapi_type(w, values_field(page, TEXT_LIT("executions")), out);
+  buffer_append_c(out, ",\"incidents\":" LIST(
+                           "\"cause\":" TEXT ",\"task\":" TEXT ",\"queue\":" TEXT ",\"limit\":" TEXT
+                           ",\"error_type\":" TEXT ",\"message\":" TEXT ",\"at\":" COUNT
+                           ",\"children\":" YES ",\"count\":" COUNT ",\"more\":" YES
+                           ",\"oldest_ms\":" COUNT)
+                       ",\"backlog\":{\"type\":\"object\",\"properties\":{\"tasks\":"
+                       LIST("\"task\":" TEXT "," BY_STATUS) ",\"queues\":"
+                       LIST("\"queue\":" TEXT "," BY_STATUS) ",\"more\":" YES "}}");
   buffer_append_c(out, "},\"required\":[\"attention\",\"lanes\",\"newest\"]}"
                        ",\"change\":{\"type\":\"object\",\"properties\":{\"at\":" COUNT
                        ",\"overview\":{\"$ref\":\"" SCHEMAS "overview\"},\"error\":{\"$ref\":\""

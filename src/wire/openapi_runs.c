@@ -10,6 +10,8 @@
 #define OCTETS "{\"type\":\"string\",\"contentEncoding\":\"base64\"}"
 #define REF(schema) "{\"$ref\":\"" SCHEMAS schema "\"}"
 #define LIST_OF(items) "{\"type\":\"array\",\"items\":" items "}"
+#define OBJECT(properties) "{\"type\":\"object\",\"properties\":{" properties "}}"
+#define YES "{\"type\":\"boolean\"}"
 
 static const char *const types[] = {
     [RUN_TEXT] = "\"type\":\"string\"",
@@ -26,6 +28,8 @@ static const char *const types[] = {
     [RUN_SIGNAL] = "\"type\":\"object\",\"additionalProperties\":false,\"required\":[\"name\"],"
                    "\"properties\":{\"name\":" TEXT ",\"value\":{},\"by\":" TEXT "}",
     [RUN_PAGE] = "\"type\":\"integer\",\"minimum\":1,\"maximum\":1000",
+    [RUN_TIME] = "\"type\":\"integer\",\"format\":\"int64\",\"minimum\":0",
+    [RUN_ORDER] = "\"type\":\"string\",\"enum\":[\"newest\",\"oldest\"]",
     [RUN_BATCH] = "\"type\":\"array\",\"maxItems\":1000,\"items\":" REF("submit_run")};
 
 /* Any JSON has no type. */
@@ -68,7 +72,7 @@ static void put_parameters(const struct run_route *r, struct buffer *out) {
 static void put_body(const struct run_route *r, struct buffer *out) {
   size_t at = 0;
   const struct run_member *first = run_member_next(r, &at);
-  if (strcmp(r->method, "POST") != 0) return;
+  if (strcmp(r->method, "POST") != 0 || first->place == RUN_QUERY) return;
   buffer_printf(out,
                 "\"requestBody\":{\"required\":%s,\"content\":{\"application/json\":{\"schema\":",
                 is_required(first) || r->name == RUN_batch ? "true" : "false");
@@ -81,6 +85,10 @@ static void put_response(const struct run_route *r, struct buffer *out) {
   static const char *const special[RUNS][2] = {
       [RUN_steps] = {"The steps of the run", "run_steps"},
       [RUN_list] = {"A page of runs", "run_list"},
+      [RUN_attempts] = {"The earlier attempts of the step", "run_step_attempts"},
+      [RUN_retry] = {"The run, or with dry_run the plan", "run_or_plan"},
+      [RUN_count] = {"The number of runs with each status", "run_counts"},
+      [RUN_approvals] = {"The approvals", "run_approvals"},
       [RUN_batch] = {"A run or an error for each submission", "run_batch"}};
   const char *const *response = special[r->name];
   buffer_printf(out,
@@ -96,7 +104,7 @@ void openapi_runs(struct wanted *w, struct buffer *out) {
     const struct run_route *r = &run_routes[i];
     bool first = !i || strcmp(r[-1].path, r->path) != 0;
     bool last = i + 1 == RUNS || strcmp(r[1].path, r->path) != 0;
-    bool many = r->name == RUN_list || r->name == RUN_batch;
+    bool many = !strstr(r->path, "{run}") && r->name != RUN_submit;
     buffer_append_char(out, ',');
     if (first) buffer_printf(out, "\"%s\":{", r->path);
     buffer_printf(out, "\"%s\":{\"operationId\":\"%s_run%s\",\"summary\":",
@@ -140,11 +148,45 @@ static void put_details(struct wanted *w, struct buffer *out) {
            ",\"message\":" TEXT "}},\"approvals\":" LIST_OF(REF("run_approval"))
            ",\"created_at\":" COUNT ",\"started_at\":" COUNT ",\"finished_at\":" COUNT
            ",\"resumes_at\":" COUNT ",\"error\":" REF("run_error"));
+  buffer_append_c(
+      out, ",\"cause\":" REF("run_error") ",\"step\":" OBJECT(
+          "\"name\":" TEXT ",\"key\":" TEXT ",\"attempts\":" COUNT ",\"max_attempts\":" COUNT)
+      ",\"max_attempts\":" COUNT ",\"throttled_by\":" TEXT ",\"child_count\":" COUNT
+      ",\"flow\":" TEXT ",\"priority\":" COUNT ",\"retained_until\":" COUNT ",\"share\":" TEXT
+      ",\"worker\":" TEXT ",\"limits\":" LIST_OF(TEXT) ",\"ancestors\":" LIST_OF(OBJECT(
+          "\"id\":" TEXT ",\"task\":" TEXT ",\"key\":" TEXT)));
+}
+
+static void put_operating(struct buffer *out) {
+  buffer_append_c(
+      out, ",\"run_counts\":" OBJECT("\"counts\":{\"type\":\"object\",\"additionalProperties\":"
+                                     COUNT "},\"more\":" LIST_OF(TEXT))
+      ",\"run_planned_step\":" OBJECT(
+          "\"name\":" TEXT ",\"key\":" TEXT ",\"status\":" TEXT ",\"count\":" COUNT)
+      ",\"run_plan\":" OBJECT(
+          "\"kept\":" COUNT ",\"repeated\":" COUNT ",\"from_step\":" TEXT ",\"from_key\":" TEXT
+          ",\"more\":" YES ",\"runs\":" LIST_OF(OBJECT(
+              "\"id\":" TEXT ",\"task\":" TEXT ",\"key\":" TEXT ",\"parent\":" TEXT
+              ",\"action\":" TEXT ",\"reason\":" TEXT ",\"kept\":" COUNT ",\"repeated\":" COUNT
+              ",\"kept_steps\":" LIST_OF(REF("run_planned_step"))
+              ",\"repeated_steps\":" LIST_OF(REF("run_planned_step")))))
+      ",\"run_or_plan\":{\"anyOf\":[" REF("run") "," REF("run_plan") "]}");
+  buffer_append_c(
+      out, ",\"run_step_attempts\":" OBJECT("\"input\":{},\"attempts\":" LIST_OF(OBJECT(
+          "\"attempt\":" COUNT ",\"status\":" TEXT ",\"started_at\":" COUNT
+          ",\"finished_at\":" COUNT ",\"error\":" REF("run_error") ",\"result\":{}"
+          ",\"result_base64\":" OCTETS ",\"result_size\":" COUNT ",\"superseded\":" YES)))
+      ",\"run_approvals\":" OBJECT("\"more\":" YES ",\"approvals\":" LIST_OF(OBJECT(
+          "\"run\":" TEXT ",\"task\":" TEXT ",\"run_key\":" TEXT ",\"name\":" TEXT ",\"key\":" TEXT
+          ",\"question\":" TEXT ",\"asked_at\":" COUNT ",\"due_at\":" COUNT ",\"answer\":" TEXT
+          ",\"by\":" TEXT ",\"comment\":" TEXT ",\"answered_at\":" COUNT))));
 }
 
 static void put_parts(struct buffer *out) {
   buffer_append_c(
       out, ",\"run_error\":{\"type\":\"object\",\"properties\":{\"type\":" TEXT ",\"message\":" TEXT
+           ",\"original\":{\"type\":\"object\",\"properties\":{\"type\":" TEXT
+           ",\"message\":" TEXT "}}"
            ",\"details\":{}}},\"run_approval\":{\"type\":\"object\",\"properties\":{\"name\":" TEXT
            ",\"key\":" TEXT ",\"question\":" TEXT ",\"asked_at\":" COUNT ",\"due_at\":" COUNT
            "},\"required\":[\"name\",\"question\"]}"
@@ -164,6 +206,7 @@ void openapi_runs_schemas(struct wanted *w, struct buffer *out) {
     if (first->place == RUN_BODY) put_request(&run_routes[i], out);
   }
   put_parts(out);
+  put_operating(out);
   buffer_append_c(out, ",\"run\":{\"type\":\"object\",\"properties\":{\"id\":" TEXT ",\"state\":");
   openapi_word(w, FF_WORD_public_state, out);
   put_details(w, out);
@@ -177,6 +220,7 @@ void openapi_runs_schemas(struct wanted *w, struct buffer *out) {
   buffer_append_c(out, ",\"result\":{},\"result_base64\":" OCTETS ",\"result_size\":" COUNT
                        ",\"reason\":" TEXT ",\"tries\":" COUNT ",\"signal\":" TEXT
                        ",\"question\":" TEXT ",\"by\":" TEXT ",\"child\":" TEXT
+                       ",\"comment\":" TEXT
                        ",\"kind\":" TEXT ",\"status\":" TEXT ",\"attempts\":" COUNT
                        ",\"seq\":" COUNT ",\"error\":" REF("run_error") ",\"started_at\":" COUNT
                        ",\"finished_at\":" COUNT ",\"due_at\":" COUNT

@@ -106,7 +106,8 @@ void openapi_worker_schemas(struct buffer *out) {
       out, ",\"worker_step\":" OBJECT(
                "\"name\":" TEXT ",\"key\":" TEXT ",\"kind\":" TEXT ",\"state\":" TEXT
                ",\"seq\":" COUNT "," VALUE("value") ",\"error\":" OBJECT(
-                   "\"type\":" TEXT ",\"message\":" TEXT ",\"details\":{}")
+                   "\"type\":" TEXT ",\"message\":" TEXT ",\"details\":{},\"original\":"
+                   OBJECT("\"type\":" TEXT ",\"message\":" TEXT))
                ",\"attempts\":" COUNT ",\"child\":" TEXT ",\"due_at\":" COUNT));
   buffer_append_c(
       out, ",\"worker_run\":" OBJECT(

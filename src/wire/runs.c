@@ -41,8 +41,11 @@ bool runs_own(struct ff_str method, struct ff_str path, const struct run_route *
   bool head = text_equal_c(method, "HEAD");
   *route = NULL;
   *allow = *template = "";
-  if (path.len < len || memcmp(path.ptr, all, len) != 0) return false;
-  if (path.len > len && path.ptr[len] != '/') return false;
+  bool below = path.len >= len && memcmp(path.ptr, all, len) == 0 &&
+               (path.len == len || path.ptr[len] == '/');
+  if (!below && !text_equal_c(path, run_routes[RUN_count].path) &&
+      !text_equal_c(path, run_routes[RUN_approvals].path))
+    return false;
   for (size_t i = 0; i < RUNS; i++) {
     const struct run_route *r = &run_routes[i];
     bool get = strcmp(r->method, "GET") == 0;

@@ -7,6 +7,7 @@
 #ifndef WIRE_RUNS_H
 #define WIRE_RUNS_H
 
+#include "flowfabric/operate.h"
 #include "flowfabric/run.h"
 #include "flowfabric/step.h"
 #include "flowfabric/why.h"
@@ -24,7 +25,7 @@ enum run_name {
 enum run_place { RUN_BODY, RUN_QUERY, RUN_ALL };
 enum run_type {
   RUN_TEXT, RUN_JSON, RUN_PLAIN, RUN_LENGTH, RUN_POLICY, RUN_YES, RUN_NUMBER, RUN_NAMES, RUN_TAGS,
-  RUN_TAG, RUN_WORD, RUN_UNTIL, RUN_SIGNAL, RUN_PAGE, RUN_BATCH
+  RUN_TAG, RUN_WORD, RUN_UNTIL, RUN_SIGNAL, RUN_PAGE, RUN_BATCH, RUN_TIME, RUN_ORDER
 };
 #define RUN_NUMBER_MAX 9000
 #define RUN_PAGE_MAX 1000 /* runs in a list or a batch */
@@ -61,7 +62,8 @@ struct run_request {
   uint64_t wait_ms;   /* 0: it does not */
   bool plain;         /* its input is plain text: the result is, too, unless the worker says otherwise */
   bool reject;
-  bool without_input;
+  bool dry_run, oldest_first;
+  bool without_input; /* or, of steps, without results */
   /* Of a batch: for each of its bodies NULL, or why it is not among the items of `args`. */
   const struct ff_error **rejected;
   size_t batch_count;
@@ -72,8 +74,6 @@ struct run_request {
 bool run_request_read(const struct run_route *, struct ff_str path, struct ff_str query,
                       struct ff_str body, struct arena *, struct run_request *, int *status,
                       struct ff_error *) MUST_USE;
-/* A duration such as "90s" or "1h30m". */
-bool run_duration_parse(struct ff_str text, uint64_t *ms) MUST_USE;
 /* An error of the engine names a member of ours, not its argument. */
 void run_error_name(const struct run_request *, struct ff_error *);
 
@@ -93,5 +93,15 @@ void run_write_steps(struct buffer *, const struct ff_list_steps_result *);
 void run_write_list(struct buffer *, const struct ff_query_executions_result *);
 void run_write_batch(struct buffer *, const struct run_request *,
                      const struct ff_submit_many_result *);
+void run_write_id(struct buffer *, const char *name, struct ff_str execution_id); /* in its plain form */
+
+/* runs_operate.c. The first two add fields, and the others write a whole object. all_partial: every count is a lower
+ * bound. */
+void run_write_cause(struct buffer *, const struct ff_run_details *);
+void run_write_context(struct buffer *, const struct ff_describe_run_result *);
+void run_write_counts(struct buffer *, const struct ff_count_runs_result *, bool all_partial);
+void run_write_preview(struct buffer *, const struct ff_preview_retry_result *);
+void run_write_attempts(struct buffer *, const struct ff_list_step_attempts_result *);
+void run_write_approvals(struct buffer *, const struct ff_list_approvals_result *);
 
 #endif

@@ -2,6 +2,7 @@
  * What a request to /v1/runs says, by the table: members that do not exist are refused, and the one that was probably
  * meant is named.
  */
+#include "base/duration.h"
 #include "base/ids.h"
 #include "base/json_scan.h"
 #include "flowfabric/lifecycle.h"
@@ -54,46 +55,6 @@ static bool reject_type(const struct reading *r, const struct run_member *m, con
                 raw.ptr);
 }
 
-/* ---- lengths ---- */
-
-static bool take_unit(struct ff_str *text, double *ms) {
-  static const struct {
-    const char *name;
-    double ms;
-  } units[] = {{"ms", 1}, {"s", 1e3}, {"m", 6e4}, {"h", 3.6e6}, {"d", 8.64e7}, {"w", 6.048e8}};
-  size_t len = 0;
-  while (len < text->len && text->ptr[len] >= 'a' && text->ptr[len] <= 'z') len++;
-  for (size_t i = 0; i < ARRAY_LEN(units); i++)
-    if (text_equal_c(text_of(text->ptr, len), units[i].name)) {
-      *text = text_of(text->ptr + len, text->len - len);
-      *ms = units[i].ms;
-      return true;
-    }
-  return false;
-}
-
-/* "90s", "1.5h", "1h30m" */
-bool run_duration_parse(struct ff_str text, uint64_t *ms) {
-  double all = 0;
-  if (!text.len) return false;
-  while (text.len) {
-    double number = 0, digit = 1, unit;
-    size_t from = 0, at = 0;
-    for (; at < text.len && text.ptr[at] >= '0' && text.ptr[at] <= '9'; at++)
-      number = number * 10 + (text.ptr[at] - '0');
-    if (at == from) return false;
-    if (at < text.len && text.ptr[at] == '.')
-      for (from = ++at; at < text.len && text.ptr[at] >= '0' && text.ptr[at] <= '9'; at++)
-        number += (text.ptr[at] - '0') * (digit /= 10);
-    text = text_of(text.ptr + at, text.len - at);
-    if (at == from || !take_unit(&text, &unit)) return false;
-    all += number * unit;
-  }
-  if (all > 3.2e12) return false; /* a hundred years */
-  *ms = (uint64_t)(all + 0.5);
-  return true;
-}
-
 /* ---- members ---- */
 
 static void *argument_at(const struct reading *r, const char *name) {
@@ -137,7 +98,7 @@ static bool set_policy(const struct reading *r, const struct run_member *m, stru
 static bool set_length(const struct reading *r, const struct run_member *m, struct ff_str text) {
   bool waits = !*m->argument;
   uint64_t *ms = waits ? &r->out->wait_ms : argument_at(r, m->argument);
-  if (!run_duration_parse(text, ms))
+  if (!duration_parse(text, ms))
     return refuse(r, run_member_name(m),
                   "invalid duration `%.*s`; use a value such as \"20s\", \"5m\" or \"1h30m\"",
                   shown_length(text), text.ptr);
@@ -156,7 +117,7 @@ static bool set_until(const struct reading *r, const struct run_member *m, struc
   int word = ff_word_parse(FF_WORD_unique_until, text);
   bool named = word == FF_unique_until_started || word == FF_unique_until_finished;
   if (named) submit->unique_until = (uint8_t)word;
-  if (named || (run_duration_parse(text, &submit->unique_ms) && submit->unique_ms)) return true;
+  if (named || (duration_parse(text, &submit->unique_ms) && submit->unique_ms)) return true;
   return refuse(r, run_member_name(m),
                 "expected \"started\", \"finished\" or a duration such as \"1h\", got `%.*s`",
                 shown_length(text), text.ptr);
@@ -183,6 +144,23 @@ static bool set_page(const struct reading *r, const struct run_member *m, struct
                   RUN_PAGE_MAX, shown_length(text), text.ptr);
   *(uint32_t *)argument_at(r, m->argument) = (uint32_t)number;
   return true;
+}
+
+static bool set_time(const struct reading *r, const struct run_member *m, struct ff_str text) {
+  int64_t *at = argument_at(r, m->argument);
+  if (!parse_i64(text, at) || *at < 0)
+    return refuse(r, run_member_name(m),
+                  "expected milliseconds since the Unix epoch, such as 1790000000000, got `%.*s`",
+                  shown_length(text), text.ptr);
+  if (!*at && strstr(m->argument, "_to")) *at = 1; /* the engine reads 0 as an absent bound */
+  return true;
+}
+
+static bool set_order(const struct reading *r, const struct run_member *m, struct ff_str text) {
+  r->out->oldest_first = text_equal_c(text, "oldest");
+  return r->out->oldest_first || text_equal_c(text, "newest") ||
+         refuse(r, run_member_name(m), "expected newest or oldest, got `%.*s`", shown_length(text),
+                text.ptr);
 }
 
 static bool set_tags(const struct reading *r, const struct run_member *m, struct ff_str raw) {
@@ -264,6 +242,7 @@ static bool set_yes(const struct reading *r, const struct run_member *m, const s
   bool yes = in_query ? text_equal_c(v->text, "true") : v->type == JSON_TRUE;
   bool no = in_query ? text_equal_c(v->text, "false") : v->type == JSON_FALSE;
   if (in_query) r->out->without_input = no;
+  else if (strcmp(m->name, "dry_run") == 0) r->out->dry_run = yes;
   else *(*m->argument ? (bool *)argument_at(r, m->argument) : &r->out->reject) = yes;
   return yes || no || reject_type(r, m, "true or false", in_query ? v->text : v->raw);
 }
@@ -339,6 +318,8 @@ static bool set(const struct reading *r, const struct run_member *m, const struc
   if (m->type == RUN_UNTIL) return set_until(r, m, v->text);
   if (m->type == RUN_WORD) return set_word(r, m, v->text);
   if (m->type == RUN_PAGE) return set_page(r, m, v->text);
+  if (m->type == RUN_TIME) return set_time(r, m, v->text);
+  if (m->type == RUN_ORDER) return set_order(r, m, v->text);
   if (m->type == RUN_TAG) return add_tag(r, m, v->text);
   if (m->type == RUN_PLAIN) return set_payload(r, m, v->text, "text");
   return set_text(r, m, v->text);
@@ -406,7 +387,8 @@ static bool take_query(const struct reading *r, struct ff_str query) {
     const struct run_member *m = name.len ? find(r, RUN_QUERY, name) : NULL;
     if (name.len && !m) return refuse_name(r, RUN_QUERY, name);
     /* A second value would silently replace the first filter. */
-    if (m && m->route == RUN_list && r->out->given & member_bit(r->out->route, m))
+    bool filters = m && (m->route == RUN_list || m->route == RUN_count);
+    if (filters && r->out->given & member_bit(r->out->route, m))
       return refuse(r, name, "appears more than once%s",
                     text_equal_c(name, "status") ? "; separate statuses with commas" : "");
     if (m && !set(r, m, &v)) return false;
@@ -478,6 +460,8 @@ static bool take_body(const struct reading *r, struct ff_str body, int *status) 
                   problem.line, problem.column, problem.message);
   *status = 422;
   if (m->place == RUN_ALL) return set(r, m, &(struct value){.type = JSON_OBJECT, .raw = value});
+  if (value.ptr[0] != '{' && m->place == RUN_QUERY)
+    return refuse(r, TEXT_LIT(""), "this request takes no body");
   if (value.ptr[0] != '{')
     return refuse(r, TEXT_LIT(""), "the body must be an object such as {\"" TEXT_FMT "\": …}",
                   TEXT_ARG(run_member_name(m)));
@@ -561,7 +545,7 @@ static void complete_list(struct ff_query_executions_args *list, struct arena *a
   size_t time_len = separator ? (size_t)(separator - after.ptr) : 0;
   struct exec_id id;
   struct ff_id usual;
-  list->newest_first = list->with_details = true;
+  list->with_details = true;
   if (!separator || exec_id_parse(text_of(separator + 1, after.len - time_len - 1), "after",
                                   UINT16_MAX + 1, &id, NULL) != FF_OK)
     return;
@@ -589,7 +573,12 @@ bool run_request_read(const struct run_route *route, struct ff_str path, struct 
   if (strcmp(route->method, "POST") == 0 && !take_body(&r, body, status)) return false;
   if (route->name == RUN_batch && !out->rejected)
     return refuse(&r, TEXT_LIT("runs"), "is required");
-  if (route->name == RUN_list) complete_list(out->args, arena);
+  if (route->name == RUN_list) {
+    *(bool *)argument_at(&r, "newest_first") = !out->oldest_first;
+    complete_list(out->args, arena);
+  }
+  if (route->name == RUN_steps && out->without_input)
+    *(struct ff_str *)argument_at(&r, "omit") = TEXT_LIT("results");
   return route->name != RUN_submit || choose_kind(&r);
 }
 

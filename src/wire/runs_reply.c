@@ -4,6 +4,7 @@
 #include "base/ids.h"
 #include "base/json_scan.h"
 #include "op/values.h"
+#include "wire/original_error.h"
 #include "wire/runs.h"
 
 static void put_name(struct buffer *out, const char *name) {
@@ -25,7 +26,7 @@ static void put_number(struct buffer *out, const char *name, uint64_t number) {
   buffer_append_u64(out, number);
 }
 
-static void put_id(struct buffer *out, const char *name, struct ff_str text) {
+void run_write_id(struct buffer *out, const char *name, struct ff_str text) {
   struct exec_id id;
   struct ff_id plain;
   if (!text.len) return;
@@ -37,7 +38,7 @@ static void put_id(struct buffer *out, const char *name, struct ff_str text) {
 void run_write_begin(struct buffer *out, struct ff_str execution_id, int public_state,
                      int status) {
   buffer_append_char(out, '{');
-  put_id(out, "id", execution_id);
+  run_write_id(out, "id", execution_id);
   run_write_text(out, "state", ff_text(ff_word(FF_WORD_public_state, public_state)));
   if (status) run_write_text(out, "status", ff_text(ff_word(FF_WORD_run_status, status)));
 }
@@ -62,6 +63,7 @@ static void put_error(struct buffer *out, struct ff_str type, struct ff_str mess
   open_object(out, "error");
   run_write_text(out, "type", type);
   run_write_text(out, "message", message);
+  original_error_write(out, type, message);
   if (details.len && json_scan_all(details, &json, NULL)) {
     put_name(out, "details");
     buffer_append_text(out, json);
@@ -182,7 +184,7 @@ void run_write_details(struct buffer *out, const struct ff_execution *x,
   put_tags(out, x->tags);
   put_name(out, "attempt");
   buffer_append_u64(out, x->current_attempt_index);
-  put_id(out, "parent", ff_text(details->parent.text));
+  run_write_id(out, "parent", ff_text(details->parent.text));
   run_write_text(out, "definition", details->definition);
   run_write_text(out, "trace", details->trace);
   put_progress(out, x);
@@ -193,6 +195,12 @@ void run_write_details(struct buffer *out, const struct ff_execution *x,
   put_time(out, "resumes_at", x->delay_until);
   put_error(out, details->error_type, details->error_message, details->error_details);
   put_reason(out, x);
+  run_write_cause(out, details);
+  put_number(out, "max_attempts", details->max_attempts);
+  run_write_text(out, "throttled_by", details->throttled_by);
+  put_number(out, "child_count", details->child_count);
+  run_write_text(out, "flow", ff_text(x->flow_id.text));
+  put_number(out, "priority", x->priority > 0 ? (uint64_t)x->priority : 0);
 }
 
 /* The engine's `TIME:ID` as `TIME_ID` with the plain id, which needs no escaping in a URL or a shell. */
@@ -274,7 +282,8 @@ static void put_step(struct buffer *out, const struct ff_step *s,
   run_write_text(out, "signal", s->signal);
   run_write_text(out, "question", s->question);
   run_write_text(out, "by", s->sender);
-  put_id(out, "child", ff_text(s->child_execution_id.text));
+  run_write_text(out, "comment", detail->comment);
+  run_write_id(out, "child", ff_text(s->child_execution_id.text));
   run_write_text(out, "kind", ff_text(step_kind(s)));
   run_write_text(out, "status", ff_text(step_status(s, detail)));
   put_number(out, "attempts", s->tries);

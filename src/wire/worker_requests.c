@@ -142,14 +142,27 @@ OBJECT(claim, false);
 
 /* The store finds a repeated claim by its request ID alone. The prefix keeps that lookup short when
  * many workers number their requests in the same way. */
-static void finish_claim(struct ff_apply_commands_args *a, struct arena *arena) {
-  struct ff_str worker = a->worker_id = a->worker_instance_id;
-  if (!a->max) a->max = 1;
-  if (!a->request_id.len || a->request_id.len > REQUEST_ID_MAX - 8) return;
-  char *id = arena_alloc(arena, a->request_id.len + 9);
+static struct ff_str stored_request_id(struct ff_str worker, struct ff_str given,
+                                       struct arena *arena) {
+  if (!given.len || given.len > REQUEST_ID_MAX - 8) return given;
+  char *id = arena_alloc(arena, given.len + 9);
   hash_xor8hex(worker.ptr, worker.len, id);
-  memcpy(id + 8, a->request_id.ptr, a->request_id.len);
-  a->request_id = text_of(id, a->request_id.len + 8);
+  memcpy(id + 8, given.ptr, given.len);
+  return text_of(id, given.len + 8);
+}
+
+static void finish_claim(struct ff_apply_commands_args *a, struct arena *arena) {
+  a->worker_id = a->worker_instance_id;
+  if (!a->max) a->max = 1;
+  a->request_id = stored_request_id(a->worker_id, a->request_id, arena);
+}
+
+static void finish_heartbeat(struct ff_renew_worker_args *a, struct arena *arena) {
+  if (!a->claims.count) return;
+  struct ff_str *ids = ARENA_ARRAY(arena, struct ff_str, a->claims.count);
+  for (size_t i = 0; i < a->claims.count; i++)
+    ids[i] = stored_request_id(a->worker_instance_id, a->claims.items[i], arena);
+  a->claims.items = ids;
 }
 
 static enum read_outcome read_claim(struct ff_str text, struct arena *arena,
@@ -209,7 +222,7 @@ struct command_body {
   X(duration_ms, READ_I64, AT(command.duration_ms), .min = -INT64_MAX)                     \
   X(until, READ_I64, AT(command.until), .min = -INT64_MAX)                                 \
   X(task, READ_TEXT, AT(command.execution_kind))                                           \
-  X(input, READ_VALUE, AT(command.value))                                                  \
+  X(input, READ_VALUE, AT(command.input))                                                  \
   X(queue, READ_TEXT, AT(command.lane_id))                                                 \
   X(priority, READ_I32, AT(command.priority), .max = 9000)                                 \
   X(tags, READ_PAIRS, AT(command.tags), .max = NAMES_MAX)                                  \
@@ -249,9 +262,10 @@ OBJECT(command, true, offsetof(S, given), true, offsetof(S, error));
 static const struct {
   uint64_t required, optional;
 } command_shapes[FF_command_type_COUNT] = {
-    [FF_command_type_save_step] = {F(name), STEP | F(value) | F(took_ms)},
+    [FF_command_type_save_step] = {F(name), STEP | F(value) | F(took_ms) | F(input)},
     [FF_command_type_fail_step] = {F(name), STEP | F(error) | F(attempt) | F(retries) | F(backoff) |
-                                                F(retry_after_ms) | F(final) | F(took_ms)},
+                                                F(retry_after_ms) | F(final) | F(took_ms) |
+                                                F(input)},
     [FF_command_type_acquire] = {F(name), STEP | F(limits) | F(attempt)},
     [FF_command_type_wait] = {F(name), STEP | F(signal) | F(question) | F(duration_ms) | F(until)},
     [FF_command_type_withdraw] = {F(name), STEP},
@@ -314,6 +328,10 @@ static enum ff_rc finish_command(struct command_body *b, struct ff_error *e) {
                        ff_word(FF_WORD_command_type, type));
   TRY(check_contradictions(b, e));
   c->type = (uint8_t)type;
+  if (type == FF_command_type_start_child || type == FF_command_type_continue_as_new) {
+    c->value = c->input;
+    c->input = (struct ff_bytes){NULL, 0};
+  }
   if (type == FF_command_type_finish && b->given & (F(error) | F(cancelled)))
     c->value = (struct ff_bytes){NULL, 0}; /* it was absent or null */
   c->has_started_after = b->given & F(started_after);
@@ -394,6 +412,8 @@ static const struct read_field heartbeat_fields[] = {
     WORKER_FIELD(request.args.renew_worker.worker_instance_id),
     {"lease_ms", READ_U64, AT(ignored_ms), .about = "Ignored. A lease keeps its duration."},
     {"leases", READ_LEASES, AT(request.args.renew_worker.leases), .max = LEASES_MAX},
+    {"claims", READ_TEXTS, AT(request.args.renew_worker.claims), .max = FF_RENEW_CLAIMS_MAX,
+     .about = "The request IDs of claims whose responses the worker has not read yet."},
 };
 OBJECT(heartbeat, false);
 _Static_assert(sizeof(struct ff_renew_item) == sizeof(struct ff_handle), "read as handles");
@@ -433,6 +453,7 @@ static enum read_outcome read_small(enum worker_route route, uint32_t args_size,
   enum read_outcome outcome = json_read(text, worker_routes[route].body, &body, arena, e);
   if (outcome != READ_OK) return outcome;
   *out = body.request;
+  if (route == WORKER_HEARTBEAT) finish_heartbeat(&out->args.renew_worker, arena);
   for (size_t i = 0; route == WORKER_EVENTS && i < out->args.watch_runs.runs.count; i++)
     lease_text_write(&out->args.watch_runs.runs.items[i].handle, out->notes);
   for (size_t i = 0; route == WORKER_HEARTBEAT && i < out->args.renew_worker.leases.count; i++)

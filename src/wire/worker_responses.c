@@ -6,6 +6,7 @@
 #include "op/values.h"
 #include "wire/json_writer.h"
 #include "wire/lease_text.h"
+#include "wire/original_error.h"
 #include "wire/runs.h"
 #include "wire/worker.h"
 
@@ -76,6 +77,7 @@ static void write_failure(struct buffer *out, const struct ff_failure *failure) 
   write_open(out, "error", '{');
   write_text(out, "type", failure->type);
   write_text(out, "message", failure->message);
+  original_error_write(out, failure->type, failure->message);
   if (failure->details.len && json_scan_all(failure->details, &details, NULL)) {
     write_name(out, "details");
     buffer_append_text(out, details);

@@ -5,13 +5,11 @@
  */
 #include "worker/worker.h"
 
+#include "base/os/wait.h"
+
 void apart_init(struct ff_runtime *r) {
-  pthread_condattr_t monotonic;
-  pthread_condattr_init(&monotonic);
-  pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
-  pthread_cond_init(&r->turn, &monotonic);
-  pthread_cond_init(&r->apart.over, &monotonic);
-  pthread_condattr_destroy(&monotonic);
+  os_cond_init(&r->turn);
+  os_cond_init(&r->apart.over);
 }
 
 bool apart_from(const struct ff_runtime *r, const struct ff_job *job) {
@@ -19,9 +17,8 @@ bool apart_from(const struct ff_runtime *r, const struct ff_job *job) {
 }
 
 void apart_wait(struct ff_runtime *r, pthread_cond_t *cond) {
-  struct timespec until = {r->apart.until_us / 1000000, r->apart.until_us % 1000000 * 1000};
   if (r->apart.job && clock_monotonic_us() < r->apart.until_us)
-    pthread_cond_timedwait(cond, &r->lock, &until);
+    (void)os_cond_wait_until(cond, &r->lock, r->apart.until_us);
   else
     pthread_cond_wait(cond, &r->lock);
 }

@@ -6,10 +6,8 @@
  */
 #include "worker/worker.h"
 
-#include "base/descriptor.h"
 #include "base/metrics.h"
-
-#include <sys/eventfd.h>
+#include "base/os/wakeup.h"
 
 enum { PAUSE_MAX_MS = 1000, IDLE_WAIT_MS = 500 };
 enum { STRANGE_MS = 100, STRANGE_CLAIMS = 8 }; /* work of kinds without a handler waits 0.2 to 26 s */
@@ -184,9 +182,8 @@ bool ff_job_cancelled(const struct ff_job *job) {
 
 int ff_job_cancel_fd(struct ff_job *job) {
   pthread_mutex_lock(&job->runtime->lock);
-  if (job->cancel_fd < 0)
-    job->cancel_fd =
-        descriptor_above(eventfd(ff_job_cancelled(job), EFD_CLOEXEC | EFD_NONBLOCK));
+  if (job->cancel_fd < 0 && (job->cancel_fd = os_wakeup_open()) >= 0 && ff_job_cancelled(job))
+    os_wakeup_signal(job->cancel_fd);
   int fd = job->cancel_fd;
   pthread_mutex_unlock(&job->runtime->lock);
   return fd;

@@ -7,8 +7,9 @@
  */
 #include "worker/worker.h"
 
+#include "base/os/wakeup.h"
+
 #include <stdlib.h>
-#include <unistd.h>
 
 struct asked {
   struct ff_job *job;
@@ -20,8 +21,7 @@ static int64_t ttl_us(const struct ff_runtime *r) {
 }
 
 void job_tell_cancelled(struct ff_job *job) {
-  uint64_t one = 1;
-  if (job->cancel_fd >= 0) (void)!write(job->cancel_fd, &one, sizeof one);
+  if (job->cancel_fd >= 0) os_wakeup_signal(job->cancel_fd);
 }
 
 void runtime_grant_time(struct ff_runtime *r) {

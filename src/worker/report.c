@@ -6,8 +6,9 @@
  */
 #include "worker/worker.h"
 
+#include "base/os/wakeup.h"
+
 #include <stdlib.h>
-#include <unistd.h>
 
 bool job_error_passes(const struct ff_error *error) {
   switch (error->rc) {
@@ -34,10 +35,7 @@ void job_hold(struct ff_job *job, int64_t since_us) {
   job->generation++;
   if (job->task) job->handle = job->task->handle;
   job->good_until_us = since_us + (int64_t)r->options.lease_ttl_ms * 1000;
-  if (job->cancel_fd >= 0 && !atomic_load(&r->given_up)) {
-    uint64_t told;
-    (void)!read(job->cancel_fd, &told, sizeof told);
-  }
+  if (job->cancel_fd >= 0 && !atomic_load(&r->given_up)) (void)os_wakeup_take(job->cancel_fd);
   atomic_store(&job->lost, false);
   free(atomic_exchange(&job->cancel_asked, NULL));
   job->cancelled = false;

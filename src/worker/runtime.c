@@ -6,6 +6,7 @@
  */
 #include "worker/worker.h"
 
+#include "base/os/wakeup.h"
 #include "base/thread.h"
 
 #include <errno.h>
@@ -141,7 +142,7 @@ void ff_runtime_free(struct ff_runtime *r) {
   for (uint32_t i = 0; i < r->options.max_concurrent; i++) {
     buffer_fini(&r->jobs[i].text);
     free(atomic_load(&r->jobs[i].cancel_asked));
-    if (r->jobs[i].cancel_fd >= 0) close(r->jobs[i].cancel_fd);
+    os_wakeup_close(r->jobs[i].cancel_fd);
   }
   pthread_cond_destroy(&r->turn);
   pthread_cond_destroy(&r->apart.over);

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The docs and help pages don't promise that work runs only once, and the speed table names each engine's client."""
+"""The docs and help pages don't promise that work runs only once, and the README's speed is like for like."""
 
 import os
 import re
@@ -27,7 +27,10 @@ problems = [
     for name, text in texts.items()
     for claim in OVERSTATED.findall(" ".join(text.split()))
 ]
-for engine, client in (("FlowFabric", "C"), ("BullMQ", "Node.js")):
-    if not re.search(rf"^\|[^|]*{engine}[^|]*\| {re.escape(client)} \|", texts["README.md"], re.M):
-        problems.append(f"README.md: the speed table doesn't say that {engine} was driven from {client}")
+performance = texts["README.md"].partition("\n## Performance\n")[2].partition("\n## ")[0]
+if "`./dev bench peers`" not in performance:
+    problems.append("README.md: the Performance section doesn't name the command that reproduces it")
+for row in re.findall(r"^\| .*", performance, re.M)[1:]:
+    if not row.startswith(("| Python |", "| Node.js |")):
+        problems.append(f"README.md: this row doesn't compare SDKs of one language: {row}")
 sys.exit("\n".join(problems) or 0)

@@ -13,6 +13,7 @@ The fenced blocks of a page run in order, by one shell in an empty directory:
   ```python   saved as the file that its first line names (`# shop.py`); a later command must run or import that file.
               A signature that is not meant to run is marked ```pyi
 A block that waits with `ff sleep`, `ff ask` or `ff receive` is the script of a task, which as-task.sh runs and answers.
+`ts` blocks and the `npx tsx` commands after them are run by test/typescript/docs.py.
 Blocks in other languages do not run. Commands that install or build are run by the tests that elsewhere.txt names.
 PAGE.sh beside this file, if there is one, is what the page takes for granted; what it calls FLOW or RUN stands where an
 example says FLOW or RUN, and its function `before` is called with each command ahead of it. The README of a folder has
@@ -117,7 +118,7 @@ def steps(text: str) -> Iterator[Step]:
             shown = at
             while at < len(lines) and prompt and not lines[at].startswith(prompt):
                 at += 1
-            if command.split("#")[0].strip():
+            if command.split("#")[0].strip() and not command.startswith("npx tsx "):
                 yield Step(first + 1 + begun, command, "\n".join(lines[shown:at]).strip())
 
 
@@ -302,7 +303,7 @@ def shown_by_help(verb: str) -> str:
     shown = subprocess.run([os.environ["FF"], "help", verb], capture_output=True, text=True, check=True).stdout
     examples = shown.partition("Examples:\n")[2].partition("\n\n")[0]
     lines = [re.sub(r"(?<=\S) {3,}\S.*", "", line.strip()) for line in examples.splitlines()]
-    text = "\n".join(lines).replace("{fp:7}:550e8400-e29b-41d4-a716-446655440000", "RUN")
+    text = "\n".join(lines).replace("7.550e8400-e29b-41d4-a716-446655440000", "RUN")
     return f"```sh\n{text.replace('018bcfe5-7b88-7000-800f-34e65c2b3150', 'FLOW')}\n```\n"
 
 

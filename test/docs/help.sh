@@ -52,6 +52,7 @@ init) # the library of this build, as pkg-config shows an installed one
     "Libs: -L$build -lflowfabric $sanitize" >flowfabric.pc
   export PKG_CONFIG_PATH=$PWD ;;
 scanners | capabilities | top) serve ;;
+open) serve && export FF_URL=http://127.0.0.1:9090 ;;
 profiles)
   mkdir -p ../home/.config/flowfabric
   (umask 077 && echo "prod: {url: 'sqlite:$PWD/prod.db'}" >../home/.config/flowfabric/profiles.yaml)
@@ -83,7 +84,7 @@ approve | signal) suspend 3 ;;
 token | resume | suspended) suspend 1 ;;
 revoke | leases) claim default ;;
 reclaim) claim images && ff revoke "$RUN" ;;
-attempts | result | wait | tail | stream | summary | replay | events | state)
+attempts | result | wait | tail | logs | stream | summary | replay | retry | events | state)
   claim default
   ff call append_frame "handle=$(held)" bytes='{"at":1}' mode=summary patch_kind=json-merge-patch
   ff call complete "handle=$(held)" result_payload=done ;;

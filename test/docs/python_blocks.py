@@ -8,6 +8,7 @@ import sys
 
 HERE = pathlib.Path(__file__).resolve().parent
 FILE_COMMENT = re.compile(r"# (\w+\.py)\n")
+VIRTUALENV = os.environ.get("DOCS_VIRTUALENV")  # set by test/integrations, whose pages install the SDK themselves
 
 
 class PythonBlocks:
@@ -18,12 +19,20 @@ class PythonBlocks:
         self.executed.mkdir()
         self.saved: dict[str, int] = {}  # file name -> line of the block that the file currently holds
         self.problems: list[str] = []
-        python = workspace / "bin/python"  # as in a virtual environment
-        python.write_text(f'#!/bin/sh\nexec {shlex.quote(sys.executable)} "$@"\n')
-        python.chmod(0o755)
+        if not VIRTUALENV:
+            python = workspace / "bin/python"  # as in a virtual environment
+            python.write_text(f'#!/bin/sh\nexec {shlex.quote(sys.executable)} "$@"\n')
+            python.chmod(0o755)
 
     def environment(self) -> dict[str, str]:
-        """Selects the SDK of this tree and the server of this build."""
+        """Selects the SDK of this tree and the server of this build, unless the page installs both."""
+        if VIRTUALENV:
+            return {
+                "PATH": os.environ["PATH"],
+                "PYTHONPATH": str(HERE / "site"),
+                "PYTHONUNBUFFERED": "1",
+                "DOCS_EXECUTED": str(self.executed),
+            }
         return {
             "PYTHONPATH": os.pathsep.join([str(HERE / "site"), str(HERE.parent.parent / "sdk/python")]),
             "PYTHONDONTWRITEBYTECODE": "1",

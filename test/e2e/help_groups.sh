@@ -1,11 +1,12 @@
 #!/bin/sh
-# `ff help` lists the ten everyday commands first, and every other command under one heading.
+# `ff help` lists the ten everyday commands and their aliases first, and every other command under one heading.
 . "$(dirname "$0")/lib.inc"
 
 commands() { sed -n "/^Everyday commands:/,/$1/s/^  \([a-z][a-z-]*\) .*/\1/p" overview; }
 expect 0 help
 mv out overview
-equal "$(commands '^$' | xargs)" 'dev run submit work list get why tail replay cancel' 'everyday commands'
+has overview 'rerun         alias for retry'
+equal "$(commands '^$' | xargs)" 'dev run submit work list get why logs retry rerun cancel' 'everyday commands'
 commands '^Global options:' >listed
 equal "$(sort listed | uniq -d)" '' 'commands that are listed twice'
 [ "$(lines listed)" -ge 69 ] || fail "only $(lines listed) commands are listed"

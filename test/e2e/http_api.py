@@ -23,6 +23,7 @@ if TYPE_CHECKING:
 PATIENCE_S = 120
 SCOPES = ["read", "submit", "work", "admin", "work+submit", "read+submit+work+admin"]
 ALL_SCOPES = SCOPES[-1]
+ROLES = ["operate", "viewer", "operator", "administrator"]
 
 
 def wait_for(condition: Callable[[], Any]) -> Any:
@@ -60,7 +61,7 @@ class Server:
         self.start()
 
     def start(self) -> None:
-        hashes = ",".join(f"{scopes}:{hashlib.sha256(scopes.encode()).hexdigest()}" for scopes in SCOPES)
+        hashes = ",".join(f"{scopes}:{hashlib.sha256(scopes.encode()).hexdigest()}" for scopes in SCOPES + ROLES)
         environment = dict(os.environ, FF_API_TOKEN_HASHES=hashes, FF_STORE_URL=self.store_url, **self.environment)
         with self.log.open("wb") as log:
             command = [os.environ["FFSERVER"], "--listen", "127.0.0.1:0"]

@@ -52,6 +52,9 @@ expect 0 init python shop
 equal "$(cat out)" shop/shop.py
 has err 'cd shop && python3 shop.py'
 expect 1 init python shop
+expect 0 init typescript shop
+equal "$(cat out)" shop/shop.mts
+has err 'cd shop && npx tsx shop.mts'
 expect 2 init c a b
 (cd other && rm README.md && "$FF" init c -q) >out || fail 'not in this folder'
 [ -s other/worker.c ] || fail 'no worker.c'

@@ -2,7 +2,7 @@
 # What README's quick start says of another terminal: verbs find the store of `ff run` in this directory by themselves.
 . "$(dirname "$0")/lib.inc"
 
-has "${SOURCE_DIR:?}/README.md" 'ff tail ID -f '
+has "${SOURCE_DIR:?}/README.md" 'ff logs ID -f '
 has "$SOURCE_DIR/README.md" 'ff events --family completion -f '
 has "$SOURCE_DIR/README.md" 'ff list --run jobs.txt '
 
@@ -16,7 +16,7 @@ active() { "$FF" -q list --run jobs.txt --tag run.line=1 --state active -o jsonl
 until_true 30 active || fail "line 1 does not run: $(cat run.err)"
 id=$(json out '["execution_id"]')
 
-"$FF" tail "$id" -f >tailed 2>tail.err &
+"$FF" logs "$id" -f >tailed 2>tail.err &
 tail=$!
 "$FF" events --family completion -f >ended 2>ended.err &
 events=$!

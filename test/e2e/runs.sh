@@ -12,7 +12,7 @@ type_in() {
   [ "$got" = "$want" ] || fail "$path $* is answered with $got, expected $want"
 }
 # without_ids FILE: the answer with ID for its id, and T for its times.
-without_ids() { sed 's/"id":"[0-9]*\.[0-9a-f-]*"/ID/; s/_at":[0-9]*/_at":T/g' "$1"; }
+without_ids() { sed 's/"id":"[0-9]*\.[0-9a-f-]*"/ID/; s/_at":[0-9]*/_at":T/g; s/_until":[0-9]*/_until":T/' "$1"; }
 # says TEXT: the refusal's `error`.
 says() { equal "$(json out '["error"]')" "$1"; }
 
@@ -28,7 +28,7 @@ equal "$(without_ids out)" '{ID,"state":"completed","status":"completed","create
 id=$(json out '["id"]')
 type_in 200 "/$id"
 equal "$(without_ids out)" \
-  '{ID,"state":"completed","status":"completed",'"$details"',"input":{"photo": 7},"result":{"url": "of 7"}}'
+  '{ID,"state":"completed","status":"completed",'"$details"',"retained_until":T,"input":{"photo": 7},"result":{"url": "of 7"}}'
 type_in 200 '' -d '{"kind": "nobody", "key": "n/1", "wait": "100ms"}'
 has out '"state":"waiting"'
 has out '"why":"next in queue default, waiting for a worker to poll that queue or task \"nobody\""'

@@ -74,7 +74,7 @@ def check_command_line(server):
     assert "No runs started or finished" in ff(server, "stats", "unknown").stdout
     rejected = ff(server, "stats", "--period", "31d")
     assert rejected.returncode != 0
-    assert 'from 1m to 30d, such as 15m, 24h or 7d, got "31d"' in rejected.stderr, rejected.stderr
+    assert 'from 1m to 30d, such as 15m, 1h30m or 7d, got "31d"' in rejected.stderr, rejected.stderr
 
 
 def main(kind):

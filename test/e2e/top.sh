@@ -90,9 +90,9 @@ def until(what, seconds=60):
         seen += os.read(ours, 65536)
     seen = seen[seen.index(what) + len(what):]
 
-until(b"%d waiting" % waiting)
+until(b"%d paused" % waiting)
 subprocess.run([ff, "--url", url, "submit", "c", "--lane", "idle"], check=True, stdout=subprocess.DEVNULL)
-until(b"%d waiting" % (waiting + 1))
+until(b"%d paused" % (waiting + 1))
 until(b"\033[H")
 if end == "q": os.write(ours, b"xq")
 else: top.send_signal(signal.SIGINT)

@@ -305,6 +305,7 @@ def request_limits(server: Server) -> None:
         ("events", "wait_ms", 30_000, int),
         ("events", "runs", 10_000, lambda count: [{"lease": lease}] * count),
         ("heartbeat", "leases", 10_000, lambda count: [lease] * count),
+        ("heartbeat", "claims", 100, names),
         ("commands", "commands", 1000, lambda count: [{"type": "release", "lease": lease}] * count),
     ]
     worker.apply(lease, {"type": "finish"})

@@ -89,7 +89,7 @@ async function converse(page) {
   await send('Thanks');
   shown.push('user: Thanks', reply('Thanks', 5));
   await expectBubbles(...shown);
-  const run = await server.read(new URL(page.url()).hash.slice(1));
+  const run = await server.run(new URL(page.url()).hash.slice(1));
   assert.equal(run.input.first_turn, 3);
 
   await page.reload();
@@ -111,6 +111,6 @@ try {
 } finally {
   await browser?.close();
   await Promise.all(children.map(kill));
-  if (server.child) await server.end();
+  await server.stop();
   rmSync(folder, { recursive: true });
 }

@@ -56,7 +56,7 @@ static void print_ranges(struct dumper *d, const struct ranges *r);
 /* What belongs to an execution: the last ranges are what suspensions leave behind, steps and signals for them. */
 static void dump_execution(struct dumper *d, const struct execution *x) {
   struct exec_id id = execution_id_of(x);
-  struct record_scan scans[16];
+  struct record_scan scans[17];
   struct ranges r = {scans, 0};
 #define OF_EXECUTION(type) (&(struct type){.partition = id.partition, .execution_id = id.uuid})
   struct record_get gets[] = {{RECORD_KIND_payload, EXECUTION_KEY(payload, id), NULL},
@@ -75,6 +75,7 @@ static void dump_execution(struct dumper *d, const struct execution *x) {
   add(d, &r, INDEX_mail_by_execution, OF_EXECUTION(mail));
   add(d, &r, INDEX_sent_key_by_execution, OF_EXECUTION(sent_key));
   add(d, &r, INDEX_step_output_by_execution, OF_EXECUTION(step_output));
+  add(d, &r, INDEX_step_log_by_execution, OF_EXECUTION(step_log));
   add(d, &r, INDEX_tag_row_by_execution, OF_EXECUTION(tag_row));
 #undef OF_EXECUTION
   if (!fetch(d, gets, ARRAY_LEN(gets), &r)) return;

@@ -55,9 +55,32 @@ DRAW(query_executions) {
   if (chance(h, 20)) x->parent = arena_text(a, ff_text(pick_known(h, BELIEF_LEASED)->id));
 }
 
+DRAW(count_runs) {
+  UNUSED;
+  x->filter.limit = 1 + dice(h, 3);
+  if (chance(h, 60))
+    x->filter.status =
+        ff_text(ff_word(FF_WORD_run_status, 1 + (int)dice(h, FF_run_status_COUNT - 1)));
+}
+
+DRAW(preview_retry) {
+  UNUSED;
+  x->execution_id = arena_text(a, ff_text(pick_known(h, BELIEF_ENDED)->id));
+  x->fresh = chance(h, 20);
+}
+
+DRAW(retry_now) {
+  UNUSED;
+  enum belief belief = chance(h, 70) ? BELIEF_WAITING : BELIEF_INTERRUPTED;
+  x->execution_id = arena_text(a, ff_text(pick_known(h, belief)->id));
+}
+
 static const struct draw draws[] = {
     {OP_submit_many, 3, DRAW_ANY, draw_submit_many},
     {OP_describe_run, 1, DRAW_READ, draw_describe_run},
+    {OP_count_runs, 1, DRAW_READ, draw_count_runs},
+    {OP_preview_retry, 1, DRAW_READ, draw_preview_retry},
+    {OP_retry_now, 3, DRAW_ANY, draw_retry_now},
     {OP_query_executions, 1, DRAW_READ, draw_query_executions},
 };
 const struct draw_table history_run_draws = {draws, ARRAY_LEN(draws)};

@@ -75,6 +75,19 @@ DRAW(send_signal) {
   if (chance(h, 30)) x->idempotency_key = pick_name(h);
 }
 
+DRAW(list_step_attempts) {
+  UNUSED;
+  x->execution_id = arena_text(a, ff_text(pick_known(h, BELIEF_LEASED)->id));
+  x->name = pick_name(h);
+  x->key = pick_key(h);
+}
+
+DRAW(list_approvals) {
+  UNUSED;
+  x->limit = dice(h, 3);
+  x->state = ff_text(chance(h, 50) ? "pending" : "answered");
+}
+
 DRAW(list_waits) {
   UNUSED;
   x->limit = dice(h, 3);
@@ -117,6 +130,8 @@ static const struct draw draws[] = {
     {OP_await_step, 3, DRAW_LEASE, draw_await_step},
     {OP_send_signal, 3, DRAW_READ, draw_send_signal},
     {OP_list_waits, 1, DRAW_READ, draw_list_waits},
+    {OP_list_step_attempts, 1, DRAW_READ, draw_list_step_attempts},
+    {OP_list_approvals, 1, DRAW_READ, draw_list_approvals},
     {OP_find_executions, 1, DRAW_READ, draw_find_executions},
     {OP_save_step, 4, DRAW_LEASE, draw_save_step},
     {OP_fail_step, 3, DRAW_LEASE, draw_fail_step},

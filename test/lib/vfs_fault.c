@@ -81,7 +81,14 @@ static int file_truncate(sqlite3_file *f, sqlite3_int64 size) {
   return code;
 }
 
+static void (*sync_observer)(const char *path, int flags);
+
+void vfs_fault_observe_syncs(void (*observe)(const char *path, int flags)) {
+  sync_observer = observe;
+}
+
 static int file_sync(sqlite3_file *f, int flags) {
+  if (sync_observer) sync_observer(file_of(f)->path, flags);
   if (!file_of(f)->tracked) return below(f)->pMethods->xSync(below(f), flags);
   pthread_mutex_lock(&lock);
   int code = count(VFS_SYNC);

@@ -32,6 +32,9 @@ void vfs_fault_errno(int number);
 /* Whether the fault has been hit. */
 bool vfs_fault_hit(void);
 
+/* Calls `observe` before each sync of any file, with SQLite's flags. The path may be NULL. */
+void vfs_fault_observe_syncs(void (*observe)(const char *path, int flags));
+
 /* ---- power loss ---- */
 
 /* From here on every operation is remembered with its data. Files must not exist yet. */

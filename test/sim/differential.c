@@ -274,6 +274,7 @@ static bool exempt(enum op_id op) {
   return op == OP_advance_clock || op == OP_capabilities || op == OP_read_config ||
          op == OP_engine_stats || op == OP_list_scanners || op == OP_doctor ||
          op == OP_search || op == OP_read_stats || /* stats.ff compares it on every store */
+         op == OP_retry_now || /* a backoff is rarely hit; operating.ff compares it */
          op == OP_promote_blocked_to_eligible;
 }
 

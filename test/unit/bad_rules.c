@@ -37,6 +37,20 @@ static const struct rule rules[] = {
     {"with_details", ANY, 0, NULL, 0},
     {"with_input", ANY, 0, NULL, 0},
     {"with_result", ANY, 0, NULL, 0},
+    {"with_ancestors", ANY, 0, NULL, 0},
+    {"error_type", TEXT, 256, NULL, 0},
+    {"throttled_by", TEXT, 256, NULL, 0},
+    {"id_prefix", TEXT, 256, NULL, 0},
+    {"query_executions.search", TEXT, 1024, NULL, 0},
+    {"search_hits", ANY, 0, NULL, 0}, /* operating.ff */
+    {"filter.cursor", ANY, 0, NULL, 0}, /* count_runs ignores it */
+    {"search.match", CHOICE, 0, "prefix", 0},
+    {"list_steps.omit", CHOICE, 0, "results", 0},
+    {"send_signal.comment", TEXT, 1024, NULL, 0},
+    {"deliver_approval_signal.comment", TEXT, 1024, NULL, 0},
+    {"list_step_attempts.name", TEXT, 128, "charge", 0},
+    {"list_step_attempts.key", TEXT, 256, NULL, 0},
+    {"list_approvals.state", CHOICE, 0, "answered", 0},
     {"query_executions.status", CHOICE, 0, "queued", 0},
     {"query_executions.parent", ANY, 0, "none", 0}, /* an id or a word: run_status.ff */
     {"query_executions.queue", LANE, 0, "default", 0},
@@ -102,6 +116,7 @@ static const struct rule rules[] = {
     {"register_tasks.slots", ANY, 0, NULL, 0},
     {"keep_schedules", ANY, 0, NULL, 0},
     {"keep_limits", ANY, 0, NULL, 0},
+    {"renew_worker.claims", ANY, 0, NULL, 0}, /* e2e/operating.py */
     {"renew_worker.leases", ANY, 0, NULL, 0}, /* task_workers.ff */
     {"retire_worker.crashed", ANY, 0, NULL, 0},
     {"list_tasks.name", TEXT, 256, NULL, 0},
@@ -439,14 +454,21 @@ static const struct rule rules[] = {
     {"result_payload", PAYLOAD, 0, NULL, 0},
 };
 
-const struct rule *rule_of(const char *owner, const char *member) {
-  char both[96];
-  snprintf(both, sizeof both, "%s.%s", owner, member);
-  for (int pass = 0; pass < 2; pass++)
-    for (size_t i = 0; i < ARRAY_LEN(rules); i++)
-      if (strcmp(rules[i].name, pass ? member : both) == 0) return &rules[i];
-  fail_msg("%s has no rule", both);
+static const struct rule *find_rule(const char *owner, const char *member) {
+  char name[96];
+  snprintf(name, sizeof name, "%s%s%s", owner, *owner ? "." : "", member);
+  for (size_t i = 0; i < ARRAY_LEN(rules); i++)
+    if (strcmp(rules[i].name, name) == 0) return &rules[i];
   return NULL;
+}
+
+/* The filter of count_runs holds the arguments of query_executions. */
+const struct rule *rule_of(const char *owner, const char *member) {
+  const struct rule *rule = find_rule(owner, member);
+  if (!rule && strcmp(owner, "filter") == 0) rule = find_rule("query_executions", member);
+  if (!rule) rule = find_rule("", member);
+  if (!rule) fail_msg("%s.%s has no rule", owner, member);
+  return rule;
 }
 
 /* ---- good arguments ---- */

@@ -198,7 +198,7 @@ static void attack_partition(const struct attack *a) {
 static bool lane_is_optional(const struct target *t) {
   static const char *const operations[] = {
       "create_execution", "submit", "start_child", "put_schedule", "change_priority", "block_route",
-      "block_execution_for_admission", "trim_retention", "query_executions"};
+      "block_execution_for_admission", "trim_retention", "query_executions", "count_runs"};
   for (size_t i = 0; i < ARRAY_LEN(operations); i++)
     if (strcmp(t->op->name, operations[i]) == 0) return true;
   return false;

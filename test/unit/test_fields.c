@@ -216,6 +216,7 @@ static void every_member_of_the_headers(void **state) {
       "lifecycle.h",
       "read.h",
       "run.h",
+      "operate.h",
       "submit.h",
       "schedule.h",
       "step.h",

@@ -149,8 +149,10 @@ static char seen[262144];
 static void until(int fd, const char *text) {
   size_t len = 0;
   seen[0] = '\0';
+  int64_t deadline_us = clock_monotonic_us() + 120000000; /* an idle stream still sends lines */
   while (!strstr(seen, text)) {
-    if (!wire_has_input(fd, 20000)) fail_msg("no `%s` in:\n%s", text, seen);
+    if (clock_monotonic_us() > deadline_us || !wire_has_input(fd, 20000))
+      fail_msg("no `%s` in:\n%s", text, seen);
     ssize_t n = recv(fd, seen + len, sizeof seen - 1 - len, 0);
     if (n <= 0) fail_msg("closed without `%s`:\n%s", text, seen);
     len += (size_t)n;

@@ -1,200 +1,273 @@
-// Work by the calendar: when it comes next, what was left out, pausing and starting.
-import { useState } from 'preact/hooks';
-import { call } from '../api';
-import { count, dayAndTime, many, plainId, quoted } from '../format';
-import { useRead } from '../live';
-import { act, Action, Ask, Command, Dialog, Loaded, Nothing, Page, State, Table, Time, type Column } from '../parts';
-import { link } from '../route';
+// Schedules, with their next run, the outcome of their last run, and the runs that they skipped.
+import { call, get } from '../api/http';
+import { REFRESH, useQuery } from '../api/live';
+import { runPath } from '../api/runs';
+import type { Run } from '../api/types';
+import { absoluteTime, count, plainId, plural } from '../lib/format';
+import { link, runLink } from '../lib/route';
+import { ActionButton, Dialog, DialogButton, Field, openDialog } from '../ui/actions';
+import { Empty, Loaded, Note, Page } from '../ui/layout';
+import { StatusBadge } from '../ui/status';
+import { Table, type Column } from '../ui/table';
+import { formatTime, None, RelativeTime } from '../ui/time';
+
+/** Each outcome takes a request, so a long list shows only the first ones. */
+const OUTCOMES_LOADED = 50;
 
 interface Schedule {
   namespace?: string;
   name: string;
   expression: string;
   zone?: string;
-  lane_id: string;
   execution_kind: string;
+  source?: string;
+  note?: string;
   next_at: number;
   paused_at: number;
-  note?: string;
   execution_id?: string;
   run_at: number;
-  run_count: number;
   missed_count: number;
   overlap_count: number;
   paused_count: number;
   refused_count: number;
+  orphaned: boolean;
 }
 
-const REASONS: [count: keyof Schedule, reason: string, why: string][] = [
-  ['missed_count', 'missed', 'FlowFabric was not running'],
-  ['overlap_count', 'overlap', 'Previous run had not finished'],
-  ['paused_count', 'paused', 'Schedule was paused'],
-  ['refused_count', 'refused', 'Queue was draining'],
-];
-export const skipReason = (reason: string) => REASONS.find(([, r]) => r === reason)?.[2] ?? reason;
-
-interface Skip {
-  at: number;
-  reason: string;
-  from: number;
-  until: number;
-  count: number;
+interface ScheduleDetails {
+  schedule: Record<string, unknown>;
+  skips: { at: number; reason: string; from: number; until: number; count: number }[];
 }
 
-/** The latest times without a run. */
-function Skips({ s, close }: { s: Schedule; close: () => void }) {
-  const { namespace, name } = s;
-  const read = useRead(`skips ${namespace}/${name}`, (abort) =>
-    call<{ skips: Skip[] }>('get_schedule', { namespace, name }, abort),
+const SKIP_REASONS: Record<string, string> = {
+  missed: 'FlowFabric was not running',
+  overlap: 'Previous run had not finished',
+  paused: 'Schedule was paused',
+  refused: 'Queue was draining',
+};
+export const skipReason = (reason: string) => SKIP_REASONS[reason] ?? reason;
+
+/** put_schedule replaces the whole definition, so an edit sends these fields back unchanged. */
+const KEPT_FIELDS =
+  'lane_id execution_kind input_payload payload_encoding priority creator_identity tags policy missed overlap jitter_ms source'.split(
+    ' ',
   );
+
+const identify = ({ namespace, name }: Schedule) => ({ namespace, name });
+const loadDetails = (schedule: Schedule, abort?: AbortSignal) =>
+  call<ScheduleDetails>('get_schedule', identify(schedule), abort);
+
+function SkipsDialog({ schedule }: { schedule: Schedule }) {
+  const details = useQuery('skips', (abort) => loadDetails(schedule, abort));
   return (
-    <Dialog title={`Skipped runs of ${name}`} close={close}>
-      <Loaded read={read}>
+    <Dialog title={`Skipped runs of ${schedule.name}`}>
+      <Loaded query={details}>
         {({ skips }) => (
-          <ol class="history">
-            {skips.map((k) => (
-              <li key={`${k.at} ${k.from}`}>
-                <time>{dayAndTime(k.from)}</time>
-                {k.count > 1 && ` to ${dayAndTime(k.until)}, ${many(k.count, 'time')}`}{' '}
-                <span class="dim">{skipReason(k.reason)}</span>
+          <ul class="boxed-list">
+            {skips.map((skip) => (
+              <li key={`${skip.at} ${skip.from}`}>
+                {formatTime(skip.from, 'zoned')}
+                <span class="muted">
+                  {skipReason(skip.reason)}
+                  {skip.count > 1 && ` (${plural(skip.count, 'time')})`}
+                </span>
               </li>
             ))}
             {!skips.length && <li>Details of these skipped runs are no longer stored.</li>}
-          </ol>
+          </ul>
         )}
       </Loaded>
-      <Command text={`ff schedule get ${name.startsWith('-') ? '-- ' : ''}${quoted(name)}`} />
-      <footer>
-        <button onClick={close}>Close</button>
-      </footer>
     </Dialog>
   );
 }
 
-function Skipped({ s, show }: { s: Schedule; show: () => void }) {
-  const all = REASONS.filter(([member]) => s[member]);
-  if (!all.length) return <span class="dim">None</span>;
+function EditDialog({ schedule }: { schedule: Schedule }) {
+  const save = async (field: (name: string) => string) => {
+    const stored = (await loadDetails(schedule)).schedule;
+    const kept = Object.fromEntries(KEPT_FIELDS.map((name) => [name, stored[name]]));
+    await call('put_schedule', {
+      ...kept,
+      ...identify(schedule),
+      expression: field('expression').trim(),
+      zone: field('zone').trim() || undefined,
+    });
+    return `Saved ${schedule.name}`;
+  };
   return (
-    <button class="link" onClick={show}>
-      {all.map(([member, , why]) => `${why} (${count(s[member] as number)})`).join(', ')}
+    <Dialog title={`Edit schedule ${schedule.name}`} confirm="Save" onSubmit={save}>
+      {schedule.source && (
+        <p class="warning">This schedule is defined in code or in a file. The next deploy can overwrite your change.</p>
+      )}
+      <Field label="Expression" hint="such as 30 2 * * * or every 10m">
+        <input name="expression" defaultValue={schedule.expression} required />
+      </Field>
+      <Field label="Time zone" hint="such as Europe/Berlin">
+        <input name="zone" defaultValue={schedule.zone} placeholder="UTC" />
+      </Field>
+    </Dialog>
+  );
+}
+
+function PauseDialog({ schedule }: { schedule: Schedule }) {
+  const pause = async (field: (name: string) => string) => {
+    await call('pause_schedule', { ...identify(schedule), note: field('note') || undefined });
+    return `Paused ${schedule.name}`;
+  };
+  return (
+    <Dialog title={`Pause schedule ${schedule.name}?`} confirm="Pause schedule" onSubmit={pause}>
+      <p>Runs that are due while the schedule is paused are skipped.</p>
+      <Field label="Reason" hint="optional">
+        <input name="note" />
+      </Field>
+    </Dialog>
+  );
+}
+
+function Buttons({ schedule }: { schedule: Schedule }) {
+  const { name } = schedule;
+  const common = { scope: 'submit', subject: name } as const;
+  return (
+    <>
+      <ActionButton
+        {...common}
+        action={() => call('run_schedule', identify(schedule))}
+        done={`Submitted a run of ${name}`}
+      >
+        Run now
+      </ActionButton>
+      {schedule.paused_at ? (
+        <ActionButton {...common} action={() => call('resume_schedule', identify(schedule))} done={`Resumed ${name}`}>
+          Resume
+        </ActionButton>
+      ) : (
+        <DialogButton {...common} dialog={<PauseDialog schedule={schedule} />}>
+          Pause…
+        </DialogButton>
+      )}
+      <DialogButton {...common} dialog={<EditDialog schedule={schedule} />}>
+        Edit…
+      </DialogButton>
+    </>
+  );
+}
+
+function LastRun({ id, at, withOutcome }: { id: string; at: number; withOutcome: boolean }) {
+  const { data: run } = useQuery(
+    `${id} ${withOutcome}`,
+    async (abort) => (withOutcome ? get<Run>(`${runPath(id)}?input=false`, abort) : undefined),
+    REFRESH.seldom,
+  );
+  return (
+    <a class="stacked" href={runLink(id)}>
+      {run && <StatusBadge status={run.status} />}
+      <small>
+        <RelativeTime at={at} />
+      </small>
+    </a>
+  );
+}
+
+function Skipped({ schedule }: { schedule: Schedule }) {
+  const skipped = schedule.missed_count + schedule.overlap_count + schedule.paused_count + schedule.refused_count;
+  if (!skipped) return <span class="muted">0</span>;
+  return (
+    <button
+      class="link"
+      aria-label={`${count(skipped)} skipped runs of ${schedule.name}`}
+      onClick={() => openDialog(<SkipsDialog schedule={schedule} />)}
+    >
+      {count(skipped)}
     </button>
   );
 }
 
-export function Schedules() {
-  const [pausing, pause] = useState<Schedule | null>(null);
-  const [shown, show] = useState<Schedule | null>(null);
-  const read = useRead('schedules', (abort) =>
-    call<{ schedules: Schedule[]; next_cursor?: string }>('list_schedules', { limit: 1000 }, abort),
-  );
-  const named = (s: Schedule) => ({ namespace: s.namespace, name: s.name });
-  const columns: Column<Schedule>[] = [
-    { head: 'Name', cell: (s) => <b>{s.name}</b> },
-    {
-      head: 'Next run',
-      cell: (s) =>
-        s.paused_at ? (
-          <State of="paused" />
-        ) : (
-          <>
-            <Time at={s.next_at} /> {s.next_at > 0 && <small class="roomy">{dayAndTime(s.next_at)}</small>}
-          </>
-        ),
-    },
-    {
-      head: 'Schedule',
-      cell: (s) => (
-        <>
-          <code>{s.expression}</code> <small>{s.zone ?? 'UTC'}</small>
-          {s.note && <small class="block">{s.note}</small>}
-        </>
-      ),
-      kind: 'grow',
-    },
-    {
-      head: 'Task',
-      cell: (s) => <a href={link('executions', '', { kind: s.execution_kind })}>{s.execution_kind}</a>,
-      kind: 'roomy',
-    },
-    {
-      head: 'Last run',
-      cell: (s) =>
-        s.execution_id ? (
-          <a href={link('execution', plainId(s.execution_id))}>
-            <Time at={s.run_at} />
-          </a>
-        ) : (
-          <span class="dim">–</span>
-        ),
-      kind: 'roomy',
-    },
-    { head: 'Skipped', cell: (s) => <Skipped s={s} show={() => show(s)} />, kind: 'wide' },
-    {
-      head: 'Actions',
-      cell: (s) => (
-        <>
-          <Action
-            scope="submit"
-            label={`Run now: ${s.name}`}
-            onClick={() => act(`Submitted a run of ${s.name}`, () => call('run_schedule', named(s)), read.again)}
-          >
-            Run now
-          </Action>
-          {s.paused_at ? (
-            <Action
-              scope="submit"
-              label={`Resume: ${s.name}`}
-              onClick={() => act(`Resumed ${s.name}`, () => call('resume_schedule', named(s)), read.again)}
-            >
-              Resume
-            </Action>
-          ) : (
-            <Action scope="submit" label={`Pause…: ${s.name}`} onClick={() => pause(s)}>
-              Pause…
-            </Action>
-          )}
-        </>
-      ),
-      kind: 'buttons',
-    },
-  ];
-  return (
-    <Page title="Schedules" command="ff schedule list">
-      <Loaded read={read}>
-        {({ schedules, next_cursor }) => (
-          <>
-            {schedules.length ? (
-              <Table rows={schedules} columns={columns} id={(s) => `${s.namespace}/${s.name}`} label="Schedules" />
-            ) : (
-              <Nothing>
-                No schedules yet. To run a task every night, for example:{' '}
-                <code>ff schedule put report '30 2 * * *' report</code>
-              </Nothing>
-            )}
-            {next_cursor && (
-              <p class="dim">
-                Showing the first 1,000 schedules. To list all schedules, run <code>ff schedule list</code>.
-              </p>
-            )}
-          </>
-        )}
-      </Loaded>
-      {shown && <Skips s={shown} close={() => show(null)} />}
-      {pausing && (
-        <Ask
-          title={`Pause schedule ${pausing.name}?`}
-          field="Reason"
-          button="Pause schedule"
-          close={() => pause(null)}
-          go={(note) =>
-            act(
-              `Paused ${pausing.name}`,
-              () => call('pause_schedule', { ...named(pausing), note: note || undefined }),
-              read.again,
-            )
-          }
+const columnsFor = (all: Schedule[]): Column<Schedule>[] => [
+  {
+    name: 'Schedule',
+    cell: ({ name, execution_kind: task, orphaned }) => (
+      <>
+        <a class="truncate" href={link('tasks', task)} title={`Task ${task}`}>
+          {name}
+        </a>
+        {orphaned && <small class="warn">No worker defines its task</small>}
+      </>
+    ),
+    class: 'title',
+  },
+  {
+    name: 'When',
+    cell: ({ expression, zone = 'UTC' }) => (
+      <div class="stacked">
+        <code>{expression}</code> <small>{zone}</small>
+      </div>
+    ),
+  },
+  {
+    name: 'Next run',
+    cell: ({ paused_at, next_at, zone = 'UTC', note }) => (
+      <div class="stacked">
+        {paused_at ? <StatusBadge status="paused" /> : next_at ? <RelativeTime at={next_at} /> : <None />}
+        <small class={paused_at ? 'truncate name' : undefined}>
+          {paused_at ? note : next_at > 0 && absoluteTime(next_at, 'zoned', zone)}
+        </small>
+      </div>
+    ),
+  },
+  {
+    name: 'Last run',
+    cell: (schedule) =>
+      schedule.execution_id ? (
+        <LastRun
+          id={plainId(schedule.execution_id)}
+          at={schedule.run_at}
+          withOutcome={all.indexOf(schedule) < OUTCOMES_LOADED}
         />
-      )}
+      ) : (
+        <None />
+      ),
+  },
+  { name: 'Skipped', cell: (schedule) => <Skipped schedule={schedule} />, class: 'number' },
+  { name: 'Actions', cell: (schedule) => <Buttons schedule={schedule} />, class: 'actions' },
+];
+
+async function loadSchedules(abort: AbortSignal) {
+  const page = await call<{ schedules: Schedule[]; orphaned?: string[]; next_cursor?: string }>(
+    'list_schedules',
+    { limit: 1000 },
+    abort,
+  );
+  const schedules = page.schedules.map((schedule) => ({
+    ...schedule,
+    orphaned: Boolean(page.orphaned?.includes(schedule.name)),
+  }));
+  return { schedules, more: Boolean(page.next_cursor) };
+}
+
+export function SchedulesPage() {
+  const query = useQuery('schedules', loadSchedules);
+  return (
+    <Page title="Schedules" command={['schedule', 'list']}>
+      <div class="card">
+        <Loaded query={query}>
+          {({ schedules, more }) => (
+            <>
+              {schedules.length ? (
+                <Table
+                  label="Schedules"
+                  rows={schedules}
+                  columns={columnsFor(schedules)}
+                  rowKey={(row) => `${row.namespace}/${row.name}`}
+                />
+              ) : (
+                <Empty>
+                  No schedules yet. To run a task every night, for example:{' '}
+                  <code>ff schedule put report '30 2 * * *' report</code>
+                </Empty>
+              )}
+              {more && <Note>Showing the first 1,000 schedules. The command below lists all of them.</Note>}
+            </>
+          )}
+        </Loaded>
+      </div>
     </Page>
   );
 }

@@ -1,10 +1,18 @@
-// Who works: those that registered and are heard of, and what each has in hand.
-import { call } from '../api';
-import { plainId } from '../format';
-import { REST, useRead } from '../live';
-import { Loaded, Nothing, Page, Section, Table, Time, Took, type Column } from '../parts';
-import { link } from '../route';
-import type { Execution } from '../types';
+// Registered workers, and the runs that are on a worker now.
+import { call } from '../api/http';
+import { useQuery } from '../api/live';
+import { listRuns } from '../api/runs';
+import type { Execution } from '../api/types';
+import { count } from '../lib/format';
+import { link, runsLink } from '../lib/route';
+import { Card, Empty, Loaded, Page } from '../ui/layout';
+import { Table, type Column } from '../ui/table';
+import { Time } from '../ui/time';
+import { Meter } from './queues/limits';
+import { RunTable } from './runs/table';
+
+const TASKS_LISTED = 12;
+const RUNS_LISTED = 20;
 
 interface Worker {
   namespace?: string;
@@ -14,69 +22,95 @@ interface Worker {
   capabilities: string[];
   last_heartbeat_ms: number;
   registered_at_ms: number;
-}
-interface Hands {
-  workers: Worker[];
-  running: Execution[];
+  host?: string;
+  pid?: number;
+  sdk?: string;
+  app?: string;
+  slots?: number;
+  tasks?: string[];
+  running: number;
 }
 
-async function readWorkers(abort: AbortSignal): Promise<Hands> {
-  const [all, active] = await Promise.all([
-    call<{ workers: Worker[] }>('list_workers', { limit: 1000 }, abort),
+async function loadWorkers(abort: AbortSignal): Promise<Worker[]> {
+  const [{ workers, details }, { executions }] = await Promise.all([
+    call<{ workers: Worker[]; details?: Partial<Worker>[] }>('list_workers', { limit: 1000 }, abort),
     call<{ executions: Execution[] }>('query_executions', { public_state: 'active', limit: 1000 }, abort),
   ]);
-  return { workers: all.workers, running: active.executions };
+  return workers.map((worker, i) => ({
+    ...worker,
+    ...details?.[i],
+    running: executions.filter((execution) => execution.worker_instance_id === worker.worker_instance_id).length,
+  }));
 }
 
-const inHand: Column<Execution>[] = [
-  { head: 'Task', cell: (x) => <a href={link('execution', plainId(x.execution_id))}>{x.execution_kind}</a> },
-  { head: 'Queue', cell: (x) => x.lane_id, kind: 'wide' },
-  { head: 'Worker', cell: (x) => x.worker_instance_id, kind: 'grow' },
-  { head: 'Duration', cell: (x) => <Took from={x.started_at} to={0} /> },
+function Abilities({ tasks = [], lanes, capabilities }: Worker) {
+  return (
+    <div class="tags">
+      {tasks.slice(0, TASKS_LISTED).map((task) => (
+        <a class="tag" href={link('tasks', task)}>
+          {task}
+        </a>
+      ))}
+      {tasks.length > TASKS_LISTED && <small>and {count(tasks.length - TASKS_LISTED)} more</small>}
+      {!tasks.length && <span class="truncate">Queues: {lanes.join(', ')}</span>}
+      {capabilities.length > 0 && <small>Capabilities: {capabilities.join(', ')}</small>}
+    </div>
+  );
+}
+
+const COLUMNS: Column<Worker>[] = [
+  {
+    name: 'Worker',
+    cell: ({ host, pid, app, sdk, worker_id, worker_instance_id }) => (
+      <>
+        <div class="truncate" title={worker_instance_id}>
+          {host ? [host, pid].filter(Boolean).join(':') : worker_instance_id}
+        </div>
+        <small class="truncate">{[app, sdk].filter(Boolean).join(' · ') || worker_id}</small>
+      </>
+    ),
+    class: 'title',
+  },
+  { name: 'Tasks', cell: (worker) => <Abilities {...worker} />, class: 'fill' },
+  {
+    name: 'Running',
+    cell: ({ running, slots }) => (slots ? <Meter used={running} max={slots} unit="slots" /> : count(running)),
+  },
+  { name: 'Last seen', cell: (worker) => <Time at={worker.last_heartbeat_ms} />, class: 'number' },
+  { name: 'Started', cell: (worker) => <Time at={worker.registered_at_ms} />, class: 'number optional' },
 ];
 
-export function Workers() {
-  const read = useRead('workers', readWorkers, REST.long);
-  const columns = (running: Execution[]): Column<Worker>[] => [
-    { head: 'Worker', cell: (w) => <b>{w.worker_instance_id}</b> },
-    { head: 'Name', cell: (w) => w.worker_id, kind: 'wide' },
-    { head: 'Queues', cell: (w) => w.lanes.join(', '), kind: 'grow' },
-    { head: 'Capabilities', cell: (w) => w.capabilities.join(', ') || <span class="dim">–</span>, kind: 'wide' },
-    {
-      head: 'Running',
-      cell: (w) => running.filter((x) => x.worker_instance_id === w.worker_instance_id).length,
-      kind: 'number',
-    },
-    { head: 'Last seen', cell: (w) => <Time at={w.last_heartbeat_ms} /> },
-    { head: 'Started', cell: (w) => <Time at={w.registered_at_ms} />, kind: 'wide' },
-  ];
+export function WorkersPage() {
+  const workers = useQuery('workers', loadWorkers);
+  const running = useQuery('running', (abort) => listRuns({ status: 'running' }, RUNS_LISTED, abort));
   return (
-    <Page title="Workers" command="ff workers">
-      <Loaded read={read}>
-        {({ workers, running }) => (
-          <>
-            {workers.length ? (
+    <Page title="Workers" command={['workers']}>
+      <div class="card">
+        <Loaded query={workers}>
+          {(rows) =>
+            rows.length ? (
               <Table
-                rows={workers}
-                columns={columns(running)}
-                id={(w) => `${w.namespace}/${w.worker_instance_id}`}
                 label="Workers"
+                rows={rows}
+                columns={COLUMNS}
+                rowKey={(row) => `${row.namespace}/${row.worker_instance_id}`}
               />
             ) : (
-              <Nothing>
-                No registered workers. Workers can run tasks without registering, and their runs appear below.
-              </Nothing>
-            )}
-            <Section title="Running">
-              {running.length ? (
-                <Table rows={running} columns={inHand} id={(x) => x.execution_id} label="Running tasks" />
-              ) : (
-                <Nothing>No tasks are running.</Nothing>
-              )}
-            </Section>
-          </>
-        )}
-      </Loaded>
+              <Empty>
+                No registered workers. A worker can run tasks without registering, and its runs appear below.
+              </Empty>
+            )
+          }
+        </Loaded>
+      </div>
+      <Card
+        title="Running now"
+        tools={<a href={runsLink({ status: 'running', children: 'show' })}>All running runs</a>}
+      >
+        <Loaded query={running}>
+          {({ runs }) => (runs.length ? <RunTable runs={runs} /> : <Empty>Nothing is running.</Empty>)}
+        </Loaded>
+      </Card>
     </Page>
   );
 }

@@ -11,6 +11,7 @@ ADVICE = (
     "run `./dev setup` in a clone first to install the build tools, "
     "or install the SDK without a server: `pip install --config-settings programs=no`"
 )
+DESKTOP_TAGS = {"windows-x86_64": "win_amd64", "macos-arm64": "macosx_13_0_arm64", "macos-x86_64": "macosx_13_0_x86_64"}
 SERVER = b"""#!/bin/sh
 exec "$(dirname "$(readlink -f "$0")")/ff" ff-server "$@"
 """
@@ -39,6 +40,8 @@ def find_programs(wanted: str) -> dict[str, bytes]:
 
 def programs_of(folder: Path) -> dict[str, bytes]:
     """A static `ff` has both inside."""
+    if (folder / "ff.exe").exists():
+        return {name: (folder / name).read_bytes() for name in ("ff.exe", "ff-server.exe")}
     server = folder / "ff-server"
     return {"ff": (folder / "ff").read_bytes(), "ff-server": server.read_bytes() if server.exists() else SERVER}
 
@@ -54,4 +57,5 @@ def compile_programs() -> None:
 
 
 def platform_tag(machine: str) -> str:
-    return f"manylinux2014_{machine}.musllinux_1_1_{machine}"
+    """`machine` is a target of tool/cross."""
+    return DESKTOP_TAGS.get(machine, f"manylinux2014_{machine}.musllinux_1_1_{machine}")

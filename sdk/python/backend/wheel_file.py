@@ -2,6 +2,7 @@
 
 import base64
 import hashlib
+import json
 import re
 import zipfile
 from pathlib import Path
@@ -17,7 +18,20 @@ def read_project(folder: Path) -> dict[str, Any]:
     project = dict(re.findall(r'^([\w-]+) = "(.*)"$', text, re.MULTILINE))
     project["plugin"] = project.pop("flowfabric")
     project["readme"] = (folder / "README.md").read_text(encoding="utf-8")
+    extras = text.partition("[project.optional-dependencies]\n")[2].partition("\n\n")[0]
+    project["extras"] = {name: json.loads(value) for name, value in re.findall(r"^(\S+) = (.*)$", extras, re.MULTILINE)}
     return project
+
+
+def extras_metadata(extras: dict[str, list[str]]) -> str:
+    lines = []
+    for extra, requirements in extras.items():
+        lines.append(f"Provides-Extra: {extra}\n")
+        for requirement in requirements:
+            package, _, marker = requirement.partition(";")
+            condition = f"({marker.strip()}) and " if marker else ""
+            lines.append(f'Requires-Dist: {package}; {condition}extra == "{extra}"\n')
+    return "".join(lines)
 
 
 def core_metadata(project: dict[str, Any]) -> bytes:
@@ -29,7 +43,7 @@ Summary: {project["description"]}
 License: Apache-2.0
 Classifier: Typing :: Typed
 Requires-Python: {project["requires-python"]}
-Description-Content-Type: text/markdown
+{extras_metadata(project["extras"])}Description-Content-Type: text/markdown
 
 {project["readme"]}""".encode()
 

@@ -1,7 +1,6 @@
 """What the package costs: starting, one task after the other, many at once; beside `ff bench`, in turns.
 
 usage: ./dev bench python [-n TASKS] [--rounds N]
-       ./dev bench python peers [-n RUNS]    ten steps in one handler, beside other packages (peers.py)
        ./dev bench python streaming          events a second, and their delay (streaming.py)
        ./dev bench python workloads          requests, bytes, threads and CPU of a worker (workloads.py)
        ./dev bench python tracing            OpenTelemetry tracing, on and off (tracing_cost.py)
@@ -16,7 +15,6 @@ import sys
 import tempfile
 from pathlib import Path
 
-import peers
 import streaming
 import tracing_cost
 import workloads
@@ -70,9 +68,6 @@ def report(rounds: list[dict[str, float]]) -> None:
 
 
 def main() -> None:
-    if sys.argv[1:2] == ["peers"]:
-        peers.main(sys.argv[2:])
-        return
     if sys.argv[1:2] == ["workloads"]:
         os.environ.setdefault("FLOWFABRIC_SERVER", f"{FF}-server")
         workloads.main(sys.argv[2:])

@@ -12,6 +12,7 @@ from .call import Call
 from .context import StepInfo, current_step
 from .current import current_task
 from .errors import (
+    AlreadyAnswered,
     BadValue,
     BudgetExceeded,
     CancelAsked,
@@ -21,10 +22,12 @@ from .errors import (
     RunCancelled,
     RunExpired,
     RunFailed,
+    RunNotFound,
     ServerAway,
     StepFailed,
     TaskEnded,
 )
+from .failure_annotations import annotate_failure
 from .handler import Handler
 from .hooks import Activity, FailedAttempt
 from .retries import Backoff, NonRetryable, RetryAfter
@@ -39,6 +42,7 @@ if TYPE_CHECKING:
 
 __all__ = [
     "Activity",
+    "AlreadyAnswered",
     "App",
     "Approval",
     "AsyncChild",
@@ -63,6 +67,7 @@ __all__ = [
     "RunDescription",
     "RunExpired",
     "RunFailed",
+    "RunNotFound",
     "ServerAway",
     "StepDescription",
     "StepFailed",
@@ -72,6 +77,7 @@ __all__ = [
     "TaskEnded",
     "TestApp",
     "Worker",
+    "annotate_failure",
     "current_step",
     "current_task",
 ]

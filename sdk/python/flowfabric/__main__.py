@@ -6,10 +6,13 @@ import os
 import signal
 import subprocess
 import sys
+import tempfile
 import threading
 import traceback
-from concurrent.futures import ThreadPoolExecutor
-from typing import NoReturn
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor, wait
+from pathlib import Path
+from typing import Any, NoReturn
 
 from .app import App
 from .errors import FlowFabricError
@@ -17,6 +20,10 @@ from .reload import Sources, load
 
 USAGE = "python -m flowfabric work shop:app"
 STARTED_PIPE = "FLOWFABRIC_STARTED_PIPE"  # on which a process tells its supervisor that the worker has started
+RELOADED = "FLOWFABRIC_RELOADED"  # on Windows, set in a process whose parent restarts it
+RELOAD_STATUS = 75
+SIGNAL_CHECK_S = 0.25
+INTERRUPTED_STATUS = 128 + signal.SIGINT
 
 
 def main(words: list[str]) -> int:
@@ -80,7 +87,7 @@ def main(words: list[str]) -> int:
     try:
         return work(options)
     except KeyboardInterrupt:
-        return 128 + signal.SIGINT
+        return INTERRUPTED_STATUS
     except FlowFabricError as problem:
         say(str(problem))
         return 1
@@ -122,7 +129,16 @@ def run(app: App, options: argparse.Namespace, sources: Sources) -> bool:
 
 
 def begin_again() -> NoReturn:
-    os.execv(sys.executable, [sys.executable, "-m", "flowfabric", *sys.argv[1:]])
+    command = [sys.executable, "-m", "flowfabric", *sys.argv[1:]]
+    if sys.platform != "win32":
+        os.execv(sys.executable, command)
+    # Windows has no exec, so the first process stays and starts each of its successors.
+    if RELOADED in os.environ:
+        sys.exit(RELOAD_STATUS)
+    signal.signal(signal.SIGINT, lambda *_: None)  # Ctrl-C reaches the successor too
+    while (status := subprocess.call(command, env={**os.environ, RELOADED: "1"})) == RELOAD_STATUS:
+        pass
+    sys.exit(status)
 
 
 def say(line: str) -> None:
@@ -132,13 +148,27 @@ def say(line: str) -> None:
 
 def report_start() -> None:
     if pipe := os.environ.pop(STARTED_PIPE, None):
-        with contextlib.suppress(OSError), open(int(pipe), "wb") as supervisor:
+        with contextlib.suppress(OSError), open(int(pipe) if pipe.isdigit() else pipe, "wb") as supervisor:
             supervisor.write(b"started")
+
+
+@contextlib.contextmanager
+def start_report() -> Iterator[tuple[dict[str, Any], Callable[[], bool]]]:
+    """Yields options for subprocess.Popen, and a function that returns whether the process has called report_start."""
+    if sys.platform == "win32":  # a process cannot inherit a descriptor
+        with tempfile.TemporaryDirectory(prefix="flowfabric-") as folder:
+            file = Path(folder, "started")
+            yield {"env": {**os.environ, STARTED_PIPE: str(file)}}, file.exists
+    else:
+        reader, writer = os.pipe()
+        os.set_blocking(reader, False)
+        with open(reader, "rb", buffering=0) as pipe, open(writer, "wb"):
+            yield {"env": {**os.environ, STARTED_PIPE: str(writer)}, "pass_fds": [writer]}, lambda: bool(pipe.read(1))
 
 
 def supervise(words: list[str], count: int) -> int:
     """Until SIGTERM. A process that exits is replaced, unless it could not start its worker. Then all of them stop."""
-    running: dict[int, subprocess.Popen[bytes]] = {}
+    running: dict[int, subprocess.Popen[Any]] = {}
     stopping = threading.Event()
 
     def stop(number: int, _frame: object = None) -> None:
@@ -149,20 +179,16 @@ def supervise(words: list[str], count: int) -> int:
 
     def run_once(place: int) -> tuple[int, bool]:
         """Returns the exit code, and whether the worker had started."""
-        reader, writer = os.pipe()
-        os.set_blocking(reader, False)
-        with open(reader, "rb", buffering=0) as started, open(writer, "wb"):
-            command = [sys.executable, "-m", "flowfabric", *words]
-            environment = {**os.environ, STARTED_PIPE: str(writer)}
-            running[place] = subprocess.Popen(command, env=environment, pass_fds=[writer])
+        with start_report() as (options, has_started):
+            running[place] = subprocess.Popen([sys.executable, "-m", "flowfabric", *words], **options)
             if stopping.is_set():
                 running[place].terminate()
-            return running[place].wait(), bool(started.read(1))
+            return running[place].wait(), has_started()
 
     def keep(place: int) -> int:
         while True:
             code, has_started = run_once(place)
-            if stopping.is_set():
+            if stopping.wait(SIGNAL_CHECK_S * 2 if sys.platform == "win32" else 0):
                 return code
             if code >= 0 and not has_started:
                 stop(signal.SIGTERM)
@@ -173,7 +199,10 @@ def supervise(words: list[str], count: int) -> int:
     signal.signal(signal.SIGTERM, stop)
     signal.signal(signal.SIGINT, stop)
     with ThreadPoolExecutor(count) as pool:
-        return max(pool.map(keep, range(count)))
+        codes = [pool.submit(keep, place) for place in range(count)]
+        while wait(codes, SIGNAL_CHECK_S if sys.platform == "win32" else None).not_done:
+            pass  # Windows runs signal handlers only between waits
+        return max(code.result() for code in codes)
 
 
 if __name__ == "__main__":

@@ -75,7 +75,7 @@ class App(AppClient):
     Args:
         store: The path of a SQLite file such as `"shop.db"`, a `postgres://` or `valkey://` URL, or the `http://` or
             `https://` URL of an `ff-server`. For a file or a database, the SDK starts an embedded server, which all
-            processes of the same user share (Linux only). A server's URL may have a path prefix. Without a port, it
+            processes of the same user share. A server's URL may have a path prefix. Without a port, it
             tries port 9090 and then 80 or 443.
         token: The API token for a URL. Defaults to the environment variable `FF_API_TOKEN`.
         name: Identifies the application among those that share a store. With a name, the schedules of tasks that you
@@ -113,6 +113,8 @@ class App(AppClient):
         limits: Collection[str] = (),
         share: str | None = None,
         retention: Duration | None = None,
+        record_inputs: bool = False,
+        capture_logs: bool = False,
         lane: str | None = None,
     ) -> Define: ...
     @overload
@@ -132,6 +134,7 @@ class App(AppClient):
         limits: Collection[str] = (),
         share: str | None = None,
         retention: Duration | None = None,
+        capture_logs: bool = False,
         lane: str | None = None,
     ) -> DefineBatch: ...
     def task(
@@ -149,6 +152,8 @@ class App(AppClient):
         limits: Collection[str] = (),
         share: str | None = None,
         retention: Duration | None = None,
+        record_inputs: bool = False,
+        capture_logs: bool = False,
         lane: str | None = None,
         batch: int | None = None,
         batch_wait: Duration | None = None,
@@ -175,6 +180,10 @@ class App(AppClient):
             limits: The names of the concurrency and rate limits that apply to each run. Define them with `limit`.
             share: The group, such as a tenant, that fair scheduling counts the runs toward.
             retention: How long finished runs are stored. Defaults to the server's setting.
+            record_inputs: If `True`, each step's arguments are stored with the run and shown in the console, up to
+                64 KiB for a step. It is off by default, because arguments can be large or secret.
+            capture_logs: If `True`, the output of `print` and the records of `logging` in the task and its steps are
+                also written to the run's log, as by `Task.log`. It is off by default, because logs can hold secrets.
             lane: An alias of `queue`.
             batch: Makes this a batch task, whose function receives a list of up to this many items, at most 1,000. Each
                 item is submitted as a run of its own. The function returns `None`, or one result or exception per item.
@@ -197,6 +206,8 @@ class App(AppClient):
             "timeout_ms": positive_ms(timeout, "timeout"),
             "deadline_ms": positive_ms(deadline, "deadline"),
             "retention_ms": positive_ms(retention, "retention"),
+            "record_inputs": bool(record_inputs),
+            "capture_logs": bool(capture_logs),
             "limits": check_limit_names(limits),
             "share": check_share(share),
             "budget": check_budget(budget or {}),

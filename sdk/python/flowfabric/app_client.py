@@ -15,7 +15,7 @@ from .exchange import Exchange, call_operation
 from .finding import RunPages, find_run_id
 from .hooks import Middleware
 from .names import check_name
-from .place import Place, Url, need_linux
+from .place import Place, Url, uses_join
 from .remote import RemoteSignature
 from .run import Run
 from .submitter import Submitter
@@ -56,7 +56,8 @@ class AppClient:
             key: The key that the run was submitted with, or its `Run.id`.
 
         Raises:
-            FlowFabricError: No run matches (`code` is `"execution_not_found"`), or runs of several tasks have this key.
+            RunNotFound: No run matches.
+            FlowFabricError: Runs of several tasks have this key.
                 In that case, use `Handler.find`.
         """
         client = self.connect()
@@ -164,13 +165,20 @@ def text_filters(
     return {"task": name, "parent": parent.id if isinstance(parent, Run) else parent, "queue": queue, "key": key}
 
 
+def joined_place(name: str, store: str) -> Place:
+    from .joined import Joined
+
+    return Joined(name, store)
+
+
 def place_of(store: str | os.PathLike[str], token: str | None) -> Place:
     if not isinstance(store, str | os.PathLike):
         problem = f"expected a file name or a URL, got {type(store).__name__}"  # its repr may contain a password
         raise BadValue("store", problem, 'pass a string such as "shop.db"')
     if isinstance(store, str) and is_database_url(store):
         url = parse_database_url(store)
-        need_linux(f"App({url.shown!r})")
+        if uses_join():
+            return joined_place(url.shown, url.secret)
         from .database import Database
 
         return Database(url)
@@ -185,7 +193,8 @@ def place_of(store: str | os.PathLike[str], token: str | None) -> Place:
         raise FlowFabricError(
             f"{str(store)!r} is not a file name", code="config", field="store", advice="pass a name such as shop.db"
         )
-    need_linux(f"App({str(store)!r})")
+    if uses_join():
+        return joined_place(os.path.realpath(path), os.path.realpath(path))
     from .embedded import File
 
     return File(path)

@@ -1,7 +1,7 @@
 """The run and the step on whose behalf the current code executes. Context variables carry both into nested calls."""
 
 import contextlib
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextvars import ContextVar
 from typing import Any, Protocol
 
@@ -41,6 +41,7 @@ class StepInfo:
 
 class RunningTask(Protocol):
     task: Any  # the first argument of the task function
+    write_log: Callable[[str], None] | None  # set if the task captures `print` and `logging`
 
     def lend_slot(self, is_lent: bool) -> None: ...
     def run_id(self) -> str | None: ...

@@ -28,8 +28,9 @@ class Database(Embedded):
         """The name appears in the server's command line, so it is salted against guessing the password from it."""
         try:
             folder = private_folder()
-            settings = sorted(item for item in os.environ.items() if item[0].startswith(("PG", "SSL_CERT_")))
-            digest = hmac.new(read_salt(folder), ascii((self._url.secret, settings)).encode(), "sha256")
+            settings = (b"=".join(item) for item in os.environb.items() if item[0].startswith((b"PG", b"SSL_CERT_")))
+            identity = b"\0".join([os.fsencode(self._url.secret), *sorted(settings)])  # as in `ff-server --join`
+            digest = hmac.new(read_salt(folder), identity, "sha256")
         except OSError as problem:
             raise self._unusable(problem) from None
         return str(folder / digest.hexdigest()[:24])

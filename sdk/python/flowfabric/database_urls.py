@@ -64,7 +64,7 @@ def parse_database_url(url: str) -> DatabaseUrl:
     pairs = (pair.partition("=") for pair in (parts[3] or "").split("&"))
     parameters = [(key, value) for key, _, value in pairs if key and key not in IGNORED[family]]
     if family == "postgres":
-        hosts = SUPABASE_POOLER.sub(":5432", NEON_POOLER.sub("", hosts))
+        hosts = SUPABASE_POOLER.sub(":5432", NEON_POOLER.sub("", hosts, count=1))
         parameters = [translate_postgres_parameter(key, value) for key, value in parameters]
     else:
         path = next((f"/{value}" for key, value in parameters if key == "db"), path)

@@ -36,6 +36,8 @@ class Definition:
     budget: Mapping[str, int] = dataclasses.field(default_factory=dict)
     batch_size: int = 0
     batch_wait_ms: int = 0
+    record_inputs: bool = False  # only the worker needs it, so it is not part of the hash
+    capture_logs: bool = False  # likewise
 
     def __post_init__(self) -> None:
         function = self.signature.function

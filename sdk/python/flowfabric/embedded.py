@@ -13,6 +13,7 @@ from .connection import Connection
 from .errors import FlowFabricError, ServerAway
 from .forks import begin_anew_in_children
 from .place import InUse, Owner
+from .programs import server_command
 from .refusal import not_yours, refusal
 from .upgrade import makes_room
 
@@ -34,37 +35,6 @@ NAME_MAX = 80  # octets: with /proc/self/fd/N/ and .sock it must fit into the ad
 NOBODY = (FileNotFoundError, ConnectionRefusedError)  # serves the file
 
 child_servers: "list[subprocess.Popen[bytes]]" = []  # those started without a shell
-
-
-def find_server() -> str:
-    """The one that was named, the one that came with this package, or that of the system."""
-    import shutil  # takes long, and most join a server that runs
-
-    named = os.environ.get("FLOWFABRIC_SERVER")
-    beside = [str(folder / "bin/ff-server") for folder in Path(__file__).parents[1:5]]
-    for program in [named] if named else [*beside, "ff-server"]:
-        if found := shutil.which(program):
-            return found
-    advice = "set FLOWFABRIC_SERVER to the path of ff-server"
-    if not named:
-        advice = f"run `./dev setup` in a clone of FlowFabric and install the SDK from there, or {advice}"
-    raise FlowFabricError(
-        f"{named} is not an executable file"
-        if named
-        else "ff-server was not installed with the SDK and is not in PATH",
-        code="config",
-        field="FLOWFABRIC_SERVER",
-        advice=advice,
-    )
-
-
-def server_command() -> list[str]:
-    """A wheel's ff-server is a shell script that runs `ff ff-server`, and a minimal image may be unable to run it."""
-    program = find_server()
-    with contextlib.suppress(OSError), open(program, "rb") as file:
-        if file.read(100).endswith(b'/ff" ff-server "$@"\n'):
-            return [str(Path(program).resolve().with_name("ff")), "ff-server"]
-    return [program]
 
 
 def use(lock: Path) -> int:

@@ -76,7 +76,7 @@ class RunFailed(FlowFabricError):
         category: The class name of the exception that ended the run, such as `"StepFailed"`. It may be empty.
         error_type: The class name of the original exception, even if a step or child run raised it.
         message: The original exception's message, without the traceback.
-        details: The `details` of a `NonRetryable`, or `None`.
+        details: The `details` of a `NonRetryable` or from `annotate_failure`, or `None`.
     """
 
     def __init__(
@@ -110,6 +110,14 @@ class DuplicateRun(FlowFabricError):
         self.run_id = run_id
 
 
+class RunNotFound(FlowFabricError):
+    """No run has this ID or key, or the run was deleted after its retention period. `code` is `execution_not_found`."""
+
+
+class AlreadyAnswered(FlowFabricError):
+    """`Run.approve` or `Run.reject` came after another answer or after the timeout. `code` is `waitpoint_closed`."""
+
+
 class StepFailed(FlowFabricError):
     """A step or child run failed permanently. `Task.step` and `Task.all` raise it instead of the original exception.
 
@@ -122,7 +130,7 @@ class StepFailed(FlowFabricError):
         category: The class name of the exception that the step or child run raised.
         error_type: The class name of the original exception, even if a step of a child run raised it.
         message: The original exception's message, without the traceback.
-        details: The `details` of a `NonRetryable`, or `None`.
+        details: The `details` of a `NonRetryable` or from `annotate_failure`, or `None`.
     """
 
     def __init__(self, step: str, reason: str, category: str, details: Any = None) -> None:

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from .call import is_list_of_strings
 from .connection import Request
-from .errors import BadValue, FlowFabricError
+from .errors import BadValue, FlowFabricError, RunNotFound
 from .exchange import Exchange, call_operation
 
 if TYPE_CHECKING:
@@ -32,7 +32,7 @@ def find_run_id(key: object, task: str | None) -> Exchange[str]:
         word = "id" if IS_ID.fullmatch(key) else "key"
         advice = "pass run.id or the key from options(key=…), or look for the run with `ff list`"
         said = f"no run has the {word} {key!r}"
-        raise FlowFabricError(said, code="execution_not_found", field="key", advice=advice)
+        raise RunNotFound(said, code="execution_not_found", field="key", advice=advice)
     if len(found) > 1:
         raise FlowFabricError(
             f"runs of several tasks have the key {key!r}",

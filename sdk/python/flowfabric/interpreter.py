@@ -4,7 +4,7 @@ import os
 import re
 import sys
 
-INTERPRETER_NAME = re.compile(r"(platform-)?(python|pypy)[\d.]*[a-z]?", re.IGNORECASE)
+INTERPRETER_NAME = re.compile(r"(platform-)?(python|pypy)[\d.]*[a-z]?(\.exe)?", re.IGNORECASE)
 
 
 def find_interpreter() -> str | None:

@@ -31,15 +31,9 @@ class Place(Protocol):
         ...
 
 
-def need_linux(what: str) -> None:
-    """For what ff-server must run beside."""
-    if not sys.platform.startswith("linux"):
-        raise FlowFabricError(
-            f"{what} requires Linux, but the platform is {sys.platform}",
-            code="config",
-            field="store",
-            advice="use a Linux container or WSL, or pass the URL of an ff-server to App",
-        )
+def uses_join() -> bool:
+    """Whether embedded servers are reached through `ff-server --join`. Test builds for Linux can imitate the others."""
+    return sys.platform != "linux" or os.environ.get("FF_OS_BACKEND") == "portable"
 
 
 class Url:
@@ -77,7 +71,24 @@ class Owner:
         return {"file": self.path}
 
 
+class Loopback:
+    """The same on macOS and Windows. The file is read for each connection, because a new server has a new port."""
+
+    def __init__(self, address_file: str) -> None:
+        self.name = address_file
+
+    def connect(self, timeout_s: float) -> Connection:
+        from .loopback import connect_loopback  # hmac is slow to import
+
+        return connect_loopback(self.name, timeout_s)
+
+    def terms(self) -> dict[str, str]:
+        return {"address_file": self.name}
+
+
 def place_from(terms: dict[str, str]) -> Place:
+    if "address_file" in terms:
+        return Loopback(terms["address_file"])
     return Owner(terms["file"]) if "file" in terms else Url(terms["url"], terms["token"])
 
 

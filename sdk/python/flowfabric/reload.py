@@ -85,7 +85,7 @@ class Sources:
             self._note(getattr(module, "__file__", None) or "")
         for name, then in self._seen.copy().items():  # other threads may be importing
             if changed_at(name) != then:
-                return os.path.relpath(name)
+                return name if os.path.splitdrive(name)[0] else os.path.relpath(name)
         return ""
 
     def wait_for_change(self) -> None:

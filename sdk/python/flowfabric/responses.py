@@ -3,7 +3,7 @@
 import json
 from typing import Any, NamedTuple
 
-from .errors import DuplicateRun, FlowFabricError
+from .errors import AlreadyAnswered, DuplicateRun, FlowFabricError, RunNotFound
 
 ADVICE = {
     "http_401": "pass a valid token= to App, or set FF_API_TOKEN",
@@ -12,6 +12,8 @@ ADVICE = {
     "target_not_signalable": "call run.result() to get its outcome",
     "store_full": "free up space in the server's store",
 }
+
+ERROR_CLASSES = {"execution_not_found": RunNotFound, "waitpoint_closed": AlreadyAnswered}
 
 MAX_DIGITS = 4300
 
@@ -88,4 +90,4 @@ def error_of(body: dict[str, Any], status: int) -> FlowFabricError:
         parts[1 if parts[2] != code else 2] = ""
     message = ": ".join(part for part in parts if part)
     advice = ADVICE.get(code) or ADVICE.get(f"http_{status}", "")
-    return FlowFabricError(message, code=code, field=field, advice=advice)
+    return ERROR_CLASSES.get(code, FlowFabricError)(message, code=code, field=field, advice=advice)

@@ -18,7 +18,7 @@ from .client import Client
 from .connection import Request
 from .context import waiting_for_run
 from .duration import Duration, milliseconds
-from .errors import BadValue, FlowFabricError, RunCancelled, RunExpired, RunFailed
+from .errors import BadValue, FlowFabricError, RunCancelled, RunExpired, RunFailed, RunNotFound
 from .exchange import Exchange, call_operation, json_body, pause
 from .loop import at_work
 from .responses import old_server_error
@@ -106,6 +106,17 @@ class Run(Generic[R]):
         """The async form of `describe`."""
         return await self._aperform(self._describe())
 
+    def input(self) -> Any:
+        """Return the run's input as plain JSON. For a Python task, this is a dict of the submitted arguments by name.
+
+        An input that was submitted as text is a string. The result is `None` if the input is missing or binary.
+        """
+        return self._perform(self._input())
+
+    async def ainput(self) -> Any:
+        """The async form of `input`."""
+        return await self._aperform(self._input())
+
     def steps(self) -> list[StepDescription]:
         """Return the run's saved steps, waits and children, in the order they finished. Open ones come last."""
         return self._perform(self._steps())
@@ -158,37 +169,41 @@ class Run(Generic[R]):
         """The async form of `signal`."""
         await self._aperform(self._signal(name, value, key=key))
 
-    def approve(self, name: str, *, by: str | None = None) -> None:
+    def approve(self, name: str, *, by: str | None = None, comment: str | None = None) -> None:
         """Answer an approval with yes, so that `Task.approval` returns `True`.
 
         Args:
             name: The name that the task passes to `Task.approval`.
             by: The name of the person who answered, which is recorded with the answer.
+            comment: A note of up to 1 KiB, which the console shows with the answer.
 
         Raises:
-            FlowFabricError: The run has already finished, or the question was already answered or has timed out.
+            AlreadyAnswered: The question was already answered or has timed out.
+            FlowFabricError: The run has already finished.
         """
-        self._perform(self._signal(name, True, is_answer=True, by=by))
+        self._perform(self._signal(name, True, is_answer=True, by=by, comment=comment))
 
-    async def aapprove(self, name: str, *, by: str | None = None) -> None:
+    async def aapprove(self, name: str, *, by: str | None = None, comment: str | None = None) -> None:
         """The async form of `approve`."""
-        await self._aperform(self._signal(name, True, is_answer=True, by=by))
+        await self._aperform(self._signal(name, True, is_answer=True, by=by, comment=comment))
 
-    def reject(self, name: str, *, by: str | None = None) -> None:
+    def reject(self, name: str, *, by: str | None = None, comment: str | None = None) -> None:
         """Answer an approval with no, so that `Task.approval` returns `False`.
 
         Args:
             name: The name that the task passes to `Task.approval`.
             by: The name of the person who answered, which is recorded with the answer.
+            comment: A note of up to 1 KiB, which the console shows with the answer.
 
         Raises:
-            FlowFabricError: The run has already finished, or the question was already answered or has timed out.
+            AlreadyAnswered: The question was already answered or has timed out.
+            FlowFabricError: The run has already finished.
         """
-        self._perform(self._signal(name, False, is_answer=True, by=by))
+        self._perform(self._signal(name, False, is_answer=True, by=by, comment=comment))
 
-    async def areject(self, name: str, *, by: str | None = None) -> None:
+    async def areject(self, name: str, *, by: str | None = None, comment: str | None = None) -> None:
         """The async form of `reject`."""
-        await self._aperform(self._signal(name, False, is_answer=True, by=by))
+        await self._aperform(self._signal(name, False, is_answer=True, by=by, comment=comment))
 
     def cancel(self, reason: str = "", *, ask: bool = False) -> None:
         """Cancel the run and its unfinished child runs.
@@ -291,7 +306,7 @@ class Run(Generic[R]):
                 raise TimeoutError(f"run {self.id} does not exist yet, because its transaction has not been committed")
             elif time.monotonic() >= given_up_at:
                 advice = "commit its transaction first. If you did, `ff doctor` shows why the server rejected the run"
-                raise FlowFabricError(f"run {self.id} does not exist", code="execution_not_found", advice=advice)
+                raise RunNotFound(f"run {self.id} does not exist", code="execution_not_found", advice=advice)
             else:
                 yield pause(next(delays))
 
@@ -303,12 +318,16 @@ class Run(Generic[R]):
     def _state(self) -> Exchange[str]:
         if execution := (yield from self._execution()):
             return str(execution["public_state"])
-        raise FlowFabricError(f"run {self.id} does not exist", code="execution_not_found", field="run")
+        raise RunNotFound(f"run {self.id} does not exist", code="execution_not_found", field="run")
 
     def _describe(self) -> Exchange[RunDescription]:
         from .descriptions import read_run  # slow to import
 
         return read_run((yield Request("GET", f"/v1/runs/{self.id}?input=false")))
+
+    def _input(self) -> Exchange[Any]:
+        fields = yield Request("GET", f"/v1/runs/{self.id}")
+        return fields.get("input", fields.get("text"))
 
     def _steps(self) -> Exchange[list[StepDescription]]:
         from .descriptions import read_step  # slow to import
@@ -333,6 +352,8 @@ class Run(Generic[R]):
             left = longest if over is None else max(0, min(longest, round((over - time.monotonic()) * 1000)))
             answer = yield from call_operation("wait_execution", waiting_ms=left, execution_id=self.id, timeout_ms=left)
             if answer.outcome != "TimedOut":
+                if "execution" not in answer.body:
+                    raise RunNotFound(f"run {self.id} does not exist", code="execution_not_found", field="run")
                 return (yield from self._result_of(answer.body["execution"]))
             if over is not None and time.monotonic() >= over:
                 raise TimeoutError(f"run {self.id} has not finished yet: {(yield from self._why())['sentence']}")
@@ -375,9 +396,16 @@ class Run(Generic[R]):
         raise RunFailed(self.id, reason, category=category, details=error.details if error else None)
 
     def _signal(
-        self, name: str, value: Any, *, is_answer: bool = False, key: object = None, by: object = None
+        self,
+        name: str,
+        value: Any,
+        *,
+        is_answer: bool = False,
+        key: object = None,
+        by: object = None,
+        comment: object = None,
     ) -> Exchange[None]:
-        for field, text in (("key", key), ("by", by)):
+        for field, text in (("key", key), ("by", by), ("comment", None if comment == "" else comment)):
             if not isinstance(text, str | None) or text == "":
                 raise BadValue(field, f"expected a non-empty string, got {text!r}", "pass a string or omit it")
         yield from call_operation(
@@ -388,6 +416,7 @@ class Run(Generic[R]):
             payload=dump(value, f"signal {name}"),
             payload_encoding="json",
             sender=by,
+            comment=comment or None,
             idempotency_key=key or uuid.uuid4().hex,
         )
 

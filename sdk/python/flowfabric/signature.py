@@ -114,6 +114,14 @@ class Signature:
         return found
 
     @functools.cached_property
+    def _plain_types(self) -> tuple[Any, ...] | None:
+        """The parameters' types, if all of them are stored as they are and can be passed by position."""
+        if not self._names:
+            return None
+        kinds = tuple(self.hints.values())
+        return kinds if all(type(kind) is type and kind in PLAIN for kind in kinds) else None
+
+    @functools.cached_property
     def returns(self) -> Any:
         return return_type(self.function)
 
@@ -122,6 +130,8 @@ class Signature:
 
     def pack_json(self, args: tuple[Any, ...], kwargs: Mapping[str, Any]) -> str:
         """Also checks that they will fit when they are read again."""
+        if args and not kwargs and tuple(map(type, args)) == self._plain_types:  # nothing to convert or check
+            return json_text(dict(zip(self.hints, args, strict=True)), self.name)
         bound = self._bind(args, kwargs)
         written = {name: to_json(value, f"{self.name}.{name}") for name, value in bound.items()}
         data = json_text(written, self.name)  # first: a __post_init__ may change what it is given

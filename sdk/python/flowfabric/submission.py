@@ -21,13 +21,17 @@ R = TypeVar("R")
 
 BATCH_RUNS = 1000
 BATCH_BYTES = 4 << 20
+UUID_VARIANT = dict(zip("0123456789abcdef", "89ab" * 4, strict=True))  # the two high bits are 10
 RELEASED_FIELDS = {"queue": "lane", "input": "input_payload"}  # programs may check the `field` of an error
 
 
 def submit_calls(client: Client, calls: list[Call[R]], transaction: Any = None) -> Exchange[list[Run[R]]]:
     """The one path of submit, submit_many and signal_with_start, sync or async, with or without a transaction."""
+    checked = None
     for call in calls:
-        check_options(call, transaction)
+        if call.options is not checked or call.signal:
+            check_options(call, transaction)
+            checked = call.options
     if transaction is not None:
         return (yield from submit_in_transaction(client, calls, transaction, send_calls))
     run_ids = yield from send_calls(calls)
@@ -50,7 +54,7 @@ def check_options(call: Call[Any], transaction: Any) -> None:
 def send_calls(calls: list[Call[Any]]) -> Exchange[list[str]]:
     """Returns the IDs of the runs."""
     run_ids: list[str] = []
-    for batch in batches(map(request_body, calls)):
+    for batch in batches(request_bodies(calls)):
         try:
             if len(batch) == 1:
                 run_ids.append((yield Request("POST", "/v1/runs", batch[0]))["id"])
@@ -80,16 +84,37 @@ def batches(bodies: Iterable[bytes]) -> Iterator[list[bytes]]:
         yield batch
 
 
-def request_body(call: Call[Any]) -> bytes:
+def request_bodies(calls: list[Call[Any]]) -> Iterator[bytes]:
+    """Consecutive calls usually differ only in their input, so they share the encoding of their other fields."""
+    encoded: Call[Any] | None = None
+    opening = ""
+    for call, request_id in zip(calls, request_ids.take(len(calls)), strict=True):
+        if encoded is None or not differs_only_in_input(call, encoded):
+            encoded, opening = call, encode_options(call)
+        yield f'{opening},"request_id":"{request_id}","input":{call.input}}}'.encode()
+
+
+def differs_only_in_input(call: Call[Any], other: Call[Any]) -> bool:
+    return (
+        call.options is other.options
+        and call.policy is other.policy
+        and call.task == other.task
+        and call.definition == other.definition
+        and call.signal == other.signal
+        and call.trace == other.trace
+    )
+
+
+def encode_options(call: Call[Any]) -> str:
+    """Returns a JSON object without its closing brace."""
     options = call.options
-    fields = call.fields()
-    fields["request_id"] = request_ids.next()
+    fields = {"task": call.task, **call.fields()}
     if options.key is not None:
         fields |= {"key": options.key, **options.uniqueness()}
     if options.delay_ms:
         fields["delay"] = f"{options.delay_ms}ms"
     signal = f',"signal":{{"name":{json.dumps(call.signal[0])},"value":{call.signal[1]}}}' if call.signal else ""
-    return f'{json.dumps(fields)[:-1]}{signal},"input":{call.input}}}'.encode()
+    return json.dumps(fields)[:-1] + signal
 
 
 class RequestIds:
@@ -103,11 +128,14 @@ class RequestIds:
     def begin_anew(self) -> None:
         self._lock = threading.Lock()
 
-    def next(self) -> str:
+    def take(self, count: int) -> Iterator[str]:
         with self._lock:
-            tick = self._tick = max(self._tick + 1, time.time_ns() // 1_000_000 << 12)
-        clock, rest = f"{tick:015x}", f"{int.from_bytes(os.urandom(8), 'big') >> 2 | 1 << 63:x}"
-        return f"{clock[:8]}-{clock[8:12]}-7{clock[12:]}-{rest[:4]}-{rest[4:]}"
+            first = max(self._tick + 1, time.time_ns() // 1_000_000 << 12)
+            self._tick = first + count - 1
+        random = os.urandom(8 * count).hex()
+        for index in range(count):
+            clock, rest = f"{first + index:015x}", random[16 * index : 16 * index + 16]
+            yield f"{clock[:8]}-{clock[8:12]}-7{clock[12:]}-{UUID_VARIANT[rest[0]]}{rest[1:4]}-{rest[4:]}"
 
 
 request_ids = RequestIds()

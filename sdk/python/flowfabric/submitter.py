@@ -209,7 +209,7 @@ class Submitter(Generic[P, R]):
             key: The key that the run was submitted with, or its `Run.id`.
 
         Raises:
-            FlowFabricError: No run of this task matches (`code` is `"execution_not_found"`).
+            RunNotFound: No run of this task matches.
         """
         client = self.app.connect()
         return client.perform(self._find(client, key))

@@ -11,6 +11,7 @@ from .context import running_step
 from .duration import Duration, milliseconds
 from .errors import BadValue, BudgetExceeded, FlowFabricError, StepFailed, TaskEnded
 from .limits import check_count
+from .log_capture import capture_print_and_logging
 from .log_context import log_fields
 from .observed_submission import traced_child_fields
 from .reading import from_json
@@ -65,6 +66,9 @@ class Calls:
         self.session = session
         self._budget = budget
         self._counts: dict[tuple[str, str], int] = {}  # of equal charges and log lines
+        if session.definition.capture_logs:
+            capture_print_and_logging()
+            session.write_log = self.write_log
 
     def step(
         self,
@@ -235,7 +239,10 @@ class Calls:
                 run.emit(text, running_step.get())
 
     def log(self, values: tuple[object, ...], on_sent: Callable[[], None] | None = None) -> None:
-        text = (" ".join(map(str, values)) + "\n").encode(errors="replace").decode()
+        self.write_log(" ".join(map(str, values)) + "\n", on_sent)
+
+    def write_log(self, text: str, on_sent: Callable[[], None] | None = None) -> None:
+        text = text.encode(errors="replace").decode()
         pieces = [text[first : first + LOG_PIECE] for first in range(0, len(text), LOG_PIECE)]
         for number, piece in enumerate(pieces, 1):
             self._post("log", {"text": piece, "id": self._line_id(piece)}, on_sent if number == len(pieces) else None)

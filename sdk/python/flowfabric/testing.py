@@ -3,6 +3,7 @@
 import contextlib
 import datetime
 import os
+import sys
 import threading
 from pathlib import Path
 
@@ -11,7 +12,7 @@ from .client import Client
 from .connection import Connection
 from .duration import Duration, milliseconds
 from .errors import BadValue, FlowFabricError
-from .place import Url, need_linux
+from .place import Place, Url
 from .run import epoch_ms
 from .tasks import Tasks
 from .timestamps import parse_datetime
@@ -51,7 +52,7 @@ class TestApp(App):
     """An in-memory store with a worker and a clock that your test controls. Use it in a `with` statement.
 
     Inside the block, the app uses this store instead of its own, and its tasks run without `app.worker()`. The clock
-    moves only when you call `advance`. The pytest fixture `flowfabric_app` provides a started `TestApp()`. Linux only.
+    moves only when you call `advance`. The pytest fixture `flowfabric_app` provides a started `TestApp()`.
 
     Args:
         app: The app to test. By default, every `App` in the process is redirected.
@@ -162,23 +163,28 @@ class TestApp(App):
         return int(self.client.call("server_time_ms").body["now_ms"])
 
     def _serve(self, opened: contextlib.ExitStack) -> Client:
-        import secrets  # as little as possible is loaded where nobody tests
-        import tempfile
-
-        need_linux("TestApp")
-        from .embedded import start, use
-
-        folder = Path(opened.enter_context(tempfile.TemporaryDirectory(prefix="flowfabric-")))
-        opened.callback(os.close, use(folder / "users"))  # the server ends with its last user
-        token = secrets.token_hex(32)
-        settings = {
-            "FF_API_TOKEN": token,
-            "FF_TEST_CLOCK": str(self._start_ms or 1),
-            "FF_DEV_MODE": "1",
-            "FF_RETENTION_MS": str(KEEP_MS),
-        }
-        port = start("memory:", folder / "users", folder / "log", "127.0.0.1:0", settings)
-        client = Client(Url(f"http://127.0.0.1:{port}", token))
+        settings = {"FF_TEST_CLOCK": str(self._start_ms or 1), "FF_DEV_MODE": "1", "FF_RETENTION_MS": str(KEEP_MS)}
+        start_server = start_memory_server if sys.platform == "linux" else join_memory_server
+        client = Client(start_server(opened, settings))
         client.clock_stands = True
         opened.callback(client.close)
         return client
+
+
+def start_memory_server(opened: contextlib.ExitStack, settings: dict[str, str]) -> Place:
+    import secrets  # as little as possible is loaded where nobody tests
+    import tempfile
+
+    from .embedded import start, use
+
+    folder = Path(opened.enter_context(tempfile.TemporaryDirectory(prefix="flowfabric-")))
+    opened.callback(os.close, use(folder / "users"))  # the server ends with its last user
+    token = secrets.token_hex(32)
+    port = start("memory:", folder / "users", folder / "log", "127.0.0.1:0", {**settings, "FF_API_TOKEN": token})
+    return Url(f"http://127.0.0.1:{port}", token)
+
+
+def join_memory_server(opened: contextlib.ExitStack, settings: dict[str, str]) -> Place:
+    from .joined import Joined
+
+    return opened.enter_context(contextlib.closing(Joined("TestApp", "memory:", settings)))

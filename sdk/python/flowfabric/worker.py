@@ -7,7 +7,6 @@ import math
 import os
 import queue
 import signal
-import sys
 import threading
 import time
 import types
@@ -89,13 +88,6 @@ class Worker:
                 field="tasks",
                 advice="define one with @app.task()",
             )
-        if sys.platform == "win32":
-            raise FlowFabricError(
-                "workers are not supported on Windows",
-                code="config",
-                field="tasks",
-                advice="use a Linux container or WSL",
-            )
         with contextlib.suppress(ServerAway):  # then the worker starts anyway, and registers when it can
             self._register(self._request_once)
         self._dispatcher.start()
@@ -162,7 +154,7 @@ class Worker:
         active = self._dispatcher.wait_until_idle(min(grace_s, QUIET_STOP_S))
         if active and grace_s > QUIET_STOP_S:
             message = "waiting up to %g s for %s to finish. Press Ctrl-C to release the runs now."
-            log.warning(message, grace_s - QUIET_STOP_S, ", ".join(active))
+            log.warning(message, grace_s - QUIET_STOP_S, ", ".join(dict.fromkeys(active)))
             self._dispatcher.wait_until_idle(grace_s - QUIET_STOP_S)
 
     def _terminate(self, _number: int, _frame: types.FrameType | None) -> None:

@@ -41,6 +41,14 @@ def test_only_the_url_with_its_token_gets_in(tmp_path: Path) -> None:
     assert url.partition("#token=")[2] not in (tmp_path / "shop.db.log").read_text()
 
 
+def test_ff_open_links_to_the_console_of_the_app(tmp_path: Path) -> None:
+    app = App(tmp_path / "shop.db")
+    run = app.task(name="order")(lambda task: None).options(key="order-7").submit()
+    ff = Path(os.environ["FLOWFABRIC_SERVER"]).with_name("ff")
+    link = subprocess.check_output([ff, "open", "order-7", "--url", f"sqlite:{tmp_path}/shop.db"], timeout=120)
+    assert link.decode() == f"{app.console_url()}&to=/runs/{run.id}\n"
+
+
 def test_a_server_has_its_own_console(flowfabric_app: TestApp) -> None:
     place = flowfabric_app.client.place.terms()
     assert fetch(flowfabric_app.console_url(), "/v1/token")["required"]

@@ -10,6 +10,8 @@ from flowfabric import App, BadValue, FlowFabricError, Task, errors
 from flowfabric.values import dump, load
 
 EACH = [
+    errors.RunNotFound("no such run", code="execution_not_found"),
+    errors.AlreadyAnswered("too late", code="waitpoint_closed"),
     errors.DuplicateRun("the key is taken", "1.2"),
     errors.FlowFabricError("no", code="config", field="store", advice="give another"),
     errors.ServerAway("away", advice="start it"),

@@ -255,23 +255,6 @@ def test_what_ff_server_refuses(tmp_path: Path, monkeypatch: pytest.MonkeyPatch,
             call()
 
 
-ELSEWHERE = """
-import sys
-sys.platform, sys.modules["fcntl"] = "win32", None  # there is none
-from flowfabric import App, FlowFabricError
-try:
-    App("shop.db")
-except FlowFabricError as problem:
-    print(problem)
-App("http://127.0.0.1:1")
-"""
-
-
-def test_where_ff_server_does_not_run(start: Start) -> None:
-    advice = "use a Linux container or WSL, or pass the URL of an ff-server to App"
-    assert start(ELSEWHERE).communicate()[0] == f"App('shop.db') requires Linux, but the platform is win32: {advice}\n"
-
-
 def test_no_server_at_the_url() -> None:
     import socket
 

@@ -25,7 +25,7 @@ def test_signals_are_deduplicated_and_approvers_are_recorded(tmp_path: Path) -> 
         run.signal("note", "invalid", key="")
     with pytest.raises(BadValue, match="by"):
         run.reject("legal", by=7)  # type: ignore[arg-type]
-    run.approve("legal", by="reviewer-1")
+    run.approve("legal", by="reviewer-1", comment="terms checked")
     asyncio.run(run.areject("finance", by="reviewer-2"))
     with app.worker():
         assert run.result(120) == [True, False, "first", "second"]
@@ -34,3 +34,5 @@ def test_signals_are_deduplicated_and_approvers_are_recorded(tmp_path: Path) -> 
     steps = subprocess.check_output([ff, "--url", f"sqlite:{tmp_path}/runs.db", "steps", run.id, "--json"])
     senders = {step["name"]: step["sender"] for step in json.loads(steps)}
     assert (senders["legal"], senders["finance"]) == ("reviewer-1", "reviewer-2")
+    described = app.connect().request("GET", f"/v1/runs/{run.id}/steps")["steps"]
+    assert {step["name"]: step["comment"] for step in described if "comment" in step} == {"legal": "terms checked"}

@@ -34,13 +34,15 @@ pub(crate) fn is_harmless(op: &str, args: &Value) -> bool {
 }
 
 fn only_reads(op: &str) -> bool {
-    const VERBS: [&str; 12] = [
+    const VERBS: [&str; 14] = [
+        "count",
         "describe",
         "evaluate",
         "find",
         "get",
         "list",
         "observe",
+        "preview",
         "query",
         "read",
         "scan",

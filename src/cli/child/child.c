@@ -6,17 +6,15 @@
  */
 #include "child.h"
 
+#include "base/os/process.h"
 #include "cli/args.h"
 #include "shield.h"
 #include "signals.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
-#include <sys/prctl.h>
-#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -26,7 +24,7 @@ enum { STREAMS_MAX = 4, BLIND_MS = 20, ENDING_MS = 100, KILLED_MS = 200, POLL_MA
 
 bool child_pipe(int *ours, int *theirs, bool we_read) {
   int ends[2];
-  if (pipe2(ends, O_CLOEXEC) != 0) return false;
+  if (!os_pipe(ends)) return false;
   for (int i = 0; i < 2; i++) {
     if (ends[i] > 3) continue;
     int moved = fcntl(ends[i], F_DUPFD_CLOEXEC, 4);
@@ -42,6 +40,8 @@ bool child_pipe(int *ours, int *theirs, bool we_read) {
   return false;
 }
 
+ssize_t child_read(int fd, void *bytes, size_t size) { return read(fd, bytes, size); }
+
 void child_close(int *fd) {
   if (*fd >= 0) close(*fd);
   *fd = -1;
@@ -53,8 +53,8 @@ struct launch {
   const struct child_program *program;
   const struct guard *guard;
   char **shield; /* its arguments; NULL = none */
+  const char *own_program;
   pid_t parent;
-  volatile int failed; /* errno, written by the new process */
 };
 
 static bool place_files(const int files[4]) {
@@ -68,29 +68,20 @@ static bool place_files(const int files[4]) {
 
 /* In the new process, which shares our memory until it is its program: it writes nothing but its own stack, and why it
  * failed. Only async-signal-safe calls. */
-static _Noreturn void become(struct launch *launch) {
+static int become(void *user) {
+  const struct launch *launch = user;
   if (launch->guard) {
     setpgid(0, 0);
     guard_add(launch->guard, getpid());
   }
-  prctl(PR_SET_PDEATHSIG, SIGKILL);
+  os_die_with_parent();
   if (getppid() != launch->parent) _exit(127); /* we died before the line above */
   cli_signals_hand_on();
   if (place_files(launch->program->files)) {
-    if (launch->shield) execve(SHIELD_PROGRAM, launch->shield, launch->program->environment);
-    execvpe(launch->program->path, launch->program->argv, launch->program->environment);
+    if (launch->shield) execve(launch->own_program, launch->shield, launch->program->environment);
+    os_exec(launch->program->path, launch->program->argv, launch->program->environment);
   }
-  launch->failed = errno;
-  _exit(127);
-}
-
-static int open_pidfd(pid_t pid) {
-#ifdef SYS_pidfd_open
-  return (int)syscall(SYS_pidfd_open, pid, 0);
-#else
-  (void)pid;
-  return -1;
-#endif
+  return errno;
 }
 
 static void reap(struct child *child, int *status) {
@@ -99,23 +90,18 @@ static void reap(struct child *child, int *status) {
   child_close(&child->pidfd);
 }
 
-/* vfork: copying our page tables alone cost a third of the rate. No handler of ours may run in the shared memory. */
 int child_start(struct child *child, const struct guard *guard,
                 const struct child_program *program) {
   struct launch launch = {.program = program, .guard = guard, .parent = getpid()};
   if (program->shielded) launch.shield = shield_arguments(program->path, program->argv);
-  sigset_t all, before;
+  if (launch.shield) launch.own_program = os_own_program();
+  int failed;
   *child = (struct child){.pidfd = -1, .guard = guard, .kill_at = INT64_MAX};
-  sigfillset(&all);
-  pthread_sigmask(SIG_SETMASK, &all, &before);
-  child->pid = vfork();
-  if (child->pid == 0) become(&launch);
-  int failed = child->pid < 0 ? errno : launch.failed;
-  pthread_sigmask(SIG_SETMASK, &before, NULL);
+  child->pid = os_spawn(become, &launch, &failed);
   free(launch.shield);
   if (child->pid > 0 && failed) reap(child, NULL);
   if (failed) return failed;
-  child->pidfd = open_pidfd(child->pid);
+  child->pidfd = os_process_watch(child->pid);
   return 0;
 }
 
@@ -144,12 +130,6 @@ void child_end(struct child *child, int64_t grace_ms) {
 void child_kill(struct child *child) {
   child->ending = true;
   if (!child->killed) child->kill_at = 0;
-}
-
-static bool has_exited(const struct child *child) {
-  siginfo_t info = {0};
-  return waitid(P_PID, (id_t)child->pid, &info, WEXITED | WNOHANG | WNOWAIT) == 0 &&
-         info.si_pid == child->pid;
 }
 
 /* ---- watching ---- */
@@ -188,7 +168,7 @@ static void wait_once(const struct child *child, const struct child_care *care, 
   fds[care->count] = (struct pollfd){child->exited ? -1 : child->pidfd, POLLIN, 0};
   for (size_t i = 0; i < 2; i++)
     fds[care->count + 1 + i] = (struct pollfd){child->ending ? -1 : care->wake[i], POLLIN, 0};
-  if (poll(fds, (nfds_t)care->count + 3, poll_timeout(child, next)) <= 0) return;
+  if (os_poll(fds, care->count + 3, poll_timeout(child, next)) <= 0) return;
   for (size_t i = 0; i < care->count; i++)
     if (fds[i].revents) care->streams[i].take(care->user);
 }
@@ -206,7 +186,7 @@ int child_watch(struct child *child, const struct child_care *care) {
       child->kill_at = cli_monotonic_ms() + KILLED_MS;
     }
     wait_once(child, care, next);
-    if (!child->exited) child->exited = has_exited(child);
+    if (!child->exited) child->exited = os_child_has_exited(child->pid);
   }
   if (child->guard) kill(-child->pid, SIGKILL);
   take_all(care);

@@ -10,6 +10,8 @@
 
 #include "guard.h"
 
+#include "base/os/socket.h"
+
 #include <stdatomic.h>
 
 enum { CHILD_GRACE_MS = 5000 }; /* from TERM to KILL */
@@ -52,6 +54,7 @@ struct child {
 
 /* A pipe between us and a command, both ends above 3; ours never blocks. False with errno. */
 bool child_pipe(int *ours, int *theirs, bool we_read);
+ssize_t child_read(int fd, void *bytes, size_t size); /* from our end */
 void child_close(int *fd); /* which becomes -1 */
 
 /* 0, or errno of why it does not run; the descriptors stay the caller's. Without a guard it stays in our group, and is

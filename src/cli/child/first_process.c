@@ -6,20 +6,16 @@
  */
 #include "guard.h"
 
+#include "base/os/process.h"
+
 #include <errno.h>
 #include <signal.h>
-#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-static bool is_given_orphans(void) {
-  int reaper = 0;
-  return getpid() == 1 || (prctl(PR_GET_CHILD_SUBREAPER, &reaper) == 0 && reaper);
-}
-
 static _Noreturn void reap_until(pid_t ours) {
   sigset_t all;
-  siginfo_t info;
+  int code;
   sigfillset(&all);
   /* The terminal's ways to stop a job stop both of us. */
   sigdelset(&all, SIGTSTP), sigdelset(&all, SIGTTIN), sigdelset(&all, SIGTTOU);
@@ -28,20 +24,20 @@ static _Noreturn void reap_until(pid_t ours) {
     int status;
     for (pid_t pid; (pid = waitpid(-1, &status, WNOHANG)) > 0;)
       if (pid == ours) _exit(WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status));
-    int number = sigwaitinfo(&all, &info);
-    if (number > 0 && number != SIGCHLD && info.si_code != SI_KERNEL) kill(ours, number);
+    int number = os_signal_wait(&all, -1, &code);
+    if (number > 0 && number != SIGCHLD && !os_signal_is_from_keyboard(code)) kill(ours, number);
   }
 }
 
 bool first_process_split(void) {
   sigset_t all, before;
-  if (!is_given_orphans()) return true;
+  if (!os_adopts_orphans()) return true;
   sigfillset(&all);
   sigprocmask(SIG_SETMASK, &all, &before);
   fflush(NULL);
   pid_t pid = fork();
   if (pid > 0) reap_until(pid);
-  if (pid == 0) prctl(PR_SET_PDEATHSIG, SIGKILL);
+  if (pid == 0) os_die_with_parent();
   int failed = errno;
   sigprocmask(SIG_SETMASK, &before, NULL);
   errno = failed;

@@ -8,12 +8,12 @@
  */
 #include "guard.h"
 
+#include "base/os/process.h"
 #include "cli/folder.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
-#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -47,7 +47,7 @@ static void note(int32_t *groups, const struct message *message) {
 /* Away from our terminal and output: whoever waits for the end of our pipe must not wait for the guard. */
 static void detach(void) {
   setsid();
-  prctl(PR_SET_NAME, "ff-run-guard");
+  os_set_process_name("ff-run-guard");
   signal(SIGINT, SIG_IGN);
   signal(SIGTERM, SIG_IGN);
   signal(SIGHUP, SIG_IGN);
@@ -74,7 +74,7 @@ static _Noreturn void watch(int fd, const char *folder) {
 bool guard_start(struct guard *guard, const char *folder) {
   int ends[2];
   *guard = (struct guard){.fd = -1};
-  if (!first_process_split() || pipe2(ends, O_CLOEXEC) != 0) return false;
+  if (!first_process_split() || !os_pipe(ends)) return false;
   fflush(NULL);
   guard->pid = fork();
   if (guard->pid == 0) {

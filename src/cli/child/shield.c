@@ -3,12 +3,12 @@
  */
 #include "shield.h"
 
+#include "base/os/process.h"
 #include "cli/args.h"
 
 #include <errno.h>
 #include <signal.h>
 #include <string.h>
-#include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -33,7 +33,7 @@ bool shield_is_meant(int argc, char **argv) {
 }
 
 static _Noreturn void become(char **argv, pid_t parent, const sigset_t *mask) {
-  prctl(PR_SET_PDEATHSIG, SIGKILL);
+  os_die_with_parent();
   if (getppid() != parent) _exit(127);
   sigprocmask(SIG_SETMASK, mask, NULL);
   execvp(argv[1], argv + 2);

@@ -8,9 +8,7 @@
 
 #include <stdbool.h>
 
-#define SHIELD_PROGRAM "/proc/self/exe"
-
-/* What SHIELD_PROGRAM gets to run `path` with argv; free() it. NULL in a program that does not begin with the question
+/* What this program gets to run `path` with argv; free() it. NULL in a program that does not begin with the question
  * below. */
 char **shield_arguments(const char *path, char *const *argv);
 /* Whether these are such arguments: asked first of all. */

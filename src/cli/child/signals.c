@@ -3,9 +3,8 @@
  */
 #include "signals.h"
 
-#include <errno.h>
-#include <sys/eventfd.h>
-#include <unistd.h>
+#include "base/os/process.h"
+#include "base/os/wakeup.h"
 
 /* Those we ever wait for, catch or ignore ourselves. */
 static const int ours[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGPIPE, SIGXFSZ, SIGUSR1};
@@ -36,7 +35,7 @@ sigset_t cli_signals_of_end(void) {
 
 bool cli_signal_counts(int number, int code) {
   if (!sigismember(&ignored, number)) return true;
-  return number == SIGINT && sigismember(&ignored, SIGQUIT) && code != SI_KERNEL;
+  return number == SIGINT && sigismember(&ignored, SIGQUIT) && !os_signal_is_from_keyboard(code);
 }
 
 /* ---- catching ---- */
@@ -61,24 +60,18 @@ void cli_signal_catch(int number, void (*handler)(int number), bool once) {
 static int told = -1;
 
 static void tell(int number) {
-  uint64_t one = 1;
-  int before = errno;
   (void)number;
-  (void)!write(told, &one, sizeof one);
-  errno = before;
+  os_wakeup_signal(told);
 }
 
 int cli_signals_open(void) {
   static const int ends[] = {SIGINT, SIGTERM, SIGHUP};
-  told = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+  told = os_wakeup_open();
   for (size_t i = 0; told >= 0 && i < CLI_COUNT(ends); i++) cli_signal_catch(ends[i], tell, false);
   return told;
 }
 
-unsigned cli_signals_take(int fd) {
-  uint64_t count = 0;
-  return read(fd, &count, sizeof count) == (ssize_t)sizeof count ? (unsigned)count : 0;
-}
+unsigned cli_signals_take(int fd) { return os_wakeup_take(fd); }
 
 /* ---- for commands ---- */
 
@@ -96,9 +89,12 @@ const char *cli_signal_name(int number) {
   static const char *const names[] = {
       NAME(HUP), NAME(INT), NAME(QUIT), NAME(ILL), NAME(TRAP), NAME(ABRT),
       NAME(BUS), NAME(FPE), NAME(KILL), NAME(USR1), NAME(SEGV), NAME(USR2),
-      NAME(PIPE), NAME(ALRM), NAME(TERM), NAME(STKFLT), NAME(CHLD), NAME(CONT),
+      NAME(PIPE), NAME(ALRM), NAME(TERM), NAME(CHLD), NAME(CONT),
       NAME(STOP), NAME(TSTP), NAME(TTIN), NAME(TTOU), NAME(URG), NAME(XCPU),
-      NAME(XFSZ), NAME(VTALRM), NAME(PROF), NAME(WINCH), NAME(POLL), NAME(PWR),
+      NAME(XFSZ), NAME(VTALRM), NAME(PROF), NAME(WINCH),
+#ifdef __linux__
+      NAME(STKFLT), NAME(POLL), NAME(PWR),
+#endif
       NAME(SYS)};
   return number > 0 && number < (int)CLI_COUNT(names) ? names[number] : NULL;
 }

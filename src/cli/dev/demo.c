@@ -4,6 +4,7 @@
  * The worker is the runtime of the library on a thread of its own, a client of the server like any other.
  */
 #include "cli/args.h"
+#include "base/os/wait.h"
 #include "dev.h"
 #include "cli/out.h"
 #include "cli/watch.h"
@@ -169,7 +170,7 @@ int dev_demo_start(struct dev_demo *demo) {
     return cli_fail(demo->cli, &error);
   ff_runtime_on(demo->runtime, "greet", greet, NULL);
   ff_runtime_on(demo->runtime, "step", step, NULL);
-  if (pthread_create(&demo->thread, NULL, work, demo) == 0) return CLI_OK;
+  if (os_thread_create(&demo->thread, NULL, work, demo) == 0) return CLI_OK;
   ff_runtime_free(demo->runtime);
   demo->runtime = NULL;
   return cli_error(CLI_UNREACHABLE, "cannot start a thread");

@@ -3,6 +3,7 @@
  */
 #include "dev.h"
 
+#include "base/os/wakeup.h"
 #include "cli/args.h"
 #include "cli/child/guard.h"
 #include "cli/out.h"
@@ -10,7 +11,6 @@
 #include "cli/store.h"
 
 #include <errno.h>
-#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -68,7 +68,7 @@ static int attend(struct dev_server *server, struct dev_demo *demo, int stop_fd)
   int pause_ms = demo->runtime ? GREET_MS : -1;
   for (;;) {
     struct pollfd fds[] = {{stop_fd, POLLIN, 0}, {server->log_fd, POLLIN, 0}};
-    (void)poll(fds, CLI_COUNT(fds), demo->over ? pause_ms : LOOK_MS);
+    (void)os_poll(fds, CLI_COUNT(fds), demo->over ? pause_ms : LOOK_MS);
     if (fds[0].revents) return CLI_OK;
     if (fds[1].revents && !dev_server_relay(server))
       return cli_error(CLI_UNREACHABLE,
@@ -109,7 +109,7 @@ static int start(struct cli *cli, const struct dev_options *options, bool with_d
   int code = CLI_OK;
   if (!dev_join(cli, options, stop_fd, &code))
     code = serve(cli, options, with_demo, &guard, stop_fd);
-  close(stop_fd);
+  os_wakeup_close(stop_fd);
   guard_stop(&guard);
   return code;
 }

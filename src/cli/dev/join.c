@@ -3,13 +3,12 @@
  */
 #include "dev.h"
 
+#include "base/os/file.h"
 #include "cli/out.h"
 
 #include <fcntl.h>
-#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/file.h>
 #include <unistd.h>
 
 enum { PING_MS = 1000 };
@@ -19,7 +18,7 @@ static int hold_owner(const char *file) {
   char path[4300];
   snprintf(path, sizeof path, "%s.users", file);
   int fd = open(path, O_RDWR | O_CLOEXEC);
-  if (fd >= 0) (void)flock(fd, LOCK_SH);
+  if (fd >= 0) (void)os_lock(fd, OS_LOCK_SHARED, true);
   return fd;
 }
 
@@ -39,7 +38,7 @@ static void print_console(const struct cli *cli, const char *store_url, const ch
 }
 
 static int wait_for_stop(struct ff_engine *engine, int stop_fd) {
-  for (struct pollfd stop = {stop_fd, POLLIN, 0}; poll(&stop, 1, PING_MS) <= 0;) {
+  for (struct pollfd stop = {stop_fd, POLLIN, 0}; os_poll(&stop, 1, PING_MS) <= 0;) {
     const struct ff_ping_args args = FF_ARGS(ping);
     struct ff_ping_result result;
     if (ff_ping(engine, &args, &result, NULL) != FF_OK)

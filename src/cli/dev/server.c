@@ -6,15 +6,15 @@
  */
 #include "dev.h"
 
+#include "base/os/process.h"
 #include "cli/out.h"
 
-#include <arpa/inet.h>
 #include <errno.h>
-#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
 #include <unistd.h>
+
+#define SERVER "ff-server" OS_PROGRAM_SUFFIX
 
 enum { DRAIN_MS = 20000 }; /* it has bounds of its own, which are shorter */
 
@@ -22,15 +22,10 @@ enum { DRAIN_MS = 20000 }; /* it has bounds of its own, which are shorter */
 
 /* 0, or errno of why nobody can listen there. */
 static int try_port(int64_t port) {
-  struct sockaddr_in address = {.sin_family = AF_INET,
-                                .sin_port = htons((uint16_t)port),
-                                .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-  int yes = 1, fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  int fd = os_loopback_listen((uint16_t)port);
   if (fd < 0) return errno;
-  (void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes);
-  int failed = bind(fd, (struct sockaddr *)&address, sizeof address) == 0 ? 0 : errno;
-  close(fd);
-  return failed;
+  os_socket_close(fd);
+  return 0;
 }
 
 static int choose_port(const struct cli *cli, const struct dev_options *options, int64_t *port) {
@@ -51,10 +46,10 @@ static int choose_port(const struct cli *cli, const struct dev_options *options,
 
 /* "…/ff-server" where this program is, else the bare name, which $PATH finds. */
 static const char *program(char *path, size_t size) {
-  ssize_t len = readlink("/proc/self/exe", path, size - sizeof "ff-server");
+  size_t len = os_executable_path(path, size - sizeof SERVER) ? strlen(path) : 0;
   while (len > 0 && path[len - 1] != '/') len--;
-  if (len <= 0) return "ff-server";
-  memcpy(path + len, "ff-server", sizeof "ff-server");
+  if (len == 0) return "ff-server";
+  memcpy(path + len, SERVER, sizeof SERVER);
   return access(path, X_OK) == 0 ? path : "ff-server";
 }
 
@@ -86,7 +81,7 @@ static int spawn(struct dev_server *server, const struct guard *guard, const cha
 
 static bool is_readable(int fd, int fd_too, int wait_ms) {
   struct pollfd fds[] = {{fd, POLLIN, 0}, {fd_too, POLLIN, 0}};
-  (void)poll(fds, CLI_COUNT(fds), wait_ms);
+  (void)os_poll(fds, CLI_COUNT(fds), wait_ms);
   return fds[0].revents != 0;
 }
 
@@ -139,7 +134,7 @@ static void take_line(struct dev_server *server, const char *line) {
 /* What does not fit a line is left out. */
 bool dev_server_relay(struct dev_server *server) {
   char text[4096];
-  ssize_t got = read(server->log_fd, text, sizeof text);
+  ssize_t got = child_read(server->log_fd, text, sizeof text);
   for (ssize_t i = 0; i < got; i++) {
     if (text[i] != '\n') {
       if (server->len + 1 < sizeof server->line) server->line[server->len++] = text[i];

@@ -5,6 +5,7 @@
 #include "build.h"
 #include "run.h"
 #include "cli/out.h"
+#include "cli/style.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -65,6 +66,21 @@ static int end(struct listing *l, int code, bool more, const char *what) {
   return code;
 }
 
+static void add_flow_for_people(struct listing *l, const struct ff_flow_entry *f) {
+  struct ff_describe_flow_args args = FF_ARGS(describe_flow);
+  struct ff_describe_flow_result found = {0};
+  char name[300], created[32];
+  args.flow_id = ff_text(f->flow_id.text);
+  bool known = ff_describe_flow(l->cli->engine, &args, &found, NULL) == FF_OK &&
+               found.outcome != FF_outcome_none;
+  const char *cells[] = {cli_line(found.flow.flow_kind, name, sizeof(name)),
+                         known ? ff_word(FF_WORD_flow_public_state, found.flow.public_flow_state)
+                               : ff_word(FF_WORD_flow_status, f->status),
+                         f->flow_id.text, cli_time_text(f->created_at, created)};
+  cli_table_add(&l->table, cells);
+  ff_clear(&found);
+}
+
 static void add_flow(struct listing *l, const struct ff_flow_entry *f) {
   char created[32];
   if (l->cli->format != CLI_TABLE) {
@@ -85,7 +101,9 @@ static int list_flows(struct cli *cli, int64_t limit) {
   char cursor[FF_ID_MAX + 24] = "";
   int code = CLI_OK;
   call.newest_first = true;
-  begin(&l, headings, CLI_COUNT(headings));
+  static const char *const shown[] = {"NAME", "STATUS", "FLOW", "CREATED"};
+  if (cli_for_people()) begin(&l, shown, CLI_COUNT(shown));
+  else begin(&l, headings, CLI_COUNT(headings));
   do {
     struct ff_list_flows_result page;
     call.limit = limit < 1000 ? (uint32_t)limit : 1000;
@@ -94,7 +112,8 @@ static int list_flows(struct cli *cli, int64_t limit) {
       code = cli_fail(cli, &error);
       break;
     }
-    for (size_t i = 0; i < page.flows.count; i++) add_flow(&l, &page.flows.items[i]);
+    for (size_t i = 0; i < page.flows.count; i++)
+      (cli_for_people() ? add_flow_for_people : add_flow)(&l, &page.flows.items[i]);
     limit -= (int64_t)page.flows.count;
     cli_str(page.next_cursor, cursor, sizeof(cursor));
     ff_clear(&page);

@@ -8,6 +8,7 @@
 
 #include "cli/args.h"
 #include "cli/out.h"
+#include "cli/style.h"
 #include "cli/watch.h"
 
 #include <inttypes.h>
@@ -129,7 +130,9 @@ static void explain(const struct graph *g, struct row *row, const struct ff_exec
   if (line) reason.len = (size_t)(line - reason.ptr);
   row->detail[0] = '\0';
   if (e->public_state == FF_public_state_suspended)
-    snprintf(row->detail, sizeof(row->detail), "ff approve '%s'%s", e->execution_id.text, g->store);
+    snprintf(row->detail, sizeof(row->detail),
+             cli_for_people() ? "ff approve %s%s" : "ff approve '%s'%s",
+             cli_id(e->execution_id.text, (char[FF_ID_MAX]){0}), g->store);
   else if (e->lifecycle_phase == FF_lifecycle_phase_terminal &&
            e->public_state != FF_public_state_completed)
     snprintf(row->detail, sizeof(row->detail), "%s", cli_line(reason, text, sizeof(text)));

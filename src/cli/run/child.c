@@ -2,15 +2,14 @@
  * The command of a line: its environment, its output, and why it ended.
  */
 #include "cli/child/child.h"
+#include "base/os/file.h"
 #include "flow.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -70,7 +69,7 @@ static void set_environment(struct child_environment *e, const struct command *c
 
 /* A file in memory with the command in it, above 3; -1 with errno. */
 static int script_file(struct ff_bytes command) {
-  int made = memfd_create("ff-run-command", MFD_CLOEXEC);
+  int made = os_anonymous_file("ff-run-command");
   int fd = made < 0 ? -1 : fcntl(made, F_DUPFD_CLOEXEC, 4);
   if (made >= 0) close(made);
   for (size_t at = 0; fd >= 0 && at < command.len;) {
@@ -78,6 +77,7 @@ static int script_file(struct ff_bytes command) {
     if (put > 0) at += (size_t)put;
     else if (errno != EINTR) child_close(&fd);
   }
+  if (fd >= 0) (void)lseek(fd, 0, SEEK_SET); /* on macOS, /dev/fd/3 shares this offset */
   return fd;
 }
 

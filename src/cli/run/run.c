@@ -11,7 +11,6 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/eventfd.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -396,7 +395,7 @@ struct run run_new(struct cli *cli) {
                     .retries = RUN_RETRIES,
                     .shell = {.path = INTERPRETER_DEFAULT},
                     .runner = {.end_fd = -1}};
-  long processors = sysconf(_SC_NPROCESSORS_ONLN);
+  long processors = os_processor_count();
   run.worker_count = processors < 1                 ? 1
                      : processors > RUN_WORKERS_MAX ? RUN_WORKERS_MAX
                                                     : (unsigned)processors;

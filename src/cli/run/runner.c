@@ -3,12 +3,13 @@
  */
 #include "runner.h"
 
+#include "base/os/process.h"
+#include "base/os/wait.h"
+#include "base/os/wakeup.h"
 #include "cli/child/signals.h"
 
 #include <errno.h>
 #include <string.h>
-#include <sys/eventfd.h>
-#include <time.h>
 #include <unistd.h>
 
 /* INT, TERM and HUP, and USR1: the runtime is over. Every thread that is made later inherits the mask. */
@@ -20,7 +21,7 @@ static sigset_t heard(void) {
 
 bool runner_init(struct runner *runner) {
   sigset_t set = heard();
-  *runner = (struct runner){.end_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK),
+  *runner = (struct runner){.end_fd = os_wakeup_open(),
                         .main_thread = pthread_self()};
   pthread_sigmask(SIG_BLOCK, &set, NULL);
   task_server_init(&runner->tasks);
@@ -31,7 +32,8 @@ void runner_fini(struct runner *runner) {
   ff_runtime_free(runner->runtime);
   runner->runtime = NULL;
   task_server_fini(&runner->tasks);
-  child_close(&runner->end_fd);
+  os_wakeup_close(runner->end_fd);
+  runner->end_fd = -1;
 }
 
 static void *run(void *user) {
@@ -51,7 +53,7 @@ enum ff_rc runner_start(struct runner *runner, struct ff_engine *engine,
   if (rc != FF_OK) return rc;
   ff_runtime_on(runner->runtime, NULL, handler, user);
   task_server_start(&runner->tasks);
-  int failed = pthread_create(&runner->thread, NULL, run, runner);
+  int failed = os_thread_create(&runner->thread, NULL, run, runner);
   if (!failed) return FF_OK;
   *error = (struct ff_error){.rc = FF_RESOURCE_EXHAUSTED, .code = FF_CODE_resource_exhausted};
   snprintf(error->detail, sizeof error->detail, "cannot start a thread: %s", strerror(failed));
@@ -60,10 +62,8 @@ enum ff_rc runner_start(struct runner *runner, struct ff_engine *engine,
 
 bool runner_hear(int64_t wait_ms) {
   sigset_t set = heard();
-  struct timespec wait = {wait_ms / 1000, wait_ms % 1000 * 1000000};
-  siginfo_t info;
-  int number = sigtimedwait(&set, &info, &wait);
-  return number > 0 && number != SIGUSR1 && cli_signal_counts(number, info.si_code);
+  int code = 0, number = os_signal_wait(&set, wait_ms, &code);
+  return number > 0 && number != SIGUSR1 && cli_signal_counts(number, code);
 }
 
 void runner_drain(struct runner *runner) {
@@ -71,10 +71,9 @@ void runner_drain(struct runner *runner) {
 }
 
 int runner_end(struct runner *runner) {
-  uint64_t one = 1;
   int before = atomic_fetch_add(&runner->ending, 1);
   runner_drain(runner);
-  (void)!write(runner->end_fd, &one, sizeof one); /* full: it is readable anyway */
+  os_wakeup_signal(runner->end_fd);
   return before;
 }
 

@@ -4,13 +4,13 @@
  * Progress goes to standard error, the summary to standard output.
  */
 #include "cli/flow/file.h"
+#include "base/os/terminal.h"
 #include "run.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/ioctl.h>
 #include <unistd.h>
 
 enum { FAILURES_SHOWN = 50, BAR_MAX = 30 };
@@ -39,9 +39,9 @@ static void eta_text(const struct run_counts *c, double rate, char out[40]) {
 }
 
 static void show_bar(struct run *run, const struct run_counts *c, double rate) {
-  struct winsize size;
+  size_t columns = os_terminal_size(STDERR_FILENO).columns;
   size_t ended = c->total - c->left - c->unmatched, total = c->total ? c->total : 1;
-  size_t width = ioctl(STDERR_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_col ? size.ws_col : 80;
+  size_t width = columns ? columns : 80;
   char eta[40], tail[160], bar[BAR_MAX + 1];
   eta_text(c, rate, eta);
   if (run->plan)

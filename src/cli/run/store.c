@@ -7,6 +7,7 @@
  */
 #include "run.h"
 
+#include "base/os/wait.h"
 #include "cli/child/child.h"
 
 #include <errno.h>
@@ -300,7 +301,7 @@ static void *do_todos(void *user) {
 static void do_all(struct todos *todos) {
   pthread_t threads[HELPERS];
   size_t started = 0, wanted = todos->count < HELPERS ? todos->count : HELPERS;
-  while (started < wanted && pthread_create(&threads[started], NULL, do_todos, todos) == 0)
+  while (started < wanted && os_thread_create(&threads[started], NULL, do_todos, todos) == 0)
     started++;
   if (wanted && !started) do_todos(todos);
   for (size_t i = 0; i < started; i++) pthread_join(threads[i], NULL);

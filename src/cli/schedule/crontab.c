@@ -69,12 +69,18 @@ bool crontab_recognize(struct ff_str text) {
           split_assignment(line, &name, &value));
 }
 
+/* Returns the new end. Windows has no stpcpy. */
+static char *append(char *end, const char *text) {
+  size_t len = strlen(text);
+  return (char *)memcpy(end, text, len + 1) + len;
+}
+
 /* Joins the strings before the NULL. */
 static const char *join(const struct crontab *tab, const char *const *parts) {
   size_t size = 1;
   for (size_t i = 0; parts[i]; i++) size += strlen(parts[i]);
   char *joined = cli_arena_alloc(&tab->reader->file->arena, size), *out = joined;
-  for (size_t i = 0; parts[i]; i++) out = stpcpy(out, parts[i]);
+  for (size_t i = 0; parts[i]; i++) out = append(out, parts[i]);
   return joined;
 }
 
@@ -84,7 +90,7 @@ static const char *quote(const struct crontab *tab, struct ff_str text) {
   *out++ = '\'';
   for (size_t i = 0; i < text.len; i++)
     if (text.ptr[i] == '\'')
-      out = stpcpy(out, "'\\''");
+      out = append(out, "'\\''");
     else
       *out++ = text.ptr[i];
   memcpy(out, "'", 2);

@@ -5,10 +5,13 @@
 
 #include "cli/args.h"
 #include "cli/out.h"
+#include "cli/run_details.h"
+#include "cli/style.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 enum { TIMES = 5, TIMES_MAX = 1000 };
 enum {
@@ -187,6 +190,29 @@ static void add_row(struct cli_table *table, const struct ff_schedule *s) {
   cli_table_add(table, cells);
 }
 
+/* Times are local, so the next one names the local zone. */
+static void add_row_for_people(struct cli *cli, struct cli_table *table,
+                               const struct ff_schedule *s) {
+  char name[300], times[300], zone[80], kind[300], next[48] = "paused", last[32];
+  struct ff_describe_run_result run = {0};
+  struct tm parts;
+  if (!s->paused_at) cli_time_text(s->next_at, next);
+  if (!s->paused_at && s->next_at && localtime_r(&(time_t){(time_t)(s->next_at / 1000)}, &parts))
+    strftime(next, sizeof(next), "%Y-%m-%d %H:%M %Z", &parts);
+  bool known = s->execution_id.text[0] && cli_describe_run(cli, s->execution_id.text, false, &run,
+                                                           &(struct ff_error){0}) == FF_OK;
+  const char *cells[] = {cli_line(s->name, name, sizeof(name)),
+                         next,
+                         cli_time_text(s->run_at, last),
+                         known && run.details.status
+                             ? ff_word(FF_WORD_run_status, run.details.status) : NULL,
+                         cli_line(s->execution_kind, kind, sizeof(kind)),
+                         cli_line(s->expression, times, sizeof(times)),
+                         cli_line(s->zone, zone, sizeof(zone))};
+  cli_table_add(table, cells);
+  ff_clear(&run);
+}
+
 static int list_pages(struct cli *cli, struct cli_table *table, struct cli_list *items) {
   struct ff_error error = {0};
   struct ff_list_schedules_args call = FF_ARGS(list_schedules);
@@ -199,7 +225,9 @@ static int list_pages(struct cli *cli, struct cli_table *table, struct cli_list 
     if (ff_list_schedules(cli->engine, &call, &page, &error) != FF_OK) return cli_fail(cli, &error);
     for (size_t i = 0; i < page.schedules.count; i++) {
       const struct ff_schedule *s = &page.schedules.items[i];
-      if (cli->format == CLI_TABLE)
+      if (cli_for_people())
+        add_row_for_people(cli, table, s);
+      else if (cli->format == CLI_TABLE)
         add_row(table, s);
       else
         cli_list_item(items, cli_described("list_schedules", "schedules"), s);
@@ -214,8 +242,12 @@ static int list(struct cli *cli, char **words, struct wishes *w) {
   static const char *const headings[] = {"SCHEDULE", "NEXT", "LAST", "TASK", "TIMES"};
   struct cli_table table = {0};
   struct cli_list items;
+  static const char *const shown[] = {"SCHEDULE", "NEXT", "LAST", "STATUS",
+                                      "TASK", "TIMES", "ZONE"};
   (void)words, (void)w;
-  if (cli->format == CLI_TABLE)
+  if (cli_for_people())
+    cli_table_init(&table, shown, CLI_COUNT(shown));
+  else if (cli->format == CLI_TABLE)
     cli_table_init(&table, headings, CLI_COUNT(headings));
   else
     cli_list_begin(&items, cli);
@@ -265,7 +297,7 @@ static int run_now(struct cli *cli, char **words, struct wishes *w) {
   if (ff_run_schedule(cli->engine, &call, &result, &error) != FF_OK)
     return cli_fail_about(cli, words[0], &error);
   if (cli->format == CLI_TABLE)
-    puts(result.execution_id.text);
+    puts(cli_id(result.execution_id.text, (char[FF_ID_MAX]){0}));
   else
     (void)answer(cli, "run_schedule", &result, words[0], NULL);
   ff_clear(&result);

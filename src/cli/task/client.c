@@ -9,14 +9,16 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
-#include <sys/un.h>
 #include <unistd.h>
 
+/* While the runner's backlog is full, Linux reports EAGAIN. */
+static int connect_patiently(const char *path) {
+  int fd;
+  while ((fd = os_unix_connect(path)) < 0 && errno == EAGAIN) cli_sleep_ms(10);
+  return fd;
+}
+
 int task_client_open(const struct cli *cli, struct task_client *client) {
-  struct sockaddr_un address = {.sun_family = AF_UNIX};
-  struct ucred peer = {0};
-  socklen_t size = sizeof peer;
   const char *verb = cli->verb->name, *task = getenv("FF_TASK");
   const char *path = task ? strchr(task, ':') : NULL;
   if (!path)
@@ -27,14 +29,12 @@ int task_client_open(const struct cli *cli, struct task_client *client) {
     return cli_error(CLI_USAGE,
                      "%s: the worker could not create its temporary directory: %s; check $TMPDIR",
                      verb, path);
-  snprintf(address.sun_path, sizeof address.sun_path, "%s", path);
-  client->fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-  if (client->fd < 0 || connect(client->fd, (struct sockaddr *)&address, sizeof address) != 0)
+  client->fd = connect_patiently(path);
+  if (client->fd < 0 || !os_socket_set_blocking(client->fd))
     return cli_error(CLI_USAGE, "%s: cannot reach the worker that started this command: %s: %s",
                      verb, path,
                      strerror(errno));
-  bool known = getsockopt(client->fd, SOL_SOCKET, SO_PEERCRED, &peer, &size) == 0;
-  client->runner = known ? peer.pid : 0;
+  client->runner = os_peer_pid(client->fd);
   return CLI_OK;
 }
 

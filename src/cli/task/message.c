@@ -3,13 +3,12 @@
  */
 #include "message.h"
 
+#include "base/os/socket.h"
 #include "cli/args.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
 
 void task_message_fini(struct task_message *m) {
   free(m->texts);
@@ -49,8 +48,7 @@ int64_t task_message_number(const struct task_message *m, const char *name) {
 
 static bool send_all(int fd, const void *data, size_t size) {
   for (const char *at = data; size;) {
-    ssize_t sent = send(fd, at, size, MSG_NOSIGNAL);
-    if (sent < 0 && errno == EINTR) continue;
+    ssize_t sent = os_send(fd, at, size);
     if (sent <= 0) return false;
     at += sent;
     size -= (size_t)sent;
@@ -60,8 +58,7 @@ static bool send_all(int fd, const void *data, size_t size) {
 
 static bool receive_all(int fd, void *data, size_t size) {
   for (char *at = data; size;) {
-    ssize_t got = recv(fd, at, size, MSG_WAITALL);
-    if (got < 0 && errno == EINTR) continue;
+    ssize_t got = os_recv(fd, at, size);
     if (got <= 0) return false;
     at += got;
     size -= (size_t)got;

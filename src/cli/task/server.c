@@ -3,6 +3,9 @@
  */
 #include "server.h"
 
+#include "base/os/process.h"
+#include "base/os/wait.h"
+#include "base/os/wakeup.h"
 #include "cli/args.h"
 #include "cli/folder.h"
 
@@ -10,8 +13,6 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
-#include <sys/un.h>
 #include <unistd.h>
 
 /* ---- tasks ---- */
@@ -44,7 +45,7 @@ static bool is_asking(const struct task *task) {
   bool asking = false;
   for (struct task_call *call = task->server->calls; call; call = call->next) {
     if (call->task != task) continue;
-    shutdown(call->fd, SHUT_RDWR);
+    os_shutdown(call->fd, SHUT_RDWR);
     asking = true;
   }
   return asking;
@@ -127,7 +128,7 @@ static void take_call(struct task_server *server, int fd) {
   pthread_t thread;
   *call = (struct task_call){.server = server, .fd = fd};
   pthread_mutex_lock(&server->lock);
-  bool served = pthread_create(&thread, NULL, serve, call) == 0;
+  bool served = os_thread_create(&thread, NULL, serve, call) == 0;
   if (served) {
     pthread_detach(thread);
     call->next = server->calls;
@@ -139,14 +140,17 @@ static void take_call(struct task_server *server, int fd) {
   pthread_mutex_unlock(&server->lock);
 }
 
-/* Until the socket is shut down. */
+/* Until stop_fd is signaled. */
 static void *listen_to_calls(void *user) {
   struct task_server *server = user;
   for (;;) {
-    int fd = accept4(server->fd, NULL, NULL, SOCK_CLOEXEC);
+    struct pollfd fds[] = {{server->stop_fd, POLLIN, 0}, {server->fd, POLLIN, 0}};
+    (void)os_poll(fds, CLI_COUNT(fds), -1);
+    if (fds[0].revents) return NULL;
+    int fd = os_accept(server->fd, NULL);
+    if (fd >= 0) (void)os_socket_set_blocking(fd);
     if (fd >= 0) take_call(server, fd);
-    else if (errno == EINVAL) return NULL;
-    else if (errno != EINTR && errno != ECONNABORTED) cli_sleep_ms(100); /* no descriptor is left */
+    else if (errno != EAGAIN && errno != ECONNABORTED) cli_sleep_ms(100); /* no descriptor is left */
   }
 }
 
@@ -162,24 +166,23 @@ void task_server_init(struct task_server *server) {
 /* The program that we are, by the name of our command. */
 static bool link_program(const struct task_server *server) {
   char program[4096], link[sizeof server->folder + 8];
-  ssize_t len = readlink("/proc/self/exe", program, sizeof program - 1);
-  if (len <= 0) return false;
-  program[len] = '\0';
+  if (!os_executable_path(program, sizeof program)) return false;
   snprintf(link, sizeof link, "%s/ff", server->folder);
   return symlink(program, link) == 0;
 }
 
 static bool begin_to_listen(struct task_server *server) {
-  struct sockaddr_un address = {.sun_family = AF_UNIX};
-  snprintf(address.sun_path, sizeof address.sun_path, "%s/task", server->folder);
-  server->fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  char path[sizeof server->folder + 8];
+  snprintf(path, sizeof path, "%s/task", server->folder);
+  server->fd = os_unix_listen(path);
   if (server->fd < 0) return false;
-  if (bind(server->fd, (struct sockaddr *)&address, sizeof address) == 0 &&
-      listen(server->fd, SOMAXCONN) == 0) {
-    errno = pthread_create(&server->thread, NULL, listen_to_calls, server);
+  server->stop_fd = os_wakeup_open();
+  if (server->stop_fd >= 0) {
+    errno = os_thread_create(&server->thread, NULL, listen_to_calls, server);
     if (!errno) return true;
   }
   server->failed = errno;
+  os_wakeup_close(server->stop_fd);
   child_close(&server->fd);
   return false;
 }
@@ -192,14 +195,15 @@ void task_server_start(struct task_server *server) {
 
 void task_server_fini(struct task_server *server) {
   if (server->serves) {
-    shutdown(server->fd, SHUT_RDWR);
+    os_wakeup_signal(server->stop_fd);
     pthread_join(server->thread, NULL);
+    os_wakeup_close(server->stop_fd);
+    child_close(&server->fd);
     pthread_mutex_lock(&server->lock);
     for (struct task_call *call = server->calls; call; call = call->next)
-      shutdown(call->fd, SHUT_RDWR);
+      os_shutdown(call->fd, SHUT_RDWR);
     while (server->calls) pthread_cond_wait(&server->idle, &server->lock);
     pthread_mutex_unlock(&server->lock);
-    child_close(&server->fd);
   }
   server->serves = false;
   folder_remove(server->folder);

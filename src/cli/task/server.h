@@ -16,7 +16,7 @@ struct task_server {
   char folder[96]; /* of this runner, for results that are handed on, too; "" = there is none */
   int failed;      /* errno of what is missing */
   bool serves; /* this thread listens to the socket */
-  int fd;
+  int fd, stop_fd;
   pthread_t thread;
   pthread_mutex_t lock; /* guards what follows, and the tasks and calls themselves where they say so */
   pthread_cond_t idle;  /* a call is over */

@@ -3,6 +3,7 @@
  * may end, then the task is given back and its command ended. It runs again when the wait is over.
  */
 #include "cli/args.h"
+#include "base/os/wakeup.h"
 #include "cli/out.h"
 #include "server.h"
 
@@ -63,14 +64,13 @@ static char *describe(const struct task_call *call, const char *question) {
 
 void task_end_wait(struct task_call *call, bool over, const char *question) {
   struct task *task = call->task;
-  uint64_t one = 1;
   pthread_mutex_lock(&call->server->lock);
   task->waits = false;
   if (!over && *question) task->question = describe(call, question);
   task->given_back = !over;
   pthread_cond_broadcast(&call->server->idle);
   pthread_mutex_unlock(&call->server->lock);
-  if (!over) (void)!write(ff_job_cancel_fd(task->job), &one, sizeof one);
+  if (!over) os_wakeup_signal(ff_job_cancel_fd(task->job));
 }
 
 void task_wait(struct task_call *call, const struct task_message *asked,

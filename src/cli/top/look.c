@@ -6,6 +6,8 @@
  */
 #include "cli/args.h"
 #include "cli/out.h"
+#include "cli/run_details.h"
+#include "cli/style.h"
 #include "top.h"
 
 #include <stdlib.h>
@@ -112,11 +114,12 @@ struct ends {
 
 /* One execution that stands for `weight` of them. One that is gone already is left out. */
 static void take_end(struct top *top, const char *execution_id, size_t weight) {
-  struct ff_describe_execution_args args = FF_ARGS(describe_execution);
-  struct ff_describe_execution_result found;
-  args.execution_id = ff_text(execution_id);
-  if (ff_describe_execution(top->cli->engine, &args, &found, NULL) != FF_OK) return;
-  if (found.outcome == FF_outcome_ok) top_lane(top, found.execution.lane_id)->ended += weight;
+  struct ff_describe_run_result found;
+  if (cli_describe_run(top->cli, execution_id, false, &found, &(struct ff_error){0}) != FF_OK)
+    return;
+  bool by_queue = cli_for_people() && found.details.queue.len;
+  if (found.outcome == FF_outcome_ok)
+    top_lane(top, by_queue ? found.details.queue : found.execution.lane_id)->ended += weight;
   ff_clear(&found);
 }
 

@@ -3,6 +3,7 @@
  */
 #include "cli/args.h"
 #include "cli/out.h"
+#include "cli/style.h"
 #include "top.h"
 
 #include <inttypes.h>
@@ -52,25 +53,33 @@ static void print_rest(size_t shown, size_t count, const char *what) {
   if (shown < count) printf("… and %zu more %s\n", count - shown, what);
 }
 
+static void add_lane(const struct top *top, const struct top_lane *lane, struct cli_table *table) {
+  const size_t states[] = {lane->counts.waiting, lane->counts.running, lane->counts.delayed,
+                           lane->counts.blocked};
+  const size_t *counts = cli_for_people() ? lane->counts.statuses : states;
+  size_t columns = cli_for_people() ? TOP_STATUSES : CLI_COUNT(states);
+  char numbers[TOP_STATUSES][24], rate[24];
+  const char *cells[TOP_STATUSES + 3] = {lane->name};
+  for (size_t k = 0; k < columns; k++) {
+    snprintf(numbers[k], sizeof numbers[k], "%zu", counts[k]);
+    cells[1 + k] = numbers[k];
+  }
+  snprintf(rate, sizeof rate, "%.1f", rate_of(top, lane->ended));
+  cells[1 + columns] = has_rates(top) ? rate : NULL;
+  cells[2 + columns] = ff_word(FF_WORD_lane_state, lane->state);
+  cli_table_add(table, cells);
+}
+
 static void show_lanes(const struct top *top, size_t most) {
-  static const char *const headings[] = {"QUEUE",   "WAITING", "RUNNING", "DELAYED",
-                                         "BLOCKED", "DONE/S",  "STATE"};
+  static const char *const states[] = {"QUEUE",   "WAITING", "RUNNING", "DELAYED",
+                                       "BLOCKED", "DONE/S",  "STATE"};
+  static const char *const statuses[] = {"QUEUE",  "QUEUED",  "RUNNING", "RETRYING", "THROTTLED",
+                                         "PAUSED", "WAITING", "DONE/S",  "STATE"};
   struct cli_table table;
   size_t i = 0;
-  cli_table_init(&table, headings, CLI_COUNT(headings));
-  for (; i < top->lane_count && i < most; i++) {
-    const struct top_lane *lane = &top->lanes[i];
-    char numbers[5][24];
-    const size_t counts[] = {lane->counts.waiting, lane->counts.running, lane->counts.delayed,
-                             lane->counts.blocked};
-    for (size_t k = 0; k < CLI_COUNT(counts); k++)
-      snprintf(numbers[k], sizeof numbers[k], "%zu", counts[k]);
-    snprintf(numbers[4], sizeof numbers[4], "%.1f", rate_of(top, lane->ended));
-    const char *rate = has_rates(top) ? numbers[4] : NULL;
-    const char *cells[] = {lane->name, numbers[0], numbers[1], numbers[2],
-                           numbers[3], rate,       ff_word(FF_WORD_lane_state, lane->state)};
-    cli_table_add(&table, cells);
-  }
+  if (cli_for_people()) cli_table_init(&table, statuses, CLI_COUNT(statuses));
+  else cli_table_init(&table, states, CLI_COUNT(states));
+  for (; i < top->lane_count && i < most; i++) add_lane(top, &top->lanes[i], &table);
   cli_table_print(&table, stdout);
   print_rest(i, top->lane_count, "queues");
 }
@@ -122,11 +131,16 @@ static void show_heading(const struct top *top, bool once) {
   int64_t age = cli_monotonic_ms() - top->counted_at;
   for (size_t i = 0; i < top->lane_count; i++) {
     all.waiting += top->lanes[i].counts.waiting;
+    for (size_t k = 0; k < TOP_STATUSES; k++) all.statuses[k] += top->lanes[i].counts.statuses[k];
     all.running += top->lanes[i].counts.running;
     ended += top->lanes[i].ended;
   }
-  printf("%s  %s  %zu waiting, %zu running", cli_time_text(top->at, at),
-         cli_url_shown(top->cli, url, sizeof url), all.waiting, all.running);
+  printf("%s  %s  %zu %s, %zu running", cli_time_text(top->at, at),
+         cli_url_shown(top->cli, url, sizeof url),
+         cli_for_people() ? all.statuses[TOP_QUEUED] : all.waiting,
+         cli_for_people() ? "queued" : "waiting", all.running);
+  if (cli_for_people() && all.statuses[TOP_PAUSED])
+    printf(", %zu paused", all.statuses[TOP_PAUSED]);
   if (has_rates(top)) printf(", %.1f done/s", rate_of(top, ended));
   putchar('\n');
   if (!top->counted_at && once)

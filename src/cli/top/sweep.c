@@ -7,6 +7,7 @@
  */
 #include "cli/args.h"
 #include "cli/out.h"
+#include "cli/style.h"
 #include "top.h"
 
 #include <stdlib.h>
@@ -16,8 +17,29 @@ enum { PAGE = 1000, FAILURES_READ = 100, LATE_MS = 10000, WHOLE_EACH_MS = 30000,
 #define STATES \
   "waiting,delayed,rate_limited,waiting_children,active,suspended,resumable,failed,expired"
 
+/* Details are read only for people, and an older server has none. */
+static const struct ff_run_details *details_at(const struct ff_query_executions_result *page,
+                                               size_t i) {
+  static const struct ff_run_details none;
+  return i < page->details.count ? &page->details.items[i] : &none;
+}
+
+static size_t column_of(const struct ff_execution *e, const struct ff_run_details *details) {
+  if (e->public_state == FF_public_state_active) return TOP_RUNNING;
+  switch (details->status) {
+  case FF_run_status_none:
+    return e->public_state == FF_public_state_waiting ? TOP_QUEUED : TOP_WAITING;
+  case FF_run_status_queued: return TOP_QUEUED;
+  case FF_run_status_retrying: return TOP_RETRYING;
+  case FF_run_status_throttled: return TOP_THROTTLED;
+  case FF_run_status_paused: return TOP_PAUSED;
+  default: return TOP_WAITING;
+  }
+}
+
 /* Kept in order; one that is known already is not kept twice. */
-static void keep_failure(struct top_failures *all, const struct ff_execution *e) {
+static void keep_failure(struct top_failures *all, const struct ff_execution *e,
+                         const struct ff_run_details *details) {
   size_t at = all->count;
   for (size_t i = 0; i < all->count; i++)
     if (strcmp(all->items[i].id.text, e->execution_id.text) == 0) return;
@@ -27,17 +49,20 @@ static void keep_failure(struct top_failures *all, const struct ff_execution *e)
   struct top_failure *place = &all->items[at];
   memmove(place + 1, place, (all->count - 1 - at) * sizeof *place);
   *place = (struct top_failure){.id = e->execution_id, .at = e->completed_at};
-  cli_line(e->lane_id, place->lane, sizeof place->lane);
+  cli_line(details->queue.len ? details->queue : e->lane_id, place->lane, sizeof place->lane);
   cli_line(e->execution_kind, place->kind, sizeof place->kind);
-  cli_line(e->failure_reason, place->reason, sizeof place->reason);
+  struct ff_str reason = details->cause_message.len ? details->cause_message : e->failure_reason;
+  (cli_for_people() ? cli_first_line : cli_line)(reason, place->reason, sizeof place->reason);
 }
 
-static void count(struct top *top, const struct ff_execution *e) {
+static void count(struct top *top, const struct ff_execution *e,
+                  const struct ff_run_details *details) {
   if (e->lifecycle_phase == FF_lifecycle_phase_terminal) {
-    keep_failure(&top->sweep.failures, e);
+    keep_failure(&top->sweep.failures, e, details);
     return;
   }
-  struct top_counts *lane = &top_lane(top, e->lane_id)->next;
+  struct top_counts *lane = &top_lane(top, details->queue.len ? details->queue : e->lane_id)->next;
+  lane->statuses[column_of(e, details)]++;
   switch (e->public_state) {
   case FF_public_state_waiting:
   case FF_public_state_resumable: lane->waiting++; break;
@@ -58,10 +83,11 @@ static bool read_failures(struct top *top) {
   args.public_state = ff_text("failed,expired");
   args.newest_first = true;
   args.limit = FAILURES_READ;
+  args.with_details = cli_for_people();
   if (top->cli->namespace_) args.namespace_ = ff_text(top->cli->namespace_);
   if (ff_query_executions(top->cli->engine, &args, &page, &top->error) != FF_OK) return false;
   for (size_t i = 0; i < page.executions.count; i++)
-    keep_failure(&top->sweep.failures, &page.executions.items[i]);
+    keep_failure(&top->sweep.failures, &page.executions.items[i], details_at(&page, i));
   ff_clear(&page);
   return true;
 }
@@ -101,9 +127,11 @@ static bool read_page(struct top *top) {
   args.created_from = top->sweep.from;
   args.cursor = ff_text(top->sweep.cursor);
   args.limit = PAGE;
+  args.with_details = cli_for_people();
   if (top->cli->namespace_) args.namespace_ = ff_text(top->cli->namespace_);
   if (ff_query_executions(top->cli->engine, &args, &page, &top->error) != FF_OK) return false;
-  for (size_t i = 0; i < page.executions.count; i++) count(top, &page.executions.items[i]);
+  for (size_t i = 0; i < page.executions.count; i++)
+    count(top, &page.executions.items[i], details_at(&page, i));
   free(top->sweep.cursor);
   top->sweep.cursor =
       page.next_cursor.len ? cli_copy(page.next_cursor.ptr, page.next_cursor.len) : NULL;

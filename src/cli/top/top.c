@@ -5,13 +5,11 @@
  */
 #include "top.h"
 
+#include "base/os/terminal.h"
 #include "cli/args.h"
 #include "cli/child/signals.h"
 #include "cli/watch.h"
 
-#include <poll.h>
-#include <sys/ioctl.h>
-#include <termios.h>
 #include <unistd.h>
 
 enum { EACH_MS = 1000, SWEEP_MS = 200 }; /* of each second so much is spent counting */
@@ -26,43 +24,30 @@ static void stop(int number) {
 
 /* ---- the terminal ---- */
 
-struct screen {
-  struct termios before;
-  bool keys; /* standard input is a terminal too */
-};
-
-static void screen_open(struct screen *screen) {
+static void screen_open(void) {
   static const int ends[] = {SIGINT, SIGTERM, SIGHUP};
   for (size_t i = 0; i < CLI_COUNT(ends); i++) cli_signal_catch(ends[i], stop, false);
-  screen->keys = tcgetattr(STDIN_FILENO, &screen->before) == 0;
-  if (screen->keys) {
-    struct termios keys = screen->before;
-    keys.c_lflag &= ~(tcflag_t)(ICANON | ECHO);
-    keys.c_cc[VSUSP] = _POSIX_VDISABLE;
-    tcsetattr(STDIN_FILENO, TCSANOW, &keys);
-  }
+  (void)os_keys_begin();
   fputs("\033[?1049h\033[?25l\033[?7l", stdout); /* another screen, no cursor, no wrapped lines */
 }
 
-static void screen_close(const struct screen *screen) {
+static void screen_close(void) {
   fputs("\033[?7h\033[?25h\033[?1049l", stdout);
   fflush(stdout);
-  if (screen->keys) tcsetattr(STDIN_FILENO, TCSANOW, &screen->before);
+  os_keys_end();
 }
 
 static size_t rows_now(void) {
-  struct winsize size;
-  return ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_row ? size.ws_row : 24;
+  size_t rows = os_terminal_size(STDOUT_FILENO).rows;
+  return rows ? rows : 24;
 }
 
 /* Sleeps; true when q was pressed or a signal came. */
-static bool wait_for_end(const struct screen *screen, int64_t ms) {
-  struct pollfd keys = {STDIN_FILENO, POLLIN, 0};
-  char key = 0;
+static bool wait_for_end(int64_t ms) {
   int64_t until = cli_monotonic_ms() + ms;
   for (int64_t left = ms; left > 0 && !stopped; left = until - cli_monotonic_ms()) {
-    if (poll(&keys, screen->keys, (int)left) != 1) continue;
-    if (read(STDIN_FILENO, &key, 1) != 1 || key == 'q' || key == 'Q') return true;
+    int key = os_keys_read((int)left);
+    if (key == OS_KEY_END || key == 'q' || key == 'Q') return true;
   }
   return stopped;
 }
@@ -71,11 +56,10 @@ static bool wait_for_end(const struct screen *screen, int64_t ms) {
 
 static int watch(struct top *top) {
   static char buffer[65536]; /* a picture is written at once, or it would flicker */
-  struct screen screen;
   bool seen;
   int64_t took;
   setvbuf(stdout, buffer, _IOFBF, sizeof buffer);
-  screen_open(&screen);
+  screen_open();
   do {
     int64_t begun = cli_monotonic_ms();
     seen = top_look(top) && top_sweep(top, SWEEP_MS);
@@ -86,8 +70,8 @@ static int watch(struct top *top) {
       fflush(stdout);
     }
     took = cli_monotonic_ms() - begun;
-  } while (!wait_for_end(&screen, took < EACH_MS / 2 ? EACH_MS - took : EACH_MS / 2));
-  screen_close(&screen);
+  } while (!wait_for_end(took < EACH_MS / 2 ? EACH_MS - took : EACH_MS / 2));
+  screen_close();
   return seen ? CLI_OK : cli_fail(top->cli, &top->error);
 }
 
@@ -139,7 +123,10 @@ const struct cli_verb cli_verb_top = {
     .notes = "The display refreshes every second. Counting a very large store takes several\n"
              "refreshes, and a line at the top then shows the age of the counts.\n"
              "\n"
-             "BLOCKED counts runs that are suspended or waiting for children or dependencies.\n"
+             "WAITING counts runs that are scheduled, sleeping or awaiting something. A pipe\n"
+             "gets low-level states instead: WAITING for a worker, DELAYED, and BLOCKED, which\n"
+             "means suspended or waiting for children or dependencies.\n"
+             "\n"
              "DONE/S counts runs that finish with any outcome. Above 50 per second, its split\n"
              "by queue is estimated from a sample.\n"
              "\n"

@@ -8,8 +8,13 @@
 
 enum { TOP_FAILURES = 10 };
 
+/* People see statuses. WAITING is every other status of an unfinished run. */
+enum { TOP_QUEUED, TOP_RUNNING, TOP_RETRYING, TOP_THROTTLED, TOP_PAUSED, TOP_WAITING,
+       TOP_STATUSES };
+
 struct top_counts {
   size_t waiting, running, delayed, blocked;
+  size_t statuses[TOP_STATUSES];
 };
 
 struct top_lane {

@@ -1,12 +1,31 @@
 /*
  * The commands about the attempts of a step: acquire, save_step and fail_step.
  */
+#include "base/json_scan.h"
 #include "op/command/command.h"
 #include "op/limit/place.h"
 #include "op/limit/step_slots.h"
+#include "op/step/step_log.h"
 #include "op/stream/run_stream.h"
 
 enum { BACKOFF_MAX_BYTES = 4096 };
+
+static enum ff_rc check_input(struct command_check *k) {
+  struct ff_str input = text_of(k->args->input.ptr, k->args->input.len), value;
+  if (input.len > FF_STEP_INPUT_MAX)
+    return error_field(k->e, FF_CODE_invalid_input, "input", "must be at most %d bytes, got %zu",
+                       FF_STEP_INPUT_MAX, input.len);
+  if (!input.len || json_scan_all(input, &value, NULL)) return FF_OK;
+  return error_field(k->e, FF_CODE_invalid_input, "input", "must be JSON");
+}
+
+/* Only the first attempt's input is recorded, which also makes a repeated command harmless. */
+static void record_input(struct command_call *c) {
+  const struct step *stored = c->step.stored;
+  if (!c->args->input.len || (stored && (stored->tries || stored->saved))) return;
+  struct step key = step_key_of(c->x, c->args->name, c->args->key);
+  step_log_input(c->tx, c->x, &key, c->args->input);
+}
 
 /* ---- acquire ---- */
 
@@ -46,6 +65,7 @@ static enum ff_rc save_check(struct command_check *k) {
                                      .result = a->value,
                                      .result_encoding = TEXT_LIT("json"),
                                      .took_ms = a->took_ms};
+  TRY(check_input(k));
   return command_delegate(k, OP_save_step, save);
 }
 
@@ -53,6 +73,7 @@ static enum ff_rc save_run(struct command_call *c) {
   struct ff_save_step_args save = *(const struct ff_save_step_args *)c->prep->delegate_args;
   struct ff_save_step_result saved = {0};
   TRY(command_begin_step(c, save.name, FF_step_kind_step));
+  record_input(c);
   const struct step *stored = c->step.stored;
   save.behind = command_started_after(c);
   if (stored && !stored->saved) TRY(step_slots_release(c->tx, c->x, tx_edit_step(c->tx, stored)));
@@ -74,6 +95,7 @@ static enum ff_rc fail_check(struct command_check *k) {
   bool counts;
   TRY(step_check_name(a->name, a->key, k->e));
   TRY(command_check_failure(k));
+  TRY(check_input(k));
   TRY(text_check(a->backoff, "backoff", BACKOFF_MAX_BYTES, k->e));
   if (text_nonempty(a->backoff))
     json = arena_printf(k->arena, "{\"backoff\":" TEXT_FMT "}", TEXT_ARG(a->backoff));
@@ -105,11 +127,13 @@ static enum ff_rc record_failure(struct command_call *c, struct step *s) {
   s->reason = a->error.message;
   s->category = a->error.type;
   s->details = a->error.details;
+  s->max_attempts = retry_max_attempts(&retry);
   if (a->final || !retry_decide(&retry, FF_failure_class_transient, a->error.type, retried)) {
     step_end(c->tx, c->x, s, FF_step_state_failed);
     return run_stream_step_finished(c->tx, c->x, s);
   }
   tx_count(c->tx, METRIC_step_outcome, c->x->lane_id, METRIC_step_retry, 1);
+  step_log_failure(c->tx, c->x, s, a->took_ms);
   uint64_t delay_ms = a->has_retry_after_ms ? a->retry_after_ms
                                             : (uint64_t)retry_backoff_ms(c->tx, &retry, retried);
   s->needs_start = rate_limited; /* KS-14: only a claim that counts as a start makes it ready */
@@ -122,6 +146,7 @@ static enum ff_rc record_failure(struct command_call *c, struct step *s) {
 static enum ff_rc fail_run(struct command_call *c) {
   const struct ff_command *a = c->args;
   TRY(command_begin_step(c, a->name, FF_step_kind_step));
+  record_input(c);
   step_call_write(&c->step, a->name, a->key, command_started_after(c), a->took_ms);
   struct step *s = c->step.step;
   if (s && a->attempt >= s->tries) {

@@ -20,6 +20,7 @@ static struct mail remove_signal(struct execution *x, struct step *s) {
                    .payload = s->result,
                    .encoding = s->result_encoding,
                    .sender = s->sender,
+                   .comment = s->comment,
                    .starts_run = s->starts_run,
                    .sent_at = s->ended_at};
   x->step_bytes -= s->result_size < x->step_bytes ? s->result_size : x->step_bytes;
@@ -27,7 +28,8 @@ static struct mail remove_signal(struct execution *x, struct step *s) {
   s->result = (struct ff_bytes){NULL, 0};
   s->result_size = s->mail_seq = 0;
   s->starts_run = 0;
-  s->result_encoding = s->sender = (struct ff_str){NULL, 0};
+  s->result_encoding = s->sender = s->comment = (struct ff_str){NULL, 0};
+  s->answered_at = 0;
   return m;
 }
 

@@ -5,6 +5,7 @@
  * makes it ready writes that record too. A wake-up therefore either is seen here or finds the run suspended.
  */
 #include "op/command/command.h"
+#include "op/run/cause.h"
 
 /* What a run waits for, in ascending order of interest to a person. */
 enum wait_rank { RANK_NONE, RANK_SLEEP, RANK_LIMIT, RANK_RETRY, RANK_SIGNAL, RANK_APPROVAL };
@@ -76,7 +77,7 @@ static struct ff_str explain(struct arena *arena, const struct execution *x,
   if (p->rank == RANK_RETRY)
     return arena_printf(arena, "waiting to retry after attempt %u failed", s->tries);
   if (p->rank == RANK_LIMIT)
-    return arena_printf(arena, "throttled by limit " TEXT_FMT, TEXT_ARG(s->throttled_by));
+    return arena_printf(arena, THROTTLED_BY_LIMIT TEXT_FMT, TEXT_ARG(s->throttled_by));
   return TEXT_LIT("sleeping");
 }
 
@@ -95,6 +96,7 @@ static void await_steps(struct command_call *c, const struct suspension_plan *p)
   x->awaits_open_steps = 1;
   x->wait_status = (uint8_t)status_of(p);
   x->blocking_detail = explain(tx_arena(c->tx), x, p);
+  if (x->wait_status == FF_run_status_retrying) cause_set(x, p->shown);
   if (p->children && p->rank < RANK_SIGNAL) return;
   x->awaited_step = p->shown->name;
   x->awaited_key = p->shown->step_key;

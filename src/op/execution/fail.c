@@ -7,6 +7,7 @@
  */
 #include "op/execution/execution.h"
 #include "op/flow/cancel.h"
+#include "op/run/cause.h"
 
 #include "flowfabric/lifecycle.h"
 
@@ -32,6 +33,7 @@ static enum ff_rc fail_now(struct tx *tx, const struct execution *read, const st
   x->failure_reason = f->reason;
   x->failure_category = f->category;
   x->failure_details = f->extras.details;
+  TRY(cause_find(tx, x));
   if (f->class_ == FF_failure_class_timeout) tx_timed_out(tx);
   bool ends = !retry_decide(f->retry, f->class_, f->category, x->retry_count);
   if (!ends) TRY(flow_refuses(tx, x, false, &ends)); /* FX-16 */

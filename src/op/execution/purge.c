@@ -9,6 +9,7 @@
 #include "op/due/walk.h"
 #include "op/execution/tag_rows.h"
 #include "op/flow/flow.h"
+#include "op/step/step_log.h"
 
 /* ---- purge_execution ---- */
 
@@ -244,6 +245,7 @@ static enum ff_rc delete_all(struct tx *tx, const struct execution *x) {
   if (x->has_step_output) TRY(delete_step_outputs(tx, x));
   if (x->waitpoint_count) TRY(delete_waiting(tx, x));
   if (x->step_count) TRY(delete_steps(tx, x));
+  TRY(step_log_delete(tx, x));
   if (x->mail_seq) TRY(delete_mail(tx, x));
   if (at.payload) tx_delete_payload(tx, at.payload);
   if (at.result) tx_delete_result(tx, at.result);

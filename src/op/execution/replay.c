@@ -21,7 +21,7 @@ static enum ff_rc replay_prepare(const struct op_config *config, const void *arg
   return exec_id_parse(a->execution_id, "execution_id", config->flow_partitions, prep, e);
 }
 
-static enum ff_rc check_replayable(const struct execution *x, struct ff_error *e) {
+enum ff_rc execution_check_replayable(const struct execution *x, struct ff_error *e) {
   if (x->lifecycle_phase != FF_lifecycle_phase_terminal)
     return error_set(e, FF_CODE_execution_not_terminal, NULL);
   int64_t most = x->policy_max_replay_count >= 0 ? x->policy_max_replay_count : REPLAYS_DEFAULT;
@@ -30,6 +30,12 @@ static enum ff_rc check_replayable(const struct execution *x, struct ff_error *e
                      "the run has used %u of %lld manual retries (max_replay_count)",
                      x->replay_count, (long long)most);
   return FF_OK;
+}
+
+enum ff_rc execution_check_retry(struct tx *tx, const struct execution *x,
+                                 const struct ff_replay_execution_args *a, struct ff_error *e) {
+  TRY(execution_check_replayable(x, e));
+  return a->fresh || text_nonempty(a->from_step) ? FF_OK : child_reject_replaced(tx, x, e);
 }
 
 static enum ff_rc drop_result(struct tx *tx, struct execution *x) {
@@ -108,7 +114,7 @@ static void move_back(struct tx *tx, struct execution *x, const struct member_re
 enum ff_rc execution_replay(struct tx *tx, const struct execution *read,
                             const struct ff_replay_execution_args *args, struct ff_error *e) {
   struct member_replay member = {0};
-  TRY(check_replayable(read, e));
+  TRY(execution_check_replayable(read, e));
   if (!uuid_is_nil(read->flow_id)) TRY(replay_member(tx, read, &member, e));
   struct execution *x = tx_edit_execution(tx, read);
   TRY(replay_steps(tx, x, args, e));
@@ -129,8 +135,7 @@ static enum ff_rc replay_run(struct tx *tx, const void *args, const void *prep, 
   r->outcome = FF_outcome_replayed;
   r->public_state = (uint8_t)execution_public_state(read);
   if (a->request_id.len && text_equal(a->request_id, read->replay_request_id)) return FF_OK;
-  TRY(check_replayable(read, e));
-  if (!a->fresh && !text_nonempty(a->from_step)) TRY(child_reject_replaced(tx, read, e));
+  TRY(execution_check_retry(tx, read, a, e));
   TRY(execution_replay(tx, read, a, e));
   struct execution *x = tx_edit_execution(tx, read);
   if (a->request_id.len) x->replay_request_id = a->request_id;

@@ -136,7 +136,9 @@ STRUCT_TABLE(op_args_query_executions, ff_query_executions_args,
              FIELD(S, I64, created_to), FIELD(S, I64, ended_from), FIELD(S, I64, ended_to),
              FIELD(S, TEXT, cursor), FIELD(S, U32, limit), FIELD(S, BOOL, newest_first),
              FIELD(S, TEXT, status), FIELD(S, TEXT, parent), FIELD(S, TEXT, idempotency_key),
-             FIELD(S, PAIRS, tags), FIELD(S, TEXT, queue), FIELD(S, BOOL, with_details));
+             FIELD(S, PAIRS, tags), FIELD(S, TEXT, queue), FIELD(S, BOOL, with_details),
+             FIELD(S, TEXT, error_type), FIELD(S, TEXT, throttled_by), FIELD(S, TEXT, id_prefix),
+             FIELD(S, TEXT, search), FIELD(S, STRS, search_hits));
 #undef S
 
 #define S struct ff_query_executions_result
@@ -148,7 +150,8 @@ STRUCT_TABLE(op_result_query_executions, ff_query_executions_result,
 #define S struct ff_search_args
 STRUCT_TABLE(op_args_search, ff_search_args,
              FIELD(S, TEXT, words), FIELD(S, TEXT, public_state), FIELD(S, TEXT, execution_kind),
-             FIELD(S, TEXT, lane_id), FIELD(S, TEXT, cursor), FIELD(S, U32, limit));
+             FIELD(S, TEXT, lane_id), FIELD(S, TEXT, cursor), FIELD(S, U32, limit),
+             FIELD(S, TEXT, match));
 #undef S
 
 #define S struct ff_search_result

@@ -15,12 +15,23 @@ STRUCT_TABLE(op_struct_run_details, ff_run_details,
              FIELD(S, TEXT, queue), FIELD(S, TEXT, definition), FIELD(S, TEXT, trace),
              FIELD(S, TEXT, error_type), FIELD(S, TEXT, error_message),
              FIELD_JSON(S, error_details),
-             FIELD_RARE(S, LIST, approvals, &op_struct_pending_approval));
+             FIELD_RARE(S, LIST, approvals, &op_struct_pending_approval),
+             FIELD(S, TEXT, step_name), FIELD(S, TEXT, step_key), FIELD(S, TEXT, cause_type),
+             FIELD(S, TEXT, cause_message), FIELD(S, U32, step_attempts),
+             FIELD(S, U32, step_max_attempts), FIELD(S, U32, max_attempts),
+             FIELD(S, U32, child_count), FIELD(S, TEXT, throttled_by), FIELD(S, STRS, limits),
+             FIELD(S, TEXT, share), FIELD(S, I64, retained_until));
+#undef S
+
+#define S struct ff_run_ancestor
+STRUCT_TABLE(op_struct_run_ancestor, ff_run_ancestor,
+             FIELD(S, ID, execution_id), FIELD(S, TEXT, task), FIELD(S, TEXT, key));
 #undef S
 
 #define S struct ff_describe_run_args
 STRUCT_TABLE(op_args_describe_run, ff_describe_run_args,
-             FIELD(S, TEXT, execution_id), FIELD(S, BOOL, with_input), FIELD(S, BOOL, with_result));
+             FIELD(S, TEXT, execution_id), FIELD(S, BOOL, with_input), FIELD(S, BOOL, with_result),
+             FIELD(S, BOOL, with_ancestors));
 #undef S
 
 #define S struct ff_describe_run_result
@@ -28,7 +39,8 @@ STRUCT_TABLE(op_result_describe_run, ff_describe_run_result,
              FIELD_WORD(S, outcome, outcome), FIELD_OF(S, STRUCT, execution, op_struct_execution),
              FIELD_OF(S, STRUCT, details, op_struct_run_details), FIELD(S, BYTES, input_payload),
              FIELD(S, TEXT, payload_encoding), FIELD(S, BYTES, result_payload),
-             FIELD(S, TEXT, result_encoding));
+             FIELD(S, TEXT, result_encoding),
+             FIELD_RARE(S, LIST, ancestors, &op_struct_run_ancestor));
 #undef S
 
 #define S struct ff_submit_slot

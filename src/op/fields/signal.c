@@ -180,7 +180,8 @@ STRUCT_TABLE(op_args_deliver_approval_signal, ff_deliver_approval_signal_args,
              FIELD(S, TEXT, execution_id), FIELD(S, TEXT, lane_id), FIELD(S, TEXT, waitpoint_id),
              FIELD(S, TEXT, signal_name), FIELD(S, TEXT, idempotency_suffix),
              FIELD(S, TEXT, source_identity), FIELD(S, U64, signal_dedup_ttl_ms),
-             FIELD(S, U64, max_signals_per_execution), FIELD(S, U64, signal_maxlen));
+             FIELD(S, U64, max_signals_per_execution), FIELD(S, U64, signal_maxlen),
+             FIELD(S, TEXT, comment));
 #undef S
 
 #define S struct ff_deliver_approval_signal_result

@@ -73,7 +73,7 @@ STRUCT_TABLE(op_result_await_step, ff_await_step_result,
 STRUCT_TABLE(op_args_send_signal, ff_send_signal_args,
              FIELD(S, TEXT, execution_id), FIELD(S, TEXT, name), FIELD(S, BYTES, payload),
              FIELD(S, TEXT, payload_encoding), FIELD(S, TEXT, sender),
-             FIELD(S, TEXT, idempotency_key), FIELD(S, BOOL, answer));
+             FIELD(S, TEXT, idempotency_key), FIELD(S, BOOL, answer), FIELD(S, TEXT, comment));
 #undef S
 
 #define S struct ff_send_signal_result
@@ -161,13 +161,14 @@ STRUCT_TABLE(op_result_read_step, ff_read_step_result,
 #define S struct ff_list_steps_args
 STRUCT_TABLE(op_args_list_steps, ff_list_steps_args,
              FIELD(S, TEXT, execution_id), FIELD(S, TEXT, after_name), FIELD(S, TEXT, after_key),
-             FIELD(S, U32, limit));
+             FIELD(S, U32, limit), FIELD(S, TEXT, omit));
 #undef S
 
 extern const struct ff_struct op_struct_step_detail;
 #define S struct ff_step_detail
 STRUCT_TABLE(op_struct_step_detail, ff_step_detail,
-             FIELD_WORD(S, state, history_state), FIELD_JSON(S, error_details));
+             FIELD_WORD(S, state, history_state), FIELD_JSON(S, error_details),
+             FIELD(S, TEXT, comment));
 #undef S
 
 #define S struct ff_list_steps_result

@@ -53,7 +53,8 @@ STRUCT_TABLE(op_struct_lost_lease, ff_lost_lease, FIELD(S, U32, index));
 
 #define S struct ff_renew_worker_args
 STRUCT_TABLE(op_args_renew_worker, ff_renew_worker_args,
-             FIELD(S, TEXT, worker_instance_id), FIELD_OF(S, LIST, leases, op_struct_renew_item));
+             FIELD(S, TEXT, worker_instance_id), FIELD_OF(S, LIST, leases, op_struct_renew_item),
+             FIELD(S, STRS, claims));
 #undef S
 
 #define S struct ff_renew_worker_result

@@ -166,6 +166,7 @@ static enum ff_rc view(struct tx *tx, const struct named_limit *l, struct ff_lim
   const struct named_limit *bounds = found ? found : l;
   *out = (struct ff_limit){.limit = l->name,
                            .defined = found != NULL,
+                           .inherited = found && found != own,
                            .per = windows_print(bounds->per, tx_arena(tx)),
                            .running = l->running,
                            .open = l->open,

@@ -211,6 +211,9 @@ struct ff_str limit_base(struct ff_str name) { return text_of(name.ptr, colon_in
 bool limit_of_each(struct ff_str name, struct arena *arena, struct ff_str *out) {
   size_t colon = colon_in(name);
   if (colon == name.len) return false;
-  *out = arena_printf(arena, "%.*s:*", (int)colon, name.ptr);
+  char *text = arena_alloc(arena, colon + sizeof ":*"); /* no printf: each claim asks many times */
+  memcpy(text, name.ptr, colon);
+  memcpy(text + colon, ":*", sizeof ":*");
+  *out = text_of(text, colon + 2);
   return true;
 }

@@ -87,6 +87,7 @@ static enum ff_rc query_prepare(const struct op_config *config, const void *args
   TRY(text_check(a->execution_kind, "execution_kind", NAME_MAX_BYTES, e));
   TRY(parse_states(a->public_state, &p->states, e));
   TRY(run_filter_parse(config, a, &p->filter, e));
+  TRY(shortlist_check(config, a, e));
   if (p->filter.statuses) p->states &= run_public_states(p->filter.statuses);
   TRY(text_check(a->tag_key, "tag_key", TAG_KEY_MAX_BYTES, e));
   TRY(text_check(a->tag_value, "tag_value", TAG_VALUE_MAX_BYTES, e));

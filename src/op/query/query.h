@@ -17,6 +17,7 @@ struct query_prep {
   bool by_flow;
   struct flow_id flow;
   bool newest_first;
+  bool skips_ready; /* no ready run can match, so the indexes of held runs have every match */
   bool after; /* start strictly behind (start_at, start), in the direction of the walk */
   int64_t start_at;
   struct exec_id start;
@@ -27,6 +28,18 @@ void query_declare(struct declare *, const void *args, const void *prep);
 enum ff_rc query_walk(struct tx *, const struct ff_query_executions_args *,
                       const struct query_prep *, struct read_page *page,
                       const struct execution **last, struct ff_error *) MUST_USE;
+/* Applies all filters except those of the shortlist. With FF_MISS, *match is a guess. */
+enum ff_rc query_matches(struct tx *, const struct ff_query_executions_args *,
+                         const struct query_prep *, const struct execution *, bool *match,
+                         struct ff_error *) MUST_USE;
+
+/* shortlist.c. The candidates can include a run twice. If they are not complete, walk an index instead. */
+enum ff_rc shortlist_check(const struct op_config *, const struct ff_query_executions_args *,
+                           struct ff_error *) MUST_USE;
+bool shortlist_applies(const struct ff_query_executions_args *, const struct query_prep *);
+enum ff_rc shortlist_load(struct tx *, const struct ff_query_executions_args *,
+                          const struct query_prep *, struct run_candidates *) MUST_USE;
+
 /* Whether a member of the flow is in one of the states (a bit each; not waiting, not completed), as far as that can be
  * told without looking at the members: *known. */
 enum ff_rc query_flow_has(struct tx *, struct flow_id, uint32_t states, bool *known, bool *has,

@@ -3,10 +3,13 @@
  */
 #include "op/query/run_filter.h"
 
+#include "op/claim/candidates.h"
+#include "op/run/cause.h"
 #include "op/run/status.h"
 #include "op/task/task.h"
 
 enum { TAGS_MAX = 16, FAMILY_EXPECTED = 256, FAMILY_MAX = 30000, SHOWN_MAX = 40 };
+enum { PAUSES_EXPECTED = 64, PAUSES_MAX = 1000 }; /* queues, and tasks */
 
 static enum ff_rc reject_status(struct ff_str word, struct ff_error *e) {
   bool shown = word.len <= SHOWN_MAX && text_is_utf8(word);
@@ -41,6 +44,12 @@ enum ff_rc run_filter_parse(const struct op_config *config,
     return error_field(e, FF_CODE_invalid_input, "idempotency_key", "must not be empty");
   TRY(text_check(a->idempotency_key, "idempotency_key", NAME_MAX_BYTES, e));
   if (text_present(a->queue)) TRY(lane_check(a->queue, "queue", e));
+  TRY(text_check(a->error_type, "error_type", NAME_MAX_BYTES, e));
+  TRY(text_check(a->throttled_by, "throttled_by", NAME_MAX_BYTES, e));
+  /* These filters imply statuses, which have indexes. */
+  if (a->throttled_by.len && !f->statuses) f->statuses = STATUS_BIT(throttled);
+  if (a->error_type.len && !f->statuses)
+    f->statuses = STATUS_BIT(failed) | STATUS_BIT(timed_out) | STATUS_BIT(retrying);
   if (a->tags.count > TAGS_MAX)
     return error_field(e, FF_CODE_invalid_input, "tags", "must have at most %d tags, got %zu",
                        TAGS_MAX, a->tags.count);
@@ -71,12 +80,47 @@ enum ff_rc run_filter_matches(struct tx *tx, const struct ff_query_executions_ar
   *match = (!f->by_parent || has_parent(f, x)) &&
            (!a->idempotency_key.len || text_equal(a->idempotency_key, x->idempotency_key)) &&
            (!a->queue.len || text_equal(a->queue, execution_queue(x))) &&
+           (!a->error_type.len || text_equal(a->error_type, run_error_type(x))) &&
            (!a->tags.count || has_tags(tx_arena(tx), x, a->tags));
   if (!*match || !f->statuses) return FF_OK;
   uint8_t status = (uint8_t)run_stored_status(x);
   enum ff_rc rc = f->statuses & STATUSES_READY ? run_status(tx, x, &status) : FF_OK;
   *match = f->statuses >> status & 1;
+  if (!a->throttled_by.len) return rc;
+  struct ff_str limit;
+  tx_note(run_throttled_by(tx, x, &limit), &rc);
+  *match &= status == FF_run_status_throttled && text_equal(limit, a->throttled_by);
   return rc;
+}
+
+static bool is_paused(enum index_id index, const void *record) {
+  if (index != INDEX_lane_by_id) return ((const struct registered_task *)record)->paused_at != 0;
+  return !lane_state_gives_work((enum ff_lane_state)((const struct lane *)record)->lane_state);
+}
+
+/* Also true if there are too many rows to check. */
+static enum ff_rc has_paused_row(struct tx *tx, enum index_id index, const void *from, bool *has) {
+  struct tx_scan scan;
+  *has = true;
+  TRY(tx_scan_open(tx, index, from, false, PAUSES_EXPECTED, &scan));
+  for (uint32_t seen = 0; seen < PAUSES_MAX && *has; seen++) {
+    const void *record = NULL;
+    TRY(tx_scan_next(&scan, &record));
+    if (record && is_paused(index, record)) break;
+    *has = record != NULL;
+  }
+  return FF_OK;
+}
+
+enum ff_rc run_filter_skips_ready(struct tx *tx, const struct run_filter *f, bool *skips) {
+  bool queue, task;
+  *skips = false;
+  if (f->statuses != STATUS_BIT(paused)) return FF_OK;
+  enum ff_rc worst = has_paused_row(tx, INDEX_lane_by_id, &(struct lane){0}, &queue);
+  tx_note(has_paused_row(tx, INDEX_walk_registered_task, &(struct registered_task){0}, &task),
+          &worst);
+  *skips = !queue && !task;
+  return worst;
 }
 
 /* A child has its parent's partition and the first half of its id (child_id.c). So the primary key holds a family in

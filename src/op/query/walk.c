@@ -86,6 +86,18 @@ static enum ff_rc row_matches(struct tx *tx, const struct ff_query_executions_ar
   return FF_OK;
 }
 
+static bool is_created_within(const struct ff_query_executions_args *a, const struct execution *x) {
+  return x->created_at >= a->created_from && (!a->created_to || x->created_at < a->created_to);
+}
+
+enum ff_rc query_matches(struct tx *tx, const struct ff_query_executions_args *a,
+                         const struct query_prep *p, const struct execution *x, bool *match,
+                         struct ff_error *e) {
+  *match = is_created_within(a, x);
+  if (*match) TRY(row_matches(tx, a, p, x, match, e));
+  return *match ? run_filter_matches(tx, a, &p->filter, x, match) : FF_OK;
+}
+
 /* The next row of a way, NULL behind its last. */
 static enum ff_rc look_at(struct walk *w, const struct execution *x, struct ff_error *e) {
   const struct ff_query_executions_args *a = w->args;
@@ -182,7 +194,8 @@ static bool has_state(const struct query_prep *p, enum ff_public_state state) {
 /* Of those there may be many. Then the first are found at once by any other way: they are listed only when that finds
  * few. */
 static bool has_common_state(const struct query_prep *p) {
-  return has_state(p, FF_public_state_waiting) || has_state(p, FF_public_state_completed);
+  return (has_state(p, FF_public_state_waiting) && !p->skips_ready) ||
+         has_state(p, FF_public_state_completed);
 }
 
 /* Runs that an earlier release delayed are under `none`. */
@@ -227,7 +240,7 @@ static uint32_t first_load(const struct query_prep *p, const struct way *way, bo
 
 static struct way way_of_states(const struct query_prep *p) {
   struct way way = {.lists = has_common_state(p) || has_state(p, FF_public_state_active) ||
-                             has_state(p, FF_public_state_rate_limited)};
+                             (has_state(p, FF_public_state_rate_limited) && !p->skips_ready)};
   add_states(p, &way);
   way.expect = first_load(p, &way, true);
   return way;
@@ -528,13 +541,12 @@ static enum ff_rc walk_ranges(struct tx *tx, const struct ff_query_executions_ar
 
 /* So many rows were looked at that the page is not full because there is little to find: what waits, runs or is done is
  * listed, and the others have an index. */
-static enum ff_rc finish(struct walk *w, struct ff_error *e) {
+static enum ff_rc finish(struct walk *w, bool *all, struct ff_error *e) {
   struct execution start = *w->looked_at;
   struct way way = way_of_states(w->prep);
   struct walk rest = walk_new(w->tx, w->args, w->prep);
-  bool all;
-  TRY(open_way(&rest, &way, &start, true, &all));
-  if (!all) return FF_OK; /* the walk goes on in the next call */
+  TRY(open_way(&rest, &way, &start, true, all));
+  if (!*all) return FF_OK; /* the walk goes on in the next call */
   rest.page = w->page;
   rest.guessed = w->guessed;
   rest.looked_at = w->looked_at;
@@ -644,6 +656,37 @@ static enum ff_rc walk_members(struct tx *tx, const struct ff_query_executions_a
   return FF_OK;
 }
 
+/* ---- a shortlist ---- */
+
+/* Runs whose key is the text of a search come first. A cursor is therefore looked up before it is compared. */
+static enum ff_rc walk_shortlist(struct walk *w, bool *known, struct ff_error *e) {
+  const struct ff_query_executions_args *a = w->args;
+  struct execution start = start_of(w->prep);
+  struct run_candidates found;
+  TRY(shortlist_load(w->tx, a, w->prep, &found));
+  *known = found.complete;
+  if (!*known) return FF_OK;
+  struct rows rows = {found.items, found.count, 0};
+  sort_rows(w->prep, &rows);
+  drop_doubles(&rows);
+  for (uint32_t i = 0; a->search.len && i < rows.count; i++) {
+    const struct execution *x = rows.items[i];
+    if (!text_equal(x->idempotency_key, a->search)) continue;
+    memmove(rows.items + rows.at + 1, rows.items + rows.at, (i - rows.at) * sizeof *rows.items);
+    rows.items[rows.at++] = x;
+  }
+  uint32_t exact = rows.at, at = 0;
+  if (a->cursor.len) {
+    while (at < exact && by_creation(rows.items[at], &start)) at++;
+    if (at < exact) at++;
+    else
+      while (at < rows.count && !comes_first(w->prep, &start, rows.items[at])) at++;
+  }
+  for (; at < rows.count && !w->over; at++)
+    if (is_created_within(a, rows.items[at])) TRY(look_at(w, rows.items[at], e));
+  return FF_OK;
+}
+
 /* ---- all together ---- */
 
 /* No flow has the nil id: it asks for executions that belong to none. */
@@ -651,11 +694,25 @@ static bool goes_by_members(const struct query_prep *p) {
   return p->by_flow && !uuid_is_nil(p->flow.uuid);
 }
 
+/* Ready runs are few unless there is a backlog, and a backlog is among the newest runs. So if a short walk does not
+ * fill the page, listing them is cheaper than walking on. */
+static enum ff_rc walk_ready(struct tx *tx, const struct ff_query_executions_args *a,
+                             const struct query_prep *p, struct walk *out, bool *known,
+                             struct ff_error *e) {
+  struct query_prep *few = arena_copy(tx_arena(tx), p, sizeof *p);
+  few->rows_max = FEW;
+  TRY(walk_ranges(tx, a, few, out, e));
+  out->prep = p;
+  *known = !out->more || out->page.count == out->page.limit;
+  return *known ? FF_OK : finish(out, known, e);
+}
+
 void query_declare(struct declare *d, const void *args, const void *prep) {
   const struct query_prep *p = prep;
   struct execution start = start_of(p);
   struct flow_member member = first_member(p);
   struct way ways[WAYS_MAX];
+  if (shortlist_applies(args, p)) return;
   if (goes_by_members(p)) {
     declare_scan(d, INDEX_flow_member_by_flow, &member, false, CHUNK);
     return;
@@ -672,13 +729,20 @@ void query_declare(struct declare *d, const void *args, const void *prep) {
 enum ff_rc query_walk(struct tx *tx, const struct ff_query_executions_args *a,
                       const struct query_prep *p, struct read_page *page,
                       const struct execution **last, struct ff_error *e) {
+  struct query_prep *narrowed = arena_copy(tx_arena(tx), p, sizeof *p);
+  TRY(run_filter_skips_ready(tx, &p->filter, &narrowed->skips_ready));
+  p = narrowed;
   struct walk walk = walk_new(tx, a, p);
   bool known = false;
-  if (goes_by_members(p)) TRY(walk_members(tx, a, p, &walk, &known, e));
+  bool wants_ready = p->filter.statuses && p->rows_max > FEW && has_common_state(p) &&
+                     !has_state(p, FF_public_state_completed) && !a->idempotency_key.len;
+  if (shortlist_applies(a, p)) TRY(walk_shortlist(&walk, &known, e));
+  if (!known && goes_by_members(p)) TRY(walk_members(tx, a, p, &walk, &known, e));
+  if (!known && wants_ready) TRY(walk_ready(tx, a, p, &walk, &known, e));
   if (!known) TRY(walk_ranges(tx, a, p, &walk, e));
   bool short_of = walk.more && walk.rows == QUERY_ROWS_MAX && walk.page.count < walk.page.limit;
   if (short_of && has_common_state(p) && p->states != UINT32_MAX && !a->idempotency_key.len)
-    TRY(finish(&walk, e));
+    TRY(finish(&walk, &known, e));
   *page = walk.page;
   *last = walk.more ? walk.looked_at : NULL;
   return walk.guessed;

@@ -7,7 +7,8 @@
 #include "op/claim/candidates.h"
 #include "op/flow/edge.h"
 #include "op/query/read.h"
-#include "op/step/step.h"
+#include "op/run/cause.h"
+#include "op/step/open_steps.h"
 #include "op/signal/suspension.h"
 #include "op/task/hold.h"
 #include "op/task/task.h"
@@ -68,7 +69,7 @@ static struct ff_str in_time(const struct inquiry *q, int64_t at) {
   if (s < 2 * 86400)
     return arena_printf(arena, " in %lld h %lld min", (long long)(s / 3600),
                         (long long)(s / 60 % 60));
-  return arena_printf(arena, " in %lld days", (long long)(s / 86400));
+  return arena_printf(arena, " in %lld days", (long long)((s + 43200) / 86400));
 }
 
 /* WY-7: the required capabilities, and the live workers that have them all. Says how many. */
@@ -116,6 +117,7 @@ static const char *past_tense(uint8_t public_state) {
 
 static enum ff_rc why_ended(struct inquiry *q) {
   struct ff_str why = q->x->failure_reason.len ? q->x->failure_reason : q->x->cancellation_reason;
+  if (why.len && memchr(why.ptr, '\n', why.len)) why = error_summary(why);
   if (!why.len && q->r->public_state == FF_public_state_skipped)
     why = TEXT_LIT("its dependencies did not complete");
   struct ff_str how = text_equal_c(why, "max_reclaims_exceeded")
@@ -272,7 +274,13 @@ static enum ff_rc why_eligible(struct inquiry *q) {
     return FF_OK;
   }
   struct ff_str needs = x->required_capabilities;
-  if (r->ahead)
+  if (!text_equal(execution_queue(x), x->lane_id)) /* `ahead` also counts runs of other queues */
+    say(q, r->ahead ? FF_why_reason_behind_others : FF_why_reason_claimable, 0,
+        arena_printf(tx_arena(q->tx),
+                     "in queue %.*s, waiting for a worker of task \"%.*s\"%s%.*s%.*s",
+                     TEXT(x->task_lane), TEXT(x->execution_kind), needs.len ? " with " : "",
+                     TEXT(needs), TEXT(who)));
+  else if (r->ahead)
     SAY(q, behind_others, 0,
         "queued behind %u%s run%s in queue %.*s, waiting for a worker%s%.*s%.*s", r->ahead,
         r->ahead_or_more ? " or more" : "", r->ahead == 1 ? "" : "s", TEXT(x->lane_id),
@@ -299,7 +307,7 @@ static enum ff_rc why_behind_others(struct inquiry *q) {
   TRY(list_capabilities(q, &who));
   TRY(queue_undefined(q->tx, x, &unknown));
   SAY(q, behind_others, 0, "waiting for its turn and for a worker in queue %.*s%.*s%s%.*s%s",
-      TEXT(x->lane_id), TEXT(who), unknown.len ? "; limit " : "",
+      TEXT(execution_queue(x)), TEXT(who), unknown.len ? "; limit " : "",
       TEXT(unknown), unknown.len ? " is not defined and has no effect" : "");
   return FF_OK;
 }
@@ -324,16 +332,39 @@ static enum ff_rc why_in_turn(struct inquiry *q) {
   return FF_OK;
 }
 
+/* The run's next timer can belong to another step than the wait that the run shows, such as a sleep in a race. */
+static enum ff_rc describe_timers(struct inquiry *q, int64_t at, struct ff_str *out) {
+  const struct execution *x = q->x;
+  const struct step *next = NULL;
+  struct step_list open = {0};
+  int64_t timeout_at = at;
+  if (at && x->awaits_open_steps) TRY(steps_load_open(q->tx, x, false, &open));
+  for (uint32_t i = 0; i < open.count; i++) {
+    const struct step *s = open.items[i];
+    if (text_equal(s->name, x->awaited_step) && text_equal(s->step_key, x->awaited_key))
+      timeout_at = s->wake_at < STEP_FOREVER ? s->wake_at : 0;
+    else if (!next && s->wake_at == at) next = s;
+  }
+  struct ff_str timeout = timeout_at ? in_time(q, timeout_at) : TEXT_LIT(""), when = in_time(q, at);
+  *out = arena_printf(tx_arena(q->tx), "%s%.*s", timeout_at ? "; times out" : "", TEXT(timeout));
+  if (!next) return FF_OK;
+  const char *verb = next->signal.len ? "times out" : next->tries ? "is retried" : "wakes the run";
+  *out = arena_printf(tx_arena(q->tx), "%.*s; step \"%.*s\" %s%.*s", TEXT(*out), TEXT(next->name),
+                      verb, TEXT(when));
+  return FF_OK;
+}
+
 /* It waits in a step for somebody else. */
 static enum ff_rc why_asked(struct inquiry *q) {
   const struct execution *x = q->x;
   int64_t at = x->delay_until == STEP_FOREVER ? 0 : x->delay_until;
-  struct ff_str when = at ? in_time(q, at) : (struct ff_str){"", 0};
+  struct ff_str timers;
+  TRY(describe_timers(q, at, &timers));
   struct ff_blocker *b = blocker(q, "step");
   b->id = x->awaited_step;
   b->detail = x->blocking_detail;
-  SAY(q, delayed, at, "%.*s (step \"%.*s\")%s%.*s", TEXT(x->blocking_detail), TEXT(x->awaited_step),
-      at ? "; times out" : "", TEXT(when));
+  SAY(q, delayed, at, "%.*s (step \"%.*s\")%.*s", TEXT(x->blocking_detail), TEXT(x->awaited_step),
+      TEXT(timers));
   return FF_OK;
 }
 
@@ -367,8 +398,12 @@ static enum ff_rc why_not_yet(struct inquiry *q) {
     struct ff_blocker *b = blocker(q, "attempt");
     b->current = x->total_attempt_count;
     b->detail = x->failure_reason;
+    uint32_t max_attempts;
+    TRY(run_max_attempts(q->tx, x, &max_attempts));
+    b->limit = max_attempts;
+    struct ff_str summary = error_summary(x->failure_reason);
     SAY(q, retry_backoff, at, "attempt %u failed (%.*s); %s%.*s", x->attempt_index + 1,
-        TEXT(x->failure_reason),
+        TEXT(summary),
         ends ? "the deadline comes before the next attempt, so the run times out" : "retrying",
         TEXT(when));
   } else if (x->debounce_count && !x->total_attempt_count && !ends) {

@@ -2,11 +2,12 @@
  * describe_run, and the details of a run that it shares with query_executions.
  */
 #include "op/limit/queue.h"
+#include "op/run/cause.h"
 #include "op/run/status.h"
 #include "op/step/step.h"
 #include "op/task/task.h"
 
-enum { APPROVALS_MAX = 100, OPEN_WAITS_EXPECTED = 4 };
+enum { APPROVALS_MAX = 100, OPEN_WAITS_EXPECTED = 4, ANCESTORS_MAX = 16 };
 
 READ_TAKES_ID(describe_run);
 
@@ -35,6 +36,13 @@ static void view_error(const struct execution *x, struct ff_run_details *out) {
   out->error_type = x->failure_category;
   out->error_message = x->failure_reason;
   out->error_details = x->failure_details;
+  if (!cause_applies(x)) return;
+  out->step_name = x->cause_step;
+  out->step_key = x->cause_key;
+  out->cause_type = x->cause_type;
+  out->cause_message = x->cause_message;
+  out->step_attempts = x->cause_attempts;
+  out->step_max_attempts = x->cause_max_attempts;
 }
 
 enum ff_rc run_view_details(struct tx *tx, const struct execution *x, struct ff_run_details *out) {
@@ -45,7 +53,21 @@ enum ff_rc run_view_details(struct tx *tx, const struct execution *x, struct ff_
                                  .trace = x->trace};
   if (!uuid_is_nil(parent.uuid)) exec_id_format(parent, &out->parent);
   view_error(x, out);
+  /* Earlier releases counted only unfinished children. */
+  out->child_count = x->child_count ? x->child_count : x->open_children;
+  if (x->place.len) {
+    out->limits = place_limits(x->place, tx_arena(tx));
+    out->share = place_share(x->place);
+  }
+  if (x->completed_at) {
+    int64_t at = execution_purge_at(x, tx_config(tx));
+    out->retained_until = at < STEP_FOREVER ? at : 0;
+  }
   enum ff_rc worst = run_status(tx, x, &out->status);
+  if (out->status == FF_run_status_throttled)
+    tx_note(run_throttled_by(tx, x, &out->throttled_by), &worst);
+  if (x->retry_count || x->failure_category.len)
+    tx_note(run_max_attempts(tx, x, &out->max_attempts), &worst);
   tx_note(list_approvals(tx, x, &out->approvals), &worst);
   return worst;
 }
@@ -71,6 +93,22 @@ static enum ff_rc view_result(struct tx *tx, const struct execution *x,
   return FF_OK;
 }
 
+static enum ff_rc list_ancestors(struct tx *tx, const struct execution *x,
+                                 struct ff_run_ancestors *out) {
+  if (uuid_is_nil(run_parent(x))) return FF_OK;
+  struct ff_run_ancestor *items = ARENA_ARRAY(tx_arena(tx), struct ff_run_ancestor, ANCESTORS_MAX);
+  while (out->count < ANCESTORS_MAX && !uuid_is_nil(run_parent(x))) {
+    struct execution key = {.partition = x->partition, .id = run_parent(x)};
+    enum ff_rc rc = tx_get_execution(tx, &key, &x);
+    if (!x) return rc == FF_MISS ? rc : FF_OK;
+    struct ff_run_ancestor *ancestor = &items[ANCESTORS_MAX - ++out->count];
+    *ancestor = (struct ff_run_ancestor){.task = x->execution_kind, .key = x->idempotency_key};
+    exec_id_format(execution_id_of(x), &ancestor->execution_id);
+    out->items = ancestor;
+  }
+  return FF_OK;
+}
+
 static enum ff_rc describe_run(struct tx *tx, const void *args, const void *prep, void *result,
                                struct ff_error *e) {
   const struct ff_describe_run_args *a = args;
@@ -85,6 +123,7 @@ static enum ff_rc describe_run(struct tx *tx, const void *args, const void *prep
   tx_note(queue_shown_state(tx, x, &r->execution.public_state), &worst);
   if (a->with_input) tx_note(view_payload(tx, x, &r->input_payload), &worst);
   if (a->with_result) tx_note(view_result(tx, x, r, e), &worst);
+  if (a->with_ancestors) tx_note(list_ancestors(tx, x, &r->ancestors), &worst);
   return worst;
 }
 

@@ -28,6 +28,8 @@ struct delivery {
   int64_t created_at;
   uint64_t dedup_ttl_ms, resume_delay_ms, max_signals, maxlen;
   bool has_resume_delay;
+  bool is_answer; /* an approval or rejection that list_approvals reports */
+  struct ff_str comment;
 };
 
 /* What both operations answer. */
@@ -206,6 +208,8 @@ static struct signal *insert_signal(struct tx *tx, struct execution *x, const st
   s->accepted_at = tx_now(tx);
   if (d->payload.len) s->payload = d->payload;
   s->payload_encoding = d->payload_encoding;
+  if (d->is_answer) s->answered_at = tx_now(tx);
+  if (d->comment.len) s->comment = d->comment;
   return s;
 }
 
@@ -374,7 +378,7 @@ const struct op_code op_code_deliver_signal = {sizeof(struct delivery), signal_p
 
 /* ---- deliver_approval_signal ---- */
 
-enum { SUFFIX_MAX_BYTES = 480 };
+enum { SUFFIX_MAX_BYTES = 480, COMMENT_MAX_BYTES = 1024 };
 
 static enum ff_rc approval_prepare(const struct op_config *config, const void *args, void *prep,
                                    struct arena *arena, struct ff_error *e) {
@@ -392,7 +396,11 @@ static enum ff_rc approval_prepare(const struct op_config *config, const void *a
   d->dedup_ttl_ms = a->signal_dedup_ttl_ms;
   d->max_signals = a->max_signals_per_execution;
   d->maxlen = clamp_maxlen(a->signal_maxlen);
+  d->is_answer =
+      text_equal_c(a->signal_name, "approved") || text_equal_c(a->signal_name, "rejected");
+  d->comment = a->comment;
   TRY(check_texts(d, e));
+  TRY(text_check(a->comment, "comment", COMMENT_MAX_BYTES, e));
   TRY(text_check(a->idempotency_suffix, "idempotency_suffix", SUFFIX_MAX_BYTES, e));
   if (a->signal_name.len + a->idempotency_suffix.len > SUFFIX_MAX_BYTES)
     return error_field(e, FF_CODE_invalid_input, "idempotency_suffix",

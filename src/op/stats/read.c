@@ -1,6 +1,7 @@
 /*
  * scan_stats, the read behind read_stats: sums the rows of one resolution by task, by interval and in total.
  */
+#include "base/duration.h"
 #include "op/execution/execution.h"
 #include "op/stats/stats.h"
 
@@ -15,14 +16,12 @@ struct read_prep {
 static enum ff_rc parse_period(struct ff_str text, uint64_t *minutes, struct ff_error *e) {
   *minutes = 60;
   if (!text_present(text)) return FF_OK;
-  char unit = text.len ? text.ptr[text.len - 1] : '\0';
-  uint64_t count, factor = unit == 'm' ? 1 : unit == 'h' ? 60 : unit == 'd' ? 24 * 60 : 0;
-  if (!factor || !parse_u64(text_of(text.ptr, text.len - 1), &count) || count < 1 ||
-      count > PERIOD_MAX / factor)
+  uint64_t ms;
+  if (!duration_parse(text, &ms) || ms < STATS_MINUTE_MS || ms > PERIOD_MAX * STATS_MINUTE_MS)
     return error_field(e, FF_CODE_invalid_input, "period",
-                       "must be from 1m to 30d, such as 15m, 24h or 7d, got \"%.*s\"",
+                       "must be from 1m to 30d, such as 15m, 1h30m or 7d, got \"%.*s\"",
                        (int)(text.len < 40 ? text.len : 40), text.ptr);
-  *minutes = count * factor;
+  *minutes = (ms + STATS_MINUTE_MS - 1) / STATS_MINUTE_MS;
   return FF_OK;
 }
 

@@ -131,6 +131,7 @@ void step_forget_wait(struct tx *tx, struct execution *x, const struct step *rea
 
 enum ff_rc step_take(struct tx *tx, struct execution *x, struct step *s, const struct mail *m) {
   s->sender = m->sender;
+  s->comment = m->comment;
   s->mail_seq = m->seq;
   s->starts_run = m->starts_run;
   step_put_result(tx, x, s, m->payload, m->encoding);

@@ -67,6 +67,7 @@ static enum ff_rc add_child(struct tx *tx, struct step_call *c, const struct sta
     TRY(place_override((struct ff_strs){0}, place_share(c->x->place), tx_arena(tx),
                        &create.policy.place, e));
   TRY(create_fill(tx, x, &args, &create, e));
+  c->x->child_count += c->x->child_count < UINT32_MAX;
   if (detached) {
     x->detached_from = c->x->id;
     return FF_OK;

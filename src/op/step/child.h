@@ -39,6 +39,8 @@ bool child_is_of_generation(const struct execution *child, const struct executio
 /* For a step that from_step deletes: its child, if any, is resumed only if it has not completed and
  * is started again with the same input. */
 enum ff_rc child_mark_cleared(struct tx *, const struct step *) MUST_USE;
+/* Whether starting it again creates a new run. step_is_repeated: child_mark_cleared is still to be applied. */
+bool child_restarts(const struct execution *child, bool step_is_repeated);
 /* The earlier child that this call continues; NULL if a new one must be created. */
 enum ff_rc child_find_resumable(struct tx *, const struct execution *parent,
                                 const struct ff_start_child_args *,

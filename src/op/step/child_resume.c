@@ -29,6 +29,12 @@ enum ff_rc child_mark_cleared(struct tx *tx, const struct step *s) {
   return FF_OK;
 }
 
+bool child_restarts(const struct execution *child, bool step_is_repeated) {
+  bool cleared = step_is_repeated || child->parent_generation & CHILD_CLEARED;
+  return uuid_is_nil(child->parent_id) ||
+         (cleared && child->terminal_outcome == FF_terminal_outcome_success);
+}
+
 /* A child's id depends on how often its parent had been retried when it was created. */
 static enum ff_rc find_latest(struct tx *tx, const struct step *at, uint32_t replays,
                               const struct execution **out) {
@@ -60,12 +66,10 @@ enum ff_rc child_find_resumable(struct tx *tx, const struct execution *parent,
   *out = NULL;
   if (a->detached) return FF_OK;
   TRY(find_latest(tx, &at, parent->replay_count, &child));
-  if (!child || uuid_is_nil(child->parent_id)) return FF_OK;
+  if (!child || child_restarts(child, false)) return FF_OK;
   if (!text_equal(child->execution_kind, a->execution_kind)) return FF_OK;
-  if (child->parent_generation & CHILD_CLEARED) {
-    if (child->terminal_outcome == FF_terminal_outcome_success) return FF_OK;
+  if (child->parent_generation & CHILD_CLEARED)
     TRY(has_input(tx, child, a->input_payload, &resumable));
-  }
   if (resumable) *out = child;
   return FF_OK;
 }

@@ -80,6 +80,8 @@ static enum ff_rc list_prepare(const struct op_config *config, const void *args,
   const struct ff_list_steps_args *a = args;
   TRY(text_check(a->after_name, "after_name", STEP_NAME_MAX_BYTES, e));
   TRY(text_check(a->after_key, "after_key", STEP_KEY_MAX_BYTES, e));
+  if (a->omit.len && !text_equal_c(a->omit, "results"))
+    return error_field(e, FF_CODE_invalid_input, "omit", "must be `results` or absent");
   return read_prepare_id(config, args, prep, arena, e);
 }
 
@@ -106,13 +108,17 @@ static enum ff_rc list_run(struct tx *tx, const void *args, const void *prep, vo
     TRY(tx_scan_next(&scan, &record));
     const struct step *s = record;
     if (!s || s->generation != x->generation) break;
-    bytes += s->result.len + s->details.len;
+    bool omits = a->omit.len && !s->question.len;
+    bytes += (omits ? 0 : s->result.len) + s->details.len;
     r->more = count == limit || (count && bytes > PAGE_BYTES);
     if (r->more) break;
-    details[count] = (struct ff_step_detail){(uint8_t)step_history_state(tx, x, s), s->details};
-    has_details |= s->details.len || s->throttled_at ||
+    details[count] =
+        (struct ff_step_detail){(uint8_t)step_history_state(tx, x, s), s->details, s->comment};
+    has_details |= s->details.len || s->comment.len || s->throttled_at ||
                    (s->state == FF_step_state_trying && !s->tries);
-    view(x, s, &items[count++]);
+    view(x, s, &items[count]);
+    if (omits) items[count].result = (struct ff_bytes){NULL, 0};
+    count++;
   }
   r->steps = (struct ff_steps){items, count};
   if (has_details) r->details = (struct ff_step_details){details, count};

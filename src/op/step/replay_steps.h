@@ -13,6 +13,12 @@ enum ff_rc steps_begin_anew(struct tx *, struct execution *, struct ff_error *) 
 /* Keeps good steps, clears failed ones, or what the arguments say instead. */
 enum ff_rc replay_steps(struct tx *, struct execution *, const struct ff_replay_execution_args *,
                         struct ff_error *) MUST_USE;
+/* Whether it has finished and has manual retries left. The second also checks what applies only to an operator's own
+ * request. */
+enum ff_rc execution_check_replayable(const struct execution *, struct ff_error *) MUST_USE;
+enum ff_rc execution_check_retry(struct tx *, const struct execution *,
+                                 const struct ff_replay_execution_args *,
+                                 struct ff_error *) MUST_USE;
 /* Retries a finished execution (replay.c). An error other than FF_MISS leaves it unchanged. */
 enum ff_rc execution_replay(struct tx *, const struct execution *read,
                             const struct ff_replay_execution_args *, struct ff_error *) MUST_USE;

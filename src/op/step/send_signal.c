@@ -7,6 +7,7 @@
 #include "op/step/open_steps.h"
 
 enum { PAYLOAD_MAX_BYTES = 65536, WORD_MAX_BYTES = 256, MAIL_MAX = 10000 };
+enum { COMMENT_MAX_BYTES = 1024 };
 
 static enum ff_rc prepare(const struct op_config *config, const void *args, void *prep,
                           struct arena *arena, struct ff_error *e) {
@@ -18,6 +19,7 @@ static enum ff_rc prepare(const struct op_config *config, const void *args, void
   TRY(text_check(a->name, "name", STEP_NAME_MAX_BYTES, e));
   TRY(text_check(a->payload_encoding, "payload_encoding", WORD_MAX_BYTES, e));
   TRY(text_check(a->sender, "sender", WORD_MAX_BYTES, e));
+  TRY(text_check(a->comment, "comment", COMMENT_MAX_BYTES, e));
   TRY(text_check(a->idempotency_key, "idempotency_key", WORD_MAX_BYTES, e));
   if (a->payload.len <= PAYLOAD_MAX_BYTES) return FF_OK;
   return error_field(e, FF_CODE_invalid_input, "payload",
@@ -44,6 +46,7 @@ void step_buffer_signal(struct tx *tx, struct execution *x, const struct mail *m
   kept->payload = m->payload;
   kept->encoding = m->encoding;
   kept->sender = m->sender;
+  kept->comment = m->comment;
   kept->sent_at = m->sent_at;
   kept->starts_run = m->starts_run;
   x->mail_count++;
@@ -78,6 +81,7 @@ enum ff_rc signal_send(struct tx *tx, struct exec_id id, const struct ff_send_si
                       .payload = a->payload,
                       .encoding = a->payload_encoding,
                       .sender = a->sender,
+                      .comment = a->comment,
                       .starts_run = starts_run,
                       .sent_at = tx_now(tx)};
   x->start_signals += starts_run;

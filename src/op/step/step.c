@@ -4,8 +4,10 @@
  * Both extend the lease in the same commit, so that a handler which gets on with its steps never loses it. A step that
  * is kept is never changed again: who repeats a call, or runs beside another handler, gets what was kept first.
  */
+#include "op/run/cause.h"
 #include "op/step/child.h"
 #include "op/step/open_steps.h"
+#include "op/step/step_log.h"
 #include "op/stream/run_stream.h"
 
 #define REASON_MAX_BYTES 65536
@@ -113,6 +115,7 @@ void step_end(struct tx *tx, struct execution *x, struct step *s, enum ff_step_s
   s->saved = ++x->steps_saved;
   s->ended_at = tx_now(tx);
   s->next_try_at = s->asked_at = 0;
+  if (s->question.len && state != FF_step_state_withdrawn) s->answered_at = s->ended_at;
   if (step_kind_of(s) != FF_step_kind_step) x->last_wait_seq = s->saved;
   step_untrack(x, s);
 }
@@ -234,6 +237,7 @@ static void try_again(struct step_call *c, const struct ff_fail_step_args *a, in
   if (pause_ms <= PAUSE_KEPT_MS && !suspends) return;
   execution_delay(c->tx, c->x, at);
   c->x->wait_status = FF_run_status_retrying;
+  cause_set(c->x, c->step);
   if (r->rate_limited) c->x->attempt_suspension_id = TEXT_LIT(SUSPENDED_FOR_STEP_RETRY);
   r->outcome = FF_outcome_delayed;
 }
@@ -274,6 +278,8 @@ static enum ff_rc fail_run(struct tx *tx, const void *args, const void *prep, vo
     r->outcome = FF_outcome_terminal_failed;
     r->rate_limited = again && rate_limited;
     if (again && !repeated) tx_count(tx, METRIC_step_outcome, c.x->lane_id, METRIC_step_retry, 1);
+    if (again && !repeated) step_log_failure(tx, c.x, c.step, a->took_ms);
+    c.step->max_attempts = retry_max_attempts(&retry);
     if (again) try_again(&c, a, retry_backoff_ms(tx, &retry, c.step->tries - 1), r);
     else fail_for_good(&c, a);
     step_track(c.x, c.step);

@@ -54,6 +54,9 @@ void step_end(struct tx *, struct execution *, struct step *, enum ff_step_state
 void step_put_result(struct tx *, struct execution *, struct step *, struct ff_bytes result,
                      struct ff_str encoding);
 
+static inline uint32_t retry_max_attempts(const struct retry_policy *retry) {
+  return !retry->present ? 1 : retry->max_retries + (retry->max_retries < UINT32_MAX);
+}
 /* Whether one of the execution's limits has a rate (retry_rate.c). */
 enum ff_rc step_retry_is_rate_limited(struct tx *, const struct execution *, bool *) MUST_USE;
 

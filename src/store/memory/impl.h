@@ -20,7 +20,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
-#define MEMORY_KIND_INDEXES_MAX 16
+#define MEMORY_KIND_INDEXES_MAX 24
 #define MEMORY_SLOTS_PER_CHUNK 1024u
 #define MEMORY_EVENTS_PER_CHUNK 512u
 

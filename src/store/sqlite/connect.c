@@ -20,7 +20,9 @@ static enum ff_rc configure(struct sqlite_store *s, sqlite3 *db, bool writer, st
   /* Allocations are counted under a mutex of the process, which its program may want. A connection takes
    * fewer when it has memory of its own. */
   (void)sqlite3_db_config(db, SQLITE_DBCONFIG_LOOKASIDE, NULL, 1200, writer ? 400 : 100);
-  int code = sqlite3_exec(db, sql, NULL, NULL, NULL);
+  /* On macOS, only F_FULLFSYNC flushes the drive's cache. Other systems ignore this setting. */
+  int code = sqlite3_exec(db, "PRAGMA fullfsync=ON", NULL, NULL, NULL);
+  if (!code) code = sqlite3_exec(db, sql, NULL, NULL, NULL);
   if (!code) code = sqlite3_wal_autocheckpoint(db, 0);
   if (!code && !writer) code = sqlite3_db_config(db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
   return code ? sqlite_error(s, db, code, "configure", e) : FF_OK;
@@ -28,7 +30,7 @@ static enum ff_rc configure(struct sqlite_store *s, sqlite3 *db, bool writer, st
 
 /* A plain name as a SQLite URI; everything that means something there is escaped. */
 static void append_uri(struct buffer *out, const char *path, const char *query) {
-  buffer_append_c(out, "file:");
+  buffer_append_c(out, strncmp(path, "//", 2) == 0 ? "file://" : "file:"); /* a Windows share */
   for (const char *p = path; *p; p++) {
     if (strchr("%?#", *p)) buffer_printf(out, "%%%02x", (unsigned)(unsigned char)*p);
     else buffer_append_char(out, *p);

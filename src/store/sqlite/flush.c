@@ -8,13 +8,13 @@
  */
 #include "store/sqlite/flush.h"
 
+#include "base/os/wait.h"
 #include "base/thread.h"
 #include "store/sqlite/entry_upgrade.h"
 #include "store/sqlite/recent.h"
 #include "store/sqlite/redo.h"
 
 #include <stdlib.h>
-#include <sys/resource.h>
 
 #define NICE 5
 #define SHRINK_MS 50    /* between steps while the file shrinks, at least */
@@ -61,7 +61,7 @@ static enum ff_rc write_entries(struct sqlite_session *c, const struct sqlite_en
 static enum ff_rc sync_written(struct sqlite_store *s, struct ff_error *e) {
   sqlite3_file *log = NULL;
   int code = sqlite3_file_control(s->db, "main", SQLITE_FCNTL_JOURNAL_POINTER, &log);
-  if (!code && log && log->pMethods) code = log->pMethods->xSync(log, SQLITE_SYNC_NORMAL);
+  if (!code && log && log->pMethods) code = log->pMethods->xSync(log, SQLITE_SYNC_FULL);
   if (!code) return FF_OK;
   sqlite_poison(s, code); /* nobody knows what of it is there */
   return sqlite_error(s, NULL, code, "sync the database", e);
@@ -184,7 +184,7 @@ static void *flusher_main(void *user) {
   struct sqlite_store *s = user;
   struct sqlite_flusher *f = s->flusher;
   bool rested = true;
-  (void)setpriority(PRIO_PROCESS, 0, NICE); /* of this thread: callers wait for others */
+  os_thread_lower_priority(NICE); /* of this thread: callers wait for others */
   pthread_mutex_lock(&f->lock);
   while (sqlite_queue_await(s, rested)) {
     bool work = f->first != NULL;
@@ -251,12 +251,8 @@ static enum ff_rc recover(struct sqlite_store *s, struct ff_error *e) {
 
 static struct sqlite_flusher *flusher_new(struct sqlite_store *s) {
   struct sqlite_flusher *f = heap_zalloc(sizeof *f);
-  pthread_condattr_t monotonic;
-  pthread_condattr_init(&monotonic);
-  pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
-  pthread_cond_init(&f->wake, &monotonic);
+  os_cond_init(&f->wake);
   pthread_cond_init(&f->done, NULL);
-  pthread_condattr_destroy(&monotonic);
   pthread_mutex_init(&f->lock, NULL);
   pthread_mutex_init(&f->tables, NULL);
   f->session = sqlite_session_new(s, s->db);

@@ -5,21 +5,21 @@
  * opened here once it exists, because closing any descriptor of it would drop the locks SQLite
  * holds on it in this process.
  */
-#define _GNU_SOURCE /* realpath, flock, program_invocation_short_name */
+#define _GNU_SOURCE /* realpath */
 #include "store/sqlite/connection.h"
 
 #include "base/descriptor.h"
+#include "base/os/file.h"
 #include "store/file_use.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 static char *directory_of(const char *path) {
-  const char *slash = strrchr(path, '/');
+  const char *slash = os_last_separator(path);
   struct ff_str part = !slash          ? TEXT_LIT(".")
                        : slash == path ? TEXT_LIT("/")
                                        : text_of(path, (size_t)(slash - path));
@@ -213,7 +213,7 @@ enum ff_rc sqlite_lock_take(struct sqlite_store *s, struct ff_error *e) {
   free(name);
   bool ours = is_lock_file(fd);
   if (ours) give_to_owner_of(canonical, fd);
-  if (flock(fd, LOCK_EX | LOCK_NB) != 0) {
+  if (!os_lock(fd, OS_LOCK_EXCLUSIVE, false)) {
     if (errno == EWOULDBLOCK) return busy(canonical, fd, e);
     problem = errno;
     close(fd);
@@ -225,7 +225,7 @@ enum ff_rc sqlite_lock_take(struct sqlite_store *s, struct ff_error *e) {
     return refused;
   }
   char owner[OWNER_BYTES];
-  int n = snprintf(owner, sizeof owner, "%ld %s\n", (long)getpid(), program_invocation_short_name);
+  int n = snprintf(owner, sizeof owner, "%ld %s\n", (long)getpid(), os_program_name());
   if (n > (int)sizeof owner - 1) n = (int)sizeof owner - 1;
   /* Only for people who are refused: a full disk must not keep the owner out. */
   if (ours && (ftruncate(fd, 0) != 0 || pwrite(fd, owner, (size_t)n, 0) != n)) {
@@ -240,7 +240,7 @@ bool sqlite_owned(const char *canonical) {
   buffer_printf(&name, "%s.lock", canonical);
   int fd = open(name.ptr, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
   buffer_fini(&name);
-  bool held = fd >= 0 && flock(fd, LOCK_SH | LOCK_NB) != 0;
+  bool held = fd >= 0 && !os_lock(fd, OS_LOCK_SHARED, false);
   if (fd >= 0) close(fd);
   return held;
 }
@@ -272,7 +272,7 @@ void sqlite_lock_drop(struct sqlite_store *s) {
   pthread_mutex_unlock(&owners_lock);
   if (is_lock_file(s->lock_fd) && ftruncate(s->lock_fd, 0) != 0) {
   }
-  (void)flock(s->lock_fd, LOCK_UN); /* a child made without the C library's fork has its copy still */
+  os_unlock(s->lock_fd); /* a child made without the C library's fork has its copy still */
   close(s->lock_fd);
   s->lock_fd = -1;
 }

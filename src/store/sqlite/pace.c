@@ -34,7 +34,7 @@ static int paced_write(sqlite3_file *f, const void *bytes, int size, sqlite3_int
   sqlite_rest(p->store);
   p->unsynced += size;
   if (code || p->unsynced < PIECE_BYTES) return code;
-  return sync_file(p, f, SQLITE_SYNC_NORMAL | SQLITE_SYNC_DATAONLY);
+  return sync_file(p, f, SQLITE_SYNC_FULL | SQLITE_SYNC_DATAONLY);
 }
 
 static int paced_sync(sqlite3_file *f, int flags) {

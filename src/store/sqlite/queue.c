@@ -6,8 +6,7 @@
  */
 #include "store/sqlite/flush.h"
 
-#include <errno.h>
-#include <time.h>
+#include "base/os/wait.h"
 
 #define BOUT_US 1000
 #define REST_US 1000
@@ -16,8 +15,7 @@
 
 /* True when woken before that time. */
 static bool wait_until(struct sqlite_flusher *f, int64_t us) {
-  struct timespec t = {us / 1000000, us % 1000000 * 1000};
-  return pthread_cond_timedwait(&f->wake, &f->lock, &t) != ETIMEDOUT;
+  return os_cond_wait_until(&f->wake, &f->lock, us);
 }
 
 void sqlite_rest(struct sqlite_store *s) {

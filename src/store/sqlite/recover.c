@@ -22,7 +22,7 @@ static int rewrite(sqlite3_file *f) {
     code = f->pMethods->xRead(f, piece, n, at);
     if (!code) code = f->pMethods->xWrite(f, piece, n, at);
   }
-  if (!code && size) code = f->pMethods->xSync(f, SQLITE_SYNC_NORMAL);
+  if (!code && size) code = f->pMethods->xSync(f, SQLITE_SYNC_FULL);
   free(piece);
   return code;
 }

@@ -133,7 +133,7 @@ int redo_write(struct redo *r, struct redo_file *f, uint64_t at, const struct re
 }
 
 int redo_sync(struct redo_file *f) {
-  return f->file->pMethods->xSync(f->file, SQLITE_SYNC_NORMAL | SQLITE_SYNC_DATAONLY);
+  return f->file->pMethods->xSync(f->file, SQLITE_SYNC_FULL | SQLITE_SYNC_DATAONLY);
 }
 
 /* A write that the system refused, for want of room say, has left a part of the entry at most. That it is none can be

@@ -5,16 +5,14 @@
  * changes says when it is committed. Only a store opened for reading, with somebody who listens, has
  * the thread; where the kernel gives no watch, engines look at intervals as they do anyway.
  */
-#define _GNU_SOURCE /* ppoll */
 #include "store/sqlite/sqlite.h"
 
-#include "base/descriptor.h"
+#include "base/os/file.h"
+#include "base/os/socket.h"
+#include "base/os/wakeup.h"
 #include "base/thread.h"
 
-#include <poll.h>
 #include <stdlib.h>
-#include <sys/eventfd.h>
-#include <sys/inotify.h>
 #include <unistd.h>
 
 /* Between the last write into the log and the end of its commit lies a sync. */
@@ -26,20 +24,20 @@ struct sqlite_watch {
   sqlite3 *db;
   sqlite3_stmt *version;
   int64_t seen;
-  int stop, events; /* eventfd, inotify */
+  int stop, events; /* a wake-up and a file watch */
   pthread_t thread;
 };
 
-static void add(struct sqlite_watch *w, const char *suffix, uint32_t what) {
+static void add(struct sqlite_watch *w, const char *suffix, enum os_watch what) {
   struct buffer path;
   buffer_init(&path);
   buffer_printf(&path, "%s%s", w->store->name, suffix);
-  (void)inotify_add_watch(w->events, path.ptr, what);
+  os_watch_add(w->events, path.ptr, what);
   buffer_fini(&path);
 }
 
 /* The log comes and goes with its writers: the directory says when there is a new one. */
-static void watch_log(struct sqlite_watch *w) { add(w, "-wal", IN_MODIFY); }
+static void watch_log(struct sqlite_watch *w) { add(w, "-wal", OS_WATCH_WRITES); }
 
 static bool take_events(struct sqlite_watch *w) {
   char events[4096];
@@ -56,15 +54,9 @@ static bool committed(struct sqlite_watch *w) {
   return w->seen != before;
 }
 
-static bool stopped(struct sqlite_watch *w, int64_t us) {
-  struct timespec wait = {0, us * 1000};
-  struct pollfd stop = {w->stop, POLLIN, 0};
-  return ppoll(&stop, 1, &wait, NULL) > 0;
-}
-
 static bool await_write(struct sqlite_watch *w) {
   struct pollfd ready[] = {{w->stop, POLLIN, 0}, {w->events, POLLIN, 0}};
-  (void)poll(ready, 2, -1);
+  (void)os_poll(ready, 2, -1);
   return !ready[0].revents;
 }
 
@@ -75,7 +67,7 @@ static void *run(void *user) {
       bool written = take_events(w), new = committed(w);
       if (new) sqlite_hear(w->store, &(struct store_hint){0});
       if (written || new) us = LOOK_FIRST_US;
-      if (stopped(w, us)) return NULL;
+      if (os_wakeup_wait(w->stop, us)) return NULL;
     }
   return NULL;
 }
@@ -83,13 +75,13 @@ static void *run(void *user) {
 static bool begin(struct sqlite_watch *w) {
   struct ff_error ignored;
   char *slash = strrchr(w->store->name, '/');
-  w->events = descriptor_above(inotify_init1(IN_CLOEXEC | IN_NONBLOCK));
-  w->stop = descriptor_above(eventfd(0, EFD_CLOEXEC));
+  w->events = os_watch_open();
+  w->stop = w->events < 0 ? -1 : os_wakeup_open();
   if (w->events < 0 || w->stop < 0 || !slash) return false;
   struct buffer directory;
   buffer_init(&directory);
   buffer_append(&directory, w->store->name, (size_t)(slash - w->store->name) + 1);
-  (void)inotify_add_watch(w->events, directory.ptr, IN_CREATE | IN_MOVED_TO);
+  os_watch_add(w->events, directory.ptr, OS_WATCH_NEW_FILES);
   buffer_fini(&directory);
   watch_log(w);
   if (sqlite_connect(w->store, false, &w->db, &ignored) != FF_OK ||
@@ -103,7 +95,7 @@ static void release(struct sqlite_watch *w) {
   sqlite3_finalize(w->version);
   sqlite3_close(w->db);
   if (w->events >= 0) close(w->events);
-  if (w->stop >= 0) close(w->stop);
+  os_wakeup_close(w->stop);
   free(w);
 }
 
@@ -127,10 +119,8 @@ enum ff_rc sqlite_listen(struct store *store, store_hint_fn fn, void *user, stru
 }
 
 void sqlite_watch_stop(struct sqlite_watch *w) {
-  uint64_t one = 1;
   if (!w) return;
-  ssize_t n = write(w->stop, &one, sizeof one);
-  (void)n;
+  os_wakeup_signal(w->stop);
   pthread_join(w->thread, NULL);
   release(w);
 }

@@ -85,6 +85,8 @@ class Attempt:
             else:
                 branches.note_return()
                 self._report_result(result)
+            if branches.is_finished:
+                session.break_cycles()
             await close_old_django_connections()
 
         loop.submit(lambda: branches.start(run))

@@ -9,11 +9,13 @@ Everything here runs on the loop's thread, except `notify`.
 
 import asyncio
 import contextvars
+import gc
 import inspect
 import logging
 import sys
 import time
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Coroutine, Iterator
+from types import FrameType
 from typing import Any
 
 from ..log_context import log_fields
@@ -32,6 +34,8 @@ warned_tasks: set[tuple[str, str]] = set()
 
 
 class Branches:
+    is_finished = False  # the function has returned, and has left nothing behind to cancel
+
     def __init__(self, session: Session, loop: EventLoop) -> None:
         self._session = session
         self._invocation = session.invocation
@@ -98,7 +102,8 @@ class Branches:
         branch = getattr(callback, "__self__", None)
         if isinstance(branch, asyncio.Task) and branch not in self._branches:
             self._branches.add(branch)
-            branch.add_done_callback(self._branches.discard, context=contextvars.Context())
+            if self._callbacks > 1:  # the first callback starts the root, which `note_return` discards
+                branch.add_done_callback(self._branches.discard, context=contextvars.Context())
         self._check_soon()
 
     def note_timeout(self, timer: asyncio.TimerHandle) -> None:
@@ -107,7 +112,8 @@ class Branches:
         self._timeouts.append(timer)
 
     def notify(self) -> None:
-        self._loop.submit(self._check_soon)
+        if not self.is_finished:
+            self._loop.submit(self._check_soon)
 
     def _check_soon(self) -> None:
         if self._invocation.is_ended:
@@ -144,13 +150,11 @@ class Branches:
         callbacks = [getattr(callback, "__qualname__", "") for callback, _ in getattr(awaited, "_callbacks", ()) or ()]
         if type(awaited).__name__ == "_GatheringFuture" or any(name.startswith("shield.") for name in callbacks):
             return False
-        coroutine: Any = branch.get_coro()
         module = function = ""
-        while frame := getattr(coroutine, "cr_frame", None):
+        for frame in awaiting_frames(branch.get_coro()):
             module, function = frame.f_globals.get("__name__", ""), frame.f_code.co_name
             if module == "anyio._backends._asyncio" and function in ("receive", "send"):
                 return True  # its sockets wait for an asyncio.Event
-            coroutine = coroutine.cr_await
         return module not in COORDINATING_MODULES or function == "sleep"
 
     # ---- ending ----
@@ -178,7 +182,10 @@ class Branches:
 
     def note_return(self) -> None:
         """The function has returned, so only the branches that it left behind are cancelled."""
+        if self._root:
+            self._branches.discard(self._root)
         self._root = None
+        self.is_finished = not (self._branches or self._waiting or self._timer)
 
     def _warn_once(self, message: str) -> None:
         name = self._session.definition.name
@@ -186,6 +193,18 @@ class Branches:
             warned_tasks.add((name, message))
             run = self._invocation
             log.warning("run %s of task %s %s", run.run_id, name, message, extra=log_fields(run.claim))
+
+
+def awaiting_frames(awaitable: Any) -> Iterator[FrameType]:
+    """The frames of a suspended coroutine and of what it awaits, outermost first."""
+    while True:
+        if type(awaitable).__name__ in ("async_generator_asend", "async_generator_athrow"):
+            awaitable = next(filter(inspect.isasyncgen, gc.get_referents(awaitable)), None)  # it has no such attribute
+        prefix = "ag" if inspect.isasyncgen(awaitable) else "cr"
+        if not (frame := getattr(awaitable, f"{prefix}_frame", None)):
+            return
+        yield frame
+        awaitable = getattr(awaitable, f"{prefix}_await")
 
 
 class StepExecution:

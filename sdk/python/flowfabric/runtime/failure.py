@@ -4,11 +4,14 @@ import os
 import traceback
 
 from ..errors import BadValue, BudgetExceeded, FlowFabricError, StepFailed
+from ..failure_annotations import annotations_of
 from ..retries import NonRetryable, RetryAfter
 from ..step_limits import InvalidStep
 from .history import Fields
 
-SDK_FOLDERS = (os.path.dirname(__file__), os.path.dirname(os.path.dirname(__file__)))  # left out of tracebacks
+PACKAGE_FOLDER = os.path.dirname(os.path.dirname(__file__))
+# Frames in these folders are left out of tracebacks.
+SDK_FOLDERS = (os.path.dirname(__file__), PACKAGE_FOLDER, os.path.join(PACKAGE_FOLDER, "django"))
 REASON_MAX = 60_000  # bytes, of 64 KiB
 CATEGORY_MAX = 256
 FINAL = (StepFailed, BadValue, BudgetExceeded, InvalidStep)
@@ -20,7 +23,12 @@ def failure_fields(problem: BaseException, no_retry: tuple[type[BaseException], 
     fields: Fields = {"error": {"type": category_of(problem), "message": reason_of(problem)}}
     if isinstance(members[0], NonRetryable | StepFailed) and members[0].details is not None:
         fields["error"]["details"] = members[0].details
+    annotations = [annotations_of(error) for error in (problem, *members)]
+    if details := [one["details"] for one in annotations[:2] if "details" in one]:
+        fields["error"]["details"] = details[0]
+    is_permanent = is_permanent or any("final" in one for one in annotations)
     delays_ms = [member.delay_ms for member in members if isinstance(member, RetryAfter)]
+    delays_ms += [one["retry_after_ms"] for one in annotations if "retry_after_ms" in one]
     others = [member for member in members if not isinstance(member, RetryAfter)]
     if is_permanent or any(isinstance(member, (NonRetryable, *no_retry)) for member in others):
         fields["final"] = True

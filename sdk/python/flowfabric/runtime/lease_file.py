@@ -8,6 +8,7 @@ import binascii
 import json
 import os
 import struct
+import sys
 import time
 from collections.abc import Collection
 
@@ -18,7 +19,13 @@ READ_ATTEMPTS = 100
 
 class LeaseFile:
     def __init__(self) -> None:
-        if hasattr(os, "memfd_create"):
+        self.path = ""  # only on Windows, where the renewer cannot inherit a descriptor
+        if sys.platform == "win32":
+            import tempfile
+
+            self.path = os.path.join(tempfile.gettempdir(), f"flowfabric-leases-{os.urandom(16).hex()}")
+            self.descriptor = os.open(self.path, os.O_RDWR | os.O_CREAT | os.O_EXCL | os.O_BINARY | os.O_TEMPORARY)
+        elif hasattr(os, "memfd_create"):
             self.descriptor = os.memfd_create("flowfabric-leases")
         else:
             import tempfile
@@ -31,7 +38,11 @@ class LeaseFile:
     def append(self, leases: Collection[str]) -> None:
         content = json.dumps(list(leases)).encode()
         record = HEAD.pack(len(content), binascii.crc32(content)) + content
-        os.pwrite(self.descriptor, record + END, self._end)
+        if sys.platform == "win32":
+            os.lseek(self.descriptor, self._end, os.SEEK_SET)
+            os.write(self.descriptor, record + END)
+        else:
+            os.pwrite(self.descriptor, record + END, self._end)
         self._end += len(record)
         self.count += len(leases)
 
@@ -43,10 +54,18 @@ class LeaseFile:
         os.close(self.descriptor)
 
 
-def read_leases(descriptor: int) -> list[str]:
+def read_file(file: int | str) -> bytes:
+    """`file` is the descriptor, or the path on Windows."""
+    if sys.platform == "win32":
+        with open(os.open(str(file), os.O_RDONLY | os.O_BINARY | os.O_TEMPORARY), "rb") as opened:
+            return opened.read()
+    return os.pread(int(file), os.fstat(int(file)).st_size, 0)
+
+
+def read_leases(file: int | str) -> list[str]:
     leases: list[str] = []
     for _ in range(READ_ATTEMPTS):
-        data = os.pread(descriptor, os.fstat(descriptor).st_size, 0) + END
+        data = read_file(file) + END
         leases, at = [], 0
         while at + HEAD.size <= len(data):
             length, checksum = HEAD.unpack_from(data, at)

@@ -12,12 +12,14 @@ from typing import Any
 
 from ..interpreter import find_interpreter
 from ..place import Place
+from ..programs import NO_TERMINAL
 from .lease_file import LeaseFile
 from .renewer import Renewer
 
 log = logging.getLogger("flowfabric")
 
 RESTART_S = 1.0
+ADDRESS_POLL_S = 0.1
 STALE_LEASES = 64  # a heartbeat ignores leases that have ended, so some may stay in the file
 RENEWER = Path(__file__).with_name("renewer.py")
 
@@ -38,7 +40,7 @@ class Leases:
 
     def start(self) -> None:
         self._file = LeaseFile()
-        if self._python:
+        if self._python and self._place.terms():
             self._start_process()
         self._thread.start()
 
@@ -73,7 +75,7 @@ class Leases:
             "worker": self.worker_id,
             "place": self._place.terms(),
             "lease_ms": self.lease_ms,
-            "file": self._file.descriptor,
+            "file": self._file.path or self._file.descriptor,
         }
 
     def _start_process(self) -> None:
@@ -88,14 +90,23 @@ class Leases:
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,
                 text=True,
-                start_new_session=True,
-                pass_fds=[terms["file"]],
+                pass_fds=[terms["file"]] if isinstance(terms["file"], int) else [],
+                **NO_TERMINAL,
             )
             assert self._process.stdin
             with contextlib.suppress(OSError):  # the process may have exited
                 print(json.dumps(terms), file=self._process.stdin, flush=True)
 
+    def _wait_for_address(self) -> bool:
+        """An embedded server may not have started yet. False if the worker stops first."""
+        while not self._place.terms():
+            if self._stopped.wait(ADDRESS_POLL_S):
+                return False
+        return True
+
     def _supervise(self) -> None:
+        if not self._process and self._wait_for_address():
+            self._start_process()
         while process := self._process:
             assert process.stdout
             for _ in process.stdout:
@@ -109,4 +120,5 @@ class Leases:
 
     def _renew_in_this_process(self) -> None:
         """There is no interpreter to start. A task that holds the GIL for a whole lease then loses its run."""
-        Renewer(self._terms(), self._register_again).renew(lambda seconds: not self._stopped.wait(seconds))
+        if self._wait_for_address():
+            Renewer(self._terms(), self._register_again).renew(lambda seconds: not self._stopped.wait(seconds))

@@ -149,6 +149,7 @@ class FunctionStep(Operation):
     def __init__(self, name: str, key: str, limits: Collection[str]) -> None:
         super().__init__("step", name, key)
         self.limits = limits
+        self.recorded: Fields = {}  # the step's input, if the task records inputs
 
     def update(self, machine: Machine, step_id: StepId, step: Step | None) -> None:
         if step and step.seq:
@@ -183,7 +184,8 @@ class FunctionStep(Operation):
                 message = str(error_of(result))
                 self.fail(machine, {"error": {"type": "FlowFabricError", "message": message}, "final": True})
 
-        machine.request("save_step", self.id, {"took_ms": took_ms, "started_after": self.started_after}, saved, value)
+        fields = {"took_ms": took_ms, "started_after": self.started_after, **self.recorded}
+        machine.request("save_step", self.id, fields, saved, value)
 
     def fail(self, machine: Machine, fields: Fields, on_recorded: Callable[[bool], None] | None = None) -> None:
         """`on_recorded` is told whether the failure is permanent."""
@@ -194,5 +196,6 @@ class FunctionStep(Operation):
             if on_recorded and "step" in result:
                 on_recorded(result["step"]["state"] == "failed")
 
-        fields = {**fields, "attempt": self.attempt, "started_after": self.started_after}
+        fields = {**fields, "attempt": self.attempt, "started_after": self.started_after, **self.recorded}
+        self.recorded = {}
         machine.request("fail_step", self.id, fields, failed)

@@ -3,6 +3,7 @@
 import logging
 import os
 import socket
+import sys
 from collections.abc import Callable, Collection
 from pathlib import Path
 
@@ -21,6 +22,8 @@ def new_worker_id() -> str:
 
 def machine() -> str:
     """Process ids are comparable only since the same boot, and within the same container. Empty if that is unknown."""
+    if sys.platform != "linux":
+        return ""
     try:
         boot = Path("/proc/sys/kernel/random/boot_id").read_text().strip()
         return f"{boot}/{os.stat('/proc/self/ns/pid').st_ino}"
@@ -30,6 +33,8 @@ def machine() -> str:
 
 def process_start(pid: int) -> str:
     """Empty if the process has exited, even if its parent has not reaped it yet."""
+    if sys.platform != "linux":
+        return ""
     try:
         fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
     except OSError:

@@ -57,7 +57,10 @@ class Renewer:
             self._request("leave", crashed=True)
 
     def _send_heartbeat(self) -> None:
-        leases = read_leases(self._terms["file"])
+        try:
+            leases = read_leases(self._terms["file"])
+        except OSError:  # Windows deletes the file when the worker exits
+            return
         for first in range(0, max(1, len(leases)), MAX_LEASES):
             part = leases[first : first + MAX_LEASES]
             if self._request("heartbeat", lease_ms=self._terms["lease_ms"], leases=part).get("register"):
@@ -66,6 +69,20 @@ class Renewer:
     def _request(self, name: str, **fields: Any) -> Any:
         body = json.dumps({"worker": self._terms["worker"], **fields}).encode()
         return self._client.request("POST", f"/v1/worker/{name}", body)
+
+
+def watch_input() -> Callable[[float], bool]:
+    """Windows cannot select on a pipe. It has no forks either, so the pipe always closes with the worker."""
+    import threading
+
+    closed = threading.Event()
+
+    def read() -> None:
+        os.read(0, 1)
+        closed.set()
+
+    threading.Thread(target=read, daemon=True).start()
+    return lambda seconds: not closed.wait(seconds)
 
 
 def main() -> None:
@@ -89,7 +106,7 @@ def main() -> None:
             os.write(1, b"register\n")
 
     renewer = Renewer(terms, register_again)
-    renewer.renew(sleep_while_worker_lives)
+    renewer.renew(watch_input() if sys.platform == "win32" else sleep_while_worker_lives)
     renewer.report_crash()  # a worker that stops normally kills this process first
 
 

@@ -31,6 +31,7 @@ class Session:
 
     task: Any = None  # the first argument of the task function
     sentry_scope: Any = None
+    write_log: Callable[[str], None] | None = None
 
     def __init__(
         self,
@@ -58,7 +59,7 @@ class Session:
         self.services.lend_slot(self, is_lent)
 
     def break_cycles(self) -> None:
-        """Called when a sync function has returned. Leaving these to the garbage collector slows down short runs."""
+        """Called when the function has returned. Leaving these to the garbage collector slows down short runs."""
         if not self.running:
             self.task = self.invocation.driver = None
 

@@ -13,6 +13,7 @@ from .failure import failure_fields
 from .observation import Observation, is_observed
 from .operations import FunctionStep
 from .session import Session
+from .step_input import step_input
 from .stragglers import Straggler
 
 
@@ -40,6 +41,8 @@ class StepAttempt:
         self.limits = operation.limits
         self._session = session
         self._call = call
+        if session.definition.record_inputs and operation.attempt == 0:
+            operation.recorded = {"input": step_input(call.function, call.args, call.kwargs)}
         self._began = time.monotonic()
 
     def __enter__(self) -> None:

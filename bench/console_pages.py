@@ -1,0 +1,173 @@
+#!/usr/bin/env python3
+"""Times the requests behind every page of the console on a large store, and fails if a median reaches 100 ms.
+
+usage: console_pages.py FF_SERVER [--runs 1000000] [--backlog 5000] [--store URL]
+
+It fills an empty store through the worker protocol. Of the runs, 2% fail, 1% each sleep, back off or await an approval,
+the newest stay queued as the backlog, and the rest complete. One parent has 1,000 children. The default store is a
+temporary SQLite file. A store that an earlier call has filled is used as it is. Like the console, a list continues past
+empty pages. The `cpu` column is the server's mean CPU time for a request, which depends less on other load.
+"""
+
+from __future__ import annotations
+
+import argparse
+import http.client
+import itertools
+import json
+import os
+import pathlib
+import re
+import statistics
+import subprocess
+import sys
+import tempfile
+import time
+from typing import Any
+
+LIMIT_MS, REPEATS, DAY_MS = 100, 5, 86_400_000
+OVERVIEW = "overview?failed=false"
+TASKS = [f"task{number}" for number in range(10)]
+FAILURE = {"type": "KeyError", "message": "KeyError: 'email'\n" + '  File "shop.py", line 7, in order\n' * 10}
+Command = dict[str, Any]
+
+
+class Client:
+    def __init__(self, port: int) -> None:
+        self.connection = http.client.HTTPConnection("127.0.0.1", port, timeout=600)
+        self.claims = itertools.count()
+
+    def fetch(self, path: str, body: Any = None) -> bytes:
+        text = None if body is None else json.dumps(body)
+        self.connection.request("POST" if text else "GET", f"/v1/{path}", text, {"Content-Type": "application/json"})
+        response = self.connection.getresponse()
+        data = response.read()
+        assert response.status == 200, (path, data[:500])
+        return data
+
+    def call(self, path: str, body: Any = None) -> Any:
+        return json.loads(self.fetch(path, body))
+
+    def claim(self, tasks: list[str]) -> list[str]:
+        fields = {"worker": "bench", "request_id": str(next(self.claims)), "max": 1000, "lease_ms": DAY_MS}
+        return [run["lease"] for run in self.call("worker/claim", {**fields, "queues": tasks, "tasks": tasks})["runs"]]
+
+    def apply(self, commands: list[Command]) -> None:
+        for start in range(0, len(commands), 1000):
+            results = self.call("worker/commands", {"worker": "bench", "commands": commands[start : start + 1000]})
+            assert not any("error" in result for result in results["results"]), results
+
+
+def outcome(number: int) -> list[Command]:
+    waits: dict[int, Command] = {
+        2: {"type": "wait", "name": "nap", "duration_ms": DAY_MS},
+        3: {"type": "wait", "name": "ship", "signal": "ship", "question": "Ship it?"},
+        4: {"type": "fail_step", "name": "call", "error": FAILURE, "retries": 5, "retry_after_ms": DAY_MS},
+    }
+    if number % 100 in waits:
+        return [waits[number % 100], {"type": "suspend"}]
+    return [{"type": "finish", "error": FAILURE} if number % 100 < 2 else {"type": "finish", "value": number}]
+
+
+def fill_family(client: Client) -> None:
+    client.call("runs", {"task": "payroll", "key": "payroll-1"})
+    [lease] = client.claim(["payroll"])
+    start = {"type": "start_child", "lease": lease, "name": "payout", "task": "payout", "started_after": 0}
+    client.apply([{**start, "key": str(number)} for number in range(1000)])
+    children = client.claim(["payout"])
+    client.apply([{"type": "finish", "lease": child} for child in children[50:]])
+    client.apply([{"type": "finish", "lease": child, "error": FAILURE} for child in [*children[:50], lease]])
+
+
+def fill(client: Client, count: int, backlog: int) -> None:
+    tasks = [{"name": name} for name in [*TASKS, "payroll", "payout"]]
+    client.call("worker/register", {"protocol": 1, "worker": "bench", "lease_ms": DAY_MS, "tasks": tasks})
+    fill_family(client)
+    for start in range(0, count, 1000):
+        numbers = range(start, min(start + 1000, count))
+        runs = [{"task": TASKS[n % 10], "key": f"order-{n}", "tags": {"shop": str(n % 97)}} for n in numbers]
+        client.call("runs/batch", {"runs": runs})
+        if start < count - backlog:
+            leases = enumerate(client.claim(TASKS))
+            client.apply([{**command, "lease": lease} for n, lease in leases for command in outcome(n)])
+        if numbers.stop % 100_000 == 0:
+            print(f"{numbers.stop:,} runs", file=sys.stderr)
+
+
+def requests(client: Client) -> list[tuple[str, Any]]:
+    parent, hour_ago = client.call("runs/payroll-1")["id"], int(time.time() * 1000) - 3_600_000
+    filters = ["parent=none", "task=task3", "queue=task3", "tag=shop=5", "error_type=KeyError", f"parent={parent}"]
+    filters += ["q=order-1007", "q=order-100", "q=KeyError", f"q={parent[:-12]}"]
+    statuses = ["queued", "running", "retrying", "throttled", "paused", "awaiting_approval", "failed", "completed"]
+    paths = ["stats?period=1h", "stats?period=7d", "tasks", "approvals", "approvals?state=answered"]
+    paths += [f"{route}?{one}" for one in filters for route in ("runs", "counts")]
+    paths += [f"runs?parent=none&status={status}" for status in statuses]
+    paths += [f"runs?status=failed&task=task0&error_type=KeyError&finished_from={hour_ago}", "runs?order=oldest"]
+    paths += [f"runs/{parent}", "runs/order-7", f"runs/{parent}/steps?results=false"]
+    paths += [f"runs/{parent}/attempts?step=payout&key=7", OVERVIEW]
+    lists = ("lanes", "limits", "workers", "schedules", "flows", "budgets", "quota_policies")
+    operations: list[tuple[str, Any]] = [(f"ops/list_{name}", {}) for name in lists]
+    operations += [(f"ops/{name}", {"execution_id": parent}) for name in ("list_attempts", "list_events")]
+    operations += [("ops/list_waits", {"questions": True, "limit": 100}), ("ops/doctor", {})]
+    operations += [("ops/query_executions", {"public_state": "active", "limit": 1000})]
+    return [*((path, None) for path in paths), *operations, (f"runs/{parent}/retry", {"dry_run": True})]
+
+
+def cpu_ms(pid: int) -> float:
+    """Counts only the threads that are alive, and is 0 on a system without /proc."""
+    threads = pathlib.Path(f"/proc/{pid}/task").glob("*/schedstat")
+    return sum(int(thread.read_text().split()[0]) for thread in threads) / 1e6
+
+
+def measure(client: Client, pid: int) -> bool:
+    fast = True
+    print(f"{'median':>8} {'slowest':>8} {'cpu':>8}  request (ms)")
+    for path, body in requests(client):
+        times, cpu = [], 0.0
+        for _ in range(REPEATS):
+            if path == OVERVIEW:
+                time.sleep(5.1)  # otherwise the server responds from its previous read
+            cpu -= cpu_ms(pid)
+            began = time.perf_counter()
+            page = client.call(path, body)
+            while page.get("runs") == [] and "next" in page:
+                page = client.call(f"{path}&after={page['next']}")
+            times.append((time.perf_counter() - began) * 1000)
+            cpu += cpu_ms(pid)
+        median = statistics.median(times)
+        fast &= median < LIMIT_MS
+        verdict = "" if median < LIMIT_MS else "  TOO SLOW"
+        print(f"{median:8.1f} {max(times):8.1f} {cpu / REPEATS:8.1f}  {path}{verdict}", flush=True)
+    return fast
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
+    parser.add_argument("server")
+    parser.add_argument("--runs", type=int, default=1_000_000)
+    parser.add_argument("--backlog", type=int, default=5000)
+    parser.add_argument("--store")
+    options = parser.parse_args()
+    with tempfile.TemporaryDirectory() as folder:
+        log = pathlib.Path(folder, "server.log")
+        environment = {name: value for name, value in os.environ.items() if not name.startswith("FF_API_TOKEN")}
+        environment["FF_STORE_URL"] = options.store or f"sqlite:{folder}/bench.db"
+        with log.open("wb") as output:
+            server = subprocess.Popen([options.server, "--listen", "127.0.0.1:0"], stderr=output, env=environment)
+        try:
+            while not (listening := re.search(r"listening.*port[\":=]*(\d+)\D", log.read_text())):
+                assert server.poll() is None, log.read_text()
+                time.sleep(0.05)
+            client = Client(int(listening[1]))
+            if not client.call("runs?limit=1")["runs"]:
+                fill(client, options.runs, options.backlog)
+            while client.call("search?q=order&limit=1")["behind_ms"]:
+                time.sleep(1)
+            return 0 if measure(client, server.pid) else 1
+        finally:
+            server.terminate()
+            server.wait()
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,1 @@
+"""Compares FlowFabric with other engines. See doc/internals/benchmarks.md."""

@@ -1,0 +1,61 @@
+"""Runs one engine's workloads on a fresh server."""
+
+import contextlib
+import json
+import os
+import signal
+import subprocess
+import sys
+
+from .engines import Engine
+from .servers import FF_SERVER, INSTALLED, ROOT, scratch_folder
+
+Figures = dict[str, float]
+
+
+def driver_command(engine: Engine) -> list[str]:
+    if engine.language == "node":
+        return ["node", "--no-deprecation", str(INSTALLED / "node/driver.js")]
+    python = INSTALLED / "python/bin/python"
+    return [str(python) if python.exists() else sys.executable, "-m", "peers.python.driver"]
+
+
+def measure(engine: Engine, scale: float, timeout_s: float, only_jobs: bool = False) -> Figures:
+    """Raises RuntimeError if the driver fails, finds a wrong result or exceeds the timeout."""
+
+    def scaled(size: int) -> int:
+        return max(2, round(size * scale)) if size else 0
+
+    with scratch_folder() as folder, engine.serve(folder) as store:
+        plan = {
+            "adapter": engine.adapter,
+            "jobs": scaled(engine.jobs),
+            "workflows": scaled(engine.workflows),
+            "children": scaled(200),
+            "sample_seconds": 0.7 * scale,
+            "only_jobs": only_jobs,
+            "server_pids": store.pids,
+            "output": str(folder / "figures.json"),
+        }
+        environment = {
+            "PEER_URL": store.url,
+            "PEER_PLAN": json.dumps(plan),
+            "PEER_SDK": str(ROOT / "sdk/typescript/dist/cjs/index.js"),
+            "PYTHONPATH": f"{ROOT / 'bench'}{os.pathsep}{ROOT / 'sdk/python'}",
+            "FLOWFABRIC_SERVER": str(FF_SERVER),
+            "PYTHONDONTWRITEBYTECODE": "",  # otherwise a lazy import would be compiled while it is timed
+        }
+        environment = os.environ | store.environment | environment
+        command = driver_command(engine)
+        driver = subprocess.Popen(command, cwd=folder, env=environment, stdout=sys.stderr, start_new_session=True)
+        try:
+            if status := driver.wait(timeout_s):
+                raise RuntimeError(f"the driver exited with status {status}")
+        except subprocess.TimeoutExpired:
+            raise RuntimeError(f"the driver did not finish within {timeout_s:g} s; raise --timeout") from None
+        finally:
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(driver.pid, signal.SIGKILL)  # includes its worker
+            driver.wait()
+        figures: Figures = json.loads((folder / "figures.json").read_text())
+        return figures

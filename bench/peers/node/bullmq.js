@@ -1,0 +1,30 @@
+// BullMQ on its Redis or PostgreSQL backend. It stores every result.
+
+import { createPostgresBackend, Queue, runMigrations, Worker } from "bullmq";
+import pg from "pg";
+import { CONCURRENCY, countEvents, handle, url } from "./workload.js";
+
+let connection = { host: "127.0.0.1", port: Number(new URL(url).port), maxRetriesPerRequest: null };
+let backend;
+if (url.startsWith("postgres")) {
+  const client = new pg.Client(url);
+  await client.connect();
+  await runMigrations(client);
+  await client.end();
+  [connection, backend] = [{ connectionString: url, max: 20 }, createPostgresBackend];
+}
+const queue = new Queue("jobs", { connection }, backend);
+const startWorker = () =>
+  new Worker("jobs", async (job) => handle(job.data), { connection, concurrency: CONCURRENCY }, backend);
+
+export default {
+  submit: (input) => queue.add("job", input),
+  submitBulk: (inputs) => queue.addBulk(inputs.map((data) => ({ name: "job", data }))),
+  async drain(count) {
+    const worker = startWorker();
+    await countEvents(worker, "completed", count);
+    await worker.close();
+  },
+  results: async () => (await queue.getJobs("completed")).map((job) => job.returnvalue),
+  listen: () => startWorker().waitUntilReady(),
+};

@@ -1,0 +1,26 @@
+// FlowFabric, through the TypeScript SDK of this checkout. It stores every result.
+
+import { addSteps, CONCURRENCY, countEvents, handle, inFlight, inputOf, jobs, range, sum, url } from "./workload.js";
+
+const { App } = await import(process.env.PEER_SDK);
+const app = new App(url);
+const job = app.task("job", (_task, input) => handle(input));
+const workflow = app.task("workflow", (task, start) => addSteps(start, (name, work) => task.step(name, work)));
+const parent = app.task("parent", async (task, count) =>
+  sum(await task.all("children", job, range(count).map(inputOf))),
+);
+const runs = [];
+const startWorker = () => app.worker({ concurrency: CONCURRENCY });
+
+export default {
+  submit: async (input) => runs.push(await job.submit(input)),
+  submitBulk: async (inputs) => runs.push(...(await job.submitMany(inputs.map((input) => ({ input }))))),
+  async drain(count) {
+    const [, worker] = await Promise.all([countEvents(jobs, "started", count), startWorker()]);
+    await worker.stop(); // resolves once every result is stored
+  },
+  results: () => inFlight(runs, (run) => run.result()),
+  listen: startWorker,
+  tenSteps: (start) => workflow.run(start),
+  fanOut: (count) => parent.run(count),
+};

@@ -1,0 +1,1 @@
+"""The Python driver, and one adapter for each engine."""

@@ -1,0 +1,89 @@
+"""FlowFabric, with async tasks and 1,000 concurrent runs. It stores every result."""
+
+import asyncio
+import contextlib
+import os
+import time
+from collections.abc import Callable, Iterator
+
+from flowfabric import App, AsyncTask, Run, Task
+
+from .workload import CONCURRENT_WORKFLOWS, PAYLOAD, STEPS
+
+app = App(os.environ["PEER_URL"])
+
+
+async def echo(number: int) -> int:
+    return number
+
+
+@app.task()
+async def job(task: AsyncTask, number: int, payload: str) -> int:
+    return number
+
+
+@app.task()
+async def workflow(task: AsyncTask, start: int) -> int:
+    return start + sum([await task.options(key=number).step("echo", echo, number) for number in range(STEPS)])
+
+
+@app.task()
+def parent(task: Task, children: int) -> int:
+    return sum(task.all("children", [job.call(number, PAYLOAD) for number in range(children)]))
+
+
+def work(low_latency: bool, ready: Callable[[], None]) -> None:
+    worker = app.worker(concurrency=1000)
+    ready()
+    with worker:
+        worker.wait()
+
+
+@contextlib.contextmanager
+def in_process() -> Iterator[Callable[[int], int]]:
+    with app.worker():
+        yield workflow.run
+
+
+def has_run_in_state(state: str) -> bool:
+    return bool(app.client.call("query_executions", public_state=state, limit=1).body["executions"])
+
+
+class Producer:
+    def __init__(self) -> None:
+        self._runs: list[Run[int]] = []
+
+    def submit(self, number: int) -> None:
+        self._runs.append(job.submit(number, PAYLOAD))
+
+    def submit_bulk(self, numbers: range) -> None:
+        self._runs += job.submit_many(job.call(number, PAYLOAD) for number in numbers)
+
+    def wait_until_drained(self) -> float:
+        self._runs[-1].result()  # runs are claimed in order, so none is still waiting after this
+        while has_run_in_state("active"):
+            time.sleep(0.005)
+        drained_at = time.time()
+        assert not has_run_in_state("waiting")  # not timed, because this query reads every run
+        return drained_at
+
+    def results(self) -> list[int]:
+        return [run.result(timeout=0) for run in self._runs]
+
+    def call(self, number: int) -> int:
+        return job.run(number, PAYLOAD)
+
+    def many_workflows(self, count: int) -> list[int]:
+        async def run_all() -> list[int]:
+            slots = asyncio.Semaphore(CONCURRENT_WORKFLOWS)
+
+            async def run_one(start: int) -> int:
+                async with slots:
+                    return await workflow.arun(start)
+
+            return await asyncio.gather(*map(run_one, range(count)))
+
+        return asyncio.run(run_all())
+
+    def fan_out(self, children: int) -> int:
+        return parent.run(children)

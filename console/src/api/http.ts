@@ -1,0 +1,93 @@
+// Requests to the server.
+import { signal } from '@preact/signals';
+import { logOut, needsLogin, scopes, storedToken, type Scope } from './session';
+
+const script = import.meta.url;
+/** The script is served from `console/` below the API's root, also behind a proxy that adds a path. */
+export const API_ROOT = new URL(import.meta.env.DEV ? '/' : '..', script).href;
+
+export const connectionLost = signal(false);
+
+export class ApiError extends Error {
+  constructor(
+    readonly status: number,
+    message: string,
+  ) {
+    super(message);
+  }
+}
+
+async function errorFrom(response: Response): Promise<ApiError> {
+  type Body = { detail?: string; error?: string; context?: { field?: string } };
+  const body = (await response.json().catch(() => ({}))) as Body;
+  const detail = body.detail || body.error || `The server returned HTTP ${response.status}.`;
+  const field = body.context?.field;
+  return new ApiError(response.status, field && !detail.includes(field) ? `${field}: ${detail}` : detail);
+}
+
+export async function request(path: string, options: RequestInit = {}): Promise<Response> {
+  const token = storedToken();
+  const headers = { ...(token && { Authorization: `Bearer ${token}` }), ...options.headers };
+  let response: Response;
+  try {
+    response = await fetch(API_ROOT + path, { ...options, headers });
+  } catch (error) {
+    if (options.signal?.aborted) throw error;
+    connectionLost.value = true;
+    throw new ApiError(0, 'The server is unreachable.');
+  }
+  connectionLost.value = response.status === 502 || response.status === 504; // a proxy without its server
+  if (response.status === 401 && token === storedToken()) logOut();
+  if (!response.ok) throw await errorFrom(response);
+  return response;
+}
+
+export const get = async <T>(path: string, abort?: AbortSignal): Promise<T> =>
+  (await request(path, { signal: abort })).json() as Promise<T>;
+
+/** A string is sent as it is, so that large numbers keep their digits. */
+export async function post<T = unknown>(path: string, body: object | string = {}, abort?: AbortSignal): Promise<T> {
+  const response = await request(path, {
+    method: 'POST',
+    headers: { 'Content-Type': 'application/json' },
+    body: typeof body === 'string' ? body : JSON.stringify(body),
+    signal: abort,
+  });
+  return response.json() as Promise<T>;
+}
+
+/** Calls a low-level operation. Returns null if its subject doesn't exist. */
+export async function call<T = unknown>(operation: string, args: object = {}, abort?: AbortSignal): Promise<T> {
+  const result = await post(`v1/ops/${operation}`, args, abort);
+  return (result === 'None' ? null : result) as T;
+}
+
+export async function loadScopes(): Promise<void> {
+  scopes.value = (await get<{ scopes: Scope[] }>('v1/token')).scopes;
+  needsLogin.value = false;
+}
+
+/** Yields the complete lines of a streaming response, in the batches in which they arrive. */
+export async function* readLines(path: string, abort: AbortSignal): AsyncGenerator<string[]> {
+  const response = await request(path, { signal: abort });
+  const reader = response.body!.pipeThrough(new TextDecoderStream()).getReader();
+  for (let partial = ''; ;) {
+    const { value, done } = await reader.read();
+    if (done) return;
+    const lines = (partial + value).split('\n');
+    partial = lines.pop()!;
+    yield lines;
+  }
+}
+
+/** Returns null for binary data. */
+export function decodeBase64(base64 = ''): string | null {
+  try {
+    return new TextDecoder('utf-8', { fatal: true }).decode(Uint8Array.from(atob(base64), (c) => c.charCodeAt(0)));
+  } catch {
+    return null;
+  }
+}
+
+export const encodeBase64 = (text: string) =>
+  btoa(Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte)).join(''));

@@ -1,0 +1,69 @@
+// Reading and changing runs, and the tasks and queues that they belong to.
+import type { Status } from '../lib/status';
+import { call, get, post, type ApiError } from './http';
+import type { Counts, Execution, RetryPlan, Run, Task } from './types';
+
+export interface RunPage {
+  runs: Run[];
+  next?: string;
+}
+
+export interface StatusCounts {
+  counts: Counts;
+  /** The statuses whose count is a lower bound. */
+  more?: Status[];
+}
+
+export interface RetryOptions {
+  from_step?: string;
+  from_key?: string;
+  fresh?: boolean;
+}
+
+type Parameters = URLSearchParams | Record<string, string>;
+const SEARCH_PATIENCE_MS = 1000;
+
+export const runPath = (idOrKey: string) => `v1/runs/${encodeURIComponent(idOrKey)}`;
+
+/** The server examines a bounded number of runs for each page, so this continues past empty pages for a while. */
+export async function listRuns(parameters: Parameters, limit: number, abort: AbortSignal, after = '') {
+  const query = new URLSearchParams(parameters);
+  const deadline = performance.now() + SEARCH_PATIENCE_MS;
+  query.set('limit', String(limit));
+  for (let page: RunPage; ; after = page.next) {
+    if (after) query.set('after', after);
+    page = await get<RunPage>(`v1/runs?${query}`, abort);
+    if (page.runs.length || !page.next || performance.now() > deadline) return page;
+  }
+}
+
+export function countRuns(parameters: Parameters, abort: AbortSignal) {
+  const query = new URLSearchParams(parameters);
+  query.delete('status');
+  query.delete('order');
+  return get<StatusCounts>(`v1/counts?${query}`, abort);
+}
+
+/** The low-level view of a run. Returns undefined if the run doesn't exist. */
+export const describeRun = async (execution_id: string, abort: AbortSignal) =>
+  (await call<{ execution: Execution } | null>('describe_execution', { execution_id }, abort))?.execution;
+
+export const previewRetry = (id: string, options: RetryOptions, abort: AbortSignal) =>
+  post<RetryPlan>(`${runPath(id)}/retry`, { ...options, dry_run: true }, abort);
+export const retryRun = (id: string, options: RetryOptions = {}) => post(`${runPath(id)}/retry`, options);
+export const retryNow = (id: string) => post(`${runPath(id)}/retry-now`);
+export const cancelRun = (id: string, reason: string) =>
+  post(`${runPath(id)}/cancel`, { reason: reason || 'Cancelled from the console' });
+export const changePriority = (id: string, priority: number) =>
+  call('change_priority', { execution_id: id, new_priority: priority });
+
+export const setTaskPaused = (task: string, paused: boolean) =>
+  post(`v1/tasks/${encodeURIComponent(task)}/${paused ? 'pause' : 'resume'}`);
+export const setQueueState = (queue: string, state: 'active' | 'paused' | 'draining') =>
+  call('set_lane_state', { lane_id: queue, state });
+
+/** Returns null if no worker has registered the task. */
+export const findTask = (name: string, abort: AbortSignal) =>
+  get<Task>(`v1/tasks/${encodeURIComponent(name)}`, abort).catch((error: ApiError) =>
+    error.status === 404 ? null : Promise.reject(error),
+  );

@@ -1,0 +1,52 @@
+// The API token and what it allows. All tabs of a browser share one session.
+import { signal } from '@preact/signals';
+
+export type Scope = 'read' | 'submit' | 'work' | 'operate' | 'admin';
+
+const SESSION_KEY = 'flowfabric-session';
+const NAME_KEY = 'flowfabric-name';
+export const SESSION_HOURS = 12;
+
+/** Null until the server has accepted this browser. */
+export const scopes = signal<readonly Scope[] | null>(null);
+export const needsLogin = signal(false);
+
+export function may(scope: Scope): boolean {
+  const granted = scopes.value ?? [];
+  return granted.includes(scope) || (scope === 'operate' && granted.includes('admin'));
+}
+
+export function storedToken(): string | null {
+  const session = JSON.parse(localStorage.getItem(SESSION_KEY) ?? 'null') as {
+    token: string;
+    expires_at: number;
+  } | null;
+  if (session && session.expires_at > Date.now()) return session.token;
+  if (session) localStorage.removeItem(SESSION_KEY);
+  return null;
+}
+
+export function storeToken(token: string) {
+  localStorage.setItem(SESSION_KEY, JSON.stringify({ token, expires_at: Date.now() + SESSION_HOURS * 3_600_000 }));
+}
+
+export function logOut() {
+  localStorage.removeItem(SESSION_KEY);
+  scopes.value = null;
+  needsLogin.value = true;
+}
+
+/** Tokens have no names, so approvals and signals are signed with the name that the user last entered. */
+export const userName = () => localStorage.getItem(NAME_KEY) ?? '';
+export const storeUserName = (name: string) => localStorage.setItem(NAME_KEY, name);
+
+/** An embedded server's URL ends in `#token=…&to=/page`. Removes the token from the address bar and the history. */
+export function takeTokenFromUrl() {
+  const [, token, page] = /^#token=([0-9a-f]+)(?:&to=(\/.*))?$/.exec(location.hash) ?? [];
+  if (!token) return;
+  storeToken(token);
+  history.replaceState(null, '', location.pathname + location.search + (page ? `#${page}` : ''));
+}
+
+// Another tab has logged in or out.
+addEventListener('storage', (event) => event.key === SESSION_KEY && location.reload());

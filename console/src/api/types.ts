@@ -1,0 +1,221 @@
+// The API's responses, as far as the console uses them. Times are milliseconds since the epoch.
+import type { Status } from '../lib/status';
+
+export type Counts = Partial<Record<Status, number>>;
+
+export interface Failure {
+  type?: string;
+  message?: string;
+  details?: unknown;
+}
+
+export interface RunName {
+  id: string;
+  task?: string;
+  key?: string;
+  tags?: Record<string, string>;
+}
+
+export interface Run extends RunName {
+  status: Status;
+  queue?: string;
+  parent?: string;
+  flow?: string;
+  priority?: number;
+  attempt: number;
+  max_attempts?: number;
+  child_count?: number;
+  throttled_by?: string;
+  step?: { name: string; key?: string; attempts?: number; max_attempts?: number };
+  error?: Failure;
+  /** The original exception, if a step or a child caused the failure. */
+  cause?: Failure;
+  reason?: string;
+  progress?: { percent?: number; message?: string };
+  approvals?: { name: string; key?: string; question: string; asked_at: number; due_at?: number }[];
+  created_at: number;
+  started_at?: number;
+  finished_at?: number;
+  resumes_at?: number;
+}
+
+export interface RunDetails extends Run {
+  why?: string;
+  ancestors?: RunName[];
+  retained_until?: number;
+  limits?: string[];
+  share?: string;
+  worker?: string;
+}
+
+export interface Step {
+  name: string;
+  key?: string;
+  kind: 'step' | 'sleep' | 'signal' | 'child';
+  status: string;
+  seq?: number;
+  /** Listed only for approvals, as "yes" or "no". */
+  result?: unknown;
+  attempts?: number;
+  error?: Failure;
+  signal?: string;
+  question?: string;
+  by?: string;
+  comment?: string;
+  child?: string;
+  unused?: boolean;
+  started_at?: number;
+  finished_at?: number;
+  due_at?: number;
+}
+
+export interface RetryPlan {
+  kept?: number;
+  repeated?: number;
+  from_step?: string;
+  from_key?: string;
+  more?: boolean;
+  runs: (RunName & {
+    parent?: string;
+    action: 'resume' | 'restart' | 'blocked';
+    /** Why a blocked child can't resume. */
+    reason?: string;
+    kept?: number;
+    repeated?: number;
+    kept_steps?: { name: string; count: number }[];
+    repeated_steps?: { name: string; key?: string; status: string }[];
+  })[];
+}
+
+export interface Task {
+  name: string;
+  queue: string;
+  app?: string;
+  paused: boolean;
+  queue_paused: boolean;
+  retries: number;
+  timeout_ms?: number;
+  deadline_ms?: number;
+  retention_ms?: number;
+  limits: string[];
+  schedules: { cron: string; zone?: string }[];
+  deployments: { definition: string; workers: number }[];
+  input_schema?: Schema;
+}
+
+export interface Schema {
+  type?: string;
+  format?: string;
+  description?: string;
+  enum?: unknown[];
+  anyOf?: Schema[];
+  properties?: Record<string, Schema>;
+  required?: string[];
+}
+
+export interface Latency {
+  count: number;
+  p50_ms: number;
+  p95_ms: number;
+}
+
+export interface Totals {
+  completed: number;
+  failed: number;
+  timed_out: number;
+  retried: number;
+  duration?: Latency;
+  queue_delay?: Latency;
+}
+
+export interface Stats {
+  interval_ms: number;
+  total: Totals;
+  tasks: (Totals & { task: string })[];
+  series: (Totals & { at: number })[];
+  duration_histogram?: { below_ms: number; count: number }[];
+}
+
+export interface Incident {
+  cause: 'failed' | 'timed_out' | 'retrying' | 'throttled' | 'paused' | 'no_worker';
+  count?: number;
+  more?: boolean;
+  task?: string;
+  queue?: string;
+  limit?: string;
+  error_type?: string;
+  message?: string;
+  children?: boolean;
+  at?: number;
+  oldest_ms?: number;
+}
+
+export interface Overview {
+  incidents?: Incident[];
+  backlog?: {
+    tasks?: { task: string; counts: Counts }[];
+    queues?: { queue: string; counts: Counts }[];
+    more?: boolean;
+  };
+  attention: {
+    approvals: { question: string; since: number }[];
+    approvals_count: number;
+    more_approvals: boolean;
+    more_failed: boolean;
+    full: {
+      kind: 'budget' | 'quota' | 'limit';
+      name: string;
+      scope?: string;
+      dimension?: string;
+      used: number;
+      limit: number;
+      per?: string;
+      room_at?: number;
+    }[];
+    schedules: { name: string; namespace?: string; reason: string; at: number }[];
+  };
+  lanes: { lane: string; waiting: number; oldest_ms: number; per_minute: number[]; oldest_per_minute: number[] }[];
+  newest: unknown[];
+}
+
+/* The low-level API uses its own names, and 0 for a time that is not set. */
+
+export interface Execution {
+  execution_id: string;
+  execution_kind: string;
+  version: number;
+  lane_id: string;
+  public_state: string;
+  blocking_reason: string;
+  lifecycle_phase: string;
+  current_waitpoint_id?: string;
+  worker_instance_id?: string;
+  created_at: number;
+  started_at: number;
+  completed_at: number;
+  last_transition_at: number;
+  failure_reason?: string;
+  tags?: Record<string, string>;
+}
+
+export interface Attempt {
+  attempt_index: number;
+  attempt_state: string;
+  started_at: number;
+  ended_at: number;
+  failure_reason?: string;
+  failure_category?: string;
+}
+
+export interface RunEvent {
+  event_id: number;
+  at: number;
+  lease_event: string;
+  completion: string;
+  operator_event: string;
+  signal_delivery: string;
+  worker_instance_id?: string;
+  source_identity?: string;
+  reason?: string;
+  tag_key?: string;
+}

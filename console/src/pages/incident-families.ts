@@ -1,0 +1,38 @@
+// Finds the incidents of child runs whose parents failed with the same error, so that one failure is one row.
+import { useQuery } from '../api/live';
+import { listRuns } from '../api/runs';
+import type { Incident, Run } from '../api/types';
+import { filterToParameters } from '../lib/filter';
+
+const ERROR_TYPES_EXAMINED = 5;
+const RUNS_EXAMINED = 50;
+
+/** Oldest first, because a parent is older than its children. */
+async function loadFailures(error: string, abort: AbortSignal): Promise<Run[]> {
+  const filter = { status: 'failed', error, finished: '1h', order: 'oldest' };
+  return (await listRuns(filterToParameters(filter), RUNS_EXAMINED, abort)).runs;
+}
+
+function topmostFailure(run: Run, failures: Run[]): Run {
+  const parent = failures.find(({ id }) => id === run.parent);
+  return parent ? topmostFailure(parent, failures) : run;
+}
+
+/** Maps the incident of child runs to the incident of their failed ancestors, if all examined children share one. */
+export function useParentIncidents(incidents: Incident[]): Map<Incident, Incident> {
+  const failed = incidents.filter(({ cause, error_type }) => cause === 'failed' && error_type);
+  const alike = (child: Incident) => failed.filter((other) => !other.children && other.error_type === child.error_type);
+  const candidates = failed.filter((incident) => incident.children && alike(incident).length);
+  const types = [...new Set(candidates.map(({ error_type }) => error_type!))].sort().slice(0, ERROR_TYPES_EXAMINED);
+  const { data } = useQuery(JSON.stringify(types), (abort) =>
+    Promise.all(types.map((type) => loadFailures(type, abort))),
+  );
+  const parents = new Map<Incident, Incident>();
+  for (const child of candidates) {
+    const failures = data?.[types.indexOf(child.error_type!)] ?? [];
+    const tasks = failures.filter(({ task }) => task === child.task).map((run) => topmostFailure(run, failures).task);
+    const parent = alike(child).find(({ task }) => tasks.length && tasks.every((other) => other === task));
+    if (parent) parents.set(child, parent);
+  }
+  return parents;
+}

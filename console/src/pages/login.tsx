@@ -1,0 +1,36 @@
+import type { JSX } from 'preact';
+import { useState } from 'preact/hooks';
+import { ApiError, loadScopes } from '../api/http';
+import { SESSION_HOURS, storeToken } from '../api/session';
+import { Field } from '../ui/actions';
+import { Icon } from '../ui/icon';
+import { Alert } from '../ui/layout';
+
+const INVALID = 'Invalid token. Check it and try again.';
+
+export function LoginPage() {
+  const [error, setError] = useState('');
+  const submit = async (event: JSX.TargetedSubmitEvent<HTMLFormElement>) => {
+    event.preventDefault();
+    const token = (new FormData(event.currentTarget).get('token') as string).trim();
+    if (/[^ -~]/.test(token)) return setError(INVALID); // can't be sent in a header
+    storeToken(token);
+    await loadScopes().catch((failure: ApiError) => setError(failure.status === 401 ? INVALID : failure.message));
+  };
+  return (
+    <main class="login">
+      <form class="card" onSubmit={submit}>
+        <h1 class="brand">
+          <Icon name="logo" />
+          FlowFabric
+        </h1>
+        <Field label="API token">
+          <input name="token" type="password" autocomplete="current-password" required autofocus />
+        </Field>
+        {error && <Alert>{error}</Alert>}
+        <button class="primary">Log in</button>
+        <p class="muted">You stay logged in for {SESSION_HOURS} hours, in all tabs of this browser.</p>
+      </form>
+    </main>
+  );
+}

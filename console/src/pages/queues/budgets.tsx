@@ -1,0 +1,176 @@
+// Budgets and quotas. Most deployments have none, so their cards appear only if they do.
+import { call } from '../../api/http';
+import { REFRESH, useQuery } from '../../api/live';
+import { count, duration } from '../../lib/format';
+import { Dialog, DialogButton, Field, parseWholeNumber } from '../../ui/actions';
+import { Card, Loaded } from '../../ui/layout';
+import { StatusBadge } from '../../ui/status';
+import { Table, type Column } from '../../ui/table';
+import { RelativeTime, Time } from '../../ui/time';
+import { Meter } from './limits';
+
+interface Budget {
+  budget_id: string;
+  scope_type?: string;
+  scope_id?: string;
+  exhausted: boolean;
+  usage: { dimension: string; amount: number }[];
+  limits: { dimension: string; hard_limit: number; soft_limit: number }[];
+  next_reset_at: number;
+}
+
+interface Quota {
+  quota_policy_id: string;
+  max_requests_per_window: number;
+  requests_per_window_seconds: number;
+  active_concurrency_cap: number;
+  active_concurrency: number;
+  /** Set if the rate limit is reached. */
+  room_at?: number;
+}
+
+const budgetName = (budget: Budget) =>
+  [budget.scope_type, budget.scope_id].filter(Boolean).join(' ') || budget.budget_id;
+const Capacity = ({ full }: { full: unknown }) =>
+  full ? <StatusBadge status="throttled" label="Full" /> : <StatusBadge status="ok" label="Available" />;
+
+function EditBudgetDialog({ budget }: { budget: Budget }) {
+  const save = async (field: (name: string) => string) => {
+    const limits = budget.limits.map((limit) => ({
+      ...limit,
+      hard_limit: parseWholeNumber(field(limit.dimension), `limit for ${limit.dimension}`, Number.MAX_SAFE_INTEGER),
+    }));
+    await call('update_budget_limits', { budget_id: budget.budget_id, limits });
+    return 'Budget saved';
+  };
+  return (
+    <Dialog title={`Edit budget ${budgetName(budget)}`} confirm="Save" onSubmit={save}>
+      {budget.limits.map(({ dimension, hard_limit }) => (
+        <Field key={dimension} label={dimension} hint="0 for unlimited">
+          <input name={dimension} inputMode="numeric" defaultValue={`${hard_limit}`} />
+        </Field>
+      ))}
+    </Dialog>
+  );
+}
+
+const ResetBudgetDialog = ({ budget }: { budget: Budget }) => (
+  <Dialog
+    title={`Reset budget ${budgetName(budget)}?`}
+    confirm="Reset budget"
+    danger
+    onSubmit={async () => (await call('reset_budget', { budget_id: budget.budget_id }), 'Budget reset')}
+  >
+    <p>Its usage returns to zero, so runs can spend the full budget again. This cannot be undone.</p>
+  </Dialog>
+);
+
+const BUDGET_COLUMNS: Column<Budget>[] = [
+  {
+    name: 'Budget',
+    cell: (budget) => (
+      <div class="truncate" title={budget.budget_id}>
+        {budgetName(budget)}
+      </div>
+    ),
+    class: 'title',
+  },
+  { name: 'Status', cell: (budget) => <Capacity full={budget.exhausted} />, class: 'status' },
+  {
+    name: 'Usage',
+    cell: ({ limits, usage }) =>
+      limits.map(({ dimension, hard_limit }) => (
+        <Meter
+          unit={dimension}
+          max={hard_limit}
+          used={usage.find((entry) => entry.dimension === dimension)?.amount ?? 0}
+        />
+      )),
+    class: 'fill',
+  },
+  { name: 'Next reset', cell: (budget) => <Time at={budget.next_reset_at} /> },
+  {
+    name: 'Actions',
+    cell: (budget) => (
+      <>
+        <DialogButton scope="admin" subject={budgetName(budget)} dialog={<ResetBudgetDialog budget={budget} />}>
+          Reset…
+        </DialogButton>
+        <DialogButton scope="admin" subject={budgetName(budget)} dialog={<EditBudgetDialog budget={budget} />}>
+          Edit…
+        </DialogButton>
+      </>
+    ),
+    class: 'actions',
+  },
+];
+
+export function Budgets() {
+  const query = useQuery(
+    'budgets',
+    (abort) => call<{ budgets: Budget[] }>('list_budgets', { limit: 1000 }, abort),
+    REFRESH.seldom,
+  );
+  if (!query.data?.budgets.length && !query.error) return null;
+  return (
+    <Card title="Budgets">
+      <Loaded query={query}>
+        {({ budgets }) => (
+          <Table label="Budgets" rows={budgets} columns={BUDGET_COLUMNS} rowKey={(budget) => budget.budget_id} />
+        )}
+      </Loaded>
+    </Card>
+  );
+}
+
+const QUOTA_COLUMNS: Column<Quota>[] = [
+  { name: 'Quota', cell: (quota) => <div class="id truncate">{quota.quota_policy_id}</div>, class: 'title' },
+  {
+    name: 'Status',
+    cell: ({ room_at, active_concurrency: running, active_concurrency_cap: cap }) => (
+      <Capacity full={room_at || (cap && running >= cap)} />
+    ),
+    class: 'status',
+  },
+  {
+    name: 'Usage',
+    cell: (quota) => <Meter unit="running" used={quota.active_concurrency} max={quota.active_concurrency_cap} />,
+    class: 'fill',
+  },
+  {
+    name: 'Rate',
+    cell: ({ max_requests_per_window: starts, requests_per_window_seconds: seconds, room_at }) => (
+      <>
+        {starts ? `${count(starts)} per ${duration((seconds || 60) * 1000)}` : 'Unlimited'}
+        {room_at && (
+          <>
+            , next slot <RelativeTime at={room_at} />
+          </>
+        )}
+      </>
+    ),
+  },
+];
+
+async function loadQuotas(abort: AbortSignal): Promise<Quota[]> {
+  type Page = { quota_policies: Quota[]; full_windows: Pick<Quota, 'quota_policy_id' | 'room_at'>[] };
+  const { quota_policies, full_windows } = await call<Page>('list_quota_policies', { limit: 1000 }, abort);
+  return quota_policies.map((quota) => ({
+    ...quota,
+    ...full_windows.find((full) => full.quota_policy_id === quota.quota_policy_id),
+  }));
+}
+
+export function Quotas() {
+  const query = useQuery('quotas', loadQuotas, REFRESH.seldom);
+  if (!query.data?.length && !query.error) return null;
+  return (
+    <Card title="Quotas">
+      <Loaded query={query}>
+        {(quotas) => (
+          <Table label="Quotas" rows={quotas} columns={QUOTA_COLUMNS} rowKey={(quota) => quota.quota_policy_id} />
+        )}
+      </Loaded>
+    </Card>
+  );
+}

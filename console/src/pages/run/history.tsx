@@ -1,0 +1,92 @@
+// Who did what to a run, and when.
+import type { RunEvent } from '../../api/types';
+import { count, firstLine, runName, workerName } from '../../lib/format';
+import { statusLabel } from '../../lib/status';
+import { Card, Note } from '../../ui/layout';
+import { formatTime } from '../../ui/time';
+import { MAX_EVENTS, type RunData } from './data';
+
+interface Entry {
+  at: number;
+  text: string;
+  detail?: string;
+}
+
+const RELEASES: Record<string, string> = {
+  failed_retry_scheduled: 'Attempt failed',
+  suspend: 'Suspended',
+  worker_delay: 'Suspended',
+  waiting_children: 'Waiting for child runs',
+  begin_again: 'Continued as new',
+  auto_reclaimed: 'Worker lost',
+};
+const LABELS: Record<string, string> = {
+  released: 'Released by the worker',
+  expired: 'Timed out',
+  revoked: 'Lease revoked',
+  reclaimed: 'Taken over by another worker',
+  replay_initiated: 'Retry or rerun requested',
+  replayed: 'Retry or rerun requested',
+  success: 'Completed',
+  signal_satisfied: 'Signal received',
+  signal_appended: 'Signal received',
+  signal_buffered: 'Signal received early and stored',
+  signal_deduped: 'Duplicate signal ignored',
+};
+/** A reason that is one identifier only repeats the event. */
+const isCode = (reason: string) => /^[a-z_]+$/.test(reason);
+
+function describeEvent(event: RunEvent): Entry {
+  const { at, reason = '', lease_event, source_identity } = event;
+  const signal = event.signal_delivery === 'none' ? 'none' : `signal_${event.signal_delivery}`;
+  const word =
+    [event.operator_event, event.completion, signal, lease_event].find((w) => w && w !== 'none') ?? 'changed';
+  const label = word === 'expired' && lease_event === word ? 'Worker lost' : (LABELS[word] ?? statusLabel(word));
+  const details = [source_identity && `by ${source_identity}`, !isCode(reason) && firstLine(reason)];
+  return { at, text: (word === 'released' && RELEASES[reason]) || label, detail: details.filter(Boolean).join(' · ') };
+}
+
+function entriesOf({ run, events, steps, attempts }: RunData): Entry[] {
+  const parent = run.ancestors?.at(-1);
+  const created = { at: run.created_at, text: 'Created', detail: parent && `by ${runName(parent)}` };
+  let lastWorker: string | undefined;
+  const describeStart = ({ at, worker_instance_id: worker }: RunEvent): Entry => {
+    const detail = worker && worker !== lastWorker ? `on ${workerName(worker)}` : undefined;
+    lastWorker = worker;
+    const index = attempts.find((attempt) => attempt.started_at === at)?.attempt_index;
+    return { at, detail, text: index === undefined ? 'Resumed' : index ? `Attempt ${index + 1} started` : 'Started' };
+  };
+  const fromEvents = events
+    .filter((event) => event.lease_event !== 'renewed' && !event.tag_key)
+    .map((event) => (event.lease_event === 'acquired' ? describeStart(event) : describeEvent(event)));
+  const fromSteps = steps
+    .filter((step) => step.kind === 'signal')
+    .flatMap(({ question, signal, status, result, by, comment, started_at, finished_at }): Entry[] => {
+      const answer = !question ? `Signal ${signal} received` : result === 'no' ? 'Rejected' : 'Approved';
+      const detail = [by && `by ${by}`, comment].filter(Boolean).join(' · ');
+      return [
+        question ? { at: started_at!, text: 'Approval requested', detail: firstLine(question) } : [],
+        status === 'completed' ? { at: finished_at!, text: answer, detail } : [],
+        status === 'timed_out'
+          ? { at: finished_at!, text: question ? 'Approval timed out' : `Signal ${signal} timed out` }
+          : [],
+      ].flat();
+    });
+  return [created, ...fromSteps, ...fromEvents].sort((a, b) => a.at - b.at);
+}
+
+export const History = ({ data }: { data: RunData }) => (
+  <Card title="History">
+    <ol class="history" tabIndex={0} aria-label="Events">
+      {entriesOf(data).map(({ at, text, detail }) => (
+        <li>
+          <time title={formatTime(at, 'full')}>{formatTime(at, 'dayAndSecond')}</time>
+          <span>
+            {text} <span class="muted">{detail}</span>
+          </span>
+        </li>
+      ))}
+    </ol>
+    {data.events.length >= MAX_EVENTS && <Note>Showing the first {count(MAX_EVENTS)} events.</Note>}
+  </Card>
+);

@@ -1,0 +1,209 @@
+// The panel beside the timeline, with the error, output, input, attempts and logs of the selected step or of the run.
+import type { ComponentChildren } from 'preact';
+import { call, decodeBase64, request } from '../../api/http';
+import { REFRESH, useQuery } from '../../api/live';
+import { runPath } from '../../api/runs';
+import type { Failure, Step } from '../../api/types';
+import { errorLine, stepName } from '../../lib/format';
+import { rawFields, splitJson } from '../../lib/json';
+import { runLink } from '../../lib/route';
+import { isFinished } from '../../lib/status';
+import { DialogButton } from '../../ui/actions';
+import { Card, Facts, Loaded } from '../../ui/layout';
+import { StatusBadge, StatusIcon } from '../../ui/status';
+import { Elapsed, formatTime, Time } from '../../ui/time';
+import { ErrorDetails, Value } from '../../ui/value';
+import { ApprovalButtons } from '../approve';
+import type { RunData } from './data';
+import { TracedError } from './error';
+import { LogView, type LogLine } from './logs';
+import { RetryDialog } from './retry';
+import { attemptStatus, stepStatus } from './timeline';
+
+/** Log lines reach the server shortly after they are written. */
+const LOG_DELAY_MS = 5;
+
+interface AttemptRow {
+  attempt: number;
+  status: string;
+  started_at?: number;
+  finished_at?: number;
+  error?: Failure;
+  /** JSON text. */
+  result?: string;
+  /** A retry of the run cleared this outcome. */
+  superseded?: boolean;
+}
+
+const Part = ({ title, children }: { title: string; children: ComponentChildren }) => (
+  <div class="part">
+    <h3>{title}</h3>
+    {children}
+  </div>
+);
+
+const Attempts = ({ attempts }: { attempts: AttemptRow[] }) => (
+  <Part title="Attempts">
+    <ol class="attempts" aria-label="Attempts">
+      {attempts.toReversed().map(({ attempt, status, started_at, finished_at, error, result, superseded }) => (
+        <li key={`${attempt} ${finished_at}`}>
+          <details>
+            <summary>
+              <StatusIcon status={status} />
+              <b>Attempt {attempt + 1}</b>
+              {superseded && <span class="tag">before the retry</span>}
+              <span class="truncate muted">{error && errorLine(error)}</span>
+              <span class="muted">
+                <Time at={finished_at || started_at} />
+              </span>
+            </summary>
+            {started_at ? (
+              <p class="muted">
+                Duration: <Elapsed from={started_at} to={finished_at} />
+              </p>
+            ) : null}
+            {error && <ErrorDetails error={error} />}
+            {result && <Value text={result} label="Earlier output" />}
+          </details>
+        </li>
+      ))}
+    </ol>
+  </Part>
+);
+
+export function RunInspector({ data: { run, input, result, attempts, steps } }: { data: RunData }) {
+  const rows = attempts.map((attempt) => ({
+    attempt: attempt.attempt_index,
+    status: attemptStatus(attempt),
+    started_at: attempt.started_at,
+    finished_at: attempt.ended_at,
+    error: attempt.failure_reason ? { message: attempt.failure_reason } : undefined,
+  }));
+  return (
+    <Card title="Run details">
+      <div class="card-body">
+        {run.error && run.status !== 'completed' && (
+          <Part title={run.status === 'failed' ? 'Error' : 'Last error'}>
+            <TracedError error={run.error} steps={steps} />
+          </Part>
+        )}
+        <Part title="Input">
+          <Value text={input.text} label="Input" />
+        </Part>
+        {run.status === 'completed' && (
+          <Part title="Result">
+            <Value text={result} label="Result" />
+          </Part>
+        )}
+        {rows.length > 1 && <Attempts attempts={rows} />}
+      </div>
+    </Card>
+  );
+}
+
+async function loadStep(runId: string, step: Step, abort: AbortSignal) {
+  const { name, key } = step;
+  const query = new URLSearchParams({ step: name, ...(key && { key }) });
+  const [saved, response] = await Promise.all([
+    call<{ step?: { result?: string } } | null>('read_step', { execution_id: runId, name, key }, abort),
+    request(`${runPath(runId)}/attempts?${query}`, { signal: abort }),
+  ]);
+  const fields = rawFields(await response.text());
+  const attempts = splitJson(fields.get('attempts') ?? '[]').map((json): AttemptRow => ({
+    ...(JSON.parse(json) as AttemptRow),
+    result: rawFields(json).get('result'),
+  }));
+  // The server lists only the earlier outcomes, because the step has the current one.
+  const current = attempts.filter((attempt) => !attempt.superseded);
+  if (step.finished_at)
+    attempts.push({
+      attempt: Math.max((step.attempts ?? 1) - 1, (current.at(-1)?.attempt ?? -1) + 1),
+      status: step.status,
+      started_at: current.length ? undefined : step.started_at,
+      finished_at: step.finished_at,
+      error: step.status === 'completed' ? undefined : step.error,
+    });
+  return { output: decodeBase64(saved?.step?.result), input: fields.get('input'), attempts };
+}
+
+const DUE_LABELS: Record<string, string> = { sleep: 'Wakes', signal: 'Times out', step: 'Next attempt', child: 'Due' };
+
+export function StepInspector({ data: { run }, step, logs }: { data: RunData; step: Step; logs: LogLine[] }) {
+  const details = useQuery(
+    `${step.status} ${step.attempts} ${step.finished_at}`,
+    (abort) => loadStep(run.id, step, abort),
+    REFRESH.onAction,
+  );
+  const { started_at = Infinity, finished_at } = step;
+  const ownLogs = logs.filter(({ at }) => at >= started_at && at <= (finished_at ?? Infinity) + LOG_DELAY_MS);
+  const approval = run.approvals?.find(({ name, key }) => name === step.name && key === step.key);
+  const tools = (
+    <>
+      {step.child && (
+        <a class="button" href={runLink(step.child)}>
+          View child run
+        </a>
+      )}
+      {approval && approval !== run.approvals![0] && (
+        <ApprovalButtons approval={{ run, step: approval, question: approval.question }} />
+      )}
+      {isFinished(run.status) && (
+        <DialogButton scope="operate" dialog={<RetryDialog run={run} from={step} />}>
+          {run.status === 'completed' ? 'Rerun from here…' : 'Retry from here…'}
+        </DialogButton>
+      )}
+    </>
+  );
+  return (
+    <Card title={`Step ${stepName(step)}`} tools={tools}>
+      <Facts
+        facts={[
+          ['Status', <StatusBadge status={stepStatus(step)} />],
+          ['Started', step.started_at && formatTime(step.started_at, 'dayAndSecond')],
+          ['Duration', <Elapsed from={step.started_at} to={finished_at ?? run.finished_at} />],
+          [DUE_LABELS[step.kind], !finished_at && step.due_at && <Time at={step.due_at} />],
+          ['Signal', !step.question && step.signal],
+          ['Question', step.question],
+          [step.question ? 'Answered by' : 'Sent by', step.by],
+          ['Comment', step.comment],
+        ]}
+      />
+      <div class="card-body">
+        {step.unused && <p class="warning">The task finished without using this step.</p>}
+        {step.error && step.status !== 'completed' && (
+          <Part title="Error">
+            <TracedError error={step.error} steps={step.child ? [step] : []} />
+          </Part>
+        )}
+        <Loaded query={details}>
+          {({ output, input, attempts }) => (
+            <>
+              {step.status === 'completed' && step.kind !== 'sleep' && (
+                <Part title="Output">
+                  <Value text={output} label="Output" />
+                </Part>
+              )}
+              {step.kind === 'step' && (
+                <Part title="Input">
+                  {input ? (
+                    <Value text={input} label="Step input" />
+                  ) : (
+                    <p class="muted">
+                      Not recorded. To record step inputs, set the task's <code>record_inputs</code> option.
+                    </p>
+                  )}
+                </Part>
+              )}
+              {attempts.length > 1 && <Attempts attempts={attempts} />}
+            </>
+          )}
+        </Loaded>
+        {step.kind === 'step' && ownLogs.length > 0 && (
+          <Part title="Logs during this step">
+            <LogView lines={ownLogs} label="Step logs" />
+          </Part>
+        )}
+      </div>
+    </Card>
+  );
+}

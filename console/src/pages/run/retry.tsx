@@ -1,0 +1,184 @@
+// The retry preview: which results are kept and which steps repeat, in the run and its children.
+import { useState } from 'preact/hooks';
+import { REFRESH, useQuery } from '../../api/live';
+import { previewRetry, retryRun, type RetryOptions } from '../../api/runs';
+import type { RetryPlan, RunDetails, Step } from '../../api/types';
+import { count, plural, runName, stepName } from '../../lib/format';
+import { runLink } from '../../lib/route';
+import { Dialog } from '../../ui/actions';
+import { Command } from '../../ui/copy';
+import { Loaded } from '../../ui/layout';
+import { RunId } from '../../ui/run-id';
+import { StatusIcon } from '../../ui/status';
+import { loadSteps } from './data';
+
+const NAMES_LISTED = 8;
+const CHILDREN_NAMED = 3;
+
+type PlannedRun = RetryPlan['runs'][number];
+
+const sum = (numbers: (number | undefined)[]) => numbers.reduce<number>((total, n) => total + (n ?? 0), 0);
+const repeatsCompletedWork = (plan: RetryPlan) =>
+  plan.runs.some((run) => run.action === 'restart' || run.repeated_steps?.some((step) => step.status === 'completed'));
+
+interface Tally {
+  name: string;
+  status: string;
+  count: number;
+  /** The child runs that have the step. Empty for a step of the retried run. */
+  children: PlannedRun[];
+}
+
+/** Names each child by its key, or else by the step of its parent that started it. */
+function ChildLinks({ runs }: { runs: PlannedRun[] }) {
+  const named = runs.slice(0, CHILDREN_NAMED);
+  const parents = [...new Set(named.flatMap(({ key, parent }) => (!key && parent ? [parent] : [])))];
+  const steps = useQuery(
+    parents.join(),
+    async (abort) => (await Promise.all(parents.map((parent) => loadSteps(parent, abort)))).flat(),
+    REFRESH.onAction,
+  );
+  const nameOf = ({ id, key }: PlannedRun) => {
+    const step = steps.data?.find(({ child }) => child === id);
+    return key || (step ? stepName(step) : <RunId id={id} />);
+  };
+  return (
+    <>
+      in {runs.length > 1 ? 'child runs' : 'child run'}{' '}
+      {named.map((run, i) => (
+        <>
+          {i > 0 && ', '}
+          <a href={runLink(run.id)}>{nameOf(run)}</a>
+        </>
+      ))}
+      {runs.length > named.length && ` and ${count(runs.length - named.length)} more`}
+    </>
+  );
+}
+
+function StepTally({ steps, label }: { steps: Tally[]; label: string }) {
+  const merged = new Map<string, Tally>();
+  for (const step of steps) {
+    const key = JSON.stringify([step.name, step.status, step.children.length]);
+    const tally = merged.get(key) ?? { ...step, count: 0, children: [] };
+    tally.count += step.count;
+    tally.children.push(...step.children);
+    merged.set(key, tally);
+  }
+  return (
+    <ul aria-label={label}>
+      {[...merged.values()].slice(0, NAMES_LISTED).map((step) => (
+        <li>
+          <StatusIcon status={step.status} />
+          <span>
+            {step.name}{' '}
+            <small>
+              {step.count > 1 && `× ${count(step.count)} `}
+              {step.children.length > 0 && <ChildLinks runs={[...new Set(step.children)]} />}
+            </small>
+          </span>
+        </li>
+      ))}
+      {merged.size > NAMES_LISTED && <li class="muted">and {plural(merged.size - NAMES_LISTED, 'other step')}</li>}
+    </ul>
+  );
+}
+
+/** Summarizes the plans of one or many retries. */
+export function PlanSummary({ plans }: { plans: RetryPlan[] }) {
+  const runs = plans.flatMap((plan) => plan.runs.map((run, i) => ({ ...run, inChild: i > 0 })));
+  const kept = runs.flatMap((run) =>
+    (run.kept_steps ?? []).map((step) => ({ ...step, status: 'completed', children: run.inChild ? [run] : [] })),
+  );
+  const repeated = runs.flatMap((run) =>
+    (run.repeated_steps ?? []).map((step) => ({ ...step, count: 1, children: run.inChild ? [run] : [] })),
+  );
+  const repeatedCount = sum(plans.map((plan) => plan.repeated));
+  const keptCount = sum(plans.map((plan) => plan.kept));
+  const children = (action: string) => runs.filter((run) => run.inChild && run.action === action).length;
+  const blocked = runs.find((run) => run.action === 'blocked');
+  const isTruncated = plans.some((plan) => plan.more);
+  if (!keptCount && !repeatedCount && runs.length === plans.length)
+    return <p>No steps are saved, so {plans.length > 1 ? 'each' : 'the'} run starts from the beginning.</p>;
+  return (
+    <>
+      <div class="plan">
+        <div>
+          <h3>Keeps {keptCount ? plural(keptCount, 'result') : 'no results'}</h3>
+          <StepTally steps={kept} label="Kept results" />
+        </div>
+        <div>
+          <h3>Repeats {repeatedCount ? plural(repeatedCount, 'step') : 'no saved steps'}</h3>
+          <StepTally
+            steps={repeated.sort((a, b) => Number(b.status === 'completed') - Number(a.status === 'completed'))}
+            label="Repeated steps"
+          />
+        </div>
+      </div>
+      {plans.some(repeatsCompletedWork) && (
+        <p class="warning">Completed steps will run again, so their side effects, such as a payment, can repeat.</p>
+      )}
+      {blocked && (
+        <p class="warning">
+          The child run <a href={runLink(blocked.id)}>{runName(blocked)}</a> can't resume, so retry it first:{' '}
+          {blocked.reason}
+        </p>
+      )}
+      <p>
+        {children('resume') > 0 &&
+          `Resumes ${isTruncated ? 'at least ' : ''}${plural(children('resume'), 'child run')}. `}
+        {children('restart') > 0 && `Restarts ${plural(children('restart'), 'child run')} from the beginning. `}
+        Unfinished steps and code outside steps always run.
+      </p>
+    </>
+  );
+}
+
+const flagsOf = ({ from_step, from_key, fresh }: RetryOptions) => [
+  ...(from_step ? ['--from', from_step] : []),
+  ...(from_key ? ['--from-key', from_key] : []),
+  ...(fresh ? ['--fresh'] : []),
+];
+
+export function RetryDialog({ run, from }: { run: RunDetails; from?: Step }) {
+  const verb = run.status === 'completed' ? 'Rerun' : 'Retry';
+  const [fresh, setFresh] = useState(false);
+  const chosen: RetryOptions = fresh ? { fresh } : { from_step: from?.name, from_key: from?.key };
+  const preview = useQuery(`${fresh}`, (abort) => previewRetry(run.id, chosen, abort), REFRESH.onAction);
+  const plan = preview.data;
+  // The server chooses a step if the run continued after a failure.
+  const options = plan?.from_step && !fresh ? { from_step: plan.from_step, from_key: plan.from_key } : chosen;
+  const fromName = options.from_step && stepName({ name: options.from_step, key: options.from_key });
+  const parent = run.ancestors?.at(-1);
+  return (
+    <Dialog
+      title={`${verb} ${runName(run)}${fromName ? ` from step ${fromName}` : ''}?`}
+      confirm={verb}
+      disabled={!plan}
+      danger={plan && repeatsCompletedWork(plan)}
+      onSubmit={async () => (await retryRun(run.id, options), `${verb} requested`)}
+    >
+      {fromName && !from && (
+        <p class="warning">
+          The run continued after step {fromName} failed. Check whether a later step, such as a refund, has already
+          compensated for the failure.
+        </p>
+      )}
+      <Loaded query={preview}>{(loaded) => <PlanSummary plans={[loaded]} />}</Loaded>
+      {verb === 'Rerun' && <p>The current result of the run is deleted.</p>}
+      {parent && (
+        <p>
+          This does not retry the parent. If the parent has failed, retry{' '}
+          <a href={runLink(parent.id)}>{runName(parent)}</a> to resume both.
+        </p>
+      )}
+      {!from && (
+        <label class="checkbox">
+          <input type="checkbox" checked={fresh} onChange={() => setFresh(!fresh)} />
+          Discard all saved results and start over
+        </label>
+      )}
+      {plan && <Command args={['retry', run.id, ...flagsOf(options)]} />}
+    </Dialog>
+  );
+}

@@ -1,0 +1,200 @@
+// The top of the run page: one sentence about the run's status, the way forward, and the run's details.
+import { call } from '../../api/http';
+import { REFRESH, useQuery } from '../../api/live';
+import type { RunDetails, Step } from '../../api/types';
+import { now } from '../../lib/clock';
+import { capitalize, count, duration, errorLine, firstLine, stepName, taskName, workerName } from '../../lib/format';
+import { link, runLink, runsLink } from '../../lib/route';
+import { appearanceOf, isFinished, summarizeCounts } from '../../lib/status';
+import { DialogButton } from '../../ui/actions';
+import { CopyButton } from '../../ui/copy';
+import { Facts, type Fact } from '../../ui/layout';
+import { RunId } from '../../ui/run-id';
+import { formatTime, RelativeTime, Time } from '../../ui/time';
+import { ApprovalButtons, awaitsFlowApproval, FLOW_QUESTION } from '../approve';
+import { EditLimitDialog } from '../queues/limits';
+import { attemptLabel } from '../runs/table';
+import { MAX_EVENTS, type Payload, type RunData } from './data';
+
+const Due = ({ text, at }: { text: string; at: number | undefined }) =>
+  at ? (
+    <>
+      {' '}
+      {text} <RelativeTime at={at} />.
+    </>
+  ) : null;
+
+export function countByStatus(steps: Step[]): Record<string, number> {
+  const counts: Record<string, number> = {};
+  for (const { status, kind } of steps) {
+    const label = kind === 'child' && status === 'waiting' ? 'in progress' : status;
+    counts[label] = (counts[label] ?? 0) + 1;
+  }
+  return counts;
+}
+
+const flowQuestion = (input: Payload) => (!input.isJson && input.text) || FLOW_QUESTION;
+
+function Sentence({ data: { run, steps, execution, input } }: { data: RunData }) {
+  const error = errorLine(run.cause ?? run.error ?? { message: run.reason });
+  const inStep = run.step ? ` in step ${stepName(run.step)}` : '';
+  const approval = run.approvals?.[0];
+  const children = steps.filter((step) => step.kind === 'child');
+  if (run.status === 'completed') return <>Completed in {duration(run.finished_at! - run.created_at)}</>;
+  if (run.status === 'failed')
+    return (
+      <>
+        Failed{inStep}: {error}
+      </>
+    );
+  if (run.status === 'cancelled') return <>Cancelled: {firstLine(run.reason)}</>;
+  if (run.status === 'retrying')
+    return (
+      <>
+        Attempt {attemptLabel(run)} failed{inStep}.<Due text="Next attempt" at={run.resumes_at} />{' '}
+        <span class="muted">{error}</span>
+      </>
+    );
+  if (approval)
+    return (
+      <>
+        {approval.question}
+        <span class="muted">
+          <Due text="Times out" at={approval.due_at} />
+        </span>
+      </>
+    );
+  if (awaitsFlowApproval(execution)) return <>{flowQuestion(input)}</>;
+  if (run.status === 'sleeping')
+    return (
+      <>
+        Sleeping.
+        <Due text="Wakes" at={run.resumes_at} />
+      </>
+    );
+  if (run.status === 'running') return <>Running{run.worker && ` on ${workerName(run.worker)}`}</>;
+  if (run.status === 'awaiting_children' && children.length)
+    return <>Waiting for child runs: {summarizeCounts(countByStatus(children))}</>;
+  return <>{capitalize(firstLine(run.why ?? run.reason ?? run.status))}</>;
+}
+
+function Remedy({ data: { run, execution, steps, input } }: { data: RunData }) {
+  const approval = run.approvals?.[0];
+  const failedChild = run.status === 'failed' && steps.find((step) => step.child && step.status === 'failed')?.child;
+  const button = (href: string, label: string) => (
+    <a class="button" href={href}>
+      {label}
+    </a>
+  );
+  if (approval) return <ApprovalButtons approval={{ run, step: approval, question: approval.question }} />;
+  if (awaitsFlowApproval(execution))
+    return <ApprovalButtons approval={{ run, execution, question: flowQuestion(input) }} />;
+  if (failedChild) return button(runLink(failedChild), 'View failed child');
+  if (run.throttled_by)
+    return (
+      <DialogButton scope="admin" dialog={<EditLimitDialog name={run.throttled_by} />}>
+        Raise limit…
+      </DialogButton>
+    );
+  if (run.status === 'throttled') return button(link('queues'), 'View limits');
+  if (run.status === 'paused') return button(link('tasks', run.task), 'View task');
+  if (run.status === 'queued') return button(link('workers'), 'View workers');
+  if (run.status === 'awaiting_children' && run.flow) return button(link('flows', run.flow), 'View flow');
+  return null;
+}
+
+/** Splits the run's life into the time before its first start, the time on a worker, and the rest. */
+function TimeSpent({ data: { run, events } }: { data: RunData }) {
+  const end = run.finished_at ?? now.value;
+  const firstStart = events.find((event) => event.lease_event === 'acquired')?.at;
+  if (events.length >= MAX_EVENTS || (run.started_at && !firstStart))
+    return <>{duration(end - run.created_at)} in total</>;
+  let running = 0;
+  let since = 0;
+  for (const { at, lease_event, completion } of events) {
+    if ((lease_event === 'none' && completion === 'none') || lease_event === 'renewed') continue;
+    if (since) running += at - since;
+    since = lease_event === 'acquired' || lease_event === 'reclaimed' ? at : 0;
+  }
+  if (since) running += Math.max(0, end - since);
+  const waiting = firstStart ? end - firstStart - running : 0;
+  const parts = [
+    `${duration((firstStart ?? end) - run.created_at)} queued`,
+    firstStart && `${duration(running)} running`,
+    waiting > 0 && `${duration(waiting)} waiting`,
+  ];
+  return <>{parts.filter(Boolean).join(' · ')}</>;
+}
+
+interface Spend {
+  budget_id: string;
+  scope_type?: string;
+  scope_id?: string;
+  used: { dimension: string; amount: number }[];
+}
+
+function useCosts(run: RunDetails): Fact[] {
+  const { data } = useQuery(
+    `${run.id} ${run.finished_at}`,
+    (abort) => call<{ spends: Spend[] }>('list_spend', { execution_id: run.id }, abort),
+    isFinished(run.status) ? REFRESH.onAction : REFRESH.often,
+  );
+  return (data?.spends ?? []).map((spend) => [
+    `Cost (${[spend.scope_type, spend.scope_id].filter(Boolean).join(' ') || `budget ${spend.budget_id.slice(0, 8)}`})`,
+    spend.used.map(({ amount, dimension }) => `${count(amount)} ${dimension}`).join(', '),
+  ]);
+}
+
+export function Summary({ data }: { data: RunData }) {
+  const { run } = data;
+  const { progress } = run;
+  const tags = Object.entries(run.tags ?? {}).map((pair) => pair.join('='));
+  const facts: Fact[] = [
+    ['Task', run.task && <a href={link('tasks', run.task)}>{taskName(run)}</a>],
+    ['Queue', run.queue && run.queue !== run.task && <a href={runsLink({ queue: run.queue })}>{run.queue}</a>],
+    ['Created', <Time at={run.created_at} />],
+    ['Time', <TimeSpent data={data} />],
+    ['Attempt', run.attempt > 0 && attemptLabel({ ...run, step: undefined })],
+    ['Priority', run.priority],
+    ['Limits', run.limits?.join(', ')],
+    [
+      'Progress',
+      progress && !isFinished(run.status) && (
+        <>
+          <progress max={100} value={progress.percent ?? 0} aria-label="Progress" /> {progress.message}
+        </>
+      ),
+    ],
+    ...useCosts(run),
+    [
+      'Tags',
+      tags.length > 0 &&
+        tags.map((tag) => (
+          <a class="tag" href={runsLink({ tag })}>
+            {tag}
+          </a>
+        )),
+    ],
+    ['Retained until', run.retained_until && formatTime(run.retained_until, 'zoned')],
+    [
+      'ID',
+      <span class="run-name">
+        <RunId id={run.id} />
+        <CopyButton text={run.id} label="Copy ID" />
+      </span>,
+    ],
+  ];
+  return (
+    <section class="card" aria-label="Summary">
+      <div class={`sentence ${appearanceOf(run.status)[1]}`}>
+        <p class={run.status === 'awaiting_approval' ? undefined : 'clamp'}>
+          <Sentence data={data} />
+        </p>
+        <div class="actions">
+          <Remedy data={data} />
+        </div>
+      </div>
+      <Facts facts={facts} />
+    </section>
+  );
+}

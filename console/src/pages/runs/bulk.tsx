@@ -1,0 +1,231 @@
+// Applies one action to many runs. The dialog first shows which runs it affects, and for a retry, which steps repeat.
+import { useEffect, useState } from 'preact/hooks';
+import type { ApiError } from '../../api/http';
+import { cancelRun, changePriority, listRuns, previewRetry, retryNow, retryRun } from '../../api/runs';
+import type { Scope } from '../../api/session';
+import type { RetryPlan, Run } from '../../api/types';
+import { filterToFlags, filterToParameters, type Filter } from '../../lib/filter';
+import { count, errorLine, plural, runName } from '../../lib/format';
+import { UNFINISHED, UNSUCCESSFUL, type Status } from '../../lib/status';
+import { Dialog, Field, parseWholeNumber } from '../../ui/actions';
+import { Command } from '../../ui/copy';
+import { Alert } from '../../ui/layout';
+import { StatusIcon } from '../../ui/status';
+import { PlanSummary } from '../run/retry';
+
+const MAX_RUNS = 10_000;
+const CONCURRENCY = 4;
+const RUNS_LISTED = 6;
+const IDS_IN_COMMAND = 5;
+export const MAX_PRIORITY = 9000;
+
+interface BulkAction {
+  button: string;
+  verb: string;
+  done: string;
+  scope: Scope;
+  /** The action skips runs with any other status. */
+  statuses: readonly Status[];
+  command?: string[];
+  /** Validates the dialog's fields, and returns the function that changes one run. */
+  prepare: (field: (name: string) => string) => (id: string) => Promise<unknown>;
+}
+
+export type BulkActionName = 'retry' | 'rerun' | 'retryNow' | 'priority' | 'cancel';
+const RETRY = { scope: 'operate' as const, command: ['retry'], prepare: () => retryRun };
+
+export const BULK_ACTIONS: Record<BulkActionName, BulkAction> = {
+  retry: { ...RETRY, button: 'Retry…', verb: 'Retry', done: 'Retried', statuses: UNSUCCESSFUL },
+  rerun: { ...RETRY, button: 'Rerun…', verb: 'Rerun', done: 'Reran', statuses: ['completed'] },
+  retryNow: {
+    button: 'Retry now…',
+    verb: 'Retry',
+    done: 'Retried',
+    scope: 'operate',
+    statuses: ['retrying'],
+    command: ['retry', '--now'],
+    prepare: () => retryNow,
+  },
+  priority: {
+    button: 'Change priority…',
+    verb: 'Change the priority of',
+    done: 'Changed the priority of',
+    scope: 'submit',
+    statuses: UNFINISHED.filter((status) => status !== 'running'),
+    prepare: (field) => {
+      const priority = parseWholeNumber(field('priority'), 'priority', MAX_PRIORITY);
+      return (id) => changePriority(id, priority);
+    },
+  },
+  cancel: {
+    button: 'Cancel…',
+    verb: 'Cancel',
+    done: 'Cancelled',
+    scope: 'submit',
+    statuses: UNFINISHED,
+    command: ['cancel'],
+    prepare: (field) => (id) => cancelRun(id, field('reason')),
+  },
+};
+
+type Target = { filter: Filter; runs?: undefined } | { runs: Run[]; filter?: undefined };
+
+interface Batch {
+  runs: Run[];
+  /** More runs match than one batch holds. */
+  truncated: boolean;
+  plans?: RetryPlan[];
+  resumedByParent?: number;
+  needDecision?: number;
+}
+
+async function forEachConcurrently<T>(items: T[], abort: AbortSignal, handle: (item: T) => Promise<unknown>) {
+  const queue = items.values();
+  const work = async () => {
+    for (const item of queue) if (!abort.aborted) await handle(item);
+  };
+  await Promise.all(Array.from({ length: CONCURRENCY }, work));
+}
+
+/** Restricts a filter to the statuses that the action applies to. */
+const narrowFilter = (filter: Filter, { statuses }: BulkAction): Filter => ({
+  ...filter,
+  status: statuses.filter((status) => filter.status?.split(',').includes(status) ?? true).join(),
+});
+
+async function findRuns(target: Target, action: BulkAction, abort: AbortSignal): Promise<Batch> {
+  if (target.runs) return { runs: target.runs.filter((run) => action.statuses.includes(run.status)), truncated: false };
+  const parameters = filterToParameters(narrowFilter(target.filter, action));
+  const runs = new Map<string, Run>();
+  let next: string | undefined;
+  do {
+    const page = await listRuns(parameters, 1000, abort, next);
+    page.runs.forEach((run) => runs.set(run.id, run));
+    next = page.next;
+  } while (next && runs.size < MAX_RUNS);
+  return { runs: [...runs.values()].slice(0, MAX_RUNS), truncated: Boolean(next) || runs.size > MAX_RUNS };
+}
+
+/** A run needs a decision if it, or one of its children, continued after a failed step. */
+const isStraightforward = (plan: RetryPlan) => !plan.from_step && plan.runs.every((run) => run.action !== 'blocked');
+
+/** Leaves out children that their parent will resume, and runs that can't be retried as they are. */
+async function planRetries(batch: Batch, abort: AbortSignal): Promise<Batch> {
+  const plans = new Map<string, RetryPlan>();
+  await forEachConcurrently(batch.runs, abort, async ({ id }) => {
+    try {
+      plans.set(id, await previewRetry(id, {}, abort));
+    } catch (error) {
+      if (![400, 404, 409].includes((error as ApiError).status)) throw error;
+    }
+  });
+  const usable = new Map([...plans].filter(([, plan]) => isStraightforward(plan)));
+  const descendants = new Set([...usable.values()].flatMap((plan) => plan.runs.slice(1).map((run) => run.id)));
+  const roots = batch.runs.filter((run) => !descendants.has(run.id) && !usable.get(run.parent ?? '')?.more);
+  const runs = roots.filter((run) => usable.has(run.id));
+  return {
+    runs,
+    truncated: batch.truncated,
+    plans: runs.map((run) => usable.get(run.id)!),
+    resumedByParent: batch.runs.length - roots.length,
+    needDecision: roots.length - runs.length,
+  };
+}
+
+function commandFor(action: BulkAction, target: Target, runs: Run[]): string[] | null {
+  const flags = target.filter && filterToFlags(narrowFilter(target.filter, action));
+  const selector = flags ?? (runs.length <= IDS_IN_COMMAND && runs.map((run) => run.id));
+  return action.command && selector ? [...action.command, ...selector] : null;
+}
+
+function BatchPreview({ batch }: { batch: Batch }) {
+  const { runs, plans, resumedByParent, needDecision } = batch;
+  return (
+    <>
+      {plans && runs.length > 0 && <PlanSummary plans={plans} />}
+      {runs.length ? (
+        <ul class="boxed-list" aria-label="Affected runs">
+          {runs.slice(0, RUNS_LISTED).map((run) => (
+            <li key={run.id}>
+              <StatusIcon status={run.status} />
+              <b class="truncate">{runName(run)}</b>
+              <span class="truncate muted">
+                {run.error ? errorLine(run.cause ?? run.error) : run.key ? run.task : run.id}
+              </span>
+            </li>
+          ))}
+          {runs.length > RUNS_LISTED && <li class="muted">and {count(runs.length - RUNS_LISTED)} more</li>}
+        </ul>
+      ) : (
+        <p>This action does not apply to any of these runs.</p>
+      )}
+      {batch.truncated && (
+        <p>Only the first {count(MAX_RUNS)} matching runs are included. Repeat the action for more.</p>
+      )}
+      {resumedByParent ? (
+        <p>Skips {plural(resumedByParent, 'child run')}, because a parent resumes its children.</p>
+      ) : null}
+      {needDecision ? (
+        <p class="warning">
+          Skips {plural(needDecision, 'run')} that can't be retried automatically, for example because a later step
+          followed the failure. Open each run for details.
+        </p>
+      ) : null}
+    </>
+  );
+}
+
+export function BulkDialog(props: { action: BulkActionName; target: Target; onDone?: () => void }) {
+  const action = BULK_ACTIONS[props.action];
+  const [abort] = useState(() => new AbortController());
+  const [batch, setBatch] = useState<Batch>();
+  const [error, setError] = useState('');
+  const [progress, setProgress] = useState<number>();
+  useEffect(() => {
+    findRuns(props.target, action, abort.signal)
+      .then((found) => (action.prepare === RETRY.prepare ? planRetries(found, abort.signal) : found))
+      .then(setBatch, (failure: Error) => setError(failure.message));
+    return () => abort.abort();
+  }, []);
+
+  async function apply(field: (name: string) => string): Promise<string> {
+    const change = action.prepare(field);
+    const failures: string[] = [];
+    let finished = 0;
+    await forEachConcurrently(batch!.runs, abort.signal, async ({ id }) => {
+      await change(id).catch((failure: Error) => failures.push(failure.message));
+      setProgress(++finished);
+    });
+    if (failures.length && failures.length === finished) throw new Error(failures[0]);
+    props.onDone?.();
+    const failed = failures.length ? ` ${plural(failures.length, 'run')} could not be changed: ${failures[0]}` : '';
+    return `${action.done} ${plural(finished - failures.length, 'run')}.${failed}`;
+  }
+
+  const title = `${action.verb} ${batch ? plural(batch.runs.length, 'run') : 'runs'}${props.action === 'retryNow' ? ' now' : ''}`;
+  const isCancel = props.action === 'cancel';
+  return (
+    <Dialog
+      title={`${title}?`}
+      confirm={title}
+      dismiss={progress ? 'Stop' : isCancel ? 'Go back' : undefined}
+      danger={isCancel}
+      disabled={!batch?.runs.length}
+      onSubmit={apply}
+    >
+      {error ? <Alert>{error}</Alert> : batch ? <BatchPreview batch={batch} /> : <p class="muted loading">Loading…</p>}
+      {props.action === 'priority' && (
+        <Field label="Priority" hint="0 to 9000, higher starts first">
+          <input name="priority" inputMode="numeric" defaultValue="100" />
+        </Field>
+      )}
+      {isCancel && (
+        <Field label="Reason" hint="optional">
+          <input name="reason" />
+        </Field>
+      )}
+      {progress && <progress max={batch!.runs.length} value={progress} aria-label="Progress" />}
+      {batch?.runs.length ? <Command args={commandFor(action, props.target, batch.runs)} /> : null}
+    </Dialog>
+  );
+}

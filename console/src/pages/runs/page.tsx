@@ -1,0 +1,168 @@
+// The list of runs: status tabs, the filter from the search box, and a bar for acting on the selected runs.
+import { useState } from 'preact/hooks';
+import { REFRESH, useQuery } from '../../api/live';
+import { countRuns, listRuns, type RunPage, type StatusCounts } from '../../api/runs';
+import { may } from '../../api/session';
+import type { Run } from '../../api/types';
+import {
+  checkQuery,
+  filterFromQuery,
+  filterToFlags,
+  filterToParameters,
+  filterToText,
+  foldsChildren,
+  type Filter,
+} from '../../lib/filter';
+import { atLeast, count } from '../../lib/format';
+import { link, navigate, route, runsLink } from '../../lib/route';
+import { STATUSES, statusLabel, total, type Status } from '../../lib/status';
+import { DialogButton } from '../../ui/actions';
+import { Empty, Loaded, Page, Pager, Tabs } from '../../ui/layout';
+import { BULK_ACTIONS, BulkDialog, type BulkActionName } from './bulk';
+import { RunTable } from './table';
+
+const PAGE_SIZE = 50;
+const PERMANENT_TABS: Status[] = ['running', 'queued', 'failed', 'completed'];
+
+function StatusTabs({ filter, counted }: { filter: Filter; counted?: StatusCounts }) {
+  const { counts, more = [] } = counted ?? {};
+  // The permanent tabs come first, so that they stay in place while the others come and go.
+  const shown = new Set([
+    ...PERMANENT_TABS,
+    ...STATUSES.filter((status) => counts?.[status] || filter.status === status),
+  ]);
+  const tabs = [undefined, ...shown].map((status) => ({
+    label: status ? statusLabel(status) : 'All',
+    href: runsLink({ ...filter, status }),
+    current: filter.status === status,
+    count: counts && atLeast(total(counts, status && [status]), status ? more.includes(status) : more.length > 0),
+  }));
+  return <Tabs label="Status" tabs={tabs} />;
+}
+
+function SelectableRuns({ page, filter, counted }: { page: RunPage; filter: Filter; counted?: StatusCounts }) {
+  const [chosen, setChosen] = useState(new Map<string, Run>());
+  const [allMatching, setAllMatching] = useState(false);
+  const clear = () => (setChosen(new Map()), setAllMatching(false));
+  const setSelected = (runs: Run[], selected: boolean) => {
+    const next = new Map(chosen);
+    runs.forEach((run) => (selected ? next.set(run.id, run) : next.delete(run.id)));
+    setChosen(next);
+    setAllMatching(false);
+  };
+  const runs = [...chosen.values()].map((old) => page.runs.find((run) => run.id === old.id) ?? old);
+  const filtered = (filter.status?.split(',') as Status[] | undefined) ?? STATUSES;
+  const matching = atLeast(
+    total(counted?.counts, filtered),
+    counted?.more?.some((status) => filtered.includes(status)),
+  );
+  const statuses = allMatching ? filtered.filter((status) => counted?.counts[status]) : runs.map((run) => run.status);
+  const applies = (name: BulkActionName) =>
+    // A rerun is never offered beside a retry, so that completed runs are not rerun by accident.
+    name === 'rerun'
+      ? statuses.every((status) => status === 'completed')
+      : statuses.some((status) => BULK_ACTIONS[name].statuses.includes(status));
+  const isOldestFirst = filter.order === 'oldest';
+  const sortLink = (
+    <a href={runsLink({ ...filter, order: isOldestFirst ? undefined : 'oldest' })} title="Reverse the order">
+      Created {isOldestFirst ? '↑' : '↓'}
+    </a>
+  );
+  const ids = new Set((allMatching ? page.runs : runs).map((run) => run.id));
+  const selection = may('submit') || may('operate') ? { ids, set: setSelected } : undefined;
+  return (
+    <>
+      {runs.length > 0 && (
+        <div class="selection-bar" role="group" aria-label="Selected runs">
+          <b>{allMatching ? `All ${matching}` : count(runs.length)} selected</b>
+          {!allMatching && page.next && counted && (
+            <button class="link" onClick={() => setAllMatching(true)}>
+              Select all {matching} matching
+            </button>
+          )}
+          <div class="actions">
+            {(Object.keys(BULK_ACTIONS) as BulkActionName[]).filter(applies).map((name) => (
+              <DialogButton
+                key={name}
+                scope={BULK_ACTIONS[name].scope}
+                dialog={<BulkDialog action={name} target={allMatching ? { filter } : { runs }} onDone={clear} />}
+              >
+                {BULK_ACTIONS[name].button}
+              </DialogButton>
+            ))}
+            <button onClick={clear}>Clear</button>
+          </div>
+        </div>
+      )}
+      <RunTable
+        runs={page.runs}
+        selection={selection}
+        createdHeader={sortLink}
+        isComplete={!page.next && !route.value.query.has('after')}
+      />
+    </>
+  );
+}
+
+function emptyMessage(filter: Filter, page: RunPage): string {
+  if (page.next) return 'No matches so far. Go to the next page to keep searching.';
+  return filterToText(filter) ? 'No matching runs.' : 'No runs yet.';
+}
+
+export function RunsPage() {
+  const { query } = route.value;
+  const filter = filterFromQuery(query);
+  const after = query.get('after') ?? '';
+  const list = useQuery(
+    `${query}`,
+    async (abort) => {
+      checkQuery(query);
+      return listRuns(filterToParameters(filter), PAGE_SIZE, abort, after);
+    },
+    after ? REFRESH.onAction : REFRESH.often,
+  );
+  const counts = useQuery(runsLink({ ...filter, status: undefined, order: undefined }), async (abort) =>
+    countRuns(filterToParameters(filter), abort),
+  );
+  // Filters come from links, so offer a command only for a filter that the server has accepted.
+  const flags = list.data && filterToFlags(filter);
+  const actions = (
+    <>
+      {!filter.parent && (
+        <label class="checkbox">
+          <input
+            type="checkbox"
+            checked={!foldsChildren(filter)}
+            onChange={(event) =>
+              navigate(runsLink({ ...filter, children: event.currentTarget.checked ? 'show' : 'fold' }))
+            }
+          />
+          Include child runs
+        </label>
+      )}
+      <a class="button" href={link('flows')}>
+        Flows
+      </a>
+    </>
+  );
+  const clearLink = query.size > 0 && <a href={link('runs')}>Clear filter</a>;
+  return (
+    <Page title="Runs" badge={clearLink} actions={actions} command={flags && ['list', ...flags]}>
+      <div class="card">
+        <StatusTabs filter={filter} counted={counts.data} />
+        <Loaded query={list}>
+          {(page) => (
+            <>
+              {page.runs.length ? (
+                <SelectableRuns key={`${query}`} page={page} filter={filter} counted={counts.data} />
+              ) : (
+                <Empty>{emptyMessage(filter, page)}</Empty>
+              )}
+              <Pager first={after && runsLink(filter)} next={page.next && runsLink({ ...filter, after: page.next })} />
+            </>
+          )}
+        </Loaded>
+      </div>
+    </Page>
+  );
+}

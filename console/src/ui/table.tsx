@@ -1,0 +1,93 @@
+// A table whose rows become cards on a narrow screen.
+import { Fragment, type ComponentChildren } from 'preact';
+import { useState } from 'preact/hooks';
+import { count } from '../lib/format';
+
+export interface Column<T> {
+  name: string;
+  /** Replaces the name in the header. */
+  header?: ComponentChildren;
+  cell: (row: T) => ComponentChildren;
+  /** Makes the column sortable. Text sorts in ascending order first, and numbers in descending order. */
+  sortBy?: (row: T) => string | number;
+  /** Explains the column in a tooltip. */
+  hint?: string;
+  /** Any of: title, status, fill, number, actions, select, and optional (hidden on narrow screens). */
+  class?: string;
+}
+
+interface TableProps<T> {
+  label: string;
+  rows: readonly T[];
+  columns: (Column<T> | false)[];
+  rowKey: (row: T) => string;
+  /** The most rows to show, after sorting. */
+  limit?: number;
+  /** Whether `rows` is one page of a longer list. */
+  isPartial?: boolean;
+  /** More rows to show after this row. */
+  after?: (row: T) => ComponentChildren;
+}
+
+const compare = (a: string | number, b: string | number) =>
+  typeof a === 'number' ? Number(b) - a : a.localeCompare(String(b), 'en', { numeric: true });
+
+export function Table<T>({ label, rowKey, after, limit, isPartial, ...props }: TableProps<T>) {
+  const [sort, setSort] = useState<{ name: string; sign: number }>();
+  const columns = props.columns.filter((column) => column !== false);
+  const sortBy = columns.find(({ name }) => name === sort?.name)?.sortBy;
+  const sorted = sortBy ? props.rows.toSorted((a, b) => sort!.sign * compare(sortBy(a), sortBy(b))) : props.rows;
+  const rows = sorted.slice(0, limit);
+  const isAscending = sortBy && rows.length > 0 && (typeof sortBy(rows[0]) === 'string') === sort!.sign > 0;
+  const direction = isAscending ? 'ascending' : 'descending';
+  // A third click restores the original order.
+  const cycleSort = (name: string) =>
+    setSort(sort?.name !== name ? { name, sign: 1 } : sort.sign > 0 ? { name, sign: -1 } : undefined);
+  const headerOf = ({ name, ...column }: Column<T>) =>
+    column.sortBy ? (
+      <button class="link" aria-label={`Sort by ${name}`} onClick={() => cycleSort(name)}>
+        {name}
+        {name === sort?.name && (isAscending ? ' ↑' : ' ↓')}
+      </button>
+    ) : (
+      (column.header ?? (column.class === 'actions' ? <span class="sr-only">{name}</span> : name))
+    );
+  return (
+    <table aria-label={label}>
+      {sortBy && isPartial && <caption class="note">Only the rows on this page are sorted.</caption>}
+      <thead>
+        <tr>
+          {columns.map((column) => (
+            <th
+              key={column.name}
+              scope="col"
+              class={column.class}
+              title={column.hint}
+              aria-sort={column.name === sort?.name ? direction : undefined}
+            >
+              {headerOf(column)}
+            </th>
+          ))}
+        </tr>
+      </thead>
+      <tbody>
+        {rows.map((row) => (
+          <Fragment key={rowKey(row)}>
+            <tr>
+              {columns.map((column) => (
+                <td key={column.name} class={column.class} data-label={column.name}>
+                  {column.cell(row)}
+                </td>
+              ))}
+            </tr>
+            {after?.(row)}
+          </Fragment>
+        ))}
+      </tbody>
+    </table>
+  );
+}
+
+/** A count that links to the runs it counts. */
+export const CountLink = ({ value, href }: { value: number | undefined; href: string }) =>
+  value ? <a href={href}>{count(value)}</a> : <span class="muted">0</span>;

@@ -1,0 +1,180 @@
+/*
+ * Operating a deployment: counting runs, previewing a retry, ending a backoff, and reading what happened to steps and
+ * approvals. The console and the command line are built on these operations.
+ */
+#ifndef FLOWFABRIC_OPERATE_H
+#define FLOWFABRIC_OPERATE_H
+
+#include "flowfabric/read.h"
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+/* Runs that have the same status, task, queue, error type and throttling limit. */
+struct ff_run_group {
+  uint8_t status; /* enum ff_run_status */
+  struct ff_str task, queue, error_type, throttled_by;
+  uint32_t count;
+  uint32_t children;            /* how many of them have a parent */
+  bool more;                    /* `count` is a lower bound */
+  int64_t oldest_at, latest_at; /* the earliest and the latest time at which one of them got this status */
+  struct ff_str message;        /* the first line of the latest error, up to 300 bytes */
+};
+struct ff_run_groups {
+  const struct ff_run_group *items;
+  size_t count;
+};
+/*
+ * Counts the runs that match a filter, in up to 1,000 groups, largest first. The cost does not depend on the size of
+ * the store: the call examines the newest 1,000 candidates and then up to `filter.limit` runs of each status (0 = 500,
+ * at most 1,000). A rare status is therefore counted exactly, however many runs have other statuses. The filter's
+ * cursor and order are ignored.
+ *
+ * Errors: invalid_input.
+ */
+struct ff_count_runs_args {
+  uint32_t size;
+  struct ff_query_executions_args filter;
+};
+struct ff_count_runs_result {
+  struct ff_memory *memory;
+  struct ff_run_groups groups;
+  struct ff_strs more; /* the statuses that may have more runs than were counted */
+};
+FF_OPERATION(count_runs);
+
+/* In kept_steps, all steps with this name. In repeated_steps, one step. */
+struct ff_planned_step {
+  struct ff_str name, key;
+  struct ff_str status; /* of a repeated step: completed, failed, retrying, timed_out or withdrawn */
+  uint32_t count;       /* of kept steps */
+};
+struct ff_planned_steps {
+  const struct ff_planned_step *items;
+  size_t count;
+};
+struct ff_planned_run {
+  struct ff_id execution_id, parent;
+  struct ff_str task, key;
+  /* `resume` keeps saved steps. `restart` runs every step again. `blocked` is a child that its parent cannot resume,
+   * and `reason` says why. */
+  struct ff_str action, reason;
+  uint32_t kept, repeated;
+  struct ff_planned_steps kept_steps, repeated_steps; /* up to 100 of each */
+};
+struct ff_planned_runs {
+  const struct ff_planned_run *items;
+  size_t count;
+};
+/*
+ * Reports what replay_execution would do with the same arguments, and changes nothing. `runs` has the run itself and
+ * then up to 99 descendants that would run again. `kept` and `repeated` count the steps of up to 1,000 runs. The plan
+ * assumes that the task function starts the same children with the same input.
+ *
+ * If replay_execution would reject the arguments because the run continued after a failed step, the plan is that of a
+ * retry from the first such step, and from_step and from_key name it.
+ *
+ * Errors: those of replay_execution.
+ */
+struct ff_preview_retry_args {
+  uint32_t size;
+  struct ff_str execution_id;
+  struct ff_str from_step, from_key;
+  bool fresh, keep;
+};
+struct ff_preview_retry_result {
+  struct ff_memory *memory;
+  uint32_t kept, repeated;
+  struct ff_str from_step, from_key;
+  struct ff_planned_runs runs;
+  bool more; /* more runs would run again than are listed */
+};
+FF_OPERATION(preview_retry);
+
+/*
+ * Ends the backoff of a run whose status is `retrying`, and of its steps. The attempt counts as usual.
+ *
+ * Outcome: promoted.
+ *
+ * Errors: execution_not_found; execution_not_eligible (the run has another status).
+ */
+struct ff_retry_now_args {
+  uint32_t size;
+  struct ff_str execution_id;
+};
+struct ff_retry_now_result {
+  struct ff_memory *memory;
+  uint8_t outcome;
+};
+FF_OPERATION(retry_now);
+
+#define FF_STEP_INPUT_MAX 65536 /* bytes */
+struct ff_step_attempt {
+  uint32_t attempt; /* from 0 */
+  uint8_t status;   /* enum ff_history_state: completed, failed or timed_out */
+  bool superseded;  /* it was the step's outcome until a retry of the run cleared the step */
+  int64_t started_at, finished_at;
+  struct ff_str error_type, error_message; /* the message is cut to 4 KiB */
+  struct ff_bytes result;                  /* absent above 64 KiB */
+  struct ff_str result_encoding;
+  uint64_t result_size;
+};
+struct ff_step_attempts {
+  const struct ff_step_attempt *items;
+  size_t count;
+};
+/*
+ * Returns the earlier outcomes of a step, oldest first: the failed attempts that were retried, and the outcomes that
+ * a retry of the run cleared. At most the latest 100 are returned. A step records its first 100 failed attempts, and a
+ * run records about 32 MiB in total. `input` is the JSON that the worker sent with the step, if any.
+ *
+ * Errors: execution_not_found, invalid_input.
+ */
+struct ff_list_step_attempts_args {
+  uint32_t size;
+  struct ff_str execution_id;
+  struct ff_str name, key;
+};
+struct ff_list_step_attempts_result {
+  struct ff_memory *memory;
+  struct ff_bytes input;
+  struct ff_step_attempts attempts;
+};
+FF_OPERATION(list_step_attempts);
+
+struct ff_approval {
+  struct ff_id execution_id;
+  struct ff_str task, run_key;
+  struct ff_str name, key, question;
+  int64_t asked_at, due_at, answered_at;
+  struct ff_str answer; /* approved, rejected or timed_out; absent while it is pending */
+  struct ff_str by, comment;
+};
+struct ff_approvals {
+  const struct ff_approval *items;
+  size_t count;
+};
+/*
+ * Lists the questions that steps have asked, and the approvals at waitpoints, such as those of flow steps. `state` is
+ * `pending` (the default; oldest first) or `answered` (newest first, for as long as their runs are stored). `limit` is
+ * 0 for 100, and at most 1,000.
+ *
+ * Errors: invalid_input.
+ */
+struct ff_list_approvals_args {
+  uint32_t size;
+  struct ff_str state;
+  uint32_t limit;
+};
+struct ff_list_approvals_result {
+  struct ff_memory *memory;
+  struct ff_approvals approvals;
+  bool more;
+};
+FF_OPERATION(list_approvals);
+
+#ifdef __cplusplus
+}
+#endif
+#endif

@@ -1,0 +1,55 @@
+"""Runs one attempt of a Django task on a worker."""
+
+import os
+import socket
+import time
+import traceback
+from typing import Any
+
+from django.utils import timezone
+
+from .. import StepFailed, Task
+from .results import FAILED_STEP, STARTED_STEP, Enqueued, Record, build_result, class_path, import_task, update_result
+
+TRACEBACK_MAX = 60_000  # characters, from the end
+
+
+def earlier_records(task: Task, step: str) -> list[Record]:
+    """An attempt whose worker crashed has no record, and gets None."""
+    records: list[Any] = [task.options(key=attempt).step(step, lambda: None) for attempt in range(task.attempt)]
+    return [record for record in records if record is not None]
+
+
+def record_start(task: Task) -> tuple[Record, bool]:
+    """Also returns whether the attempt starts now. It resumes instead if the function has waited durably."""
+    start = {"worker": f"{socket.gethostname()[:48]}:{os.getpid()}", "at": time.time()}
+    saved = task.options(key=task.attempt).step(STARTED_STEP, lambda: start)
+    return saved, saved == start
+
+
+def record_failure(task: Task, error: BaseException) -> None:
+    text = "".join(traceback.format_exception(error))[-TRACEBACK_MAX:].encode(errors="backslashreplace").decode()
+    failure = {"exception_class_path": class_path(error), "traceback": text}
+    task.options(key=task.attempt).step(FAILED_STEP, lambda: failure)
+
+
+def execute(task: Task, enqueued: Enqueued, alias: str) -> Any:
+    starts, failures = earlier_records(task, STARTED_STEP), earlier_records(task, FAILED_STEP)
+    start, is_new = record_start(task)
+    try:
+        _, framework = import_task(enqueued.path)
+        result = build_result(alias, task.key or task.id, enqueued, "RUNNING", [*starts, start], failures)
+        sender = type(result.task.get_backend())
+        if is_new:
+            framework.signals.task_started.send_robust(sender, task_result=result)
+        context = [framework.base.TaskContext(task_result=result)] if result.task.takes_context else []
+        value = framework.normalize_json(result.task.call(*context, *result.args, **result.kwargs))
+    except StepFailed:
+        raise  # a step after the failed one would keep `ff retry` from resuming the run
+    except (Exception, SystemExit) as error:
+        record_failure(task, error)
+        raise
+    successful = framework.base.TaskResultStatus.SUCCESSFUL
+    update_result(result, status=successful, finished_at=timezone.now(), _return_value=value)
+    framework.signals.task_finished.send_robust(sender, task_result=result)
+    return value

@@ -1,0 +1,60 @@
+"""`manage.py flowfabric_worker` runs the project's tasks."""
+
+import argparse
+import contextlib
+from typing import Any
+
+from django.core.exceptions import ImproperlyConfigured
+from django.core.management.base import BaseCommand, CommandError
+
+from .... import FlowFabricError
+from ...worker import get_backend
+
+
+class Command(BaseCommand):
+    help = "Runs the tasks of a FlowFabric backend until SIGTERM or Ctrl-C."
+
+    def add_arguments(self, parser: argparse.ArgumentParser) -> None:
+        parser.add_argument("--backend", default="default", help="the entry of TASKS to run (default: %(default)s)")
+        parser.add_argument(
+            "--queue",
+            action="append",
+            default=[],
+            help="take tasks only from this queue; repeat the option or separate names with commas "
+            "(default: the backend's QUEUES)",
+        )
+        parser.add_argument("--threads", type=int, metavar="N", help="tasks that run at the same time (default: 8)")
+        parser.add_argument(
+            "--lease",
+            default="15s",
+            metavar="DURATION",
+            help="how long after a crash other workers can take over this worker's tasks (default: %(default)s)",
+        )
+        parser.add_argument(
+            "--grace",
+            default="30s",
+            metavar="DURATION",
+            help="how long running tasks get to finish after SIGTERM (default: %(default)s)",
+        )
+        parser.add_argument("--console", action="store_true", help="serve the web console and print its URL")
+
+    def handle(self, *args: Any, **options: Any) -> None:
+        try:
+            with contextlib.suppress(KeyboardInterrupt):
+                self._run_worker(options)
+        except (FlowFabricError, ImproperlyConfigured) as error:
+            raise CommandError(str(error)) from error
+
+    def _run_worker(self, options: dict[str, Any]) -> None:
+        backend = get_backend(options["backend"])
+        app = backend.create_worker_app()
+        queues = [name for name in ",".join(options["queue"]).split(",") if name]
+        if backend.queues and (unknown := set(queues) - backend.queues):
+            raise CommandError(f"Unknown queue {min(unknown)!r}. Use {', '.join(sorted(backend.queues))}.")
+        queues = queues or sorted(backend.queues or {handler.queue for handler in app.tasks.values()})
+        with app.worker(queues=queues, **{name: options[name] for name in ("threads", "lease", "grace")}) as worker:
+            self.stdout.write(f"Worker started for the queues: {', '.join(queues)}")
+            if options["console"]:
+                self.stdout.write(f"Console: {app.console_url()}")
+            self.stdout.flush()
+            worker.wait()

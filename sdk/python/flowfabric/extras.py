@@ -1,0 +1,31 @@
+"""Checks that the library behind an integration is installed, in a version that the integration supports."""
+
+import importlib.metadata
+import re
+
+
+def require_package(package: str, *, at_least: str, below: str, extra: str) -> None:
+    """Raises ImportError with the command to run, unless `at_least <= installed version < below`.
+
+    `package` is the name on PyPI, and `extra` is the extra of `flowfabric` that installs a supported version.
+    """
+    try:
+        installed = importlib.metadata.version(package)
+    except importlib.metadata.PackageNotFoundError:
+        problem = "it is not installed"
+    else:
+        if release_numbers(at_least) <= release_numbers(installed) < release_numbers(below):
+            return
+        problem = f"version {installed} is installed"
+    raise ImportError(
+        f"This FlowFabric integration needs {package}>={at_least},<{below}, but {problem}. "
+        f'Run: pip install "flowfabric[{extra}]"',
+        name=package,
+    )
+
+
+def release_numbers(version: str) -> tuple[int, ...]:
+    """The first three numbers of a version. A pre-release counts as its release, so `6.0rc1` is (6, 0, 0)."""
+    release = re.match(r"\d+(\.\d+)*", version)
+    numbers = [int(number) for number in release[0].split(".")] if release else []
+    return (*numbers, 0, 0, 0)[:3]

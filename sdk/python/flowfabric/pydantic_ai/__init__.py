@@ -1,0 +1,10 @@
+"""Makes a Pydantic AI agent durable: add `FlowFabricDurability()` to its capabilities and run it in an async task."""
+
+from ..extras import require_package
+
+require_package("pydantic-ai-slim", at_least="2.82", below="2.83", extra="pydantic-ai")
+
+from .backend import StepOptions  # noqa: E402
+from .capability import FlowFabricDurability  # noqa: E402
+
+__all__ = ["FlowFabricDurability", "StepOptions"]

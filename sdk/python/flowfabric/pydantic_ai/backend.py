@@ -1,0 +1,185 @@
+"""Runs each of Pydantic AI's durable operations as a step, and charges the tokens that it used."""
+
+import contextlib
+from collections.abc import Callable, Collection, Sequence
+from contextvars import ContextVar
+from dataclasses import dataclass
+from typing import Any, Literal, TypedDict, cast
+
+from pydantic_ai import ModelResponse, RunContext, ToolsetTool, UserError
+from pydantic_ai.durable_exec import (
+    DurableOperation,
+    DurableOperationBackend,
+    EventStreamHandlerId,
+    JournalOperationNamer,
+    ModelRequestId,
+    ToolsetCallToolId,
+    durable_unit_scope,
+    is_non_retryable,
+    model_error_retry_after,
+    record_durable_unit,
+)
+from pydantic_ai.exceptions import ModelRequestRejectedError
+
+from .. import AsyncTask, Backoff, BadValue, FlowFabricError, StepFailed, annotate_failure, current_step, current_task
+from ..duration import Duration
+from .saved_errors import decode_error, encode_error
+from .step_keys import MAX_KEY_BYTES, MAX_NAME_BYTES, keys_of, shorten
+
+MAX_RETRY_AFTER_S = 3600
+
+
+class StepOptions(TypedDict, total=False):
+    """The arguments of `Task.options` that apply to a model call or a tool call."""
+
+    retries: int
+    backoff: Backoff | Sequence[Duration]
+    no_retry: Collection[type[BaseException]]
+    timeout: Duration
+    limits: Collection[str]
+
+
+@dataclass
+class TokenCount:
+    total: int = 0
+
+
+step_tokens: ContextVar[TokenCount | None] = ContextVar("flowfabric.step_tokens", default=None)
+
+
+def is_in_step() -> bool:
+    try:
+        current_step()
+    except FlowFabricError:
+        return False
+    return True
+
+
+def is_in_task() -> bool:
+    try:
+        current_task()
+    except FlowFabricError:
+        return False
+    return True
+
+
+def async_task() -> AsyncTask:
+    task = current_task()
+    if not isinstance(task, AsyncTask):
+        advice = "define the task with `async def`, and call `await agent.run(…)`"
+        raise FlowFabricError("a durable agent was run in a task that is not async", code="config", advice=advice)
+    return task
+
+
+@dataclass
+class StepBackend(DurableOperationBackend[StepOptions]):
+    agent: str
+    model_options: StepOptions
+    tool_options: StepOptions
+    has_event_handler: bool
+
+    def bind(self, operation: DurableOperation[Any, Any, Any]) -> "BoundStep":
+        return BoundStep(self, operation)
+
+    def config_for_tool(
+        self, operation: DurableOperation[Any, Any, Any], *, tool: object | None, tool_name: str
+    ) -> StepOptions | Literal[False]:
+        metadata = tool.tool_def.metadata if isinstance(tool, ToolsetTool) else None
+        return self.tool_options | check_options((metadata or {}).get("flowfabric", {}), f"tool {tool_name!r}")
+
+    def registrations(self) -> Sequence[Callable[..., object]]:
+        return ()
+
+    def execution_attempt(self) -> int:
+        return current_step().attempt + 1
+
+
+def check_options(options: object, owner: str) -> StepOptions:
+    if not isinstance(options, dict) or not options.keys() <= StepOptions.__optional_keys__:
+        known = ", ".join(StepOptions.__annotations__)
+        raise UserError(f"Invalid step options for {owner}: {options!r}. Use a dict with any of these keys: {known}.")
+    return cast(StepOptions, options)
+
+
+class BoundStep:
+    def __init__(self, backend: StepBackend, operation: DurableOperation[Any, Any, Any]) -> None:
+        self._backend = backend
+        self._operation = operation
+
+    @property
+    def operation(self) -> DurableOperation[Any, Any, Any]:
+        return self._operation
+
+    async def __call__(self, params: Any, *, config: object | None = None) -> Any:
+        backend, operation = self._backend, self._operation
+        if isinstance(operation.operation_id, EventStreamHandlerId) and not backend.has_event_handler:
+            return None
+        task = async_task()
+        name = shorten(self._step_name(params), MAX_NAME_BYTES)
+        key = keys_of(task).take(name, self._position(task, params))
+        defaults = {"model": backend.model_options, "tool": backend.tool_options}.get(operation.config_role, {})
+        options = cast(StepOptions, config or defaults)
+        was_executed = False
+
+        async def execute() -> Any:
+            nonlocal was_executed
+            was_executed = True
+            return await execute_operation(operation, params)
+
+        try:
+            saved = await task.options(key=shorten(key, MAX_KEY_BYTES), **options).step(name, execute)
+        except StepFailed as failure:
+            record_durable_unit(executed=was_executed)
+            details = failure.details.get("pydantic_ai_error") if isinstance(failure.details, dict) else None
+            if error := details and decode_error(details):
+                # Another attempt of the task would only read the same saved failure.
+                raise annotate_failure(error, retryable=False) from failure.__cause__
+            raise
+        record_durable_unit(executed=was_executed)
+        if tokens := saved.get("tokens"):
+            await task.options(key=shorten(f"{name}:{key}", MAX_KEY_BYTES)).charge("tokens", tokens)
+        return operation.result_codec.load(saved["result"])
+
+    def _step_name(self, params: Any) -> str:
+        agent, operation_id = self._backend.agent, self._operation.operation_id
+        if isinstance(operation_id, ModelRequestId):
+            return f"{agent}.model"
+        if isinstance(operation_id, ToolsetCallToolId):
+            return f"{agent}.tool.{params.name}"
+        if isinstance(operation_id, EventStreamHandlerId):
+            return f"{agent}.event.{params.event.event_kind}"
+        return JournalOperationNamer(agent).operation_name(operation_id).replace("__", ".")
+
+    def _position(self, task: AsyncTask, params: Any) -> str:
+        ctx: RunContext[Any] | None = getattr(params, "ctx", None) or params.run_context
+        if ctx is None:
+            return ""
+        tool_call_id = getattr(getattr(params, "event", None), "tool_call_id", ctx.tool_call_id)
+        return keys_of(task).position(self._backend.agent, ctx, tool_call_id)
+
+
+async def execute_operation(operation: DurableOperation[Any, Any, Any], params: Any) -> dict[str, Any]:
+    """Returns the step's result. It includes the tokens, so that every invocation makes the same charge."""
+    tokens = TokenCount()
+    step_tokens.set(tokens)  # each attempt has its own context
+    try:
+        with durable_unit_scope():
+            result = await operation.handler(params)
+            encoded = operation.result_codec.dump(result)
+    except Exception as error:
+        annotate_operation_error(error)
+        raise
+    response = getattr(result, "response", result)  # a streamed response may be wrapped
+    if operation.config_role == "model" and isinstance(response, ModelResponse):
+        tokens.total += response.usage.total_tokens
+    return {"result": encoded, "tokens": tokens.total} if tokens.total else {"result": encoded}
+
+
+def annotate_operation_error(error: Exception) -> None:
+    retryable = not is_non_retryable(error) and not isinstance(error, ModelRequestRejectedError)
+    retry_after = model_error_retry_after(error, maximum=MAX_RETRY_AFTER_S)
+    if retry_after is not None or not retryable:
+        annotate_failure(error, retryable=retryable, retry_after=retry_after)
+    if encoded := encode_error(error):
+        with contextlib.suppress(BadValue):  # too large, so the task gets StepFailed
+            annotate_failure(error, details={"pydantic_ai_error": encoded})

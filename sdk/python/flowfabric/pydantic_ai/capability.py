@@ -1,0 +1,187 @@
+"""The capability that connects an agent to the running task."""
+
+import asyncio
+import json
+from collections.abc import AsyncIterable, AsyncIterator, Mapping
+from typing import Any
+
+from pydantic_ai import (
+    AgentRunResult,
+    AgentStreamEvent,
+    DeferredToolRequests,
+    DeferredToolResults,
+    ModelResponse,
+    PartDeltaEvent,
+    PartStartEvent,
+    RunContext,
+    TextPart,
+    TextPartDelta,
+    ToolCallPart,
+    ToolDefinition,
+    ToolDenied,
+    UserError,
+)
+from pydantic_ai.agent import EventStreamHandler
+from pydantic_ai.capabilities import (
+    ValidatedToolArgs,
+    WrapModelRequestHandler,
+    WrapRunHandler,
+    WrapToolExecuteHandler,
+)
+from pydantic_ai.durable_exec import JSON_CODEC, BaseDurabilityCapability, DurabilityEngineSpec, replay_scope
+from pydantic_ai.models import Model, ModelRequestContext
+from pydantic_ai.tools import AgentDepsT
+
+from .. import current_task
+from ..duration import Duration, milliseconds
+from .backend import StepBackend, StepOptions, async_task, check_options, is_in_step, is_in_task, step_tokens
+from .step_keys import MAX_NAME_BYTES, calling_tool, keys_of, shorten
+
+DEFAULT_MODEL_RETRIES = 3
+MAX_QUESTION_BYTES = 4096
+MAX_EVENT_CHARACTERS = 10_000  # an event holds 64 KiB of JSON, in which a character takes up to 6 bytes
+
+
+class FlowFabricDurability(BaseDurabilityCapability[AgentDepsT]):
+    """Makes each model call and tool call a step while the agent runs in an async task. Elsewhere it has no effect.
+
+    Args:
+        stream: If `True`, `agent.run` streams its model calls, so that their text reaches the run's stream. The text
+            of calls that are streamed anyway, as with `agent.run_stream`, always does.
+        model_options: The step options of model calls. `retries` defaults to 3.
+        tool_options: The step options of tool calls. A tool's `metadata={"flowfabric": {…}}` overrides them.
+        approvals: If `False`, tool calls that need approval don't become approvals of the run.
+        approval_timeout: How long to wait for an approval before the tool call is denied. Defaults to no limit.
+        models: Other model instances that the agent may use, by an ID of your choice.
+        event_stream_handler: Receives the agent's events inside steps, so it isn't called again for saved steps.
+        name: The prefix of the step names. Defaults to the agent's name.
+    """
+
+    engine_spec = DurabilityEngineSpec(
+        engine_name="FlowFabric",
+        durable_unit_noun="step",
+        durable_container_noun="task",
+        codec=JSON_CODEC,
+        serialization_failure=lambda error: UserError(f"The result of a step cannot be stored as JSON: {error}"),
+        unsupported_runtime_toolset_kinds=frozenset({"function", "mcp", "dynamic"}),
+        tool_config_key="flowfabric",
+        _records_unit_failures=True,
+        _suspends_by_ending_run=True,
+    )
+
+    def __init__(
+        self,
+        *,
+        stream: bool = False,
+        model_options: StepOptions | None = None,
+        tool_options: StepOptions | None = None,
+        approvals: bool = True,
+        approval_timeout: Duration | None = None,
+        models: Mapping[str, Model] | None = None,
+        event_stream_handler: EventStreamHandler[AgentDepsT] | None = None,
+        name: str | None = None,
+    ) -> None:
+        super().__init__(models=models, event_stream_handler=self._handle_events, name=name)
+        self._is_streaming = stream
+        self._model_options = StepOptions(retries=DEFAULT_MODEL_RETRIES) | check_options(model_options or {}, "models")
+        self._tool_options = check_options(tool_options or {}, "tools")
+        self._handles_approvals = approvals
+        if approval_timeout is not None:  # fails now, not in the first run that needs an approval
+            milliseconds(approval_timeout, "approval_timeout")
+        self._approval_timeout = approval_timeout
+        self._user_event_handler = event_stream_handler
+
+    @property
+    def in_durable_context(self) -> bool:
+        """Steps cannot be nested, so an agent that runs inside a step is a part of that step."""
+        return is_in_task() and not is_in_step()
+
+    @property
+    def has_wrap_run_event_stream(self) -> bool:
+        return self._user_event_handler is not None or (self._is_streaming and is_in_task())
+
+    def get_durable_operation_backend(self) -> StepBackend:
+        return StepBackend(self.name, self._model_options, self._tool_options, self._user_event_handler is not None)
+
+    async def wrap_run(self, ctx: RunContext[AgentDepsT], *, handler: WrapRunHandler) -> AgentRunResult[Any]:
+        if not self.in_durable_context:
+            return await super().wrap_run(ctx, handler=handler)
+        keys_of(async_task()).agent_run(self.name, ctx)  # numbers the agent's runs in the order they start
+        with replay_scope():  # keeps saved steps out of Pydantic AI's traces and metrics
+            return await super().wrap_run(ctx, handler=handler)
+
+    async def wrap_model_request(
+        self, ctx: RunContext[AgentDepsT], *, request_context: ModelRequestContext, handler: WrapModelRequestHandler
+    ) -> ModelResponse:
+        response = await super().wrap_model_request(ctx, request_context=request_context, handler=handler)
+        if tokens := step_tokens.get():  # the agent was called by another agent's tool, whose step is charged
+            tokens.total += response.usage.total_tokens
+        return response
+
+    async def wrap_tool_execute(
+        self,
+        ctx: RunContext[AgentDepsT],
+        *,
+        call: ToolCallPart,
+        tool_def: ToolDefinition,
+        args: ValidatedToolArgs,
+        handler: WrapToolExecuteHandler,
+    ) -> Any:
+        caller = calling_tool.get()
+        if self.in_durable_context:
+            caller = f"{self.name}:{keys_of(async_task()).position(self.name, ctx, call.tool_call_id)}/"
+        token = calling_tool.set(caller)
+        try:
+            return await super().wrap_tool_execute(ctx, call=call, tool_def=tool_def, args=args, handler=handler)
+        finally:
+            calling_tool.reset(token)
+
+    async def handle_deferred_tool_calls(
+        self, ctx: RunContext[AgentDepsT], *, requests: DeferredToolRequests
+    ) -> DeferredToolResults | None:
+        if not (self._handles_approvals and requests.approvals and self.in_durable_context):
+            return None
+        calls = {call.tool_call_id: call for call in requests.approvals}
+        questions = (self._ask(ctx, call, requests.validated_args.get(call_id)) for call_id, call in calls.items())
+        return requests.build_results(approvals=dict(zip(calls, await asyncio.gather(*questions), strict=True)))
+
+    async def _ask(
+        self, ctx: RunContext[AgentDepsT], call: ToolCallPart, arguments: dict[str, Any] | None
+    ) -> bool | ToolDenied:
+        task, tool = async_task(), f"{self.name}.{call.tool_name}"
+        # An answer is addressed by name alone, so the key is part of the name.
+        key = keys_of(task).take(tool, keys_of(task).position(self.name, ctx, call.tool_call_id))
+        name = shorten(f"{tool}:{key}", MAX_NAME_BYTES)
+        question = approval_question(call.tool_name, call.args_as_dict() if arguments is None else arguments)
+        try:
+            return await task.approval(name, question, timeout=self._approval_timeout)
+        except TimeoutError:
+            return ToolDenied("The tool call was not approved in time.")
+
+    async def _handle_events(self, ctx: RunContext[AgentDepsT], events: AsyncIterable[AgentStreamEvent]) -> None:
+        forwarded = emit_text(events)
+        if self._user_event_handler:
+            await self._user_event_handler(ctx, forwarded)
+        async for _ in forwarded:  # the user's handler may have stopped early
+            pass
+
+
+async def emit_text(events: AsyncIterable[AgentStreamEvent]) -> AsyncIterator[AgentStreamEvent]:
+    async for event in events:
+        text = ""
+        if isinstance(event, PartStartEvent) and isinstance(event.part, TextPart):
+            text = event.part.content
+        elif isinstance(event, PartDeltaEvent) and isinstance(event.delta, TextPartDelta):
+            text = event.delta.content_delta
+        if is_in_step():
+            for start in range(0, len(text), MAX_EVENT_CHARACTERS):
+                current_task().emit(text[start : start + MAX_EVENT_CHARACTERS])
+        yield event
+
+
+def approval_question(tool: str, arguments: dict[str, Any]) -> str:
+    question = f"Call {tool} with {json.dumps(arguments, ensure_ascii=False)}?".encode(errors="backslashreplace")
+    if len(question) <= MAX_QUESTION_BYTES:
+        return question.decode()
+    warning = "… (truncated: the saved model response has all the arguments)"
+    return question[: MAX_QUESTION_BYTES - len(warning.encode())].decode(errors="ignore") + warning

@@ -1,0 +1,33 @@
+// An order that is charged, waits up to a week for approval, and is then shipped or refunded.
+// Run it with `npx tsx order.ts`.
+
+import { App, NonRetryable, TimeoutError } from "flowfabric";
+import { z } from "zod";
+
+export const app = new App(process.env.STORE ?? "shop.db");
+
+const input = z.object({ card: z.string(), cents: z.number().int().positive() });
+
+/** Stands in for a payment API, which uses the key to charge only once. */
+function charge(card: string, cents: number, idempotencyKey: string) {
+  if (card === "expired") throw new NonRetryable("the card has expired");
+  return { id: `ch_${idempotencyKey.slice(0, 8)}`, cents };
+}
+
+export const order = app.task("order", { input, retries: 5 }, async (task, { card, cents }) => {
+  const receipt = await task.step("charge", ({ idempotencyKey }) => charge(card, cents, idempotencyKey));
+  const isApproved = await task.approval("ship", `Ship for ${cents} cents?`, { timeout: "7d" }).catch((error) => {
+    if (error instanceof TimeoutError) return false;
+    throw error;
+  });
+  if (!isApproved) return task.step("refund", () => `refunded ${receipt.cents}`, { retries: 10 });
+  return task.step("dispatch", () => `shipped for ${receipt.cents}`);
+});
+
+if (process.argv[1] === import.meta.filename) {
+  await app.worker();
+  const run = await order.submit({ card: "visa", cents: 4200 });
+  await run.approve("ship");
+  console.log(await run.result());
+  await app.close();
+}

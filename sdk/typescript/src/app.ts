@@ -1,0 +1,146 @@
+import { Client } from "./client/client.js";
+import { type Duration, milliseconds } from "./client/duration.js";
+import { BadValue, checkOptions } from "./client/errors.js";
+import { TaskHandle } from "./client/handle.js";
+import type { FailedAttempt, Logger } from "./client/hooks.js";
+import type { Json, Schema } from "./client/json.js";
+import { type BatchOptions, define, type Definition, type TaskOptions } from "./definition.js";
+import { scopes } from "./runtime/scope.js";
+import { Server } from "./server.js";
+import type { BatchTask, Task } from "./task.js";
+import { type Catalog, Worker, type WorkerOptions } from "./worker.js";
+
+/** Options of an `App`. */
+export interface AppOptions {
+  /** Lets the server remove the schedules of tasks that this app no longer defines. */
+  name?: string;
+  /** The API token for an `http(s)://` store. Defaults to `FF_API_TOKEN`. */
+  token?: string;
+  /** Defaults to `console`. */
+  logger?: Logger;
+}
+
+/** A concurrency or rate limit. */
+export interface LimitOptions {
+  /** The most runs or steps that execute at once. */
+  running?: number;
+  /** The most runs that have started and not finished, including suspended ones. */
+  open?: number;
+  /** The most starts in each window, such as `{ "1m": 500 }`. */
+  per?: { [Window in Exclude<Duration, number>]?: number };
+  /** Applies the limit to each key, as in `tenant:acme`. */
+  each?: boolean;
+}
+
+/** Without a schema, nothing converts the input back, so its type must survive JSON. */
+type Unchanged<Input> = Input extends Json<Input> ? Input : Input & Json<Input>;
+type Submitted<S, Input> = S extends Schema<infer Raw, unknown> ? Raw : Unchanged<Input>;
+type Received<S, Input> = S extends Schema<unknown, infer Parsed> ? Parsed : Input;
+type BatchHandler<Item, Result> = (task: BatchTask, items: Item[]) => Promise<Result[] | void> | Result[] | void;
+
+/** Defines tasks, submits runs and starts workers. It connects on first use, and keeps no process alive. */
+export class App extends Client {
+  readonly #catalog: Catalog;
+  readonly #workers = new Set<Worker>();
+  /** @internal Resolves once the running workers have registered the latest tasks and limits. */
+  registered: Promise<unknown> = Promise.resolve();
+  #isUpdateDue = false;
+
+  /** `store` is a SQLite file, a `postgres://` or `valkey://` URL, or the `http(s)://` URL of an ff-server. */
+  constructor(store: string, options: AppOptions = {}) {
+    checkOptions(options, ["name", "token", "logger"]);
+    super(new Server(store, options.token ?? process.env.FF_API_TOKEN), options);
+    this.#catalog = { name: options.name, tasks: new Map(), limits: new Map() };
+    this.connection.whileWaiting = (wait) => {
+      const run = scopes.getStore()?.run;
+      return run ? run.host.lendSlot(run, wait) : wait();
+    };
+  }
+
+  /** Defines a task. The types of its input and result come from the handler, or from the schema `input`. */
+  task<Input = void, Result = void>(
+    name: string,
+    handler: (task: Task, input: Input) => Result,
+  ): TaskHandle<Unchanged<Input>, Json<Awaited<Result>>>;
+  task<Input = void, Result = void, S extends Schema | undefined = undefined>(
+    name: string,
+    options: TaskOptions & { input?: S },
+    handler: (task: Task, input: Received<S, Input>) => Result,
+  ): TaskHandle<Submitted<S, Input>, Json<Awaited<Result>>>;
+  task(name: string, options: object, handler?: unknown): TaskHandle<never> {
+    return this.#add(define(name, handler ? options : {}, (handler ?? options) as never, false));
+  }
+
+  /** Defines a task whose handler gets the inputs of several runs. It may return a result or an `Error` for each. */
+  batch<Item, Result = void, S extends Schema | undefined = undefined>(
+    name: string,
+    options: BatchOptions & { input?: S },
+    handler: BatchHandler<Received<S, Item>, Result>,
+  ): TaskHandle<Submitted<S, Item>, Json<Exclude<Result, Error>>> {
+    return this.#add(define(name, options, handler as never, true));
+  }
+
+  /** Defines a limit that tasks, runs and steps can name in `limits`. It takes effect when a worker starts. */
+  limit(name: string, options: LimitOptions): void {
+    checkOptions(options, ["running", "open", "per", "each"]);
+    const { running, open, per = {}, each } = options;
+    const windows = Object.entries(per).map(
+      ([size, most]) => `${milliseconds(size as Duration, "per") / 1000}s=${most}`,
+    );
+    const fields = { name: each ? `${name}:*` : name, running, open, per: windows.join() || undefined };
+    this.#catalog.limits.set(fields.name, fields);
+    this.#updateWorkers();
+  }
+
+  /** Calls `hook` after each failed attempt of a step or a run in this process. Its own errors are only logged. */
+  onFailure(hook: (failure: FailedAttempt) => unknown): void {
+    this.connection.hooks.onFailure.push(hook);
+  }
+
+  /** Starts a worker. It replaces a worker of this process with the same store, `queues` and a task in common. */
+  async worker(options: WorkerOptions = {}): Promise<Worker> {
+    const worker = new Worker(this.connection, this.#catalog, options);
+    this.#workers.add(worker);
+    void worker.stopped.then(() => this.#workers.delete(worker));
+    try {
+      await worker.start(options.handleSignals);
+    } catch (error) {
+      await worker.stop();
+      throw error;
+    }
+    return worker;
+  }
+
+  /** Returns the URL of the web console. For an embedded server it contains a token, so keep it secret. */
+  async consoleUrl(): Promise<string> {
+    const { url } = this.connection.transport as Server;
+    return url ? `${url}/` : (await this.connection.post<{ url: string }>("/v1/console", {})).url;
+  }
+
+  /** Stops the app's workers and closes its connections. An embedded server stops once no process uses it. */
+  async close(): Promise<void> {
+    await Promise.all([...this.#workers].map((worker) => worker.stop()));
+    (this.connection.transport as Server).close();
+  }
+
+  /** While a worker is running, a second definition comes from a hot reload and replaces the first. */
+  #add<Input, Result>(definition: Definition): TaskHandle<Input, Result> {
+    if (this.#catalog.tasks.has(definition.name) && this.#workers.size === 0) {
+      throw new BadValue("name", `the task "${definition.name}" is already defined`, "use a different name");
+    }
+    this.#catalog.tasks.set(definition.name, definition);
+    this.#updateWorkers();
+    return new TaskHandle(definition.name, this.connection, definition);
+  }
+
+  #updateWorkers(): void {
+    if (this.#isUpdateDue || this.#workers.size === 0) return;
+    this.#isUpdateDue = true;
+    const update = () => {
+      this.#isUpdateDue = false;
+      return Promise.all([...this.#workers].map((worker) => worker.register()));
+    };
+    const warn = (error: unknown) => this.connection.hooks.warn(`cannot register the new tasks: ${String(error)}`);
+    this.registered = this.registered.then(update).catch(warn);
+  }
+}

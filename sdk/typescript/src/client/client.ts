@@ -1,0 +1,79 @@
+import { Connection, fetchTransport, type Transport } from "./connection.js";
+import { describeRun, queryString, type RunDescription, type RunStatus } from "./descriptions.js";
+import { checkOptions } from "./errors.js";
+import { TaskHandle } from "./handle.js";
+import { Hooks, type Logger, type Middleware } from "./hooks.js";
+import { findRun, Run } from "./run.js";
+
+/** Options of a `Client`. */
+export interface ClientOptions {
+  /** The server's API token. */
+  token?: string;
+  /** Defaults to `console`. */
+  logger?: Logger;
+  /** Defaults to the global `fetch`. */
+  fetch?: typeof fetch;
+}
+
+/** Selects runs. A run must match all fields. */
+export interface RunFilter {
+  task?: string;
+  status?: RunStatus | readonly RunStatus[];
+  tags?: Record<string, string>;
+  /** The ID of a run, or `"none"` for runs without a parent. */
+  parent?: string;
+  queue?: string;
+  key?: string;
+  /** The most runs to return. By default there is no limit. */
+  limit?: number;
+}
+
+/** Submits, signals and reads runs. It needs only `fetch`. Import it from `flowfabric/client` outside Node. */
+export class Client {
+  /** @internal */
+  readonly connection: Connection;
+
+  constructor(url: string, options?: ClientOptions);
+  /** @internal */
+  constructor(server: string | Transport, options?: ClientOptions);
+  constructor(server: string | Transport, options: ClientOptions = {}) {
+    const transport = typeof server === "object" ? server : fetchTransport(server, options.token, options.fetch);
+    this.connection = new Connection(transport, new Hooks(options.logger));
+  }
+
+  /** Refers to a task that is defined elsewhere. The fields of `Input` are a Python task's named arguments. */
+  remote<Input = unknown, Result = unknown>(name: string): TaskHandle<Input, Result> {
+    return new TaskHandle(name, this.connection);
+  }
+
+  /** Returns the newest run with that key or ID, or undefined if there is none. */
+  find<Result = unknown>(keyOrId: string): Promise<Run<Result> | undefined> {
+    return findRun(this.connection, keyOrId);
+  }
+
+  /** Refers to a run by its ID, without a request. With a `token` from `run.token()`, it needs no API token. */
+  run<Result = unknown>(id: string, options: { token?: string } = {}): Run<Result> {
+    return new Run(this.connection, id, { token: options.token });
+  }
+
+  /** Yields the matching runs, newest first. */
+  async *runs(filter: RunFilter = {}): AsyncGenerator<RunDescription> {
+    checkOptions(filter, ["task", "status", "tags", "parent", "queue", "key", "limit"]);
+    const { status, tags = {}, limit = Infinity, ...rest } = filter;
+    const tag = Object.entries(tags).map((pair) => pair.join("="));
+    const query = { ...rest, tag, status: status && [status].flat().join(",") };
+    let after: string | undefined;
+    for (let left = limit; left !== 0;) {
+      const path = `/v1/runs${queryString({ ...query, after, limit: String(Math.min(left, 200)) })}`;
+      const page = await this.connection.call<{ runs: object[]; next?: string }>({ path });
+      yield* page.runs.map(describeRun);
+      if (!page.next) return;
+      [after, left] = [page.next, left - page.runs.length];
+    }
+  }
+
+  /** Adds middleware around every submission, invocation and step attempt. The first one added is the outermost. */
+  use(middleware: Middleware): void {
+    this.connection.hooks.middleware.push(middleware);
+  }
+}

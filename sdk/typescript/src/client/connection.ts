@@ -1,0 +1,167 @@
+import { Batcher } from "./batcher.js";
+import { backoffMs, pause } from "./duration.js";
+import { BadValue, DuplicateRun, FlowFabricError, ServerAway } from "./errors.js";
+import type { Hooks } from "./hooks.js";
+
+export interface Request {
+  path: string;
+  /** JSON text. A request with a body is a POST. */
+  body?: string;
+  signal?: AbortSignal;
+  /** How long the server may hold the request. */
+  waitMs?: number;
+  /** Return the body of a successful response as `chunks`. */
+  stream?: boolean;
+  /** Repeat the request for as long as it takes, as a worker must. */
+  persist?: boolean;
+}
+
+export type Reply = { status: number; retryAfter?: string | null; text: string; chunks?: AsyncIterable<Uint8Array> };
+
+export interface Transport {
+  /** Names the server in messages, without credentials. */
+  readonly name: string;
+  /** A `FlowFabricError` is permanent. After any other error, the request is sent again. */
+  send(request: Request): Promise<Reply>;
+}
+
+export type ErrorBody = { error?: string; code?: string; detail?: string; context?: Record<string, string> };
+type Created = { id: string } | { error: ErrorBody };
+type Submission = { body: string; resolve(id: string): void; reject(error: unknown): void };
+
+export const PATIENCE_MS = 30_000;
+const FAILURES_BEFORE_WARNING = 8;
+const TEMPORARY_CODES = ["no_memory", "retry_exhausted", "store_busy", "transport"];
+const ADVICE: Record<number, string> = {
+  401: "pass a valid token option",
+  403: "use a token that has the required scope",
+  413: "store large data elsewhere, and pass its location",
+};
+
+/** Sends requests, and repeats them after failures of the network, a proxy or the store. */
+export class Connection {
+  /** Wraps each wait for another run. A worker uses it to lend the waiting run's slot. */
+  whileWaiting = <T>(wait: () => Promise<T>): Promise<T> => wait();
+  readonly #submissions = new Batcher<Submission>(
+    (flush) => queueMicrotask(flush),
+    (batch) => this.#submitBatch(batch),
+  );
+
+  constructor(
+    public transport: Transport,
+    readonly hooks: Hooks,
+  ) {}
+
+  /** Resolves with the run's ID. Submissions that share a batch succeed or fail on their own. */
+  submit(body: string): Promise<string> {
+    return new Promise((resolve, reject) => this.#submissions.add({ body, resolve, reject }));
+  }
+
+  post<T>(path: string, fields: object, options?: Partial<Request>): Promise<T> {
+    return this.call({ path, body: JSON.stringify(fields), ...options });
+  }
+
+  async call<T>(request: Request): Promise<T> {
+    const response = parse((await this.send(request)).text);
+    if (response) return response as T;
+    const advice = "check that the URL points to an ff-server";
+    throw new FlowFabricError(`the response of ${this.transport.name} is not JSON`, { code: "transport", advice });
+  }
+
+  async send(request: Request): Promise<Reply> {
+    let deadline: number | undefined;
+    for (let failures = 0; ; failures++) {
+      request.signal?.throwIfAborted();
+      let cause: unknown;
+      let delayMs = backoffMs(failures);
+      try {
+        const { status, text, retryAfter, chunks } = await this.transport.send(request);
+        if (status < 300) return { status, text, chunks };
+        const body = parse(text) ?? {};
+        if (!isTemporary(status, body, request)) throw toError(body, status);
+        cause = `HTTP ${status}`;
+        delayMs = Math.max(delayMs, Math.min(Number(retryAfter) * 1000 || 0, PATIENCE_MS));
+      } catch (error) {
+        request.signal?.throwIfAborted();
+        if (error instanceof FlowFabricError) throw error;
+        cause = error;
+      }
+      const problem = `cannot reach ${this.transport.name} (${String(cause)})`;
+      deadline ??= Date.now() + PATIENCE_MS;
+      if (!request.persist && Date.now() >= deadline) {
+        throw new ServerAway(problem, { code: "transport", advice: "check that it is running", cause });
+      }
+      if (request.persist && failures === FAILURES_BEFORE_WARNING) this.hooks.warn(`${problem}. Retrying.`);
+      await pause(delayMs, request.signal);
+    }
+  }
+
+  async #submitBatch(batch: Submission[]): Promise<void> {
+    try {
+      const body = `{"runs":[${batch.map(({ body }) => body).join()}]}`;
+      const { runs } = await this.call<{ runs: Created[] }>({ path: "/v1/runs/batch", body });
+      runs.forEach((run, at) => ("id" in run ? batch[at]?.resolve(run.id) : batch[at]?.reject(toError(run.error))));
+    } catch (error) {
+      if (error instanceof ServerAway) batch = batch.concat(this.#submissions.queue.splice(0));
+      for (const submission of batch) submission.reject(error);
+    }
+  }
+}
+
+function isTemporary(status: number, { code, error }: ErrorBody, request: Request): boolean {
+  if (status < 500) return status === 408 || status === 429;
+  return request.persist === true || status !== 500 || !code || !error || TEMPORARY_CODES.includes(code);
+}
+
+function parse(text: string): object | undefined {
+  try {
+    return JSON.parse(text) as object;
+  } catch {
+    return undefined;
+  }
+}
+
+export function toError({ error, code, detail, context }: ErrorBody, status = 400): FlowFabricError {
+  const problem = detail ?? error ?? `the server responded with HTTP ${status}`;
+  const advice = error === "no such route" ? "correct the URL, or upgrade ff-server" : ADVICE[status];
+  const about = { code: code ?? (status === 413 ? "payload_too_large" : `http_${status}`), field: context?.field };
+  if (code !== "duplicate_run") return new FlowFabricError(problem, { ...about, advice });
+  return Object.assign(new DuplicateRun(problem, { code, field: "key" }), { runId: context?.run_id });
+}
+
+/** Checks the URL and the token. The errors show neither, because a URL may contain a password too. */
+export function endpoint(url: string, token = ""): { name: string; headers: Record<string, string> } {
+  if (!/^https?:\/\/[^\s@?#/][^\s@?#]*$/i.test(url) || !URL.canParse(url)) {
+    const advice = 'use a URL such as "https://ff.example.com" with the token option, or an App for a file or database';
+    throw new BadValue("url", "this is not the URL of a FlowFabric server", advice);
+  }
+  if (/[^ -~]/.test(token.trim())) throw new BadValue("token", "it is not printable ASCII", "check its value");
+  return { name: url.replace(/\/+$/, ""), headers: token ? { authorization: `Bearer ${token.trim()}` } : {} };
+}
+
+export function fetchTransport(url: string, token: string | undefined, fetcher: typeof fetch | undefined): Transport {
+  const { name, headers } = endpoint(url, token);
+  async function send({ path, body, signal, stream, waitMs = 0 }: Request): Promise<Reply> {
+    const timeout = stream ? [] : [AbortSignal.timeout(waitMs + PATIENCE_MS)];
+    const response = await (fetcher ?? fetch)(name + path, {
+      method: body === undefined ? "GET" : "POST",
+      headers: body === undefined ? headers : { ...headers, "content-type": "application/json" },
+      body,
+      signal: AbortSignal.any(signal ? [signal, ...timeout] : timeout),
+    });
+    const { status } = response;
+    if (stream && response.ok && response.body) return { status, text: "", chunks: chunksOf(response.body) };
+    return { status, retryAfter: response.headers.get("retry-after"), text: await response.text() };
+  }
+  return { name, send };
+}
+
+/** Some browsers cannot iterate over a `ReadableStream`. */
+async function* chunksOf(body: ReadableStream<Uint8Array>): AsyncGenerator<Uint8Array> {
+  const reader = body.getReader();
+  try {
+    for (let part = await reader.read(); !part.done; part = await reader.read()) yield part.value;
+  } finally {
+    await reader.cancel();
+  }
+}

@@ -1,0 +1,87 @@
+import type { StoredError } from "./errors.js";
+
+/** What a run is doing, or how it finished. */
+export type RunStatus =
+  | ("scheduled" | "queued" | "throttled" | "paused" | "running" | "sleeping" | "retrying")
+  | ("awaiting_signal" | "awaiting_approval" | "awaiting_children")
+  | ("completed" | "failed" | "cancelled" | "timed_out" | "skipped");
+
+/** A run at one moment. Fields that don't apply are absent. */
+export interface RunDescription {
+  id: string;
+  task: string;
+  status: RunStatus;
+  queue?: string;
+  key?: string;
+  tags?: Record<string, string>;
+  /** The latest attempt, counted from 0. */
+  attempt?: number;
+  /** The ID of the run that started this one. */
+  parent?: string;
+  progress?: { percent?: number; message?: string };
+  /** The last failure, with its stack trace. */
+  error?: StoredError;
+  approvals?: { name: string; key?: string; question: string; askedAt: Date; dueAt?: Date }[];
+  /** What an unfinished run is waiting for. */
+  why?: string;
+  /** Why the run failed, was cancelled or timed out. */
+  reason?: string;
+  createdAt: Date;
+  startedAt?: Date;
+  finishedAt?: Date;
+  resumesAt?: Date;
+  retainedUntil?: Date;
+}
+
+/** A step, a wait or a child of a run. */
+export interface StepDescription {
+  name: string;
+  key?: string;
+  kind: "step" | "sleep" | "signal" | "child";
+  status: "completed" | "failed" | "timed_out" | "withdrawn" | "waiting" | "throttled" | "retrying" | "ready";
+  /** The position among the run's finished steps, from 1. */
+  seq?: number;
+  /** Absent if it is larger than 64 KiB. */
+  result?: unknown;
+  attempts?: number;
+  error?: StoredError;
+  /** The sender of the signal or the answer. */
+  by?: string;
+  comment?: string;
+  /** The ID of the child run. */
+  child?: string;
+  startedAt?: Date;
+  finishedAt?: Date;
+  dueAt?: Date;
+}
+
+/** An emitted value, or a reset, which means that the events of `step` from `discardFrom` on are obsolete. */
+export type StreamEvent<T = unknown> = { id: number; step?: string; key?: string } & (
+  { reset?: undefined; value: T } | { reset: true; discardFrom: number }
+);
+
+const RUN_FIELDS = `id task status queue key tags attempt parent progress error approvals why reason
+  created_at started_at finished_at resumes_at retained_until`.split(/\s+/);
+const STEP_FIELDS = "name key kind status seq result attempts error by comment child started_at finished_at due_at";
+
+export const describeRun = (fields: object) => fromWire(fields, RUN_FIELDS) as RunDescription;
+export const describeStep = (fields: object) => fromWire(fields, STEP_FIELDS.split(" ")) as StepDescription;
+
+/** Converts the names and times of a response. Values, tags and error details stay as they are. */
+export function fromWire(fields: object, known?: string[]): unknown {
+  const wanted = Object.entries(fields).filter(([name]) => known?.includes(name) ?? true);
+  const entries = wanted.map(([name, value]: [string, unknown]) => {
+    const converted = name === "approvals" ? (value as object[]).map((one) => fromWire(one)) : value;
+    const camelCase = name.replace(/_(.)/g, (_, letter: string) => letter.toUpperCase());
+    return [camelCase, /_(at|until)$/.test(name) ? new Date(value as number) : converted];
+  });
+  return Object.fromEntries(entries);
+}
+
+/** Omits undefined values, and repeats the name for each value of an array. */
+export function queryString(parameters: Record<string, string | string[] | undefined>): string {
+  const pairs = Object.entries(parameters).flatMap(([name, values = []]) =>
+    [values].flat().map((value) => `${name}=${encodeURIComponent(value)}`),
+  );
+  return pairs.length > 0 ? `?${pairs.join("&")}` : "";
+}

@@ -1,0 +1,126 @@
+import { type Duration, milliseconds } from "./duration.js";
+import { encode } from "./json.js";
+
+/** A failure as the server stores it. `original` has neither a stack trace nor the `StepFailed`s that wrap it. */
+export type StoredError = { type?: string; message?: string; details?: unknown; original?: StoredError };
+
+/** The base class of every error that the SDK throws. */
+export class FlowFabricError extends Error {
+  override name = "FlowFabricError";
+  /** A stable identifier, such as `invalid_input` or `execution_not_found`. */
+  readonly code: string;
+  /** The option, value or step that the error is about, or an empty string. */
+  readonly field: string;
+  /** What to do about the error, or an empty string. The message ends with it. */
+  readonly advice: string;
+
+  /** @internal */
+  constructor(problem: string, about: { code: string; field?: string; advice?: string; cause?: unknown }) {
+    const { code, field = "", advice = "", cause } = about;
+    const sentence = advice && `. ${advice.charAt(0).toUpperCase()}${advice.slice(1)}.`;
+    super(problem + sentence, cause === undefined ? undefined : { cause });
+    this.code = code;
+    this.field = field;
+    this.advice = advice;
+  }
+}
+
+/** An option or a value is invalid. For a value, `field` is its path, such as `input.items[2].price`. */
+export class BadValue extends FlowFabricError {
+  override name = "BadValue";
+
+  /** @internal */
+  constructor(field: string, problem: string, advice: string, code = "bad_value") {
+    super(`${field}: ${problem}`, { code, field, advice });
+  }
+}
+
+/** The server could not be reached for 30 seconds. The request may or may not have taken effect. */
+export class ServerAway extends FlowFabricError {
+  override name = "ServerAway";
+}
+
+/** A wait, a step or a call of `run.result` exceeded its timeout. */
+export class TimeoutError extends FlowFabricError {
+  override name = "TimeoutError";
+}
+
+/** The run was asked to clean up and stop. Rethrow this error to finish the run as cancelled. */
+export class CancelRequested extends FlowFabricError {
+  override name = "CancelRequested";
+}
+
+/** A charge took the run over its task's budget. The charge is recorded. `field` is the unit. */
+export class BudgetExceeded extends FlowFabricError {
+  override name = "BudgetExceeded";
+}
+
+/** A run was submitted with `onConflict: "reject"`, and the run `runId` holds its key. */
+export class DuplicateRun extends FlowFabricError {
+  override name = "DuplicateRun";
+  readonly runId: string = "";
+}
+
+/** The base class of `StepFailed` and `RunFailed`. `message` is that of the original error. */
+export class Failure extends FlowFabricError {
+  /** The class name of the original error. */
+  readonly errorType: string;
+  /** The `details` of a `NonRetryable`. */
+  readonly details: unknown;
+
+  /** @internal */
+  constructor(error: StoredError = {}, about: { code: string; field?: string; cause?: unknown }) {
+    const { type = "", message = "" } = error.original ?? error;
+    super(message, about);
+    this.errorType = type;
+    this.details = error.details;
+  }
+}
+
+/** A step has no retries left, or a child run did not complete. `field` is the step's name. */
+export class StepFailed extends Failure {
+  override name = "StepFailed";
+}
+
+/** A run did not complete. `code` is `run_failed`, `run_cancelled` or `run_expired`. */
+export class RunFailed extends Failure {
+  override name = "RunFailed";
+  readonly runId: string = "";
+}
+
+/** Throw it in a step or a handler to fail without further retries. `details` is JSON of up to 64 KiB. */
+export class NonRetryable extends FlowFabricError {
+  override name = "NonRetryable";
+  readonly details: unknown;
+
+  constructor(message: string, options: { details?: unknown; cause?: unknown } = {}) {
+    super(message, { code: "non_retryable", cause: options.cause });
+    encode(options.details, "details", 65_536);
+    this.details = options.details;
+  }
+}
+
+/** Throw it in a step or a handler to retry after `delay` instead of the backoff. It counts as an attempt. */
+export class RetryAfter extends FlowFabricError {
+  override name = "RetryAfter";
+  readonly delayMs: number;
+
+  constructor(delay: Duration, message = `retry after ${delay}${typeof delay === "number" ? "ms" : ""}`) {
+    super(message, { code: "retry_after" });
+    this.delayMs = milliseconds(delay, "delay", true);
+  }
+}
+
+export const hasCode = (error: unknown, code: string) => error instanceof FlowFabricError && error.code === code;
+
+/** Rejects misspelled options, which the compiler misses in JavaScript and in objects that are not literals. */
+export function checkOptions(options: object, known: readonly string[]): void {
+  for (const name in options) {
+    if (!known.includes(name)) throw new BadValue(name, "unknown option", `use one of ${known.join(", ")}`);
+  }
+}
+
+export function checkCount(count: number | undefined, field: string, least: number, most = 2 ** 32 - 1): number {
+  if (count !== undefined && Number.isInteger(count) && count >= least && count <= most) return count;
+  throw new BadValue(field, `${count} is not a valid number`, `use an integer from ${least} to ${most}`);
+}

@@ -1,0 +1,107 @@
+import { describeError } from "./failure.js";
+import { isTracing, traceActivity } from "./tracing.js";
+
+/** How a submission, an invocation or an attempt of a step ended. */
+export type Outcome = "completed" | "failed" | "suspended" | "continued" | "cancelled" | "interrupted";
+
+/** A submission, an invocation of a handler or an attempt of a step. */
+export interface Activity {
+  readonly kind: "submit" | "invocation" | "step";
+  readonly task: string;
+  /** Absent for a submission, and for a batch of several runs. */
+  readonly runId?: string;
+  readonly step?: string;
+  readonly stepKey?: string;
+  /** Counted from 0. */
+  readonly attempt: number;
+  /** The run's tags. Tags that you add before a submission are set on its runs, unless they have their own. */
+  readonly tags: Record<string, string>;
+  /** Set once `next()` has settled. */
+  outcome?: Outcome;
+  /** @internal The `traceparent` of each submitter, and whether the span should only link to them. */
+  readonly origin?: { traces: string[]; isLinked: boolean };
+}
+
+/** Wraps an activity. `next()` rejects if the activity fails. Middleware cannot skip, fail or rescue the activity. */
+export type Middleware = (activity: Activity, next: () => Promise<void>) => unknown;
+
+/** A failed attempt of a step or of a run. */
+export interface FailedAttempt {
+  runId: string;
+  task: string;
+  /** The step that failed, or whose `StepFailed` left the handler. */
+  step?: string;
+  error: unknown;
+  /** Whether the run has failed permanently. It is false for a step, because the handler may catch the failure. */
+  final: boolean;
+  /** Whether the step or run gets another attempt. */
+  willRetry: boolean;
+  attempt: number;
+}
+
+/** Receives the SDK's messages. `console` and most logging libraries fit. Without `error`, it uses `warn`. */
+export type Logger = { warn(message: string): void; error?(message: string): void };
+
+export class Hooks {
+  readonly middleware: Middleware[] = [];
+  readonly onFailure: ((failure: FailedAttempt) => unknown)[] = [];
+  /** How many failures the hooks are handling. A stopping worker waits for them. */
+  active = 0;
+
+  constructor(private readonly logger: Logger = console) {}
+
+  warn(message: string): void {
+    this.logger.warn(`flowfabric: ${message}`);
+  }
+
+  get isObserving(): boolean {
+    return this.middleware.length > 0 || isTracing();
+  }
+
+  observe<T>(activity: Activity, work: () => Promise<T>): Promise<T> {
+    if (!this.isObserving) return work();
+    return this.nest(isTracing() ? [traceActivity, ...this.middleware] : this.middleware, activity, async () => {
+      try {
+        return await work();
+      } catch (error) {
+        activity.outcome ??= "failed";
+        throw error;
+      } finally {
+        activity.outcome ??= "completed";
+      }
+    });
+  }
+
+  async reportFailure(failure: FailedAttempt): Promise<void> {
+    const { runId, task, step, error, final, willRetry } = failure;
+    const what = `${step && !final ? `step ${step} of ` : ""}run ${runId} of task ${task}`;
+    const message = `flowfabric: ${what} failed${willRetry ? " and will be retried" : ""}: ${describeError(error)}`;
+    this.logger[final && this.logger.error ? "error" : "warn"]?.(message);
+    this.active++;
+    for (const hook of this.onFailure) {
+      try {
+        await hook(failure);
+      } catch (error) {
+        this.warn(`an onFailure hook threw an error, which is ignored: ${String(error)}`);
+      }
+    }
+    this.active--;
+  }
+
+  private nest<T>([outer, ...inner]: Middleware[], activity: Activity, work: () => Promise<T>): Promise<T> {
+    if (!outer) return work();
+    let started: Promise<T> | undefined;
+    let failure: unknown;
+    const start = () => (started ??= this.nest(inner, activity, work));
+    const next = () => {
+      const finished = start().then(() => undefined);
+      finished.catch((error: unknown) => (failure = error));
+      return finished;
+    };
+    const wrap = async () => await outer(activity, next);
+    return wrap().then(start, (error: unknown) => {
+      if (error !== failure) this.warn(`middleware threw an error, which is ignored: ${String(error)}`);
+      return start();
+    });
+  }
+}

@@ -1,0 +1,12 @@
+// The entry point flowfabric/client. Nothing in this directory may use an API that only Node has.
+
+export { Client, type ClientOptions, type RunFilter } from "./client.js";
+export { type RunOptions, type Submission, type SubmitOptions, TaskHandle } from "./handle.js";
+export { Run } from "./run.js";
+export type { RunDescription, RunStatus, StepDescription, StreamEvent } from "./descriptions.js";
+export type { Activity, FailedAttempt, Logger, Middleware, Outcome } from "./hooks.js";
+export type { Duration } from "./duration.js";
+export type { Json, NotJson, Schema } from "./json.js";
+export type { Transaction } from "./transaction.js";
+export type { StoredError } from "./errors.js";
+export { BadValue, DuplicateRun, Failure, FlowFabricError, RunFailed, ServerAway, TimeoutError } from "./errors.js";

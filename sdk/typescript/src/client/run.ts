@@ -1,0 +1,186 @@
+import { type Connection, PATIENCE_MS, toError } from "./connection.js";
+import { describeRun, describeStep, fromWire, queryString } from "./descriptions.js";
+import type { RunDescription, StepDescription, StreamEvent } from "./descriptions.js";
+import { backoffMs, type Duration, durationText, optionalMs, pause } from "./duration.js";
+import { BadValue, FlowFabricError, hasCode, RunFailed, TimeoutError } from "./errors.js";
+import { encode } from "./json.js";
+
+const POLL_MS = 20_000;
+const FIRST_POLL_MS = 5000;
+const FAILURE_CODES = {
+  failed: "run_failed",
+  cancelled: "run_cancelled",
+  skipped: "run_cancelled",
+  timed_out: "run_expired",
+};
+
+interface Origin {
+  /** A run token. */
+  token?: string;
+  /** The run was submitted in a transaction, so the server may not have created it yet. */
+  uncommitted?: { task: string; key?: string };
+}
+
+/** One submission of a task. It is not a promise, so call `result()` to wait for it. */
+export class Run<Result = unknown> {
+  id: string;
+  readonly #connection: Connection;
+  readonly #origin: Origin;
+
+  /** @internal */
+  constructor(connection: Connection, id: string, origin: Origin = {}) {
+    this.id = id.replace(/^\{fp:(\d+)\}:/, "$1.");
+    this.#connection = connection;
+    this.#origin = origin;
+  }
+
+  /** Waits for the run to finish. Throws `RunFailed` if it did not complete, and `TimeoutError` after `timeout`. */
+  async result(options: { timeout?: Duration; signal?: AbortSignal } = {}): Promise<Result> {
+    if (this.#origin.token) throw new BadValue("token", "a run token cannot read the result", "emit it instead");
+    const deadline = Date.now() + (optionalMs(options.timeout, "timeout") ?? Infinity);
+    return this.#connection.whileWaiting(async () => {
+      for (let isFirst = true; ; isFirst = false) {
+        const waitMs = Math.max(0, Math.min(isFirst ? FIRST_POLL_MS : POLL_MS, deadline - Date.now()));
+        const path = await this.#path("", { input: "false", wait: `${waitMs}ms` });
+        const run = await this.#connection.call<RunDescription & { result: Result }>({ path, waitMs, ...options });
+        if (run.status === "completed") return run.result;
+        const code = (FAILURE_CODES as Record<string, string>)[run.status];
+        const error = (run.status === "failed" && run.error) || { message: run.reason ?? run.status };
+        if (code) throw Object.assign(new RunFailed(error, { code }), { runId: this.id });
+        const problem = `run ${this.id} has not finished: ${run.why}`;
+        if (Date.now() >= deadline) throw new TimeoutError(problem, { code: "timeout", field: "timeout" });
+        if (isFirst && run.status === "queued") await this.#warnIfUnclaimed(options.signal);
+      }
+    });
+  }
+
+  /** Returns the run's status, progress, pending approvals and times. */
+  async describe(): Promise<RunDescription> {
+    const path = await this.#path("", this.#origin.token ? {} : { input: "false" });
+    return describeRun(await this.#connection.call({ path }));
+  }
+
+  /** Returns the finished steps in the order in which they finished, followed by the open ones. */
+  async steps(): Promise<StepDescription[]> {
+    const steps: StepDescription[] = [];
+    for (let more = true; more;) {
+      const path = await this.#path("/steps", { after: steps.at(-1)?.name, after_key: steps.at(-1)?.key });
+      const page = await this.#connection.call<{ steps: object[]; more?: boolean }>({ path });
+      steps.push(...page.steps.map(describeStep));
+      more = page.more ?? false;
+    }
+    return steps.sort((a, b) => (a.seq ?? Number.MAX_VALUE) - (b.seq ?? Number.MAX_VALUE));
+  }
+
+  /** Sends a signal, which is stored until the run waits for it. A second signal with the same `key` is ignored. */
+  async signal(name: string, value?: unknown, options: { key?: string; by?: string } = {}): Promise<void> {
+    const body = encode(value, "value") ?? "";
+    const query = { key: options.key ?? crypto.randomUUID(), by: options.by };
+    await this.#connection.call({ path: await this.#path(`/signals/${encodeURIComponent(name)}`, query), body });
+  }
+
+  /** Answers the approval `name` with yes. An early answer is stored, so a misspelled name causes no error. */
+  async approve(name: string, options: { by?: string; comment?: string } = {}): Promise<void> {
+    await this.#act("/approve", { name, ...options });
+  }
+
+  /** Answers the approval `name` with no. */
+  async reject(name: string, options: { by?: string; comment?: string } = {}): Promise<void> {
+    await this.#act("/approve", { name, ...options, reject: true });
+  }
+
+  /** Cancels the run. With `ask`, its handler receives `CancelRequested` and can clean up first. */
+  async cancel(reason?: string, options: { ask?: boolean } = {}): Promise<void> {
+    try {
+      await this.#connection.post(await this.#path("/cancel"), { reason, ...options });
+    } catch (error) {
+      if (!hasCode(error, "execution_not_active") || (await this.describe()).status !== "cancelled") throw error;
+    }
+  }
+
+  /** Starts a finished run again. It reuses its completed steps, except those from `fromStep` on, or all if `fresh`. */
+  async retry(options: { fromStep?: string; fromKey?: string; fresh?: boolean } = {}): Promise<void> {
+    await this.#act("/retry", { from_step: options.fromStep, from_key: options.fromKey, fresh: options.fresh });
+  }
+
+  /** Creates a token that can read only this run's stream and status. `ttl` defaults to one hour. */
+  async token(options: { ttl?: Duration } = {}): Promise<string> {
+    const fields = { ttl: durationText(options.ttl, "ttl") };
+    return (await this.#connection.post<{ token: string }>(await this.#path("/token"), fields)).token;
+  }
+
+  /** Yields the run's events after the ID `after` until the run finishes. It reconnects without losing events. */
+  async *stream<T = unknown>(options: { after?: number; signal?: AbortSignal } = {}): AsyncGenerator<StreamEvent<T>> {
+    let after = options.after ?? 0;
+    for (let failures = 0; ; failures++) {
+      const path = await this.#path("/stream", { after: String(after) });
+      const { chunks = [] } = await this.#connection.send({ path, stream: true, signal: options.signal });
+      for await (const { type, data } of serverSentEvents(chunks)) {
+        if (type === "end") return;
+        if (type === "failure") throw toError(data);
+        const event = fromWire(data) as StreamEvent<T>;
+        [after, failures] = [event.id, 0];
+        yield event;
+      }
+      await pause(backoffMs(failures), options.signal);
+    }
+  }
+
+  /** A run that waits behind other runs is normal, so only the first run of a queue causes a warning. */
+  async #warnIfUnclaimed(signal?: AbortSignal): Promise<void> {
+    const request = this.#connection.post<Record<string, string>>("/v1/ops/why", { execution_id: this.id }, { signal });
+    const why = await request.catch(() => undefined);
+    if (why?.reason !== "claimable") return;
+    this.#connection.hooks.warn(`run ${this.id} has not started: ${why.sentence}. Start a worker with app.worker().`);
+  }
+
+  /** The request ID makes the request safe to send again. */
+  async #act(suffix: string, fields: object): Promise<void> {
+    await this.#connection.post(await this.#path(suffix), { ...fields, request_id: crypto.randomUUID() });
+  }
+
+  async #path(suffix: string, query: Record<string, string | undefined> = {}): Promise<string> {
+    const deadline = Date.now() + PATIENCE_MS;
+    for (let tries = 0; this.#origin.uncommitted; tries++) {
+      const { task, key } = this.#origin.uncommitted;
+      // Another client may have taken the key while the transaction was open.
+      const found = (await findRun(this.#connection, this.id)) ?? (key && (await findRun(this.#connection, key, task)));
+      if (found) [this.id, this.#origin.uncommitted] = [found.id, undefined];
+      else if (Date.now() < deadline) await pause(backoffMs(tries));
+      else {
+        const advice = "commit its transaction first. If you did, run `ff doctor` to see why it was rejected";
+        throw new FlowFabricError(`run ${this.id} does not exist`, { code: "execution_not_found", advice });
+      }
+    }
+    return `/v1/runs/${encodeURIComponent(this.id)}${suffix}${queryString({ ...query, token: this.#origin.token })}`;
+  }
+}
+
+export async function findRun<R>(connection: Connection, keyOrId: string, task?: string): Promise<Run<R> | undefined> {
+  try {
+    const path = `/v1/runs/${encodeURIComponent(keyOrId)}${queryString({ input: "false", task })}`;
+    return new Run(connection, (await connection.call<{ id: string }>({ path })).id);
+  } catch (error) {
+    if (hasCode(error, "execution_not_found")) return undefined;
+    throw error;
+  }
+}
+
+/** Ends when the connection does, for whatever reason. */
+async function* serverSentEvents(chunks: AsyncIterable<Uint8Array> | never[]) {
+  const decoder = new TextDecoder();
+  let unread = "";
+  try {
+    for await (const chunk of chunks) {
+      const blocks = (unread + decoder.decode(chunk, { stream: true })).split("\n\n");
+      unread = blocks.pop() ?? "";
+      for (const lines of blocks.map((block) => block.split("\n"))) {
+        const field = (name: string) => lines.find((line) => line.startsWith(name))?.slice(name.length);
+        const data = field("data: ");
+        if (data) yield { type: field("event: "), data: JSON.parse(data) as object };
+      }
+    }
+  } catch (error) {
+    if (error instanceof SyntaxError) throw error;
+  }
+}

@@ -1,0 +1,58 @@
+import type { Connection, Transport } from "./connection.js";
+import { BadValue, checkCount } from "./errors.js";
+import type { TaskHandle } from "./handle.js";
+import { checkText } from "./json.js";
+import { Run } from "./run.js";
+
+/** A `Client` or `PoolClient` of the `pg` package on which you have run `BEGIN`. */
+export interface Transaction {
+  query(text: string, values: unknown[]): Promise<{ rows: Record<string, unknown>[] }>;
+  /** A pool has this property. A pool is no transaction, because each query may use another connection. */
+  totalCount?: never;
+}
+
+type Submitted = { fields: ReturnType<TaskHandle["fields"]> & { key?: string; delay?: string }; input?: string };
+type Store = { family?: string; database_id?: string; sql_schema?: string };
+
+const stores = new WeakMap<Transport, Store>();
+
+export async function submitInTransaction<R>(connection: Connection, transaction: Transaction, runs: Submitted[]) {
+  const rows = runs.map(sqlArguments);
+  const sql = `SELECT ${await storeSchema(connection, transaction)}.submit($1::text, $2::text, lane => $3::text,
+    delay => $4::interval, priority => $5::int4, key => $6::text, tags => $7::jsonb, policy => $8::jsonb) AS id`;
+  const submitted: Run<R>[] = [];
+  for (const [index, values] of rows.entries()) {
+    const id = String((await transaction.query(sql, values)).rows[0]?.id);
+    submitted.push(new Run(connection, id, { uncommitted: runs[index]?.fields }));
+  }
+  return submitted;
+}
+
+/** Returns the store's quoted schema. URLs cannot be compared, because one may name a pooler or an ff-server. */
+async function storeSchema(connection: Connection, transaction: Transaction): Promise<string> {
+  if (typeof transaction.query !== "function" || "totalCount" in transaction) {
+    throw new BadValue("transaction", "expected a pg client", "pass the client that you got from pool.connect()");
+  }
+  const store = stores.get(connection.transport) ?? (await connection.post<Store>("/v1/ops/capabilities", {}));
+  stores.set(connection.transport, store);
+  const [oid, system] = store.family === "postgres" ? (store.database_id ?? "").split("@") : [];
+  const sql = `SELECT 1 FROM pg_database, pg_namespace WHERE datname = current_database() AND pg_database.oid::text = $1
+    AND nspname = $2 ${system ? "AND (SELECT system_identifier::text FROM pg_control_system()) = $3" : ""}`;
+  const { rows } = await transaction.query(sql, [oid ?? "", store.sql_schema ?? "", ...(system ? [system] : [])]);
+  if (rows.length > 0 && store.sql_schema) return `"${store.sql_schema.replaceAll('"', '""')}"`;
+  throw new BadValue("transaction", "it is not on the store's PostgreSQL database", "submit after the commit instead");
+}
+
+/** Checks the SQL function's limits first, because an error in SQL would abort the caller's transaction. */
+function sqlArguments({ fields, input = "null" }: Submitted): unknown[] {
+  const { task, queue = "default", key, priority = 0, delay, tags = {}, limits, share, ...submit_options } = fields;
+  const { definition, trace, extra_limits } = submit_options;
+  if (key !== undefined) checkText(key, "key", 1, 256);
+  if (!/^[ -~]{1,64}$/.test(queue))
+    throw new BadValue("queue", `"${queue}" is not valid`, "use 1 to 64 ASCII characters");
+  checkCount(priority, "priority", 0, 9000);
+  for (const text of Object.entries(tags).flat()) checkText(text, "tags");
+  for (const text of [limits ?? [], extra_limits ?? [], share ?? []].flat()) checkText(text, "limits");
+  const policy = JSON.stringify({ limits, share, submit_options: { definition, trace, extra_limits } });
+  return [task, input, queue, delay, priority, key, JSON.stringify(tags), policy];
+}

@@ -1,0 +1,50 @@
+// Everything that depends on the operating system.
+
+import { existsSync, readFileSync, statSync } from "node:fs";
+import { createRequire } from "node:module";
+import { join } from "node:path";
+
+export const PLATFORM_PACKAGE = `@flowfabric/${process.platform}-${process.arch}`;
+export const STOP_SIGNALS = ["SIGTERM", "SIGINT"] as const;
+
+/** The program that was named, the one in this platform's package, or the one in PATH. */
+export function serverCommand(): [string, ...string[]] {
+  if (process.env.FLOWFABRIC_SERVER) return [process.env.FLOWFABRIC_SERVER];
+  // A bundler moves this file or leaves __filename undefined, so the project's directory is searched too.
+  for (const origin of [typeof __filename === "string" ? __filename : "/", join(process.cwd(), "index.js")]) {
+    try {
+      const sdk = createRequire(origin).resolve("flowfabric/package.json");
+      if (process.platform === "win32") return [createRequire(sdk).resolve(`${PLATFORM_PACKAGE}/ff-server.exe`)];
+      const ff = createRequire(sdk).resolve(`${PLATFORM_PACKAGE}/ff`);
+      return existsSync(`${ff}-server`) ? [`${ff}-server`] : [ff, "ff-server"]; // a static ff contains the server
+    } catch {
+      continue;
+    }
+  }
+  return ["ff-server"];
+}
+
+/** Lets a server or a worker on the same machine notice that this process has died. */
+export function processIdentity(): { machine?: string; process_start?: string } {
+  if (process.platform !== "linux") return {};
+  try {
+    const boot = readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
+    return { machine: `${boot}/${statSync("/proc/self/ns/pid").ino}`, process_start: processStart(process.pid) };
+  } catch {
+    return {};
+  }
+}
+
+export function isDead({ pid, process_start }: { pid?: number; process_start?: string }): boolean {
+  try {
+    return pid !== undefined && process.kill(pid, 0) && processStart(pid) !== process_start;
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === "ESRCH";
+  }
+}
+
+function processStart(pid: number): string | undefined {
+  const stat = readFileSync(`/proc/${pid}/stat`, "utf8");
+  const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
+  return fields[0] === "Z" ? undefined : fields[19];
+}

@@ -1,0 +1,204 @@
+import { AsyncResource } from "node:async_hooks";
+import type { Worker as Thread } from "node:worker_threads";
+import { pause } from "../client/duration.js";
+import type { Hooks } from "../client/hooks.js";
+import type { Definition } from "../definition.js";
+import { History, HistoryCache } from "./history.js";
+import { Invocation, RELEASE_DELAY_MS } from "./invocation.js";
+import { invoke, type Runs } from "./invoke.js";
+import { type Call, type ClaimedRun, WAIT_MS } from "./protocol.js";
+import { Sender } from "./sender.js";
+import { Stragglers } from "./stragglers.js";
+import { Watcher } from "./watcher.js";
+
+const TICK_MS = 250;
+const CLAIMS_AHEAD = 16; // announced in advance, so that most claims don't wake the heartbeat thread
+const RELEASE_WAIT_MS = 5000;
+
+export type Settings = { queues?: readonly string[]; concurrency: number; leaseMs: number; graceMs: number };
+export type Claim = { fields: object; accept(runs: ClaimedRun[], isCancelled?: boolean): void };
+
+/** Claims runs, gives them slots and starts their handlers. */
+export class Dispatcher {
+  /** By lease, until the server has the invocation's last command. */
+  readonly held = new Map<string, Invocation>();
+  /** Work for the whole worker runs in it, so that no handler inherits another run's context. */
+  readonly context = new AsyncResource("flowfabric.worker");
+  readonly sender = new Sender(this);
+  readonly watcher = new Watcher(this);
+  readonly stragglers: Stragglers;
+  /** The first run of a batch holds the slot. */
+  readonly #slots = new Set<Invocation>();
+  /** For each claim in flight, the slots that it may fill. */
+  readonly #reserved = new Map<string, number>();
+  readonly #cache = new HistoryCache();
+  readonly #ticker = setInterval(() => this.#tick(), TICK_MS);
+  #claims = 0;
+  #waitingClaim?: AbortController;
+  #hasBacklog = false;
+  #isolation?: Promise<void>;
+  #isStopping = false;
+
+  constructor(
+    readonly call: Call,
+    readonly hooks: Hooks,
+    private readonly tasks: ReadonlyMap<string, Definition>,
+    private readonly settings: Settings,
+    private readonly heartbeat: Thread,
+  ) {
+    this.stragglers = new Stragglers(settings.graceMs);
+  }
+
+  /** Starts claiming runs of the current tasks, in place of an earlier claim. */
+  restartClaim(): void {
+    this.#waitingClaim?.abort();
+    void this.#claimIfFree();
+  }
+
+  /** Lets the running handlers finish, and releases the runs that are left after the grace period. */
+  async drain(graceMs: number): Promise<void> {
+    this.#isStopping = true;
+    this.restartClaim();
+    await until(() => this.held.size === 0, graceMs);
+    for (const run of this.held.values()) run.release();
+    await until(
+      () => this.held.size + this.#reserved.size + this.hooks.active === 0 && !this.sender.isBusy,
+      RELEASE_WAIT_MS,
+    );
+    clearInterval(this.#ticker);
+    this.watcher.stop();
+  }
+
+  running(): Invocation[] {
+    return [...this.held.values()].filter(({ isLoaded, outcome }) => isLoaded && !outcome);
+  }
+
+  /** The last commands of these runs are about to be sent. Returns a claim to send along with them. */
+  freeSlots(runs: Invocation[]): Claim | undefined {
+    for (const run of runs) {
+      if (run.outcome === "suspended") this.#cache.put(run.claim.run, run.history);
+      this.#slots.delete(run);
+    }
+    return this.#hasBacklog ? this.#reserve() : undefined;
+  }
+
+  forget(run: Invocation): void {
+    this.#slots.delete(run);
+    this.held.delete(run.claim.lease);
+    if (!this.#waitingClaim) void this.#claimIfFree();
+  }
+
+  /** Frees the run's slot until `wait` settles, so that the run that it waits for can start. */
+  async lendSlot<T>(run: Invocation, wait: () => Promise<T>): Promise<T> {
+    this.#slots.delete(run);
+    void this.#claimIfFree();
+    try {
+      return await wait();
+    } finally {
+      if (!run.outcome) this.#slots.add(run);
+    }
+  }
+
+  #tick(): void {
+    for (const run of this.running()) this.watcher.watch(run);
+    if (this.held.size > 0) this.#updateHeartbeat();
+  }
+
+  /** The claims cover the runs that arrive before the next update, however long the event loop is blocked. */
+  #updateHeartbeat(): void {
+    const next = Array.from({ length: CLAIMS_AHEAD }, (_, index) => String(this.#claims + index + 1));
+    this.heartbeat.postMessage({ leases: [...this.held.keys()], claims: [...this.#reserved.keys(), ...next] });
+  }
+
+  #reserve(): Claim | undefined {
+    const reserved = [...this.#reserved.values()].reduce((sum, slots) => sum + slots, 0);
+    const max = Math.min(this.settings.concurrency - this.#slots.size - reserved, 1000);
+    if (max <= 0 || this.#isolation || this.#isStopping || this.tasks.size === 0) return undefined;
+    const tasks = [...this.tasks.values()];
+    const queues = this.settings.queues ?? [...new Set(tasks.map(({ queue }) => queue))];
+    const first = this.#claims++ % queues.length; // the server serves the first queues first
+    const fields = {
+      request_id: String(this.#claims),
+      max,
+      lease_ms: this.settings.leaseMs,
+      queues: [...queues.slice(first), ...queues.slice(0, first)],
+      tasks: tasks.filter(({ queue }) => queues.includes(queue)).map(({ name }) => name),
+      idle: this.#slots.size === 0,
+    };
+    this.#reserved.set(fields.request_id, max);
+    if (this.#claims % CLAIMS_AHEAD === 1) this.#updateHeartbeat();
+    const accept = (runs: ClaimedRun[], isCancelled = false) => {
+      this.#reserved.delete(fields.request_id);
+      this.#hasBacklog = runs.length >= max;
+      if (runs.length > 0) this.context.runInAsyncScope(() => this.#accept(runs, isCancelled || this.#isStopping));
+      setImmediate(() => void this.#claimIfFree());
+    };
+    return { fields, accept };
+  }
+
+  async #claimIfFree(): Promise<void> {
+    const claim = this.#waitingClaim ? undefined : this.#reserve();
+    if (!claim) return;
+    const { signal } = (this.#waitingClaim = new AbortController());
+    const response = await this.call<{ runs?: ClaimedRun[] }>("claim", { ...claim.fields, wait_ms: WAIT_MS }, signal)
+      .catch(async (error: unknown) => {
+        // The server may have handed out runs at the last moment, and repeating the request returns them.
+        // Their leases may be stale, so they are released and never started.
+        if (signal.aborted) return this.call<{ runs?: ClaimedRun[] }>("claim", claim.fields);
+        this.hooks.warn(`cannot claim runs, and will keep retrying: ${String(error)}`);
+        await pause(1000, signal);
+      })
+      .catch(() => undefined);
+    this.#waitingClaim = undefined;
+    claim.accept(response?.runs ?? [], signal.aborted);
+  }
+
+  #accept(claimed: ClaimedRun[], isUnwanted: boolean): void {
+    const calls = new Map<unknown, Runs>();
+    for (const claim of claimed) {
+      const definition = this.tasks.get(claim.task);
+      const run = new Invocation(claim, definition!, this);
+      const group = definition?.isBatch ? (claim.batch ?? run) : run;
+      this.held.set(claim.lease, run);
+      if (!definition) this.hooks.warn(`this worker has no task "${claim.task}" for run ${claim.run}`);
+      if (!definition || isUnwanted) run.release(definition ? 0 : RELEASE_DELAY_MS);
+      else if (!calls.get(group)?.push(run)) calls.set(group, [run]);
+    }
+    for (const runs of calls.values()) void this.#start(runs);
+  }
+
+  async #start(runs: Runs): Promise<void> {
+    const [run] = runs;
+    const { history, alone_ms, limits } = run.claim;
+    this.#slots.add(run);
+    while (this.#isolation) await this.#isolation;
+    if (alone_ms !== undefined) await this.#isolate(run, alone_ms);
+    if (limits) await this.stragglers.waitFor(limits);
+    if (history) {
+      const cached = this.#cache.take(run.claim.run, history.id);
+      run.history = (history.complete ? undefined : cached) ?? new History(history.id);
+      for (const step of history.steps ?? []) run.history.record(step);
+      if (!history.complete) await run.refresh();
+      run.history.markSeen(history.last);
+    }
+    for (const each of runs) each.isLoaded = true;
+    invoke(runs);
+  }
+
+  /** The run has crashed a worker before. If it crashes this one too, it must take no other runs with it. */
+  #isolate(run: Invocation, atMostMs: number): Promise<void> {
+    const isAlone = until(() => this.running().length === 0 || this.#isStopping, atMostMs);
+    this.#isolation = isAlone.then(async () => {
+      await until(() => !this.held.has(run.claim.lease) || this.#isStopping, atMostMs);
+      this.#isolation = undefined;
+      void this.#claimIfFree();
+    });
+    return isAlone;
+  }
+}
+
+/** Polls, because it is used only at shutdown and after a crash. */
+async function until(condition: () => boolean, atMostMs: number): Promise<void> {
+  const deadline = performance.now() + atMostMs;
+  while (!condition() && performance.now() < deadline) await pause(5);
+}

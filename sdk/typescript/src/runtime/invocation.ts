@@ -1,0 +1,315 @@
+// The state machine of one call of a handler.
+//
+// The handler opens operations and waits for them. Once it has settled, which means that its microtasks have run,
+// `advance` does the first of these things that applies:
+//
+// 1. It delivers the outcome with the lowest seq. Every invocation of a run therefore sees the same outcomes in the
+//    same order, and a race always has the same winner.
+// 2. It records where a cancellation request is thrown, as a step whose seq gives the request its place in that order.
+// 3. It starts new work. This comes after all deliveries, so a branch that lost a race never starts anything again.
+// 4. It suspends the run, if no step is executing and no response is outstanding.
+
+import { BadValue, CancelRequested } from "../client/errors.js";
+import type { Outcome } from "../client/hooks.js";
+import { withField } from "../client/json.js";
+import type { Definition } from "../definition.js";
+import type { Dispatcher } from "./dispatcher.js";
+import { History, type SavedStep, sha256, stepId } from "./history.js";
+import { Operation, type Plan } from "./operation.js";
+import { type ClaimedRun, commandError, type CommandResult, type WireStep } from "./protocol.js";
+
+const CANCEL_STEP = "cancel requested"; // saved as a failed step, so that retrying the run deletes it
+const MAX_SPARED = 100; // so that the list fits into the details of an error
+const MAX_STEPS = 10_000;
+const LINGER_MIN_STEPS = 50; // with a longer history, a run waits a few times the cost of a replay before it suspends
+export const RELEASE_DELAY_MS = 10_000;
+
+export class Invocation {
+  history = new History();
+  /** The operations whose promises have not settled. */
+  readonly pending = new Set<Operation>();
+  cancelReason?: string;
+  /** Set when the invocation has ended. From then on its promises never settle. */
+  outcome?: Outcome;
+  /** What the handler threw, if the outcome is a failure. */
+  failure: unknown;
+  readonly onEnd: (() => void)[] = [];
+  /** The highest seq that the handler has received. */
+  delivered = 0;
+  /** The highest seq that an event has reported. */
+  reported = 0;
+  isLoaded = false;
+
+  readonly #uses = new Map<SavedStep, number>();
+  #withdrawals: SavedStep[] = [];
+  #outstanding = 0; // attempts and requests in progress
+  #barriers = 0; // requests that must be answered before new work starts
+  #isAdvanceDue = false;
+  #linger?: NodeJS.Timeout | "over";
+
+  constructor(
+    readonly claim: ClaimedRun,
+    readonly definition: Definition,
+    readonly host: Dispatcher,
+  ) {
+    this.cancelReason = claim.cancel_requested;
+  }
+
+  /** Throws, before anything has had an effect, if one of the steps could not be saved. */
+  open<T>(name: string, keys: string[], plan: Plan<T>, isCleanup: boolean): Operation<T> {
+    const count = this.history.steps.size + keys.filter((key) => this.#isNewStep(name, key, plan)).length;
+    if (count > Math.max(MAX_STEPS, this.history.steps.size)) {
+      const problem = `the run would have ${count} steps, and the limit is ${MAX_STEPS}`;
+      throw new BadValue(name, problem, "do more in each step, or use task.continueAsNew", "step_limit_exceeded");
+    }
+    const steps = keys.map((key) => this.history.step(name, key, plan.kind));
+    const operation = new Operation(plan, steps as [SavedStep], isCleanup, this);
+    operation.ordinal = this.#uses.get(operation.steps[0]) ?? 0;
+    for (const step of steps) this.#uses.set(step, (this.#uses.get(step) ?? 0) + 1);
+    const position = this.cancelReason && this.history.steps.get(stepId(cancelStep(operation)))?.seq;
+    if (position) operation.failure = { error: this.#cancelRequested(), position };
+    this.pending.add(operation);
+    this.notify();
+    return operation;
+  }
+
+  /** The handler has cancelled the operation. Later invocations must not start it again. */
+  abandon(operation: Operation, error: unknown): void {
+    if (!this.pending.has(operation)) return;
+    operation.failure = { error, position: 0 };
+    this.#withdraw(operation);
+    this.#settle(operation);
+  }
+
+  /** The handler has returned, so signals that its open waits have taken go back to the mailbox. */
+  withdrawSignalWaits(): void {
+    for (const operation of this.pending) if (operation.plan.kind === "signal") this.#withdraw(operation);
+    this.#sendWithdrawals();
+  }
+
+  unusedSteps(): object[] {
+    return [...this.history.steps.values()]
+      .filter((step) => !this.#uses.has(step) && step.name !== CANCEL_STEP && step.state !== "withdrawn")
+      .map(({ name, key }) => ({ name, key }));
+  }
+
+  /** Sends a command. `json` is its `value`, `values` or `input`. */
+  async post(type: string, fields: object, json?: string, emitter?: object): Promise<CommandResult> {
+    const { lease } = this.claim;
+    const field = type === "start_child" || type === "continue_as_new" ? "input" : emitter ? "values" : "value";
+    const body = withField(JSON.stringify({ type, lease, ...fields }), field, json);
+    const result = await this.host.sender.submit({ body, emitter, ends: this.outcome && this });
+    this.cancelReason ??= result.cancel_requested;
+    if (result.error?.code !== "lease_lost") return result;
+    this.lose();
+    return {};
+  }
+
+  /** Sends a command about a step, and records the step's new state. Throws if the server rejects the command. */
+  async request(type: string, step: { name: string; key: string }, fields: object, json?: string) {
+    const identity = { name: type === "charge" ? undefined : step.name, key: step.key, started_after: this.delivered };
+    const result = await this.post(type, { ...identity, ...fields }, json);
+    if (result.error) throw commandError(result.error);
+    if (result.step) this.receiveStep(result.step, result.saved ? json : undefined);
+    return result;
+  }
+
+  /** Sends the command that ends the lease. If the server rejects it, the run must not stay leased. */
+  async end(outcome: Outcome, type: string, fields: object): Promise<CommandResult> {
+    this.stop(outcome);
+    const result = await this.post(type, fields);
+    if (!result.error || type === "release") return result;
+    this.host.hooks.warn(`run ${this.claim.run} will run again, because ${type} failed: ${result.error.message}`);
+    return this.post("release", { delay_ms: RELEASE_DELAY_MS });
+  }
+
+  stop(outcome: Outcome): void {
+    this.outcome = outcome;
+    for (const operation of this.pending) this.#close(operation);
+    for (const listener of this.onEnd.splice(0)) listener();
+  }
+
+  release(delayMs = 0): void {
+    if (!this.outcome) void this.end("interrupted", "release", { delay_ms: delayMs });
+  }
+
+  lose(): void {
+    if (this.outcome) return;
+    this.stop("interrupted");
+    this.host.forget(this);
+  }
+
+  receiveStep(step: WireStep, json?: string): void {
+    if (!this.outcome) this.history.record(step, json);
+    this.notify();
+  }
+
+  /** Reads the steps after those that the invocation has seen. If that is impossible, the invocation ends. */
+  async refresh(): Promise<void> {
+    const { run, lease } = this.claim;
+    try {
+      for (let more = true; more && !this.outcome;) {
+        const fields = { run, lease, after: this.history.seen };
+        const page = await this.host.call<{ steps?: WireStep[]; more?: boolean }>("steps", fields);
+        for (const step of page.steps ?? []) this.receiveStep(step);
+        if (!this.outcome) this.history.markSeen(Math.max(0, ...(page.steps ?? []).map(({ seq = 0 }) => seq)));
+        more = page.more ?? false;
+      }
+    } catch {
+      this.release(RELEASE_DELAY_MS);
+    }
+  }
+
+  /** Immediates run after all microtasks, so the handler has settled by then. */
+  notify(): void {
+    if (this.#isAdvanceDue || this.outcome) return;
+    this.#isAdvanceDue = true;
+    setImmediate(() => {
+      this.#isAdvanceDue = false;
+      if (!this.outcome) this.#advance([...this.pending]);
+    });
+  }
+
+  #advance(pending: Operation[]): void {
+    this.#sendWithdrawals();
+    const unordered = pending.filter(({ plan, failure }) => plan.isUnordered && !failure);
+    for (const operation of unordered) {
+      if (!operation.isStarted && !this.#recordCancel([operation])) this.#start(operation);
+    }
+    if (unordered[0]) return unordered[0].position === 0 ? this.#deliver(unordered[0], 0) : undefined;
+
+    const positions = pending.map(({ position }) => position);
+    const first = Math.min(...positions);
+    if (first < Infinity) return this.#deliver(pending[positions.indexOf(first)]!, Math.floor(first));
+    if (this.#barriers > 0 || this.#recordCancel(pending)) return;
+    for (const operation of pending) this.#start(operation);
+    if (this.#outstanding === 0) return this.#suspendOrWait(pending);
+    if (pending.some(isAttempting) && !pending.every(isAttempting)) this.host.watcher.watch(this);
+  }
+
+  #start(operation: Operation): void {
+    const fail = (error: unknown) => (operation.failure ??= { error, position: this.history.seen + 0.5 });
+    for (const step of operation.due) {
+      step.isBusy = true;
+      this.#stopLingering();
+      this.#track(operation.plan.perform(step, operation).catch(fail), () => (step.isBusy = false));
+    }
+  }
+
+  /** Keeps the run from being suspended until `work` has settled. */
+  #track(work: Promise<unknown>, onSettled?: () => void): void {
+    const finish = () => {
+      this.#outstanding--;
+      onSettled?.();
+      this.notify();
+    };
+    this.#outstanding++;
+    work.then(finish, finish);
+  }
+
+  #deliver(operation: Operation, seq: number): void {
+    if (seq > this.history.seen && this.pending.size > 1) {
+      // Another operation may have finished earlier.
+      if (this.#barriers === 0) this.#holdBack(this.refresh());
+      return;
+    }
+    this.delivered = Math.max(this.delivered, seq);
+    this.#settle(operation);
+    if (!(operation.failure?.error instanceof CancelRequested)) return;
+    if (operation.isStarted && operation.plan.kind !== "child") this.#withdraw(operation);
+    // Steps that were under way may finish, including their retries. Python's record spares all open steps.
+    const spared = this.history.steps.get(stepId(cancelStep(operation)))?.error?.details as string[] | undefined;
+    for (const other of this.pending) {
+      if (other.plan.isFunction)
+        other.isCleanup ||= other.isStarted || (spared?.includes(stepId(other.steps[0])) ?? true);
+    }
+  }
+
+  /** Saves that an operation throws the cancellation request before it does, so that later invocations agree. */
+  #recordCancel(candidates: Operation[]): boolean {
+    const target = this.cancelReason && candidates.find((other) => !other.isCleanup && !isAttempting(other));
+    if (!target) return false;
+    const failure = (target.failure = { error: this.#cancelRequested(), position: Infinity });
+    const started = [...this.pending].filter(({ plan, isStarted }) => plan.isFunction && isStarted);
+    const details = started.slice(0, MAX_SPARED).map(({ steps }) => stepId(steps[0]));
+    const error = { type: "CancelRequested", message: this.cancelReason, details };
+    const saved = this.request("fail_step", cancelStep(target), { error, final: true }).catch(() => undefined);
+    this.#holdBack(saved.then((result) => (failure.position = result?.step?.seq ?? this.history.seen + 0.5)));
+    return true;
+  }
+
+  /** Starts no new work until the request has been answered. */
+  #holdBack(request: Promise<unknown>): void {
+    this.#barriers++;
+    this.#track(request, () => this.#barriers--);
+  }
+
+  #suspendOrWait(pending: Operation[]): void {
+    if (!pending.some(({ isAwaited }) => isAwaited)) return; // the handler is busy with something else
+    const needed = pending.filter(({ plan }) => plan.kind === "child").map(({ needed }) => needed);
+    const count = this.history.steps.size;
+    if (count >= LINGER_MIN_STEPS && this.#linger !== "over" && (needed.length === 0 || needed.includes(1))) {
+      this.#linger ??= setTimeout(() => {
+        this.#linger = "over";
+        this.notify();
+      }, count / 10);
+      return this.host.watcher.watch(this);
+    }
+    const children = Math.min(MAX_STEPS, ...needed);
+    void this.end("suspended", "suspend", { after: this.history.seen, children, cancel_seen: !!this.cancelReason });
+  }
+
+  #isNewStep(name: string, key: string, plan: Plan): boolean {
+    const step = this.history.steps.get(stepId({ name, key }));
+    if (step && step.kind !== plan.kind && step.state !== "withdrawn") {
+      throw new BadValue(name, `this run already has a ${step.kind} with that name`, "use a different name");
+    }
+    if (step && this.#uses.has(step) && (!plan.isShared || plan.isUnordered)) {
+      throw new BadValue(
+        name,
+        `this step name was used twice${key && ` with the key "${key}"`}`,
+        "give each call a key option",
+      );
+    }
+    return !step;
+  }
+
+  #cancelRequested(): CancelRequested {
+    return new CancelRequested(this.cancelReason ?? "", { code: "cancel_asked" });
+  }
+
+  #withdraw({ plan, steps }: Operation): void {
+    const isOpen = ({ seq, kind, state }: SavedStep) => !seq || (kind === "signal" && state === "completed");
+    if (!plan.isShared) this.#withdrawals.push(...steps.filter(isOpen));
+  }
+
+  #sendWithdrawals(): void {
+    for (const step of this.#withdrawals.splice(0)) this.#holdBack(this.request("withdraw", step, {}));
+  }
+
+  #settle(operation: Operation): void {
+    this.#close(operation);
+    operation.settle();
+    this.notify();
+  }
+
+  #close(operation: Operation): void {
+    this.pending.delete(operation);
+    this.#stopLingering();
+    operation.onClose?.();
+    operation.abort?.();
+  }
+
+  #stopLingering(): void {
+    clearTimeout(this.#linger);
+    this.#linger = undefined;
+  }
+}
+
+const isAttempting = ({ plan, steps }: Operation) => plan.isFunction && steps[0].isBusy;
+
+/** The step that records a cancellation request for this operation. Every SDK must use this format. */
+function cancelStep({ steps: [step], ordinal }: Operation): { name: string; key: string } {
+  const place = `${step.name}/${step.key}/${ordinal}`;
+  return { name: CANCEL_STEP, key: Buffer.byteLength(place) > 200 ? sha256(place) : place };
+}

@@ -1,0 +1,110 @@
+import { FlowFabricError } from "../client/errors.js";
+import type { SavedStep } from "./history.js";
+
+/** Describes something that a handler can wait for: a step, a wait, a charge or a group of children. */
+export interface Plan<T = unknown> {
+  kind: "step" | "sleep" | "signal" | "child";
+  /** The key of each step. By default there is one step, whose key is the `key` option. */
+  keys?: string[];
+  /** Creates a step on the server, or makes an attempt. If it throws, the handler receives that error. */
+  perform(step: SavedStep, operation: Operation): Promise<unknown>;
+  /** Returns the outcome, once all the steps have finished. */
+  read(first: SavedStep, steps: SavedStep[]): T | PromiseLike<T>;
+  /** The most steps that are open at once. */
+  concurrency?: number;
+  /** `perform` calls a function of the user, which a cancellation request doesn't interrupt. */
+  isFunction?: boolean;
+  /** The outcome is known as soon as the step exists. It has no seq, and is delivered before all other outcomes. */
+  isUnordered?: boolean;
+  /** Other operations may use the same step, so this one never withdraws it. */
+  isShared?: boolean;
+}
+
+const ignore = () => undefined;
+
+/** A plan in progress, and its promise. It notices when it is awaited, and never causes an unhandled rejection. */
+export class Operation<T = unknown> {
+  readonly promise: TaskPromise<T>;
+  /** Replaces the outcome. Its position is Infinity while it is being saved. */
+  failure?: { error: unknown; position: number };
+  /** Counts the earlier operations on the same step. */
+  ordinal = 0;
+  isAwaited = false;
+  /** Aborts the attempt that is executing. */
+  abort?: () => void;
+  /** Called once the operation has been delivered or abandoned, or its invocation has ended. */
+  onClose?: () => void;
+  /** Has the stack of the handler's call, because outcomes are delivered from the event loop. */
+  callSite?: Error;
+  settle!: () => void;
+  #unfinished: SavedStep[];
+  #lastSeq = 0;
+
+  constructor(
+    readonly plan: Plan<T>,
+    readonly steps: [SavedStep, ...SavedStep[]],
+    public isCleanup: boolean,
+    readonly owner: { notify(): void; abandon(operation: Operation, reason: unknown): void },
+  ) {
+    this.#unfinished = steps;
+    this.promise = new TaskPromise<T>((resolve, reject) => {
+      this.settle = () => {
+        try {
+          if (this.failure) return reject(this.failure.error);
+          resolve(plan.read(steps[0], steps));
+        } catch (error) {
+          if (error instanceof FlowFabricError) error.stack = this.callSite?.stack?.replace(/.*/, () => String(error));
+          reject(error);
+        }
+      };
+    });
+    this.promise.catch(ignore);
+    this.promise.operation = this;
+  }
+
+  get unfinished(): SavedStep[] {
+    if (!this.#unfinished.some(({ seq }) => seq)) return this.#unfinished;
+    for (const { seq = 0 } of this.#unfinished) this.#lastSeq = Math.max(this.#lastSeq, seq);
+    return (this.#unfinished = this.#unfinished.filter(({ seq }) => !seq));
+  }
+
+  /** The place of the outcome among the run's outcomes, or Infinity if that is not known yet. */
+  get position(): number {
+    if (this.failure) return this.failure.position;
+    if (this.plan.isUnordered) return this.steps[0].state === "absent" ? Infinity : 0;
+    return this.unfinished.length > 0 ? Infinity : this.#lastSeq;
+  }
+
+  get isStarted(): boolean {
+    return !isUnstarted(this.steps[0]);
+  }
+
+  /** The steps for which `perform` should be called now. */
+  get due(): SavedStep[] {
+    const { unfinished } = this;
+    const due = this.failure ? [] : unfinished.filter((step) => isUnstarted(step) || isReady(step));
+    return due.slice(0, Math.max(0, (this.plan.concurrency ?? Infinity) - (unfinished.length - due.length)));
+  }
+
+  /** How many more steps must finish before the operation can make progress. */
+  get needed(): number {
+    return this.unfinished.some(isUnstarted) ? 1 : this.unfinished.length;
+  }
+}
+
+const isUnstarted = (step: SavedStep) => step.state === "absent" && !step.isBusy;
+const isReady = (step: SavedStep) => step.state === "ready" && !step.isBusy;
+
+export class TaskPromise<T> extends Promise<T> {
+  static override readonly [Symbol.species] = Promise;
+  operation?: Operation;
+
+  override then<A = T, B = never>(
+    onValue?: ((value: T) => A | PromiseLike<A>) | null,
+    onError?: ((reason: unknown) => B | PromiseLike<B>) | null,
+  ): Promise<A | B> {
+    if (this.operation) this.operation.isAwaited = true;
+    this.operation?.owner.notify();
+    return super.then(onValue, onError);
+  }
+}

@@ -1,0 +1,63 @@
+import { Batcher } from "../client/batcher.js";
+import { backoffMs, pause } from "../client/duration.js";
+import { FlowFabricError } from "../client/errors.js";
+import type { Claim, Dispatcher } from "./dispatcher.js";
+import type { Invocation } from "./invocation.js";
+import type { ClaimedRun, CommandResult } from "./protocol.js";
+
+const MAX_MERGED_SIZE = 8192; // few enough characters for the limit of 10,000 events in a command
+
+interface Command {
+  body: string;
+  /** The scope whose events this `emit` has. */
+  emitter?: object;
+  /** The invocation whose lease this command ends. */
+  ends?: Invocation;
+  resolve(result: CommandResult): void;
+}
+
+/** Sends the commands of all runs. A batch waits for the runs that are ready to advance, so that they can join it. */
+export class Sender extends Batcher<Command> {
+  constructor(private readonly host: Dispatcher) {
+    const defer = (flush: () => void) => host.context.runInAsyncScope(setImmediate, null, flush);
+    super(defer, async (batch) => {
+      const ending = batch.flatMap(({ ends }) => ends ?? []);
+      await this.#sendBatch(batch, ending.length > 0 ? host.freeSlots(ending) : undefined);
+      for (const run of ending) host.forget(run);
+    });
+  }
+
+  submit(command: Omit<Command, "resolve">): Promise<CommandResult> {
+    return new Promise((resolve) => this.add({ ...command, resolve }));
+  }
+
+  /** Adds an event to the last command, if that is an `emit` of the same scope and has not been sent yet. */
+  merge(emitter: object, json: string): boolean {
+    const last = this.queue.at(-1);
+    if (last?.emitter !== emitter || last.body.length > MAX_MERGED_SIZE) return false;
+    last.body = `${last.body.slice(0, -2)},${json}]}`;
+    return true;
+  }
+
+  async #sendBatch(batch: Command[], claim?: Claim, failures = 0): Promise<void> {
+    const commands = `[${batch.map(({ body }) => body).join()}]`;
+    let response: { results: CommandResult[]; runs?: ClaimedRun[] };
+    try {
+      response = await this.host.call("commands", { claim: claim?.fields }, undefined, commands);
+    } catch (error) {
+      claim?.accept([]);
+      if (!(error instanceof FlowFabricError)) return; // the worker has stopped
+      if (!claim && batch.length === 1) return batch[0]?.resolve({ error });
+      // One command can make the server or a proxy reject the whole request, so find it.
+      for (const half of [batch.splice(0, batch.length >> 1), batch]) if (half[0]) await this.#sendBatch(half);
+      return;
+    }
+    const again = batch.filter((command, index) => {
+      const result = response.results[index] ?? {};
+      if (!result.error?.retryable) command.resolve(result);
+      return result.error?.retryable;
+    });
+    claim?.accept(response.runs ?? []);
+    if (again.length > 0) await pause(backoffMs(failures)).then(() => this.#sendBatch(again, undefined, failures + 1));
+  }
+}

@@ -1,0 +1,63 @@
+import { pause } from "../client/duration.js";
+import type { Dispatcher } from "./dispatcher.js";
+import { stepId } from "./history.js";
+import type { Invocation } from "./invocation.js";
+import { MAX_LEASES, WAIT_MS, type WireStep } from "./protocol.js";
+
+type RunEvent = { type: "step" | "cancel" | "lost"; lease: string; step?: WireStep; reason?: string };
+
+/** Keeps one request open for the news of all running invocations: finished waits, due retries and cancellations. */
+export class Watcher {
+  /** The retrying steps with which each lease is listed in the open request. */
+  #listed = new Map<string, string>();
+  #request?: AbortController;
+  #isRestartDue = false;
+
+  constructor(private readonly host: Dispatcher) {}
+
+  /** Makes sure that the open request covers the invocation as it is now. */
+  watch(run: Invocation): void {
+    if (this.#isRestartDue || this.#listed.get(run.claim.lease) === retryingSteps(run).map(stepId).join()) return;
+    this.#isRestartDue = true;
+    this.host.context.runInAsyncScope(setImmediate, null, () => void this.#restart());
+  }
+
+  async #restart(): Promise<void> {
+    this.#request?.abort();
+    this.#isRestartDue = false;
+    const { signal } = (this.#request = new AbortController());
+    while (!signal.aborted) {
+      const runs = this.host.running().map((run) => ({
+        lease: run.claim.lease,
+        after: Math.max(run.history.seen, run.reported),
+        cancel_seen: run.cancelReason !== undefined,
+        retrying: retryingSteps(run),
+      }));
+      this.#listed = new Map(runs.map(({ lease, retrying }) => [lease, retrying.map(stepId).join()]));
+      if (runs.length === 0) return;
+      const fields = { wait_ms: WAIT_MS, runs: runs.slice(0, MAX_LEASES) };
+      const request = this.host.call<{ events?: RunEvent[] }>("events", fields, signal);
+      for (const event of (await request.catch(() => pause(1000, signal)))?.events ?? []) this.#dispatch(event);
+    }
+  }
+
+  stop(): void {
+    this.#request?.abort();
+  }
+
+  #dispatch({ type, lease, step, reason }: RunEvent): void {
+    const run = this.host.held.get(lease);
+    if (!run || type === "lost") return run?.lose();
+    run.cancelReason ??= reason;
+    run.reported = Math.max(run.reported, step?.seq ?? 0);
+    if (step) run.receiveStep(step);
+    run.notify();
+  }
+}
+
+function retryingSteps(run: Invocation): { name: string; key: string }[] {
+  const steps = [...run.pending].map(({ steps }) => steps[0]);
+  return steps
+    .filter(({ state }) => state === "retrying" || state === "throttled")
+    .map(({ name, key }) => ({ name, key }));
+}

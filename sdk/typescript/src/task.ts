@@ -1,0 +1,335 @@
+import { AsyncResource } from "node:async_hooks";
+import { type Duration, milliseconds, optionalMs } from "./client/duration.js";
+import { BadValue, BudgetExceeded, checkCount, checkOptions, StepFailed, TimeoutError } from "./client/errors.js";
+import { RUN_OPTIONS, type TaskHandle } from "./client/handle.js";
+import { checkText, decode, encode, type Json, type Schema, validate } from "./client/json.js";
+import { type Definition, RETRY_OPTIONS, retryFields } from "./definition.js";
+import { type SavedStep, sha256 } from "./runtime/history.js";
+import type { Invocation } from "./runtime/invocation.js";
+import { allEnded, endSuccessfully, rejectValue, type Runs } from "./runtime/invoke.js";
+import { type Plan, TaskPromise } from "./runtime/operation.js";
+import { type Scope, scopes } from "./runtime/scope.js";
+import { attemptStep, type StepCall } from "./runtime/step-attempt.js";
+import type { ChildOptions, GroupOptions, SignalOptions, Step, StepOptions, WaitOptions } from "./step-options.js";
+
+/** A child run that has started. */
+export interface Child<Result> {
+  readonly id: string;
+  /** Waits for the child. Throws `StepFailed` if it did not complete. */
+  result(options?: Omit<WaitOptions, "key">): Promise<Result>;
+}
+
+/** The outcome of a child of `task.allSettled`. */
+export type Settled<Result> = { status: "fulfilled"; value: Result } | { status: "rejected"; reason: StepFailed };
+
+/** The first argument of a batch handler. What it reports applies to every run of the batch. */
+export type BatchTask = Pick<Task, "abortSignal" | "emit" | "log" | "progress">;
+
+const WAIT_OPTIONS = ["key", "signal", "cleanup"];
+const STEP_OPTIONS = [...RETRY_OPTIONS, "timeout", "limits", "input"];
+const YES = ["yes", "y", "ok", "true", "approve", "approved"];
+const never = () => new Promise<never>(() => undefined);
+
+/** Returns the task whose handler or step is running, or undefined outside a handler. */
+export const currentTask = (): Task | undefined => scopes.getStore()?.task;
+
+/** Returns the step whose function is running, or undefined outside a step. */
+export const currentStep = (): Step | undefined => scopes.getStore()?.step;
+
+/** Returns fields for your log records, such as Pino's `mixin` expects. The object is empty outside a handler. */
+export function logContext(): { runId?: string; task?: string; step?: string } {
+  const scope = scopes.getStore();
+  return scope ? { runId: scope.task.id, task: scope.run.claim.task, step: scope.step?.name } : {};
+}
+
+/**
+ * The first argument of a handler. When the handler is waiting and no step is running, the run is suspended: the
+ * pending promises never settle, and the handler is later called again with the saved outcomes.
+ */
+export class Task {
+  /** The run's ID. */
+  readonly id: string;
+  /** The key with which the run was submitted. */
+  readonly key: string | undefined;
+  readonly tags: Readonly<Record<string, string>>;
+  /** Counted from 0. */
+  readonly attempt: number;
+  /** The scheduled time, if a schedule created the run. */
+  readonly scheduledFor: Date | undefined;
+  readonly #runs: Runs;
+  readonly #run: Invocation;
+  readonly #scope: Scope;
+  readonly #counts = new Map<string, number>();
+  #abortSignal?: AbortSignal;
+
+  private constructor(runs: Runs) {
+    this.#runs = runs;
+    this.#run = runs[0];
+    this.#scope = { task: this, run: runs[0], emitted: 0 };
+    const { run, key, tags = {}, attempt = 0, scheduled_for } = runs[0].claim;
+    [this.id, this.key, this.tags, this.attempt] = [run, key, tags, attempt];
+    this.scheduledFor = scheduled_for ? new Date(scheduled_for) : undefined;
+  }
+
+  /** @internal */
+  static call(runs: Runs, handler: Definition["handler"], input: unknown): unknown {
+    const task = new Task(runs);
+    return scopes.run(task.#scope, handler, task, input);
+  }
+
+  /** Aborted when the worker no longer holds the run, because it was cancelled, timed out or was released. */
+  get abortSignal(): AbortSignal {
+    if (this.#abortSignal) return this.#abortSignal;
+    const controller = new AbortController();
+    void allEnded(this.#runs).then(() => this.#run.outcome === "interrupted" && controller.abort());
+    return (this.#abortSignal = controller.signal);
+  }
+
+  /** Calls `work` at least once and saves its result, which later invocations reuse. Throws `StepFailed`. */
+  step<T>(name: string, work: (step: Step) => T, options: StepOptions = {}): Promise<Json<Awaited<T>>> {
+    return this.#open(name, options, STEP_OPTIONS, () => {
+      if (typeof work !== "function") throw new BadValue(name, "expected a function", "pass () => work()");
+      const { noRetry = this.#run.definition.options.noRetry, limits = [] } = options;
+      const timeoutMs = optionalMs(options.timeout, "timeout");
+      const input = decode(encode(options.input, "input", 65_536));
+      const call: StepCall = { work, noRetry, limits, timeoutMs, input, retry: retryFields(options) };
+      const caller = new AsyncResource("flowfabric.step");
+      return {
+        kind: "step",
+        isFunction: true,
+        perform: (_, operation) => caller.runInAsyncScope(attemptStep, null, this.#scope, operation, call),
+        read: (step) => valueOf<Json<Awaited<T>>>(step, call.cause),
+      };
+    });
+  }
+
+  /** Waits for a duration or until a date. The wait survives restarts, and a suspended run holds no memory. */
+  sleep(name: string, until: Duration | Date, options: WaitOptions = {}): Promise<void> {
+    const fields = () =>
+      until instanceof Date
+        ? { until: checkCount(Math.max(+until, 1), name, 1, 2 ** 53) }
+        : { duration_ms: milliseconds(until, `duration of sleep "${name}"`, true) };
+    return this.#open(name, options, [], () => this.#command("sleep", "wait", fields, (step) => void valueOf(step)));
+  }
+
+  /** Waits for a signal and returns its value. A signal that doesn't fit `schema` is set aside. Throws `TimeoutError`. */
+  signal<T = unknown>(name: string, options: SignalOptions & { schema?: Schema<unknown, T> } = {}): Promise<T> {
+    return this.#waitForSignal<T>(name, options, undefined, (step) => {
+      const reject = (error: unknown) => rejectValue(this.#run, error, { name, key: step.key }).then(never);
+      return options.schema ? validate(options.schema, valueOf(step), name).catch(reject) : valueOf<T>(step);
+    });
+  }
+
+  /** Waits until a person answers the question, and returns whether it was approved. Throws `TimeoutError`. */
+  approval(name: string, question: string, options: SignalOptions = {}): Promise<boolean> {
+    const isYes = (step: SavedStep) => YES.includes(String(valueOf(step)).trim().toLowerCase());
+    return this.#waitForSignal(name, options, question, isYes);
+  }
+
+  /** Takes all unread signals with this name, oldest first, without waiting for more. */
+  signals<T = unknown>(name: string, options: WaitOptions = {}): Promise<T[]> {
+    const plan = this.#command("step", "take_signals", () => ({ signal: name }), valueOf<T[]>);
+    return this.#open(`signals ${name}`, options, [], () => plan);
+  }
+
+  /** Starts a child run and returns its result. Throws `StepFailed` if the child did not complete. */
+  run<I, R>(name: string, child: TaskHandle<I, R>, input: NoInfer<I>, options: ChildOptions = {}): Promise<R> {
+    return this.#open(name, options, RUN_OPTIONS, () => this.#child(child.fields(options), input, valueOf<R>));
+  }
+
+  /** Starts a child run without waiting for it. A `detached` child outlives this run, and has no `result` here. */
+  start<I, R>(
+    name: string,
+    child: TaskHandle<I, R>,
+    input: NoInfer<I>,
+    options: ChildOptions & { detached?: boolean } = {},
+  ): Promise<Child<R>> {
+    const { key, detached } = options;
+    const result = (waitOptions: WaitOptions = {}) =>
+      this.#open(name, { ...waitOptions, key }, [], () => {
+        if (detached) throw new BadValue(name, "the child is detached", "use app.run(child.id).result()");
+        return { kind: "child", isShared: true, perform: never, read: (step) => valueOf<R>(step) };
+      });
+    return this.#open(name, options, [...RUN_OPTIONS, "detached"], () => {
+      const plan = this.#child({ ...child.fields(options), detached }, input, (step) => ({ id: step.child!, result }));
+      return { ...plan, isUnordered: true, isShared: true };
+    });
+  }
+
+  /** Runs a child for each input and returns the results in order. It throws only after all have finished. */
+  all<I, R>(name: string, child: TaskHandle<I, R>, inputs: Iterable<NoInfer<I>>, options?: GroupOptions): Promise<R[]> {
+    return this.#children(name, child, inputs, options, valueOf<R>);
+  }
+
+  /** Like `all`, but reports each child's outcome as `Promise.allSettled` does. */
+  allSettled<I, R>(
+    name: string,
+    child: TaskHandle<I, R>,
+    inputs: Iterable<NoInfer<I>>,
+    options?: GroupOptions,
+  ): Promise<Settled<R>[]> {
+    return this.#children(name, child, inputs, options, (step): Settled<R> => {
+      if (step.state === "completed") return { status: "fulfilled", value: valueOf<R>(step) };
+      return { status: "rejected", reason: new StepFailed(step.error, { code: "step_failed", field: name }) };
+    });
+  }
+
+  /** Like `Promise.race`, but also cancels the losers that are steps, waits or children. */
+  race<const T extends readonly unknown[]>(contenders: T): Promise<Awaited<T[number]>> {
+    const cancelLosers = () => {
+      for (const { operation } of contenders.filter((contender) => contender instanceof TaskPromise)) {
+        operation?.owner.abandon(operation, new DOMException("it lost a race", "AbortError"));
+      }
+    };
+    return markHandled(Promise.race(contenders).finally(cancelLosers));
+  }
+
+  /** Adds to the run's usage of a unit and returns the total. Throws `BudgetExceeded` if that is over the budget. */
+  charge(unit: string, amount: number, options: Pick<WaitOptions, "key"> = {}): Promise<number> {
+    const read = (step: SavedStep) => {
+      const [used, limit = Infinity] = [valueOf<number>(step), this.#run.definition.options.budget?.[unit]];
+      if (used <= limit) return used;
+      const about = { code: "budget_exceeded", field: unit, advice: "raise the task's budget, or catch this error" };
+      throw new BudgetExceeded(`the run has used ${used} ${unit}, and its budget is ${limit}`, about);
+    };
+    return this.#open(`charge ${unit}`, { ...options, cleanup: true }, [], (key) => {
+      checkCount(amount, "amount", 0, Number.MAX_SAFE_INTEGER);
+      const keys = [key || `#${this.#count(`charge ${unit}`)}`];
+      return { ...this.#command("step", "charge", () => ({ unit, amount }), read), keys, isShared: true };
+    });
+  }
+
+  /** Restarts the run with new input and no saved steps. The promise never resolves. */
+  continueAsNew(input?: unknown): Promise<never> {
+    return this.#open("continueAsNew", {}, [], () => {
+      const fields = { definition: this.#run.definition.hash };
+      void endSuccessfully(this.#run, "continue_as_new", fields, encode(input, "input"));
+      return { kind: "step", keys: [], perform: never, read: never };
+    });
+  }
+
+  /** Appends a value of up to 64 KiB to the run's stream. Concurrent branches must emit inside steps. */
+  emit(value: unknown): void {
+    const json = encode(value, "event", 65_536) ?? "null";
+    const scope = this.#currentScope();
+    const { step, isOver } = scope;
+    const position = scope.emitted++;
+    if (isOver || (this.#runs.length === 1 && this.#run.host.sender.merge(scope, json))) return;
+    const runs = this.#runs.filter(({ claim }) => step ?? position >= (claim.emitted ?? 0));
+    this.#report(runs, "emit", { position, name: step?.name, key: step?.key, attempt: step?.attempt }, `[${json}]`);
+  }
+
+  /** Writes a line to the run's log. A line that a later invocation writes again is stored once. */
+  log(message: string): void {
+    for (const [text] of `${message}\n`.replace(/\p{Surrogate}/gu, "\ufffd").matchAll(/.{1,16000}/gsu)) {
+      const content = this.#currentScope().step ? crypto.randomUUID() : sha256(text);
+      this.#report(this.#runs, "log", { text, id: `${content}/${this.#count(content)}` });
+    }
+  }
+
+  /** Reports the run's progress as a percentage, a message or both. */
+  progress(percent?: number, message?: string): void {
+    const rounded = percent === undefined ? undefined : checkCount(Math.floor(percent), "percent", 0, 100);
+    this.#report(this.#runs, "progress", { percent: rounded, message });
+  }
+
+  /** Sends a command whose failure doesn't fail the run. */
+  #report(runs: Invocation[], type: string, fields: object, events?: string): void {
+    const scope = this.#currentScope();
+    for (const run of runs.filter(({ outcome }) => !outcome)) {
+      void run.post(type, fields, events, events ? scope : undefined).then(({ error }) => {
+        if (error && !scope.hasWarned) run.host.hooks.warn(`${type} failed in run ${run.claim.run}: ${error.message}`);
+        scope.hasWarned ||= error !== undefined;
+      });
+    }
+  }
+
+  /** One command creates the step, and the server finishes it. A saved step ignores `fields`, even if they are invalid. */
+  #command<T>(kind: Plan["kind"], type: string, fields: () => object, read: Read<T>, json?: string): Plan<T> {
+    return { kind, perform: async (step) => this.#run.request(type, step, fields(), json), read: (step) => read(step) };
+  }
+
+  #waitForSignal<T>(name: string, options: SignalOptions, question: string | undefined, read: Read<T>): Promise<T> {
+    const fields = () => ({ signal: name, question, duration_ms: optionalMs(options.timeout, "timeout", true) });
+    return this.#open(name, options, ["timeout", "schema"], () => this.#command("signal", "wait", fields, read));
+  }
+
+  #child<T>(fields: object, input: unknown, read: Read<T>): Plan<T> {
+    return this.#command("child", "start_child", () => fields, read, encode(input, "input"));
+  }
+
+  #children<I, T>(name: string, child: TaskHandle<I>, inputs: Iterable<I>, options: GroupOptions = {}, read: Read<T>) {
+    return this.#open(name, options, [...RUN_OPTIONS, "concurrency"], (key) => {
+      const fields = child.fields(options);
+      const json = new Map([...inputs].map((input, at) => [childKey(key, at), encode(input, `inputs[${at}]`)]));
+      return {
+        kind: "child",
+        keys: [...json.keys()],
+        concurrency: checkCount(options.concurrency ?? 10_000, "concurrency", 1),
+        perform: (step) => this.#run.request("start_child", step, fields, json.get(step.key)),
+        read: (_, steps) => steps.map((step) => read(step) as T),
+      };
+    });
+  }
+
+  #open<T>(name: string, options: WaitOptions, known: string[], prepare: (key: string) => Plan<T>): Promise<T> {
+    const run = this.#run;
+    if (run.outcome === "suspended") {
+      const advice = "Outside steps, await only promises from `task`.";
+      run.host.hooks.warn(`run ${this.id} reached "${name}" after it was suspended. ${advice}`);
+    }
+    if (run.outcome) return never();
+    try {
+      const { signal, cleanup = false } = options;
+      const key = String(options.key ?? "");
+      signal?.throwIfAborted();
+      checkText(name, "name", 1, 128);
+      checkText(key, "key", 0, 256);
+      checkOptions(options, [...WAIT_OPTIONS, ...known]);
+      if (this.#currentScope().step || run.definition.isBatch) {
+        throw new BadValue(name, "this step is nested in another step or a batch", "call it from a task's handler");
+      }
+      const plan = prepare(key);
+      if (plan.keys?.length === 0) return Promise.resolve(plan.read(undefined!, []));
+      const operation = run.open(name, plan.keys ?? [key], plan, cleanup);
+      operation.callSite = new Error();
+      const abandon = () => run.abandon(operation, signal?.reason);
+      signal?.addEventListener("abort", abandon);
+      operation.onClose = () => signal?.removeEventListener("abort", abandon);
+      return operation.promise;
+    } catch (error) {
+      return markHandled(Promise.reject(error as Error));
+    }
+  }
+
+  #currentScope(): Scope {
+    const scope = scopes.getStore();
+    return scope?.task === this ? scope : this.#scope;
+  }
+
+  #count(what: string): number {
+    const count = (this.#counts.get(what) ?? 0) + 1;
+    this.#counts.set(what, count);
+    return count;
+  }
+}
+
+type Read<T> = (step: SavedStep) => T | PromiseLike<T>;
+
+function valueOf<T>({ name, state, json, error }: SavedStep, cause?: unknown): T {
+  if (state === "completed") return decode(json) as T;
+  if (state === "failed") throw new StepFailed(error, { code: "step_failed", field: name, cause });
+  const problem = state === "withdrawn" ? "was cancelled by an earlier invocation" : "timed out";
+  throw new TimeoutError(`"${name}" ${problem}`, { code: "timeout", field: name });
+}
+
+/** The step key of a child of `task.all`. Every SDK must use this format. */
+function childKey(scope: string, index: number): string {
+  const key = scope ? JSON.stringify([scope, String(index)]) : String(index);
+  return Buffer.byteLength(key) > 256 ? sha256(key) : key;
+}
+
+function markHandled<T>(promise: Promise<T>): Promise<T> {
+  promise.catch(() => undefined);
+  return promise;
+}

@@ -1,0 +1,54 @@
+import type { App } from "./app.js";
+import { type Duration, milliseconds } from "./client/duration.js";
+import { checkCount } from "./client/errors.js";
+import { Server } from "./server.js";
+import type { Worker, WorkerOptions } from "./worker.js";
+
+const RETENTION_MS = String(100 * 366 * 86_400_000);
+const HANDLER_WAIT_MS = 30_000;
+
+/** An in-memory store with a worker, and a clock that your test controls. */
+export class TestApp {
+  #worker?: Worker;
+
+  private constructor(
+    private readonly app: App,
+    private readonly server: Server,
+    private readonly original = app.connection.transport,
+  ) {}
+
+  /** Makes the app use a new store until `close`, and starts a worker. `now` is the initial time. */
+  static async start(app: App, { now, ...options }: WorkerOptions & { now?: Date } = {}): Promise<TestApp> {
+    const clock = String(checkCount(now?.getTime() ?? 1, "now", 1, Number.MAX_SAFE_INTEGER));
+    const settings = { FF_TEST_CLOCK: clock, FF_DEV_MODE: "1", FF_RETENTION_MS: RETENTION_MS };
+    const test = new TestApp(app, new Server("memory:", undefined, settings));
+    app.connection.transport = test.server;
+    try {
+      test.#worker = await app.worker({ handleSignals: false, ...options });
+    } finally {
+      if (!test.#worker) await test.close();
+    }
+    return test;
+  }
+
+  /** Returns the time of the test clock. */
+  async now(): Promise<Date> {
+    return new Date((await this.app.connection.post<{ now_ms: number }>("/v1/ops/server_time_ms", {})).now_ms);
+  }
+
+  /** Moves the clock by a duration or to a date, and resolves once everything that became due on the way has run. */
+  async advance(until: Duration | Date = 0): Promise<void> {
+    await this.app.registered;
+    const now = (await this.now()).getTime();
+    const to = now + milliseconds(until instanceof Date ? until.getTime() - now : until, "until");
+    const fields = { to, has_wait_ms: true, wait_ms: HANDLER_WAIT_MS };
+    await this.app.connection.post("/v1/ops/advance_clock", fields, { waitMs: 3_600_000 });
+  }
+
+  /** Stops the worker, discards the store and reconnects the app to its own store. */
+  async close(): Promise<void> {
+    await this.#worker?.stop({ grace: 0 });
+    this.server.close();
+    if (this.app.connection.transport === this.server) this.app.connection.transport = this.original;
+  }
+}

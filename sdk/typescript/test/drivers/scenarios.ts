@@ -1,0 +1,47 @@
+// The driver for the scenarios of sdk/conformance.
+
+import { appendFileSync, existsSync } from "node:fs";
+import { setTimeout } from "node:timers/promises";
+import { App, StepFailed, type Task, type TaskHandle, TimeoutError } from "flowfabric";
+
+type Entry =
+  | { step: string; value?: unknown; gate?: boolean; fails?: string }
+  | { sleep: string; ms: number }
+  | { signal: string; ms: number }
+  | { children: string; count: number; script: Entry[] };
+
+const { FF_URL = "", EFFECTS = "", LEASE_S } = process.env;
+const app = new App(FF_URL, { logger: { warn: () => undefined } });
+
+async function happen(entry: Extract<Entry, { step: string }>): Promise<unknown> {
+  appendFileSync(EFFECTS, `${entry.step}\n`);
+  while (entry.gate && !existsSync(`${EFFECTS}.${entry.step}`)) await setTimeout(10);
+  if (entry.fails) throw new Error(entry.fails);
+  return entry.value;
+}
+
+async function perform(task: Task, entry: Entry): Promise<unknown> {
+  try {
+    if ("step" in entry) return await task.step(entry.step, () => happen(entry));
+    if ("sleep" in entry) return await task.sleep(entry.sleep, entry.ms);
+    if ("signal" in entry) return await task.signal(entry.signal, { timeout: entry.ms });
+  } catch (error) {
+    if (error instanceof StepFailed) return "failed";
+    if (error instanceof TimeoutError) return "timeout";
+    throw error;
+  }
+  const inputs = Array.from({ length: entry.count }, () => ({ script: entry.script }));
+  return task.all(entry.children, play, inputs);
+}
+
+const play: TaskHandle<{ script: Entry[] }> = app.task(
+  "play",
+  { retries: 3 },
+  async (task, input: { script: unknown }) => {
+    const results = [];
+    for (const entry of input.script as Entry[]) results.push((await perform(task, entry)) ?? null);
+    return results;
+  },
+);
+
+await app.worker({ lease: Number(LEASE_S) * 1000, grace: "1s" });

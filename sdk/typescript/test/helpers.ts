@@ -1,0 +1,53 @@
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import type { TestContext } from "node:test";
+import { setTimeout } from "node:timers/promises";
+import type { Run } from "flowfabric";
+
+export async function until(condition: () => unknown): Promise<void> {
+  const deadline = Date.now() + 600_000;
+  while (!(await condition())) {
+    if (Date.now() > deadline) throw new Error(`still false: ${String(condition)}`);
+    await setTimeout(20);
+  }
+}
+
+export const reaches = (run: Run, status: string) => until(async () => (await run.describe()).status === status);
+
+export async function collect<T>(items: AsyncIterable<T>): Promise<T[]> {
+  const all = [];
+  for await (const item of items) all.push(item);
+  return all;
+}
+
+export function gate(): { opened: Promise<void>; open: () => void } {
+  let open!: () => void;
+  const opened = new Promise<void>((resolve) => (open = resolve));
+  return { opened, open };
+}
+
+export function temporaryFolder(context: TestContext): string {
+  const folder = mkdtempSync(join(tmpdir(), "flowfabric-test-"));
+  context.after(() => rmSync(folder, { recursive: true, force: true, maxRetries: 5 }));
+  return folder;
+}
+
+/** Starts a program that is killed at the end of the test. */
+export function start(context: TestContext, program: string, words: string[], env: object = {}) {
+  const child = spawn(program, words, { env: { ...process.env, ...env }, stdio: ["pipe", "pipe", "inherit"] });
+  const lines: string[] = [];
+  createInterface(child.stdout).on("line", (line) => lines.push(line));
+  context.after(() => child.kill("SIGKILL"));
+  const exited = once(child, "close") as Promise<[number | null, string | null]>;
+  return { child, lines, exited, prints: (line: string) => until(() => lines.includes(line)) };
+}
+
+/** Runs an ES module in which `app` is an App on the given store. */
+export function startNode(context: TestContext, store: string, source: string) {
+  const head = `import { App } from "flowfabric"; const app = new App(process.env.STORE);`;
+  return start(context, process.execPath, ["--input-type=module", "-e", head + source], { STORE: store });
+}

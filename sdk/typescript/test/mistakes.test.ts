@@ -1,0 +1,80 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { json } from "node:stream/consumers";
+import { after, before, test } from "node:test";
+import { App, TestApp } from "flowfabric";
+import { z } from "zod";
+import { startHeartbeat } from "../src/runtime/heartbeat.js";
+import { reaches, until } from "./helpers.js";
+
+const warnings: string[] = [];
+const app = new App("unused.db", { logger: { warn: (message) => warnings.push(message) } });
+let clock: TestApp;
+before(async () => (clock = await TestApp.start(app, { lease: "1d" })));
+after(() => clock.close());
+
+test("waiting for a run that no worker claims logs a hint", async () => {
+  const run = await app.remote("unserved").submit(1);
+  const result = assert.rejects(run.result(), { code: "run_cancelled" });
+  await until(() => warnings.some((warning) => warning.includes(`run ${run.id} has not started`)));
+  await run.cancel();
+  await result;
+});
+
+test("a wait that is not awaited logs a warning, unlike the loser of a race", async () => {
+  const hasty = app.task("hasty", async (task) => {
+    await Promise.race([task.sleep("loser", "1h"), task.step("winner", () => 1)]);
+    void task.sleep("forgotten", "1h");
+  });
+  await hasty.run();
+  assert.match(warnings.filter((warning) => warning.includes("hasty")).join(), /without awaiting "forgotten"/);
+});
+
+test("the schema of a scheduled task must accept an empty object", () => {
+  const other = new App("unused.db");
+  const define = (input: z.ZodType) => other.task("report", { schedule: "@daily", input }, () => 1);
+  assert.throws(() => define(z.object({ days: z.number() })), { field: "schedule", message: /task "report"/ });
+  define(z.object({ days: z.number().default(7) }));
+});
+
+test("the stack of a StepFailed has the handler's frame", async () => {
+  const traced = app.task("traced", async function tracedHandler(task) {
+    return task.step("fail", () => assert.fail("broken")).catch((error: Error) => error.stack);
+  });
+  assert.match((await traced.run()) ?? "", /^StepFailed: broken\n.*at tracedHandler /s);
+});
+
+test("an answer with another name is stored for later, and describe returns only declared fields", async () => {
+  const ask = app.task("ask", async (task) => [await task.approval("a", "A?"), await task.approval("b", "B?")]);
+  const run = await ask.submit();
+  await reaches(run, "awaiting_approval");
+  await run.approve("b");
+  assert.equal((await run.describe()).approvals?.[0]?.name, "a");
+  await run.reject("a");
+  assert.deepEqual(await run.result(), [false, true]);
+  const description = await run.describe();
+  assert.ok(description.retainedUntil instanceof Date);
+  for (const name of ["state", "kind", "childCount", "result"]) assert.ok(!(name in description), name);
+});
+
+test("a heartbeat splits more than 10,000 leases over several requests", async (context) => {
+  const sizes: number[] = [];
+  const server = createServer((request, response) => {
+    void json(request).then((body) => {
+      sizes.push((body as { leases: string[] }).leases.length);
+      response.end("{}");
+    }, response.destroy.bind(response));
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const thread = startHeartbeat(
+    { host: "127.0.0.1", port: (server.address() as AddressInfo).port, path: "" },
+    "w",
+    1000,
+  );
+  context.after(() => thread.terminate().then(() => server.close()));
+  thread.postMessage({ leases: Array.from({ length: 10_001 }, (_, index) => String(index)) });
+  await until(() => sizes.includes(1));
+  assert.equal(Math.max(...sizes), 10_000);
+});

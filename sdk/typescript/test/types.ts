@@ -1,0 +1,75 @@
+// Type tests. This file is only compiled: each @ts-expect-error fails the build if its line is accepted.
+
+import { App, type Json, type Run } from "flowfabric";
+import { z } from "zod";
+
+type Equal<A, B> = (<T>() => T extends A ? 1 : 2) extends <T>() => T extends B ? 1 : 2 ? true : false;
+declare function expectType<Expected>(): <Actual>(
+  value: Actual,
+  ...mismatch: Equal<Actual, Expected> extends true ? [] : [never]
+) => void;
+
+type Tree = { at: Date; children: Tree[] };
+declare const tree: Json<Tree>;
+expectType<string | undefined>()(tree.children[0]?.children[0]?.at);
+
+const app = new App("types.db");
+const order = app.task("order", { retries: 1 }, (_task, input: { cents: number }) => ({ ...input, at: new Date() }));
+const ping = app.task("ping", () => Promise.resolve("pong"));
+const dated = app.task("dated", (_task, input: { at: Date }) => input.at);
+const parsed = app.task("parsed", { input: z.string().transform(Number) }, (_task, input) => {
+  expectType<number>()(input);
+  return input > 0;
+});
+const flush = app.batch("flush", { size: 10 }, (_task, items: string[]) => items.map((item) => item || new Error()));
+
+expectType<{ cents: number; at: string }>()(await order.run({ cents: 1 }));
+expectType<Run<string>>()(await ping.submit());
+expectType<boolean>()(await parsed.run("1"));
+expectType<string>()(await flush.run("event"));
+
+// @ts-expect-error The input is missing.
+await order.submit();
+// @ts-expect-error The input has the wrong type.
+await order.submit({ cents: "1" });
+// @ts-expect-error The submitter passes the schema's input, not its output.
+await parsed.submit(1);
+// @ts-expect-error The handler would receive a string.
+await dated.submit({ at: new Date() });
+// @ts-expect-error A batch task is submitted one item at a time.
+await flush.submit(["event"]);
+// @ts-expect-error This is not a duration.
+await ping.submit(undefined, { delay: "1 day" });
+// @ts-expect-error The option is misspelled.
+app.task("typo", { retry: 1 }, () => 1);
+// @ts-expect-error The handler contradicts the schema.
+app.task("mismatch", { input: z.string() }, (_task, input: number) => input);
+// @ts-expect-error Signal with start needs a key.
+await ping.signalWithStart("message", 1, { input: undefined });
+// @ts-expect-error This is not a status.
+app.runs({ status: "done" });
+// @ts-expect-error A batch has no steps.
+app.batch("steps", { size: 1 }, (task) => void task.step);
+
+app.task("inside", async (task) => {
+  expectType<string>()(await task.step("date", () => Promise.resolve(new Date())));
+  expectType<string[]>()(await task.all("all", ping, [undefined]));
+  expectType<{ n: number }>()(await task.signal("checked", { schema: z.object({ n: z.number() }) }));
+  expectType<number | void>()(await task.race([task.signal<number>("n"), task.sleep("limit", "1h30m")]));
+  // @ts-expect-error A Map doesn't survive JSON.
+  expectType<number>()((await task.step("map", () => new Map())).size);
+  // @ts-expect-error Neither does a bigint.
+  expectType<bigint>()(await task.step("big", () => 1n));
+  // @ts-expect-error A step takes a function, not a promise.
+  await task.step("called", Promise.resolve(1));
+  // @ts-expect-error The child's input has the wrong type.
+  await task.run("child", order, { cents: "1" });
+  // @ts-expect-error A child has no debounce.
+  await task.run("child", order, { cents: 1 }, { debounce: "1s" });
+});
+
+for await (const event of (await ping.submit()).stream<string>()) {
+  // @ts-expect-error A reset has no value.
+  void event.value;
+  if (!event.reset) expectType<string>()(event.value);
+}

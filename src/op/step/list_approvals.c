@@ -1,0 +1,166 @@
+/*
+ * list_approvals: the questions that steps have asked and the approvals at waitpoints, pending or answered.
+ */
+#include "op/step/step.h"
+
+#include <stdlib.h>
+
+enum {
+  PAGE_DEFAULT = 100,
+  PAGE_MAX = 1000,
+  EXAMINED_MAX = 5000, /* plain waits for signals share the index of pending questions */
+  QUESTION_MAX_BYTES = 1024
+};
+
+/* Each source adds up to `limit` items, which are then merged. */
+struct listing {
+  struct tx *tx;
+  bool answered, more;
+  uint32_t limit, count;
+  struct ff_approval *items;
+  enum ff_rc worst;
+};
+
+static enum ff_rc prepare(const struct op_config *config, const void *args, void *prep,
+                          struct arena *arena, struct ff_error *e) {
+  struct ff_str state = ((const struct ff_list_approvals_args *)args)->state;
+  (void)config, (void)prep, (void)arena;
+  if (!state.ptr || text_equal_c(state, "pending") || text_equal_c(state, "answered")) return FF_OK;
+  return error_field(e, FF_CODE_invalid_input, "state", "must be pending or answered");
+}
+
+static const struct execution *run_of(struct listing *l, uint16_t partition, struct uuid id) {
+  const struct execution *x = NULL;
+  tx_note(tx_get_execution(l->tx, &(struct execution){.partition = partition, .id = id}, &x),
+          &l->worst);
+  return x;
+}
+
+static struct ff_approval *add(struct listing *l, const struct execution *x) {
+  struct ff_approval *item = &l->items[l->count++];
+  *item = (struct ff_approval){.task = x->execution_kind, .run_key = x->idempotency_key};
+  exec_id_format(execution_id_of(x), &item->execution_id);
+  return item;
+}
+
+/* ---- steps ---- */
+
+static struct ff_str answer_of(const struct step *s) {
+  if (!s->answered_at) return (struct ff_str){NULL, 0};
+  if (s->state == FF_step_state_timed_out) return TEXT_LIT("timed_out");
+  struct ff_str value = text_of(s->result.ptr, s->result.len);
+  bool yes = text_equal_c(value, "yes") || text_equal_c(value, "\"yes\"") ||
+             text_equal_c(value, "true");
+  return yes ? TEXT_LIT("approved") : TEXT_LIT("rejected");
+}
+
+static void add_step(struct listing *l, const struct step *s) {
+  const struct execution *x = run_of(l, s->partition, s->execution_id);
+  if (!x || (!s->answered_at && x->lifecycle_phase == FF_lifecycle_phase_terminal)) return;
+  struct ff_approval *item = add(l, x);
+  item->name = s->name;
+  item->key = s->step_key;
+  item->question = s->question;
+  item->asked_at = s->asked_at ? s->asked_at : s->began_at;
+  item->due_at = s->due_at;
+  item->answered_at = s->answered_at;
+  item->answer = answer_of(s);
+  item->by = s->sender;
+  item->comment = s->comment;
+}
+
+static enum ff_rc add_steps(struct listing *l) {
+  const struct step from = {0};
+  struct tx_scan scan;
+  TRY(l->answered
+          ? tx_scan_open_backwards(l->tx, INDEX_step_answered, &from, false, l->limit + 1, &scan)
+          : tx_scan_open(l->tx, INDEX_step_asked, &from, false, l->limit + 1, &scan));
+  for (uint32_t examined = 0, found = 0;; examined++) {
+    const void *record = NULL;
+    TRY(tx_scan_next(&scan, &record));
+    const struct step *s = record;
+    bool listed = s && s->question.len && s->state != FF_step_state_withdrawn;
+    bool more = s && (examined == EXAMINED_MAX || (listed && found == l->limit));
+    l->more |= more;
+    if (!s || more) return FF_OK;
+    if (listed) found++, add_step(l, s);
+  }
+}
+
+/* ---- waitpoints ---- */
+
+/* A flow file submits an approval with its question as the input, and the name of its step as a tag. */
+static struct ff_approval *add_waitpoint(struct listing *l, const struct execution *x) {
+  struct ff_approval *item = add(l, x);
+  struct ff_pairs tags = tags_decode(tx_arena(l->tx), x->tags);
+  struct ff_bytes input = {NULL, 0};
+  item->name = TEXT_LIT("approval");
+  for (size_t i = 0; i < tags.count; i++) {
+    if (!text_equal_c(tags.items[i].key, "flow.step")) continue;
+    item->name = tags.items[i].value;
+    tx_note(view_payload(l->tx, x, &input), &l->worst);
+  }
+  struct ff_str question = text_of(input.ptr, input.len);
+  if (question.len <= QUESTION_MAX_BYTES && text_is_utf8(question)) item->question = question;
+  return item;
+}
+
+static void add_answer(struct listing *l, const struct signal *s) {
+  const struct execution *x = run_of(l, s->partition, s->execution_id);
+  if (!x) return;
+  struct ff_approval *item = add_waitpoint(l, x);
+  item->answered_at = s->answered_at;
+  item->answer = s->signal_name;
+  item->by = s->source_identity;
+  item->comment = s->comment;
+}
+
+static enum ff_rc add_waitpoints(struct listing *l) {
+  const struct execution waiting = {.blocking_reason = FF_blocking_reason_waiting_for_approval};
+  struct tx_scan scan;
+  const struct signal newest = {0};
+  uint32_t rows = l->limit + 1;
+  TRY(l->answered
+          ? tx_scan_open_backwards(l->tx, INDEX_signal_answered, &newest, false, rows, &scan)
+          : tx_scan_open(l->tx, INDEX_execution_held, &waiting, false, rows, &scan));
+  for (uint32_t found = 0;; found++) {
+    const void *record = NULL;
+    TRY(tx_scan_next(&scan, &record));
+    l->more |= record && found == l->limit;
+    if (!record || found == l->limit) return FF_OK;
+    const struct execution *x = record;
+    if (l->answered) add_answer(l, record);
+    else add_waitpoint(l, x)->asked_at = x->last_transition_at;
+  }
+}
+
+/* ---- together ---- */
+
+static int compare(const void *left, const void *right) {
+  const struct ff_approval *a = left, *b = right;
+  if (a->answered_at != b->answered_at) return a->answered_at > b->answered_at ? -1 : 1;
+  if (a->asked_at != b->asked_at) return a->asked_at < b->asked_at ? -1 : 1;
+  int order = strcmp(a->execution_id.text, b->execution_id.text);
+  if (!order) order = text_compare(a->name, b->name);
+  if (!order) order = text_compare(a->key, b->key);
+  return order ? order : text_compare(a->by, b->by);
+}
+
+static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *result,
+                      struct ff_error *e) {
+  const struct ff_list_approvals_args *a = args;
+  struct ff_list_approvals_result *r = result;
+  struct listing l = {.tx = tx, .answered = text_equal_c(a->state, "answered")};
+  (void)prep, (void)e;
+  l.limit = !a->limit ? PAGE_DEFAULT : a->limit < PAGE_MAX ? a->limit : PAGE_MAX;
+  l.items = ARENA_ARRAY(tx_arena(tx), struct ff_approval, 2 * l.limit);
+  enum ff_rc steps = add_steps(&l), waitpoints = add_waitpoints(&l);
+  tx_note(steps, &l.worst);
+  tx_note(waitpoints, &l.worst);
+  qsort(l.items, l.count, sizeof *l.items, compare);
+  r->approvals = (struct ff_approvals){l.items, l.count < l.limit ? l.count : l.limit};
+  r->more = l.more || l.count > l.limit;
+  return l.worst;
+}
+
+const struct op_code op_code_list_approvals = {0, prepare, NULL, run};

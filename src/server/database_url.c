@@ -1,0 +1,225 @@
+/*
+ * See database_url.h.
+ */
+#include "server/database_url.h"
+
+#include "base/url.h"
+
+#include <ctype.h>
+#include <stdlib.h>
+
+/* Parameters that only configure another client library or its pool. */
+static const char postgres_ignored[] =
+    "async_fallback command_timeout prepare_threshold prepareThreshold "
+    "prepared_statement_cache_size statement_cache_size max_cached_statement_lifetime "
+    "conn_max_age conn_health_checks disable_server_side_cursors atomic_requests "
+    "pgbouncer connection_limit pool_timeout supa";
+static const char valkey_ignored[] =
+    "decode_responses encoding protocol client_name max_connections health_check_interval "
+    "socket_timeout socket_connect_timeout socket_keepalive retry_on_timeout family "
+    "ssl_check_hostname";
+
+struct address {
+  struct ff_str hosts, path, query;
+};
+
+/* ---- strings ---- */
+
+static struct ff_str from(struct ff_str t, size_t at) { return text_of(t.ptr + at, t.len - at); }
+
+/* The length of the string if it doesn't contain the character. */
+static size_t index_of(struct ff_str t, char c) {
+  const char *found = t.len ? memchr(t.ptr, c, t.len) : NULL;
+  return found ? (size_t)(found - t.ptr) : t.len;
+}
+
+static bool contains(struct ff_str t, char c) { return index_of(t, c) < t.len; }
+
+static bool ends_with(struct ff_str t, const char *end) {
+  return t.len >= strlen(end) && text_equal_c(from(t, t.len - strlen(end)), end);
+}
+
+static bool is_listed(struct ff_str word, const char *words) {
+  for (size_t len; *words; words += len + (words[len] == ' '))
+    if (text_equal(word, text_of(words, len = strcspn(words, " ")))) return true;
+  return false;
+}
+
+static struct ff_str lower_case(struct arena *arena, struct ff_str t) {
+  char *copy = arena_zalloc(arena, t.len + 1);
+  for (size_t i = 0; i < t.len; i++) copy[i] = (char)tolower((unsigned char)t.ptr[i]);
+  return text_of(copy, t.len);
+}
+
+/* Skips letters, digits, underscores, non-ASCII characters and those in `others`. */
+static size_t skip_word(struct ff_str t, size_t at, const char *others) {
+  for (; at < t.len; at++) {
+    unsigned char c = (unsigned char)t.ptr[at];
+    if (!isalnum(c) && c != '_' && c < 0x80 && !(c && strchr(others, c))) break;
+  }
+  return at;
+}
+
+/* Percent-encodes every reserved character, whether or not it was encoded before. */
+static void append_encoded(struct buffer *out, struct ff_str t, bool plus_is_space) {
+  for (size_t i = 0; i < t.len; i++) {
+    uint8_t c = (uint8_t)t.ptr[i];
+    if (c == '+' && plus_is_space) c = ' ';
+    if (c == '%' && i + 2 < t.len && isxdigit((uint8_t)t.ptr[i + 1]) &&
+        isxdigit((uint8_t)t.ptr[i + 2])) {
+      c = (uint8_t)strtoul((char[]){t.ptr[i + 1], t.ptr[i + 2], '\0'}, NULL, 16);
+      i += 2;
+    }
+    if (isalnum(c) || (c && strchr("_.-~", c))) buffer_append_char(out, (char)c);
+    else buffer_printf(out, "%%%02X", c);
+  }
+}
+
+/* ---- parsing ---- */
+
+/* Takes `[jdbc:]NAME[+DRIVER]://` off the URL. NULL if NAME is not a database. */
+static const char *take_scheme(struct ff_str *url, struct arena *arena) {
+  struct ff_str lower = lower_case(arena, *url);
+  size_t start = strncmp(lower.ptr, "jdbc:", 5) == 0 ? 5 : 0, end = skip_word(lower, start, "");
+  struct ff_str name = text_of(lower.ptr + start, end - start);
+  if (lower.ptr[end] == '+' && skip_word(lower, end + 1, "") > end + 1)
+    end = skip_word(lower, end + 1, "");
+  if (strncmp(lower.ptr + end, "://", 3) != 0) return NULL;
+  *url = from(*url, end + 3);
+  if (is_listed(name, "postgres postgresql pgsql postgis")) return "postgres";
+  if (is_listed(name, "valkey redis")) return "valkey";
+  return is_listed(name, "valkeys rediss") ? "valkeys" : NULL;
+}
+
+/* HOST[:PORT][,HOST[:PORT]…][/PATH][?QUERY] */
+static bool parse_address(struct ff_str t, struct address *out) {
+  size_t at = 0;
+  for (;; at++) {
+    size_t start = at;
+    if (at < t.len && t.ptr[at] == '[') {
+      at = skip_word(t, at + 1, ":.%");
+      if (at == start + 1 || at == t.len || t.ptr[at++] != ']') return false;
+    } else {
+      at = skip_word(t, at, ".%-");
+    }
+    if (at < t.len && t.ptr[at] == ':') {
+      for (start = ++at; at < t.len && isdigit((unsigned char)t.ptr[at]);) at++;
+      if (at == start) return false;
+    }
+    if (at == t.len || t.ptr[at] != ',') break;
+  }
+  size_t mark = index_of(t, '?');
+  if (at < mark && t.ptr[at] != '/') return false;
+  *out = (struct address){text_of(t.ptr, at), text_of(t.ptr + at, mark - at),
+                          from(t, mark + (mark < t.len))};
+  return true;
+}
+
+static bool ends_in_parameter(struct ff_str t) {
+  struct address address;
+  return parse_address(t, &address) && contains(address.query, '=');
+}
+
+/* A password need not be encoded, so the credentials end at the last `@` outside a parameter's value. */
+static void take_credentials(struct ff_str *rest, struct buffer *out) {
+  size_t first = index_of(*rest, '@');
+  for (size_t at = rest->len; at-- > first;) {
+    struct ff_str before = text_of(rest->ptr, at);
+    if (rest->ptr[at] != '@' || ends_in_parameter(before)) continue;
+    if (at > first && ends_in_parameter(from(before, first + 1))) continue;
+    size_t colon = index_of(before, ':');
+    append_encoded(out, text_of(before.ptr, colon), false);
+    if (colon < at) buffer_append_char(out, ':');
+    if (colon < at) append_encoded(out, from(before, colon + 1), false);
+    buffer_append_char(out, '@');
+    *rest = from(*rest, at + 1);
+    return;
+  }
+}
+
+/* ---- translating ---- */
+
+/* These hosts pool by transaction, and the server needs whole sessions. Both services have an address for that. */
+static struct ff_str without_pooler(struct ff_str hosts, struct arena *arena) {
+  static const char pooler[] = "-pooler.", neon[] = ".neon.tech";
+  if (ends_with(hosts, ".supabase.com:6543") || ends_with(hosts, ".supabase.co:6543"))
+    return arena_printf(arena, "%.*s5432", (int)hosts.len - 4, hosts.ptr);
+  for (size_t at = 0; at + strlen(pooler) < hosts.len; at++) {
+    if (memcmp(hosts.ptr + at, pooler, strlen(pooler)) != 0) continue;
+    struct ff_str rest = from(hosts, at + strlen(pooler));
+    struct ff_str domain = text_of(rest.ptr, skip_word(rest, 0, ".-"));
+    bool is_last = !contains(rest, ',') && domain.len == index_of(rest, ':');
+    if (is_last && domain.len > strlen(neon) && ends_with(domain, neon))
+      return arena_printf(arena, "%.*s." TEXT_FMT, (int)at, hosts.ptr, TEXT_ARG(rest));
+  }
+  return hosts;
+}
+
+static void append_postgres_parameter(struct buffer *out, struct ff_str key, struct ff_str value,
+                                      struct ff_str lower) {
+  if (text_equal_c(key, "ssl")) { /* asyncpg and JDBC */
+    key = TEXT_LIT("sslmode");
+    if (is_listed(lower, "true 1")) value = TEXT_LIT("require");
+    if (is_listed(lower, "false 0")) value = TEXT_LIT("disable");
+  }
+  buffer_printf(out, TEXT_FMT "=", TEXT_ARG(key));
+  if (is_listed(key, "password options")) append_encoded(out, value, key.ptr[0] == 'o');
+  else buffer_printf(out, TEXT_FMT, TEXT_ARG(value));
+}
+
+static void append_valkey_parameter(struct buffer *out, struct ff_str key, struct ff_str value,
+                                    struct ff_str lower) {
+  if (text_equal_c(key, "ssl_ca_certs")) key = TEXT_LIT("tls_ca");
+  if (text_equal_c(key, "ssl_certfile")) key = TEXT_LIT("tls_cert");
+  if (text_equal_c(key, "ssl_keyfile")) key = TEXT_LIT("tls_key");
+  if (text_equal_c(key, "ssl_cert_reqs")) /* redis-py and Celery */
+    buffer_printf(out, "tls_insecure=%d", is_listed(lower, "none cert_none"));
+  else if (text_equal_c(key, "ssl")) buffer_printf(out, "tls=" TEXT_FMT, TEXT_ARG(lower));
+  else buffer_printf(out, TEXT_FMT "=" TEXT_FMT, TEXT_ARG(key), TEXT_ARG(value));
+}
+
+/* Valkey's parameter `db` replaces the path. */
+static void translate_query(struct address *address, bool is_postgres, struct arena *arena,
+                            struct buffer *out) {
+  struct ff_str pair, key, value;
+  bool has_db = false;
+  while (url_parameter(&address->query, &pair, &key, &value)) {
+    if (!key.len || is_listed(key, is_postgres ? postgres_ignored : valkey_ignored)) continue;
+    if (!is_postgres && text_equal_c(key, "db")) {
+      if (!has_db) address->path = arena_printf(arena, "/" TEXT_FMT, TEXT_ARG(value));
+      has_db = true;
+      continue;
+    }
+    buffer_append_char(out, out->len ? '&' : '?');
+    if (is_postgres) append_postgres_parameter(out, key, value, lower_case(arena, value));
+    else append_valkey_parameter(out, key, value, lower_case(arena, value));
+  }
+}
+
+enum database_url_outcome database_url_parse(struct ff_str url, struct arena *arena,
+                                             struct database_url *out) {
+  struct buffer credentials, query;
+  struct address address;
+  while (url.len && isspace((unsigned char)url.ptr[0])) url = from(url, 1);
+  while (url.len && isspace((unsigned char)url.ptr[url.len - 1])) url.len--;
+  *out = (struct database_url){.scheme = take_scheme(&url, arena)};
+  if (!out->scheme) return DATABASE_URL_OTHER;
+  if (contains(url, '\0')) return DATABASE_URL_INVALID;
+  buffer_init(&credentials);
+  buffer_init(&query);
+  take_credentials(&url, &credentials);
+  bool is_valid = parse_address(url, &address) && !contains(address.path, '@');
+  if (is_valid) {
+    bool is_postgres = out->scheme[0] == 'p';
+    if (is_postgres) address.hosts = without_pooler(address.hosts, arena);
+    translate_query(&address, is_postgres, arena, &query);
+    struct ff_str place =
+        arena_printf(arena, TEXT_FMT TEXT_FMT, TEXT_ARG(address.hosts), TEXT_ARG(address.path));
+    out->shown = arena_printf(arena, "%s://%s", out->scheme, place.ptr);
+    out->secret = arena_printf(arena, "%s://%s%s%s", out->scheme, buffer_text(&credentials).ptr,
+                               place.ptr, buffer_text(&query).ptr);
+  }
+  buffer_fini(&credentials);
+  buffer_fini(&query);
+  return is_valid ? DATABASE_URL_OK : DATABASE_URL_INVALID;
+}

@@ -1,0 +1,209 @@
+/*
+ * See target.h. The file names are those of the Python and Rust SDKs, so all of them find the same server.
+ */
+#include "server/join/target.h"
+
+#include "base/password.h"
+#include "server/database_url.h"
+#include "server/join/salted_name.h"
+#include "server/join/system.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+enum { NAME_MAX_BYTES = 80 }; /* with /proc/PID/fd/N/ and .sock, it must fit into a socket address */
+enum { LOG_MAX_BYTES = 16384 };
+
+extern char **environ;
+
+static struct join_failure config_failure(struct ff_str message, const char *advice) {
+  return (struct join_failure){"config", message.ptr, advice, false};
+}
+
+static void name_files(struct arena *arena, const char *base, struct join_target *t) {
+  t->socket = arena_printf(arena, "%s.sock", base).ptr;
+  t->users = arena_printf(arena, "%s.users", base).ptr;
+  t->log = arena_printf(arena, "%s.log", base).ptr;
+}
+
+/* ---- databases and memory ---- */
+
+static int compare_strings(const void *a, const void *b) {
+  return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
+
+/* The URL and the variables that change its meaning, separated by NUL. */
+static void append_identity(struct arena *arena, const char *url, struct buffer *out) {
+  size_t count = 0;
+  while (environ[count]) count++;
+  const char **sorted = arena_copy(arena, environ, (count + 1) * sizeof *environ);
+  qsort(sorted, count, sizeof *sorted, compare_strings);
+  buffer_append_c(out, url);
+  for (size_t i = 0; i < count; i++) {
+    if (strncmp(sorted[i], "PG", 2) != 0 && strncmp(sorted[i], "SSL_CERT_", 9) != 0) continue;
+    buffer_append_char(out, '\0');
+    buffer_append_c(out, sorted[i]);
+  }
+}
+
+static bool name_private_files(struct arena *arena, struct join_target *t) {
+  struct buffer identity;
+  const char *directory = join_private_directory(arena);
+  if (!directory) return false;
+  buffer_init(&identity);
+  append_identity(arena, t->url, &identity);
+  if (t->kind == JOIN_MEMORY) buffer_append_u64(&identity, random_u64()); /* never shared */
+  const char *base = join_salted_name(arena, directory, buffer_text(&identity));
+  if (base) name_files(arena, base, t);
+  buffer_fini(&identity);
+  return base != NULL;
+}
+
+/* ---- files ---- */
+
+/* Includes HOST:PORT and connection strings, whose passwords would otherwise become part of a file name. */
+static bool is_meant_as_url(const char *store) {
+  static const char *const prefixes[] = {"sqlite:", "memory:",     ":memory:", "file:",
+                                         "valkey:", "postgresql:", "postgres:", "redis:"};
+  char stripped[4096];
+  for (size_t i = 0; i < ARRAY_LEN(prefixes); i++)
+    if (strncmp(store, prefixes[i], strlen(prefixes[i])) == 0) return true;
+  if (strstr(store, "://")) return true;
+  if (access(store, F_OK) == 0) return false;
+  const char *colon = strchr(store, ':');
+  bool starts_with_host = colon && strcspn(store, "/\\") > (size_t)(colon - store) &&
+                          colon[1] && colon[1] != '/' && colon[1] != '\\';
+  if (starts_with_host && (!colon[1 + strspn(colon + 1, "0123456789")] || strchr(colon, '@')))
+    return true;
+  int len = snprintf(stripped, sizeof stripped, "%s", store);
+  password_strip_message(stripped);
+  return len < (int)sizeof stripped && strcmp(stripped, store) != 0;
+}
+
+/* A `?` would start the parameters, and only the form `file:` can escape it. */
+static const char *sqlite_url(struct arena *arena, const char *path) {
+  if (!strchr(path, '?')) return arena_printf(arena, "sqlite:%s", path).ptr;
+  char *escaped = arena_zalloc(arena, 3 * strlen(path) + 1), *end = escaped;
+  for (; *path; path++) {
+    if (*path == '?' || *path == '%') end += snprintf(end, 4, "%%%02X", *path);
+    else *end++ = *path;
+  }
+  return arena_printf(arena, "sqlite:file:%s", escaped).ptr;
+}
+
+static bool find_file(struct arena *arena, const char *store, struct join_target *t,
+                      struct join_failure *failure) {
+  struct stat found;
+  if (!*store || is_meant_as_url(store)) {
+    *failure = config_failure(TEXT_LIT("the store is not a file name or a supported URL"),
+                              "pass a file name such as shop.db, a postgres:// or valkey:// URL, "
+                              "or the http(s):// URL of an ff-server");
+    return false;
+  }
+  const char *path = join_real_path(arena, store); /* the socket is not next to a link */
+  *t = (struct join_target){JOIN_FILE, .name = path ? path : store};
+  if (!path) {
+    *failure = join_lock_failure(arena, t);
+  } else if (stat(path, &found) == 0 && S_ISDIR(found.st_mode)) {
+    *failure = config_failure(arena_printf(arena, "%s is a directory", path),
+                              "pass a file name such as shop.db");
+  } else if (strlen(strrchr(path, '/') + 1) > NAME_MAX_BYTES) {
+    *failure = config_failure(
+        arena_printf(arena, "the file name of %s is %zu bytes long, and the limit is %d", path,
+                     strlen(strrchr(path, '/') + 1), NAME_MAX_BYTES),
+        "use a shorter name");
+  } else {
+    t->url = sqlite_url(arena, path);
+    name_files(arena, path, t);
+  }
+  return t->url != NULL;
+}
+
+bool join_target_find(struct arena *arena, const char *store, struct join_target *t,
+                      struct join_failure *failure) {
+  struct database_url url;
+  enum database_url_outcome outcome = database_url_parse(ff_text(store), arena, &url);
+  if (outcome == DATABASE_URL_INVALID) {
+    *failure = config_failure(
+        arena_printf(arena, "the %s:// URL is not valid", url.scheme),
+        arena_printf(arena, "use the form %s://USER:PASSWORD@HOST:PORT/DATABASE, and "
+                     "percent-encode special characters", url.scheme).ptr);
+    return false;
+  }
+  if (outcome == DATABASE_URL_OK)
+    *t = (struct join_target){JOIN_DATABASE, .name = url.shown.ptr, .url = url.secret.ptr};
+  else if (strcmp(store, "memory:") == 0)
+    *t = (struct join_target){JOIN_MEMORY, .name = store, .url = store};
+  else return find_file(arena, store, t, failure);
+  if (name_private_files(arena, t)) return true;
+  *failure = join_lock_failure(arena, t);
+  return false;
+}
+
+/* ---- failures ---- */
+
+struct join_failure join_lock_failure(struct arena *arena, const struct join_target *t) {
+  int problem = errno;
+  if (t->kind != JOIN_FILE)
+    return config_failure(arena_printf(arena, "cannot create the embedded server's files in the "
+                                       "temporary directory (%s)", strerror(problem)),
+                          "set TMPDIR to a writable directory");
+  bool is_foreign = problem == EACCES && t->users && access(t->users, F_OK) == 0;
+  return config_failure(
+      arena_printf(arena, "cannot open %s (%s)", t->name, strerror(problem)),
+      is_foreign ? "another user has opened this file, so run as that user or pass the URL of an "
+                   "ff-server"
+                 : "make sure that its directory exists and is writable by this user");
+}
+
+static const char *last_log_line(struct arena *arena, const char *path) {
+  char *text = arena_zalloc(arena, LOG_MAX_BYTES + 1);
+  FILE *log = fopen(path, "rb");
+  size_t len = log ? fread(text, 1, LOG_MAX_BYTES, log) : 0;
+  if (log) fclose(log);
+  while (len && isspace((unsigned char)text[len - 1])) text[--len] = '\0';
+  const char *line = strrchr(text, '\n') ? strrchr(text, '\n') + 1 : text;
+  if (strncmp(line, "ff-server: ", 11) == 0) line += 11;
+  return len ? line : "ff-server exited without a message";
+}
+
+static struct join_failure database_failure(struct arena *arena, const char *name,
+                                            const char *reason) {
+  static const char *const temporary[] = {"transport:", "store_busy:", "store_read_only:",
+                                          "timeout:"};
+  for (size_t i = 0; i < ARRAY_LEN(temporary) && !strstr(reason, "schema upgrade"); i++)
+    if (strstr(reason, temporary[i]))
+      return (struct join_failure){"transport",
+                                   arena_printf(arena, "cannot reach %s (%s)", name, reason).ptr,
+                                   "check that the database is running and reachable", true};
+  return config_failure(arena_printf(arena, "cannot open %s: %s", name, reason), "");
+}
+
+struct join_failure join_start_failure(struct arena *arena, const struct join_target *t) {
+  static const struct {
+    const char *logged, *code, *problem, *advice;
+  } known[] = {
+      {"store_busy", "store_busy", "is in use by another program", "stop that program first"},
+      {"file is not a database", "config", "is not a SQLite database", "use a different file name"},
+      {"of another program", "config", "is a database that belongs to another program",
+       "use a different file name"},
+      {"ermission denied", "config", "is not writable by this user",
+       "change its owner or permissions, or use another file"},
+      {"store_read_only", "config", "is not writable by this user",
+       "make both the file and its directory writable"},
+      {"schema_too_new", "config", "was written by a newer version of FlowFabric",
+       "upgrade FlowFabric"},
+      {"store_full", "store_full", "is on a disk that is full", "free up disk space"},
+  };
+  const char *reason = last_log_line(arena, t->log);
+  if (t->kind != JOIN_FILE) return database_failure(arena, t->name, reason);
+  for (size_t i = 0; i < ARRAY_LEN(known); i++)
+    if (strstr(reason, known[i].logged)) /* the last owner of a busy file may be shutting down */
+      return (struct join_failure){known[i].code,
+                                   arena_printf(arena, "%s %s", t->name, known[i].problem).ptr,
+                                   known[i].advice, strcmp(known[i].code, "store_busy") == 0};
+  return config_failure(arena_printf(arena, "cannot open %s: %s", t->name, reason), "");
+}

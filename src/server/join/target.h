@@ -1,0 +1,30 @@
+/*
+ * What the STORE of `ff-server --join` stands for, and how to tell a user why it cannot be opened.
+ */
+#ifndef SERVER_JOIN_TARGET_H
+#define SERVER_JOIN_TARGET_H
+
+#include "base/base.h"
+
+enum join_kind { JOIN_FILE, JOIN_DATABASE, JOIN_MEMORY };
+
+struct join_target {
+  enum join_kind kind;
+  const char *name;                /* has no secrets */
+  const char *url;                 /* for the server's environment */
+  const char *socket, *users, *log;
+};
+
+struct join_failure {
+  const char *code, *message, *advice;
+  bool retryable;
+};
+
+bool join_target_find(struct arena *, const char *store, struct join_target *,
+                      struct join_failure *) MUST_USE;
+/* For a lock file that cannot be opened, as errno describes. */
+struct join_failure join_lock_failure(struct arena *, const struct join_target *);
+/* For a server that exited during startup, as its log describes. */
+struct join_failure join_start_failure(struct arena *, const struct join_target *);
+
+#endif

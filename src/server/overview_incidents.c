@@ -1,0 +1,237 @@
+/*
+ * The overview's `incidents` and `backlog`: runs that need attention, grouped by cause, and unfinished runs by task and
+ * queue. Both come from count_runs, so they cost the same however many runs the store has.
+ */
+#include "flowfabric/flowfabric.h"
+#include "server/overview.h"
+#include "wire/json_writer.h"
+
+#include <stdlib.h>
+
+enum {
+  GROUPS_MAX = 100, /* of each cause */
+  PAGE = 1000,
+  SPAN_MS = 3600000,
+  UNSERVED_MS = 5000, /* a younger run may be on its way to a worker */
+  REST_FACTOR = 50,   /* reading takes at most a fiftieth of the time, */
+  REST_MAX_MS = 5000  /* unless the figures would get older than this */
+};
+#define UNFINISHED                                                                            \
+  "scheduled,queued,throttled,paused,running,sleeping,retrying,awaiting_signal,awaiting_approval," \
+  "awaiting_children"
+
+struct incident_sources {
+  struct ff_count_runs_result failed, unfinished;
+  struct ff_list_tasks_result tasks;
+  struct ff_list_lanes_result lanes;
+  int64_t now_ms; /* by the store's clock */
+};
+
+/* ---- reading ---- */
+
+static void clear_sources(struct incident_sources *s) {
+  if (!s) return;
+  ff_clear(&s->failed);
+  ff_clear(&s->unfinished);
+  ff_clear(&s->tasks);
+  ff_clear(&s->lanes);
+  free(s);
+}
+
+static bool read_sources(struct overview_parts *p, struct incident_sources *s) {
+  struct ff_server_time_ms_args time = FF_ARGS(server_time_ms);
+  struct ff_server_time_ms_result now;
+  struct ff_count_runs_args failed = FF_ARGS(count_runs), unfinished = FF_ARGS(count_runs);
+  struct ff_list_tasks_args tasks = FF_ARGS(list_tasks);
+  struct ff_list_lanes_args lanes = FF_ARGS(list_lanes);
+  if (!parts_call(p, "server_time_ms", &time, &now)) return false;
+  s->now_ms = now.now_ms;
+  ff_clear(&now);
+  failed.filter.status = TEXT_LIT("failed,timed_out");
+  failed.filter.ended_from = s->now_ms > SPAN_MS ? s->now_ms - SPAN_MS : 1;
+  failed.filter.limit = tasks.limit = lanes.limit = PAGE;
+  unfinished.filter.status = TEXT_LIT(UNFINISHED);
+  return parts_call(p, "count_runs", &failed, &s->failed) &&
+         parts_call(p, "count_runs", &unfinished, &s->unfinished) &&
+         parts_call(p, "list_tasks", &tasks, &s->tasks) &&
+         parts_call(p, "list_lanes", &lanes, &s->lanes);
+}
+
+bool incidents_read(struct overview_parts *p, int64_t now_ms) {
+  int64_t began_us = clock_monotonic_us();
+  if (now_ms < p->incidents_at) return true;
+  struct incident_sources *s = heap_zalloc(sizeof *s);
+  bool fine = read_sources(p, s);
+  clear_sources(fine ? p->incidents : s);
+  if (!fine) return false;
+  int64_t rest_ms = (clock_monotonic_us() - began_us) * REST_FACTOR / 1000;
+  p->incidents = s;
+  p->incidents_at = now_ms + (rest_ms < REST_MAX_MS ? rest_ms : REST_MAX_MS);
+  return true;
+}
+
+void incidents_fini(struct overview_parts *p) { clear_sources(p->incidents); }
+
+/* ---- merging groups ---- */
+
+enum { BY_TASK = 1, BY_QUEUE = 2, BY_ERROR = 4, BY_LIMIT = 8 };
+
+static int by_count(const void *left, const void *right) {
+  const struct ff_run_group *a = left, *b = right;
+  return a->count != b->count ? (a->count < b->count ? 1 : -1) : text_compare(a->task, b->task);
+}
+
+static bool is_same(const struct ff_run_group *a, const struct ff_run_group *b, unsigned by) {
+  return (!(by & BY_TASK) || text_equal(a->task, b->task)) &&
+         (!(by & BY_QUEUE) || text_equal(a->queue, b->queue)) &&
+         (!(by & BY_ERROR) || text_equal(a->error_type, b->error_type)) &&
+         (!(by & BY_LIMIT) || text_equal(a->throttled_by, b->throttled_by));
+}
+
+/* The sum of the groups that have the status and resemble `like`. */
+static struct ff_run_group sum_of(struct ff_run_groups groups, uint8_t status,
+                                  const struct ff_run_group *like, unsigned by) {
+  struct ff_run_group sum = *like;
+  sum.count = sum.children = 0;
+  sum.more = false;
+  for (size_t i = 0; i < groups.count; i++) {
+    const struct ff_run_group *g = &groups.items[i];
+    if (g->status != status || !is_same(g, like, by)) continue;
+    sum.count += g->count;
+    sum.children += g->children;
+    sum.more |= g->more;
+    if (g->latest_at > sum.latest_at) sum.latest_at = g->latest_at, sum.message = g->message;
+  }
+  return sum;
+}
+
+static size_t merge(struct ff_run_groups groups, uint8_t status, unsigned by,
+                    struct ff_run_group out[GROUPS_MAX]) {
+  size_t count = 0;
+  for (size_t i = 0; i < groups.count && count < GROUPS_MAX; i++) {
+    const struct ff_run_group *g = &groups.items[i];
+    size_t known = 0;
+    if (g->status != status) continue;
+    while (known < count && !is_same(&out[known], g, by)) known++;
+    if (known == count) out[count++] = sum_of(groups, status, g, by);
+  }
+  qsort(out, count, sizeof *out, by_count);
+  return count;
+}
+
+/* ---- incidents ---- */
+
+/* The caller closes the object. */
+static void begin_incident(struct buffer *out, const char *cause, const struct ff_run_group *g,
+                           unsigned by) {
+  write_item(out);
+  buffer_append_char(out, '{');
+  write_text(out, "cause", ff_text(cause));
+  if (by & BY_TASK) write_text(out, "task", g->task);
+  if (by & BY_QUEUE) write_text(out, "queue", g->queue);
+  if (by & BY_LIMIT) write_text(out, "limit", g->throttled_by);
+  if (by & BY_ERROR) {
+    write_text(out, "error_type", g->error_type);
+    write_text(out, "message", g->message);
+    write_number(out, "at", (uint64_t)g->latest_at);
+    write_flag(out, "children", g->children == g->count);
+  }
+  buffer_printf(out, ",\"count\":%u", g->count);
+  write_flag(out, "more", g->more);
+}
+
+static void write_status(struct buffer *out, struct ff_run_groups groups, uint8_t status,
+                         unsigned by) {
+  struct ff_run_group merged[GROUPS_MAX];
+  size_t count = merge(groups, status, by, merged);
+  for (size_t i = 0; i < count; i++) {
+    if (by == BY_LIMIT && !merged[i].throttled_by.len) continue; /* a budget or quota: see attention.full */
+    begin_incident(out, ff_word(FF_WORD_run_status, status), &merged[i], by);
+    buffer_append_char(out, '}');
+  }
+}
+
+static void write_paused(struct buffer *out, const struct incident_sources *s, struct ff_str name,
+                         unsigned by) {
+  struct ff_run_group like = {.task = name, .queue = name};
+  struct ff_run_group sum = sum_of(s->unfinished.groups, FF_run_status_paused, &like, by);
+  begin_incident(out, "paused", &sum, by);
+  buffer_append_char(out, '}');
+}
+
+/* Workers that predate task registration are known only by their queues, or by what they are running. */
+static bool has_worker(const struct overview_parts *p, const struct lane_curves *curves,
+                       const struct ff_run_group *g) {
+  const struct incident_sources *s = p->incidents;
+  struct ff_run_groups groups = s->unfinished.groups;
+  for (size_t i = 0; i < s->tasks.tasks.count; i++)
+    if (text_equal(s->tasks.tasks.items[i].current.name, g->task))
+      return s->tasks.tasks.items[i].deployments.count ||
+             sum_of(groups, FF_run_status_running, g, BY_TASK).count;
+  return lane_has_worker(curves, &p->served, g->queue) ||
+         sum_of(groups, FF_run_status_running, g, BY_QUEUE).count;
+}
+
+static void write_unserved(const struct overview_parts *p, const struct lane_curves *curves,
+                           bool ages, struct buffer *out) {
+  struct ff_run_groups groups = p->incidents->unfinished.groups;
+  for (size_t i = 0, written = 0; i < groups.count && written < GROUPS_MAX; i++) {
+    const struct ff_run_group *g = &groups.items[i];
+    int64_t oldest_ms = p->incidents->now_ms - g->oldest_at;
+    if (g->status != FF_run_status_queued || oldest_ms < UNSERVED_MS || has_worker(p, curves, g))
+      continue;
+    begin_incident(out, "no_worker", g, BY_TASK | BY_QUEUE);
+    if (ages) write_number(out, "oldest_ms", (uint64_t)oldest_ms);
+    buffer_append_char(out, '}');
+    written++;
+  }
+}
+
+/* ---- backlog ---- */
+
+static void write_backlog(struct buffer *out, struct ff_run_groups groups, unsigned by) {
+  write_open(out, by == BY_TASK ? "tasks" : "queues", '[');
+  for (size_t i = 0; i < groups.count; i++) {
+    const struct ff_run_group *g = &groups.items[i];
+    uint32_t counts[FF_run_status_COUNT] = {0};
+    size_t first = 0;
+    while (!is_same(&groups.items[first], g, by)) first++;
+    if (first < i || (by == BY_TASK && !g->task.len)) continue;
+    for (size_t k = i; k < groups.count; k++)
+      if (is_same(&groups.items[k], g, by)) counts[groups.items[k].status] += groups.items[k].count;
+    write_item(out);
+    buffer_append_char(out, '{');
+    write_text(out, by == BY_TASK ? "task" : "queue", by == BY_TASK ? g->task : g->queue);
+    write_open(out, "counts", '{');
+    for (int status = 1; status < FF_run_status_COUNT; status++)
+      write_number(out, ff_word(FF_WORD_run_status, status), counts[status]);
+    buffer_append_c(out, "}}");
+  }
+  buffer_append_char(out, ']');
+}
+
+void incidents_write(const struct overview_parts *p, const struct lane_curves *curves, bool ages,
+                     struct buffer *out) {
+  const struct incident_sources *s = p->incidents;
+  if (!s) return;
+  write_open(out, "incidents", '[');
+  write_status(out, s->failed.groups, FF_run_status_failed, BY_TASK | BY_ERROR);
+  write_status(out, s->failed.groups, FF_run_status_timed_out, BY_TASK | BY_ERROR);
+  write_status(out, s->unfinished.groups, FF_run_status_retrying, BY_TASK | BY_ERROR);
+  write_status(out, s->unfinished.groups, FF_run_status_throttled, BY_LIMIT);
+  for (size_t i = 0; i < s->tasks.tasks.count; i++)
+    if (s->tasks.tasks.items[i].paused_at)
+      write_paused(out, s, s->tasks.tasks.items[i].current.name, BY_TASK);
+  for (size_t i = 0; i < s->lanes.lanes.count; i++) {
+    const struct ff_lane *lane = &s->lanes.lanes.items[i];
+    if (lane->state == FF_lane_state_paused || lane->state == FF_lane_state_disabled)
+      write_paused(out, s, lane->lane_id, BY_QUEUE);
+  }
+  write_unserved(p, curves, ages, out);
+  buffer_append_char(out, ']');
+  write_open(out, "backlog", '{');
+  write_backlog(out, s->unfinished.groups, BY_TASK);
+  write_backlog(out, s->unfinished.groups, BY_QUEUE);
+  write_flag(out, "more", s->unfinished.more.count > 0);
+  buffer_append_char(out, '}');
+}

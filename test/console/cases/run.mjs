@@ -1,0 +1,201 @@
+// The page of one run.
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { test, until } from '../harness.mjs';
+import { complete, fail, failStep, log, save, suspend } from '../server.mjs';
+
+const stepNames = async (server, id) => (await server.steps(id)).map(({ name }) => name);
+async function repeatedSteps(ui) {
+  await ui.shows(/^Repeats /, ui.dialog);
+  const names = await ui.dialog.getByLabel('Repeated steps').getByRole('listitem').allInnerTexts();
+  return names.map((name) => name.trim()).sort();
+}
+
+test('a rerun names the steps that repeat, clears only those, and keeps their old results', async ({ ui, server }) => {
+  // `audit` is saved after `charge` but started concurrently with it, so it does not repeat.
+  const steps = Object.entries({ reserve: 0, charge: 1, audit: 1, receipt: 3 });
+  const saves = steps.map(([name, started_after]) => save(name, { started_after, value: `first ${name}` }));
+  const { id } = await server.work('checkout', {}, ...saves, complete());
+  await ui.open(`runs/${id}`);
+  await ui.press('Rerun…');
+  assert.deepEqual(await repeatedSteps(ui), []);
+  await ui.click(ui.dialog.getByLabel('Discard all saved results'));
+  await ui.shows('Repeats 4 steps', ui.dialog);
+  await ui.confirm('Cancel');
+  await ui.click(ui.link(/charge/));
+  await ui.press('Rerun from here…');
+  assert.deepEqual(await repeatedSteps(ui), ['charge', 'receipt']);
+  await ui.shows('side effects, such as a payment, can repeat', ui.dialog);
+  assert.deepEqual(await stepNames(server, id), ['audit', 'charge', 'receipt', 'reserve']);
+  await ui.confirm('Rerun');
+  assert.deepEqual(await stepNames(server, id), ['audit', 'reserve']);
+
+  await (
+    await server.claim('checkout')
+  )(save('charge', { value: 'second charge' }), complete());
+  await ui.shows('second charge');
+  await ui.click(ui.page.getByText('before the retry'));
+  assert.equal(await ui.value('Earlier output'), '"first charge"');
+});
+
+test('a retry warns if the run continued after the failed step', async ({ ui, server }) => {
+  const { id } = await server.work('saga', {}, save('charge'), failStep('ship'), save('refund'), fail('no'));
+  await ui.open(`runs/${id}`);
+  await ui.press('Retry…');
+  assert.deepEqual(await repeatedSteps(ui), ['refund', 'ship']);
+  await ui.shows('The run continued after step ship failed', ui.dialog);
+  await ui.confirm('Retry');
+  assert.deepEqual(await stepNames(server, id), ['charge']);
+
+  const wrapped = 'flowfabric.errors.StepFailed: sellers[bob]: flowfabric.errors.StepFailed: ship: shop.Declined: no';
+  await (
+    await server.claim('saga')
+  )(fail(wrapped, 'StepFailed'));
+  await ui.open(`runs/${id}?view=run`);
+  await ui.shows(/^Declined: no \(in sellers\[bob\] › ship\)$/, ui.page.getByLabel('Attempts').locator('summary'));
+});
+
+test('a rerun with edited input starts a new run, and keeps every digit', async ({ ui, server }) => {
+  const body = '{"task": "ledger", "queue": "books", "key": "ledger-1", "tags": {"a": "b"}, "limits": ["db"], ';
+  await server.request('runs', `${body}"input": {"account": 12345678901234567890, "cents": 1}}`);
+  await (
+    await server.claim('books')
+  )(fail('no'));
+  await ui.open('runs/ledger-1');
+  assert.equal(await ui.value('Input'), '{"account": 12345678901234567890, "cents": 1}');
+  await ui.press('Rerun with edited input…');
+  const original = await ui.dialog.getByLabel('Input').inputValue();
+  await ui.fill('Input', '{');
+  await ui.submit('Start run');
+  await ui.shows('The input is not valid JSON', ui.dialog);
+  await ui.fill('Input', original.replace('"cents": 1', '"cents": 2'));
+  await ui.fill('Run key', 'ledger-1');
+  await ui.submit('Start run');
+  await ui.shows('already has the key “ledger-1”', ui.dialog);
+  await ui.fill('Run key', 'ledger-2');
+  await ui.confirm('Start run');
+  await ui.heading('ledger-2');
+  assert.equal(await ui.value('Input'), '{"account": 12345678901234567890, "cents": 2}');
+  const { queue, tags, limits } = await server.run('ledger-2');
+  assert.deepEqual([queue, tags, limits, await server.status('ledger-1')], ['books', { a: 'b' }, ['db'], 'failed']);
+});
+
+test('the start form names an invalid field', async ({ ui, server }) => {
+  await server.withSample();
+  await ui.open('tasks/process_order');
+  await ui.press('Start run… process_order');
+  const steps = [
+    ['shipping', null, 'Enter a value for customer.'],
+    ['customer', 'x', 'Enter a value for cents.'],
+    ['cents', '1.5', 'Invalid value “1.5” for cents. Enter a whole number.'],
+    ['cents', '1', 'Enter a value for items.'],
+    ['items', '[A-1]', 'Invalid value “[A-1]” for items. Enter JSON'],
+  ];
+  for (const [field, text, message] of steps) {
+    if (text) await ui.fill(field, text);
+    await ui.submit('Start run');
+    await ui.shows(message, ui.dialog);
+  }
+  assert.equal(ui.clicks, 6);
+});
+
+test('a fan-out of 1,000 children is summarized, failures first', async ({ ui, server }) => {
+  const start = (_, n) => ({ type: 'start_child', name: 'shard', key: `${n}`, task: 'shard', queue: 'shard' });
+  const parent = await server.work('reindex', {}, ...Array.from({ length: 1000 }, start));
+  const children = await server.claimMany('shard', 999);
+  await server.send(children.map(({ lease }, n) => ({ ...(n % 400 === 399 ? fail('disk full') : complete()), lease })));
+  await ui.open(`runs/${parent.id}`);
+  const timeline = ui.card('Timeline');
+  await ui.shows('2 failed, 1 in progress, 997 completed', timeline);
+  assert.equal(await ui.link(/shard/, timeline).count(), 2);
+  await ui.click(ui.link(/^Failed shard/, timeline));
+  await ui.shows('disk full');
+  await ui.press('Show 50 more');
+  await until('more children are listed', async () => (await ui.link(/shard/, timeline).count()) === 52);
+  await ui.click(ui.link('View child run'));
+  await ui.heading('shard');
+});
+
+test('logs are live, colored, searchable and complete when downloaded', async ({ ui, page, server }) => {
+  const send = await server.work('chatty', {}, log('\x1b[2J\x1b]0;title\x07plain \x1b[31mred\x1b[0m\n'));
+  await ui.open(`runs/${send.id}`);
+  const lines = page.getByRole('group', { name: 'Log lines' });
+  await lines.locator('.ansi-1', { hasText: 'red' }).waitFor();
+  assert.match(await lines.innerText(), /^\d\d:\d\d:\d\d\.\d{3}\s+plain red$/);
+  const frame = `${'0123456789'.repeat(10)}\n`.repeat(600);
+  await send(...Array(50).fill(log(frame)), log('the last line\n'));
+  await ui.shows('the last line', lines);
+  await ui.shows('Showing and searching the last 2,000 lines');
+  await page.getByLabel('Search logs').fill('LAST');
+  await ui.shows(/^1 line$/);
+  const [download] = await Promise.all([page.waitForEvent('download'), ui.press('Download')]);
+  assert.equal(readFileSync(await download.path(), 'utf8').split('\n').length, 30_003);
+});
+
+test('the stream is live, and a repeated step replaces its events', async ({ ui, server }) => {
+  const emit = (attempt, position, ...values) => ({ type: 'emit', name: 'answer', attempt, position, values });
+  const send = await server.work('chat');
+  await ui.open(`runs/${send.id}`);
+  const events = ui.page.getByRole('group', { name: 'Stream events' });
+  await send(emit(0, 0, 'Good', 'bye'));
+  await ui.shows('Goodbye', events);
+  await send(emit(1, 0, 'Hel'), emit(1, 1, 'lo', { tokens: 2 }));
+  await ui.shows('{"tokens":2}', events);
+  assert.deepEqual((await events.innerText()).split('\n'), ['answer', 'Hello', '{"tokens":2}']);
+});
+
+test('a run follows a signal, a cancellation and a retry without a reload', async ({ ui, server }) => {
+  const { id } = await server.work('invoice', {}, { type: 'wait', name: 'paid', signal: 'paid' }, suspend());
+  await ui.open(`runs/${id}`);
+  await ui.shows('Awaiting signal');
+  await ui.press('Send signal…');
+  await ui.fill('Payload', '{"cents": 5}');
+  await ui.fill('Your name', 'Ann');
+  await ui.confirm('Send');
+  await ui.shows(/waiting for a worker/);
+  await ui.shows('Signal paid received by Ann', ui.card('History'));
+  await ui.press('Cancel run…');
+  await ui.fill('Reason', 'sold out');
+  await ui.confirm('Cancel 1 run');
+  await ui.shows('Cancelled: sold out');
+  await server.request(`runs/${id}/retry`, {});
+  await ui.shows(/waiting for a worker/);
+});
+
+test('a signal wakes a run that is suspended at a waitpoint', async ({ ui, server }) => {
+  const id = await server.submit('callback');
+  await server.suspend('callback', 'waiting_for_callback', {
+    Single: { waitpoint_key: 'w', matcher: { ByName: 'paid' } },
+  });
+  await ui.open(`runs/${id}`);
+  const send = async (name) => {
+    await ui.press('Send signal…');
+    await ui.fill('Signal name', name);
+    await ui.confirm('Send');
+  };
+  await send('payed');
+  await ui.shows('The run is waiting for a different signal');
+  await send('paid');
+  assert.equal(await server.status(id), 'queued');
+});
+
+test('a run shows its cost, its unused steps and a sleep beyond all calendars', async ({ ui, server }) => {
+  const budget_id = await server.createBudget('billing');
+  const id = await server.submit('metered');
+  const handle = await server.claimHandle('metered');
+  await server.call('report_usage', { handle, budget_id, custom: [{ dimension: 'tokens', amount: 7 }] });
+  await server.call('save_step', { handle, name: 'old' });
+  await server.call('save_step', { handle, name: 'old', unused: true });
+  await server.call('complete', { handle });
+  await ui.open(`runs/${id}?step=old`);
+  await ui.shows(/Cost \(team billing\)\s*7 tokens/);
+  await ui.shows('The task finished without using this step.');
+
+  const sleeper = await server.submit('sleeper');
+  await server.call('await_step', { handle: await server.claimHandle('sleeper'), name: 'rest', wait_ms: 9e15 });
+  await ui.open(`runs/${sleeper}?step=rest`);
+  await ui.shows(/^Sleeping\. Wakes in \d+ d/);
+  await ui.page.getByLabel('Time format').selectOption('utc');
+  await ui.shows(/^Created\s*\w+ \d+, \d\d:\d\d:\d\d$/);
+  await ui.page.getByLabel('Time format').selectOption('relative');
+});

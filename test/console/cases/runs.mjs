@@ -1,0 +1,189 @@
+// The list of runs: filters, tabs, folded children and bulk actions.
+import assert from 'node:assert/strict';
+import { test, until } from '../harness.mjs';
+import { complete, fail, failStep, save, suspend } from '../server.mjs';
+
+const lists = (ui, keys) =>
+  until(`the list is ${keys}`, async () => (await ui.loaded(), (await ui.listedRuns()).join() === keys.join())).catch(
+    async () => assert.deepEqual(await ui.listedRuns(), keys),
+  );
+
+test('the filter box suggests values, and tabs count each status', async ({ ui, page, server }) => {
+  await server.work(
+    'thumbnail',
+    { key: 'photo-1', tags: { album: 'summer 1' } },
+    fail('corrupt harbour.jpg', 'DecodeError'),
+  );
+  await server.work('thumbnail', { key: 'photo-2' }, complete());
+  await server.work(
+    'thumbnail',
+    { key: 'photo-3' },
+    { type: 'wait', name: 'rest', duration_ms: 3 * 86_400_000 },
+    suspend(),
+  );
+  await server.submit('thumbnail', { key: 'photo-4', delay: '1h' });
+  await ui.open('runs');
+  await ui.type('thumb');
+  await ui.click(page.getByRole('option', { name: 'task:thumbnail' }));
+  await lists(ui, ['photo-4', 'photo-3', 'photo-2', 'photo-1']);
+  await ui.shows('Wakes in 3 d', ui.row('photo-3'));
+  await ui.shows(/^Starts in/, ui.row('photo-4'));
+  const tabs = page.getByRole('navigation', { name: 'Status' }).getByRole('link');
+  await tabs.getByText('Sleeping').waitFor();
+  assert.deepEqual(await tabs.allTextContents(), [
+    'All 4',
+    'Running 0',
+    'Queued 0',
+    'Failed 1',
+    'Completed 1',
+    'Sleeping 1',
+    'Scheduled 1',
+  ]);
+  await ui.click(ui.link(/^Created/));
+  await lists(ui, ['photo-1', 'photo-2', 'photo-3', 'photo-4']);
+  for (const order of [
+    [2, 1, 4, 3],
+    [3, 4, 1, 2],
+    [1, 2, 3, 4],
+  ]) {
+    await ui.press('Sort by Status');
+    await lists(
+      ui,
+      order.map((n) => `photo-${n}`),
+    );
+  }
+  await ui.shows('Total time', page.getByTitle('including waits'));
+  await ui.click(ui.link('Sleeping 1'));
+  await lists(ui, ['photo-3']);
+
+  const year = new Date((await server.run('photo-1')).created_at).getFullYear();
+  const searches = [
+    ['tag:"album=summer 1"', ['photo-1']],
+    ['key:photo-2', ['photo-2']],
+    ['error:DecodeError', ['photo-1']],
+    ['task:thumbnail finished:1h', ['photo-1', 'photo-2']],
+    [`task:thumbnail created:..${year - 2}-01-01`, []],
+    [`task:thumbnail status:completed created:${year - 2}-01-01..`, ['photo-2']],
+  ];
+  for (const [text, keys] of searches) {
+    await ui.search(text);
+    await lists(ui, keys);
+  }
+  await ui.search('harbour');
+  await lists(ui, ['photo-1']);
+  await ui.search((await server.run('photo-4')).id);
+  await ui.heading('photo-4');
+  assert.equal(ui.searches, 9);
+});
+
+test('children are folded under their parent, failures first', async ({ ui, server }) => {
+  await server.withSample();
+  await ui.open('runs?status=failed');
+  await ui.press('Children of payroll-june');
+  const children = ui.page.getByRole('list', { name: 'Child runs' });
+  await ui.shows('All children: 1 failed, 49 completed', children);
+  assert.match(await children.getByRole('listitem').first().innerText(), /has no email address/);
+  assert.equal(await ui.link('child').count(), 0);
+  await ui.click(ui.page.getByLabel('Include child runs'));
+  await ui.link('child').waitFor();
+});
+
+test('throttled runs are listed by their limit', async ({ ui, server }) => {
+  for (const limit of ['smtp', 'sms']) {
+    await server.call('set_limit', { limit, running: 1 });
+    for (const n of [1, 2]) await server.submit(`send-${limit}`, { key: `${limit}-${n}`, limits: [limit] });
+    assert.equal((await server.claimMany(`send-${limit}`, 2)).length, 1);
+  }
+  await ui.open('queues');
+  await ui.click(ui.row('smtp', ui.card('Limits')).getByRole('link'));
+  await lists(ui, ['smtp-2']);
+  await ui.shows('Held by limit smtp');
+});
+
+test('a bulk action changes only the selected runs, or all that match', async ({ ui, page, server }) => {
+  const runs = Array.from({ length: 60 }, (_, n) => ({ task: 'digest', queue: 'digest', key: `digest-${n}` }));
+  await server.request('runs/batch', { runs });
+  const other = await server.submit('not-a-digest');
+  await ui.open('runs?task=digest');
+  const [first, second] = await ui.listedRuns();
+  await ui.click(page.getByLabel(`Select ${first}`, { exact: true }));
+  await ui.press('Change priority…');
+  await ui.fill('Priority', '9001');
+  await ui.submit('Change the priority of 1 run');
+  await ui.shows('Invalid priority “9001”. Enter a whole number from 0 to 9,000.', ui.dialog);
+  await ui.fill('Priority', '9000');
+  await ui.confirm('Change the priority of 1 run');
+  assert.deepEqual([(await server.run(first)).priority, (await server.run(second)).priority ?? 0], [9000, 0]);
+
+  await ui.press('Sort by Key or ID');
+  await ui.shows('Only the rows on this page are sorted.');
+  await ui.click(ui.link('Next page'));
+  await until('the second page is listed', async () => (await ui.listedRuns()).length === 10);
+  await ui.click(ui.link('First page'));
+  await until('the first page is listed', async () => (await ui.listedRuns()).length === 50);
+  await ui.click(page.getByLabel('Select all on this page'));
+  await ui.press('Select all 60 matching');
+  await ui.press('Cancel…');
+  await ui.confirm('Cancel 60 runs');
+  assert.equal((await server.request('runs?task=digest&status=cancelled&limit=100')).runs.length, 60);
+  assert.equal(await server.status(other), 'queued');
+});
+
+test('a bulk retry handles each family once, and skips runs that need a decision', async ({ ui, page, server }) => {
+  const tags = { batch: 'family' };
+  const startChild = { type: 'start_child', name: 'pay', task: 'pay', queue: 'pay', tags };
+  const parent = await server.work('pay-all', { tags }, startChild);
+  const child = await server.claim('pay');
+  await child(save('transfer'), failStep('notify'), fail('no'));
+  await parent(fail('no'));
+  const single = await server.work('pay-one', { tags }, fail('no'));
+  const refunded = await server.work('pay-back', { tags }, failStep('ship'), save('refund'), fail('no'));
+  const completed = await server.work('pay-done', { tags }, complete());
+
+  await ui.open('runs?tag=batch%3Dfamily');
+  await ui.click(page.getByLabel('Select all on this page'));
+  assert.equal(await ui.button('Rerun…').count(), 0);
+  await ui.press('Retry…');
+  await ui.shows('Skips 1 child run', ui.dialog);
+  await ui.shows("Skips 1 run that can't be retried automatically", ui.dialog);
+  await ui.confirm('Retry 2 runs');
+  const statuses = () => Promise.all([parent, child, single, refunded, completed].map(({ id }) => server.status(id)));
+  assert.deepEqual(await statuses(), ['queued', 'failed', 'queued', 'failed', 'completed']);
+
+  const [{ step }] = await (await server.claim('pay-all'))(startChild);
+  assert.equal(step.child, child.id);
+  assert.equal(await server.status(child.id), 'queued');
+  assert.deepEqual(
+    (await server.steps(child.id)).map(({ name }) => name),
+    ['transfer'],
+  );
+});
+
+test('released URLs keep working', async ({ ui, page, server }) => {
+  const { id } = await server.work('legacy', { key: 'legacy-1' }, fail('no'));
+  await server.submit('legacy', { key: 'legacy-2', delay: '1h' });
+  const flow = await server.createFlow('legacy-flow');
+  const headings = [
+    ['execution/legacy-1', 'legacy-1'],
+    ['people', 'Approvals'],
+    [`execution/${id}`, 'legacy-1'],
+    ['lanes', 'Queues & limits'],
+    [`executions/${id}`, 'legacy-1'],
+    ['budgets', 'Queues & limits'],
+    [`execution/${encodeURIComponent(id.replace(/^(\d+)\./, '{fp:$1}:'))}`, 'legacy-1'],
+    ['health', 'System'],
+    [`flow/${flow}`, 'legacy-flow'],
+  ];
+  await ui.open('system');
+  let opened = 0;
+  for (const [path, heading] of headings) {
+    await ui.visit(path);
+    await ui.heading(heading);
+    opened++;
+  }
+  assert.equal(opened, 9);
+  await ui.open('executions?state=failed,expired&kind=legacy&lane=legacy&newer=1h&ended=1h');
+  await lists(ui, ['legacy-1']);
+  await page.goto(`${server.origin}/executions?kind=legacy&state=delayed`); // without the #
+  await lists(ui, ['legacy-2']);
+});

@@ -1,0 +1,222 @@
+"""`ff-server --join`: one embedded server for a store, whichever SDK asks first."""
+
+import contextlib
+import json
+import os
+import random
+import shutil
+import signal
+import socket
+import struct
+import subprocess
+import time
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+from flowfabric import App, FlowFabricError
+from flowfabric.connection import Connection
+from flowfabric.database_urls import parse_database_url
+from flowfabric.version import VERSION
+from private_servers import Valkey, running
+from test_database_urls import TRANSLATIONS
+
+SERVER = os.environ["FFSERVER"]
+DEADLINE_S = 120
+
+
+class Joiner:
+    def __init__(self, store: str | Path, program: str = SERVER, **settings: str) -> None:
+        environment = {**os.environ, "FF_STORE_URL": str(store), **settings}
+        pipe = subprocess.PIPE
+        self.process = subprocess.Popen([program, "--join"], env=environment, stdin=pipe, stdout=pipe)
+
+    def read(self) -> "Joiner":
+        assert self.process.stdout
+        self.line: dict[str, Any] = json.loads(self.process.stdout.readline())
+        return self
+
+    def connect(self) -> contextlib.closing[Connection]:
+        opened = socket.socket(socket.AF_UNIX)
+        opened.connect(self.line["socket"])
+        return contextlib.closing(Connection(opened, "localhost"))
+
+    def call(self, operation: str) -> Any:
+        with self.connect() as connection:
+            return json.loads(connection.call(operation, b"{}", DEADLINE_S).body)
+
+    def server_pid(self) -> int:
+        with self.connect() as connection:
+            return peer_pid(connection)
+
+    def leave(self) -> int:
+        self.process.communicate(timeout=DEADLINE_S)
+        return self.process.returncode
+
+
+def peer_pid(connection: Connection) -> int:
+    return int(struct.unpack("3i", connection.peer().getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))[0])
+
+
+def wait_for_exit(pid: int) -> None:
+    deadline = time.monotonic() + DEADLINE_S
+    with contextlib.suppress(OSError):
+        while Path(f"/proc/{pid}/cmdline").read_bytes() or len(os.listdir(f"/proc/{pid}/task")) > 1:
+            assert time.monotonic() < deadline, "the server is still running"
+            time.sleep(0.01)
+
+
+def error_of(store: str | Path) -> dict[str, Any]:
+    joiner = Joiner(store).read()
+    assert joiner.leave() == 1
+    return dict(joiner.line["error"])
+
+
+@pytest.fixture(autouse=True)
+def own_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("TMPDIR", str(tmp_path))
+    monkeypatch.setattr("tempfile.tempdir", None)
+
+
+@pytest.fixture
+def join() -> Iterator[Callable[..., Joiner]]:
+    joiners: list[Joiner] = []
+
+    def start(*arguments: Any, **settings: str) -> Joiner:
+        joiners.append(Joiner(*arguments, **settings))
+        return joiners[-1]
+
+    yield start
+    for joiner in joiners:
+        if joiner.process.returncode is None:
+            joiner.leave()
+
+
+def test_concurrent_joiners_share_a_server_that_stops_after_the_last(join: Callable[..., Joiner]) -> None:
+    Path("link.db").symlink_to("shop.db")
+    started = [join(name, FF_API_TOKEN="for-another-server") for name in ("shop.db", "link.db", "./shop.db")]
+    first, second, last = (joiner.read() for joiner in started)
+    [pid] = {joiner.server_pid() for joiner in started}
+    assert second.line["name"] == str(Path("shop.db").resolve())
+    assert b"for-another-server" not in Path(f"/proc/{pid}/environ").read_bytes()
+    assert first.leave() == 0
+    second.process.kill()
+    assert last.call("capabilities")["version"] == VERSION
+    assert last.leave() == 0
+    wait_for_exit(pid)
+
+
+def test_joining_again_replaces_a_killed_server(join: Callable[..., Joiner]) -> None:
+    first = join("shop.db").read()
+    pid = first.server_pid()
+    os.kill(pid, signal.SIGKILL)
+    wait_for_exit(pid)
+    assert join("shop.db").read().server_pid() == first.server_pid() != pid
+
+
+def test_signals_for_the_process_group_are_ignored(join: Callable[..., Joiner]) -> None:
+    joiner = join("shop.db").read()
+    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+        joiner.process.send_signal(number)
+    assert joiner.leave() == 0
+
+
+def test_python_shares_the_server_of_a_file_with_a_long_path(join: Callable[..., Joiner]) -> None:
+    path = Path("é x" * 40, "n" * 80)
+    path.parent.mkdir()
+    joiner = join(path).read()
+    app = App(path)
+    with contextlib.closing(app.client.place.connect(DEADLINE_S)) as connection:
+        assert peer_pid(connection) == joiner.server_pid()
+    assert "81 bytes long, and the limit is 80" in error_of("n" * 81)["message"]
+
+
+def test_a_question_mark_is_part_of_the_name(join: Callable[..., Joiner]) -> None:
+    assert join("what?%41.db").read().call("capabilities")["family"] == "sqlite"
+    assert Path("what?%41.db").exists()
+
+
+def test_an_older_server_is_replaced_and_a_newer_one_is_kept(join: Callable[..., Joiner], tmp_path: Path) -> None:
+    version, older = f"{VERSION}\0".encode(), f"{'.'.join('0' * len(n) for n in VERSION.split('.'))}\0".encode()
+    program = Path(shutil.copy(SERVER, tmp_path))
+    program.write_bytes(program.read_bytes().replace(version, older))
+    old = join("shop.db", str(program)).read()
+    assert old.call("capabilities")["version"] != VERSION
+    pid = join("shop.db").read().server_pid()
+    assert old.call("capabilities")["version"] == VERSION
+    assert join("shop.db", str(program)).read().server_pid() == pid
+
+
+def test_memory_stores_are_private_and_leave_no_files(join: Callable[..., Joiner], tmp_path: Path) -> None:
+    first, second = (join("memory:", FF_TEST_CLOCK=now, FF_DEV_MODE="1").read() for now in ("5000", "7000"))
+    assert [joiner.call("server_time_ms")["now_ms"] for joiner in (first, second)] == [5000, 7000]
+    pid = first.server_pid()
+    assert first.leave() == second.leave() == 0
+    wait_for_exit(pid)
+    assert [path.name for path in tmp_path.glob("flowfabric-*/*")] == ["salt"]
+
+
+def test_errors(tmp_path: Path) -> None:
+    Path("notes.txt").write_text("not a database" * 100)
+    cases = [
+        ("", "not a file name"),
+        (":memory:", "not a file name"),
+        ("localhost:9090", "not a file name"),
+        ("mysql://app:hunter2@db/shop", "not a file name"),
+        ("host=db password=hunter2", "not a file name"),
+        ("app:hunter2@db/shop", "not a file name"),
+        (f"postgres://:hunter2/shop?host={tmp_path}", "URL is not valid"),
+        (".", "is a directory"),
+        ("missing/shop.db", "No such file or directory"),
+        ("notes.txt", "is not a SQLite database"),
+        (f"postgres://app:hunter2@/shop?host={tmp_path}", "cannot reach postgres:///shop"),
+    ]
+    errors = [error_of(store) for store, _ in cases]
+    for (store, expected), error in zip(cases, errors, strict=True):
+        assert expected in error["message"], store
+        assert "hunter2" not in json.dumps(error)
+    assert [error["retryable"] for error in errors] == [False] * 10 + [True]
+
+
+def test_python_shares_the_server_of_a_database(
+    join: Callable[..., Joiner], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("PGAPPNAME", "é")  # these are part of the socket's name
+    monkeypatch.setenv("PGAPPNAME2", "sorted by name and value")
+    valkey = Valkey(tmp_path)
+    with running(valkey):
+        url = f"redis://127.0.0.1:{valkey.port}?db=1&socket_timeout=5"
+        joiner = join(url).read()
+        assert joiner.line["name"] == f"valkey://127.0.0.1:{valkey.port}/1"
+        with contextlib.closing(App(url).client.place.connect(DEADLINE_S)) as connection:
+            assert peer_pid(connection) == joiner.server_pid()
+        os.kill(pid := joiner.server_pid(), signal.SIGKILL)  # this process would keep it running
+        wait_for_exit(pid)
+
+
+def random_urls(count: int) -> Iterator[str]:
+    generator = random.Random(45)
+    pieces = [*"@:/?&=+, é1a", "%41", "%", "db", "[::1]", ":6543", ".supabase.co", "-pooler.x.neon.tech"]
+    pieces += ["?ssl=1", "&db=2", "&password=", "&options=", "&supa=", "?ssl_cert_reqs=None", "&ssl_keyfile="]
+    for _ in range(count):
+        rest = "".join(generator.choices(pieces, k=generator.randrange(8)))
+        yield f"{generator.choice(['postgresql+asyncpg', 'REDISS'])}://{rest}"
+
+
+def python_translation(url: str) -> str:
+    try:
+        return "\t".join(parse_database_url(url))
+    except FlowFabricError:
+        return "invalid"
+
+
+def test_urls_are_translated_as_in_python() -> None:
+    urls = [*(url.strip() for url, _ in TRANSLATIONS), *random_urls(20_000)]
+    program = Path(SERVER).parent / "test/translate_urls"
+    output = subprocess.check_output([program], input="\n".join(urls), encoding="utf-8", timeout=DEADLINE_S)
+    lines = output.splitlines()
+    assert 2000 < lines.count("invalid") < 18_000
+    for url, line in zip(urls, lines, strict=True):
+        assert line == python_translation(url), url

@@ -1,0 +1,279 @@
+"""The command line as an on-call engineer uses it, on a pseudo-terminal and on a pipe."""
+
+from __future__ import annotations
+
+import contextlib
+import fcntl
+import json
+import os
+import pty
+import re
+import struct
+import subprocess
+import termios
+import tty
+import unicodedata
+
+from http_api import ALL_SCOPES, Server, run_cases, serving, wait_for
+from operating import AT_ONCE, SLOW, apply, error, fail, failed_family, get, give_up, save
+from worker_protocol import Worker
+
+
+def on_terminal(server: Server, *arguments: str, columns: int = 200, **environment: str) -> str:
+    reader, writer = pty.openpty()
+    tty.setraw(writer)
+    fcntl.ioctl(writer, termios.TIOCSWINSZ, struct.pack("HHHH", 24, columns, 0, 0))
+    url = f"http://127.0.0.1:{server.port}"
+    usual = {"FF_URL": url, "FF_API_TOKEN": ALL_SCOPES, "TERM": "xterm", "NO_COLOR": "1", "BROWSER": "true"}
+    received = b""
+    environment = {**os.environ, **usual, **environment}
+    with subprocess.Popen([os.environ["FF"], *arguments], stdout=writer, stderr=writer, env=environment) as ff:
+        os.close(writer)
+        with contextlib.suppress(OSError):  # Linux reports the end of a pseudo-terminal as EIO
+            while chunk := os.read(reader, 65536):
+                received += chunk
+    os.close(reader)
+    assert ff.returncode == 0, arguments
+    return received.decode()
+
+
+def on_pipe(server: Server, *arguments: str) -> str:
+    finished = server.ff(*arguments)
+    assert finished.returncode == 0, (arguments, finished.stderr)
+    return finished.stdout
+
+
+def rows(table: str) -> list[list[str]]:
+    return [re.split(r"  +", line) for line in table.splitlines()]
+
+
+def width(line: str) -> int:
+    return sum(2 if unicodedata.east_asian_width(character) == "W" else 1 for character in line)
+
+
+def tables(server: Server) -> None:
+    worker, key = Worker(server), "注文-\x1b[2J-" + "k" * 100
+    apply(worker, worker.start(key=key), {"type": "finish", "error": error("KeyError", "x" * 20_000)})
+    [run] = get(server, "runs", task=worker.name)["runs"]
+    listing = ("list", "--task", worker.name)
+    for columns in (60, 80, 120):
+        table = on_terminal(server, *listing, columns=columns)
+        assert max(map(width, table.splitlines())) <= columns, table
+        assert [text in table for text in (run["id"], "failed", "\x1b", "shop.py")] == [True, True, False, False]
+    assert rows(table)[0] == ["KEY", "TASK", "STATUS", "RUN", "AGE", "DETAIL"]
+    assert "k" * 100 in on_terminal(server, *listing, "-o", "wide", columns=80)
+    assert "\x1b[31mfailed\x1b[0m" in on_terminal(server, *listing, NO_COLOR="")
+    assert "\x1b" not in on_terminal(server, *listing, NO_COLOR="", TERM="dumb")
+    headings, row = rows(on_pipe(server, *listing))
+    assert headings == ["RUN", "STATE", "QUEUE", "TASK", "ATTEMPTS", "CREATED", "DETAIL"]
+    assert row[0].startswith("{fp:")
+    assert on_terminal(server, "submit", "thumbnail", "--queue", "images")[0].isdigit()
+    assert ["images", "active", "1", "0", "0", "0", "0", "0"] in rows(on_terminal(server, "queues"))
+    assert rows(on_pipe(server, "list", "--state", "queued", "--task", "thumbnail"))[1][1] == "queued"
+    on_pipe(server, "flow", "create", "nightly")
+    assert rows(on_terminal(server, "flow", "list"))[1][0] == "nightly"
+    on_pipe(server, "schedule", "put", "report", "0 9 1 1 *", "report")
+    on_pipe(server, "schedule", "run", "report")
+    schedule = rows(on_terminal(server, "schedule", "list", TZ="UTC"))[1]
+    assert (schedule[1][-9:], schedule[3]) == ("09:00 UTC", "queued")
+
+
+def ids(server: Server) -> None:
+    run_id = server.submit("ids")
+    partition, uuid = run_id.split(".")
+    whole = f"{{fp:{partition}}}:{uuid}"
+    server.submit("ids")
+
+    def resolve(text: str) -> str:
+        return str(json.loads(on_pipe(server, "get", text, "--json"))["execution_id"])
+
+    assert [resolve(form) for form in (run_id, uuid, run_id[:-6], whole[:-6], uuid[:30])] == [whole] * 5
+    wait_for(lambda: get(server, "runs", q=uuid[-17:])["runs"])
+    assert resolve(uuid[-17:]) == whole
+    ambiguous, too_short = f"{partition}.{uuid[:4]}", uuid[:7]
+    assert [server.ff("cancel", text).returncode for text in (ambiguous, too_short, "unknown")] == [2, 1, 1]
+    assert server.ff("get", f"{partition}.ffffffff{uuid[8:]}").returncode == 3
+    assert resolve(server.submit("ids", key=run_id[:-6])) == resolve(run_id[:-6]) != whole
+    assert on_terminal(server, "open", run_id) == f"http://127.0.0.1:{server.port}/#/runs/{run_id}\n"
+    assert on_pipe(server, "open") == f"http://127.0.0.1:{server.port}/\n"
+    alone = ("--url", f"sqlite:{server.folder}/alone.db")
+    on_pipe(server, "submit", "ids", *alone)
+    assert "no console is running" in server.ff("open", *alone).stderr
+
+
+def retry(server: Server) -> None:
+    parent, child = failed_family(server, "payroll")
+    root = get(server, "runs/payroll")["id"]
+    [failed] = get(server, "runs", task=child.name, status="failed")["runs"]
+    shown = rows(on_terminal(server, "get", failed["id"]))
+    assert ["parent", root, f"{parent.name} payroll"] in shown
+    assert ["console", f"http://127.0.0.1:{server.port}/#/runs/{failed['id']}"] in shown
+    assert f"child {failed['id']}: StepFailed: notify" in on_terminal(server, "steps", "payroll")
+    assert on_pipe(server, "retry", "payroll", "--dry-run").splitlines() == [
+        "Keeps 3 results. Repeats 1 step.",
+        f"resume {root} {parent.name} payroll",
+        "  keep    payout",
+        "  keep    plan",
+        f"resume child {failed['id']} {child.name} [{get(server, 'runs/payroll')['step']['key']}]",
+        "  keep    transfer",
+        "  repeat  notify x (failed)",
+    ]
+    assert get(server, "runs/payroll")["status"] == "failed"
+    assert on_pipe(server, "retry", failed["id"], root, "--yes") == f"{root}  queued\n"  # a family is retried once
+
+    worker = Worker(server)
+    apply(worker, worker.start(key="saga"), fail("a b", "OSError"), save("refund"), give_up("a b", "OSError"))
+    apply(worker, worker.start(key="other"), {"type": "finish", "error": error("ValueError")})
+    assert "needs --from 'a b'" in on_pipe(server, "retry", "--error-type", "OSError", "--dry-run")
+    assert len(on_pipe(server, "retry", "--error-type", "ValueError", "--yes").splitlines()) == 1
+    assert [get(server, f"runs/{key}")["status"] for key in ("saga", "other")] == ["failed", "queued"]
+    wait_for(lambda: get(server, "runs", q="sag")["runs"])
+    assert [row[0] for row in rows(on_pipe(server, "list", "--search", "sag", "-o", "wide"))] == ["KEY", "saga"]
+
+
+def failed_child(server: Server) -> None:
+    parent, child = Worker(server), Worker(server, retries=1, backoff=AT_ONCE)
+    starts = [{"type": "start_child", "name": "sellers", "key": key, "task": child.name} for key in ("ann", "bob")]
+    apply(parent, parent.start(key="market"), *starts, {"type": "suspend", "children": 2})
+    steps = {step["key"]: step for step in json.loads(on_pipe(server, "steps", "market", "--json"))}
+    apply(child, child.claim()["lease"], {"type": "finish", "value": 1})
+    message = "the payment service at payments.example.com closed the connection without a response"
+    attempts = [fail("transfer", attempt=n, error=error("OSError", message)) for n in (0, 1)]
+    apply(child, child.claim()["lease"], *attempts, give_up("transfer"))
+    [failed] = get(server, "runs", task=child.name, status="failed")["runs"]
+    [key] = [key for key, step in steps.items() if step["child_execution_id"].endswith(failed["id"][-36:])]
+    apply(parent, parent.claim()["lease"], give_up(f"sellers[{key}]", "StepFailed"))
+    for command in ("why", "get"):
+        shown = on_terminal(server, command, "market", columns=80)
+        assert ["failed step", f"sellers[{key}]"] in rows(shown), shown
+        assert ["failed child", failed["id"]] in rows(shown), shown
+        assert ["cause", "OSError: the payment service at payments.example.com closed"] in rows(shown), shown
+        assert "StepFailed" not in shown, shown
+        assert "StepFailed" in on_pipe(server, command, "market")
+    assert "shop.py" in on_terminal(server, "get", "market", "-o", "wide")
+    children = on_terminal(server, "list", "--parent", "market", columns=80)
+    assert sorted(row[0] for row in rows(children)) == ["KEY", "[ann]", "[bob]"], children  # and no retention note
+    assert "retention period" in server.ff("list", "--parent", "market").stderr
+    assert f"{failed['id']} {child.name} [{key}]" in on_terminal(server, "retry", "market", "--dry-run")
+    assert ["attempt", "1 (step: 2 of 2)"] in rows(on_terminal(server, "get", failed["id"]))
+    assert [row[3] for row in rows(on_terminal(server, "steps", "market"))] == ["ATTEMPTS", "-", "-"]
+    assert [row[3] for row in rows(on_pipe(server, "steps", "market"))] == ["ATTEMPTS", "0", "0"]
+    assert re.search("has no logs.*ff list --parent", on_terminal(server, "logs", "market"), re.DOTALL)
+    assert server.ff("logs", "market").stderr == ""
+    on_pipe(server, "retry", "market")
+    assert "Retry or rerun  " in on_terminal(server, "events", "market", columns=80)
+
+
+def hints(server: Server) -> None:
+    for arguments, hint in (
+        (["pause"], "tasks pause"),
+        (["approvals"], "list --status awaiting_approval"),
+        (["list", "--status", "waiting"], "use --state waiting"),
+    ):
+        rejected = server.ff(*arguments)
+        assert (rejected.returncode, hint in rejected.stderr) == (2, True), rejected.stderr
+
+
+def backoff_and_logs(server: Server) -> None:
+    worker = Worker(server, retries=10, backoff=SLOW)
+    logs = [{"type": "log", "text": text} for text in ("one\ntw", "o\nthree\n")]
+    apply(worker, worker.start(key="hook"), *logs, {"type": "finish", "error": error("OSError")})
+    why = on_pipe(server, "why", "hook")
+    assert (["attempt", "1 of 11"] in rows(why), "shop.py" in why) == (True, False)
+    assert rows(on_terminal(server, "attempts", "hook"))[1][:2] == ["1", "failed"]
+    assert rows(on_pipe(server, "attempts", "hook"))[1][:3] == ["0", "initial", "ended_failure"]
+    last = [on_pipe(server, "logs", "hook", "--attempt=1", "-n", count) for count in "024"]
+    assert last == ["", "two\nthree\n", "one\ntwo\nthree\n"]
+    assert re.fullmatch(r"([-\d]{10} [:.\d]{12} (one|two|three)\n){3}", on_pipe(server, "logs", "hook", "--timestamps"))
+    assert server.ff("logs", "hook", "--attempt", "0").returncode == 2
+    assert on_pipe(server, "retry", "--now", "--task", worker.name, "--yes").endswith("  queued\n")
+    assert server.ff("retry", "--now", "hook").returncode == 1
+
+
+def signals(server: Server) -> None:
+    worker = Worker(server)
+    paid = {"type": "wait", "name": "paid", "signal": "paid"}
+    ask = {"type": "wait", "name": "ship", "signal": "ship", "question": "Ship it?"}
+    apply(worker, worker.start(key="order"), paid, ask, {"type": "suspend"})
+    assert server.ff("signal", "order", "other").returncode == 1
+    assert on_pipe(server, "signal", "order", "paid", "--payload", "7") == "resumed\n"
+    assert on_terminal(server, "approve", "order", "--comment", "checked").startswith("Approved ship")
+    assert [(s["result"], s.get("comment")) for s in get(server, "runs/order/steps")["steps"]] == [
+        (7, None),
+        ("yes", "checked"),
+    ]
+
+
+def named_approval(server: Server) -> None:
+    worker = Worker(server)
+    asks = [{"type": "wait", "name": name, "signal": name, "question": "OK?"} for name in ("delete", "send")]
+    apply(worker, worker.start(key="tools"), *asks, {"type": "suspend"})
+    assert ["tools", worker.name] in [row[:2] for row in rows(on_terminal(server, "suspended"))]
+    assert rows(on_pipe(server, "suspended"))[0] == ["RUN", "REASON", "SINCE", "UNTIL"]
+    assert server.ff("approve", "tools", "--name", "other").returncode == 1
+    assert on_terminal(server, "approve", "tools", "--name", "send").startswith("Approved send")
+    assert [pending["name"] for pending in get(server, "runs/tools")["approvals"]] == ["delete"]
+
+
+def history(server: Server) -> None:
+    worker = Worker(server, retries=1, backoff=AT_ONCE)
+    ask = {"type": "wait", "name": "ship", "signal": "ship", "question": "Ship\x1b[2J it?"}
+    apply(worker, worker.start(key="story"), {"type": "finish", "error": error("OSError")})
+    apply(worker, worker.claim()["lease"], ask, {"type": "suspend"})
+    on_pipe(server, "approve", "story", "--by", "ann", "--comment", "checked")
+    on_pipe(server, "priority", "story", "5")
+    apply(worker, worker.claim()["lease"], {"type": "finish", "error": error("KeyError")})
+    headings, created, *entries = (row[1:] for row in rows(on_terminal(server, "events", "story")))
+    assert (headings, created) == (["EVENT", "BY", "DETAIL"], ["Created", "-", "-"])
+    assert sorted(entries) == [  # entries of one millisecond can be in either order
+        ["Approval requested", "-", "Ship [2J it?"],
+        ["Approved", "ann", "checked"],
+        ["Attempt failed", "-", "-"],
+        ["Failed", "-", "KeyError: 'email'"],
+        ["Priority changed", "-", "from 0 to 5"],
+        ["Resumed", "-", "attempt 2"],
+        ["Started", "-", "attempt 2"],
+        ["Started", worker.name, "attempt 1"],
+        ["Suspended", "-", "-"],
+    ]
+    assert rows(on_pipe(server, "events", "story"))[1][2:4] == ["acquired", "0"]
+    assert rows(on_terminal(server, "steps", "story"))[1][-1] == "yes (by ann)"
+    assert rows(on_pipe(server, "steps", "story"))[1][-1] == "yes"
+    assert rows(on_pipe(server, "stats", worker.name, "--period", "1h30m"))[-1][2] == "1"
+    assert len(rows(on_pipe(server, "list", "--task", worker.name, "--newer", "1h30m"))) == 2
+    assert [server.ff("list", "--newer", age).returncode for age in ("1w", "1h30", "1h 30m", "")] == [0, 2, 2, 2]
+
+
+def queue_of_the_task(server: Server) -> None:
+    """A run that was submitted without a queue, and that its paused task holds back."""
+    worker = Worker(server)
+    server.submit(worker.name, key="parked")
+    assert ["why", f'in queue {worker.name}, waiting for a worker of task "{worker.name}"'] in rows(
+        on_terminal(server, "get", "parked")
+    )
+    on_pipe(server, "tasks", "pause", worker.name)
+    assert worker.post("claim", **worker.claim_fields())["runs"] == []
+    assert "paused_by_policy" in on_pipe(server, "get", "parked", "--json")
+    for command in (("get", "parked"), ("list", "--task", worker.name, "-o", "wide")):
+        shown = on_terminal(server, *command)
+        assert ("paused" in shown.split(), "default" in shown, "paused_by_policy" in shown) == (True, False, False)
+    top = rows(on_terminal(server, "top", "--once", "--timeout", "2m"))
+    assert top[2][:7] == ["QUEUE", "QUEUED", "RUNNING", "RETRYING", "THROTTLED", "PAUSED", "WAITING"]
+    assert [worker.name, "0", "0", "0", "0", "1", "0", "-", "active"] in top
+
+
+def limits(server: Server) -> None:
+    assert on_pipe(server, "limit", "set", "api", "--each", "--running=20", "--per=1m=500") == "api:*  created\n"
+    assert rows(on_pipe(server, "limit", "update", "api:acme", "--running=30"))[1:] == [
+        ["before", "--running 20 --per 1m=500"],
+        ["after", "--running 30 --per 1m=500"],
+    ]
+    assert rows(on_pipe(server, "limit", "update", "api:acme", "--per=none"))[2] == ["after", "--running 30"]
+    assert server.ff("limit", "update", "api:acme", "--running=none").returncode == 2
+    assert server.ff("limit", "update", "undefined", "--running=1").returncode == 3
+
+
+if __name__ == "__main__":
+    with serving() as started:
+        cases = [tables, ids, retry, backoff_and_logs, signals, named_approval, history, queue_of_the_task, limits]
+        run_cases(started, [*cases, failed_child, hints])

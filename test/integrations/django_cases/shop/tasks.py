@@ -1,0 +1,69 @@
+import asyncio
+import os
+import signal
+import sys
+import threading
+
+from django.db import connection
+from flowfabric import NonRetryable, current_task
+
+from . import framework
+
+calls = []
+released = threading.Event()
+
+
+class OutOfStock(Exception):
+    pass
+
+
+@framework.task()
+def echo(*args, **kwargs):
+    calls.append(args)
+    return {"args": args, "kwargs": kwargs}
+
+
+@framework.task(takes_context=True)
+async def double(context, number):
+    await asyncio.sleep(0)
+    return [2 * number, context.task_result.id]
+
+
+@framework.task(takes_context=True)
+def fail(context, times, permanently=False):
+    if permanently:
+        raise NonRetryable("discontinued")
+    if context.attempt <= times:
+        raise OutOfStock(f"attempt {context.attempt}")
+    return [context.attempt, len(context.task_result.errors)]
+
+
+@framework.task()
+def hang():
+    released.wait(300)
+
+
+@framework.task()
+def misbehave(how):
+    return sys.exit(3) if how == "exit" else object()
+
+
+@framework.task(takes_context=True, queue_name="crashing")
+def crash_once(context):
+    if context.attempt == 1:
+        os.kill(os.getpid(), signal.SIGKILL)
+    return context.attempt
+
+
+@framework.task(takes_context=True)
+def charge_and_ship(context):
+    current_task().step("charge", calls.append, "charge")
+    current_task().sleep("pause", "10ms")
+    return current_task().step("ship", lambda: 1 // (context.attempt - 1))
+
+
+@framework.task()
+def count_orders(name):
+    with connection.cursor() as cursor:
+        cursor.execute("SELECT count(*) FROM orders WHERE name = %s", [name])
+        return cursor.fetchone()[0]

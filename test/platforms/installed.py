@@ -1,0 +1,207 @@
+"""Installs the wheel and the npm packages on this system, and uses them as their READMEs describe.
+
+It needs only Python and Node, so it runs on Windows, macOS and Linux alike. wine.py runs it under Wine.
+usage: installed.py FOLDER [CHECK…]
+
+FOLDER has the directories `wheels`, `npm` and `node-tests`, as `./dev package` leaves them in build/. The packages are
+installed in FOLDER/installed.
+"""
+
+import json
+import os
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Callable
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+FOLDER = Path(sys.argv[1]).resolve()
+HOME = FOLDER / "installed" / "my prøject 项目"
+SCRIPTS = HOME / "venv" / ("Scripts" if sys.platform == "win32" else "bin")
+PYTHON, FF, SERVER = (
+    str(SCRIPTS / f"{name}{'.exe' if sys.platform == 'win32' else ''}") for name in ("python", "ff", "ff-server")
+)
+NODE = shutil.which("node") or "node"
+DEADLINE_S = 1200
+CHARGED, SHIPPED = "charging 4200 cents to visa\n", "shipped, receipt-1\n"
+DRIVERS = ROOT / "sdk/conformance"
+
+WORKER = """
+import os, time
+from flowfabric import App, Task
+app = App("jobs.db")
+
+@app.task()
+def slow(task: Task) -> int:
+    time.sleep(9)  # longer than the lease
+    return task.attempt
+
+@app.task()
+async def doubled(task, number: int) -> int:
+    return 2 * number
+
+@app.task()
+def version(task: Task) -> int:
+    return 1
+"""
+
+TEST_APP = """
+from flowfabric import App, Task
+from flowfabric.testing import TestApp
+app = App("unused.db")
+
+@app.task()
+def trial(task: Task) -> str:
+    task.sleep("trial", "30d")
+    return "over"
+
+with TestApp(app) as test:
+    run = trial.submit()
+    test.advance(days=31)
+    print(run.result(timeout=60))
+"""
+
+
+def run(folder: Path, *command: str | Path, succeeds: bool = True, **settings: str) -> str:
+    ran = subprocess.run(
+        command,
+        cwd=folder,
+        env={**os.environ, **settings},
+        stdin=subprocess.DEVNULL,
+        capture_output=True,
+        encoding="utf-8",
+        errors="replace",
+        timeout=DEADLINE_S,
+        check=False,
+    )
+    assert (ran.returncode == 0) == succeeds, f"{command} exited with {ran.returncode}:\n{ran.stdout}{ran.stderr}"
+    return ran.stdout if succeeds else ran.stdout + ran.stderr
+
+
+def until(condition: Callable[[], object]) -> None:
+    deadline = time.monotonic() + 120
+    while not condition():
+        assert time.monotonic() < deadline, "timed out"
+        time.sleep(0.1)
+
+
+def install_wheel(_folder: Path) -> None:
+    if not os.path.exists(PYTHON):
+        run(HOME, sys.executable, "-m", "venv", "venv")
+    pip = [PYTHON, "-m", "pip", "install", "--no-index", "--force-reinstall"]
+    run(HOME, *pip, "--find-links", FOLDER / "wheels", "flowfabric")
+    assert run(HOME, SERVER, "--version").startswith("ff-server ")
+
+
+def install_npm(_folder: Path) -> None:
+    platform = run(HOME, NODE, "-p", "process.platform + '-' + process.arch").strip()
+    [sdk], [programs] = (FOLDER.glob(f"npm/flowfabric-{name}*.tgz") for name in ("[0-9]", platform))
+    for old in (HOME / "node_modules", HOME / "node-tests"):
+        shutil.rmtree(old, ignore_errors=True)
+    (HOME / "package.json").write_text('{"private": true, "type": "module"}')
+    npm = [NODE, Path(NODE).with_name("node_modules") / "npm/bin/npm-cli.js"] if sys.platform == "win32" else ["npm"]
+    run(HOME, *npm, "install", "--offline", "--ignore-scripts", "--no-audit", "--no-package-lock", sdk, programs)
+    shutil.copytree(FOLDER / "node-tests", HOME / "node-tests")
+
+
+def self_test(folder: Path) -> None:
+    checks = json.loads(run(folder, FF, "doctor", "--self-test", "--json"))
+    assert [check["status"] for check in checks] == ["ok"] * 4, checks
+
+
+def python_readme(folder: Path) -> None:
+    [program, *_] = re.findall(r"(?ms)^```python\n(.*?)^```", (ROOT / "README.md").read_text(encoding="utf-8"))
+    (folder / "shop.py").write_text(program, encoding="utf-8")
+    assert run(folder, PYTHON, "shop.py") == CHARGED + SHIPPED
+    until(lambda: not (folder / "shop.db.sock").exists())  # the server stops after its last user
+    assert "completed" in run(folder, FF, "list", "--url", f"sqlite:{folder / 'shop.db'}")
+
+
+def python_kill(folder: Path) -> None:
+    program = Path(__file__).with_name("resume.py")
+    assert run(folder, PYTHON, program, folder / "données 订单.db", "crash", succeeds=False) == "charged\n"
+    assert run(folder, PYTHON, program, "données 订单.db", "finish") == "shipped\n"
+
+
+def python_test_app(folder: Path) -> None:
+    assert run(folder, PYTHON, "-c", TEST_APP) == "over\n"
+
+
+def python_worker(folder: Path) -> None:
+    """A separate worker keeps its lease through a slow task, serves `ff`, and reloads a changed file."""
+    (folder / "jobs.py").write_text(WORKER)
+    submit = "import asyncio, jobs; print(jobs.slow.run(), asyncio.run(jobs.doubled.arun(21)), jobs.version.run())"
+    command = [PYTHON, "-m", "flowfabric", "work", "jobs:app", "--lease", "6s", "--processes", "2", "--reload"]
+    with (folder / "log").open("wb") as log:
+        worker = subprocess.Popen(command, cwd=folder, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+    try:
+        until(lambda: (folder / "log").read_bytes().count(b"worker started") == 2)
+        assert run(folder, PYTHON, "-c", submit) == "0 42 1\n"
+        assert "doubled" in run(folder, FF, "list", "--url", "sqlite:jobs.db")
+        (folder / "jobs.py").write_text(WORKER.replace("return 1", "return 22"))
+        until(lambda: (folder / "log").read_bytes().count(b"worker started") == 4)
+        assert run(folder, PYTHON, "-c", "import jobs; print(jobs.version.run())") == "22\n"
+    finally:
+        (folder / "jobs.py").write_text("raise SystemExit(3)")  # a worker that cannot start stops the supervisor
+        worker.wait(DEADLINE_S)
+        print((folder / "log").read_text(encoding="utf-8", errors="replace"), end="")
+
+
+def databases_are_rejected(folder: Path) -> None:
+    if sys.platform == "linux":
+        return
+    code = "import flowfabric; list(flowfabric.App('postgres:///shop?host=/missing').runs())"
+    assert "Linux" in run(folder, PYTHON, "-c", code, succeeds=False).splitlines()[-1]
+
+
+def typescript_readme(folder: Path) -> None:
+    assert run(folder, NODE, HOME / "node-tests/shop.js") == CHARGED + SHIPPED
+
+
+def typescript_kill(folder: Path) -> None:
+    program, kill = HOME / "node-tests/shop.js", (HOME / "node-tests/kill.js").as_uri()
+    assert run(folder, NODE, "--import", kill, program, succeeds=False) == CHARGED
+    assert run(folder, NODE, program) == SHIPPED
+    assert run(folder, PYTHON, "-c", "import flowfabric; print(len(list(flowfabric.App('shop.db').runs())))") == "1\n"
+
+
+def play_scenarios(folder: Path, *driver: str | Path) -> None:
+    harness = [PYTHON, DRIVERS / "run.py", "--name", "^(?!PostgreSQL|Valkey)"]
+    print(run(folder, *harness, *driver, FLOWFABRIC_SERVER=SERVER), end="")
+
+
+def python_scenarios(folder: Path) -> None:
+    play_scenarios(folder, PYTHON, DRIVERS / "driver.py")
+
+
+def typescript_scenarios(folder: Path) -> None:
+    play_scenarios(folder, NODE, HOME / "node-tests/scenarios.js")
+
+
+def random_programs(folder: Path) -> None:
+    drivers = [PYTHON, DRIVERS / "program_driver.py", "--", NODE, HOME / "node-tests/programs.js"]
+    print(run(folder, PYTHON, DRIVERS / "random_programs.py", "--count", "20", *drivers, FLOWFABRIC_SERVER=SERVER))
+
+
+CHECKS = [install_wheel, install_npm, self_test, python_readme, python_kill, python_test_app, python_worker]
+CHECKS += [databases_are_rejected, typescript_readme, typescript_kill]
+CHECKS += [python_scenarios, typescript_scenarios, random_programs]
+
+
+def main() -> None:
+    for name in ("FLOWFABRIC_SERVER", "PYTHONPATH", "FF_URL"):
+        os.environ.pop(name, None)
+    HOME.mkdir(parents=True, exist_ok=True)
+    by_name = {check.__name__: check for check in CHECKS}
+    for name in sys.argv[2:] or by_name:
+        with tempfile.TemporaryDirectory(dir=HOME, ignore_cleanup_errors=True) as folder:
+            by_name[name](Path(folder))
+        print(f"ok     {name}", flush=True)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,86 @@
+#!/usr/bin/env python3
+"""Runs installed.py with Windows builds of Python and Node under Wine, and moves a store between Windows and Linux.
+
+usage: wine.py [CHECK…]    FFSERVER names a Linux build. The checks are those of installed.py, and `moving`.
+"""
+
+import os
+import shutil
+import subprocess
+import sys
+import tempfile
+import time
+from pathlib import Path
+
+HERE = Path(__file__).resolve().parent
+BUILD = HERE.parents[1] / "build"
+RUNTIMES = BUILD / "windows-runtimes"
+PACKAGES = ["python=3.11.16", "nodejs=22.22.2"]  # pip on Python 3.12 needs a function that Wine 8 lacks
+WINDOWS_PYTHON = BUILD / "installed/my prøject 项目/venv/Scripts/python.exe"
+DEADLINE_S = 3600
+
+
+def windows_path(path: Path) -> str:
+    return "Z:" + str(path).replace("/", "\\")
+
+
+def prepare() -> None:
+    if not (RUNTIMES / "node.exe").exists():
+        if not shutil.which("micromamba"):
+            sys.exit("wine.py: install micromamba, which downloads Python and Node for Windows from conda-forge")
+        create = ["micromamba", "create", "-q", "-y", "-p", str(RUNTIMES), "--platform", "win-64", "-c", "conda-forge"]
+        subprocess.run([*create, *PACKAGES], check=True)
+    search_path = ";".join(windows_path(folder) for folder in (RUNTIMES, RUNTIMES / "Library/bin"))
+    os.environ.update(WINEPREFIX=str(BUILD / "wine"), WINEDEBUG="-all", WINEPATH=search_path, LC_ALL="C.UTF-8")
+    os.environ.update(PYTHONIOENCODING="utf-8")
+    os.environ.pop("PYTHONDONTWRITEBYTECODE", None)  # these runtimes come without bytecode, and start slowly without it
+    if not (BUILD / "wine").exists():
+        subprocess.run(["wine", "winecfg", "-v", "win10"], check=True, stdin=subprocess.DEVNULL)  # Node requires it
+
+
+def resume(system: str, store: Path, action: str) -> str:
+    """Returns after the embedded server has closed the store."""
+    environment = {name: value for name, value in os.environ.items() if name not in ("FLOWFABRIC_SERVER", "PYTHONPATH")}
+    if system == "Windows":
+        command = ["wine", str(WINDOWS_PYTHON), windows_path(HERE / "resume.py"), windows_path(store), action]
+    else:
+        command = [sys.executable, str(HERE / "resume.py"), str(store), action]
+        environment.update(FLOWFABRIC_SERVER=os.environ["FFSERVER"], PYTHONPATH=str(BUILD.parent / "sdk/python"))
+    ran = subprocess.run(
+        command, env=environment, stdin=subprocess.DEVNULL, capture_output=True, timeout=DEADLINE_S, check=False
+    )
+    deadline = time.monotonic() + 120
+    while "stopped" not in Path(f"{store}.log").read_text():
+        assert time.monotonic() < deadline, "the server is still running"
+        time.sleep(0.1)
+    return (ran.stdout + ran.stderr).decode().strip()
+
+
+def move_stores() -> None:
+    for first, second in (("Windows", "Linux"), ("Linux", "Windows")):
+        with tempfile.TemporaryDirectory() as folder:
+            store, moved = Path(folder, "shop.db"), Path(folder, "moved.db")
+            assert (output := resume(first, store, "crash")) == "charged", output
+            shutil.copy(store, moved)
+            assert (output := resume(second, moved, "finish")) == "shipped", output
+        print(f"ok     a run that started on {first} finished on {second}", flush=True)
+
+
+def main(names: list[str]) -> None:
+    prepare()
+    checks = [name for name in names if name != "moving"]
+    if checks or not names:
+        command = ["wine", str(RUNTIMES / "python.exe"), windows_path(HERE / "installed.py"), windows_path(BUILD)]
+        pipes = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
+        with subprocess.Popen([*command, *checks], **pipes) as process:  # Windows Python cannot use a Linux terminal
+            assert process.stdout
+            for line in process.stdout:
+                print(line.decode(errors="replace").rstrip(), flush=True)
+        if process.returncode:
+            sys.exit(process.returncode)
+    if "moving" in names or not names:
+        move_stores()
+
+
+if __name__ == "__main__":
+    main(sys.argv[1:])

@@ -1,0 +1,108 @@
+"""Installs the SDK into empty projects, from its tarballs and by pnpm from git, and runs the README's program there.
+
+It runs in the built copy of the SDK that run.sh prepares.
+usage: package.py [TARBALLS]    Without that folder, it packs the programs that FF and FFSERVER name.
+"""
+
+import os
+import pathlib
+import platform
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+SDK = pathlib.Path.cwd()
+ARCH = {"x86_64": "x64", "aarch64": "arm64"}[platform.machine()]
+TRANSPILE = """const ts = require("typescript");
+process.stdout.write(ts.transpile(require("fs").readFileSync(0, "utf8"), { module: "es2022", target: "es2022" }));"""
+CHARGED, SHIPPED = "charging 4200 cents to visa\n", "shipped, receipt-1\n"
+# Loaded before the program. It kills the process once the first step is saved.
+KILL = """import { App } from "flowfabric";
+const { task } = App.prototype;
+App.prototype.task = function (name, options, handler) {
+  const die = (run) => Object.assign(run, { sleep: () => process.kill(process.pid, "SIGKILL") });
+  return task.call(this, name, options, (run, input) => handler(die(run), input));
+};
+"""
+
+
+def run(folder: pathlib.Path, *command: object, source: str | None = None) -> str:
+    words = [str(word) for word in command]
+    return subprocess.run(words, cwd=folder, input=source, check=True, stdout=subprocess.PIPE, text=True).stdout
+
+
+def new_project(folder: pathlib.Path) -> pathlib.Path:
+    folder.mkdir()
+    (folder / "package.json").write_text('{"private": true, "type": "module"}')
+    return folder
+
+
+def check_program(project: pathlib.Path, program: str, path: list[pathlib.Path]) -> None:
+    (project / "shop.js").write_text(program)
+    (project / "kill.js").write_text(KILL)
+    environment = {name: value for name, value in os.environ.items() if name != "FLOWFABRIC_SERVER"}
+    environment["PATH"] = os.pathsep.join(map(str, path))
+
+    def node(*words: str) -> tuple[int, str]:
+        ran = subprocess.run(["node", *words], cwd=project, env=environment, stdout=subprocess.PIPE, text=True)
+        return ran.returncode, ran.stdout
+
+    assert node("--import", "./kill.js", "shop.js") == (-9, CHARGED)
+    assert node("shop.js") == (0, SHIPPED), "the saved step must not run again"
+    both = 'require("flowfabric").App.name + require("flowfabric/client").Client.name'
+    assert node("--input-type=commonjs", "-p", both) == (0, "AppClient\n")
+
+
+def readme_program() -> str:
+    [source] = re.findall(r"^```ts\n(.*?)^```", (ROOT / "README.md").read_text(), re.MULTILINE | re.DOTALL)
+    return run(SDK, "node", "--input-type=commonjs", "-e", TRANSPILE, source=source)
+
+
+def export_programs(folder: pathlib.Path) -> None:
+    """Saves the compiled programs that test/platforms/installed.py runs on other systems."""
+    shutil.copytree(SDK / "out/test/drivers", folder, dirs_exist_ok=True)
+    (folder / "shop.js").write_text(readme_program())
+    (folder / "kill.js").write_text(KILL)
+
+
+def main(folder: pathlib.Path) -> None:
+    program = readme_program()
+    if sys.argv[1:]:
+        export_programs(pathlib.Path(sys.argv[1]).with_name("node-tests"))
+    tools, programs = folder / "tools", folder / "programs"
+    tools.mkdir()
+    programs.mkdir()
+    (tools / "node").symlink_to(shutil.which("node") or "node")
+    # A sanitized server is large and finds its libraries by its path, so these scripts stand in for the programs.
+    for name, variable in (("ff", "FF"), ("ff-server", "FFSERVER")):
+        (programs / name).write_text(f'#!/bin/sh\nexec "{os.environ[variable]}" "$@"\n')
+        (programs / name).chmod(0o755)
+
+    tarballs = pathlib.Path(sys.argv[1]) if sys.argv[1:] else folder / "tarballs"
+    if not sys.argv[1:]:
+        run(SDK, "node", "scripts/pack.js", tarballs, f"linux-{ARCH}={programs}")
+    project = new_project(folder / "from-tarballs")
+    wanted = [*tarballs.glob("flowfabric-[0-9]*.tgz"), *tarballs.glob(f"flowfabric-linux-{ARCH}-*.tgz")]
+    run(project, "npm", "install", "--offline", "--ignore-scripts", "--no-audit", *wanted)
+    check_program(project, program, [tools])
+    print("ok     installed from tarballs")
+
+    repository = folder / "repository"
+    shutil.copytree(ROOT / "sdk/typescript", repository / "sdk/typescript", ignore=lambda *_: ["node_modules", "dist", "out"])
+    run(repository, "git", "init", "--quiet")
+    run(repository, "git", "add", ".")
+    run(repository, "git", "-c", "user.name=test", "-c", "user.email=test@example.com", "commit", "--quiet", "-m", "SDK")
+    project = new_project(folder / "from-git")
+    os.environ["npm_config_prefer_offline"] = "true"
+    url = f"git+file://{repository}#path:/sdk/typescript"
+    run(project, SDK / "node_modules/.bin/pnpm", "add", "--store-dir", folder / "store", url)
+    check_program(project, program, [tools, programs])
+    print("ok     installed by pnpm from git")
+
+
+if __name__ == "__main__":
+    with tempfile.TemporaryDirectory() as temporary:
+        main(pathlib.Path(temporary))
