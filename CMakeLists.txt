@@ -127,7 +127,7 @@ foreach(layer ${layers})
   list(FILTER sources EXCLUDE REGEX "/store/(postgres|valkey|linked|hints\\.|recall\\.)") # modules
   list(FILTER sources EXCLUDE REGEX "/server/((main|config|await|notify|users|export|otlp)\\.|join/)") # ff-server alone
   list(FILTER sources EXCLUDE REGEX "/os/(windows|bundled)/|/os/posix/user\\.c") # other systems; ff alone
-  list(FILTER sources EXCLUDE REGEX "/base/tls\\.c") # needs libssl: see below
+  list(FILTER sources EXCLUDE REGEX "/base/net/tls\\.c") # needs libssl: see below
   if(sources)
     add_library(ff_${layer} OBJECT ${sources})
     target_link_libraries(ff_${layer} PUBLIC ff_options Threads::Threads PkgConfig::SQLITE PkgConfig::NETTLE)
@@ -203,9 +203,9 @@ function(ff_module name package)
   endif()
 endfunction()
 
-# TLS: our programs and the store of Valkey are linked with it, for others it is a module (base/tls.h).
+# TLS: our programs and the store of Valkey are linked with it, for others it is a module (base/net/tls.h).
 if(SSL_FOUND)
-  add_library(ff_tls OBJECT src/base/tls.c)
+  add_library(ff_tls OBJECT src/base/net/tls.c)
   target_link_libraries(ff_tls PUBLIC ff_options PkgConfig::SSL)
   ff_module(tls libflowfabric0 $<TARGET_OBJECTS:ff_tls>)
   target_link_libraries(ff_module_tls PRIVATE PkgConfig::SSL)

@@ -6,7 +6,7 @@
  */
 #include "cli/args.h"
 #include "bench.h"
-#include "cli/out.h"
+#include "cli/output/out.h"
 
 #include <pthread.h>
 #include <stdatomic.h>

@@ -4,7 +4,7 @@
  */
 #include "cli/args.h"
 #include "bench.h"
-#include "cli/out.h"
+#include "cli/output/out.h"
 
 #include <inttypes.h>
 #include <string.h>

@@ -38,7 +38,7 @@ if(WIN32)
   enable_language(RC)
   list(FILTER sources EXCLUDE REGEX "/os/posix/")
   # Running commands needs fork, process groups and a shell. src/cli/bundled reports that to the user.
-  list(FILTER sources EXCLUDE REGEX "/src/cli/(child/|task/|work/|step\\.c|step_wait\\.c|folder\\.c)")
+  list(FILTER sources EXCLUDE REGEX "/src/cli/(child/|task/|work/|step/|folder\\.c)")
   list(FILTER sources EXCLUDE REGEX "/src/cli/run/")
   foreach(reader bashism file interpreter shell) # of job files, which other commands read too
     list(APPEND sources ${PROJECT_SOURCE_DIR}/src/cli/run/${reader}.c)

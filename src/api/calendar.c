@@ -3,7 +3,7 @@
  */
 #include "flowfabric/calendar.h"
 
-#include "base/cron.h"
+#include "base/time/cron.h"
 
 #define AFTER_MAX_MS 253402300799999 /* the end of 9999 */
 

@@ -4,7 +4,7 @@
  */
 #include "api/console.h"
 
-#include "base/json.h"
+#include "base/json/json.h"
 #include "server/server.h"
 
 #include <stdlib.h>

@@ -6,7 +6,7 @@
 #include "base/metrics.h"
 #include "base/os/file.h"
 #include "base/thread.h"
-#include "base/url.h"
+#include "base/net/url.h"
 #include "api/share.h"
 
 #include <errno.h>

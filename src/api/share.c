@@ -4,7 +4,7 @@
  */
 #include "api/share.h"
 
-#include "base/local_socket.h"
+#include "base/net/local_socket.h"
 #include "base/os/file.h"
 #include "server/server.h"
 

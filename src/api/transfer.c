@@ -3,7 +3,7 @@
  * ff_programs.
  */
 #include "api/api.h"
-#include "engine/transfer.h"
+#include "engine/transfer/transfer.h"
 #include "flowfabric/engine.h"
 
 struct transfer_call {

@@ -1,7 +1,7 @@
 /*
  * The inner types and helpers that know nothing of this product: text, uuid, arena, hashes.
  *
- * Only src/base/clock.c and src/base/random.c call the operating system.
+ * Only src/base/time/clock.c and src/base/random.c call the operating system.
  */
 #ifndef BASE_BASE_H
 #define BASE_BASE_H

@@ -8,7 +8,7 @@
  */
 #include "base/error.h"
 
-#include "base/password.h"
+#include "base/net/password.h"
 #include "base/utf8.h"
 
 struct code_row {

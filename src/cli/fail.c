@@ -4,9 +4,9 @@
  * Errors are never silenced by -q; texts that came from a store, a file or the command line are shown without control
  * characters and without what could be a token or a secret: a long run of hex digits (H-18).
  */
-#include "base/password.h"
-#include "out.h"
-#include "style.h"
+#include "base/net/password.h"
+#include "cli/output/out.h"
+#include "cli/output/style.h"
 
 #include <stdarg.h>
 #include <stdio.h>

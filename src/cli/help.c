@@ -2,7 +2,7 @@
  * Help: the overview, a verb's page (examples first), and the version. All of it comes from the verb table.
  */
 #include "args.h"
-#include "out.h"
+#include "cli/output/out.h"
 
 #include <string.h>
 

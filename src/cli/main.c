@@ -4,7 +4,7 @@
  * It owns the table of verbs and nothing else.
  */
 #include "args.h"
-#include "style.h"
+#include "cli/output/style.h"
 #include "program/program.h"
 #include "cli/child/shield.h"
 #include "cli/child/signals.h"

@@ -4,7 +4,7 @@
 #ifndef CLIENT_IMPL_H
 #define CLIENT_IMPL_H
 
-#include "base/channel.h"
+#include "base/net/channel.h"
 #include "client/client.h"
 #include "client/proxy.h"
 #include "wire/http.h"
@@ -65,7 +65,7 @@ struct answer {
 /* Sends a request, GET when it has no body, and reads its answer. What certainly has done nothing yet is
  * tried again for a while; the rest only when `again` says that asking twice is harmless. Errors:
  * transport, timeout; config when the server is not who it should be, transport once the client is open
- * (both with the context `tls`, base/tls.h). */
+ * (both with the context `tls`, base/net/tls.h). */
 enum ff_rc transport_ask(struct client *, const char *path, struct ff_str body, int64_t timeout_ms,
                          bool again, struct answer *, struct ff_error *) MUST_USE;
 /* Opens a connection and keeps it for the next request. Sends nothing to the server. */

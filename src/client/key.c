@@ -1,7 +1,7 @@
 /*
  * What makes two opens of a server the same: the URL and, when one was given, the token, of which a digest is kept.
  */
-#include "base/hmac.h"
+#include "base/hash/hmac.h"
 #include "client/client.h"
 
 #include <stdio.h>

@@ -3,7 +3,7 @@
  */
 #include "client/impl.h"
 
-#include "base/url.h"
+#include "base/net/url.h"
 #include "op/values.h"
 
 #include <stdlib.h>

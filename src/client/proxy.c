@@ -4,7 +4,7 @@
 #include "client/proxy.h"
 
 #include "base/os/socket.h"
-#include "base/url.h"
+#include "base/net/url.h"
 #include "op/values.h"
 
 #include <stdio.h>

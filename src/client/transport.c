@@ -4,8 +4,8 @@
  * Sockets do not block; waiting is done here. A request that may have been acted upon is sent again only
  * when the caller says that repeating it is harmless.
  */
-#include "base/hmac.h"
-#include "base/local_socket.h"
+#include "base/hash/hmac.h"
+#include "base/net/local_socket.h"
 #include "base/os/socket.h"
 #include "client/impl.h"
 #include "flowfabric/trace.h"

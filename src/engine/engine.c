@@ -3,7 +3,7 @@
  *
  * Owns the log. The work is in batch.c, call.c, read.c, wait.c, scan.c and service.c.
  */
-#include "engine/commands.h"
+#include "engine/composite/commands.h"
 #include "engine/impl.h"
 #include "store/calls.h"
 #include "store/mark.h"

@@ -8,11 +8,11 @@
 #define ENGINE_IMPL_H
 
 #include "base/scanners.def"
-#include "engine/queue.h"
-#include "engine/slots.h"
-#include "engine/stats.h"
-#include "engine/tasks.h"
-#include "engine/waiters.h"
+#include "engine/executor/queue.h"
+#include "engine/executor/slots.h"
+#include "engine/background/stats.h"
+#include "engine/composite/tasks.h"
+#include "engine/executor/waiters.h"
 #include "op/execution/execution.h"
 
 #include <pthread.h>

@@ -1,7 +1,7 @@
 /*
  * ff_programs: who is at work on a store. The store is opened without an engine, so that it need not fit this program.
  */
-#include "engine/transfer.h"
+#include "engine/transfer/transfer.h"
 
 #include "store/calls.h"
 #include "store/format.h"

@@ -4,7 +4,7 @@
  *
  * A secret that is stored is never replaced here, and none is ever logged.
  */
-#include "base/hmac.h"
+#include "base/hash/hmac.h"
 #include "engine/impl.h"
 
 #include <stdlib.h>

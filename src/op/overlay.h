@@ -2,7 +2,7 @@
  * The world of one batch: what was loaded, what its operations have changed so far, and what must
  * be loaded next.
  *
- * Driven by the executor (src/engine/batch.c); operations see it only through tx.h. Everything
+ * Driven by the executor (src/engine/executor/batch.c); operations see it only through tx.h. Everything
  * lives in the batch arena.
  */
 #ifndef OP_OVERLAY_H

@@ -10,7 +10,7 @@
 
 #include "base/base.h"
 #include "base/error.h"
-#include "base/ids.h"
+#include "base/ids/ids.h"
 #include "base/metrics.h"
 #include "record/record.h"
 

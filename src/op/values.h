@@ -9,7 +9,7 @@
 
 #include "base/base.h"
 #include "base/error.h"
-#include "base/json.h"
+#include "base/json/json.h"
 #include "flowfabric/engine.h"
 
 /*

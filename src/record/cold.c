@@ -5,7 +5,7 @@
  * Numbers are JSON numbers, uuids and words are text. Reading is strict: anything unexpected is
  * corruption, never a default. Fields of a newer program are kept as they stand.
  */
-#include "base/json.h"
+#include "base/json/json.h"
 #include "record/record.h"
 
 /* As a dump prints it, in quotes where JSON wants them. */

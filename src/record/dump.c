@@ -1,7 +1,7 @@
 /*
  * Records as stable text, for dumps, scripts and error messages. Secret fields never appear.
  */
-#include "base/json.h"
+#include "base/json/json.h"
 #include "record/record.h"
 
 static void print_bytes(struct ff_bytes b, struct buffer *out) {

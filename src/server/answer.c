@@ -1,7 +1,7 @@
 /*
  * Answers: head and body into the connection's buffer, one line of log for each.
  */
-#include "base/json.h"
+#include "base/json/json.h"
 #include "flowfabric/schedule.h"
 #include "flowfabric/signal.h"
 #include "server/endpoint.h"

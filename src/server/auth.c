@@ -1,7 +1,7 @@
 /*
  * Bearer tokens, kept as digests.
  */
-#include "base/hmac.h"
+#include "base/hash/hmac.h"
 #include "server/server.h"
 #include "wire/http.h"
 

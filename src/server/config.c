@@ -5,8 +5,8 @@
 #include "server/config.h"
 
 #include "base/scanners.def"
-#include "base/tls.h"
-#include "base/url.h"
+#include "base/net/tls.h"
+#include "base/net/url.h"
 
 #include <ctype.h>
 #include <stdlib.h>

@@ -3,7 +3,7 @@
  */
 #include "server/database_url.h"
 
-#include "base/url.h"
+#include "base/net/url.h"
 
 #include <ctype.h>
 #include <stdlib.h>

@@ -4,7 +4,7 @@
  */
 #include "server/export.h"
 
-#include "base/json.h"
+#include "base/json/json.h"
 #include "base/metrics.h"
 #include "base/park.h"
 #include "base/thread.h"

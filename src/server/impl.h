@@ -7,7 +7,7 @@
 #ifndef SERVER_IMPL_H
 #define SERVER_IMPL_H
 
-#include "base/channel.h"
+#include "base/net/channel.h"
 #include "server/server.h"
 #include "server/spans.h"
 #include "wire/http.h"

@@ -3,7 +3,7 @@
  */
 #include "server/local_gate.h"
 
-#include "base/local_address.h"
+#include "base/net/local_address.h"
 #include "base/os/stop.h"
 #include "server/impl.h"
 

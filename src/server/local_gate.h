@@ -1,6 +1,6 @@
 /*
- * Makes a loopback port as private as a Unix socket (base/local_address.h). Until a connection has sent the token, it
- * can only ask for the server's proof.
+ * Makes a loopback port as private as a Unix socket (base/net/local_address.h). Until a connection has sent the token,
+ * it can only ask for the server's proof.
  */
 #ifndef SERVER_LOCAL_GATE_H
 #define SERVER_LOCAL_GATE_H

@@ -2,7 +2,7 @@
  * Structured log lines on one stream: text for people, JSON for machines. In systemd's journal a
  * line begins with its level (sd-daemon(3)), so that `journalctl -p warning` finds it.
  */
-#include "base/json.h"
+#include "base/json/json.h"
 #include "server/server.h"
 
 #include <stdlib.h>

@@ -1,12 +1,12 @@
 /*
  * ff-server: configuration, boot, signals, drain.
  */
-#include "base/local_socket.h"
+#include "base/net/local_socket.h"
 #include "base/os/stop.h"
 #include "base/park.h"
-#include "base/password.h"
+#include "base/net/password.h"
 #include "base/thread.h"
-#include "base/tls.h"
+#include "base/net/tls.h"
 #include "program/program.h"
 #include "server/await.h"
 #include "server/join/join.h"

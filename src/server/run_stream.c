@@ -5,10 +5,10 @@
  * holds no thread and at most one page. Every call verifies the token, which ends a stream when its
  * token expires.
  */
-#include "base/duration.h"
+#include "base/time/duration.h"
 #include "flowfabric/run_stream.h"
 
-#include "base/ids.h"
+#include "base/ids/ids.h"
 #include "flowfabric/step.h"
 #include "op/stream/run_stream.h"
 #include "server/endpoint.h"

@@ -9,7 +9,7 @@
  *
  * What a token may see is judged for each: who may only submit is told id, state and status.
  */
-#include "base/ids.h"
+#include "base/ids/ids.h"
 #include "flowfabric/flowfabric.h"
 #include "op/values.h"
 #include "server/impl.h"

@@ -23,7 +23,7 @@
 
 #include "base/base.h"
 #include "base/error.h"
-#include "base/local_address.h"
+#include "base/net/local_address.h"
 #include "base/os/socket.h"
 #include "flowfabric/engine.h"
 
@@ -88,7 +88,7 @@ void token_digest(struct ff_str token, uint8_t out[32]);
 
 /* ---- options ---- */
 
-struct tls_context; /* base/tls.h */
+struct tls_context; /* base/net/tls.h */
 struct spans;       /* server/spans.h */
 
 /* How operations are called; ff_call_async but in tests. */

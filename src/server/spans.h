@@ -9,7 +9,7 @@
 #define SERVER_SPANS_H
 
 #include "base/error.h"
-#include "base/trace.h"
+#include "base/ids/trace.h"
 
 #include <pthread.h>
 

@@ -4,7 +4,7 @@
  */
 #include "store/dump.h"
 
-#include "base/crc.h"
+#include "base/hash/crc.h"
 #include "base/error.h"
 #include "flowfabric/words.h"
 

@@ -3,7 +3,7 @@
  */
 #include "store/dump.h"
 
-#include "base/crc.h"
+#include "base/hash/crc.h"
 #include "base/error.h"
 #include "store/file_use.h"
 

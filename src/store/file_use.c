@@ -8,7 +8,7 @@
 
 #include "base/error.h"
 #include "base/os/file.h"
-#include "base/password.h"
+#include "base/net/password.h"
 
 #include <errno.h>
 #include <fcntl.h>

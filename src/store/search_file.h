@@ -1,8 +1,8 @@
 /*
  * An index of words in a SQLite file of its own: which executions have them, the newest first. It is no part of a
- * store: whoever deletes it loses nothing, it is filled again from what the store holds (engine/search.c).
+ * store: whoever deletes it loses nothing, it is filled again from what the store holds (engine/search/search.c).
  *
- * One thread at a time. Texts come folded (engine/search.h): words of ASCII letters, digits and octets above 127
+ * One thread at a time. Texts come folded (engine/search/search.h): words of ASCII letters, digits and octets above 127
  * with blanks between them, so that nothing that users write is ever read as syntax.
  */
 #ifndef STORE_SEARCH_FILE_H

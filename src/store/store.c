@@ -8,8 +8,8 @@
 
 #include "base/error.h"
 #include "base/module.h"
-#include "base/password.h"
-#include "base/url.h"
+#include "base/net/password.h"
+#include "base/net/url.h"
 
 #include <stdlib.h>
 

@@ -3,7 +3,7 @@
  */
 #include "wire/json_reader.h"
 
-#include "base/json_scan.h"
+#include "base/json/json_scan.h"
 #include "wire/lease_text.h"
 #include "wire/meant.h"
 

@@ -9,7 +9,7 @@
 #define WIRE_JSON_READER_H
 
 #include "base/error.h"
-#include "base/json.h"
+#include "base/json/json.h"
 
 /* `null` leaves a field unset, except for READ_VALUE. */
 enum read_type {

@@ -6,7 +6,7 @@
 #ifndef WIRE_JSON_WRITER_H
 #define WIRE_JSON_WRITER_H
 
-#include "base/json.h"
+#include "base/json/json.h"
 
 /* Appends the name and its colon. The caller appends the value. */
 static inline void write_name(struct buffer *out, const char *name) {

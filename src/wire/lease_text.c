@@ -4,7 +4,7 @@
  */
 #include "wire/lease_text.h"
 
-#include "base/ids.h"
+#include "base/ids/ids.h"
 
 #define VERSION 1
 #define LEASE_BYTES (LEASE_TEXT_LEN / 4 * 3)

@@ -4,7 +4,7 @@
 #ifndef WIRE_MEANT_H
 #define WIRE_MEANT_H
 
-#include "base/json.h"
+#include "base/json/json.h"
 #include "flowfabric/engine.h"
 
 #define MEANT_NOT SIZE_MAX

@@ -5,7 +5,7 @@
  */
 #include "wire/openapi.h"
 
-#include "base/json.h"
+#include "base/json/json.h"
 #include "op/op.h"
 #include "wire/openapi_impl.h"
 #include "wire/runs.h"

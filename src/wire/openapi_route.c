@@ -3,7 +3,7 @@
  *
  * The schema of an answer is read off the same words that route_reply.c writes it by.
  */
-#include "base/json.h"
+#include "base/json/json.h"
 #include "wire/openapi_impl.h"
 
 /* ---- members ---- */

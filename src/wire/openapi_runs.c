@@ -1,7 +1,7 @@
 /*
  * /v1/runs in the OpenAPI document, by the table of runs.def.
  */
-#include "base/json.h"
+#include "base/json/json.h"
 #include "wire/openapi_impl.h"
 #include "wire/runs.h"
 

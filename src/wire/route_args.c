@@ -7,8 +7,8 @@
  * a word may be the tag of an object ({"best_effort":{"ttl_ms":1}}), and a fence may stand where an
  * operation takes a handle only.
  */
-#include "base/ids.h"
-#include "base/json.h"
+#include "base/ids/ids.h"
+#include "base/json/json.h"
 #include "op/fields/fields.h"
 #include "op/values.h"
 #include "wire/meant.h"

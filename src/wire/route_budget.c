@@ -2,7 +2,7 @@
  * What the routes of budgets say in their own way (RT-24, RT-61, RT-72, U-60): amounts as an object,
  * limits as three arrays, the status of a budget with times as text.
  */
-#include "base/json.h"
+#include "base/json/json.h"
 #include "flowfabric/flowfabric.h"
 #include "wire/route_impl.h"
 

@@ -2,8 +2,8 @@
  * What named routes say of bad ids and words, as older clients know it (WT-1, WT-2, RT-36). It is said before
  * the operation is asked, so that a bad path is reported before a bad body (HT-12).
  */
-#include "base/ids.h"
-#include "base/json.h"
+#include "base/ids/ids.h"
+#include "base/json/json.h"
 #include "op/values.h"
 #include "wire/route_impl.h"
 

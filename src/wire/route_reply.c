@@ -1,8 +1,8 @@
 /*
  * What a result is told as: the forms of routes.def.
  */
-#include "base/ids.h"
-#include "base/json.h"
+#include "base/ids/ids.h"
+#include "base/json/json.h"
 #include "op/values.h"
 #include "wire/route_impl.h"
 

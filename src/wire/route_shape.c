@@ -1,7 +1,7 @@
 /*
  * Answers whose shape no line of routes.def can say.
  */
-#include "base/json.h"
+#include "base/json/json.h"
 #include "flowfabric/flowfabric.h"
 #include "op/values.h"
 #include "wire/route_impl.h"

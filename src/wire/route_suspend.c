@@ -2,7 +2,7 @@
  * SuspendArgs of U-42 as the operation takes them: the members of `suspend` among the others,
  * waitpoints without their tags, a condition that is one word as JSON text.
  */
-#include "base/json.h"
+#include "base/json/json.h"
 #include "wire/route_impl.h"
 
 static struct json *copy_of(const struct json *m, struct arena *arena) {

@@ -2,9 +2,9 @@
  * What a request to /v1/runs says, by the table: members that do not exist are refused, and the one that was probably
  * meant is named.
  */
-#include "base/duration.h"
-#include "base/ids.h"
-#include "base/json_scan.h"
+#include "base/time/duration.h"
+#include "base/ids/ids.h"
+#include "base/json/json_scan.h"
 #include "flowfabric/lifecycle.h"
 #include "op/values.h"
 #include "wire/meant.h"

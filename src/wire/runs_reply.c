@@ -1,8 +1,8 @@
 /*
  * What /v1/runs answers: what is absent is left out, payloads are passed on as they are written.
  */
-#include "base/ids.h"
-#include "base/json_scan.h"
+#include "base/ids/ids.h"
+#include "base/json/json_scan.h"
 #include "op/values.h"
 #include "wire/original_error.h"
 #include "wire/runs.h"

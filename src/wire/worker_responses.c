@@ -1,8 +1,8 @@
 /*
  * The responses of the worker protocol. Values are copied as they are stored.
  */
-#include "base/ids.h"
-#include "base/json_scan.h"
+#include "base/ids/ids.h"
+#include "base/json/json_scan.h"
 #include "op/values.h"
 #include "wire/json_writer.h"
 #include "wire/lease_text.h"

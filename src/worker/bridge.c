@@ -2,8 +2,8 @@
  * From a webhook to a signal: who knocks must show the token of the waitpoint itself (WK-41).
  */
 #include "base/error.h"
-#include "base/hmac.h"
-#include "base/ids.h"
+#include "base/hash/hmac.h"
+#include "base/ids/ids.h"
 #include "flowfabric/runtime.h"
 
 #include <string.h>

@@ -1,7 +1,7 @@
 /*
  * The key of what a step does elsewhere: apart from step.c, which compares texts that are no secrets.
  */
-#include "base/hmac.h"
+#include "base/hash/hmac.h"
 #include "worker/worker.h"
 
 void effect_key_make(const char *execution_id, uint32_t generation, struct ff_str name,

@@ -44,7 +44,7 @@ missing=$(sort -u "$work/declared" | comm -23 - "$work/exported")
 soname=$(readelf -d "$libdir/libflowfabric.so" | sed -n 's/.*SONAME.*\[\(.*\)\]/\1/p')
 [ "$soname" = libflowfabric.so.0 ] || fail "the library calls itself $soname"
 
-# Who embeds it carries no libssl; an https URL loads it (base/tls.h).
+# Who embeds it carries no libssl; an https URL loads it (base/net/tls.h).
 ! readelf -d "$libdir/libflowfabric.so" | grep -q 'NEEDED.*libssl' || fail 'the library links libssl'
 [ -e "$libdir/flowfabric/flowfabric-tls.so" ] || fail 'the module of TLS is not installed'
 

@@ -37,7 +37,7 @@ export TZDIR="$work/empty"
 equal "$(noon America/Vancouver 2026-12-01)" 19
 equal "$(noon Japan 2026-12-01)" 03
 zones_check
-has check "time zone data $(sed -n 's/.*ZONES_VERSION "\(.*\)"/\1/p' "$SOURCE_DIR/src/base/zones_version.h") (built in)"
+has check "time zone data $(sed -n 's/.*ZONES_VERSION "\(.*\)"/\1/p' "$SOURCE_DIR/src/base/time/zones_version.h") (built in)"
 
 folder old 2001c
 TZDIR=$work/old

@@ -4,7 +4,7 @@
  */
 #include "fuzz.h"
 
-#include "base/cron.h"
+#include "base/time/cron.h"
 
 const struct ff_str fuzz_seeds[] = {SEED("*/15 2 * * *"),  SEED("0 0 13 * 5"),
                                     SEED("5-50/5,3 0,12 1-7 jan-mar,12 mon-sun"),

@@ -7,7 +7,7 @@
  */
 #include "fuzz.h"
 
-#include "base/crc.h"
+#include "base/hash/crc.h"
 #include "base/error.h"
 #include "store/dump.h"
 

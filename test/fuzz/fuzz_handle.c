@@ -6,7 +6,7 @@
  */
 #include "fuzz.h"
 
-#include "base/ids.h"
+#include "base/ids/ids.h"
 
 #define FIELDS                                                                                   \
   "\x2b\0\0\0{fp:7}:550e8400-e29b-41d4-a716-446655440000\0\0\0\0"                                \

@@ -4,7 +4,7 @@
  */
 #include "fuzz.h"
 
-#include "base/duration.h"
+#include "base/time/duration.h"
 
 #include "flowfabric/flowfabric.h"
 

@@ -4,8 +4,8 @@
  */
 #include "fuzz.h"
 
-#include "base/ids.h"
-#include "base/trace.h"
+#include "base/ids/ids.h"
+#include "base/ids/trace.h"
 
 #define UUID "550e8400-e29b-41d4-a716-446655440000"
 

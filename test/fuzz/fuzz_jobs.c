@@ -4,7 +4,7 @@
  *
  * The files under test are included, because the program exports nothing.
  */
-#include "base/json.h"
+#include "base/json/json.h"
 #include "fuzz.h"
 
 #include <stdio.h>
@@ -19,12 +19,12 @@ static FILE *silence(void) {
 #define stderr silence()
 
 #include "cli/fail.c"
-#include "cli/json.c"
-#include "cli/out.c"
+#include "cli/input/json.c"
+#include "cli/output/out.c"
 #include "cli/run/file.c"
 #include "cli/run/shell.c"
-#include "cli/text_file.c"
-#include "cli/values.c"
+#include "cli/input/text_file.c"
+#include "cli/input/values.c"
 
 const struct ff_str fuzz_seeds[] = {
     SEED("# comment\n\necho hello\r\n  printf x"),

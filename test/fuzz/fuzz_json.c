@@ -4,7 +4,7 @@
  */
 #include "fuzz.h"
 
-#include "base/json.h"
+#include "base/json/json.h"
 
 #define OPEN_16 "[[[[[[[[[[[[[[[["
 #define CLOSE_16 "]]]]]]]]]]]]]]]]"

@@ -4,7 +4,7 @@
  */
 #include "fuzz.h"
 
-#include "base/merge_patch.h"
+#include "base/json/merge_patch.h"
 
 const struct ff_str fuzz_seeds[] = {
     SEED("{\"a\":\"b\",\"c\":{\"d\":1}}\n{\"a\":null,\"c\":{\"e\":[1,null]}}"),

@@ -6,7 +6,7 @@
  */
 #include "fuzz.h"
 
-#include "base/json.h"
+#include "base/json/json.h"
 #include "op/execution/execution.h"
 
 #define UUID_A "550e8400-e29b-41d4-a716-446655440000"

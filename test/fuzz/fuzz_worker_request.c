@@ -4,7 +4,7 @@
  */
 #include "fuzz.h"
 
-#include "base/json_scan.h"
+#include "base/json/json_scan.h"
 #include "wire/lease_text.h"
 #include "wire/worker.h"
 

@@ -3,7 +3,7 @@
  */
 #include "fuzz.h"
 
-#include "base/cron.h"
+#include "base/time/cron.h"
 
 #define ZEROS_10 "\0\0\0\0\0\0\0\0\0\0"
 #define HEADER(changes, types, letters)                                                        \

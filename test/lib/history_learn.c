@@ -3,7 +3,7 @@
  */
 #include "test/lib/history_impl.h"
 
-#include "base/ids.h"
+#include "base/ids/ids.h"
 
 #include <stdio.h>
 

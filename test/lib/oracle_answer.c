@@ -4,7 +4,7 @@
  */
 #include "test/lib/oracle_impl.h"
 
-#include "base/ids.h"
+#include "base/ids/ids.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -4,7 +4,7 @@
  */
 #include "test/lib/oracle_condition.h"
 
-#include "base/ids.h"
+#include "base/ids/ids.h"
 
 /* ---- the shape ---- */
 

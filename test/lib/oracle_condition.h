@@ -5,7 +5,7 @@
 #ifndef TEST_LIB_ORACLE_CONDITION_H
 #define TEST_LIB_ORACLE_CONDITION_H
 
-#include "base/json.h"
+#include "base/json/json.h"
 #include "record/record.h"
 
 /* A signal and the key of the waitpoint it came to. */

@@ -3,7 +3,7 @@
  * is in the log, a duplicate was accepted before, a key keeps others out, and who was told that he
  * is suspended is.
  */
-#include "base/ids.h"
+#include "base/ids/ids.h"
 #include "test/lib/oracle_impl.h"
 
 #include <stdio.h>

@@ -4,7 +4,7 @@
  */
 #include "test/lib/schema_check.h"
 
-#include "base/json.h"
+#include "base/json/json.h"
 #include "wire/openapi.h"
 
 struct check {

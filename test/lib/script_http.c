@@ -4,7 +4,7 @@
  */
 #include "test/lib/script_http.h"
 
-#include "base/tls.h"
+#include "base/net/tls.h"
 #include "client/client.h"
 #include "server/server.h"
 

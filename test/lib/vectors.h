@@ -5,7 +5,7 @@
 #define TEST_LIB_VECTORS_H
 
 #include "base/base.h"
-#include "base/json.h"
+#include "base/json/json.h"
 
 /* The first vector of a list; the others follow. Fails the test when there is none. */
 const struct json *vector_list(const char *name);

@@ -19,9 +19,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "base/crc.h"
+#include "base/hash/crc.h"
 #include "engine/engine.h"
-#include "engine/transfer.h"
+#include "engine/transfer/transfer.h"
 #include "flowfabric/flowfabric.h"
 #include "op/values.h"
 #include "store/calls.h"

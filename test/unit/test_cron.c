@@ -10,7 +10,7 @@
 
 #include <cmocka.h>
 
-#include "base/cron.h"
+#include "base/time/cron.h"
 
 static struct arena arena;
 
@@ -369,7 +369,7 @@ static struct zone zone_in_program(const char *name) {
 static void machines_without_zones_have_a_copy(void **state) {
   static const char *const names[] = {
 #define ZONE(name, rule) name,
-#include "base/zones.def"
+#include "base/time/zones.def"
 #undef ZONE
   };
   /* whose rules have been the same for long */

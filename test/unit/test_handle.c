@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "base/ids.h"
+#include "base/ids/ids.h"
 
 static struct ff_error error;
 

@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "base/ids.h"
+#include "base/ids/ids.h"
 
 #define UUID "550e8400-e29b-41d4-a716-446655440000"
 

@@ -14,11 +14,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/json.c"
+#include "cli/input/json.c"
 #include "cli/run/bashism.c"
 #include "cli/run/shell.c"
-#include "cli/text.c"
-#include "cli/text_file.c"
+#include "cli/output/text.c"
+#include "cli/input/text_file.c"
 
 void *cli_alloc(size_t size) { return malloc(size ? size : 1); }
 char *cli_copy(const char *text, size_t len) { return strndup(text, len); }

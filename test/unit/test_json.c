@@ -11,7 +11,7 @@
 
 #include <locale.h>
 
-#include "base/json_scan.h"
+#include "base/json/json_scan.h"
 
 static struct arena arena;
 

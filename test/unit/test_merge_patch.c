@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "base/merge_patch.h"
+#include "base/json/merge_patch.h"
 
 static struct arena arena;
 

@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "base/ids.h"
+#include "base/ids/ids.h"
 #include "flowfabric/flowfabric.h"
 #include "op/op.h"
 #include "op/values.h"

@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "base/zone.h"
+#include "base/time/zone.h"
 #include "flowfabric/flowfabric.h"
 
 static struct ff_engine *engine;

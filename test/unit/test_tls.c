@@ -15,7 +15,7 @@
 
 #include <cmocka.h>
 
-#include "base/channel.h"
+#include "base/net/channel.h"
 #include "client/client.h"
 #include "test/lib/certificates.h"
 #include "test/lib/server_world.h"

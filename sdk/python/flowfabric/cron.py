@@ -1,4 +1,4 @@
-"""Checks a schedule where it is defined, without a connection. The server checks it again (src/base/cron.c)."""
+"""Checks a schedule where it is defined, without a connection. The server checks it again (src/base/time/cron.c)."""
 
 import re
 from typing import NamedTuple

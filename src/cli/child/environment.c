@@ -3,7 +3,7 @@
  */
 #include "cli/args.h"
 #include "child.h"
-#include "cli/json.h"
+#include "cli/input/json.h"
 
 #include <ctype.h>
 #include <stdlib.h>

@@ -6,8 +6,8 @@
 #include "cli/args.h"
 #include "base/os/wait.h"
 #include "dev.h"
-#include "cli/out.h"
-#include "cli/watch.h"
+#include "cli/output/out.h"
+#include "cli/inspect/watch.h"
 
 #include <inttypes.h>
 #include <string.h>

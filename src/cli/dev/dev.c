@@ -6,9 +6,9 @@
 #include "base/os/wakeup.h"
 #include "cli/args.h"
 #include "cli/child/guard.h"
-#include "cli/out.h"
+#include "cli/output/out.h"
 #include "cli/child/signals.h"
-#include "cli/store.h"
+#include "cli/connect/store.h"
 
 #include <errno.h>
 #include <stdlib.h>

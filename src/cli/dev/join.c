@@ -4,7 +4,7 @@
 #include "dev.h"
 
 #include "base/os/file.h"
-#include "cli/out.h"
+#include "cli/output/out.h"
 
 #include <fcntl.h>
 #include <stdlib.h>

@@ -7,7 +7,7 @@
 #include "dev.h"
 
 #include "base/os/process.h"
-#include "cli/out.h"
+#include "cli/output/out.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -3,7 +3,7 @@
  */
 #include "build.h"
 
-#include "cli/out.h"
+#include "cli/output/out.h"
 
 int cli_flow_find(struct cli *cli, const char *id, struct ff_describe_flow_result *found) {
   struct ff_error error = {0};

@@ -7,8 +7,8 @@
 
 #include "cli/args.h"
 #include "cli/run/place.h"
-#include "cli/text_file.h"
-#include "cli/yaml.h"
+#include "cli/input/text_file.h"
+#include "cli/input/yaml.h"
 
 #include <errno.h>
 #include <inttypes.h>

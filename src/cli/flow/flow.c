@@ -4,8 +4,8 @@
 #include "cli/args.h"
 #include "build.h"
 #include "run.h"
-#include "cli/out.h"
-#include "cli/style.h"
+#include "cli/output/out.h"
+#include "cli/output/style.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -7,9 +7,9 @@
 #include "show.h"
 
 #include "cli/args.h"
-#include "cli/out.h"
-#include "cli/style.h"
-#include "cli/watch.h"
+#include "cli/output/out.h"
+#include "cli/output/style.h"
+#include "cli/inspect/watch.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -14,7 +14,7 @@
 #ifndef CLI_MCP_MCP_H
 #define CLI_MCP_MCP_H
 
-#include "base/json_scan.h"
+#include "base/json/json_scan.h"
 #include "flowfabric/flowfabric.h"
 #include "wire/json_writer.h"
 #include "wire/runs.h"

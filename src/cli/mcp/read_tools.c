@@ -1,7 +1,7 @@
 /*
  * The tools that change nothing. Each one can be called again with a smaller page if its result is too large.
  */
-#include "base/ids.h"
+#include "base/ids/ids.h"
 #include "cli/mcp/mcp.h"
 #include "wire/tasks.h"
 

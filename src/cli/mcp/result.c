@@ -5,7 +5,7 @@
  * A result that is too large first has its values cut, and then its page halved. Lists are never cut after the fact,
  * because the cursor of the next page would then skip items.
  */
-#include "base/password.h"
+#include "base/net/password.h"
 #include "base/utf8.h"
 #include "cli/mcp/mcp.h"
 

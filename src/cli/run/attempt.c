@@ -7,7 +7,7 @@
 #include "cli/folder.h"
 #include "flow.h"
 #include "cli/child/signals.h"
-#include "cli/watch.h"
+#include "cli/inspect/watch.h"
 
 #include <errno.h>
 #include <limits.h>

@@ -7,11 +7,11 @@
 #include "file.h"
 
 #include "cli/args.h"
-#include "cli/out.h"
+#include "cli/output/out.h"
 #include "interpreter.h"
 #include "place.h"
 #include "shell.h"
-#include "cli/text_file.h"
+#include "cli/input/text_file.h"
 
 #include <errno.h>
 #include <inttypes.h>

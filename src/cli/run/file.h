@@ -5,7 +5,7 @@
 #define CLI_RUN_FILE_H
 
 #include "cli/cli.h"
-#include "cli/json.h"
+#include "cli/input/json.h"
 
 enum {
   RUN_LINE_MAX = 1024 * 1024,        /* bytes of one line */

@@ -7,7 +7,7 @@
 #include "interpreter.h"
 
 #include "cli/child/child.h"
-#include "cli/out.h"
+#include "cli/output/out.h"
 #include "file.h"
 #include "shell.h"
 

@@ -4,8 +4,8 @@
 #include "origin.h"
 
 #include "cli/args.h"
-#include "cli/json.h"
-#include "cli/store.h"
+#include "cli/input/json.h"
+#include "cli/connect/store.h"
 
 #include <fcntl.h>
 #include <stdlib.h>

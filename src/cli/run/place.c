@@ -4,10 +4,10 @@
 #include "place.h"
 
 #include "cli/args.h"
-#include "cli/out.h"
+#include "cli/output/out.h"
 #include "origin.h"
 #include "pointer.h"
-#include "cli/store.h"
+#include "cli/connect/store.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -3,7 +3,7 @@
  */
 #include "pointer.h"
 
-#include "cli/store.h"
+#include "cli/connect/store.h"
 #include "file.h"
 
 #include <inttypes.h>

@@ -10,7 +10,7 @@
 
 #include "cli/args.h"
 #include "runner.h"
-#include "cli/out.h"
+#include "cli/output/out.h"
 #include "file.h"
 #include "interpreter.h"
 

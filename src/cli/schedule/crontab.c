@@ -7,7 +7,7 @@
 #include "crontab.h"
 
 #include "cli/args.h"
-#include "cli/out.h"
+#include "cli/output/out.h"
 #include "cli/run/interpreter.h"
 
 #include <ctype.h>

@@ -8,10 +8,10 @@
 
 #include "cli/args.h"
 #include "cli/flow/file.h"
-#include "cli/out.h"
+#include "cli/output/out.h"
 #include "cli/run/interpreter.h"
-#include "cli/text_file.h"
-#include "cli/yaml.h"
+#include "cli/input/text_file.h"
+#include "cli/input/yaml.h"
 #include "crontab.h"
 
 #include <errno.h>

@@ -4,7 +4,7 @@
 #include "schedule.h"
 
 #include "cli/args.h"
-#include "cli/out.h"
+#include "cli/output/out.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -4,9 +4,9 @@
 #include "schedule.h"
 
 #include "cli/args.h"
-#include "cli/out.h"
-#include "cli/run_details.h"
-#include "cli/style.h"
+#include "cli/output/out.h"
+#include "cli/output/run_details.h"
+#include "cli/output/style.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

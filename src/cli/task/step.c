@@ -4,7 +4,7 @@
  * What has happened is kept whatever becomes of who did it. A failure of somebody who was told to end is none.
  */
 #include "cli/args.h"
-#include "cli/out.h"
+#include "cli/output/out.h"
 #include "server.h"
 
 #include <inttypes.h>

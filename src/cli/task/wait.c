@@ -4,7 +4,7 @@
  */
 #include "cli/args.h"
 #include "base/os/wakeup.h"
-#include "cli/out.h"
+#include "cli/output/out.h"
 #include "server.h"
 
 #include <string.h>

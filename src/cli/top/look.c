@@ -5,9 +5,9 @@
  * others.
  */
 #include "cli/args.h"
-#include "cli/out.h"
-#include "cli/run_details.h"
-#include "cli/style.h"
+#include "cli/output/out.h"
+#include "cli/output/run_details.h"
+#include "cli/output/style.h"
 #include "top.h"
 
 #include <stdlib.h>

@@ -2,8 +2,8 @@
  * How `ff top` shows what it has seen: three tables that fit the terminal, or one JSON object.
  */
 #include "cli/args.h"
-#include "cli/out.h"
-#include "cli/style.h"
+#include "cli/output/out.h"
+#include "cli/output/style.h"
 #include "top.h"
 
 #include <inttypes.h>

@@ -6,8 +6,8 @@
  * replayed is missed that way: now and then everything is read again.
  */
 #include "cli/args.h"
-#include "cli/out.h"
-#include "cli/style.h"
+#include "cli/output/out.h"
+#include "cli/output/style.h"
 #include "top.h"
 
 #include <stdlib.h>

@@ -8,7 +8,7 @@
 #include "base/os/terminal.h"
 #include "cli/args.h"
 #include "cli/child/signals.h"
-#include "cli/watch.h"
+#include "cli/inspect/watch.h"
 
 #include <unistd.h>
 

@@ -2,9 +2,9 @@
  * One command of `ff work`: payload in, result out, reports on file descriptor 3.
  */
 #include "cli/child/child.h"
-#include "cli/json.h"
+#include "cli/input/json.h"
 #include "cli/run/run.h"
-#include "cli/terminal.h"
+#include "cli/output/terminal.h"
 #include "work.h"
 
 #include <errno.h>

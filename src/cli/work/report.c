@@ -3,8 +3,8 @@
  *
  * A pipe has no way back: that a budget is used up the command learns by being told to end.
  */
-#include "cli/json.h"
-#include "cli/out.h"
+#include "cli/input/json.h"
+#include "cli/output/out.h"
 #include "work.h"
 
 #include <inttypes.h>

@@ -4,7 +4,7 @@
  */
 #include "cli/args.h"
 #include "cli/run/run.h"
-#include "cli/terminal.h"
+#include "cli/output/terminal.h"
 #include "work.h"
 
 #include <errno.h>

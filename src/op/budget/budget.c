@@ -5,7 +5,7 @@
  */
 #include "op/budget/budget.h"
 
-#include "base/json.h"
+#include "base/json/json.h"
 
 enum {
   NAME_MAX = 128, /* BU-3 */

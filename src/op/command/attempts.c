@@ -1,7 +1,7 @@
 /*
  * The commands about the attempts of a step: acquire, save_step and fail_step.
  */
-#include "base/json_scan.h"
+#include "base/json/json_scan.h"
 #include "op/command/command.h"
 #include "op/limit/place.h"
 #include "op/limit/step_slots.h"

@@ -3,7 +3,7 @@
  */
 #include "op/command/command.h"
 
-#include "base/json_scan.h"
+#include "base/json/json_scan.h"
 #include "op/command/history.h"
 
 enum { ERROR_TYPE_MAX_BYTES = 256, ERROR_MESSAGE_MAX_BYTES = 65536 };

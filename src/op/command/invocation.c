@@ -4,7 +4,7 @@
  * A claim returns all of a small history and none of a large one. The worker may have a large one cached, so resuming
  * costs only what is new.
  */
-#include "base/zone.h"
+#include "base/time/zone.h"
 #include "op/command/history.h"
 #include "op/limit/queue.h"
 #include "op/task/task.h"

@@ -3,7 +3,7 @@
  */
 #include "op/command/mailbox.h"
 
-#include "base/json_scan.h"
+#include "base/json/json_scan.h"
 #include "op/command/command.h"
 #include "op/values.h"
 

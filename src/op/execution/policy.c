@@ -6,7 +6,7 @@
  */
 #include "op/execution/execution.h"
 
-#include "base/json.h"
+#include "base/json/json.h"
 #include "op/limit/place.h"
 
 #define BUDGETS_MAX 64 /* LM-33 */

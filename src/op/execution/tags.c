@@ -7,7 +7,7 @@
  */
 #include "op/execution/execution.h"
 
-#include "base/json.h"
+#include "base/json/json.h"
 
 /* Stable: among equal keys the later one stays behind, so that it wins. Tags are a handful. */
 static void sort_by_key(struct ff_pair *pairs, size_t count) {

@@ -9,7 +9,7 @@
 #include "op/flow/cancel.h"
 #include "op/flow/state.h"
 
-#include "base/json.h"
+#include "base/json/json.h"
 #include "flowfabric/flow_cancel.h"
 
 enum {

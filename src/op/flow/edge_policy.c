@@ -3,7 +3,7 @@
  */
 #include "op/flow/edge.h"
 
-#include "base/json.h"
+#include "base/json/json.h"
 #include "flowfabric/flow.h"
 
 /* ---- the policy as JSON (PO-13) ---- */

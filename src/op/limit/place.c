@@ -4,7 +4,7 @@
 #include "op/limit/place.h"
 
 #include "base/error.h"
-#include "base/ids.h"
+#include "base/ids/ids.h"
 
 /* ---- checks ---- */
 

@@ -3,7 +3,7 @@
  */
 #include "op/limit/queue.h"
 
-#include "base/hmac.h"
+#include "base/hash/hmac.h"
 #include "op/limit/queue_budget.h"
 #include "op/limit/share.h"
 

@@ -1,7 +1,7 @@
 /*
  * Ids of schedules and of their runs, and their jitter: the same on every machine.
  */
-#include "base/hmac.h"
+#include "base/hash/hmac.h"
 #include "op/schedule/schedule.h"
 
 struct schedule schedule_key(struct arena *arena, uint32_t partitions, struct ff_str namespace_,

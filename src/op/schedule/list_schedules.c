@@ -3,7 +3,7 @@
  */
 #include "op/schedule/schedule.h"
 
-#include "base/json.h"
+#include "base/json/json.h"
 
 enum { PAGE_DEFAULT = 100, PAGE_MAX = 1000 };
 

@@ -7,7 +7,7 @@
  */
 #include "op/schedule/schedule.h"
 
-#include "base/zone.h"
+#include "base/time/zone.h"
 #include "op/task/task.h"
 
 /* ---- finding ---- */

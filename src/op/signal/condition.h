@@ -8,8 +8,8 @@
 #define OP_SIGNAL_CONDITION_H
 
 #include "base/error.h"
-#include "base/ids.h"
-#include "base/json.h"
+#include "base/ids/ids.h"
+#include "base/json/json.h"
 
 enum { CONDITION_BYTES_MAX = 256 * 1024, CONDITION_NODES_MAX = 1024, CONDITION_DEPTH_MAX = 4 };
 

@@ -6,7 +6,7 @@
  */
 #include "op/signal/suspend.h"
 
-#include "base/json.h"
+#include "base/json/json.h"
 #include "op/values.h"
 
 #define PAST_TOLERANCE_MS 600000 /* V-10 */

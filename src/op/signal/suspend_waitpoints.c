@@ -5,8 +5,8 @@
  * Only translates: which waitpoint a token names, the condition that goes with the list. What
  * suspending means is suspend.c's.
  */
-#include "base/hmac.h"
-#include "base/json.h"
+#include "base/hash/hmac.h"
+#include "base/json/json.h"
 #include "op/signal/suspend.h"
 
 enum { MATCHER_MAX_BYTES = 512, OLD_TOKEN_MAX_BYTES = 512 };

@@ -6,7 +6,7 @@
  */
 #include "op/signal/suspension.h"
 
-#include "base/json.h"
+#include "base/json/json.h"
 
 #include <stdlib.h>
 

@@ -8,8 +8,8 @@
 #ifndef OP_SIGNAL_TOKEN_H
 #define OP_SIGNAL_TOKEN_H
 
-#include "base/hmac.h"
-#include "base/ids.h"
+#include "base/hash/hmac.h"
+#include "base/ids/ids.h"
 
 enum {
   TOKEN_KID_MAX = 128,

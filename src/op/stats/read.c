@@ -1,7 +1,7 @@
 /*
  * scan_stats, the read behind read_stats: sums the rows of one resolution by task, by interval and in total.
  */
-#include "base/duration.h"
+#include "base/time/duration.h"
 #include "op/execution/execution.h"
 #include "op/stats/stats.h"
 

@@ -2,8 +2,8 @@
  * Statistics for each task (flowfabric/stats.h).
  *
  * Operations only produce samples (sample.c). The engine sums the samples of committed batches in memory, and adds the
- * sums to the store every few seconds (engine/stats.c, add.c). Runs therefore never read or write a statistics row, and
- * servers don't compete for one on their hot path.
+ * sums to the store every few seconds (engine/background/stats.c, add.c). Runs therefore never read or write a
+ * statistics row, and servers don't compete for one on their hot path.
  */
 #ifndef OP_STATS_STATS_H
 #define OP_STATS_STATS_H

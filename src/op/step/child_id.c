@@ -1,7 +1,7 @@
 /*
  * The id of a child: apart from child.c, which compares texts that are no secrets.
  */
-#include "base/hmac.h"
+#include "base/hash/hmac.h"
 #include "op/step/child.h"
 
 struct uuid child_id(struct arena *arena, const struct step *s, uint32_t replays) {

@@ -4,7 +4,7 @@
  * Positions make the operation idempotent. Outside steps they are counted on the run, and inside a
  * step in its step_output record, which also identifies the call of the step's function.
  */
-#include "base/json_scan.h"
+#include "base/json/json_scan.h"
 #include "op/step/step.h"
 #include "op/stream/run_stream.h"
 

@@ -5,7 +5,7 @@
 #ifndef OP_STREAM_STREAM_H
 #define OP_STREAM_STREAM_H
 
-#include "base/merge_patch.h"
+#include "base/json/merge_patch.h"
 #include "op/execution/execution.h"
 
 /* ---- positions (stream.c) ---- */

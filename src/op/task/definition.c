@@ -3,7 +3,7 @@
  */
 #include "op/task/definition.h"
 
-#include "base/json.h"
+#include "base/json/json.h"
 #include "op/limit/place.h"
 #include "op/task/lines.h"
 #include "op/task/task.h"

@@ -3,7 +3,7 @@
  */
 #include "op/task/task.h"
 
-#include "base/json.h"
+#include "base/json/json.h"
 #include "op/limit/place.h"
 #include "op/step/child.h"
 #include "op/task/hold.h"

@@ -1,5 +1,5 @@
 /*
- * The steps of renew_worker and retire_worker (engine/tasks.c).
+ * The steps of renew_worker and retire_worker (engine/composite/tasks.c).
  */
 #include "op/execution/execution.h"
 #include "op/task/roster.h"

@@ -4,8 +4,8 @@
  */
 #include "server/join/join.h"
 
-#include "base/json.h"
-#include "base/local_socket.h"
+#include "base/json/json.h"
+#include "base/net/local_socket.h"
 #include "base/os/embedding.h"
 #include "base/os/socket.h"
 #include "client/client.h"

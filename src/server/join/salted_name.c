@@ -3,7 +3,7 @@
  */
 #include "server/join/salted_name.h"
 
-#include "base/hmac.h"
+#include "base/hash/hmac.h"
 #include "server/join/system.h"
 
 #include <unistd.h>

@@ -3,7 +3,7 @@
  */
 #include "server/join/target.h"
 
-#include "base/password.h"
+#include "base/net/password.h"
 #include "server/database_url.h"
 #include "server/join/salted_name.h"
 #include "server/join/system.h"

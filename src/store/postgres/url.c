@@ -6,8 +6,8 @@
 #include "store/postgres/url.h"
 
 #include "base/error.h"
-#include "base/system_roots.h"
-#include "base/url.h"
+#include "base/net/system_roots.h"
+#include "base/net/url.h"
 
 #include <libpq-fe.h>
 #include <stdlib.h>

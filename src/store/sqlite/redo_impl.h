@@ -8,7 +8,7 @@
 #ifndef STORE_SQLITE_REDO_IMPL_H
 #define STORE_SQLITE_REDO_IMPL_H
 
-#include "base/crc.h"
+#include "base/hash/crc.h"
 #include "store/sqlite/redo.h"
 #include "store/sqlite/connection.h"
 

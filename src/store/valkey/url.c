@@ -8,7 +8,7 @@
 #include "store/valkey/url.h"
 
 #include "base/error.h"
-#include "base/url.h"
+#include "base/net/url.h"
 
 #define PORT_DEFAULT 6379
 

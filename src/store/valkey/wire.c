@@ -3,7 +3,7 @@
  *
  * Calls block, at most as long as the URL allows. A connection with a problem is never used again.
  */
-#include "base/channel.h"
+#include "base/net/channel.h"
 #include "base/descriptor.h"
 #include "store/valkey/wire.h"
 

@@ -1,0 +1,97 @@
+/*
+ * The next time that an expression names: see cron.h.
+ */
+#include "base/time/cron.h"
+
+#define HORIZON_S ((CRON_YEARS * 365 + 2) * (int64_t)DAY_S) /* from one 29 February to the next, 2096 to 2104, too */
+#define GAP_MAX_S (3 * 3600)  /* a longer one is a day that a country left out */
+#define FAR_S (3 * DAY_S)     /* more than clocks of two places can differ */
+
+static bool day_matches(const struct cron *c, int64_t days) {
+  struct date date = date_of_days(days);
+  if (!(c->months >> date.month & 1)) return false;
+  bool day = c->days >> date.day & 1, weekday = c->weekdays >> date_weekday(days) & 1;
+  return c->either_day ? day || weekday : day && weekday;
+}
+
+/* The first local time in [from, until) that the fields name. */
+static bool find(const struct cron *c, int64_t from, int64_t until, int64_t *out) {
+  int64_t day = date_day_of(from);
+  int64_t minute = (from - day * DAY_S + 59) / 60;
+  for (; day * DAY_S < until; day++, minute = 0) {
+    if (!day_matches(c, day)) continue;
+    for (int64_t hour = minute / 60; hour < 24; hour++) {
+      uint64_t left = c->hours >> hour & 1 ? c->minutes : 0;
+      if (hour == minute / 60) left &= UINT64_MAX << minute % 60;
+      if (!left) continue;
+      *out = day * DAY_S + hour * 3600 + __builtin_ctzll(left) * 60;
+      return *out < until;
+    }
+  }
+  return false;
+}
+
+/* Whenever clocks show it. */
+static bool next_shown(const struct cron *c, const struct zone *zone, int64_t after,
+                       int64_t *next) {
+  int64_t from = after + 1, end = after + HORIZON_S, local;
+  while (from < end) {
+    struct zone_span span = zone_span(zone, from);
+    int64_t until = span.until < end ? span.until : end + 1;
+    if (find(c, from + span.offset_s, until + span.offset_s, &local)) {
+      *next = local - span.offset_s;
+      return true;
+    }
+    from = until;
+  }
+  return false;
+}
+
+/* The latest local time that clocks have shown by `at`. */
+static int64_t latest_shown(const struct zone *zone, int64_t at) {
+  struct zone_span span = zone_span(zone, at);
+  int64_t latest = at + span.offset_s;
+  while (span.from > at - FAR_S) {
+    span = zone_span(zone, span.from - 1);
+    int64_t last = span.until - 1 + span.offset_s;
+    if (last > latest) latest = last;
+  }
+  return latest;
+}
+
+/* When clocks first show this local time or a later one. *gap_end is that later one, when a long gap skips it. */
+static int64_t first_shown(const struct zone *zone, int64_t local, int64_t *gap_end) {
+  struct zone_span span = zone_span(zone, local - FAR_S);
+  int64_t at = local - span.offset_s, gap_s = 0;
+  while (at >= span.until) {
+    int32_t offset_s = span.offset_s;
+    span = zone_span(zone, span.until);
+    gap_s = span.offset_s - offset_s;
+    at = local - span.offset_s;
+    if (at < span.from) at = span.from;
+  }
+  int64_t shown = at + span.offset_s;
+  *gap_end = shown > local && gap_s > GAP_MAX_S ? shown : local;
+  return at;
+}
+
+/* Each local time once. */
+static bool next_named(const struct cron *c, const struct zone *zone, int64_t after,
+                       int64_t *next) {
+  int64_t from = latest_shown(zone, after) + 1, end = from + HORIZON_S, local, gap_end;
+  while (find(c, from, end, &local)) {
+    *next = first_shown(zone, local, &gap_end);
+    if (gap_end == local) return true;
+    from = gap_end;
+  }
+  return false;
+}
+
+bool cron_next(const struct cron *c, const struct zone *zone, int64_t after_ms,
+               int64_t *next_ms) {
+  int64_t after = after_ms / 1000 - (after_ms % 1000 < 0), next;
+  if (c->every_s) next = (after / c->every_s + 1) * c->every_s;
+  else if (!(c->any_hour ? next_shown : next_named)(c, zone, after, &next)) return false;
+  *next_ms = next * 1000;
+  return true;
+}

@@ -1,0 +1,246 @@
+/*
+ * Which store a verb means when nobody names one: what `ff dev` serves in this directory, else the directory's own,
+ * which `ff run` and `ff dev` make, else the default file.
+ *
+ * Others are only told of: what `ff dev` serves in another directory, and the own store of one above this.
+ */
+#include "store.h"
+
+#include "cli/args.h"
+#include "cli/output/out.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define UNENDED "waiting,delayed,rate_limited,waiting_children,active,suspended,resumable"
+enum { URL_MAX = CLI_STORE_URL_MAX, STORES_MAX = 6 };
+
+/* Those that are there, in the order in which they are taken; those behind `here` never are unasked. */
+struct stores {
+  const char *urls[STORES_MAX];
+  size_t here, count;
+  char served[URL_MAX], server[URL_MAX], usual[URL_MAX], all[STORES_MAX * URL_MAX];
+  char elsewhere[STORES_MAX - 3][URL_MAX];
+};
+
+/* ---- the default file ---- */
+
+bool cli_default_file(char *out, size_t out_size) {
+  const char *own = getenv("FF_DATA_DIR"), *state = getenv("XDG_STATE_HOME"),
+             *home = getenv("HOME");
+  int len;
+  if (own && *own) len = snprintf(out, out_size, "%s/flowfabric.db", own);
+  else if (state && *state)
+    len = snprintf(out, out_size, "%s/flowfabric/flowfabric.db", state);
+  else if (home && *home)
+    len = snprintf(out, out_size, "%s/.local/state/flowfabric/flowfabric.db", home);
+  else return false;
+  return len > 0 && (size_t)len < out_size;
+}
+
+void cli_name_default_store(struct cli *cli) {
+  static char url[URL_MAX]; /* for as long as the program runs */
+  char path[URL_MAX - 8];
+  if (cli->url || !cli_default_file(path, sizeof path)) return;
+  snprintf(url, sizeof url, "sqlite:%s", path);
+  cli->url = url;
+}
+
+/* The nearest of its directories that is there can be written to. Who set FF_DATA_DIR wants to hear that it cannot. */
+static bool can_have_default_file(void) {
+  const char *named = getenv("FF_DATA_DIR");
+  char path[URL_MAX];
+  if (named && *named) return true;
+  if (!cli_default_file(path, sizeof path)) return false;
+  for (char *slash; (slash = strrchr(path, '/')) && slash != path;) {
+    *slash = '\0';
+    if (access(path, W_OK | X_OK) == 0) return true;
+    if (errno != ENOENT) return false;
+  }
+  return access("/", W_OK | X_OK) == 0;
+}
+
+/* ---- the directory's own ---- */
+
+/* New work can be kept there, and nobody else has laid it out for us. */
+static bool is_ours(const char *path) {
+  struct stat about;
+  return stat(path, &about) == 0 && (about.st_uid == geteuid() || geteuid() == 0) &&
+         access(path, W_OK) == 0 && access(CLI_RUN_DIRECTORY, W_OK | X_OK) == 0;
+}
+
+int cli_make_own_store(void) {
+  if (mkdir(CLI_RUN_DIRECTORY, 0700) == 0 || errno == EEXIST) return 0;
+  return errno;
+}
+
+const char *cli_own_store(void) {
+  bool can_have = access(CLI_RUN_DIRECTORY, F_OK) == 0 || access(".", W_OK | X_OK) == 0;
+  return can_have || !can_have_default_file() ? CLI_RUN_URL : NULL;
+}
+
+/* ---- choosing ---- */
+
+static bool is_same_file(const char *a, const char *b) {
+  struct stat one, other;
+  return stat(a, &one) == 0 && stat(b, &other) == 0 && one.st_dev == other.st_dev &&
+         one.st_ino == other.st_ino;
+}
+
+static const char *file_of(const char *url) {
+  return strncmp(url, "sqlite:", 7) == 0 ? url + 7 : NULL;
+}
+
+static bool is_same_store(const char *a, const char *b) {
+  const char *one = file_of(a), *other = file_of(b);
+  return strcmp(a, b) == 0 || (one && other && is_same_file(one, other));
+}
+
+static void add_elsewhere(void *user, const char *url) {
+  struct stores *s = user;
+  size_t at = s->count - s->here;
+  for (size_t i = 0; i < s->count; i++)
+    if (is_same_store(s->urls[i], url)) return;
+  if (at == CLI_COUNT(s->elsewhere)) return;
+  snprintf(s->elsewhere[at], URL_MAX, "%s", url);
+  s->urls[s->count++] = s->elsewhere[at];
+}
+
+/* The nearest store of a directory above this one. */
+static void find_above(struct stores *s) {
+  char path[URL_MAX - sizeof "sqlite:/" CLI_RUN_PATH], url[URL_MAX];
+  if (!getcwd(path, sizeof path)) return;
+  for (char *slash; (slash = strrchr(path, '/'));) {
+    struct stat about;
+    *slash = '\0';
+    snprintf(url, sizeof url, "sqlite:%s/" CLI_RUN_PATH, path);
+    if (stat(file_of(url), &about) != 0) continue;
+    if (about.st_uid == geteuid()) add_elsewhere(s, url);
+    return;
+  }
+}
+
+/* $FF_DATA_DIR may well be this directory's own. */
+static void find_stores(struct stores *s) {
+  char path[URL_MAX - 8];
+  bool own = access(CLI_RUN_PATH, R_OK) == 0, ours = own && is_ours(CLI_RUN_PATH);
+  s->count = 0;
+  bool served = cli_find_served(s->served, s->server) && strcmp(s->served, CLI_RUN_URL) != 0;
+  if (served) s->urls[s->count++] = s->served;
+  if (ours) s->urls[s->count++] = CLI_RUN_URL;
+  if (cli_default_file(path, sizeof path) && access(path, F_OK) == 0 &&
+      !(own && is_same_file(path, CLI_RUN_PATH))) {
+    snprintf(s->usual, sizeof s->usual, "sqlite:%s", path);
+    s->urls[s->count++] = s->usual;
+  }
+  if (own && !ours) s->urls[s->count++] = CLI_RUN_URL;
+  s->here = s->count;
+  find_above(s);
+  cli_each_served(add_elsewhere, s);
+}
+
+/* Looked at as by a verb that reads: after a crash the file can only be read when it was opened so. */
+static bool has(const char *url, const char *id) {
+  struct cli look = {.url = url, .quiet = true, .timeout_ms = -1, .token = (char[]){""}};
+  if (!cli_open_silently(&look, CLI_READ)) return false;
+  bool there = cli_look_for(look.engine, id) == 1;
+  cli_close(&look);
+  return there;
+}
+
+/* Somebody waits or works there: an execution that has not ended among the newest, or a live worker; with `ended` any
+ * execution will do. */
+static bool is_in_use(const char *url, bool ended) {
+  struct cli look = {.url = url, .quiet = true, .timeout_ms = -1, .token = (char[]){""}};
+  struct ff_query_executions_args query = FF_ARGS(query_executions);
+  struct ff_query_executions_result found;
+  struct ff_list_workers_args list = FF_ARGS(list_workers);
+  struct ff_list_workers_result workers;
+  bool used = false;
+  if (!cli_open_silently(&look, CLI_WATCH)) return false;
+  if (!ended) query.public_state = ff_text(UNENDED);
+  query.newest_first = true;
+  query.limit = list.limit = 1;
+  if (ff_query_executions(look.engine, &query, &found, NULL) == FF_OK) {
+    used = found.executions.count > 0;
+    ff_clear(&found);
+  }
+  if (!used && ff_list_workers(look.engine, &list, &workers, NULL) == FF_OK) {
+    used = workers.workers.count > 0;
+    ff_clear(&workers);
+  }
+  cli_close(&look);
+  return used;
+}
+
+/* One line, when work may lie where this verb does not look, or when it is to say where it looks. Who lists what
+ * `ff dev` serves may look for what `ff run` has done here meanwhile; who lists in another directory, for all of it. */
+static void note_stores(const struct cli *cli, const struct stores *s, const char *id,
+                        enum cli_choice choice) {
+  char others[STORES_MAX * (URL_MAX + 32)] = "";
+  size_t len = 0;
+  for (size_t i = id ? s->here : 0; i < s->count; i++) { /* the others were searched for it */
+    char url[URL_MAX];
+    bool ended = choice != CLI_TO_WRITE && s->urls[i] != s->usual &&
+                 (cli->url == s->served || i >= s->here);
+    if (s->urls[i] == cli->url || !is_in_use(s->urls[i], ended)) continue;
+    len += (size_t)snprintf(others + len, sizeof others - len, "%sff list --url %s",
+                            len ? " and " : "", cli_quoted(s->urls[i], url, sizeof url));
+  }
+  if (!len && (id || choice != CLI_TO_SAY || cli->url == s->usual)) return;
+  if (!cli->url) {
+    if (len) cli_note(cli, "ff: note: other stores are in use: %s", others);
+    return;
+  }
+  cli_note(cli, "ff: note: using %s%s%s%s",
+           cli->url == s->served  ? "the store served by ff dev, "
+           : cli->url == s->usual ? "the default store, "
+                                  : "this directory's store, ",
+           cli->url, len ? "; other stores are in use: " : "", others);
+}
+
+/* The first that has it; of several that have not the first, and it is kept where it was looked for. */
+static size_t find(struct cli *cli, struct stores *s, const char *id, bool *found) {
+  size_t at = 0;
+  *found = s->count == 1;
+  if (*found) return 0;
+  while (at < s->here && !has(s->urls[at], id)) at++;
+  *found = at < s->here;
+  if (*found || s->here == 1) return *found ? at : 0;
+  for (size_t i = 0, len = 0; i < s->here; i++)
+    len += (size_t)snprintf(s->all + len, sizeof s->all - len, "%s%s", i ? ", " : "", s->urls[i]);
+  cli->looked_into = s->all;
+  return 0;
+}
+
+/* $FF_API_TOKEN is another server's. */
+static void set_no_token(struct cli *cli) {
+  if (!cli->token) cli->token = cli_copy("", 0);
+}
+
+void cli_choose_store(struct cli *cli, const char *id, enum cli_choice choice) {
+  static struct stores s; /* the texts of cli->url, for as long as the program runs */
+  if (cli->url) return;
+  find_stores(&s);
+  bool found = false;
+  if (s.here) cli->url = s.urls[id ? find(cli, &s, id, &found) : 0];
+  else if (!can_have_default_file()) cli->url = CLI_RUN_URL;
+  if (cli->url && (cli->url == s.served || !file_of(cli->url))) set_no_token(cli);
+  if (!found && !cli->quiet) note_stores(cli, &s, id, choice);
+}
+
+/* Who runs lines works for a long time, and through a server others can do that too. */
+void cli_choose_run_store(struct cli *cli) {
+  static char store[URL_MAX], server[URL_MAX]; /* for as long as the program runs */
+  if (cli->url) return;
+  if (cli_find_served(store, server) && strcmp(store, CLI_RUN_URL) == 0) {
+    cli->url = server;
+    set_no_token(cli);
+    return;
+  }
+  cli->url = cli_own_store();
+}

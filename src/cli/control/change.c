@@ -1,0 +1,798 @@
+/*
+ * ff cancel, replay, priority, hold, release-hold, block, unblock, revoke and resume: one or several executions by id,
+ * or all that a filter names, after showing how many and asking.
+ */
+#include "cli/args.h"
+#include "base/os/wait.h"
+#include "family.h"
+#include "cli/output/out.h"
+#include "cli/output/run_view.h"
+#include "cli/inspect/select.h"
+#include "cli/output/style.h"
+
+#include <errno.h>
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { STDIN = CLI_SELECT_OPTIONS, DRY_RUN, OWN /* and on: of the verb, known by their names */ };
+#define CHANGE_ROWS                                                                 \
+  CLI_SELECT_ROWS, [STDIN] = {"stdin", 0, NULL, "read run IDs from standard input, one per line"}, \
+                   [DRY_RUN] = {"dry-run", 0, NULL, "list the matching runs without changing them"}
+
+static const struct cli_option end_options[] = {
+    CHANGE_ROWS,
+    [OWN] = {"reason", 0, "TEXT", "reason to record on the run"},
+    {"ask", 0, NULL, "request cancellation, so that the task can clean up"},
+    {NULL, 0, NULL, NULL},
+};
+#define REPLAY_ROWS                                                              \
+  [OWN] = {"from", 0, "STEP", "repeat this step and every step that started after it"}, \
+  {"from-key", 0, "KEY", "key of the --from step, if it has one"},               \
+  {"fresh", 0, NULL, "discard all saved results and repeat every step"},         \
+  {"keep", 0, NULL, "reuse the saved results of failed steps too"}
+static const struct cli_option replay_options[] = {CHANGE_ROWS, REPLAY_ROWS, {NULL, 0, NULL, NULL}};
+static const struct cli_option retry_options[] = {
+    CLI_SELECT_ROWS,
+    [STDIN] = {"stdin", 0, NULL, "read run IDs from standard input, one per line"},
+    [DRY_RUN] = {"dry-run", 0, NULL, "show which results would be kept and which steps repeat"},
+    REPLAY_ROWS,
+    {"now", 0, NULL, "end the backoff of runs that are retrying"},
+    {NULL, 0, NULL, NULL},
+};
+static const struct cli_option cancel_options[] = {
+    CHANGE_ROWS,
+    [OWN] = {"reason", 0, "TEXT", "reason to record on the run"},
+    {NULL, 0, NULL, NULL},
+};
+static const struct cli_option block_options[] = {
+    CHANGE_ROWS,
+    [OWN] = {"reason", 0, "TEXT", "reason to record on the run"},
+    {"for", 0, "WHAT", "what to wait for: worker (default), budget or quota"},
+    {NULL, 0, NULL, NULL},
+};
+static const struct cli_option options[] = {CHANGE_ROWS, {NULL, 0, NULL, NULL}};
+
+#define STDIN_MAX_BYTES (256 << 20)
+
+/* Calls under way at the same time share a commit, and a way to the server and back. */
+enum { CALLERS_MAX = 64, EACH_AT_LEAST = 16 };
+
+/* What is to be changed and how it went. */
+struct change {
+  struct cli *cli;
+  const char *action; /* "cancel", for the confirmation; NULL = the command's name */
+  const char *done;  /* "cancelled" */
+  enum ff_code moot; /* the refusal that only says that an execution is no longer one to change … */
+  const char *why;   /* … and what that means */
+  const char *reason;
+  const char *waits_for; /* a word of FF_WORD_blocking_reason */
+  const char *from_step, *from_key;
+  bool ask, fresh, keep, now;
+  bool previews; /* a dry run shows the plan of each retry */
+  int32_t priority;
+  enum ff_rc (*apply)(struct change *change, size_t index, struct ff_error *error);
+  struct cli_selection selection;
+  bool from_stdin, dry_run;
+  char (*ids)[FF_ID_MAX];
+  size_t count, capacity;
+  size_t changed, passed, moved;
+  struct cli_family family; /* empty unless runs are retried */
+  atomic_size_t left_to_parent;
+  size_t replaced;
+  int code; /* the first failure's */
+  pthread_mutex_t lock;
+  pthread_cond_t turns[CALLERS_MAX]; /* each waits for its own: at most so many are under way */
+  size_t next, turn; /* the next id to be taken, and to be told of */
+  bool stopped;      /* the store cannot be reached: the others would only say the same */
+  struct cli_list list;
+  bool listing; /* the list has begun */
+};
+
+/* Begun with the first item, so that a question answered with no leaves no document. */
+static struct cli_list *list_of(struct change *change) {
+  if (!change->listing) cli_list_begin(&change->list, change->cli);
+  change->listing = true;
+  return &change->list;
+}
+
+static void end_list(struct change *change, int code) {
+  if (change->cli->format == CLI_TABLE || (!change->listing && code != CLI_OK)) return;
+  cli_list_end(list_of(change));
+}
+
+/* ---- what one execution gets ---- */
+
+/* Everything is told in the order of the ids. What belongs to no caller alone is touched in its turn only. */
+static void await_turn(struct change *change, size_t index) {
+  pthread_mutex_lock(&change->lock);
+  while (change->turn != index)
+    pthread_cond_wait(&change->turns[index % CALLERS_MAX], &change->lock);
+  pthread_mutex_unlock(&change->lock);
+}
+
+/* One line of a table, or the operation's result as JSON. */
+static void print_changed(struct change *change, const char *operation, size_t index,
+                          const char *now, const void *result) {
+  await_turn(change, index);
+  if (change->cli->format == CLI_TABLE)
+    printf("%s  %s\n", cli_id(change->ids[index], (char[FF_ID_MAX]){0}), now);
+  else cli_list_item(list_of(change), ff_operation_find(ff_text(operation))->result, result);
+}
+
+static enum ff_rc apply_cancel(struct change *change, size_t index, struct ff_error *error) {
+  struct ff_cancel_execution_args args = FF_ARGS(cancel_execution);
+  struct ff_cancel_execution_result result;
+  args.execution_id = ff_text(change->ids[index]);
+  args.reason = ff_text(change->reason);
+  args.ask = change->ask;
+  enum ff_rc rc = ff_cancel_execution(change->cli->engine, &args, &result, error);
+  if (rc != FF_OK) return rc;
+  print_changed(change, "cancel_execution", index, cli_state_word(result.public_state), &result);
+  ff_clear(&result);
+  return rc;
+}
+
+static enum ff_rc preview(struct change *change, size_t index,
+                          const struct ff_replay_execution_args *retry, struct ff_error *error) {
+  struct ff_preview_retry_args args = {sizeof args,     retry->execution_id, retry->from_step,
+                                       retry->from_key, retry->fresh,        retry->keep};
+  struct ff_preview_retry_result plan;
+  enum ff_rc rc = ff_preview_retry(change->cli->engine, &args, &plan, error);
+  if (rc != FF_OK) return rc;
+  await_turn(change, index);
+  if (change->cli->format == CLI_TABLE) cli_show_retry_plan(change->cli, &plan);
+  else print_changed(change, "preview_retry", index, "", &plan);
+  ff_clear(&plan);
+  return rc;
+}
+
+static enum ff_rc apply_retry_now(struct change *change, size_t index, struct ff_error *error) {
+  struct ff_retry_now_args args = {sizeof args, ff_text(change->ids[index])};
+  struct ff_retry_now_result result;
+  enum ff_rc rc = ff_retry_now(change->cli->engine, &args, &result, error);
+  if (rc != FF_OK) return rc;
+  print_changed(change, "retry_now", index, "queued", &result);
+  ff_clear(&result);
+  return rc;
+}
+
+static enum ff_rc apply_replay(struct change *change, size_t index, struct ff_error *error) {
+  struct ff_replay_execution_args args = FF_ARGS(replay_execution);
+  struct ff_replay_execution_result result;
+  args.execution_id = ff_text(change->ids[index]);
+  args.from_step = ff_text(change->from_step);
+  args.from_key = ff_text(change->from_key);
+  args.fresh = change->fresh;
+  args.keep = change->keep;
+  bool covered;
+  enum ff_rc rc = cli_family_covers(&change->family, change->cli->engine, change->ids[index],
+                                    change->fresh, &covered, error);
+  change->left_to_parent += covered;
+  if (rc != FF_OK || covered) return rc;
+  if (change->dry_run) return preview(change, index, &args, error);
+  rc = ff_replay_execution(change->cli->engine, &args, &result, error);
+  if (rc != FF_OK) return rc;
+  print_changed(change, "replay_execution", index, cli_state_word(result.public_state), &result);
+  ff_clear(&result);
+  return rc;
+}
+
+static enum ff_rc apply_priority(struct change *change, size_t index, struct ff_error *error) {
+  struct ff_change_priority_args args = FF_ARGS(change_priority);
+  struct ff_change_priority_result result;
+  char now[32];
+  args.execution_id = ff_text(change->ids[index]);
+  args.new_priority = change->priority;
+  enum ff_rc rc = ff_change_priority(change->cli->engine, &args, &result, error);
+  if (rc != FF_OK) return rc;
+  snprintf(now, sizeof(now), "priority %d", (int)change->priority);
+  print_changed(change, "change_priority", index, now, &result);
+  ff_clear(&result);
+  return rc;
+}
+
+static enum ff_rc apply_hold(struct change *change, size_t index, struct ff_error *error) {
+  struct ff_place_hold_args args = FF_ARGS(place_hold);
+  struct ff_place_hold_result result;
+  args.execution_id = ff_text(change->ids[index]);
+  args.reason_detail = ff_text(change->reason);
+  enum ff_rc rc = ff_place_hold(change->cli->engine, &args, &result, error);
+  if (rc != FF_OK) return rc;
+  print_changed(change, "place_hold", index, "held", &result);
+  ff_clear(&result);
+  return rc;
+}
+
+static enum ff_rc apply_release(struct change *change, size_t index, struct ff_error *error) {
+  struct ff_release_hold_args args = FF_ARGS(release_hold);
+  struct ff_release_hold_result result;
+  args.execution_id = ff_text(change->ids[index]);
+  enum ff_rc rc = ff_release_hold(change->cli->engine, &args, &result, error);
+  if (rc != FF_OK) return rc;
+  print_changed(change, "release_hold", index, "released", &result);
+  ff_clear(&result);
+  return rc;
+}
+
+/* A refusal that the engine answers as an outcome. */
+static enum ff_rc refuse(struct ff_error *error, struct ff_str code) {
+  *error = (struct ff_error){.code = ff_code_parse(code)};
+  return error->rc = ff_code_family(error->code);
+}
+
+static enum ff_rc apply_block(struct change *change, size_t index, struct ff_error *error) {
+  struct ff_block_execution_for_admission_args args = FF_ARGS(block_execution_for_admission);
+  struct ff_block_execution_for_admission_result result;
+  args.execution_id = ff_text(change->ids[index]);
+  args.reason = ff_text(change->waits_for);
+  args.reason_detail = ff_text(change->reason);
+  enum ff_rc rc = ff_block_execution_for_admission(change->cli->engine, &args, &result, error);
+  if (rc != FF_OK) return rc;
+  if (result.outcome == FF_outcome_rejected) rc = refuse(error, result.message);
+  else
+    print_changed(change, "block_execution_for_admission", index, change->waits_for, &result);
+  ff_clear(&result);
+  return rc;
+}
+
+/* The engine wants to be told which block is meant: the one there is. */
+static enum ff_rc apply_unblock(struct change *change, size_t index, struct ff_error *error) {
+  struct ff_describe_execution_args look = FF_ARGS(describe_execution);
+  struct ff_describe_execution_result found;
+  struct ff_unblock_execution_args args = FF_ARGS(unblock_execution);
+  struct ff_unblock_execution_result result;
+  look.execution_id = args.execution_id = ff_text(change->ids[index]);
+  enum ff_rc rc = ff_describe_execution(change->cli->engine, &look, &found, error);
+  if (rc != FF_OK) return rc;
+  bool missing = found.outcome == FF_outcome_none;
+  int blocked_by = found.execution.blocking_reason;
+  ff_clear(&found);
+  if (missing) return refuse(error, ff_text("execution_not_found"));
+  args.expected_blocking_reason = ff_text(ff_word(FF_WORD_blocking_reason, blocked_by));
+  rc = ff_unblock_execution(change->cli->engine, &args, &result, error);
+  if (rc != FF_OK) return rc;
+  print_changed(change, "unblock_execution", index, "unblocked", &result);
+  ff_clear(&result);
+  return rc;
+}
+
+static enum ff_rc apply_revoke(struct change *change, size_t index, struct ff_error *error) {
+  struct ff_revoke_lease_args args = FF_ARGS(revoke_lease);
+  struct ff_revoke_lease_result result;
+  args.execution_id = ff_text(change->ids[index]);
+  args.reason = ff_text(change->reason);
+  enum ff_rc rc = ff_revoke_lease(change->cli->engine, &args, &result, error);
+  if (rc != FF_OK) return rc;
+  bool had = result.outcome == FF_outcome_revoked;
+  print_changed(change, "revoke_lease", index, had ? "revoked" : "not leased", &result);
+  ff_clear(&result);
+  return rc;
+}
+
+static enum ff_rc apply_resume(struct change *change, size_t index, struct ff_error *error) {
+  struct ff_resume_execution_args args = FF_ARGS(resume_execution);
+  struct ff_resume_execution_result result;
+  args.execution_id = ff_text(change->ids[index]);
+  args.trigger_type = ff_text("operator");
+  enum ff_rc rc = ff_resume_execution(change->cli->engine, &args, &result, error);
+  if (rc != FF_OK) return rc;
+  print_changed(change, "resume_execution", index, "resumed", &result);
+  ff_clear(&result);
+  return rc;
+}
+
+/* ---- which ones ---- */
+
+static void add_id(struct change *change, const char *id) {
+  if (change->count == change->capacity) {
+    change->capacity = change->capacity ? change->capacity * 2 : 64;
+    change->ids = cli_grow(change->ids, change->capacity * sizeof(*change->ids));
+  }
+  snprintf(change->ids[change->count++], FF_ID_MAX, "%s", id);
+}
+
+static void show_chosen(struct change *change, const struct ff_execution *e) {
+  if (change->cli->format == CLI_TABLE)
+    printf("%s  %s\n", cli_id(e->execution_id.text, (char[FF_ID_MAX]){0}),
+           cli_state_word(e->public_state));
+  else cli_list_item(list_of(change), cli_described("query_executions", "executions"), e);
+}
+
+static bool collect(void *user, const struct ff_execution *execution) {
+  struct change *change = user;
+  if (change->dry_run && !change->previews) show_chosen(change, execution);
+  add_id(change, execution->execution_id.text);
+  return true;
+}
+
+static int read_ids(struct change *change) {
+  char *text, *rest;
+  size_t size;
+  if (!cli_read_file("-", STDIN_MAX_BYTES, &text, &size))
+    return cli_error(CLI_USAGE, "cannot read run IDs from standard input: %s", strerror(errno));
+  for (char *id = strtok_r(text, " \t\r\n", &rest); id; id = strtok_r(NULL, " \t\r\n", &rest))
+    add_id(change, id);
+  free(text);
+  return CLI_OK;
+}
+
+/* Of ids there is nothing but the ids: the engine is asked what they are. */
+static void show_ids(struct change *change) {
+  for (size_t i = 0; i < change->count; i++) {
+    struct ff_error error = {0};
+    struct ff_describe_execution_args args = FF_ARGS(describe_execution);
+    struct ff_describe_execution_result found;
+    int code = CLI_OK;
+    args.execution_id = ff_text(change->ids[i]);
+    if (ff_describe_execution(change->cli->engine, &args, &found, &error) != FF_OK) {
+      code = cli_fail_about(change->cli, change->ids[i], &error);
+    } else {
+      if (found.outcome == FF_outcome_none) code = cli_missing(change->cli, change->ids[i]);
+      else show_chosen(change, &found.execution);
+      ff_clear(&found);
+    }
+    if (change->code == CLI_OK) change->code = code;
+    if (code == CLI_UNREACHABLE) return;
+  }
+}
+
+/* ---- all of them ---- */
+
+/* What a filter found may have moved on while a person read the question, to a state in which it can be changed too but
+ * was not meant. A look, not a lock: it can move right after. Ids that were given are meant whatever their state. */
+static enum ff_rc look_again(struct change *change, const char *execution_id, bool *moved,
+                             struct ff_error *error) {
+  struct ff_read_execution_state_args args = FF_ARGS(read_execution_state);
+  struct ff_read_execution_state_result now;
+  if (!change->selection.given) return FF_OK;
+  args.execution_id = ff_text(execution_id);
+  enum ff_rc rc = ff_read_execution_state(change->cli->engine, &args, &now, error);
+  if (rc != FF_OK) return rc;
+  *moved = now.outcome == FF_outcome_none ||
+           !cli_select_has_state(&change->selection, now.public_state);
+  ff_clear(&now);
+  if (*moved) return rc;
+  return cli_select_lost_status(change->cli, &change->selection, execution_id, moved, error);
+}
+
+static void print_outcome(struct change *change, size_t index, bool moved, enum ff_rc rc,
+                          const struct ff_error *error) {
+  if (rc == FF_OK) {
+    if (moved) change->moved++;
+    else change->changed++;
+  } else if (change->selection.given && error->code == FF_CODE_replay_not_allowed) {
+    change->replaced++;
+  } else if (change->selection.given &&
+             (error->code == change->moot || error->code == FF_CODE_execution_not_found)) {
+    change->passed++;
+  } else if (!change->stopped) {
+    int code = cli_fail_about(change->cli, change->ids[index], error);
+    if (change->code == CLI_OK) change->code = code;
+    change->stopped = code == CLI_UNREACHABLE;
+  }
+}
+
+static bool take(struct change *change, size_t *index) {
+  pthread_mutex_lock(&change->lock);
+  bool any = !change->stopped && change->next < change->count;
+  if (any) *index = change->next++;
+  pthread_mutex_unlock(&change->lock);
+  return any;
+}
+
+static void *apply_some(void *user) {
+  struct change *change = user;
+  size_t index;
+  while (take(change, &index)) {
+    struct ff_error error = {0};
+    bool moved = false;
+    enum ff_rc rc = look_again(change, change->ids[index], &moved, &error);
+    if (rc == FF_OK && !moved) rc = change->apply(change, index, &error);
+    await_turn(change, index);
+    pthread_mutex_lock(&change->lock);
+    print_outcome(change, index, moved, rc, &error);
+    change->turn++;
+    pthread_cond_signal(&change->turns[change->turn % CALLERS_MAX]);
+    pthread_mutex_unlock(&change->lock);
+  }
+  return NULL;
+}
+
+/* This thread is one of the callers, and the only one when others cannot be had. */
+static void apply_all(struct change *change) {
+  pthread_t others[CALLERS_MAX];
+  size_t count = 0, wanted = change->count / EACH_AT_LEAST;
+  pthread_mutex_init(&change->lock, NULL);
+  for (int i = 0; i < CALLERS_MAX; i++) pthread_cond_init(&change->turns[i], NULL);
+  if (change->apply == apply_replay && !change->keep)
+    cli_family_init(&change->family, change->ids, change->count);
+  if (wanted >= CALLERS_MAX) wanted = CALLERS_MAX - 1;
+  while (count < wanted && !os_thread_create(&others[count], NULL, apply_some, change)) count++;
+  apply_some(change);
+  while (count) pthread_join(others[--count], NULL);
+  for (int i = 0; i < CALLERS_MAX; i++) pthread_cond_destroy(&change->turns[i]);
+  pthread_mutex_destroy(&change->lock);
+  cli_family_fini(&change->family);
+  change->changed -= change->left_to_parent;
+}
+
+static void say_how_many(const struct change *change) {
+  if (change->dry_run)
+    cli_note(change->cli, "ff: note: %zu would be %s; nothing was changed",
+             change->previews ? change->changed : change->count, change->done);
+  else if (change->count > 1 || change->passed || change->moved)
+    cli_note(change->cli, "ff: note: %zu of %zu %s", change->changed, change->count, change->done);
+  if (change->left_to_parent)
+    cli_note(change->cli, "ff: note: %zu skipped: child runs are retried through their parent",
+             (size_t)change->left_to_parent);
+  if (change->replaced)
+    cli_note(change->cli, "ff: note: %zu skipped: their parent has replaced these child runs",
+             change->replaced);
+  if (change->passed)
+    cli_note(change->cli, "ff: note: %zu skipped because %s", change->passed, change->why);
+  if (change->moved)
+    cli_note(change->cli,
+             "ff: note: %zu skipped because their state changed after they were selected",
+             change->moved);
+}
+
+static int confirm(struct change *change) {
+  const char *action = change->action ? change->action : change->cli->verb->name;
+  return change->dry_run || !change->count
+             ? CLI_OK
+             : cli_confirm(change->cli, "%s %zu run%s", action, change->count,
+                           change->count == 1 ? "" : "s");
+}
+
+/* Nobody's store is held while a person thinks: who owns a file keeps others from writing. */
+static int confirm_found(struct change *change) {
+  struct cli *cli = change->cli;
+  if (cli->yes || change->dry_run || !change->count) return CLI_OK;
+  cli_close(cli);
+  int code = confirm(change);
+  return code == CLI_OK ? cli_open(cli, CLI_WRITE) : code;
+}
+
+/* The store is open, and the ids are known unless a filter finds them. */
+static int change_open(struct change *change) {
+  bool filter = change->selection.given;
+  if (filter) {
+    int code = cli_select(change->cli, &change->selection, INT64_MAX, collect, change, NULL);
+    if (code == CLI_OK) code = confirm_found(change);
+    if (code != CLI_OK) return code;
+  }
+  if (!change->count) {
+    char url[4200];
+    cli_note(change->cli, "ff: note: no matching runs in %s",
+             cli_url_shown(change->cli, url, sizeof(url)));
+    return CLI_OK;
+  }
+  if (!change->dry_run || change->previews) apply_all(change);
+  else if (!filter) show_ids(change);
+  say_how_many(change);
+  return change->code;
+}
+
+static int take_key(struct change *change, size_t index) {
+  const char *id = change->ids[index];
+  int code = cli_take_key(change->cli, &id);
+  if (id != change->ids[index]) snprintf(change->ids[index], FF_ID_MAX, "%s", id);
+  return code;
+}
+
+/* Ids as given, or what the filter finds; more than one thing is asked about first. */
+static int change_selected(struct change *change, struct cli_args *args) {
+  struct cli *cli = change->cli;
+  bool filter = change->selection.given;
+  int given = (args->word_count > 0) + filter + change->from_stdin, code = CLI_OK;
+  if (!given)
+    return cli_usage(cli, "%s expects run IDs, --stdin, or a filter such as --queue",
+                     cli->verb->name);
+  if (given > 1)
+    return cli_usage(cli, "%s expects only one of run IDs, --stdin and a filter", cli->verb->name);
+  for (int i = 0; i < args->word_count; i++) add_id(change, args->words[i]);
+  if (change->from_stdin) code = read_ids(change);
+  if (code == CLI_OK && change->count > 1) code = confirm(change);
+  if (code != CLI_OK) return code;
+  enum cli_access access = change->dry_run ? CLI_READ : CLI_WRITE;
+  code = change->count ? cli_open_of(cli, access, change->ids[0]) : cli_open(cli, access);
+  for (size_t i = 0; i < change->count && code == CLI_OK; i++) code = take_key(change, i);
+  if (code != CLI_OK) return code;
+  code = change_open(change);
+  end_list(change, code);
+  return code;
+}
+
+/* The last word of `ff priority`. */
+static int take_priority(struct change *change, struct cli_args *args) {
+  int64_t number;
+  const char *last = args->word_count ? args->words[args->word_count - 1] : "";
+  if (!cli_parse_number(last, 0, 9000, &number))
+    return cli_usage(change->cli,
+                     "priority expects a number from 0 to 9000 as its last argument, got '%s'",
+                     last);
+  change->priority = (int32_t)number;
+  args->word_count--;
+  return CLI_OK;
+}
+
+static int take_waits_for(struct change *change, const char *word) {
+  if (strcmp(word, "worker") == 0) change->waits_for = "waiting_for_capable_worker";
+  else if (strcmp(word, "budget") == 0) change->waits_for = "waiting_for_budget";
+  else if (strcmp(word, "quota") == 0) change->waits_for = "waiting_for_quota";
+  else return cli_usage(change->cli, "--for expects worker, budget or quota, got '%s'", word);
+  return CLI_OK;
+}
+
+static int take_own(struct change *change, const char *name, const char *value) {
+  if (strcmp(name, "for") == 0) return take_waits_for(change, value);
+  if (strcmp(name, "reason") == 0) change->reason = value;
+  else if (strcmp(name, "from") == 0) change->from_step = value;
+  else if (strcmp(name, "from-key") == 0) change->from_key = value;
+  else if (strcmp(name, "ask") == 0) change->ask = true;
+  else if (strcmp(name, "now") == 0) change->now = true;
+  else if (strcmp(name, "fresh") == 0) change->fresh = true;
+  else change->keep = true;
+  return CLI_OK;
+}
+
+static int take_now(struct change *change) {
+  struct cli_selection *selection = &change->selection;
+  if (change->from_step || change->from_key || change->fresh || change->keep)
+    return cli_usage(change->cli, "--now cannot be combined with --from, --fresh or --keep");
+  change->apply = apply_retry_now;
+  change->previews = false;
+  change->moot = FF_CODE_execution_not_eligible;
+  change->why = "they are not in backoff";
+  if (!(selection->given & 1U << CLI_SELECT_STATE)) selection->args.public_state = ff_text(NULL);
+  if (!selection->args.status.ptr) selection->args.status = ff_text("retrying");
+  return CLI_OK;
+}
+
+/* `states`: those a filter without --state means. */
+static int run_change(struct change *change, const char *states, int argc, char **argv) {
+  struct cli_args args;
+  cli_args_init(&args, change->cli, argc, argv);
+  change->selection = (struct cli_selection){.args = FF_ARGS(query_executions)};
+  change->selection.args.public_state = ff_text(states);
+  int option, code = CLI_OK;
+  while (code == CLI_OK && (option = cli_args_next(&args)) >= 0) {
+    if (option >= OWN) code = take_own(change, change->cli->verb->options[option].name, args.value);
+    else if (option == STDIN) change->from_stdin = true;
+    else if (option == DRY_RUN) change->dry_run = true;
+    else code = cli_select_option(change->cli, &change->selection, option, args.value);
+  }
+  if (code == CLI_OK && option != CLI_ARGS_END) return cli_args_stop(option);
+  if (code == CLI_OK && change->apply == apply_priority) code = take_priority(change, &args);
+  if (code == CLI_OK && change->now) code = take_now(change);
+  change->cli->wide |= change->cli->verb == &cli_verb_retry; /* no script expects the released words */
+  if (code == CLI_OK) code = change_selected(change, &args);
+  free(change->ids);
+  return code;
+}
+
+/* ---- the verbs ---- */
+
+#define BULK_NOTES                                                                    \
+  "\n\nFILTER is one or more of the options from --queue to --search. A run must match\n" \
+  "all of them. If you give a filter or more than one run, ff asks you to\n"            \
+  "confirm. Pass --yes to skip the question; without a terminal it is required."
+
+static int run_cancel(struct cli *cli, int argc, char **argv) {
+  struct change change = {.cli = cli,
+                          .apply = apply_cancel,
+                          .done = "cancelled",
+                          .moot = FF_CODE_execution_not_active,
+                          .why = "they have already finished",
+                          .reason = "cancelled by ff"};
+  return run_change(&change,
+                    "waiting,delayed,rate_limited,waiting_children,active,suspended,resumable",
+                    argc, argv);
+}
+
+const struct cli_verb cli_verb_cancel = {
+    .name = "cancel",
+    .summary = "cancel unfinished runs",
+    .usage = "cancel RUN... | --stdin | FILTER [--reason TEXT] [--ask] [--dry-run]",
+    .examples = "ff cancel RUN --reason 'wrong input'\n"
+                "ff cancel --queue images --older 2h --dry-run   list the matching runs\n"
+                "ff cancel --queue images --older 2h             confirm, then cancel them",
+    .notes = "Cancelling a run twice is harmless.\n"
+             "\n"
+             "With --ask, the run's next step reports the cancellation, so the task can run\n"
+             "cleanup steps before it stops. See `ff help step`." BULK_NOTES,
+    .options = end_options,
+    .run = run_cancel,
+};
+
+static int run_replay(struct cli *cli, int argc, char **argv) {
+  bool retry = cli->verb == &cli_verb_retry;
+  struct change change = {.cli = cli,
+                          .apply = apply_replay,
+                          .previews = retry,
+                          .done = retry ? "retried" : "replayed",
+                          .moot = FF_CODE_execution_not_terminal,
+                          .why = retry ? "they have not finished or were already retried"
+                                       : "they have not finished or were already replayed"};
+  return run_change(&change, "failed,expired,cancelled,skipped", argc, argv);
+}
+
+const struct cli_verb cli_verb_retry = {
+    .name = "retry",
+    .alias = "rerun",
+    .summary = "retry failed runs, or rerun completed runs",
+    .usage = "retry RUN... | --stdin | FILTER [--dry-run]\n"
+             "                [--from STEP [--from-key KEY] | --fresh | --keep | --now]",
+    .examples = "ff retry RUN --dry-run\n"
+                "ff retry --task sync_crm --error-type KeyError --ended 1h --yes",
+    .notes = "By default, completed steps reuse their saved results, failed steps run again\n"
+             "and failed children resume. The run gets its full number of retries again.\n"
+             "\n"
+             "Without --status, a filter matches failed, timed-out, cancelled and skipped\n"
+             "runs, or with --now the runs that are retrying." BULK_NOTES,
+    .options = retry_options,
+    .run = run_replay,
+};
+
+const struct cli_verb cli_verb_replay = {
+    .name = "replay",
+    .summary = "like retry, but prints low-level states and IDs",
+    .usage = "replay RUN... | --stdin | FILTER\n"
+             "                 [--from STEP [--from-key KEY] | --fresh | --keep]",
+    .examples = "ff replay RUN\n"
+                "ff replay --queue images --state failed --newer 1d --yes",
+    .notes =
+        "By default, completed steps reuse their saved results and failed steps run\n"
+        "again. The run gets its full number of retries again.\n"
+        "\n"
+        "Without --state, a filter matches failed, expired, cancelled and skipped runs." BULK_NOTES,
+    .options = replay_options,
+    .run = run_replay,
+};
+
+static int run_priority(struct cli *cli, int argc, char **argv) {
+  struct change change = {.cli = cli,
+                          .apply = apply_priority,
+                          .action = "change the priority of",
+                          .done = "changed",
+                          .moot = FF_CODE_execution_not_eligible,
+                          .why = "they are not waiting for a worker"};
+  return run_change(&change, "waiting", argc, argv);
+}
+
+const struct cli_verb cli_verb_priority = {
+    .name = "priority",
+    .summary = "change the priority of queued runs",
+    .usage = "priority RUN... N | --stdin N | FILTER N [--dry-run]",
+    .examples = "ff priority RUN 100\n"
+                "ff priority --queue images --tag customer=acme 100 --yes",
+    .notes = "N is from 0 to 9000, and runs with a higher priority start first. You can\n"
+             "change the priority only while a run is waiting for a worker." BULK_NOTES,
+    .options = options,
+    .run = run_priority,
+};
+
+static int run_hold(struct cli *cli, int argc, char **argv) {
+  struct change change = {.cli = cli,
+                          .apply = apply_hold,
+                          .done = "held",
+                          .moot = FF_CODE_execution_not_eligible,
+                          .why = "they are not waiting for a worker"};
+  return run_change(&change, "waiting", argc, argv);
+}
+
+const struct cli_verb cli_verb_hold = {
+    .name = "hold",
+    .summary = "stop queued runs from starting until you release them",
+    .usage = "hold RUN... | --stdin | FILTER [--reason TEXT] [--dry-run]",
+    .examples = "ff hold RUN --reason 'bad input'\n"
+                "ff hold --queue images --tag customer=acme",
+    .notes = "Workers cannot claim a held run. Use `ff release-hold` to release it." BULK_NOTES,
+    .options = cancel_options,
+    .run = run_hold,
+};
+
+static int run_release(struct cli *cli, int argc, char **argv) {
+  struct change change = {.cli = cli,
+                          .apply = apply_release,
+                          .action = "release the hold on",
+                          .done = "released",
+                          .moot = FF_CODE_execution_not_eligible,
+                          .why = "they are not on hold"};
+  return run_change(&change, "waiting", argc, argv);
+}
+
+const struct cli_verb cli_verb_release_hold = {
+    .name = "release-hold",
+    .summary = "release runs that were held with ff hold",
+    .usage = "release-hold RUN... | --stdin | FILTER [--dry-run]",
+    .examples = "ff release-hold RUN",
+    .notes = "Workers can claim the released runs again." BULK_NOTES,
+    .options = options,
+    .run = run_release,
+};
+
+static int run_block(struct cli *cli, int argc, char **argv) {
+  struct change change = {.cli = cli,
+                          .apply = apply_block,
+                          .done = "blocked",
+                          .moot = FF_CODE_execution_not_eligible,
+                          .why = "they are not waiting for a worker",
+                          .waits_for = "waiting_for_capable_worker"};
+  return run_change(&change, "waiting", argc, argv);
+}
+
+const struct cli_verb cli_verb_block = {
+    .name = "block",
+    .summary = "block runs until a worker, budget or quota is available",
+    .usage = "block RUN... | --stdin | FILTER [--for WHAT] [--reason TEXT] [--dry-run]",
+    .examples = "ff block RUN --reason 'no model'\n"
+                "ff block --queue images --for quota",
+    .notes = "The engine removes the block automatically when a capable worker registers, or\n"
+             "when no budget or quota limits the run. To stop a run from starting until you\n"
+             "release it, use `ff hold`." BULK_NOTES,
+    .options = block_options,
+    .run = run_block,
+};
+
+static int run_unblock(struct cli *cli, int argc, char **argv) {
+  struct change change = {.cli = cli,
+                          .apply = apply_unblock,
+                          .done = "unblocked",
+                          .moot = FF_CODE_invalid_blocking_reason,
+                          .why = "they are not blocked by a budget, a quota or a missing worker"};
+  return run_change(&change, "waiting,rate_limited", argc, argv);
+}
+
+const struct cli_verb cli_verb_unblock = {
+    .name = "unblock",
+    .summary = "return blocked runs to their queue",
+    .usage = "unblock RUN... | --stdin | FILTER [--dry-run]",
+    .examples = "ff unblock RUN",
+    .notes = "Budgets and quotas still apply when a worker claims the run. To release a run\n"
+             "that was held with `ff hold`, use `ff release-hold`." BULK_NOTES,
+    .options = options,
+    .run = run_unblock,
+};
+
+static int run_revoke(struct cli *cli, int argc, char **argv) {
+  struct change change = {.cli = cli,
+                          .apply = apply_revoke,
+                          .action = "revoke the leases of",
+                          .done = "revoked",
+                          .reason = "operator_revoke"};
+  return run_change(&change, "active", argc, argv);
+}
+
+const struct cli_verb cli_verb_revoke = {
+    .name = "revoke",
+    .summary = "take running runs away from their workers",
+    .usage = "revoke RUN... | --stdin | FILTER [--reason TEXT] [--dry-run]",
+    .examples = "ff revoke RUN",
+    .notes = "Revokes the lease of each run, so that another worker can claim it. Any later\n"
+             "call that the previous worker makes for that run is rejected." BULK_NOTES,
+    .options = cancel_options,
+    .run = run_revoke,
+};
+
+static int run_resume(struct cli *cli, int argc, char **argv) {
+  struct change change = {.cli = cli,
+                          .apply = apply_resume,
+                          .done = "resumed",
+                          .moot = FF_CODE_execution_not_suspended,
+                          .why = "they are not suspended"};
+  return run_change(&change, "suspended", argc, argv);
+}
+
+const struct cli_verb cli_verb_resume = {
+    .name = "resume",
+    .summary = "resume suspended runs without waiting for their signals",
+    .usage = "resume RUN... | --stdin | FILTER [--dry-run]",
+    .examples = "ff resume RUN",
+    .notes = "Applies to runs in the suspended state. To resume a paused queue, use\n"
+             "`ff queues resume`." BULK_NOTES,
+    .options = options,
+    .run = run_resume,
+};

@@ -1,0 +1,90 @@
+/*
+ * The questions of steps that wait for people (ff ask, await_step): where ff approve answers, and ff suspended lists.
+ */
+#include "cli/args.h"
+#include "cli/output/out.h"
+#include "question.h"
+#include "cli/output/style.h"
+
+#include <string.h>
+
+/* The first step that waits for the signal `wanted`, or for any if it is NULL. */
+static bool find_wait(const struct cli *cli, const char *id, const char *wanted, bool asks,
+                      char *signal, size_t size) {
+  struct ff_list_steps_args call = FF_ARGS(list_steps);
+  struct ff_list_steps_result page;
+  char name[160], key[300];
+  bool found = false;
+  call.execution_id = ff_text(id);
+  call.limit = 1000;
+  for (bool more = true; more && !found;) {
+    if (ff_list_steps(cli->engine, &call, &page, NULL) != FF_OK) return false;
+    for (size_t i = 0; i < page.steps.count && !found; i++) {
+      const struct ff_step *s = &page.steps.items[i];
+      found = s->state == FF_step_state_waiting && (!asks || s->question.len) &&
+              (!wanted || (s->signal.len && cli_same(s->signal, ff_text(wanted))) ||
+               (asks && cli_same(s->name, ff_text(wanted))));
+      if (found) cli_str(s->signal, signal, size);
+      call.after_name = ff_text(cli_str(s->name, name, sizeof name));
+      call.after_key = ff_text(cli_str(s->key, key, sizeof key));
+    }
+    more = page.more;
+    ff_clear(&page);
+  }
+  return found;
+}
+
+bool cli_question_of(const struct cli *cli, const char *id, const char *name, char *signal,
+                     size_t size) {
+  return find_wait(cli, id, name, true, signal, size);
+}
+
+bool cli_step_waits_for(const struct cli *cli, const char *id, const char *signal) {
+  char found[160];
+  return find_wait(cli, id, signal, false, found, sizeof found);
+}
+
+int cli_answer(struct cli *cli, const char *id, const char *signal, const char *by,
+               const char *comment, bool reject) {
+  struct ff_send_signal_args call = FF_ARGS(send_signal);
+  struct ff_send_signal_result sent;
+  struct ff_error error;
+  const char *answer = reject ? "no" : "yes";
+  call.execution_id = ff_text(id);
+  call.name = ff_text(signal);
+  call.payload = (struct ff_bytes){answer, strlen(answer)};
+  call.sender = ff_text(by);
+  call.comment = ff_text(comment);
+  call.answer = true;
+  if (ff_send_signal(cli->engine, &call, &sent, &error) != FF_OK)
+    return cli_fail_about(cli, id, &error);
+  if (cli_for_people())
+    cli_print_line("%s %s of run %s", reject ? "Rejected" : "Approved", signal,
+                   cli_id(id, (char[FF_ID_MAX]){0}));
+  else if (cli->format == CLI_TABLE)
+    printf("%s  %s\n", ff_word(FF_WORD_outcome, sent.outcome), answer);
+  else cli_json_struct(stdout, ff_operation_find(ff_text("send_signal"))->result, &sent), puts("");
+  ff_clear(&sent);
+  return CLI_OK;
+}
+
+int cli_list_waits(struct cli *cli, cli_wait_fn show, void *user) {
+  struct ff_list_waits_args call = FF_ARGS(list_waits);
+  struct ff_list_waits_result page;
+  struct ff_error error;
+  call.limit = 1000;
+  if (ff_list_waits(cli->engine, &call, &page, &error) != FF_OK)
+    return error.code == FF_CODE_unavailable ? CLI_OK : cli_fail(cli, &error); /* a server of before */
+  for (size_t i = 0; i < page.waits.count; i++) {
+    const struct ff_wait *w = &page.waits.items[i];
+    struct ff_suspended_entry entry = {.execution_id = w->execution_id,
+                                       .reason = w->step.question.len ? w->step.question
+                                                                      : w->step.signal,
+                                       .suspended_since = w->asked_at,
+                                       .timeout_at = w->step.due_at};
+    show(user, &entry);
+  }
+  if (page.more) cli_note(cli, "ff: note: showing only the first %u waiting steps", call.limit);
+  ff_clear(&page);
+  return CLI_OK;
+}

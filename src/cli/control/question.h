@@ -1,0 +1,20 @@
+/*
+ * Steps that wait for somebody (question.c).
+ */
+#ifndef CLI_CONTROL_QUESTION_H
+#define CLI_CONTROL_QUESTION_H
+
+#include "cli/cli.h"
+
+/* The signal that answers the question with this name, or the first question if it is NULL. False if there is none. */
+bool cli_question_of(const struct cli *cli, const char *id, const char *name, char *signal,
+                     size_t size);
+int cli_answer(struct cli *cli, const char *id, const char *signal, const char *by,
+               const char *comment, bool reject);
+bool cli_step_waits_for(const struct cli *cli, const char *id, const char *signal);
+
+typedef void (*cli_wait_fn)(void *user, const struct ff_suspended_entry *entry);
+/* Those that wait for a signal or an answer, the first 1,000. */
+int cli_list_waits(struct cli *cli, cli_wait_fn show, void *user);
+
+#endif

@@ -1,0 +1,441 @@
+/*
+ * ff list, ff search and ff lanes.
+ */
+#include "cli/args.h"
+#include "cli/output/out.h"
+#include "cli/output/run_details.h"
+#include "cli/output/run_view.h"
+#include "select.h"
+#include "cli/output/style.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { PATIENCE_MS = 2000 }; /* of who asked neither for all, nor for so many, nor for JSON */
+enum { DAY_MS = 86400000 };
+enum { ALL = CLI_SELECT_OPTIONS, LIMIT, OLDEST_FIRST, CURSOR };
+static const struct cli_option options[] = {
+    CLI_SELECT_ROWS,
+    [ALL] = {"all", 'a', NULL, "list all matching runs, not only the first 50"},
+    [LIMIT] = {"limit", 'n', "N", "list at most N runs (default: 50)"},
+    [OLDEST_FIRST] = {"oldest-first", 0, NULL, "list the oldest runs first"},
+    [CURSOR] = {"cursor", 0, "CURSOR", "continue from the cursor that the previous page printed"},
+    {NULL, 0, NULL, NULL},
+};
+
+struct listing {
+  struct cli *cli;
+  const struct cli_selection *selection; /* NULL in a search */
+  bool shows_status; /* in place of the state */
+  bool keys_first;   /* the table of run_view.h */
+  bool lines; /* of a job file: each is named */
+  bool any;   /* something was shown */
+  struct ff_id failed; /* the first of these to end, "" = none */
+  int64_t failed_at;
+  struct cli_table table;
+  struct cli_list list;
+};
+
+/* What keeps it, what became of its last attempt, or why it ended. */
+static const char *detail_of(const struct ff_execution *e, char *out, size_t size) {
+  bool ended = e->lifecycle_phase == FF_lifecycle_phase_terminal;
+  if (!ended && e->blocking_detail.len) return cli_detail(e->blocking_detail, out, size);
+  bool cancelled = e->public_state == FF_public_state_cancelled && e->cancellation_reason.len;
+  if (cancelled || !e->failure_reason.len) return cli_line(e->cancellation_reason, out, size);
+  int used = ended ? 0 : snprintf(out, size, "last attempt failed: ");
+  cli_line(e->failure_reason, out + used, size - (size_t)used);
+  return out;
+}
+
+static void add_row(const struct listing *listing, struct cli_table *table,
+                    const struct ff_execution *e) {
+  char lane[80], kind[80], created[32], attempts[16], line[16] = "", why[1024];
+  snprintf(attempts, sizeof(attempts), "%" PRIu32, e->total_attempt_count);
+  for (size_t i = 0; i < e->tags.count; i++)
+    if (cli_same(e->tags.items[i].key, ff_text("run.line")))
+      cli_line(e->tags.items[i].value, line, sizeof(line));
+  const char *detail = detail_of(e, why, sizeof(why));
+  const struct ff_run_details *details = listing->shows_status ? listing->selection->details : NULL;
+  const char *cells[] = {e->execution_id.text,
+                         details ? ff_word(FF_WORD_run_status, details->status)
+                                 : ff_word(FF_WORD_public_state, e->public_state),
+                         cli_line(details ? details->queue : e->lane_id, lane, sizeof(lane)),
+                         cli_line(e->execution_kind, kind, sizeof(kind)),
+                         attempts,
+                         cli_time_text(e->created_at, created),
+                         listing->lines ? line : detail,
+                         detail};
+  cli_table_add(table, cells);
+}
+
+static void add_run(struct listing *listing, const struct ff_execution *e) {
+  struct ff_describe_run_result run = {0};
+  const struct ff_run_details *details = listing->selection ? listing->selection->details : NULL;
+  if (!listing->selection && cli_describe_run(listing->cli, e->execution_id.text, false, &run,
+                                              &(struct ff_error){0}) == FF_OK)
+    details = &run.details;
+  cli_run_table_add(listing->cli, &listing->table, e, details);
+  ff_clear(&run);
+}
+
+static void print_item(struct listing *listing, const struct ff_execution *e) {
+  struct cli_run run = {.execution = *e};
+  const struct ff_run_details *details = listing->selection ? listing->selection->details : NULL;
+  if (details) run.details = *details;
+  cli_list_item(&listing->list,
+                details ? cli_run_description() : cli_described("query_executions", "executions"),
+                &run);
+}
+
+static bool list_one(void *user, const struct ff_execution *e) {
+  struct listing *listing = user;
+  listing->any = true;
+  bool failed = e->public_state == FF_public_state_failed;
+  if (failed && (!listing->failed_at || e->completed_at < listing->failed_at)) {
+    listing->failed = e->execution_id;
+    listing->failed_at = e->completed_at;
+  }
+  if (listing->keys_first) add_run(listing, e);
+  else if (listing->cli->format == CLI_TABLE) add_row(listing, &listing->table, e);
+  else print_item(listing, e);
+  return true;
+}
+
+/* What ends first is mostly what was made first: behind many that wait it is found from the other side. */
+static int list_oldest(struct cli_selection *selection, int64_t limit, struct listing *listing) {
+  char *next = NULL;
+  selection->args.newest_first = false;
+  int code = cli_select(listing->cli, selection, limit, list_one, listing, &next);
+  free(next);
+  selection->stopped = true; /* whatever was found here, it is not all */
+  return code;
+}
+
+/* Scripts read the cursor from the note, so an ordinary one stays unquoted. With --run it ends in
+ * the name of a queue, which can be any text. */
+static const char *quote_cursor(const char *cursor, char *out, size_t out_size) {
+  const char *queue = strchr(cursor, '@');
+  if (!queue || strcmp(cli_quoted(queue, out, out_size), queue) == 0) return cursor;
+  return cli_quoted(cursor, out, out_size);
+}
+
+static int list_executions(struct cli *cli, struct cli_selection *selection, int64_t limit,
+                           bool oldest_first) {
+  struct listing listing = {.cli = cli, .selection = selection, .lines = selection->run[0] != '\0'};
+  const char *headings[] = {"RUN", "STATE",   "QUEUE",   "TASK",
+                            "ATTEMPTS",  "CREATED", "DETAIL", "DETAIL"};
+  size_t columns = CLI_COUNT(headings) - !listing.lines;
+  char *next = NULL;
+  /* Scripts read the STATE column of a pipe. */
+  listing.shows_status = cli_select_needs_details(&selection->args) || cli_for_people();
+  listing.keys_first = cli_for_people() && !listing.lines;
+  selection->args.with_details = listing.shows_status || cli->format != CLI_TABLE;
+  if (listing.shows_status) headings[1] = "STATUS";
+  if (listing.lines) headings[columns - 2] = "LINE";
+  if (listing.keys_first) cli_run_table_init(cli, &listing.table);
+  else if (cli->format == CLI_TABLE) cli_table_init(&listing.table, headings, columns);
+  else cli_list_begin(&listing.list, cli);
+  bool turns = selection->args.newest_first && !selection->args.cursor.len;
+  int code = cli_select(cli, selection, limit, list_one, &listing, &next);
+  bool turned = turns && code == CLI_OK && selection->stopped && !listing.any;
+  if (turned) code = list_oldest(selection, limit, &listing);
+  cli_end_rows(cli, code, &listing.table, &listing.list,
+               selection->stopped ? NULL : "matching runs");
+  char back_to[32], quoted[1024];
+  const char *cursor = next ? quote_cursor(next, quoted, sizeof quoted) : NULL;
+  if (code == CLI_OK && turned && listing.any)
+    cli_partial(cli, false,
+                "ff: note: showing the oldest matches, because no run created since %s matches; "
+                "use --all to scan every run, or continue with --cursor %s",
+                cli_time_text(strtoll(next, NULL, 10), back_to), cursor);
+  else if (code == CLI_OK && next && selection->stopped)
+    cli_partial(cli, false,
+                "ff: note: the scan timed out at runs created at %s; use --all to scan every run, "
+                "or continue with %s--cursor %s",
+                cli_time_text(strtoll(next, NULL, 10), back_to),
+                oldest_first ? "--oldest-first " : "", cursor);
+  else if (code == CLI_OK && next)
+    cli_partial(cli, limit != CLI_LIMIT,
+                "ff: note: more runs match; use --all or --limit N, or continue with %s--cursor %s",
+                oldest_first ? "--oldest-first " : "", cursor);
+  free(next);
+  char kept[32], tomorrow[32]; /* these times sort as text */
+  cli_time_text(cli_now_ms() + DAY_MS, tomorrow);
+  if (code == CLI_OK && listing.failed_at && cli->format == CLI_TABLE && !cli->quiet &&
+      cli_kept_until(cli, listing.failed.text, kept) &&
+      (!cli_for_people() || strcmp(kept, tomorrow) < 0))
+    cli_note(cli,
+             "ff: note: failed runs are deleted after their retention period; the oldest shown is "
+             "retained until %s",
+             kept);
+  return code;
+}
+
+static int run_list(struct cli *cli, int argc, char **argv) {
+  struct cli_selection selection = {.args = FF_ARGS(query_executions)};
+  struct cli_args args;
+  int64_t limit = CLI_LIMIT;
+  bool oldest_first = false, first_page = true;
+  cli_args_init(&args, cli, argc, argv);
+  int option, code = CLI_OK;
+  while (code == CLI_OK && (option = cli_args_next(&args)) >= 0) {
+    first_page = first_page && option != ALL && option != LIMIT;
+    if (option == ALL) limit = INT64_MAX;
+    else if (option == OLDEST_FIRST) oldest_first = true;
+    else if (option == CURSOR) selection.args.cursor = ff_text(args.value);
+    else if (option != LIMIT) code = cli_select_option(cli, &selection, option, args.value);
+    else if (!cli_parse_number(args.value, 0, INT64_MAX, &limit))
+      code = cli_usage(cli, "--limit expects a number, got '%s'", args.value);
+  }
+  if (code == CLI_OK && option != CLI_ARGS_END) return cli_args_stop(option);
+  if (code == CLI_OK && args.word_count)
+    code = cli_usage(cli, "list takes only options, got '%s'", args.words[0]);
+  bool has_order = selection.run[0] || selection.args.flow_id.len;
+  selection.args.newest_first = !oldest_first && !has_order;
+  if (first_page && cli->format == CLI_TABLE) selection.patience_ms = PATIENCE_MS;
+  const char *parent = selection.args.parent.ptr;
+  bool of_run = parent && strcmp(parent, "none") != 0;
+  if (code == CLI_OK)
+    code = of_run ? cli_open_execution(cli, CLI_READ, &parent) : cli_open(cli, CLI_READ);
+  selection.args.parent = ff_text(parent);
+  if (code == CLI_OK) code = list_executions(cli, &selection, limit, oldest_first);
+  cli_select_fini(&selection);
+  return code;
+}
+
+const struct cli_verb cli_verb_list = {
+    .name = "list",
+    .summary = "list runs",
+    .usage = "list [--queue QUEUE] [--status STATUSES] [--task TASK] [OPTIONS]",
+    .examples = "ff list --status failed,timed_out\n"
+                "ff list --status awaiting_approval --parent none\n"
+                "ff list --run jobs.txt      the lines that `ff run jobs.txt` submitted\n"
+                "ff list --queue images --state waiting,delayed --all -o jsonl | wc -l",
+    .notes = "The statuses are scheduled, queued, throttled, paused, running, sleeping,\n"
+             "retrying, awaiting_signal, awaiting_approval, awaiting_children, completed,\n"
+             "failed, cancelled, timed_out and skipped.\n"
+             "\n"
+             "On a terminal, the table shows keys and statuses, and is cut to fit. -o wide\n"
+             "shows every column in full. A pipe gets the state in place of the status, unless\n"
+             "you filter by status, parent, key, error type, limit or search text.\n"
+             "\n"
+             "The states are waiting, delayed, rate_limited, waiting_children, active,\n"
+             "suspended, resumable, completed, failed, cancelled, expired and skipped.\n"
+             "\n"
+             "The newest runs come first. With --run or --flow, runs are listed in the order\n"
+             "of the job file or flow.\n"
+             "\n"
+             "A single filter uses an index, but a combination of filters can need a long\n"
+             "scan. The scan stops after 2 seconds and reports how far it got. With --all,\n"
+             "--limit or JSON output, it has no time limit.",
+    .options = options,
+    .run = run_list,
+    .watches = true,
+};
+
+/* ---- search ---- */
+
+enum { SEARCH_STATE, SEARCH_KIND, SEARCH_LANE, SEARCH_LIMIT, SEARCH_CURSOR };
+static const struct cli_option search_options[] = {
+    [SEARCH_STATE] = {"state", 's', "STATES", "filter by state (comma-separated)"},
+    [SEARCH_KIND] = {"task", 'k', "TASK", "filter by task"},
+    [SEARCH_LANE] = {"queue", 'l', "QUEUE", "filter by queue"},
+    [SEARCH_LIMIT] = {"limit", 'n', "N", "list at most N runs (default: 50)"},
+    [SEARCH_CURSOR] = {"cursor", 0, "CURSOR",
+                       "continue from the cursor that the previous page printed"},
+    {NULL, 0, NULL, NULL},
+};
+
+static int show_found(struct cli *cli, const struct ff_search_result *found) {
+  static const char *const headings[] = {"RUN", "STATE",    "QUEUE",    "TASK",
+                                         "ATTEMPTS",  "CREATED", "DETAIL"};
+  struct listing listing = {.cli = cli, .keys_first = cli_for_people()};
+  char behind[32], next[64];
+  if (listing.keys_first) cli_run_table_init(cli, &listing.table);
+  else if (cli->format == CLI_TABLE) cli_table_init(&listing.table, headings, CLI_COUNT(headings));
+  else cli_list_begin(&listing.list, cli);
+  for (size_t i = 0; i < found->executions.count; i++)
+    list_one(&listing, &found->executions.items[i]);
+  cli_end_rows(cli, CLI_OK, &listing.table, &listing.list, "matching runs");
+  if (found->next_cursor.len)
+    cli_partial(cli, false, "ff: note: more runs match; continue with --cursor %s",
+                cli_line(found->next_cursor, next, sizeof(next)));
+  if (found->behind_ms)
+    cli_note(cli, "ff: note: the search index is %s behind, so some runs may be missing",
+             cli_span_text((int64_t)found->behind_ms, behind));
+  return CLI_OK;
+}
+
+static char *join_words(const struct cli_args *args) {
+  size_t size = 1, used = 0;
+  for (int i = 0; i < args->word_count; i++) size += strlen(args->words[i]) + 1;
+  char *all = cli_alloc(size);
+  all[0] = '\0';
+  for (int i = 0; i < args->word_count; i++)
+    used += (size_t)snprintf(all + used, size - used, "%s%s", i ? " " : "", args->words[i]);
+  return all;
+}
+
+static int run_search(struct cli *cli, int argc, char **argv) {
+  struct ff_search_args call = FF_ARGS(search);
+  struct ff_search_result found;
+  struct ff_error error = {0};
+  struct cli_args args;
+  int64_t limit = CLI_LIMIT;
+  int option, code = CLI_OK;
+  cli_args_init(&args, cli, argc, argv);
+  while (code == CLI_OK && (option = cli_args_next(&args)) >= 0) {
+    if (option == SEARCH_STATE) call.public_state = ff_text(args.value);
+    else if (option == SEARCH_KIND) call.execution_kind = ff_text(args.value);
+    else if (option == SEARCH_LANE) call.lane_id = ff_text(args.value);
+    else if (option == SEARCH_CURSOR) call.cursor = ff_text(args.value);
+    else if (!cli_parse_number(args.value, 1, 1000, &limit))
+      code = cli_usage(cli, "--limit expects a number from 1 to 1000, got '%s'", args.value);
+  }
+  if (code != CLI_OK) return code;
+  if (option != CLI_ARGS_END) return cli_args_stop(option);
+  if (!args.word_count) return cli_usage(cli, "search expects at least one word to search for");
+  code = cli_open(cli, CLI_READ);
+  if (code != CLI_OK) return code;
+  char *words = join_words(&args);
+  call.words = ff_text(words);
+  call.limit = (uint32_t)limit;
+  enum ff_rc rc = ff_search(cli->engine, &call, &found, &error);
+  free(words);
+  if (rc != FF_OK) return cli_fail(cli, &error);
+  code = show_found(cli, &found);
+  ff_clear(&found);
+  return code;
+}
+
+const struct cli_verb cli_verb_search = {
+    .name = "search",
+    .summary = "search runs by words in their task, key, tags and errors",
+    .usage = "search WORD... [--state STATES] [--task TASK] [--queue QUEUE]",
+    .examples = "ff search refund 4711\n"
+                "ff search card declined --state failed",
+    .notes = "A run matches if it contains every WORD as a whole word. To search by ID, give\n"
+             "at least the first 8 hex digits of its UUID, or the last 16. To find the start\n"
+             "of a key, use `ff list --search`.\n"
+             "\n"
+             "Inputs and results are searched only if the server was started with --search\n"
+             "payloads.",
+    .options = search_options,
+    .run = run_search,
+    .watches = true,
+};
+
+/* ---- lanes ---- */
+static int list_lanes(struct cli *cli) {
+  static const char *const headings[] = {"QUEUE", "STATE", "REGISTERED", "BY"};
+  struct ff_error error = {0};
+  struct ff_list_lanes_args call = FF_ARGS(list_lanes);
+  struct ff_list_lanes_result found;
+  struct cli_table table;
+  struct cli_list list;
+  call.limit = 10000;
+  if (ff_list_lanes(cli->engine, &call, &found, &error) != FF_OK) return cli_fail(cli, &error);
+  if (cli_for_people() && found.lanes.count && !found.next_cursor.len &&
+      cli_show_queues(cli, found.lanes)) {
+    ff_clear(&found);
+    return CLI_OK;
+  }
+  if (cli->format == CLI_TABLE) cli_table_init(&table, headings, CLI_COUNT(headings));
+  else cli_list_begin(&list, cli);
+  for (size_t i = 0; i < found.lanes.count; i++) {
+    const struct ff_lane *lane = &found.lanes.items[i];
+    char name[80], since[32], by[80];
+    const char *cells[] = {cli_line(lane->lane_id, name, sizeof(name)),
+                           ff_word(FF_WORD_lane_state, lane->state),
+                           cli_time_text(lane->registered_at_ms, since),
+                           cli_line(lane->registered_by, by, sizeof(by))};
+    if (cli->format == CLI_TABLE) cli_table_add(&table, cells);
+    else cli_list_item(&list, cli_described("list_lanes", "lanes"), lane);
+  }
+  cli_end_rows(cli, CLI_OK, &table, &list, "queues");
+  if (found.next_cursor.len)
+    cli_partial(cli, false, "ff: note: showing only the first 10,000 queues");
+  ff_clear(&found);
+  return CLI_OK;
+}
+
+/* The first submit would make it known: a lane can be paused before that. */
+static enum ff_rc make_lane(struct cli *cli, const char *lane, struct ff_error *error) {
+  struct ff_register_lane_args call = FF_ARGS(register_lane);
+  struct ff_register_lane_result result;
+  call.lane_id = ff_text(lane);
+  call.registered_by = ff_text("ff");
+  enum ff_rc rc = ff_register_lane(cli->engine, &call, &result, error);
+  if (rc != FF_OK) return rc;
+  ff_clear(&result);
+  cli_note(cli, "ff: note: created queue %s, which has no runs yet", lane);
+  return FF_OK;
+}
+
+static int set_lane(struct cli *cli, const char *lane, const char *state) {
+  struct ff_error error = {0};
+  struct ff_set_lane_state_args call = FF_ARGS(set_lane_state);
+  struct ff_set_lane_state_result result;
+  call.lane_id = ff_text(lane);
+  call.state = ff_text(state);
+  enum ff_rc rc = ff_set_lane_state(cli->engine, &call, &result, &error);
+  if (rc != FF_OK && error.code == FF_CODE_lane_not_found && strcmp(state, "active") != 0) {
+    rc = make_lane(cli, lane, &error);
+    if (rc == FF_OK) rc = ff_set_lane_state(cli->engine, &call, &result, &error);
+  }
+  if (rc != FF_OK) return cli_fail_about(cli, lane, &error);
+  if (cli->format != CLI_TABLE) {
+    cli_json_struct(stdout, ff_operation_find(ff_text("set_lane_state"))->result, &result);
+    putchar('\n');
+  } else {
+    cli_print_line("%s  %s%s", lane, state,
+                   result.outcome == FF_outcome_already_set ? " already" : "");
+  }
+  ff_clear(&result);
+  return CLI_OK;
+}
+
+static int run_lanes(struct cli *cli, int argc, char **argv) {
+  static const struct {
+    const char *word, *state;
+  } changes[] = {
+      {"pause", "paused"}, {"resume", "active"}, {"drain", "draining"}, {"disable", "disabled"}};
+  struct cli_args args;
+  cli_args_init(&args, cli, argc, argv);
+  int code = cli_args_next(&args);
+  if (code != CLI_ARGS_END) return cli_args_stop(code);
+  if (args.word_count == 0) {
+    code = cli_open(cli, CLI_READ);
+    return code == CLI_OK ? list_lanes(cli) : code;
+  }
+  if (cli->watch) return cli_usage(cli, "--watch works only when listing queues");
+  for (size_t i = 0; i < CLI_COUNT(changes); i++) {
+    if (strcmp(args.words[0], changes[i].word) != 0) continue;
+    if (args.word_count != 2)
+      return cli_usage(cli, "queues %s expects one queue name", changes[i].word);
+    code = cli_open(cli, CLI_WRITE);
+    return code == CLI_OK ? set_lane(cli, args.words[1], changes[i].state) : code;
+  }
+  return cli_usage(cli, "queues expects pause, resume, drain or disable, got '%s'", args.words[0]);
+}
+
+const struct cli_verb cli_verb_lanes = {
+    .name = "queues",
+    .alias = "lanes",
+    .summary = "list queues, or pause, resume, drain or disable a queue",
+    .usage = "queues [pause|resume|drain|disable QUEUE]",
+    .examples = "ff queues\nff queues pause images",
+    .notes = "  pause     Workers claim no runs from the queue. You can still submit.\n"
+             "  drain     New runs are rejected. Workers finish the existing runs.\n"
+             "  disable   Workers claim no runs, and new runs are rejected.\n"
+             "  resume    The queue returns to normal.\n"
+             "\n"
+             "You can pause a queue before any run has been submitted to it.\n"
+             "\n"
+             "On a terminal and with -o wide, the table counts unfinished runs. WAITING are\n"
+             "those that wait for a time, a signal or children. A + marks a lower bound.",
+    .words = "pause resume drain disable",
+    .run = run_lanes,
+    .watches = true,
+};

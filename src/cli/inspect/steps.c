@@ -1,0 +1,168 @@
+/*
+ * ff steps: what an execution has done once and keeps.
+ */
+#include "cli/args.h"
+#include "cli/output/out.h"
+#include "cli/output/style.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { SHOWN_BYTES = 300 }; /* of steps in ff get and ff why; the one that passes it is the last */
+
+static const char *state_of(const struct ff_step *s) {
+  if (cli_for_people() && s->state == FF_step_state_done) return "completed";
+  if (cli_for_people() && s->state == FF_step_state_trying) return s->tries ? "retrying" : "queued";
+  return ff_word(FF_WORD_step_state, s->state);
+}
+
+/* What it has given, lacks or waits for. Of a large result only the size comes with a list. */
+static const char *result_text(const struct ff_step *s, char *out, size_t out_size) {
+  bool whole = s->result.len == s->result_size;
+  char until[32];
+  if (s->child_execution_id.text[0] && s->state != FF_step_state_failed) {
+    snprintf(out, out_size, "child %s", s->child_execution_id.text);
+    return out;
+  }
+  if (s->state == FF_step_state_waiting) {
+    struct ff_str what = s->question.len ? s->question : s->signal;
+    if (what.len) return cli_line(what, out, out_size);
+    snprintf(out, out_size, "until %s", cli_time_text(s->due_at, until));
+    return out;
+  }
+  if (s->state != FF_step_state_done) return cli_first_line(s->reason, out, out_size);
+  if (whole && cli_is_text(s->result.ptr, s->result.len))
+    return cli_first_line((struct ff_str){s->result.ptr, s->result.len}, out, out_size);
+  snprintf(out, out_size, "%" PRIu64 " bytes", s->result_size);
+  return out;
+}
+
+/* People also see which child failed, and who answered. */
+static const char *outcome_text(const struct ff_step *s, char *out, size_t out_size) {
+  char result[512], sender[260];
+  result_text(s, result, sizeof result);
+  if (cli_for_people() && s->child_execution_id.text[0] && s->state == FF_step_state_failed)
+    snprintf(out, out_size, "child %s: %s", s->child_execution_id.text, result);
+  else if (cli_for_people() && s->sender.len)
+    snprintf(out, out_size, "%s (by %s)", result, cli_line(s->sender, sender, sizeof sender));
+  else
+    snprintf(out, out_size, "%s", result);
+  return out;
+}
+
+static void add_step(struct cli_table *table, const struct ff_step *s) {
+  char name[160], key[300], tries[16], at[32], took[32] = "", result[800], state[32];
+  snprintf(state, sizeof state, "%s%s", state_of(s), s->unused ? ", unused" : "");
+  if (s->ended_at && s->began_at) cli_span_text(s->ended_at - s->began_at, took);
+  snprintf(tries, sizeof tries, "%" PRIu32, s->tries);
+  const char *cells[] = {cli_line(s->name, name, sizeof name),
+                         s->key.len ? cli_line(s->key, key, sizeof key) : NULL,
+                         state,
+                         cli_for_people() && s->child_execution_id.text[0] ? NULL : tries,
+                         cli_time_text(s->ended_at ? s->ended_at : s->began_at, at),
+                         took,
+                         outcome_text(s, result, sizeof result)};
+  cli_table_add(table, cells);
+}
+
+/* Those that are kept in the order in which they were; then those that are not yet. */
+static int compare(const void *a, const void *b) {
+  uint64_t left = (*(const struct ff_step *const *)a)->saved - 1;
+  uint64_t right = (*(const struct ff_step *const *)b)->saved - 1;
+  return (left > right) - (left < right);
+}
+
+static void print_steps(struct cli *cli, const struct ff_step **steps, size_t count) {
+  const char *const headings[] = {"STEP", "KEY", cli_for_people() ? "STATUS" : "STATE",
+                                  "ATTEMPTS", "TIME", "DURATION", "RESULT"};
+  struct cli_table table;
+  struct cli_list list;
+  bool as_table = cli->format == CLI_TABLE;
+  if (count) qsort(steps, count, sizeof(struct ff_step *), compare);
+  if (as_table) cli_table_init(&table, headings, CLI_COUNT(headings));
+  else cli_list_begin(&list, cli);
+  for (size_t i = 0; i < count; i++)
+    if (as_table) add_step(&table, steps[i]);
+    else cli_list_item(&list, cli_described("list_steps", "steps"), steps[i]);
+  if (as_table) cli_table_print(&table, stdout);
+  else cli_list_end(&list);
+}
+
+/* All of them: an execution has 10,000 at most. */
+static int list_steps(struct cli *cli, const char *id) {
+  struct ff_list_steps_args call = FF_ARGS(list_steps);
+  struct ff_list_steps_result *pages = NULL;
+  const struct ff_step **steps = NULL;
+  struct ff_error error = {0};
+  size_t page_count = 0, count = 0;
+  int code = CLI_OK;
+  call.execution_id = ff_text(id);
+  call.limit = 1000;
+  for (bool more = true; more;) {
+    pages = cli_grow(pages, (page_count + 1) * sizeof *pages);
+    struct ff_list_steps_result *page = &pages[page_count];
+    if (ff_list_steps(cli->engine, &call, page, &error) != FF_OK) {
+      code = cli_fail_about(cli, id, &error);
+      break;
+    }
+    page_count++;
+    steps = cli_grow(steps, (count + page->steps.count + 1) * sizeof *steps);
+    for (size_t i = 0; i < page->steps.count; i++) steps[count++] = &page->steps.items[i];
+    more = page->more;
+    if (!more) break;
+    call.after_name = steps[count - 1]->name;
+    call.after_key = steps[count - 1]->key;
+  }
+  if (code == CLI_OK) print_steps(cli, steps, count);
+  for (size_t i = 0; i < page_count; i++) ff_clear(&pages[i]);
+  free(pages);
+  free(steps);
+  return code;
+}
+
+void cli_show_steps(const struct cli *cli, const char *id) {
+  struct ff_list_steps_args call = FF_ARGS(list_steps);
+  struct ff_list_steps_result page;
+  size_t done = 0, len = 0;
+  char text[1000], name[160], key[100], what[200];
+  call.execution_id = ff_text(id);
+  call.limit = 1000;
+  if (ff_list_steps(cli->engine, &call, &page, NULL) != FF_OK) return; /* a server of before */
+  for (size_t i = 0; i < page.steps.count; i++) done += page.steps.items[i].saved != 0;
+  len = (size_t)snprintf(text, sizeof text, "%zu%s saved", done, page.more ? " or more" : "");
+  for (size_t i = 0; i < page.steps.count && len < SHOWN_BYTES; i++) {
+    const struct ff_step *s = &page.steps.items[i];
+    bool over = s->state == FF_step_state_done || s->state == FF_step_state_timed_out ||
+                (s->state == FF_step_state_withdrawn && !s->reason.len);
+    if (over && !s->unused) continue;
+    bool failed_child = s->child_execution_id.text[0] && s->state == FF_step_state_failed;
+    if (s->unused || (failed_child && cli_for_people())) *what = '\0';
+    else result_text(s, what, sizeof what);
+    len += (size_t)snprintf(text + len, sizeof text - len, "; %s%s%s %s%s%s",
+                            cli_line(s->name, name, sizeof name), s->key.len ? " " : "",
+                            s->key.len ? cli_line(s->key, key, sizeof key) : "",
+                            s->unused ? "unused" : state_of(s),
+                            *what ? ": " : "", what);
+  }
+  if (page.steps.count) cli_show(stdout, "steps", text);
+  ff_clear(&page);
+}
+
+static int run_steps(struct cli *cli, int argc, char **argv) {
+  const char *id;
+  int code = cli_open_for_one(cli, argc, argv, &id);
+  return code == CLI_OK && id ? list_steps(cli, id) : code;
+}
+
+const struct cli_verb cli_verb_steps = {
+    .name = "steps",
+    .summary = "list the steps of a run and their saved results",
+    .usage = "steps RUN",
+    .examples = "ff steps RUN\n"
+                "ff steps RUN -o jsonl | jq -r 'select(.state == \"failed\").name'",
+    .notes = "Scripts create steps with `ff step`. Task functions create them through an SDK\n"
+             "or the C library.",
+    .run = run_steps,
+    .watches = true,
+};

@@ -1,0 +1,440 @@
+/*
+ * ff budget: the budgets of a store: defining, reading, charging, raising, resetting and deleting them.
+ */
+#include "cli/args.h"
+#include "cli/output/out.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { LIMIT, SCOPE, EVERY, HARD, KEY };
+static const struct cli_option options[] = {
+    [LIMIT] = {"limit", 'l', "NAME=HARD[:SOFT]",
+               "hard and soft limit for a dimension, or 0 for no limit (repeatable)"},
+    [SCOPE] = {"scope", 's', "TYPE:ID",
+               "flow:FLOW applies the budget to every run in a flow; other types are only labels"},
+    [EVERY] = {"every", 'e', "DURATION", "reset usage at this interval, such as 1d"},
+    [HARD] = {"on-hard-limit", 0, "ACTION", "reject (default), block or cancel_flow"},
+    [KEY] = {"key", 'k', "KEY", "idempotency key for a charge"},
+    {NULL, 0, NULL, NULL},
+};
+
+enum { ITEMS_MAX = 64 };
+struct wishes {
+  struct ff_budget_limit limits[ITEMS_MAX];
+  struct ff_budget_amount amounts[ITEMS_MAX];
+  size_t limit_count, amount_count;
+  struct ff_str scope_type, scope_id, on_hard_limit, key;
+  int64_t every_ms;
+};
+
+/* ---- words of the command line ---- */
+
+/* NAME=NUMBER[:NUMBER]; the name points into the text. */
+static bool parse_item(char *text, struct ff_str *name, int64_t *first, int64_t *second) {
+  char *equals = strrchr(text, '=');
+  if (!equals || equals == text) return false;
+  *name = (struct ff_str){text, (size_t)(equals - text)};
+  char *colon = second ? strchr(equals + 1, ':') : NULL;
+  if (colon) *colon = '\0';
+  bool valid = cli_parse_number(equals + 1, 0, INT64_MAX, first) &&
+               (!colon || cli_parse_number(colon + 1, 0, INT64_MAX, second));
+  if (colon) *colon = ':'; /* an error shows the whole text */
+  return valid;
+}
+
+static int add_limit(struct cli *cli, struct wishes *w, char *text) {
+  int64_t hard = 0, soft = 0;
+  struct ff_str name;
+  if (w->limit_count == ITEMS_MAX)
+    return cli_usage(cli, "a budget can have at most %d limits", ITEMS_MAX);
+  if (!parse_item(text, &name, &hard, &soft))
+    return cli_usage(
+        cli, "--limit expects NAME=HARD or NAME=HARD:SOFT, such as tokens=1000000, got '%s'", text);
+  w->limits[w->limit_count++] = (struct ff_budget_limit){name, (uint64_t)hard, (uint64_t)soft};
+  return CLI_OK;
+}
+
+static int add_amounts(struct cli *cli, struct wishes *w, char **words, int count) {
+  for (int i = 0; i < count; i++) {
+    int64_t amount = 0;
+    struct ff_str name;
+    if (w->amount_count == ITEMS_MAX)
+      return cli_usage(cli, "a charge can have at most %d amounts", ITEMS_MAX);
+    if (!parse_item(words[i], &name, &amount, NULL))
+      return cli_usage(cli, "expected an amount as NAME=NUMBER, such as tokens=250, got '%s'",
+                       words[i]);
+    w->amounts[w->amount_count++] = (struct ff_budget_amount){name, (uint64_t)amount};
+  }
+  return count ? CLI_OK
+               : cli_usage(cli, "expected at least one amount to charge, such as tokens=250");
+}
+
+static int take_scope(struct cli *cli, struct wishes *w, char *text) {
+  char *colon = strchr(text, ':');
+  if (!colon) return cli_usage(cli, "--scope expects TYPE:ID, such as flow:FLOW, got '%s'", text);
+  *colon = '\0';
+  w->scope_type = ff_text(text);
+  w->scope_id = ff_text(colon + 1);
+  return CLI_OK;
+}
+
+/* ---- answers ---- */
+
+static size_t add_usage(char *line, size_t size, size_t len, struct ff_str dimension, uint64_t used,
+                        uint64_t hard_limit) {
+  char name[140];
+  if (len >= size) return len;
+  int n = snprintf(line + len, size - len, "%s%s %" PRIu64, len ? ", " : "",
+                   cli_line(dimension, name, sizeof(name)), used);
+  len += n > 0 ? (size_t)n : 0;
+  if (!hard_limit || len >= size) return len;
+  n = snprintf(line + len, size - len, "/%" PRIu64, hard_limit);
+  return len + (n > 0 ? (size_t)n : 0);
+}
+
+/* tokens 250/1000, cost 3: what has a limit, then what is only counted */
+static const char *usage_line(const struct ff_budget_amounts *usage,
+                              const struct ff_budget_limits *limits, char *line, size_t size) {
+  size_t len = 0;
+  line[0] = '\0';
+  for (size_t i = 0; i < limits->count; i++) {
+    const struct ff_budget_limit *l = &limits->items[i];
+    uint64_t used = 0;
+    for (size_t k = 0; k < usage->count; k++)
+      if (cli_same(usage->items[k].dimension, l->dimension)) used = usage->items[k].amount;
+    len = add_usage(line, size, len, l->dimension, used, l->hard_limit);
+  }
+  for (size_t k = 0; k < usage->count; k++) {
+    size_t i = 0;
+    while (i < limits->count && !cli_same(usage->items[k].dimension, limits->items[i].dimension))
+      i++;
+    if (i == limits->count)
+      len = add_usage(line, size, len, usage->items[k].dimension, usage->items[k].amount, 0);
+  }
+  return line;
+}
+
+static int answer(struct cli *cli, const char *operation, const void *result, const char *id,
+                  const char *text) {
+  if (cli->format == CLI_TABLE) {
+    cli_print_line("%s  %s", id, text);
+    return CLI_OK;
+  }
+  cli_json_struct(stdout, ff_operation_find(ff_text(operation))->result, result);
+  putchar('\n');
+  return CLI_OK;
+}
+
+static int answer_charge(struct cli *cli, const char *operation, const void *result,
+                         const char *id, uint8_t outcome, struct ff_str dimension, uint64_t usage,
+                         uint64_t limit) {
+  char text[300], name[140];
+  bool breach = outcome == FF_outcome_hard_breach, soft = outcome == FF_outcome_soft_breach;
+  if (breach || soft)
+    snprintf(text, sizeof(text), "%s: %s %" PRIu64 "/%" PRIu64, ff_word(FF_WORD_outcome, outcome),
+             cli_line(dimension, name, sizeof(name)), usage, limit);
+  else
+    snprintf(text, sizeof(text), "%s", ff_word(FF_WORD_outcome, outcome));
+  (void)answer(cli, operation, result, id, text);
+  return breach ? CLI_REFUSED : CLI_OK;
+}
+
+/* ---- the verbs ---- */
+
+static int create(struct cli *cli, char **words, const struct wishes *w) {
+  struct ff_error error = {0};
+  struct ff_create_budget_args call = FF_ARGS(create_budget);
+  struct ff_create_budget_result result;
+  call.budget_id = ff_text(words[0]);
+  call.scope_type = w->scope_type;
+  call.scope_id = w->scope_id;
+  call.on_hard_limit = w->on_hard_limit;
+  call.reset_interval_ms = (uint64_t)w->every_ms;
+  call.limits = (struct ff_budget_limits){w->limits, w->limit_count};
+  if (ff_create_budget(cli->engine, &call, &result, &error) != FF_OK)
+    return cli_fail_about(cli, words[0], &error);
+  int code = answer(
+      cli, "create_budget", &result, words[0],
+      result.outcome == FF_outcome_created
+          ? "created"
+          : "already exists and was not changed; use `ff budget raise` to change its limits");
+  ff_clear(&result);
+  return code;
+}
+
+static int raise_limits(struct cli *cli, char **words, const struct wishes *w) {
+  struct ff_error error = {0};
+  struct ff_update_budget_limits_args call = FF_ARGS(update_budget_limits);
+  struct ff_update_budget_limits_result result;
+  call.budget_id = ff_text(words[0]);
+  call.limits = (struct ff_budget_limits){w->limits, w->limit_count};
+  if (ff_update_budget_limits(cli->engine, &call, &result, &error) != FF_OK)
+    return cli_fail_about(cli, words[0], &error);
+  int code = answer(cli, "update_budget_limits", &result, words[0], "updated");
+  ff_clear(&result);
+  return code;
+}
+
+static int reset(struct cli *cli, char **words, const struct wishes *w) {
+  struct ff_error error = {0};
+  struct ff_reset_budget_args call = FF_ARGS(reset_budget);
+  struct ff_reset_budget_result result;
+  (void)w;
+  call.budget_id = ff_text(words[0]);
+  if (ff_reset_budget(cli->engine, &call, &result, &error) != FF_OK)
+    return cli_fail_about(cli, words[0], &error);
+  int code = answer(cli, "reset_budget", &result, words[0], "reset");
+  ff_clear(&result);
+  return code;
+}
+
+static int delete(struct cli *cli, char **words, const struct wishes *w) {
+  struct ff_error error = {0};
+  struct ff_delete_budget_args call = FF_ARGS(delete_budget);
+  struct ff_delete_budget_result result;
+  (void)w;
+  call.budget_id = ff_text(words[0]);
+  if (ff_delete_budget(cli->engine, &call, &result, &error) != FF_OK)
+    return cli_fail_about(cli, words[0], &error);
+  int code = answer(cli, "delete_budget", &result, words[0],
+                    result.outcome == FF_outcome_deleted ? "deleted" : "not found");
+  ff_clear(&result);
+  return code;
+}
+
+static void print_status(const struct ff_get_budget_status_result *b) {
+  char line[4000], text[300], at[32];
+  cli_show(stdout, "budget", b->budget_id.text);
+  cli_show(stdout, "used", usage_line(&b->usage, &b->limits, line, sizeof(line)));
+  cli_show(stdout, "claims", b->exhausted ? "stopped: exhausted until reset or raised" : "allowed");
+  cli_show(stdout, "scope", cli_line(b->scope_type, text, sizeof(text)));
+  cli_show(stdout, "scope id", cli_line(b->scope_id, text, sizeof(text)));
+  cli_show(stdout, "on limit", cli_line(b->on_hard_limit, text, sizeof(text)));
+  cli_show(stdout, "created", cli_time_text(b->created_at, at));
+  cli_show(stdout, "last reset", cli_time_text(b->last_reset_at, at));
+  cli_show(stdout, "next reset", cli_time_text(b->next_reset_at, at));
+  cli_show(stdout, "last breach", cli_time_text(b->last_breach_at, at));
+}
+
+static int get(struct cli *cli, char **words, const struct wishes *w) {
+  struct ff_error error = {0};
+  struct ff_get_budget_status_args call = FF_ARGS(get_budget_status);
+  struct ff_get_budget_status_result result;
+  (void)w;
+  call.budget_id = ff_text(words[0]);
+  if (ff_get_budget_status(cli->engine, &call, &result, &error) != FF_OK)
+    return cli_fail_about(cli, words[0], &error);
+  if (cli->format == CLI_TABLE) print_status(&result);
+  else (void)answer(cli, "get_budget_status", &result, words[0], NULL);
+  ff_clear(&result);
+  return CLI_OK;
+}
+
+static int charge(struct cli *cli, char **words, const struct wishes *w) {
+  struct ff_error error = {0};
+  struct ff_report_usage_admin_args call = FF_ARGS(report_usage_admin);
+  struct ff_report_usage_admin_result r;
+  call.budget_id = ff_text(words[0]);
+  call.deltas = (struct ff_budget_amounts){w->amounts, w->amount_count};
+  call.dedup_key = w->key;
+  if (ff_report_usage_admin(cli->engine, &call, &r, &error) != FF_OK)
+    return cli_fail_about(cli, words[0], &error);
+  int code = answer_charge(cli, "report_usage_admin", &r, words[0], r.outcome, r.dimension,
+                           r.current_usage, r.hard_limit ? r.hard_limit : r.soft_limit);
+  ff_clear(&r);
+  return code;
+}
+
+static int spend(struct cli *cli, char **words, const struct wishes *w) {
+  struct ff_error error = {0};
+  struct ff_record_spend_args call = FF_ARGS(record_spend);
+  struct ff_record_spend_result r;
+  call.budget_id = ff_text(words[0]);
+  call.execution_id = ff_text(words[1]);
+  call.deltas = (struct ff_budget_amounts){w->amounts, w->amount_count};
+  call.idempotency_key = w->key;
+  if (ff_record_spend(cli->engine, &call, &r, &error) != FF_OK)
+    return cli_fail_about(cli, words[0], &error);
+  int code = answer_charge(cli, "record_spend", &r, words[0], r.outcome, r.dimension,
+                           r.current_usage, r.hard_limit ? r.hard_limit : r.soft_limit);
+  ff_clear(&r);
+  return code;
+}
+
+static int release(struct cli *cli, char **words, const struct wishes *w) {
+  struct ff_error error = {0};
+  struct ff_release_budget_args call = FF_ARGS(release_budget);
+  struct ff_release_budget_result result;
+  (void)w;
+  call.budget_id = ff_text(words[0]);
+  call.execution_id = ff_text(words[1]);
+  if (ff_release_budget(cli->engine, &call, &result, &error) != FF_OK)
+    return cli_fail_about(cli, words[0], &error);
+  int code = answer(cli, "release_budget", &result, words[0], "released");
+  ff_clear(&result);
+  return code;
+}
+
+/* As --scope takes it. */
+static const char *scope_text(struct ff_str scope_type, struct ff_str scope_id, char *out,
+                              size_t size) {
+  char type[300], id[300];
+  snprintf(out, size, "%s%s%s", cli_line(scope_type, type, sizeof(type)), scope_id.len ? ":" : "",
+           cli_line(scope_id, id, sizeof(id)));
+  return out;
+}
+
+/* What one execution has used. */
+static int spent(struct cli *cli, char **words, const struct wishes *w) {
+  static const char *const headings[] = {"BUDGET", "SCOPE", "USED"};
+  const struct ff_budget_limits none = {NULL, 0};
+  struct ff_error error = {0};
+  struct ff_list_spend_args call = FF_ARGS(list_spend);
+  struct ff_list_spend_result result;
+  struct cli_table table = {0};
+  struct cli_list items;
+  const char *id = words[0];
+  int code = cli_take_key(cli, &id);
+  (void)w;
+  if (code != CLI_OK) return code;
+  call.execution_id = ff_text(id);
+  if (ff_list_spend(cli->engine, &call, &result, &error) != FF_OK)
+    return cli_fail_about(cli, words[0], &error);
+  if (cli->format == CLI_TABLE) cli_table_init(&table, headings, CLI_COUNT(headings));
+  else cli_list_begin(&items, cli);
+  for (size_t i = 0; i < result.spends.count; i++) {
+    const struct ff_spend *s = &result.spends.items[i];
+    char scope[600], line[4000];
+    if (cli->format != CLI_TABLE) {
+      cli_list_item(&items, cli_described("list_spend", "spends"), s);
+      continue;
+    }
+    const char *cells[] = {s->budget_id.text,
+                           scope_text(s->scope_type, s->scope_id, scope, sizeof(scope)),
+                           usage_line(&s->used, &none, line, sizeof(line))};
+    cli_table_add(&table, cells);
+  }
+  ff_clear(&result);
+  return cli_end_rows(cli, CLI_OK, &table, &items, "charges for this run");
+}
+
+static int list_pages(struct cli *cli, struct cli_table *table, struct cli_list *list) {
+  struct ff_error error = {0};
+  struct ff_list_budgets_args call = FF_ARGS(list_budgets);
+  struct ff_id cursor = {{0}};
+  call.limit = 1000;
+  do {
+    struct ff_list_budgets_result page;
+    call.cursor = ff_text(cursor.text);
+    if (ff_list_budgets(cli->engine, &call, &page, &error) != FF_OK) return cli_fail(cli, &error);
+    for (size_t i = 0; i < page.budgets.count; i++) {
+      const struct ff_budget_entry *b = &page.budgets.items[i];
+      char line[4000], scope[600], at[32];
+      if (cli->format != CLI_TABLE) {
+        cli_list_item(list, cli_described("list_budgets", "budgets"), b);
+        continue;
+      }
+      const char *cells[] = {b->budget_id.text, b->exhausted ? "exhausted" : "open",
+                             scope_text(b->scope_type, b->scope_id, scope, sizeof(scope)),
+                             cli_time_text(b->next_reset_at, at),
+                             usage_line(&b->usage, &b->limits, line, sizeof(line))};
+      cli_table_add(table, cells);
+    }
+    cli_str(page.next_cursor, cursor.text, sizeof(cursor.text));
+    ff_clear(&page);
+  } while (cursor.text[0]);
+  return CLI_OK;
+}
+
+static int list(struct cli *cli, char **words, const struct wishes *w) {
+  static const char *const headings[] = {"BUDGET", "STATE", "SCOPE", "NEXT RESET", "USED"};
+  struct cli_table table = {0};
+  struct cli_list items;
+  (void)words, (void)w;
+  if (cli->format == CLI_TABLE) cli_table_init(&table, headings, CLI_COUNT(headings));
+  else cli_list_begin(&items, cli);
+  int code = list_pages(cli, &table, &items);
+  return cli_end_rows(cli, code, &table, &items, "budgets");
+}
+
+static const struct action {
+  const char *name;
+  int ids; /* words it takes; amounts may follow */
+  bool charges, writes;
+  int (*run)(struct cli *, char **words, const struct wishes *);
+} actions[] = {
+    {"list", 0, false, false, list},     {"get", 1, false, false, get},
+    {"create", 1, false, true, create},  {"raise", 1, false, true, raise_limits},
+    {"reset", 1, false, true, reset},    {"delete", 1, false, true, delete},
+    {"usage", 1, true, true, charge},    {"spend", 2, true, true, spend},
+    {"release", 2, false, true, release}, {"spent", 1, false, false, spent},
+};
+
+static int run_words(struct cli *cli, const struct cli_args *args, struct wishes *w) {
+  const char *name = args->word_count ? args->words[0] : "list";
+  const struct action *a = NULL;
+  for (size_t i = 0; i < CLI_COUNT(actions); i++)
+    if (strcmp(actions[i].name, name) == 0) a = &actions[i];
+  int given = args->word_count ? args->word_count - 1 : 0;
+  if (!a) return cli_unknown_subcommand(cli, name);
+  if (given < a->ids || (given > a->ids && !a->charges))
+    return cli_usage(cli, "wrong number of arguments for `ff budget %s`", name);
+  int code = a->charges ? add_amounts(cli, w, args->words + 1 + a->ids, given - a->ids) : CLI_OK;
+  if (code == CLI_OK) code = cli_open(cli, a->writes ? CLI_WRITE : CLI_READ);
+  return code == CLI_OK ? a->run(cli, args->words + 1, w) : code;
+}
+
+/* Engines keep any word and act on these (BU-83): a misspelt one would do nothing when it matters. */
+static int take_hard(struct cli *cli, struct wishes *w, const char *word) {
+  w->on_hard_limit = ff_text(word);
+  if (!strcmp(word, "reject") || !strcmp(word, "block") || !strcmp(word, "cancel_flow"))
+    return CLI_OK;
+  return cli_usage(cli, "--on-hard-limit expects reject, block or cancel_flow, got '%s'", word);
+}
+
+static int run_budget(struct cli *cli, int argc, char **argv) {
+  struct wishes w = {.every_ms = 0};
+  struct cli_args args;
+  int option, code = CLI_OK;
+  cli_args_init(&args, cli, argc, argv);
+  while ((option = cli_args_next(&args)) >= 0) {
+    char *value = (char *)(uintptr_t)args.value; /* of argv: ours to cut */
+    if (option == LIMIT) code = add_limit(cli, &w, value);
+    else if (option == SCOPE) code = take_scope(cli, &w, value);
+    else if (option == HARD) code = take_hard(cli, &w, value);
+    else if (option == KEY) w.key = ff_text(value);
+    else if (!cli_parse_duration(value, &w.every_ms))
+      code = cli_usage(cli, "--every expects a duration such as 1d, got '%s'", value);
+    if (code != CLI_OK) return code;
+  }
+  return option == CLI_ARGS_END ? run_words(cli, &args, &w) : cli_args_stop(option);
+}
+
+const struct cli_verb cli_verb_budget = {
+    .name = "budget",
+    .summary = "manage budgets that cap usage, such as tokens or cost",
+    .usage = "budget list\n"
+             "       ff budget create ID [--limit NAME=HARD[:SOFT]]... [OPTIONS]\n"
+             "       ff budget raise ID --limit NAME=HARD[:SOFT]...\n"
+             "       ff budget get|reset|delete ID\n"
+             "       ff budget usage ID NAME=N... [--key KEY]\n"
+             "       ff budget spend ID RUN NAME=N... [--key KEY]\n"
+             "       ff budget release ID RUN\n"
+             "       ff budget spent RUN",
+    .examples = "ff budget create 11111111-1111-4111-8111-111111111111 "
+                "--limit tokens=1000000 --every 1d\n"
+                "ff budget get 11111111-1111-4111-8111-111111111111\n"
+                "ff budget raise 11111111-1111-4111-8111-111111111111 --limit tokens=2000000\n"
+                "ff submit chat --policy "
+                "'{\"budget_ids\":[\"11111111-1111-4111-8111-111111111111\"]}'",
+    .notes = "When a budget is exhausted, workers cannot claim the runs that use it until\n"
+             "you reset the budget or raise its limits.\n"
+             "\n"
+             "`usage` charges a budget. `spend` charges it for a specific run, and `release`\n"
+             "reverses that run's charges. `spent` shows what a run was charged.",
+    .options = options,
+    .words = "list get create raise reset delete usage spend release spent",
+    .run = run_budget,
+};

@@ -1,0 +1,209 @@
+/*
+ * See history.h.
+ */
+#include "history.h"
+
+#include "cli/args.h"
+#include "out.h"
+#include "run_details.h"
+#include "style.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { PAGE = 1000, TEXT_BYTES = 400 };
+
+struct entry {
+  int64_t at;
+  size_t position; /* orders the entries of one millisecond */
+  char what[200], by[TEXT_BYTES], detail[TEXT_BYTES];
+};
+
+struct history {
+  struct entry *entries;
+  size_t count;
+  const struct ff_execution *run;
+  char worker[TEXT_BYTES]; /* of the last start */
+};
+
+static struct entry *add(struct history *h, int64_t at, const char *what) {
+  if (h->count % PAGE == 0)
+    h->entries = cli_grow(h->entries, (h->count + PAGE) * sizeof *h->entries);
+  struct entry *entry = &h->entries[h->count];
+  *entry = (struct entry){.at = at, .position = h->count++};
+  snprintf(entry->what, sizeof entry->what, "%s", what);
+  return entry;
+}
+
+/* ---- events ---- */
+
+static const char *release_label(struct ff_str reason) {
+  static const char *const labels[][2] = {{"failed_retry_scheduled", "Attempt failed"},
+                                          {"suspend", "Suspended"},
+                                          {"worker_delay", "Suspended"},
+                                          {"waiting_children", "Waiting for child runs"},
+                                          {"begin_again", "Continued as new"},
+                                          {"auto_reclaimed", "Worker lost"}};
+  for (size_t i = 0; i < CLI_COUNT(labels); i++)
+    if (cli_same(reason, ff_text(labels[i][0]))) return labels[i][1];
+  return "Released by the worker";
+}
+
+/* NULL for an event that is of no interest to people. */
+static const char *label_of(const struct ff_event *e) {
+  static const char *const outcomes[FF_terminal_outcome_COUNT] = {
+      [FF_terminal_outcome_success] = "Completed",   [FF_terminal_outcome_failed] = "Failed",
+      [FF_terminal_outcome_cancelled] = "Cancelled", [FF_terminal_outcome_expired] = "Timed out",
+      [FF_terminal_outcome_skipped] = "Skipped"};
+  if (e->completion && e->completion < CLI_COUNT(outcomes)) return outcomes[e->completion];
+  if (e->operator_event == FF_operator_event_priority_changed) return "Priority changed";
+  if (e->operator_event == FF_operator_event_replayed) return "Retry or rerun";
+  if (e->signal_delivery == FF_signal_delivery_deduped) return "Duplicate signal ignored";
+  if (e->signal_delivery) return "Signal received";
+  if (e->tag_key.ptr) return "Tagged";
+  switch (e->lease_event) {
+    case FF_lease_event_acquired:
+      return cli_same(e->reason, ff_text("claim_resumed")) ? "Resumed" : "Started";
+    case FF_lease_event_released: return release_label(e->reason);
+    case FF_lease_event_expired: return "Worker lost";
+    case FF_lease_event_revoked: return "Lease revoked";
+    case FF_lease_event_reclaimed: return "Taken over by another worker";
+    case FF_lease_event_replay_initiated: return "Retry or rerun";
+    default: return NULL;
+  }
+}
+
+/* A reason that is one identifier only repeats the event. */
+static bool is_code(struct ff_str reason) {
+  for (size_t i = 0; i < reason.len; i++)
+    if (reason.ptr[i] != '_' && (reason.ptr[i] < 'a' || reason.ptr[i] > 'z')) return false;
+  return true;
+}
+
+static void describe_priority(struct ff_str details, struct entry *entry) {
+  char json[TEXT_BYTES], before[16], after[16];
+  if (sscanf(cli_line(details, json, sizeof json),
+             "{\"old_priority\":%15[-0-9],\"new_priority\":%15[-0-9]", before, after) == 2)
+    snprintf(entry->detail, sizeof entry->detail, "from %s to %s", before, after);
+}
+
+static void add_event(struct history *h, const struct ff_event *e) {
+  const char *label = label_of(e);
+  char key[150], value[200];
+  if (!label) return;
+  struct entry *entry = add(h, e->at, label);
+  cli_line(e->source_identity, entry->by, sizeof entry->by);
+  if (!is_code(e->reason)) cli_first_line(e->reason, entry->detail, sizeof entry->detail);
+  if (e->lease_event == FF_lease_event_acquired || e->lease_event == FF_lease_event_reclaimed) {
+    cli_line(e->worker_instance_id, entry->by, sizeof entry->by);
+    if (strcmp(entry->by, h->worker) == 0) *entry->by = '\0';
+    else memcpy(h->worker, entry->by, sizeof h->worker);
+    snprintf(entry->detail, sizeof entry->detail, "attempt %" PRIu32, e->attempt_index + 1);
+  } else if (e->operator_event == FF_operator_event_priority_changed) {
+    describe_priority(e->details, entry);
+  } else if (e->tag_key.ptr) {
+    snprintf(entry->detail, sizeof entry->detail, "%s=%s", cli_line(e->tag_key, key, sizeof key),
+             cli_line(e->tag_value, value, sizeof value));
+  } else if (e->completion > FF_terminal_outcome_success && e->at == h->run->completed_at) {
+    bool cancelled = e->completion == FF_terminal_outcome_cancelled;
+    if (cancelled) cli_line(h->run->cancelled_by, entry->by, sizeof entry->by);
+    cli_first_line(cancelled ? h->run->cancellation_reason : h->run->failure_reason, entry->detail,
+                   sizeof entry->detail);
+  }
+}
+
+static enum ff_rc add_events(struct cli *cli, struct history *h, struct ff_error *error) {
+  struct ff_list_events_args args = FF_ARGS(list_events);
+  struct ff_list_events_result page;
+  args.execution_id = ff_text(h->run->execution_id.text);
+  args.limit = PAGE;
+  for (bool more = true; more; ff_clear(&page)) {
+    enum ff_rc rc = ff_list_events(cli->engine, &args, &page, error);
+    if (rc != FF_OK) return rc;
+    for (size_t i = 0; i < page.events.count; i++) {
+      add_event(h, &page.events.items[i]);
+      args.after = page.events.items[i].event_id;
+    }
+    more = page.more && page.events.count;
+  }
+  return FF_OK;
+}
+
+/* ---- steps ---- */
+
+static void add_wait(struct history *h, const struct ff_step *s, struct ff_str comment) {
+  bool is_approval = s->question.len > 0, timed_out = s->state == FF_step_state_timed_out;
+  struct ff_str result = {s->result.ptr, s->result.len};
+  bool yes = cli_same(result, ff_text("yes")) || cli_same(result, ff_text("\"yes\"")) ||
+             cli_same(result, ff_text("true"));
+  struct entry *entry;
+  if (is_approval) {
+    entry = add(h, s->began_at, "Approval requested");
+    cli_first_line(s->question, entry->detail, sizeof entry->detail);
+  }
+  if (s->state != FF_step_state_done && !timed_out) return;
+  const char *timeout = is_approval ? "Approval timed out" : "Signal timed out";
+  const char *answer = !is_approval ? "Signal received" : yes ? "Approved" : "Rejected";
+  entry = add(h, s->ended_at, timed_out ? timeout : answer);
+  cli_line(s->sender, entry->by, sizeof entry->by);
+  cli_first_line(is_approval ? comment : s->signal, entry->detail, sizeof entry->detail);
+}
+
+/* A server that predates steps has none to add. */
+static void add_waits(struct cli *cli, struct history *h) {
+  struct ff_list_steps_args args = FF_ARGS(list_steps);
+  struct ff_list_steps_result page;
+  char name[300], key[300];
+  args.execution_id = ff_text(h->run->execution_id.text);
+  args.limit = PAGE;
+  for (bool more = true; more && ff_list_steps(cli->engine, &args, &page, NULL) == FF_OK;) {
+    for (size_t i = 0; i < page.steps.count; i++) {
+      const struct ff_step *s = &page.steps.items[i];
+      if (s->signal.len)
+        add_wait(h, s, page.details.count ? page.details.items[i].comment : ff_text(""));
+      args.after_name = ff_text(cli_str(s->name, name, sizeof name));
+      args.after_key = ff_text(cli_str(s->key, key, sizeof key));
+    }
+    more = page.more;
+    ff_clear(&page);
+  }
+}
+
+/* ---- together ---- */
+
+/* Within a millisecond, an answer comes before the event that resumes the run. */
+static int compare(const void *left, const void *right) {
+  const struct entry *a = left, *b = right;
+  return a->at != b->at ? (a->at < b->at ? -1 : 1) : a->position < b->position ? -1 : 1;
+}
+
+static void print_history(const struct history *h) {
+  static const char *const headings[] = {"TIME", "EVENT", "BY", "DETAIL"};
+  struct cli_table table;
+  char time[32];
+  cli_table_init(&table, headings, CLI_COUNT(headings));
+  for (const struct entry *e = h->entries; e < h->entries + h->count; e++)
+    cli_table_add(&table, (const char *[]){cli_time_text(e->at, time), e->what, e->by, e->detail});
+  cli_table_print(&table, stdout);
+}
+
+int cli_show_history(struct cli *cli, const char *id) {
+  struct ff_describe_run_result run;
+  struct ff_error error = {0};
+  struct history h = {.run = &run.execution};
+  if (cli_describe_run(cli, id, false, &run, &error) != FF_OK)
+    return cli_fail_about(cli, id, &error);
+  int code = run.outcome == FF_outcome_none ? cli_missing(cli, id) : CLI_OK;
+  if (code == CLI_OK) {
+    snprintf(add(&h, run.execution.created_at, "Created")->by, TEXT_BYTES, "%s",
+             run.details.parent.text);
+    add_waits(cli, &h);
+    if (add_events(cli, &h, &error) != FF_OK) code = cli_fail_about(cli, id, &error);
+    qsort(h.entries, h.count, sizeof *h.entries, compare);
+  }
+  if (code == CLI_OK) print_history(&h);
+  free(h.entries);
+  ff_clear(&run);
+  return code;
+}

@@ -1,0 +1,26 @@
+/*
+ * Runs as people see them (style.h), in the words of the console.
+ */
+#ifndef CLI_OUTPUT_RUN_VIEW_H
+#define CLI_OUTPUT_RUN_VIEW_H
+
+#include "out.h"
+
+void cli_run_table_init(const struct cli *, struct cli_table *);
+void cli_run_table_add(const struct cli *, struct cli_table *, const struct ff_execution *,
+                       const struct ff_run_details *);
+void cli_show_run(struct cli *, const struct ff_describe_run_result *);
+/* Prints the status and cause of a run that failed because of a step. False for any other run. */
+bool cli_show_failed_step(struct cli *, const char *id);
+/* Prints the `status` line. False if the server predates statuses. */
+bool cli_show_status(struct cli *, const char *id);
+const char *cli_attempt_status(const struct ff_attempt *);
+/* The plan of `ff retry --dry-run`. */
+void cli_show_retry_plan(const struct cli *, const struct ff_preview_retry_result *);
+/* The `queues` table with the number of runs in each. False if the server cannot count them. */
+bool cli_show_queues(struct cli *, struct ff_lanes);
+
+/* A page of the console, if the store is behind a server whose address is known. Free it. `run` may be NULL. */
+char *cli_console_link(const struct cli *, const char *run);
+
+#endif

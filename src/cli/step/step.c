@@ -1,0 +1,295 @@
+/*
+ * ff step: a command inside of a task's command that runs once in the life of the execution.
+ *
+ * The runner around us says whether it is to run, and keeps what it gives (task/server.h); we run it in our place: with
+ * our descriptors, folder and process group. What is kept is its last try, so a failed one must not have reached a
+ * program or a variable that takes our output.
+ */
+#include "cli/args.h"
+#include "base/os/process.h"
+#include "cli/child/child.h"
+#include "cli/output/out.h"
+#include "cli/child/signals.h"
+#include "cli/task/client.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+enum { KEY, RETRIES, STDIN, CLEANUP };
+static const struct cli_option options[] = {
+    [KEY] = {"key", 'k', "KEY", "distinguishes steps with the same name, as in a loop"},
+    [RETRIES] = {"retries", 0, "N", "number of retries after the first attempt"},
+    [STDIN] = {"stdin", 0, NULL, "pass the script's standard input to the command"},
+    [CLEANUP] = {"cleanup", 0, NULL, "run even after cancellation was requested"},
+    {NULL, 0, NULL, NULL},
+};
+
+enum { RETRIES_MAX = 1000, READ_SIZE = 65536 };
+
+struct step {
+  struct cli *cli;
+  const char *name, *key;
+  int64_t retries;
+  bool reads; /* standard input */
+  bool cleanup;
+  char **command;
+  struct task_client runner;
+  /* Of the try under way: */
+  struct child child;
+  int out;
+  bool shows; /* its output as it comes, not behind its end */
+  char *output;
+  size_t size, capacity; /* size: at most one more than is kept */
+};
+
+/* ---- signals ---- */
+
+static volatile sig_atomic_t command; /* its process, 0 = none runs */
+static volatile sig_atomic_t runner;  /* tells the whole group, so that the command has heard it, too */
+static volatile sig_atomic_t told;    /* the last signal */
+
+/* While the command runs we stay, to say how it ends. */
+static void hand_on(int number, siginfo_t *info, void *context) {
+  (void)context;
+  if (!command) _exit(128 + number);
+  told = number;
+  bool from_terminal = number != SIGTERM && os_signal_is_from_keyboard(info->si_code);
+  if (!from_terminal && info->si_pid != runner && info->si_pid != 0)
+    kill(command, number);
+}
+
+static void catch_signals(void) {
+  static const int ends[] = {SIGINT, SIGTERM, SIGHUP};
+  struct sigaction action = {.sa_sigaction = hand_on, .sa_flags = SA_SIGINFO | SA_RESTART};
+  for (size_t i = 0; i < CLI_COUNT(ends); i++)
+    if (cli_signal_counts(ends[i], SI_USER)) sigaction(ends[i], &action, NULL);
+}
+
+/* ---- the runner ---- */
+
+static void ask(const struct step *step, const struct task_message *question,
+                struct task_message *answer) {
+  if (task_client_ask(&step->runner, question, answer)) return;
+  if (told) _exit(128 + told);
+  task_client_wait_for_end();
+}
+
+/* ---- output ---- */
+
+/* Whoever takes it may be gone: what the step does counts all the same. */
+static void show(const char *data, size_t size) {
+  while (size) {
+    ssize_t put = write(STDOUT_FILENO, data, size);
+    if (put < 0 && errno == EAGAIN) os_poll(&(struct pollfd){STDOUT_FILENO, POLLOUT, 0}, 1, -1);
+    else if (put < 0 && errno != EINTR) return;
+    if (put < 0) continue;
+    data += put;
+    size -= (size_t)put;
+  }
+}
+
+/* Standard output and error that are one are a log or a terminal, for people. */
+static bool is_log(void) {
+  struct stat out, err;
+  return fstat(STDOUT_FILENO, &out) == 0 && fstat(STDERR_FILENO, &err) == 0 &&
+         out.st_dev == err.st_dev && out.st_ino == err.st_ino;
+}
+
+static void keep(struct step *step, const char *data, size_t size) {
+  size_t room = (size_t)TASK_BYTES_MAX + 1 - step->size;
+  if (size > room) size = room;
+  if (step->size + size > step->capacity) {
+    step->capacity = 2 * (step->size + size);
+    step->output = cli_grow(step->output, step->capacity);
+  }
+  memcpy(step->output + step->size, data, size);
+  step->size += size;
+}
+
+static void take_output(void *user) {
+  struct step *step = user;
+  static char data[READ_SIZE];
+  ssize_t got = read(step->out, data, sizeof data);
+  if (got < 0 && (errno == EINTR || errno == EAGAIN)) return;
+  if (got <= 0) {
+    child_close(&step->out);
+    return;
+  }
+  if (step->shows) show(data, (size_t)got);
+  keep(step, data, (size_t)got);
+}
+
+/* ---- one try ---- */
+
+/* The runner says nothing unasked: something to read is the end of the connection. */
+static int64_t look(void *user) {
+  struct step *step = user;
+  if (os_peek(step->runner.fd) == 0)
+    child_end(&step->child, CHILD_GRACE_MS);
+  return INT64_MAX;
+}
+
+/* 0, or errno. */
+static int start(struct step *step) {
+  extern char **environ;
+  int out = -1, failed = 0, in = step->reads ? fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, 4) : -1;
+  struct child_program program = {step->command[0], step->command, environ, {in, -1, -1, -1}};
+  if ((step->reads && in < 0) || !child_pipe(&step->out, &out, true)) failed = errno;
+  program.files[1] = out;
+  if (!failed) failed = child_start(&step->child, NULL, &program);
+  if (!failed) command = step->child.pid;
+  child_close(&in);
+  child_close(&out);
+  return failed;
+}
+
+/* Its exit code; -1: it could not be started. */
+static int run_try(struct step *step) {
+  struct child_stream stream = {&step->out, POLLIN, take_output};
+  struct child_care care = {&stream, 1, {step->runner.fd, -1}, look, step};
+  step->size = 0;
+  int status = start(step);
+  if (status) {
+    child_close(&step->out);
+    errno = status;
+    return -1;
+  }
+  status = child_watch(&step->child, &care);
+  command = 0;
+  child_close(&step->out);
+  return WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
+}
+
+/* ---- the step ---- */
+
+/* Nothing has run, so there is nothing to keep. */
+static int not_started(const struct step *step) {
+  int failed = errno;
+  (void)cli_error(0, "step '%s': %s: %s", step->name, step->command[0], strerror(failed));
+  return child_may_start_later(failed) ? 75 : failed == ENOENT ? 127 : 126;
+}
+
+/* What the runner has answered to the end of a try, or at once: `before`. */
+static int finish(const struct step *step, const struct task_message *answer, bool before) {
+  int code = (int)task_message_number(answer, "exit");
+  const char *why = task_message_text(answer, "why");
+  if (before) show(answer->bytes, answer->size);
+  else if (!step->shows && step->size <= TASK_BYTES_MAX) show(step->output, step->size);
+  if (code && (before || strncmp(why, "exit ", 5) != 0))
+    cli_note(step->cli, "ff: step '%s' failed permanently: %s", step->name, why);
+  return code;
+}
+
+/* Until it is kept. */
+static int run_tries(struct step *step, struct task_message *answer) {
+  for (bool before = true;; before = false) {
+    const char *state = task_message_text(answer, "state");
+    if (strcmp(state, "refused") == 0)
+      return task_client_refused(step->name, answer);
+    if (strcmp(state, "kept") == 0) return finish(step, answer, before);
+    cli_sleep_ms(task_message_number(answer, "pause_ms"));
+    step->shows = is_log() || task_message_number(answer, "last");
+    setenv("FF_STEP_KEY", task_message_text(answer, "effect_key"), 1);
+    int code = run_try(step);
+    if (code < 0) return not_started(step);
+    struct task_message ended = {0};
+    bool cut = step->size > TASK_BYTES_MAX;
+    task_message_add(&ended, "ask", "end");
+    task_message_add_number(&ended, "exit", code);
+    task_message_add_number(&ended, "cut", cut);
+    ended.bytes = step->output;
+    ended.size = cut ? 0 : step->size;
+    task_message_fini(answer);
+    ask(step, &ended, answer);
+    ended.bytes = NULL;
+    task_message_fini(&ended);
+    char span[32];
+    if (code && strcmp(task_message_text(answer, "state"), "run") == 0)
+      cli_note(step->cli, "ff: step '%s': exit %d; retrying in %s", step->name, code,
+               cli_span_text(task_message_number(answer, "pause_ms"), span));
+  }
+}
+
+static int run_in_task(struct step *step) {
+  struct task_message question = {0}, answer = {0};
+  int code = task_client_open(step->cli, &step->runner);
+  if (code != CLI_OK) return code;
+  runner = step->runner.runner;
+  task_client_begin(&question, "step", step->name, step->key);
+  task_message_add_number(&question, "retries", step->retries);
+  task_message_add_number(&question, "cleanup", step->cleanup);
+  catch_signals();
+  ask(step, &question, &answer);
+  code = run_tries(step, &answer);
+  task_message_fini(&question);
+  task_message_fini(&answer);
+  free(step->output);
+  task_client_close(&step->runner);
+  return code;
+}
+
+/* Everything up to `--` is ours, what follows is the command. */
+static int run_step(struct cli *cli, int argc, char **argv) {
+  struct step step = {.cli = cli, .key = ""};
+  struct cli_args args;
+  int own = 0, option;
+  while (own < argc && strcmp(argv[own], "--") != 0) own++;
+  cli_args_init(&args, cli, own, argv);
+  while ((option = cli_args_next(&args)) >= 0) {
+    if (option == KEY) step.key = args.value;
+    else if (option == STDIN) step.reads = true;
+    else if (option == CLEANUP) step.cleanup = true;
+    else if (!cli_parse_number(args.value, 0, RETRIES_MAX, &step.retries))
+      return cli_usage(cli, "--retries expects a number from 0 to %d, got '%s'", RETRIES_MAX,
+                       args.value);
+  }
+  if (option != CLI_ARGS_END) return cli_args_stop(option);
+  if (args.word_count != 1)
+    return cli_usage(cli, "step expects a name, followed by -- and a command");
+  if (own + 1 >= argc) return cli_usage(cli, "step expects a command after --");
+  step.name = args.words[0];
+  step.command = argv + own + 1;
+  step.runner.fd = step.out = -1;
+  return run_in_task(&step);
+}
+
+const struct cli_verb cli_verb_step = {
+    .name = "step",
+    .summary = "run a command as a step and save its output",
+    .usage = "step NAME [OPTIONS] -- COMMAND [ARG...]",
+    .examples = "order=$(ff step order -- ./order.sh)\n"
+                "ff step pay --retries 5 -- ./pay.sh \"$order\"\n"
+                "while read -r to; do ff step mail --key \"$to\" -- ./mail.sh \"$to\"; done < list",
+    .notes = "Call `ff step` from a script started by `ff run`, `ff work` or `ff flow run`.\n"
+             "It runs COMMAND and saves the exit code and standard output. When the script\n"
+             "runs again after a crash or a retry, the step prints the saved output and\n"
+             "exits with the saved code instead of running COMMAND.\n"
+             "\n"
+             "A step runs at least once. If it is interrupted before its result is saved, it\n"
+             "runs again. $FF_STEP_KEY is the same on every attempt, so pass it as the\n"
+             "idempotency key to payment APIs and similar services.\n"
+             "\n"
+             "If COMMAND exits with a nonzero code, the step fails. It is retried only if you\n"
+             "pass --retries, after 1, 2, 4 and 8 seconds and then every 10 seconds. The\n"
+             "retries of the run (`ff run --retries`) do not apply to its steps. The last\n"
+             "failure is saved too. If the script then exits with that code, the run fails\n"
+             "permanently.\n"
+             "\n"
+             "A step can save up to 16 MiB of output. A variable, pipe or file receives only\n"
+             "the output of the last attempt, after that attempt finishes. Standard input is\n"
+             "empty unless you pass --stdin. Use & and wait to run steps concurrently, and\n"
+             "`ff steps RUN` to list them.\n"
+             "\n"
+             "After `ff cancel --ask`, a new step exits with 143 without running COMMAND,\n"
+             "unless it has --cleanup. If the script then exits with an error, the run is\n"
+             "cancelled.",
+    .options = options,
+    .storeless = true,
+    .run = run_step,
+};

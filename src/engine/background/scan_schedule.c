@@ -1,0 +1,160 @@
+/*
+ * Schedules whose time has come: each is fired by an operation of its own, many in one commit.
+ *
+ * Any number of engines may look at once. Whoever comes second finds the next time moved and does
+ * nothing.
+ */
+#include "engine/impl.h"
+#include "engine/background/schedule_times.h"
+
+#define PAGE 1024
+#define BATCH 256
+#define ROUNDS 4       /* then others get their turn on the service thread */
+#define BEHIND_MS 20   /* before it is looked whether another engine has left any */
+#define PAUSE_MS 1000  /* before what failed is tried again */
+#define AGAIN_MS 60000 /* before one is looked at again whose times this machine cannot tell */
+
+void schedules_hint(struct engine *e, int64_t clock_at) {
+  if (engine_scans(e, SCANNER_SCHEDULES)) duty_due(e, &e->duties.next_schedule, clock_at);
+}
+
+/* ---- reading expressions and zones ---- */
+
+static enum ff_rc calendar_read(struct ff_str expression, struct ff_str zone, struct arena *arena,
+                                struct calendar *out, struct ff_error *error) {
+  TRY(cron_parse(expression, &out->cron, error));
+  return zone_load(zone, arena, &out->zone, error);
+}
+
+enum ff_rc schedule_fill_times(struct engine *e, struct store_schedule_args *store,
+                               struct arena *arena, struct ff_error *error) {
+  struct ff_put_schedule_args *a = arena_copy(arena, store->put, sizeof *a);
+  struct calendar c;
+  TRY(schedule_check_name(a->namespace_, a->name, error));
+  TRY(cron_split_zone(&a->expression, &a->zone, error)); /* stored apart, as readers expect */
+  store->put = a;
+  TRY(calendar_read(a->expression, a->zone, arena, &c, error));
+  store->shortest_gap_ms = cron_shortest_gap_ms(&c.cron);
+  store->next_at = calendar_next(&c, store_now(e) + store_clock_ahead(e));
+  if (store->next_at) return FF_OK;
+  return error_field(error, FF_CODE_invalid_input, "expression",
+                     "expression: matches no date in the next %d years", CRON_YEARS);
+}
+
+/* ---- one page ---- */
+
+/* Most schedules of a page have the zone of the one before. */
+struct last_zone {
+  struct ff_str name;
+  struct zone zone;
+  bool read;
+};
+
+static enum ff_rc read_one(const struct schedule *s, struct arena *arena, struct last_zone *last,
+                           struct calendar *out, struct ff_error *error) {
+  TRY(cron_parse(s->expression, &out->cron, error));
+  if (!last->read || !text_equal(last->name, s->zone)) {
+    TRY(zone_load(s->zone, arena, &last->zone, error));
+    last->name = s->zone;
+    last->read = true;
+  }
+  out->zone = last->zone;
+  return FF_OK;
+}
+
+static void ask(struct engine *e, struct call *call, const struct schedule *s,
+                struct last_zone *last, int64_t clock) {
+  struct fire_schedule_args *a = ARENA_NEW(&call->arena, struct fire_schedule_args);
+  struct calendar calendar;
+  struct ff_error error;
+  *a = (struct fire_schedule_args){.size = sizeof *a,
+                                   .partition = s->partition,
+                                   .schedule_id = s->schedule_id,
+                                   .revision = s->revision,
+                                   .next_at = s->next_at};
+  enum ff_rc rc = read_one(s, &call->arena, last, &calendar, &error);
+  if (rc == FF_OK) rc = lane_assure(e, s->lane_id, s->policy, &error);
+  if (rc == FF_OK) {
+    calendar_come(&calendar, s, clock, &call->arena, a);
+    calendar_span(&calendar, s, &call->arena, a);
+  } else {
+    a->again_at = clock + AGAIN_MS;
+    engine_log(e, FF_LOG_WARN, "schedule " TEXT_FMT ": %s", TEXT_ARG(s->name), error.detail);
+  }
+  call_request(e, call, OP_fire_schedule, a);
+}
+
+/* In one commit. *theirs: another engine was first, at the last of them. */
+static uint32_t fire(struct engine *e, const void *const *schedules, uint32_t count, int64_t now,
+                     uint32_t *errors, bool *theirs) {
+  struct fire_schedule_result end = {.outcome = FF_outcome_applied};
+  struct call call = {.op = OP_run_scanner, .out = &end};
+  struct last_zone last = {.read = false};
+  struct ff_error error;
+  uint32_t fired = 0;
+  arena_init(&call.arena);
+  call_reserve(&call, count + 1);
+  for (uint32_t i = 0; i < count; i++)
+    ask(e, &call, schedules[i], &last, now + store_clock_ahead(e));
+  enum ff_rc rc = internal_run(e, &call, &error);
+  if (rc != FF_OK) scan_log_failure(e, SCANNER_SCHEDULES, &error);
+  for (uint32_t i = 0; i < count && rc == FF_OK; i++) {
+    const struct request *r = &call.requests[i];
+    if (r->rc != FF_OK) scan_log_failure(e, SCANNER_SCHEDULES, &r->error);
+    fired += r->rc == FF_OK;
+  }
+  *errors += count - fired;
+  *theirs = end.outcome == FF_outcome_not_due;
+  arena_fini(&call.arena);
+  return fired;
+}
+
+/* Engines that look at the same time begin at different parts of a page. Who comes to what another one has done looks
+ * again instead of reading the rest of it. */
+static uint32_t fire_page(struct engine *e, const struct list_schedules_due_result *due,
+                          int64_t now, uint32_t *errors, bool *theirs) {
+  uint32_t parts = (due->count + BATCH - 1) / BATCH, fired = 0;
+  uint32_t first = (uint32_t)(hash_mix64(e->seed ^ (uint64_t)now) % parts);
+  for (uint32_t i = 0; i < parts && !*theirs; i++) {
+    uint32_t at = (first + i) % parts * BATCH, left = due->count - at;
+    fired += fire(e, due->items + at, left < BATCH ? left : BATCH, now, errors, theirs);
+  }
+  return fired;
+}
+
+uint32_t scan_schedules(struct engine *e, int64_t now, uint32_t *errors) {
+  int64_t began_us = clock_monotonic_us();
+  uint32_t fired = 0, failed = 0, count = PAGE;
+  bool theirs = false;
+  /* Before it looks: a commit that lowers it meanwhile must not be overwritten. */
+  atomic_store(&e->duties.next_schedule, INT64_MAX);
+  for (int round = 0; round < ROUNDS && (count == PAGE || theirs) && !failed; round++) {
+    struct list_schedules_due_args args = {sizeof args, PAGE};
+    struct list_schedules_due_result due = {.next_due_at = INT64_MAX};
+    struct ff_error error;
+    struct arena arena;
+    theirs = false;
+    arena_init(&arena);
+    if (read_step(e, OP_list_schedules_due, &args, &due, &arena, &error) != FF_OK) {
+      failed++;
+      scan_log_failure(e, SCANNER_SCHEDULES, &error);
+    } else if (due.count) {
+      fired += fire_page(e, &due, now, &failed, &theirs);
+    }
+    count = due.count;
+    if (due.next_due_at != INT64_MAX) schedules_hint(e, due.next_due_at + store_clock_ahead(e));
+    arena_fini(&arena);
+  }
+  int64_t clock = now + store_clock_ahead(e);
+  if (failed)
+    schedules_hint(e, clock + PAUSE_MS);
+  else if (count == PAGE)
+    schedules_hint(e, clock);
+  else if (theirs)
+    schedules_hint(e, clock + BEHIND_MS);
+  if (e->store->traits.shared) schedules_hint(e, clock + interval_ms(e, SCANNER_SCHEDULES));
+  count_cycle(e, SCANNER_SCHEDULES, now, began_us);
+  count_scanned(e, SCANNER_SCHEDULES, fired, failed);
+  *errors += failed;
+  return fired;
+}

@@ -1,0 +1,85 @@
+/*
+ * Walks over the times of a schedule, from the one it waits for to now.
+ *
+ * Nobody may have looked for years, at a schedule that comes every second: behind a few thousand
+ * times the walk starts again near its end, as only the last ones matter.
+ */
+#include "engine/background/schedule_times.h"
+
+enum { STEPS_MAX = 4 * SCHEDULE_TIMES_MAX, SPAN_MAX = 500 };
+
+/* The last times of a walk, in a ring. */
+struct walk {
+  const struct calendar *calendar;
+  const struct schedule *schedule;
+  int64_t now;
+  int64_t last[SCHEDULE_TIMES_MAX];
+  uint64_t count;
+  int64_t older_until;
+  bool has_jumped; /* over thousands of times, which `count` lacks */
+  int64_t at; /* the first that has not come; 0 = none */
+};
+
+int64_t calendar_next(const struct calendar *c, int64_t after) {
+  int64_t next;
+  return cron_next(&c->cron, &c->zone, after, &next) ? next : 0;
+}
+
+/* Answers whether it has come to the end within so many steps. */
+static bool go(struct walk *w, int64_t from, uint64_t steps) {
+  w->count = 0;
+  w->at = from;
+  while (w->at && schedule_due_at(w->schedule, w->at) <= w->now) {
+    if (w->count == steps) return false;
+    int64_t *place = &w->last[w->count % SCHEDULE_TIMES_MAX];
+    if (w->count >= SCHEDULE_TIMES_MAX) w->older_until = *place;
+    *place = w->at;
+    w->count++;
+    w->at = calendar_next(w->calendar, w->at);
+  }
+  return true;
+}
+
+static void go_all(struct walk *w, int64_t from) {
+  if (go(w, from, STEPS_MAX)) return;
+  int64_t length = w->at - from;
+  w->has_jumped = true;
+  do {
+    length *= 2;
+    bool whole = length >= w->now - from;
+    int64_t begin = whole ? from : calendar_next(w->calendar, w->now - length);
+    (void)go(w, begin, UINT64_MAX);
+    if (whole) return;
+  } while (w->count <= SCHEDULE_TIMES_MAX);
+}
+
+void calendar_come(const struct calendar *c, const struct schedule *s, int64_t now,
+                   struct arena *arena, struct fire_schedule_args *out) {
+  struct walk *w = ARENA_NEW(arena, struct walk);
+  *w = (struct walk){.calendar = c, .schedule = s, .now = now};
+  int64_t first = s->starts_after ? calendar_next(c, s->starts_after) : s->next_at;
+  if (first) go_all(w, first);
+  bool more = w->count > SCHEDULE_TIMES_MAX;
+  uint32_t count = more ? SCHEDULE_TIMES_MAX : (uint32_t)w->count;
+  int64_t *times = ARENA_ARRAY(arena, int64_t, count + 1);
+  for (uint32_t i = 0; i < count; i++)
+    times[i] = w->last[(w->count - count + i) % SCHEDULE_TIMES_MAX];
+  out->times = times;
+  out->count = count;
+  out->older_until = more ? w->older_until : 0;
+  uint64_t older = w->count - count;
+  if (w->has_jumped || older > SCHEDULE_TIMES_MAX) older = SCHEDULE_TIMES_MAX;
+  out->older_count = (uint32_t)older;
+  out->following = w->at;
+}
+
+void calendar_span(const struct calendar *c, const struct schedule *s, struct arena *arena,
+                   struct fire_schedule_args *out) {
+  if (!s->backfill_from || text_nonempty(s->waiting)) return;
+  int64_t *times = ARENA_ARRAY(arena, int64_t, SPAN_MAX);
+  int64_t at = calendar_next(c, s->backfill_from - 1);
+  for (; at && at < s->backfill_until && out->span_count < SPAN_MAX; at = calendar_next(c, at))
+    times[out->span_count++] = at;
+  out->span = times;
+  out->span_goes_on = at && at < s->backfill_until ? at : 0;
+}

@@ -1,0 +1,425 @@
+/*
+ * doctor: is the store healthy, and is its work done (U-76, CL-30)?
+ *
+ * Reads heads of indexes, never what is behind them: it costs the same on a store of any size. Over HTTP
+ * it runs on the thread that others wait for, who get their turn between two looks.
+ */
+#include "engine/impl.h"
+#include "engine/doctor/zone_check.h"
+#include "op/claim/candidates.h"
+#include "op/limit/place.h"
+#include "store/calls.h"
+
+#include "flowfabric/limit.h"
+#include "flowfabric/signal.h"
+#include "flowfabric/worker.h"
+
+#define LATE_MS 60000
+#define SKEW_MS 2000
+#define STEP_RECENT_MS 86400000
+#define PAGE 100 /* of each index; lanes that are looked into */
+#define LANES_MAX 10000
+#define WORKERS_MAX 1000
+#define LIMITS_MAX 1000
+#define MIB 1048576.0
+#define NEARLY_FULL 0.9
+
+struct doctor {
+  struct engine *e;
+  struct arena *arena;
+  struct ff_check *check; /* the one that is being made */
+  struct find_overdue_result overdue;
+  struct ff_lanes lanes;
+};
+
+#define SAY(d, word, ...)                                      \
+  ((d)->check->status = (uint8_t)FF_check_status_##word,       \
+   (d)->check->detail = arena_printf((d)->arena, __VA_ARGS__))
+
+/* For "100 or more": a full page says nothing of what is behind it. */
+static const char *or_more(uint32_t count) { return count == PAGE ? " or more" : ""; }
+
+/* ---- the store ---- */
+
+/* A full store still reads: nothing else here would tell. It refuses purges too, so its limit comes first. */
+static enum ff_rc check_store(struct doctor *d, struct ff_error *error) {
+  struct find_overdue_args args = {.size = sizeof args, .limit = PAGE, .late_ms = LATE_MS};
+  struct store_use use;
+  int64_t began_us = clock_monotonic_us();
+  TRY(read_step(d->e, OP_find_overdue, &args, &d->overdue, d->arena, error));
+  long long took_ms = (clock_monotonic_us() - began_us) / 1000;
+  TRY(store_room(d->e->store, &use, error));
+  double used = (double)use.used / MIB, limit = (double)use.limit / MIB;
+  if (use.eviction[0])
+    SAY(d, fail, "maxmemory-policy is now %s, which lets the server delete runs when memory is "
+        "low; set it to noeviction", use.eviction);
+  else if (use.limit && use.used > use.limit)
+    SAY(d, fail,
+        "memory is full (%.1f of %.1f MiB used), so the store rejects all writes; raise %s, then "
+        "delete finished runs (trim_retention)",
+        used, limit, use.setting);
+  else if (use.limit && used > NEARLY_FULL * limit)
+    SAY(d, warn,
+        "memory is nearly full (%.1f of %.1f MiB used), and a full store rejects all writes; raise "
+        "%s or delete finished runs (trim_retention)",
+        used, limit, use.setting);
+  else if (use.refuses || use.waits) SAY(d, warn, "responds in %lld ms, but accepts no writes: %s",
+                                         took_ms, use.refuses ? use.refuses : use.waits);
+  else if (use.risk) SAY(d, warn, "responds in %lld ms, but %s", took_ms, use.risk);
+  else SAY(d, ok, "responds in %lld ms", took_ms);
+  return FF_OK;
+}
+
+static enum ff_rc check_durability(struct doctor *d, struct ff_error *error) {
+  const char *durability = d->e->store->traits.durability, *remedy = d->e->store->traits.remedy;
+  (void)error;
+  if (strncmp(durability, "fsync", 5) == 0) SAY(d, ok, "%s", durability);
+  else SAY(d, warn, "%s: acknowledged work can be lost%s%s", durability, remedy ? "; " : "",
+           remedy ? remedy : "");
+  return FF_OK;
+}
+
+static enum ff_rc check_schema(struct doctor *d, struct ff_error *error) {
+  const struct op_config *c = &d->e->config;
+  TRY(settle_partitions(d->e, true, error));
+  const struct store_traits *t = &d->e->store->traits;
+  SAY(d, ok, "format %d%s; %u flow, %u budget and %u quota partitions, as configured",
+      t->schema_generation,
+      t->schema_generation < t->newest_generation
+          ? " (run `ff schema upgrade` before you start a newer version)"
+          : "",
+      c->flow_partitions, c->budget_partitions, c->quota_partitions);
+  return FF_OK;
+}
+
+/* The last time that somebody set it, seen by this process or written down by another; absent when nobody has. */
+static struct ff_str last_step(const struct doctor *d, bool *recent) {
+  const struct store_time *t = &d->e->store->time;
+  int64_t at = atomic_load(&t->step_time), step_ms = atomic_load(&t->step_ms);
+  if (!at) at = d->e->time.kept.step_time, step_ms = d->e->time.kept.step_ms;
+  int64_t ago_ms = store_now(d->e) - at;
+  *recent = at && ago_ms < STEP_RECENT_MS;
+  if (!at) return TEXT_LIT("");
+  const char *way = step_ms < 0 ? "back" : "forward";
+  double by_s = (double)(step_ms < 0 ? -step_ms : step_ms) / 1000.0;
+  return arena_printf(d->arena,
+                      "; it was set %s by %.1f s, %.1f min ago, which shifts dates but not "
+                      "durations (see doc/reference/time.md)",
+                      way, by_s, (double)ago_ms / 60000.0);
+}
+
+/* As the answers of this moment have shown it. */
+static enum ff_rc check_clock(struct doctor *d, struct ff_error *error) {
+  int64_t ahead = d->e->store->time.given
+                      ? 0
+                      : store_now(d->e) + store_clock_ahead(d->e) - clock_wall_ms();
+  long long apart = ahead < 0 ? -ahead : ahead;
+  const char *where = ahead < 0 ? "behind" : "ahead of";
+  bool recent;
+  struct ff_str step = last_step(d, &recent);
+  (void)error;
+  SAY(d, ok,
+      "the store's clock is %lld ms %s this machine's"
+      TEXT_FMT, apart, where, TEXT_ARG(step));
+  if (apart > SKEW_MS || recent) d->check->status = FF_check_status_warn;
+  return FF_OK;
+}
+
+static enum ff_rc check_secrets(struct doctor *d, struct ff_error *error) {
+  struct ff_list_waitpoint_hmac_kids_args args = {.size = sizeof args};
+  struct ff_list_waitpoint_hmac_kids_result kids;
+  TRY(read_step(d->e, OP_list_waitpoint_hmac_kids, &args, &kids, d->arena, error));
+  if (text_nonempty(kids.current_kid))
+    SAY(d, ok, "waitpoint tokens are signed with key " TEXT_FMT "; older keys still accepted: %zu",
+        TEXT_ARG(kids.current_kid), kids.verifying.count);
+  else SAY(d, fail, "no signing key exists, so waitpoint tokens cannot be created or verified");
+  return FF_OK;
+}
+
+/* ---- what must happen by itself ---- */
+
+/* When it should look next. What is due is looked for when it is, not at intervals. */
+static int64_t next_look(const struct engine *e, int scanner) {
+  if (scanner == SCANNER_CANCELS) return atomic_load(&e->duties.next_cancel);
+  if (scanner == SCANNER_SCHEDULES) return atomic_load(&e->duties.next_schedule);
+  if (scanner == SCANNER_UNBLOCK) return atomic_load(&e->duties.next_unblock);
+  if (scanner != SCANNER_PURGE && (SCANNERS_SWEEP & SCANNER_BIT(scanner)))
+    return atomic_load(&e->duties.next_sweep);
+  return scan_next(e);
+}
+
+/* By three intervals. 0: the first look is just about to begin. */
+static bool is_late(const struct engine *e, int scanner) {
+  int64_t next = next_look(e, scanner);
+  int64_t last = atomic_load(&e->duties.scanners[scanner].last_started_at);
+  int64_t since = next > last ? next : last, now = store_now(e);
+  return e->duties.intervals_ms[scanner] && since && now > since &&
+         now - since > 3 * e->duties.intervals_ms[scanner];
+}
+
+static bool is_off(const struct engine *e, int scanner) { return !e->duties.intervals_ms[scanner]; }
+
+static struct ff_str name_scanners(const struct doctor *d,
+                                   bool (*which)(const struct engine *, int scanner)) {
+  struct ff_str names = {0};
+  for (int i = 0; i < SCANNER_COUNT; i++)
+    if (which(d->e, i))
+      names = arena_printf(d->arena, TEXT_FMT "%s%s", TEXT_ARG(names), names.len ? ", " : "",
+                           scanner_infos[i].name);
+  return names;
+}
+
+/* They may run in another process: then only what they have left undone shows that they do not. */
+static enum ff_rc check_scanners(struct doctor *d, struct ff_error *error) {
+  const struct find_overdue_result *o = &d->overdue;
+  bool here = !d->e->options.open.no_scanners;
+  struct ff_str late = {0}, off = {0};
+  struct ff_id id;
+  (void)error;
+  if (here) late = name_scanners(d, is_late), off = name_scanners(d, is_off);
+  exec_id_format(o->first_due, &id);
+  if (late.len) SAY(d, fail,
+                    "these scanners are more than three intervals late: "
+                    TEXT_FMT, TEXT_ARG(late));
+  else if (o->due)
+    SAY(d, warn, "runs overdue by more than a minute: %u%s, for example %s%s", o->due,
+        or_more(o->due), id.text, here ? "" : "; no scanners run in this process");
+  else if (off.len) SAY(d, warn,
+                        "nothing is overdue, but these scanners are disabled: "
+                        TEXT_FMT, TEXT_ARG(off));
+  else SAY(d, ok, "nothing is overdue%s", here ? "" : "; no scanners run in this process");
+  return FF_OK;
+}
+
+static enum ff_rc check_leases(struct doctor *d, struct ff_error *error) {
+  const struct find_overdue_result *o = &d->overdue;
+  struct ff_id id;
+  (void)error;
+  exec_id_format(o->first_lease, &id);
+  if (o->leases)
+    SAY(d, warn, "runs that lost their worker more than a minute ago: %u%s, for example %s",
+        o->leases, or_more(o->leases), id.text);
+  else SAY(d, ok, "no lease has been expired for more than a minute");
+  return FF_OK;
+}
+
+static enum ff_rc check_cancels(struct doctor *d, struct ff_error *error) {
+  struct list_owing_flows_args args = {.size = sizeof args, .limit = PAGE};
+  struct list_owing_flows_result owing;
+  uint32_t stuck = 0;
+  struct ff_id id;
+  TRY(read_step(d->e, OP_list_owing_flows, &args, &owing, d->arena, error));
+  while (stuck < owing.count && owing.items[stuck].due_at < d->overdue.now - LATE_MS) stuck++;
+  if (stuck) uuid_format_id(owing.items[0].flow_id, &id);
+  if (stuck)
+    SAY(d, warn, "cancelled flows that still have runs to cancel: %u%s, for example %s", stuck,
+        or_more(stuck), id.text);
+  else SAY(d, ok, "no flow cancellation is overdue");
+  return FF_OK;
+}
+
+/* What SQL has handed in, and nobody could take. */
+static enum ff_rc check_submissions(struct doctor *d, struct ff_error *error) {
+  struct list_refused_args args = {.size = sizeof args, .limit = PAGE};
+  struct list_refused_result refused;
+  struct ff_id id;
+  TRY(read_step(d->e, OP_list_refused, &args, &refused, d->arena, error));
+  const struct submission *first = refused.count ? refused.items[0] : NULL;
+  if (first) exec_id_format((struct exec_id){first->partition, first->execution_id}, &id);
+  if (first)
+    SAY(d, warn, "SQL submissions that could not become runs: %u%s, for example %s: " TEXT_FMT,
+        refused.count, or_more(refused.count), id.text, TEXT_ARG(first->problem));
+  else SAY(d, ok, "no SQL submission was rejected");
+  return FF_OK;
+}
+
+/* Limits with and without a key stand together. What nobody has defined bounds nothing: perhaps a misspelt name. */
+static enum ff_rc check_limits(struct doctor *d, struct ff_error *error) {
+  struct ff_list_limits_args args = {.size = sizeof args, .limit = LIMITS_MAX};
+  struct ff_list_limits_result found;
+  struct ff_str unknown = {0};
+  size_t defined = 0, full = 0;
+  TRY(read_step(d->e, OP_list_limits, &args, &found, d->arena, error));
+  for (size_t i = 0, next; i < found.limits.count; i = next) {
+    struct ff_str name = limit_base(found.limits.items[i].limit);
+    bool known = false;
+    for (next = i; next < found.limits.count; next++) {
+      const struct ff_limit *l = &found.limits.items[next];
+      if (!text_equal(limit_base(l->limit), name)) break;
+      known |= l->defined;
+      full += l->waits;
+    }
+    defined += known;
+    if (!known) unknown = name;
+  }
+  if (text_present(unknown))
+    SAY(d, warn, "runs use the limit " TEXT_FMT ", which is not defined and has no effect; "
+                                                  "define it or correct the name",
+        TEXT_ARG(unknown));
+  else SAY(d, ok, "%zu defined, %zu with waiting runs", defined, full);
+  return FF_OK;
+}
+
+/* ---- who works ---- */
+
+static enum ff_rc check_lanes(struct doctor *d, struct ff_error *error) {
+  struct ff_list_lanes_args args = {.size = sizeof args, .limit = LANES_MAX};
+  struct ff_list_lanes_result found;
+  size_t states[FF_lane_state_COUNT] = {0};
+  TRY(read_step(d->e, OP_list_lanes, &args, &found, d->arena, error));
+  d->lanes = found.lanes;
+  for (size_t i = 0; i < d->lanes.count; i++) states[d->lanes.items[i].state]++;
+  SAY(d, ok, "queues: %zu in total, %zu paused, %zu draining, %zu disabled", d->lanes.count,
+      states[FF_lane_state_paused], states[FF_lane_state_draining],
+      states[FF_lane_state_disabled]);
+  if (states[FF_lane_state_active] < d->lanes.count) d->check->status = FF_check_status_warn;
+  return FF_OK;
+}
+
+static bool is_served(const struct ff_workers *workers, struct ff_str lane) {
+  for (size_t i = 0; i < workers->count; i++)
+    for (size_t k = 0; k < workers->items[i].lanes.count; k++)
+      if (text_equal(workers->items[i].lanes.items[k], lane)) return true;
+  return false;
+}
+
+/* What a lane offers first, if it has any. */
+static enum ff_rc first_waiting(struct doctor *d, struct ff_str lane, struct ff_execution *out,
+                                bool *any, struct ff_error *error) {
+  struct ff_scan_eligible_executions_args scan = {.size = sizeof scan, .lane_id = lane, .limit = 1};
+  struct ff_scan_eligible_executions_result found;
+  struct ff_describe_execution_args describe = {.size = sizeof describe};
+  struct ff_describe_execution_result first;
+  *any = false;
+  TRY(read_step(d->e, OP_scan_eligible_executions, &scan, &found, d->arena, error));
+  if (!found.executions.count) return FF_OK;
+  describe.execution_id = ff_text(found.executions.items[0].execution_id.text);
+  TRY(read_step(d->e, OP_describe_execution, &describe, &first, d->arena, error));
+  *any = first.outcome == FF_outcome_ok;
+  *out = first.execution;
+  return FF_OK;
+}
+
+/* Workers need not register: some of what was offered before it may be in their hands. */
+static enum ff_rc is_worked_on(struct doctor *d, const struct ff_execution *first, bool *out,
+                               struct ff_error *error) {
+  struct sample_executions_args args = {.query = {.size = sizeof args.query,
+                                                  .lane_id = first->lane_id,
+                                                  .public_state = TEXT_LIT("active"),
+                                                  .created_to = first->created_at + 1,
+                                                  .limit = 1,
+                                                  .newest_first = true}};
+  struct sample_executions_result found;
+  TRY(read_step(d->e, OP_sample_executions, &args, &found, d->arena, error));
+  *out = found.found.executions.count > 0;
+  return FF_OK;
+}
+
+/* Has work of the lane waited for long, with nobody there to take it? */
+static enum ff_rc is_deserted(struct doctor *d, const struct ff_workers *workers,
+                              const struct ff_lane *lane, bool *out, struct ff_error *error) {
+  struct ff_execution first;
+  bool any, worked_on;
+  *out = false;
+  if (!lane_state_gives_work((enum ff_lane_state)lane->state) || is_served(workers, lane->lane_id))
+    return FF_OK;
+  TRY(first_waiting(d, lane->lane_id, &first, &any, error));
+  if (!any || first.last_transition_at > d->overdue.now - LATE_MS) return FF_OK;
+  TRY(is_worked_on(d, &first, &worked_on, error));
+  *out = !worked_on;
+  return FF_OK;
+}
+
+static enum ff_rc check_workers(struct doctor *d, struct ff_error *error) {
+  struct ff_list_workers_args args = {.size = sizeof args, .limit = WORKERS_MAX};
+  struct ff_list_workers_result found;
+  struct ff_str first = {0};
+  uint32_t deserted = 0;
+  TRY(read_step(d->e, OP_list_workers, &args, &found, d->arena, error));
+  for (size_t i = 0; i < d->lanes.count && i < PAGE; i++) {
+    bool is;
+    TRY(is_deserted(d, &found.workers, &d->lanes.items[i], &is, error));
+    if (is && !deserted++) first = d->lanes.items[i].lane_id;
+    service_give_way(d->e);
+  }
+  if (deserted)
+    SAY(d, warn,
+        "queues whose runs have waited more than a minute without a worker: %u, for example "
+        TEXT_FMT, deserted, TEXT_ARG(first));
+  else SAY(d, ok, "%zu registered; no queue is missing a worker", found.workers.count);
+  return FF_OK;
+}
+
+/* Schedules that outlived their task fire for ever, and nothing executes their runs. */
+static enum ff_rc check_tasks(struct doctor *d, struct ff_error *error) {
+  struct ff_list_tasks_args args = {.size = sizeof args, .limit = 1000};
+  struct ff_list_schedules_args schedule_args = {.size = sizeof schedule_args, .limit = 1000};
+  struct ff_list_tasks_result found;
+  struct ff_list_schedules_result schedules;
+  size_t paused = 0;
+  TRY(read_step(d->e, OP_list_tasks, &args, &found, d->arena, error));
+  TRY(read_step(d->e, OP_list_schedules, &schedule_args, &schedules, d->arena, error));
+  for (size_t i = 0; i < found.tasks.count; i++) paused += found.tasks.items[i].paused_at != 0;
+  if (schedules.orphaned.count)
+    SAY(d, warn,
+        "schedules whose task no running worker defines: %zu, for example " TEXT_FMT "; if the "
+        "task was removed, delete the schedule with `ff schedule delete`",
+        schedules.orphaned.count, TEXT_ARG(schedules.orphaned.items[0]));
+  else SAY(d, ok, "%zu registered, %zu paused", found.tasks.count, paused);
+  if (paused) d->check->status = FF_check_status_warn;
+  return FF_OK;
+}
+
+/* ---- */
+
+/* Of the rows that the looks before this one, and the calls and scanners of this process, came upon. */
+static enum ff_rc check_rows(struct doctor *d, struct ff_error *error) {
+  unsigned long long count = atomic_load(&d->e->unreadable.rows);
+  (void)error;
+  if (count)
+    SAY(d, fail, "unreadable rows in the store: %llu; the log names each row and field", count);
+  else SAY(d, ok, "no unreadable rows found");
+  return FF_OK;
+}
+
+static enum ff_rc check_zones(struct doctor *d, struct ff_error *error) {
+  (void)error;
+  zone_check(store_now(d->e) + store_clock_ahead(d->e), d->arena, d->check);
+  return FF_OK;
+}
+
+static const struct {
+  const char *name;
+  enum ff_rc (*look)(struct doctor *, struct ff_error *);
+} checks[] = {{"store", check_store},       {"durability", check_durability},
+              {"schema", check_schema},     {"clock", check_clock},
+              {"secrets", check_secrets},   {"scanners", check_scanners},
+              {"leases", check_leases},     {"cancels", check_cancels},
+              {"lanes", check_lanes},       {"workers", check_workers},
+              {"limits", check_limits},     {"rows", check_rows},
+              {"submissions", check_submissions},
+              {"zones", check_zones},       {"tasks", check_tasks}};
+
+enum ff_rc doctor_run(struct engine *e, const void *args, void *result, struct ff_error *error) {
+  struct ff_check items[ARRAY_LEN(checks)];
+  struct arena arena;
+  struct doctor d = {.e = e, .arena = &arena};
+  size_t count = 0;
+  bool answers = true;
+  (void)args, (void)error;
+  arena_init(&arena);
+  while (answers && count < ARRAY_LEN(checks)) {
+    struct ff_error why;
+    d.check = &items[count];
+    d.check->name = ff_text(checks[count].name);
+    bool seen = checks[count].look(&d, &why) == FF_OK;
+    if (!seen) SAY(&d, fail, "%s: %s", ff_code_name(why.code), why.detail);
+    answers = seen || count > 0; /* each further look would wait as long in vain */
+    count++;
+    service_give_way(e);
+  }
+  struct ff_doctor_result view = {.checks = {items, count}};
+  values_deep_copy(op_infos[OP_doctor].result, &view, result, (struct ff_memory **)result);
+  arena_fini(&arena);
+  return FF_OK;
+}

@@ -1,0 +1,54 @@
+/*
+ * Writer slots: each is a writer session of the store and the batch under way on it.
+ *
+ * A slot belongs to the thread that took it, which leads its batch, and needs no lock. A thread that gives one up
+ * hands it to the next leader:
+ *
+ *   calls at work     who leads                         who sleeps
+ *   fewer than 8      a caller, until it is answered    the other callers
+ *   8 and more        a leader thread, batch by batch   all callers
+ *   asynchronous      the service thread; leader threads where 8 requests wait and the store takes several writers
+ *
+ * Leader threads begin with the first load and stay. There are as many as slots, so that one is there for each slot
+ * that is free; where the system refuses so many, callers lead.
+ */
+#ifndef ENGINE_EXECUTOR_SLOTS_H
+#define ENGINE_EXECUTOR_SLOTS_H
+
+#include "engine/executor/batch.h"
+
+#include <pthread.h>
+
+#define SLOTS_MAX 8
+
+struct slots {
+  struct batch batches[SLOTS_MAX];
+  uint32_t count;        /* 0: the store is read-only */
+  _Atomic uint32_t free; /* a bit each */
+  struct leader {
+    struct engine *engine;
+    pthread_t thread;
+    struct park park;
+  } leaders[SLOTS_MAX];
+  _Atomic uint32_t leader_count;
+  _Atomic uint32_t idle_leaders; /* a bit each */
+  _Atomic bool leaders_wanted;   /* the service thread is to start them */
+  _Atomic bool stopping;
+};
+
+/* NULL when all are taken. */
+struct batch *slot_take(struct engine *);
+/* To the next leader, if anything waits. */
+void slot_give(struct batch *);
+/* No batch is under way. */
+bool slots_all_free(const struct slots *);
+
+/* Do leader threads lead, so that callers only need to sleep? */
+bool leaders_lead(struct engine *);
+/* Wakes one if a slot is free. */
+void leaders_wake(struct engine *);
+/* Sees to it that somebody leads what waits. The service thread's. */
+void leaders_serve(struct engine *);
+void leaders_stop(struct engine *);
+
+#endif

@@ -1,0 +1,67 @@
+/*
+ * Calls that wait until a commit brings what they want.
+ *
+ * Claims wait for eligible work: the batch that makes some takes a claim along, and the same commit answers it. Watches
+ * (wait_execution, tail_stream, subscriptions …) wait for a change, and look again after the commit that made it.
+ * effects.h says when each wakes.
+ */
+#ifndef ENGINE_EXECUTOR_WAITERS_H
+#define ENGINE_EXECUTOR_WAITERS_H
+
+#include "engine/executor/call.h"
+#include "op/execution/execution.h"
+
+#define WATCH_BUCKETS 256
+#define READY_LANES 64
+
+/* engine.lock guards it. Counts may be read without: a call looks once more after it has joined. */
+struct waiters {
+  struct call_list claims;                 /* the one that has waited longest is first */
+  struct call_list watches[WATCH_BUCKETS]; /* by what they watch */
+  _Atomic uint32_t watch_count;
+  /* Lanes (hashes) in which commits have made work eligible, with several writers: a claim that looked before such a
+   * commit and comes to wait after it would miss it. */
+  uint64_t ready_lanes[READY_LANES];
+  _Atomic uint64_t ready_count; /* there have been so many; the last of them are known */
+};
+
+/* ---- claims; engine.lock held where nothing else is said ---- */
+void claims_add(struct engine *, struct call *);
+bool claim_suits(const struct call *, const struct execution *);
+/* Out of the list, for a batch to run: the first that can take this work; NULL = none. Takes the lock. */
+struct call *claims_take_for(struct engine *, const struct execution *);
+/* The arguments of the first claim that waits in the lane, for that lane alone; NULL = none. For its declarations only.
+ * Takes the lock. */
+const struct acquire_args *claims_peek(struct engine *, struct ff_str lane, struct arena *);
+void claim_retry(struct engine *, struct call *);
+void claims_retry_all(struct engine *);
+/* Ends the asynchronous claims of a worker that has died, so that they get none of its runs. Takes the lock. */
+void claims_end_of_worker(struct engine *, struct ff_str worker_instance_id);
+/* One claim of each kind tries for all that wait; when it finds work the next two of its kind try. */
+void claims_poll(struct engine *);
+void claims_poll_next(struct engine *, const struct call *found);
+
+/* ---- watches; engine.lock held ---- */
+void watch_add(struct engine *, struct call *);
+void watch_remove(struct engine *, struct call *);
+enum watch_change { WATCH_STATE, WATCH_STREAM, WATCH_EVENTS /* of no execution: exec_id {0} */ };
+/* Calls that wait for this change of it go to `taken`, to look again. */
+void watches_take(struct engine *, struct exec_id, enum watch_change, struct call_list *taken);
+/* The same for calls of watch_runs to which this new state of a run may matter. */
+void watches_take_for_run(struct engine *, const struct execution *, struct call_list *taken);
+uint32_t watches_count_runs(const struct engine *); /* of all those calls */
+void watches_look_again(struct engine *);
+void watches_drop(struct engine *, void (*drop)(struct call_list *));
+/* Others commit what is waited for, and nobody tells this engine: it must look by itself. */
+bool watches_blind(const struct engine *);
+
+static inline uint32_t waiters_count(const struct waiters *w) {
+  return w->claims.count + w->watch_count;
+}
+
+/* ---- both; engine.lock held ---- */
+/* Answers asynchronous ones whose time is over; a caller that sleeps watches its own clock. */
+void waiters_expire(struct engine *, int64_t now);
+int64_t waiters_deadline(const struct engine *); /* of the asynchronous ones */
+
+#endif

@@ -1,0 +1,452 @@
+/*
+ * search: the operation, and the thread that goes on following the store (search.h).
+ *
+ * Nothing is followed before somebody has searched, unless $FF_SEARCH says so. A search first looks at what is new,
+ * for a moment: in a store of usual size it finds everything. Callers of asynchronous forms wait for the thread here,
+ * not for the service thread, which others need.
+ */
+#include "engine/search/search.h"
+
+#include "base/thread.h"
+#include "store/calls.h"
+
+#include <stdlib.h>
+
+enum {
+  PAGE_DEFAULT = 50,
+  PAGE_MAX = 1000,
+  CHUNK = 128,        /* hits looked up at once */
+  WORDS_MAX_BYTES = 1024,
+  ID_BEGINNING = 8    /* digits */
+};
+#define CATCH_UP_US 25000   /* of a server, which has others to answer */
+#define PATIENCE_US 2000000 /* of a program that has nobody else to see to it */
+#define LOOK_US 40000 /* through hits that a filter leaves out */
+#define BUSY_SHARE 8 /* an eighth of the time at most, while there are calls */
+#define REST_US 1000000
+#define REST_MAX_US 60000000
+#define AGAIN_US 5000000 /* after a failure */
+
+struct search {
+  char path[SEARCH_PATH_MAX]; /* of the index */
+  enum { WHEN_ASKED, PAYLOADS, OFF } setting;
+  pthread_mutex_t lock; /* of the follower */
+  struct search_follower follower;
+  uint64_t seen; /* engine.batches when there was nothing new; the follower's */
+  bool knows;    /* and there was a time like that */
+  bool fills;    /* the thread has much to look at: whoever searches does not wait for that */
+  /* engine.lock */
+  pthread_t thread;
+  bool started, stopping;
+  struct call_list calls;
+  struct park park;
+};
+
+/* ---- the setting ---- */
+
+enum ff_rc search_configure(struct engine *e, struct ff_str url, struct ff_error *error) {
+  const char *text = getenv("FF_SEARCH");
+  struct search *s = e->search = heap_zalloc(sizeof *s);
+  pthread_mutex_init(&s->lock, NULL);
+  if (e->slots.count) search_file_place(url, s->path);
+  if (!text || !*text || strcmp(text, "tags") == 0) return FF_OK;
+  s->setting = strcmp(text, "off") == 0 ? OFF : PAYLOADS;
+  if (s->setting == OFF || strcmp(text, "payloads") == 0) return FF_OK;
+  return error_field(error, FF_CODE_config, "FF_SEARCH",
+                     "must be tags, payloads or off, got \"%.64s\"", text);
+}
+
+/* ---- following; the lock is held ---- */
+
+static enum ff_rc open_index(struct engine *e, struct ff_error *error) {
+  struct search *s = e->search;
+  if (s->follower.file) return FF_OK;
+  return follower_open(&s->follower, e, s->path, s->setting == PAYLOADS, error);
+}
+
+/* Nothing has been written since there was nothing new: only where all that is written comes through here. */
+static bool is_current(const struct engine *e) {
+  const struct search *s = e->search;
+  return s->knows && !e->store->traits.shared && s->seen == atomic_load(&e->counts.batches);
+}
+
+/* A batch counts when it begins, and has its slot until it has taken effect. */
+static enum ff_rc follow(struct engine *e, bool *more, struct ff_error *error) {
+  struct search *s = e->search;
+  uint64_t batches = atomic_load(&e->counts.batches);
+  bool rests = slots_all_free(&e->slots);
+  *more = false;
+  if (is_current(e)) return FF_OK;
+  TRY(follower_step(&s->follower, more, error));
+  s->knows = rests && !*more;
+  s->seen = batches;
+  return FF_OK;
+}
+
+static enum ff_rc catch_up(struct engine *e, struct ff_error *error) {
+  int64_t until_us = clock_monotonic_us() + (e->options.open.share ? CATCH_UP_US : PATIENCE_US);
+  bool more;
+  TRY(open_index(e, error));
+  if (e->search->fills) return FF_OK;
+  do TRY(follow(e, &more, error));
+  while (more && (e->options.manual || clock_monotonic_us() < until_us));
+  return FF_OK;
+}
+
+/* ---- what is asked for ---- */
+
+struct question {
+  struct ff_search_args args; /* what is empty is absent: forms send it so */
+  struct buffer words; /* folded, with marks */
+  uint32_t states, limit;
+  int64_t before;       /* a place; INT64_MAX: from the newest on */
+  uint8_t id[16];       /* the ids that begin so, when id_len */
+  size_t id_len;
+};
+
+static enum ff_rc no_such_state(struct ff_str word, struct ff_error *error) {
+  struct buffer all;
+  const char *name;
+  buffer_init(&all);
+  for (int i = 0; (name = ff_word(FF_WORD_public_state, i)); i++)
+    buffer_printf(&all, "%s%s", i ? ", " : "", name);
+  enum ff_rc rc = error_field(error, FF_CODE_invalid_input, "public_state",
+                              "unknown state `%.*s`; use one of %s",
+                              (int)(word.len < 64 ? word.len : 64), word.ptr, all.ptr);
+  buffer_fini(&all);
+  return rc;
+}
+
+static enum ff_rc read_states(struct ff_str words, uint32_t *states, struct ff_error *error) {
+  *states = text_nonempty(words) ? 0 : UINT32_MAX;
+  for (size_t at = 0; text_nonempty(words) && at <= words.len;) {
+    const char *comma = memchr(words.ptr + at, ',', words.len - at);
+    size_t len = comma ? (size_t)(comma - words.ptr) - at : words.len - at;
+    int state = ff_word_parse(FF_WORD_public_state, text_of(words.ptr + at, len));
+    if (state < 0) return no_such_state(text_of(words.ptr + at, len), error);
+    *states |= UINT32_C(1) << state;
+    at += len + 1;
+  }
+  return FF_OK;
+}
+
+/* How those states end, when it is one way. */
+static void mark_end(struct question *q) {
+  static const uint8_t ends[FF_public_state_COUNT] = {
+      [FF_public_state_completed] = FF_terminal_outcome_success,
+      [FF_public_state_failed] = FF_terminal_outcome_failed,
+      [FF_public_state_cancelled] = FF_terminal_outcome_cancelled,
+      [FF_public_state_expired] = FF_terminal_outcome_expired,
+      [FF_public_state_skipped] = FF_terminal_outcome_skipped};
+  int found = -1;
+  for (int i = 0; i < FF_public_state_COUNT; i++) {
+    if (!(q->states >> i & 1)) continue;
+    if (found >= 0 && found != ends[i]) return;
+    found = ends[i];
+  }
+  char end = (char)('0' + found);
+  if (found >= 0) words_mark(WORDS_END, text_of(&end, 1), &q->words);
+}
+
+static int hex_digit(char c) {
+  static const char digits[] = "0123456789abcdef0123456789ABCDEF";
+  const char *at = c ? strchr(digits, c) : NULL;
+  return at ? (int)(at - digits) % 16 : -1;
+}
+
+/* `149.01a2a08b-8d76`, `{fp:149}:01a2…` and `01a2a08b`: what people copy, whole or in part. */
+static void read_id(struct question *q) {
+  struct ff_str text = q->args.words;
+  uint8_t digits = 0;
+  while (text.len && *text.ptr == ' ') text = text_of(text.ptr + 1, text.len - 1);
+  while (text.len && text.ptr[text.len - 1] == ' ') text.len--;
+  size_t skip = text.len && text.ptr[0] == '{' ? 4 : 0;
+  while (skip < text.len && text.ptr[skip] >= '0' && text.ptr[skip] <= '9') skip++;
+  bool part = skip < text.len && (text.ptr[skip] == '.' || text.ptr[skip] == '}');
+  for (size_t i = !part ? 0 : skip + (text.ptr[skip] == '}' ? 2 : 1); i < text.len; i++) {
+    int digit = hex_digit(text.ptr[i]);
+    if (text.ptr[i] == '-') continue;
+    if (digit < 0 || digits == 32) return;
+    q->id[digits / 2] = (uint8_t)(digits % 2 ? q->id[digits / 2] | digit : digit << 4);
+    digits++;
+  }
+  if (digits >= ID_BEGINNING) q->id_len = digits / 2;
+}
+
+/* A single character would merge too many words of a large index. */
+static void mark_prefix(struct buffer *words) {
+  const char *end = words->ptr + words->len;
+  if (words->len >= 2 && end[-1] != ' ' && end[-2] != ' ') buffer_append_char(words, '*');
+}
+
+static void leave_out_empty(struct ff_str *text) {
+  if (!text->len) *text = (struct ff_str){0};
+}
+
+static enum ff_rc read_question(const struct ff_search_args *args, struct question *q,
+                                struct ff_error *error) {
+  *q = (struct question){.args = *args, .before = INT64_MAX};
+  struct ff_search_args *a = &q->args;
+  leave_out_empty(&a->public_state);
+  leave_out_empty(&a->execution_kind);
+  leave_out_empty(&a->lane_id);
+  TRY(text_check(a->words, "words", WORDS_MAX_BYTES, error));
+  TRY(text_check(a->execution_kind, "execution_kind", NAME_MAX_BYTES, error));
+  if (text_present(a->lane_id)) TRY(lane_check(a->lane_id, "lane_id", error));
+  TRY(read_states(a->public_state, &q->states, error));
+  bool is_prefix = text_equal_c(a->match, "prefix");
+  if (a->match.len && !is_prefix && !text_equal_c(a->match, "words"))
+    return error_field(error, FF_CODE_invalid_input, "match", "must be words or prefix");
+  q->limit = !a->limit ? PAGE_DEFAULT : a->limit < PAGE_MAX ? a->limit : PAGE_MAX;
+  words_fold(a->words, &q->words);
+  if (text_nonempty(a->cursor) && q->words.len &&
+      (!parse_i64(a->cursor, &q->before) || q->before <= 0))
+    return error_field(error, FF_CODE_invalid_input, "cursor", "not a cursor returned by search");
+  if (!q->words.len && a->words.len)
+    return error_field(error, FF_CODE_invalid_input, "words",
+                       "`%.*s` must contain a letter or digit to search for",
+                       (int)(a->words.len < 64 ? a->words.len : 64), a->words.ptr);
+  if (!q->words.len) return FF_OK;
+  read_id(q);
+  if (is_prefix) mark_prefix(&q->words);
+  if (text_present(a->execution_kind)) words_mark(WORDS_KIND, a->execution_kind, &q->words);
+  if (text_present(a->lane_id)) words_mark(WORDS_LANE, a->lane_id, &q->words);
+  if (q->states != UINT32_MAX) mark_end(q);
+  return FF_OK;
+}
+
+static void start_thread(struct engine *);
+
+/* ---- answering ---- */
+
+struct answer {
+  struct arena arena;
+  struct ff_search_result view;
+  struct ff_execution *items;
+  uint32_t count, looked;
+  int64_t place; /* of the last one that was looked at */
+  bool over;     /* nothing lies behind it */
+};
+
+static bool suits(const struct question *q, const struct execution *x) {
+  const struct ff_search_args *a = &q->args;
+  return x && q->states >> execution_public_state(x) & 1 &&
+         (!text_present(a->lane_id) || text_equal(a->lane_id, x->lane_id)) &&
+         (!text_present(a->execution_kind) || text_equal(a->execution_kind, x->execution_kind));
+}
+
+/* What the index says may be old: the store is asked. */
+static enum ff_rc look_up(struct engine *e, const struct question *q,
+                          const struct search_hit *hits, uint32_t count, struct answer *a,
+                          struct ff_error *error) {
+  struct record_get *gets = ARENA_ARRAY(&a->arena, struct record_get, count + 1);
+  struct store_session *session;
+  int64_t now;
+  for (uint32_t i = 0; i < count; i++) {
+    struct execution *key = ARENA_NEW(&a->arena, struct execution);
+    key->partition = hits[i].partition;
+    key->id = hits[i].id;
+    gets[i] = (struct record_get){.kind = RECORD_KIND_execution, .key = key};
+  }
+  TRY(reader_take(e, &session, error));
+  enum ff_rc rc = store_fetch(session, &a->arena, gets, count, NULL, 0, &now, error);
+  reader_give(e, session);
+  e->counts.reads++;
+  for (uint32_t i = 0; i < count && rc == FF_OK && a->count < q->limit; i++) {
+    if (suits(q, gets[i].record)) view_execution(gets[i].record, &a->arena, &a->items[a->count++]);
+    a->place = hits[i].place;
+    a->looked++;
+  }
+  return rc;
+}
+
+static enum ff_rc find_page(struct engine *e, const struct question *q, struct answer *a,
+                            struct ff_error *error) {
+  struct search_file *file = e->search->follower.file;
+  struct search_hit *hits = ARENA_ARRAY(&a->arena, struct search_hit, CHUNK);
+  a->items = ARENA_ARRAY(&a->arena, struct ff_execution, q->limit);
+  a->place = q->before;
+  int64_t until_us = e->options.manual ? INT64_MAX : clock_monotonic_us() + LOOK_US;
+  while (!a->over && a->count < q->limit && clock_monotonic_us() < until_us) {
+    uint32_t count, before = a->looked;
+    enum ff_rc rc =
+        q->id_len ? search_find_id(file, q->id, q->id_len, CHUNK, hits, &count, error)
+                  : search_find(file, buffer_text(&q->words), a->place, CHUNK, hits, &count, error);
+    if (rc == FF_OK && count) rc = look_up(e, q, hits, count, a, error);
+    if (rc != FF_OK) return rc;
+    a->over = q->id_len || (count < CHUNK && a->looked - before == count);
+  }
+  return FF_OK;
+}
+
+/* Where an id ends with these digits, its mark takes the place of the words. */
+static enum ff_rc try_id_tail(struct engine *e, struct question *q, struct ff_error *error) {
+  struct search_hit hit;
+  struct buffer mark;
+  uint32_t count = 0;
+  buffer_init(&mark);
+  words_mark(WORDS_ID_TAIL, text_of((const char *)q->id, ID_TAIL_BYTES), &mark);
+  enum ff_rc rc =
+      search_find(e->search->follower.file, buffer_text(&mark), INT64_MAX, 1, &hit, &count, error);
+  if (count) {
+    buffer_clear(&q->words);
+    buffer_append_text(&q->words, buffer_text(&mark));
+  }
+  buffer_fini(&mark);
+  return rc;
+}
+
+/* A number may be the beginning of an id or a word: ids go first, when there are any. Of many alike only the newest are
+ * told: who wants another one writes more of it. */
+static enum ff_rc choose_way(struct engine *e, struct question *q, struct ff_error *error) {
+  struct search_hit hit;
+  uint32_t count = 0;
+  if (q->id_len)
+    TRY(search_find_id(e->search->follower.file, q->id, q->id_len, 1, &hit, &count, error));
+  if (!count && q->id_len == ID_TAIL_BYTES) TRY(try_id_tail(e, q, error));
+  if (!count) q->id_len = 0;
+  return FF_OK;
+}
+
+static enum ff_rc answer_words(struct engine *e, struct question *q, struct answer *a,
+                               struct ff_error *error) {
+  struct search *s = e->search;
+  if (s->setting == OFF)
+    return error_set(error, FF_CODE_unavailable, "search is disabled by FF_SEARCH=off");
+  pthread_mutex_lock(&s->lock);
+  enum ff_rc rc = catch_up(e, error);
+  if (rc == FF_OK) rc = choose_way(e, q, error);
+  if (rc == FF_OK) rc = find_page(e, q, a, error);
+  a->view.behind_ms = (uint64_t)s->follower.behind_ms;
+  a->view.payloads = s->setting == PAYLOADS;
+  pthread_mutex_unlock(&s->lock);
+  a->view.executions = (struct ff_executions){a->items, a->count};
+  if (rc == FF_OK && !a->over)
+    a->view.next_cursor = arena_printf(&a->arena, "%lld", (long long)a->place);
+  return rc;
+}
+
+/* Without words it is a list. */
+static enum ff_rc answer_list(struct engine *e, const struct question *q, struct answer *a,
+                              struct ff_error *error) {
+  struct ff_query_executions_args args = {.size = sizeof args,
+                                          .lane_id = q->args.lane_id,
+                                          .execution_kind = q->args.execution_kind,
+                                          .cursor = q->args.cursor,
+                                          .limit = q->limit,
+                                          .newest_first = true};
+  struct ff_query_executions_result page;
+  if (text_nonempty(q->args.public_state)) args.public_state = q->args.public_state;
+  TRY(read_step(e, OP_query_executions, &args, &page, &a->arena, error));
+  a->view.executions = page.executions;
+  a->view.next_cursor = page.next_cursor;
+  return FF_OK;
+}
+
+enum ff_rc search_run(struct engine *e, const void *args, void *result, struct ff_error *error) {
+  struct question q;
+  struct answer a = {.over = false};
+  arena_init(&a.arena);
+  enum ff_rc rc = read_question(args, &q, error);
+  if (rc == FF_OK)
+    rc = q.words.len ? answer_words(e, &q, &a, error) : answer_list(e, &q, &a, error);
+  if (rc == FF_OK)
+    values_deep_copy(op_infos[OP_search].result, &a.view, result, (struct ff_memory **)result);
+  buffer_fini(&q.words);
+  arena_fini(&a.arena);
+  if (rc == FF_OK && !e->options.manual) start_thread(e);
+  return rc;
+}
+
+/* ---- the thread ---- */
+
+static struct call *next_call(struct engine *e) {
+  struct search *s = e->search;
+  pthread_mutex_lock(&e->lock);
+  struct call *c = s->calls.first;
+  if (c) list_remove(&s->calls, c);
+  pthread_mutex_unlock(&e->lock);
+  return c;
+}
+
+static void answer_calls(struct engine *e) {
+  for (struct call *c; (c = next_call(e));) {
+    c->rc = search_run(e, c->args, c->out, &c->error);
+    pthread_mutex_lock(&e->lock);
+    call_answered(e, c);
+    pthread_mutex_unlock(&e->lock);
+  }
+}
+
+/* One page, and how long to rest then: as long as callers are busy most of the time is theirs. */
+static int64_t go_on(struct engine *e, int64_t rested_us) {
+  struct search *s = e->search;
+  uint64_t batches = atomic_load(&e->counts.batches);
+  struct ff_error why;
+  bool more = false;
+  if (s->setting == OFF || atomic_load(&e->gate.closing)) return REST_MAX_US;
+  int64_t began_us = clock_monotonic_us();
+  pthread_mutex_lock(&s->lock);
+  bool idle = is_current(e);
+  enum ff_rc rc = open_index(e, &why);
+  if (rc == FF_OK) rc = follow(e, &more, &why);
+  s->fills = more;
+  pthread_mutex_unlock(&s->lock);
+  int64_t took_us = clock_monotonic_us() - began_us;
+  if (rc != FF_OK) return AGAIN_US;
+  if (more) return batches == atomic_load(&e->counts.batches) ? 0 : took_us * BUSY_SHARE;
+  if (!idle) return REST_US;
+  return 2 * rested_us < REST_MAX_US ? 2 * rested_us : REST_MAX_US;
+}
+
+static void *run(void *user) {
+  struct engine *e = user;
+  struct search *s = e->search;
+  for (int64_t rest_us = REST_US;;) {
+    answer_calls(e);
+    pthread_mutex_lock(&e->lock);
+    bool stop = s->stopping;
+    pthread_mutex_unlock(&e->lock);
+    if (stop) return NULL;
+    rest_us = go_on(e, rest_us ? rest_us : REST_US);
+    if (rest_us) (void)park_wait(&s->park, rest_us);
+  }
+}
+
+static void start_thread(struct engine *e) {
+  struct search *s = e->search;
+  pthread_mutex_lock(&e->lock);
+  if (!s->started && !s->stopping) s->started = thread_start(&s->thread, NULL, run, e) == 0;
+  pthread_mutex_unlock(&e->lock);
+}
+
+void search_start(struct engine *e) {
+  if (e->search->setting == PAYLOADS && e->options.open.share) start_thread(e);
+}
+
+bool search_takes(struct engine *e, struct call *c) {
+  struct search *s = e->search;
+  if (c->op != OP_search || e->options.manual) return false;
+  start_thread(e);
+  pthread_mutex_lock(&e->lock);
+  bool started = s->started;
+  if (started) list_push(&s->calls, c);
+  pthread_mutex_unlock(&e->lock);
+  if (started) park_wake(&s->park, WAKE_LEAD);
+  return started;
+}
+
+void search_stop(struct engine *e) {
+  struct search *s = e->search;
+  if (!s) return;
+  pthread_mutex_lock(&e->lock);
+  s->stopping = true;
+  bool started = s->started;
+  pthread_mutex_unlock(&e->lock);
+  if (started) park_wake(&s->park, WAKE_LEAD);
+  if (started) pthread_join(s->thread, NULL);
+  follower_close(&s->follower);
+  pthread_mutex_destroy(&s->lock);
+  free(s);
+  e->search = NULL;
+}

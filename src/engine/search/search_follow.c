@@ -1,0 +1,351 @@
+/*
+ * From the store into the index: what was made since, in the order of creation; what happened to others, from the event
+ * log. A page of both at a time, each with one load of the store or two.
+ *
+ * An execution that is there in the same version is passed over, so that going over something twice costs little: the
+ * positions may be old, never ahead of what the index has. Nobody is told of purges: what may have been purged by now
+ * is looked up.
+ */
+#include "engine/search/search.h"
+#include "store/calls.h"
+#include "store/log_cursor.h"
+
+#include <stdlib.h>
+
+enum {
+  EVENTS = 512,
+  ROWS = 64,     /* made, of each part */
+  PURGES = 256,
+  TEXT_MAX = 65536 /* octets of a payload */
+};
+#define LATE_MS 2000 /* what others make may be seen so much later than its time says */
+#define PURGES_EACH_MS 5000
+#define SECRET_TAG "ff.secret"
+
+/* ---- positions ---- */
+
+static enum ff_rc load_position(struct search_follower *f, struct ff_error *e) {
+  struct arena arena;
+  struct ff_bytes there;
+  arena_init(&arena);
+  enum ff_rc rc = search_position(f->file, &arena, &there, e);
+  if (rc == FF_OK && there.len >= sizeof f->created) {
+    memcpy(f->created, there.ptr, sizeof f->created);
+    buffer_append(&f->log, (const char *)there.ptr + sizeof f->created,
+                  there.len - sizeof f->created);
+  }
+  arena_fini(&arena);
+  return rc;
+}
+
+static enum ff_rc save_position(struct search_follower *f, struct ff_error *e) {
+  struct buffer b;
+  buffer_init(&b);
+  buffer_append(&b, f->created, sizeof f->created);
+  buffer_append(&b, f->log.ptr, f->log.len);
+  enum ff_rc rc = search_set_position(f->file, (struct ff_bytes){b.ptr, b.len}, e);
+  buffer_fini(&b);
+  return rc;
+}
+
+static void start_over(struct search_follower *f) { memset(f->created, 0, sizeof f->created); }
+
+/* ---- documents ---- */
+
+static bool is_secret(struct ff_pairs tags) {
+  for (size_t i = 0; i < tags.count; i++)
+    if (text_equal_c(tags.items[i].key, SECRET_TAG))
+      return !text_equal_c(tags.items[i].value, "false");
+  return false;
+}
+
+static void put_payload(struct ff_bytes payload, struct buffer *out) {
+  struct ff_str text = {payload.ptr, payload.len < TEXT_MAX ? payload.len : TEXT_MAX};
+  while (text.len < payload.len && text.len && (text.ptr[text.len] & 0xc0) == 0x80) text.len--;
+  words_fold(text, out);
+}
+
+/* What lies in records of its own, in the order of the rows that have any. */
+struct large {
+  struct record_get *gets;
+  uint32_t count, next;
+};
+
+static struct ff_bytes large_next(struct large *l) {
+  const struct record_get *g = &l->gets[l->next++];
+  if (!g->record) return (struct ff_bytes){0};
+  return g->kind == RECORD_KIND_payload ? ((const struct payload *)g->record)->data
+                                        : ((const struct result *)g->record)->data;
+}
+
+static void write_doc(const struct search_follower *f, const struct execution *x,
+                      struct large *large, struct arena *arena, struct buffer *out) {
+  struct ff_pairs tags = tags_decode(arena, x->tags);
+  const struct ff_str texts[] = {x->execution_kind,      x->lane_id,          x->namespace_,
+                                 x->failure_reason,      x->failure_category, x->idempotency_key,
+                                 x->cancellation_reason, x->attempt_failure_reason};
+  struct ff_bytes input = x->payload_external && large ? large_next(large) : x->payload;
+  struct ff_bytes result = x->result_external && large ? large_next(large) : x->result;
+  char end = (char)('0' + x->terminal_outcome);
+  buffer_clear(out);
+  words_mark(WORDS_LANE, x->lane_id, out);
+  words_mark(WORDS_KIND, x->execution_kind, out);
+  words_mark(WORDS_END, text_of(&end, 1), out);
+  words_mark(WORDS_ID_TAIL,
+             text_of((const char *)x->id.b + sizeof x->id.b - ID_TAIL_BYTES, ID_TAIL_BYTES), out);
+  for (size_t i = 0; i < ARRAY_LEN(texts); i++) words_fold(texts[i], out);
+  for (size_t i = 0; i < tags.count; i++) {
+    words_fold(tags.items[i].key, out);
+    words_fold(tags.items[i].value, out);
+  }
+  if (!f->payloads || is_secret(tags)) return;
+  put_payload(input, out);
+  put_payload(result, out);
+}
+
+static enum ff_rc load_large(struct search_follower *f, struct store_session *session,
+                             const struct execution **rows, uint32_t count, struct arena *arena,
+                             struct large *out, struct ff_error *e) {
+  int64_t now;
+  *out = (struct large){.gets = ARENA_ARRAY(arena, struct record_get, 2 * count + 1)};
+  if (!f->payloads) return FF_OK;
+  for (uint32_t i = 0; i < count; i++) {
+    const struct execution *x = rows[i];
+    struct payload *p = ARENA_NEW(arena, struct payload);
+    struct result *r = ARENA_NEW(arena, struct result);
+    p->partition = r->partition = x->partition;
+    p->execution_id = r->execution_id = x->id;
+    if (x->payload_external)
+      out->gets[out->count++] = (struct record_get){.kind = RECORD_KIND_payload, .key = p};
+    if (x->result_external)
+      out->gets[out->count++] = (struct record_get){.kind = RECORD_KIND_result, .key = r};
+  }
+  return out->count ? store_fetch(session, arena, out->gets, out->count, NULL, 0, &now, e) : FF_OK;
+}
+
+/* Those that the index does not have as they are. */
+static enum ff_rc pick_new(struct search_follower *f, const struct execution **rows,
+                           uint32_t *count, struct ff_error *e) {
+  uint32_t kept = 0;
+  for (uint32_t i = 0; i < *count; i++) {
+    uint64_t version;
+    TRY(search_version(f->file, rows[i]->id, &version, e));
+    if (version != rows[i]->head.version) rows[kept++] = rows[i];
+  }
+  *count = kept;
+  return FF_OK;
+}
+
+static enum ff_rc put_rows(struct search_follower *f, const struct execution **rows, uint32_t count,
+                           struct large *large, struct arena *arena, struct ff_error *e) {
+  struct buffer text;
+  enum ff_rc rc = FF_OK;
+  buffer_init(&text);
+  for (uint32_t i = 0; i < count && rc == FF_OK; i++) {
+    const struct execution *x = rows[i];
+    bool ended = x->lifecycle_phase == FF_lifecycle_phase_terminal;
+    write_doc(f, x, f->payloads ? large : NULL, arena, &text);
+    struct search_doc doc = {.id = x->id,
+                             .partition = x->partition,
+                             .created_at = x->created_at,
+                             .version = x->head.version,
+                             .purge_at = ended ? execution_purge_at(x, &f->engine->config) : 0,
+                             .text = buffer_text(&text)};
+    rc = search_put(f->file, &doc, e);
+  }
+  buffer_fini(&text);
+  return rc;
+}
+
+/* ---- a page ---- */
+
+struct page {
+  struct arena arena;
+  struct store_session *session;
+  struct record_get *gets; /* executions that events tell of */
+  struct record_scan scans[KIND_PARTS];
+  uint32_t get_count;
+  struct ff_bytes next; /* behind the events */
+  int64_t now, oldest;  /* oldest: of what comes behind this page */
+  bool more;
+};
+
+/* An attempt that failed or ran out of time leaves its error, though the execution goes on. */
+static bool tells_retry(const struct event *event) {
+  return text_equal_c(event->reason, "failed_retry_scheduled") ||
+         text_equal_c(event->reason, "expired:attempt_timeout");
+}
+
+/* Renewals change no word. What others make may have been passed by the walk over creations. */
+static bool may_change_words(const struct search_follower *f, const struct event *event) {
+  return event->completion != FF_terminal_outcome_none || text_present(event->tag_key) ||
+         event->lease_event == FF_lease_event_replay_initiated || tells_retry(event) ||
+         (event->lease_event == FF_lease_event_acquired && f->engine->store->traits.shared);
+}
+
+static int by_key(const void *a, const void *b) {
+  const struct execution *x = ((const struct record_get *)a)->key;
+  const struct execution *y = ((const struct record_get *)b)->key;
+  return uuid_compare(x->id, y->id);
+}
+
+/* Each once. */
+static void drop_doubles(struct page *p) {
+  uint32_t kept = 0;
+  qsort(p->gets, p->get_count, sizeof *p->gets, by_key);
+  for (uint32_t i = 0; i < p->get_count; i++)
+    if (!kept || by_key(&p->gets[kept - 1], &p->gets[i]) != 0) p->gets[kept++] = p->gets[i];
+  p->get_count = kept;
+}
+
+static enum ff_rc read_events(struct search_follower *f, struct page *p, struct ff_error *e) {
+  struct ff_bytes cursor = {f->log.ptr, f->log.len};
+  const struct event **events;
+  uint32_t count;
+  bool dropped;
+  p->gets = ARENA_ARRAY(&p->arena, struct record_get, EVENTS);
+  if (!f->follows) return FF_OK;
+  enum ff_rc rc = store_read_log(p->session, &p->arena, cursor, EVENTS, &events, &count, &p->next,
+                                 &dropped, e);
+  if (rc != FF_OK && e->code == FF_CODE_store_read_only) f->follows = false;
+  if (rc != FF_OK) return f->follows ? rc : FF_OK;
+  if (dropped) start_over(f);
+  for (uint32_t i = 0; i < count; i++) {
+    struct execution *key = ARENA_NEW(&p->arena, struct execution);
+    if (!may_change_words(f, events[i])) continue;
+    key->partition = events[i]->partition;
+    key->id = events[i]->execution_id;
+    p->gets[p->get_count++] = (struct record_get){.kind = RECORD_KIND_execution, .key = key};
+  }
+  drop_doubles(p);
+  if (count == EVENTS) p->more = true, p->oldest = events[count - 1]->at;
+  return FF_OK;
+}
+
+static void ask_for_created(struct search_follower *f, struct page *p) {
+  for (uint32_t i = 0; i < KIND_PARTS; i++) {
+    const struct created_position *at = &f->created[i];
+    struct execution *from = ARENA_NEW(&p->arena, struct execution);
+    from->kind_part = (uint8_t)i;
+    from->created_at = at->created_at;
+    from->partition = at->partition;
+    from->id = at->id;
+    p->scans[i] = (struct record_scan){.index = INDEX_execution_created,
+                                      .from = from,
+                                      .after = at->created_at != 0,
+                                      .limit = ROWS};
+  }
+}
+
+/* As far as it is sure that nothing comes before it any more. */
+static void move_on(struct search_follower *f, struct page *p) {
+  bool shared = f->engine->store->traits.shared;
+  for (uint32_t i = 0; i < KIND_PARTS; i++) {
+    const struct record_scan *s = &p->scans[i];
+    bool full = s->count == ROWS && !s->complete;
+    for (uint32_t k = 0; k < s->count; k++) {
+      const struct execution *x = s->records[k];
+      if (shared && !full && x->created_at > p->now - LATE_MS) break;
+      f->created[i] = (struct created_position){x->created_at, x->id, x->partition};
+    }
+    if (!full) continue;
+    int64_t at = f->created[i].created_at;
+    if (!p->more || at < p->oldest) p->oldest = at;
+    p->more = true;
+  }
+  if (!f->follows) return;
+  buffer_clear(&f->log);
+  buffer_append(&f->log, p->next.ptr, p->next.len);
+}
+
+static enum ff_rc write_page(struct search_follower *f, struct page *p, struct ff_error *e) {
+  uint32_t count = 0, room = p->get_count;
+  struct large large;
+  for (uint32_t i = 0; i < KIND_PARTS; i++) room += p->scans[i].count;
+  const struct execution **rows = ARENA_ARRAY(&p->arena, const struct execution *, room + 1);
+  for (uint32_t i = 0; i < p->get_count; i++) {
+    const struct record_get *g = &p->gets[i];
+    if (g->record) rows[count++] = g->record;
+    else if (!g->unreadable) TRY(search_remove(f->file, ((const struct execution *)g->key)->id, e));
+  }
+  for (uint32_t i = 0; i < KIND_PARTS; i++)
+    for (uint32_t k = 0; k < p->scans[i].count; k++) rows[count++] = p->scans[i].records[k];
+  TRY(pick_new(f, rows, &count, e));
+  TRY(load_large(f, p->session, rows, count, &p->arena, &large, e));
+  TRY(put_rows(f, rows, count, &large, &p->arena, e));
+  move_on(f, p);
+  return save_position(f, e);
+}
+
+static enum ff_rc read_page(struct search_follower *f, struct page *p, struct ff_error *e) {
+  TRY(read_events(f, p, e));
+  ask_for_created(f, p);
+  TRY(store_fetch(p->session, &p->arena, p->gets, p->get_count, p->scans, KIND_PARTS, &p->now, e));
+  TRY(search_begin(f->file, e));
+  enum ff_rc rc = write_page(f, p, e), end = search_end(f->file, rc == FF_OK ? e : NULL);
+  return rc == FF_OK ? end : rc;
+}
+
+/* ---- what was purged ---- */
+
+static enum ff_rc forget_purged(struct search_follower *f, struct page *p, struct ff_error *e) {
+  struct search_hit *old = ARENA_ARRAY(&p->arena, struct search_hit, PURGES);
+  uint32_t count;
+  if (p->now - f->purged_at < PURGES_EACH_MS) return FF_OK;
+  TRY(search_find_old(f->file, p->now, PURGES, old, &count, e));
+  if (count < PURGES) f->purged_at = p->now;
+  if (!count) return FF_OK;
+  struct record_get *gets = ARENA_ARRAY(&p->arena, struct record_get, count);
+  for (uint32_t i = 0; i < count; i++) {
+    struct execution *key = ARENA_NEW(&p->arena, struct execution);
+    key->partition = old[i].partition;
+    key->id = old[i].id;
+    gets[i] = (struct record_get){.kind = RECORD_KIND_execution, .key = key};
+  }
+  TRY(store_fetch(p->session, &p->arena, gets, count, NULL, 0, &p->now, e));
+  TRY(search_begin(f->file, e));
+  enum ff_rc rc = FF_OK;
+  for (uint32_t i = 0; i < count && rc == FF_OK; i++)
+    rc = gets[i].record ? search_keep(f->file, old[i].id, p->now + 2 * PURGES_EACH_MS, e)
+                        : search_remove(f->file, old[i].id, e);
+  enum ff_rc end = search_end(f->file, rc == FF_OK ? e : NULL);
+  return rc == FF_OK ? end : rc;
+}
+
+/* ---- together ---- */
+
+enum ff_rc follower_step(struct search_follower *f, bool *more, struct ff_error *e) {
+  struct page *p = heap_zalloc(sizeof *p);
+  struct ff_error why;
+  arena_init(&p->arena);
+  enum ff_rc rc = reader_take(f->engine, &p->session, &why);
+  if (rc == FF_OK) {
+    rc = read_page(f, p, &why);
+    if (rc == FF_OK) rc = forget_purged(f, p, &why);
+    reader_give(f->engine, p->session);
+    f->engine->counts.reads++;
+  }
+  *more = rc == FF_OK && p->more;
+  if (rc == FF_OK) f->behind_ms = p->more && p->now > p->oldest ? p->now - p->oldest : 0;
+  else if (e) *e = why;
+  arena_fini(&p->arena);
+  free(p);
+  return rc;
+}
+
+enum ff_rc follower_open(struct search_follower *f, struct engine *engine, const char *path,
+                         bool payloads, struct ff_error *e) {
+  bool fresh;
+  *f = (struct search_follower){.engine = engine, .payloads = payloads, .follows = true};
+  TRY(search_file_open(path, payloads, &f->file, &fresh, e));
+  enum ff_rc rc = fresh ? FF_OK : load_position(f, e);
+  if (!f->log.len) start_over(f); /* what happens from now on is behind an empty cursor */
+  if (rc != FF_OK) follower_close(f);
+  return rc;
+}
+
+void follower_close(struct search_follower *f) {
+  search_file_close(f->file);
+  buffer_fini(&f->log);
+  *f = (struct search_follower){0};
+}
