@@ -69,8 +69,8 @@ static bool prepare(struct kept *k) {
   delay.handle = claimed.handle;
   delay.delay_until = 1;
   ff_clear(&claimed);
-  return save(k, &delay.handle) && (ff_delay(k->engine, &delay, NULL, &error) == FF_OK ||
-                                    bench_give_up(&k->trouble, &error));
+  return save(k, &delay.handle) &&
+         (ff_delay(k->engine, &delay, NULL, &error) == FF_OK || bench_give_up(&k->trouble, &error));
 }
 
 static int pass(struct ff_job *job, void *user) {
@@ -223,10 +223,12 @@ int bench_steps_asleep(struct bench *b) {
     bench_line_note(&line, "%.1f B of memory for each of %" PRIu64 " sleeping runs", s.bytes_each,
                     s.count);
     bench_line_note(&line,
-                    "claimed %" PRIu64 " runs that woke together in %.3f s, and as many new "
-                    "runs in %.3f s", s.due, s.due_s, s.fresh_s);
-    bench_line_note(&line, "CPU per run: %.1f us (woken), %.1f us (new)",
-                    s.due_cpu_us, s.fresh_cpu_us);
+                    "claimed %" PRIu64
+                    " runs that woke together in %.3f s, and as many new "
+                    "runs in %.3f s",
+                    s.due, s.due_s, s.fresh_s);
+    bench_line_note(&line, "CPU per run: %.1f us (woken), %.1f us (new)", s.due_cpu_us,
+                    s.fresh_cpu_us);
     bench_print(b, &line);
   }
   bench_store_close(&store);

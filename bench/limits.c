@@ -122,8 +122,8 @@ static int compare(struct bench *b, const struct limited *limited) {
   struct bench_line line;
   bench_line_init(&line, limited->work, f.durability, n);
   line.per_s = bench_series_median(&with);
-  bench_line_note(&line, "%.2f of the rate without limits (%.0f/s)",
-                  bench_series_median(&ratio), bench_series_median(&without));
+  bench_line_note(&line, "%.2f of the rate without limits (%.0f/s)", bench_series_median(&ratio),
+                  bench_series_median(&without));
   bench_line_note(&line, "%s; %.1f us CPU each", limited->says, bench_series_median(&cpu));
   bench_line_note(&line, "median of %u pair%s, %u engine%s", runs, runs == 1 ? "" : "s", engines,
                   engines == 1 ? "" : "s");

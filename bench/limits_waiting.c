@@ -65,15 +65,12 @@ static bool claim(struct waiting *w, const char *lane, uint32_t count, struct be
     ff_clear(&result);
     if (!claimed) {
       snprintf(w->error.detail, sizeof w->error.detail, "only %u of %u runs were claimed from %s",
-               i, count,
-               lane);
+               i, count, lane);
       return false;
     }
     int64_t now = bench_now_ns();
-    if (!i)
-      *first_ms = (double)(now - before) / 1e6;
-    else
-      bench_times_add(times, now - before);
+    if (!i) *first_ms = (double)(now - before) / 1e6;
+    else bench_times_add(times, now - before);
     before = now;
   }
   *all_ms = (double)(before - began) / 1e6;
@@ -124,8 +121,7 @@ int bench_limits_waiting(struct bench *b) {
         line.p50_ms / bench_times_ms(&f->empty, 0.5), line.p99_ms / bench_times_ms(&f->empty, 0.99),
         f->first_waiting, f->first_empty);
     bench_line_note(&line, "%u claims after raising the limit: %.2f of the time with no backlog",
-                    f->claims,
-                    f->all_raised / f->all_empty);
+                    f->claims, f->all_raised / f->all_empty);
     bench_print(b, &line);
   }
   free(f);

@@ -125,8 +125,10 @@ static int race(struct schedules *s, const struct bench_store *store, int server
   bench_line_init(&line, "schedules", store->durability, s->count);
   line.per_s = (double)runs / seconds;
   bench_line_note(&line,
-                  "%" PRIu64 " runs from %" PRIu64 " schedules, the last %.2f s after the due "
-                  "time", runs, s->count, seconds);
+                  "%" PRIu64 " runs from %" PRIu64
+                  " schedules, the last %.2f s after the due "
+                  "time",
+                  runs, s->count, seconds);
   bench_line_note(&line, "%d server%s", servers, servers == 1 ? "" : "s");
   bench_print(s->b, &line);
   return CLI_OK;
@@ -188,8 +190,10 @@ int bench_schedules_idle(struct bench *b) {
   if (code == CLI_OK) {
     double with_ms = watch(&store, seconds);
     bench_line_init(&line, "schedules.idle", store.durability, s.count);
-    bench_line_note(&line, "an idle server uses %.0f ms of CPU time in %" PRId64 " s with %" PRIu64
-                           " schedules, %.0f ms without", with_ms, seconds, s.count, without_ms);
+    bench_line_note(&line,
+                    "an idle server uses %.0f ms of CPU time in %" PRId64 " s with %" PRIu64
+                    " schedules, %.0f ms without",
+                    with_ms, seconds, s.count, without_ms);
     bench_print(b, &line);
   }
   bench_store_close(&store);

@@ -87,7 +87,8 @@ static int measure(struct bench *b, struct run *r, uint32_t n, struct figures *f
   struct bench_trouble trouble = {0};
   memset(times, 0, sizeof(*times));
   bool ok = true;
-  for (uint32_t i = 0; ok && i < n / 10 && !bench_stopped(); i++) ok = work(r, times); /* warm now */
+  for (uint32_t i = 0; ok && i < n / 10 && !bench_stopped(); i++)
+    ok = work(r, times); /* warm now */
   memset(times, 0, sizeof(*times));
   struct bench_counters before = bench_counters_of(r->engine);
   struct bench_usage start = bench_usage_now();

@@ -12,8 +12,7 @@
 
 bool folder_make(const char *prefix, char *out, size_t out_size) {
   const char *parent = getenv("TMPDIR");
-  if (!parent || *parent != '/' ||
-      strlen(parent) + strlen(prefix) + sizeof "/-XXXXXX" > out_size)
+  if (!parent || *parent != '/' || strlen(parent) + strlen(prefix) + sizeof "/-XXXXXX" > out_size)
     parent = "/tmp";
   snprintf(out, out_size, "%s/%s-XXXXXX", parent, prefix);
   if (mkdtemp(out)) return true;

@@ -48,9 +48,7 @@ struct test_clock {
   bool had_workers; /* or nobody came in time */
 };
 
-static int64_t read_clock(void *user) {
-  return atomic_load(&((struct test_clock *)user)->now);
-}
+static int64_t read_clock(void *user) { return atomic_load(&((struct test_clock *)user)->now); }
 
 enum ff_rc test_clock_open(struct engine *e, struct ff_str url, struct ff_error *error) {
   const char *text = getenv("FF_TEST_CLOCK");
@@ -61,7 +59,8 @@ enum ff_rc test_clock_open(struct engine *e, struct ff_str url, struct ff_error 
   if (*end || errno || start < 1 || start > LATEST)
     return error_field(error, FF_CODE_config, "FF_TEST_CLOCK",
                        "must be 0, 1 or a start time in milliseconds since the epoch, got "
-                       "\"%.64s\"", text);
+                       "\"%.64s\"",
+                       text);
   if (url.len < 7 || memcmp(url.ptr, "memory:", 7) != 0)
     return error_field(error, FF_CODE_config, "FF_TEST_CLOCK",
                        "a test clock requires a memory: store; unset the variable or use memory:");
@@ -121,9 +120,7 @@ static void hold(struct test_clock *c, struct held *h, const struct execution *x
                      .worker = worker_hash(x->worker_instance_id)};
 }
 
-static bool is_claimable(const struct execution *x) {
-  return x && execution_is_ready(x);
-}
+static bool is_claimable(const struct execution *x) { return x && execution_is_ready(x); }
 
 void test_clock_changed(struct engine *e, const struct execution *before,
                         const struct execution *after) {
@@ -179,8 +176,7 @@ static bool somebody_comes(struct engine *e, struct test_clock *c) {
   if (!c->had_workers) return true;
   for (uint32_t i = 0; i < WORKERS; i++) {
     int64_t seen_us = c->workers[i].seen_us;
-    if (seen_us && !is_over(seen_us, COME_US) && !waits(e, c->workers[i].worker))
-      return true;
+    if (seen_us && !is_over(seen_us, COME_US) && !waits(e, c->workers[i].worker)) return true;
   }
   return false;
 }
@@ -228,7 +224,8 @@ static void renew(struct engine *e, struct test_clock *c, const struct held *hel
   bool renewed = run_step(e, OP_renew_lease, &args, &result, NULL) == FF_OK;
   pthread_mutex_lock(&c->lock);
   struct held *h = held_find(c, held->execution);
-  if (h && h->epoch == held->epoch) h->heard_us = renewed ? held->heard_us : 0; /* this was no sign of life */
+  if (h && h->epoch == held->epoch)
+    h->heard_us = renewed ? held->heard_us : 0; /* this was no sign of life */
   pthread_mutex_unlock(&c->lock);
 }
 
@@ -306,8 +303,8 @@ enum ff_rc test_clock_begin(struct engine *e, struct call *call, struct ff_error
   pthread_mutex_lock(&c->lock);
   enum ff_rc rc = check(args, c->now, &target, error);
   if (rc == FF_OK && atomic_load(&c->moving))
-    rc = error_set(error, FF_CODE_resource_exhausted,
-                   "another call is already advancing the clock");
+    rc =
+        error_set(error, FF_CODE_resource_exhausted, "another call is already advancing the clock");
   if (rc == FF_OK) {
     c->target = target;
     c->began_us = clock_monotonic_us();

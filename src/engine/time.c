@@ -113,7 +113,8 @@ static void log_step(const struct engine *e, const struct kept_time *time) {
   long long ms = time->step_ms;
   engine_log(e, FF_LOG_INFO,
              "the store's clock was set %s by %lld ms; leases, timeouts and delays keep their "
-             "durations", ms < 0 ? "back" : "forward", ms < 0 ? -ms : ms);
+             "durations",
+             ms < 0 ? "back" : "forward", ms < 0 ? -ms : ms);
 }
 
 /* Writes down what this process has seen, unless others have. Who only reads leaves that to them. */
@@ -131,9 +132,8 @@ static void keep(struct engine *e) {
     return;
   }
   if (run_step(e, OP_keep_time, &args, &kept, &error) != FF_OK) {
-    if (!service_told(&error)) engine_log(e, FF_LOG_WARN,
-                                          "cannot save the offset of the store's clock: %s",
-                                          error.detail);
+    if (!service_told(&error))
+      engine_log(e, FF_LOG_WARN, "cannot save the offset of the store's clock: %s", error.detail);
     return;
   }
   atomic_store(&e->time.told_step, args.time.step_time);

@@ -86,9 +86,9 @@ static enum ff_rc keep_run(struct tx *tx, const void *args, const void *prep, vo
               is_near(to.dates_ahead_ms, r->kept.dates_ahead_ms, a->near_ms);
   if (same && (stored || a->dates)) return FF_OK;
   struct setting *edit = stored ? tx_edit_setting(tx, stored) : tx_insert_setting(tx, &row);
-  edit->value = arena_printf(tx_arena(tx), "%lld %lld %lld %lld", (long long)to.ahead_ms,
-                             (long long)to.step_ms, (long long)to.step_time,
-                             (long long)to.dates_ahead_ms);
+  edit->value =
+      arena_printf(tx_arena(tx), "%lld %lld %lld %lld", (long long)to.ahead_ms,
+                   (long long)to.step_ms, (long long)to.step_time, (long long)to.dates_ahead_ms);
   r->kept = to;
   return FF_OK;
 }

@@ -145,7 +145,8 @@ static void write_status(struct buffer *out, struct ff_run_groups groups, uint8_
   struct ff_run_group merged[GROUPS_MAX];
   size_t count = merge(groups, status, by, merged);
   for (size_t i = 0; i < count; i++) {
-    if (by == BY_LIMIT && !merged[i].throttled_by.len) continue; /* a budget or quota: see attention.full */
+    if (by == BY_LIMIT && !merged[i].throttled_by.len)
+      continue; /* a budget or quota: see attention.full */
     begin_incident(out, ff_word(FF_WORD_run_status, status), &merged[i], by);
     buffer_append_char(out, '}');
   }

@@ -72,11 +72,10 @@ struct lane_look {
 };
 
 static struct lane_look look_at(unsigned lane, struct ff_str name) {
-  struct lane_look l = {
-      .name = name,
-      .waiting = metric_get(METRIC_executions, lane, METRIC_state_waiting) +
-                 metric_get(METRIC_executions, lane, METRIC_state_resumable),
-      .running = metric_get(METRIC_executions, lane, METRIC_state_active)};
+  struct lane_look l = {.name = name,
+                        .waiting = metric_get(METRIC_executions, lane, METRIC_state_waiting) +
+                                   metric_get(METRIC_executions, lane, METRIC_state_resumable),
+                        .running = metric_get(METRIC_executions, lane, METRIC_state_active)};
   if (l.waiting) l.oldest_ms = metric_get(METRIC_oldest_waiting, lane, 0);
   return l;
 }

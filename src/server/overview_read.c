@@ -16,12 +16,12 @@ enum {
   NEWEST = 20,
   APPROVALS = 20, /* are told, the others counted */
   QUESTION_BYTES = 1024,
-  LIMITS = 5,           /* by name, that hold work back */
+  LIMITS = 5, /* by name, that hold work back */
   PAGE = 1000,
-  FAILED_PAGES = 20,    /* the newest by creation */
-  RECENT_PAGES = 2,     /* the index of recent failures helps only if they fit in these */
-  SUSPENDED_PAGES = 2,  /* the oldest; some of them wait for approval */
-  DEFINED = 1000        /* workers, budgets, quotas, schedules, kinds that failed */
+  FAILED_PAGES = 20,   /* the newest by creation */
+  RECENT_PAGES = 2,    /* the index of recent failures helps only if they fit in these */
+  SUSPENDED_PAGES = 2, /* the oldest; some of them wait for approval */
+  DEFINED = 1000       /* workers, budgets, quotas, schedules, kinds that failed */
 };
 #define RARELY_MS 5000
 #define PAGE_REST_MS 1000 /* failures are read that much later for each full page of them */
@@ -142,8 +142,8 @@ static void add_failure(struct failed_kinds *all, const struct ff_execution *x) 
     return;
   }
   if (f == end)
-    all->items[all->count++] = (struct failures){
-        .kind = arena_text(&all->arena, x->execution_kind), .state = x->public_state};
+    all->items[all->count++] = (struct failures){.kind = arena_text(&all->arena, x->execution_kind),
+                                                 .state = x->public_state};
   f->count++;
   if (x->completed_at <= f->last_at) return; /* the newest come first */
   f->last_at = x->completed_at;
@@ -319,8 +319,13 @@ static const struct ff_limit *bounds_of(const struct ff_limits *all, const struc
 static void put_limit(struct buffer *out, const struct ff_limit *l, const struct ff_limit *bounds) {
   bool running = bounds->max_running && l->running >= bounds->max_running;
   bool open = !running && bounds->max_open && l->open >= bounds->max_open;
-  put_full(out, "limit", l->limit, running ? l->running : open ? l->open : 0,
-           running ? bounds->max_running : open ? bounds->max_open : 0);
+  put_full(out, "limit", l->limit,
+           running ? l->running
+           : open  ? l->open
+                   : 0,
+           running ? bounds->max_running
+           : open  ? bounds->max_open
+                   : 0);
   run_write_text(out, "dimension", ff_text(running ? "running" : open ? "open" : "starts"));
   run_write_text(out, "per", running || open ? (struct ff_str){NULL, 0} : bounds->per);
   if (l->room_at) put_number(out, "room_at", (uint64_t)l->room_at);
@@ -494,8 +499,7 @@ bool parts_read(struct overview_parts *p, int64_t now_ms, bool with_failed) {
   if (with_failed && !read_failed(p, now_ms)) return false;
   if (!refresh_counts(p) || !read_newest(p) || !incidents_read(p, now_ms)) return false;
   if (p->known && now_ms < p->rare_at) return true;
-  if (!read_approvals(p) || !read_full(p) || !read_schedules(p) || !read_workers(p))
-    return false;
+  if (!read_approvals(p) || !read_full(p) || !read_schedules(p) || !read_workers(p)) return false;
   p->rare_at = now_ms + RARELY_MS;
   p->known = true;
   return true;

@@ -133,8 +133,7 @@ static enum read_outcome read_ttl(struct ff_str body, struct arena *arena, uint6
   static const struct read_object object = {"token", fields, 1, sizeof(struct ff_str)};
   struct ff_str ttl = {NULL, 0};
   enum read_outcome outcome = body.len ? json_read(body, &object, &ttl, arena, e) : READ_OK;
-  if (outcome != READ_OK || !ttl.ptr || (duration_parse(ttl, ttl_ms) && *ttl_ms))
-    return outcome;
+  if (outcome != READ_OK || !ttl.ptr || (duration_parse(ttl, ttl_ms) && *ttl_ms)) return outcome;
   (void)error_field(e, FF_CODE_invalid_input, "ttl",
                     "invalid duration `%.*s`; use a positive value such as \"10m\" or \"1h\"",
                     (int)(ttl.len < 40 ? ttl.len : 40), ttl.ptr);

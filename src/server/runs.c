@@ -18,8 +18,17 @@
 #include <stdlib.h>
 
 enum { SEARCH_HITS = 500 };
-enum stage { FINDING, MATCHING, SEARCHING, ASKING, LISTING, ACTING, WAITING, DESCRIBING,
-             EXPLAINING };
+enum stage {
+  FINDING,
+  MATCHING,
+  SEARCHING,
+  ASKING,
+  LISTING,
+  ACTING,
+  WAITING,
+  DESCRIBING,
+  EXPLAINING
+};
 
 struct run_call {
   struct arena arena;
@@ -27,9 +36,9 @@ struct run_call {
   enum stage stage;
   struct ff_str id; /* as operations take it; absent: not known yet */
   int made_as, made_status;
-  bool made; /* submitted by this request */
-  bool sees;           /* may be shown more than id and state */
-  bool more_hits;      /* than the search returned */
+  bool made;                           /* submitted by this request */
+  bool sees;                           /* may be shown more than id and state */
+  bool more_hits;                      /* than the search returned */
   struct ff_str after_name, after_key; /* of the steps that were looked through */
   struct buffer body;
 };
@@ -269,8 +278,8 @@ static void listed(struct connection *c, const struct ff_list_steps_result *r) {
   struct ff_error e;
   for (size_t i = 0; i < r->steps.count; i++) {
     const struct ff_step *s = &r->steps.items[i];
-    bool meant = !args->name.len || text_equal(args->name, s->name) ||
-                 text_equal(args->name, s->signal);
+    bool meant =
+        !args->name.len || text_equal(args->name, s->name) || text_equal(args->name, s->signal);
     if (s->state != FF_step_state_waiting || !s->question.len || !meant) continue;
     answer_question(c, s->signal);
     return;

@@ -95,9 +95,7 @@ static void release_unreceived_runs(struct connection *c, const struct exchange 
   free(commands);
 }
 
-static void answered(struct connection *c, const struct exchange *x) {
-  respond(c, x->result);
-}
+static void answered(struct connection *c, const struct exchange *x) { respond(c, x->result); }
 
 /* The event loop may deliver a result before it has seen that the connection was closed. By then the
  * worker may have repeated the claim and received nothing, so ask the socket itself. */

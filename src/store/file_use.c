@@ -95,8 +95,8 @@ enum ff_rc file_use_check_name(const char *path, struct ff_error *e) {
     if (is_database(&look))
       rc = error_field(e, FF_CODE_config, "file",
                        "the file name %s is reserved for the database %s; choose another "
-                       "name", path,
-                       database);
+                       "name",
+                       path, database);
     free(database);
     return rc;
   }
@@ -154,8 +154,7 @@ enum ff_rc file_use_check_write(const char *path, struct ff_error *e) {
   struct look look = look_at(path);
   if (look.locked)
     return error_field(e, FF_CODE_config, "file",
-                       "%s is a database that is in use; choose another file",
-                       path);
+                       "%s is a database that is in use; choose another file", path);
   if (is_log(&look))
     return error_field(e, FF_CODE_config, "file",
                        "%s is the log of a database that is in use or was not closed; choose "
@@ -177,8 +176,8 @@ static enum ff_rc check_links(const char *database, struct ff_error *e) {
   if (by_this_name) return FF_OK;
   return error_set(e, FF_CODE_store_busy,
                    "%s is in use under another name (the file has %lu hard links); open it by that "
-                   "name", database,
-                   (unsigned long)st.st_nlink);
+                   "name",
+                   database, (unsigned long)st.st_nlink);
 }
 
 enum ff_rc file_use_check_database(const char *database, struct ff_error *e) {

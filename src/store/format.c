@@ -40,7 +40,8 @@ enum ff_rc store_fit_error(enum store_fit fit, const char *shown, struct store_f
   } else if (!stored.format) {
     rc = error_set(e, FF_CODE_unavailable,
                    "%s: the store has not been created yet; start a server on it or run `ff "
-                   "schema`", shown);
+                   "schema`",
+                   shown);
   } else if (fit == STORE_WAITS) {
     rc = error_set(e, FF_CODE_unavailable,
                    "%s: the store needs a schema upgrade (format %lld to %lld); stop all older "

@@ -110,8 +110,8 @@ static bool is_ours(const char *path) {
   if (fd < 0) return true;
   ssize_t len = read(fd, head, sizeof head);
   close(fd);
-  uint32_t id = (uint32_t)head[68] << 24 | (uint32_t)head[69] << 16 | (uint32_t)head[70] << 8 |
-                head[71];
+  uint32_t id =
+      (uint32_t)head[68] << 24 | (uint32_t)head[69] << 16 | (uint32_t)head[70] << 8 | head[71];
   return len == 0 || (memcmp(head, format, sizeof format) == 0 && id == APPLICATION);
 }
 
@@ -123,9 +123,10 @@ static bool open_file(const char *path, struct search_file *f) {
   }
   return sqlite3_open_v2(path, &f->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, NULL) ==
              SQLITE_OK &&
-         run(f->db, "PRAGMA fullfsync = ON;"
-                    "PRAGMA locking_mode = EXCLUSIVE; PRAGMA journal_mode = WAL;"
-                    "PRAGMA synchronous = NORMAL; PRAGMA cache_size = -16000") == SQLITE_OK;
+         run(f->db,
+             "PRAGMA fullfsync = ON;"
+             "PRAGMA locking_mode = EXCLUSIVE; PRAGMA journal_mode = WAL;"
+             "PRAGMA synchronous = NORMAL; PRAGMA cache_size = -16000") == SQLITE_OK;
 }
 
 static bool make_tables(struct search_file *f, int64_t version) {
@@ -167,7 +168,8 @@ enum ff_rc search_file_open(const char *path, uint32_t content, struct search_fi
   *fresh = false;
   if (*path && !is_ours(path)) path = "";
   if (open_file(path, f) && user_version(f->db) == version && prepare_all(f)) return FF_OK;
-  if (sqlite3_errcode(f->db) == SQLITE_BUSY) path = ""; /* another process has just begun to fill it */
+  if (sqlite3_errcode(f->db) == SQLITE_BUSY)
+    path = ""; /* another process has just begun to fill it */
   close_file(f);
   remove_file(path);
   *fresh = true;

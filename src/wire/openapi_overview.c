@@ -18,7 +18,8 @@ static void put_path(const char *path, const char *id, const char *summary, cons
   buffer_printf(out,
                 ",\"%s\":{\"get\":{\"operationId\":\"%s\",\"summary\":\"%s\","
                 "\"parameters\":[{\"name\":\"failed\",\"in\":\"query\",\"description\":"
-                "\"Set to `false` to skip updating `attention.failed`.\",\"schema\":" YES "}],"
+                "\"Set to `false` to skip updating `attention.failed`.\",\"schema\":" YES
+                "}],"
                 "\"tags\":[\"overview\"],\"responses\":{\"200\":{\"description\":\"%s\","
                 "\"content\":{%s}}," FAILS "}}}",
                 path, id, summary, response, content);
@@ -31,7 +32,8 @@ void openapi_overview(struct buffer *out) {
            "\"application/json\":{\"schema\":{\"$ref\":\"" SCHEMAS "overview\"}}", out);
   put_path("/v1/changes", "changes", "Stream the overview whenever it changes",
            "An endless stream with one JSON object on each line",
-           "\"application/x-ndjson\":{\"schema\":{\"$ref\":\"" SCHEMAS "change\"}},"
+           "\"application/x-ndjson\":{\"schema\":{\"$ref\":\"" SCHEMAS
+           "change\"}},"
            "\"text/plain\":{\"schema\":" TEXT "}",
            out);
 }
@@ -45,8 +47,8 @@ void openapi_overview_schemas(struct wanted *w, struct buffer *out) {
                            "\"id\":" TEXT ",\"kind\":" TEXT ",\"name\":" TEXT ",\"question\":" TEXT
                            ",\"since\":" COUNT) ",\"lanes_without_worker\":" LIST(
                            "\"lane\":" TEXT ",\"waiting\":" COUNT ",\"oldest_ms\":" COUNT));
-  buffer_append_c(out, ",\"approvals_count\":" COUNT ",\"more_approvals\":" YES
-                       ",\"more_failed\":" YES);
+  buffer_append_c(out,
+                  ",\"approvals_count\":" COUNT ",\"more_approvals\":" YES ",\"more_failed\":" YES);
   buffer_append_c(out, ",\"full\":" LIST("\"kind\":" TEXT ",\"name\":" TEXT ",\"used\":" COUNT
                                          ",\"limit\":" COUNT ",\"dimension\":" TEXT
                                          ",\"scope\":" TEXT ",\"per\":" TEXT ",\"room_at\":" COUNT)
@@ -66,8 +68,9 @@ void openapi_overview_schemas(struct wanted *w, struct buffer *out) {
                        ",\"backlog\":{\"type\":\"object\",\"properties\":{\"tasks\":"
                        LIST("\"task\":" TEXT "," BY_STATUS) ",\"queues\":"
                        LIST("\"queue\":" TEXT "," BY_STATUS) ",\"more\":" YES "}}");
-  buffer_append_c(out, "},\"required\":[\"attention\",\"lanes\",\"newest\"]}"
-                       ",\"change\":{\"type\":\"object\",\"properties\":{\"at\":" COUNT
-                       ",\"overview\":{\"$ref\":\"" SCHEMAS "overview\"},\"error\":{\"$ref\":\""
-                       SCHEMAS "error\"}},\"required\":[\"at\"]}");
+  buffer_append_c(out,
+                  "},\"required\":[\"attention\",\"lanes\",\"newest\"]}"
+                  ",\"change\":{\"type\":\"object\",\"properties\":{\"at\":" COUNT
+                  ",\"overview\":{\"$ref\":\"" SCHEMAS "overview\"},\"error\":{\"$ref\":\"" SCHEMAS
+                  "error\"}},\"required\":[\"at\"]}");
 }

@@ -23,14 +23,16 @@ void openapi_run_stream(struct buffer *out) {
            "value, reset, discard_from}, followed by the event `end` with the data {status}\","
            "\"content\":{\"text/event-stream\":{\"schema\":{\"type\":\"string\"}}}}," FAILS "}}}");
   buffer_append_c(
-      out, ",\"/v1/runs/{run}/token\":{\"post\":{\"operationId\":\"token_run\",\"summary\":"
-           "\"Create a token that can read the stream and the status of one run\","
-           "\"tags\":[\"streams\"],\"parameters\":[" RUN_PARAMETERS "],\"requestBody\":{"
-           "\"required\":false,\"content\":{\"application/json\":{\"schema\":{\"type\":\"object\","
-           "\"additionalProperties\":false,\"properties\":{\"ttl\":{\"type\":\"string\","
-           "\"description\":\"How long the token is valid. The default is `1h`, and the maximum "
-           "`30d`.\"}}}}}},\"responses\":{\"200\":{\"description\":\"The token\",\"content\":{"
-           "\"application/json\":{\"schema\":{\"type\":\"object\",\"properties\":{\"token\":{"
-           "\"type\":\"string\"},\"expires_at\":{\"type\":\"integer\"}},\"required\":[\"token\","
-           "\"expires_at\"]}}}}," FAILS "}}}");
+      out,
+      ",\"/v1/runs/{run}/token\":{\"post\":{\"operationId\":\"token_run\",\"summary\":"
+      "\"Create a token that can read the stream and the status of one run\","
+      "\"tags\":[\"streams\"],\"parameters\":[" RUN_PARAMETERS
+      "],\"requestBody\":{"
+      "\"required\":false,\"content\":{\"application/json\":{\"schema\":{\"type\":\"object\","
+      "\"additionalProperties\":false,\"properties\":{\"ttl\":{\"type\":\"string\","
+      "\"description\":\"How long the token is valid. The default is `1h`, and the maximum "
+      "`30d`.\"}}}}}},\"responses\":{\"200\":{\"description\":\"The token\",\"content\":{"
+      "\"application/json\":{\"schema\":{\"type\":\"object\",\"properties\":{\"token\":{"
+      "\"type\":\"string\"},\"expires_at\":{\"type\":\"integer\"}},\"required\":[\"token\","
+      "\"expires_at\"]}}}}," FAILS "}}}");
 }

@@ -25,8 +25,9 @@ static const char *const types[] = {
     [RUN_TAG] = "\"type\":\"array\",\"items\":" TEXT,
     [RUN_WORD] = "\"type\":\"string\",\"enum\":[\"use_existing\",\"replace\",\"reject\"]",
     [RUN_UNTIL] = "\"type\":\"string\",\"examples\":[\"started\",\"finished\",\"1h\"]",
-    [RUN_SIGNAL] = "\"type\":\"object\",\"additionalProperties\":false,\"required\":[\"name\"],"
-                   "\"properties\":{\"name\":" TEXT ",\"value\":{},\"by\":" TEXT "}",
+    [RUN_SIGNAL] =
+        "\"type\":\"object\",\"additionalProperties\":false,\"required\":[\"name\"],"
+        "\"properties\":{\"name\":" TEXT ",\"value\":{},\"by\":" TEXT "}",
     [RUN_PAGE] = "\"type\":\"integer\",\"minimum\":1,\"maximum\":1000",
     [RUN_TIME] = "\"type\":\"integer\",\"format\":\"int64\",\"minimum\":0",
     [RUN_ORDER] = "\"type\":\"string\",\"enum\":[\"newest\",\"oldest\"]",
@@ -137,6 +138,7 @@ static void put_request(const struct run_route *r, struct buffer *out) {
   buffer_append_c(out, "}}");
 }
 
+// clang-format off: the line breaks follow the JSON
 static void put_details(struct wanted *w, struct buffer *out) {
   buffer_append_c(out, ",\"status\":");
   openapi_word(w, FF_WORD_run_status, out);
@@ -230,3 +232,4 @@ void openapi_runs_schemas(struct wanted *w, struct buffer *out) {
                        "\"array\",\"items\":{\"$ref\":\"" SCHEMAS "run_step\"}},\"more\":{\"type\":"
                        "\"boolean\"}},\"required\":[\"steps\"]}");
 }
+// clang-format on

@@ -43,10 +43,11 @@ static const struct task_route {
 
 void openapi_tasks(struct buffer *out) {
   for (const struct task_route *r = routes; r < routes + ARRAY_LEN(routes); r++)
-    buffer_printf(out,
-                  ",\"/v1/tasks%s\":{\"%s\":{\"operationId\":\"%s\",\"summary\":\"%s\","
-                  "\"tags\":[\"tasks\"],\"parameters\":[%s],\"responses\":{\"200\":{"
-                  "\"description\":\"Success\",\"content\":{\"application/json\":{\"schema\":%s}}},"
-                  FAILS "}}}",
-                  r->path, r->method, r->id, r->summary, r->parameters, r->schema);
+    buffer_printf(
+        out,
+        ",\"/v1/tasks%s\":{\"%s\":{\"operationId\":\"%s\",\"summary\":\"%s\","
+        "\"tags\":[\"tasks\"],\"parameters\":[%s],\"responses\":{\"200\":{"
+        "\"description\":\"Success\",\"content\":{\"application/json\":{\"schema\":%s}}}," FAILS
+        "}}}",
+        r->path, r->method, r->id, r->summary, r->parameters, r->schema);
 }

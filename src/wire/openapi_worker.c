@@ -73,8 +73,8 @@ static void write_object(const struct read_object *object, struct buffer *out) {
 /* ---- responses ---- */
 
 static const char *const responses[WORKER_ROUTES] = {
-    [WORKER_REGISTER] = OBJECT(
-        "\"protocol\":" COUNT ",\"warnings\":" ARRAY(TEXT) ",\"neighbors\":" ARRAY(
+    [WORKER_REGISTER] =
+        OBJECT("\"protocol\":" COUNT ",\"warnings\":" ARRAY(TEXT) ",\"neighbors\":" ARRAY(
             OBJECT("\"worker\":" TEXT ",\"pid\":" COUNT ",\"process_start\":" TEXT))),
     [WORKER_CLAIM] = OBJECT(RUNS),
     [WORKER_STEPS] = OBJECT(HISTORY ",\"more\":" FLAG),
@@ -103,26 +103,30 @@ void openapi_worker(struct buffer *out) {
 
 void openapi_worker_schemas(struct buffer *out) {
   buffer_append_c(
-      out, ",\"worker_step\":" OBJECT(
-               "\"name\":" TEXT ",\"key\":" TEXT ",\"kind\":" TEXT ",\"state\":" TEXT
-               ",\"seq\":" COUNT "," VALUE("value") ",\"error\":" OBJECT(
-                   "\"type\":" TEXT ",\"message\":" TEXT ",\"details\":{},\"original\":"
-                   OBJECT("\"type\":" TEXT ",\"message\":" TEXT))
-               ",\"attempts\":" COUNT ",\"child\":" TEXT ",\"due_at\":" COUNT));
+      out,
+      ",\"worker_step\":" OBJECT(
+          "\"name\":" TEXT ",\"key\":" TEXT ",\"kind\":" TEXT ",\"state\":" TEXT ",\"seq\":" COUNT
+          "," VALUE("value") ",\"error\":" OBJECT(
+              "\"type\":" TEXT ",\"message\":" TEXT ",\"details\":{},\"original\":" OBJECT(
+                  "\"type\":" TEXT ",\"message\":" TEXT)) ",\"attempts\":" COUNT ",\"child\":" TEXT
+                                                          ",\"due_at\":" COUNT));
   buffer_append_c(
-      out, ",\"worker_run\":" OBJECT(
-               "\"run\":" TEXT ",\"lease\":" TEXT ",\"task\":" TEXT ",\"queue\":" TEXT
-               ",\"key\":" TEXT ",\"tags\":{\"type\":\"object\",\"additionalProperties\":" TEXT
-               "}," VALUE("input") ",\"attempt\":" COUNT ",\"scheduled_for\":" COUNT
-               ",\"trace\":" TEXT ",\"parent\":" TEXT ",\"limits\":" ARRAY(TEXT) ",\"batch\":" COUNT
-               ",\"emitted\":" COUNT ",\"idempotency_prefix\":" TEXT ",\"cancel_requested\":" TEXT
-               ",\"retried\":" COUNT ",\"alone_ms\":" COUNT
-               ",\"history\":" OBJECT(HISTORY ",\"complete\":" FLAG)));
+      out,
+      ",\"worker_run\":" OBJECT(
+          "\"run\":" TEXT ",\"lease\":" TEXT ",\"task\":" TEXT ",\"queue\":" TEXT ",\"key\":" TEXT
+          ",\"tags\":{\"type\":\"object\",\"additionalProperties\":" TEXT "}," VALUE(
+              "input") ",\"attempt\":" COUNT ",\"scheduled_for\":" COUNT ",\"trace\":" TEXT
+                       ",\"parent\":" TEXT ",\"limits\":" ARRAY(
+                           TEXT) ",\"batch\":" COUNT ",\"emitted\":" COUNT
+                                 ",\"idempotency_prefix\":" TEXT ",\"cancel_requested\":" TEXT
+                                 ",\"retried\":" COUNT ",\"alone_ms\":" COUNT
+                                 ",\"history\":" OBJECT(HISTORY ",\"complete\":" FLAG)));
   buffer_append_c(
-      out, ",\"worker_result\":" OBJECT(
-               "\"error\":" OBJECT("\"code\":" TEXT ",\"field\":" TEXT ",\"message\":" TEXT
-                                   ",\"retryable\":" FLAG)
-               ",\"step\":" REF("step") ",\"saved\":" FLAG ",\"acquired\":" FLAG ",\"used\":" COUNT
-               ",\"budget\":" COUNT ",\"state\":" TEXT ",\"action\":" TEXT
-               ",\"cancel_requested\":" TEXT));
+      out,
+      ",\"worker_result\":" OBJECT("\"error\":" OBJECT(
+          "\"code\":" TEXT ",\"field\":" TEXT ",\"message\":" TEXT
+          ",\"retryable\":" FLAG) ",\"step\":" REF("step") ",\"saved\":" FLAG ",\"acquired\":" FLAG
+                                                           ",\"used\":" COUNT ",\"budget\":" COUNT
+                                                           ",\"state\":" TEXT ",\"action\":" TEXT
+                                                           ",\"cancel_requested\":" TEXT));
 }

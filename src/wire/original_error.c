@@ -45,8 +45,8 @@ static bool unwrap(struct ff_str *type, struct ff_str *message) {
 }
 
 static struct ff_str without_stack(struct ff_str t) {
-  static const char *const starts[] = {"\n  File \"", "\n    at ", "\ncaused by: ",
-                                       "\nwhile handling: ", "\nalso: "};
+  static const char *const starts[] = {"\n  File \"", "\n    at ",
+                                       "\ncaused by: ", "\nwhile handling: ", "\nalso: "};
   for (size_t at = 0; at < t.len; at++)
     for (size_t i = 0; t.ptr[at] == '\n' && i < ARRAY_LEN(starts); i++)
       if (starts_with(from(t, at), starts[i])) return text_of(t.ptr, at);

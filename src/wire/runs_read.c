@@ -67,8 +67,7 @@ static void *argument_at(const struct reading *r, const char *name) {
 static bool set_payload(const struct reading *r, const struct run_member *m, struct ff_str octets,
                         const char *encoding) {
   struct ff_bytes *payload = argument_at(r, m->argument);
-  if (payload->ptr)
-    return refuse(r, run_member_name(m), "send either `input` or `text`, not both");
+  if (payload->ptr) return refuse(r, run_member_name(m), "send either `input` or `text`, not both");
   *payload = (struct ff_bytes){octets.ptr ? octets.ptr : "", octets.len};
   *(struct ff_str *)argument_at(r, "payload_encoding") = ff_text(encoding);
   r->out->plain = m->type == RUN_PLAIN;
@@ -79,8 +78,7 @@ static bool set_policy(const struct reading *r, const struct run_member *m, stru
   const struct json *policy = NULL;
   struct json_error problem;
   struct ff_str name = run_member_name(m);
-  if (!json_parse(raw, r->arena, &policy, &problem))
-    return refuse(r, name, "%s", problem.message);
+  if (!json_parse(raw, r->arena, &policy, &problem)) return refuse(r, name, "%s", problem.message);
   if (policy->type != JSON_OBJECT)
     return reject_type(r, m, "an object such as {\"retry_policy\": {\"max_retries\": 3}}", raw);
   struct ff_str unknown = meant_policy_unknown(policy, r->arena);
@@ -90,9 +88,9 @@ static bool set_policy(const struct reading *r, const struct run_member *m, stru
   }
   struct ff_str meant = meant_policy(unknown);
   struct ff_str path = arena_printf(r->arena, "policy." TEXT_FMT, TEXT_ARG(unknown));
-  return meant.ptr ? refuse(r, path, "unknown field; did you mean policy." TEXT_FMT "?",
-                            TEXT_ARG(meant))
-                   : refuse(r, path, "unknown field; see doc/reference/policies.md for all fields");
+  return meant.ptr
+             ? refuse(r, path, "unknown field; did you mean policy." TEXT_FMT "?", TEXT_ARG(meant))
+             : refuse(r, path, "unknown field; see doc/reference/policies.md for all fields");
 }
 
 static bool set_length(const struct reading *r, const struct run_member *m, struct ff_str text) {
@@ -247,8 +245,7 @@ static bool set_yes(const struct reading *r, const struct run_member *m, const s
   return yes || no || reject_type(r, m, "true or false", in_query ? v->text : v->raw);
 }
 
-static bool set_number(const struct reading *r, const struct run_member *m,
-                       const struct value *v) {
+static bool set_number(const struct reading *r, const struct run_member *m, const struct value *v) {
   uint64_t number;
   if (v->type != JSON_NUMBER || !parse_u64(v->text, &number) || number > RUN_NUMBER_MAX)
     return refuse(r, run_member_name(m), "expected an integer from 0 to %d, got %.*s",
@@ -362,8 +359,7 @@ static bool refuse_name(const struct reading *r, enum run_place place, struct ff
     (void)refuse(r, name, "unknown field; did you mean `" TEXT_FMT "`?",
                  TEXT_ARG(run_member_name(meant)));
   else if (policy.len)
-    (void)refuse(r, name, "unknown field; did you mean policy." TEXT_FMT "?",
-                 TEXT_ARG(policy));
+    (void)refuse(r, name, "unknown field; did you mean policy." TEXT_FMT "?", TEXT_ARG(policy));
   else if (all.len) (void)refuse(r, name, "unknown field; valid fields are %s", all.ptr);
   else (void)refuse(r, name, "unknown field");
   buffer_fini(&all);
@@ -554,8 +550,8 @@ static void complete_list(struct ff_query_executions_args *list, struct arena *a
 }
 
 bool run_request_read(const struct run_route *route, struct ff_str path, struct ff_str query,
-                      struct ff_str body, struct arena *arena, struct run_request *out,
-                      int *status, struct ff_error *e) {
+                      struct ff_str body, struct arena *arena, struct run_request *out, int *status,
+                      struct ff_error *e) {
   const struct ff_struct *args = ff_operation_find(ff_text(route->op))->args;
   struct reading r = {out, args, arena, e};
   *out = (struct run_request){.route = route, .args = arena_zalloc(arena, args->size)};

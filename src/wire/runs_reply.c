@@ -35,8 +35,7 @@ void run_write_id(struct buffer *out, const char *name, struct ff_str text) {
   run_write_text(out, name, ff_text(plain.text));
 }
 
-void run_write_begin(struct buffer *out, struct ff_str execution_id, int public_state,
-                     int status) {
+void run_write_begin(struct buffer *out, struct ff_str execution_id, int public_state, int status) {
   buffer_append_char(out, '{');
   run_write_id(out, "id", execution_id);
   run_write_text(out, "state", ff_text(ff_word(FF_WORD_public_state, public_state)));

@@ -269,10 +269,10 @@ static const struct {
     [FF_command_type_acquire] = {F(name), STEP | F(limits) | F(attempt)},
     [FF_command_type_wait] = {F(name), STEP | F(signal) | F(question) | F(duration_ms) | F(until)},
     [FF_command_type_withdraw] = {F(name), STEP},
-    [FF_command_type_start_child] = {F(name) | F(task),
-                                     STEP | F(input) | F(queue) | F(priority) | F(tags) |
-                                         F(policy) | F(limits) | F(extra_limits) | F(share) |
-                                         F(definition) | F(trace) | F(detached)},
+    [FF_command_type_start_child] = {F(name) | F(task), STEP | F(input) | F(queue) | F(priority) |
+                                                            F(tags) | F(policy) | F(limits) |
+                                                            F(extra_limits) | F(share) |
+                                                            F(definition) | F(trace) | F(detached)},
     [FF_command_type_take_signals] = {F(name) | F(signal), STEP},
     [FF_command_type_charge] = {F(unit) | F(key), STEP | F(amount)},
     [FF_command_type_log] = {0, F(text) | F(id)},

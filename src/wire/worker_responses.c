@@ -169,17 +169,25 @@ static void write_runs(struct buffer *out, struct ff_invocations runs) {
 /* ---- errors ---- */
 
 void worker_error_rename(struct ff_error *e) {
-  static const char *const names[][2] = {
-      {"handle", "lease"},           {"execution_kind", "task"},
-      {"lane_id", "queue"},          {"lane_ids", "queues"},
-      {"lanes", "queues"},           {"kinds", "tasks"},
-      {"worker_id", "worker"},       {"worker_instance_id", "worker"},
-      {"lease_ttl_ms", "lease_ms"},  {"liveness_ttl_ms", "lease_ms"},
-      {"max_wait_ms", "wait_ms"},    {"input_payload", "input"},
-      {"result", "value"},           {"result_payload", "value"},
-      {"reason", "error.message"},   {"category", "error.type"},
-      {"execution_id", "run"},       {"batch_size", "batch.size"},
-       {"batch_wait_ms", "batch.wait_ms"}};
+  static const char *const names[][2] = {{"handle", "lease"},
+                                         {"execution_kind", "task"},
+                                         {"lane_id", "queue"},
+                                         {"lane_ids", "queues"},
+                                         {"lanes", "queues"},
+                                         {"kinds", "tasks"},
+                                         {"worker_id", "worker"},
+                                         {"worker_instance_id", "worker"},
+                                         {"lease_ttl_ms", "lease_ms"},
+                                         {"liveness_ttl_ms", "lease_ms"},
+                                         {"max_wait_ms", "wait_ms"},
+                                         {"input_payload", "input"},
+                                         {"result", "value"},
+                                         {"result_payload", "value"},
+                                         {"reason", "error.message"},
+                                         {"category", "error.type"},
+                                         {"execution_id", "run"},
+                                         {"batch_size", "batch.size"},
+                                         {"batch_wait_ms", "batch.wait_ms"}};
   char *dot = strrchr(e->field, '.'), *last = dot ? dot + 1 : e->field;
   for (size_t i = 0; i < ARRAY_LEN(names); i++) {
     if (strcmp(last, names[i][0]) != 0) continue;

@@ -19,8 +19,7 @@ bool apart_from(const struct ff_runtime *r, const struct ff_job *job) {
 void apart_wait(struct ff_runtime *r, pthread_cond_t *cond) {
   if (r->apart.job && clock_monotonic_us() < r->apart.until_us)
     (void)os_cond_wait_until(cond, &r->lock, r->apart.until_us);
-  else
-    pthread_cond_wait(cond, &r->lock);
+  else pthread_cond_wait(cond, &r->lock);
 }
 
 /* What killed a worker though it had a process of its own may do so again. */

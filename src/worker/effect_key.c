@@ -9,8 +9,8 @@ void effect_key_make(const char *execution_id, uint32_t generation, struct ff_st
   uint8_t digest[HMAC_SIZE];
   struct buffer text;
   buffer_init(&text);
-  buffer_printf(&text, "%s\n%u\n" TEXT_FMT "\n" TEXT_FMT, execution_id, generation,
-                TEXT_ARG(name), TEXT_ARG(key));
+  buffer_printf(&text, "%s\n%u\n" TEXT_FMT "\n" TEXT_FMT, execution_id, generation, TEXT_ARG(name),
+                TEXT_ARG(key));
   sha256((struct ff_bytes){text.ptr, text.len}, digest);
   buffer_fini(&text);
   hex_encode(digest, EFFECT_KEY_LEN / 2, out);

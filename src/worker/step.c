@@ -123,7 +123,7 @@ bool job_is_over(const struct ff_job *job) {
 }
 
 bool run_begin(struct ff_job *job, struct ff_str name, struct ff_str key,
-                  struct ff_step_run **step) {
+               struct ff_step_run **step) {
   if (!*step) *step = &begin(job, name, key)->shown;
   struct run *run = (struct run *)(void *)*step;
   if (run->ended || job_is_over(job)) return false;

@@ -225,7 +225,8 @@ int main(int argc, char **argv) {
   if (!mkdtemp(directory)) return perror(directory), 2;
   bool ok = kill_and_audit(directory, kills, seed);
   if (ok) clean(directory);
-  else printf("again: steps --kills %u --seed %llu; kept: %s\n", kills,
-                  (unsigned long long)seed, directory);
+  else
+    printf("again: steps --kills %u --seed %llu; kept: %s\n", kills, (unsigned long long)seed,
+           directory);
   return !ok;
 }

@@ -6,9 +6,11 @@
 
 #include "base/time/cron.h"
 
-const struct ff_str fuzz_seeds[] = {SEED("*/15 2 * * *"),  SEED("0 0 13 * 5"),
+const struct ff_str fuzz_seeds[] = {SEED("*/15 2 * * *"),
+                                    SEED("0 0 13 * 5"),
                                     SEED("5-50/5,3 0,12 1-7 jan-mar,12 mon-sun"),
-                                    SEED("@daily"),        SEED("every 90s"),
+                                    SEED("@daily"),
+                                    SEED("every 90s"),
                                     SEED("0 0 29 2 */3"),
                                     SEED("CRON_TZ='Asia/Tokyo' 0/5 */24 * * *"),
                                     SEED("TZ=UTC */60 003 * january/2 tues-friday"),

@@ -56,8 +56,9 @@ static void check_message(struct ff_str message, bool allow_writes, struct arena
 static void check_stored_value(struct ff_str value, size_t value_max, struct arena *arena) {
   struct buffer out;
   buffer_init(&out);
-  (void)mcp_shorten(&out, arena_printf(arena, "{\"runs\":[{\"input\":" TEXT_FMT "},7]}",
-                                       TEXT_ARG(value)), value_max);
+  (void)mcp_shorten(&out,
+                    arena_printf(arena, "{\"runs\":[{\"input\":" TEXT_FMT "},7]}", TEXT_ARG(value)),
+                    value_max);
   (void)parse_line(&out, arena);
   INVARIANT(out.len <= 6 * value_max + 120);
   buffer_fini(&out);

@@ -19,7 +19,8 @@ const struct ff_str fuzz_seeds[] = {SEED(BERLIN "\nCET-1CEST,M3.5.0,M10.5.0/3\n"
                                     SEED(BERLIN "\n<-03>3\n"),
                                     SEED(BERLIN "\nXXX3EDT4,0/0,J365/23\n"),
                                     SEED(BERLIN "\nIST-2IDT,M3.4.4/26,M10.5.0\n"),
-                                    SEED(BERLIN "\n\n"), {NULL, 0}};
+                                    SEED(BERLIN "\n\n"),
+                                    {NULL, 0}};
 
 static void check(const struct zone *zone, int64_t at) {
   struct zone_span span = zone_span(zone, at);

@@ -21,10 +21,10 @@ static uint8_t pick_type(struct history *h, bool last) {
       FF_command_type_wait,        FF_command_type_wait,         FF_command_type_withdraw,
       FF_command_type_start_child, FF_command_type_take_signals, FF_command_type_charge,
       FF_command_type_progress};
-  static const uint8_t ending[] = {
-      FF_command_type_suspend, FF_command_type_suspend, FF_command_type_suspend,
-      FF_command_type_suspend, FF_command_type_finish,  FF_command_type_release,
-      FF_command_type_reject,  FF_command_type_continue_as_new};
+  static const uint8_t ending[] = {FF_command_type_suspend, FF_command_type_suspend,
+                                   FF_command_type_suspend, FF_command_type_suspend,
+                                   FF_command_type_finish,  FF_command_type_release,
+                                   FF_command_type_reject,  FF_command_type_continue_as_new};
   return last && chance(h, 40) ? ending[dice(h, ARRAY_LEN(ending))]
                                : usual[dice(h, ARRAY_LEN(usual))];
 }

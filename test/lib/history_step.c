@@ -102,7 +102,8 @@ DRAW(find_executions) {
 DRAW(start_child) {
   UNUSED;
   x->handle = pick_handle(h);
-  x->name = chance(h, 60) ? TEXT_LIT("mail") : pick_name(h); /* so that retried parents meet their children */
+  x->name = chance(h, 60) ? TEXT_LIT("mail")
+                          : pick_name(h); /* so that retried parents meet their children */
   x->key = pick_key(h);
   x->lane_id = pick_lane(h);
   x->input_payload = pick_payload(h, a);

@@ -10,13 +10,19 @@ static const struct ff_str api[] = {TEXT("api")}, tenant[] = {TEXT("tenant:a")};
 static const struct ff_task_schedule often[] = {{TEXT("every 7s"), {0}}, {TEXT("every 11s"), {0}}};
 static const struct ff_task_definition definitions[] = {
     {.definition = TEXT("plain"), .retries = 1, .timeout_ms = 4000},
-    {.definition = TEXT("limited"), .limits = {api, 1}, .share = TEXT("s"),
-     .retries = 2, .backoff = TEXT("{\"type\":\"list\",\"delays_ms\":[0,900]}"),
-     .deadline_ms = 30000, .schedules = {often, 1}},
-    {.definition = TEXT("batched"), .retries = 2, .batch_size = 3,
-     .batch_wait_ms = 1500, .schedules = {often, 2}},
-    {.definition = TEXT("batched-limited"), .limits = {tenant, 1},
-     .retries = 1, .batch_size = 2},
+    {.definition = TEXT("limited"),
+     .limits = {api, 1},
+     .share = TEXT("s"),
+     .retries = 2,
+     .backoff = TEXT("{\"type\":\"list\",\"delays_ms\":[0,900]}"),
+     .deadline_ms = 30000,
+     .schedules = {often, 1}},
+    {.definition = TEXT("batched"),
+     .retries = 2,
+     .batch_size = 3,
+     .batch_wait_ms = 1500,
+     .schedules = {often, 2}},
+    {.definition = TEXT("batched-limited"), .limits = {tenant, 1}, .retries = 1, .batch_size = 2},
 };
 
 static struct ff_str pick_instance(struct history *h) {

@@ -111,8 +111,9 @@ bool sim_stand_still(struct simulation *s) {
     const struct execution *x = find(s, sleepers[i].id);
     if (x && x->current_lease_epoch == sleepers[i].epoch &&
         x->ownership_state == FF_ownership_state_lease_expired_reclaimable)
-      return sim_fail(s, "a lease that ran out while everybody slept was judged before its owner "
-                         "could renew it");
+      return sim_fail(s,
+                      "a lease that ran out while everybody slept was judged before its owner "
+                      "could renew it");
   }
   return !s->stopped;
 }

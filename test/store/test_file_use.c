@@ -30,9 +30,9 @@ static struct ff_id id;
 static int database, shared_index; /* opened beside the store's own, and closed when it is closed */
 
 /* All that a user may name when he means, or does not mean, the open store. */
-static const char *const names[] = {"s.db",     "hard",     "soft",          "s.db-shm",
-                                    "linked-shm", "s.db-wal", "hard-redo",     "s.db-redo0",
-                                    "s.db.lock", "s.db-journal", "s.db-redo1"};
+static const char *const names[] = {"s.db",       "hard",         "soft",      "s.db-shm",
+                                    "linked-shm", "s.db-wal",     "hard-redo", "s.db-redo0",
+                                    "s.db.lock",  "s.db-journal", "s.db-redo1"};
 #define DATABASE 3    /* the first so many are the database */
 #define WITH_LOCKS 5  /* and these have locks to lose */
 
@@ -228,10 +228,8 @@ static void test_killed(void **state) {
 int main(int argc, char **argv) {
   if (argc == 2 && strcmp(argv[1], "victim") == 0) return be_victim();
   const struct CMUnitTest tests[] = {
-      cmocka_unit_test(test_reading),
-      cmocka_unit_test(test_writing),
-      cmocka_unit_test(test_other_name),
-      cmocka_unit_test(test_left),
+      cmocka_unit_test(test_reading),    cmocka_unit_test(test_writing),
+      cmocka_unit_test(test_other_name), cmocka_unit_test(test_left),
       cmocka_unit_test(test_killed),
   };
   return cmocka_run_group_tests_name("file_use", tests, setup, teardown);

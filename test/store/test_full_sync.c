@@ -21,7 +21,10 @@
 #include <unistd.h>
 
 enum kind { DATABASE, WAL, REDO, SEARCH, OTHER, KINDS };
-enum { RUNS = 40, INPUT_BYTES = 64 << 10 }; /* enough for the syncs in the middle of a large write */
+enum {
+  RUNS = 40,
+  INPUT_BYTES = 64 << 10
+}; /* enough for the syncs in the middle of a large write */
 
 static atomic_uint full[KINDS], weak;
 

@@ -125,8 +125,8 @@ static void assert_doctor_knows(const char *url) {
   assert_non_null(strstr(found.checks.items[0].detail.ptr, "waiting for a synchronous standby"));
   ff_clear(&found);
   assert_fine(ff_ping(engine, &(struct ff_ping_args)FF_ARGS(ping), NULL, &error));
-  assert_refused(ff_ping(engine, FF_WITH(ping, .commits = true), NULL, &error),
-                 FF_CODE_unavailable, "waiting for a synchronous standby");
+  assert_refused(ff_ping(engine, FF_WITH(ping, .commits = true), NULL, &error), FF_CODE_unavailable,
+                 "waiting for a synchronous standby");
   assert_string_equal(ff_error_context_get(&error, "waits_for"), "standby");
   ff_close(engine);
 }

@@ -172,9 +172,8 @@ static void a_damaged_index_is_made_again(void **state) {
 
 int main(void) {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, world_open, world_close)
-  const struct CMUnitTest tests[] = {TEST(both_ways_bring_the_same),
-                                     TEST(half_of_the_pages_is_no_store),
-                                     TEST(half_of_the_records_is_no_store),
-                                     TEST(a_damaged_index_is_made_again)};
+  const struct CMUnitTest tests[] = {
+      TEST(both_ways_bring_the_same), TEST(half_of_the_pages_is_no_store),
+      TEST(half_of_the_records_is_no_store), TEST(a_damaged_index_is_made_again)};
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -33,7 +33,7 @@ static void fill_and_remove(struct fixture *f) {
   assert_int_equal(sqlite_flush(sqlite_store_of(f->store), &f->error), FF_OK);
   for (uint32_t i = 0; i < RECORDS; i++) {
     struct record_write gone = {RECORD_DELETE, RECORD_KIND_execution,
-                               fixture_execution(f, i, 1000 + i), 1};
+                                fixture_execution(f, i, 1000 + i), 1};
     if (i % KEPT_EVERY == 0) continue;
     assert_int_equal(fixture_apply(f, &gone, 1, NULL, 0, &rc), STORE_APPLIED);
   }

@@ -21,8 +21,7 @@ static redisContext *dial(void) {
 
 static void store_schema(redisContext *c, const char *prefix, struct ff_str schema) {
   char mark[17];
-  snprintf(mark, sizeof mark, "%016llx",
-           (unsigned long long)hash_fnv1a64(schema.ptr, schema.len));
+  snprintf(mark, sizeof mark, "%016llx", (unsigned long long)hash_fnv1a64(schema.ptr, schema.len));
   freeReplyObject(redisCommand(c, "MSET {%s}/schema %b {%s}/schema/mark %s", prefix, schema.ptr,
                                schema.len, prefix, mark));
 }

@@ -196,14 +196,15 @@ static void overriding(void **state) {
   for (size_t i = 0; i < ARRAY_LEN(ends); i++) {
     snprintf(line, sizeof line, "POST /v1/ops/%s_execution", ends[i]);
     assert_ask(line, AS(WORKER),
-               "{\"execution_id\":\"" HELD "\",\"source\":\"operator_override\","
+               "{\"execution_id\":\"" HELD
+               "\",\"source\":\"operator_override\","
                "\"failure_reason\":\"r\",\"failure_category\":\"c\"}",
                403, "lacks the scope admin");
   }
-  assert_ask("POST /v1/ops/read_execution_state", AS(READER),
-             "{\"execution_id\":\"" HELD "\"}", 200, "active");
-  assert_ask("POST /v1/ops/complete_execution", AS(ADMIN),
-             "{\"execution_id\":\"" HELD "\"}", 403, "lacks the scope work");
+  assert_ask("POST /v1/ops/read_execution_state", AS(READER), "{\"execution_id\":\"" HELD "\"}",
+             200, "active");
+  assert_ask("POST /v1/ops/complete_execution", AS(ADMIN), "{\"execution_id\":\"" HELD "\"}", 403,
+             "lacks the scope work");
   assert_ask("POST /v1/ops/complete_execution", AS(ADMIN),
              "{\"execution_id\":\"" HELD "\",\"source\":\"operator_override\"}", 200, "Completed");
   assert_ask("POST /v1/ops/doctor", AS(READER), "{}", 200, "checks");

@@ -153,8 +153,9 @@ static void month_of_retries(void **state) {
   (void)state;
   int64_t begin = now();
   struct ff_id retried =
-      submit(0, "{\"retry_policy\":{\"max_retries\":5,\"backoff\":{\"type\":\"exponential\","
-                "\"initial_delay_ms\":3600000,\"max_delay_ms\":864000000,\"multiplier\":5}}}");
+      submit(0,
+             "{\"retry_policy\":{\"max_retries\":5,\"backoff\":{\"type\":\"exponential\","
+             "\"initial_delay_ms\":3600000,\"max_delay_ms\":864000000,\"multiplier\":5}}}");
   struct ff_id later = submit(30 * DAY, NULL);
   start(&w, work, 1);
   assert_int_equal(advance(29 * DAY, -1), 5);
@@ -184,8 +185,9 @@ static void many_at_one_instant(void **state) {
 static void handler_that_hangs(void **state) {
   struct worker w = {0};
   (void)state;
-  struct ff_id id = submit(0, "{\"timeout_policy\":{\"attempt_timeout_ms\":600000},"
-                              "\"retry_policy\":{\"max_retries\":0}}");
+  struct ff_id id = submit(0,
+                           "{\"timeout_policy\":{\"attempt_timeout_ms\":600000},"
+                           "\"retry_policy\":{\"max_retries\":0}}");
   start(&w, hang, 1);
   while (!w.runs) usleep(1000); /* the clock waits only a second for a worker to come */
   advance(9 * MINUTE, 6000);
@@ -297,9 +299,9 @@ static void who_has_none(void **state) {
 
 int main(void) {
   const struct CMUnitTest tests[] = {
-      cmocka_unit_test(stands_still),       cmocka_unit_test(month_of_retries),
+      cmocka_unit_test(stands_still),        cmocka_unit_test(month_of_retries),
       cmocka_unit_test(many_at_one_instant), cmocka_unit_test(handler_that_hangs),
-      cmocka_unit_test(worker_that_died),   cmocka_unit_test(refusals),
+      cmocka_unit_test(worker_that_died),    cmocka_unit_test(refusals),
       cmocka_unit_test(who_has_none),
   };
   return cmocka_run_group_tests(tests, open_engine, close_engine);

@@ -40,7 +40,8 @@ static struct ff_error error;
 
 static void sleep_ms(int ms) {
   struct timespec span = {ms / 1000, ms % 1000 * 1000000L};
-  while (nanosleep(&span, &span) != 0) {}
+  while (nanosleep(&span, &span) != 0) {
+  }
 }
 
 static bool all_ended(void) {
@@ -132,10 +133,10 @@ static void check_states(void) {
   struct ff_engine *engine = opened();
   for (int i = 0; i < jobs; i++) {
     struct ff_wait_execution_result r;
-    if (ff_wait_execution(engine,
-                          FF_WITH(wait_execution, .execution_id = ff_text(ids[i].text),
-                                  .timeout_ms = 30000),
-                          &r, &error) != FF_OK)
+    if (ff_wait_execution(
+            engine,
+            FF_WITH(wait_execution, .execution_id = ff_text(ids[i].text), .timeout_ms = 30000), &r,
+            &error) != FF_OK)
       fail_msg("%s", error.detail);
     assert_int_equal(r.execution.public_state,
                      i == poison ? FF_public_state_failed : FF_public_state_completed);

@@ -151,12 +151,9 @@ static void make_literal(char command[COMMAND_MAX], uint64_t *seed) {
   static const struct {
     const char *before, *after, *special, *escape;
   } contexts[] = {
-      {"bash -c '", "'", "'", "'\\'"},
-      {"ssh host \"", "\"", "\"$`\\", "\\"},
-      {"echo ", "", " \"$'\\&<>|;(){}[", "\\"},
-      {"true # ", "\ntrue", "", ""},
-      {"bash <<'END'\n", "\nEND\ntrue", "", ""},
-      {"bash <<-END\n\t", "\n\tEND\ntrue", "$", "\\"},
+      {"bash -c '", "'", "'", "'\\'"},           {"ssh host \"", "\"", "\"$`\\", "\\"},
+      {"echo ", "", " \"$'\\&<>|;(){}[", "\\"},  {"true # ", "\ntrue", "", ""},
+      {"bash <<'END'\n", "\nEND\ntrue", "", ""}, {"bash <<-END\n\t", "\n\tEND\ntrue", "$", "\\"},
   };
   char escaped_text[COMMAND_MAX] = "", *out = escaped_text;
   size_t which = draw(seed, CLI_COUNT(contexts));

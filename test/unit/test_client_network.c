@@ -67,20 +67,19 @@ static void temporary_failures_are_retried_where_that_is_safe(void **state) {
   static const struct {
     const char *response;
     int reads, writes; /* requests for an idempotent call, and for one that is not */
-  } rows[] = {
-      {UNTIL_CLOSE("429 Slow Down", "<html>"), 2, 2},
-      {UNTIL_CLOSE("429 Full", FULL("bodies")), 2, 2},
-      {UNTIL_CLOSE("429 Full", FULL("answers")), 2, 1},
-      {UNTIL_CLOSE("429 Quota", "{\"code\":\"rate_limit_exceeded\"}"), 1, 1},
-      {UNTIL_CLOSE("500 Store", "{\"code\":\"transport\"}"), 2, 1},
-      {UNTIL_CLOSE("500 Disk", "{\"code\":\"store_full\"}"), 1, 1},
-      {UNTIL_CLOSE("502 Bad Gateway", "{\"code\":\"bad_gateway\"}"), 2, 1},
-      {UNTIL_CLOSE("503 Unavailable", ""), 2, 1},
-      {UNTIL_CLOSE("503 Unsupported", "{\"code\":\"unavailable\"}"), 1, 1},
-      {UNTIL_CLOSE("504 Gateway Timeout", "<html>"), 2, 1},
-      {UNTIL_CLOSE("504 Timeout", "{\"code\":\"timeout\"}"), 1, 1},
-      {UNTIL_CLOSE("429 Past\r\nRetry-After: Sun, 06 Nov 1994 08:49:37 GMT", ""), 2, 2},
-      {UNTIL_CLOSE("429 Future\r\nRetry-After: Fri, 31 Dec 9999 23:59:59 GMT", ""), 1, 1}};
+  } rows[] = {{UNTIL_CLOSE("429 Slow Down", "<html>"), 2, 2},
+              {UNTIL_CLOSE("429 Full", FULL("bodies")), 2, 2},
+              {UNTIL_CLOSE("429 Full", FULL("answers")), 2, 1},
+              {UNTIL_CLOSE("429 Quota", "{\"code\":\"rate_limit_exceeded\"}"), 1, 1},
+              {UNTIL_CLOSE("500 Store", "{\"code\":\"transport\"}"), 2, 1},
+              {UNTIL_CLOSE("500 Disk", "{\"code\":\"store_full\"}"), 1, 1},
+              {UNTIL_CLOSE("502 Bad Gateway", "{\"code\":\"bad_gateway\"}"), 2, 1},
+              {UNTIL_CLOSE("503 Unavailable", ""), 2, 1},
+              {UNTIL_CLOSE("503 Unsupported", "{\"code\":\"unavailable\"}"), 1, 1},
+              {UNTIL_CLOSE("504 Gateway Timeout", "<html>"), 2, 1},
+              {UNTIL_CLOSE("504 Timeout", "{\"code\":\"timeout\"}"), 1, 1},
+              {UNTIL_CLOSE("429 Past\r\nRetry-After: Sun, 06 Nov 1994 08:49:37 GMT", ""), 2, 2},
+              {UNTIL_CLOSE("429 Future\r\nRetry-After: Fri, 31 Dec 9999 23:59:59 GMT", ""), 1, 1}};
   size_t checked = 0;
   for (; checked < ARRAY_LEN(rows); checked++) {
     int reads = count_requests(rows[checked].response, ask_time);

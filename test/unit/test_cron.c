@@ -19,7 +19,8 @@ static struct arena arena;
 static int64_t utc(const char *text) {
   struct tm tm = {0};
   assert_int_equal(sscanf(text, "%d-%d-%dT%d:%dZ", &tm.tm_year, &tm.tm_mon, &tm.tm_mday,
-                          &tm.tm_hour, &tm.tm_min), 5);
+                          &tm.tm_hour, &tm.tm_min),
+                   5);
   tm.tm_year -= 1900, tm.tm_mon--;
   return (int64_t)timegm(&tm) * 1000;
 }
@@ -64,15 +65,15 @@ static void what_a_gap_skips_comes_at_its_end(void **state) {
   assert_next("15 2 * * *", "Australia/Lord_Howe", "2021-10-02T12:00Z", "2021-10-02T15:30Z");
   assert_next("0 0 * * *", "America/Santiago", "2021-09-04T12:00Z", "2021-09-05T04:00Z");
   /* Four times on one instant, and 03:00, which is there, too. */
-  assert_int_equal(count("*/15 2 * * *", "Europe/Berlin", "2021-03-27T23:00Z",
-                         "2021-03-28T22:00Z"), 1);
+  assert_int_equal(count("*/15 2 * * *", "Europe/Berlin", "2021-03-27T23:00Z", "2021-03-28T22:00Z"),
+                   1);
   assert_next("*/15 2 * * *", "Europe/Berlin", "2021-03-27T12:00Z", "2021-03-28T01:00Z");
-  assert_int_equal(count("0 2,3 * * *", "Europe/Berlin", "2021-03-27T23:00Z",
-                         "2021-03-28T22:00Z"), 1);
+  assert_int_equal(count("0 2,3 * * *", "Europe/Berlin", "2021-03-27T23:00Z", "2021-03-28T22:00Z"),
+                   1);
   /* Samoa had no 30 December. */
   assert_next("0 12 * * *", "Pacific/Apia", "2011-12-29T22:00Z", "2011-12-30T22:00Z");
-  assert_int_equal(count("0 12 30 12 *", "Pacific/Apia", "2011-12-01T00:00Z",
-                         "2012-02-01T00:00Z"), 0);
+  assert_int_equal(count("0 12 30 12 *", "Pacific/Apia", "2011-12-01T00:00Z", "2012-02-01T00:00Z"),
+                   0);
 }
 
 static void what_clocks_show_twice_comes_once(void **state) {
@@ -91,8 +92,8 @@ static void without_an_hour_real_time_counts(void **state) {
                    23);
   assert_int_equal(count("0 * * * *", "Europe/Berlin", "2021-10-30T22:00Z", "2021-10-31T23:00Z"),
                    25);
-  assert_int_equal(count("0 */1 * * *", "Europe/Berlin", "2021-10-30T22:00Z",
-                         "2021-10-31T23:00Z"), 24);
+  assert_int_equal(count("0 */1 * * *", "Europe/Berlin", "2021-10-30T22:00Z", "2021-10-31T23:00Z"),
+                   24);
 }
 
 /* ---- fields ---- */
@@ -238,13 +239,13 @@ static unsigned below(unsigned n) {
 static void make_field(char *out, size_t size, unsigned low, unsigned high, unsigned stars) {
   unsigned a = low + below(high - low + 1), b = a + below(high - a + 1);
   switch (below(10) < stars ? 0 : 1 + below(6)) {
-  case 0: snprintf(out, size, "*"); break;
-  case 1: snprintf(out, size, "%u", a); break;
-  case 2: snprintf(out, size, "%u-%u", a, b); break;
-  case 3: snprintf(out, size, "%u,%u", b, a); break;
-  case 4: snprintf(out, size, "*/%u", 1 + below(high + 5)); break;
-  case 5: snprintf(out, size, "%u/%u", a, 1 + below(high + 5)); break;
-  default: snprintf(out, size, "%u-%u/%u", a, b, 1 + below(5)); break;
+    case 0: snprintf(out, size, "*"); break;
+    case 1: snprintf(out, size, "%u", a); break;
+    case 2: snprintf(out, size, "%u-%u", a, b); break;
+    case 3: snprintf(out, size, "%u,%u", b, a); break;
+    case 4: snprintf(out, size, "*/%u", 1 + below(high + 5)); break;
+    case 5: snprintf(out, size, "%u/%u", a, 1 + below(high + 5)); break;
+    default: snprintf(out, size, "%u-%u/%u", a, b, 1 + below(5)); break;
   }
 }
 
@@ -334,11 +335,26 @@ static void walk(const char *text, const char *place, int64_t day) {
 
 static void like_a_walk_through_real_time(void **state) {
   (void)state;
-  static const char *const places[] = {
-      "UTC", "Europe/Berlin", "America/New_York", "Australia/Lord_Howe", "America/Santiago",
-      "America/Havana", "Africa/Casablanca", "Europe/Dublin", "Asia/Kathmandu", "Pacific/Apia",
-      "Pacific/Kwajalein", "Asia/Gaza", "America/Nuuk", "Antarctica/Troll", "Asia/Tehran",
-      "America/Sao_Paulo", "Pacific/Chatham", "Europe/London", "Asia/Pyongyang", "Africa/Cairo"};
+  static const char *const places[] = {"UTC",
+                                       "Europe/Berlin",
+                                       "America/New_York",
+                                       "Australia/Lord_Howe",
+                                       "America/Santiago",
+                                       "America/Havana",
+                                       "Africa/Casablanca",
+                                       "Europe/Dublin",
+                                       "Asia/Kathmandu",
+                                       "Pacific/Apia",
+                                       "Pacific/Kwajalein",
+                                       "Asia/Gaza",
+                                       "America/Nuuk",
+                                       "Antarctica/Troll",
+                                       "Asia/Tehran",
+                                       "America/Sao_Paulo",
+                                       "Pacific/Chatham",
+                                       "Europe/London",
+                                       "Asia/Pyongyang",
+                                       "Africa/Cairo"};
   setenv("TZDIR", "/usr/share/zoneinfo", 1); /* the files of the C library, even if they are old */
   unsigned runs = getenv("FF_SMOKE") ? 400 : 10000;
   for (unsigned i = 0; i < runs; i++) {

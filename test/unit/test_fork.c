@@ -249,11 +249,11 @@ static void *wait_for_work(void *user) {
   struct waiter *w = user;
   struct ff_str lane = ff_text("nothing");
   struct ff_claim_task_result r;
-  w->rc = ff_claim_task(w->engine,
-                        FF_WITH(claim_task, .lane_ids = {&lane, 1}, .worker_id = ff_text("w"),
-                                .worker_instance_id = ff_text("w"), .lease_ttl_ms = 1000,
-                                .max_wait_ms = 30000),
-                        &r, NULL);
+  w->rc = ff_claim_task(
+      w->engine,
+      FF_WITH(claim_task, .lane_ids = {&lane, 1}, .worker_id = ff_text("w"),
+              .worker_instance_id = ff_text("w"), .lease_ttl_ms = 1000, .max_wait_ms = 30000),
+      &r, NULL);
   ff_clear(&r);
   w->over = true;
   return NULL;
@@ -341,6 +341,7 @@ int main(void) {
                                      cmocka_unit_test(a_port_is_free_again),
                                      cmocka_unit_test(close_ends_a_wait),
                                      cmocka_unit_test(a_program_without_output),
-                                     SERVER_TEST(&postgres), SERVER_TEST(&valkey)};
+                                     SERVER_TEST(&postgres),
+                                     SERVER_TEST(&valkey)};
   return cmocka_run_group_tests(tests, begin, NULL);
 }

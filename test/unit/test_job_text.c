@@ -77,10 +77,10 @@ static void test_long_commands(void **state) {
 /* One line, although it looks longer. */
 static void test_short_commands(void **state) {
   static const char *const texts[] = {
-      "echo it\\'s \\\\",         "echo a # it's \\",     "echo for if case {",
-      "echo $((1<<2)) $((x))",    "echo a#'b' \"#'\"",    "echo <<<a",
-      "x=1; echo ${#x} ${x##*/}", "echo done fi esac }",  "echo \"it's\" \"${x:-'}\"",
-      "cat <&0 >&2 2>&1",         "(a) ; ((b) ; c)",      "a=()",
+      "echo it\\'s \\\\",         "echo a # it's \\",        "echo for if case {",
+      "echo $((1<<2)) $((x))",    "echo a#'b' \"#'\"",       "echo <<<a",
+      "x=1; echo ${#x} ${x##*/}", "echo done fi esac }",     "echo \"it's\" \"${x:-'}\"",
+      "cat <&0 >&2 2>&1",         "(a) ; ((b) ; c)",         "a=()",
       "echo $x' '\"$y\"`z`",      "find . -name \\( -o \\)", "echo {a,b} [[ }",
   };
   struct shell_problem problem;
@@ -148,11 +148,19 @@ static void test_editors(void **state) {
   CHECK("a\nb", "a\nb");
   CHECK("a\r\nb\r\r\nc\rd\r", "a\nb\r\nc\rd");
   CHECK("a\rb\r", "a\nb\n");
-  CHECK("\xef\xbb\xbf" "a", "a");
-  CHECK("\xff\xfe" "a\0\r\0\n\0\xe9\0\xac\x20\x3d\xd8\x00\xde",
-        "a\n\xc3\xa9\xe2\x82\xac\xf0\x9f\x98\x80");
+  CHECK(
+      "\xef\xbb\xbf"
+      "a",
+      "a");
+  CHECK(
+      "\xff\xfe"
+      "a\0\r\0\n\0\xe9\0\xac\x20\x3d\xd8\x00\xde",
+      "a\n\xc3\xa9\xe2\x82\xac\xf0\x9f\x98\x80");
   CHECK("\xfe\xff\0a\x20\xac", "a\xe2\x82\xac");
-  CHECK("\xff\xfe" "a", NULL);
+  CHECK(
+      "\xff\xfe"
+      "a",
+      NULL);
   CHECK("\xff\xfe\x3d\xd8", NULL);
   CHECK("\xff\xfe\x00\xde", NULL);
 }

@@ -58,8 +58,8 @@ static void test_children(void **state) {
 }
 
 static void test_bad_names(void **state) {
-  static const char *const bad[] = {"", ":", "a b", "a:", "a:b c", "a:*", "/a", "^a", "a\x01",
-                                    "a:\xff", "\xc3\xa4"};
+  static const char *const bad[] = {"",   ":",  "a b",   "a:",     "a:b c",   "a:*",
+                                    "/a", "^a", "a\x01", "a:\xff", "\xc3\xa4"};
   struct ff_error e;
   (void)state;
   for (size_t i = 0; i < ARRAY_LEN(bad); i++) {
@@ -107,13 +107,21 @@ static void try_window(int64_t length_ms, uint32_t max) {
 
 static void test_windows(void **state) {
   (void)state;
-  for (int i = 0; i < 200; i++)
-    try_window(1000 * (1 + (int64_t)dice(90)), 1 + (uint32_t)dice(40));
+  for (int i = 0; i < 200; i++) try_window(1000 * (1 + (int64_t)dice(90)), 1 + (uint32_t)dice(40));
 }
 
 static void test_spans(void **state) {
-  static const char *const bad[] = {"1m", "=5", "1m=", "0s=5", "1x=5", "m=5", "1m=5;", "1m=x",
-                                    "400d=1", "1m=5000000000", "1s=1,2s=1,3s=1,4s=1,5s=1"};
+  static const char *const bad[] = {"1m",
+                                    "=5",
+                                    "1m=",
+                                    "0s=5",
+                                    "1x=5",
+                                    "m=5",
+                                    "1m=5;",
+                                    "1m=x",
+                                    "400d=1",
+                                    "1m=5000000000",
+                                    "1s=1,2s=1,3s=1,4s=1,5s=1"};
   struct ff_str per;
   struct ff_error e;
   (void)state;

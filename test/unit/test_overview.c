@@ -32,10 +32,10 @@ static int open_within_a_minute(void **state) {
 static void begin_one(const char *kind, struct ff_claim_task_result *task) {
   struct ff_claim_task_args claim = FF_ARGS(claim_task);
   struct ff_str lanes[] = {ff_text("pay")};
-  assert_int_equal(ff_submit(world.engine, FF_WITH(submit, .lane_id = lanes[0],
-                                                   .execution_kind = ff_text(kind)),
-                             NULL, NULL),
-                   FF_OK);
+  assert_int_equal(
+      ff_submit(world.engine, FF_WITH(submit, .lane_id = lanes[0], .execution_kind = ff_text(kind)),
+                NULL, NULL),
+      FF_OK);
   claim.lane_ids = (struct ff_strs){lanes, 1};
   claim.worker_id = claim.worker_instance_id = ff_text("w");
   claim.lease_ttl_ms = 60000;
@@ -46,9 +46,9 @@ static void begin_one(const char *kind, struct ff_claim_task_result *task) {
 static void fail_one(const char *kind, const char *reason) {
   struct ff_claim_task_result task;
   begin_one(kind, &task);
-  assert_int_equal(ff_fail(world.engine, FF_WITH(fail, .handle = task.task.handle,
-                                                 .reason = ff_text(reason),
-                                                 .failure_class = FF_failure_class_permanent),
+  assert_int_equal(ff_fail(world.engine,
+                           FF_WITH(fail, .handle = task.task.handle, .reason = ff_text(reason),
+                                   .failure_class = FF_failure_class_permanent),
                            NULL, NULL),
                    FF_OK);
   ff_clear(&task);
@@ -75,7 +75,8 @@ static void tells_what_needs_somebody(void **state) {
              "\"last_error\":\"late\"");
   assert_non_null(strstr(reply.body, "\"name\":\"sure\",\"question\":\"Pay <b>back</b>?\""));
   assert_non_null(strstr(reply.body, "{\"lane\":\"pay\",\"waiting\":0,\"running\":0"));
-  assert_non_null(strstr(reply.body, ",2],\"oldest_per_minute\":[")); /* have ended in the minute under way */
+  assert_non_null(
+      strstr(reply.body, ",2],\"oldest_per_minute\":[")); /* have ended in the minute under way */
   assert_non_null(strstr(reply.body, "\"newest\":[{\"execution_id\":"));
   assert_ask("HEAD /v1/overview", "", NULL, 200, "Cache-Control: no-store");
   assert_ask("POST /v1/overview", "", NULL, 405, "Allow: GET, HEAD");
@@ -87,9 +88,9 @@ static void counts_all_failures(void **state) {
   (void)state;
   begin_one("old", &old);
   for (int i = 0; i < 1100; i++) fail_one("x", "no");
-  assert_int_equal(ff_fail(world.engine, FF_WITH(fail, .handle = old.task.handle,
-                                                 .reason = ff_text("at last"),
-                                                 .failure_class = FF_failure_class_permanent),
+  assert_int_equal(ff_fail(world.engine,
+                           FF_WITH(fail, .handle = old.task.handle, .reason = ff_text("at last"),
+                                   .failure_class = FF_failure_class_permanent),
                            NULL, NULL),
                    FF_OK);
   ff_clear(&old);

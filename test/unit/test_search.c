@@ -46,8 +46,9 @@ static int teardown(void **state) {
 static void submit(const char *payload, const char *tag) {
   struct ff_pair tags[] = {{ff_text(tag), ff_text("yes")}};
   assert_int_equal(
-      ff_submit(engine, FF_WITH(submit, .lane_id = ff_text("a"), .execution_kind = ff_text("mail"),
-                                .input_payload = {payload, strlen(payload)}, .tags = {tags, 1}),
+      ff_submit(engine,
+                FF_WITH(submit, .lane_id = ff_text("a"), .execution_kind = ff_text("mail"),
+                        .input_payload = {payload, strlen(payload)}, .tags = {tags, 1}),
                 NULL, &error),
       FF_OK);
 }
@@ -60,8 +61,9 @@ static void complete_one(const char *result) {
   claim.worker_id = claim.worker_instance_id = ff_text("w");
   claim.lease_ttl_ms = 60000;
   assert_int_equal(ff_claim_task(engine, &claim, &task, &error), FF_OK);
-  assert_int_equal(ff_complete(engine, FF_WITH(complete, .handle = task.task.handle,
-                                               .result_payload = {result, strlen(result)}),
+  assert_int_equal(ff_complete(engine,
+                               FF_WITH(complete, .handle = task.task.handle,
+                                       .result_payload = {result, strlen(result)}),
                                NULL, &error),
                    FF_OK);
   ff_clear(&task);

@@ -103,9 +103,9 @@ static void a_write_deletes_expired_rows(void **state) {
   static const struct {
     int minute;
     uint32_t of_minutes, of_hours, of_six_hours;
-  } steps[] = {{DAY, 100, 100, 100},          {DAY + 1, 0, 100, 100},
-               {30 * DAY + 59, 0, 100, 100},  {30 * DAY + 60, 0, 0, 100},
-               {30 * DAY + 359, 0, 0, 100},   {30 * DAY + 360, 0, 0, 0}};
+  } steps[] = {{DAY, 100, 100, 100},         {DAY + 1, 0, 100, 100},
+               {30 * DAY + 59, 0, 100, 100}, {30 * DAY + 60, 0, 0, 100},
+               {30 * DAY + 359, 0, 0, 100},  {30 * DAY + 360, 0, 0, 0}};
   static const char *const urls[] = {"memory:expiry", "sqlite::memory:"};
   for (size_t store = 0; store < ARRAY_LEN(urls); store++) {
     struct engine *engine = open_engine(urls[store]);

@@ -211,8 +211,9 @@ static struct ff_id submit(struct engine *e, int64_t delay_until, uint64_t delay
   args.delay_ms = delay_ms;
   args.lane_id = TEXT_LIT("l");
   args.delay_until = delay_until;
-  args.policy = TEXT_LIT("{\"retry_policy\":{\"max_retries\":3,\"backoff\":{\"type\":\"fixed\","
-                         "\"delay_ms\":1000}}}");
+  args.policy = TEXT_LIT(
+      "{\"retry_policy\":{\"max_retries\":3,\"backoff\":{\"type\":\"fixed\","
+      "\"delay_ms\":1000}}}");
   call(e, OP_submit, &args, &result);
   return result.execution_id;
 }
@@ -235,7 +236,8 @@ static void fail_task(struct engine *e, const struct ff_handle *handle) {
   args.reason = TEXT_LIT("bad");
   call(e, OP_fail, &args, &result);
   assert_int_equal(result.outcome, FF_outcome_retry_scheduled);
-  assert_true(llabs(result.delay_until - (world.clock + 1000)) <= 5); /* as the clock will show it */
+  assert_true(llabs(result.delay_until - (world.clock + 1000)) <=
+              5); /* as the clock will show it */
 }
 
 static int64_t created_at(struct engine *e, const struct ff_id *id) {

@@ -69,8 +69,8 @@ static bool skip_escape(struct scan *s) {
   size_t from = s->pos++;
   int c = peek(s);
   s->pos++;
-  if (c != 'u') return c > 0 && strchr("\"\\/bfnrt", c) ? true : fail_at(s, from,
-      "unknown escape sequence");
+  if (c != 'u')
+    return c > 0 && strchr("\"\\/bfnrt", c) ? true : fail_at(s, from, "unknown escape sequence");
   for (int i = 0; i < 4; i++, s->pos++)
     if (!is_hex(peek(s))) return fail(s, "expected four hex digits after \\u");
   return true;

@@ -28,9 +28,9 @@ static const char *find_any(const char *from, const char *end, const char *chars
 
 /* `?name=` or `&name=` of a parameter whose value may contain an @. */
 static bool is_parameter_with_at(const char *p) {
-  static const char *const names[] = {
-      "user=",   "password=", "host=", "dbname=", "options=",
-      "schema=", "passfile=", "ssl",   "tls_",    "application_name="};
+  static const char *const names[] = {"user=",    "password=",        "host=",     "dbname=",
+                                      "options=", "schema=",          "passfile=", "ssl",
+                                      "tls_",     "application_name="};
   for (size_t i = 0; (*p == '?' || *p == '&') && i < ARRAY_LEN(names); i++)
     if (starts_with(p + 1, names[i])) return true;
   return false;

@@ -9,8 +9,8 @@
 
 const char *system_roots_file(void) {
   static const char *const bundles[] = {
-      "/etc/ssl/certs/ca-certificates.crt", /* Debian, Ubuntu, Alpine, Arch */
-      "/etc/pki/tls/certs/ca-bundle.crt",   /* RHEL, Amazon Linux */
+      "/etc/ssl/certs/ca-certificates.crt",                /* Debian, Ubuntu, Alpine, Arch */
+      "/etc/pki/tls/certs/ca-bundle.crt",                  /* RHEL, Amazon Linux */
       "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", /* Fedora */
       "/etc/ssl/ca-bundle.pem",                            /* SUSE */
       "/etc/ssl/cert.pem"};

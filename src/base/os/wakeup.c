@@ -39,7 +39,8 @@ static struct pair *claim_pair(void) {
   pair = heap_zalloc(sizeof *pair);
   pair->reader = CLAIMED;
   pair->next = pairs;
-  while (!atomic_compare_exchange_weak(&pairs, &pair->next, pair)) {}
+  while (!atomic_compare_exchange_weak(&pairs, &pair->next, pair)) {
+  }
   return pair;
 }
 

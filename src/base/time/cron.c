@@ -12,9 +12,9 @@
 
 enum { MINUTE, HOUR, DAY, MONTH, WEEKDAY, FIELDS };
 
-static const char *const month_names[] = {
-    "january", "february",  "march",   "april",    "may",      "june", "july",
-    "august",  "september", "october", "november", "december", NULL};
+static const char *const month_names[] = {"january",  "february", "march",  "april",     "may",
+                                          "june",     "july",     "august", "september", "october",
+                                          "november", "december", NULL};
 static const char *const day_names[] = {"sunday",   "monday", "tuesday",  "wednesday",
                                         "thursday", "friday", "saturday", NULL};
 
@@ -149,7 +149,8 @@ static enum ff_rc read_fields(struct ff_str text, struct cron *out, struct ff_er
   if (count != FIELDS)
     return error_field(e, FF_CODE_invalid_input, "expression",
                        "expression: expected 5 fields (minute, hour, day of month, month, day of "
-                       "week), but '%.*s' has %u; %s", shown(text), text.ptr, count,
+                       "week), but '%.*s' has %u; %s",
+                       shown(text), text.ptr, count,
                        count > FIELDS ? "seconds, years and commands are not supported"
                                       : "you can also use @daily or 'every 90s'");
   for (unsigned i = 0; i < FIELDS; i++) TRY(read_field(&fields[i], words[i], &bits[i], e));
@@ -174,12 +175,13 @@ static enum ff_rc read_every(struct ff_str text, struct cron *out, struct ff_err
   uint64_t count = 0, length_s = 0;
   for (size_t i = 0; word.len && i < ARRAY_LEN(units); i++)
     if (word.ptr[word.len - 1] == units[i].name) length_s = units[i].length_s;
-  bool whole = length_s && parse_u64(text_of(word.ptr, word.len - 1), &count) &&
-               !next_word(&text).len;
+  bool whole =
+      length_s && parse_u64(text_of(word.ptr, word.len - 1), &count) && !next_word(&text).len;
   if (!whole || count < 1 || count > most / length_s)
     return error_field(e, FF_CODE_invalid_input, "expression",
                        "expression: invalid interval '%.*s': expected one whole number followed by "
-                       "s, m, h or d, from 1s to %ud", shown(word), word.ptr, CRON_YEARS * 365u);
+                       "s, m, h or d, from 1s to %ud",
+                       shown(word), word.ptr, CRON_YEARS * 365u);
   *out = (struct cron){.every_s = (int64_t)(count * length_s)};
   return FF_OK;
 }
@@ -195,7 +197,8 @@ static enum ff_rc read_nickname(struct ff_str text, struct cron *out, struct ff_
                        "one machine; submit a run when your program starts");
   return error_field(e, FF_CODE_invalid_input, "expression",
                      "expression: unknown shortcut '%.*s'; use @yearly, @annually, @monthly, "
-                     "@weekly, @daily, @midnight or @hourly", shown(text), text.ptr);
+                     "@weekly, @daily, @midnight or @hourly",
+                     shown(text), text.ptr);
 }
 
 static struct ff_str unquote(struct ff_str text) {

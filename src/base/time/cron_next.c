@@ -87,8 +87,7 @@ static bool next_named(const struct cron *c, const struct zone *zone, int64_t af
   return false;
 }
 
-bool cron_next(const struct cron *c, const struct zone *zone, int64_t after_ms,
-               int64_t *next_ms) {
+bool cron_next(const struct cron *c, const struct zone *zone, int64_t after_ms, int64_t *next_ms) {
   int64_t after = after_ms / 1000 - (after_ms % 1000 < 0), next;
   if (c->every_s) next = (after / c->every_s + 1) * c->every_s;
   else if (!(c->any_hour ? next_shown : next_named)(c, zone, after, &next)) return false;

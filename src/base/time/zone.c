@@ -43,9 +43,9 @@ static uint64_t number(const uint8_t *at, unsigned size) {
 static uint64_t read_header(const uint8_t *at, const uint8_t *end, unsigned wide,
                             struct block *out) {
   if (end - at < HEADER || memcmp(at, "TZif", 4) != 0 || at[4] < '2') return 0;
-  *out = (struct block){at + HEADER,         number(at + 20, 4), number(at + 24, 4),
-                        number(at + 28, 4), number(at + 32, 4), number(at + 36, 4),
-                        number(at + 40, 4)};
+  *out =
+      (struct block){at + HEADER,        number(at + 20, 4), number(at + 24, 4), number(at + 28, 4),
+                     number(at + 32, 4), number(at + 36, 4), number(at + 40, 4)};
   uint64_t size = out->changes * (wide + 1) + out->types * 6 + out->letters +
                   out->leaps * (wide + 4) + out->standard + out->universal;
   return size <= (uint64_t)(end - out->at) ? size : 0;
@@ -77,8 +77,8 @@ bool zone_parse(struct ff_bytes file, struct arena *arena, struct zone *out) {
   size = read_header(at, end, 8, &block);
   if (!size || block.leaps || !read_changes(&block, arena, out)) return false;
   at = block.at + size;
-  const uint8_t *line_end = at < end && *at == '\n' ? memchr(at + 1, '\n', (size_t)(end - at - 1))
-                                                    : NULL;
+  const uint8_t *line_end =
+      at < end && *at == '\n' ? memchr(at + 1, '\n', (size_t)(end - at - 1)) : NULL;
   if (!line_end) return false;
   struct ff_str rule = text_of((const char *)at + 1, (size_t)(line_end - at - 1));
   return !rule.len || zone_rule_parse(rule, &out->rule);

@@ -73,7 +73,8 @@ enum ff_rc zone_load(struct ff_str name, struct arena *arena, struct zone *out,
   if (is_offset(name))
     return error_field(error, FF_CODE_invalid_input, "zone",
                        "zone: '%.*s' is an abbreviation or offset, which has no daylight saving "
-                       "rules; use an IANA name such as Europe/Berlin, or UTC", shown, name.ptr);
+                       "rules; use an IANA name such as Europe/Berlin, or UTC",
+                       shown, name.ptr);
   int len = snprintf(path, sizeof path, "%s/" TEXT_FMT, zone_data_folder(), TEXT_ARG(name));
   struct ff_bytes file = {0};
   if (is_name(name) && len > 0 && (size_t)len < sizeof path) file = read_file(path, arena);
@@ -87,5 +88,6 @@ enum ff_rc zone_load(struct ff_str name, struct arena *arena, struct zone *out,
   *out = zone_utc;
   return error_field(error, FF_CODE_invalid_input, "zone",
                      "zone: unknown time zone '%.*s'; use an IANA name such as Europe/Berlin, "
-                     "or UTC", shown, name.ptr);
+                     "or UTC",
+                     shown, name.ptr);
 }

@@ -82,9 +82,7 @@ bool zone_rule_parse(struct ff_str text, struct zone_rule *out) {
 
 /* ---- asking ---- */
 
-static bool is_leap(int64_t year) {
-  return (year % 4 == 0 && year % 100 != 0) || year % 400 == 0;
-}
+static bool is_leap(int64_t year) { return (year % 4 == 0 && year % 100 != 0) || year % 400 == 0; }
 
 /* The local time that a date names in a year. */
 static int64_t local_of(const struct zone_date *d, int64_t year) {

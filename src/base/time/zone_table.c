@@ -25,10 +25,8 @@ static bool read_changes(struct ff_str text, struct arena *arena, struct zone *o
   for (size_t i = 0; i <= text.len; i++) {
     if (i < text.len && text.ptr[i] != ' ' && text.ptr[i] != ':') continue;
     if (!parse_i64(text_of(text.ptr + from, i - from), &minutes)) return false;
-    if (i < text.len && text.ptr[i] == ':')
-      changes[count++] = minutes * 60;
-    else
-      offsets_s[count] = (int32_t)minutes * 60;
+    if (i < text.len && text.ptr[i] == ':') changes[count++] = minutes * 60;
+    else offsets_s[count] = (int32_t)minutes * 60;
     from = i + 1;
   }
   out->count = count;

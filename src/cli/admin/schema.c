@@ -155,23 +155,25 @@ const struct cli_verb cli_verb_schema = {
     .name = "schema",
     .summary = "show or upgrade the schema of a store",
     .usage = "schema [status|upgrade] [--check]",
-    .examples = "ff schema status --url postgres://db/jobs\n"
-                "ff schema upgrade --url postgres://db/jobs",
-    .notes = "`schema status` and --check don't modify the store. schema_generation is the\n"
-             "store's format, and schema_newest is the format that this version of ff\n"
-             "writes. On PostgreSQL and Valkey, they also list the connected programs and\n"
-             "show which must stop before an upgrade.\n"
-             "\n"
-             "`ff schema` without a subcommand creates the schema in a new store. In an\n"
-             "older store, it applies only the changes that are compatible with the previous\n"
-             "version, as a server does when it starts.\n"
-             "\n"
-             "`schema upgrade` applies the remaining changes too. Programs of the previous\n"
-             "version then stop working, and servers that were waiting for the upgrade\n"
-             "start.\n"
-             "\n"
-             "Exits with 5 if this version of ff is incompatible with the schema. The error\n"
-             "message explains what to do.",
+    .examples =
+        "ff schema status --url postgres://db/jobs\n"
+        "ff schema upgrade --url postgres://db/jobs",
+    .notes =
+        "`schema status` and --check don't modify the store. schema_generation is the\n"
+        "store's format, and schema_newest is the format that this version of ff\n"
+        "writes. On PostgreSQL and Valkey, they also list the connected programs and\n"
+        "show which must stop before an upgrade.\n"
+        "\n"
+        "`ff schema` without a subcommand creates the schema in a new store. In an\n"
+        "older store, it applies only the changes that are compatible with the previous\n"
+        "version, as a server does when it starts.\n"
+        "\n"
+        "`schema upgrade` applies the remaining changes too. Programs of the previous\n"
+        "version then stop working, and servers that were waiting for the upgrade\n"
+        "start.\n"
+        "\n"
+        "Exits with 5 if this version of ff is incompatible with the schema. The error\n"
+        "message explains what to do.",
     .options = schema_options,
     .words = "status upgrade",
     .run = run_schema,

@@ -131,8 +131,9 @@ static void check_connection(struct self_test *t) {
   ff_close(engine);
   if (!is_remote) conclude(t, "connection", false, "two processes own the store at the same time");
   else if (t->submitted < RUNS) fail_with(t, "connection", &error);
-  else conclude(t, "connection", true, "submitted %d runs to another process over %s", RUNS,
-                os_is_portable() ? "loopback TCP" : "a Unix socket");
+  else
+    conclude(t, "connection", true, "submitted %d runs to another process over %s", RUNS,
+             os_is_portable() ? "loopback TCP" : "a Unix socket");
 }
 
 /* Windows releases the locks of a process some time after it has exited. */

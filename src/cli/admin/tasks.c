@@ -207,16 +207,18 @@ static int run_tasks(struct cli *cli, int argc, char **argv) {
 const struct cli_verb cli_verb_tasks = {
     .name = "tasks",
     .summary = "list, show, pause and resume the tasks that workers have registered",
-    .usage = "tasks [list]\n"
-             "       ff tasks show TASK\n"
-             "       ff tasks pause TASK\n"
-             "       ff tasks resume TASK",
+    .usage =
+        "tasks [list]\n"
+        "       ff tasks show TASK\n"
+        "       ff tasks pause TASK\n"
+        "       ff tasks resume TASK",
     .examples = "ff tasks\nff tasks -o json",
-    .notes = "An SDK worker registers its tasks when it starts. Every run of a task then gets\n"
-             "the task's queue, retries, timeouts and limits, however it was submitted.\n"
-             "\n"
-             "No worker claims the runs of a paused task. Runs that are executing continue,\n"
-             "and new runs are still accepted. See doc/reference/tasks.md.",
+    .notes =
+        "An SDK worker registers its tasks when it starts. Every run of a task then gets\n"
+        "the task's queue, retries, timeouts and limits, however it was submitted.\n"
+        "\n"
+        "No worker claims the runs of a paused task. Runs that are executing continue,\n"
+        "and new runs are still accepted. See doc/reference/tasks.md.",
     .options = options,
     .words = "list show pause resume",
     .run = run_tasks,

@@ -86,7 +86,8 @@ static int become(void *user) {
 
 static void reap(struct child *child, int *status) {
   if (child->guard) guard_remove(child->guard, child->pid);
-  while (waitpid(child->pid, status, 0) < 0 && errno == EINTR) {}
+  while (waitpid(child->pid, status, 0) < 0 && errno == EINTR) {
+  }
   child_close(&child->pidfd);
 }
 

@@ -11,10 +11,9 @@
 #include <unistd.h>
 
 /* Of a command of ours around this one: they would say what is not true of this one. */
-static const char *const others[] = {"FF_RUN_",  "FF_TAG_",     "FF_ATTEMPT=",
-                                     "FF_STEP=", "FF_RESULTS=", "FF_EXECUTION_ID=",
-                                     "FF_KIND=", "FF_LANE=",    "FF_FLOW_ID=",
-                                     "FF_TASK=", "FF_STEP_KEY="};
+static const char *const others[] = {
+    "FF_RUN_",  "FF_TAG_",  "FF_ATTEMPT=", "FF_STEP=", "FF_RESULTS=", "FF_EXECUTION_ID=",
+    "FF_KIND=", "FF_LANE=", "FF_FLOW_ID=", "FF_TASK=", "FF_STEP_KEY="};
 
 static void put(struct child_environment *e, size_t at, char *text) {
   if (at == e->capacity) {

@@ -59,8 +59,10 @@ int shield_run(char **argv) {
   pid_t parent = getpid(), pid = fork();
   if (pid == 0) become(argv, parent, &before);
   if (pid < 0) return 126;
-  for (int fd = 0; fd <= 3; fd++) close(fd); /* whoever waits for the end of its output waits for the command alone */
-  while (waitpid(pid, &status, 0) < 0 && errno == EINTR) {}
+  for (int fd = 0; fd <= 3; fd++)
+    close(fd); /* whoever waits for the end of its output waits for the command alone */
+  while (waitpid(pid, &status, 0) < 0 && errno == EINTR) {
+  }
   if (WIFEXITED(status)) return WEXITSTATUS(status);
   end_by(WTERMSIG(status));
   return 128 + WTERMSIG(status);

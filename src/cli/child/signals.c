@@ -87,11 +87,10 @@ void cli_signals_hand_on(void) {
 #define NAME(name) [SIG##name] = #name
 const char *cli_signal_name(int number) {
   static const char *const names[] = {
-      NAME(HUP), NAME(INT), NAME(QUIT), NAME(ILL), NAME(TRAP), NAME(ABRT),
-      NAME(BUS), NAME(FPE), NAME(KILL), NAME(USR1), NAME(SEGV), NAME(USR2),
-      NAME(PIPE), NAME(ALRM), NAME(TERM), NAME(CHLD), NAME(CONT),
-      NAME(STOP), NAME(TSTP), NAME(TTIN), NAME(TTOU), NAME(URG), NAME(XCPU),
-      NAME(XFSZ), NAME(VTALRM), NAME(PROF), NAME(WINCH),
+      NAME(HUP),    NAME(INT),  NAME(QUIT), NAME(ILL),    NAME(TRAP), NAME(ABRT),  NAME(BUS),
+      NAME(FPE),    NAME(KILL), NAME(USR1), NAME(SEGV),   NAME(USR2), NAME(PIPE),  NAME(ALRM),
+      NAME(TERM),   NAME(CHLD), NAME(CONT), NAME(STOP),   NAME(TSTP), NAME(TTIN),  NAME(TTOU),
+      NAME(URG),    NAME(XCPU), NAME(XFSZ), NAME(VTALRM), NAME(PROF), NAME(WINCH),
 #ifdef __linux__
       NAME(STKFLT), NAME(POLL), NAME(PWR),
 #endif

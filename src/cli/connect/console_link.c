@@ -22,7 +22,10 @@ static char *make_link(const char *base, const char *run) {
   char *link = cli_alloc(size);
   while (!has_token && base[len - 1] == '/') len--;
   const char *page = has_token ? "&to=/runs/" : "/#/runs/";
-  snprintf(link, size, "%.*s%s%s", (int)len, base, run ? page : has_token ? "" : "/",
+  snprintf(link, size, "%.*s%s%s", (int)len, base,
+           run         ? page
+           : has_token ? ""
+                       : "/",
            run ? run : "");
   return cli_clean(cli_plain_ids(link));
 }
@@ -100,12 +103,14 @@ const struct cli_verb cli_verb_open = {
     .name = "open",
     .summary = "open the console, or a run in the console",
     .usage = "open [RUN]",
-    .examples = "ff open\n"
-                "ff open RUN",
-    .notes = "Prints the link. On a terminal, it also starts $BROWSER or xdg-open.\n"
-             "\n"
-             "The store must be behind a server, `ff dev`, or a process that shares its SQLite\n"
-             "file, such as a Python App. The link to such a process contains an access token,\n"
-             "so ff prints it without starting a browser.",
+    .examples =
+        "ff open\n"
+        "ff open RUN",
+    .notes =
+        "Prints the link. On a terminal, it also starts $BROWSER or xdg-open.\n"
+        "\n"
+        "The store must be behind a server, `ff dev`, or a process that shares its SQLite\n"
+        "file, such as a Python App. The link to such a process contains an access token,\n"
+        "so ff prints it without starting a browser.",
     .run = run_open,
 };

@@ -34,8 +34,7 @@ bool cli_default_file(char *out, size_t out_size) {
              *home = getenv("HOME");
   int len;
   if (own && *own) len = snprintf(out, out_size, "%s/flowfabric.db", own);
-  else if (state && *state)
-    len = snprintf(out, out_size, "%s/flowfabric/flowfabric.db", state);
+  else if (state && *state) len = snprintf(out, out_size, "%s/flowfabric/flowfabric.db", state);
   else if (home && *home)
     len = snprintf(out, out_size, "%s/.local/state/flowfabric/flowfabric.db", home);
   else return false;
@@ -185,8 +184,8 @@ static void note_stores(const struct cli *cli, const struct stores *s, const cha
   size_t len = 0;
   for (size_t i = id ? s->here : 0; i < s->count; i++) { /* the others were searched for it */
     char url[URL_MAX];
-    bool ended = choice != CLI_TO_WRITE && s->urls[i] != s->usual &&
-                 (cli->url == s->served || i >= s->here);
+    bool ended =
+        choice != CLI_TO_WRITE && s->urls[i] != s->usual && (cli->url == s->served || i >= s->here);
     if (s->urls[i] == cli->url || !is_in_use(s->urls[i], ended)) continue;
     len += (size_t)snprintf(others + len, sizeof others - len, "%sff list --url %s",
                             len ? " and " : "", cli_quoted(s->urls[i], url, sizeof url));

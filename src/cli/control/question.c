@@ -74,14 +74,15 @@ int cli_list_waits(struct cli *cli, cli_wait_fn show, void *user) {
   struct ff_error error;
   call.limit = 1000;
   if (ff_list_waits(cli->engine, &call, &page, &error) != FF_OK)
-    return error.code == FF_CODE_unavailable ? CLI_OK : cli_fail(cli, &error); /* a server of before */
+    return error.code == FF_CODE_unavailable ? CLI_OK
+                                             : cli_fail(cli, &error); /* a server of before */
   for (size_t i = 0; i < page.waits.count; i++) {
     const struct ff_wait *w = &page.waits.items[i];
-    struct ff_suspended_entry entry = {.execution_id = w->execution_id,
-                                       .reason = w->step.question.len ? w->step.question
-                                                                      : w->step.signal,
-                                       .suspended_since = w->asked_at,
-                                       .timeout_at = w->step.due_at};
+    struct ff_suspended_entry entry = {
+        .execution_id = w->execution_id,
+        .reason = w->step.question.len ? w->step.question : w->step.signal,
+        .suspended_since = w->asked_at,
+        .timeout_at = w->step.due_at};
     show(user, &entry);
   }
   if (page.more) cli_note(cli, "ff: note: showing only the first %u waiting steps", call.limit);

@@ -54,8 +54,7 @@ static int send_with_start(struct cli *cli, struct ff_submit_args *start, const 
     code = cli_fail(cli, &error);
   free(data);
   if (code != CLI_OK) return code;
-  if (cli->format == CLI_TABLE)
-    puts(cli_id(result.execution_id.text, (char[FF_ID_MAX]){0}));
+  if (cli->format == CLI_TABLE) puts(cli_id(result.execution_id.text, (char[FF_ID_MAX]){0}));
   else cli_json_struct(stdout, ff_operation_find(ff_text("submit"))->result, &result), puts("");
   ff_clear(&result);
   return CLI_OK;
@@ -85,8 +84,9 @@ static int run_send(struct cli *cli, int argc, char **argv) {
   if (!starts && (input || start.lane_id.ptr))
     return cli_usage(cli, "--input and --queue need --start");
   if (starts && (call.answer || !start.execution_kind.len || cli_is_id(args.words[0])))
-    return cli_usage(cli, "--start needs a task and a key instead of a run ID, and cannot be "
-                          "combined with --answer");
+    return cli_usage(cli,
+                     "--start needs a task and a key instead of a run ID, and cannot be "
+                     "combined with --answer");
   start.idempotency_key = ff_text(args.words[0]);
   if (args.word_count == 3) code = cli_read_value(cli, "payload", args.words[2], &payload, &size);
   call.name = ff_text(args.words[1]);
@@ -101,21 +101,23 @@ const struct cli_verb cli_verb_send = {
     .name = "send",
     .summary = "send a signal or an answer to a waiting step",
     .usage = "send RUN NAME [TEXT|@FILE|-] [OPTIONS]",
-    .examples = "ff send RUN deploy yes --answer\n"
-                "ff send RUN shipped @parcel.json --key parcel-7\n"
-                "ff send user-7 message '\"hello\"' --start chat --input 7",
-    .notes = "A script waits for a signal with `ff receive` or `ff ask`, a Python task with\n"
-             "task.signal, and a C task with ff_job_wait.\n"
-             "\n"
-             "Prints \"resumed\" if a step was waiting for the signal, or \"accepted\" if the\n"
-             "signal was saved for a later step. An answer that arrives before its question\n"
-             "is used only by the first question with that name. Later questions discard it,\n"
-             "so pass --answer to get an error instead.\n"
-             "\n"
-             "With --start, RUN is a key. The signal goes to the unfinished run of TASK with\n"
-             "that key, or to a new run if there is none, and ff prints the run's ID.\n"
-             "\n"
-             "For a run that is suspended on a waitpoint, use `ff signal` or `ff approve`.",
+    .examples =
+        "ff send RUN deploy yes --answer\n"
+        "ff send RUN shipped @parcel.json --key parcel-7\n"
+        "ff send user-7 message '\"hello\"' --start chat --input 7",
+    .notes =
+        "A script waits for a signal with `ff receive` or `ff ask`, a Python task with\n"
+        "task.signal, and a C task with ff_job_wait.\n"
+        "\n"
+        "Prints \"resumed\" if a step was waiting for the signal, or \"accepted\" if the\n"
+        "signal was saved for a later step. An answer that arrives before its question\n"
+        "is used only by the first question with that name. Later questions discard it,\n"
+        "so pass --answer to get an error instead.\n"
+        "\n"
+        "With --start, RUN is a key. The signal goes to the unfinished run of TASK with\n"
+        "that key, or to a new run if there is none, and ff prints the run's ID.\n"
+        "\n"
+        "For a run that is suspended on a waitpoint, use `ff signal` or `ff approve`.",
     .options = options,
     .run = run_send,
 };

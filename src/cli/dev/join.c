@@ -28,11 +28,12 @@ static void print_console(const struct cli *cli, const char *store_url, const ch
     cli_json_text(stdout, store_url, strlen(store_url));
     puts("}");
   } else {
-    printf("FlowFabric is at %s\n"
-           "Open this URL in a browser to see the console. Keep it private, because it contains\n"
-           "an access token. Another process is using the store, so no demo is started.\n"
-           "Press Ctrl-C to stop.\n",
-           url);
+    printf(
+        "FlowFabric is at %s\n"
+        "Open this URL in a browser to see the console. Keep it private, because it contains\n"
+        "an access token. Another process is using the store, so no demo is started.\n"
+        "Press Ctrl-C to stop.\n",
+        url);
   }
   fflush(stdout);
 }
@@ -64,7 +65,8 @@ bool dev_join(const struct cli *cli, const struct dev_options *options, int stop
   if (access(socket, F_OK) == 0 &&
       ff_open(options->store_url, &open_options, &engine, NULL) == FF_OK) {
     const char *url = ff_console_url(engine);
-    joined = strstr(url, "#token=") != NULL; /* otherwise a crashed process left the socket behind */
+    joined =
+        strstr(url, "#token=") != NULL; /* otherwise a crashed process left the socket behind */
     if (joined && options->port_given && options->port)
       cli_note(cli, "ff: note: --port does not apply, because another process serves the console");
     if (joined) print_console(cli, options->store_url, url);

@@ -42,8 +42,14 @@ static bool is_idle(const struct ff_stats *s) {
 }
 
 static void print_table(const struct ff_read_stats_result *stats, bool over_time) {
-  const char *headings[] = {over_time ? "TIME" : "TASK", "COMPLETED", "FAILED", "FAILURE RATE",
-                            "RETRIES", "P50", "P95", "QUEUE P95"};
+  const char *headings[] = {over_time ? "TIME" : "TASK",
+                            "COMPLETED",
+                            "FAILED",
+                            "FAILURE RATE",
+                            "RETRIES",
+                            "P50",
+                            "P95",
+                            "QUEUE P95"};
   const struct ff_stats_list *rows = over_time ? &stats->series : &stats->tasks;
   struct cli_table table;
   char label[272];
@@ -98,13 +104,14 @@ const struct cli_verb cli_verb_stats = {
     .summary = "show throughput, failures and latency for each task",
     .usage = "stats [TASK] [--period DURATION] [--interval 1m|1h|6h]",
     .examples = "ff stats\nff stats report --period 7d",
-    .notes = "With a task, shows one row for each interval in which the task was active.\n"
-             "\n"
-             "FAILED includes runs that timed out. RETRIES counts failed attempts of runs\n"
-             "and steps that were retried. P50 and P95 are the duration of a run's last\n"
-             "attempt, including its waits. QUEUE P95 is the delay before the first attempt.\n"
-             "\n"
-             "Statistics cover all servers, are stored for 30 days and can lag by 5 seconds.",
+    .notes =
+        "With a task, shows one row for each interval in which the task was active.\n"
+        "\n"
+        "FAILED includes runs that timed out. RETRIES counts failed attempts of runs\n"
+        "and steps that were retried. P50 and P95 are the duration of a run's last\n"
+        "attempt, including its waits. QUEUE P95 is the delay before the first attempt.\n"
+        "\n"
+        "Statistics cover all servers, are stored for 30 days and can lag by 5 seconds.",
     .options = options,
     .run = run_stats,
     .watches = true,

@@ -46,8 +46,7 @@ static const char *outcome_text(const struct ff_step *s, char *out, size_t out_s
     snprintf(out, out_size, "child %s: %s", s->child_execution_id.text, result);
   else if (cli_for_people() && s->sender.len)
     snprintf(out, out_size, "%s (by %s)", result, cli_line(s->sender, sender, sizeof sender));
-  else
-    snprintf(out, out_size, "%s", result);
+  else snprintf(out, out_size, "%s", result);
   return out;
 }
 
@@ -74,8 +73,9 @@ static int compare(const void *a, const void *b) {
 }
 
 static void print_steps(struct cli *cli, const struct ff_step **steps, size_t count) {
-  const char *const headings[] = {"STEP", "KEY", cli_for_people() ? "STATUS" : "STATE",
-                                  "ATTEMPTS", "TIME", "DURATION", "RESULT"};
+  const char *const headings[] = {"STEP",     "KEY",  cli_for_people() ? "STATUS" : "STATE",
+                                  "ATTEMPTS", "TIME", "DURATION",
+                                  "RESULT"};
   struct cli_table table;
   struct cli_list list;
   bool as_table = cli->format == CLI_TABLE;
@@ -142,8 +142,7 @@ void cli_show_steps(const struct cli *cli, const char *id) {
     len += (size_t)snprintf(text + len, sizeof text - len, "; %s%s%s %s%s%s",
                             cli_line(s->name, name, sizeof name), s->key.len ? " " : "",
                             s->key.len ? cli_line(s->key, key, sizeof key) : "",
-                            s->unused ? "unused" : state_of(s),
-                            *what ? ": " : "", what);
+                            s->unused ? "unused" : state_of(s), *what ? ": " : "", what);
   }
   if (page.steps.count) cli_show(stdout, "steps", text);
   ff_clear(&page);
@@ -159,10 +158,12 @@ const struct cli_verb cli_verb_steps = {
     .name = "steps",
     .summary = "list the steps of a run and their saved results",
     .usage = "steps RUN",
-    .examples = "ff steps RUN\n"
-                "ff steps RUN -o jsonl | jq -r 'select(.state == \"failed\").name'",
-    .notes = "Scripts create steps with `ff step`. Task functions create them through an SDK\n"
-             "or the C library.",
+    .examples =
+        "ff steps RUN\n"
+        "ff steps RUN -o jsonl | jq -r 'select(.state == \"failed\").name'",
+    .notes =
+        "Scripts create steps with `ff step`. Task functions create them through an SDK\n"
+        "or the C library.",
     .run = run_steps,
     .watches = true,
 };

@@ -107,14 +107,16 @@ const struct cli_verb cli_verb_stream = {
     .name = "stream",
     .summary = "print or follow the events that a run has emitted",
     .usage = "stream RUN [--follow] [--after ID]",
-    .examples = "ff stream RUN\n"
-                "ff stream RUN --follow --timeout 10m",
-    .notes = "Each line is a JSON object with the event's id, step, key and value. An event\n"
-             "with \"reset\":true means that a step is running again. Discard the events of\n"
-             "that step and key whose id is at least discard_from.\n"
-             "\n"
-             "--follow continues until the run finishes. It then exits with 0 if the run\n"
-             "completed, and with 6 otherwise. To read a run's logs, use `ff tail`.",
+    .examples =
+        "ff stream RUN\n"
+        "ff stream RUN --follow --timeout 10m",
+    .notes =
+        "Each line is a JSON object with the event's id, step, key and value. An event\n"
+        "with \"reset\":true means that a step is running again. Discard the events of\n"
+        "that step and key whose id is at least discard_from.\n"
+        "\n"
+        "--follow continues until the run finishes. It then exits with 0 if the run\n"
+        "completed, and with 6 otherwise. To read a run's logs, use `ff tail`.",
     .options = options,
     .run = run_stream,
 };

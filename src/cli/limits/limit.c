@@ -135,10 +135,8 @@ static int delete(struct cli *cli, const char *word, const struct wishes *w) {
 /* ---- list ---- */
 
 static const char *taken(uint32_t n, uint32_t max, char out[32]) {
-  if (max)
-    snprintf(out, 32, "%u of %u", n, max);
-  else
-    snprintf(out, 32, "%u", n);
+  if (max) snprintf(out, 32, "%u of %u", n, max);
+  else snprintf(out, 32, "%u", n);
   return out;
 }
 
@@ -177,10 +175,8 @@ static int list_pages(struct cli *cli, struct cli_table *table, struct cli_list 
     call.cursor = ff_text(cursor);
     if (ff_list_limits(cli->engine, &call, &page, &error) != FF_OK) return cli_fail(cli, &error);
     for (size_t i = 0; i < page.limits.count; i++)
-      if (cli->format == CLI_TABLE)
-        add_row(table, &page.limits.items[i]);
-      else
-        cli_list_item(items, cli_described("list_limits", "limits"), &page.limits.items[i]);
+      if (cli->format == CLI_TABLE) add_row(table, &page.limits.items[i]);
+      else cli_list_item(items, cli_described("list_limits", "limits"), &page.limits.items[i]);
     cli_str(page.next_cursor, cursor, sizeof(cursor));
     ff_clear(&page);
   } while (cursor[0]);
@@ -192,10 +188,8 @@ static int list(struct cli *cli, const char *word, const struct wishes *w) {
   struct cli_table table = {0};
   struct cli_list items;
   (void)word, (void)w;
-  if (cli->format == CLI_TABLE)
-    cli_table_init(&table, headings, CLI_COUNT(headings));
-  else
-    cli_list_begin(&items, cli);
+  if (cli->format == CLI_TABLE) cli_table_init(&table, headings, CLI_COUNT(headings));
+  else cli_list_begin(&items, cli);
   int code = list_pages(cli, &table, &items);
   return cli_end_rows(cli, code, &table, &items, "limits");
 }
@@ -282,28 +276,30 @@ static int run_limit(struct cli *cli, int argc, char **argv) {
 const struct cli_verb cli_verb_limit = {
     .name = "limit",
     .summary = "manage concurrency limits, rate limits and fair shares",
-    .usage = "limit list\n"
-             "       ff limit set NAME[:KEY] [--each] [--running N] [--open N] [--per WINDOW=N]\n"
-             "       ff limit update NAME[:KEY] [the options of set]\n"
-             "       ff limit delete NAME[:KEY] [--each]\n"
-             "       ff limit share QUEUE SHARE WEIGHT",
+    .usage =
+        "limit list\n"
+        "       ff limit set NAME[:KEY] [--each] [--running N] [--open N] [--per WINDOW=N]\n"
+        "       ff limit update NAME[:KEY] [the options of set]\n"
+        "       ff limit delete NAME[:KEY] [--each]\n"
+        "       ff limit share QUEUE SHARE WEIGHT",
     .examples =
         "ff limit set openai --running 20 --per 1m=500\n"
         "ff limit update openai --running 30\n"
         "ff limit set tenant --each --running 2\n"
         "ff submit chat --limit openai --limit tenant:acme --share acme\n"
         "ff limit list",
-    .notes = "A run names its limits when it is submitted. A limit has no effect until you\n"
-             "define it with `limit set`.\n"
-             "\n"
-             "`limit set` replaces the whole definition, so any option that you leave out is\n"
-             "removed. `limit update` changes only the options that you give, and the value\n"
-             "`none` removes one. Setting or updating NAME:KEY overrides NAME:* for that key\n"
-             "until you delete it. `limit update` reads the limit and then writes it, so don't\n"
-             "run two updates of one limit at the same time.\n"
-             "\n"
-             "`limit share` sets the weight of a share, from 1 to 1000. See\n"
-             "doc/guides/concurrency.md.",
+    .notes =
+        "A run names its limits when it is submitted. A limit has no effect until you\n"
+        "define it with `limit set`.\n"
+        "\n"
+        "`limit set` replaces the whole definition, so any option that you leave out is\n"
+        "removed. `limit update` changes only the options that you give, and the value\n"
+        "`none` removes one. Setting or updating NAME:KEY overrides NAME:* for that key\n"
+        "until you delete it. `limit update` reads the limit and then writes it, so don't\n"
+        "run two updates of one limit at the same time.\n"
+        "\n"
+        "`limit share` sets the weight of a share, from 1 to 1000. See\n"
+        "doc/guides/concurrency.md.",
     .options = options,
     .words = "list set update delete share",
     .run = run_limit,

@@ -53,8 +53,9 @@ static enum ff_rc check_value(struct mcp_call *call, const struct mcp_parameter 
     expected = "true or false";
   if (p->type == MCP_INTEGER &&
       (!parse_i64(value, &number) || number < p->minimum || number > p->maximum))
-    expected = arena_printf(call->arena, "an integer from %" PRId64 " to %" PRId64, p->minimum,
-                            p->maximum).ptr;
+    expected =
+        arena_printf(call->arena, "an integer from %" PRId64 " to %" PRId64, p->minimum, p->maximum)
+            .ptr;
   if (!expected) return FF_OK;
   return error_field(&call->error, FF_CODE_invalid_input, p->name, "expected %s, got " TEXT_FMT,
                      expected, TEXT_ARG(shown(value)));
@@ -105,9 +106,9 @@ static enum ff_rc read_request(struct mcp_call *call) {
   }
   if (fields.len) body = arena_printf(call->arena, "{%s}", fields.ptr);
   /* The path keeps its placeholders, because the tools set the run and a signal's name themselves. */
-  bool is_valid = run_request_read(route, ff_text(route->path),
-                                   arena_text(call->arena, buffer_text(&query)), body, call->arena,
-                                   &call->request, &status, &call->error);
+  bool is_valid =
+      run_request_read(route, ff_text(route->path), arena_text(call->arena, buffer_text(&query)),
+                       body, call->arena, &call->request, &status, &call->error);
   buffer_fini(&query);
   buffer_fini(&fields);
   /* As FF_ARGS does. Without the size of the result, the library returns only the fields of its first release. */

@@ -72,13 +72,14 @@ const struct cli_verb cli_verb_mcp = {
     .summary = "let a coding agent inspect and operate runs over MCP",
     .usage = "mcp [--allow-writes]",
     .examples = "echo '{\"jsonrpc\":\"2.0\",\"id\":1,\"method\":\"tools/list\"}' | ff mcp",
-    .notes = "Serves the Model Context Protocol (MCP) on standard input and output until the\n"
-             "input ends. Add the command to the configuration of your MCP client, with\n"
-             "--url or --profile to name the store.\n"
-             "\n"
-             "The tools list tasks, search runs, describe a run with its steps and logs, show\n"
-             "statistics and preview a retry. They change no run unless you pass\n"
-             "--allow-writes.",
+    .notes =
+        "Serves the Model Context Protocol (MCP) on standard input and output until the\n"
+        "input ends. Add the command to the configuration of your MCP client, with\n"
+        "--url or --profile to name the store.\n"
+        "\n"
+        "The tools list tasks, search runs, describe a run with its steps and logs, show\n"
+        "statistics and preview a retry. They change no run unless you pass\n"
+        "--allow-writes.",
     .options = options,
     .run = run_mcp,
 };

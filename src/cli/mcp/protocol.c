@@ -92,8 +92,9 @@ static void respond_error(struct request *r, int code, struct ff_str message) {
 static void begin_result(struct request *r) {
   begin_response(r, "result");
   if (r->stateless)
-    buffer_append_c(r->out, "\"resultType\":\"complete\",\"_meta\":"
-                            "{\"io.modelcontextprotocol/serverInfo\":" SERVER_INFO "}");
+    buffer_append_c(r->out,
+                    "\"resultType\":\"complete\",\"_meta\":"
+                    "{\"io.modelcontextprotocol/serverInfo\":" SERVER_INFO "}");
 }
 
 static struct ff_str shown(struct ff_str name) {
@@ -171,9 +172,9 @@ static void handle_call_tool(struct request *r) {
                   arena_printf(&r->arena, "unknown tool `" TEXT_FMT "`; see tools/list",
                                TEXT_ARG(shown(name))));
   } else if (tool->effect != MCP_READS && !r->server->allow_writes) {
-    respond_error(r, INVALID_PARAMS,
-                  arena_printf(&r->arena, "%s changes runs; start ff mcp with --allow-writes",
-                               tool->name));
+    respond_error(
+        r, INVALID_PARAMS,
+        arena_printf(&r->arena, "%s changes runs; start ff mcp with --allow-writes", tool->name));
   } else if (!is_object_or_absent(arguments)) {
     respond_error(r, INVALID_PARAMS, TEXT_LIT("`arguments` must be an object"));
   } else {
@@ -187,8 +188,10 @@ static void dispatch(struct request *r, struct ff_str method) {
   static const struct {
     const char *name;
     void (*handle)(struct request *);
-  } methods[] = {{"initialize", handle_initialize}, {"server/discover", handle_discover},
-                 {"ping", handle_ping},             {"tools/list", handle_list_tools},
+  } methods[] = {{"initialize", handle_initialize},
+                 {"server/discover", handle_discover},
+                 {"ping", handle_ping},
+                 {"tools/list", handle_list_tools},
                  {"tools/call", handle_call_tool}};
   struct ff_str version =
       find_string(r, find_field(r, r->params, "_meta"), "io.modelcontextprotocol/protocolVersion");
@@ -212,8 +215,8 @@ static void dispatch(struct request *r, struct ff_str method) {
 
 static void handle_object(struct request *r, struct ff_str message, bool has_id) {
   struct ff_str method = find_string(r, message, "method");
-  bool is_response = !method.ptr && (find_field(r, message, "result").ptr ||
-                                     find_field(r, message, "error").ptr);
+  bool is_response =
+      !method.ptr && (find_field(r, message, "result").ptr || find_field(r, message, "error").ptr);
   r->params = find_field(r, message, "params");
   /* Calls run one at a time, so a request has finished when its cancellation is read. */
   if (is_response || (method.ptr && !has_id)) return;
@@ -242,9 +245,9 @@ void mcp_handle_message(const struct mcp_server *server, struct ff_str message,
     respond_error(&r, INVALID_REQUEST,
                   arena_printf(&r.arena, "a message must be at most %d bytes", MCP_MESSAGE_MAX));
   else if (!json_scan_all(message, &value, &problem))
-    respond_error(&r, PARSE_ERROR,
-                  arena_printf(&r.arena, "invalid JSON at column %zu: %s", problem.column,
-                               problem.message));
+    respond_error(
+        &r, PARSE_ERROR,
+        arena_printf(&r.arena, "invalid JSON at column %zu: %s", problem.column, problem.message));
   else handle_object(&r, value, id.ptr != NULL);
   arena_fini(&r.arena);
 }

@@ -188,8 +188,8 @@ void mcp_call_tool(const struct mcp_server *server, const struct mcp_tool *tool,
   ff_close(call.engine);
   buffer_append_c(&result, NOTICE);
   if (rc != FF_OK) write_error(&result, &call);
-  else buffer_printf(&result, ",\"truncated\":%s,\"data\":%s", truncated ? "true" : "false",
-                     data.ptr);
+  else
+    buffer_printf(&result, ",\"truncated\":%s,\"data\":%s", truncated ? "true" : "false", data.ptr);
   buffer_append_char(&result, '}');
   write_name(out, "content");
   buffer_append_c(out, "[{\"type\":\"text\",\"text\":");

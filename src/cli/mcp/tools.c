@@ -24,6 +24,7 @@
 #define PREVIEW FIELD("preview", "object") "," FIELD("hint", "string")
 #define RUN_AND_WHY FIELD("run", "object") "," FIELD("why", "string")
 
+// clang-format off: one field on each line would hide the tools
 static const struct mcp_tool tools[] = {
     {"list_tasks", "List tasks",
      "Lists the tasks that workers have registered, with their queues, retries, schedules and "
@@ -126,6 +127,7 @@ static const struct mcp_tool tools[] = {
      MCP_DESTROYS, false, ROUTE(retry), 10, PREVIEW "," RUN_AND_WHY,
      mcp_retry_run, {WHICH_RUN, RETRY_OPTIONS}},
 };
+// clang-format on
 
 const struct mcp_tool *mcp_find_tool(struct ff_str name) {
   for (size_t i = 0; i < ARRAY_LEN(tools); i++)
@@ -134,8 +136,10 @@ const struct mcp_tool *mcp_find_tool(struct ff_str name) {
 }
 
 static void write_parameter(struct buffer *out, const struct mcp_parameter *parameter) {
-  static const char *const types[] = {[MCP_STRING] = "string", [MCP_INTEGER] = "integer",
-                                      [MCP_BOOLEAN] = "boolean", [MCP_OBJECT] = "object",
+  static const char *const types[] = {[MCP_STRING] = "string",
+                                      [MCP_INTEGER] = "integer",
+                                      [MCP_BOOLEAN] = "boolean",
+                                      [MCP_OBJECT] = "object",
                                       [MCP_ANY] = ""};
   write_open(out, parameter->name, '{');
   write_text(out, "type", ff_text(types[parameter->type]));

@@ -53,8 +53,10 @@ static const char *release_label(struct ff_str reason) {
 /* NULL for an event that is of no interest to people. */
 static const char *label_of(const struct ff_event *e) {
   static const char *const outcomes[FF_terminal_outcome_COUNT] = {
-      [FF_terminal_outcome_success] = "Completed",   [FF_terminal_outcome_failed] = "Failed",
-      [FF_terminal_outcome_cancelled] = "Cancelled", [FF_terminal_outcome_expired] = "Timed out",
+      [FF_terminal_outcome_success] = "Completed",
+      [FF_terminal_outcome_failed] = "Failed",
+      [FF_terminal_outcome_cancelled] = "Cancelled",
+      [FF_terminal_outcome_expired] = "Timed out",
       [FF_terminal_outcome_skipped] = "Skipped"};
   if (e->completion && e->completion < CLI_COUNT(outcomes)) return outcomes[e->completion];
   if (e->operator_event == FF_operator_event_priority_changed) return "Priority changed";

@@ -40,8 +40,8 @@ void log_lines_add(struct log_lines *l, struct cli_output *output, const struct 
 void log_lines_trim(struct log_lines *l) {
   size_t start = l->len;
   if (!l->len) return;
-  for (int64_t lines = 0; start && lines < l->last; lines++)
-    do start--;
+  for (int64_t lines = 0; start && lines < l->last; lines++) do
+      start--;
     while (start && l->held[start - 1] != '\n');
   memmove(l->held, l->held + start, l->len - start);
   l->len -= start;

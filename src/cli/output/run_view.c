@@ -59,8 +59,7 @@ static const char *detail_text(const struct ff_execution *x, const struct ff_run
   else if (x->completed_at ? x->public_state != FF_public_state_completed
                            : details->status == FF_run_status_retrying)
     cli_first_line(x->failure_reason, out, LINE_MAX_BYTES);
-  else
-    cli_detail(x->blocking_detail, out, LINE_MAX_BYTES);
+  else cli_detail(x->blocking_detail, out, LINE_MAX_BYTES);
   return out;
 }
 
@@ -126,8 +125,7 @@ static void show_value(const char *name, struct ff_bytes value) {
     snprintf(line, sizeof line, "%zu bytes (see `ff %s`)", value.len, name);
   else if (value.len > VALUE_SHOWN_BYTES)
     snprintf(line, sizeof line, "%s… (see `ff %s` for all %zu bytes)", start, name, value.len);
-  else
-    snprintf(line, sizeof line, "%s", start);
+  else snprintf(line, sizeof line, "%s", start);
   cli_show(stdout, name, line);
 }
 
@@ -347,8 +345,9 @@ bool cli_show_queues(struct cli *cli, struct ff_lanes lanes) {
   struct ff_count_runs_args args = FF_ARGS(count_runs);
   struct ff_count_runs_result counted;
   struct cli_table table;
-  args.filter.status = ff_text("scheduled,queued,throttled,paused,running,sleeping,retrying,"
-                               "awaiting_signal,awaiting_approval,awaiting_children");
+  args.filter.status = ff_text(
+      "scheduled,queued,throttled,paused,running,sleeping,retrying,"
+      "awaiting_signal,awaiting_approval,awaiting_children");
   args.filter.namespace_ = ff_text(cli->namespace_);
   args.filter.limit = 1000;
   if (ff_count_runs(cli->engine, &args, &counted, NULL) != FF_OK) return false;

@@ -28,7 +28,7 @@ size_t cli_utf8_length(const char *text, size_t len) {
 /* What a terminal acts on instead of showing it: controls of 7 and 8 bits, ends of lines and paragraphs, all that turns
  * the direction of writing, marks for annotations. */
 static bool is_control(uint32_t point) {
-  static const uint32_t ranges[][2] = {{0, 0x1f},        {0x7f, 0x9f},      {0x61c, 0x61c},
+  static const uint32_t ranges[][2] = {{0, 0x1f},        {0x7f, 0x9f},     {0x61c, 0x61c},
                                        {0x200e, 0x200f}, {0x2028, 0x202e}, {0x2066, 0x206f},
                                        {0xfff9, 0xfffb}};
   for (size_t i = 0; i < CLI_COUNT(ranges); i++)

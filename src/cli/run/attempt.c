@@ -157,18 +157,18 @@ static void ended(struct ff_job *job, const struct ff_job_ending *ending, void *
   struct run_attempt *a = user;
   (void)job;
   switch (ending->outcome) {
-  case FF_outcome_none: not_recorded(a, &ending->error); break;
-  case FF_outcome_completed: settle(a->run, a->line, RUN_DONE); break;
-  case FF_outcome_retry_scheduled: settle_failed(a, ending); break;
-  case FF_outcome_suspended:
-    if (a->outcome.end == RUN_GIVEN_BACK) settle_waiting(a);
-    else settle_asking(a->run, a->line);
-    break;
-  case FF_outcome_delayed: settle(a->run, a->line, RUN_WAITING); break;
-  default:
-    if (a->verdict.how[0]) settle_failed(a, ending);
-    else look_up(a->run, a->line); /* the runtime has failed it: its result is too large, say */
-    break;
+    case FF_outcome_none: not_recorded(a, &ending->error); break;
+    case FF_outcome_completed: settle(a->run, a->line, RUN_DONE); break;
+    case FF_outcome_retry_scheduled: settle_failed(a, ending); break;
+    case FF_outcome_suspended:
+      if (a->outcome.end == RUN_GIVEN_BACK) settle_waiting(a);
+      else settle_asking(a->run, a->line);
+      break;
+    case FF_outcome_delayed: settle(a->run, a->line, RUN_WAITING); break;
+    default:
+      if (a->verdict.how[0]) settle_failed(a, ending);
+      else look_up(a->run, a->line); /* the runtime has failed it: its result is too large, say */
+      break;
   }
   free(a->output);
   free(a->result);
@@ -181,7 +181,8 @@ static void ended(struct ff_job *job, const struct ff_job_ending *ending, void *
 static void say_end(struct run_attempt *a) {
   struct run_outcome outcome = a->outcome;
   char reason[RUN_REASON_MAX + 1];
-  if (outcome.end == RUN_LOST || outcome.end == RUN_GIVEN_BACK) return; /* nothing that is said counts */
+  if (outcome.end == RUN_LOST || outcome.end == RUN_GIVEN_BACK)
+    return; /* nothing that is said counts */
   if (outcome.end == RUN_STOPPED) {
     ff_job_delay(a->job, 1);
   } else if (outcome.end == RUN_NOT_STARTED) {
@@ -224,8 +225,7 @@ static struct run_outcome run_step(struct run_attempt *a) {
   struct run_outcome outcome;
   if (run_results_write(a->run, a->line, results, sizeof(results), &error))
     outcome = run_command(a, results);
-  else
-    outcome = (struct run_outcome){RUN_NOT_STARTED, error.rc != FF_OK ? EIO : errno, false};
+  else outcome = (struct run_outcome){RUN_NOT_STARTED, error.rc != FF_OK ? EIO : errno, false};
   folder_remove(results);
   return outcome;
 }

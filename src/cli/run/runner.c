@@ -21,8 +21,7 @@ static sigset_t heard(void) {
 
 bool runner_init(struct runner *runner) {
   sigset_t set = heard();
-  *runner = (struct runner){.end_fd = os_wakeup_open(),
-                        .main_thread = pthread_self()};
+  *runner = (struct runner){.end_fd = os_wakeup_open(), .main_thread = pthread_self()};
   pthread_sigmask(SIG_BLOCK, &set, NULL);
   task_server_init(&runner->tasks);
   return runner->end_fd >= 0;
@@ -45,8 +44,8 @@ static void *run(void *user) {
 }
 
 enum ff_rc runner_start(struct runner *runner, struct ff_engine *engine,
-                      const struct ff_runtime_options *options, ff_handler_fn handler, void *user,
-                      struct ff_error *error) {
+                        const struct ff_runtime_options *options, ff_handler_fn handler, void *user,
+                        struct ff_error *error) {
   struct ff_runtime_options own = *options;
   own.apart = true;
   enum ff_rc rc = ff_runtime_new(engine, &own, &runner->runtime, error);

@@ -60,8 +60,8 @@ static bool is(const struct shell *r, const char *text) {
 
 /* Most of most commands: characters that mean nothing to a shell, quoted or not. */
 static void skip_plain(struct shell *r) {
-  static const bool plain[256] = {['a' ... 'z'] = true, ['A' ... 'Z'] = true, ['0' ... '9'] = true,
-                                  ['-' ... '/'] = true, ['_'] = true,         ['='] = true,
+  static const bool plain[256] = {['a' ... 'z'] = true, ['A' ... 'Z'] = true,  ['0' ... '9'] = true,
+                                  ['-' ... '/'] = true, ['_'] = true,          ['='] = true,
                                   [':'] = true,         [0x80 ... 0xff] = true};
   while (r->at < r->len && plain[(unsigned char)r->text[r->at]]) r->at++;
 }
@@ -134,14 +134,14 @@ static bool double_quotes(struct shell *r) {
 /* Any one thing inside of braces, brackets and arithmetic: quoted as a whole, or one character. */
 static bool piece(struct shell *r, bool in_quotes) {
   switch (r->text[r->at]) {
-  case '\\': escaped(r); return true;
-  case '"': return double_quotes(r);
-  case '`': return backquotes(r);
-  case '$': return expansion(r, in_quotes);
-  case '\'':
-    if (!in_quotes) return single_quotes(r, false);
-    break;
-  default: break;
+    case '\\': escaped(r); return true;
+    case '"': return double_quotes(r);
+    case '`': return backquotes(r);
+    case '$': return expansion(r, in_quotes);
+    case '\'':
+      if (!in_quotes) return single_quotes(r, false);
+      break;
+    default: break;
   }
   r->at++;
   return true;
@@ -274,8 +274,7 @@ static bool read_document(struct shell *r, const struct document *d) {
   }
   if (r->lenient) return true;
   int len = d->len < 40 ? (int)d->len : 40;
-  return wrong(r, d->at, true, "the here-document has no closing %.*s line", len,
-               r->text + d->at);
+  return wrong(r, d->at, true, "the here-document has no closing %.*s line", len, r->text + d->at);
 }
 
 /* At a line end: the text of here-documents comes first. */
@@ -390,14 +389,14 @@ static const struct {
   enum end opens, closes; /* END_LINE: none */
   bool goes_on;           /* a part of what is open */
 } reserved[] = {
-    {"if", END_FI, END_LINE, false},      {"then", END_LINE, END_FI, true},
-    {"elif", END_LINE, END_FI, true},     {"else", END_LINE, END_FI, true},
-    {"fi", END_LINE, END_FI, false},      {"for", END_DONE, END_LINE, false},
+    {"if", END_FI, END_LINE, false},       {"then", END_LINE, END_FI, true},
+    {"elif", END_LINE, END_FI, true},      {"else", END_LINE, END_FI, true},
+    {"fi", END_LINE, END_FI, false},       {"for", END_DONE, END_LINE, false},
     {"select", END_DONE, END_LINE, false}, {"while", END_DONE, END_LINE, false},
-    {"until", END_DONE, END_LINE, false}, {"do", END_LINE, END_DONE, true},
-    {"done", END_LINE, END_DONE, false},  {"{", END_BRACE, END_LINE, false},
-    {"}", END_LINE, END_BRACE, false},    {"esac", END_LINE, END_ITEM, false},
-    {"!", END_LINE, END_LINE, true},      {"time", END_LINE, END_LINE, true},
+    {"until", END_DONE, END_LINE, false},  {"do", END_LINE, END_DONE, true},
+    {"done", END_LINE, END_DONE, false},   {"{", END_BRACE, END_LINE, false},
+    {"}", END_LINE, END_BRACE, false},     {"esac", END_LINE, END_ITEM, false},
+    {"!", END_LINE, END_LINE, true},       {"time", END_LINE, END_LINE, true},
 };
 
 static bool opened(struct shell *r, enum end end, size_t begin, const char *opener) {

@@ -89,10 +89,8 @@ static const char *quote(const struct crontab *tab, struct ff_str text) {
   char *quoted = cli_arena_alloc(&tab->reader->file->arena, 4 * text.len + 3), *out = quoted;
   *out++ = '\'';
   for (size_t i = 0; i < text.len; i++)
-    if (text.ptr[i] == '\'')
-      out = append(out, "'\\''");
-    else
-      *out++ = text.ptr[i];
+    if (text.ptr[i] == '\'') out = append(out, "'\\''");
+    else *out++ = text.ptr[i];
   memcpy(out, "'", 2);
   return quoted;
 }
@@ -107,8 +105,8 @@ static void read_variable(struct crontab *tab, struct ff_str name, struct ff_str
   if (cli_same(name, ff_text("MAILTO")) && value.len)
     run_warn(tab->reader, offset_of(tab, name.ptr),
              "MAILTO has no effect; a command's output is stored as the result of its run");
-  tab->assignments = join(tab, (const char *[]){tab->assignments, quote(tab, name), "=",
-                                                quote(tab, value), " ", NULL});
+  tab->assignments = join(
+      tab, (const char *[]){tab->assignments, quote(tab, name), "=", quote(tab, value), " ", NULL});
 }
 
 /* Cron turns \% into %, and sends whatever follows a bare % to the command's standard input. */
@@ -182,8 +180,7 @@ struct ff_put_schedule_args *crontab_read(struct run_reader *reader,
   const char *nul = memchr(text.ptr, 0, text.len), *path = reader->file->path;
   size_t lines = 0;
   for (struct ff_str rest = text; next_line(&rest, &line);) lines++;
-  if (nul)
-    run_wrong(reader, offset_of(&tab, nul), "found a NUL byte; the file must be UTF-8 text");
+  if (nul) run_wrong(reader, offset_of(&tab, nul), "found a NUL byte; the file must be UTF-8 text");
   else if (strcmp(path, "/etc/crontab") == 0 || strstr(path, "/etc/cron.d/"))
     run_wrong(reader, 0,
               "a system crontab names a user before each command, which is not supported; copy "
@@ -196,10 +193,8 @@ struct ff_put_schedule_args *crontab_read(struct run_reader *reader,
   if (reader->errors) return NULL;
   tab.schedules = cli_arena_alloc(&reader->file->arena, (lines + 1) * sizeof *tab.schedules);
   while (next_line(&text, &line))
-    if (split_assignment(line, &name, &value))
-      read_variable(&tab, name, value);
-    else
-      read_job(&tab, line);
+    if (split_assignment(line, &name, &value)) read_variable(&tab, name, value);
+    else read_job(&tab, line);
   *count = tab.count;
   return tab.schedules;
 }

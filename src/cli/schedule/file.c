@@ -129,10 +129,8 @@ static void read_plan(struct run_reader *r, const struct cli *cli, bool json, st
   }
   for (const struct cli_json *m = root->type == CLI_JSON_OBJECT ? root->first : NULL; m;
        m = m->next) {
-    if (is_named(m, "schedules"))
-      schedules = m;
-    else if (is_named(m, "name"))
-      take_text(r, m, &plan->source);
+    if (is_named(m, "schedules")) schedules = m;
+    else if (is_named(m, "name")) take_text(r, m, &plan->source);
     else
       run_wrong(r, m->key_offset, "unknown field \"%.*s\"; expected name or schedules",
                 (int)m->key.len, m->key.ptr);
@@ -226,14 +224,12 @@ static int read_file(const struct cli *cli, struct run_file *file,
   struct run_reader reader = {.file = file, .text = file->data, .len = file->size, .shell = &shell};
   size_t len = strlen(file->name);
   plan->source = ff_text(file->path);
-  if (options->execution_kind.len)
-    plan->items = crontab_read(&reader, options, &plan->count);
+  if (options->execution_kind.len) plan->items = crontab_read(&reader, options, &plan->count);
   else if (crontab_recognize((struct ff_str){file->data, file->size}))
     run_wrong(&reader, 0,
               "this file is a crontab, and a schedule needs a task to run its commands; add "
               "--task cron, and start a worker with `ff work cron -- sh`");
-  else
-    read_plan(&reader, cli, len > 5 && strcmp(file->name + len - 5, ".json") == 0, plan);
+  else read_plan(&reader, cli, len > 5 && strcmp(file->name + len - 5, ".json") == 0, plan);
   return run_reader_end(&reader);
 }
 
@@ -242,8 +238,9 @@ static void note_default_zone(const struct cli *cli, const struct plan *plan) {
   size_t with_zone = 0;
   while (with_zone < plan->count && plan->items[with_zone].zone.len) with_zone++;
   if (with_zone < plan->count)
-    cli_note(cli, "ff: note: the crontab's times are read as UTC; use --zone or CRON_TZ to change "
-                  "the time zone");
+    cli_note(cli,
+             "ff: note: the crontab's times are read as UTC; use --zone or CRON_TZ to change "
+             "the time zone");
 }
 
 int cli_schedule_apply(struct cli *cli, const char *name,

@@ -44,10 +44,8 @@ static void print(const struct cli *cli, const struct ff_calendar_time *times, s
     memcpy(put_date(utc, times[i].at_ms, 0), "Z", 2);
     put_offset(put_date(there, times[i].at_ms, times[i].offset_s), times[i].offset_s);
     struct row row = {times[i].at_ms, ff_text(utc), ff_text(there)};
-    if (cli->format == CLI_TABLE)
-      printf("%s  %s\n", utc, there);
-    else
-      cli_list_item(&list, &row_struct, &row);
+    if (cli->format == CLI_TABLE) printf("%s  %s\n", utc, there);
+    else cli_list_item(&list, &row_struct, &row);
   }
   if (cli->format != CLI_TABLE) cli_list_end(&list);
 }

@@ -38,8 +38,9 @@ static const struct cli_option options[] = {
     [POLICY] = {"policy", 0, "JSON", "put: retries, timeouts and so on: JSON, @FILE or -"},
     [TAG] = {"tag", 't', "KEY=VALUE", "put: tag each run; can be repeated"},
     [PRIORITY] = {"priority", 0, "N", "put: 0 to 9000; higher priorities start first"},
-    [MISSED] = {"missed", 0, "WHICH", "put: catch up after downtime: latest (default), all or "
-                                      "none"},
+    [MISSED] = {"missed", 0, "WHICH",
+                "put: catch up after downtime: latest (default), all or "
+                "none"},
     [OVERLAP] = {"overlap", 0, "HOW",
                  "put: if a run is unfinished: skip (default), queue, allow or cancel"},
     [JITTER] = {"jitter", 0, "DURATION", "put: delay each run by a varying amount up to this"},
@@ -125,7 +126,8 @@ static int delete(struct cli *cli, char **words, struct wishes *w) {
 
 static const char *skipped_line(const struct ff_schedule *s, char *line, size_t size) {
   snprintf(line, size,
-           "%" PRIu64 " missed, %" PRIu64 " overlapping, %" PRIu64 " while paused, %" PRIu64 " "
+           "%" PRIu64 " missed, %" PRIu64 " overlapping, %" PRIu64 " while paused, %" PRIu64
+           " "
            "rejected",
            s->missed_count, s->overlap_count, s->paused_count, s->refused_count);
   return s->missed_count + s->overlap_count + s->paused_count + s->refused_count ? line : "";
@@ -172,10 +174,8 @@ static int get(struct cli *cli, char **words, struct wishes *w) {
   call.name = ff_text(words[0]);
   if (ff_get_schedule(cli->engine, &call, &r, &error) != FF_OK)
     return cli_fail_about(cli, words[0], &error);
-  if (cli->format == CLI_TABLE)
-    show(&r);
-  else
-    (void)answer(cli, "get_schedule", &r, words[0], NULL);
+  if (cli->format == CLI_TABLE) show(&r);
+  else (void)answer(cli, "get_schedule", &r, words[0], NULL);
   ff_clear(&r);
   return CLI_OK;
 }
@@ -201,14 +201,14 @@ static void add_row_for_people(struct cli *cli, struct cli_table *table,
     strftime(next, sizeof(next), "%Y-%m-%d %H:%M %Z", &parts);
   bool known = s->execution_id.text[0] && cli_describe_run(cli, s->execution_id.text, false, &run,
                                                            &(struct ff_error){0}) == FF_OK;
-  const char *cells[] = {cli_line(s->name, name, sizeof(name)),
-                         next,
-                         cli_time_text(s->run_at, last),
-                         known && run.details.status
-                             ? ff_word(FF_WORD_run_status, run.details.status) : NULL,
-                         cli_line(s->execution_kind, kind, sizeof(kind)),
-                         cli_line(s->expression, times, sizeof(times)),
-                         cli_line(s->zone, zone, sizeof(zone))};
+  const char *cells[] = {
+      cli_line(s->name, name, sizeof(name)),
+      next,
+      cli_time_text(s->run_at, last),
+      known && run.details.status ? ff_word(FF_WORD_run_status, run.details.status) : NULL,
+      cli_line(s->execution_kind, kind, sizeof(kind)),
+      cli_line(s->expression, times, sizeof(times)),
+      cli_line(s->zone, zone, sizeof(zone))};
   cli_table_add(table, cells);
   ff_clear(&run);
 }
@@ -225,12 +225,9 @@ static int list_pages(struct cli *cli, struct cli_table *table, struct cli_list 
     if (ff_list_schedules(cli->engine, &call, &page, &error) != FF_OK) return cli_fail(cli, &error);
     for (size_t i = 0; i < page.schedules.count; i++) {
       const struct ff_schedule *s = &page.schedules.items[i];
-      if (cli_for_people())
-        add_row_for_people(cli, table, s);
-      else if (cli->format == CLI_TABLE)
-        add_row(table, s);
-      else
-        cli_list_item(items, cli_described("list_schedules", "schedules"), s);
+      if (cli_for_people()) add_row_for_people(cli, table, s);
+      else if (cli->format == CLI_TABLE) add_row(table, s);
+      else cli_list_item(items, cli_described("list_schedules", "schedules"), s);
     }
     cli_str(page.next_cursor, cursor, sizeof(cursor));
     ff_clear(&page);
@@ -242,15 +239,12 @@ static int list(struct cli *cli, char **words, struct wishes *w) {
   static const char *const headings[] = {"SCHEDULE", "NEXT", "LAST", "TASK", "TIMES"};
   struct cli_table table = {0};
   struct cli_list items;
-  static const char *const shown[] = {"SCHEDULE", "NEXT", "LAST", "STATUS",
-                                      "TASK", "TIMES", "ZONE"};
+  static const char *const shown[] = {"SCHEDULE", "NEXT",  "LAST", "STATUS",
+                                      "TASK",     "TIMES", "ZONE"};
   (void)words, (void)w;
-  if (cli_for_people())
-    cli_table_init(&table, shown, CLI_COUNT(shown));
-  else if (cli->format == CLI_TABLE)
-    cli_table_init(&table, headings, CLI_COUNT(headings));
-  else
-    cli_list_begin(&items, cli);
+  if (cli_for_people()) cli_table_init(&table, shown, CLI_COUNT(shown));
+  else if (cli->format == CLI_TABLE) cli_table_init(&table, headings, CLI_COUNT(headings));
+  else cli_list_begin(&items, cli);
   int code = list_pages(cli, &table, &items);
   return cli_end_rows(cli, code, &table, &items, "schedules");
 }
@@ -296,10 +290,8 @@ static int run_now(struct cli *cli, char **words, struct wishes *w) {
   call.name = ff_text(words[0]);
   if (ff_run_schedule(cli->engine, &call, &result, &error) != FF_OK)
     return cli_fail_about(cli, words[0], &error);
-  if (cli->format == CLI_TABLE)
-    puts(cli_id(result.execution_id.text, (char[FF_ID_MAX]){0}));
-  else
-    (void)answer(cli, "run_schedule", &result, words[0], NULL);
+  if (cli->format == CLI_TABLE) puts(cli_id(result.execution_id.text, (char[FF_ID_MAX]){0}));
+  else (void)answer(cli, "run_schedule", &result, words[0], NULL);
   ff_clear(&result);
   return CLI_OK;
 }
@@ -410,10 +402,8 @@ static int take_data(struct cli *cli, struct wishes *w, int option, const char *
   int code =
       cli_read_value(cli, option == PAYLOAD ? "the payload" : "the policy", value, data, &size);
   if (code != CLI_OK) return code;
-  if (option == PAYLOAD)
-    w->put.input_payload = (struct ff_bytes){*data, size};
-  else
-    w->put.policy = (struct ff_str){*data, size};
+  if (option == PAYLOAD) w->put.input_payload = (struct ff_bytes){*data, size};
+  else w->put.policy = (struct ff_str){*data, size};
   return option == PAYLOAD ? CLI_OK : cli_check_policy(cli, w->put.policy);
 }
 
@@ -449,8 +439,8 @@ static int take(struct cli *cli, struct wishes *w, int option, const char *value
     default:
       return cli_parse_number(value, 1, TIMES_MAX, &w->count)
                  ? CLI_OK
-                 : cli_usage(cli, "--count expects a number from 1 to %d, got '%s'",
-                             TIMES_MAX, value);
+                 : cli_usage(cli, "--count expects a number from 1 to %d, got '%s'", TIMES_MAX,
+                             value);
   }
 }
 

@@ -51,8 +51,9 @@ struct step {
 /* ---- signals ---- */
 
 static volatile sig_atomic_t command; /* its process, 0 = none runs */
-static volatile sig_atomic_t runner;  /* tells the whole group, so that the command has heard it, too */
-static volatile sig_atomic_t told;    /* the last signal */
+static volatile sig_atomic_t
+    runner; /* tells the whole group, so that the command has heard it, too */
+static volatile sig_atomic_t told; /* the last signal */
 
 /* While the command runs we stay, to say how it ends. */
 static void hand_on(int number, siginfo_t *info, void *context) {
@@ -60,8 +61,7 @@ static void hand_on(int number, siginfo_t *info, void *context) {
   if (!command) _exit(128 + number);
   told = number;
   bool from_terminal = number != SIGTERM && os_signal_is_from_keyboard(info->si_code);
-  if (!from_terminal && info->si_pid != runner && info->si_pid != 0)
-    kill(command, number);
+  if (!from_terminal && info->si_pid != runner && info->si_pid != 0) kill(command, number);
 }
 
 static void catch_signals(void) {
@@ -130,8 +130,7 @@ static void take_output(void *user) {
 /* The runner says nothing unasked: something to read is the end of the connection. */
 static int64_t look(void *user) {
   struct step *step = user;
-  if (os_peek(step->runner.fd) == 0)
-    child_end(&step->child, CHILD_GRACE_MS);
+  if (os_peek(step->runner.fd) == 0) child_end(&step->child, CHILD_GRACE_MS);
   return INT64_MAX;
 }
 
@@ -190,8 +189,7 @@ static int finish(const struct step *step, const struct task_message *answer, bo
 static int run_tries(struct step *step, struct task_message *answer) {
   for (bool before = true;; before = false) {
     const char *state = task_message_text(answer, "state");
-    if (strcmp(state, "refused") == 0)
-      return task_client_refused(step->name, answer);
+    if (strcmp(state, "refused") == 0) return task_client_refused(step->name, answer);
     if (strcmp(state, "kept") == 0) return finish(step, answer, before);
     cli_sleep_ms(task_message_number(answer, "pause_ms"));
     step->shows = is_log() || task_message_number(answer, "last");
@@ -263,32 +261,34 @@ const struct cli_verb cli_verb_step = {
     .name = "step",
     .summary = "run a command as a step and save its output",
     .usage = "step NAME [OPTIONS] -- COMMAND [ARG...]",
-    .examples = "order=$(ff step order -- ./order.sh)\n"
-                "ff step pay --retries 5 -- ./pay.sh \"$order\"\n"
-                "while read -r to; do ff step mail --key \"$to\" -- ./mail.sh \"$to\"; done < list",
-    .notes = "Call `ff step` from a script started by `ff run`, `ff work` or `ff flow run`.\n"
-             "It runs COMMAND and saves the exit code and standard output. When the script\n"
-             "runs again after a crash or a retry, the step prints the saved output and\n"
-             "exits with the saved code instead of running COMMAND.\n"
-             "\n"
-             "A step runs at least once. If it is interrupted before its result is saved, it\n"
-             "runs again. $FF_STEP_KEY is the same on every attempt, so pass it as the\n"
-             "idempotency key to payment APIs and similar services.\n"
-             "\n"
-             "If COMMAND exits with a nonzero code, the step fails. It is retried only if you\n"
-             "pass --retries, after 1, 2, 4 and 8 seconds and then every 10 seconds. The\n"
-             "retries of the run (`ff run --retries`) do not apply to its steps. The last\n"
-             "failure is saved too. If the script then exits with that code, the run fails\n"
-             "permanently.\n"
-             "\n"
-             "A step can save up to 16 MiB of output. A variable, pipe or file receives only\n"
-             "the output of the last attempt, after that attempt finishes. Standard input is\n"
-             "empty unless you pass --stdin. Use & and wait to run steps concurrently, and\n"
-             "`ff steps RUN` to list them.\n"
-             "\n"
-             "After `ff cancel --ask`, a new step exits with 143 without running COMMAND,\n"
-             "unless it has --cleanup. If the script then exits with an error, the run is\n"
-             "cancelled.",
+    .examples =
+        "order=$(ff step order -- ./order.sh)\n"
+        "ff step pay --retries 5 -- ./pay.sh \"$order\"\n"
+        "while read -r to; do ff step mail --key \"$to\" -- ./mail.sh \"$to\"; done < list",
+    .notes =
+        "Call `ff step` from a script started by `ff run`, `ff work` or `ff flow run`.\n"
+        "It runs COMMAND and saves the exit code and standard output. When the script\n"
+        "runs again after a crash or a retry, the step prints the saved output and\n"
+        "exits with the saved code instead of running COMMAND.\n"
+        "\n"
+        "A step runs at least once. If it is interrupted before its result is saved, it\n"
+        "runs again. $FF_STEP_KEY is the same on every attempt, so pass it as the\n"
+        "idempotency key to payment APIs and similar services.\n"
+        "\n"
+        "If COMMAND exits with a nonzero code, the step fails. It is retried only if you\n"
+        "pass --retries, after 1, 2, 4 and 8 seconds and then every 10 seconds. The\n"
+        "retries of the run (`ff run --retries`) do not apply to its steps. The last\n"
+        "failure is saved too. If the script then exits with that code, the run fails\n"
+        "permanently.\n"
+        "\n"
+        "A step can save up to 16 MiB of output. A variable, pipe or file receives only\n"
+        "the output of the last attempt, after that attempt finishes. Standard input is\n"
+        "empty unless you pass --stdin. Use & and wait to run steps concurrently, and\n"
+        "`ff steps RUN` to list them.\n"
+        "\n"
+        "After `ff cancel --ask`, a new step exits with 143 without running COMMAND,\n"
+        "unless it has --cleanup. If the script then exits with an error, the run is\n"
+        "cancelled.",
     .options = options,
     .storeless = true,
     .run = run_step,

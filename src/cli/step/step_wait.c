@@ -132,11 +132,11 @@ const struct cli_verb cli_verb_sleep = {
     .name = "sleep",
     .summary = "sleep for seconds or weeks without holding a worker",
     .usage = "sleep NAME DURATION [--key KEY] [--cleanup]",
-    .examples = "ff step order -- ./order.sh\n"
-                "ff sleep reminder 3d\n"
-                "ff step remind -- ./remind.sh",
-    .notes = NOTES
-             "The duration counts from the first call, even if the script is restarted.",
+    .examples =
+        "ff step order -- ./order.sh\n"
+        "ff sleep reminder 3d\n"
+        "ff step remind -- ./remind.sh",
+    .notes = NOTES "The duration counts from the first call, even if the script is restarted.",
     .options = options,
     .storeless = true,
     .run = run_sleep,
@@ -146,17 +146,18 @@ const struct cli_verb cli_verb_ask = {
     .name = "ask",
     .summary = "ask a question and wait for a person to answer",
     .usage = "ask NAME QUESTION [--text] [--key KEY] [--timeout DURATION] [--cleanup]",
-    .examples = "ff ask ok 'Deploy 1.4 to production?' --timeout 2d &&\n"
-                "  ff step deploy -- ./deploy.sh\n"
-                "name=$(ff ask name 'What should the release be called?' --text)",
+    .examples =
+        "ff ask ok 'Deploy 1.4 to production?' --timeout 2d &&\n"
+        "  ff step deploy -- ./deploy.sh\n"
+        "name=$(ff ask name 'What should the release be called?' --text)",
     .notes = NOTES
-             "`ff suspended` shows the question. Answer yes or no with\n"
-             "`ff approve RUN [--reject]`, or give any other answer with\n"
-             "`ff send RUN NAME TEXT --answer`. A late or repeated answer is not used for a\n"
-             "later question.\n"
-             "\n"
-             "Prints the answer. Exits with 0 if the answer is yes, y, ok, true, approve or\n"
-             "approved, with 1 for any other answer, and with 124 on timeout.",
+    "`ff suspended` shows the question. Answer yes or no with\n"
+    "`ff approve RUN [--reject]`, or give any other answer with\n"
+    "`ff send RUN NAME TEXT --answer`. A late or repeated answer is not used for a\n"
+    "later question.\n"
+    "\n"
+    "Prints the answer. Exits with 0 if the answer is yes, y, ok, true, approve or\n"
+    "approved, with 1 for any other answer, and with 124 on timeout.",
     .options = ask_options,
     .storeless = true,
     .run = run_ask,
@@ -168,8 +169,8 @@ const struct cli_verb cli_verb_receive = {
     .usage = "receive NAME [--key KEY] [--timeout DURATION] [--cleanup]",
     .examples = "parcel=$(ff receive shipped --timeout 14d) || ff step refund -- ./refund.sh",
     .notes = NOTES
-             "Send the signal with `ff send RUN NAME`, either before or after this call.\n"
-             "Each signal is received once. Exits with 1 on timeout.",
+    "Send the signal with `ff send RUN NAME`, either before or after this call.\n"
+    "Each signal is received once. Exits with 1 on timeout.",
     .options = options,
     .storeless = true,
     .run = run_receive,

@@ -24,7 +24,8 @@ int task_client_open(const struct cli *cli, struct task_client *client) {
   if (!path)
     return cli_error(CLI_USAGE,
                      "`ff %s` must be called from a command started by `ff run`, `ff work` or "
-                     "`ff flow run`", verb);
+                     "`ff flow run`",
+                     verb);
   if (*++path != '/')
     return cli_error(CLI_USAGE,
                      "%s: the worker could not create its temporary directory: %s; check $TMPDIR",
@@ -32,8 +33,7 @@ int task_client_open(const struct cli *cli, struct task_client *client) {
   client->fd = connect_patiently(path);
   if (client->fd < 0 || !os_socket_set_blocking(client->fd))
     return cli_error(CLI_USAGE, "%s: cannot reach the worker that started this command: %s: %s",
-                     verb, path,
-                     strerror(errno));
+                     verb, path, strerror(errno));
   client->runner = os_peer_pid(client->fd);
   return CLI_OK;
 }

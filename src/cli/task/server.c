@@ -150,7 +150,8 @@ static void *listen_to_calls(void *user) {
     int fd = os_accept(server->fd, NULL);
     if (fd >= 0) (void)os_socket_set_blocking(fd);
     if (fd >= 0) take_call(server, fd);
-    else if (errno != EAGAIN && errno != ECONNABORTED) cli_sleep_ms(100); /* no descriptor is left */
+    else if (errno != EAGAIN && errno != ECONNABORTED)
+      cli_sleep_ms(100); /* no descriptor is left */
   }
 }
 

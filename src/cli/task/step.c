@@ -185,8 +185,7 @@ bool task_step_may_begin(const struct task_call *call, const struct task_message
   char why[400];
   if (!reason || task_message_number(asked, "cleanup")) return true;
   snprintf(why, sizeof why,
-           "the run is being cancelled, so only steps with --cleanup can start: %s",
-           reason);
+           "the run is being cancelled, so only steps with --cleanup can start: %s", reason);
   task_message_add(answer, "state", "refused");
   task_message_add(answer, "why", why);
   task_message_add_number(answer, "exit", TASK_IS_TO_END);
@@ -207,8 +206,8 @@ void task_step_begin(struct task_call *call, const struct task_message *asked,
                      struct task_message *answer) {
   if (!task_step_take_up(call, asked, answer) || !task_step_may_begin(call, asked, answer)) return;
   call->retries = task_message_number(asked, "retries");
-  ff_step_effect_key(ff_job_task(call->task->job)->execution_id.text, call->generation,
-                     call->name, call->key, call->effect_key);
+  ff_step_effect_key(ff_job_task(call->task->job)->execution_id.text, call->generation, call->name,
+                     call->key, call->effect_key);
   call->began_at = cli_monotonic_ms();
   if (may_run(call)) say_run(call, answer, 0);
   else say_gone(answer);
@@ -278,7 +277,8 @@ static enum ff_rc fail(struct task_call *call, const struct failure *failure,
   struct ff_fail_step_result failed;
   char policy[160];
   snprintf(policy, sizeof policy,
-           "{\"max_retries\":%" PRId64 ",\"backoff\":{\"type\":\"exponential\","
+           "{\"max_retries\":%" PRId64
+           ",\"backoff\":{\"type\":\"exponential\","
            "\"initial_delay_ms\":1000,\"max_delay_ms\":%d}}",
            call->retries, BETWEEN_TRIES_MAX_MS);
   args.handle = ff_job_task(call->task->job)->handle;
@@ -326,8 +326,8 @@ void task_step_end(struct task_call *call, const struct task_message *asked,
              "standard output exceeds the limit of %d bytes; write it to a file instead",
              TASK_BYTES_MAX);
   }
-  enum ff_rc rc = done ? save(call, failure.output, answer, &error)
-                       : fail(call, &failure, answer, &error);
+  enum ff_rc rc =
+      done ? save(call, failure.output, answer, &error) : fail(call, &failure, answer, &error);
   if (rc != FF_OK && error.code == FF_CODE_payload_too_large) { /* for the server on the way */
     failure.output = (struct ff_bytes){NULL, 0};
     failure.final = true;

@@ -28,8 +28,8 @@ static bool others_run(const struct task_call *call) {
 static bool is_within_step(const struct task_call *call, const char *effect_key) {
   pthread_mutex_lock(&call->server->lock);
   const struct task_call *other = call->server->calls;
-  while (other && (other->task != call->task || !other->runs ||
-                   strcmp(other->effect_key, effect_key) != 0))
+  while (other &&
+         (other->task != call->task || !other->runs || strcmp(other->effect_key, effect_key) != 0))
     other = other->next;
   pthread_mutex_unlock(&call->server->lock);
   return other != NULL;
@@ -39,8 +39,8 @@ bool task_begin_wait(struct task_call *call) {
   struct task *task = call->task;
   pthread_mutex_lock(&call->server->lock);
   for (;;) {
-    bool over = task->ended || task->given_back || task->child->ending ||
-                ff_job_cancelled(task->job);
+    bool over =
+        task->ended || task->given_back || task->child->ending || ff_job_cancelled(task->job);
     if (over || (!task->waits && !others_run(call))) {
       task->waits = !over;
       pthread_mutex_unlock(&call->server->lock);

@@ -33,7 +33,8 @@ static enum ff_rc move(struct engine *e, const struct list_dates_result *found,
   enum ff_rc rc = internal_run(e, &call, error);
   for (uint32_t i = 0; rc == FF_OK && i < found->count; i++) {
     if (call.requests[i].rc == FF_OK) continue;
-    if (call.requests[i].error.code == FF_CODE_corruption) continue; /* a row that cannot be read has no date */
+    if (call.requests[i].error.code == FF_CODE_corruption)
+      continue; /* a row that cannot be read has no date */
     *error = call.requests[i].error;
     rc = call.requests[i].rc;
   }
@@ -41,8 +42,7 @@ static enum ff_rc move(struct engine *e, const struct list_dates_result *found,
   return rc;
 }
 
-static enum ff_rc next_page(struct engine *e, bool *ended, bool *any,
-                            struct ff_error *error) {
+static enum ff_rc next_page(struct engine *e, bool *ended, bool *any, struct ff_error *error) {
   struct date_walk *w = &e->time.dates;
   bool begins = uuid_is_nil(w->last.execution.uuid);
   struct list_dates_args args = {sizeof args, PAGE, begins ? NULL : &w->last};
@@ -80,8 +80,8 @@ bool dates_keep(struct engine *e) {
   }
   if (rc == FF_OK) return any;
   w->go_on_at = now + PAUSE_MS;
-  if (!service_told(&error)) engine_log(e, FF_LOG_WARN,
-                                        "cannot adjust scheduled times after a clock change: %s",
-                                        error.detail);
+  if (!service_told(&error))
+    engine_log(e, FF_LOG_WARN, "cannot adjust scheduled times after a clock change: %s",
+               error.detail);
   return any;
 }

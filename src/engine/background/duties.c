@@ -173,8 +173,9 @@ enum when {
   REAL = 8,    /* it is due by engine time */
 };
 static const struct duty {
-  int64_t (*left_ms)(const struct engine *, int64_t now); /* 0 and less: due; INT64_MAX: nothing to do */
-  bool (*run)(struct engine *, int64_t now);              /* did it get anything done? */
+  int64_t (*left_ms)(const struct engine *,
+                     int64_t now);           /* 0 and less: due; INT64_MAX: nothing to do */
+  bool (*run)(struct engine *, int64_t now); /* did it get anything done? */
   unsigned when;
 } duties[] = {
     {lanes_left, run_lanes, REAL},
@@ -212,7 +213,8 @@ int64_t duties_left_ms(const struct engine *e, int64_t now) {
   int64_t least = INT64_MAX;
   for (size_t i = 0; i < ARRAY_LEN(duties); i++) {
     int64_t ms = is_ours(e, &duties[i]) ? duties[i].left_ms(e, now) : INT64_MAX;
-    if (e->clock && ms > 0 && !(duties[i].when & REAL)) continue; /* sleeping does not bring it nearer */
+    if (e->clock && ms > 0 && !(duties[i].when & REAL))
+      continue; /* sleeping does not bring it nearer */
     if (ms < least) least = ms;
   }
   return least;

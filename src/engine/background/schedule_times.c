@@ -17,7 +17,7 @@ struct walk {
   uint64_t count;
   int64_t older_until;
   bool has_jumped; /* over thousands of times, which `count` lacks */
-  int64_t at; /* the first that has not come; 0 = none */
+  int64_t at;      /* the first that has not come; 0 = none */
 };
 
 int64_t calendar_next(const struct calendar *c, int64_t after) {

@@ -11,7 +11,8 @@
 enum {
   WRITE_AFTER_MS = 5000,
   SUMS_PER_WRITE = 200,
-  SUMS_MAX = 2000, /* bounds the memory, and the rows that task names with an id in them can create */
+  SUMS_MAX =
+      2000, /* bounds the memory, and the rows that task names with an id in them can create */
   CHAINS = 512
 };
 #define OTHER_TASKS "(other)"

@@ -23,9 +23,8 @@ static enum ff_rc compute_start(struct engine *e, struct arena *arena,
                                 struct ff_error *error) {
   TRY(text_check(given.cron, "cron", CRON_MAX_BYTES, error));
   TRY(text_check(given.zone, "zone", NAME_MAX_BYTES, error));
-  struct ff_put_schedule_args put = {.name = TEXT_LIT("task"),
-                                     .expression = with_spaces(arena, given.cron),
-                                     .zone = given.zone};
+  struct ff_put_schedule_args put = {
+      .name = TEXT_LIT("task"), .expression = with_spaces(arena, given.cron), .zone = given.zone};
   struct store_schedule_args store = {.put = &put};
   enum ff_rc rc = schedule_fill_times(e, &store, arena, error);
   if (rc != FF_OK && strcmp(error->field, "expression") == 0)

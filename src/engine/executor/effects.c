@@ -116,10 +116,8 @@ void effects_on_watches(struct engine *e, const struct store_group *group) {
   pthread_mutex_unlock(&e->lock);
   for (struct call *c = taken.first, *next; c; c = next) {
     next = c->next;
-    if (c->blocking)
-      park_wake(&c->park, WAKE_DONE);
-    else
-      call_defer(e, c);
+    if (c->blocking) park_wake(&c->park, WAKE_DONE);
+    else call_defer(e, c);
   }
 }
 
@@ -182,10 +180,8 @@ void effects_publish(struct engine *e, const struct effects *x) {
   scan_hint(e, x->left_work ? 0 : x->next_due_at);
   cancels_hint(e, x->next_cancel_at);
   schedules_hint(e, x->next_schedule_at);
-  if (x->registered)
-    unblock_hint(e, store_now(e));
-  else if (x->blocked)
-    unblock_hint(e, store_now(e) + interval_ms(e, SCANNER_UNBLOCK));
+  if (x->registered) unblock_hint(e, store_now(e));
+  else if (x->blocked) unblock_hint(e, store_now(e) + interval_ms(e, SCANNER_UNBLOCK));
   if (!x->wrote) return;
   if (!atomic_exchange(&e->duties.housekeeping, true)) service_wake(e);
   e->store->vtable->notify(e->store, e, &hint, 1);

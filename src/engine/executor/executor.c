@@ -87,10 +87,8 @@ void executor_drain(struct engine *e) {
 /* The engine's own work comes in batches of bounded size and must not starve behind callers. */
 static enum ff_rc enqueue(struct engine *e, struct call *call, struct ff_error *error) {
   uint32_t limit = call->internal ? UINT32_MAX : e->options.open.inbox_limit, waiting;
-  if (call->internal)
-    e->gate.calls++; /* also while it closes */
-  else
-    TRY(gate_enter(e, error));
+  if (call->internal) e->gate.calls++; /* also while it closes */
+  else TRY(gate_enter(e, error));
   /* Who waits for the same batch to begin is mostly answered by the same, and a batch answers neighbours. */
   call->park.group = &e->queue.groups[e->counts.batches % WAKE_GROUPS];
   call->park.bits = 1u << call->requests[0].sequence / 2 % 32;
@@ -131,10 +129,8 @@ enum ff_rc executor_run(struct engine *e, struct call *call, struct ff_error *er
   enum ff_rc rc = enqueue(e, call, error);
   if (rc != FF_OK) return rc;
   struct batch *b = NULL;
-  if (leaders_lead(e))
-    leaders_wake(e);
-  else
-    b = slot_take(e);
+  if (leaders_lead(e)) leaders_wake(e);
+  else b = slot_take(e);
   bool done = b && lead(b, call);
   while (!done) done = sleep_once(e, call);
   rc = call->rc;

@@ -109,10 +109,8 @@ void leaders_serve(struct engine *e) {
   struct slots *s = &e->slots;
   bool several = s->count > 1 && e->queue.requests >= MANY_REQUESTS;
   if (several || s->leaders_wanted) start(e);
-  if (several && complete(s))
-    leaders_wake(e);
-  else
-    executor_drain(e);
+  if (several && complete(s)) leaders_wake(e);
+  else executor_drain(e);
 }
 
 void leaders_stop(struct engine *e) {

@@ -18,8 +18,7 @@ void claims_add(struct engine *e, struct call *call) {
   call->alone = false;
   if (call->polled) /* it keeps its place: nobody has waited longer */
     list_push_first(&e->waiters.claims, call);
-  else
-    list_push(&e->waiters.claims, call);
+  else list_push(&e->waiters.claims, call);
   call->polled = false;
   service_look_by(e, call);
 }
@@ -209,10 +208,8 @@ void watches_look_again(struct engine *e) {
       next = c->next;
       watch_remove(e, c);
       c->state = CALL_QUEUED;
-      if (c->blocking)
-        park_wake(&c->park, WAKE_DONE);
-      else
-        list_push(&e->service.deferred, c);
+      if (c->blocking) park_wake(&c->park, WAKE_DONE);
+      else list_push(&e->service.deferred, c);
     }
 }
 

@@ -15,9 +15,9 @@
 enum {
   PAGE_DEFAULT = 50,
   PAGE_MAX = 1000,
-  CHUNK = 128,        /* hits looked up at once */
+  CHUNK = 128, /* hits looked up at once */
   WORDS_MAX_BYTES = 1024,
-  ID_BEGINNING = 8    /* digits */
+  ID_BEGINNING = 8 /* digits */
 };
 #define CATCH_UP_US 25000   /* of a server, which has others to answer */
 #define PATIENCE_US 2000000 /* of a program that has nobody else to see to it */
@@ -97,10 +97,10 @@ static enum ff_rc catch_up(struct engine *e, struct ff_error *error) {
 
 struct question {
   struct ff_search_args args; /* what is empty is absent: forms send it so */
-  struct buffer words; /* folded, with marks */
+  struct buffer words;        /* folded, with marks */
   uint32_t states, limit;
-  int64_t before;       /* a place; INT64_MAX: from the newest on */
-  uint8_t id[16];       /* the ids that begin so, when id_len */
+  int64_t before; /* a place; INT64_MAX: from the newest on */
+  uint8_t id[16]; /* the ids that begin so, when id_len */
   size_t id_len;
 };
 
@@ -236,9 +236,8 @@ static bool suits(const struct question *q, const struct execution *x) {
 }
 
 /* What the index says may be old: the store is asked. */
-static enum ff_rc look_up(struct engine *e, const struct question *q,
-                          const struct search_hit *hits, uint32_t count, struct answer *a,
-                          struct ff_error *error) {
+static enum ff_rc look_up(struct engine *e, const struct question *q, const struct search_hit *hits,
+                          uint32_t count, struct answer *a, struct ff_error *error) {
   struct record_get *gets = ARENA_ARRAY(&a->arena, struct record_get, count + 1);
   struct store_session *session;
   int64_t now;

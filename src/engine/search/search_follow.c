@@ -14,7 +14,7 @@
 
 enum {
   EVENTS = 512,
-  ROWS = 64,     /* made, of each part */
+  ROWS = 64, /* made, of each part */
   PURGES = 256,
   TEXT_MAX = 65536 /* octets of a payload */
 };
@@ -81,9 +81,9 @@ static struct ff_bytes large_next(struct large *l) {
 static void write_doc(const struct search_follower *f, const struct execution *x,
                       struct large *large, struct arena *arena, struct buffer *out) {
   struct ff_pairs tags = tags_decode(arena, x->tags);
-  const struct ff_str texts[] = {x->execution_kind,      x->lane_id,          x->namespace_,
-                                 x->failure_reason,      x->failure_category, x->idempotency_key,
-                                 x->cancellation_reason, x->attempt_failure_reason};
+  const struct ff_str texts[] = {
+      x->execution_kind,   x->lane_id,         x->namespace_,          x->failure_reason,
+      x->failure_category, x->idempotency_key, x->cancellation_reason, x->attempt_failure_reason};
   struct ff_bytes input = x->payload_external && large ? large_next(large) : x->payload;
   struct ff_bytes result = x->result_external && large ? large_next(large) : x->result;
   char end = (char)('0' + x->terminal_outcome);
@@ -205,8 +205,8 @@ static enum ff_rc read_events(struct search_follower *f, struct page *p, struct 
   bool dropped;
   p->gets = ARENA_ARRAY(&p->arena, struct record_get, EVENTS);
   if (!f->follows) return FF_OK;
-  enum ff_rc rc = store_read_log(p->session, &p->arena, cursor, EVENTS, &events, &count, &p->next,
-                                 &dropped, e);
+  enum ff_rc rc =
+      store_read_log(p->session, &p->arena, cursor, EVENTS, &events, &count, &p->next, &dropped, e);
   if (rc != FF_OK && e->code == FF_CODE_store_read_only) f->follows = false;
   if (rc != FF_OK) return f->follows ? rc : FF_OK;
   if (dropped) start_over(f);
@@ -231,9 +231,9 @@ static void ask_for_created(struct search_follower *f, struct page *p) {
     from->partition = at->partition;
     from->id = at->id;
     p->scans[i] = (struct record_scan){.index = INDEX_execution_created,
-                                      .from = from,
-                                      .after = at->created_at != 0,
-                                      .limit = ROWS};
+                                       .from = from,
+                                       .after = at->created_at != 0,
+                                       .limit = ROWS};
   }
 }
 

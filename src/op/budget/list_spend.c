@@ -39,7 +39,8 @@ static enum ff_rc list_run(struct tx *tx, const void *args, const void *prep, vo
     TRY(tx_scan_next(&scan, &record));
     if (!record) break;
     enum ff_rc rc = add_spend(tx, record, &spends[count++], e);
-    if (rc != FF_OK && worst != FF_MISS) worst = rc; /* the others ask for theirs in the same round */
+    if (rc != FF_OK && worst != FF_MISS)
+      worst = rc; /* the others ask for theirs in the same round */
   }
   r->spends = (struct ff_spends){spends, count};
   return worst;

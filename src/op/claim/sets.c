@@ -7,9 +7,10 @@
 #include "op/claim/sets.h"
 
 enum {
-  FIRST_PAGE = 256,  /* most lanes have no more */
-  BRANCH_PAGE = 8,   /* doubles with each branch in a branch, so that the rounds stay few */
-  LISTED_MAX = 4096, /* sets that a listing takes from the registry, and executions of those behind */
+  FIRST_PAGE = 256, /* most lanes have no more */
+  BRANCH_PAGE = 8,  /* doubles with each branch in a branch, so that the rounds stay few */
+  LISTED_MAX =
+      4096, /* sets that a listing takes from the registry, and executions of those behind */
   LISTED_PAGE = 128, /* executions of one set; then it leaps over the rest, */
   LEAPS_MAX = 8      /* so many times: each costs rounds */
 };
@@ -79,10 +80,8 @@ static enum ff_rc search_behind(const struct search *s, struct branch b, struct 
     struct ff_str set = text_of(in.stem.ptr, in.stem.len - 1), end = {0};
     if (text_compare(set, last) > 0) tx_note(look_up(s, set), &worst);
     if (!in.rest.len) break;
-    if (starts_with(last, in.stem))
-      tx_note(search_behind(s, in, last, page), &worst);
-    else if (text_compare(in.stem, last) > 0)
-      tx_note(read_page(s, in.stem, page, &end), &worst);
+    if (starts_with(last, in.stem)) tx_note(search_behind(s, in, last, page), &worst);
+    else if (text_compare(in.stem, last) > 0) tx_note(read_page(s, in.stem, page, &end), &worst);
     if (text_present(end)) tx_note(search_behind(s, in, end, 2 * page), &worst);
   }
   return worst;

@@ -148,12 +148,9 @@ enum ff_rc trial_judge(const struct candidates *c, const struct execution *x, en
   TRY(load(c->tx, &stored, &all));
   const struct entry *first = find(&all, x);
   TRY(look_at_others(c->tx, &all, x, &killed, &any_goes_on));
-  if (killed || (first && tx_now(c->tx) >= first->since + TRIAL_MS))
-    *out = TRIAL_NONE;
-  else if (any_goes_on)
-    *out = c->apart ? TRIAL_ALONE : TRIAL_WAITS;
-  else
-    TRY(find_likelier(c, x, &other));
+  if (killed || (first && tx_now(c->tx) >= first->since + TRIAL_MS)) *out = TRIAL_NONE;
+  else if (any_goes_on) *out = c->apart ? TRIAL_ALONE : TRIAL_WAITS;
+  else TRY(find_likelier(c, x, &other));
   if (other) *out = TRIAL_WAITS;
   return FF_OK;
 }

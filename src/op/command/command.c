@@ -90,7 +90,8 @@ enum ff_rc command_begin_step(struct command_call *c, struct ff_str name, enum f
   const struct step *s = c->step.stored;
   if (!s || s->saved || kind == FF_step_kind_COUNT || step_kind_of(s) == kind) return FF_OK;
   return error_field(c->e, FF_CODE_invalid_input, "name",
-                     "\"" TEXT_FMT "\" is already a %s of this run, not a %s; use another name or "
+                     "\"" TEXT_FMT
+                     "\" is already a %s of this run, not a %s; use another name or "
                      "key",
                      TEXT_ARG(name), ff_word(FF_WORD_step_kind, step_kind_of(s)),
                      ff_word(FF_WORD_step_kind, kind));

@@ -32,7 +32,8 @@ static void release_one_retry(struct tx *tx, struct execution *x, struct step_li
 
 static int by_seq(const void *left, const void *right) {
   const struct ff_history_step *a = left, *b = right;
-  if (a->seq != b->seq) return a->seq - 1 < b->seq - 1 ? -1 : 1; /* 0 wraps, so open steps come last */
+  if (a->seq != b->seq)
+    return a->seq - 1 < b->seq - 1 ? -1 : 1; /* 0 wraps, so open steps come last */
   int order = text_compare(a->name, b->name);
   return order ? order : text_compare(a->key, b->key);
 }
@@ -90,19 +91,19 @@ static enum ff_rc view_one(struct tx *tx, const struct execution *read, const st
   const struct execution *x = NULL;
   int64_t scheduled_at = scheduled_for(task->tags);
   TRY(tx_get_execution(tx, read, &x));
-  *out = (struct ff_invocation){
-      .task = *task,
-      .key = x->idempotency_key,
-      .idempotency_prefix =
-          arena_printf(tx_arena(tx), "%s\n%u\n", task->execution_id.text, x->generation),
-      .trace = x->trace,
-      .scheduled_for = scheduled_at ? tx_from_clock(tx, scheduled_at) : 0,
-      .batch = x->batch_number,
-      .emitted = x->emitted,
-      .limits = place_limits(x->place, tx_arena(tx)),
-      .retried = x->replay_count,
-      .cancel_requested = x->cancel_asked,
-      .history.complete = !x->step_count};
+  *out =
+      (struct ff_invocation){.task = *task,
+                             .key = x->idempotency_key,
+                             .idempotency_prefix = arena_printf(
+                                 tx_arena(tx), "%s\n%u\n", task->execution_id.text, x->generation),
+                             .trace = x->trace,
+                             .scheduled_for = scheduled_at ? tx_from_clock(tx, scheduled_at) : 0,
+                             .batch = x->batch_number,
+                             .emitted = x->emitted,
+                             .limits = place_limits(x->place, tx_arena(tx)),
+                             .retried = x->replay_count,
+                             .cancel_requested = x->cancel_asked,
+                             .history.complete = !x->step_count};
   out->task.lane_id = execution_queue(x);
   if (!uuid_is_nil(x->parent_id))
     exec_id_format((struct exec_id){x->partition, x->parent_id}, &out->parent_execution_id);

@@ -12,10 +12,10 @@ enum wait_rank { RANK_NONE, RANK_SLEEP, RANK_LIMIT, RANK_RETRY, RANK_SIGNAL, RAN
 
 struct suspension_plan {
   bool has_news;
-  bool needs_start;          /* a step's retry waits for a claim that counts towards a rate limit */
-  uint32_t children;         /* that still have to finish; 0 = children don't wake the run */
-  const struct step *timer;  /* the step with the earliest timer */
-  const struct step *shown;  /* the step that explains the suspension */
+  bool needs_start;         /* a step's retry waits for a claim that counts towards a rate limit */
+  uint32_t children;        /* that still have to finish; 0 = children don't wake the run */
+  const struct step *timer; /* the step with the earliest timer */
+  const struct step *shown; /* the step that explains the suspension */
   enum wait_rank rank;
 };
 

@@ -143,7 +143,8 @@ static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *r
   for (; l.run < a->runs.count && has_room(&l); l.run++) {
     size_t before = l.count;
     enum ff_rc rc = look_at_run(&l, &a->runs.items[l.run], &p->leases[l.run]);
-    if (rc == FF_UNREADABLE) l.count = before; /* a corrupt run must not hide the events of others */
+    if (rc == FF_UNREADABLE)
+      l.count = before; /* a corrupt run must not hide the events of others */
     else tx_note(rc, &worst);
   }
   ((struct ff_watch_runs_result *)result)->events = (struct ff_run_events){l.events, l.count};

@@ -74,14 +74,14 @@ void key_put(struct tx *tx, const struct key_name *n, const struct key_entry *fo
   struct idempotency plain = plain_key(n);
   struct kind_key of_kind = kind_key(n);
   if (n->of_kind) {
-    struct kind_key *entry = found->record ? tx_edit_kind_key(tx, found->record)
-                                           : tx_insert_kind_key(tx, &of_kind);
+    struct kind_key *entry =
+        found->record ? tx_edit_kind_key(tx, found->record) : tx_insert_kind_key(tx, &of_kind);
     if (!uuid_equal(entry->execution_id, execution_id)) entry->unique_at = entry->unique_until = 0;
     entry->execution_id = execution_id;
     entry->expires_at = expires_at;
   } else {
-    struct idempotency *entry = found->record ? tx_edit_idempotency(tx, found->record)
-                                              : tx_insert_idempotency(tx, &plain);
+    struct idempotency *entry =
+        found->record ? tx_edit_idempotency(tx, found->record) : tx_insert_idempotency(tx, &plain);
     entry->execution_id = execution_id;
     entry->expires_at = expires_at;
   }
@@ -140,8 +140,8 @@ static bool add_plain(const void *record, int64_t now, struct key_name *out) {
 static bool add_of_kind(const void *record, int64_t now, struct key_name *out) {
   const struct kind_key *k = record;
   if (!k || k->expires_at > now) return false;
-  *out = (struct key_name){k->partition, true, k->namespace_, k->idempotency_key,
-                           k->execution_kind};
+  *out =
+      (struct key_name){k->partition, true, k->namespace_, k->idempotency_key, k->execution_kind};
   return true;
 }
 

@@ -23,10 +23,9 @@ STRUCT_TABLE(op_result_delete_limit, ff_delete_limit_result, FIELD_WORD(S, outco
 #define S struct ff_limit
 extern const struct ff_struct op_struct_limit;
 STRUCT_TABLE(op_struct_limit, ff_limit, FIELD(S, TEXT, limit), FIELD(S, BOOL, defined),
-             FIELD(S, BOOL, inherited),
-             FIELD(S, U32, max_running), FIELD(S, U32, max_open), FIELD(S, TEXT, per),
-             FIELD(S, U32, running), FIELD(S, U32, open), FIELD(S, BOOL, waits),
-             FIELD(S, I64, room_at), FIELD(S, TEXT, waiting_lane_id),
+             FIELD(S, BOOL, inherited), FIELD(S, U32, max_running), FIELD(S, U32, max_open),
+             FIELD(S, TEXT, per), FIELD(S, U32, running), FIELD(S, U32, open),
+             FIELD(S, BOOL, waits), FIELD(S, I64, room_at), FIELD(S, TEXT, waiting_lane_id),
              FIELD(S, TEXT, waiting_share));
 #undef S
 

@@ -93,7 +93,8 @@ static enum ff_rc read_members(struct tx *tx, struct flow_id id, const struct gr
     r->more = m && count == MEMBERS_MAX;
     if (!m || r->more) break;
     struct execution key = {.partition = m->partition, .id = m->execution_id};
-    enum ff_rc rc = tx_get_execution(tx, &key, &x); /* all are asked for before FF_MISS is handed up */
+    enum ff_rc rc =
+        tx_get_execution(tx, &key, &x); /* all are asked for before FF_MISS is handed up */
     if (rc == FF_MISS) worst = rc;
     const struct graph_node *node = graph_find(g, m->execution_id);
     view_member(tx, m, x, &members[count++]);

@@ -36,8 +36,7 @@ enum ff_rc limit_ask(struct tx *tx, struct ff_str name, const struct limit_want 
   if (!own) own = &unused;
   bool full = is_full(bounds->max_running, (uint64_t)own->running + w->running) ||
               (w->opens && is_full(bounds->max_open, (uint64_t)own->open + w->open));
-  if (full && !w->has_slot)
-    *free_at = INT64_MAX;
+  if (full && !w->has_slot) *free_at = INT64_MAX;
   else if (w->starts && bounds->per.len)
     *free_at = windows_free_at(bounds->per, own->starts, tx_now(tx), w->started);
   return FF_OK;
@@ -56,8 +55,7 @@ enum ff_rc limit_say(struct tx *tx, struct ff_str name, const struct limit_want 
     *words = arena_printf(arena, "%u of %lld running", running, (long long)bounds->max_running);
   else if (w->opens && is_full(bounds->max_open, open))
     *words = arena_printf(arena, "%u of %lld open", open, (long long)bounds->max_open);
-  else
-    *words = windows_print(bounds->per, arena);
+  else *words = windows_print(bounds->per, arena);
   return FF_OK;
 }
 

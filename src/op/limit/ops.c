@@ -268,10 +268,8 @@ static enum ff_rc forget_starts(struct tx *tx, struct named_limit *l) {
   const struct named_limit *own, *bounds = NULL;
   TRY(limit_find(tx, l->name, &own, &bounds));
   bool any = bounds && windows_count_any(bounds->per, l->starts, tx_now(tx));
-  if (any)
-    limit_due_by(l, add_saturating(tx_now(tx), LIMIT_KEPT_IDLE_MS));
-  else
-    l->starts = (struct ff_bytes){NULL, 0};
+  if (any) limit_due_by(l, add_saturating(tx_now(tx), LIMIT_KEPT_IDLE_MS));
+  else l->starts = (struct ff_bytes){NULL, 0};
   return FF_OK;
 }
 
@@ -288,10 +286,8 @@ static enum ff_rc settle_run(struct tx *tx, const void *args, const void *prep, 
   struct named_limit *l = tx_edit_named_limit(tx, read);
   struct ff_str keys = of_each(l->name);
   l->next_due_at = 0;
-  if (text_present(keys))
-    TRY(settle_keys(tx, l, keys));
-  else if (l->closes)
-    TRY(limit_opens(tx, l));
+  if (text_present(keys)) TRY(settle_keys(tx, l, keys));
+  else if (l->closes) TRY(limit_opens(tx, l));
   if (l->steps_wait) TRY(step_slots_invite(tx, l));
   if (!l->running && l->starts.len) TRY(forget_starts(tx, l));
   limit_drop_if_unused(tx, l);

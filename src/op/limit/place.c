@@ -39,7 +39,8 @@ enum ff_rc limit_name_check(struct ff_str name, const char *field, bool all, str
                        LIMIT_NAME_MAX);
   if (!is_name(text_of(name.ptr, colon)))
     return error_field(e, FF_CODE_invalid_input, field,
-                       "invalid limit name \"" TEXT_FMT "\": use letters, digits, '.', '_' and "
+                       "invalid limit name \"" TEXT_FMT
+                       "\": use letters, digits, '.', '_' and "
                        "'-', optionally followed by a colon and a key, as in openai or tenant:acme",
                        TEXT_ARG(name));
   if (!with_key) return FF_OK;
@@ -49,8 +50,10 @@ enum ff_rc limit_name_check(struct ff_str name, const char *field, bool all, str
                        LIMIT_KEY_MAX);
   if (!is_key(key))
     return error_field(e, FF_CODE_invalid_input, field,
-                       "invalid limit \"" TEXT_FMT "\": the key must be non-empty UTF-8 without "
-                       "spaces or control characters", TEXT_ARG(name));
+                       "invalid limit \"" TEXT_FMT
+                       "\": the key must be non-empty UTF-8 without "
+                       "spaces or control characters",
+                       TEXT_ARG(name));
   if (all || !text_equal_c(key, "*")) return FF_OK;
   return error_field(e, FF_CODE_invalid_input, field,
                      "\"" TEXT_FMT "\" matches every key; a run must name a specific key",
@@ -61,8 +64,10 @@ enum ff_rc share_check(struct ff_str share, const char *field, struct ff_error *
   TRY(text_check(share, field, SHARE_MAX, e));
   if (is_key(share)) return FF_OK;
   return error_field(e, FF_CODE_invalid_input, field,
-                     "invalid share \"" TEXT_FMT "\": must be non-empty UTF-8 without spaces or "
-                     "control characters", TEXT_ARG(share));
+                     "invalid share \"" TEXT_FMT
+                     "\": must be non-empty UTF-8 without spaces or "
+                     "control characters",
+                     TEXT_ARG(share));
 }
 
 /* ---- making ---- */

@@ -271,10 +271,8 @@ enum ff_rc queue_refusal(struct tx *tx, const struct execution *x, struct queue_
     struct queue_refusal found = {.name = part_name(part)};
     if (part_is_share(part)) continue;
     enum ff_rc rc = limit_say(tx, found.name, &want, &found.free_at, &found.words);
-    if (rc != FF_OK)
-      worst = rc; /* the others ask for theirs in the same round */
-    else if (found.free_at && !r->name.len)
-      *r = found;
+    if (rc != FF_OK) worst = rc; /* the others ask for theirs in the same round */
+    else if (found.free_at && !r->name.len) *r = found;
   }
   return worst;
 }

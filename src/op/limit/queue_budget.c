@@ -22,7 +22,8 @@ enum ff_rc queue_budget_close(struct queue_walk *w, struct uuid budget_id) {
   struct budget key = budget_key(tx_config(w->tx), budget_id);
   const struct budget *b = NULL;
   TRY(tx_get_budget(w->tx, &key, &b));
-  (void)tx_edit_budget(w->tx, b); /* room that comes at the same moment must see the queue or be seen */
+  (void)tx_edit_budget(w->tx,
+                       b); /* room that comes at the same moment must see the queue or be seen */
   queue_walk_close(w, name_of(tx_arena(w->tx), budget_id));
   return FF_OK;
 }

@@ -12,7 +12,8 @@
 enum {
   INSIDE_EXPECTED = 4,
   FORESEEN_MIN = 1,
-  LOOKED_MAX = 512, /* beside one way down for each requirement: bounds what a walk loads and writes */
+  LOOKED_MAX =
+      512, /* beside one way down for each requirement: bounds what a walk loads and writes */
   FORESEEN_MAX = 2 * LOOKED_MAX,
   WANTED_MAX = 32
 };
@@ -36,7 +37,8 @@ struct branch {
   struct queue_rank rank; /* of that work */
   struct uuid id;
   bool scans, all_seen, keeps, gone, closed;
-  bool one_share, known; /* `best` is known until it is taken; among several shares any turn changes it */
+  bool one_share,
+      known;  /* `best` is known until it is taken; among several shares any turn changes it */
   bool later; /* somebody stepped over work that he, or another, may have soon */
 };
 
@@ -104,10 +106,8 @@ static enum ff_rc branch_open(struct queue_walk *w, const struct branch *around,
   b->row = row;
   b->share = around->share;
   b->one_share = place_has_one_share(row->place);
-  if (part_is_share(name))
-    tx_note(share_find(w, part_name(name), &b->share), &worst);
-  else if (part_is_limit(name))
-    tx_note(ask(w, row, &free_at), &worst);
+  if (part_is_share(name)) tx_note(share_find(w, part_name(name), &b->share), &worst);
+  else if (part_is_limit(name)) tx_note(ask(w, row, &free_at), &worst);
   if (!free_at) tx_note(scans_open(w, b, row->id), &worst); /* a full one is closed unread */
   return worst;
 }
@@ -289,10 +289,8 @@ static enum ff_rc look(struct queue_walk *w, struct branch *b) {
   if (b->row && part_is_limit(queue_name(b->row))) TRY(ask(w, b->row, &free_at));
   if (free_at) return close_full(w, b, free_at);
   enum ff_rc rc = look_inside(w, b);
-  if (rc == FF_MISS && tx_hurried(w->tx))
-    w->cut = b->later = true;
-  else
-    TRY(rc);
+  if (rc == FF_MISS && tx_hurried(w->tx)) w->cut = b->later = true;
+  else TRY(rc);
   for (struct branch *in = b->seen; in; in = in->next)
     if (in->row && in->best && in != b->best) rank_write(w, in);
   return b->best || !b->row ? FF_OK : close_idle(w, b);
@@ -316,10 +314,8 @@ static void foresee(struct queue_walk *w, struct uuid id, uint32_t *left) {
     struct ff_str name = queue_name(q);
     if (!is_for(w, q)) continue;
     --*left;
-    if (part_is_share(name))
-      (void)!share_find(w, part_name(name), &ignored);
-    else if (part_is_limit(name) && ask(w, q, &free_at) == FF_OK && free_at)
-      continue;
+    if (part_is_share(name)) (void)!share_find(w, part_name(name), &ignored);
+    else if (part_is_limit(name) && ask(w, q, &free_at) == FF_OK && free_at) continue;
     foresee(w, q->id, left);
   }
 }

@@ -70,11 +70,8 @@ enum ff_rc share_count_queues(struct tx *tx, struct ff_str lane_id, struct ff_st
   const struct lane_share *own = NULL;
   if (!name.len) return FF_OK;
   TRY(tx_get_lane_share(tx, &key, &own));
-  if (change > 0)
-    edit(tx, &key, own)->queues++;
-  else if (own && own->queues <= 1 && !own->weight)
-    tx_delete_lane_share(tx, own);
-  else if (own && own->queues)
-    tx_edit_lane_share(tx, own)->queues--;
+  if (change > 0) edit(tx, &key, own)->queues++;
+  else if (own && own->queues <= 1 && !own->weight) tx_delete_lane_share(tx, own);
+  else if (own && own->queues) tx_edit_lane_share(tx, own)->queues--;
   return FF_OK;
 }

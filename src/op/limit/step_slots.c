@@ -71,8 +71,8 @@ static void move_to_front(const struct tx *tx, struct step *s) {
 
 /* When one more attempt fits after `ahead` others: 0 = now, INT64_MAX = once a slot is returned. The run's own slot
  * covers its steps, but each attempt still counts towards a rate. */
-static enum ff_rc find_capacity(struct tx *tx, struct ff_str name, bool covered,
-                                bool has_open_slot, uint32_t ahead, int64_t *free_at) {
+static enum ff_rc find_capacity(struct tx *tx, struct ff_str name, bool covered, bool has_open_slot,
+                                uint32_t ahead, int64_t *free_at) {
   struct limit_want want = {.opens = !has_open_slot,
                             .starts = true,
                             .has_slot = covered,
@@ -249,7 +249,8 @@ static enum ff_rc consider(struct tx *tx, struct invitations *v, const struct st
     enum ff_rc loaded = tx_get_execution(tx, &key, &x);
     if (loaded == FF_UNREADABLE || (loaded == FF_OK && !x)) return FF_OK;
     struct ff_str name = v->limit->name;
-    bool has_open_slot = is_at_front(tx, s); /* a guess, so that one round loads the runs of many steps */
+    bool has_open_slot =
+        is_at_front(tx, s); /* a guess, so that one round loads the runs of many steps */
     if (x) loaded = find_open_slot(tx, x, name, &has_open_slot);
     if (loaded != FF_OK) x = NULL;
     TRY(find_capacity(tx, name, x && run_holds(x, name), has_open_slot, v->ahead, &free_at));

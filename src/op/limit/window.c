@@ -59,8 +59,7 @@ static bool read_window(struct ff_str *text, int64_t *length_ms, uint64_t *max) 
 }
 
 static void skip_gaps(struct ff_str *text) {
-  while (text->len && is_gap(text->ptr[0]))
-    *text = text_of(text->ptr + 1, text->len - 1);
+  while (text->len && is_gap(text->ptr[0])) *text = text_of(text->ptr + 1, text->len - 1);
 }
 
 enum ff_rc windows_parse(struct ff_str text, const char *field, struct arena *arena,
@@ -73,9 +72,11 @@ enum ff_rc windows_parse(struct ff_str text, const char *field, struct arena *ar
     uint64_t max;
     if (!read_window(&rest, &length_ms, &max))
       return error_field(e, FF_CODE_invalid_input, field,
-                         "invalid rate \"" TEXT_FMT "\": use WINDOW=COUNT, such as 1m=500 or "
+                         "invalid rate \"" TEXT_FMT
+                         "\": use WINDOW=COUNT, such as 1m=500 or "
                          "1h=100,1d=1000, with a count of at least 1 and a window of at most 366 "
-                         "days", TEXT_ARG(text));
+                         "days",
+                         TEXT_ARG(text));
     if (count == WINDOWS_MAX)
       return error_field(e, FF_CODE_invalid_input, field, "a rate can have at most %d windows",
                          WINDOWS_MAX);

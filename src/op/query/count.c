@@ -102,8 +102,8 @@ static enum ff_rc add_later_lanes(struct count *c, struct ff_str lane_id) {
     struct execution from = {.lane_id = ((const struct lane *)record)->lane_id,
                              .required_capabilities = TEXT_LIT(""),
                              .priority = INT32_MAX};
-    add_range(c, (struct range_head){INDEX_execution_eligible_all, from, LANE_ROWS,
-                                     .in_one_lane = true});
+    add_range(
+        c, (struct range_head){INDEX_execution_eligible_all, from, LANE_ROWS, .in_one_lane = true});
   }
   return FF_OK;
 }
@@ -124,16 +124,18 @@ static void add_unfinished(struct count *c) {
   if (c->statuses & STATUSES_READY) add_ready(c);
   for (unsigned status = 0; status < FF_run_status_completed; status++)
     if (!status || c->statuses >> status & 1)
-      add_range(c, (struct range_head){INDEX_execution_delayed, {.wait_status = (uint8_t)status},
-                                       .by_creation = true});
+      add_range(
+          c, (struct range_head){
+                 INDEX_execution_delayed, {.wait_status = (uint8_t)status}, .by_creation = true});
   for (unsigned reason = FF_blocking_reason_waiting_for_worker + 1;
        reason < FF_blocking_reason_COUNT; reason++) {
     bool delayed = reason == FF_blocking_reason_waiting_for_retry_backoff ||
                    reason == FF_blocking_reason_waiting_for_resume_delay ||
                    reason == FF_blocking_reason_waiting_for_delay;
     if (delayed) continue;
-    add_range(c, (struct range_head){INDEX_execution_held, {.blocking_reason = (uint8_t)reason},
-                                     .by_creation = true});
+    add_range(c,
+              (struct range_head){
+                  INDEX_execution_held, {.blocking_reason = (uint8_t)reason}, .by_creation = true});
   }
 }
 
@@ -150,11 +152,11 @@ static void add_finished(struct count *c) {
        outcome++) {
     finished.terminal_outcome = (uint8_t)outcome;
     if (!(c->statuses >> run_stored_status(&finished) & 1)) continue;
-    add_range(c, (struct range_head){
-                     by_finish ? INDEX_execution_failures : INDEX_execution_unsuccessful,
-                     {.terminal_outcome = (uint8_t)outcome},
-                     .by_creation = !by_finish,
-                     .by_finish = by_finish});
+    add_range(
+        c, (struct range_head){by_finish ? INDEX_execution_failures : INDEX_execution_unsuccessful,
+                               {.terminal_outcome = (uint8_t)outcome},
+                               .by_creation = !by_finish,
+                               .by_finish = by_finish});
   }
 }
 
@@ -169,8 +171,8 @@ static enum ff_rc find_rows(struct count *c) {
   const struct execution *last = NULL;
   struct read_page page;
   if (!c->prep->filter.statuses || has_index(c->filter, c->prep)) {
-    bool loads_all = c->filter->search.len || c->filter->id_prefix.len ||
-                     !uuid_is_nil(walk->filter.parent.uuid);
+    bool loads_all =
+        c->filter->search.len || c->filter->id_prefix.len || !uuid_is_nil(walk->filter.parent.uuid);
     walk->limit = walk->rows_max = loads_all ? QUERY_ROWS_MAX : WALK_ROWS;
     TRY(query_walk(c->tx, c->filter, walk, &page, &last, c->e));
     for (uint32_t i = 0; i < page.count; i++) c->rows[c->row_count++] = page.rows[i];

@@ -9,7 +9,8 @@ enum {
   SEARCH_HITS_MAX = 1000,
   SEARCH_MAX_BYTES = 1024,
   PREFIX_DIGITS_MIN = 4,
-  BARE_PREFIX_DIGITS_MIN = 8, /* a short number is more likely the key of a run that does not exist */
+  BARE_PREFIX_DIGITS_MIN =
+      8, /* a short number is more likely the key of a run that does not exist */
   PREFIX_MATCHES_MAX = 20,
   FAILURES_MAX = 2000,
   FAILURES_EXPECTED = 64

@@ -58,7 +58,8 @@ enum ff_rc cause_find(struct tx *tx, struct execution *x) {
   if (x->cause_step.ptr) cause_set(x, &(struct step){0});
   if (!text_equal_c(x->failure_category, STEP_FAILED)) return FF_OK;
   enum ff_rc rc = steps_load_all(tx, x, &steps);
-  if (rc != FF_OK) return rc == FF_MISS ? rc : FF_OK; /* an unreadable step must not keep the run from failing */
+  if (rc != FF_OK)
+    return rc == FF_MISS ? rc : FF_OK; /* an unreadable step must not keep the run from failing */
   const struct step *s = find_failed_step(steps, x->failure_reason);
   if (!s) return FF_OK;
   cause_set(x, s);

@@ -62,8 +62,10 @@ static enum ff_rc find_requested_run(const struct submit *s, struct uuid *id) {
       !text_equal(x->namespace_, s->args->namespace_) ||
       !text_equal(x->idempotency_key, s->args->idempotency_key))
     return error_field(s->error, FF_CODE_invalid_input, "request_id",
-                       TEXT_FMT " was already used with another task or key; use a new ID for "
-                       "each submission", TEXT_ARG(s->args->request_id));
+                       TEXT_FMT
+                       " was already used with another task or key; use a new ID for "
+                       "each submission",
+                       TEXT_ARG(s->args->request_id));
   *id = x->id;
   return FF_OK;
 }

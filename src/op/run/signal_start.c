@@ -14,10 +14,8 @@
 /* ---- sending ---- */
 
 static void add_to_new_run(struct tx *tx, struct execution *x, const struct mail *signal) {
-  struct mail at = {.partition = x->partition,
-                    .execution_id = x->id,
-                    .name = signal->name,
-                    .seq = ++x->mail_seq};
+  struct mail at = {
+      .partition = x->partition, .execution_id = x->id, .name = signal->name, .seq = ++x->mail_seq};
   struct mail *m = tx_insert_new_mail(tx, &at);
   m->payload = signal->payload;
   m->encoding = signal->encoding;

@@ -22,8 +22,7 @@ static enum ff_rc apply_own_rule(const struct submit *s, struct exec_id holder, 
   TRY(get_run(s->tx, holder, &x));
   if (s->prep->unique_until != FF_unique_until_elapsed)
     *held = key_is_held_by(x, (enum ff_unique_until)s->prep->unique_until);
-  else if (x)
-    *held = tx_now(s->tx) < add_saturating(x->created_at, (int64_t)s->args->unique_ms);
+  else if (x) *held = tx_now(s->tx) < add_saturating(x->created_at, (int64_t)s->args->unique_ms);
   return FF_OK;
 }
 

@@ -54,10 +54,10 @@ static enum ff_rc check_implied(const struct ff_submit_args *a, const char *opti
                        "must be use_existing with %s, got %s", option,
                        ff_word(FF_WORD_on_conflict, a->on_conflict));
   if (p->unique_until && p->unique_until != implied)
-    return error_field(e, FF_CODE_invalid_input, "unique_until", "must be %s with %s, got %s",
-                       ff_word(FF_WORD_unique_until, implied), option,
-                       a->unique_ms ? "a duration"
-                                    : ff_word(FF_WORD_unique_until, a->unique_until));
+    return error_field(
+        e, FF_CODE_invalid_input, "unique_until", "must be %s with %s, got %s",
+        ff_word(FF_WORD_unique_until, implied), option,
+        a->unique_ms ? "a duration" : ff_word(FF_WORD_unique_until, a->unique_until));
   p->unique_until = (uint8_t)implied;
   return FF_OK;
 }
@@ -84,7 +84,8 @@ static enum ff_rc check_signal(const struct ff_submit_args *a, struct submit_pre
   if (a->signal_payload.len > SIGNAL_PAYLOAD_MAX_BYTES)
     return error_field(e, FF_CODE_invalid_input, "signal_payload",
                        "%zu bytes exceeds the limit of %d; store the data elsewhere and send a "
-                       "reference to it", a->signal_payload.len, SIGNAL_PAYLOAD_MAX_BYTES);
+                       "reference to it",
+                       a->signal_payload.len, SIGNAL_PAYLOAD_MAX_BYTES);
   return check_implied(a, "a signal", FF_unique_until_finished, p, e);
 }
 

@@ -115,7 +115,8 @@ static enum ff_rc backfill_run(struct tx *tx, const void *args, const void *prep
   if (read->backfill_from)
     return error_field(e, FF_CODE_invalid_input, "from",
                        "another backfill, which ends at %lld, is still in progress; wait for it to "
-                       "finish", (long long)tx_from_clock(tx, read->backfill_until));
+                       "finish",
+                       (long long)tx_from_clock(tx, read->backfill_until));
   struct schedule *s = tx_edit_schedule(tx, read);
   s->backfill_from = tx_clock(tx, a->from);
   s->backfill_until = tx_clock(tx, a->until);

@@ -130,10 +130,8 @@ static uint32_t take_pause(struct fire *f, uint32_t older) {
   const struct fire_schedule_args *a = f->args;
   uint32_t count = 0;
   while (count < a->count && a->times[count] <= s->resumed_at) count++;
-  if (count && s->makes_up)
-    make_up(f, a->times, count, older);
-  else if (count)
-    skip(f, METRIC_skip_paused, a->next_at, a->times[count - 1], older + count);
+  if (count && s->makes_up) make_up(f, a->times, count, older);
+  else if (count) skip(f, METRIC_skip_paused, a->next_at, a->times[count - 1], older + count);
   s->resumed_at = 0;
   s->makes_up = 0;
   return count;
@@ -150,8 +148,7 @@ static uint32_t take_missed(struct fire *f, const int64_t *times, uint32_t count
   }
   if (s->missed == FF_schedule_missed_none)
     while (missed < count && is_late(f, times[missed])) missed++;
-  else
-    missed = count - 1;
+  else missed = count - 1;
   if (missed) skip(f, METRIC_skip_missed, from, times[missed - 1], older + missed);
   return missed;
 }
@@ -197,8 +194,7 @@ static enum ff_rc go_on(struct fire *f) {
 
 static void settle(struct fire *f) {
   struct schedule *s = f->s;
-  if (schedule_has_more(s) && f->made)
-    schedule_await(s, f->made);
+  if (schedule_has_more(s) && f->made) schedule_await(s, f->made);
   else if (schedule_has_more(s) && f->going && !text_present(f->going->awaited_by_schedule))
     schedule_await(s, tx_edit_execution(f->tx, f->going));
   s->next_at = f->args->following;

@@ -132,8 +132,9 @@ static enum ff_rc list_prepare(const struct op_config *config, const void *args,
   if (!text_nonempty(a->cursor)) return FF_OK;
   size_t len = a->cursor.len;
   while (len && a->cursor.ptr[len - 1] != '\n') len--;
-  if (!len) return error_field(e, FF_CODE_invalid_input, "cursor",
-                               "not a cursor returned by list_schedules");
+  if (!len)
+    return error_field(e, FF_CODE_invalid_input, "cursor",
+                       "not a cursor returned by list_schedules");
   struct ff_str namespace_ = text_of(a->cursor.ptr, len - 1);
   struct ff_str name = text_of(a->cursor.ptr + len, a->cursor.len - len);
   TRY(schedule_check_name(namespace_, name, e));

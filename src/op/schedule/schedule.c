@@ -39,8 +39,7 @@ void schedule_declare(struct declare *d, const void *args, const void *prep) {
 enum ff_rc schedule_load(struct tx *tx, const void *prep, const struct schedule **out,
                          struct ff_error *e) {
   TRY(tx_get_schedule(tx, prep, out));
-  return *out ? FF_OK
-              : error_set(e, FF_CODE_schedule_not_found, "no schedule has this name");
+  return *out ? FF_OK : error_set(e, FF_CODE_schedule_not_found, "no schedule has this name");
 }
 
 /* ---- runs ---- */

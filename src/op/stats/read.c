@@ -153,7 +153,8 @@ static enum ff_rc read_run(struct tx *tx, const void *args, const void *prep, vo
   if (rows.count > ROWS_MAX)
     return error_field(e, FF_CODE_invalid_input, "period",
                        "holds more than %d rows of statistics; name a task, or use a shorter "
-                       "period or a longer interval", ROWS_MAX);
+                       "period or a longer interval",
+                       ROWS_MAX);
   rows.items = ARENA_ARRAY(arena, const struct task_stats *, rows.count + 1);
   TRY(scan_rows(tx, args, r, &rows));
   sum_total(&rows, r, arena);

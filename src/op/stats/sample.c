@@ -34,8 +34,7 @@ void stats_sample_execution(struct tx *tx, const struct execution *before,
   if (before->terminal_outcome == FF_terminal_outcome_none &&
       after->terminal_outcome != FF_terminal_outcome_none)
     sample_end(tx, before, after);
-  else if (after->retry_count > before->retry_count)
-    add_sample(tx, after, STATS_RETRIED, -1);
+  else if (after->retry_count > before->retry_count) add_sample(tx, after, STATS_RETRIED, -1);
 }
 
 void stats_sample_step(struct tx *tx, const struct step *before, const struct step *after) {

@@ -67,7 +67,8 @@ enum ff_rc step_reject_late_answer(struct tx *tx, const struct execution *x, str
     if (!record) return FF_OK;
   }
   return error_field(e, FF_CODE_waitpoint_closed, "name",
-                     "the question \"" TEXT_FMT "\" was already answered or has timed out; answer "
+                     "the question \"" TEXT_FMT
+                     "\" was already answered or has timed out; answer "
                      "when the run asks again",
                      TEXT_ARG(signal));
 }

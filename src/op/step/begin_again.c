@@ -14,8 +14,8 @@ static enum ff_rc prepare(const struct op_config *config, const void *args, void
   if (a->input_payload.len > config->max_input_payload_bytes)
     return error_field(e, FF_CODE_payload_too_large, "input_payload",
                        "%zu bytes exceeds the limit of %llu; store the input elsewhere and pass "
-                       "a reference to it", a->input_payload.len,
-                       (unsigned long long)config->max_input_payload_bytes);
+                       "a reference to it",
+                       a->input_payload.len, (unsigned long long)config->max_input_payload_bytes);
   return handle_decode(&a->handle, config->backend, config->flow_partitions, prep, e);
 }
 
@@ -37,12 +37,10 @@ static void replace_payload(struct tx *tx, struct execution *x, const struct pay
 
 static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *result,
                       struct ff_error *e) {
-  static const struct execution_vector again = {FF_lifecycle_phase_runnable,
-                                                FF_ownership_state_unowned,
-                                                FF_eligibility_state_eligible_now,
-                                                FF_blocking_reason_waiting_for_worker,
-                                                FF_terminal_outcome_none,
-                                                FF_attempt_state_attempt_interrupted};
+  static const struct execution_vector again = {
+      FF_lifecycle_phase_runnable,       FF_ownership_state_unowned,
+      FF_eligibility_state_eligible_now, FF_blocking_reason_waiting_for_worker,
+      FF_terminal_outcome_none,          FF_attempt_state_attempt_interrupted};
   const struct ff_begin_again_args *a = args;
   const struct handle_body *handle = prep;
   struct ff_begin_again_result *r = result;

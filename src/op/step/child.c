@@ -163,9 +163,10 @@ static enum ff_rc tell_parent(struct tx *tx, const struct execution *x,
     return FF_OK;
   struct execution *p = tx_edit_execution(tx, read);
   child_end_step(tx, p, tx_edit_step(tx, stored), x, outcome);
-  bool awaited = p->awaited_children && (p->awaits_any || !text_nonempty(p->awaited_step) ||
-                                         (text_equal(p->awaited_step, at.name) &&
-                                          text_equal(p->awaited_key, at.step_key)));
+  bool awaited =
+      p->awaited_children &&
+      (p->awaits_any || !text_nonempty(p->awaited_step) ||
+       (text_equal(p->awaited_step, at.name) && text_equal(p->awaited_key, at.step_key)));
   if (!awaited || --p->awaited_children) return FF_OK;
   step_wake_any(tx, p);
   p->awaited_step = p->awaited_key = (struct ff_str){NULL, 0};
@@ -235,8 +236,8 @@ static enum ff_rc await_run(struct tx *tx, const void *args, const void *prep, v
   x->awaited_children = more;
   x->awaited_step = a->name;
   x->awaited_key = text_nonempty(a->name) && !a->key.ptr ? TEXT_LIT("") : a->key;
-  x->blocking_detail = arena_printf(tx_arena(tx), "waiting for %u of %u child runs", more,
-                                    x->open_children);
+  x->blocking_detail =
+      arena_printf(tx_arena(tx), "waiting for %u of %u child runs", more, x->open_children);
   return FF_OK;
 }
 
@@ -304,7 +305,8 @@ static enum ff_rc cancel_run(struct tx *tx, const void *args, const void *prep, 
     return FF_OK;
   TRY(children_find(tx, read, CANCEL_AT_ONCE, &open));
   r->outcome = FF_outcome_cancelled;
-  if (!open.count) tx_edit_execution(tx, read)->open_children = 0; /* what is gone needs no cancelling */
+  if (!open.count)
+    tx_edit_execution(tx, read)->open_children = 0; /* what is gone needs no cancelling */
   return children_cancel(tx, open, TEXT_LIT("the parent run finished"));
 }
 

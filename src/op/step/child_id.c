@@ -9,9 +9,9 @@ struct uuid child_id(struct arena *arena, const struct step *s, uint32_t replays
   uint8_t digest[HMAC_SIZE];
   char parent[37];
   uuid_format(id, parent);
-  struct ff_str text = arena_printf(arena, "child\n%s\n%u\n%u\n" TEXT_FMT "\n" TEXT_FMT, parent,
-                                    s->generation, replays, TEXT_ARG(s->name),
-                                    TEXT_ARG(s->step_key));
+  struct ff_str text =
+      arena_printf(arena, "child\n%s\n%u\n%u\n" TEXT_FMT "\n" TEXT_FMT, parent, s->generation,
+                   replays, TEXT_ARG(s->name), TEXT_ARG(s->step_key));
   sha256((struct ff_bytes){text.ptr, text.len}, digest);
   memcpy(id.b + 8, digest, 8);
   id.b[8] = (uint8_t)(0x80 | (id.b[8] & 0x3f));

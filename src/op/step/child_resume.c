@@ -58,8 +58,7 @@ static enum ff_rc has_input(struct tx *tx, const struct execution *x, struct ff_
 }
 
 enum ff_rc child_find_resumable(struct tx *tx, const struct execution *parent,
-                                const struct ff_start_child_args *a,
-                                const struct execution **out) {
+                                const struct ff_start_child_args *a, const struct execution **out) {
   struct step at = step_key_of(parent, a->name, a->key);
   const struct execution *child = NULL;
   bool resumable = true;

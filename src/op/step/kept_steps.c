@@ -50,9 +50,8 @@ enum ff_rc steps_foresee(struct tx *tx, const struct execution *x) {
 }
 
 enum ff_rc steps_bring(struct tx *tx, const struct execution *x, struct ff_kept_steps *out) {
-  *out = (struct ff_kept_steps){.saved = x->steps_saved,
-                                .generation = x->generation,
-                                .cancel_asked = x->cancel_asked};
+  *out = (struct ff_kept_steps){
+      .saved = x->steps_saved, .generation = x->generation, .cancel_asked = x->cancel_asked};
   exec_id_format(execution_id_of(x), &out->execution_id);
   return x->step_count ? bring(tx, x, out) : FF_OK;
 }

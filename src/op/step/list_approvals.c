@@ -49,8 +49,8 @@ static struct ff_str answer_of(const struct step *s) {
   if (!s->answered_at) return (struct ff_str){NULL, 0};
   if (s->state == FF_step_state_timed_out) return TEXT_LIT("timed_out");
   struct ff_str value = text_of(s->result.ptr, s->result.len);
-  bool yes = text_equal_c(value, "yes") || text_equal_c(value, "\"yes\"") ||
-             text_equal_c(value, "true");
+  bool yes =
+      text_equal_c(value, "yes") || text_equal_c(value, "\"yes\"") || text_equal_c(value, "true");
   return yes ? TEXT_LIT("approved") : TEXT_LIT("rejected");
 }
 

@@ -58,9 +58,8 @@ static enum ff_rc waits_run(struct tx *tx, const void *args, const void *prep, v
                  found[i]->generation == x->generation;
     if (!waits) continue;
     struct ff_wait *w = &items[shown++];
-    *w = (struct ff_wait){.execution_kind = x->execution_kind,
-                          .lane_id = x->lane_id,
-                          .asked_at = found[i]->asked_at};
+    *w = (struct ff_wait){
+        .execution_kind = x->execution_kind, .lane_id = x->lane_id, .asked_at = found[i]->asked_at};
     exec_id_format(execution_id_of(x), &w->execution_id);
     step_view(found[i], &w->step);
   }
@@ -97,8 +96,7 @@ static enum ff_rc find_prepare(const struct op_config *config, const void *args,
 /* One that was purged is found no more, though its key may stand. */
 static void add_found(struct finding *f, const struct execution *x) {
   struct ff_str kind = f->a->execution_kind;
-  if (x && (!text_nonempty(kind) || text_equal(kind, x->execution_kind)))
-    f->found[f->count++] = x;
+  if (x && (!text_nonempty(kind) || text_equal(kind, x->execution_kind))) f->found[f->count++] = x;
 }
 
 static enum ff_rc find_by_kind(struct finding *f) {
@@ -130,8 +128,7 @@ static enum ff_rc find_by_lane(struct finding *f) {
   uint32_t partitions = tx_config(f->tx)->flow_partitions, of_kind = f->count;
   const struct idempotency **entries = ARENA_ARRAY(arena, const struct idempotency *, partitions);
   const struct execution **of = ARENA_ARRAY(arena, const struct execution *, partitions);
-  struct idempotency key = {.namespace_ = f->namespace_,
-                            .idempotency_key = f->a->idempotency_key};
+  struct idempotency key = {.namespace_ = f->namespace_, .idempotency_key = f->a->idempotency_key};
   enum ff_rc worst = FF_OK;
   for (uint32_t p = 0; p < partitions; p++) {
     key.partition = (uint16_t)p;

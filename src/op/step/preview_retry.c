@@ -22,7 +22,7 @@ struct preview {
   struct visit *visits; /* breadth first */
   uint32_t count;
   bool truncated;
-  struct ff_planned_run *run; /* the one being planned */
+  struct ff_planned_run *run;              /* the one being planned */
   struct ff_planned_step *kept, *repeated; /* its lists; NULL if it is not listed */
 };
 
@@ -134,10 +134,9 @@ static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *r
   struct ff_planned_run *runs = ARENA_ARRAY(tx_arena(tx), struct ff_planned_run, RUNS_LISTED + 1);
   enum ff_rc worst = FF_OK;
   p.visits = arena_alloc(tx_arena(tx), RUNS_MAX * sizeof *p.visits);
-  p.visits[0] = (struct visit){.options = {.from_step = a->from_step,
-                                           .from_key = a->from_key,
-                                           .fresh = a->fresh,
-                                           .keep = a->keep}};
+  p.visits[0] = (struct visit){
+      .options = {
+          .from_step = a->from_step, .from_key = a->from_key, .fresh = a->fresh, .keep = a->keep}};
   TRY(execution_load(tx, *(const struct exec_id *)prep, &p.visits[0].x, e));
   for (uint32_t i = 0; i < p.count; i++) {
     struct visit *v = &p.visits[i];

@@ -80,7 +80,8 @@ enum ff_rc steps_begin_anew(struct tx *tx, struct execution *x, struct ff_error 
     }
   }
   TRY(renew_deadline(tx, x, e));
-  if (x->lifecycle_phase != FF_lifecycle_phase_terminal) { /* continue as new must not accumulate anything */
+  if (x->lifecycle_phase !=
+      FF_lifecycle_phase_terminal) { /* continue as new must not accumulate anything */
     TRY(step_log_delete(tx, x));
     x->step_log_bytes = 0;
   }
@@ -121,6 +122,7 @@ enum ff_rc replay_steps(struct tx *tx, struct execution *x,
   for (uint32_t i = 0; i < plan.steps.count; i++)
     if (plan.fates[i] != STEP_STAYS) step_log_superseded(tx, x, plan.steps.items[i]);
   if (!a->fresh) return carry_out(tx, x, &plan);
-  TRY(step_drop_mail(tx, x, (struct ff_str){NULL, 0})); /* left-over answers were for other questions */
+  TRY(step_drop_mail(tx, x,
+                     (struct ff_str){NULL, 0})); /* left-over answers were for other questions */
   return steps_begin_anew(tx, x, e);
 }

@@ -61,7 +61,8 @@ static enum ff_rc plan_from_step(struct retry_plan *p, const struct ff_replay_ex
 
 /* A step that started after a failure may have compensated for it, as a refund does, so the operator has to decide. */
 static enum ff_rc plan_without_failures(struct retry_plan *p, struct ff_error *e) {
-  const struct step *first = NULL, *latest = NULL; /* the first failure, and the last other step to start */
+  const struct step *first = NULL,
+                    *latest = NULL; /* the first failure, and the last other step to start */
   for (uint32_t i = 0; i < p->steps.count; i++) {
     const struct step *s = p->steps.items[i];
     if (s->state != FF_step_state_failed) continue;

@@ -24,20 +24,19 @@ static enum ff_rc prepare(const struct op_config *config, const void *args, void
   if (a->payload.len <= PAYLOAD_MAX_BYTES) return FF_OK;
   return error_field(e, FF_CODE_invalid_input, "payload",
                      "%zu bytes exceeds the limit of %d; store the data elsewhere and send a "
-                     "reference to it", a->payload.len, PAYLOAD_MAX_BYTES);
+                     "reference to it",
+                     a->payload.len, PAYLOAD_MAX_BYTES);
 }
 
 static enum ff_rc remembered(struct tx *tx, const struct execution *x, struct ff_str key,
                              const struct sent_key **out) {
-  struct sent_key at = {
-      .partition = x->partition, .execution_id = x->id, .idempotency_key = key};
+  struct sent_key at = {.partition = x->partition, .execution_id = x->id, .idempotency_key = key};
   *out = NULL;
   return text_nonempty(key) ? tx_get_sent_key(tx, &at, out) : FF_OK;
 }
 
 static void remember(struct tx *tx, const struct execution *x, struct ff_str key) {
-  struct sent_key at = {
-      .partition = x->partition, .execution_id = x->id, .idempotency_key = key};
+  struct sent_key at = {.partition = x->partition, .execution_id = x->id, .idempotency_key = key};
   if (text_nonempty(key)) tx_insert_sent_key(tx, &at)->seq = x->mail_seq;
 }
 

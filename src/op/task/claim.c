@@ -53,8 +53,8 @@ static enum ff_rc find_capacity(struct tx *tx, const struct registered_task *tas
   *capacity = task->batch_size;
   if (!x->retry_count && !x->lease_reclaim_count) return FF_OK;
   if (x->retry_count) TRY(execution_retry_policy(tx, x, &retry, NULL));
-  bool is_last = (x->retry_count && x->retry_count >= retry.max_retries) ||
-                 x->lease_reclaim_count > 1;
+  bool is_last =
+      (x->retry_count && x->retry_count >= retry.max_retries) || x->lease_reclaim_count > 1;
   if (x->batch_size / 2 < *capacity) *capacity = x->batch_size / 2;
   if (is_last || !*capacity) *capacity = 1;
   return FF_OK;

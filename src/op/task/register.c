@@ -195,7 +195,8 @@ static enum ff_rc store_limit(struct registration *r, const struct limit_call *c
   if (!limit_is_defined_as(stored, &call->args, call->prep))
     add_warning(r, arena_printf(tx_arena(r->tx),
                                 "the limit \"" TEXT_FMT "\" keeps its stored definition, because "
-                                "changing it needs the admin scope", TEXT_ARG(stored->name)));
+                                "changing it needs the admin scope",
+                                TEXT_ARG(stored->name)));
   return FF_OK;
 }
 
@@ -222,7 +223,8 @@ static enum ff_rc report_if_orphan(struct registration *r, const struct roster *
   add_warning(r, arena_printf(tx_arena(r->tx),
                               "the schedule \"" TEXT_FMT "\" still fires, but no running worker "
                               "defines its task; if the task was removed, delete the schedule with "
-                              "`ff schedule delete`", TEXT_ARG(s->name)));
+                              "`ff schedule delete`",
+                              TEXT_ARG(s->name)));
   return FF_OK;
 }
 

@@ -108,8 +108,8 @@ enum ff_rc task_apply_to_new(struct tx *tx, struct execution *x, const struct cr
   x->trace = p->trace;
   TRY(task_find(tx, p->kind, &task));
   if (!task) {
-    x->adds_limits = x->place.len && !p->policy.names_limits &&
-                     place_limits(x->place, tx_arena(tx)).count > 0;
+    x->adds_limits =
+        x->place.len && !p->policy.names_limits && place_limits(x->place, tx_arena(tx)).count > 0;
     return FF_OK;
   }
   if (!p->was_accepted) TRY(task_check_queue(tx, p, e));

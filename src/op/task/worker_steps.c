@@ -5,7 +5,9 @@
 #include "op/task/roster.h"
 
 enum { LEASES_PAGE = 1000, CLAIM_PAGE = 64 };
-enum { CLAIM_SCAN_MAX = 2000 }; /* a claim has up to 1,000 runs, and other workers may use the same request ID */
+enum {
+  CLAIM_SCAN_MAX = 2000
+}; /* a claim has up to 1,000 runs, and other workers may use the same request ID */
 
 /* ---- refresh_worker: heartbeat_worker, which also returns the worker's record ---- */
 

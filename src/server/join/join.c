@@ -24,9 +24,11 @@ extern char **environ;
 /* These variables are meant for other servers, or for the application's own telemetry and service manager. */
 static bool is_inherited(const char *variable) {
   static const char *const prefixes[] = {
-      "OTEL_",        "WATCHDOG_",       "LISTEN_",        "JOURNAL_STREAM=", "NOTIFY_SOCKET=",
-      "FF_API_TOKEN", "FF_LISTEN_ADDR=", "FF_BACKEND=",    "FF_TLS_CERT=",    "FF_TLS_KEY=",
-      "FF_ENV_FILE=", "FF_STORE_URL=",   "FF_LOG_FORMAT=", "FF_LOG=", "FF_SHUTDOWN_GRACE_MS="};
+      "OTEL_",           "WATCHDOG_",      "LISTEN_",
+      "JOURNAL_STREAM=", "NOTIFY_SOCKET=", "FF_API_TOKEN",
+      "FF_LISTEN_ADDR=", "FF_BACKEND=",    "FF_TLS_CERT=",
+      "FF_TLS_KEY=",     "FF_ENV_FILE=",   "FF_STORE_URL=",
+      "FF_LOG_FORMAT=",  "FF_LOG=",        "FF_SHUTDOWN_GRACE_MS="};
   for (size_t i = 0; i < ARRAY_LEN(prefixes); i++)
     if (strncmp(variable, prefixes[i], strlen(prefixes[i])) == 0) return false;
   return true;

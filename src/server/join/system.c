@@ -27,7 +27,8 @@ int join_lock(const char *path, bool exclusive) {
 
 const char *join_real_path(struct arena *arena, const char *path) {
   char real[PATH_SIZE], target[PATH_SIZE];
-  for (int links = 0; links < LINKS_MAX; links++) { /* a link may point to a file that is yet to be created */
+  for (int links = 0; links < LINKS_MAX;
+       links++) { /* a link may point to a file that is yet to be created */
     if (realpath(path, real)) return arena_printf(arena, "%s", real).ptr;
     if (errno != ENOENT) return NULL;
     const char *slash = os_last_separator(path), *name = slash ? slash + 1 : path;
@@ -44,8 +45,8 @@ const char *join_real_path(struct arena *arena, const char *path) {
 
 /* The order of Python's tempfile.gettempdir. */
 static const char *temporary_directory(struct arena *arena) {
-  const char *choices[] = {getenv("TMPDIR"), getenv("TEMP"), getenv("TMP"), "/tmp", "/var/tmp",
-                           "/usr/tmp", "."};
+  const char *choices[] = {
+      getenv("TMPDIR"), getenv("TEMP"), getenv("TMP"), "/tmp", "/var/tmp", "/usr/tmp", "."};
   for (size_t i = 0; i < ARRAY_LEN(choices); i++)
     if (choices[i] && access(choices[i], W_OK | X_OK) == 0)
       return join_real_path(arena, choices[i]);

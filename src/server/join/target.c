@@ -14,7 +14,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { NAME_MAX_BYTES = 80 }; /* with /proc/PID/fd/N/ and .sock, it must fit into a socket address */
+enum {
+  NAME_MAX_BYTES = 80
+}; /* with /proc/PID/fd/N/ and .sock, it must fit into a socket address */
 enum { LOG_MAX_BYTES = 16384 };
 
 extern char **environ;
@@ -66,16 +68,16 @@ static bool name_private_files(struct arena *arena, struct join_target *t) {
 
 /* Includes HOST:PORT and connection strings, whose passwords would otherwise become part of a file name. */
 static bool is_meant_as_url(const char *store) {
-  static const char *const prefixes[] = {"sqlite:", "memory:",     ":memory:", "file:",
-                                         "valkey:", "postgresql:", "postgres:", "redis:"};
+  static const char *const prefixes[] = {
+      "sqlite:", "memory:", ":memory:", "file:", "valkey:", "postgresql:", "postgres:", "redis:"};
   char stripped[4096];
   for (size_t i = 0; i < ARRAY_LEN(prefixes); i++)
     if (strncmp(store, prefixes[i], strlen(prefixes[i])) == 0) return true;
   if (strstr(store, "://")) return true;
   if (access(store, F_OK) == 0) return false;
   const char *colon = strchr(store, ':');
-  bool starts_with_host = colon && strcspn(store, "/\\") > (size_t)(colon - store) &&
-                          colon[1] && colon[1] != '/' && colon[1] != '\\';
+  bool starts_with_host = colon && strcspn(store, "/\\") > (size_t)(colon - store) && colon[1] &&
+                          colon[1] != '/' && colon[1] != '\\';
   if (starts_with_host && (!colon[1 + strspn(colon + 1, "0123456789")] || strchr(colon, '@')))
     return true;
   int len = snprintf(stripped, sizeof stripped, "%s", store);
@@ -127,10 +129,13 @@ bool join_target_find(struct arena *arena, const char *store, struct join_target
   struct database_url url;
   enum database_url_outcome outcome = database_url_parse(ff_text(store), arena, &url);
   if (outcome == DATABASE_URL_INVALID) {
-    *failure = config_failure(
-        arena_printf(arena, "the %s:// URL is not valid", url.scheme),
-        arena_printf(arena, "use the form %s://USER:PASSWORD@HOST:PORT/DATABASE, and "
-                     "percent-encode special characters", url.scheme).ptr);
+    *failure =
+        config_failure(arena_printf(arena, "the %s:// URL is not valid", url.scheme),
+                       arena_printf(arena,
+                                    "use the form %s://USER:PASSWORD@HOST:PORT/DATABASE, and "
+                                    "percent-encode special characters",
+                                    url.scheme)
+                           .ptr);
     return false;
   }
   if (outcome == DATABASE_URL_OK)
@@ -148,8 +153,10 @@ bool join_target_find(struct arena *arena, const char *store, struct join_target
 struct join_failure join_lock_failure(struct arena *arena, const struct join_target *t) {
   int problem = errno;
   if (t->kind != JOIN_FILE)
-    return config_failure(arena_printf(arena, "cannot create the embedded server's files in the "
-                                       "temporary directory (%s)", strerror(problem)),
+    return config_failure(arena_printf(arena,
+                                       "cannot create the embedded server's files in the "
+                                       "temporary directory (%s)",
+                                       strerror(problem)),
                           "set TMPDIR to a writable directory");
   bool is_foreign = problem == EACCES && t->users && access(t->users, F_OK) == 0;
   return config_failure(
@@ -172,8 +179,8 @@ static const char *last_log_line(struct arena *arena, const char *path) {
 
 static struct join_failure database_failure(struct arena *arena, const char *name,
                                             const char *reason) {
-  static const char *const temporary[] = {"transport:", "store_busy:", "store_read_only:",
-                                          "timeout:"};
+  static const char *const temporary[] = {
+      "transport:", "store_busy:", "store_read_only:", "timeout:"};
   for (size_t i = 0; i < ARRAY_LEN(temporary) && !strstr(reason, "schema upgrade"); i++)
     if (strstr(reason, temporary[i]))
       return (struct join_failure){"transport",

@@ -74,9 +74,8 @@ enum ff_rc postgres_log_in(struct postgres_store *s, const char *const *keywords
                            const char *const *values, PGconn **out, struct ff_error *e) {
   *out = NULL;
   PGconn *conn = log_in(keywords, values);
-  if (!conn) return error_set(e, FF_CODE_no_memory,
-                              "%s: cannot connect: out of memory",
-                              s->target.shown);
+  if (!conn)
+    return error_set(e, FF_CODE_no_memory, "%s: cannot connect: out of memory", s->target.shown);
   if (PQstatus(conn) == CONNECTION_OK) {
     PQsetNoticeReceiver(conn, silence, NULL);
     *out = conn;

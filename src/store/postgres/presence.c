@@ -70,8 +70,8 @@ enum ff_rc postgres_check_marks(struct postgres_store *s, PGconn *conn, struct f
 static enum ff_rc connect_guard(struct postgres_store *s, struct ff_error *e) {
   PQfinish(s->guard);
   TRY(postgres_connect(s, &s->guard, e));
-  return postgres_run(s, s->guard, "SET idle_session_timeout=0",
-                      "disable the idle timeout", NULL, e);
+  return postgres_run(s, s->guard, "SET idle_session_timeout=0", "disable the idle timeout", NULL,
+                      e);
 }
 
 /* A connection that was just closed may still be there for a moment. */

@@ -19,7 +19,8 @@ static const char declarations[] =
  * old columns come first. If one is gone or has another type, the old view has to be dropped. */
 static const char replace_views[] =
     "  FOR item IN SELECT o.oid::regclass AS old_view,n.oid::regclass AS new_view,n.relname "
-    "FROM pg_class o JOIN pg_class n ON o.relname='" POSTGRES_OLD_VIEW "'||n.relname "
+    "FROM pg_class o JOIN pg_class n ON o.relname='" POSTGRES_OLD_VIEW
+    "'||n.relname "
     "WHERE o.relnamespace=home AND n.relnamespace=home AND o.relkind='v' LOOP\n"
     "    BEGIN\n"
     "      EXECUTE format('CREATE OR REPLACE VIEW %s AS SELECT %s FROM (%s) v',item.old_view,"

@@ -36,8 +36,9 @@ static void piece(const char *list, unsigned which, char out[256]) {
 
 uint32_t postgres_timeline(PGconn *conn) {
   char digits[9] = "";
-  PGresult *r = PQexec(conn, "SELECT CASE WHEN NOT pg_is_in_recovery() THEN "
-                             "pg_walfile_name(pg_current_wal_lsn()) END");
+  PGresult *r = PQexec(conn,
+                       "SELECT CASE WHEN NOT pg_is_in_recovery() THEN "
+                       "pg_walfile_name(pg_current_wal_lsn()) END");
   if (PQresultStatus(r) == PGRES_TUPLES_OK)
     snprintf(digits, sizeof digits, "%s", PQgetvalue(r, 0, 0));
   PQclear(r);

@@ -59,10 +59,8 @@ static void add_many(struct postgres_ranges *r, const uint32_t *scans, uint32_t 
     postgres_put_array(b, part ? postgres_type_oid(part) : 20 /* int8 */, count);
     for (uint32_t i = 0; i < count; i++) {
       const struct record_scan *s = &r->scans[scans[i]];
-      if (part)
-        postgres_put_field(b, part, s->from);
-      else
-        postgres_put_i32(b, 8), postgres_put_i64(b, (int64_t)s->limit + r->extra[scans[i]]);
+      if (part) postgres_put_field(b, part, s->from);
+      else postgres_put_i32(b, 8), postgres_put_i64(b, (int64_t)s->limit + r->extra[scans[i]]);
     }
     params[p] = (struct postgres_param){b->ptr, b->len};
   }
@@ -80,10 +78,8 @@ void postgres_ranges_ask(struct postgres_ranges *r, uint32_t from, uint32_t to) 
     if (r->answers[i].entry != UINT32_MAX) continue;
     for (uint32_t k = i; k < to && is_plain(r, &r->scans[i]); k++)
       if (r->scans[k].index == r->scans[i].index && is_plain(r, &r->scans[k])) alike[count++] = k;
-    if (count > 1)
-      add_many(r, alike, count);
-    else
-      add_scan(r, i);
+    if (count > 1) add_many(r, alike, count);
+    else add_scan(r, i);
   }
 }
 
@@ -94,10 +90,8 @@ static int row_of(const PGresult *r, uint32_t place) {
   int low = 0, high = place ? PQntuples(r) : 0;
   while (low < high) {
     int middle = low + (high - low) / 2;
-    if (postgres_get_i64(PQgetvalue(r, middle, 0)) < place)
-      low = middle + 1;
-    else
-      high = middle;
+    if (postgres_get_i64(PQgetvalue(r, middle, 0)) < place) low = middle + 1;
+    else high = middle;
   }
   return low;
 }
@@ -117,8 +111,7 @@ static enum ff_rc read_scan(struct postgres_ranges *r, uint32_t scan, struct ff_
     if (!postgres_row_load(rows, row, a->place > 0, index_infos[s->index].kind, is_claim(r, s),
                            r->arena, &record, &why))
       store_scan_push(s, record, r->arena);
-    else
-      rc = store_scan_step_over(s, &why, r->arena, e);
+    else rc = store_scan_step_over(s, &why, r->arena, e);
     if (rc) return rc;
   }
   s->complete = row == end && found < s->limit + r->extra[scan];

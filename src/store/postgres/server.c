@@ -50,12 +50,12 @@ enum ff_rc postgres_look(struct postgres_store *s, PGconn *conn, struct ff_error
   snprintf(s->base.traits.version, sizeof s->base.traits.version, "PostgreSQL %.40s",
            PQparameterStatus(conn, "server_version"));
   PGresult *r;
-  enum ff_rc rc = postgres_run(
-      s, conn,
-      "SELECT current_setting('synchronous_commit'),current_setting('fsync'),"
-      "current_setting('full_page_writes'),pg_is_in_recovery(),"
-      "(SELECT oid FROM pg_database WHERE datname=current_database())",
-      "query the server's status", &r, e);
+  enum ff_rc rc =
+      postgres_run(s, conn,
+                   "SELECT current_setting('synchronous_commit'),current_setting('fsync'),"
+                   "current_setting('full_page_writes'),pg_is_in_recovery(),"
+                   "(SELECT oid FROM pg_database WHERE datname=current_database())",
+                   "query the server's status", &r, e);
   if (rc) return rc;
   identify_database(s, conn, PQgetvalue(r, 0, 4));
   if (PQgetvalue(r, 0, 3)[0] == 't' && !s->target.read_only)
@@ -92,11 +92,13 @@ enum ff_rc postgres_room(struct store *store, struct store_use *out, struct ff_e
   else if (!rc && strcmp(PQgetvalue(r, 0, 1), "on") == 0)
     out->refuses = "default_transaction_read_only is on";
   else if (!rc && PQgetvalue(r, 0, 2)[0] == 't')
-    out->waits = "commits are waiting for a synchronous standby (compare pg_stat_replication with "
-                 "synchronous_standby_names)";
+    out->waits =
+        "commits are waiting for a synchronous standby (compare pg_stat_replication with "
+        "synchronous_standby_names)";
   if (!rc && store->traits.durable && PQgetvalue(r, 0, 4)[0] == 't')
-    out->risk = "a crash can now lose acknowledged work: fsync, synchronous_commit or "
-                "full_page_writes has been turned off; set all three to on";
+    out->risk =
+        "a crash can now lose acknowledged work: fsync, synchronous_commit or "
+        "full_page_writes has been turned off; set all three to on";
   if (!rc && !parse_u64(ff_text(PQgetvalue(r, 0, 3)), &out->used)) out->used = 0;
   if (!rc) PQclear(r);
   PQfinish(conn);

@@ -20,7 +20,9 @@ static void forget(struct postgres_store *s) {
 
 void postgres_session_drop(struct postgres_session *c) {
   postgres_pipe_clear(c);
-  if (c->conn) atomic_store(&c->store->hosts_looked_us, 0); /* its server may be an old primary when it is back */
+  if (c->conn)
+    atomic_store(&c->store->hosts_looked_us,
+                 0); /* its server may be an old primary when it is back */
   PQfinish(c->conn);
   c->conn = NULL;
   c->in_transaction = false;

@@ -16,8 +16,8 @@
 
 int sqlite_alone_say(sqlite3 *db) {
   return sqlite3_exec(db,
-                      "INSERT OR REPLACE INTO meta SELECT '" ROW "',value FROM meta WHERE name='"
-                      SQLITE_META_REDO_MARK "'",
+                      "INSERT OR REPLACE INTO meta SELECT '" ROW
+                      "',value FROM meta WHERE name='" SQLITE_META_REDO_MARK "'",
                       NULL, NULL, NULL);
 }
 

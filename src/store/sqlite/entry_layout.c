@@ -94,7 +94,8 @@ static enum ff_rc too_new(const char *what, struct ff_str name, struct ff_error 
   if (!text_is_utf8(name) || name.len > 64) return malformed(e);
   return error_set(e, FF_CODE_schema_too_new,
                    "a newer version of FlowFabric left unfinished writes in the redo log, and this "
-                   "version does not know their %s \"" TEXT_FMT "\"; open the store with the newer "
+                   "version does not know their %s \"" TEXT_FMT
+                   "\"; open the store with the newer "
                    "version",
                    what, TEXT_ARG(name));
 }

@@ -25,8 +25,8 @@ enum ff_rc sqlite_mark_set(struct sqlite_session *c, enum sqlite_fixed_statement
   sqlite3_bind_int64(st, 1, (int64_t)n);
   enum ff_rc rc = FF_OK;
   int code = sqlite3_step(st);
-  if (code != SQLITE_DONE) rc = sqlite_error(c->store, c->db, code,
-                                             "write the store's metadata", e);
+  if (code != SQLITE_DONE)
+    rc = sqlite_error(c->store, c->db, code, "write the store's metadata", e);
   sqlite3_reset(st);
   return rc;
 }

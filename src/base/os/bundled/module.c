@@ -10,7 +10,8 @@ enum ff_rc module_load(const struct module_name *name, uint64_t fingerprint, con
                        struct ff_error *e) {
   (void)fingerprint, (void)table;
   enum ff_rc rc = error_set(e, FF_CODE_unavailable,
-                            "%s is not available on " OS_NAME "; use a SQLite file, or run "
+                            "%s is not available on " OS_NAME
+                            "; use a SQLite file, or run "
                             "ff-server on Linux and connect to its http:// or https:// URL",
                             name->product);
   error_context(e, "module", "%s", name->module);

@@ -47,11 +47,14 @@ static bool create_process(const wchar_t *program, wchar_t *line, HANDLE files[3
                            PROCESS_INFORMATION *out) {
   SIZE_T size = 0;
   InitializeProcThreadAttributeList(NULL, 1, 0, &size);
-  STARTUPINFOEXW start = {{.cb = sizeof start, .dwFlags = STARTF_USESTDHANDLES,
-                           .hStdInput = files[0], .hStdOutput = files[1], .hStdError = files[2]},
+  STARTUPINFOEXW start = {{.cb = sizeof start,
+                           .dwFlags = STARTF_USESTDHANDLES,
+                           .hStdInput = files[0],
+                           .hStdOutput = files[1],
+                           .hStdError = files[2]},
                           heap_zalloc(size)};
-  DWORD flags = EXTENDED_STARTUPINFO_PRESENT | CREATE_NEW_PROCESS_GROUP |
-                (detached ? DETACHED_PROCESS : 0);
+  DWORD flags =
+      EXTENDED_STARTUPINFO_PRESENT | CREATE_NEW_PROCESS_GROUP | (detached ? DETACHED_PROCESS : 0);
   bool listed = InitializeProcThreadAttributeList(start.lpAttributeList, 1, 0, &size);
   bool ready = listed && UpdateProcThreadAttribute(start.lpAttributeList, 0,
                                                    PROC_THREAD_ATTRIBUTE_HANDLE_LIST, files,
@@ -93,8 +96,8 @@ int os_spawn_detached(const char *path, char *const *argv, int out, int err) {
 
 /* The job's handle stays open until this process ends. */
 int os_spawn_owned(const char *path, char *const *argv, int out, int err) {
-  JOBOBJECT_EXTENDED_LIMIT_INFORMATION limits = {
-      .BasicLimitInformation.LimitFlags = JOB_OBJECT_LIMIT_KILL_ON_JOB_CLOSE};
+  JOBOBJECT_EXTENDED_LIMIT_INFORMATION limits = {.BasicLimitInformation.LimitFlags =
+                                                     JOB_OBJECT_LIMIT_KILL_ON_JOB_CLOSE};
   HANDLE job = CreateJobObjectW(NULL, NULL);
   if (!job) return win32_fail();
   SetInformationJobObject(job, JobObjectExtendedLimitInformation, &limits, sizeof limits);

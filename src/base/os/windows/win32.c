@@ -90,8 +90,8 @@ SECURITY_ATTRIBUTES *win32_private_attributes(void) {
 static unsigned user_id(PSID sid) {
   if (!sid || !win32_private_attributes()) return 2;
   if (EqualSid(sid, self.token.User.Sid)) return geteuid();
-  bool is_system = IsWellKnownSid(sid, WinLocalSystemSid) ||
-                   IsWellKnownSid(sid, WinBuiltinAdministratorsSid);
+  bool is_system =
+      IsWellKnownSid(sid, WinLocalSystemSid) || IsWellKnownSid(sid, WinBuiltinAdministratorsSid);
   return is_system ? 0 : 2;
 }
 
