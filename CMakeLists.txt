@@ -118,6 +118,7 @@ if(PROJECT_IS_TOP_LEVEL AND FF_TESTS AND NOT FF_FUZZ AND NOT FF_LTO) # lld has n
 endif()
 
 include(cmake/console.cmake)
+include(cmake/operations.cmake)
 
 # ---- layers, inner first ----
 set(layers base record op wire store engine client server api worker)

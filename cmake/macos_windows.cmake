@@ -68,6 +68,7 @@ list(FILTER server_sources INCLUDE REGEX ${server_only})
 list(FILTER sources EXCLUDE REGEX "/src/cli/|${server_only}")
 
 include(cmake/console.cmake)
+include(cmake/operations.cmake)
 set(commit ${PROJECT_BINARY_DIR}/made/commit.c)
 add_custom_target(commit BYPRODUCTS ${commit} VERBATIM COMMENT ""
   COMMAND ${CMAKE_COMMAND} -DSOURCE=${PROJECT_SOURCE_DIR} -DOUT=${commit} -P ${PROJECT_SOURCE_DIR}/cmake/commit.cmake)

@@ -26,6 +26,22 @@ extern "C" {
 #define FF_PRINTF(format_at, values_at)
 #endif
 
+/*
+ * An annotation after a field's name states what the C type cannot. Annotations expand to nothing.
+ * The build derives reflection, JSON and openapi.json from them.
+ *
+ * A uint8_t holds the enumeration of words.h that has the field's name, unless FF_ENUM names
+ * another. In JSON, a field's name has no trailing underscore.
+ */
+#define FF_ENUM(name) /* a uint8_t that holds an enum ff_<name> */
+#define FF_JSON       /* a string that holds JSON */
+#define FF_POLICY     /* a string that holds the JSON of a run's policy */
+#define FF_SECRET     /* a string that logs never show */
+#define FF_ENCODED    /* bytes that JSON shows as a string if the field `encoding` is utf8 */
+#define FF_DURATION   /* an int64_t that is a duration in ms; any other is a time since the epoch */
+#define FF_ALWAYS     /* a string, ID, handle or struct that a result never lacks */
+#define FF_OMIT_EMPTY /* a list or uint64_t that JSON omits if it is empty or zero */
+
 /* Text: UTF-8 without NUL bytes, not necessarily NUL-terminated. ptr NULL means absent; len 0 with
  * a ptr means empty. */
 struct ff_str {

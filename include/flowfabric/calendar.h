@@ -82,9 +82,9 @@ struct ff_put_schedule_args {
   int32_t priority;
   struct ff_str creator_identity;
   struct ff_pairs tags;
-  struct ff_str policy;
-  uint8_t missed;     /* enum ff_schedule_missed */
-  uint8_t overlap;    /* enum ff_schedule_overlap */
+  struct ff_str policy FF_POLICY;
+  uint8_t missed FF_ENUM(schedule_missed);
+  uint8_t overlap FF_ENUM(schedule_overlap);
   uint64_t jitter_ms; /* at most a day */
   struct ff_str source; /* origin of the definition, such as a file, for callers that sync many schedules */
 };
@@ -93,7 +93,9 @@ struct ff_put_schedule_result {
   uint8_t outcome;
   int64_t next_at; /* next time, without jitter; 0 = no more times */
 };
-FF_OPERATION(put_schedule);
+FF_OPERATION(put_schedule, .summary = "Creates or replaces a schedule", .class = "write",
+             .runs_in = "engine", .scopes = "submit", .audit = "always",
+             .required = "name expression", .outcomes = "created updated already_set");
 
 struct ff_schedule {
   struct ff_str namespace_, name, expression, zone, lane_id, execution_kind;
@@ -102,8 +104,8 @@ struct ff_schedule {
   int32_t priority;
   struct ff_str creator_identity;
   struct ff_pairs tags;
-  struct ff_str policy;
-  uint8_t missed, overlap;
+  struct ff_str policy FF_POLICY;
+  uint8_t missed FF_ENUM(schedule_missed), overlap FF_ENUM(schedule_overlap);
   uint64_t jitter_ms;
   struct ff_str source;
   int64_t created_at, updated_at;
@@ -142,7 +144,8 @@ struct ff_get_schedule_result {
   struct ff_schedule schedule;
   struct ff_schedule_skips skips; /* the last 20, newest first; retained as long as events */
 };
-FF_OPERATION(get_schedule);
+FF_OPERATION(get_schedule, .summary = "Returns a schedule and its skipped occurrences",
+             .class = "read", .scopes = "read", .required = "name");
 
 /* Lists schedules, sorted by name. `limit` is the page size: 0 = 100, and values above 1,000 act as 1,000. */
 struct ff_list_schedules_args {
@@ -157,7 +160,8 @@ struct ff_list_schedules_result {
   struct ff_str next_cursor; /* absent on the last page */
   struct ff_strs orphaned;   /* the schedules on this page whose task no running worker defines (task.h) */
 };
-FF_OPERATION(list_schedules);
+FF_OPERATION(list_schedules, .summary = "Lists schedules, ordered by name", .class = "read",
+             .scopes = "read");
 
 /*
  * Pauses a schedule. A run that has already started continues.
@@ -175,7 +179,9 @@ struct ff_pause_schedule_result {
   struct ff_memory *memory;
   uint8_t outcome;
 };
-FF_OPERATION(pause_schedule);
+FF_OPERATION(pause_schedule, .summary = "Pauses a schedule so that it starts no runs",
+             .class = "write", .scopes = "submit", .audit = "always", .required = "name",
+             .outcomes = "updated already_set");
 
 /*
  * Resumes a paused schedule. With make_up, also creates runs for the last 1,000 times that fell in the pause. Those
@@ -194,7 +200,9 @@ struct ff_resume_schedule_result {
   struct ff_memory *memory;
   uint8_t outcome;
 };
-FF_OPERATION(resume_schedule);
+FF_OPERATION(resume_schedule, .summary = "Resumes a schedule and optionally catches up on its runs",
+             .class = "write", .scopes = "submit", .audit = "always", .required = "name",
+             .outcomes = "resumed already_satisfied");
 
 /*
  * Starts a run immediately, even if the schedule is paused or has a run in progress.
@@ -212,7 +220,8 @@ struct ff_run_schedule_result {
   uint8_t outcome;
   struct ff_id execution_id;
 };
-FF_OPERATION(run_schedule);
+FF_OPERATION(run_schedule, .summary = "Starts a run of a schedule immediately", .class = "write",
+             .scopes = "submit", .audit = "always", .required = "name", .outcomes = "created");
 
 /*
  * Creates a run for each scheduled time in the range `from <= t < until` that has no run in the store. A run that was
@@ -231,7 +240,10 @@ struct ff_backfill_schedule_result {
   struct ff_memory *memory;
   uint8_t outcome;
 };
-FF_OPERATION(backfill_schedule);
+FF_OPERATION(backfill_schedule,
+             .summary = "Creates the missing runs of a schedule for a past period",
+             .class = "write", .scopes = "submit", .audit = "always", .required = "name from until",
+             .outcomes = "accepted");
 
 /* Deletes a schedule, but not its runs. Outcomes: deleted; already_satisfied (no such schedule). */
 struct ff_delete_schedule_args {
@@ -242,7 +254,9 @@ struct ff_delete_schedule_result {
   struct ff_memory *memory;
   uint8_t outcome;
 };
-FF_OPERATION(delete_schedule);
+FF_OPERATION(delete_schedule, .summary = "Deletes a schedule without affecting its runs",
+             .class = "write", .scopes = "submit", .audit = "always", .required = "name",
+             .outcomes = "deleted already_satisfied");
 
 #ifdef __cplusplus
 }

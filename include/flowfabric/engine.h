@@ -166,8 +166,22 @@ FF_API void ff_clear(void *result);
  * outside its limits; field names it), corruption (stored data does not parse), retry_exhausted
  * (many lost races), resource_exhausted (inbox full), transport, store_busy, store_full,
  * store_read_only, unavailable (the engine is closing, or was opened before a fork).
+ *
+ * The properties after the name are strings, and lists are separated by spaces. The compiler ignores them. The build
+ * derives the operation table, the access rules and openapi.json from them. The first three are mandatory.
+ *
+ *   .summary         one line of up to 60 characters, shown by `ff ops`
+ *   .class           write, read, wait, composite or admin (enum ff_operation_class)
+ *   .scopes          the token scopes that may call it over HTTP: read, submit, work, operate, admin or any
+ *   .credentials     the scope that sees handles, lease IDs and tokens in the result; caller if every caller does
+ *   .audit           always logs the caller; override does so for the source operator_override, which needs admin
+ *   .required        the arguments that have no default
+ *   .outcomes        the values of the result's field `outcome`
+ *   .empty_outcomes  further outcomes, which come without any other field
+ *   .runs_in         transaction, reader (the default of read and wait) or engine (if it needs several transactions)
+ *   .compatibility   grants, fences or repair: it is kept for existing programs, and new ones don't need it
  */
-#define FF_OPERATION(op)                                                                 \
+#define FF_OPERATION(op, ...)                                                            \
   FF_API enum ff_rc ff_##op(struct ff_engine *engine, const struct ff_##op##_args *args, \
                             struct ff_##op##_result *result, struct ff_error *error);    \
   FF_API enum ff_rc ff_##op##_async(                                                     \
@@ -250,7 +264,7 @@ struct ff_operation {
   const struct ff_struct *args, *result;
   const char *summary; /* one line for people, without a full stop */
 };
-/* Every operation this library offers, in the order of op.def. *count receives how many. Static
+/* Every operation this library offers, in a stable order. *count receives how many. Static
  * data, any thread. */
 FF_API const struct ff_operation *ff_operations(size_t *count);
 /* The operation of that name, NULL when there is none. */

@@ -55,7 +55,7 @@ struct ff_lease_history_event {
   struct ff_bytes cursor; /* goes on behind this event */
   struct ff_id execution_id;
   int64_t at;
-  uint8_t kind;                      /* enum ff_lease_event */
+  uint8_t kind FF_ENUM(lease_event);
   struct ff_id lease_id;             /* not of reclaimed */
   struct ff_str worker_instance_id;  /* of acquired, renewed */
   struct ff_str prev_owner;          /* of expired: the worker instance that lost it */
@@ -82,15 +82,16 @@ struct ff_subscribe_lease_history_result {
   struct ff_bytes next_cursor;
   bool dropped;
 };
-FF_OPERATION(subscribe_lease_history);
+FF_OPERATION(subscribe_lease_history, .summary = "Subscribes to lease events", .class = "wait",
+             .runs_in = "engine", .scopes = "read", .credentials = "work");
 
 /* An execution entered its terminal phase: one event each time, also after a replay. */
 struct ff_completion_event {
   struct ff_bytes cursor;
   struct ff_id execution_id;
-  int64_t at;            /* completed_at */
-  uint8_t outcome;       /* enum ff_terminal_outcome: success, failed, cancelled, expired, skipped */
-  struct ff_id flow_id;  /* "" = none */
+  int64_t at;                                /* completed_at */
+  uint8_t outcome FF_ENUM(terminal_outcome); /* success, failed, cancelled, expired, skipped */
+  struct ff_id flow_id;                      /* "" = none */
 };
 struct ff_completion_events {
   const struct ff_completion_event *items;
@@ -110,18 +111,19 @@ struct ff_subscribe_completion_result {
   struct ff_bytes next_cursor;
   bool dropped;
 };
-FF_OPERATION(subscribe_completion);
+FF_OPERATION(subscribe_completion, .summary = "Subscribes to events for finished runs",
+             .class = "wait", .runs_in = "engine", .scopes = "read");
 
 /* A signal was delivered: accepted, or seen before. */
 struct ff_signal_delivery_event {
   struct ff_bytes cursor;
   struct ff_id execution_id;
   int64_t at;
-  struct ff_id signal_id;        /* of the first delivery when it is a repeat */
-  struct ff_id waitpoint_id;     /* "" = none */
-  struct ff_str source_identity; /* as its sender declared it; absent when it did not */
-  uint8_t effect;                /* enum ff_signal_delivery: satisfied, buffered, deduped */
-  uint8_t observed_effect;       /* enum ff_signal_effect: the precise word */
+  struct ff_id signal_id;                         /* of the first delivery when it is a repeat */
+  struct ff_id waitpoint_id;                      /* "" = none */
+  struct ff_str source_identity;                  /* as its sender declared it; absent when it did not */
+  uint8_t effect FF_ENUM(signal_delivery);        /* satisfied, buffered, deduped */
+  uint8_t observed_effect FF_ENUM(signal_effect); /* the precise word */
 };
 struct ff_signal_delivery_events {
   const struct ff_signal_delivery_event *items;
@@ -141,7 +143,8 @@ struct ff_subscribe_signal_delivery_result {
   struct ff_bytes next_cursor;
   bool dropped;
 };
-FF_OPERATION(subscribe_signal_delivery);
+FF_OPERATION(subscribe_signal_delivery, .summary = "Subscribes to signal deliveries",
+             .class = "wait", .runs_in = "engine", .scopes = "read");
 
 /* A tag of an execution was set or took another value. */
 struct ff_instance_tag_event {
@@ -168,7 +171,8 @@ struct ff_subscribe_instance_tags_result {
   struct ff_bytes next_cursor;
   bool dropped;
 };
-FF_OPERATION(subscribe_instance_tags);
+FF_OPERATION(subscribe_instance_tags, .summary = "Subscribes to events for the tags of runs",
+             .class = "wait", .runs_in = "engine", .scopes = "read");
 
 #ifdef __cplusplus
 }

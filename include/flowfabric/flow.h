@@ -27,9 +27,10 @@ struct ff_create_flow_args {
 struct ff_create_flow_result {
   struct ff_memory *memory;
   uint8_t outcome;
-  struct ff_id flow_id;
+  struct ff_id flow_id FF_ALWAYS;
 };
-FF_OPERATION(create_flow);
+FF_OPERATION(create_flow, .summary = "Creates a flow", .class = "write", .scopes = "submit",
+             .required = "flow_id flow_kind namespace", .outcomes = "created already_satisfied");
 
 /* Makes an execution a member of a flow, for life. Joining alone changes nothing for the
  * execution: it is claimable as before. outcome: added, already_member. Errors, first one first:
@@ -43,10 +44,12 @@ struct ff_add_execution_to_flow_args {
 struct ff_add_execution_to_flow_result {
   struct ff_memory *memory;
   uint8_t outcome;
-  struct ff_id execution_id;
+  struct ff_id execution_id FF_ALWAYS;
   uint32_t node_count; /* members of the flow after the call */
 };
-FF_OPERATION(add_execution_to_flow);
+FF_OPERATION(add_execution_to_flow, .summary = "Adds a run to a flow", .class = "write",
+             .scopes = "submit", .required = "flow_id execution_id",
+             .outcomes = "added already_member");
 
 /* Draws an edge: the downstream needs the upstream. No execution changes before the edge is
  * applied. A repeat after a lost reply gives stale_graph_revision, and with the right revision
@@ -70,10 +73,13 @@ struct ff_stage_dependency_edge_args {
 struct ff_stage_dependency_edge_result {
   struct ff_memory *memory;
   uint8_t outcome;
-  struct ff_id edge_id;
+  struct ff_id edge_id FF_ALWAYS;
   uint64_t new_graph_revision;
 };
-FF_OPERATION(stage_dependency_edge);
+FF_OPERATION(stage_dependency_edge, .summary = "Adds a dependency between two runs in a flow",
+             .class = "write", .scopes = "submit",
+             .required = "flow_id edge_id upstream_execution_id downstream_execution_id",
+             .outcomes = "staged");
 
 /* Says when the edges towards a downstream are enough: all of them (the default), any, or k.
  * Only before the first of them is staged. policy: {"kind":"all_of"},
@@ -85,13 +91,16 @@ FF_OPERATION(stage_dependency_edge);
 struct ff_set_edge_group_policy_args {
   uint32_t size;
   struct ff_str flow_id, downstream_execution_id;
-  struct ff_str policy; /* JSON of at most 4,096 bytes */
+  struct ff_str policy FF_JSON; /* JSON of at most 4,096 bytes */
 };
 struct ff_set_edge_group_policy_result {
   struct ff_memory *memory;
   uint8_t outcome;
 };
-FF_OPERATION(set_edge_group_policy);
+FF_OPERATION(set_edge_group_policy,
+             .summary = "Sets whether all, any or k dependencies must succeed", .class = "write",
+             .scopes = "submit", .required = "flow_id downstream_execution_id policy",
+             .outcomes = "set already_set");
 
 /* Arms a staged edge: a downstream that waits for work waits for the upstream from now on; one
  * that runs only remembers, until it calls wait_children. An upstream that has ended already resolves
@@ -112,7 +121,10 @@ struct ff_apply_dependency_to_child_result {
   uint8_t outcome;
   uint32_t unsatisfied_count; /* applied edges of the downstream that are not resolved */
 };
-FF_OPERATION(apply_dependency_to_child);
+FF_OPERATION(apply_dependency_to_child, .summary = "Makes a run wait for a staged dependency",
+             .class = "write", .scopes = "submit",
+             .required = "flow_id edge_id upstream_execution_id downstream_execution_id",
+             .outcomes = "applied already_applied");
 
 /* ---------------------------------------------------------------- looking and repairing */
 
@@ -130,7 +142,11 @@ struct ff_resolve_dependency_result {
   struct ff_memory *memory;
   uint8_t outcome;
 };
-FF_OPERATION(resolve_dependency);
+FF_OPERATION(resolve_dependency, .summary = "Resolves a dependency whose upstream run has finished",
+             .class = "write", .scopes = "admin", .audit = "always",
+             .required = "flow_id edge_id upstream_execution_id downstream_execution_id "
+                         "upstream_outcome",
+             .outcomes = "satisfied impossible already_resolved");
 
 /* Judges an execution by its dependencies and nothing else (FR-19): one that is delayed can
  * be eligible here. Errors: invalid_input. */
@@ -140,9 +156,11 @@ struct ff_evaluate_flow_eligibility_args {
 };
 struct ff_evaluate_flow_eligibility_result {
   struct ff_memory *memory;
-  uint8_t status; /* enum ff_flow_eligibility */
+  uint8_t status FF_ENUM(flow_eligibility);
 };
-FF_OPERATION(evaluate_flow_eligibility);
+FF_OPERATION(evaluate_flow_eligibility,
+             .summary = "Reports whether the dependencies of a run are met", .class = "read",
+             .scopes = "read", .required = "execution_id");
 
 /* Releases an execution whose dependencies are satisfied and that is blocked all the same, which only
  * a record changed by hand can be. outcome promoted. Errors, first one first: invalid_input,
@@ -156,7 +174,9 @@ struct ff_promote_blocked_to_eligible_result {
   struct ff_memory *memory;
   uint8_t outcome;
 };
-FF_OPERATION(promote_blocked_to_eligible);
+FF_OPERATION(promote_blocked_to_eligible, .summary = "Unblocks a run whose dependencies are met",
+             .class = "write", .scopes = "admin", .audit = "always", .required = "execution_id",
+             .outcomes = "promoted");
 
 /* ---------------------------------------------------------------- a whole graph */
 
@@ -168,9 +188,9 @@ struct ff_graph_member {
   struct ff_str payload_encoding;
   int32_t priority;
   struct ff_pairs tags;
-  struct ff_str policy;      /* of the execution: retries, timeouts, capabilities */
+  struct ff_str policy FF_POLICY; /* of the execution: retries, timeouts, capabilities */
   int64_t delay_until, deadline_at;
-  struct ff_str edge_policy; /* of the edges towards it, as in set_edge_group_policy; absent = all_of */
+  struct ff_str edge_policy FF_JSON; /* of the edges towards it, as in set_edge_group_policy; absent = all_of */
 };
 struct ff_graph_members {
   const struct ff_graph_member *items;
@@ -201,7 +221,7 @@ struct ff_create_flow_graph_args {
   struct ff_graph_edges edges;
 };
 struct ff_graph_id {
-  struct ff_id id;
+  struct ff_id id FF_ALWAYS;
 };
 struct ff_graph_ids {
   const struct ff_graph_id *items;
@@ -210,11 +230,15 @@ struct ff_graph_ids {
 struct ff_create_flow_graph_result {
   struct ff_memory *memory;
   uint8_t outcome;
-  struct ff_id flow_id;
+  struct ff_id flow_id FF_ALWAYS;
   struct ff_graph_ids execution_ids, edge_ids; /* in the order of members and edges */
   uint64_t graph_revision;
 };
-FF_OPERATION(create_flow_graph);
+FF_OPERATION(create_flow_graph,
+             .summary = "Creates a flow with its runs and dependencies in one call",
+             .class = "composite", .scopes = "submit",
+             .required = "flow_id flow_kind namespace members",
+             .outcomes = "created already_satisfied");
 
 #ifdef __cplusplus
 }

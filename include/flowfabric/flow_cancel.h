@@ -29,18 +29,21 @@ extern "C" {
 struct ff_cancel_flow_args {
   uint32_t size;
   struct ff_str flow_id, cancellation_policy;
-  struct ff_str reason; /* at most 65,536 bytes, may be empty */
-  uint8_t wait;         /* enum ff_flow_wait: no_wait, wait_timeout, wait_indefinite */
-  uint64_t timeout_ms;  /* of wait_timeout, at most 3,600,000 */
+  struct ff_str reason;            /* at most 65,536 bytes, may be empty */
+  uint8_t wait FF_ENUM(flow_wait); /* no_wait, wait_timeout, wait_indefinite */
+  uint64_t timeout_ms;             /* of wait_timeout, at most 3,600,000 */
 };
 struct ff_cancel_flow_result {
   struct ff_memory *memory;
   uint8_t outcome;
-  uint8_t cancellation_policy; /* enum ff_flow_cancel_policy */
+  uint8_t cancellation_policy FF_ENUM(flow_cancel_policy);
   uint32_t member_count;
   struct ff_execution_refs member_execution_ids, failed_member_execution_ids;
 };
-FF_OPERATION(cancel_flow);
+FF_OPERATION(cancel_flow, .summary = "Cancels a flow and, depending on the policy, its runs",
+             .class = "composite", .runs_in = "engine", .scopes = "submit", .audit = "always",
+             .required = "flow_id cancellation_policy",
+             .outcomes = "cancelled cancellation_scheduled partially_cancelled");
 
 /* The same without waiting, for callers that cancel owed members themselves: each with
  * cancel_execution, then ack_cancel_member. outcome: cancelled; already_terminal (nothing changed: the
@@ -53,11 +56,14 @@ struct ff_cancel_flow_header_args {
 struct ff_cancel_flow_header_result {
   struct ff_memory *memory;
   uint8_t outcome;
-  uint8_t cancellation_policy;
+  uint8_t cancellation_policy FF_ENUM(flow_cancel_policy);
   struct ff_str cancel_reason; /* of already_terminal */
   struct ff_execution_refs member_execution_ids;
 };
-FF_OPERATION(cancel_flow_header);
+FF_OPERATION(cancel_flow_header,
+             .summary = "Cancels a flow and leaves its runs for the caller to cancel",
+             .class = "composite", .runs_in = "engine", .scopes = "submit", .audit = "always",
+             .required = "flow_id cancellation_policy", .outcomes = "cancelled already_terminal");
 
 /* Says that an owed member has been seen to (FB-1, FB-2): it is owed no more if it has ended or is
  * gone; one that lives stays owed. outcome ok, always. Errors: invalid_input. */
@@ -69,7 +75,9 @@ struct ff_ack_cancel_member_result {
   struct ff_memory *memory;
   uint8_t outcome;
 };
-FF_OPERATION(ack_cancel_member);
+FF_OPERATION(ack_cancel_member, .summary = "Acknowledges the cancellation of one run in a flow",
+             .class = "write", .scopes = "admin", .audit = "always",
+             .required = "flow_id execution_id", .outcomes = "ok");
 
 /* Waits until a flow is gone, or cancelled with no member owed (FX-20). outcome: ok, timed_out. Errors:
  * invalid_input. */
@@ -82,7 +90,8 @@ struct ff_wait_for_flow_cancellation_result {
   struct ff_memory *memory;
   uint8_t outcome;
 };
-FF_OPERATION(wait_for_flow_cancellation);
+FF_OPERATION(wait_for_flow_cancellation, .summary = "Waits until a flow and its runs are cancelled",
+             .class = "wait", .scopes = "read", .required = "flow_id", .outcomes = "ok timed_out");
 
 #ifdef __cplusplus
 }

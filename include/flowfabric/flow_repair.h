@@ -20,7 +20,7 @@ extern "C" {
 struct ff_cascade_completion_args {
   uint32_t size;
   struct ff_str execution_id;
-  uint8_t outcome; /* enum ff_terminal_outcome; not looked at, as the next two */
+  uint8_t outcome FF_ENUM(terminal_outcome); /* not looked at, as the next two */
   struct ff_bytes payload;
   int64_t produced_at_ms;
   struct ff_str flow_id; /* absent = of no flow: nothing follows */
@@ -30,7 +30,10 @@ struct ff_cascade_completion_result {
   uint32_t resolved, cascaded_children;
   bool synchronous;
 };
-FF_OPERATION(cascade_completion);
+FF_OPERATION(cascade_completion,
+             .summary = "Applies the outcome of a run to the runs that depend on it",
+             .class = "composite", .runs_in = "engine", .scopes = "admin", .audit = "always",
+             .required = "execution_id", .compatibility = "repair");
 
 /* Cancels the siblings that a group which was decided still owes, however many transactions
  * that takes, and settles its record. outcome ok, also when there is no such flow, group or debt.
@@ -44,7 +47,11 @@ struct ff_drain_sibling_cancel_group_result {
   struct ff_memory *memory;
   uint8_t outcome;
 };
-FF_OPERATION(drain_sibling_cancel_group);
+FF_OPERATION(drain_sibling_cancel_group,
+             .summary = "Cancels sibling runs that a quorum does not need", .class = "composite",
+             .runs_in = "engine", .scopes = "admin", .audit = "always",
+             .required = "flow_partition flow_id downstream_execution_id", .outcomes = "ok",
+             .compatibility = "repair");
 
 /* Looks whether the record of such a group is still needed; never cancels anybody (FS-11).
  * outcome: no_op (no record, or siblings are still to be cancelled), completed_drain (all of them had
@@ -58,7 +65,11 @@ struct ff_reconcile_sibling_cancel_group_result {
   struct ff_memory *memory;
   uint8_t outcome;
 };
-FF_OPERATION(reconcile_sibling_cancel_group);
+FF_OPERATION(reconcile_sibling_cancel_group,
+             .summary = "Repairs the record of pending sibling cancellations", .class = "write",
+             .scopes = "admin", .audit = "always",
+             .required = "flow_partition flow_id downstream_execution_id",
+             .outcomes = "no_op completed_drain sremmed_stale", .compatibility = "repair");
 
 /* The members of a flow by what they show (FD-8). Those that were purged count as they ended. */
 struct ff_flow_summary {
@@ -67,7 +78,7 @@ struct ff_flow_summary {
   uint32_t members_completed, members_failed, members_cancelled, members_expired, members_skipped;
   uint32_t members_active, members_suspended, members_waiting, members_delayed,
       members_rate_limited, members_waiting_children;
-  uint8_t public_flow_state; /* enum ff_flow_public_state */
+  uint8_t public_flow_state FF_ENUM(flow_public_state);
   int64_t last_summary_update_at;
 };
 /* Counts the members of a flow anew and stores the summary with it, for readers of the tables; corrects
@@ -85,7 +96,9 @@ struct ff_project_flow_summary_result {
   uint32_t corrected; /* counters that were wrong */
   struct ff_flow_summary summary;
 };
-FF_OPERATION(project_flow_summary);
+FF_OPERATION(project_flow_summary, .summary = "Recounts the runs in a flow", .class = "write",
+             .scopes = "admin", .audit = "always", .required = "flow_id partition",
+             .compatibility = "repair");
 
 /* Checks that the indexes hold the executions of a partition where their states put them, up
  * to 250 a call. Indexes are kept in the transaction that changes the state, so that errors stays 0.
@@ -103,7 +116,9 @@ struct ff_reconcile_execution_index_result {
   uint32_t processed, errors;
   struct ff_id next_cursor; /* empty: that was all */
 };
-FF_OPERATION(reconcile_execution_index);
+FF_OPERATION(reconcile_execution_index, .summary = "Checks the indexes of a partition",
+             .class = "read", .runs_in = "engine", .scopes = "read", .required = "partition",
+             .compatibility = "repair");
 
 #ifdef __cplusplus
 }

@@ -18,6 +18,7 @@
 #include "flowfabric/invocation.h"
 #include "flowfabric/layer.h"
 #include "flowfabric/lifecycle.h"
+#include "flowfabric/lifecycle_compat.h"
 #include "flowfabric/limit.h"
 #include "flowfabric/metrics.h"
 #include "flowfabric/operate.h"

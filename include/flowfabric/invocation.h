@@ -21,9 +21,9 @@ extern "C" {
 
 /* Why a step or run failed. All fields are absent if it has not failed. */
 struct ff_failure {
-  struct ff_str type;    /* the exception's class, up to 256 bytes; stored as the failure category */
-  struct ff_str message; /* up to 64 KiB; stored as the failure reason */
-  struct ff_str details; /* any JSON */
+  struct ff_str type;            /* the exception's class, up to 256 bytes; stored as the failure category */
+  struct ff_str message;         /* up to 64 KiB; stored as the failure reason */
+  struct ff_str details FF_JSON; /* any JSON */
 };
 
 struct ff_step_name {
@@ -37,10 +37,10 @@ struct ff_step_names {
 /* A step as a worker sees it. `name` is absent if there is no step. */
 struct ff_history_step {
   struct ff_str name, key;
-  uint8_t kind;  /* enum ff_step_kind: step, sleep, signal, child */
+  uint8_t kind FF_ENUM(step_kind); /* step, sleep, signal, child */
   /* enum ff_history_state. Open: ready, retrying, throttled, waiting. Finished: completed, failed, timed_out,
    * withdrawn. */
-  uint8_t state;
+  uint8_t state FF_ENUM(history_state);
   uint64_t seq;          /* the position among the run's finished steps, from 1; 0 = open */
   struct ff_bytes value; /* the whole result of a completed step or child, or the value of a signal */
   struct ff_str value_encoding;
@@ -90,7 +90,7 @@ struct ff_invocations {
 
 /* One command. The worker protocol describes each type. Fields that a type doesn't use are ignored. */
 struct ff_command {
-  uint8_t type; /* enum ff_command_type */
+  uint8_t type FF_ENUM(command_type);
   struct ff_handle handle;
   struct ff_str name, key; /* the step; `key` alone for charge */
   /* The result for save_step and finish. The input for start_child and continue_as_new. */
@@ -111,19 +111,19 @@ struct ff_command {
   uint32_t attempt; /* fail_step, acquire and emit: the step's attempt, from 0 */
   bool has_retries;
   uint32_t retries;
-  struct ff_str backoff; /* JSON, as in a retry policy */
+  struct ff_str backoff FF_JSON; /* JSON, as in a retry policy */
 
   /* wait and take_signals */
   struct ff_str signal, question;
   bool has_duration_ms;
-  int64_t duration_ms; /* 0 or less is over at once */
-  int64_t until;       /* 0 = absent */
+  int64_t duration_ms FF_DURATION; /* 0 or less is over at once */
+  int64_t until;                   /* 0 = absent */
 
   /* start_child. acquire also uses `limits`, and continue_as_new uses `definition`. */
   struct ff_str execution_kind, lane_id;
   int32_t priority;
   struct ff_pairs tags;
-  struct ff_str policy;
+  struct ff_str policy FF_POLICY;
   struct ff_strs limits, extra_limits;
   struct ff_str share, definition, trace;
   bool detached;
@@ -167,8 +167,8 @@ struct ff_command_slot {
   uint64_t used; /* charge: the total after this charge */
   bool has_budget;
   uint64_t budget;
-  uint8_t public_state; /* the run's state after the command */
-  uint8_t action;       /* reject: enum ff_reject_action */
+  uint8_t public_state;                  /* the run's state after the command */
+  uint8_t action FF_ENUM(reject_action); /* reject: enum ff_reject_action */
   struct ff_str cancel_requested;
 };
 struct ff_command_slots {
@@ -203,7 +203,9 @@ struct ff_apply_commands_result {
   struct ff_command_slots results; /* one for each command */
   struct ff_invocations runs;
 };
-FF_OPERATION(apply_commands);
+FF_OPERATION(apply_commands, .summary = "Applies commands and claims runs in one transaction",
+             .class = "composite", .runs_in = "engine", .scopes = "work", .credentials = "work",
+             .outcomes = "none claimed");
 
 /*
  * Returns the finished steps of a run whose seq is above `after`, with their values, in pages of up to 1,000 steps or
@@ -222,7 +224,8 @@ struct ff_read_history_result {
   struct ff_memory *memory;
   struct ff_history history;
 };
-FF_OPERATION(read_history);
+FF_OPERATION(read_history, .summary = "Returns the steps of a run in order of completion",
+             .class = "read", .scopes = "read work");
 
 struct ff_watched_run {
   struct ff_handle handle;
@@ -235,8 +238,8 @@ struct ff_watched_runs {
   size_t count;
 };
 struct ff_run_event {
-  uint32_t run; /* the index in `runs` */
-  uint8_t type; /* enum ff_run_event_type: step, cancel, lost */
+  uint32_t run;                         /* the index in `runs` */
+  uint8_t type FF_ENUM(run_event_type); /* step, cancel, lost */
   struct ff_history_step step;
   struct ff_str reason; /* of a cancellation request */
 };
@@ -261,7 +264,8 @@ struct ff_watch_runs_result {
   struct ff_memory *memory;
   struct ff_run_events events;
 };
-FF_OPERATION(watch_runs);
+FF_OPERATION(watch_runs, .summary = "Waits for events of the runs that a worker holds",
+             .class = "wait", .scopes = "work");
 
 #ifdef __cplusplus
 }

@@ -8,6 +8,7 @@
 #define FLOWFABRIC_LIFECYCLE_H
 
 #include "flowfabric/engine.h"
+#include "flowfabric/lifecycle_compat.h"
 #include "flowfabric/step.h"
 #include "flowfabric/submit.h"
 
@@ -35,17 +36,19 @@ struct ff_create_execution_args {
   struct ff_str creator_identity; /* at most 256 bytes */
   struct ff_str idempotency_key;  /* at most 256 bytes; empty = none */
   struct ff_pairs tags;           /* keys <= 256 bytes, values <= 4,096, together <= 16 KiB */
-  struct ff_str policy;           /* JSON: doc/reference/policies.md; empty or {} = none */
+  struct ff_str policy FF_POLICY; /* JSON: doc/reference/policies.md; empty or {} = none */
   int64_t delay_until;            /* not before this time */
   int64_t deadline_at;            /* ends expired when still alive then */
 };
 struct ff_create_execution_result {
   struct ff_memory *memory;
   uint8_t outcome;
-  struct ff_id execution_id;
+  struct ff_id execution_id FF_ALWAYS;
   uint8_t public_state; /* of a created one: waiting or delayed */
 };
-FF_OPERATION(create_execution);
+FF_OPERATION(create_execution, .summary = "Creates a run with an ID that the caller chooses",
+             .class = "composite", .scopes = "submit", .required = "execution_id",
+             .outcomes = "created duplicate");
 
 /* The members a policy can have, those of inner objects by their path: `retry_policy.max_retries`. Operations ignore
  * others (HT-7); a program whose users write policies can tell them of a slip. Static data, any thread. */
@@ -78,14 +81,16 @@ struct ff_create_executions_result {
   struct ff_memory *memory;
   struct ff_create_slots slots;
 };
-FF_OPERATION(create_executions);
+FF_OPERATION(create_executions, .summary = "Creates up to 1,000 runs in one transaction",
+             .class = "composite", .runs_in = "engine", .scopes = "submit");
 
 /* ---------------------------------------------------------------- claiming */
 
 /* A signal that helped to resume. */
 struct ff_resume_signal {
-  struct ff_id signal_id;
-  struct ff_str signal_name, signal_category, source_type, source_identity, correlation_id;
+  struct ff_id signal_id FF_ALWAYS;
+  struct ff_str signal_name FF_ALWAYS;
+  struct ff_str signal_category, source_type, source_identity, correlation_id;
   int64_t accepted_at;
   struct ff_bytes payload; /* absent when none was delivered */
 };
@@ -96,15 +101,15 @@ struct ff_resume_signals {
 
 /* The task that a claim hands to a worker. */
 struct ff_task {
-  struct ff_id execution_id;
-  struct ff_str lane_id;
-  struct ff_id lease_id;
+  struct ff_id execution_id FF_ALWAYS;
+  struct ff_str lane_id FF_ALWAYS;
+  struct ff_id lease_id FF_ALWAYS;
   uint64_t lease_epoch;
   uint32_t attempt_index; /* 0 = first */
-  struct ff_id attempt_id;
+  struct ff_id attempt_id FF_ALWAYS;
   uint8_t attempt_type;
   int64_t lease_expires_at;
-  struct ff_handle handle;
+  struct ff_handle handle FF_ALWAYS;
   struct ff_str namespace_, execution_kind;
   struct ff_bytes input_payload;
   struct ff_str payload_encoding;
@@ -136,9 +141,12 @@ struct ff_claim_args {
 struct ff_claim_result {
   struct ff_memory *memory;
   uint8_t outcome;
-  struct ff_handle handle;
+  struct ff_handle handle FF_ALWAYS;
 };
-FF_OPERATION(claim);
+FF_OPERATION(claim, .summary = "Claims the next ready run in a queue", .class = "composite",
+             .runs_in = "engine", .scopes = "work", .credentials = "work",
+             .required = "lane_id worker_id worker_instance_id lease_ttl_ms", .outcomes = "claimed",
+             .empty_outcomes = "none");
 
 /* claim over several lanes in the given order, answering the task with its payload and tags (U-30).
  * Same outcomes and errors. */
@@ -155,10 +163,13 @@ struct ff_claim_task_args {
 struct ff_claim_task_result {
   struct ff_memory *memory;
   uint8_t outcome;
-  struct ff_task task;
+  struct ff_task task FF_ALWAYS;
   struct ff_kept_steps kept;
 };
-FF_OPERATION(claim_task);
+FF_OPERATION(claim_task, .summary = "Claims a run from several queues, with its input and tags",
+             .class = "composite", .runs_in = "engine", .scopes = "work", .credentials = "work",
+             .required = "lane_ids worker_id worker_instance_id lease_ttl_ms",
+             .outcomes = "claimed", .empty_outcomes = "none");
 
 /* claim_task for up to `max` tasks at once: fewer when fewer are eligible, never an error for none. A task that has to
  * run alone comes alone; 16 MiB of payloads end a claim. max_wait_ms: for the first. outcome: claimed, none. */
@@ -176,114 +187,12 @@ struct ff_claim_tasks_result {
   struct ff_memory *memory;
   uint8_t outcome;
   struct ff_tasks tasks;
-  struct ff_kept_lists kept; /* of those tasks that have any */
+  struct ff_kept_lists kept FF_OMIT_EMPTY; /* of those tasks that have any */
 };
-FF_OPERATION(claim_tasks);
-
-/* The answer to a claim of one known execution. */
-struct ff_claimed {
-  struct ff_id execution_id, lease_id;
-  uint64_t lease_epoch;
-  uint32_t attempt_index;
-  struct ff_id attempt_id;
-  uint8_t attempt_type;
-  int64_t lease_expires_at;
-  struct ff_handle handle;
-};
-
-/*
- * Consumes a claim grant (L-73 … L-79). Repeating a won claim with the same ids while its
- * lease lives answers the same. Errors: execution_not_found, execution_not_leaseable,
- * lease_conflict, active_attempt_exists, use_claim_resumed_execution, invalid_input
- * (`lane_mismatch`, nil lease_id or attempt_id), invalid_claim_grant, claim_grant_expired.
- */
-struct ff_claim_execution_args {
-  uint32_t size;
-  struct ff_str execution_id, worker_id, worker_instance_id, lane_id;
-  struct ff_str lease_id; /* a uuid of the caller's */
-  uint64_t lease_ttl_ms;
-  struct ff_str attempt_id;        /* a uuid of the caller's */
-  uint32_t expected_attempt_index; /* advisory, ignored */
-  struct ff_str attempt_policy_json;
-  uint64_t attempt_timeout_ms;   /* 0 = the policy's */
-  int64_t execution_deadline_at; /* > 0 replaces the deadline */
-};
-struct ff_claim_execution_result {
-  struct ff_memory *memory;
-  uint8_t outcome; /* claimed */
-  struct ff_claimed claimed;
-  struct ff_str execution_kind, payload_encoding;
-  struct ff_bytes input_payload;
-  struct ff_pairs tags;
-};
-FF_OPERATION(claim_execution);
-
-/* Continues an interrupted attempt under a claim grant (G-1 … G-12). Errors as
- * claim_execution and not_a_resumed_execution. */
-struct ff_claim_resumed_execution_args {
-  uint32_t size;
-  struct ff_str execution_id, worker_id, worker_instance_id, lane_id, lease_id;
-  uint64_t lease_ttl_ms;
-  uint32_t current_attempt_index;        /* advisory, ignored */
-  uint64_t remaining_attempt_timeout_ms; /* 0 = what was left when it paused */
-};
-struct ff_claim_resumed_execution_result {
-  struct ff_memory *memory;
-  uint8_t outcome; /* claimed */
-  struct ff_claimed claimed;
-  struct ff_str execution_kind, payload_encoding;
-  struct ff_bytes input_payload;
-  struct ff_pairs tags;
-};
-FF_OPERATION(claim_resumed_execution);
-
-/* claim_resumed_execution with a minted lease id (L-88): outcome claimed, or none when the
- * target is not resumable any more. Errors: invalid_claim_grant, claim_grant_expired,
- * invalid_input. */
-struct ff_claim_from_resume_grant_args {
-  uint32_t size;
-  struct ff_str execution_id, lane_id, grant_key, worker_id, worker_instance_id;
-  uint64_t lease_ttl_ms;
-};
-struct ff_claim_from_resume_grant_result {
-  struct ff_memory *memory;
-  uint8_t outcome;
-  struct ff_handle handle;
-  struct ff_claimed claimed; /* what the handle is of */
-};
-FF_OPERATION(claim_from_resume_grant);
-
-/* The older shape: reclaims when the stored grant is a reclaim grant, else as
- * claim_from_resume_grant (L-89, L-90). */
-struct ff_claim_from_reclaim_args {
-  uint32_t size;
-  struct ff_str execution_id, lane_id, grant_key, worker_id, worker_instance_id;
-  uint64_t lease_ttl_ms;
-};
-struct ff_claim_from_reclaim_result {
-  struct ff_memory *memory;
-  uint8_t outcome;
-  struct ff_handle handle;
-};
-FF_OPERATION(claim_from_reclaim);
-
-/* The operator's claim of one eligible execution, no admission (L-92, L-93). outcome claimed.
- * Errors: execution_not_found, execution_not_eligible, lease_conflict, active_attempt_exists,
- * grant_already_exists, execution_not_in_eligible_set. */
-struct ff_issue_grant_and_claim_args {
-  uint32_t size;
-  struct ff_str execution_id, lane_id;
-  uint64_t lease_duration_ms;
-};
-struct ff_issue_grant_and_claim_result {
-  struct ff_memory *memory;
-  uint8_t outcome;
-  struct ff_id lease_id;
-  uint64_t lease_epoch;
-  uint32_t attempt_index;
-  struct ff_handle handle;
-};
-FF_OPERATION(issue_grant_and_claim);
+FF_OPERATION(claim_tasks, .summary = "Claims several runs in one call", .class = "composite",
+             .runs_in = "engine", .scopes = "work", .credentials = "work",
+             .required = "max lane_ids worker_id worker_instance_id lease_ttl_ms",
+             .outcomes = "none claimed");
 
 /* ---------------------------------------------------------------- holding
  * Errors of every call with a handle: handle_from_other_backend, corruption (`handle_codec:
@@ -304,32 +213,8 @@ struct ff_renew_result {
   uint64_t lease_epoch;
   struct ff_str cancel_asked; /* why the execution is to end; absent = it is not (cancel_execution) */
 };
-FF_OPERATION(renew);
-
-/* The proof of ownership as single values: all three or none (ID-14, HD-7). lease_epoch 0 =
- * absent. */
-struct ff_fence {
-  struct ff_str lease_id;
-  uint64_t lease_epoch;
-  struct ff_str attempt_id;
-};
-
-/* renew by fence (L-35). Errors also invalid_input `fence_required`, `partial_fence_triple`. */
-struct ff_renew_lease_args {
-  uint32_t size;
-  struct ff_str execution_id;
-  bool has_attempt_index;
-  uint32_t attempt_index;
-  struct ff_fence fence;
-  uint64_t lease_ttl_ms;
-};
-struct ff_renew_lease_result {
-  struct ff_memory *memory;
-  uint8_t outcome; /* renewed */
-  int64_t expires_at_ms;
-  uint64_t lease_epoch;
-};
-FF_OPERATION(renew_lease);
+FF_OPERATION(renew, .summary = "Extends a lease, identified by its handle", .class = "write",
+             .scopes = "work", .required = "handle", .outcomes = "renewed ok");
 
 struct ff_handles {
   const struct ff_handle *items;
@@ -361,9 +246,10 @@ struct ff_renew_many_args {
 struct ff_renew_many_result {
   struct ff_memory *memory;
   struct ff_renew_slots slots;
-  struct ff_strs cancel_asked; /* as of renew, one for each slot; none at all when nothing is asked to end */
+  struct ff_strs cancel_asked FF_OMIT_EMPTY; /* as in renew, one for each slot; empty if no run is asked to end */
 };
-FF_OPERATION(renew_many);
+FF_OPERATION(renew_many, .summary = "Extends up to 1,000 leases in one transaction",
+             .class = "write", .runs_in = "engine", .scopes = "work");
 
 /* Reports progress; does not renew (L-102). outcome updated. */
 struct ff_progress_args {
@@ -377,7 +263,8 @@ struct ff_progress_result {
   struct ff_memory *memory;
   uint8_t outcome;
 };
-FF_OPERATION(progress);
+FF_OPERATION(progress, .summary = "Reports the progress of a run", .class = "write",
+             .scopes = "work", .required = "handle", .outcomes = "updated");
 
 /* ---------------------------------------------------------------- ending */
 
@@ -392,29 +279,11 @@ struct ff_complete_args {
 struct ff_complete_result {
   struct ff_memory *memory;
   uint8_t outcome;
-  struct ff_id execution_id;
+  struct ff_id execution_id FF_ALWAYS;
   uint8_t public_state; /* completed */
 };
-FF_OPERATION(complete);
-
-/* complete by fence, or without one by source `operator_override` (L-34). source absent =
- * lease_holder. */
-struct ff_complete_execution_args {
-  uint32_t size;
-  struct ff_str execution_id;
-  struct ff_fence fence;
-  bool has_attempt_index;
-  uint32_t attempt_index;
-  struct ff_bytes result_payload;
-  struct ff_str result_encoding, source;
-};
-struct ff_complete_execution_result {
-  struct ff_memory *memory;
-  uint8_t outcome;
-  struct ff_id execution_id;
-  uint8_t public_state;
-};
-FF_OPERATION(complete_execution);
+FF_OPERATION(complete, .summary = "Completes a run and stores its result", .class = "write",
+             .scopes = "work", .required = "handle", .outcomes = "completed");
 
 struct ff_complete_item {
   struct ff_handle handle;
@@ -443,7 +312,8 @@ struct ff_complete_many_result {
   struct ff_memory *memory;
   struct ff_complete_slots slots;
 };
-FF_OPERATION(complete_many);
+FF_OPERATION(complete_many, .summary = "Completes up to 1,000 runs in one transaction",
+             .class = "write", .runs_in = "engine", .scopes = "work");
 
 /* complete, then claim_task in the same transaction. The completion stands even when nothing is found; an
  * error of the completion is the call's error and nothing is claimed. outcome: claimed, none. Does not wait. */
@@ -462,10 +332,13 @@ struct ff_complete_and_claim_args {
 struct ff_complete_and_claim_result {
   struct ff_memory *memory;
   uint8_t outcome;
-  struct ff_task task;
+  struct ff_task task FF_ALWAYS;
   struct ff_kept_steps kept;
 };
-FF_OPERATION(complete_and_claim);
+FF_OPERATION(complete_and_claim, .summary = "Completes a run and claims the next one",
+             .class = "composite", .runs_in = "engine", .scopes = "work", .credentials = "work",
+             .required = "handle lane_ids worker_id worker_instance_id lease_ttl_ms",
+             .outcomes = "claimed", .empty_outcomes = "none");
 
 /* Ends the attempt with a failure; the stored retry policy decides. outcome:
  * retry_scheduled, terminal_failed. */
@@ -483,26 +356,9 @@ struct ff_fail_result {
   int64_t delay_until;         /* of retry_scheduled */
   uint32_t next_attempt_index; /* of retry_scheduled */
 };
-FF_OPERATION(fail);
-
-/* fail by fence with an explicit retry policy (L-110, L-111): retry_policy_json is the
- * retry_policy of doc/reference/policies.md, empty = no retries. */
-struct ff_fail_execution_args {
-  uint32_t size;
-  struct ff_str execution_id;
-  struct ff_fence fence;
-  bool has_attempt_index;
-  uint32_t attempt_index;
-  struct ff_str failure_reason, failure_category, retry_policy_json, next_attempt_policy_json,
-      source;
-};
-struct ff_fail_execution_result {
-  struct ff_memory *memory;
-  uint8_t outcome;
-  int64_t delay_until;
-  uint32_t next_attempt_index;
-};
-FF_OPERATION(fail_execution);
+FF_OPERATION(fail, .summary = "Fails an attempt; the retry policy decides what follows",
+             .class = "write", .scopes = "work", .required = "handle",
+             .outcomes = "retry_scheduled terminal_failed");
 
 struct ff_fail_item {
   struct ff_handle handle;
@@ -532,7 +388,8 @@ struct ff_fail_many_result {
   struct ff_memory *memory;
   struct ff_fail_slots slots;
 };
-FF_OPERATION(fail_many);
+FF_OPERATION(fail_many, .summary = "Fails up to 1,000 attempts in one transaction",
+             .class = "write", .runs_in = "engine", .scopes = "work");
 
 /* The worker gives up for good (L-125). outcome cancelled. */
 struct ff_cancel_args {
@@ -544,7 +401,8 @@ struct ff_cancel_result {
   struct ff_memory *memory;
   uint8_t outcome;
 };
-FF_OPERATION(cancel);
+FF_OPERATION(cancel, .summary = "Cancels a run as the worker that holds its lease",
+             .class = "write", .scopes = "work", .required = "handle", .outcomes = "cancelled");
 
 /* The worker gives the execution back until a time; the same attempt goes on later (L-120 …
  * L-123). outcome delayed. */
@@ -557,7 +415,9 @@ struct ff_delay_result {
   struct ff_memory *memory;
   uint8_t outcome, public_state;
 };
-FF_OPERATION(delay);
+FF_OPERATION(delay, .summary = "Releases a run until a given time, keeping its attempt",
+             .class = "write", .scopes = "work", .required = "handle delay_until",
+             .outcomes = "delayed");
 
 /* The worker waits for the flow's children; the same attempt goes on when they are done (L-122).
  * Without unfinished children it is eligible at once. outcome moved. */
@@ -569,7 +429,8 @@ struct ff_wait_children_result {
   struct ff_memory *memory;
   uint8_t outcome, public_state;
 };
-FF_OPERATION(wait_children);
+FF_OPERATION(wait_children, .summary = "Releases a run until its children in the flow finish",
+             .class = "write", .scopes = "work", .required = "handle", .outcomes = "moved");
 
 /* Cancels an execution in any non-terminal state. source: operator_override (default), flow_cascade,
  * system_timeout need no fence; lease_holder and custom sources need it while it is active. outcome cancelled, also
@@ -586,10 +447,12 @@ struct ff_cancel_execution_args {
 struct ff_cancel_execution_result {
   struct ff_memory *memory;
   uint8_t outcome;
-  struct ff_id execution_id;
+  struct ff_id execution_id FF_ALWAYS;
   uint8_t public_state;
 };
-FF_OPERATION(cancel_execution);
+FF_OPERATION(cancel_execution, .summary = "Cancels a run that has not finished", .class = "write",
+             .scopes = "submit", .audit = "always", .required = "execution_id",
+             .outcomes = "cancelled cancellation_scheduled");
 
 /* ---------------------------------------------------------------- losing the lease, reclaim */
 
@@ -607,52 +470,9 @@ struct ff_revoke_lease_result {
   uint64_t lease_epoch;
   struct ff_str reason;
 };
-FF_OPERATION(revoke_lease);
-
-/* Grants a worker the right to reclaim a lost lease. outcome: granted, not_reclaimable
- * (detail), reclaim_cap_exceeded (reclaim_count; the execution has failed). Errors:
- * execution_not_found, grant_already_exists, invalid_capabilities. */
-struct ff_issue_reclaim_grant_args {
-  uint32_t size;
-  struct ff_str execution_id, worker_id, worker_instance_id, lane_id, capability_hash;
-  uint64_t grant_ttl_ms; /* 1..60,000 */
-  struct ff_str route_snapshot_json, admission_summary;
-  struct ff_strs worker_capabilities;
-  bool has_max_reclaim_count;
-  uint32_t max_reclaim_count; /* of work without a policy; 5 unless given */
-};
-struct ff_issue_reclaim_grant_result {
-  struct ff_memory *memory;
-  uint8_t outcome;
-  struct ff_id execution_id;
-  struct ff_str partition_key, grant_key, lane_id, detail;
-  int64_t expires_at_ms;
-  uint32_t reclaim_count;
-};
-FF_OPERATION(issue_reclaim_grant);
-
-/* Takes over a lost lease under a reclaim grant with a new attempt. outcome: claimed,
- * not_reclaimable (detail), reclaim_cap_exceeded (reclaim_count), grant_not_found. Errors:
- * execution_not_found, invalid_input. */
-struct ff_reclaim_execution_args {
-  uint32_t size;
-  struct ff_str execution_id, worker_id, worker_instance_id, lane_id, capability_hash, lease_id;
-  uint64_t lease_ttl_ms;
-  struct ff_str attempt_id, attempt_policy_json;
-  bool has_max_reclaim_count;
-  uint32_t max_reclaim_count; /* of work without a policy; 5 unless given */
-  struct ff_str old_worker_instance_id; /* advisory */
-  uint32_t current_attempt_index;       /* advisory */
-};
-struct ff_reclaim_execution_result {
-  struct ff_memory *memory;
-  uint8_t outcome;
-  struct ff_id execution_id;
-  struct ff_claimed claimed;
-  struct ff_str detail;
-  uint32_t reclaim_count;
-};
-FF_OPERATION(reclaim_execution);
+FF_OPERATION(revoke_lease, .summary = "Revokes the lease that a worker holds on a run",
+             .class = "write", .scopes = "admin", .credentials = "admin", .audit = "always",
+             .required = "execution_id", .outcomes = "revoked already_satisfied");
 
 /* Marks a due lease expired (L-130, L-64). outcome: marked_expired, already_satisfied (reason).
  * Never an error for state. */
@@ -665,7 +485,10 @@ struct ff_mark_lease_expired_if_due_result {
   uint8_t outcome;
   struct ff_str reason;
 };
-FF_OPERATION(mark_lease_expired_if_due);
+FF_OPERATION(mark_lease_expired_if_due,
+             .summary = "Marks a lease as expired if its expiry time has passed", .class = "write",
+             .scopes = "admin", .audit = "always", .required = "execution_id",
+             .outcomes = "already_satisfied", .empty_outcomes = "marked_expired");
 
 /* Returns a lease lost for the configured delay to the queue. Work whose lease expired a second time waits
  * for a while more, which grows with each time, so that work that kills its workers and what they held
@@ -681,23 +504,27 @@ struct ff_auto_reclaim_result {
   uint32_t reclaim_count;
   struct ff_str detail;
 };
-FF_OPERATION(auto_reclaim);
+FF_OPERATION(auto_reclaim, .summary = "Returns a run whose lease was lost to its queue",
+             .class = "write", .scopes = "admin", .audit = "always", .required = "execution_id",
+             .outcomes = "not_reclaimable reclaim_cap_exceeded reclaimed not_due");
 
 /* Applies a due attempt timeout or execution deadline (L-149 … L-150a). outcome: expired
  * (from_phase), retry_scheduled, not_due, already_terminal, not_found. */
 struct ff_expire_execution_args {
   uint32_t size;
   struct ff_str execution_id;
-  uint8_t phase; /* enum ff_expire_phase */
+  uint8_t phase FF_ENUM(expire_phase);
 };
 struct ff_expire_execution_result {
   struct ff_memory *memory;
   uint8_t outcome;
-  uint8_t from_phase; /* enum ff_lifecycle_phase */
+  uint8_t from_phase FF_ENUM(lifecycle_phase);
   int64_t delay_until;
   uint32_t next_attempt_index;
 };
-FF_OPERATION(expire_execution);
+FF_OPERATION(expire_execution, .summary = "Enforces an attempt timeout or deadline that has passed",
+             .class = "write", .scopes = "admin", .audit = "always", .required = "execution_id",
+             .outcomes = "retry_scheduled not_due expired already_terminal not_found");
 
 /* Makes a due delayed execution eligible (L-148). outcome: promoted, not_yet_due, cleaned
  * (reason: not_found, not_runnable, not_delayed). */
@@ -710,7 +537,9 @@ struct ff_promote_delayed_result {
   uint8_t outcome;
   struct ff_str reason;
 };
-FF_OPERATION(promote_delayed);
+FF_OPERATION(promote_delayed, .summary = "Makes a delayed run ready once its delay has passed",
+             .class = "write", .scopes = "admin", .audit = "always", .required = "execution_id",
+             .outcomes = "cleaned", .empty_outcomes = "promoted not_yet_due");
 
 /* ---------------------------------------------------------------- operator changes */
 
@@ -724,9 +553,10 @@ struct ff_change_priority_args {
 struct ff_change_priority_result {
   struct ff_memory *memory;
   uint8_t outcome;
-  struct ff_id execution_id;
+  struct ff_id execution_id FF_ALWAYS;
 };
-FF_OPERATION(change_priority);
+FF_OPERATION(change_priority, .summary = "Changes the priority of a run", .class = "write",
+             .scopes = "submit", .required = "execution_id", .outcomes = "changed");
 
 /* Runs an ended execution again with fresh retry and reclaim budgets. outcome replayed. Its steps (step.h)
  * are kept when they were good; failed ones are cleared and run again. When others were begun behind a failed one (a
@@ -746,7 +576,9 @@ struct ff_replay_execution_result {
   struct ff_memory *memory;
   uint8_t outcome, public_state;
 };
-FF_OPERATION(replay_execution);
+FF_OPERATION(replay_execution, .summary = "Retries a failed run or reruns a finished one",
+             .class = "write", .scopes = "operate", .audit = "always", .required = "execution_id",
+             .outcomes = "replayed");
 
 /* Removes ended executions whose retention is over, oldest first. lane empty = every lane;
  * namespace absent = any. outcome ok, count = how many were removed. */
@@ -754,8 +586,8 @@ struct ff_trim_retention_args {
   uint32_t size;
   struct ff_str partition; /* `{fp:N}`; absent = all */
   struct ff_str lane_id;
-  int64_t retention_ms; /* for executions without an override; 0 = the configured one */
-  uint32_t batch_size;  /* 0 = 20; at most 1,000 */
+  int64_t retention_ms FF_DURATION;             /* for executions without an override; 0 = the configured one */
+  uint32_t batch_size;                          /* 0 = 20; at most 1,000 */
   struct ff_str namespace_, tag_key, tag_value; /* only what has this tag; no value: any */
 };
 struct ff_trim_retention_result {
@@ -763,7 +595,9 @@ struct ff_trim_retention_result {
   uint8_t outcome;
   uint32_t count;
 };
-FF_OPERATION(trim_retention);
+FF_OPERATION(trim_retention, .summary = "Deletes finished runs whose retention period has passed",
+             .class = "composite", .runs_in = "engine", .scopes = "admin", .audit = "always",
+             .outcomes = "ok");
 
 #ifdef __cplusplus
 }

@@ -46,7 +46,9 @@ struct ff_set_limit_result {
   struct ff_memory *memory;
   uint8_t outcome;
 };
-FF_OPERATION(set_limit);
+FF_OPERATION(set_limit, .summary = "Creates or changes a named concurrency or rate limit",
+             .class = "write", .scopes = "admin", .audit = "always", .required = "limit",
+             .outcomes = "created updated already_satisfied");
 
 /*
  * Deletes the definition of a limit, which unblocks the runs that are waiting for it.
@@ -63,10 +65,11 @@ struct ff_delete_limit_result {
   struct ff_memory *memory;
   uint8_t outcome;
 };
-FF_OPERATION(delete_limit);
+FF_OPERATION(delete_limit, .summary = "Deletes a named limit", .class = "write", .scopes = "admin",
+             .audit = "always", .required = "limit", .outcomes = "already_satisfied deleted");
 
 struct ff_limit {
-  struct ff_str limit;
+  struct ff_str limit FF_ALWAYS;
   bool defined; /* defined by its own name or by `name:*`; false = runs name the limit, but it restricts nothing */
   bool inherited; /* its bounds are those of `name:*` */
   uint32_t max_running, max_open; /* 0 = unlimited */
@@ -96,7 +99,8 @@ struct ff_list_limits_result {
   struct ff_limits limits;
   struct ff_str next_cursor; /* absent = the last page */
 };
-FF_OPERATION(list_limits);
+FF_OPERATION(list_limits, .summary = "Lists named limits and their current usage", .class = "read",
+             .scopes = "read");
 
 /*
  * Sets the weight of a share: the number of turns that it gets for each turn of a share with the default weight.
@@ -114,7 +118,9 @@ struct ff_set_share_result {
   struct ff_memory *memory;
   uint8_t outcome;
 };
-FF_OPERATION(set_share);
+FF_OPERATION(set_share, .summary = "Sets the weight of a share in fair scheduling",
+             .class = "write", .scopes = "admin", .audit = "always", .required = "lane_id weight",
+             .outcomes = "updated");
 
 #ifdef __cplusplus
 }

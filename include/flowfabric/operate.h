@@ -13,7 +13,7 @@ extern "C" {
 
 /* Runs that have the same status, task, queue, error type and throttling limit. */
 struct ff_run_group {
-  uint8_t status; /* enum ff_run_status */
+  uint8_t status FF_ENUM(run_status);
   struct ff_str task, queue, error_type, throttled_by;
   uint32_t count;
   uint32_t children;            /* how many of them have a parent */
@@ -42,7 +42,8 @@ struct ff_count_runs_result {
   struct ff_run_groups groups;
   struct ff_strs more; /* the statuses that may have more runs than were counted */
 };
-FF_OPERATION(count_runs);
+FF_OPERATION(count_runs, .summary = "Counts runs by status, task, queue and error type",
+             .class = "read", .scopes = "read");
 
 /* In kept_steps, all steps with this name. In repeated_steps, one step. */
 struct ff_planned_step {
@@ -90,7 +91,8 @@ struct ff_preview_retry_result {
   struct ff_planned_runs runs;
   bool more; /* more runs would run again than are listed */
 };
-FF_OPERATION(preview_retry);
+FF_OPERATION(preview_retry, .summary = "Reports which steps a retry would keep and repeat",
+             .class = "read", .scopes = "read", .required = "execution_id");
 
 /*
  * Ends the backoff of a run whose status is `retrying`, and of its steps. The attempt counts as usual.
@@ -107,13 +109,15 @@ struct ff_retry_now_result {
   struct ff_memory *memory;
   uint8_t outcome;
 };
-FF_OPERATION(retry_now);
+FF_OPERATION(retry_now, .summary = "Ends the backoff of a run that is retrying", .class = "write",
+             .scopes = "operate", .audit = "always", .required = "execution_id",
+             .outcomes = "promoted");
 
 #define FF_STEP_INPUT_MAX 65536 /* bytes */
 struct ff_step_attempt {
-  uint32_t attempt; /* from 0 */
-  uint8_t status;   /* enum ff_history_state: completed, failed or timed_out */
-  bool superseded;  /* it was the step's outcome until a retry of the run cleared the step */
+  uint32_t attempt;                      /* from 0 */
+  uint8_t status FF_ENUM(history_state); /* completed, failed or timed_out */
+  bool superseded;                       /* it was the step's outcome until a retry of the run cleared the step */
   int64_t started_at, finished_at;
   struct ff_str error_type, error_message; /* the message is cut to 4 KiB */
   struct ff_bytes result;                  /* absent above 64 KiB */
@@ -141,7 +145,8 @@ struct ff_list_step_attempts_result {
   struct ff_bytes input;
   struct ff_step_attempts attempts;
 };
-FF_OPERATION(list_step_attempts);
+FF_OPERATION(list_step_attempts, .summary = "Lists the earlier attempts of a step", .class = "read",
+             .scopes = "read", .required = "execution_id name");
 
 struct ff_approval {
   struct ff_id execution_id;
@@ -172,7 +177,8 @@ struct ff_list_approvals_result {
   struct ff_approvals approvals;
   bool more;
 };
-FF_OPERATION(list_approvals);
+FF_OPERATION(list_approvals, .summary = "Lists pending or answered approvals", .class = "read",
+             .scopes = "read");
 
 #ifdef __cplusplus
 }

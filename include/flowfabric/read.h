@@ -16,9 +16,9 @@ extern "C" {
 
 /* A summary of one execution, as listings and describe give it (RC-31, RC-32). */
 struct ff_execution {
-  struct ff_id execution_id;
+  struct ff_id execution_id FF_ALWAYS;
   uint64_t version; /* counts the operations on it; wait_execution takes it */
-  struct ff_str namespace_, lane_id, execution_kind, creator_identity;
+  struct ff_str namespace_, lane_id FF_ALWAYS, execution_kind, creator_identity;
   int32_t priority;
   uint8_t lifecycle_phase, ownership_state, eligibility_state, blocking_reason, terminal_outcome,
       attempt_state, public_state;
@@ -60,14 +60,14 @@ struct ff_pending_approvals {
 };
 /* What the SDKs and the command line show of a run besides its ff_execution. */
 struct ff_run_details {
-  uint8_t status;    /* enum ff_run_status */
+  uint8_t status FF_ENUM(run_status);
   struct ff_str key; /* its idempotency key */
   struct ff_id parent;
   struct ff_str queue; /* its task's queue if it was submitted without one, else its lane_id */
-  struct ff_str definition, trace;         /* as in submit */
+  struct ff_str definition, trace; /* as in submit */
   struct ff_str error_type, error_message; /* of the last failed attempt */
-  struct ff_str error_details;             /* JSON */
-  struct ff_pending_approvals approvals;   /* the oldest 100 */
+  struct ff_str error_details FF_JSON; /* JSON */
+  struct ff_pending_approvals approvals FF_OMIT_EMPTY; /* the oldest 100 */
   /* If the run failed or is retrying because of a step or child: that step, and the original error's type and first
    * line. */
   struct ff_str step_name, step_key, cause_type, cause_message;
@@ -92,9 +92,11 @@ struct ff_describe_execution_args {
 struct ff_describe_execution_result {
   struct ff_memory *memory;
   uint8_t outcome;
-  struct ff_execution execution;
+  struct ff_execution execution FF_ALWAYS;
 };
-FF_OPERATION(describe_execution);
+FF_OPERATION(describe_execution, .summary = "Returns the full details of a run", .class = "read",
+             .scopes = "read", .credentials = "work", .required = "execution_id", .outcomes = "ok",
+             .empty_outcomes = "none");
 
 /* The public state alone (L-162). outcome: ok, none. */
 struct ff_read_execution_state_args {
@@ -106,7 +108,8 @@ struct ff_read_execution_state_result {
   uint8_t outcome;
   uint8_t public_state;
 };
-FF_OPERATION(read_execution_state);
+FF_OPERATION(read_execution_state, .summary = "Returns the state of a run", .class = "read",
+             .scopes = "read", .required = "execution_id", .outcomes = "none ok");
 
 /* The whole state vector; the three times are decimal text (L-162, RC-31). outcome: ok, none. */
 struct ff_read_execution_info_args {
@@ -126,7 +129,8 @@ struct ff_read_execution_info_result {
   struct ff_id flow_id;
   struct ff_str blocking_detail;
 };
-FF_OPERATION(read_execution_info);
+FF_OPERATION(read_execution_info, .summary = "Returns the state, timestamps and attempt of a run",
+             .class = "read", .scopes = "read", .required = "execution_id", .outcomes = "none ok");
 
 /* The input, kind and tags that the worker of an execution is given (L-164). Missing: invalid_input
  * `read_execution_context: execution not found: <id>`. */
@@ -140,7 +144,8 @@ struct ff_read_execution_context_result {
   struct ff_str payload_encoding, execution_kind;
   struct ff_pairs tags;
 };
-FF_OPERATION(read_execution_context);
+FF_OPERATION(read_execution_context, .summary = "Returns the input, task name and tags of a run",
+             .class = "read", .scopes = "read", .required = "execution_id");
 
 /* The index of the latest attempt (L-165). Missing: invalid_input naming the operation. */
 struct ff_read_current_attempt_index_args {
@@ -151,7 +156,9 @@ struct ff_read_current_attempt_index_result {
   struct ff_memory *memory;
   uint32_t index;
 };
-FF_OPERATION(read_current_attempt_index);
+FF_OPERATION(read_current_attempt_index,
+             .summary = "Returns the zero-based index of the current attempt", .class = "read",
+             .scopes = "read", .required = "execution_id");
 
 /* How many attempts there were (L-165). Missing: invalid_input naming the operation. */
 struct ff_read_total_attempt_count_args {
@@ -162,14 +169,15 @@ struct ff_read_total_attempt_count_result {
   struct ff_memory *memory;
   uint32_t count;
 };
-FF_OPERATION(read_total_attempt_count);
+FF_OPERATION(read_total_attempt_count, .summary = "Returns the number of attempts of a run",
+             .class = "read", .scopes = "read", .required = "execution_id");
 
 /* One attempt (RC-2). previous_attempt_index counts only with has_previous. */
 struct ff_attempt {
   uint32_t attempt_index;
-  struct ff_id attempt_id;
+  struct ff_id attempt_id FF_ALWAYS;
   uint8_t attempt_type;
-  uint8_t attempt_state; /* enum ff_attempt_lifecycle */
+  uint8_t attempt_state FF_ENUM(attempt_lifecycle);
   int64_t created_at, started_at, ended_at, suspended_at, resumed_at;
   struct ff_str suspension_id;
   struct ff_id lease_id;
@@ -195,7 +203,9 @@ struct ff_list_attempts_result {
   struct ff_attempts attempts;
   uint32_t current_attempt_index, total_attempt_count; /* as the two reads above */
 };
-FF_OPERATION(list_attempts);
+FF_OPERATION(list_attempts, .summary = "Lists the attempts of a run", .class = "read",
+             .scopes = "read", .credentials = "work", .required = "execution_id",
+             .outcomes = "none ok");
 
 /* The result (L-166). outcome: ok (payload, possibly empty), none. */
 struct ff_get_execution_result_args {
@@ -208,7 +218,9 @@ struct ff_get_execution_result_result {
   struct ff_bytes payload;
   struct ff_str encoding;
 };
-FF_OPERATION(get_execution_result);
+FF_OPERATION(get_execution_result, .summary = "Returns the result of a run", .class = "read",
+             .scopes = "read", .required = "execution_id", .outcomes = "ok",
+             .empty_outcomes = "none");
 
 /* The named scalar fields as text; a name without a value is left out (L-167). Errors:
  * invalid_input `partition mismatch`. */
@@ -221,7 +233,9 @@ struct ff_read_exec_core_fields_result {
   struct ff_memory *memory;
   struct ff_pairs fields;
 };
-FF_OPERATION(read_exec_core_fields);
+FF_OPERATION(read_exec_core_fields, .summary = "Returns the named fields of a run as strings",
+             .class = "read", .scopes = "read", .credentials = "work",
+             .required = "partition execution_id");
 
 /* The namespace alone (L-168). outcome: ok, none. */
 struct ff_get_execution_namespace_args {
@@ -233,7 +247,9 @@ struct ff_get_execution_namespace_result {
   uint8_t outcome;
   struct ff_str namespace_;
 };
-FF_OPERATION(get_execution_namespace);
+FF_OPERATION(get_execution_namespace, .summary = "Returns the namespace of a run", .class = "read",
+             .scopes = "read", .required = "execution_id", .outcomes = "ok",
+             .empty_outcomes = "none");
 
 /* The executions of one partition in id order (L-175). limit 0 gives an empty page, above 1,000
  * acts as 1,000; next_cursor "" = last page. */
@@ -248,7 +264,8 @@ struct ff_list_executions_result {
   struct ff_executions executions;
   struct ff_str next_cursor;
 };
-FF_OPERATION(list_executions);
+FF_OPERATION(list_executions, .summary = "Lists the runs in a partition, ordered by ID",
+             .class = "read", .scopes = "read", .credentials = "work", .required = "partition");
 
 /* Executions by filter, in creation order or against it; all pages of a walk go the same way.
  * Absent members do not filter. Examines at most 10,000 executions a call, so a page may be short or
@@ -289,9 +306,10 @@ struct ff_query_executions_result {
   struct ff_memory *memory;
   struct ff_executions executions;
   struct ff_str next_cursor;
-  struct ff_run_details_list details; /* with_details: one for each execution, in the same order */
+  struct ff_run_details_list details FF_OMIT_EMPTY; /* with_details: one for each execution, in the same order */
 };
-FF_OPERATION(query_executions);
+FF_OPERATION(query_executions, .summary = "Lists runs by queue, task, state, tag, flow and time",
+             .class = "read", .scopes = "read", .credentials = "work");
 
 /* Executions in which all these words stand, the newest first: in kinds, lanes, keys, tags, namespaces and errors, and
  * with FF_SEARCH=payloads in inputs and results, too, unless they have the tag `ff.secret`. Large and small letters are
@@ -316,7 +334,8 @@ struct ff_search_result {
   uint64_t behind_ms;
   bool payloads;
 };
-FF_OPERATION(search);
+FF_OPERATION(search, .summary = "Searches runs for words", .class = "read", .runs_in = "engine",
+             .scopes = "read", .credentials = "work");
 
 /* Waits until the execution is terminal, or (until_change) its version differs from after_version.
  * Answers at once when it already is. timeout_ms at most 3,600,000. outcome: ok, none (does not
@@ -331,19 +350,21 @@ struct ff_wait_execution_args {
 struct ff_wait_execution_result {
   struct ff_memory *memory;
   uint8_t outcome;
-  struct ff_execution execution;
+  struct ff_execution execution FF_ALWAYS;
 };
-FF_OPERATION(wait_execution);
+FF_OPERATION(wait_execution, .summary = "Waits until a run finishes or changes", .class = "wait",
+             .runs_in = "engine", .scopes = "read", .credentials = "work",
+             .required = "execution_id", .outcomes = "ok timed_out", .empty_outcomes = "none");
 
 /* One event of an execution: what one operation did to it (RC-4, RC-20). */
 struct ff_event {
   uint64_t event_id;
   int64_t at;
-  struct ff_id execution_id;
+  struct ff_id execution_id FF_ALWAYS;
   struct ff_str namespace_;
-  uint8_t lease_event;    /* enum ff_lease_event, none = no lease part */
-  uint8_t completion;     /* enum ff_terminal_outcome, none = no completion part */
-  uint8_t operator_event; /* enum ff_operator_event */
+  uint8_t lease_event;                          /* enum ff_lease_event, none = no lease part */
+  uint8_t completion FF_ENUM(terminal_outcome); /* none = no completion part */
+  uint8_t operator_event;                       /* enum ff_operator_event */
   uint8_t revoked_by;
   struct ff_id lease_id;
   uint64_t lease_epoch;
@@ -351,10 +372,10 @@ struct ff_event {
   uint32_t attempt_index;
   struct ff_str worker_id, worker_instance_id, reason;
   int64_t expires_at;
-  struct ff_str tag_key, tag_value; /* tag attached */
-  struct ff_str details;            /* JSON */
-  uint8_t signal_delivery;          /* enum ff_signal_delivery, none = no signal part */
-  uint8_t observed_effect;          /* enum ff_signal_effect: what exactly the signal did */
+  struct ff_str tag_key, tag_value;               /* tag attached */
+  struct ff_str details;                          /* JSON */
+  uint8_t signal_delivery;                        /* enum ff_signal_delivery, none = no signal part */
+  uint8_t observed_effect FF_ENUM(signal_effect); /* what exactly the signal did */
   struct ff_id signal_id, waitpoint_id;
   struct ff_str source_identity; /* of the signal; absent when empty */
 };
@@ -376,7 +397,8 @@ struct ff_list_events_result {
   struct ff_events events;
   bool more;
 };
-FF_OPERATION(list_events);
+FF_OPERATION(list_events, .summary = "Lists the events of a run", .class = "read", .scopes = "read",
+             .credentials = "work", .required = "execution_id", .outcomes = "none ok");
 
 /* ---------------------------------------------------------------- tags
  * Keys match ^[a-z][a-z0-9_]*\.[a-z0-9_][a-z0-9_.]*$ , also for get: invalid_input `invalid tag
@@ -391,7 +413,8 @@ struct ff_set_execution_tag_result {
   struct ff_memory *memory;
   uint8_t outcome;
 };
-FF_OPERATION(set_execution_tag);
+FF_OPERATION(set_execution_tag, .summary = "Sets a tag on a run", .class = "write",
+             .scopes = "submit", .required = "execution_id key", .outcomes = "ok");
 
 /* All or nothing (L-173). count = how many tags were given. Errors: invalid_input (empty),
  * execution_not_found, invalid_tag_key. */
@@ -404,7 +427,8 @@ struct ff_set_execution_tags_result {
   struct ff_memory *memory;
   uint32_t count;
 };
-FF_OPERATION(set_execution_tags);
+FF_OPERATION(set_execution_tags, .summary = "Sets several tags on a run atomically",
+             .class = "write", .scopes = "submit", .required = "execution_id tags");
 
 /* outcome: ok, none (no such tag or execution). */
 struct ff_get_execution_tag_args {
@@ -416,7 +440,9 @@ struct ff_get_execution_tag_result {
   uint8_t outcome;
   struct ff_str value;
 };
-FF_OPERATION(get_execution_tag);
+FF_OPERATION(get_execution_tag, .summary = "Returns one tag of a run", .class = "read",
+             .scopes = "read", .required = "execution_id key", .outcomes = "ok",
+             .empty_outcomes = "none");
 
 /* outcome: ok, none. */
 struct ff_get_execution_tags_args {
@@ -428,7 +454,8 @@ struct ff_get_execution_tags_result {
   uint8_t outcome;
   struct ff_pairs tags;
 };
-FF_OPERATION(get_execution_tags);
+FF_OPERATION(get_execution_tags, .summary = "Returns all tags of a run", .class = "read",
+             .scopes = "read", .required = "execution_id", .outcomes = "none ok");
 
 #ifdef __cplusplus
 }

@@ -32,15 +32,17 @@ struct ff_describe_run_args {
 struct ff_describe_run_result {
   struct ff_memory *memory;
   uint8_t outcome;
-  struct ff_execution execution;
-  struct ff_run_details details;
+  struct ff_execution execution FF_ALWAYS;
+  struct ff_run_details details FF_ALWAYS;
   struct ff_bytes input_payload;
   struct ff_str payload_encoding;
   struct ff_bytes result_payload;
   struct ff_str result_encoding;
-  struct ff_run_ancestors ancestors; /* the nearest 16, ending with the parent */
+  struct ff_run_ancestors ancestors FF_OMIT_EMPTY; /* the nearest 16, ending with the parent */
 };
-FF_OPERATION(describe_run);
+FF_OPERATION(describe_run, .summary = "Returns a run with its status, input and result",
+             .class = "read", .scopes = "read", .credentials = "work", .required = "execution_id",
+             .outcomes = "ok", .empty_outcomes = "none");
 
 struct ff_submit_list {
   const struct ff_submit_args *items;
@@ -52,7 +54,7 @@ struct ff_submit_slot {
   uint8_t outcome; /* created, duplicate */
   struct ff_id execution_id;
   uint8_t public_state;
-  uint8_t status; /* enum ff_run_status */
+  uint8_t status FF_ENUM(run_status);
 };
 struct ff_submit_slots {
   const struct ff_submit_slot *items;
@@ -68,7 +70,8 @@ struct ff_submit_many_result {
   struct ff_memory *memory;
   struct ff_submit_slots slots;
 };
-FF_OPERATION(submit_many);
+FF_OPERATION(submit_many, .summary = "Submits up to 1,000 runs in one transaction",
+             .class = "composite", .runs_in = "engine", .scopes = "submit");
 
 #ifdef __cplusplus
 }

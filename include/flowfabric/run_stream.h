@@ -38,7 +38,8 @@ struct ff_emit_events_result {
   uint32_t appended;          /* how many of `values` were new */
   struct ff_str cancel_asked; /* as in save_step */
 };
-FF_OPERATION(emit_events);
+FF_OPERATION(emit_events, .summary = "Appends events to the stream of a run", .class = "write",
+             .scopes = "work", .required = "handle");
 
 struct ff_stream_event {
   uint64_t id; /* consecutive, from 1 */
@@ -62,15 +63,16 @@ struct ff_read_run_stream_args {
   uint64_t after;
   uint32_t limit;
   uint64_t max_wait_ms;
-  struct ff_str run_token;
+  struct ff_str run_token FF_SECRET;
 };
 struct ff_read_run_stream_result {
   struct ff_memory *memory;
   struct ff_stream_events events;
   bool ended;
-  uint8_t status; /* enum ff_run_status */
+  uint8_t status FF_ENUM(run_status);
 };
-FF_OPERATION(read_run_stream);
+FF_OPERATION(read_run_stream, .summary = "Reads the stream of a run, waiting for new events",
+             .class = "wait", .scopes = "read", .required = "execution_id");
 
 /* Creates a token that grants read access to the stream and the status of one run. It is signed with
  * the current secret for waitpoint tokens, and is not stored. It stops working after ttl_ms (default
@@ -83,10 +85,12 @@ struct ff_create_run_token_args {
 };
 struct ff_create_run_token_result {
   struct ff_memory *memory;
-  struct ff_str run_token;
+  struct ff_str run_token FF_SECRET;
   int64_t expires_at;
 };
-FF_OPERATION(create_run_token);
+FF_OPERATION(create_run_token, .summary = "Creates a token that can read the stream of one run",
+             .class = "write", .scopes = "read", .credentials = "caller",
+             .required = "execution_id");
 
 #ifdef __cplusplus
 }

@@ -12,7 +12,7 @@ extern "C" {
 #endif
 
 struct ff_execution_ref {
-  struct ff_id execution_id;
+  struct ff_id execution_id FF_ALWAYS;
 };
 struct ff_execution_refs {
   const struct ff_execution_ref *items;
@@ -31,7 +31,8 @@ struct ff_scan_eligible_executions_result {
   struct ff_memory *memory;
   struct ff_execution_refs executions;
 };
-FF_OPERATION(scan_eligible_executions);
+FF_OPERATION(scan_eligible_executions, .summary = "Lists the ready runs in a queue, in claim order",
+             .class = "read", .scopes = "read", .required = "lane_id");
 
 /* Grants an eligible execution to a worker (S-10 … S-19). outcome granted. Errors: execution_not_found,
  * execution_not_eligible, grant_already_exists, execution_not_in_eligible_set, invalid_capabilities,
@@ -39,18 +40,21 @@ FF_OPERATION(scan_eligible_executions);
 struct ff_issue_claim_grant_args {
   uint32_t size;
   struct ff_str execution_id, lane_id, worker_id, worker_instance_id, capability_hash,
-      route_snapshot_json, admission_summary;
+      route_snapshot_json FF_JSON, admission_summary;
   struct ff_strs worker_capabilities;
   uint64_t grant_ttl_ms; /* 1..60,000 */
 };
 struct ff_issue_claim_grant_result {
   struct ff_memory *memory;
   uint8_t outcome;
-  struct ff_id execution_id;
-  struct ff_str partition_key, grant_key;
+  struct ff_id execution_id FF_ALWAYS;
+  struct ff_str partition_key FF_ALWAYS, grant_key FF_ALWAYS;
   int64_t expires_at_ms;
 };
-FF_OPERATION(issue_claim_grant);
+FF_OPERATION(issue_claim_grant, .summary = "Allows a worker to claim a specific run",
+             .class = "write", .scopes = "admin", .credentials = "admin", .audit = "always",
+             .required = "execution_id lane_id worker_id worker_instance_id grant_ttl_ms",
+             .outcomes = "granted", .compatibility = "grants");
 
 /* The claim cycle of a scheduler: grants the first eligible execution the worker covers.
  * outcome: granted, no_work. */
@@ -67,7 +71,10 @@ struct ff_claim_for_worker_result {
   struct ff_str partition_key, grant_key;
   int64_t expires_at_ms;
 };
-FF_OPERATION(claim_for_worker);
+FF_OPERATION(claim_for_worker, .summary = "Grants a worker the next run that it can execute",
+             .class = "composite", .scopes = "work", .credentials = "work",
+             .required = "lane_id worker_id worker_instance_id grant_ttl_ms",
+             .outcomes = "granted no_work", .compatibility = "grants");
 
 /* Keeps an execution from workers until what it needs is there (S-20 … S-22). outcome: blocked, rejected (message:
  * invalid_blocking_reason, execution_not_found, execution_not_active, execution_not_eligible). */
@@ -78,10 +85,12 @@ struct ff_block_execution_for_admission_args {
 struct ff_block_execution_for_admission_result {
   struct ff_memory *memory;
   uint8_t outcome;
-  struct ff_id execution_id;
+  struct ff_id execution_id FF_ALWAYS;
   struct ff_str reason, message;
 };
-FF_OPERATION(block_execution_for_admission);
+FF_OPERATION(block_execution_for_admission, .summary = "Blocks a run because of a budget or quota",
+             .class = "write", .scopes = "admin", .audit = "always", .required = "execution_id",
+             .outcomes = "blocked rejected", .compatibility = "grants");
 
 /* The same for the reason of a scheduler (L-152, L-153). outcome: blocked, rejected (message). */
 struct ff_block_route_args {
@@ -91,10 +100,12 @@ struct ff_block_route_args {
 struct ff_block_route_result {
   struct ff_memory *memory;
   uint8_t outcome;
-  struct ff_id execution_id;
+  struct ff_id execution_id FF_ALWAYS;
   struct ff_str message;
 };
-FF_OPERATION(block_route);
+FF_OPERATION(block_route, .summary = "Blocks a run that no worker has the capabilities for",
+             .class = "write", .scopes = "admin", .audit = "always", .required = "execution_id",
+             .outcomes = "blocked rejected", .compatibility = "grants");
 
 /* Lifts a budget, quota or route block (FU-1 … FU-5). outcome unblocked. Errors:
  * invalid_blocking_reason, execution_not_found, execution_not_eligible. */
@@ -106,7 +117,9 @@ struct ff_unblock_execution_result {
   struct ff_memory *memory;
   uint8_t outcome;
 };
-FF_OPERATION(unblock_execution);
+FF_OPERATION(unblock_execution, .summary = "Removes a budget, quota or routing block from a run",
+             .class = "write", .scopes = "admin", .audit = "always",
+             .required = "execution_id expected_blocking_reason", .outcomes = "unblocked");
 
 /* Keeps an eligible execution from workers until release_hold (S-26). reason absent = paused_by_operator.
  * outcome: held, already_held. Errors: invalid_blocking_reason, execution_not_found, execution_not_eligible. */
@@ -117,10 +130,12 @@ struct ff_place_hold_args {
 struct ff_place_hold_result {
   struct ff_memory *memory;
   uint8_t outcome;
-  struct ff_id execution_id;
+  struct ff_id execution_id FF_ALWAYS;
   struct ff_str reason;
 };
-FF_OPERATION(place_hold);
+FF_OPERATION(place_hold, .summary = "Puts a run on hold so that workers cannot claim it",
+             .class = "write", .scopes = "admin", .audit = "always", .required = "execution_id",
+             .outcomes = "held already_held");
 
 /* Gives it back to them (S-25). outcome released. Errors: invalid_blocking_reason, execution_not_found,
  * execution_not_eligible. */
@@ -131,13 +146,15 @@ struct ff_release_hold_args {
 struct ff_release_hold_result {
   struct ff_memory *memory;
   uint8_t outcome;
-  struct ff_id execution_id;
+  struct ff_id execution_id FF_ALWAYS;
 };
-FF_OPERATION(release_hold);
+FF_OPERATION(release_hold, .summary = "Releases a run from a hold", .class = "write",
+             .scopes = "admin", .audit = "always", .required = "execution_id",
+             .outcomes = "released");
 
 struct ff_lane {
-  struct ff_str lane_id;
-  uint8_t state; /* enum ff_lane_state */
+  struct ff_str lane_id FF_ALWAYS;
+  uint8_t state FF_ENUM(lane_state);
   int64_t registered_at_ms;
   struct ff_str registered_by;
 };
@@ -157,7 +174,7 @@ struct ff_list_lanes_result {
   struct ff_lanes lanes;
   struct ff_str next_cursor;
 };
-FF_OPERATION(list_lanes);
+FF_OPERATION(list_lanes, .summary = "Lists all queues", .class = "read", .scopes = "read");
 
 /* outcome: ok, none. */
 struct ff_describe_lane_args {
@@ -167,9 +184,10 @@ struct ff_describe_lane_args {
 struct ff_describe_lane_result {
   struct ff_memory *memory;
   uint8_t outcome;
-  struct ff_lane lane;
+  struct ff_lane lane FF_ALWAYS;
 };
-FF_OPERATION(describe_lane);
+FF_OPERATION(describe_lane, .summary = "Returns the state of a queue", .class = "read",
+             .scopes = "read", .required = "lane_id", .outcomes = "ok", .empty_outcomes = "none");
 
 /* Whether a lane takes work and gives it to workers (LN-10 … LN-13). outcome: set (previous_state), already_set.
  * Errors: lane_not_found, invalid_input (unknown state word). */
@@ -180,10 +198,12 @@ struct ff_set_lane_state_args {
 struct ff_set_lane_state_result {
   struct ff_memory *memory;
   uint8_t outcome;
-  struct ff_str lane_id;
-  uint8_t state, previous_state;
+  struct ff_str lane_id FF_ALWAYS;
+  uint8_t state FF_ENUM(lane_state), previous_state FF_ENUM(lane_state);
 };
-FF_OPERATION(set_lane_state);
+FF_OPERATION(set_lane_state, .summary = "Pauses, drains, disables or resumes a queue",
+             .class = "write", .scopes = "operate", .audit = "always", .required = "lane_id state",
+             .outcomes = "set already_set");
 
 /* Adds a lane to the registry (LN-2); create_execution does it by itself. outcome: registered,
  * already_registered. */
@@ -197,7 +217,8 @@ struct ff_register_lane_result {
   struct ff_memory *memory;
   uint8_t outcome;
 };
-FF_OPERATION(register_lane);
+FF_OPERATION(register_lane, .summary = "Registers a queue", .class = "write", .scopes = "admin",
+             .audit = "always", .required = "lane_id", .outcomes = "registered already_registered");
 
 /* ---------------------------------------------------------------- administration */
 
@@ -211,7 +232,8 @@ struct ff_ping_result {
   struct ff_memory *memory;
   uint8_t outcome; /* ok */
 };
-FF_OPERATION(ping);
+FF_OPERATION(ping, .summary = "Checks that the store is reachable", .class = "read",
+             .scopes = "read", .outcomes = "ok");
 
 /* The store's clock (L-168). */
 struct ff_server_time_ms_args {
@@ -221,7 +243,8 @@ struct ff_server_time_ms_result {
   struct ff_memory *memory;
   int64_t now_ms;
 };
-FF_OPERATION(server_time_ms);
+FF_OPERATION(server_time_ms, .summary = "Returns the current time of the store's clock",
+             .class = "read", .scopes = "any");
 
 /* Describes this instance and the flagged operations that it offers, as name and "true" or "false"
  * (CP-2 … CP-5). No I/O. */
@@ -230,13 +253,14 @@ struct ff_capabilities_args {
 };
 struct ff_capabilities_result {
   struct ff_memory *memory;
-  struct ff_str family, version, stage;
+  struct ff_str family FF_ALWAYS, version FF_ALWAYS, stage FF_ALWAYS;
   struct ff_pairs supports;
   /* On PostgreSQL, the schema of the SQL function `submit`, and the database's OID followed by `@` and the cluster's
    * system identifier if the engine's role may read it. */
   struct ff_str sql_schema, database_id;
 };
-FF_OPERATION(capabilities);
+FF_OPERATION(capabilities, .summary = "Returns the engine's identity and supported features",
+             .class = "admin", .runs_in = "engine", .scopes = "any");
 
 /* Brings the schema up to date (CP-7); ff_open has done it already. outcome: applied, none. */
 struct ff_prepare_args {
@@ -245,9 +269,11 @@ struct ff_prepare_args {
 struct ff_prepare_result {
   struct ff_memory *memory;
   uint8_t outcome;
-  struct ff_str description;
+  struct ff_str description FF_ALWAYS;
 };
-FF_OPERATION(prepare);
+FF_OPERATION(prepare, .summary = "Upgrades the schema of the store", .class = "admin",
+             .runs_in = "engine", .scopes = "admin", .audit = "always", .outcomes = "applied",
+             .empty_outcomes = "none");
 
 /* The deployment's fixed facts and this instance's settings as name and value (U-72). */
 struct ff_read_config_args {
@@ -257,10 +283,11 @@ struct ff_read_config_result {
   struct ff_memory *memory;
   struct ff_pairs config;
 };
-FF_OPERATION(read_config);
+FF_OPERATION(read_config, .summary = "Returns the settings of the deployment and of this engine",
+             .class = "read", .runs_in = "engine", .scopes = "read");
 
 struct ff_scanner {
-  struct ff_str name;
+  struct ff_str name FF_ALWAYS;
   uint64_t interval_ms; /* of the fallback sweep; due work does not wait for it. 0 = does not run here (CF-40) */
   uint64_t cycles, processed, errors;
   int64_t last_started_at;
@@ -277,7 +304,8 @@ struct ff_list_scanners_result {
   struct ff_memory *memory;
   struct ff_scanners scanners;
 };
-FF_OPERATION(list_scanners);
+FF_OPERATION(list_scanners, .summary = "Lists the background scanners and their statistics",
+             .class = "admin", .runs_in = "engine", .scopes = "read");
 
 /* Runs one cycle of a scanner now, also in an engine without scanners. name empty = all but those that
  * an interval of 0 has turned off. Errors:
@@ -290,7 +318,8 @@ struct ff_run_scanner_result {
   struct ff_memory *memory;
   uint32_t processed, errors;
 };
-FF_OPERATION(run_scanner);
+FF_OPERATION(run_scanner, .summary = "Runs one cycle of a background scanner immediately",
+             .class = "admin", .runs_in = "engine", .scopes = "admin", .audit = "always");
 
 /*
  * Moves the test clock: everything that time does happens at once and in its order. Only an engine on `memory:` that
@@ -321,7 +350,8 @@ struct ff_advance_clock_result {
   int64_t now_ms;
   uint64_t stops;
 };
-FF_OPERATION(advance_clock);
+FF_OPERATION(advance_clock, .summary = "Advances the test clock and processes work that is due",
+             .class = "admin", .runs_in = "engine", .scopes = "admin", .audit = "always");
 
 /* Executor counters since ff_open, as name and value, for doctor, bench and tests: batches,
  * operations, rounds, re-runs, conflicts, unreadable_rows (stored rows that do not parse and were
@@ -334,11 +364,12 @@ struct ff_engine_stats_result {
   struct ff_memory *memory;
   struct ff_pairs stats;
 };
-FF_OPERATION(engine_stats);
+FF_OPERATION(engine_stats, .summary = "Returns the internal counters of this engine",
+             .class = "admin", .runs_in = "engine", .scopes = "read");
 
 struct ff_check {
-  struct ff_str name;
-  uint8_t status;       /* enum ff_check_status */
+  struct ff_str name FF_ALWAYS;
+  uint8_t status FF_ENUM(check_status);
   struct ff_str detail; /* a sentence for people */
 };
 struct ff_checks {
@@ -355,7 +386,8 @@ struct ff_doctor_result {
   struct ff_memory *memory;
   struct ff_checks checks;
 };
-FF_OPERATION(doctor);
+FF_OPERATION(doctor, .summary = "Runs health checks on the store and its workload",
+             .class = "admin", .runs_in = "engine", .scopes = "read admin");
 
 #ifdef __cplusplus
 }

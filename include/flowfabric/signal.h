@@ -32,11 +32,13 @@ struct ff_create_waitpoint_args {
 };
 struct ff_create_waitpoint_result {
   struct ff_memory *memory;
-  struct ff_id waitpoint_id;
-  struct ff_str waitpoint_key;
-  struct ff_str waitpoint_token; /* secret */
+  struct ff_id waitpoint_id FF_ALWAYS;
+  struct ff_str waitpoint_key FF_ALWAYS;
+  struct ff_str waitpoint_token FF_SECRET FF_ALWAYS; /* secret */
 };
-FF_OPERATION(create_waitpoint);
+FF_OPERATION(create_waitpoint, .summary = "Creates a waitpoint before the run suspends on it",
+             .class = "write", .scopes = "work", .credentials = "work",
+             .required = "handle waitpoint_key expires_in_ms");
 
 /* Closes a waitpoint that no suspension uses; signals to it are refused from then on (T-14).
  * outcome: closed, already_closed. Errors: invalid_input, waitpoint_not_found,
@@ -50,7 +52,9 @@ struct ff_close_waitpoint_result {
   struct ff_memory *memory;
   uint8_t outcome;
 };
-FF_OPERATION(close_waitpoint);
+FF_OPERATION(close_waitpoint, .summary = "Closes a waitpoint that no suspension uses",
+             .class = "write", .scopes = "work", .required = "execution_id waitpoint_id",
+             .outcomes = "closed already_closed");
 
 /* Closes an unused waitpoint whose time is over (T-10 … T-13); engines do so by themselves.
  * outcome: expired (closed as never_committed), not_yet_due, cleaned (missing, active or closed:
@@ -63,18 +67,21 @@ struct ff_expire_pending_waitpoint_result {
   struct ff_memory *memory;
   uint8_t outcome;
 };
-FF_OPERATION(expire_pending_waitpoint);
+FF_OPERATION(expire_pending_waitpoint,
+             .summary = "Closes a waitpoint that expired before it was used", .class = "write",
+             .scopes = "admin", .audit = "always", .required = "execution_id waitpoint_id",
+             .outcomes = "expired not_yet_due cleaned");
 
 /* A waitpoint that accepts signals (RC-7). Never its token. */
 struct ff_pending_waitpoint {
-  struct ff_id waitpoint_id;
+  struct ff_id waitpoint_id FF_ALWAYS;
   struct ff_str waitpoint_key;
-  uint8_t state;                         /* enum ff_waitpoint_state: pending or active */
-  struct ff_strs required_signal_names;  /* empty = any; __operator_only__, __timeout_only__ (WL-4) */
+  uint8_t state FF_ENUM(waitpoint_state); /* pending or active */
+  struct ff_strs required_signal_names;   /* empty = any; __operator_only__, __timeout_only__ (WL-4) */
   int64_t created_at;
   int64_t activated_at; /* 0 while pending */
   int64_t expires_at;   /* 0 = never */
-  struct ff_id execution_id;
+  struct ff_id execution_id FF_ALWAYS;
   struct ff_str token_kid, token_fingerprint;
 };
 struct ff_pending_waitpoints {
@@ -94,7 +101,9 @@ struct ff_list_pending_waitpoints_result {
   struct ff_pending_waitpoints entries;
   struct ff_str next_cursor; /* absent on the last page */
 };
-FF_OPERATION(list_pending_waitpoints);
+FF_OPERATION(list_pending_waitpoints,
+             .summary = "Lists the waitpoints of a run that accept signals", .class = "read",
+             .scopes = "read", .required = "execution_id");
 
 /* The token of a waitpoint that accepts signals, for operators: do not keep or log it.
  * When the grace of its kid is over, one under the current kid. Absent: no such waitpoint in that
@@ -107,9 +116,11 @@ struct ff_read_waitpoint_token_args {
 };
 struct ff_read_waitpoint_token_result {
   struct ff_memory *memory;
-  struct ff_str token; /* secret; absent = none */
+  struct ff_str token FF_SECRET; /* secret; absent = none */
 };
-FF_OPERATION(read_waitpoint_token);
+FF_OPERATION(read_waitpoint_token, .summary = "Returns the token of a waitpoint to an operator",
+             .class = "read", .scopes = "admin", .credentials = "admin", .audit = "always",
+             .required = "partition waitpoint_id");
 
 /* ---------------------------------------------------------------- suspending */
 
@@ -127,16 +138,16 @@ struct ff_waitpoint_bindings {
 struct ff_bound_waitpoint {
   struct ff_id waitpoint_id;
   struct ff_str waitpoint_key;
-  struct ff_str waitpoint_token; /* secret */
+  struct ff_str waitpoint_token FF_SECRET; /* secret */
 };
 struct ff_bound_waitpoints {
   const struct ff_bound_waitpoint *items;
   size_t count;
 };
 struct ff_suspend_details {
-  struct ff_id suspension_id, waitpoint_id; /* the primary waitpoint: the first binding */
+  struct ff_id suspension_id FF_ALWAYS, waitpoint_id FF_ALWAYS; /* the primary waitpoint: the first binding */
   struct ff_str waitpoint_key;
-  struct ff_str waitpoint_token; /* secret */
+  struct ff_str waitpoint_token FF_SECRET;          /* secret */
   struct ff_bound_waitpoints additional_waitpoints; /* the other bindings, in order */
 };
 
@@ -164,8 +175,8 @@ struct ff_suspend_args {
   struct ff_handle handle;
   struct ff_str suspension_id;             /* a uuid of the caller's; not nil */
   struct ff_waitpoint_bindings waitpoints; /* 1..256; the first is primary */
-  struct ff_str resume_condition;
-  struct ff_str resume_policy; /* {"resume_delay_ms":N}: it goes on so much later; absent = at once */
+  struct ff_str resume_condition FF_JSON;
+  struct ff_str resume_policy FF_JSON; /* {"resume_delay_ms":N}: it goes on so much later; absent = at once */
   struct ff_str reason_code;   /* waiting_for_ signal, approval, callback, tool_result or
                                   operator_review; paused_by_ policy or budget; step_boundary;
                                   manual_pause */
@@ -179,10 +190,13 @@ struct ff_suspend_args {
 struct ff_suspend_result {
   struct ff_memory *memory;
   uint8_t outcome;
-  struct ff_suspend_details details;
+  struct ff_suspend_details details FF_ALWAYS;
   struct ff_handle handle; /* of a suspended one */
 };
-FF_OPERATION(suspend);
+FF_OPERATION(suspend, .summary = "Suspends a run until signals satisfy a condition",
+             .class = "write", .scopes = "work", .credentials = "work",
+             .required = "handle suspension_id resume_condition reason_code",
+             .outcomes = "suspended already_satisfied");
 
 /* suspend for callers without a handle. The same outcomes and errors; a partial or absent
  * fence is invalid_input. */
@@ -192,23 +206,26 @@ struct ff_suspend_by_triple_args {
   struct ff_fence fence;
   struct ff_str suspension_id;
   struct ff_waitpoint_bindings waitpoints;
-  struct ff_str resume_condition, resume_policy, reason_code, requested_by;
+  struct ff_str resume_condition FF_JSON, resume_policy FF_JSON, reason_code, requested_by;
   int64_t timeout_at;
   struct ff_str timeout_behavior, continuation_metadata_pointer, idempotency_key;
 };
 struct ff_suspend_by_triple_result {
   struct ff_memory *memory;
   uint8_t outcome;
-  struct ff_suspend_details details;
+  struct ff_suspend_details details FF_ALWAYS;
   struct ff_handle handle;
 };
-FF_OPERATION(suspend_by_triple);
+FF_OPERATION(suspend_by_triple, .summary = "Suspends a run, identified by its fence",
+             .class = "write", .scopes = "work", .credentials = "work",
+             .required = "execution_id suspension_id resume_condition reason_code",
+             .outcomes = "suspended already_satisfied", .compatibility = "fences");
 
 /* One waitpoint of the older form. */
 struct ff_waitpoint_spec {
-  uint8_t kind;            /* enum ff_waitpoint_kind */
-  struct ff_bytes matcher; /* the name or correlation id wanted, UTF-8; of external: ignored */
-  struct ff_str waitpoint_token; /* secret; of a pending waitpoint of this execution; absent = a new one */
+  uint8_t kind FF_ENUM(waitpoint_kind);
+  struct ff_bytes matcher;                 /* the name or correlation id wanted, UTF-8; of external: ignored */
+  struct ff_str waitpoint_token FF_SECRET; /* secret; of a pending waitpoint of this execution; absent = a new one */
 };
 struct ff_waitpoint_specs {
   const struct ff_waitpoint_spec *items;
@@ -226,9 +243,12 @@ struct ff_suspend_waitpoints_args {
 struct ff_suspend_waitpoints_result {
   struct ff_memory *memory;
   uint8_t outcome;
-  struct ff_handle handle;
+  struct ff_handle handle FF_ALWAYS;
 };
-FF_OPERATION(suspend_waitpoints);
+FF_OPERATION(suspend_waitpoints,
+             .summary = "Suspends a run until any waitpoint is signaled (legacy)", .class = "write",
+             .scopes = "work", .credentials = "work", .required = "handle waitpoints",
+             .outcomes = "suspended", .compatibility = "fences");
 
 /* ---------------------------------------------------------------- signals */
 
@@ -241,31 +261,34 @@ FF_OPERATION(suspend_waitpoints);
 struct ff_deliver_signal_args {
   uint32_t size;
   struct ff_str execution_id, waitpoint_id;
-  struct ff_str signal_id;   /* a uuid, not nil: sent twice it counts once; absent = a new one */
-  struct ff_str signal_name; /* 1..256 bytes */
-  struct ff_str signal_category, source_type;     /* at most 256 bytes each */
-  struct ff_str source_identity, correlation_id;  /* at most 512 bytes each */
-  struct ff_str idempotency_key;                  /* at most 512 bytes; empty = none */
-  struct ff_bytes payload;                        /* at most 65,536 bytes */
-  struct ff_str payload_encoding;                 /* absent = json */
-  struct ff_str target_scope;                     /* absent = waitpoint; kept, not interpreted */
-  int64_t created_at;                             /* 0 = now */
-  bool has_dedup_ttl;                             /* without it 86,400,000 */
-  uint64_t dedup_ttl_ms;                          /* 0 = no dedup */
-  bool has_resume_delay;                          /* without it the suspension's policy */
-  uint64_t resume_delay_ms;                       /* how long the resumed execution waits */
-  uint64_t max_signals_per_execution;             /* can only tighten; 0 = the policy's */
-  uint64_t signal_maxlen;                         /* kept per waitpoint; 0 = 1,000, at most 10,000 */
-  struct ff_str waitpoint_token;                  /* secret */
+  struct ff_str signal_id;                       /* a uuid, not nil: sent twice it counts once; absent = a new one */
+  struct ff_str signal_name;                     /* 1..256 bytes */
+  struct ff_str signal_category, source_type;    /* at most 256 bytes each */
+  struct ff_str source_identity, correlation_id; /* at most 512 bytes each */
+  struct ff_str idempotency_key;                 /* at most 512 bytes; empty = none */
+  struct ff_bytes payload;                       /* at most 65,536 bytes */
+  struct ff_str payload_encoding;                /* absent = json */
+  struct ff_str target_scope;                    /* absent = waitpoint; kept, not interpreted */
+  int64_t created_at;                            /* 0 = now */
+  bool has_dedup_ttl;                            /* without it 86,400,000 */
+  uint64_t dedup_ttl_ms;                         /* 0 = no dedup */
+  bool has_resume_delay;                         /* without it the suspension's policy */
+  uint64_t resume_delay_ms;                      /* how long the resumed execution waits */
+  uint64_t max_signals_per_execution;            /* can only tighten; 0 = the policy's */
+  uint64_t signal_maxlen;                        /* kept per waitpoint; 0 = 1,000, at most 10,000 */
+  struct ff_str waitpoint_token FF_SECRET;       /* secret */
 };
 struct ff_deliver_signal_result {
   struct ff_memory *memory;
   uint8_t outcome;
-  struct ff_id signal_id; /* of an accepted one */
-  uint8_t effect;         /* enum ff_signal_effect, of an accepted one */
+  struct ff_id signal_id;                /* of an accepted one */
+  uint8_t effect FF_ENUM(signal_effect); /* of an accepted one */
   struct ff_id existing_signal_id;
 };
-FF_OPERATION(deliver_signal);
+FF_OPERATION(deliver_signal, .summary = "Delivers a signal to a waitpoint", .class = "write",
+             .scopes = "submit",
+             .required = "execution_id waitpoint_id signal_name waitpoint_token",
+             .outcomes = "duplicate accepted");
 
 struct ff_signal_list {
   const struct ff_deliver_signal_args *items;
@@ -276,7 +299,7 @@ struct ff_signal_slot {
   struct ff_error error;
   uint8_t outcome;
   struct ff_id signal_id;
-  uint8_t effect;
+  uint8_t effect FF_ENUM(signal_effect);
   struct ff_id existing_signal_id;
 };
 struct ff_signal_slots {
@@ -294,7 +317,8 @@ struct ff_deliver_signals_result {
   struct ff_memory *memory;
   struct ff_signal_slots slots;
 };
-FF_OPERATION(deliver_signals);
+FF_OPERATION(deliver_signals, .summary = "Delivers up to 1,000 signals in one transaction",
+             .class = "write", .runs_in = "engine", .scopes = "submit");
 
 /* An operator's approval or rejection, without a token. The same outcomes; a repeat with
  * the same name and suffix is a duplicate. Errors: invalid_input (also lane_mismatch),
@@ -314,10 +338,14 @@ struct ff_deliver_approval_signal_result {
   struct ff_memory *memory;
   uint8_t outcome;
   struct ff_id signal_id;
-  uint8_t effect;
+  uint8_t effect FF_ENUM(signal_effect);
   struct ff_id existing_signal_id;
 };
-FF_OPERATION(deliver_approval_signal);
+FF_OPERATION(deliver_approval_signal,
+             .summary = "Approves or rejects a request as an operator, with no token",
+             .class = "write", .scopes = "operate", .audit = "always",
+             .required = "execution_id waitpoint_id lane_id signal_name",
+             .outcomes = "duplicate accepted");
 
 /* The signals that ended the last suspension of this attempt, in order of arrival; empty while it is open, and
  * when no signal ended it. 8 MiB of payloads end an answer. Any handle of the attempt. Errors:
@@ -332,7 +360,8 @@ struct ff_observe_signals_result {
   struct ff_resume_signals signals;
   uint64_t next; /* there are more behind these; 0 = there are none */
 };
-FF_OPERATION(observe_signals);
+FF_OPERATION(observe_signals, .summary = "Returns the signals that ended the last suspension",
+             .class = "read", .scopes = "work", .required = "handle");
 
 /* ---------------------------------------------------------------- ends of suspensions */
 
@@ -349,7 +378,9 @@ struct ff_resume_execution_result {
   uint8_t outcome;
   uint8_t public_state; /* waiting, or delayed */
 };
-FF_OPERATION(resume_execution);
+FF_OPERATION(resume_execution, .summary = "Resumes a suspended run as an operator",
+             .class = "write", .scopes = "admin", .audit = "always", .required = "execution_id",
+             .outcomes = "resumed");
 
 /* Applies the timeout of a suspension; engines do so by themselves. outcome: expired
  * (behavior_applied), already_satisfied (reason says why there is nothing to do). Errors:
@@ -364,11 +395,13 @@ struct ff_expire_suspension_result {
   struct ff_str behavior_applied;
   struct ff_str reason;
 };
-FF_OPERATION(expire_suspension);
+FF_OPERATION(expire_suspension, .summary = "Ends a suspension that has timed out", .class = "write",
+             .scopes = "admin", .audit = "always", .required = "execution_id",
+             .outcomes = "already_satisfied expired");
 
 /* A suspended execution (WL-10). */
 struct ff_suspended_entry {
-  struct ff_id execution_id;
+  struct ff_id execution_id FF_ALWAYS;
   int64_t suspended_at_ms; /* its place in the list: timeout_at, or 9,999,999,999,999 */
   struct ff_str reason;
   int64_t timeout_at; /* 0 = none */
@@ -391,7 +424,8 @@ struct ff_list_suspended_result {
   struct ff_suspended_entries entries;
   struct ff_str next_cursor; /* absent on the last page */
 };
-FF_OPERATION(list_suspended);
+FF_OPERATION(list_suspended, .summary = "Lists suspended runs, ordered by timeout", .class = "read",
+             .scopes = "read", .required = "partition");
 
 /* ---------------------------------------------------------------- keys of tokens */
 
@@ -401,16 +435,19 @@ FF_OPERATION(list_suspended);
  * (another kid is current: rotate instead). */
 struct ff_seed_waitpoint_hmac_secret_args {
   uint32_t size;
-  struct ff_str kid;        /* 1..128 printable ASCII characters without blanks and ':' */
-  struct ff_str secret_hex; /* secret; exactly 64 hex characters */
+  struct ff_str kid;                  /* 1..128 printable ASCII characters without blanks and ':' */
+  struct ff_str secret_hex FF_SECRET; /* secret; exactly 64 hex characters */
 };
 struct ff_seed_waitpoint_hmac_secret_result {
   struct ff_memory *memory;
   uint8_t outcome;
-  struct ff_str kid;
+  struct ff_str kid FF_ALWAYS;
   bool same_secret;
 };
-FF_OPERATION(seed_waitpoint_hmac_secret);
+FF_OPERATION(seed_waitpoint_hmac_secret,
+             .summary = "Installs the first secret for signing waitpoint tokens", .class = "admin",
+             .scopes = "admin", .audit = "always", .required = "kid secret_hex",
+             .outcomes = "seeded already_seeded");
 
 /* The answer of one replica of the key store; error.rc FF_OK: outcome is rotated or noop. */
 struct ff_rotation {
@@ -419,7 +456,7 @@ struct ff_rotation {
   uint32_t partition_count; /* of executions whose tokens it makes */
   uint8_t outcome;
   struct ff_str previous_kid; /* absent when there was none */
-  struct ff_str new_kid;
+  struct ff_str new_kid FF_ALWAYS;
   uint32_t gc_count; /* kids that were removed because their grace was over */
 };
 struct ff_rotations {
@@ -432,19 +469,21 @@ struct ff_rotations {
 struct ff_rotate_waitpoint_hmac_secret_all_args {
   uint32_t size;
   struct ff_str new_kid;
-  struct ff_str new_secret_hex; /* secret; 2 to 512 hex characters, better 64 */
-  uint64_t grace_ms;            /* at most 2^53-1 */
+  struct ff_str new_secret_hex FF_SECRET; /* secret; 2 to 512 hex characters, better 64 */
+  uint64_t grace_ms;                      /* at most 2^53-1 */
 };
 struct ff_rotate_waitpoint_hmac_secret_all_result {
   struct ff_memory *memory;
   struct ff_rotations entries;
   bool weak_secret; /* shorter than 64 hex characters */
 };
-FF_OPERATION(rotate_waitpoint_hmac_secret_all);
+FF_OPERATION(rotate_waitpoint_hmac_secret_all,
+             .summary = "Rotates the secret that signs waitpoint tokens", .class = "admin",
+             .scopes = "admin", .audit = "always", .required = "new_kid new_secret_hex");
 
 /* A former kid whose tokens still verify. */
 struct ff_waitpoint_kid {
-  struct ff_str kid;
+  struct ff_str kid FF_ALWAYS;
   int64_t expires_at_ms;
 };
 struct ff_waitpoint_kids {
@@ -460,7 +499,9 @@ struct ff_list_waitpoint_hmac_kids_result {
   struct ff_str current_kid; /* absent: none */
   struct ff_waitpoint_kids verifying; /* by expires_at_ms, then kid */
 };
-FF_OPERATION(list_waitpoint_hmac_kids);
+FF_OPERATION(list_waitpoint_hmac_kids,
+             .summary = "Lists the key IDs of the secrets that verify tokens", .class = "admin",
+             .runs_in = "reader", .scopes = "read");
 
 #ifdef __cplusplus
 }

@@ -21,9 +21,9 @@ struct ff_percentiles {
 };
 
 struct ff_stats {
-  struct ff_str task; /* set in `tasks` */
-  uint64_t at;        /* set in `series`: the start of the interval, in ms since the epoch */
-  uint64_t started;   /* runs that were claimed for the first time */
+  struct ff_str task;        /* set in `tasks` */
+  uint64_t at FF_OMIT_EMPTY; /* set in `series`: the start of the interval, in ms since the epoch */
+  uint64_t started;          /* runs that were claimed for the first time */
   uint64_t completed, failed, timed_out, cancelled;
   uint64_t retried;                  /* failed attempts of runs and steps that will be retried */
   struct ff_percentiles queue_delay; /* from becoming ready to the first claim */
@@ -66,7 +66,8 @@ struct ff_read_stats_result {
   struct ff_stats_list series; /* every interval, oldest first */
   struct ff_stats_buckets queue_delay_histogram, duration_histogram; /* of the total; each bound is twice the last */
 };
-FF_OPERATION(read_stats);
+FF_OPERATION(read_stats, .summary = "Returns counts and latencies for each task over a period",
+             .class = "read", .runs_in = "engine", .scopes = "read");
 
 #ifdef __cplusplus
 }

@@ -21,9 +21,9 @@ extern "C" {
 
 /* A saved step. */
 struct ff_step {
-  struct ff_str name, key;
-  uint8_t state; /* enum ff_step_state: trying, done, failed (permanently), waiting, timed_out */
-  struct ff_bytes result; /* absent in lists if larger than 64 KiB; fetch it with read_step */
+  struct ff_str name FF_ALWAYS, key;
+  uint8_t state FF_ENUM(step_state); /* trying, done, failed (permanently), waiting, timed_out */
+  struct ff_bytes result;            /* absent in lists if larger than 64 KiB; fetch it with read_step */
   struct ff_str result_encoding;
   uint64_t result_size;
   struct ff_str reason, category; /* of the last failure */
@@ -93,10 +93,12 @@ struct ff_save_step_result {
   struct ff_memory *memory;
   uint8_t outcome;
   int64_t lease_expires_at;
-  struct ff_step step;
+  struct ff_step step FF_ALWAYS;
   struct ff_str cancel_asked; /* the reason, if cancellation was requested (cancel_execution) */
 };
-FF_OPERATION(save_step);
+FF_OPERATION(save_step, .summary = "Saves the result of a step so that it is reused",
+             .class = "write", .scopes = "work", .required = "handle name",
+             .outcomes = "created duplicate terminal_failed");
 
 /*
  * Records a failed attempt of a step. Retrying a step doesn't use one of the run's retries.
@@ -118,7 +120,7 @@ struct ff_fail_step_args {
   struct ff_str category; /* a failure class or any other word, as in retry_policy.retryable_categories */
   /* Same format as retry_policy in a policy; absent = the run's retry policy. If max_retries is omitted, the run's
    * max_retries applies. */
-  struct ff_str retry_policy_json;
+  struct ff_str retry_policy_json FF_JSON;
   uint32_t tries;   /* attempts so far, including this one, so a repeated call counts once; 0 = add one */
   bool final;       /* don't retry, regardless of the policy */
   uint64_t behind, took_ms;
@@ -130,11 +132,13 @@ struct ff_fail_step_result {
   uint8_t outcome;
   uint64_t pause_ms;
   int64_t lease_expires_at; /* 0 = the lease was released */
-  struct ff_step step;
+  struct ff_step step FF_ALWAYS;
   struct ff_str cancel_asked; /* the reason, if cancellation was requested (cancel_execution) */
   bool rate_limited;          /* the retry counts as a start for a limit that has a rate */
 };
-FF_OPERATION(fail_step);
+FF_OPERATION(fail_step, .summary = "Records a failed attempt of a step, which may be retried",
+             .class = "write", .scopes = "work", .required = "handle name",
+             .outcomes = "duplicate retry_scheduled terminal_failed delayed");
 
 /*
  * Waits for a time, a signal or the answer to a question. An answer is also a signal. A suspended run uses no worker,
@@ -179,11 +183,13 @@ struct ff_await_step_result {
   struct ff_memory *memory;
   uint8_t outcome;
   int64_t lease_expires_at; /* 0 = the lease was released */
-  struct ff_step step;
+  struct ff_step step FF_ALWAYS;
   struct ff_str cancel_asked; /* the reason, if cancellation was requested (cancel_execution) */
   uint64_t news;              /* increases with every signal and every saved step */
 };
-FF_OPERATION(await_step);
+FF_OPERATION(await_step, .summary = "Waits in a step for a timer, a signal or an approval",
+             .class = "write", .scopes = "work", .required = "handle name",
+             .outcomes = "created duplicate cancelled delayed accepted");
 
 /*
  * Sends a named signal to a run. Each signal is consumed by one step. The call needs only write permission, not a
@@ -213,7 +219,9 @@ struct ff_send_signal_result {
   struct ff_memory *memory;
   uint8_t outcome;
 };
-FF_OPERATION(send_signal);
+FF_OPERATION(send_signal, .summary = "Sends a named signal to a run, buffering it if necessary",
+             .class = "write", .scopes = "submit", .required = "execution_id name",
+             .outcomes = "duplicate accepted resumed");
 
 /*
  * Starts a child run as a step of this run and extends the lease, in one commit. The child's ID is derived from the
@@ -239,7 +247,7 @@ struct ff_start_child_args {
   struct ff_str payload_encoding;
   int32_t priority;
   struct ff_pairs tags;
-  struct ff_str policy;
+  struct ff_str policy FF_POLICY;
   bool detached;
   uint64_t behind; /* as in save_step */
   struct ff_strs limits, extra_limits; /* these and the following fields are as in submit */
@@ -250,9 +258,11 @@ struct ff_start_child_result {
   struct ff_memory *memory;
   uint8_t outcome;
   int64_t lease_expires_at;
-  struct ff_step step;
+  struct ff_step step FF_ALWAYS;
 };
-FF_OPERATION(start_child);
+FF_OPERATION(start_child, .summary = "Starts a child run as a step of the current run",
+             .class = "composite", .scopes = "work", .required = "handle name",
+             .outcomes = "created duplicate");
 
 /*
  * Suspends the run until the child of the named step has finished. Without a name, suspends the run until at most
@@ -276,7 +286,9 @@ struct ff_await_children_result {
   uint32_t open;            /* number of unfinished children */
   int64_t lease_expires_at; /* 0 = the lease was released */
 };
-FF_OPERATION(await_children);
+FF_OPERATION(await_children, .summary = "Suspends a run until its child runs have finished",
+             .class = "write", .scopes = "work", .required = "handle",
+             .outcomes = "delayed satisfied");
 
 /*
  * Continues as new: ends this invocation and restarts the run under the same ID, which keeps the history of an endless
@@ -298,13 +310,14 @@ struct ff_begin_again_result {
   uint8_t outcome;
   uint32_t generation;
 };
-FF_OPERATION(begin_again);
+FF_OPERATION(begin_again, .summary = "Restarts a run with new input and no saved steps",
+             .class = "write", .scopes = "work", .required = "handle", .outcomes = "created");
 
 /* A step that is waiting for a signal or an answer. list_waits returns the longest-waiting steps first. */
 struct ff_wait {
-  struct ff_id execution_id;
-  struct ff_str execution_kind, lane_id;
-  struct ff_step step;
+  struct ff_id execution_id FF_ALWAYS;
+  struct ff_str execution_kind, lane_id FF_ALWAYS;
+  struct ff_step step FF_ALWAYS;
   int64_t asked_at;
 };
 struct ff_waits {
@@ -321,7 +334,8 @@ struct ff_list_waits_result {
   struct ff_waits waits;
   bool more;
 };
-FF_OPERATION(list_waits);
+FF_OPERATION(list_waits, .summary = "Lists steps that are waiting for a signal or an approval",
+             .class = "read", .scopes = "read");
 
 /*
  * Finds the runs that were submitted with an idempotency key, in any queue. Pass execution_kind to find only the runs
@@ -340,7 +354,8 @@ struct ff_find_executions_result {
   struct ff_memory *memory;
   struct ff_strs execution_ids;
 };
-FF_OPERATION(find_executions);
+FF_OPERATION(find_executions, .summary = "Finds the runs submitted with an idempotency key",
+             .class = "read", .scopes = "read", .required = "idempotency_key");
 
 /* Returns one step with its result. Outcomes: ok, not_found. Errors: invalid_input, execution_not_found. */
 struct ff_read_step_args {
@@ -354,7 +369,8 @@ struct ff_read_step_result {
   uint32_t generation; /* number of times the run has been restarted */
   uint32_t step_count; /* number of steps in the run, including unfinished steps */
 };
-FF_OPERATION(read_step);
+FF_OPERATION(read_step, .summary = "Returns one step of a run and its result", .class = "read",
+             .scopes = "read work", .required = "name execution_id", .outcomes = "ok not_found");
 
 /*
  * Lists the steps of a run, sorted by name and key, in pages of up to 1 MiB.
@@ -370,9 +386,9 @@ struct ff_list_steps_args {
 };
 /* What only the worker protocol stores about a step (invocation.h). */
 struct ff_step_detail {
-  uint8_t state;               /* enum ff_history_state */
-  struct ff_str error_details; /* JSON */
-  struct ff_str comment;       /* sent with its signal */
+  uint8_t state FF_ENUM(history_state);
+  struct ff_str error_details FF_JSON; /* JSON */
+  struct ff_str comment;               /* sent with its signal */
 };
 struct ff_step_details {
   const struct ff_step_detail *items;
@@ -385,9 +401,10 @@ struct ff_list_steps_result {
   uint32_t generation; /* number of times the run has been restarted */
   struct ff_str cancel_asked; /* as in save_step */
   /* One for each step. Empty unless a step has error details, or is throttled or ready for its first attempt. */
-  struct ff_step_details details;
+  struct ff_step_details details FF_OMIT_EMPTY;
 };
-FF_OPERATION(list_steps);
+FF_OPERATION(list_steps, .summary = "Lists the steps of a run", .class = "read",
+             .scopes = "read work", .required = "execution_id");
 
 #ifdef __cplusplus
 }

@@ -28,13 +28,13 @@ extern "C" {
 struct ff_append_frame_args {
   uint32_t size;
   struct ff_handle handle;
-  struct ff_bytes bytes;        /* anything, at most 65,536 bytes */
-  uint8_t kind;                 /* enum ff_frame_kind; unknown values count as event */
-  struct ff_str frame_type;     /* empty = the kind's word; at most 128 bytes, no control characters */
-  struct ff_str correlation_id; /* at most 256 bytes */
+  struct ff_bytes bytes;            /* anything, at most 65,536 bytes */
+  uint8_t kind FF_ENUM(frame_kind); /* unknown values count as event */
+  struct ff_str frame_type;         /* empty = the kind's word; at most 128 bytes, no control characters */
+  struct ff_str correlation_id;     /* at most 256 bytes */
   bool has_seq;
   uint64_t seq; /* the caller's own number, at most 2^63-1; neither ordered nor compared */
-  uint8_t mode; /* enum ff_frame_mode */
+  uint8_t mode FF_ENUM(frame_mode);
   struct ff_str patch_kind; /* of a summary: empty or json-merge-patch */
   /* of a best effort; no value is refused (ST-11) */
   uint32_t ttl_ms;         /* 5,000 … 30,000 recommended; 0 = the stream does not expire */
@@ -45,20 +45,21 @@ struct ff_append_frame_args {
 };
 struct ff_append_frame_result {
   struct ff_memory *memory;
-  struct ff_str stream_id;  /* the id of the frame, `<ms>-<n>` */
-  uint64_t frame_count;     /* appended to this stream so far, also those not kept any more */
-  uint64_t summary_version; /* deltas applied so far, this one included; 0 = not a summary */
+  struct ff_str stream_id FF_ALWAYS; /* the id of the frame, `<ms>-<n>` */
+  uint64_t frame_count;              /* appended to this stream so far, also those not kept any more */
+  uint64_t summary_version;          /* deltas applied so far, this one included; 0 = not a summary */
 };
-FF_OPERATION(append_frame);
+FF_OPERATION(append_frame, .summary = "Appends a frame to the output stream of an attempt",
+             .class = "write", .scopes = "work", .required = "handle");
 
 /* A frame to append: members as in append_frame. */
 struct ff_frame_input {
   struct ff_bytes bytes;
-  uint8_t kind;
+  uint8_t kind FF_ENUM(frame_kind);
   struct ff_str frame_type, correlation_id;
   bool has_seq;
   uint64_t seq;
-  uint8_t mode;
+  uint8_t mode FF_ENUM(frame_mode);
   struct ff_str patch_kind;
   uint32_t ttl_ms, maxlen_floor, maxlen_ceiling;
   double ema_alpha;
@@ -88,14 +89,15 @@ struct ff_append_frames_result {
   struct ff_memory *memory;
   struct ff_frame_slots slots;
 };
-FF_OPERATION(append_frames);
+FF_OPERATION(append_frames, .summary = "Appends several frames atomically", .class = "write",
+             .scopes = "work", .required = "handle");
 
 /* One frame of a stream. */
 struct ff_frame {
-  struct ff_str id; /* `<ms>-<n>`, ascending in a stream */
+  struct ff_str id FF_ALWAYS; /* `<ms>-<n>`, ascending in a stream */
   struct ff_str frame_type;
   int64_t ts; /* when it was appended, ms */
-  struct ff_bytes payload;
+  struct ff_bytes payload FF_ENCODED;
   struct ff_str encoding; /* utf8, or base64: how text forms show the payload */
   struct ff_str source;   /* worker */
   struct ff_str mode;     /* durable, summary, best_effort */
@@ -126,7 +128,8 @@ struct ff_read_stream_result {
   int64_t closed_at;           /* ms; 0 = open */
   struct ff_str closed_reason; /* ST-73: more may be added */
 };
-FF_OPERATION(read_stream);
+FF_OPERATION(read_stream, .summary = "Reads frames from the output stream of an attempt",
+             .class = "read", .scopes = "read", .required = "execution_id count_limit from to");
 
 /* The frames of an attempt behind `after`, in order, at most count_limit (1 … 10,000). When there are
  * none and the stream is open it waits up to block_ms (at most 30,000; 0 = not at all) for one, or for
@@ -142,7 +145,7 @@ struct ff_tail_stream_args {
   struct ff_str after;
   uint64_t block_ms;
   uint64_t count_limit;
-  uint8_t visibility; /* enum ff_tail_visibility: exclude_best_effort passes over those, before counting */
+  uint8_t visibility FF_ENUM(tail_visibility); /* exclude_best_effort passes over those, before counting */
 };
 struct ff_tail_stream_result {
   struct ff_memory *memory;
@@ -150,7 +153,9 @@ struct ff_tail_stream_result {
   int64_t closed_at; /* ms; 0 = open */
   struct ff_str closed_reason;
 };
-FF_OPERATION(tail_stream);
+FF_OPERATION(tail_stream, .summary = "Waits for new frames in the output stream of an attempt",
+             .class = "wait", .runs_in = "engine", .scopes = "read",
+             .required = "execution_id count_limit after");
 
 /* The document that an attempt's summary frames have made, whatever has been trimmed and whether or not
  * the attempt has ended, until the execution is purged. Keys in byte order; never contains the string
@@ -169,7 +174,8 @@ struct ff_read_summary_result {
   struct ff_str patch_kind; /* json-merge-patch */
   int64_t first_applied_ms, last_updated_ms;
 };
-FF_OPERATION(read_summary);
+FF_OPERATION(read_summary, .summary = "Returns the document built from summary frames",
+             .class = "read", .scopes = "read", .required = "execution_id", .outcomes = "none ok");
 
 #ifdef __cplusplus
 }

@@ -21,7 +21,7 @@ struct ff_submit_args {
   int32_t priority;
   struct ff_str creator_identity, idempotency_key;
   struct ff_pairs tags;
-  struct ff_str policy;
+  struct ff_str policy FF_POLICY;
   int64_t delay_until, deadline_at;
   struct ff_str flow_id; /* the id is made for this flow, so that it can be added to it; absent = for the lane */
   bool join; /* it is a member of that flow from the beginning: no worker has it before */
@@ -53,11 +53,12 @@ struct ff_submit_args {
 struct ff_submit_result {
   struct ff_memory *memory;
   uint8_t outcome;
-  struct ff_id execution_id;
+  struct ff_id execution_id FF_ALWAYS;
   uint8_t public_state;
-  uint8_t status; /* enum ff_run_status; none without with_status, or if the run was deleted */
+  uint8_t status FF_ENUM(run_status); /* none without with_status, or if the run was deleted */
 };
-FF_OPERATION(submit);
+FF_OPERATION(submit, .summary = "Creates a run and generates its ID", .class = "composite",
+             .scopes = "submit", .outcomes = "created duplicate");
 
 #ifdef __cplusplus
 }

@@ -26,20 +26,20 @@ struct ff_task_schedules {
 };
 
 struct ff_task_definition {
-  struct ff_str name;       /* 1 to 256 bytes, without control characters */
+  struct ff_str name; /* 1 to 256 bytes, without control characters */
   struct ff_str definition; /* a hash of up to 64 bytes, without white space; absent = a hash of the other fields */
-  struct ff_str lane_id;    /* absent = the name, with '_' for each byte that a queue cannot have, cut to 64 bytes */
-  uint32_t retries;         /* of the run and of each step */
-  struct ff_str backoff;    /* JSON, as in a retry policy; absent = exponential */
+  struct ff_str lane_id; /* absent = the name, with '_' for each byte that a queue cannot have, cut to 64 bytes */
+  uint32_t retries; /* of the run and of each step */
+  struct ff_str backoff FF_JSON; /* JSON, as in a retry policy; absent = exponential */
   uint64_t timeout_ms, deadline_ms; /* for one attempt and for the whole run; 0 = none */
-  struct ff_strs limits;            /* at most 4 */
+  struct ff_strs limits; /* at most 4 */
   struct ff_str share;
-  struct ff_str budget;               /* a JSON object of units and amounts, such as {"tokens":1000} */
+  struct ff_str budget FF_JSON;       /* a JSON object of units and amounts, such as {"tokens":1000} */
   struct ff_task_schedules schedules; /* at most 16 */
   uint64_t retention_ms;              /* of finished runs; 0 = the engine's default */
   uint32_t batch_size;                /* at most 1,000; 0 = the task takes no batches */
   uint64_t batch_wait_ms;             /* at most a day */
-  struct ff_str input_schema;         /* JSON of up to 256 KiB, which is stored and not enforced */
+  struct ff_str input_schema FF_JSON; /* JSON of up to 256 KiB, which is stored and not enforced */
 };
 struct ff_task_definitions {
   const struct ff_task_definition *items;
@@ -101,7 +101,9 @@ struct ff_register_tasks_result {
   struct ff_strs warnings; /* for the worker's log */
   struct ff_neighbors neighbors;
 };
-FF_OPERATION(register_tasks);
+FF_OPERATION(register_tasks, .summary = "Registers a worker with its task definitions",
+             .class = "composite", .runs_in = "engine", .scopes = "admin",
+             .required = "worker_instance_id liveness_ttl_ms", .outcomes = "registered refreshed");
 
 struct ff_lost_lease {
   uint32_t index; /* in the list of leases */
@@ -130,7 +132,9 @@ struct ff_renew_worker_result {
   uint8_t outcome;
   struct ff_lost_leases lost; /* leases that the worker does not hold any more */
 };
-FF_OPERATION(renew_worker);
+FF_OPERATION(renew_worker, .summary = "Keeps a worker live and extends its leases",
+             .class = "write", .runs_in = "engine", .scopes = "work",
+             .required = "worker_instance_id", .outcomes = "refreshed not_registered");
 
 /*
  * Removes a worker from the registry. With `crashed`, also returns the worker's runs to their queues without waiting
@@ -150,7 +154,9 @@ struct ff_retire_worker_result {
   uint8_t outcome;
   uint32_t reclaimed; /* number of leases that were revoked */
 };
-FF_OPERATION(retire_worker);
+FF_OPERATION(retire_worker, .summary = "Removes a worker, and requeues its runs if it crashed",
+             .class = "composite", .runs_in = "engine", .scopes = "work",
+             .required = "worker_instance_id", .outcomes = "marked not_registered");
 
 /* A definition that has live workers. */
 struct ff_task_deployment {
@@ -190,7 +196,8 @@ struct ff_list_tasks_result {
   struct ff_registered_tasks tasks;
   struct ff_str next_cursor; /* absent on the last page */
 };
-FF_OPERATION(list_tasks);
+FF_OPERATION(list_tasks, .summary = "Lists the registered tasks", .class = "read",
+             .scopes = "read");
 
 /*
  * Pauses or resumes a task. No worker claims the runs of a paused task, whichever queue they are in. Runs that are
@@ -209,7 +216,9 @@ struct ff_set_task_state_result {
   struct ff_memory *memory;
   uint8_t outcome;
 };
-FF_OPERATION(set_task_state);
+FF_OPERATION(set_task_state, .summary = "Pauses or resumes a task", .class = "write",
+             .scopes = "operate", .audit = "always", .required = "name state",
+             .outcomes = "set already_set");
 
 #ifdef __cplusplus
 }

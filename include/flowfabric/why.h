@@ -30,7 +30,7 @@ extern "C" {
  *   debounce     current: how many submissions the run has absorbed
  *   attempt      current: how many attempts there were; detail: why the latest one failed */
 struct ff_blocker {
-  struct ff_str kind, id, detail;
+  struct ff_str kind FF_ALWAYS, id, detail;
   uint64_t current, limit;
   int64_t until; /* ms since the epoch */
 };
@@ -48,7 +48,7 @@ struct ff_why_args {
 struct ff_why_result {
   struct ff_memory *memory;
   uint8_t outcome;
-  uint8_t reason; /* enum ff_why_reason; none when there is no such execution */
+  uint8_t reason FF_ENUM(why_reason); /* none when there is no such execution */
   struct ff_str sentence;
   uint8_t public_state;
   struct ff_str lane_id;
@@ -58,7 +58,8 @@ struct ff_why_result {
   int64_t until;      /* when time alone changes the answer, ms since the epoch; 0 = it does not */
   struct ff_blockers blockers;
 };
-FF_OPERATION(why);
+FF_OPERATION(why, .summary = "Explains why a run is not running", .class = "read", .scopes = "read",
+             .required = "execution_id", .outcomes = "none ok");
 
 #ifdef __cplusplus
 }

@@ -16,7 +16,7 @@ extern "C" {
 /* A worker process (RC-17), live while last_heartbeat_ms + liveness_ttl_ms is ahead. */
 struct ff_worker {
   struct ff_str namespace_; /* absent = the one without a name */
-  struct ff_str worker_instance_id, worker_id;
+  struct ff_str worker_instance_id FF_ALWAYS, worker_id FF_ALWAYS;
   struct ff_strs lanes, capabilities; /* in byte order, each once */
   int64_t last_heartbeat_ms;
   uint64_t liveness_ttl_ms;
@@ -56,7 +56,9 @@ struct ff_register_worker_result {
   uint8_t outcome;
   int64_t next_expiry_ms; /* live until then unless it is heard of again */
 };
-FF_OPERATION(register_worker);
+FF_OPERATION(register_worker, .summary = "Registers a worker", .class = "write", .scopes = "work",
+             .required = "worker_id worker_instance_id liveness_ttl_ms",
+             .outcomes = "registered refreshed");
 
 /* Says that a registered worker is still there (WR-5). outcome: refreshed (next_expiry_ms),
  * not_registered (unknown, or no longer live: register again). Errors: invalid_input. */
@@ -69,7 +71,9 @@ struct ff_heartbeat_worker_result {
   uint8_t outcome;
   int64_t next_expiry_ms;
 };
-FF_OPERATION(heartbeat_worker);
+FF_OPERATION(heartbeat_worker, .summary = "Records that a registered worker is still alive",
+             .class = "write", .scopes = "work", .required = "worker_instance_id",
+             .outcomes = "refreshed not_registered");
 
 /* Removes a worker from the registry (WR-6, WR-7). Its leases and grants end by their own clocks.
  * outcome: marked, not_registered. Errors: invalid_input (reason longer than 256 bytes or with
@@ -82,7 +86,9 @@ struct ff_mark_worker_dead_result {
   struct ff_memory *memory;
   uint8_t outcome;
 };
-FF_OPERATION(mark_worker_dead);
+FF_OPERATION(mark_worker_dead, .summary = "Removes a worker from the registry", .class = "write",
+             .scopes = "work", .required = "worker_instance_id",
+             .outcomes = "not_registered marked");
 
 /* The live workers of a namespace in the order of their instance ids; of all namespaces in the order
  * (namespace, instance id) when it is absent (WR-9). after: the cursor of the page before. limit 0 =
@@ -99,11 +105,12 @@ struct ff_list_workers_result {
   struct ff_str cursor;
   struct ff_worker_details details; /* one for each worker, in the same order */
 };
-FF_OPERATION(list_workers);
+FF_OPERATION(list_workers, .summary = "Lists the registered workers that are alive",
+             .class = "read", .scopes = "read");
 
 /* A lease whose time is over (WR-20); its worker may still be at work and does not know. */
 struct ff_expired_lease {
-  struct ff_id execution_id, lease_id;
+  struct ff_id execution_id FF_ALWAYS, lease_id;
   uint64_t lease_epoch;
   struct ff_str worker_instance_id;
   int64_t expires_at_ms;
@@ -136,7 +143,8 @@ struct ff_list_expired_leases_result {
   struct ff_expired_leases entries;
   struct ff_lease_cursor cursor;
 };
-FF_OPERATION(list_expired_leases);
+FF_OPERATION(list_expired_leases, .summary = "Lists expired leases", .class = "read",
+             .scopes = "read", .credentials = "work");
 
 #ifdef __cplusplus
 }

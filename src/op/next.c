@@ -5,16 +5,7 @@
 
 #ifdef FF_TEST_NEXT
 #include "op/execution/execution.h"
-#include "op/fields/fields.h"
-
-#define S struct ff_count_next_args
-STRUCT_TABLE(op_args_count_next, ff_count_next_args, FIELD(S, TEXT, execution_id));
-#undef S
-
-#define S struct ff_count_next_result
-STRUCT_TABLE(op_result_count_next, ff_count_next_result, FIELD(S, U32, column), FIELD(S, U32, row),
-             FIELD(S, TEXT, note));
-#undef S
+#include "op/op.h"
 
 static enum ff_rc next_prepare(const struct op_config *config, const void *args, void *prep,
                                struct arena *arena, struct ff_error *e) {

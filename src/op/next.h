@@ -16,7 +16,8 @@ struct ff_count_next_result {
   uint32_t column, row; /* what both count to now */
   struct ff_str note;
 };
-FF_OPERATION(count_next);
+FF_OPERATION(count_next, .summary = "Counts in what the next format adds", .class = "write",
+             .scopes = "work", .required = "execution_id");
 
 #endif
 #endif

@@ -1,9 +1,12 @@
 /*
- * The operation table: op.def with each row's code, descriptions and struct sizes.
+ * The operation table, with each row's code, field tables and struct sizes. tool/opgen derives the
+ * rows and the field tables from the public headers.
  *
  * Data only. Rows the engine runs itself have no code; internal steps have no descriptions.
  */
 #include "op/op.h"
+
+#include "op_fields.h"
 
 #define DECLARE_TX(name) extern const struct op_code op_code_##name;
 #define DECLARE_READER(name) extern const struct op_code op_code_##name;

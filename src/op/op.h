@@ -11,9 +11,10 @@
 #include "flowfabric/flowfabric.h"
 #include "op/execution/idempotency.h"
 #include "op/next.h"
-#include "op/op.def"
 #include "op/stats/steps.h"
+#include "op/steps.def"
 #include "op/tx.h"
+#include "op_table.h" /* generated: OP_TABLE, op_args_<name>, op_result_<name>, op_struct_<name> */
 
 /*
  * The three phases, all pure. prep is prep_size zeroed bytes of the operation's own, the same for
@@ -59,14 +60,6 @@ extern const struct op_info op_infos[OP_ALL_COUNT];
 
 /* How long a public operation asks to wait for something to happen; 0: it does not. */
 int64_t op_wait_ms(enum op_id op, const void *args);
-
-/* Every operation's argument and result description: op_args_<name>, op_result_<name>
- * (src/op/fields). */
-#define X(name, ...) extern const struct ff_struct op_args_##name, op_result_##name;
-OP_TABLE(X)
-#undef X
-/* The descriptions of shared structs: op_struct_task, op_struct_execution … are private to the
- * fields_*.c files. */
 
 /* ---- internal steps ---- */
 struct acquire_args {

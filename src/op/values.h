@@ -2,7 +2,7 @@
  * What can be done with any argument or result struct through its description (struct ff_struct):
  * copy, show, read.
  *
- * Works on every struct the tables of fields_*.c describe; knows no operation.
+ * Works on every struct that has a field table; knows no operation.
  */
 #ifndef OP_VALUES_H
 #define OP_VALUES_H

@@ -1,9 +1,9 @@
 /*
- * The scopes of tokens, and what each operation needs of them (access.def).
+ * The scopes of tokens, and what each operation needs of them.
  */
 #include "op/op.h"
 #include "op/values.h"
-#include "server/access.def"
+#include "op_access.h"
 #include "server/server.h"
 #include "wire/http.h"
 
@@ -30,27 +30,12 @@ unsigned scope_named(struct ff_str name) {
 
 /* ---- operations ---- */
 
-/* The words of access.def. */
-enum {
-  NONE,
-  READ = SCOPE_READ,
-  SUBMIT = SCOPE_SUBMIT,
-  WORK = SCOPE_WORK,
-  ADMIN = SCOPE_ADMIN,
-  OPERATE = SCOPE_ADMIN | SCOPE_OPERATE,
-  ANY = SCOPE_ALL | SCOPE_OPERATE
-};
-enum { QUIET = AUDIT_QUIET, TOLD = AUDIT_TOLD, OVERRIDE = AUDIT_OVERRIDE };
-
+/* Generated from the properties of each FF_OPERATION. */
 static const struct access table[OP_COUNT] = {
-#define X(name, asks, sees, audit) [OP_##name] = {asks, sees, audit},
-    ACCESS_TABLE(X)
+#define X(name, scopes, credentials, audit) [OP_##name] = {scopes, credentials, audit},
+    OP_ACCESS(X)
 #undef X
 };
-
-#define X(...) +1
-_Static_assert(0 ACCESS_TABLE(X) == OP_COUNT, "each operation has a row in server/access.def");
-#undef X
 
 struct access access_of(const struct ff_operation *op) {
   size_t count;

@@ -74,7 +74,7 @@ void auth_fini(struct auth *);
 const char *scope_name(unsigned any);
 unsigned scope_named(struct ff_str name);
 
-/* What an operation needs (access.def). */
+/* What an operation needs, from its declaration (FF_OPERATION). */
 enum audit { AUDIT_QUIET, AUDIT_TOLD, AUDIT_OVERRIDE };
 struct access {
   uint8_t asks; /* any one of these scopes may call it */

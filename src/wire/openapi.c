@@ -7,32 +7,29 @@
 
 #include "base/json/json.h"
 #include "op/op.h"
+#include "op_shapes.h"
 #include "wire/openapi_impl.h"
 #include "wire/runs.h"
 
 #include <stdlib.h>
 
-/* ---- shapes.def ---- */
+/* ---- what the declarations state besides the fields ---- */
 
 static const struct shape {
-  const char *outcomes, *required;
+  const char *outcomes, *empty_outcomes, *required;
 } shapes[OP_COUNT] = {
-#define SHAPE(op, outcomes, required) [OP_##op] = {outcomes, required},
-#include "wire/shapes.def"
+#define X(op, outcomes, empty_outcomes, required) [OP_##op] = {outcomes, empty_outcomes, required},
+    OP_SHAPES(X)
+#undef X
 };
 
 static const struct {
-  const char *name, *members;
+  const char *struct_name, *field_name;
 } present[] = {
-#define PRESENT(name, members) {"ff_" #name, members},
-#include "wire/shapes.def"
+#define X(struct_name, field_name) {struct_name, field_name},
+    OP_FIELDS_ALWAYS_PRESENT(X)
+#undef X
 };
-
-#define SHAPE(...) +1
-_Static_assert(0
-#include "wire/shapes.def"
-                   == OP_COUNT,
-               "each operation has a row in wire/shapes.def");
 
 static const struct shape *shape_of(const struct ff_operation *op) {
   size_t count;
@@ -152,8 +149,8 @@ static bool is_written(const struct ff_field *f) {
 bool openapi_is_always_there(const struct ff_struct *s, const struct ff_field *f) {
   if (is_written(f)) return true;
   for (size_t i = 0; i < ARRAY_LEN(present); i++)
-    if (strcmp(present[i].name, s->name) == 0)
-      return openapi_lists(present[i].members, ff_text(f->name));
+    if (!strcmp(present[i].struct_name, s->name) && !strcmp(present[i].field_name, f->name))
+      return true;
   return false;
 }
 
@@ -283,9 +280,23 @@ void openapi_forms_write(struct openapi_forms *forms, struct buffer *out) {
   buffer_fini(&forms->others);
 }
 
+/* Adds a form for each outcome in a list. A bare outcome is written as a string, without fields. */
+static void add_outcomes(struct openapi_forms *forms, const char *list, struct ff_str fields,
+                         bool bare) {
+  for (const char *at = list; *at; at += strspn(at, " ")) {
+    char word[64], name[64];
+    size_t len = strcspn(at, " ");
+    snprintf(word, sizeof word, "%.*s", (int)len, at);
+    at += len;
+    INVARIANT(wire_pascal(word, name, sizeof name));
+    if (strcmp(word, "ok") == 0) openapi_forms_add_other(forms, fields);
+    else openapi_forms_add(forms, ff_text(name), bare ? TEXT_LIT("") : fields);
+  }
+}
+
 /* As wire_result_write tells them. */
 static void put_answer(struct wanted *w, const struct ff_operation *op, struct buffer *out) {
-  const char *at = shape_of(op)->outcomes;
+  const struct shape *shape = shape_of(op);
   struct openapi_forms forms;
   struct buffer members;
   bool some = false;
@@ -294,17 +305,10 @@ static void put_answer(struct wanted *w, const struct ff_operation *op, struct b
   put_ref(w, op->result, &members);
   for (uint32_t i = 0; i < op->result->field_count; i++)
     some |= !is_outcome(&op->result->fields[i]);
-  if (!*at) openapi_forms_add_other(&forms, buffer_text(&members));
-  for (; *at; at += strspn(at, " ")) {
-    char word[64], name[64];
-    size_t len = strcspn(at, " ");
-    bool bare = !some || at[len - 1] == '-';
-    snprintf(word, sizeof word, "%.*s", (int)(len - (at[len - 1] == '-')), at);
-    at += len;
-    INVARIANT(wire_pascal(word, name, sizeof name));
-    if (strcmp(word, "ok") == 0) openapi_forms_add_other(&forms, buffer_text(&members));
-    else openapi_forms_add(&forms, ff_text(name), bare ? TEXT_LIT("") : buffer_text(&members));
-  }
+  if (!*shape->outcomes && !*shape->empty_outcomes)
+    openapi_forms_add_other(&forms, buffer_text(&members));
+  add_outcomes(&forms, shape->empty_outcomes, buffer_text(&members), true);
+  add_outcomes(&forms, shape->outcomes, buffer_text(&members), !some);
   openapi_forms_write(&forms, out);
   buffer_fini(&members);
 }

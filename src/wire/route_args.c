@@ -9,7 +9,7 @@
  */
 #include "base/ids/ids.h"
 #include "base/json/json.h"
-#include "op/fields/fields.h"
+#include "op/op.h"
 #include "op/values.h"
 #include "wire/meant.h"
 #include "wire/route_impl.h"

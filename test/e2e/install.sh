@@ -36,7 +36,7 @@ version=$(pkg-config --modversion flowfabric)
 nm -D --defined-only "$libdir/libflowfabric.so" | awk '{print $3}' | sort >"$work/exported"
 foreign=$(grep -v '^ff_' "$work/exported" || true)
 [ -z "$foreign" ] || fail "the library exports $foreign"
-sed -n 's/^FF_OPERATION(\([a-z_]*\));.*/ff_\1 ff_\1_async/p' "$prefix"/include/flowfabric/*.h | tr ' ' '\n' >"$work/declared"
+sed -n 's/^FF_OPERATION(\([a-z_]*\),.*/ff_\1 ff_\1_async/p' "$prefix"/include/flowfabric/*.h | tr ' ' '\n' >"$work/declared"
 grep -hEo '^FF_API [^(]*[ *]ff_[a-z_]+\(' "$prefix"/include/flowfabric/*.h | grep -Eo 'ff_[a-z_]+\($' | tr -d '(' >>"$work/declared"
 [ "$(wc -l <"$work/declared")" -gt 100 ] || fail "only $(wc -l <"$work/declared") functions are declared in the headers"
 missing=$(sort -u "$work/declared" | comm -23 - "$work/exported")

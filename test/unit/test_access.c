@@ -122,7 +122,7 @@ static void a_reader_asks_everything(void **state) {
       fail_msg("%s shows a reader %s", ops[i].name, secret_in(reply.text));
     bool any = shows(&ops[i], SUSPENDED, AS(TOKEN)) || shows(&ops[i], HELD, AS(TOKEN));
     if (any != (a.sees != 0))
-      fail_msg("%s: access.def says otherwise\n%s", ops[i].name, reply.text);
+      fail_msg("%s: .credentials in its declaration says otherwise\n%s", ops[i].name, reply.text);
   }
   assert_in_range(checked, 40, count);
 }

@@ -2,8 +2,7 @@
  * The argument and result descriptions: nothing outside its struct, nothing twice, nothing
  * forgotten.
  *
- * A member is found forgotten in two ways: by a hole that alignment does not explain, and by
- * reading the public headers.
+ * A field that the generator skipped shows as a hole that alignment does not explain.
  */
 #include <setjmp.h>
 #include <stdalign.h>
@@ -71,8 +70,7 @@ static bool ends_with(const char *name, const char *end) {
   return n >= m && strcmp(name + n - m, end) == 0;
 }
 
-static const char *struct_names[512];
-static const struct ff_struct *structs[512];
+static const struct ff_struct *structs[1024];
 static size_t struct_count;
 
 /* Every struct reachable from the operation table, once. */
@@ -80,7 +78,6 @@ static void collect(const struct ff_struct *s) {
   for (size_t i = 0; i < struct_count; i++)
     if (structs[i] == s) return;
   assert_true(struct_count < ARRAY_LEN(structs));
-  struct_names[struct_count] = s->name;
   structs[struct_count++] = s;
   for (uint32_t i = 0; i < s->field_count; i++)
     if (s->fields[i].fields) collect(s->fields[i].fields);
@@ -95,7 +92,7 @@ static int collect_all(void **state) {
   return 0;
 }
 
-static void table_matches_op_def(void **state) {
+static void table_matches_declarations(void **state) {
   (void)state;
 #define OP(op, class, run_by, text)                                 \
   assert_string_equal(op_infos[OP_##op].name, #op);                 \
@@ -166,101 +163,11 @@ static void no_holes(void **state) {
   }
 }
 
-/* ---- the headers ---- */
-
-static char *read_header(const char *name) {
-  char path[1024];
-  const char *root = getenv("SOURCE_DIR"); /* set by ctest; by hand: run at the top of the tree */
-  snprintf(path, sizeof path, "%s/include/flowfabric/%s", root ? root : ".", name);
-  FILE *file = fopen(path, "rb");
-  if (!file) fail_msg("cannot read %s", path);
-  char *text = heap_zalloc(1 << 20);
-  assert_true(fread(text, 1, (1 << 20) - 1, file) > 0);
-  fclose(file);
-  for (char *c = strstr(text, "/*"); c; c = strstr(c, "/*")) { /* comments become blanks */
-    char *end = strstr(c, "*/");
-    assert_non_null(end);
-    memset(c, ' ', (size_t)(end + 2 - c));
-  }
-  return text;
-}
-
-static bool described(const struct ff_struct *s, const char *member, size_t len) {
-  if (member[len - 1] == '_') len--;
-  for (uint32_t i = 0; i < s->field_count; i++)
-    if (strlen(s->fields[i].name) == len && memcmp(s->fields[i].name, member, len) == 0)
-      return true;
-  return false;
-}
-
-/* Checks the members declared between { and }: the last word before each comma or semicolon. */
-static void check_members(const struct ff_struct *s, const char *text, const char *end) {
-  const char *blanks = " \n*";
-  for (; text < end; text++) {
-    if (*text != ',' && *text != ';') continue;
-    const char *last = text;
-    while (strchr(blanks, last[-1])) last--;
-    const char *first = last;
-    while (!strchr(blanks, first[-1]) && first[-1] != ',') first--;
-    size_t len = (size_t)(last - first);
-    if (len == 4 && memcmp(first, "size", 4) == 0) continue;
-    if (len == 6 && memcmp(first, "memory", 6) == 0) continue;
-    if (!described(s, first, len)) fail_msg("%s.%.*s is not described", s->name, (int)len, first);
-  }
-}
-
-static void every_member_of_the_headers(void **state) {
-  (void)state;
-  static const char *const headers[] = {
-      /* one a line, so that additions do not meet */
-      "lifecycle.h",
-      "read.h",
-      "run.h",
-      "operate.h",
-      "submit.h",
-      "schedule.h",
-      "step.h",
-      "invocation.h",
-      "stream.h",
-      "run_stream.h",
-      "signal.h",
-      "events.h",
-      "worker.h",
-      "task.h",
-      "flow.h",
-      "flow_read.h",
-      "flow_repair.h",
-      "flow_cancel.h",
-      "why.h",
-      "budget.h",
-      "quota.h",
-      "limit.h",
-      "stats.h",
-      "calendar.h",
-  };
-  size_t found = 0;
-  for (size_t h = 0; h < ARRAY_LEN(headers); h++) {
-    char *text = read_header(headers[h]);
-    for (size_t i = 0; i < struct_count; i++) {
-      char opening[128];
-      snprintf(opening, sizeof opening, "struct %s {", struct_names[i]);
-      const char *body = strstr(text, opening);
-      if (!body) continue;
-      body += strlen(opening);
-      check_members(structs[i], body, strchr(body, '}'));
-      found++;
-    }
-    free(text);
-  }
-  assert_int_equal(found, struct_count);
-}
-
 int main(void) {
   const struct CMUnitTest tests[] = {
-      cmocka_unit_test(table_matches_op_def),
+      cmocka_unit_test(table_matches_declarations),
       cmocka_unit_test(fields_are_sound),
       cmocka_unit_test(no_holes),
-      cmocka_unit_test(every_member_of_the_headers),
   };
   return cmocka_run_group_tests(tests, collect_all, NULL);
 }

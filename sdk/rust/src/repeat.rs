@@ -123,10 +123,20 @@ fn retry_after_is_seconds_or_a_date() {
 
 #[test]
 fn what_only_reads_is_what_the_table_of_operations_says() {
-    let rows = include_str!("../../../src/op/op.def").lines().filter_map(|line| line.strip_prefix("  OP("));
-    let rows: Vec<Vec<_>> = rows.map(|row| row.split(", ").collect()).collect();
-    assert!(rows.len() > 100);
-    for row in rows.iter().filter(|row| row[1] != "ADMIN") {
-        assert_eq!(only_reads(row[0]), matches!(row[1], "READ" | "WAIT"), "{}", row[0]);
+    let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+    let read = |path: std::path::PathBuf| std::fs::read_to_string(path).unwrap();
+    let released = read(root.join("tool/opgen/released.txt"));
+    let headers = std::fs::read_dir(root.join("include/flowfabric")).unwrap();
+    let headers: String = headers.map(|entry| read(entry.unwrap().path())).collect();
+    let declarations: Vec<_> = headers.split("\nFF_OPERATION(").skip(1).collect();
+    assert!(declarations.len() > 100);
+    for declaration in declarations {
+        let name = declaration.split(',').next().unwrap();
+        let class = declaration.split(".class = ").nth(1).and_then(|rest| rest.split('"').nth(1)).unwrap();
+        // It is safe not to repeat a read, so the crate may learn about a new one as late as its release.
+        let is_released = released.split_whitespace().any(|word| word == name);
+        if class != "admin" && (is_released || only_reads(name)) {
+            assert_eq!(only_reads(name), matches!(class, "read" | "wait"), "{name}");
+        }
     }
 }

@@ -3,7 +3,7 @@
  *
  * Steps of the engine's own. Whoever acts on an item looks at it once more.
  */
-#include "op/fields/fields.h"
+#include "op/op.h"
 #include "op/tx.h"
 
 DUE_HEAD(head)

@@ -13,8 +13,6 @@
 #define REPLAY_MARGIN_MS 60000   /* SP-25 */
 #define REPLAY_MAX_MS INT64_C(604800000)
 
-extern const struct ff_struct op_struct_suspend_details;
-
 /* One call on its way. */
 struct suspending {
   struct tx *tx;
