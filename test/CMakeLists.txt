@@ -47,6 +47,13 @@ file(STRINGS slow.txt slow_tests REGEX "^[^#]")
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS slow.txt)
 list(JOIN slow_tests "|" slow_tests)
 
+# The quick tier, a part of the main tier.
+file(STRINGS quick.txt quick_tests REGEX "^[^#!]")
+file(STRINGS quick.txt not_quick_tests REGEX "^!")
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS quick.txt)
+list(JOIN quick_tests "|" quick_tests)
+list(JOIN not_quick_tests "|" not_quick_tests)
+
 # These also run as portable/NAME, on the back end that macOS and Windows use.
 file(STRINGS portable.txt portable_tests REGEX "^[^#]")
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS portable.txt)
@@ -72,6 +79,9 @@ function(ff_test name labels timeout_s)
   endif()
   if(name MATCHES "^(${slow_tests})$")
     list(APPEND labels slow)
+  endif()
+  if(name MATCHES "^(${quick_tests})$" AND NOT "!${name}" MATCHES "^(${not_quick_tests})$")
+    list(APPEND labels quick)
   endif()
   if(FF_SOAK)
     set(timeout_s 86400)
