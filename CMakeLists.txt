@@ -121,12 +121,11 @@ include(cmake/console.cmake)
 include(cmake/operations.cmake)
 
 # ---- layers, inner first ----
-set(layers base record op wire store engine client server api worker)
+set(layers base record op wire store engine client api worker server open)
 set(objects)
 foreach(layer ${layers})
   file(GLOB_RECURSE sources CONFIGURE_DEPENDS src/${layer}/*.c)
   list(FILTER sources EXCLUDE REGEX "/store/(postgres|valkey|linked|hints\\.|recall\\.)") # modules
-  list(FILTER sources EXCLUDE REGEX "/server/((main|config|await|notify|users|export|otlp)\\.|join/)") # ff-server alone
   list(FILTER sources EXCLUDE REGEX "/os/(windows|bundled)/|/os/posix/user\\.c") # other systems; ff alone
   list(FILTER sources EXCLUDE REGEX "/base/net/tls\\.c") # needs libssl: see below
   if(sources)
@@ -264,17 +263,17 @@ target_link_libraries(ff_cli_parts PUBLIC flowfabric_static ff_options PkgConfig
 add_executable(ff src/cli/main.c)
 target_link_libraries(ff PRIVATE ff_cli_parts ff_tls ff_program)
 
-# ---- server: the library has what serves, which owners of a file use too; tests read configurations ----
-add_library(ff_server_parts STATIC src/server/config.c src/server/notify.c src/server/users.c
-  src/server/export.c src/server/otlp.c
-  src/server/join/join.c src/server/join/salted_name.c src/server/join/system.c src/server/join/target.c)
+# ---- ff-server: the library has the HTTP server, and src/daemon the program around it; tests link its parts ----
+file(GLOB_RECURSE daemon_sources CONFIGURE_DEPENDS src/daemon/*.c)
+list(FILTER daemon_sources EXCLUDE REGEX "/src/daemon/(main|await)\\.c$")
+add_library(ff_server_parts STATIC ${daemon_sources})
 target_link_libraries(ff_server_parts PUBLIC flowfabric_static ff_options)
-add_executable(ff-server src/server/main.c src/server/await.c)
+add_executable(ff-server src/daemon/main.c src/daemon/await.c)
 target_link_libraries(ff-server PRIVATE ff_server_parts ff_tls ff_program)
 if(FF_STATIC) # `ff ff-server …`: both carry the same libraries, which are most of them
-  add_library(ff_server_main OBJECT src/server/main.c src/server/await.c)
+  add_library(ff_server_main OBJECT src/daemon/main.c src/daemon/await.c)
   target_compile_definitions(ff_server_main PRIVATE main=ff_server_main)
-  set_source_files_properties(src/server/main.c PROPERTIES COMPILE_OPTIONS -Wno-missing-prototypes)
+  set_source_files_properties(src/daemon/main.c PROPERTIES COMPILE_OPTIONS -Wno-missing-prototypes)
   target_link_libraries(ff_server_main PRIVATE ff_options)
   target_compile_definitions(ff PRIVATE FF_HAS_SERVER)
   target_link_libraries(ff PRIVATE ff_server_main ff_server_parts)

@@ -62,7 +62,7 @@ endif()
 
 set(cli_sources ${sources})
 set(server_sources ${sources})
-set(server_only "/src/server/((main|config|await|notify|users|export|otlp)\\.c|join/)")
+set(server_only "/src/daemon/")
 list(FILTER cli_sources INCLUDE REGEX "/src/cli/")
 list(FILTER server_sources INCLUDE REGEX ${server_only})
 list(FILTER sources EXCLUDE REGEX "/src/cli/|${server_only}")

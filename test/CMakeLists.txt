@@ -183,7 +183,7 @@ if(NOT FF_FUZZ)
 
   if(TARGET ff)
     add_executable(translate_urls e2e/translate_urls.c) # for e2e/join
-    target_link_libraries(translate_urls PRIVATE flowfabric_static ff_options)
+    target_link_libraries(translate_urls PRIVATE ff_server_parts ff_options)
     add_dependencies(tests translate_urls)
     file(GLOB scripts CONFIGURE_DEPENDS e2e/*.sh)
     foreach(script ${scripts})

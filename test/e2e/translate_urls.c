@@ -2,7 +2,7 @@
  * Prints the translation of each database URL on standard input, for join.py to compare with the Python SDK's.
  * Nothing is connected to.
  */
-#include "server/database_url.h"
+#include "daemon/database_url.h"
 
 int main(void) {
   char line[1024];

@@ -3,7 +3,7 @@
  */
 #include "fuzz.h"
 
-#include "server/database_url.h"
+#include "daemon/database_url.h"
 
 const struct ff_str fuzz_seeds[] = {
     SEED("postgresql+asyncpg://u:p@s/s?w@[::1]:1,db2/shop?ssl=true&options=-c+a%3D5"),

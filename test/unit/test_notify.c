@@ -11,7 +11,7 @@
 
 #include <cmocka.h>
 
-#include "server/notify.h"
+#include "daemon/notify.h"
 
 #include "flowfabric/schedule.h"
 

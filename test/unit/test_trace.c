@@ -13,7 +13,7 @@
 #include <cmocka.h>
 
 #include "base/metrics.h"
-#include "server/export.h"
+#include "daemon/export.h"
 #include "test/lib/server_world.h"
 
 #define TRACE "0af7651916cd43dd8448eb211c80319c"

@@ -2,15 +2,15 @@
  * See join.h. Every user holds a shared lock on BASE.users. The process that starts the server holds an exclusive
  * lock on BASE.log meanwhile, so that the others wait for it.
  */
-#include "server/join/join.h"
+#include "daemon/join/join.h"
 
 #include "base/json/json.h"
 #include "base/net/local_socket.h"
 #include "base/os/embedding.h"
 #include "base/os/socket.h"
 #include "client/client.h"
-#include "server/join/system.h"
-#include "server/join/target.h"
+#include "daemon/join/system.h"
+#include "daemon/join/target.h"
 
 #include <errno.h>
 #include <stdlib.h>

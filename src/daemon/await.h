@@ -1,10 +1,10 @@
 /*
  * Opening the store of a server that may have been started before it.
  */
-#ifndef SERVER_AWAIT_H
-#define SERVER_AWAIT_H
+#ifndef DAEMON_AWAIT_H
+#define DAEMON_AWAIT_H
 
-#include "server/config.h"
+#include "daemon/config.h"
 
 /* ff_open for ff-server. A PostgreSQL or Valkey that does not answer yet, whose name is not known yet or
  * that is too old (it may be about to be upgraded) is tried again for a minute (B-4), which the log and

@@ -1,8 +1,8 @@
 /*
  * The files and processes of `ff-server --join`. Functions that fail set errno.
  */
-#ifndef SERVER_JOIN_SYSTEM_H
-#define SERVER_JOIN_SYSTEM_H
+#ifndef DAEMON_JOIN_SYSTEM_H
+#define DAEMON_JOIN_SYSTEM_H
 
 #include "base/base.h"
 

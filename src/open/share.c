@@ -2,7 +2,7 @@
  * The socket beside a SQLite file, and who comes through it. The server's own HTTP and the remote
  * client's calls do the work; here is where they meet.
  */
-#include "api/share.h"
+#include "open/share.h"
 
 #include "base/net/local_socket.h"
 #include "base/os/file.h"

@@ -2,12 +2,12 @@
  * ff_open and ff_close: URLs and defaults, and one engine per store in a process (CP-9).
  */
 #include "api/api.h"
-#include "api/console.h"
+#include "open/console.h"
 #include "base/metrics.h"
 #include "base/os/file.h"
 #include "base/thread.h"
 #include "base/net/url.h"
-#include "api/share.h"
+#include "open/share.h"
 
 #include <errno.h>
 #include <limits.h>

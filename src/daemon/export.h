@@ -1,8 +1,8 @@
 /*
  * Sends spans to a collector: OTLP over HTTP as JSON, from a thread of its own. ff-server alone does.
  */
-#ifndef SERVER_EXPORT_H
-#define SERVER_EXPORT_H
+#ifndef DAEMON_EXPORT_H
+#define DAEMON_EXPORT_H
 
 #include "client/client.h"
 #include "server/server.h"

@@ -1,7 +1,7 @@
 /*
  * See database_url.h.
  */
-#include "server/database_url.h"
+#include "daemon/database_url.h"
 
 #include "base/net/url.h"
 

@@ -2,7 +2,7 @@
  * Datagrams to the service manager. Nothing here can fail the server: a manager that hears nothing
  * acts by its own deadlines.
  */
-#include "server/notify.h"
+#include "daemon/notify.h"
 
 #include "base/os/os.h"
 #include "flowfabric/schedule.h"

@@ -1,10 +1,10 @@
 /*
  * See salted_name.h.
  */
-#include "server/join/salted_name.h"
+#include "daemon/join/salted_name.h"
 
 #include "base/hash/hmac.h"
-#include "server/join/system.h"
+#include "daemon/join/system.h"
 
 #include <unistd.h>
 

@@ -2,8 +2,8 @@
  * `ff-server --join STORE`: joins the embedded server of a store or starts it, prints its address as one line of JSON,
  * and counts as one of its users until standard input is closed. An SDK then needs no file locks of its own.
  */
-#ifndef SERVER_JOIN_JOIN_H
-#define SERVER_JOIN_JOIN_H
+#ifndef DAEMON_JOIN_JOIN_H
+#define DAEMON_JOIN_JOIN_H
 
 #include <stdbool.h>
 

@@ -2,8 +2,8 @@
  * A file name for a database URL. The name appears in the server's command line, so it is salted against guessing the
  * password from it.
  */
-#ifndef SERVER_JOIN_SALTED_NAME_H
-#define SERVER_JOIN_SALTED_NAME_H
+#ifndef DAEMON_JOIN_SALTED_NAME_H
+#define DAEMON_JOIN_SALTED_NAME_H
 
 #include "base/base.h"
 

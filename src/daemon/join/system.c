@@ -1,7 +1,7 @@
 /*
  * See system.h.
  */
-#include "server/join/system.h"
+#include "daemon/join/system.h"
 
 #include "base/descriptor.h"
 #include "base/os/embedding.h"

@@ -2,7 +2,7 @@
  * The server's HTTP and its pages over an engine of this process, for this machine alone: nobody is asked for a token,
  * so the server takes requests by loopback names and of no other page.
  */
-#include "api/console.h"
+#include "open/console.h"
 
 #include "base/json/json.h"
 #include "server/server.h"

@@ -2,10 +2,10 @@
  * The configuration of ff-server: environment variables, nothing else. Those of
  * OpenTelemetry keep their names.
  */
-#ifndef SERVER_CONFIG_H
-#define SERVER_CONFIG_H
+#ifndef DAEMON_CONFIG_H
+#define DAEMON_CONFIG_H
 
-#include "server/export.h"
+#include "daemon/export.h"
 #include "server/server.h"
 
 struct config {

@@ -1,8 +1,8 @@
 /*
  * What the STORE of `ff-server --join` stands for, and how to tell a user why it cannot be opened.
  */
-#ifndef SERVER_JOIN_TARGET_H
-#define SERVER_JOIN_TARGET_H
+#ifndef DAEMON_JOIN_TARGET_H
+#define DAEMON_JOIN_TARGET_H
 
 #include "base/base.h"
 

@@ -2,8 +2,8 @@
  * What a service manager hears (the protocol of systemd's sd_notify): ready, stopping, and that the
  * store still answers. Who did not ask, by $NOTIFY_SOCKET and $WATCHDOG_USEC, is told nothing.
  */
-#ifndef SERVER_NOTIFY_H
-#define SERVER_NOTIFY_H
+#ifndef DAEMON_NOTIFY_H
+#define DAEMON_NOTIFY_H
 
 #include "server/server.h"
 

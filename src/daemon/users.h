@@ -3,8 +3,8 @@
  *
  * Each user holds a shared lock on FILE, which the kernel drops however a process ends.
  */
-#ifndef SERVER_USERS_H
-#define SERVER_USERS_H
+#ifndef DAEMON_USERS_H
+#define DAEMON_USERS_H
 
 #include "base/base.h"
 

@@ -2,7 +2,7 @@
  * Reading the configuration: every variable is looked at, whatever the others said, and every
  * problem becomes a line. Values of secrets are never shown.
  */
-#include "server/config.h"
+#include "daemon/config.h"
 
 #include "base/scanners.def"
 #include "base/net/tls.h"

@@ -2,7 +2,7 @@
  * The thread that sends spans. A collector that is away for a moment is asked again; what it does not take is
  * dropped and counted, and said once.
  */
-#include "server/export.h"
+#include "daemon/export.h"
 
 #include "base/json/json.h"
 #include "base/metrics.h"

@@ -1,7 +1,7 @@
 /*
  * The lock that tells how long a program's own server is needed, and the line that tells where it is.
  */
-#include "server/users.h"
+#include "daemon/users.h"
 
 #include "base/os/file.h"
 #include "base/os/process.h"

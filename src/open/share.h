@@ -1,8 +1,8 @@
 /*
  * A SQLite file shared by its owner: processes that open it become clients of the one that has it.
  */
-#ifndef API_SHARE_H
-#define API_SHARE_H
+#ifndef OPEN_SHARE_H
+#define OPEN_SHARE_H
 
 #include "api/api.h"
 

@@ -7,10 +7,10 @@
  * Opening may block for long, in a connection nobody answers or in the migration of a large store. A thread
  * beside it hears the signals that stop the server, so that nobody waits for that end.
  */
-#include "server/await.h"
+#include "daemon/await.h"
 
 #include "base/os/stop.h"
-#include "server/notify.h"
+#include "daemon/notify.h"
 
 #include <time.h>
 #include <unistd.h>

@@ -2,7 +2,7 @@
  * Spans as JSON of the OpenTelemetry protocol 1: ids in hex, 64-bit numbers as text.
  */
 #include "base/json/json.h"
-#include "server/export.h"
+#include "daemon/export.h"
 
 #include <inttypes.h>
 

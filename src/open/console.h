@@ -1,8 +1,8 @@
 /*
  * The pages for people, served by a process that has the store open itself.
  */
-#ifndef API_CONSOLE_H
-#define API_CONSOLE_H
+#ifndef OPEN_CONSOLE_H
+#define OPEN_CONSOLE_H
 
 #include "api/api.h"
 

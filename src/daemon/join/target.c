@@ -1,12 +1,12 @@
 /*
  * See target.h. The file names are those of the Python and Rust SDKs, so all of them find the same server.
  */
-#include "server/join/target.h"
+#include "daemon/join/target.h"
 
 #include "base/net/password.h"
-#include "server/database_url.h"
-#include "server/join/salted_name.h"
-#include "server/join/system.h"
+#include "daemon/database_url.h"
+#include "daemon/join/salted_name.h"
+#include "daemon/join/system.h"
 
 #include <ctype.h>
 #include <errno.h>

@@ -2,8 +2,8 @@
  * Translates the database URLs that frameworks and hosting services hand out into those that the stores accept.
  * sdk/python/flowfabric/database_urls.py does the same, and a test compares the two.
  */
-#ifndef SERVER_DATABASE_URL_H
-#define SERVER_DATABASE_URL_H
+#ifndef DAEMON_DATABASE_URL_H
+#define DAEMON_DATABASE_URL_H
 
 #include "base/base.h"
 
