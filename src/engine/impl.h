@@ -392,7 +392,7 @@ void service_give_way(struct engine *);
  * *error: why. */
 bool service_store_silent(struct ff_error *error);
 /* A look at the store that began at since_us has failed. */
-void service_waited(int64_t since_us, const struct ff_error *);
+void service_waited(const struct engine *, int64_t since_us, const struct ff_error *);
 /* Does this error say that the store is away, and was that logged in this round? It counts as logged from now on. */
 bool service_told(const struct ff_error *);
 

@@ -48,6 +48,11 @@ enum ff_rc store_no_programs(struct store *s, void (*each)(void *user, const str
   return FF_OK;
 }
 
+enum store_failure store_unclassified(const struct ff_error *error) {
+  (void)error;
+  return STORE_FAILURE_UNSPECIFIED;
+}
+
 enum ff_rc store_unlimited(struct store *s, struct store_use *out, struct ff_error *e) {
   (void)s, (void)e;
   *out = (struct store_use){0};

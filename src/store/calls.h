@@ -144,6 +144,10 @@ MUST_USE static inline enum ff_rc store_room(struct store *s, struct store_use *
   return s->vtable->room(s, out, e);
 }
 
+static inline enum store_failure store_classify(const struct store *s, const struct ff_error *e) {
+  return s->vtable->classify(e);
+}
+
 static inline void store_idle(struct store_session *session, bool *more) {
   store_of(session)->vtable->idle(session, more);
 }

@@ -93,6 +93,13 @@ struct store_use {
   const char *risk;     /* what it may lose as it is set up, or NULL */
 };
 
+/* What a store knows about the cause of one of its errors. */
+enum store_failure {
+  STORE_FAILURE_UNSPECIFIED, /* nothing beyond the error's code; the store may be unreachable */
+  STORE_FAILURE_REJECTED,    /* its server responded, and rejected the request */
+  STORE_FAILURE_BAD_WRITE    /* the same, and the other writes of the group may succeed by themselves */
+};
+
 struct store_vtable {
   void (*close)(struct store *);
 
@@ -151,6 +158,9 @@ struct store_vtable {
   /* The engines that are connected, whatever their version; `stays` is left to the caller. */
   enum ff_rc (*programs)(struct store *, void (*each)(void *user, const struct ff_program *),
                          void *user, struct ff_error *);
+
+  /* Classifies an error. One that this store did not return is STORE_FAILURE_UNSPECIFIED. Any thread. */
+  enum store_failure (*classify)(const struct ff_error *);
 
   /* Housekeeping on the writer session while nothing waits (SQLite: a bounded checkpoint step).
    * *more: call again soon. */
@@ -259,6 +269,9 @@ const struct ff_error *store_error_keep(const struct ff_error *, struct arena *)
 /* For stores of one process: their `programs`. */
 enum ff_rc store_no_programs(struct store *, void (*each)(void *user, const struct ff_program *),
                              void *user, struct ff_error *);
+
+/* The `classify` of stores that don't distinguish failures. */
+enum store_failure store_unclassified(const struct ff_error *);
 
 /* For stores without a limit of their own: their `room`. */
 enum ff_rc store_unlimited(struct store *, struct store_use *out, struct ff_error *);

@@ -126,7 +126,7 @@ static bool begins_rest(struct engine *e, const struct due_item *item,
   struct scanner_stats *s = &e->duties.scanners[scanner_of(item->kind)];
   int64_t now = store_now(e);
   /* Else it did not answer, or one row is bad. */
-  if (!ff_error_context_get(error, "sqlstate")) return true;
+  if (store_classify(e->store, error) == STORE_FAILURE_UNSPECIFIED) return true;
   if (s->rests_until > now) return false;
   s->rests_until = now + REST_MS;
   return true;

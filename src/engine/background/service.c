@@ -36,9 +36,10 @@ bool service_store_silent(struct ff_error *error) {
   return true;
 }
 
-void service_waited(int64_t since_us, const struct ff_error *error) {
+void service_waited(const struct engine *e, int64_t since_us, const struct ff_error *error) {
   if (!silence || !error || error->code != FF_CODE_transport) return;
-  if (ff_error_context_get(error, "sqlstate")) return; /* it did answer, and may answer others */
+  /* A store that has responded may respond to other calls, too. */
+  if (store_classify(e->store, error) != STORE_FAILURE_UNSPECIFIED) return;
   if (clock_monotonic_us() - since_us >= SILENT_US) silence->error = *error;
 }
 

@@ -110,7 +110,7 @@ static enum ff_rc read_page(struct engine *e, const struct feed_wait *w, struct 
     passed++;
   }
   reader_give(e, session);
-  if (rc != FF_OK) service_waited(began_us, &why);
+  if (rc != FF_OK) service_waited(e, began_us, &why);
   if (rc != FF_OK && error) *error = why;
   return rc;
 }
@@ -155,7 +155,7 @@ static enum ff_rc read_rare(struct engine *e, const struct call *call, struct ar
   enum ff_rc rc = scan_rare(e, session, from, &scan, arena, page, error);
   e->counts.reads++;
   reader_give(e, session);
-  if (rc != FF_OK) service_waited(began_us, error);
+  if (rc != FF_OK) service_waited(e, began_us, error);
   for (uint32_t i = 0; rc == FF_OK && i < scan.unreadable_count; i++)
     note_event(e, scan.unreadable[i]);
   return rc;

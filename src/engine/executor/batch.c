@@ -322,20 +322,10 @@ static void walk_on(struct batch *b) {
   }
 }
 
-/* Does the server refuse what one of many has written, and not all of them for a while? */
-static bool is_of_one(const struct ff_error *error) {
-  static const char *const classes[] = {"22", "23", "42", "54", "55"};
-  const char *state = ff_error_context_get(error, "sqlstate");
-  if (!state || strcmp(state, "55P03") == 0) return false; /* a lock was not to be had */
-  for (size_t i = 0; i < ARRAY_LEN(classes); i++)
-    if (strncmp(state, classes[i], 2) == 0) return true;
-  return false;
-}
-
 /* Nothing was applied: who wrote is told so, who read what they had staged runs again, and is told when that does not
  * help. */
 static void fail_written(struct batch *b, const struct ff_error *error) {
-  if (b->calls.count > 1 && is_of_one(error)) {
+  if (b->calls.count > 1 && store_classify(b->engine->store, error) == STORE_FAILURE_BAD_WRITE) {
     run_apart(b);
     return;
   }

@@ -80,7 +80,7 @@ enum ff_rc read_step(struct engine *e, enum op_id op, const void *args, void *re
     reader_give(e, session);
     e->counts.reads++;
   }
-  if (rc != FF_OK) service_waited(began_us, error);
+  if (rc != FF_OK) service_waited(e, began_us, error);
   return rc;
 }
 

@@ -256,6 +256,7 @@ static const struct store_vtable memory_vtable = {
     .others = memory_others,
     .room = store_unlimited,
     .programs = store_no_programs,
+    .classify = store_unclassified,
     .idle = memory_idle,
     .listen = memory_listen,
     .unlisten = memory_unlisten,

@@ -11,6 +11,7 @@ bool postgres_state_is(const PGresult *r, const char *sqlstate);
 /* The typed error of a failed result, or of the connection when r is NULL. */
 enum ff_rc postgres_error(const struct postgres_store *s, const PGconn *conn, const PGresult *r,
                           const char *doing, struct ff_error *e);
+enum store_failure postgres_classify(const struct ff_error *e);
 /* Does the message of a connection that failed hold an answer of the server's? */
 bool postgres_server_said(const char *message);
 /* A race was lost, not a fault: a version that moved, a key that exists, a deadlock. */

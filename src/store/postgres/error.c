@@ -22,8 +22,9 @@ bool postgres_is_conflict(const PGresult *r) {
 
 struct cause {
   enum ff_code code;
-  const char *advice;    /* NULL: none is known */
-  const char *waits_for; /* what comes by itself, when the store is opened too; NULL = nothing is known to */
+  const char *advice; /* NULL: none is known */
+  const char *
+      waits_for; /* what comes by itself, when the store is opened too; NULL = nothing is known to */
 };
 
 /* A SQLSTATE or its beginning, longer ones first. */
@@ -55,8 +56,7 @@ static const struct {
       "another session, such as pg_dump, has locked the tables; retry when it has finished"}},
     {"57014", {FF_CODE_transport, "the statement timed out"}},
     {"57P0", {FF_CODE_transport, "the server is stopping or starting"}},
-    {"25P03",
-     {FF_CODE_transport, "the idle transaction timed out"}},
+    {"25P03", {FF_CODE_transport, "the idle transaction timed out"}},
     {"22021", {FF_CODE_invalid_input, "a string is not valid UTF-8"}},
     {"54", {FF_CODE_payload_too_large, "the value exceeds a limit of the server"}},
     {"58", {FF_CODE_transport, "the server failed to read or write its files"}},
@@ -66,8 +66,7 @@ static const struct {
 
 static struct cause cause_of(const char *state) {
   for (size_t i = 0; i < ARRAY_LEN(known); i++)
-    if (strncmp(state, known[i].state, strlen(known[i].state)) == 0)
-      return known[i].cause;
+    if (strncmp(state, known[i].state, strlen(known[i].state)) == 0) return known[i].cause;
   return (struct cause){FF_CODE_transport};
 }
 
@@ -117,8 +116,8 @@ static struct cause cause_in(const char *text) {
     struct cause cause;
   } causes[] = {
       {"certificate", {FF_CODE_config, "check sslrootcert, sslcert and the host name"}},
-      {"server does not support SSL", {FF_CODE_config,
-                                       "set sslmode=prefer, or enable TLS on the server"}},
+      {"server does not support SSL",
+       {FF_CODE_config, "set sslmode=prefer, or enable TLS on the server"}},
       /* A container's name is known from its start on. */
       {"could not translate host name", {FF_CODE_config, "check the host name", "host"}},
       {"session is read-only", {FF_CODE_store_read_only, "no host in the URL accepts writes"}},
@@ -154,4 +153,18 @@ enum ff_rc postgres_error(const struct postgres_store *s, const PGconn *conn, co
   enum ff_rc rc = fail(s, cause, text ? text : "", doing, e);
   error_context(e, "sqlstate", "%s", state);
   return rc;
+}
+
+enum store_failure postgres_classify(const struct ff_error *e) {
+  static const char *const caused_by_a_write[] = {"22",  /* data exception */
+                                                  "23",  /* constraint violation */
+                                                  "42",  /* access rule violation */
+                                                  "54",  /* program limit exceeded */
+                                                  "55"}; /* object not in prerequisite state */
+  const char *state = ff_error_context_get(e, "sqlstate");
+  if (!state) return STORE_FAILURE_UNSPECIFIED;
+  if (strcmp(state, "55P03") == 0) return STORE_FAILURE_REJECTED; /* a lock blocks all writes */
+  for (size_t i = 0; i < ARRAY_LEN(caused_by_a_write); i++)
+    if (strncmp(state, caused_by_a_write[i], 2) == 0) return STORE_FAILURE_BAD_WRITE;
+  return STORE_FAILURE_REJECTED;
 }

@@ -91,6 +91,7 @@ static const struct store_vtable vtable = {
     .others = postgres_others,
     .room = postgres_room,
     .programs = postgres_programs,
+    .classify = postgres_classify,
     .idle = idle,
     .listen = postgres_listen,
     .unlisten = postgres_unlisten,

@@ -139,6 +139,7 @@ static const struct store_vtable vtable = {
     .others = others,
     .room = sqlite_room,
     .programs = store_no_programs,
+    .classify = store_unclassified,
     .idle = idle,
     .listen = sqlite_listen,
     .unlisten = sqlite_unlisten,

@@ -88,6 +88,7 @@ static const struct store_vtable vtable = {
     .others = valkey_others,
     .room = valkey_room,
     .programs = valkey_programs,
+    .classify = store_unclassified,
     .idle = idle,
     .listen = valkey_listen,
     .unlisten = valkey_unlisten,

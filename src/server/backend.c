@@ -1,0 +1,16 @@
+/*
+ * The path from the server down to an engine.
+ */
+#include "server/server.h"
+
+static enum ff_rc call_engine(void *engine, const struct ff_operation *op, const void *args,
+                              void (*done)(void *, enum ff_rc, void *, const struct ff_error *),
+                              void *done_user, struct ff_error *error) {
+  return ff_call_async(engine, op, args, done, done_user, error);
+}
+
+static bool end_wait(void *engine, const void *done_user) { return ff_end_wait(engine, done_user); }
+
+struct backend backend_of_engine(struct ff_engine *engine) {
+  return (struct backend){engine, call_engine, end_wait};
+}

@@ -1,0 +1,29 @@
+#!/bin/sh
+# tool/check-layers rejects every way in which a layer could depend on one above it.
+. "${SOURCE_DIR:?}/test/e2e/lib.inc"
+mkdir tool
+cp -R "$SOURCE_DIR/src" "$SOURCE_DIR/include" .
+sed 's/^    "program": \[\],/    "program": ["daemon"],/' "$SOURCE_DIR/tool/check-layers" >tool/check-layers
+
+echo '#include "server/server.h"' >src/api/planted.c
+echo 'void f(void) { ff_open(0, 0, 0, 0); }' >src/server/planted.c
+echo 'void f(void) { ff_submit_async(0, 0, 0, 0, 0); }' >src/engine/planted.c
+echo 'void *address = ff_clear;' >src/wire/planted.c
+echo 'void engine_close(void *);' >src/store/planted.c
+echo 'extern unsigned api_forks;' >src/client/planted.c
+echo '#define CALL(op) ff_##op(0, 0, 0, 0)' >src/record/planted.c
+cat >src/op/planted.c <<'END'
+/* None of these is a use of ff_close(). */
+static void engine_close(struct ff_call *call) { call->ff_close("ff_close()"); }
+END
+
+python3 tool/check-layers >out 2>err && fail 'the planted dependencies were accepted'
+equal "$(LC_ALL=C sort err)" 'LAYERS: daemon depends on itself
+LAYERS: program depends on itself
+src/api/planted.c:1: api must not include server/server.h
+src/client/planted.c: client must not use api_forks, which is defined in api
+src/engine/planted.c: engine must not use ff_submit_async, which is defined in api
+src/record/planted.c: record must not use ff_##, which is defined in api
+src/server/planted.c: server must not use ff_open, which is defined in open
+src/store/planted.c: store must not use engine_close, which is defined in engine
+src/wire/planted.c: wire must not use ff_clear, which is defined in api'
