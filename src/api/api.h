@@ -9,27 +9,16 @@
 #include "client/client.h"
 #include "engine/engine.h"
 
-#include <limits.h>
-
-/* A URL, and for a server the digest of the token that was given with it. */
-#define API_KEY_MAX (PATH_MAX + 16 + 66)
-
-/* The registry lock guards all but `engine` or `client`, one of which is set once open. */
+/* Exactly one of `engine` and `client` is set. src/open creates the handles that have no layers. */
 struct ff_engine {
   struct layers *layers; /* calls pass through them; what follows is that of the engine below. NULL: none */
   struct engine *engine;
   struct client *client; /* the engine is in a server, or in the owner of the file */
-  struct share *share;   /* others reach this engine; may be NULL */
-  struct console *console; /* likewise */
-  struct ff_engine *next; /* registry */
-  enum { API_OPENING, API_OPEN, API_CLOSING } state;
-  uint32_t holders;       /* opens not closed yet */
-  uint32_t forks;         /* api_forks when it was opened */
-  char key[API_KEY_MAX];
+  uint32_t forks;        /* api_forks when it was opened */
 };
 
 /* Forks between the first process and this one. An engine's threads and locks stay with the process that
- * opened it; a remote one is made good in the child (open.c). */
+ * opened it; a remote one is made good in the child (open/open.c). */
 extern uint32_t api_forks;
 static inline bool api_is_left_behind(const struct ff_engine *e) { return e->forks != api_forks; }
 /* What calls of such an engine answer. */
@@ -53,8 +42,5 @@ void layers_close(struct ff_engine *);
  * `full`. A larger struct is fine as long as what this library does not know is zero (LB-5). */
 enum ff_rc api_sized_copy(void *full, size_t full_size, const void *given, uint32_t size,
                           const char *field, struct ff_error *error) MUST_USE;
-
-/* The durable default file; its directory is made when it is missing. */
-enum ff_rc api_default_url(char *url, size_t size, struct ff_error *error) MUST_USE;
 
 #endif

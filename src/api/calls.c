@@ -1,9 +1,10 @@
 /*
- * Every public operation, generated from the operation table; reflection; results.
+ * Every public operation, generated from the operation table, and their results.
  *
  * Nothing here knows what an operation does.
  */
 #include "api/api.h"
+#include "op/describe.h"
 #include "op/values.h"
 
 #include <stdlib.h>
@@ -88,6 +89,16 @@ static enum ff_rc check_room(const struct ff_struct *s, const void *args, struct
   if (there_is) return FF_OK;
   return error_set(error, FF_CODE_no_memory, "cannot allocate %zu bytes for the arguments", size);
 }
+
+uint32_t api_forks;
+
+enum ff_rc api_refuse_forked(struct ff_error *error) {
+  return error_set(error, FF_CODE_unavailable,
+                   "the engine was opened before this process was forked and works only in the "
+                   "parent; open a new engine in the child");
+}
+
+bool api_in_callback(void) { return engine_in_callback() || client_in_callback(); }
 
 enum ff_rc api_dispatch(struct ff_engine *e, enum op_id op, const void *args, void *result,
                         engine_done_fn *done, void *user, struct ff_error *error) {
@@ -203,35 +214,15 @@ struct async {
 OP_TABLE(X)
 #undef X
 
-/* The public description is a view of the table, in the same order. */
-static struct ff_operation operations[OP_COUNT];
-
-static void __attribute__((constructor)) describe_operations(void) {
-  for (int i = 0; i < OP_COUNT; i++)
-    operations[i] = (struct ff_operation){op_infos[i].name, op_infos[i].class_, op_infos[i].args,
-                                          op_infos[i].result, op_infos[i].summary};
-}
-
-const struct ff_operation *ff_operations(size_t *count) {
-  *count = OP_COUNT;
-  return operations;
-}
-
-const struct ff_operation *ff_operation_find(struct ff_str name) {
-  for (int i = 0; i < OP_COUNT; i++)
-    if (text_equal_c(name, operations[i].name)) return &operations[i];
-  return NULL;
-}
-
 enum ff_rc ff_call(struct ff_engine *engine, const struct ff_operation *op, const void *args,
                    void *result, struct ff_error *error) {
-  return call_sized(engine, (enum op_id)(op - operations), args, result, NULL, NULL, error);
+  return call_sized(engine, op_described_by(op), args, result, NULL, NULL, error);
 }
 
 enum ff_rc ff_call_async(struct ff_engine *engine, const struct ff_operation *op, const void *args,
                          void (*done)(void *, enum ff_rc, void *, const struct ff_error *),
                          void *user, struct ff_error *error) {
-  return call_sized(engine, (enum op_id)(op - operations), args, NULL, done, user, error);
+  return call_sized(engine, op_described_by(op), args, NULL, done, user, error);
 }
 
 bool ff_end_wait(struct ff_engine *engine, const void *user) {
@@ -250,3 +241,5 @@ void ff_clear(void *result) {
   values_free(*(struct ff_memory **)result);
   *(struct ff_memory **)result = NULL;
 }
+
+const char *ff_version(void) { return PROGRAM_VERSION; }

@@ -106,14 +106,6 @@ static int hash_token(void) {
 
 /* ---- serving ---- */
 
-static enum ff_rc call_engine(void *user, const struct ff_operation *op, const void *args,
-                              void (*done)(void *, enum ff_rc, void *, const struct ff_error *),
-                              void *done_user, struct ff_error *e) {
-  return ff_call_async(user, op, args, done, done_user, e);
-}
-
-static bool end_wait(void *user, const void *done_user) { return ff_end_wait(user, done_user); }
-
 static void engine_log(void *user, enum ff_log_level level, const char *message) {
   log_write(user, level, "engine", message, NULL, 0);
 }
@@ -309,7 +301,7 @@ static int serve(struct config *c, const char *users) {
   c->fails_fast = users && c->socket;
   if (await_store(c, &options, &engine, &e) != FF_OK) return failed_to_open(c, &e);
   banners(c, engine);
-  c->server.backend = (struct backend){engine, call_engine, end_wait};
+  c->server.backend = backend_of_engine(engine);
   c->server.label = ff_backend_label(engine);
   c->server.commit = program_commit;
   c->server.auth = &c->auth;

@@ -22,14 +22,6 @@ struct console {
 static const struct auth no_tokens;
 static const struct log no_log;
 
-static enum ff_rc call(void *user, const struct ff_operation *op, const void *args,
-                       void (*done)(void *, enum ff_rc, void *, const struct ff_error *),
-                       void *done_user, struct ff_error *e) {
-  return ff_call_async(user, op, args, done, done_user, e);
-}
-
-static bool end_wait(void *user, const void *done_user) { return ff_end_wait(user, done_user); }
-
 static void warn(const struct ff_open_options *options, const char *why) {
   char text[400];
   snprintf(text, sizeof text, "the console could not be started: %s", why);
@@ -44,7 +36,7 @@ struct console *console_start(struct ff_engine *engine, const struct ff_open_opt
   bool fine = server_address("127.0.0.1:0", &o);
   INVARIANT(fine);
   c->engine = engine;
-  o.backend = (struct backend){engine, call, end_wait};
+  o.backend = backend_of_engine(engine);
   o.label = ff_backend_label(engine);
   o.auth = &no_tokens;
   o.log = &no_log;

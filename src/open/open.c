@@ -1,7 +1,7 @@
 /*
  * ff_open and ff_close: URLs and defaults, and one engine per store in a process (CP-9).
  */
-#include "api/api.h"
+#include "open/open.h"
 #include "open/console.h"
 #include "base/metrics.h"
 #include "base/os/file.h"
@@ -15,46 +15,52 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
+/* A URL, and for a server the digest of the token that was given with it. */
+#define KEY_MAX (PATH_MAX + 16 + 66)
+
+/* A store that this process has open. The registry lock guards all fields but `handle`. */
+struct open_store {
+  struct ff_engine handle; /* first, so that ff_close can find the rest */
+  struct share *share;     /* serves the engine to other processes; may be NULL */
+  struct console *console; /* may be NULL */
+  struct open_store *next;
+  enum { OPENING, OPEN, CLOSING } state;
+  uint32_t holders; /* opens not closed yet */
+  char key[KEY_MAX];
+};
+
 /* Guards the registry, never held while an engine is opened or closed: both may take long, and a
  * closing engine calls back programs that may open and close others. */
 static pthread_mutex_t registry_lock = PTHREAD_MUTEX_INITIALIZER;
 static pthread_cond_t registry_changed = PTHREAD_COND_INITIALIZER;
-static struct ff_engine *registry;
+static struct open_store *registry;
 
 /* ---- forks ---- */
-
-uint32_t api_forks;
-
-enum ff_rc api_refuse_forked(struct ff_error *error) {
-  return error_set(error, FF_CODE_unavailable,
-                   "the engine was opened before this process was forked and works only in the "
-                   "parent; open a new engine in the child");
-}
 
 /* With the locks held a child finds whole what it goes on with. */
 static void before_fork(void) {
   pthread_mutex_lock(&registry_lock);
-  for (struct ff_engine *e = registry; e; e = e->next)
-    if (e->client) client_before_fork(e->client);
+  for (struct open_store *e = registry; e; e = e->next)
+    if (e->handle.client) client_before_fork(e->handle.client);
 }
 
 static void after_fork(void) {
-  for (struct ff_engine *e = registry; e; e = e->next)
-    if (e->client) client_after_fork(e->client);
+  for (struct open_store *e = registry; e; e = e->next)
+    if (e->handle.client) client_after_fork(e->handle.client);
   pthread_mutex_unlock(&registry_lock);
 }
 
 /* Clients need no threads: they go on with connections of their own. All else is the parent's, and is
  * left as it lies. */
 static void in_child(void) {
-  struct ff_engine *all = registry;
+  struct open_store *all = registry;
   registry = NULL;
   api_forks++;
-  for (struct ff_engine *e = all, *next; e; e = next) {
+  for (struct open_store *e = all, *next; e; e = next) {
     next = e->next;
-    if (e->client) client_in_child(e->client);
-    if (!e->client || e->state != API_OPEN) continue;
-    e->forks = api_forks;
+    if (e->handle.client) client_in_child(e->handle.client);
+    if (!e->handle.client || e->state != OPEN) continue;
+    e->handle.forks = api_forks;
     e->next = registry;
     registry = e;
   }
@@ -83,7 +89,7 @@ static enum ff_rc make_directory(const char *path, struct ff_error *error) {
 }
 
 /* flowfabric.db in $FF_DATA_DIR, else in the XDG state directory. */
-enum ff_rc api_default_url(char *url, size_t size, struct ff_error *error) {
+enum ff_rc open_default_url(char *url, size_t size, struct ff_error *error) {
   const char *data = getenv("FF_DATA_DIR"), *state = getenv("XDG_STATE_HOME"),
              *home = getenv("HOME");
   char directory[PATH_MAX];
@@ -146,16 +152,14 @@ static void canonical_key(const char *url, const char *token, char *key, size_t 
     snprintf(key, size, "sqlite:%s%s", real, reads ? "?mode=ro" : "");
 }
 
-bool api_in_callback(void) { return engine_in_callback() || client_in_callback(); }
-
-static struct ff_engine *registry_find(const char *key) {
-  struct ff_engine *e = registry;
+static struct open_store *registry_find(const char *key) {
+  struct open_store *e = registry;
   while (e && strcmp(e->key, key) != 0) e = e->next;
   return e;
 }
 
-static void registry_remove(struct ff_engine *e) {
-  struct ff_engine **at = &registry;
+static void registry_remove(struct open_store *e) {
+  struct open_store **at = &registry;
   while (*at != e) at = &(*at)->next;
   *at = e->next;
   pthread_cond_broadcast(&registry_changed);
@@ -171,30 +175,32 @@ static void tell_hanging(struct ff_error *busy) {
 /* Registry lock held; given up while it opens. Who opens the same store meanwhile waits. */
 static enum ff_rc open_new(const char *url, const char *key, const struct ff_open_options *options,
                            struct ff_engine **out, struct ff_error *error) {
-  struct ff_engine *e = heap_zalloc(sizeof *e);
+  struct open_store *e = heap_zalloc(sizeof *e);
   struct engine_options inner = {.open = *options};
   inner.open.api_token = NULL; /* not ours to keep, nor the engine's to know */
   snprintf(e->key, sizeof e->key, "%s", key);
-  e->state = API_OPENING;
-  e->forks = api_forks;
+  e->state = OPENING;
+  e->handle.forks = api_forks;
   e->next = registry;
   registry = e;
   pthread_mutex_unlock(&registry_lock);
   struct ff_error why = {0}, unheard = {0};
-  enum ff_rc rc = client_takes(ff_text(url)) ? client_open(ff_text(url), options, &e->client, &why)
-                                             : engine_open(ff_text(url), &inner, &e->engine, &why);
+  enum ff_rc rc = client_takes(ff_text(url))
+                      ? client_open(ff_text(url), options, &e->handle.client, &why)
+                      : engine_open(ff_text(url), &inner, &e->handle.engine, &why);
   if (rc != FF_OK && why.code == FF_CODE_store_busy &&
-      share_join(key, options, &e->client, &unheard) == FF_OK) {
+      share_join(key, options, &e->handle.client, &unheard) == FF_OK) {
     rc = FF_OK;
-    if (options->console) e->console = console_of_owner(e->client);
+    if (options->console) e->console = console_of_owner(e->handle.client);
   }
   if (rc != FF_OK && unheard.code == FF_CODE_timeout) tell_hanging(&why);
   if (rc != FF_OK && error) *error = why;
   /* The file exists now: what was a dangling link has its canonical path. */
   char real[sizeof e->key];
   canonical_key(url, options->api_token, real, sizeof real);
-  if (rc == FF_OK && options->share && e->engine) e->share = share_start(e, real, options);
-  if (rc == FF_OK && options->console && e->engine) e->console = console_start(e, options);
+  bool is_local = rc == FF_OK && e->handle.engine;
+  if (is_local && options->share) e->share = share_start(&e->handle, real, options);
+  if (is_local && options->console) e->console = console_start(&e->handle, options);
   pthread_mutex_lock(&registry_lock);
   if (rc != FF_OK) {
     registry_remove(e);
@@ -202,22 +208,22 @@ static enum ff_rc open_new(const char *url, const char *key, const struct ff_ope
     return rc;
   }
   snprintf(e->key, sizeof e->key, "%s", real);
-  e->state = API_OPEN;
+  e->state = OPEN;
   e->holders = 1;
   pthread_cond_broadcast(&registry_changed);
-  *out = e;
+  *out = &e->handle;
   return FF_OK;
 }
 
 /* Registry lock held. The engine of the key once it is open, NULL in *held when there is none. */
 static enum ff_rc await_open(const char *url, const char *token, char *key, size_t size,
-                             struct ff_engine **held, struct ff_error *error) {
+                             struct open_store **held, struct ff_error *error) {
   for (;;) {
     canonical_key(url, token, key, size);
     *held = registry_find(key);
-    if (!*held || (*held)->state == API_OPEN) return FF_OK;
+    if (!*held || (*held)->state == OPEN) return FF_OK;
     /* The close may be waiting for this very callback. */
-    if ((*held)->state == API_CLOSING && api_in_callback())
+    if ((*held)->state == CLOSING && api_in_callback())
       return error_set(error, FF_CODE_store_busy,
                        "this process is closing the store, so a callback cannot reopen it");
     pthread_cond_wait(&registry_changed, &registry_lock);
@@ -237,12 +243,12 @@ static enum ff_rc check_partitions(const struct ff_engine *held, uint32_t wanted
 enum ff_rc ff_open(const char *url, const struct ff_open_options *options, struct ff_engine **out,
                    struct ff_error *error) {
   struct ff_open_options full = FF_OPEN_OPTIONS_INIT;
-  char default_text[PATH_MAX + 16], key[API_KEY_MAX];
+  char default_text[PATH_MAX + 16], key[KEY_MAX];
   *out = NULL;
   if (options) TRY(api_sized_copy(&full, sizeof full, options, options->size, "options", error));
   bool bare = url && strncmp(url, "sqlite:?", 8) == 0; /* the default file, with parameters */
   if (!url || !*url || bare) {
-    TRY(api_default_url(default_text, sizeof default_text, error));
+    TRY(open_default_url(default_text, sizeof default_text, error));
     size_t len = strlen(default_text), room = sizeof default_text - len;
     if (bare && (size_t)snprintf(default_text + len, room, "%s", url + 7) >= room)
       return error_set(error, FF_CODE_config, "the URL is longer than %d bytes", PATH_MAX);
@@ -251,19 +257,20 @@ enum ff_rc ff_open(const char *url, const struct ff_open_options *options, struc
   if (strlen(url) >= sizeof default_text)
     return error_set(error, FF_CODE_config, "the URL is longer than %d bytes", PATH_MAX);
   static pthread_once_t once = PTHREAD_ONCE_INIT;
-  struct ff_engine *held;
+  struct open_store *held;
   pthread_once(&once, watch_forks);
   pthread_mutex_lock(&registry_lock);
   enum ff_rc rc = await_open(url, full.api_token, key, sizeof key, &held, error);
   /* Who wants to share a file must own it. An engine of this process that went to its owner comes to this one then. */
-  if (rc == FF_OK && held && held->client && full.share && !client_takes(ff_text(url))) held = NULL;
+  if (rc == FF_OK && held && held->handle.client && full.share && !client_takes(ff_text(url)))
+    held = NULL;
   if (rc == FF_OK && !held)
     rc = open_new(url, key, &full, out, error);
   else if (rc == FF_OK)
-    rc = check_partitions(held, full.flow_partitions, error);
+    rc = check_partitions(&held->handle, full.flow_partitions, error);
   if (rc == FF_OK && held) {
     held->holders++;
-    *out = held;
+    *out = &held->handle;
   }
   pthread_mutex_unlock(&registry_lock);
   return rc;
@@ -271,11 +278,11 @@ enum ff_rc ff_open(const char *url, const struct ff_open_options *options, struc
 
 /* Unlinked only now: a racing open of the same file must not meet its lock still held. */
 static void *close_last(void *user) {
-  struct ff_engine *e = user;
+  struct open_store *e = user;
   console_stop(e->console);
   share_stop(e->share);
-  if (e->client) client_close(e->client);
-  else engine_close(e->engine);
+  if (e->handle.client) client_close(e->handle.client);
+  else engine_close(e->handle.engine);
   pthread_mutex_lock(&registry_lock);
   registry_remove(e);
   pthread_mutex_unlock(&registry_lock);
@@ -286,14 +293,14 @@ static void *close_last(void *user) {
 /* The thread of a callback cannot wait: its engine, or one that waits for its engine, may be the one
  * to close. Should there be no other thread to be had, the engine stays for the next open of its
  * store. */
-static void close_behind(struct ff_engine *e) {
+static void close_behind(struct open_store *e) {
   pthread_t thread;
   if (thread_start(&thread, NULL, close_last, e) == 0) {
     pthread_detach(thread);
     return;
   }
   pthread_mutex_lock(&registry_lock);
-  e->state = API_OPEN;
+  e->state = OPEN;
   pthread_cond_broadcast(&registry_changed);
   pthread_mutex_unlock(&registry_lock);
 }
@@ -304,15 +311,16 @@ void ff_close(struct ff_engine *engine) {
     layers_close(engine);
     return;
   }
+  struct open_store *store = (struct open_store *)engine;
   pthread_mutex_lock(&registry_lock);
-  bool last = --engine->holders == 0;
-  if (last) engine->state = API_CLOSING;
+  bool last = --store->holders == 0;
+  if (last) store->state = CLOSING;
   pthread_mutex_unlock(&registry_lock);
   if (!last) return;
   if (api_in_callback())
-    close_behind(engine);
+    close_behind(store);
   else
-    (void)close_last(engine);
+    (void)close_last(store);
 }
 
 enum ff_rc ff_shutdown_prepare(struct ff_engine *engine, int64_t grace_ms, struct ff_error *error) {
@@ -336,6 +344,6 @@ const char *ff_durability(const struct ff_engine *engine) {
   return engine->client ? "the server's" : engine_traits(engine->engine)->durability;
 }
 
-const char *ff_console_url(const struct ff_engine *engine) { return console_url(engine->console); }
-
-const char *ff_version(void) { return PROGRAM_VERSION; }
+const char *ff_console_url(const struct ff_engine *engine) {
+  return engine->layers ? "" : console_url(((const struct open_store *)engine)->console);
+}

@@ -9,6 +9,7 @@
 #include "server/server.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -34,14 +35,6 @@ static bool socket_path(const char *key, char *out, size_t size) {
   return n > 0 && (size_t)n < size;
 }
 
-static enum ff_rc call(void *user, const struct ff_operation *op, const void *args,
-                       void (*done)(void *, enum ff_rc, void *, const struct ff_error *),
-                       void *done_user, struct ff_error *e) {
-  return ff_call_async(user, op, args, done, done_user, e);
-}
-
-static bool end_wait(void *user, const void *done_user) { return ff_end_wait(user, done_user); }
-
 static void warn(const struct ff_open_options *options, const char *path, const char *why) {
   char text[PATH_MAX + 400];
   snprintf(text, sizeof text, "other processes cannot use this store while it is open: %s: %s",
@@ -61,7 +54,7 @@ struct share *share_start(struct ff_engine *engine, const char *key,
     return NULL;
   }
   o.listener = local_socket_listen(s->path, o.local_token);
-  o.backend = (struct backend){engine, call, end_wait};
+  o.backend = backend_of_engine(engine);
   o.label = ff_backend_label(engine);
   o.auth = &no_tokens;
   o.log = &no_log;

@@ -2,7 +2,7 @@
  * ff_backup, ff_restore, ff_move, ff_export, ff_import: options as callers give them, the default file; ff_check_file,
  * ff_programs.
  */
-#include "api/api.h"
+#include "open/open.h"
 #include "engine/transfer/transfer.h"
 #include "flowfabric/engine.h"
 
@@ -61,7 +61,7 @@ static enum ff_rc begin_file(struct transfer_call *c, const struct ff_transfer_o
   TRY(begin(c, options, error));
   TRY(given(file, "file", error));
   if (!*url || !**url) {
-    TRY(api_default_url(c->default_url, sizeof c->default_url, error));
+    TRY(open_default_url(c->default_url, sizeof c->default_url, error));
     *url = c->default_url;
   }
   return no_server(*url, "url", error);

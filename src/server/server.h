@@ -1,10 +1,8 @@
 /*
- * The HTTP server: what its parts hand to each other. It is a program above the public API: it calls
- * operations by their descriptions and knows none by itself.
+ * The HTTP server: what its parts hand to each other. It sits above the public API, and calls operations by their
+ * descriptions. src/daemon and src/open start it. doc/internals/request.md follows one request.
  *
- *   main.c, config.c  environment and flags, boot, signals, drain
- *   await.c           a store that is not up yet
- *   notify.c          what systemd is told
+ *   backend.c         how calls reach an engine
  *   address.c         where to listen
  *   server.c          listening, threads, the life of connections
  *   connection.c      one connection: head, body, call, answer
@@ -15,7 +13,7 @@
  *   runs.c            /v1/runs: several calls for one answer
  *   overview*.c       /v1/overview and /v1/changes
  *   console.c         the pages for people
- *   trace.c, spans.c  what requests did, for a collector: export.c and otlp.c send it
+ *   trace.c, spans.c  what requests did, for a collector: daemon/export.c sends it
  *   pool.c            calls that are limited together
  */
 #ifndef SERVER_SERVER_H
@@ -100,6 +98,8 @@ struct backend {
   /* Ends the wait of that call, if it waits: ff_end_wait. NULL: it waits on. */
   bool (*end_wait)(void *user, const void *done_user);
 };
+struct backend backend_of_engine(struct ff_engine *);
+
 struct server_options {
   struct backend backend;
   const char *label;  /* of the store */

@@ -338,7 +338,7 @@ void openapi_write(struct buffer *out) {
                 "/v1/ops and the other routes expose the low-level operations, in which a run is "
                 "an execution, a task is an execution kind and a queue is a lane.\"},"
                 "\"security\":[{},{\"bearer\":[]}],\"paths\":{",
-                ff_version());
+                PROGRAM_VERSION);
   for (size_t i = 0; i < count; i++) {
     if (i) buffer_append_char(out, ',');
     put_operation(&wanted, &operations[i], out);

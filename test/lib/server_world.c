@@ -18,14 +18,6 @@
 struct world world;
 struct wire_reply reply;
 
-static enum ff_rc call_engine(void *user, const struct ff_operation *op, const void *args,
-                              void (*done)(void *, enum ff_rc, void *, const struct ff_error *),
-                              void *done_user, struct ff_error *e) {
-  return ff_call_async(user, op, args, done, done_user, e);
-}
-
-static bool end_wait(void *user, const void *done_user) { return ff_end_wait(user, done_user); }
-
 static void add_scoped(struct auth *auth, const char *scopes, const char *token) {
   char line[128], hex[65];
   uint8_t digest[32];
@@ -54,7 +46,7 @@ void world_start(bool tokens, const struct server_options *wanted) {
   address->sin_family = AF_INET;
   address->sin_addr.s_addr = htonl(INADDR_LOOPBACK);
   o.address_size = sizeof *address;
-  if (!o.backend.call) o.backend = (struct backend){world.engine, call_engine, end_wait};
+  if (!o.backend.call) o.backend = backend_of_engine(world.engine);
   o.label = "memory";
   o.auth = &world.auth;
   o.log = &world.log;
