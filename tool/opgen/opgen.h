@@ -15,7 +15,7 @@
 #include <stdio.h>
 
 #if defined(__GNUC__)
-#define PRINTF_LIKE(format_at) __attribute__((format(printf, format_at, format_at + 1)))
+#define PRINTF_LIKE(format_at) __attribute__((format(printf, format_at, format_at + 1), nonnull))
 #else
 #define PRINTF_LIKE(format_at)
 #endif
