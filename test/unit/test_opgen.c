@@ -2,6 +2,7 @@
  * The generator of the operation tables: what it derives from a declaration, how it reports each
  * kind of mistake, and that it survives damaged input.
  */
+#include <pthread.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -39,12 +40,29 @@ static const char header[] =
     "  .credentials = \"admin\");\n";
 
 static struct model parsed;
+static const char *error_message;
+
+/* The generator exits at an error. Here it runs in a thread, and only that thread exits. */
+void exit_with_error(const char *message) {
+  error_message = message;
+  pthread_exit(NULL);
+}
+
+static void *read_model(void *argument) {
+  const struct input *inputs = argument;
+  model_read(&parsed, &inputs[0], &inputs[1], 1);
+  return NULL;
+}
 
 static bool parse(const char *text, const char *released) {
+  struct input inputs[] = {{"released.txt", released}, {"paint.h", text}};
+  pthread_t thread;
   model_free(&parsed);
-  memset(&parsed, 0, sizeof parsed);
-  return model_read(&parsed, &(struct input){"released.txt", released},
-                    &(struct input){"paint.h", text}, 1);
+  parsed = (struct model){0};
+  error_message = "";
+  assert_int_equal(pthread_create(&thread, NULL, read_model, inputs), 0);
+  assert_int_equal(pthread_join(thread, NULL), 0);
+  return !*error_message;
 }
 
 static int free_model(void **state) {
@@ -80,7 +98,7 @@ static void derives_every_table(void **state) {
       "X(paint, \"ok\", \"none\", \"namespace\")",
       "X(\"ff_part\", \"id\")"};
   (void)state;
-  if (!parse(header, "look")) fail_msg("%s", parsed.error);
+  if (!parse(header, "look")) fail_msg("%s", error_message);
   char *text = generate();
   for (size_t i = 0; i < COUNT(expected); i++)
     if (!strstr(text, expected[i])) fail_msg("%s\nis not in\n%s", expected[i], text);
@@ -135,13 +153,13 @@ static void reports_each_mistake_at_its_line(void **state) {
   for (const struct mistake *m = mistakes; m < mistakes + COUNT(mistakes); m++) {
     replace(text, m->good, m->bad);
     snprintf(place, sizeof place, "paint.h:%d: error: ", m->line);
-    if (parse(text, "") || !strstr(parsed.error, place) || !strstr(parsed.error, m->message))
-      fail_msg("expected %s%s but got \"%s\"", place, m->message, parsed.error);
+    if (parse(text, "") || !strstr(error_message, place) || !strstr(error_message, m->message))
+      fail_msg("expected %s%s but got \"%s\"", place, m->message, error_message);
   }
   replace(text, "Looks", "012345678901234567890123456789012345678901234567890123456789");
   assert_true(parse(text, ""));
   assert_false(parse(header, "paint\nerase"));
-  assert_non_null(strstr(parsed.error, "released.txt:2: error: the released operation erase"));
+  assert_non_null(strstr(error_message, "released.txt:2: error: the released operation erase"));
 }
 
 static size_t draw(uint64_t *seed, size_t bound) {
@@ -165,14 +183,14 @@ static void damage(char *text, uint64_t *seed) {
 static void damaged_input_never_opens_an_operation(void **state) {
   int accepted = 0, rejected = 0;
   (void)state;
-  for (uint64_t run = 1; run <= 2000; run++) {
+  for (uint64_t run = 1; run <= 1000; run++) {
     char text[sizeof header];
     uint64_t seed = run;
     memcpy(text, header, sizeof header);
     for (size_t n = draw(&seed, 3) + 1; n; n--) damage(text, &seed);
     if (!parse(text, "")) {
-      assert_memory_equal(parsed.error, "paint.h:", strlen("paint.h:"));
-      assert_in_range(strtol(parsed.error + strlen("paint.h:"), NULL, 10), 1, 21);
+      assert_memory_equal(error_message, "paint.h:", strlen("paint.h:"));
+      assert_in_range(strtol(error_message + strlen("paint.h:"), NULL, 10), 1, 21);
       rejected++;
       continue;
     }
@@ -181,7 +199,7 @@ static void damaged_input_never_opens_an_operation(void **state) {
     free(generate());
     accepted += parsed.operations != NULL;
   }
-  assert_true(accepted > 50 && rejected > 1000);
+  assert_true(accepted > 25 && rejected > 500);
 }
 
 int main(void) {

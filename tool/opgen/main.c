@@ -9,6 +9,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+void exit_with_error(const char *message) {
+  fprintf(stderr, "%s\n", message);
+  exit(1);
+}
+
 static _Noreturn void fail_on_file(const char *path) {
   perror(path);
   exit(1);
@@ -56,10 +61,9 @@ int main(int argc, char **argv) {
     inputs[i] = (struct input){argv[i + 2], read_file(&model, argv[i + 2])};
     if (!inputs[i].text) fail_on_file(inputs[i].path);
   }
-  bool valid = model_read(&model, &inputs[0], &inputs[1], count - 1);
-  if (!valid) fprintf(stderr, "%s\n", model.error);
-  for (size_t i = 0; valid && i < sizeof outputs / sizeof *outputs; i++)
+  model_read(&model, &inputs[0], &inputs[1], count - 1);
+  for (size_t i = 0; i < sizeof outputs / sizeof *outputs; i++)
     write_if_changed(&model, argv[1], &outputs[i]);
   model_free(&model);
-  return valid ? 0 : 1;
+  return 0;
 }

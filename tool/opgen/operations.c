@@ -180,10 +180,8 @@ static void read_headers(struct model *model, const struct input *headers, size_
     }
 }
 
-bool model_read(struct model *model, const struct input *released, const struct input *headers,
+void model_read(struct model *model, const struct input *released, const struct input *headers,
                 size_t header_count) {
-  if (setjmp(model->on_error)) return false;
   read_headers(model, headers, header_count);
   order_operations(model, tokenize(model, released));
-  return true;
 }

@@ -9,7 +9,6 @@
 #ifndef TOOL_OPGEN_OPGEN_H
 #define TOOL_OPGEN_OPGEN_H
 
-#include <setjmp.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdio.h>
@@ -84,21 +83,21 @@ struct model {
   int released_count;           /* how many at its start are in released.txt */
   struct structure *structures;
   struct enumeration *enumerations;
-  char error[512];
-  jmp_buf on_error;
   union allocation *allocations;
 };
 
-/* Returns false with "path:line: problem" in model->error if a declaration is invalid. */
-bool model_read(struct model *, const struct input *released, const struct input *headers,
+/* Calls exit_with_error at the first invalid declaration. */
+void model_read(struct model *, const struct input *released, const struct input *headers,
                 size_t header_count);
 void model_free(struct model *);
+/* Defined by the program that uses the model: main.c or the test. */
+_Noreturn void exit_with_error(const char *message);
 
 /* ---- tokens.c. The memory belongs to the model. ---- */
 
 void *model_allocate(struct model *, size_t size);
 PRINTF_LIKE(2) const char *model_format(struct model *, const char *format, ...);
-/* Makes model_read return false. */
+/* Calls exit_with_error with "path:line: error: " and the message. */
 PRINTF_LIKE(3)
 _Noreturn void model_fail(struct model *, const struct token *, const char *format, ...);
 const struct token *tokenize(struct model *, const struct input *);

@@ -47,12 +47,11 @@ const char *model_format(struct model *model, const char *format, ...) {
 
 void model_fail(struct model *model, const struct token *at, const char *format, ...) {
   va_list values;
-  size_t size = sizeof model->error;
-  size_t used = (size_t)snprintf(model->error, size, "%s:%d: error: ", at->path, at->line);
+  char problem[512];
   va_start(values, format);
-  if (used < size) vsnprintf(model->error + used, size - used, format, values);
+  vsnprintf(problem, sizeof problem, format, values);
   va_end(values);
-  longjmp(model->on_error, 1);
+  exit_with_error(model_format(model, "%s:%d: error: %s", at->path, at->line, problem));
 }
 
 static bool is_name_character(char c) { return isalnum((unsigned char)c) || c == '_'; }
