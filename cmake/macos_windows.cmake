@@ -44,7 +44,7 @@ if(WIN32)
     list(APPEND sources ${PROJECT_SOURCE_DIR}/src/cli/run/${reader}.c)
   endforeach()
   target_compile_definitions(ff_options INTERFACE _WIN32_WINNT=0x0A00 WIN32_LEAN_AND_MEAN NOGDI NOMINMAX
-    __USE_MINGW_ANSI_STDIO=1 _POSIX_THREAD_SAFE_FUNCTIONS
+    __USE_MINGW_ANSI_STDIO=1 _FILE_OFFSET_BITS=64 _POSIX_THREAD_SAFE_FUNCTIONS
     _X86INTRIN_H_INCLUDED) # windows.h includes the intrinsics, which are unused and slow to parse
   # The compiler checks formats against Microsoft's printf, but the programs use the standard one of mingw-w64.
   target_compile_options(ff_options INTERFACE -mno-ms-bitfields -Wno-format

@@ -35,7 +35,7 @@ static enum ff_rc take(struct dump_reader *r, void *out, size_t size, struct ff_
 /* The next block: its letter, its content in r->block. */
 static enum ff_rc take_block(struct dump_reader *r, char *letter, struct ff_error *e) {
   char head[5], sum[4];
-  long at = ftell(r->file);
+  off_t at = ftello(r->file);
   r->offset = at < 0 ? 0 : (uint64_t)at;
   if (r->offset >= r->size) return damaged(r, "the file is truncated", e);
   TRY(take(r, head, sizeof head, e));
@@ -72,9 +72,9 @@ enum ff_rc dump_open(struct dump_reader *r, FILE *file, const char *path, struct
   uint64_t format = 0;
   *r = (struct dump_reader){.file = file, .path = path, .kind = RECORD_KIND_COUNT};
   arena_init(&r->arena);
-  if (fseek(file, 0, SEEK_END) != 0 || ftell(file) < 0)
+  if (fseeko(file, 0, SEEK_END) != 0 || ftello(file) < 0)
     return error_set(e, FF_CODE_config, "cannot read %s: %s", path, strerror(errno));
-  r->size = (uint64_t)ftell(file);
+  r->size = (uint64_t)ftello(file);
   rewind(file);
   if (fread(magic, 1, sizeof magic, file) != sizeof magic ||
       memcmp(magic, DUMP_MAGIC, sizeof magic) != 0)
@@ -254,9 +254,8 @@ static enum ff_rc take_end(struct dump_reader *r, struct ff_error *e) {
       return damaged(r, "the record counts do not match the records", e);
   }
   if (!lines) return damaged(r, "the record counts are missing", e);
-  if ((uint64_t)ftell(r->file) != r->size) return damaged(r,
-                                                          "unexpected data follows the last "
-                                                          "block", e);
+  if ((uint64_t)ftello(r->file) != r->size)
+    return damaged(r, "unexpected data follows the last block", e);
   r->ended = true;
   return FF_OK;
 }

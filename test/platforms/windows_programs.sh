@@ -36,6 +36,14 @@ has err 'already exists'
 expect 0 --url 'sqlite:my données 数据/copy.db' input "$run"
 has out 'héllo 世界'
 
+# ---- offsets of more than 32 bits: a sparse tail of exactly 4 GiB is noticed ----
+windows 0 --url "$store" backup --portable dump
+windows 0 --url sqlite:restored.db restore dump
+truncate -s +4G dump
+windows 1 --url sqlite:rejected.db restore dump
+has err 'unexpected data follows the last block'
+rm dump
+
 # ---- one owner, the console, and recovery after a kill ----
 start_windows_server --store-url "$store"
 curl -fsS --noproxy '*' "http://127.0.0.1:$port/console/app.js" | cmp - "$root/console/dist/console/app.js" ||
