@@ -4,7 +4,8 @@
 #include "server/server.h"
 
 static bool resolve(const char *host, const char *port, struct server_options *o) {
-  struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV | AI_PASSIVE};
+  /* With AI_NUMERICSERV, macOS can reject port 0 of a host name. */
+  struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_PASSIVE};
   struct addrinfo *found = NULL;
   if (getaddrinfo(host, port, &hints, &found) != 0 || !found) return false;
   memcpy(&o->address, found->ai_addr, found->ai_addrlen);

@@ -1,9 +1,11 @@
 /*
- * The GNU string functions that both macOS and Windows lack. Their builds include this header before
+ * The functions of glibc that both macOS and Windows lack. Their builds include this header before
  * every source file.
  */
 #ifndef BASE_OS_BUNDLED_LIBC_H
 #define BASE_OS_BUNDLED_LIBC_H
+
+#include "base/os/bundled/sort.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -14,6 +16,8 @@ extern char **environ;
 
 /* The programs are never installed with privileges. */
 #define secure_getenv getenv
+
+#define qsort os_stable_sort
 
 #define explicit_bzero os_explicit_bzero
 static inline void os_explicit_bzero(void *bytes, size_t size) {

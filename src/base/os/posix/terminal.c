@@ -23,6 +23,9 @@ bool os_keys_begin(void) {
   struct termios keys = before;
   keys.c_lflag &= ~(tcflag_t)(ICANON | ECHO);
   keys.c_cc[VSUSP] = _POSIX_VDISABLE;
+#ifdef VDSUSP /* Ctrl-Y suspends too on macOS */
+  keys.c_cc[VDSUSP] = _POSIX_VDISABLE;
+#endif
   tcsetattr(STDIN_FILENO, TCSANOW, &keys);
   return true;
 }
