@@ -327,11 +327,15 @@ static enum ff_rc open_tunnel(const struct client *c, int64_t until, struct chan
 
 static enum ff_rc open_direct(const struct client *c, int64_t until, struct channel *ch,
                               struct ff_error *e) {
-  const char *problem = NULL;
-  if (!c->socket) problem = dial(c->host, c->port, until, &ch->fd);
-  else if ((ch->fd = local_socket_connect(c->socket, (int)(until - now_ms()))) < 0)
-    problem = strerror(errno);
-  return problem ? no_answer(c, problem, e) : FF_OK;
+  if (!c->socket) {
+    const char *problem = dial(c->host, c->port, until, &ch->fd);
+    return problem ? no_answer(c, problem, e) : FF_OK;
+  }
+  ch->fd = local_socket_connect(c->socket, (int)(until - now_ms()));
+  if (ch->fd >= 0) return FF_OK;
+  /* Over loopback TCP, a stopped server already fails to prove that it knows the token. */
+  if (errno == ETIMEDOUT) return too_late(e, "no response from the local server");
+  return no_answer(c, strerror(errno), e);
 }
 
 static enum ff_rc connect_by(const struct client *c, bool direct, int64_t until,

@@ -5,7 +5,7 @@ export FF_URL="sqlite:$work/work.db"
 
 "$FF" work jobs -- test -e fixed 2>worker.err &
 ids=$!
-until_true 20 test -S work.db.sock || fail 'the worker does not share the file'
+until_true 20 test -e work.db.sock || fail 'the worker does not share the file'
 expect 0 submit job --lane jobs --policy '{"retry_policy":{"max_retries":0}}'
 id=$(cat out)
 expect 6 wait "$id" --timeout 60s

@@ -11,7 +11,9 @@ owner=$!
 ids=$owner
 until_true 10 there up || fail 'the run did not start'
 url=sqlite:own.db
-equal "$(stat -c '%a %F' own.db.sock)" '600 socket' 'the socket'
+kind=socket
+[ "${FF_OS_BACKEND:-}" != portable ] || kind='regular file' # with a loopback address
+equal "$(stat -c '%a %F' own.db.sock)" "600 $kind" 'the socket'
 
 # writing, reading, waiting: all through the owner
 expect 0 --url $url submit kind --payload hello --lane other
