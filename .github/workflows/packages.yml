@@ -30,3 +30,8 @@ jobs:
             build/npm
             build/node-tests
             build/release/packages/*.deb
+      - run: tar -cf build/sources.tar build/cross/sources # SQLite, OpenSSL and libyaml, for the native builds
+      - uses: actions/upload-artifact@v4
+        with:
+          name: sources
+          path: build/sources.tar

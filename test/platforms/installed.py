@@ -4,7 +4,7 @@ It needs only Python and Node, so it runs on Windows, macOS and Linux alike. win
 usage: installed.py FOLDER [CHECK…]
 
 FOLDER has the directories `wheels`, `npm` and `node-tests`, as `./dev package` leaves them in build/. The packages are
-installed in FOLDER/installed.
+installed in FOLDER/installed. If FF_PROGRAMS names a directory, its `ff` and `ff-server` replace the packaged ones.
 """
 
 import json
@@ -89,11 +89,19 @@ def until(condition: Callable[[], object]) -> None:
         time.sleep(0.1)
 
 
+def replace_programs(folder: Path) -> None:
+    if source := os.environ.get("FF_PROGRAMS"):
+        for name in (Path(FF).name, Path(SERVER).name):
+            (folder / name).unlink()  # macOS caches the signature of a file that is overwritten in place
+            shutil.copy(Path(source, name), folder)
+
+
 def install_wheel(_folder: Path) -> None:
     if not os.path.exists(PYTHON):
         run(HOME, sys.executable, "-m", "venv", "venv")
     pip = [PYTHON, "-m", "pip", "install", "--no-index", "--force-reinstall"]
     run(HOME, *pip, "--find-links", FOLDER / "wheels", "flowfabric")
+    replace_programs(SCRIPTS)
     assert run(HOME, SERVER, "--version").startswith("ff-server ")
 
 
@@ -105,6 +113,7 @@ def install_npm(_folder: Path) -> None:
     (HOME / "package.json").write_text('{"private": true, "type": "module"}')
     npm = [NODE, Path(NODE).with_name("node_modules") / "npm/bin/npm-cli.js"] if sys.platform == "win32" else ["npm"]
     run(HOME, *npm, "install", "--offline", "--ignore-scripts", "--no-audit", "--no-package-lock", sdk, programs)
+    replace_programs(HOME / "node_modules/@flowfabric" / platform)
     shutil.copytree(FOLDER / "node-tests", HOME / "node-tests")
 
 
