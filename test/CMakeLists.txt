@@ -59,6 +59,11 @@ file(STRINGS portable.txt portable_tests REGEX "^[^#]")
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS portable.txt)
 list(JOIN portable_tests "|" portable_tests)
 
+# These keep the Linux back end under `FF_OS_BACKEND=portable ./dev test`.
+file(STRINGS linux_only.txt linux_only_tests REGEX "^[^#]")
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS linux_only.txt)
+list(JOIN linux_only_tests "|" linux_only_tests)
+
 # A fresh clone has no recorded durations. These start first, in this order, so that short tests fill up the end.
 set(long_tests
   sdk/rust sdk/python console/pages docs/help store/test_transfer clients docs/benchmarks script/on_servers_0 store/conformance
@@ -89,6 +94,9 @@ function(ff_test name labels timeout_s)
   # Frames that outlive their function cost a sixth of all time, and are the same ones in every kind of test.
   if(NOT labels MATCHES "unit|script|fuzz")
     string(REPLACE "use_after_return=1" "use_after_return=0" environment "${environment}")
+  endif()
+  if(name MATCHES "^(${linux_only_tests})$")
+    set(environment ${environment} FF_OS_BACKEND=)
   endif()
   file(MAKE_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/work/${name})
   add_test(NAME ${name} COMMAND ${ARGN} WORKING_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/work/${name})
@@ -249,6 +257,12 @@ if(TARGET ff)
   ff_test(sdk/python_libraries e2e 900 python3 ${CMAKE_SOURCE_DIR}/sdk/python/tests/libraries.py)
   ff_test(sdk/conformance e2e 600 python3 ${CMAKE_SOURCE_DIR}/sdk/conformance/run.py
     python3 ${CMAKE_SOURCE_DIR}/sdk/conformance/async_driver.py -- python3 ${CMAKE_SOURCE_DIR}/sdk/conformance/driver.py)
+  if(FF_PURITY AND NOT FF_SOAK)
+    ff_test(portable/sdk/conformance "portable;slow" 600 python3 -B ${CMAKE_SOURCE_DIR}/sdk/conformance/run.py
+      --name "^(steps|lost|signals|cancelled|.* killed between)" python3 -B ${CMAKE_SOURCE_DIR}/sdk/conformance/driver.py)
+    set_property(TEST portable/sdk/conformance APPEND PROPERTY ENVIRONMENT FF_OS_BACKEND=portable
+      "PYTHONPATH=${CMAKE_SOURCE_DIR}/sdk/python" "FLOWFABRIC_SERVER=$<TARGET_FILE:ff-server>")
+  endif()
   set(random_programs 120)
   if(FF_SOAK)
     set(random_programs 10000)

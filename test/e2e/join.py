@@ -149,6 +149,12 @@ def test_an_older_server_is_replaced_and_a_newer_one_is_kept(join: Callable[...,
     assert join("shop.db", str(program)).read().server_pid() == pid
 
 
+def test_a_temporary_directory_that_is_a_file_is_skipped(join: Callable[..., Joiner], tmp_path: Path) -> None:
+    Path("file").touch()
+    joiner = join("memory:", TMPDIR=str(tmp_path / "file"), TEMP=str(tmp_path), FF_DEV_MODE="1").read()
+    assert Path(joiner.line["socket"]).parent.parent == tmp_path
+
+
 def test_memory_stores_are_private_and_leave_no_files(join: Callable[..., Joiner], tmp_path: Path) -> None:
     first, second = (join("memory:", FF_TEST_CLOCK=now, FF_DEV_MODE="1").read() for now in ("5000", "7000"))
     assert [joiner.call("server_time_ms")["now_ms"] for joiner in (first, second)] == [5000, 7000]

@@ -8,6 +8,7 @@ import json
 import os
 import shutil
 import signal
+import socket
 import subprocess
 import sys
 import threading
@@ -85,6 +86,37 @@ def test_only_the_proof_is_served_without_the_token() -> None:
         assert len(ask(url, "/v1/runs", token)[1]["runs"]) == 1
     until(lambda: not server_pids())
     assert not Path("shop.db.sock").exists()
+
+
+def is_listening(port: int) -> bool:
+    return f"0100007F:{port:04X} 00000000:0000 0A" in Path("/proc/net/tcp").read_text()
+
+
+def read_status(connection: socket.socket) -> int:
+    with contextlib.closing(http.client.HTTPResponse(connection)) as response:
+        response.begin()
+        response.read()
+        return response.status
+
+
+def test_a_draining_server_proves_nothing() -> None:
+    """Its port is free by then, so the proof would vouch for the next program that listens there."""
+    command = [SERVER, "--store-url", "sqlite:shop.db", "--listen", "unix:./server.sock"]
+    challenge = b"GET /v1/proof/%s HTTP/1.1\r\nHost: localhost\r\n" % (b"c" * 32)
+    with subprocess.Popen(command, env={**os.environ, "FF_SHUTDOWN_GRACE_MS": str(DEADLINE_S * 1000)}) as server:
+        try:
+            until(Path("server.sock").exists)
+            port = json.loads(Path("server.sock").read_text())["port"]
+            with socket.create_connection(("127.0.0.1", port), DEADLINE_S) as connection:
+                connection.sendall(challenge + b"\r\n" + challenge)  # an unfinished request outlasts the drain's start
+                assert read_status(connection) == 200 and is_listening(port)
+                server.terminate()
+                until(lambda: not is_listening(port))
+                connection.sendall(b"\r\n")
+                assert read_status(connection) == 401
+            assert server.wait(DEADLINE_S) == 0
+        finally:
+            server.kill()
 
 
 def test_another_program_on_the_port_never_receives_the_token() -> None:
