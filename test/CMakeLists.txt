@@ -42,22 +42,18 @@ else()
   list(APPEND environment "FF_SMOKE=1")
 endif()
 
-# The slow tier, which `./dev test-slow` and CI run and `./dev test` doesn't.
-file(STRINGS slow.txt slow_tests REGEX "^[^#]")
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS slow.txt)
-list(JOIN slow_tests "|" slow_tests)
-
-# The quick tier, a part of the main tier.
-file(STRINGS quick.txt quick_tests REGEX "^[^#!]")
-file(STRINGS quick.txt not_quick_tests REGEX "^!")
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS quick.txt)
-list(JOIN quick_tests "|" quick_tests)
-list(JOIN not_quick_tests "|" not_quick_tests)
-
-# These also run as portable/NAME, on the back end that macOS and Windows use.
-file(STRINGS portable.txt portable_tests REGEX "^[^#]")
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS portable.txt)
-list(JOIN portable_tests "|" portable_tests)
+# read_test_list(VARIABLE FILE LINES): joins the lines of FILE that match LINES into one regular expression for test names.
+function(read_test_list variable file lines)
+  file(STRINGS ${file} patterns REGEX ${lines})
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${file})
+  list(JOIN patterns "|" patterns)
+  set(${variable} "^(${patterns})$" PARENT_SCOPE)
+endfunction()
+read_test_list(quick_tests quick.txt "^[^#!]")
+read_test_list(not_quick_tests quick.txt "^!")
+read_test_list(slow_tests slow.txt "^[^#]")
+read_test_list(unsanitized_tests unsanitized.txt "^[^#]")
+read_test_list(portable_tests portable.txt "^[^#]")
 
 # These keep the Linux back end under `FF_OS_BACKEND=portable ./dev test`.
 file(STRINGS linux_only.txt linux_only_tests REGEX "^[^#]")
@@ -66,7 +62,9 @@ list(JOIN linux_only_tests "|" linux_only_tests)
 
 # A fresh clone has no recorded durations. These start first, in this order, so that short tests fill up the end.
 set(long_tests
-  sdk/rust sdk/python console/pages docs/help store/test_transfer clients docs/benchmarks script/on_servers_0 store/conformance
+  sdk/rust sdk/python console/pages integrations/django integrations/pydantic_ai integrations/agent_frameworks
+  typescript/tests typescript/programs typescript/scenarios typescript/docs typescript/package integrations/mcp unit/test_bad_rows
+  docs/help store/test_transfer clients docs/benchmarks script/on_servers_0 store/conformance
   script/on_servers_1 e2e/canary crash/engines store/test_power_loss sdk/conformance e2e/terminal e2e/hosted_stores
   released/6aa13a2f_python_old_sdk boundaries/shell crash/crash sdk/python_libraries e2e/transfer store/test_postgres_faults
   sim/differential boundaries/c sim/differential_on_servers sim/sim e2e/cli_basics unit/test_runtime boundaries/batches
@@ -82,10 +80,13 @@ function(ff_test name labels timeout_s)
   if(rank GREATER -1)
     math(EXPR cost "1000 - ${rank}")
   endif()
-  if(name MATCHES "^(${slow_tests})$")
+  if(name MATCHES "${slow_tests}")
     list(APPEND labels slow)
   endif()
-  if(name MATCHES "^(${quick_tests})$" AND NOT "!${name}" MATCHES "^(${not_quick_tests})$")
+  if(name MATCHES "${unsanitized_tests}")
+    list(APPEND labels unsanitized)
+  endif()
+  if(name MATCHES "${quick_tests}" AND NOT "!${name}" MATCHES "${not_quick_tests}")
     list(APPEND labels quick)
   endif()
   if(FF_SOAK)
@@ -102,7 +103,7 @@ function(ff_test name labels timeout_s)
   add_test(NAME ${name} COMMAND ${ARGN} WORKING_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/work/${name})
   set_tests_properties(${name} PROPERTIES LABELS "${labels}" TIMEOUT ${timeout_s} COST ${cost} ENVIRONMENT "${environment}"
     SKIP_RETURN_CODE 77) # test/lib/servers.h: a server is not installed
-  if(FF_PURITY AND NOT FF_SOAK AND name MATCHES "^(${portable_tests})$")
+  if(FF_PURITY AND NOT FF_SOAK AND name MATCHES "${portable_tests}")
     set_property(DIRECTORY APPEND PROPERTY portable_twins ${name})
     file(MAKE_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/work/portable/${name})
     add_test(NAME portable/${name} COMMAND ${ARGN} WORKING_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/work/portable/${name})
