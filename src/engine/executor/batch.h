@@ -1,5 +1,7 @@
 /*
  * One batch: calls whose requests take effect in one commit of the store. Its leader alone touches it.
+ *
+ * doc/internals/batching.md explains the steps and their invariants.
  */
 #ifndef ENGINE_EXECUTOR_BATCH_H
 #define ENGINE_EXECUTOR_BATCH_H

@@ -8,6 +8,8 @@
  *
  * The rank of a queue is a bound: no work in it comes earlier. A claim that finds its first work later corrects it.
  * Queues inside that of a share keep no turn: each claim would outdate them all.
+ *
+ * doc/internals/admission-tree.md explains the tree with an example.
  */
 #ifndef OP_LIMIT_QUEUE_H
 #define OP_LIMIT_QUEUE_H

@@ -3,6 +3,8 @@
  * transaction, by a thread of the store.
  *
  * Locks: tables (whoever writes the tables, or waits until all is in them), then lock (the queue).
+ *
+ * See doc/internals/redo-log.md.
  */
 #ifndef STORE_SQLITE_FLUSH_H
 #define STORE_SQLITE_FLUSH_H

@@ -6,6 +6,8 @@
  * in turn and in place, so that a sync moves no metadata. All input and output goes through SQLite's
  * VFS: what the tests do to a database's files they do to these. One thread at a time may append, and
  * another may release meanwhile.
+ *
+ * doc/internals/redo-log.md explains the format and recovery.
  */
 #ifndef STORE_SQLITE_REDO_H
 #define STORE_SQLITE_REDO_H
