@@ -1,6 +1,6 @@
 /*
  * The top layer of the library. It turns a URL into an engine or a client, and starts the servers that let other
- * processes reach an engine. Calls never pass through this layer.
+ * processes reach an engine.
  */
 #ifndef OPEN_OPEN_H
 #define OPEN_OPEN_H
