@@ -62,6 +62,25 @@ void text_make_utf8(char *text) {
   }
 }
 
+size_t text_edit_distance(struct ff_str a, struct ff_str b, bool swaps) {
+  size_t rows[3][EDIT_DISTANCE_MAX_LEN + 1]; /* rows[i % 3][j]: i bytes of a against j bytes of b */
+  if (b.len > EDIT_DISTANCE_MAX_LEN) return SIZE_MAX;
+  for (size_t j = 0; j <= b.len; j++) rows[0][j] = j;
+  for (size_t i = 1; i <= a.len; i++) {
+    size_t *row = rows[i % 3], *last = rows[(i + 2) % 3], *before = rows[(i + 1) % 3];
+    row[0] = i;
+    for (size_t j = 1; j <= b.len; j++) {
+      size_t best = last[j - 1] + (a.ptr[i - 1] != b.ptr[j - 1]);
+      if (last[j] + 1 < best) best = last[j] + 1;
+      if (row[j - 1] + 1 < best) best = row[j - 1] + 1;
+      bool swapped = i > 1 && j > 1 && a.ptr[i - 1] == b.ptr[j - 2] && a.ptr[i - 2] == b.ptr[j - 1];
+      if (swaps && swapped && before[j - 2] + 1 < best) best = before[j - 2] + 1;
+      row[j] = best;
+    }
+  }
+  return rows[a.len % 3][b.len];
+}
+
 bool parse_u64(struct ff_str t, uint64_t *out) {
   if (t.len == 0 || t.len > 20 || (t.ptr[0] == '0' && t.len > 1)) return false;
   uint64_t value = 0;

@@ -39,6 +39,10 @@ bool text_equal_c(struct ff_str a, const char *b);
 bool text_is_utf8(struct ff_str t);
 /* Puts '?' for each octet of a NUL-terminated text that is not. */
 void text_make_utf8(char *text);
+#define EDIT_DISTANCE_MAX_LEN 40
+/* The fewest insertions, deletions and substitutions that turn a into b. With `swaps`, exchanging
+ * two adjacent bytes is one edit too. SIZE_MAX if b is longer than EDIT_DISTANCE_MAX_LEN. */
+size_t text_edit_distance(struct ff_str a, struct ff_str b, bool swaps);
 #define TEXT_LIT(literal) ((struct ff_str){"" literal, sizeof(literal) - 1})
 #define TEXT_FMT "%.*s"
 #define TEXT_ARG(t) (int)(t).len, (t).ptr ? (t).ptr : ""
@@ -124,6 +128,11 @@ static inline uint64_t hash_mix64(uint64_t x) {
   return x ^ (x >> 31);
 }
 void hex_encode(const void *ptr, size_t len, char *out); /* 2*len digits and a NUL */
+/* 0 to 15, or -1 if the character is not a hexadecimal digit. */
+static inline int hex_digit_value(int c) {
+  if (c >= '0' && c <= '9') return c - '0';
+  return (c | 32) >= 'a' && (c | 32) <= 'f' ? (c | 32) - 'a' + 10 : -1;
+}
 
 /* ---- numbers in text ---- */
 /* Decimal, ASCII digits only, no sign, no leading zero unless exactly "0"; false on overflow or

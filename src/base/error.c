@@ -64,16 +64,12 @@ static void store_text(char *out, size_t room, const char *text, size_t len) {
 #define HEX_RUN_MAX 32 /* a uuid without its hyphens */
 #define HEX_RUN_CUT 12 /* of one that goes on behind the end of what was formatted */
 
-static bool is_hex_digit(char c) {
-  return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f') || (c >= 'A' && c <= 'F');
-}
-
 /* Shortens the text in place; answers its new length. */
 static size_t redact(char *text, size_t len, bool cut) {
   size_t out = 0;
   for (size_t i = 0; i < len;) {
     size_t run = 0;
-    while (i + run < len && is_hex_digit(text[i + run])) run++;
+    while (i + run < len && hex_digit_value(text[i + run]) >= 0) run++;
     bool at_cut = cut && i + run == len && run > HEX_RUN_CUT;
     if (run > HEX_RUN_MAX || at_cut) {
       char mark[32];

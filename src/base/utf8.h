@@ -1,8 +1,7 @@
 /*
  * One decoding step of UTF-8, shared by the text check, the JSON reader, worker ids and error text.
  *
- * Private to src/base. It never reads past `left` and never accepts what the standard calls
- * ill-formed.
+ * It never reads past `left` and never accepts what the standard calls ill-formed.
  */
 #ifndef BASE_UTF8_H
 #define BASE_UTF8_H
@@ -29,6 +28,15 @@ static inline size_t utf8_step(const char *text, size_t left, uint32_t *code_poi
   if (len == 4 && (value < 0x10000 || value > 0x10ffff)) return 0;
   *code_point = value;
   return len;
+}
+
+/* Encodes a code point and returns the position after it. */
+static inline char *utf8_put(char *out, uint32_t code_point) {
+  static const uint8_t lead[] = {0, 0xc0, 0xe0, 0xf0};
+  int more = (code_point >= 0x80) + (code_point >= 0x800) + (code_point >= 0x10000);
+  *out++ = (char)(lead[more] | code_point >> 6 * more);
+  while (more--) *out++ = (char)(0x80 | (code_point >> 6 * more & 0x3f));
+  return out;
 }
 
 /* The largest length <= limit at which t may be cut without splitting a well-formed sequence. */

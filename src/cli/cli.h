@@ -2,7 +2,7 @@
  * What every file of the command line shares: the verb table's row, the options of one invocation, exit codes and
  * errors.
  *
- * The command line is built on the public API only. A verb prints results on standard output and everything else on
+ * The command line reaches the engine only through the public API. A verb prints results on standard output and everything else on
  * standard error, and answers an exit code; nothing but main() ends the process.
  */
 #ifndef CLI_CLI_H
@@ -12,6 +12,7 @@
 #define _GNU_SOURCE 1 /* pipe2, pidfd, POSIX names under -std=c17; include this header first */
 #endif
 
+#include "base/base.h"
 #include "flowfabric/flowfabric.h"
 
 #include <stdbool.h>

@@ -72,24 +72,6 @@ const struct cli_verb *cli_verb_find(const char *name) {
   return NULL;
 }
 
-/* How many letters have to change to make b of a, up to a small bound: for "did you mean". */
-static size_t distance(const char *a, const char *b) {
-  size_t row[32], len = strlen(b);
-  if (len + 1 > CLI_COUNT(row)) return SIZE_MAX;
-  for (size_t j = 0; j <= len; j++) row[j] = j;
-  for (size_t i = 0; a[i]; i++) {
-    size_t diagonal = row[0];
-    row[0] = i + 1;
-    for (size_t j = 1; j <= len; j++) {
-      size_t change = diagonal + (a[i] != b[j - 1]);
-      diagonal = row[j];
-      size_t best = row[j] < row[j - 1] ? row[j] + 1 : row[j - 1] + 1;
-      row[j] = best < change ? best : change;
-    }
-  }
-  return row[len];
-}
-
 /* What other tools call it. */
 static const char *other_name(const char *name) {
   static const char *const names[][2] = {
@@ -111,12 +93,10 @@ static int unknown_verb(const struct cli *cli, const char *name) {
   size_t count;
   const struct cli_verb *const *verbs = cli_verbs(&count);
   for (size_t i = 0; i < count; i++) {
-    size_t far = distance(name, verbs[i]->name);
-    if (verbs[i]->alias && distance(name, verbs[i]->alias) < far)
-      far = distance(name, verbs[i]->alias);
-    if (far < best) {
-      best = far;
-      near = verbs[i]->name;
+    const char *const spellings[] = {verbs[i]->name, verbs[i]->alias};
+    for (size_t k = 0; k < CLI_COUNT(spellings) && spellings[k]; k++) {
+      size_t distance = text_edit_distance(ff_text(name), ff_text(spellings[k]), false);
+      if (distance < best) best = distance, near = verbs[i]->name;
     }
   }
   if (near) return cli_usage(cli, "unknown command '%s'; did you mean %s?", name, near);

@@ -117,17 +117,11 @@ bool base64_decode(struct ff_str text, struct arena *arena, struct ff_bytes *out
   return true;
 }
 
-static int hex_digit(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  return c >= 'A' && c <= 'F' ? c - 'A' + 10 : -1;
-}
-
 static bool hex_decode(struct ff_str text, struct arena *arena, struct ff_bytes *out) {
   if (text.len % 2) return false;
   uint8_t *octets = arena_alloc(arena, text.len / 2 + 1);
   for (size_t i = 0; i < text.len; i += 2) {
-    int high = hex_digit(text.ptr[i]), low = hex_digit(text.ptr[i + 1]);
+    int high = hex_digit_value(text.ptr[i]), low = hex_digit_value(text.ptr[i + 1]);
     if (high < 0 || low < 0) return false;
     octets[i / 2] = (uint8_t)(high << 4 | low);
   }

@@ -12,11 +12,8 @@
 #define SHOWN_MAX 60
 
 struct reader {
-  struct ff_str text;
-  size_t at;
+  struct json_cursor json;
   struct arena *arena;
-  bool broken; /* by a syntax error */
-  struct json_error syntax;
   bool misfit;
   struct ff_error *error;
 };
@@ -28,40 +25,13 @@ struct list {
 
 /* ---- tokens ---- */
 
-static int peek(struct reader *r) {
-  if (r->at < r->text.len && (unsigned char)r->text.ptr[r->at] <= ' ')
-    r->at = json_skip_blanks(r->text, r->at);
-  return r->at < r->text.len ? (unsigned char)r->text.ptr[r->at] : -1;
-}
-
-static bool fail_syntax(struct reader *r, const char *message) {
-  if (!r->broken) json_locate(r->text, r->at, message, &r->syntax);
-  r->broken = true;
-  return false;
-}
-
-static bool scan_value(struct reader *r, struct ff_str *raw) {
-  r->broken = r->broken || !json_scan(r->text, &r->at, raw, &r->syntax);
-  return !r->broken;
-}
-
 static void skip_value(struct reader *r) {
   struct ff_str raw;
-  (void)scan_value(r, &raw);
+  (void)json_skip_value(&r->json, &raw); /* the cursor records a problem */
 }
 
-/* Moves to the next item of an array or object whose opening bracket has been consumed. */
 static bool next_item(struct reader *r, char closing, bool first) {
-  int c = r->broken ? -1 : peek(r);
-  if (c == closing) {
-    r->at++;
-    return false;
-  }
-  if (first) return !r->broken;
-  if (c != ',')
-    return fail_syntax(r, closing == '}' ? "expected `,` or `}`" : "expected `,` or `]`");
-  r->at++;
-  return true;
+  return !r->json.problem && json_next_item(&r->json, closing, first);
 }
 
 /* ---- misfits ---- */
@@ -91,7 +61,7 @@ static void reject_raw(struct reader *r, const char *expected, struct ff_str raw
 
 static void reject_next(struct reader *r, const char *expected) {
   struct ff_str raw;
-  if (scan_value(r, &raw)) reject_raw(r, expected, raw);
+  if (json_skip_value(&r->json, &raw)) reject_raw(r, expected, raw);
 }
 
 /* The path of a misfit grows from the inside out. */
@@ -118,26 +88,24 @@ static void unescape(struct reader *r, struct ff_str raw, struct ff_str *out) {
 
 static void read_text(struct reader *r, struct ff_str *out) {
   struct ff_str raw;
-  if (peek(r) != '"') reject_next(r, "a string");
-  else if (scan_value(r, &raw)) unescape(r, raw, out);
+  if (json_peek(&r->json) != '"') reject_next(r, "a string");
+  else if (json_skip_value(&r->json, &raw)) unescape(r, raw, out);
 }
 
 static bool read_key(struct reader *r, struct ff_str *key) {
-  if (peek(r) != '"') return fail_syntax(r, "expected a string");
+  if (json_peek(&r->json) != '"') return json_fail(&r->json, r->json.at, JSON_EXPECTED_STRING);
   read_text(r, key);
-  if (r->broken || peek(r) != ':') return fail_syntax(r, "expected `:`");
-  r->at++;
-  return true;
+  return !r->json.problem && json_skip_colon(&r->json);
 }
 
 /* `out` may be a struct ff_bytes, which has the same layout. */
 static void read_raw(struct reader *r, void *out) {
   struct ff_str raw;
-  if (scan_value(r, &raw)) memcpy(out, &raw, sizeof raw);
+  if (json_skip_value(&r->json, &raw)) memcpy(out, &raw, sizeof raw);
 }
 
 static void read_bool(struct reader *r, bool *out) {
-  int c = peek(r);
+  int c = json_peek(&r->json);
   *out = c == 't';
   if (c == 't' || c == 'f') skip_value(r);
   else reject_next(r, "true or false");
@@ -146,7 +114,7 @@ static void read_bool(struct reader *r, bool *out) {
 static int64_t read_integer(struct reader *r, int64_t min, int64_t max) {
   struct ff_str raw;
   int64_t number = 0;
-  if (!scan_value(r, &raw)) return 0;
+  if (!json_skip_value(&r->json, &raw)) return 0;
   if (parse_i64(raw, &number) && number >= min && number <= max) return number;
   reject(r, "expected an integer from %" PRId64 " to %" PRId64 ", got %.*s", min, max,
          shown_length(raw), raw.ptr);
@@ -209,11 +177,11 @@ static void read_list(struct reader *r, const struct read_field *f, void *out) {
   bool keyed = f->type == READ_PAIRS;
   struct list list = {NULL, 0};
   size_t capacity = 0, seen = 0;
-  if (peek(r) != (keyed ? '{' : '[')) {
+  if (json_peek(&r->json) != (keyed ? '{' : '[')) {
     reject_next(r, keyed ? "an object" : "an array");
     return;
   }
-  for (r->at++; next_item(r, keyed ? '}' : ']', !seen); seen++) {
+  for (r->json.at++; next_item(r, keyed ? '}' : ']', !seen); seen++) {
     struct ff_str key = {NULL, 0};
     if (keyed && !read_key(r, &key)) return;
     if (r->misfit || seen >= (size_t)f->max) {
@@ -279,11 +247,11 @@ static void check_required(struct reader *r, const struct read_object *of, uint6
 
 static void read_object(struct reader *r, const struct read_object *of, void *out) {
   uint64_t seen = 0, given = 0;
-  if (peek(r) != '{') {
+  if (json_peek(&r->json) != '{') {
     reject_next(r, "an object");
     return;
   }
-  r->at++;
+  r->json.at++;
   for (bool first = true; next_item(r, '}', first); first = false) {
     struct ff_str key = {NULL, 0};
     bool failed_before = r->misfit;
@@ -293,7 +261,7 @@ static void read_object(struct reader *r, const struct read_object *of, void *ou
     if (!f && !r->misfit) reject_unknown(r, of, key);
     if (seen & bit) reject(r, "appears more than once");
     seen |= bit;
-    if (!f || r->misfit || (peek(r) == 'n' && f->type != READ_VALUE)) {
+    if (!f || r->misfit || (json_peek(&r->json) == 'n' && f->type != READ_VALUE)) {
       skip_value(r);
     } else {
       read_field(r, f, (char *)out + f->offset);
@@ -307,12 +275,12 @@ static void read_object(struct reader *r, const struct read_object *of, void *ou
 
 enum read_outcome json_read(struct ff_str text, const struct read_object *of, void *out,
                             struct arena *arena, struct ff_error *e) {
-  struct reader r = {.text = text, .arena = arena, .error = e};
+  struct reader r = {.json.text = text, .arena = arena, .error = e};
+  struct json_error syntax;
   read_object(&r, of, out);
-  if (!r.broken && peek(&r) >= 0)
-    (void)fail_syntax(&r, "unexpected data after the end of the document");
-  if (!r.broken) return r.misfit ? READ_MISFIT : READ_OK;
+  if (!r.json.problem && json_expect_end(&r.json)) return r.misfit ? READ_MISFIT : READ_OK;
+  json_report(&r.json, &syntax);
   (void)error_set(e, FF_CODE_invalid_input, "the body is not valid JSON: line %zu, column %zu: %s",
-                  r.syntax.line, r.syntax.column, r.syntax.message);
+                  syntax.line, syntax.column, syntax.message);
   return READ_NOT_JSON;
 }

@@ -1,6 +1,6 @@
 /*
- * Reads JSON into structs in one pass, guided by tables. It builds no tree, and strings without
- * escapes and JSON values point into the text.
+ * Fills structs from the tokens of base/json/json_token.h in one pass, guided by tables. It builds
+ * no tree, and strings without escapes and JSON values point into the text.
  *
  * A syntax error stops the reader. A value that doesn't fit its table is recorded and skipped, so
  * that the caller can reject one item of a list and continue with the next.

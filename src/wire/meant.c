@@ -6,7 +6,7 @@
 #include "flowfabric/lifecycle.h"
 #include "op/values.h"
 
-enum { NAME_MAX = 40, PATH_MAX_BYTES = 160, HEADER_MAX = 160 };
+enum { NAME_MAX = EDIT_DISTANCE_MAX_LEN, PATH_MAX_BYTES = 160, HEADER_MAX = 160 };
 
 /* ---- how near ---- */
 
@@ -22,34 +22,12 @@ static size_t plain(struct ff_str name, char out[NAME_MAX + 1]) {
   return len;
 }
 
-/* Letters that have to be changed, put in or left out, or two that have to change places. */
-static size_t changes(const char *a, size_t a_len, const char *b, size_t b_len) {
-  size_t rows[3][NAME_MAX + 1];
-  size_t *before = rows[0], *last = rows[1], *row = rows[2];
-  for (size_t j = 0; j <= b_len; j++) last[j] = j;
-  for (size_t i = 1; i <= a_len; i++) {
-    row[0] = i;
-    for (size_t j = 1; j <= b_len; j++) {
-      size_t best = last[j - 1] + (a[i - 1] != b[j - 1]);
-      if (last[j] + 1 < best) best = last[j] + 1;
-      if (row[j - 1] + 1 < best) best = row[j - 1] + 1;
-      bool crossed = i > 1 && j > 1 && a[i - 1] == b[j - 2] && a[i - 2] == b[j - 1];
-      if (crossed && before[j - 2] + 1 < best) best = before[j - 2] + 1;
-      row[j] = best;
-    }
-    size_t *free_row = before;
-    before = last;
-    last = row;
-    row = free_row;
-  }
-  return last[b_len];
-}
-
 size_t meant_distance(struct ff_str name, struct ff_str other) {
   char a[NAME_MAX + 1], b[NAME_MAX + 1];
   size_t a_len = plain(name, a), b_len = plain(other, b);
   if (!a_len || !b_len || name.len > NAME_MAX) return MEANT_NOT;
-  size_t found = changes(a, a_len, b, b_len), longer = a_len > b_len ? a_len : b_len;
+  size_t found = text_edit_distance(text_of(a, a_len), text_of(b, b_len), true);
+  size_t longer = a_len > b_len ? a_len : b_len;
   if (found <= (longer + 2) / 4) return found;
   if (a_len < 4 || b_len < 4) return MEANT_NOT;
   const char *part = a_len < b_len ? strstr(b, a) : strstr(a, b);

@@ -192,17 +192,6 @@ static bool add_tag(const struct reading *r, const struct run_member *m, struct 
   return true;
 }
 
-/* The next field of an object that has been scanned, as it is written; false at its end. First *at = 1. */
-static bool next_field(struct ff_str object, size_t *at, struct ff_str *key, struct ff_str *raw) {
-  *at = json_skip_blanks(object, *at);
-  if (object.ptr[*at] == '}') return false;
-  if (object.ptr[*at] == ',') ++*at;
-  INVARIANT(json_scan(object, at, key, NULL));
-  *at = json_skip_blanks(object, *at) + 1; /* the colon */
-  INVARIANT(json_scan(object, at, raw, NULL));
-  return true;
-}
-
 static bool read_string(const struct reading *r, struct ff_str raw, struct ff_str *text) {
   const struct json *parsed = NULL;
   struct json_error problem;
@@ -216,7 +205,7 @@ static bool set_signal(const struct reading *r, const struct run_member *m, stru
   struct ff_submit_args *submit = r->out->args;
   struct ff_str key, raw, name;
   if (object.ptr[0] != '{') return reject_type(r, m, expected, object);
-  for (size_t at = 1; next_field(object, &at, &key, &raw);) {
+  for (struct json_cursor c = {.text = object}; json_next_field(&c, &key, &raw);) {
     if (!read_string(r, key, &name)) return reject_type(r, m, expected, object);
     struct ff_str path = arena_printf(r->arena, "signal.%.*s", shown_length(name), name.ptr);
     bool by = text_equal_c(name, "by");
@@ -428,7 +417,7 @@ static bool take_member(const struct reading *r, struct ff_str key, struct ff_st
 /* The text has been scanned: what is an object ends as one. */
 static bool take_members(const struct reading *r, struct ff_str object, uint32_t *seen) {
   struct ff_str key, raw;
-  for (size_t at = 1; next_field(object, &at, &key, &raw);)
+  for (struct json_cursor c = {.text = object}; json_next_field(&c, &key, &raw);)
     if (!take_member(r, key, raw, seen)) return false;
   return true;
 }
@@ -445,13 +434,14 @@ static bool check_required(const struct reading *r) {
 
 /* Who sends no object has forgotten quotes, or the body. */
 static bool take_body(const struct reading *r, struct ff_str body, int *status) {
-  size_t start = json_skip_blanks(body, 0), first = 0;
+  bool is_blank = json_peek(&(struct json_cursor){.text = body}) < 0;
+  size_t first = 0;
   const struct run_member *m = run_member_next(r->out->route, &first);
   struct json_error problem;
   struct ff_str value = TEXT_LIT("{}");
   uint32_t seen = 0;
-  if (start == body.len && m->place == RUN_ALL) return true;
-  if (start < body.len && !json_scan_all(body, &value, &problem))
+  if (is_blank && m->place == RUN_ALL) return true;
+  if (!is_blank && !json_scan_all(body, &value, &problem))
     return refuse(r, TEXT_LIT(""), "the body is not valid JSON: line %zu, column %zu: %s",
                   problem.line, problem.column, problem.message);
   *status = 422;
@@ -500,20 +490,11 @@ static bool take_item(const struct reading *r, struct ff_str body) {
   return choose_kind(r);
 }
 
-/* The next element of an array that has been scanned; false at its end. First *at = 1. */
-static bool next_element(struct ff_str array, size_t *at, struct ff_str *raw) {
-  *at = json_skip_blanks(array, *at);
-  if (array.ptr[*at] == ']') return false;
-  if (array.ptr[*at] == ',') ++*at;
-  INVARIANT(json_scan(array, at, raw, NULL));
-  return true;
-}
-
 static bool set_batch(const struct reading *r, const struct run_member *m, struct ff_str array) {
   struct ff_str *bodies = arena_alloc(r->arena, RUN_PAGE_MAX * sizeof *bodies), raw;
   size_t count = 0, valid = 0;
   if (array.ptr[0] != '[') return reject_type(r, m, "an array of runs", array);
-  for (size_t at = 1; next_element(array, &at, &raw); count++)
+  for (struct json_cursor c = {.text = array}; json_next_element(&c, &raw); count++)
     if (count < RUN_PAGE_MAX) bodies[count] = raw;
   if (count > RUN_PAGE_MAX)
     return refuse(r, run_member_name(m), "must contain at most %d runs, got %zu", RUN_PAGE_MAX,

@@ -43,19 +43,19 @@ const struct ff_str fuzz_seeds[] = {
     {NULL, 0}};
 
 static void check_json(struct ff_str text) {
-  struct cli_arena own = {0};
+  struct arena own = {0};
   struct arena theirs;
-  struct cli_json_error error = {0};
+  struct json_error error = {0};
   struct json_error refusal;
   const struct json *value;
   arena_init(&theirs);
-  const struct cli_json *mine = cli_json_parse(&own, text.ptr, text.len, &error);
+  const struct json *mine = cli_json_parse(&own, text.ptr, text.len, &error);
   bool strict = json_parse(text, &theirs, &value, &refusal);
   if (mine) INVARIANT(strict);
   else INVARIANT(error.message && error.offset <= text.len);
   if (strict && !mine)
     INVARIANT(strstr(error.message, "deeper") != NULL || strstr(error.message, "1000 fields"));
-  cli_arena_fini(&own);
+  arena_fini(&own);
   arena_fini(&theirs);
 }
 

@@ -14,7 +14,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/input/json.c"
 #include "cli/run/bashism.c"
 #include "cli/run/shell.c"
 #include "cli/output/text.c"
@@ -22,9 +21,6 @@
 
 void *cli_alloc(size_t size) { return malloc(size ? size : 1); }
 char *cli_copy(const char *text, size_t len) { return strndup(text, len); }
-bool cli_parse_number(const char *text, int64_t low, int64_t high, int64_t *out) {
-  return (void)text, (void)out, low > high; /* not reached */
-}
 
 /* Each is one command of several lines: its first lines alone are none, and what follows is another. */
 static void test_long_commands(void **state) {

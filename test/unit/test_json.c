@@ -350,7 +350,7 @@ static void scanning_takes_any_depth_and_changes_nothing(void **state) {
   enum { DEPTH = 100000 };
   char *text = heap_alloc(2 * DEPTH + 2);
   struct ff_str value;
-  size_t at = 0;
+  struct json_cursor cursor = {.text = TEXT_LIT(" {\"a\":1,\"a\":\"\\ud800\"} rest")};
   (void)state;
   memset(text, '[', DEPTH);
   memset(text + DEPTH, ']', DEPTH + 1);
@@ -359,9 +359,9 @@ static void scanning_takes_any_depth_and_changes_nothing(void **state) {
   assert_false(is_scanned(text_of(text, 2 * DEPTH - 1), &value));
   assert_false(is_scanned(text_of(text, 2 * DEPTH + 1), &value));
   free(text);
-  assert_true(json_scan(TEXT_LIT(" {\"a\":1,\"a\":\"\\ud800\"} rest"), &at, &value, NULL));
+  assert_true(json_skip_value(&cursor, &value));
   assert_true(text_equal_c(value, "{\"a\":1,\"a\":\"\\ud800\"}"));
-  assert_int_equal(at, 21);
+  assert_int_equal(cursor.at, 21);
   assert_false(is_scanned(TEXT_LIT(""), &value));
   assert_false(is_scanned(TEXT_LIT("1 2"), &value));
 }

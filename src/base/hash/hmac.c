@@ -70,16 +70,10 @@ bool secret_equal(const void *a, const void *b, size_t len) { return memeql_sec(
 
 void secret_wipe(void *ptr, size_t len) { explicit_bzero(ptr, len); }
 
-static int hex_digit(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  return c >= 'A' && c <= 'F' ? c - 'A' + 10 : -1;
-}
-
 bool hex_decode(struct ff_str text, uint8_t *out) {
   if (text.len % 2 != 0) return false;
   for (size_t i = 0; i < text.len; i += 2) {
-    int high = hex_digit(text.ptr[i]), low = hex_digit(text.ptr[i + 1]);
+    int high = hex_digit_value(text.ptr[i]), low = hex_digit_value(text.ptr[i + 1]);
     if (high < 0 || low < 0) return false;
     out[i / 2] = (uint8_t)(high << 4 | low);
   }

@@ -1,390 +1,160 @@
 /*
- * Strict JSON (RFC 8259, and stricter: CV-1, LM-24): a reader into an arena, a compact writer.
+ * Strict JSON (RFC 8259, and stricter: CV-1, LM-24): a tree builder and a compact writer.
  *
- * The reader never looks past the text, never recurses deeper than JSON_DEPTH_MAX and takes time
- * in proportion to the text (times its logarithm for the duplicate check), whatever an adversary
- * sends. It interprets no number: callers ask for the type.
+ * The builder never recurses deeper than JSON_DEPTH_MAX, and takes O(n log n) time for any input.
+ * It does not interpret numbers, because only the caller knows their type.
  */
 #include "base/json/json.h"
 
 #include "base/eight.h"
-#include "base/json/json_scan.h"
-#include "base/utf8.h"
 
 #include <math.h>
 #include <stdlib.h>
 
-struct reader {
-  const char *text;
-  size_t len, pos;
-  char *store; /* the rest of one arena block that takes the text of all strings and numbers */
+struct builder {
+  struct json_cursor cursor;
+  struct json_options options;
   struct arena *arena;
-  const char *problem; /* static text; with problem_at */
-  size_t problem_at;
-  bool too_deep;
-  struct ff_str twice; /* the key that stands twice; with problem */
-  bool last_wins; /* duplicate keys are the caller's affair */
-  bool takes_nul; /* and so is NUL in texts */
+  char *store; /* the unused part of one block that holds the text of all strings and numbers */
+  struct ff_str duplicate_key;
 };
-
-static bool fail_at(struct reader *r, size_t at, const char *problem) {
-  r->problem = problem;
-  r->problem_at = at;
-  return false;
-}
-
-static bool fail(struct reader *r, const char *problem) { return fail_at(r, r->pos, problem); }
-
-/* The next byte, -1 at the end. */
-static int peek(const struct reader *r) {
-  return r->pos < r->len ? (unsigned char)r->text[r->pos] : -1;
-}
-
-static void skip_space(struct reader *r) {
-  while (r->pos < r->len) {
-    char c = r->text[r->pos];
-    if (c != ' ' && c != '\n' && c != '\t' && c != '\r') return;
-    r->pos++;
-  }
-}
-
-/* What does not stand for itself in a string. Written texts are UTF-8 already, read ones are checked. */
-static uint64_t odd_to_write(uint64_t eight) {
-  return eight_below(eight, ' ') | eight_equal(eight, '"') | eight_equal(eight, '\\');
-}
-static uint64_t odd_to_read(uint64_t eight) { return odd_to_write(eight) | (eight & EIGHT(0x80)); }
-
-/* ---- numbers ---- */
-
-static bool skip_digits(struct reader *r) {
-  size_t from = r->pos;
-  while (r->pos < r->len && r->text[r->pos] >= '0' && r->text[r->pos] <= '9') r->pos++;
-  return r->pos > from;
-}
-
-static bool read_number(struct reader *r, struct json *value) {
-  size_t from = r->pos;
-  if (peek(r) == '-') r->pos++;
-  if (peek(r) == '0')
-    r->pos++;
-  else if (!skip_digits(r))
-    return fail(r, "expected a digit");
-  if (peek(r) >= '0' && peek(r) <= '9') return fail(r, "a number must not have a leading zero");
-  if (peek(r) == '.') {
-    r->pos++;
-    if (!skip_digits(r)) return fail(r, "expected a digit after the decimal point");
-  }
-  if (peek(r) == 'e' || peek(r) == 'E') {
-    r->pos++;
-    if (peek(r) == '+' || peek(r) == '-') r->pos++;
-    if (!skip_digits(r)) return fail(r, "expected a digit in the exponent");
-  }
-  size_t len = r->pos - from;
-  memcpy(r->store, r->text + from, len);
-  r->store[len] = '\0';
-  value->type = JSON_NUMBER;
-  value->text = text_of(r->store, len);
-  r->store += len + 1;
-  return true;
-}
-
-/* ---- strings ---- */
-
-static int hex_value(int c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-  return -1;
-}
-
-static bool read_hex4(struct reader *r, uint32_t *unit) {
-  uint32_t value = 0;
-  for (int i = 0; i < 4; i++, r->pos++) {
-    int digit = hex_value(peek(r));
-    if (digit < 0) return fail(r, "expected four hex digits after \\u");
-    value = value << 4 | (uint32_t)digit;
-  }
-  *unit = value;
-  return true;
-}
-
-static char *put_utf8(char *out, uint32_t c) {
-  if (c < 0x80) {
-    *out++ = (char)c;
-  } else if (c < 0x800) {
-    *out++ = (char)(0xc0 | c >> 6);
-    *out++ = (char)(0x80 | (c & 0x3f));
-  } else if (c < 0x10000) {
-    *out++ = (char)(0xe0 | c >> 12);
-    *out++ = (char)(0x80 | (c >> 6 & 0x3f));
-    *out++ = (char)(0x80 | (c & 0x3f));
-  } else {
-    *out++ = (char)(0xf0 | c >> 18);
-    *out++ = (char)(0x80 | (c >> 12 & 0x3f));
-    *out++ = (char)(0x80 | (c >> 6 & 0x3f));
-    *out++ = (char)(0x80 | (c & 0x3f));
-  }
-  return out;
-}
-
-/* Behind `\u`. */
-static bool read_unicode_escape(struct reader *r, char **out) {
-  size_t from = r->pos - 2;
-  uint32_t c = 0, low = 0;
-  if (!read_hex4(r, &c)) return false;
-  if (c == 0 && !r->takes_nul) return fail_at(r, from, "a string must not contain NUL");
-  if (c >= 0xdc00 && c <= 0xdfff) return fail_at(r, from, "lone surrogate");
-  if (c >= 0xd800 && c <= 0xdbff) {
-    if (r->len - r->pos < 2 || memcmp(r->text + r->pos, "\\u", 2) != 0)
-      return fail_at(r, from, "lone surrogate");
-    r->pos += 2;
-    if (!read_hex4(r, &low)) return false;
-    if (low < 0xdc00 || low > 0xdfff) return fail_at(r, from, "lone surrogate");
-    c = 0x10000 + ((c - 0xd800) << 10) + (low - 0xdc00);
-  }
-  *out = put_utf8(*out, c);
-  return true;
-}
-
-/* Behind the backslash. */
-static bool read_escape(struct reader *r, char **out) {
-  int c = peek(r);
-  r->pos++;
-  switch (c) {
-  case '"':
-  case '\\':
-  case '/': break;
-  case 'b': c = '\b'; break;
-  case 'f': c = '\f'; break;
-  case 'n': c = '\n'; break;
-  case 'r': c = '\r'; break;
-  case 't': c = '\t'; break;
-  case 'u': return read_unicode_escape(r, out);
-  default: return fail_at(r, r->pos - 2, "unknown escape sequence");
-  }
-  *(*out)++ = (char)c;
-  return true;
-}
-
-/* The unescaped form is never longer than the source and its closing quote pays for the NUL: the
- * block always suffices. */
-static bool read_string(struct reader *r, struct ff_str *text) {
-  if (peek(r) != '"') return fail(r, "expected a string");
-  size_t from = r->pos++;
-  char *start = r->store, *out = start;
-  for (;;) {
-    size_t plain = eight_span(r->text + r->pos, r->len - r->pos, odd_to_read);
-    memcpy(out, r->text + r->pos, plain);
-    out += plain;
-    r->pos += plain;
-    int c = peek(r);
-    if (c < 0) return fail_at(r, from, "unterminated string");
-    if (c < 0x20) return fail(r, "control character in a string");
-    if (c == '"') break;
-    if (c == '\\') {
-      r->pos++;
-      if (!read_escape(r, &out)) return false;
-      continue;
-    }
-    uint32_t code_point = 0;
-    size_t step = utf8_step(r->text + r->pos, r->len - r->pos, &code_point);
-    if (step == 0) return fail(r, "invalid UTF-8");
-    memcpy(out, r->text + r->pos, step);
-    out += step;
-    r->pos += step;
-  }
-  r->pos++;
-  *out = '\0';
-  *text = text_of(start, (size_t)(out - start));
-  r->store = out + 1;
-  return true;
-}
 
 /* ---- duplicate keys ---- */
 
 #define PAIRWISE_MAX 16
 
-static bool fail_twice(struct reader *r, const struct json *member) {
-  r->twice = member->key;
-  return fail_at(r, member->offset, "duplicate key");
+static bool reject_duplicate(struct builder *b, struct ff_str key, size_t at) {
+  b->duplicate_key = key;
+  return json_fail(&b->cursor, at, JSON_DUPLICATE_KEY);
 }
 
-static bool duplicate_pairwise(struct reader *r, const struct json *object) {
-  for (const struct json *m = object->first; m != NULL; m = m->next)
-    for (const struct json *before = object->first; before != m; before = before->next)
-      if (text_equal(before->key, m->key)) return fail_twice(r, m);
-  return true;
+/* Whether a field before `end` has the key. */
+static bool has_key(const struct json *object, const struct json *end, struct ff_str key) {
+  for (const struct json *field = object->first; field != end; field = field->next)
+    if (text_equal(field->key, key)) return true;
+  return false;
 }
 
-static int compare_members(const void *a, const void *b) {
+static int compare_fields(const void *a, const void *b) {
   const struct json *left = *(const struct json *const *)a, *right = *(const struct json *const *)b;
   int order = text_compare(left->key, right->key);
   if (order != 0) return order;
   return left->offset < right->offset ? -1 : left->offset > right->offset;
 }
 
-/* Sorting, not hashing: no choice of keys makes it quadratic. */
-static bool duplicate_sorted(struct reader *r, const struct json *object) {
-  const struct json **members = arena_alloc(r->arena, sizeof(*members) * object->count);
+/* Sorts large objects instead of hashing them, so that no choice of keys makes it quadratic. */
+static const struct json *find_duplicate(const struct json *object, struct arena *arena) {
   const struct json *first = NULL;
-  size_t count = 0;
-  for (const struct json *m = object->first; m != NULL; m = m->next) members[count++] = m;
-  qsort(members, count, sizeof(*members), compare_members);
-  for (size_t i = 1; i < count; i++) {
-    bool same = text_equal(members[i - 1]->key, members[i]->key);
-    if (same && (!first || members[i]->offset < first->offset)) first = members[i];
+  if (object->count <= PAIRWISE_MAX) {
+    first = object->first;
+    while (first && !has_key(object, first, first->key)) first = first->next;
+    return first;
   }
-  return first ? fail_twice(r, first) : true;
+  const struct json **fields = arena_alloc(arena, sizeof(*fields) * object->count);
+  size_t count = 0;
+  for (const struct json *field = object->first; field; field = field->next)
+    fields[count++] = field;
+  qsort(fields, count, sizeof(*fields), compare_fields);
+  for (size_t i = 1; i < count; i++) {
+    bool same = text_equal(fields[i - 1]->key, fields[i]->key);
+    if (same && (!first || fields[i]->offset < first->offset)) first = fields[i];
+  }
+  return first;
 }
 
 /* ---- values ---- */
 
-static struct json *read_value(struct reader *r, unsigned depth);
-
-static bool read_array(struct reader *r, struct json *array, unsigned depth) {
-  const struct json **link = &array->first;
-  r->pos++;
-  skip_space(r);
-  if (peek(r) == ']') {
-    r->pos++;
-    return true;
-  }
-  for (;;) {
-    struct json *element = read_value(r, depth);
-    if (element == NULL) return false;
-    *link = element;
-    link = &element->next;
-    array->count++;
-    skip_space(r);
-    int c = peek(r);
-    if (c != ',' && c != ']') return fail(r, "expected `,` or `]`");
-    r->pos++;
-    if (c == ']') return true;
-    skip_space(r);
-  }
-}
-
-static bool read_object(struct reader *r, struct json *object, unsigned depth) {
-  const struct json **link = &object->first;
-  r->pos++;
-  skip_space(r);
-  if (peek(r) == '}') {
-    r->pos++;
-    return true;
-  }
-  for (;;) {
-    struct ff_str key;
-    if (!read_string(r, &key)) return false;
-    skip_space(r);
-    if (peek(r) != ':') return fail(r, "expected `:`");
-    r->pos++;
-    skip_space(r);
-    struct json *member = read_value(r, depth);
-    if (member == NULL) return false;
-    member->key = key;
-    *link = member;
-    link = &member->next;
-    object->count++;
-    skip_space(r);
-    int c = peek(r);
-    if (c != ',' && c != '}') return fail(r, "expected `,` or `}`");
-    r->pos++;
-    if (c == '}') break;
-    skip_space(r);
-  }
-  if (r->last_wins) return true;
-  if (object->count <= PAIRWISE_MAX) return duplicate_pairwise(r, object);
-  return duplicate_sorted(r, object);
-}
-
-static bool read_word(struct reader *r, struct ff_str word) {
-  if (r->len - r->pos < word.len || memcmp(r->text + r->pos, word.ptr, word.len) != 0)
-    return fail(r, "expected a value");
-  r->pos += word.len;
+static bool read_string(struct builder *b, struct ff_str *text) {
+  text->ptr = b->store;
+  if (!json_decode_string(&b->cursor, b->options.allow_nul, b->store, &text->len)) return false;
+  b->store += text->len + 1;
   return true;
 }
 
-/* depth = how many arrays and objects are open around the value. NULL after a failure. */
-static struct json *read_value(struct reader *r, unsigned depth) {
-  struct json *value = ARENA_NEW(r->arena, struct json);
-  value->offset = r->pos;
-  bool ok;
-  int c = peek(r);
-  if (c == '"') {
+static bool read_literal(struct builder *b, struct json *value) {
+  if (!json_skip_literal(&b->cursor, &value->type)) return false;
+  if (value->type != JSON_NUMBER) return true;
+  size_t len = b->cursor.at - value->offset;
+  value->text = text_of(memcpy(b->store, b->cursor.text.ptr + value->offset, len), len);
+  b->store[len] = '\0';
+  b->store += len + 1;
+  return true;
+}
+
+static bool read_key(struct builder *b, const struct json *object, struct json *field) {
+  struct json_cursor *c = &b->cursor;
+  size_t max_fields = b->options.max_fields;
+  (void)json_peek(c);
+  field->key_offset = c->at;
+  if (max_fields && object->count == max_fields) return json_fail(c, c->at, JSON_TOO_MANY_FIELDS);
+  if (!read_string(b, &field->key)) return false;
+  if (max_fields && has_key(object, NULL, field->key))
+    return reject_duplicate(b, field->key, field->key_offset);
+  return json_skip_colon(c);
+}
+
+static bool read_value(struct builder *b, struct json *value, unsigned depth);
+
+static bool read_children(struct builder *b, struct json *parent, unsigned depth) {
+  bool is_object = parent->type == JSON_OBJECT;
+  const struct json **link = &parent->first;
+  for (b->cursor.at++; json_next_item(&b->cursor, is_object ? '}' : ']', !parent->count);) {
+    struct json *child = arena_alloc(b->arena, sizeof *child);
+    *child = (struct json){0};
+    if ((is_object && !read_key(b, parent, child)) || !read_value(b, child, depth)) return false;
+    *link = child;
+    link = &child->next;
+    parent->count++;
+  }
+  if (b->cursor.problem) return false;
+  if (!is_object || b->options.allow_duplicate_keys || b->options.max_fields) return true;
+  const struct json *duplicate = find_duplicate(parent, b->arena);
+  return !duplicate || reject_duplicate(b, duplicate->key, duplicate->offset);
+}
+
+/* `depth` is the number of arrays and objects around the value. */
+static bool read_value(struct builder *b, struct json *value, unsigned depth) {
+  int first = json_peek(&b->cursor);
+  value->offset = b->cursor.at;
+  if (b->options.max_levels && depth == b->options.max_levels)
+    return json_fail(&b->cursor, value->offset, JSON_TOO_DEEP);
+  if (first == '"') {
     value->type = JSON_STRING;
-    ok = read_string(r, &value->text);
-  } else if (c == '{' || c == '[') {
-    if (depth == JSON_DEPTH_MAX) {
-      r->too_deep = true;
-      fail(r, "nested too deeply");
-      return NULL;
-    }
-    value->type = c == '{' ? JSON_OBJECT : JSON_ARRAY;
-    ok = c == '{' ? read_object(r, value, depth + 1) : read_array(r, value, depth + 1);
-  } else if (c == '-' || (c >= '0' && c <= '9')) {
-    ok = read_number(r, value);
-  } else {
-    static const char *const words[] = {"null", "false", "true"};
-    value->type = c == 't' ? JSON_TRUE : c == 'f' ? JSON_FALSE : JSON_NULL;
-    ok = read_word(r, ff_text(words[value->type]));
+    return read_string(b, &value->text);
   }
-  return ok ? value : NULL;
+  if (first != '{' && first != '[') return read_literal(b, value);
+  if (depth == JSON_DEPTH_MAX) return json_fail(&b->cursor, value->offset, JSON_TOO_DEEP);
+  value->type = first == '{' ? JSON_OBJECT : JSON_ARRAY;
+  return read_children(b, value, depth + 1);
 }
 
-void json_locate(struct ff_str text, size_t offset, const char *message,
-                 struct json_error *error) {
-  *error = (struct json_error){.offset = offset, .line = 1, .column = 1, .message = message};
-  for (size_t i = 0; i < offset && i < text.len; i++) {
-    unsigned char b = (unsigned char)text.ptr[i];
-    if (b == '\n') {
-      error->line++;
-      error->column = 1;
-    } else if ((b & 0xc0) != 0x80) {
-      error->column++;
-    }
-  }
-}
-
-static bool parse(struct reader *r, struct ff_str text, const struct json **out,
-                  struct json_error *error) {
-  r->text = text.ptr ? text.ptr : "";
-  r->len = text.len;
-  r->store = arena_alloc(r->arena, text.len + 1);
-  *out = NULL;
-  skip_space(r);
-  const struct json *value = read_value(r, 0);
-  if (value != NULL) {
-    skip_space(r);
-    if (r->pos == r->len) {
-      *out = value;
-      return true;
-    }
-    fail(r, "unexpected data after the end of the document");
-  }
-  if (error != NULL) {
-    json_locate(text, r->problem_at, r->problem, error);
-    error->too_deep = r->too_deep;
-    error->twice = r->twice;
-  }
+bool json_parse_with(struct ff_str text, struct json_options options, struct arena *arena,
+                     const struct json **out, struct json_error *error) {
+  struct builder b = {.cursor.text = text, .options = options, .arena = arena};
+  /* This is enough, because a separator or a closing quote pays for each NUL except the last. */
+  b.store = arena_alloc(arena, text.len + 1);
+  struct json *root = ARENA_NEW(arena, struct json);
+  *out = read_value(&b, root, 0) && json_expect_end(&b.cursor) ? root : NULL;
+  if (*out || !error) return *out != NULL;
+  json_report(&b.cursor, error);
+  error->twice = b.duplicate_key;
   return false;
 }
 
 bool json_parse(struct ff_str text, struct arena *arena, const struct json **out,
                 struct json_error *error) {
-  struct reader r = {.arena = arena};
-  return parse(&r, text, out, error);
+  return json_parse_with(text, (struct json_options){0}, arena, out, error);
 }
 
 bool json_parse_nul(struct ff_str text, struct arena *arena, const struct json **out,
                     struct json_error *error) {
-  struct reader r = {.arena = arena, .takes_nul = true};
-  return parse(&r, text, out, error);
+  return json_parse_with(text, (struct json_options){.allow_nul = true}, arena, out, error);
 }
 
 bool json_parse_last_wins(struct ff_str text, struct arena *arena, const struct json **out,
                           struct json_error *error) {
-  struct reader r = {.arena = arena, .last_wins = true, .takes_nul = true};
-  return parse(&r, text, out, error);
+  struct json_options options = {.allow_nul = true, .allow_duplicate_keys = true};
+  return json_parse_with(text, options, arena, out, error);
 }
 
 /* ---- access ---- */
@@ -445,6 +215,11 @@ bool json_double(const struct json *value, double *out) {
 }
 
 /* ---- writing ---- */
+
+/* Marks the bytes that need an escape. The text is valid UTF-8 already. */
+static uint64_t odd_to_write(uint64_t eight) {
+  return eight_below(eight, ' ') | eight_equal(eight, '"') | eight_equal(eight, '\\');
+}
 
 void json_write_text(struct buffer *out, struct ff_str text) {
   static const char digits[] = "0123456789abcdef";

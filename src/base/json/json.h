@@ -5,17 +5,7 @@
 #ifndef BASE_JSON_JSON_H
 #define BASE_JSON_JSON_H
 
-#include "base/base.h"
-
-enum json_type {
-  JSON_NULL,
-  JSON_FALSE,
-  JSON_TRUE,
-  JSON_NUMBER,
-  JSON_STRING,
-  JSON_ARRAY,
-  JSON_OBJECT
-};
+#include "base/json/json_token.h"
 
 /* One value of a parsed document. Everything lives in the arena given to json_parse. */
 struct json {
@@ -26,17 +16,21 @@ struct json {
   const struct json *next;  /* next sibling */
   size_t count;             /* elements or members */
   size_t offset;            /* where it starts in the text */
-};
-
-struct json_error {
-  size_t offset, line, column; /* line and column from 1 */
-  const char *message;         /* static text */
-  bool too_deep;               /* nested beyond JSON_DEPTH_MAX */
-  struct ff_str twice;         /* the key that stands twice in one object, else absent; in the arena */
+  size_t key_offset;        /* where its key starts */
 };
 
 #define JSON_DEPTH_MAX 64
 
+struct json_options {
+  bool allow_nul, allow_duplicate_keys;
+  /* Tighter limits, or 0. Unlike JSON_DEPTH_MAX, max_levels counts a scalar as a level. With
+   * max_fields, a duplicate is reported at its key and before any later error. */
+  uint16_t max_levels, max_fields;
+};
+
+/* The error may be NULL. */
+bool json_parse_with(struct ff_str text, struct json_options, struct arena *arena,
+                     const struct json **out, struct json_error *error) MUST_USE;
 bool json_parse(struct ff_str text, struct arena *arena, const struct json **out,
                 struct json_error *error) MUST_USE;
 /* The same, but texts may hold NUL: for callers whose readers judge each of them, and name it. */

@@ -1,22 +1,21 @@
 /*
- * JSON as it is written: checked, and neither kept nor changed.
+ * Validates JSON without copying or changing it, for values that are only passed on.
  *
- * For values that are only passed on. Other than json.h it takes any depth, and leaves keys that stand twice, NUL and
- * half a surrogate pair in an escape to who reads the value.
+ * Unlike json_parse, it accepts any depth, duplicate keys, and escapes for NUL or lone surrogates.
  */
-#ifndef BASE_JSON_JSON_SCAN_H
-#define BASE_JSON_JSON_SCAN_H
+#ifndef BASE_JSON_SCAN_H
+#define BASE_JSON_SCAN_H
 
 #include "base/json/json.h"
 
-/* The value that begins at text[*at], behind blanks perhaps: *value is its text without them, *at what follows. False:
- * there is none, and the error, if asked for, says where. */
-bool json_scan(struct ff_str text, size_t *at, struct ff_str *value, struct json_error *) MUST_USE;
-/* Is a text one JSON value and nothing else? *value is it without the blanks around it. */
+/* Consumes one value and sets *value to its text, without the white space before it. */
+bool json_skip_value(struct json_cursor *, struct ff_str *value);
+/* Whether the text is exactly one value, apart from white space. The error may be NULL. */
 bool json_scan_all(struct ff_str text, struct ff_str *value, struct json_error *) MUST_USE;
-size_t json_skip_blanks(struct ff_str text, size_t at);
 
-/* Fills an error with a place in a text: columns count characters, what an editor shows. */
-void json_locate(struct ff_str text, size_t offset, const char *message, struct json_error *);
+/* These iterate over an object or array, starting with a cursor at offset 0. Keys keep their
+ * quotes. They return false after the last item, at a syntax error, and for any other type. */
+bool json_next_field(struct json_cursor *, struct ff_str *key, struct ff_str *value);
+bool json_next_element(struct json_cursor *, struct ff_str *value);
 
 #endif

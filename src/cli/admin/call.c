@@ -18,7 +18,7 @@
 
 struct call {
   struct cli *cli;
-  struct cli_arena arena;
+  struct arena arena;
 };
 
 static int wrong(const struct call *call, const struct ff_field *field, const char *expected) {
@@ -90,7 +90,7 @@ static int set_bytes(struct call *call, const struct ff_field *field, void *at, 
     size_t size;
     if (!cli_base64_decode(text.ptr, text.len, &decoded, &size))
       return wrong(call, field, "base64");
-    void *copy = cli_arena_alloc(&call->arena, size + 1);
+    void *copy = arena_zalloc(&call->arena, size + 1);
     memcpy(copy, decoded, size);
     free(decoded);
     bytes = (struct ff_bytes){copy, size};
@@ -103,7 +103,7 @@ static int set_bytes(struct call *call, const struct ff_field *field, void *at, 
 static void set_list_of_texts(struct call *call, void *at, struct ff_str text) {
   size_t count = text.len ? 1 : 0, used = 0;
   for (size_t i = 0; i < text.len; i++) count += text.ptr[i] == ',';
-  struct ff_str *items = cli_arena_alloc(&call->arena, (count + 1) * sizeof(*items));
+  struct ff_str *items = arena_zalloc(&call->arena, (count + 1) * sizeof(*items));
   for (size_t start = 0; used < count; used++) {
     const char *comma = memchr(text.ptr + start, ',', text.len - start);
     size_t len = comma ? (size_t)(comma - text.ptr) - start : text.len - start;
@@ -127,13 +127,13 @@ static int set_double(struct call *call, const struct ff_field *field, void *at,
 }
 
 static int set_json(struct call *call, const struct ff_field *field, void *at,
-                    const struct cli_json *value);
+                    const struct json *value);
 
 /* What has members or items, as JSON. */
 static int set_json_text(struct call *call, const struct ff_field *field, void *at,
                          struct ff_str text) {
-  struct cli_json_error error;
-  const struct cli_json *value = cli_json_parse(&call->arena, text.ptr, text.len, &error);
+  struct json_error error;
+  const struct json *value = cli_json_parse(&call->arena, text.ptr, text.len, &error);
   if (value) return set_json(call, field, at, value);
   return cli_usage(call->cli, "invalid JSON for %s at column %zu: %s", field->name,
                    error.offset + 1, error.message);
@@ -166,33 +166,26 @@ static int set_text(struct call *call, const struct ff_field *field, void *at, s
 }
 
 static int set_struct(struct call *call, const struct ff_struct *description, void *at,
-                      const struct cli_json *object);
-
-static const struct cli_json *find_member(const struct cli_json *object, const char *name) {
-  size_t len = strlen(name);
-  for (const struct cli_json *member = object->first; member; member = member->next)
-    if (member->key.len == len && memcmp(member->key.ptr, name, len) == 0) return member;
-  return NULL;
-}
+                      const struct json *object);
 
 /* A word of a handle, which HTTP writes with a capital letter; -1 when it is none. */
-static int handle_word(const struct cli_json *handle, const char *name, enum ff_word_enum words) {
-  const struct cli_json *member = find_member(handle, name);
+static int handle_word(const struct json *handle, const char *name, enum ff_word_enum words) {
+  const struct json *member = json_member(handle, name);
   char word[24];
-  if (!member || member->type != CLI_JSON_STRING || member->text.len >= sizeof(word)) return -1;
+  if (!member || member->type != JSON_STRING || member->text.len >= sizeof(word)) return -1;
   cli_str(member->text, word, sizeof(word));
   word[0] = (char)tolower((unsigned char)word[0]);
   return ff_word_parse(words, ff_text(word));
 }
 
 static int set_handle(struct call *call, const struct ff_field *field, void *at,
-                      const struct cli_json *value) {
-  const struct cli_json *opaque = find_member(value, "opaque");
+                      const struct json *value) {
+  const struct json *opaque = json_member(value, "opaque");
   int backend = handle_word(value, "backend", FF_WORD_backend);
   int kind = handle_word(value, "kind", FF_WORD_handle_kind);
   unsigned char *bytes;
   size_t size;
-  if (backend < 0 || kind < 0 || !opaque || opaque->type != CLI_JSON_STRING)
+  if (backend < 0 || kind < 0 || !opaque || opaque->type != JSON_STRING)
     return wrong(call, field, "a handle returned by an earlier operation");
   if (!cli_base64_decode(opaque->text.ptr, opaque->text.len, &bytes, &size))
     return wrong(call, field, "a handle whose opaque field is base64");
@@ -206,11 +199,11 @@ static int set_handle(struct call *call, const struct ff_field *field, void *at,
 }
 
 static int set_pairs(struct call *call, const struct ff_field *field, void *at,
-                     const struct cli_json *value) {
-  struct ff_pair *items = cli_arena_alloc(&call->arena, (value->count + 1) * sizeof(*items));
+                     const struct json *value) {
+  struct ff_pair *items = arena_zalloc(&call->arena, (value->count + 1) * sizeof(*items));
   struct ff_pairs pairs = {items, value->count};
-  for (const struct cli_json *member = value->first; member; member = member->next, items++) {
-    if (member->type != CLI_JSON_STRING) return wrong(call, field, "an object of strings");
+  for (const struct json *member = value->first; member; member = member->next, items++) {
+    if (member->type != JSON_STRING) return wrong(call, field, "an object of strings");
     *items = (struct ff_pair){member->key, member->text};
   }
   memcpy(at, &pairs, sizeof(pairs));
@@ -218,11 +211,11 @@ static int set_pairs(struct call *call, const struct ff_field *field, void *at,
 }
 
 static int set_strings(struct call *call, const struct ff_field *field, void *at,
-                       const struct cli_json *value) {
-  struct ff_str *items = cli_arena_alloc(&call->arena, (value->count + 1) * sizeof(*items));
+                       const struct json *value) {
+  struct ff_str *items = arena_zalloc(&call->arena, (value->count + 1) * sizeof(*items));
   struct ff_strs list = {items, value->count};
-  for (const struct cli_json *item = value->first; item; item = item->next) {
-    if (item->type != CLI_JSON_STRING) return wrong(call, field, "an array of strings");
+  for (const struct json *item = value->first; item; item = item->next) {
+    if (item->type != JSON_STRING) return wrong(call, field, "an array of strings");
     *items++ = item->text;
   }
   memcpy(at, &list, sizeof(list));
@@ -230,15 +223,15 @@ static int set_strings(struct call *call, const struct ff_field *field, void *at
 }
 
 static int set_list(struct call *call, const struct ff_field *field, void *at,
-                    const struct cli_json *value) {
-  unsigned char *items = cli_arena_alloc(&call->arena, (value->count + 1) * field->fields->size);
+                    const struct json *value) {
+  unsigned char *items = arena_zalloc(&call->arena, (value->count + 1) * field->fields->size);
   struct any_list {
     const void *items;
     size_t count;
   } list = {items, value->count};
-  for (const struct cli_json *item = value->first; item;
+  for (const struct json *item = value->first; item;
        item = item->next, items += field->fields->size) {
-    if (item->type != CLI_JSON_OBJECT) return wrong(call, field, "an array of objects");
+    if (item->type != JSON_OBJECT) return wrong(call, field, "an array of objects");
     int code = set_struct(call, field->fields, items, item);
     if (code != CLI_OK) return code;
   }
@@ -247,44 +240,44 @@ static int set_list(struct call *call, const struct ff_field *field, void *at,
 }
 
 static int set_json(struct call *call, const struct ff_field *field, void *at,
-                    const struct cli_json *value) {
-  if (value->type == CLI_JSON_NULL) return CLI_OK;
+                    const struct json *value) {
+  if (value->type == JSON_NULL) return CLI_OK;
   switch (field->type) {
   case FF_FIELD_BOOL:
-    if (value->type != CLI_JSON_TRUE && value->type != CLI_JSON_FALSE)
+    if (value->type != JSON_TRUE && value->type != JSON_FALSE)
       return wrong(call, field, "true or false");
-    *(bool *)at = value->type == CLI_JSON_TRUE;
+    *(bool *)at = value->type == JSON_TRUE;
     return CLI_OK;
   case FF_FIELD_I32:
   case FF_FIELD_U32:
   case FF_FIELD_I64:
   case FF_FIELD_U64:
-    return value->type == CLI_JSON_NUMBER ? set_number(call, field, at, value->text)
+    return value->type == JSON_NUMBER ? set_number(call, field, at, value->text)
                                           : wrong(call, field, "a number");
   case FF_FIELD_F64:
-    return value->type == CLI_JSON_NUMBER ? set_double(call, field, at, value->text)
+    return value->type == JSON_NUMBER ? set_double(call, field, at, value->text)
                                           : wrong(call, field, "a number");
   case FF_FIELD_TEXT:
   case FF_FIELD_WORD:
-    return value->type == CLI_JSON_STRING ? set_text(call, field, at, value->text)
+    return value->type == JSON_STRING ? set_text(call, field, at, value->text)
                                           : wrong(call, field, "a string");
   case FF_FIELD_BYTES:
-    return value->type == CLI_JSON_STRING ? set_bytes(call, field, at, value->text, true)
+    return value->type == JSON_STRING ? set_bytes(call, field, at, value->text, true)
                                           : wrong(call, field, "a base64 string");
   case FF_FIELD_STRS:
-    return value->type == CLI_JSON_ARRAY ? set_strings(call, field, at, value)
+    return value->type == JSON_ARRAY ? set_strings(call, field, at, value)
                                          : wrong(call, field, "an array");
   case FF_FIELD_PAIRS:
-    return value->type == CLI_JSON_OBJECT ? set_pairs(call, field, at, value)
+    return value->type == JSON_OBJECT ? set_pairs(call, field, at, value)
                                           : wrong(call, field, "an object");
   case FF_FIELD_HANDLE:
-    return value->type == CLI_JSON_OBJECT ? set_handle(call, field, at, value)
+    return value->type == JSON_OBJECT ? set_handle(call, field, at, value)
                                           : wrong(call, field, "an object");
   case FF_FIELD_LIST:
-    return value->type == CLI_JSON_ARRAY ? set_list(call, field, at, value)
+    return value->type == JSON_ARRAY ? set_list(call, field, at, value)
                                          : wrong(call, field, "an array");
   case FF_FIELD_STRUCT:
-    return value->type == CLI_JSON_OBJECT ? set_struct(call, field->fields, at, value)
+    return value->type == JSON_OBJECT ? set_struct(call, field->fields, at, value)
                                           : wrong(call, field, "an object");
   default: return wrong(call, field, "no value, because it cannot be set from the command line");
   }
@@ -298,21 +291,21 @@ static void set_size(const struct ff_struct *description, void *at) {
 }
 
 static int set_struct(struct call *call, const struct ff_struct *description, void *at,
-                      const struct cli_json *object) {
+                      const struct json *object) {
   set_size(description, at);
-  for (const struct cli_json *member = object->first; member; member = member->next) {
+  for (const struct json *member = object->first; member; member = member->next) {
     const struct ff_field *field = find_field(description, member->key.ptr, member->key.len);
     if (!field)
       return cli_usage(call->cli, "%s has no argument '%.*s'", description->name,
                        (int)member->key.len, member->key.ptr);
     int code = set_json(call, field, (unsigned char *)at + field->offset, member);
     if (code != CLI_OK) return code;
-    if (member->type != CLI_JSON_NULL) set_presence(description, field, at);
+    if (member->type != JSON_NULL) set_presence(description, field, at);
   }
   /* Who says `has_…` beside its number has decided. */
-  for (const struct cli_json *member = object->first; member; member = member->next) {
+  for (const struct json *member = object->first; member; member = member->next) {
     const struct ff_field *field = find_field(description, member->key.ptr, member->key.len);
-    if (is_presence(field) && member->type == CLI_JSON_FALSE)
+    if (is_presence(field) && member->type == JSON_FALSE)
       *(bool *)((unsigned char *)at + field->offset) = false;
   }
   return CLI_OK;
@@ -320,12 +313,12 @@ static int set_struct(struct call *call, const struct ff_struct *description, vo
 
 static int set_object(struct call *call, const struct ff_operation *op, void *values,
                       const char *text, size_t len) {
-  struct cli_json_error error;
-  struct cli_json *object = cli_json_parse(&call->arena, text, len, &error);
+  struct json_error error;
+  const struct json *object = cli_json_parse(&call->arena, text, len, &error);
   if (!object)
     return cli_usage(call->cli, "invalid JSON arguments at column %zu: %s", error.offset + 1,
                      error.message);
-  if (object->type != CLI_JSON_OBJECT)
+  if (object->type != JSON_OBJECT)
     return cli_usage(call->cli, "the arguments must be a JSON object, not %s",
                      cli_json_type_name(object->type));
   return set_struct(call, op->args, values, object);
@@ -336,7 +329,7 @@ static int set_standard_input(struct call *call, const struct ff_operation *op, 
   size_t size;
   if (!cli_read_file("-", STDIN_MAX_BYTES, &data, &size))
     return cli_usage(call->cli, "cannot read standard input: %s", strerror(errno));
-  char *text = cli_arena_alloc(&call->arena, size + 1); /* values point into it */
+  char *text = arena_zalloc(&call->arena, size + 1); /* values point into it */
   memcpy(text, data, size);
   free(data);
   return set_object(call, op, values, text, size);
@@ -371,8 +364,8 @@ static int set_arguments(struct call *call, const struct ff_operation *op, void 
 }
 
 static int call_operation(struct call *call, const struct ff_operation *op, struct cli_args *args) {
-  void *values = cli_arena_alloc(&call->arena, op->args->size);
-  void *result = cli_arena_alloc(&call->arena, op->result->size);
+  void *values = arena_zalloc(&call->arena, op->args->size);
+  void *result = arena_zalloc(&call->arena, op->result->size);
   set_size(op->args, values);
   int code = set_arguments(call, op, values, args);
   if (code != CLI_OK) return code;
@@ -403,7 +396,7 @@ static int run_call(struct cli *cli, int argc, char **argv) {
     return cli_usage(cli, "unknown operation '%s'; run `ff ops` to list the operations",
                      args.words[0]);
   code = call_operation(&call, op, &args);
-  cli_arena_fini(&call.arena);
+  arena_fini(&call.arena);
   return code;
 }
 

@@ -45,7 +45,7 @@ static int show_formats(struct cli *cli) {
   if (cli->format == CLI_TABLE) cli_table_init(&s.table, headings, CLI_COUNT(headings));
   for (size_t k = 0; k < CLI_COUNT(names); k++)
     for (size_t i = 0; i < found.config.count; i++)
-      if (cli_same(found.config.items[i].key, ff_text(names[k])))
+      if (text_equal(found.config.items[i].key, ff_text(names[k])))
         print_pair(&s, found.config.items[i]);
   if (cli->format == CLI_TABLE) cli_table_print(&s.table, stdout);
   else putchar('}');

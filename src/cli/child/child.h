@@ -22,7 +22,7 @@ enum { CHILD_GRACE_MS = 5000 }; /* from TERM to KILL */
 struct child_environment {
   char **all; /* ended by NULL once child_environment_inherit was called */
   size_t used, capacity;
-  struct cli_arena *arena;
+  struct arena *arena;
 };
 /* Sets the variable; what was set before under its name is gone. With a prefix the rest may be any text: characters
  * that no variable's name has become `_`. */

@@ -3,7 +3,6 @@
  */
 #include "cli/args.h"
 #include "child.h"
-#include "cli/input/json.h"
 
 #include <ctype.h>
 #include <stdlib.h>
@@ -18,7 +17,7 @@ static const char *const others[] = {
 static void put(struct child_environment *e, size_t at, char *text) {
   if (at == e->capacity) {
     size_t capacity = e->capacity ? 2 * e->capacity : 64;
-    char **all = cli_arena_alloc(e->arena, capacity * sizeof *all);
+    char **all = arena_zalloc(e->arena, capacity * sizeof *all);
     if (e->used) memcpy(all, e->all, e->used * sizeof *all);
     e->all = all;
     e->capacity = capacity;
@@ -37,7 +36,7 @@ static size_t find(const struct child_environment *e, const char *text, size_t c
 void child_environment_set(struct child_environment *e, const char *prefix, struct ff_str name,
                            struct ff_str value) {
   size_t len = strlen(prefix);
-  char *text = cli_arena_alloc(e->arena, len + name.len + value.len + 2);
+  char *text = arena_zalloc(e->arena, len + name.len + value.len + 2);
   memcpy(text, prefix, len);
   for (size_t i = 0; i < name.len; i++)
     text[len++] = !*prefix || isalnum((unsigned char)name.ptr[i]) ? name.ptr[i] : '_';
@@ -56,7 +55,7 @@ void child_environment_add_path(struct child_environment *e, const char *folder)
     path = usual;
   }
   size_t size = strlen(folder) + strlen(path) + 2;
-  char *all = cli_arena_alloc(e->arena, size);
+  char *all = arena_zalloc(e->arena, size);
   snprintf(all, size, "%s:%s", folder, path);
   child_environment_set(e, "", ff_text("PATH"), ff_text(all));
 }

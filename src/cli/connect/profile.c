@@ -56,15 +56,15 @@ static bool find_file(char *out, size_t out_size) {
   return len > 0 && (size_t)len < out_size;
 }
 
-static const char *copy(struct cli_arena *arena, struct ff_str text) {
-  char *out = cli_arena_alloc(arena, text.len + 1);
+static const char *copy(struct arena *arena, struct ff_str text) {
+  char *out = arena_zalloc(arena, text.len + 1);
   if (text.len) memcpy(out, text.ptr, text.len);
   return out;
 }
 
-static const char *join(struct cli_arena *arena, const char *folder, size_t len, const char *name) {
+static const char *join(struct arena *arena, const char *folder, size_t len, const char *name) {
   size_t size = len + strlen(name) + 2;
-  char *out = cli_arena_alloc(arena, size);
+  char *out = arena_zalloc(arena, size);
   snprintf(out, size, "%.*s/%s", (int)len, folder, name);
   return out;
 }
@@ -80,7 +80,7 @@ static const char *expand(struct cli_profiles *profiles, const char *path) {
 }
 
 static bool take_member(struct run_reader *r, struct cli_profile *profile,
-                        const struct cli_json *m) {
+                        const struct json *m) {
   static const char expected[] = "url, token-file, token-env, output or namespace";
   const struct {
     const char *name, **out;
@@ -95,7 +95,7 @@ static bool take_member(struct run_reader *r, struct cli_profile *profile,
                      "tokens cannot be stored in this file; use token-file or token-env");
   for (size_t i = 0; i < CLI_COUNT(members); i++) {
     if (strcmp(key, members[i].name) != 0) continue;
-    if (m->type != CLI_JSON_STRING || !m->text.len || memchr(m->text.ptr, 0, m->text.len))
+    if (m->type != JSON_STRING || !m->text.len || memchr(m->text.ptr, 0, m->text.len))
       return run_wrong_type(r, m, "a string");
     *members[i].out = copy(&r->file->arena, m->text);
     return true;
@@ -104,14 +104,14 @@ static bool take_member(struct run_reader *r, struct cli_profile *profile,
 }
 
 static void take_profile(struct run_reader *r, struct cli_profile *profile,
-                         const struct cli_json *v) {
+                         const struct json *v) {
   struct cli scratch;
   profile->name = copy(&r->file->arena, v->key);
-  if (v->type != CLI_JSON_OBJECT) {
+  if (v->type != JSON_OBJECT) {
     run_wrong_type(r, v, "a mapping with \"url\"");
     return;
   }
-  for (const struct cli_json *m = v->first; m; m = m->next) take_member(r, profile, m);
+  for (const struct json *m = v->first; m; m = m->next) take_member(r, profile, m);
   if (!profile->url) run_wrong(r, v->offset, "profile \"%s\" has no url", profile->name);
   if (profile->token_file && profile->token_env)
     run_wrong(r, v->offset, "profile \"%s\" has both token-file and token-env; use only one",
@@ -124,15 +124,15 @@ static void take_profile(struct run_reader *r, struct cli_profile *profile,
 static int read_profiles(struct cli_profiles *profiles, const char *text, size_t len) {
   struct run_file file = {.name = profiles->path};
   struct run_reader reader = {.file = &file, .text = text, .len = len};
-  struct cli_json_error error = {0};
-  const struct cli_json *root = cli_yaml_parse(&file.arena, text, len, &error);
+  struct json_error error = {0};
+  const struct json *root = cli_yaml_parse(&file.arena, text, len, &error);
   if (!root) {
     run_wrong(&reader, error.offset, "%s", error.message);
-  } else if (root->type == CLI_JSON_OBJECT) {
-    profiles->items = cli_arena_alloc(&file.arena, root->count * sizeof(*profiles->items));
-    for (const struct cli_json *v = root->first; v; v = v->next)
+  } else if (root->type == JSON_OBJECT) {
+    profiles->items = arena_zalloc(&file.arena, root->count * sizeof(*profiles->items));
+    for (const struct json *v = root->first; v; v = v->next)
       take_profile(&reader, &profiles->items[profiles->count++], v);
-  } else if (root->type != CLI_JSON_NULL) {
+  } else if (root->type != JSON_NULL) {
     run_wrong(&reader, root->offset, "expected NAME: {url: …}, got %s",
               cli_json_type_name(root->type));
   }
@@ -156,7 +156,7 @@ int cli_profiles_load(struct cli_profiles *profiles) {
   return code;
 }
 
-void cli_profiles_fini(struct cli_profiles *profiles) { cli_arena_fini(&profiles->arena); }
+void cli_profiles_fini(struct cli_profiles *profiles) { arena_fini(&profiles->arena); }
 
 /* ---- taking one ---- */
 

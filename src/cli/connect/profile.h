@@ -19,7 +19,7 @@ struct cli_profiles {
   bool there;      /* there is such a file */
   struct cli_profile *items;
   size_t count;
-  struct cli_arena arena;
+  struct arena arena;
 };
 
 /* Reads and checks the whole file; that there is none is no error. CLI_OK, or the exit code after every problem was

@@ -22,8 +22,8 @@ static bool find_wait(const struct cli *cli, const char *id, const char *wanted,
     for (size_t i = 0; i < page.steps.count && !found; i++) {
       const struct ff_step *s = &page.steps.items[i];
       found = s->state == FF_step_state_waiting && (!asks || s->question.len) &&
-              (!wanted || (s->signal.len && cli_same(s->signal, ff_text(wanted))) ||
-               (asks && cli_same(s->name, ff_text(wanted))));
+              (!wanted || (s->signal.len && text_equal(s->signal, ff_text(wanted))) ||
+               (asks && text_equal(s->name, ff_text(wanted))));
       if (found) cli_str(s->signal, signal, size);
       call.after_name = ff_text(cli_str(s->name, name, sizeof name));
       call.after_key = ff_text(cli_str(s->key, key, sizeof key));

@@ -90,8 +90,8 @@ void dev_demo_greet(const struct dev_demo *demo) {
     struct ff_read_execution_context_result found;
     args.execution_id = ff_text(waiting.executions.items[i].execution_id.text);
     if (ff_read_execution_context(cli->engine, &args, &found, NULL) != FF_OK) continue;
-    bool greets = cli_same(found.execution_kind, ff_text("greet"));
-    bool known = greets || cli_same(found.execution_kind, ff_text("step"));
+    bool greets = text_equal(found.execution_kind, ff_text("greet"));
+    bool known = greets || text_equal(found.execution_kind, ff_text("step"));
     if (known && !cli_is_worked_on(cli, found.execution_kind))
       answer_one(cli, args.execution_id, greets, found.input_payload);
     ff_clear(&found);

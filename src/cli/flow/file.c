@@ -15,15 +15,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-static bool is_named(const struct cli_json *member, const char *name) {
-  return member->key.len == strlen(name) && memcmp(member->key.ptr, name, member->key.len) == 0;
-}
-
 static struct ff_str shown(struct ff_str text) {
   return text.len > 64 ? (struct ff_str){text.ptr, 64} : text;
 }
 
-static bool unknown(struct run_reader *r, const struct cli_json *member, const char *expected) {
+static bool unknown(struct run_reader *r, const struct json *member, const char *expected) {
   struct ff_str key = shown(member->key);
   return run_wrong(r, member->key_offset, "unknown field \"%.*s\"; expected %s", (int)key.len,
                    key.ptr, expected);
@@ -32,13 +28,13 @@ static bool unknown(struct run_reader *r, const struct cli_json *member, const c
 /* ---- scalars ---- */
 
 /* The text of a value as it is written; YAML's plain words are texts to a shell. */
-static bool take_text(struct run_reader *r, const struct cli_json *v, const char *expected,
+static bool take_text(struct run_reader *r, const struct json *v, const char *expected,
                       struct ff_str *out) {
   switch (v->type) {
-  case CLI_JSON_TRUE: *out = (struct ff_str){"true", 4}; return true;
-  case CLI_JSON_FALSE: *out = (struct ff_str){"false", 5}; return true;
-  case CLI_JSON_NUMBER:
-  case CLI_JSON_STRING: *out = v->text; break;
+  case JSON_TRUE: *out = (struct ff_str){"true", 4}; return true;
+  case JSON_FALSE: *out = (struct ff_str){"false", 5}; return true;
+  case JSON_NUMBER:
+  case JSON_STRING: *out = v->text; break;
   default:
     return run_wrong(r, v->offset, "expected %s, got %s", expected, cli_json_type_name(v->type));
   }
@@ -47,7 +43,7 @@ static bool take_text(struct run_reader *r, const struct cli_json *v, const char
                    expected);
 }
 
-static bool take_words(struct run_reader *r, const struct cli_json *v, const char *expected,
+static bool take_words(struct run_reader *r, const struct json *v, const char *expected,
                        struct ff_str *out) {
   if (!take_text(r, v, expected, out)) return false;
   for (size_t i = 0; i < out->len; i++)
@@ -55,7 +51,7 @@ static bool take_words(struct run_reader *r, const struct cli_json *v, const cha
   return run_wrong(r, v->offset, "expected %s, got only whitespace", expected);
 }
 
-static bool check_variable(struct run_reader *r, const struct cli_json *member) {
+static bool check_variable(struct run_reader *r, const struct json *member) {
   bool ok = member->key.len > 0 && member->key.len <= 256;
   for (size_t i = 0; ok && i < member->key.len; i++) {
     char c = member->key.ptr[i];
@@ -71,11 +67,11 @@ static bool check_variable(struct run_reader *r, const struct cli_json *member) 
                          (int)key.len, key.ptr);
 }
 
-static bool take_env(struct run_reader *r, const struct cli_json *v, struct ff_pairs *out) {
-  if (v->type != CLI_JSON_OBJECT) return run_wrong_type(r, v, "a mapping of NAME: VALUE");
-  struct ff_pair *items = cli_arena_alloc(&r->file->arena, (v->count + 1) * sizeof(*items));
+static bool take_env(struct run_reader *r, const struct json *v, struct ff_pairs *out) {
+  if (v->type != JSON_OBJECT) return run_wrong_type(r, v, "a mapping of NAME: VALUE");
+  struct ff_pair *items = arena_zalloc(&r->file->arena, (v->count + 1) * sizeof(*items));
   size_t count = 0;
-  for (const struct cli_json *m = v->first; m; m = m->next) {
+  for (const struct json *m = v->first; m; m = m->next) {
     if (!check_variable(r, m) || !take_text(r, m, "a string value", &items[count].value))
       continue;
     items[count++].key = m->key;
@@ -86,8 +82,8 @@ static bool take_env(struct run_reader *r, const struct cli_json *v, struct ff_p
 
 /* ---- needs ---- */
 
-static bool take_need(struct run_reader *r, struct flow_step *step, const struct cli_json *v) {
-  if (v->type != CLI_JSON_STRING && v->type != CLI_JSON_NUMBER)
+static bool take_need(struct run_reader *r, struct flow_step *step, const struct json *v) {
+  if (v->type != JSON_STRING && v->type != JSON_NUMBER)
     return run_wrong(r, v->offset, "\"needs\" expects step names, got %s",
                      cli_json_type_name(v->type));
   for (size_t i = 0; i < step->need_count; i++)
@@ -99,35 +95,35 @@ static bool take_need(struct run_reader *r, struct flow_step *step, const struct
   return true;
 }
 
-static bool take_names(struct run_reader *r, struct flow_step *step, const struct cli_json *v) {
-  size_t room = v->type == CLI_JSON_ARRAY ? v->count : 1;
-  step->needs = cli_arena_alloc(&r->file->arena, (room + 1) * sizeof(*step->needs));
+static bool take_names(struct run_reader *r, struct flow_step *step, const struct json *v) {
+  size_t room = v->type == JSON_ARRAY ? v->count : 1;
+  step->needs = arena_zalloc(&r->file->arena, (room + 1) * sizeof(*step->needs));
   step->need_count = 0;
-  if (v->type != CLI_JSON_ARRAY) return take_need(r, step, v);
+  if (v->type != JSON_ARRAY) return take_need(r, step, v);
   if (!v->count) return run_wrong(r, v->offset, "expected step names, got an empty list");
   bool ok = true;
-  for (const struct cli_json *m = v->first; m; m = m->next) ok = take_need(r, step, m) && ok;
+  for (const struct json *m = v->first; m; m = m->next) ok = take_need(r, step, m) && ok;
   return ok;
 }
 
-static bool take_policy(struct run_reader *r, struct flow_step *step, const struct cli_json *v) {
+static bool take_policy(struct run_reader *r, struct flow_step *step, const struct json *v) {
   static const char expected[] = "all_of, any_of, or quorum with of (and optionally cancel_rest)";
-  const struct cli_json *names = NULL, *quorum = NULL;
+  const struct json *names = NULL, *quorum = NULL;
   bool ok = true;
-  for (const struct cli_json *m = v->first; m; m = m->next) {
-    bool list = is_named(m, "all_of") || is_named(m, "any_of") || is_named(m, "of");
+  for (const struct json *m = v->first; m; m = m->next) {
+    bool list = text_equal_c(m->key, "all_of") || text_equal_c(m->key, "any_of") || text_equal_c(m->key, "of");
     if (list && names)
       ok = run_wrong(r, m->key_offset, "\"needs\" accepts only one of all_of, any_of and of");
     else if (list) {
       names = m;
-      if (is_named(m, "any_of")) step->policy = FLOW_ANY_OF;
-      else if (is_named(m, "of")) step->policy = FLOW_QUORUM;
-    } else if (is_named(m, "quorum")) {
+      if (text_equal_c(m->key, "any_of")) step->policy = FLOW_ANY_OF;
+      else if (text_equal_c(m->key, "of")) step->policy = FLOW_QUORUM;
+    } else if (text_equal_c(m->key, "quorum")) {
       quorum = m;
       ok = run_take_integer(r, m, FLOW_MEMBERS_MAX, &step->quorum) && ok;
-    } else if (is_named(m, "cancel_rest")) {
-      step->cancel_rest = m->type == CLI_JSON_TRUE;
-      if (m->type != CLI_JSON_TRUE && m->type != CLI_JSON_FALSE)
+    } else if (text_equal_c(m->key, "cancel_rest")) {
+      step->cancel_rest = m->type == JSON_TRUE;
+      if (m->type != JSON_TRUE && m->type != JSON_FALSE)
         ok = run_wrong_type(r, m, "true or false");
     } else {
       ok = unknown(r, m, expected);
@@ -144,24 +140,24 @@ static bool take_policy(struct run_reader *r, struct flow_step *step, const stru
   return take_names(r, step, names) && ok;
 }
 
-static bool take_needs(struct run_reader *r, struct flow_step *step, const struct cli_json *v) {
+static bool take_needs(struct run_reader *r, struct flow_step *step, const struct json *v) {
   step->needs_offset = v->offset;
-  return v->type == CLI_JSON_OBJECT ? take_policy(r, step, v) : take_names(r, step, v);
+  return v->type == JSON_OBJECT ? take_policy(r, step, v) : take_names(r, step, v);
 }
 
 /* ---- matrix ---- */
 
-static bool take_matrix(struct run_reader *r, struct flow_step *step, const struct cli_json *v) {
+static bool take_matrix(struct run_reader *r, struct flow_step *step, const struct json *v) {
   struct ff_str text;
-  if (v->type != CLI_JSON_OBJECT || !v->count)
+  if (v->type != JSON_OBJECT || !v->count)
     return run_wrong_type(r, v, "a mapping of NAME: [VALUE, ...]");
   bool ok = true;
   size_t count = 1;
-  for (const struct cli_json *m = v->first; m; m = m->next) {
+  for (const struct json *m = v->first; m; m = m->next) {
     ok = check_variable(r, m) && ok;
-    if (m->type != CLI_JSON_ARRAY || !m->count)
+    if (m->type != JSON_ARRAY || !m->count)
       ok = run_wrong_type(r, m, "a list of at least one value");
-    for (const struct cli_json *value = m->first; value; value = value->next)
+    for (const struct json *value = m->first; value; value = value->next)
       ok = take_text(r, value, "a string as a matrix value", &text) && ok;
     count = count * (m->count ? m->count : 1);
     if (count > FLOW_MEMBERS_MAX)
@@ -174,32 +170,32 @@ static bool take_matrix(struct run_reader *r, struct flow_step *step, const stru
 
 /* ---- a step ---- */
 
-static bool take_member(struct run_reader *r, struct flow_step *step, const struct cli_json *m) {
-  if (is_named(m, "run"))
+static bool take_member(struct run_reader *r, struct flow_step *step, const struct json *m) {
+  if (text_equal_c(m->key, "run"))
     return take_words(r, m, "a shell command", &step->run) &&
-           (m->type != CLI_JSON_STRING || run_check_shell(r, m));
-  if (is_named(m, "approve")) return take_words(r, m, "the question to ask", &step->approve);
-  if (is_named(m, "approvals"))
+           (m->type != JSON_STRING || run_check_shell(r, m));
+  if (text_equal_c(m->key, "approve")) return take_words(r, m, "the question to ask", &step->approve);
+  if (text_equal_c(m->key, "approvals"))
     return run_take_integer(r, m, 100, &step->approvals) &&
            (step->approvals || run_wrong(r, m->offset,
                                          "\"approvals\" expects a number from 1 to 100, got 0"));
-  if (is_named(m, "needs")) return take_needs(r, step, m);
-  if (is_named(m, "matrix")) return take_matrix(r, step, m);
-  if (is_named(m, "env")) return take_env(r, m, &step->env);
-  if (is_named(m, "retries")) return run_take_integer(r, m, RUN_RETRIES_MAX, &step->job.retries);
-  if (is_named(m, "timeout")) return run_take_timeout(r, &step->job, m);
-  if (is_named(m, "priority")) return run_take_integer(r, m, 9000, &step->job.priority);
-  if (is_named(m, "queue") || is_named(m, "lane")) return run_take_lane(r, &step->job, m);
-  if (is_named(m, "capabilities")) return run_take_capabilities(r, &step->job, m);
-  if (is_named(m, "limits")) return run_take_limits(r, &step->job, m);
-  if (is_named(m, "share")) return run_take_share(r, &step->job, m);
+  if (text_equal_c(m->key, "needs")) return take_needs(r, step, m);
+  if (text_equal_c(m->key, "matrix")) return take_matrix(r, step, m);
+  if (text_equal_c(m->key, "env")) return take_env(r, m, &step->env);
+  if (text_equal_c(m->key, "retries")) return run_take_integer(r, m, RUN_RETRIES_MAX, &step->job.retries);
+  if (text_equal_c(m->key, "timeout")) return run_take_timeout(r, &step->job, m);
+  if (text_equal_c(m->key, "priority")) return run_take_integer(r, m, 9000, &step->job.priority);
+  if (text_equal_c(m->key, "queue") || text_equal_c(m->key, "lane")) return run_take_lane(r, &step->job, m);
+  if (text_equal_c(m->key, "capabilities")) return run_take_capabilities(r, &step->job, m);
+  if (text_equal_c(m->key, "limits")) return run_take_limits(r, &step->job, m);
+  if (text_equal_c(m->key, "share")) return run_take_share(r, &step->job, m);
   return unknown(r, m,
                  "run, approve, approvals, needs, matrix, env, retries, timeout, priority, "
                  "queue, capabilities, limits or share");
 }
 
 /* A name is a file name too, of the results others read. */
-static bool check_name(struct run_reader *r, const struct cli_json *m) {
+static bool check_name(struct run_reader *r, const struct json *m) {
   bool ok = m->key.len > 0 && m->key.len <= FLOW_NAME_MAX && !strchr(".-", m->key.ptr[0]);
   for (size_t i = 0; ok && i < m->key.len; i++) {
     char c = m->key.ptr[i];
@@ -213,16 +209,16 @@ static bool check_name(struct run_reader *r, const struct cli_json *m) {
                          FLOW_NAME_MAX, (int)key.len, key.ptr);
 }
 
-static void take_step(struct run_reader *r, struct flow_step *step, const struct cli_json *v) {
+static void take_step(struct run_reader *r, struct flow_step *step, const struct json *v) {
   check_name(r, v);
   step->name = v->key;
   step->offset = v->key_offset;
-  if (v->type != CLI_JSON_OBJECT) {
+  if (v->type != JSON_OBJECT) {
     run_wrong_type(r, v, "a mapping with run or approve");
     return;
   }
   size_t errors = r->errors;
-  for (const struct cli_json *m = v->first; m; m = m->next) take_member(r, step, m);
+  for (const struct json *m = v->first; m; m = m->next) take_member(r, step, m);
   if (r->errors != errors) return;
   if (!step->run.ptr && !step->approve.ptr)
     run_wrong(r, v->offset, "step \"%.*s\" must have \"run\" or \"approve\"", (int)step->name.len,
@@ -233,22 +229,22 @@ static void take_step(struct run_reader *r, struct flow_step *step, const struct
               "step and list that step in \"needs\"");
   if (!step->approve.ptr && step->approvals)
     run_wrong(r, v->offset, "\"approvals\" requires \"approve\" in the same step");
-  for (const struct cli_json *m = v->first; m; m = m->next)
-    if (step->approve.ptr && is_named(m, "env"))
+  for (const struct json *m = v->first; m; m = m->next)
+    if (step->approve.ptr && text_equal_c(m->key, "env"))
       run_wrong(r, m->key_offset, "a step with \"approve\" cannot have \"env\"");
   if (!step->approvals) step->approvals = 1;
   if (step->approve.ptr && step->matrix)
     run_wrong(r, step->matrix->key_offset, "a step with \"approve\" cannot have \"matrix\"");
 }
 
-static void take_steps(struct run_reader *r, struct flow_plan *plan, const struct cli_json *v,
+static void take_steps(struct run_reader *r, struct flow_plan *plan, const struct json *v,
                        const struct run_job *usual) {
-  if (v->type != CLI_JSON_OBJECT || !v->count) {
+  if (v->type != JSON_OBJECT || !v->count) {
     run_wrong_type(r, v, "a mapping of NAME: {run: COMMAND}");
     return;
   }
-  plan->steps = cli_arena_alloc(&r->file->arena, v->count * sizeof(*plan->steps));
-  for (const struct cli_json *m = v->first; m; m = m->next) {
+  plan->steps = arena_zalloc(&r->file->arena, v->count * sizeof(*plan->steps));
+  for (const struct json *m = v->first; m; m = m->next) {
     struct flow_step *step = &plan->steps[plan->step_count++];
     step->job = *usual;
     take_step(r, step, m);
@@ -256,27 +252,27 @@ static void take_steps(struct run_reader *r, struct flow_plan *plan, const struc
 }
 
 void flow_file_read(struct run_reader *r, bool json, struct flow_plan *plan) {
-  struct cli_json_error error = {0};
+  struct json_error error = {0};
   struct run_job usual = {.retries = -1};
-  const struct cli_json *steps = NULL;
-  struct cli_json *root = json ? cli_json_parse(&r->file->arena, r->text, r->len, &error)
+  const struct json *steps = NULL;
+  const struct json *root = json ? cli_json_parse(&r->file->arena, r->text, r->len, &error)
                                : cli_yaml_parse(&r->file->arena, r->text, r->len, &error);
   *plan = (struct flow_plan){0};
   if (!root) {
     run_wrong(r, error.offset, "%s", error.message);
     return;
   }
-  if (root->type != CLI_JSON_OBJECT) {
+  if (root->type != JSON_OBJECT) {
     run_wrong(r, root->offset, "expected a mapping with \"steps\", got %s",
               cli_json_type_name(root->type));
     return;
   }
-  for (const struct cli_json *m = root->first; m; m = m->next) {
-    if (is_named(m, "steps")) steps = m;
-    else if (is_named(m, "name")) take_words(r, m, "a name for the flow", &plan->name);
-    else if (is_named(m, "env")) take_env(r, m, &plan->env);
-    else if (is_named(m, "retries")) run_take_integer(r, m, RUN_RETRIES_MAX, &usual.retries);
-    else if (is_named(m, "timeout")) run_take_timeout(r, &usual, m);
+  for (const struct json *m = root->first; m; m = m->next) {
+    if (text_equal_c(m->key, "steps")) steps = m;
+    else if (text_equal_c(m->key, "name")) take_words(r, m, "a name for the flow", &plan->name);
+    else if (text_equal_c(m->key, "env")) take_env(r, m, &plan->env);
+    else if (text_equal_c(m->key, "retries")) run_take_integer(r, m, RUN_RETRIES_MAX, &usual.retries);
+    else if (text_equal_c(m->key, "timeout")) run_take_timeout(r, &usual, m);
     else unknown(r, m, "name, env, retries, timeout or steps");
   }
   if (plan->name.len > 200) run_wrong(r, 0, "the flow's name is longer than 200 bytes");

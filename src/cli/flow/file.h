@@ -27,7 +27,7 @@ struct flow_step {
   int32_t approvals;          /* how many people */
   struct ff_pairs env;
   struct run_job job; /* what all its members have: lane, retries, timeout … */
-  const struct cli_json *matrix;
+  const struct json *matrix;
 
   struct flow_need *needs;
   size_t need_count, needs_offset;

@@ -90,9 +90,9 @@ void flow_graph_check(struct run_reader *r, struct flow_plan *plan) {
 
 /* ---- members ---- */
 
-static struct ff_str text_of(const struct cli_json *value) {
-  if (value->type == CLI_JSON_TRUE) return (struct ff_str){"true", 4};
-  if (value->type == CLI_JSON_FALSE) return (struct ff_str){"false", 5};
+static struct ff_str scalar_text(const struct json *value) {
+  if (value->type == JSON_TRUE) return (struct ff_str){"true", 4};
+  if (value->type == JSON_FALSE) return (struct ff_str){"false", 5};
   return value->text;
 }
 
@@ -100,16 +100,16 @@ static struct ff_str text_of(const struct cli_json *value) {
 static void take_values(struct run_file *file, const struct flow_step *step, size_t index,
                         struct run_job *job) {
   size_t count = step->matrix->count, at = count;
-  struct ff_pair *items = cli_arena_alloc(&file->arena, count * sizeof(*items));
-  const struct cli_json *variable = step->matrix->first;
+  struct ff_pair *items = arena_zalloc(&file->arena, count * sizeof(*items));
+  const struct json *variable = step->matrix->first;
   for (size_t i = 0; i < count; i++, variable = variable->next) items[i].key = variable->key;
   while (at-- > 0) {
     variable = step->matrix->first;
     for (size_t i = 0; i < at; i++) variable = variable->next;
-    const struct cli_json *value = variable->first;
+    const struct json *value = variable->first;
     for (size_t skip = index % variable->count; skip; skip--) value = value->next;
     index /= variable->count;
-    items[at].value = text_of(value);
+    items[at].value = scalar_text(value);
   }
   job->values = (struct ff_pairs){items, count};
 }
@@ -127,7 +127,7 @@ static struct ff_str name_of(struct run_file *file, const struct flow_step *step
                      (int)value.len < room ? (int)value.len : room, value.ptr);
   }
   used += snprintf(text + used, sizeof(text) - (size_t)used, ")");
-  char *out = cli_arena_alloc(&file->arena, (size_t)used + 1);
+  char *out = arena_zalloc(&file->arena, (size_t)used + 1);
   memcpy(out, text, (size_t)used);
   return (struct ff_str){out, (size_t)used};
 }
@@ -167,7 +167,7 @@ void flow_graph_expand(struct run_reader *r, struct flow_plan *plan) {
   for (size_t i = 0; i < plan->step_count; i++) {
     struct flow_step *step = &plan->steps[i];
     step->count = 1;
-    for (const struct cli_json *m = step->matrix ? step->matrix->first : NULL; m; m = m->next)
+    for (const struct json *m = step->matrix ? step->matrix->first : NULL; m; m = m->next)
       step->count *= m->count;
     members += step->count;
     bytes += step->count * (step->run.len + step->approve.len);

@@ -36,7 +36,7 @@ struct row {
 };
 
 struct graph {
-  struct cli_arena arena;
+  struct arena arena;
   struct row *rows;
   size_t count, capacity;
   uint32_t *places; /* 1 + the index of a row, by the hash of its name; a power of 2 */
@@ -55,7 +55,7 @@ static struct ff_str tag(const struct ff_execution *e, const char *key) {
 }
 
 static struct ff_str keep(struct graph *g, struct ff_str text) {
-  char *out = cli_arena_alloc(&g->arena, text.len + 1);
+  char *out = arena_zalloc(&g->arena, text.len + 1);
   if (text.len) memcpy(out, text.ptr, text.len);
   return (struct ff_str){out, text.len};
 }
@@ -103,7 +103,7 @@ static struct row *add_row(struct graph *g, struct ff_str name, struct ff_str ne
 static void graph_fini(struct graph *g) {
   free(g->rows);
   free(g->places);
-  cli_arena_fini(&g->arena);
+  arena_fini(&g->arena);
 }
 
 /* ---- what a row says ---- */
@@ -452,7 +452,7 @@ static void add_need(struct graph *g, const struct ff_edge *edge) {
   if (!row) return;
   if (row->needs.len + up.len + 1 > row->needs_room) {
     row->needs_room = 2 * (row->needs.len + up.len + 1);
-    char *more = cli_arena_alloc(&g->arena, row->needs_room);
+    char *more = arena_zalloc(&g->arena, row->needs_room);
     if (row->needs.len) memcpy(more, row->needs.ptr, row->needs.len);
     row->needs.ptr = more;
   }

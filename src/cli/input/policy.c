@@ -28,7 +28,7 @@ static void list_names(const char *path, char *out) {
   out[0] = '\0';
   for (size_t i = 0; i < count && used < NAMES_SIZE; i++) {
     struct ff_str name = name_below(path, i);
-    if (!name.len || cli_same(name, last)) continue;
+    if (!name.len || text_equal(name, last)) continue;
     used += (size_t)snprintf(out + used, NAMES_SIZE - used, "%s%.*s", used ? ", " : "",
                              FF_SHOW(name));
     last = name;
@@ -41,7 +41,7 @@ static const char *find_elsewhere(struct ff_str name) {
   const char *const *members = ff_policy_members(&count);
   for (size_t i = 0; i < count; i++) {
     const char *dot = strrchr(members[i], '.');
-    if (dot && cli_same(ff_text(dot + 1), name)) return members[i];
+    if (dot && text_equal(ff_text(dot + 1), name)) return members[i];
   }
   return NULL;
 }
@@ -62,16 +62,16 @@ static bool exists(const char *path, const struct ff_str *name) {
   (void)ff_policy_members(&count);
   for (size_t i = 0; i < count; i++) {
     struct ff_str found = name_below(path, i);
-    if (found.len && (!name || cli_same(found, *name))) return true;
+    if (found.len && (!name || text_equal(found, *name))) return true;
   }
   return false;
 }
 
 /* Objects where none belongs are left to the engine, which names them. */
-static int check(const struct cli *cli, const struct cli_json *value, const char *path) {
-  bool is_object = value->type == CLI_JSON_OBJECT;
+static int check(const struct cli *cli, const struct json *value, const char *path) {
+  bool is_object = value->type == JSON_OBJECT;
   int code = CLI_OK;
-  for (const struct cli_json *m = value->first; m && code == CLI_OK; m = m->next) {
+  for (const struct json *m = value->first; m && code == CLI_OK; m = m->next) {
     char inner[PATH_SIZE];
     if (is_object && !exists(path, &m->key)) return refuse(cli, path, m->key);
     snprintf(inner, sizeof inner, "%s%.*s.", path, FF_SHOW(m->key));
@@ -82,10 +82,10 @@ static int check(const struct cli *cli, const struct cli_json *value, const char
 }
 
 int cli_check_policy(const struct cli *cli, struct ff_str policy) {
-  struct cli_arena arena = {0};
-  struct cli_json_error error;
-  const struct cli_json *value = cli_json_parse(&arena, policy.ptr, policy.len, &error);
+  struct arena arena = {0};
+  struct json_error error;
+  const struct json *value = cli_json_parse(&arena, policy.ptr, policy.len, &error);
   int code = value ? check(cli, value, "") : CLI_OK;
-  cli_arena_fini(&arena);
+  arena_fini(&arena);
   return code;
 }

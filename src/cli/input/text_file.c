@@ -4,7 +4,7 @@
 #include "text_file.h"
 
 #include "cli/args.h"
-#include "json.h"
+#include "base/utf8.h"
 
 #include <stdint.h>
 #include <stdlib.h>
@@ -24,7 +24,7 @@ static const char *from_utf16(char **data, size_t *size, bool big) {
       high = unit;
       continue;
     }
-    out = cli_utf8_put(out, low && high ? 0x10000 + ((high - 0xd800) << 10) + unit - 0xdc00 : unit);
+    out = utf8_put(out, low && high ? 0x10000 + ((high - 0xd800) << 10) + unit - 0xdc00 : unit);
     high = 0;
   }
   if (!good || high) {

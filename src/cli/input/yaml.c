@@ -8,11 +8,9 @@
 #include <string.h>
 #include <yaml.h>
 
-enum { DEPTH_MAX = 32, MEMBERS_MAX = 1000 };
-
 /* A mapping or sequence that is not closed yet. */
 struct open {
-  struct cli_json *value, *last;
+  struct json *value, *last;
   struct ff_str key; /* of the member whose value comes next */
   size_t key_offset;
   bool has_key;
@@ -23,15 +21,15 @@ struct reader {
   const char *text;
   size_t len;
   size_t character, byte; /* the same place: libyaml counts characters */
-  struct cli_arena *arena;
-  struct cli_json_error *error;
-  struct open open[DEPTH_MAX];
+  struct arena *arena;
+  struct json_error *error;
+  struct open open[CLI_JSON_LEVELS];
   size_t depth;
-  struct cli_json *root;
+  struct json *root;
 };
 
 static bool refuse(struct reader *r, size_t offset, const char *message) {
-  *r->error = (struct cli_json_error){offset, message};
+  *r->error = (struct json_error){.offset = offset, .message = message};
   return false;
 }
 
@@ -45,51 +43,20 @@ static size_t offset_of(struct reader *r, const yaml_mark_t *mark) {
   return r->byte;
 }
 
-static struct ff_str copy(struct reader *r, const unsigned char *text, size_t len) {
-  char *out = cli_arena_alloc(r->arena, len + 1);
-  memcpy(out, text, len);
-  return (struct ff_str){out, len};
-}
-
 /* ---- scalars ---- */
 
-static size_t digits(const char *text, size_t at, size_t len) {
-  while (at < len && text[at] >= '0' && text[at] <= '9') at++;
-  return at;
+static struct ff_str scalar_text(const yaml_event_t *event) {
+  return text_of((const char *)event->data.scalar.value, event->data.scalar.length);
 }
 
-/* JSON's form: 07, 1_000, 0x1f and 1:30 are strings. */
-static bool is_number(const char *text, size_t len) {
-  size_t at = len && text[0] == '-', start = at, end = digits(text, at, len);
-  if (end == start || (text[start] == '0' && end > start + 1)) return false;
-  at = end;
-  if (at < len && text[at] == '.') {
-    end = digits(text, at + 1, len);
-    if (end == at + 1) return false;
-    at = end;
-  }
-  if (at < len && (text[at] == 'e' || text[at] == 'E')) {
-    at++;
-    if (at < len && (text[at] == '+' || text[at] == '-')) at++;
-    end = digits(text, at, len);
-    if (end == at) return false;
-    at = end;
-  }
-  return at == len;
-}
-
-static enum cli_json_type type_of(const yaml_event_t *event) {
-  static const struct {
-    const char *word;
-    enum cli_json_type type;
-  } words[] = {{"", CLI_JSON_NULL},      {"~", CLI_JSON_NULL},     {"null", CLI_JSON_NULL},
-               {"true", CLI_JSON_TRUE}, {"false", CLI_JSON_FALSE}};
-  const char *text = (const char *)event->data.scalar.value;
-  size_t len = event->data.scalar.length;
-  if (event->data.scalar.style != YAML_PLAIN_SCALAR_STYLE) return CLI_JSON_STRING;
-  for (size_t i = 0; i < CLI_COUNT(words); i++)
-    if (strlen(words[i].word) == len && memcmp(words[i].word, text, len) == 0) return words[i].type;
-  return is_number(text, len) ? CLI_JSON_NUMBER : CLI_JSON_STRING;
+static enum json_type type_of(const yaml_event_t *event) {
+  struct ff_str text = scalar_text(event);
+  if (event->data.scalar.style != YAML_PLAIN_SCALAR_STYLE) return JSON_STRING;
+  if (!text.len || text_equal_c(text, "~")) return JSON_NULL;
+  /* Only JSON's form is a number, so 07, 1_000, 0x1f and 1:30 are strings. */
+  struct json_cursor cursor = {.text = text};
+  enum json_type type;
+  return json_skip_literal(&cursor, &type) && cursor.at == text.len ? type : JSON_STRING;
 }
 
 /* ---- the tree ---- */
@@ -97,10 +64,10 @@ static enum cli_json_type type_of(const yaml_event_t *event) {
 static bool take_key(struct reader *r, struct open *in, const yaml_event_t *event, size_t at) {
   if (event->type != YAML_SCALAR_EVENT)
     return refuse(r, at, "expected a key, got a list or mapping");
-  struct ff_str key = copy(r, event->data.scalar.value, event->data.scalar.length);
+  struct ff_str key = arena_text(r->arena, scalar_text(event));
   if (key.len == 2 && memcmp(key.ptr, "<<", 2) == 0)
     return refuse(r, at, "merge keys are not supported; write out the fields");
-  for (const struct cli_json *m = in->value->first; m; m = m->next)
+  for (const struct json *m = in->value->first; m; m = m->next)
     if (m->key.len == key.len && memcmp(m->key.ptr, key.ptr, key.len) == 0)
       return refuse(r, at, "duplicate key in this mapping");
   in->key = key;
@@ -109,13 +76,13 @@ static bool take_key(struct reader *r, struct open *in, const yaml_event_t *even
   return true;
 }
 
-static bool add(struct reader *r, struct cli_json *value) {
+static bool add(struct reader *r, struct json *value) {
   if (!r->depth) {
     r->root = value;
     return true;
   }
   struct open *in = &r->open[r->depth - 1];
-  if (in->value->count >= MEMBERS_MAX)
+  if (in->value->count >= CLI_JSON_FIELDS)
     return refuse(r, value->offset, "a list or mapping can have at most 1000 entries");
   value->key = in->key;
   value->key_offset = in->key_offset;
@@ -146,16 +113,16 @@ static bool take_node(struct reader *r, const yaml_event_t *event) {
   if (event->type == YAML_ALIAS_EVENT || is_named(event))
     return refuse(r, at, "anchors and aliases are not supported; write out the value");
   if (is_tagged(event)) return refuse(r, at, "YAML tags are not supported; remove the tag");
-  if (in && in->value->type == CLI_JSON_OBJECT && !in->has_key) return take_key(r, in, event, at);
-  struct cli_json *value = cli_arena_alloc(r->arena, sizeof(*value));
+  if (in && in->value->type == JSON_OBJECT && !in->has_key) return take_key(r, in, event, at);
+  struct json *value = arena_zalloc(r->arena, sizeof(*value));
   value->offset = at;
   if (event->type == YAML_SCALAR_EVENT) {
     value->type = type_of(event);
-    value->text = copy(r, event->data.scalar.value, event->data.scalar.length);
+    value->text = arena_text(r->arena, scalar_text(event));
     return add(r, value);
   }
-  value->type = event->type == YAML_MAPPING_START_EVENT ? CLI_JSON_OBJECT : CLI_JSON_ARRAY;
-  if (r->depth == DEPTH_MAX) return refuse(r, at, "nested deeper than 32 levels");
+  value->type = event->type == YAML_MAPPING_START_EVENT ? JSON_OBJECT : JSON_ARRAY;
+  if (r->depth == CLI_JSON_LEVELS) return refuse(r, at, "nested deeper than 32 levels");
   if (!add(r, value)) return false;
   r->open[r->depth++] = (struct open){.value = value};
   return true;
@@ -200,8 +167,8 @@ static bool take_event(struct reader *r, const yaml_event_t *event, size_t *docu
   }
 }
 
-struct cli_json *cli_yaml_parse(struct cli_arena *arena, const char *text, size_t len,
-                                struct cli_json_error *error) {
+struct json *cli_yaml_parse(struct arena *arena, const char *text, size_t len,
+                                struct json_error *error) {
   struct reader r = {.text = text, .len = len, .arena = arena, .error = error};
   yaml_event_t event;
   size_t documents = 0;
@@ -217,6 +184,6 @@ struct cli_json *cli_yaml_parse(struct cli_arena *arena, const char *text, size_
     yaml_event_delete(&event);
   }
   yaml_parser_delete(&r.parser);
-  if (good && !r.root) r.root = cli_arena_alloc(arena, sizeof(*r.root));
+  if (good && !r.root) r.root = arena_zalloc(arena, sizeof(*r.root));
   return good ? r.root : NULL;
 }

@@ -11,7 +11,7 @@
 #include "json.h"
 
 /* As cli_json_parse. An empty document is null. */
-struct cli_json *cli_yaml_parse(struct cli_arena *arena, const char *text, size_t len,
-                                struct cli_json_error *error);
+struct json *cli_yaml_parse(struct arena *arena, const char *text, size_t len,
+                                struct json_error *error);
 
 #endif

@@ -53,7 +53,7 @@ static void add_row(const struct listing *listing, struct cli_table *table,
   char lane[80], kind[80], created[32], attempts[16], line[16] = "", why[1024];
   snprintf(attempts, sizeof(attempts), "%" PRIu32, e->total_attempt_count);
   for (size_t i = 0; i < e->tags.count; i++)
-    if (cli_same(e->tags.items[i].key, ff_text("run.line")))
+    if (text_equal(e->tags.items[i].key, ff_text("run.line")))
       cli_line(e->tags.items[i].value, line, sizeof(line));
   const char *detail = detail_of(e, why, sizeof(why));
   const struct ff_run_details *details = listing->shows_status ? listing->selection->details : NULL;

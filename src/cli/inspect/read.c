@@ -178,7 +178,7 @@ static void show_failed_attempt(const struct ff_blocker *b) {
 
 static void show_blocker(const struct ff_blocker *b) {
   char id[160], detail[1024], until[32] = "", count[48] = "", line[1400];
-  if (b->limit && cli_same(b->kind, ff_text("attempt"))) {
+  if (b->limit && text_equal(b->kind, ff_text("attempt"))) {
     show_failed_attempt(b);
     return;
   }

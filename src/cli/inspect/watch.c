@@ -58,7 +58,7 @@ static enum ff_rc look(struct cli *cli, const char *execution_id, int64_t slice_
 
 static bool has_lane(const struct ff_worker *worker, struct ff_str lane) {
   for (size_t i = 0; i < worker->lanes.count; i++)
-    if (cli_same(worker->lanes.items[i], lane)) return true;
+    if (text_equal(worker->lanes.items[i], lane)) return true;
   return false;
 }
 

@@ -103,12 +103,12 @@ static const char *usage_line(const struct ff_budget_amounts *usage,
     const struct ff_budget_limit *l = &limits->items[i];
     uint64_t used = 0;
     for (size_t k = 0; k < usage->count; k++)
-      if (cli_same(usage->items[k].dimension, l->dimension)) used = usage->items[k].amount;
+      if (text_equal(usage->items[k].dimension, l->dimension)) used = usage->items[k].amount;
     len = add_usage(line, size, len, l->dimension, used, l->hard_limit);
   }
   for (size_t k = 0; k < usage->count; k++) {
     size_t i = 0;
-    while (i < limits->count && !cli_same(usage->items[k].dimension, limits->items[i].dimension))
+    while (i < limits->count && !text_equal(usage->items[k].dimension, limits->items[i].dimension))
       i++;
     if (i == limits->count)
       len = add_usage(line, size, len, usage->items[k].dimension, usage->items[k].amount, 0);

@@ -58,8 +58,8 @@ static int read_bounds(struct cli *cli, const char *name, struct wishes *out) {
     if (ff_list_limits(cli->engine, &call, &page, &error) != FF_OK) return cli_fail(cli, &error);
     for (size_t i = 0; i < page.limits.count && !is_own; i++) {
       const struct ff_limit *l = &page.limits.items[i];
-      is_own = cli_same(l->limit, ff_text(name));
-      if (!is_own && !(strchr(name, ':') && cli_same(l->limit, ff_text(pattern)))) continue;
+      is_own = text_equal(l->limit, ff_text(name));
+      if (!is_own && !(strchr(name, ':') && text_equal(l->limit, ff_text(pattern)))) continue;
       *out = (struct wishes){.running = l->max_running, .open = l->max_open};
       cli_str(l->per, out->per, sizeof(out->per));
     }

@@ -64,7 +64,7 @@ static enum ff_rc check_value(struct mcp_call *call, const struct mcp_parameter 
 static enum ff_rc read_values(struct mcp_call *call, struct ff_str arguments) {
   const struct mcp_parameter *parameters = call->tool->parameters;
   struct ff_str name, value;
-  for (size_t at = 0; mcp_next_field(arguments, &at, &name, &value);) {
+  for (struct json_cursor c = {.text = arguments}; json_next_field(&c, &name, &value);) {
     int index = find_parameter(call->tool, mcp_decode_string(name, call->arena));
     if (index < 0) return reject_unknown(call, name);
     const struct mcp_parameter *p = &parameters[index];

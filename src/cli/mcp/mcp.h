@@ -39,9 +39,6 @@ struct mcp_server {
  * MCP_MESSAGE_MAX is rejected, so the caller may pass only its first MCP_MESSAGE_MAX + 1 bytes. */
 void mcp_handle_message(const struct mcp_server *, struct ff_str message, struct buffer *response);
 
-/* Returns the next field of a JSON object as it is written, with the name still in quotes. Start with *at = 0. Returns
- * false at the end of the object, and where the text stops being JSON. */
-bool mcp_next_field(struct ff_str object, size_t *at, struct ff_str *name, struct ff_str *value);
 /* The value of a JSON string. Absent if `json` is not a string, or has half a surrogate pair. */
 struct ff_str mcp_decode_string(struct ff_str json, struct arena *);
 

@@ -32,16 +32,6 @@ struct request {
 
 /* ---- reading ---- */
 
-static bool skip_char(struct ff_str text, size_t *at, char expected) {
-  *at = json_skip_blanks(text, *at);
-  return *at < text.len && text.ptr[(*at)++] == expected;
-}
-
-bool mcp_next_field(struct ff_str object, size_t *at, struct ff_str *name, struct ff_str *value) {
-  return skip_char(object, at, *at ? ',' : '{') && json_scan(object, at, name, NULL) &&
-         name->ptr[0] == '"' && skip_char(object, at, ':') && json_scan(object, at, value, NULL);
-}
-
 struct ff_str mcp_decode_string(struct ff_str json, struct arena *arena) {
   const struct json *parsed = NULL;
   struct json_error problem;
@@ -52,7 +42,7 @@ struct ff_str mcp_decode_string(struct ff_str json, struct arena *arena) {
 
 static struct ff_str find_field(struct request *r, struct ff_str object, const char *wanted) {
   struct ff_str name, value;
-  for (size_t at = 0; mcp_next_field(object, &at, &name, &value);)
+  for (struct json_cursor c = {.text = object}; json_next_field(&c, &name, &value);)
     if (text_equal_c(mcp_decode_string(name, &r->arena), wanted)) return value;
   return text_of(NULL, 0);
 }
@@ -236,7 +226,7 @@ void mcp_handle_message(const struct mcp_server *server, struct ff_str message,
   struct request r = {.server = server, .out = response};
   struct json_error problem;
   struct ff_str value;
-  if (message.len <= MCP_MESSAGE_MAX && json_skip_blanks(message, 0) == message.len) return;
+  if (message.len <= MCP_MESSAGE_MAX && json_peek(&(struct json_cursor){.text = message}) < 0) return;
   arena_init(&r.arena);
   /* An ID that precedes a syntax error lets the client fail that request instead of waiting. */
   struct ff_str id = find_field(&r, message, "id");

@@ -79,7 +79,7 @@ static bool holds_user_value(struct ff_str quoted_name) {
 
 static struct ff_str field_of(struct ff_str object, const char *wanted) {
   struct ff_str name, value;
-  for (size_t at = 0; object.len && mcp_next_field(object, &at, &name, &value);)
+  for (struct json_cursor c = {.text = object}; json_next_field(&c, &name, &value);)
     if (text_equal_c(text_of(name.ptr + 1, name.len - 2), wanted)) return value;
   return text_of(NULL, 0);
 }
@@ -98,7 +98,8 @@ static void write_shortened(struct shortener *s, struct ff_str json) {
   struct ff_str name, value;
   if (json.ptr[0] == '{') {
     buffer_append_char(s->out, '{');
-    for (size_t at = 0, count = 0; mcp_next_field(json, &at, &name, &value);) {
+    size_t count = 0;
+    for (struct json_cursor c = {.text = json}; json_next_field(&c, &name, &value);) {
       if (is_redundant(json, name, value)) continue;
       buffer_printf(s->out, "%s" TEXT_FMT ":", count++ ? "," : "", TEXT_ARG(name));
       if (holds_user_value(name)) write_user_value(s, value);
@@ -107,7 +108,7 @@ static void write_shortened(struct shortener *s, struct ff_str json) {
     buffer_append_char(s->out, '}');
   } else if (json.ptr[0] == '[') {
     buffer_append_char(s->out, '[');
-    for (size_t at = 1; at < json.len && json_scan(json, &at, &value, NULL); at++) {
+    for (struct json_cursor c = {.text = json}; json_next_element(&c, &value);) {
       write_item(s->out);
       write_shortened(s, value);
     }

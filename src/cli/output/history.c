@@ -46,7 +46,7 @@ static const char *release_label(struct ff_str reason) {
                                           {"begin_again", "Continued as new"},
                                           {"auto_reclaimed", "Worker lost"}};
   for (size_t i = 0; i < CLI_COUNT(labels); i++)
-    if (cli_same(reason, ff_text(labels[i][0]))) return labels[i][1];
+    if (text_equal(reason, ff_text(labels[i][0]))) return labels[i][1];
   return "Released by the worker";
 }
 
@@ -66,7 +66,7 @@ static const char *label_of(const struct ff_event *e) {
   if (e->tag_key.ptr) return "Tagged";
   switch (e->lease_event) {
     case FF_lease_event_acquired:
-      return cli_same(e->reason, ff_text("claim_resumed")) ? "Resumed" : "Started";
+      return text_equal(e->reason, ff_text("claim_resumed")) ? "Resumed" : "Started";
     case FF_lease_event_released: return release_label(e->reason);
     case FF_lease_event_expired: return "Worker lost";
     case FF_lease_event_revoked: return "Lease revoked";
@@ -137,8 +137,8 @@ static enum ff_rc add_events(struct cli *cli, struct history *h, struct ff_error
 static void add_wait(struct history *h, const struct ff_step *s, struct ff_str comment) {
   bool is_approval = s->question.len > 0, timed_out = s->state == FF_step_state_timed_out;
   struct ff_str result = {s->result.ptr, s->result.len};
-  bool yes = cli_same(result, ff_text("yes")) || cli_same(result, ff_text("\"yes\"")) ||
-             cli_same(result, ff_text("true"));
+  bool yes = text_equal(result, ff_text("yes")) || text_equal(result, ff_text("\"yes\"")) ||
+             text_equal(result, ff_text("true"));
   struct entry *entry;
   if (is_approval) {
     entry = add(h, s->began_at, "Approval requested");

@@ -62,7 +62,6 @@ const char *cli_detail(struct ff_str detail, char *out, size_t out_size);
 const char *cli_span_text(int64_t ms, char out[32]);
 /* An ff_str as a C string cut to the buffer. */
 const char *cli_str(struct ff_str text, char *out, size_t out_size);
-bool cli_same(struct ff_str a, struct ff_str b);
 /* Makes a text fit for a terminal, in place: what would act on it becomes a space, broken UTF-8 '?'. All that is
  * printed for people goes through here. */
 char *cli_clean(char *text);

@@ -66,7 +66,7 @@ static const char *detail_text(const struct ff_execution *x, const struct ff_run
 /* The steps of a flow file all have the same task and no key, so their name tells them apart. */
 static struct ff_str task_of(const struct ff_execution *x) {
   for (size_t i = 0; x->flow_id.text[0] && i < x->tags.count; i++)
-    if (cli_same(x->tags.items[i].key, ff_text("flow.step"))) return x->tags.items[i].value;
+    if (text_equal(x->tags.items[i].key, ff_text("flow.step"))) return x->tags.items[i].value;
   return x->execution_kind;
 }
 
@@ -327,7 +327,7 @@ static void add_queue(struct cli_table *table, const struct ff_lane *lane,
                                       ff_word(FF_WORD_lane_state, lane->state)};
   for (size_t i = 0; i < groups.count; i++) {
     size_t at = 0;
-    if (!cli_same(groups.items[i].queue, lane->lane_id)) continue;
+    if (!text_equal(groups.items[i].queue, lane->lane_id)) continue;
     while (at < OTHER && statuses[at] != groups.items[i].status) at++;
     counts[at] += groups.items[i].count;
     more[at] |= groups.items[i].more;

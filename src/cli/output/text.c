@@ -5,46 +5,28 @@
  */
 #include "cli/args.h"
 #include "base/net/password.h"
+#include "base/utf8.h"
 #include "out.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 size_t cli_utf8_length(const char *text, size_t len) {
-  const unsigned char *at = (const unsigned char *)text;
-  if (!len) return 0;
-  if (at[0] < 0x80) return 1;
-  size_t need = at[0] >= 0xf0 ? 4 : at[0] >= 0xe0 ? 3 : 2;
-  if (at[0] < 0xc2 || at[0] > 0xf4 || need > len) return 0;
-  for (size_t i = 1; i < need; i++)
-    if ((at[i] & 0xc0) != 0x80) return 0;
-  if (at[0] == 0xe0 && at[1] < 0xa0) return 0; /* overlong */
-  if (at[0] == 0xed && at[1] > 0x9f) return 0; /* surrogate */
-  if (at[0] == 0xf0 && at[1] < 0x90) return 0;
-  if (at[0] == 0xf4 && at[1] > 0x8f) return 0;
-  return need;
+  uint32_t point;
+  return utf8_step(text, len, &point);
 }
 
 /* What a terminal acts on instead of showing it: controls of 7 and 8 bits, ends of lines and paragraphs, all that turns
  * the direction of writing, marks for annotations. */
-static bool is_control(uint32_t point) {
+bool cli_is_control(const char *character, size_t len) {
   static const uint32_t ranges[][2] = {{0, 0x1f},        {0x7f, 0x9f},     {0x61c, 0x61c},
                                        {0x200e, 0x200f}, {0x2028, 0x202e}, {0x2066, 0x206f},
                                        {0xfff9, 0xfffb}};
+  uint32_t point = 0;
+  (void)utf8_step(character, len, &point);
   for (size_t i = 0; i < CLI_COUNT(ranges); i++)
     if (point >= ranges[i][0] && point <= ranges[i][1]) return true;
   return false;
-}
-
-static uint32_t code_point(const char *at, size_t len) {
-  uint32_t point = (unsigned char)at[0];
-  if (len > 1) point &= 0xffU >> (len + 1);
-  for (size_t i = 1; i < len; i++) point = point << 6 | ((unsigned char)at[i] & 0x3f);
-  return point;
-}
-
-bool cli_is_control(const char *character, size_t len) {
-  return is_control(code_point(character, len));
 }
 
 char *cli_clean(char *text) {
@@ -52,7 +34,7 @@ char *cli_clean(char *text) {
   for (size_t at = 0; at < len;) {
     size_t step = cli_utf8_length(text + at, len - at);
     if (!step) text[out++] = '?';
-    else if (is_control(code_point(text + at, step))) text[out++] = ' ';
+    else if (cli_is_control(text + at, step)) text[out++] = ' ';
     else {
       memmove(text + out, text + at, step);
       out += step;
@@ -102,10 +84,6 @@ const char *cli_line(struct ff_str text, char *out, size_t out_size) {
   return cli_clean(out);
 }
 
-bool cli_same(struct ff_str a, struct ff_str b) {
-  return a.len == b.len && (!a.len || memcmp(a.ptr, b.ptr, a.len) == 0);
-}
-
 bool cli_is_text(const void *data, size_t size) {
   const char *text = data;
   for (size_t at = 0; at < size;) {
@@ -129,7 +107,7 @@ static void quote_controls(FILE *out, const char *text) {
   fputs("$'", out);
   for (size_t at = 0; at < len;) {
     size_t step = cli_utf8_length(text + at, len - at), size = step ? step : 1;
-    if (!step || is_control(code_point(text + at, step)))
+    if (!step || cli_is_control(text + at, step))
       for (size_t i = 0; i < size; i++) fprintf(out, "\\%03o", (unsigned char)text[at + i]);
     else if (text[at] == '\'' || text[at] == '\\') fprintf(out, "\\%c", text[at]);
     else fwrite(text + at, 1, size, out);

@@ -82,7 +82,7 @@ static int script_file(struct ff_bytes command) {
 }
 
 /* 0, or errno. */
-static int start_shell(struct command *c, struct cli_arena *arena, struct ff_bytes command,
+static int start_shell(struct command *c, struct arena *arena, struct ff_bytes command,
                        char **environment, int out, int err) {
   static char name[] = "sh", script_path[] = "/dev/fd/3", option[] = "-c", ends_options[] = "--";
   struct interpreter *interpreter = &c->attempt->run->shell;
@@ -90,7 +90,7 @@ static int start_shell(struct command *c, struct cli_arena *arena, struct ff_byt
   char *argv[] = {interpreter->chosen ? interpreter->path : name, script_path, NULL, NULL, NULL};
   int script = -1;
   if (command.len <= ARGUMENT_MAX) {
-    char *text = cli_arena_alloc(arena, command.len + 1);
+    char *text = arena_zalloc(arena, command.len + 1);
     memcpy(text, command.ptr, command.len);
     text[command.len] = '\0';
     argv[1] = option;
@@ -110,7 +110,7 @@ static int start_shell(struct command *c, struct cli_arena *arena, struct ff_byt
 
 /* 0, or errno. */
 static int start(struct command *c, const char *results) {
-  struct cli_arena arena = {0};
+  struct arena arena = {0};
   struct child_environment environment = {.arena = &arena};
   struct ff_bytes payload = ff_job_task(c->attempt->job)->input_payload;
   int out = -1, err = -1, failed = 0;
@@ -120,7 +120,7 @@ static int start(struct command *c, const char *results) {
   } else {
     failed = errno;
   }
-  cli_arena_fini(&arena);
+  arena_fini(&arena);
   child_close(&out);
   child_close(&err);
   return failed;

@@ -71,15 +71,15 @@ bool run_warn(struct run_reader *line, size_t offset, const char *format, ...) {
   return true;
 }
 
-bool run_wrong_type(struct run_reader *line, const struct cli_json *member, const char *expected) {
+bool run_wrong_type(struct run_reader *line, const struct json *member, const char *expected) {
   const char *got = cli_json_type_name(member->type);
-  if (member->type == CLI_JSON_ARRAY && !member->count) got = "an empty array";
-  if (member->type == CLI_JSON_OBJECT && !member->count) got = "an empty object";
+  if (member->type == JSON_ARRAY && !member->count) got = "an empty array";
+  if (member->type == JSON_OBJECT && !member->count) got = "an empty object";
   return run_wrong(line, member->offset, "\"%.*s\" expects %s, got %s", (int)member->key.len,
                    member->key.ptr, expected, got);
 }
 
-bool run_check_shell(struct run_reader *reader, const struct cli_json *member) {
+bool run_check_shell(struct run_reader *reader, const struct json *member) {
   struct shell_problem problem;
   if (!shell_text(member->text.ptr, member->text.len, &problem))
     return run_wrong(reader, member->offset, "invalid shell command: %s", problem.what);
@@ -87,8 +87,8 @@ bool run_check_shell(struct run_reader *reader, const struct cli_json *member) {
 }
 
 static bool take_command(struct run_reader *line, struct run_job *job,
-                         const struct cli_json *member) {
-  if (member->type != CLI_JSON_STRING)
+                         const struct json *member) {
+  if (member->type != JSON_STRING)
     return run_wrong_type(line, member, "a shell command as a string");
   if (strspn(member->text.ptr, " \t\r\n") == member->text.len)
     return run_wrong(line, member->offset,
@@ -108,8 +108,8 @@ static uint32_t lane_index(struct run_file *file, const char *sublane, size_t le
   return file->lane_count++;
 }
 
-bool run_take_lane(struct run_reader *line, struct run_job *job, const struct cli_json *member) {
-  if (member->type != CLI_JSON_STRING) return run_wrong_type(line, member, "a string");
+bool run_take_lane(struct run_reader *line, struct run_job *job, const struct json *member) {
+  if (member->type != JSON_STRING) return run_wrong_type(line, member, "a string");
   bool ok = member->text.len > 0 && member->text.len <= RUN_SUBLANE_MAX;
   for (size_t i = 0; ok && i < member->text.len; i++)
     ok = member->text.ptr[i] >= 0x20 && member->text.ptr[i] <= 0x7e;
@@ -124,11 +124,11 @@ bool run_take_lane(struct run_reader *line, struct run_job *job, const struct cl
   return true;
 }
 
-bool run_take_integer(struct run_reader *line, const struct cli_json *member, int64_t high,
+bool run_take_integer(struct run_reader *line, const struct json *member, int64_t high,
                          int32_t *out) {
   int64_t number;
-  if (member->type != CLI_JSON_NUMBER) return run_wrong_type(line, member, "a whole number");
-  if (!cli_json_integer(member, &number) || number < 0 || number > high)
+  if (member->type != JSON_NUMBER) return run_wrong_type(line, member, "a whole number");
+  if (!json_i64(member, &number) || number < 0 || number > high)
     return run_wrong(
         line, member->offset, "\"%.*s\" expects a whole number from 0 to %" PRId64 ", got %.*s",
         (int)member->key.len, member->key.ptr, high, (int)member->text.len, member->text.ptr);
@@ -136,9 +136,9 @@ bool run_take_integer(struct run_reader *line, const struct cli_json *member, in
   return true;
 }
 
-bool run_take_timeout(struct run_reader *line, struct run_job *job, const struct cli_json *member) {
+bool run_take_timeout(struct run_reader *line, struct run_job *job, const struct json *member) {
   char text[40];
-  if (member->type != CLI_JSON_NUMBER && member->type != CLI_JSON_STRING)
+  if (member->type != JSON_NUMBER && member->type != JSON_STRING)
     return run_wrong_type(line, member, "seconds or a duration such as \"10s\"");
   bool fits = member->text.len > 0 && member->text.len < sizeof(text) &&
               !memchr(member->text.ptr, 0, member->text.len);
@@ -153,8 +153,8 @@ bool run_take_timeout(struct run_reader *line, struct run_job *job, const struct
   return true;
 }
 
-static bool check_capability(struct run_reader *line, const struct cli_json *token) {
-  if (token->type != CLI_JSON_STRING)
+static bool check_capability(struct run_reader *line, const struct json *token) {
+  if (token->type != JSON_STRING)
     return run_wrong(line, token->offset, "\"capabilities\" expects strings, got %s",
                  cli_json_type_name(token->type));
   bool ok = token->text.len > 0 && token->text.len <= 256;
@@ -167,13 +167,13 @@ static bool check_capability(struct run_reader *line, const struct cli_json *tok
 }
 
 bool run_take_capabilities(struct run_reader *line, struct run_job *job,
-                              const struct cli_json *member) {
-  if (member->type != CLI_JSON_ARRAY) return run_wrong_type(line, member, "an array of strings");
+                              const struct json *member) {
+  if (member->type != JSON_ARRAY) return run_wrong_type(line, member, "an array of strings");
   if (member->count > 256)
     return run_wrong(line, member->offset, "\"capabilities\" expects at most 256 strings");
-  struct ff_str *items = cli_arena_alloc(&line->file->arena, (member->count + 1) * sizeof(*items));
+  struct ff_str *items = arena_zalloc(&line->file->arena, (member->count + 1) * sizeof(*items));
   size_t count = 0, bytes = 0;
-  for (const struct cli_json *token = member->first; token; token = token->next) {
+  for (const struct json *token = member->first; token; token = token->next) {
     if (!check_capability(line, token)) return false;
     items[count++] = token->text;
     bytes += token->text.len + 1;
@@ -208,14 +208,14 @@ static bool is_limit(struct ff_str text) {
   return ok && (!colon || (is_key(key) && !(key.len == 1 && key.ptr[0] == '*')));
 }
 
-bool run_take_limits(struct run_reader *line, struct run_job *job, const struct cli_json *member) {
-  if (member->type != CLI_JSON_ARRAY) return run_wrong_type(line, member, "an array of limits");
+bool run_take_limits(struct run_reader *line, struct run_job *job, const struct json *member) {
+  if (member->type != JSON_ARRAY) return run_wrong_type(line, member, "an array of limits");
   if (member->count > LIMITS_MAX)
     return run_wrong(line, member->offset, "\"limits\" expects at most %d limits", LIMITS_MAX);
-  struct ff_str *items = cli_arena_alloc(&line->file->arena, (member->count + 1) * sizeof(*items));
+  struct ff_str *items = arena_zalloc(&line->file->arena, (member->count + 1) * sizeof(*items));
   size_t count = 0;
-  for (const struct cli_json *name = member->first; name; name = name->next) {
-    if (name->type != CLI_JSON_STRING || !is_limit(name->text))
+  for (const struct json *name = member->first; name; name = name->next) {
+    if (name->type != JSON_STRING || !is_limit(name->text))
       return run_wrong(line, name->offset,
                        "invalid limit name; expected NAME or NAME:KEY, such as openai or "
                        "tenant:acme, where NAME has letters, digits, '.', '_' and '-'");
@@ -225,8 +225,8 @@ bool run_take_limits(struct run_reader *line, struct run_job *job, const struct 
   return true;
 }
 
-bool run_take_share(struct run_reader *line, struct run_job *job, const struct cli_json *member) {
-  if (member->type != CLI_JSON_STRING) return run_wrong_type(line, member, "a string");
+bool run_take_share(struct run_reader *line, struct run_job *job, const struct json *member) {
+  if (member->type != JSON_STRING) return run_wrong_type(line, member, "a string");
   job->share = member->text;
   return is_key(member->text) ||
          run_wrong(line, member->offset, "\"share\" expects 1 to %d bytes without whitespace",
@@ -234,7 +234,7 @@ bool run_take_share(struct run_reader *line, struct run_job *job, const struct c
 }
 
 static bool take_member(struct run_reader *line, struct run_job *job,
-                        const struct cli_json *member) {
+                        const struct json *member) {
   static const char *const names[] = {"command",      "queue",  "priority", "retries", "timeout",
                                       "capabilities", "limits", "share",    "lane"};
   size_t which = 0;
@@ -260,8 +260,8 @@ static bool take_member(struct run_reader *line, struct run_job *job,
 }
 
 static bool take_json(struct run_reader *line, struct run_job *job, size_t start) {
-  struct cli_json_error error;
-  struct cli_json *object = cli_json_parse(&line->file->arena, line->text, line->len, &error);
+  struct json_error error;
+  const struct json *object = cli_json_parse(&line->file->arena, line->text, line->len, &error);
   if (!object) {
     const char *shell =
         error.offset > start + 2
@@ -269,7 +269,7 @@ static bool take_json(struct run_reader *line, struct run_job *job, size_t start
             : "; a line that starts with { is read as JSON, so write a shell group as ( ... )";
     return run_wrong(line, error.offset, "%s%s", error.message, shell);
   }
-  for (const struct cli_json *member = object->first; member; member = member->next)
+  for (const struct json *member = object->first; member; member = member->next)
     if (!take_member(line, job, member)) return false;
   if (!job->command.ptr) return run_wrong(line, start, "the required field \"command\" is missing");
   return true;
@@ -402,7 +402,7 @@ void run_file_fini(struct run_file *file) {
   free(file->data);
   free(file->jobs);
   free(file->lanes);
-  cli_arena_fini(&file->arena);
+  arena_fini(&file->arena);
   *file = (struct run_file){0};
 }
 

@@ -47,7 +47,7 @@ struct run_file {
   size_t job_count, job_capacity;
   char (*lanes)[80];
   uint32_t lane_count;
-  struct cli_arena arena;
+  struct arena arena;
 };
 
 /* Who reads members of JSON, and counts what is wrong: at most 20 problems are shown, as file:line:column. */
@@ -64,19 +64,19 @@ struct run_reader {
 bool run_wrong(struct run_reader *reader, size_t offset, const char *format, ...) CLI_PRINTF(3, 4);
 /* Reports the same way without counting an error. Always true. */
 bool run_warn(struct run_reader *reader, size_t offset, const char *format, ...) CLI_PRINTF(3, 4);
-bool run_wrong_type(struct run_reader *reader, const struct cli_json *member, const char *expected);
-bool run_take_lane(struct run_reader *reader, struct run_job *job, const struct cli_json *member);
-bool run_take_integer(struct run_reader *reader, const struct cli_json *member, int64_t high,
+bool run_wrong_type(struct run_reader *reader, const struct json *member, const char *expected);
+bool run_take_lane(struct run_reader *reader, struct run_job *job, const struct json *member);
+bool run_take_integer(struct run_reader *reader, const struct json *member, int64_t high,
                       int32_t *out);
 bool run_take_timeout(struct run_reader *reader, struct run_job *job,
-                      const struct cli_json *member);
+                      const struct json *member);
 bool run_take_capabilities(struct run_reader *reader, struct run_job *job,
-                           const struct cli_json *member);
+                           const struct json *member);
 /* Limits and a share, as of `ff submit`. */
-bool run_take_limits(struct run_reader *reader, struct run_job *job, const struct cli_json *member);
-bool run_take_share(struct run_reader *reader, struct run_job *job, const struct cli_json *member);
+bool run_take_limits(struct run_reader *reader, struct run_job *job, const struct json *member);
+bool run_take_share(struct run_reader *reader, struct run_job *job, const struct json *member);
 /* A member's text as a command: a shell must be able to read it to its end. */
-bool run_check_shell(struct run_reader *reader, const struct cli_json *member);
+bool run_check_shell(struct run_reader *reader, const struct json *member);
 /* After everything was read: CLI_OK, or the exit code. */
 int run_reader_end(const struct run_reader *reader);
 

@@ -12,9 +12,9 @@ enum { NEEDS_SHOWN = 1000 };
 
 /* ---- creating ---- */
 
-static struct ff_str copy(struct cli_arena *arena, const char *text) {
+static struct ff_str copy(struct arena *arena, const char *text) {
   size_t len = strlen(text);
-  return (struct ff_str){memcpy(cli_arena_alloc(arena, len + 1), text, len), len};
+  return (struct ff_str){memcpy(arena_zalloc(arena, len + 1), text, len), len};
 }
 
 /* For people who look at the flow without its file. */
@@ -41,8 +41,8 @@ static struct ff_str policy_text(struct run *run, const struct flow_step *step) 
 
 static void set_member(struct run *run, size_t index, struct ff_graph_member *m) {
   const struct run_job *job = &run->file.jobs[index];
-  struct cli_arena *arena = &run->file.arena;
-  struct ff_pair *tags = cli_arena_alloc(arena, 3 * sizeof(*tags));
+  struct arena *arena = &run->file.arena;
+  struct ff_pair *tags = arena_zalloc(arena, 3 * sizeof(*tags));
   char number[24];
   snprintf(number, sizeof(number), "%zu", index);
   tags[0] = (struct ff_pair){ff_text("flow.step"), job->name};
@@ -107,22 +107,18 @@ int run_flow_submit(struct run *run) {
 
 /* ---- asking people ---- */
 
-static bool is_named(struct ff_str text, const char *name) {
-  return text.len == strlen(name) && memcmp(text.ptr, name, text.len) == 0;
-}
-
 /* Who said what; one rejection is enough. */
 static enum run_answer read_answer(const struct ff_resume_signals *signals, char **names) {
   bool rejected = false;
   size_t size = 1;
   for (size_t i = 0; i < signals->count; i++) {
-    rejected = rejected || is_named(signals->items[i].signal_name, "rejected");
+    rejected = rejected || text_equal_c(signals->items[i].signal_name, "rejected");
     size += signals->items[i].source_identity.len + 1;
   }
   char *out = *names = cli_alloc(size);
   for (size_t i = 0; i < signals->count; i++) {
     const struct ff_resume_signal *s = &signals->items[i];
-    if (!is_named(s->signal_name, rejected ? "rejected" : "approved")) continue;
+    if (!text_equal_c(s->signal_name, rejected ? "rejected" : "approved")) continue;
     if (s->source_identity.len) memcpy(out, s->source_identity.ptr, s->source_identity.len);
     out += s->source_identity.len;
     *out++ = '\n';

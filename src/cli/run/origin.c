@@ -71,13 +71,6 @@ static size_t find_lines(const char *url, struct ff_id ids[LANES_ASKED]) {
   return count;
 }
 
-static const struct cli_json *member(const struct cli_json *object, const char *name) {
-  const struct cli_json *at = object && object->type == CLI_JSON_OBJECT ? object->first : NULL;
-  while (at && (at->key.len != strlen(name) || memcmp(at->key.ptr, name, at->key.len) != 0))
-    at = at->next;
-  return at;
-}
-
 /* Of a key as run_file_key makes it, PATH:LINE:HASH. */
 static bool path_of_key(struct ff_str key, char out[PATH_MAX]) {
   size_t len = key.len;
@@ -97,14 +90,14 @@ static bool path_in(const char *records, size_t size, char out[PATH_MAX]) {
   bool found = false;
   for (const char *at = records, *next; at < end && !found; at = next) {
     const char *newline = memchr(at, '\n', (size_t)(end - at));
-    struct cli_arena arena = {0};
-    struct cli_json_error error;
+    struct arena arena = {0};
+    struct json_error error;
     next = newline ? newline + 1 : end;
     size_t len = (size_t)((newline ? newline : end) - at);
-    const struct cli_json *line = cli_json_parse(&arena, at, len, &error);
-    const struct cli_json *key = member(member(line, "record"), "idempotency_key");
-    found = key && key->type == CLI_JSON_STRING && path_of_key(key->text, out);
-    cli_arena_fini(&arena);
+    const struct json *line = cli_json_parse(&arena, at, len, &error);
+    const struct json *key = json_member(json_member(line, "record"), "idempotency_key");
+    found = key && key->type == JSON_STRING && path_of_key(key->text, out);
+    arena_fini(&arena);
   }
   return found;
 }

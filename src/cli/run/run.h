@@ -128,7 +128,7 @@ void run_settle_as(struct run *run, struct run_line *line, const struct ff_execu
 int run_read_clock(struct run *run);
 int run_submit(struct run *run);
 /* The policy of an execution that is this line. */
-struct ff_str run_policy(const struct run *run, const struct run_job *job, struct cli_arena *arena);
+struct ff_str run_policy(const struct run *run, const struct run_job *job, struct arena *arena);
 /* The line has its id: run_find finds it. */
 void run_remember(struct run *run, uint32_t index);
 int run_resume(struct run *run);

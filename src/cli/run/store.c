@@ -63,14 +63,14 @@ static void write_policy(FILE *out, const struct run *run, const struct run_job 
 }
 
 struct ff_str run_policy(const struct run *run, const struct run_job *job,
-                         struct cli_arena *arena) {
+                         struct arena *arena) {
   char *text = NULL;
   size_t size = 0;
   FILE *out = open_memstream(&text, &size);
   if (!out) return (struct ff_str){0};
   write_policy(out, run, job);
   fclose(out);
-  char *copy = cli_arena_alloc(arena, size + 1);
+  char *copy = arena_zalloc(arena, size + 1);
   memcpy(copy, text, size);
   free(text);
   return (struct ff_str){copy, size};
@@ -81,13 +81,13 @@ struct chunk {
   struct ff_create_execution_args *items;
   struct ff_pair *tags;
   size_t count, bytes, first; /* first: index of the line of items[0] */
-  struct cli_arena arena;
+  struct arena arena;
   struct ff_str policy;
 };
 
 static void add_item(struct run *run, struct chunk *chunk, const struct run_job *job) {
   struct ff_create_execution_args *item = &chunk->items[chunk->count];
-  char *key = cli_arena_alloc(&chunk->arena, 257), *number = cli_arena_alloc(&chunk->arena, 16);
+  char *key = arena_zalloc(&chunk->arena, 257), *number = arena_zalloc(&chunk->arena, 16);
   bool plain = job->retries < 0 && !job->timeout_ms && !job->capabilities.count &&
                !job->limits.count && !job->share.len;
   if (!chunk->policy.ptr)
@@ -152,7 +152,7 @@ static int submit_chunk(struct run *run, struct chunk *chunk) {
     return cli_fail(run->cli, &error);
   int code = take_slots(run, chunk, &result.slots);
   ff_clear(&result);
-  cli_arena_fini(&chunk->arena);
+  arena_fini(&chunk->arena);
   chunk->policy = (struct ff_str){0};
   chunk->first += chunk->count;
   chunk->count = chunk->bytes = 0;
@@ -187,7 +187,7 @@ int run_submit(struct run *run) {
     if (code == CLI_OK) add_item(run, &chunk, job);
   }
   if (code == CLI_OK && chunk.count) code = submit_chunk(run, &chunk);
-  cli_arena_fini(&chunk.arena);
+  arena_fini(&chunk.arena);
   free(chunk.items);
   free(chunk.tags);
   return code;

@@ -79,14 +79,14 @@ static char *append(char *end, const char *text) {
 static const char *join(const struct crontab *tab, const char *const *parts) {
   size_t size = 1;
   for (size_t i = 0; parts[i]; i++) size += strlen(parts[i]);
-  char *joined = cli_arena_alloc(&tab->reader->file->arena, size), *out = joined;
+  char *joined = arena_zalloc(&tab->reader->file->arena, size), *out = joined;
   for (size_t i = 0; parts[i]; i++) out = append(out, parts[i]);
   return joined;
 }
 
 /* Not cli_quoted, which writes a tab in a syntax that dash lacks. */
 static const char *quote(const struct crontab *tab, struct ff_str text) {
-  char *quoted = cli_arena_alloc(&tab->reader->file->arena, 4 * text.len + 3), *out = quoted;
+  char *quoted = arena_zalloc(&tab->reader->file->arena, 4 * text.len + 3), *out = quoted;
   *out++ = '\'';
   for (size_t i = 0; i < text.len; i++)
     if (text.ptr[i] == '\'') out = append(out, "'\\''");
@@ -100,9 +100,9 @@ static size_t offset_of(const struct crontab *tab, const char *at) {
 }
 
 static void read_variable(struct crontab *tab, struct ff_str name, struct ff_str value) {
-  if (cli_same(name, ff_text("CRON_TZ"))) tab->defaults.zone = value;
-  if (cli_same(name, ff_text("SHELL"))) tab->shell = quote(tab, value);
-  if (cli_same(name, ff_text("MAILTO")) && value.len)
+  if (text_equal(name, ff_text("CRON_TZ"))) tab->defaults.zone = value;
+  if (text_equal(name, ff_text("SHELL"))) tab->shell = quote(tab, value);
+  if (text_equal(name, ff_text("MAILTO")) && value.len)
     run_warn(tab->reader, offset_of(tab, name.ptr),
              "MAILTO has no effect; a command's output is stored as the result of its run");
   tab->assignments = join(
@@ -112,7 +112,7 @@ static void read_variable(struct crontab *tab, struct ff_str name, struct ff_str
 /* Cron turns \% into %, and sends whatever follows a bare % to the command's standard input. */
 static bool unescape_command(const struct crontab *tab, struct ff_str written,
                              struct ff_str *command) {
-  char *out = cli_arena_alloc(&tab->reader->file->arena, written.len + 1);
+  char *out = arena_zalloc(&tab->reader->file->arena, written.len + 1);
   size_t len = 0;
   for (size_t i = 0; i < written.len; i++) {
     if (written.ptr[i] == '%')
@@ -128,7 +128,7 @@ static bool unescape_command(const struct crontab *tab, struct ff_str written,
 
 static bool is_name_taken(const struct crontab *tab, const char *name) {
   for (size_t i = 0; i < tab->count; i++)
-    if (cli_same(tab->schedules[i].name, ff_text(name))) return true;
+    if (text_equal(tab->schedules[i].name, ff_text(name))) return true;
   return false;
 }
 
@@ -191,7 +191,7 @@ struct ff_put_schedule_args *crontab_read(struct run_reader *reader,
     run_wrong(reader, 0, "a crontab can have at most %d lines, got %zu", LINES_MAX, lines);
   *count = 0;
   if (reader->errors) return NULL;
-  tab.schedules = cli_arena_alloc(&reader->file->arena, (lines + 1) * sizeof *tab.schedules);
+  tab.schedules = arena_zalloc(&reader->file->arena, (lines + 1) * sizeof *tab.schedules);
   while (next_line(&text, &line))
     if (split_assignment(line, &name, &value)) read_variable(&tab, name, value);
     else read_job(&tab, line);

@@ -24,20 +24,16 @@ struct plan {
   size_t count;
 };
 
-static bool is_named(const struct cli_json *member, const char *name) {
-  return cli_same(member->key, ff_text(name));
-}
-
 /* ---- reading ---- */
 
-static bool take_text(struct run_reader *r, const struct cli_json *m, struct ff_str *out) {
-  if (m->type != CLI_JSON_STRING && m->type != CLI_JSON_NUMBER)
+static bool take_text(struct run_reader *r, const struct json *m, struct ff_str *out) {
+  if (m->type != JSON_STRING && m->type != JSON_NUMBER)
     return run_wrong_type(r, m, "a string");
   *out = m->text;
   return true;
 }
 
-static bool take_word(struct run_reader *r, const struct cli_json *m, enum ff_word_enum words,
+static bool take_word(struct run_reader *r, const struct json *m, enum ff_word_enum words,
                       const char *expected, uint8_t *out) {
   struct ff_str text = {0};
   if (!take_text(r, m, &text)) return false;
@@ -48,7 +44,7 @@ static bool take_word(struct run_reader *r, const struct cli_json *m, enum ff_wo
   return true;
 }
 
-static bool take_jitter(struct run_reader *r, const struct cli_json *m, uint64_t *out) {
+static bool take_jitter(struct run_reader *r, const struct json *m, uint64_t *out) {
   struct ff_str text = {0};
   char copy[32];
   int64_t ms;
@@ -59,12 +55,12 @@ static bool take_jitter(struct run_reader *r, const struct cli_json *m, uint64_t
   return true;
 }
 
-static bool take_tags(struct run_reader *r, const struct cli_json *m, struct ff_pairs *out) {
-  if (m->type != CLI_JSON_OBJECT) return run_wrong_type(r, m, "a mapping of KEY: VALUE");
-  struct ff_pair *items = cli_arena_alloc(&r->file->arena, (m->count + 1) * sizeof(*items));
+static bool take_tags(struct run_reader *r, const struct json *m, struct ff_pairs *out) {
+  if (m->type != JSON_OBJECT) return run_wrong_type(r, m, "a mapping of KEY: VALUE");
+  struct ff_pair *items = arena_zalloc(&r->file->arena, (m->count + 1) * sizeof(*items));
   size_t count = 0;
   bool ok = true;
-  for (const struct cli_json *tag = m->first; tag; tag = tag->next) {
+  for (const struct json *tag = m->first; tag; tag = tag->next) {
     items[count].key = tag->key;
     ok = take_text(r, tag, &items[count++].value) && ok;
   }
@@ -73,21 +69,21 @@ static bool take_tags(struct run_reader *r, const struct cli_json *m, struct ff_
 }
 
 static bool take_member(struct run_reader *r, struct ff_put_schedule_args *s,
-                        const struct cli_json *m) {
+                        const struct json *m) {
   struct ff_str payload = {0};
-  if (is_named(m, "times")) return take_text(r, m, &s->expression);
-  if (is_named(m, "zone")) return take_text(r, m, &s->zone);
-  if (is_named(m, "task") || is_named(m, "kind")) return take_text(r, m, &s->execution_kind);
-  if (is_named(m, "queue") || is_named(m, "lane")) return take_text(r, m, &s->lane_id);
-  if (is_named(m, "policy")) return take_text(r, m, &s->policy);
-  if (is_named(m, "tags")) return take_tags(r, m, &s->tags);
-  if (is_named(m, "jitter")) return take_jitter(r, m, &s->jitter_ms);
-  if (is_named(m, "priority")) return run_take_integer(r, m, 9000, &s->priority);
-  if (is_named(m, "missed"))
+  if (text_equal_c(m->key, "times")) return take_text(r, m, &s->expression);
+  if (text_equal_c(m->key, "zone")) return take_text(r, m, &s->zone);
+  if (text_equal_c(m->key, "task") || text_equal_c(m->key, "kind")) return take_text(r, m, &s->execution_kind);
+  if (text_equal_c(m->key, "queue") || text_equal_c(m->key, "lane")) return take_text(r, m, &s->lane_id);
+  if (text_equal_c(m->key, "policy")) return take_text(r, m, &s->policy);
+  if (text_equal_c(m->key, "tags")) return take_tags(r, m, &s->tags);
+  if (text_equal_c(m->key, "jitter")) return take_jitter(r, m, &s->jitter_ms);
+  if (text_equal_c(m->key, "priority")) return run_take_integer(r, m, 9000, &s->priority);
+  if (text_equal_c(m->key, "missed"))
     return take_word(r, m, FF_WORD_schedule_missed, "latest, all or none", &s->missed);
-  if (is_named(m, "overlap"))
+  if (text_equal_c(m->key, "overlap"))
     return take_word(r, m, FF_WORD_schedule_overlap, "skip, queue, allow or cancel", &s->overlap);
-  if (is_named(m, "payload")) {
+  if (text_equal_c(m->key, "payload")) {
     if (!take_text(r, m, &payload)) return false;
     s->input_payload = (struct ff_bytes){payload.ptr, payload.len};
     return true;
@@ -100,16 +96,16 @@ static bool take_member(struct run_reader *r, struct ff_put_schedule_args *s,
 }
 
 static void take_schedule(struct run_reader *r, struct ff_put_schedule_args *s,
-                          const struct cli_json *v) {
+                          const struct json *v) {
   struct ff_calendar_time next;
   struct ff_error error = {0};
   size_t errors = r->errors;
   s->name = v->key;
-  if (v->type != CLI_JSON_OBJECT) {
+  if (v->type != JSON_OBJECT) {
     run_wrong_type(r, v, "a mapping with times and task");
     return;
   }
-  for (const struct cli_json *m = v->first; m; m = m->next) take_member(r, s, m);
+  for (const struct json *m = v->first; m; m = m->next) take_member(r, s, m);
   if (r->errors != errors) return;
   if (!s->expression.len || !s->execution_kind.len)
     run_wrong(r, v->offset, "schedule \"%.*s\" must have \"times\" and \"task\"", (int)v->key.len,
@@ -119,30 +115,30 @@ static void take_schedule(struct run_reader *r, struct ff_put_schedule_args *s,
 }
 
 static void read_plan(struct run_reader *r, const struct cli *cli, bool json, struct plan *plan) {
-  struct cli_json_error error = {0};
-  const struct cli_json *schedules = NULL;
-  struct cli_json *root = json ? cli_json_parse(&r->file->arena, r->text, r->len, &error)
+  struct json_error error = {0};
+  const struct json *schedules = NULL;
+  const struct json *root = json ? cli_json_parse(&r->file->arena, r->text, r->len, &error)
                                : cli_yaml_parse(&r->file->arena, r->text, r->len, &error);
   if (!root) {
     run_wrong(r, error.offset, "%s", error.message);
     return;
   }
-  for (const struct cli_json *m = root->type == CLI_JSON_OBJECT ? root->first : NULL; m;
+  for (const struct json *m = root->type == JSON_OBJECT ? root->first : NULL; m;
        m = m->next) {
-    if (is_named(m, "schedules")) schedules = m;
-    else if (is_named(m, "name")) take_text(r, m, &plan->source);
+    if (text_equal_c(m->key, "schedules")) schedules = m;
+    else if (text_equal_c(m->key, "name")) take_text(r, m, &plan->source);
     else
       run_wrong(r, m->key_offset, "unknown field \"%.*s\"; expected name or schedules",
                 (int)m->key.len, m->key.ptr);
   }
-  bool none = schedules && schedules->type == CLI_JSON_NULL;
-  if (!schedules || (!none && schedules->type != CLI_JSON_OBJECT)) {
+  bool none = schedules && schedules->type == JSON_NULL;
+  if (!schedules || (!none && schedules->type != JSON_OBJECT)) {
     run_wrong(r, root->offset,
               "expected a \"schedules\" field with a mapping of NAME: {times: …, task: …}");
     return;
   }
-  plan->items = cli_arena_alloc(&r->file->arena, (schedules->count + 1) * sizeof(*plan->items));
-  for (const struct cli_json *m = schedules->first; m; m = m->next) {
+  plan->items = arena_zalloc(&r->file->arena, (schedules->count + 1) * sizeof(*plan->items));
+  for (const struct json *m = schedules->first; m; m = m->next) {
     struct ff_put_schedule_args *s = &plan->items[plan->count++];
     *s = (struct ff_put_schedule_args)FF_ARGS(put_schedule);
     s->namespace_ = ff_text(cli->namespace_);
@@ -154,7 +150,7 @@ static void read_plan(struct run_reader *r, const struct cli *cli, bool json, st
 
 static bool has(const struct plan *plan, struct ff_str name) {
   for (size_t i = 0; i < plan->count; i++)
-    if (cli_same(plan->items[i].name, name)) return true;
+    if (text_equal(plan->items[i].name, name)) return true;
   return false;
 }
 
@@ -176,7 +172,7 @@ static int find_gone(struct cli *cli, const struct plan *plan, struct names *gon
     if (ff_list_schedules(cli->engine, &call, &page, &error) != FF_OK) return cli_fail(cli, &error);
     for (size_t i = 0; i < page.schedules.count; i++) {
       const struct ff_schedule *s = &page.schedules.items[i];
-      if (!cli_same(s->source, plan->source) || has(plan, s->name)) continue;
+      if (!text_equal(s->source, plan->source) || has(plan, s->name)) continue;
       gone->items = cli_grow(gone->items, (gone->count + 1) * sizeof(*gone->items));
       gone->items[gone->count++] = cli_copy(s->name.ptr, s->name.len);
     }

@@ -2,7 +2,6 @@
  * One command of `ff work`: payload in, result out, reports on file descriptor 3.
  */
 #include "cli/child/child.h"
-#include "cli/input/json.h"
 #include "cli/run/run.h"
 #include "cli/output/terminal.h"
 #include "work.h"
@@ -67,7 +66,7 @@ static void set_environment(struct child_environment *e, const struct command *c
 
 /* 0, or errno. */
 static int start(struct command *c) {
-  struct cli_arena arena = {0};
+  struct arena arena = {0};
   struct child_environment environment = {.arena = &arena};
   int theirs[PIPES] = {-1, -1, -1, -1}, failed;
   c->in = c->out.fd = c->reports.fd = c->errors = -1;
@@ -83,7 +82,7 @@ static int start(struct command *c) {
     failed = errno;
   }
   for (int i = 0; i < PIPES; i++) child_close(&theirs[i]);
-  cli_arena_fini(&arena);
+  arena_fini(&arena);
   return failed;
 }
 

@@ -10,28 +10,22 @@
 #include <inttypes.h>
 #include <string.h>
 
-static const struct cli_json *member(const struct cli_json *object, const char *name) {
-  const struct cli_json *m = object->first;
-  while (m && !cli_same(m->key, ff_text(name))) m = m->next;
-  return m;
-}
-
-static const char *take_progress(struct work_reports *r, const struct cli_json *line,
-                                 const struct cli_json *progress) {
-  const struct cli_json *message = member(line, "message");
+static const char *take_progress(struct work_reports *r, const struct json *line,
+                                 const struct json *progress) {
+  const struct json *message = json_member(line, "message");
   int64_t percent;
   char text[256] = "";
-  if (!cli_json_integer(progress, &percent) || percent < 0 || percent > 100)
+  if (!json_i64(progress, &percent) || percent < 0 || percent > 100)
     return "\"progress\" must be an integer from 0 to 100";
-  if (message && message->type == CLI_JSON_STRING) cli_str(message->text, text, sizeof text);
+  if (message && message->type == JSON_STRING) cli_str(message->text, text, sizeof text);
   (void)ff_job_progress(r->job, (uint32_t)percent, message ? text : NULL, NULL);
   return NULL;
 }
 
-static const char *take_frame(struct work_reports *r, const struct cli_json *frame) {
+static const char *take_frame(struct work_reports *r, const struct json *frame) {
   struct ff_append_frame_args args = FF_ARGS(append_frame);
   struct ff_append_frame_result result;
-  if (frame->type != CLI_JSON_STRING) return "\"frame\" must be a string";
+  if (frame->type != JSON_STRING) return "\"frame\" must be a string";
   if (frame->text.len > 65536) return "\"frame\" exceeds the limit of 65536 bytes; split it";
   args.handle = ff_job_task(r->job)->handle;
   args.bytes = (struct ff_bytes){frame->text.ptr, frame->text.len};
@@ -57,20 +51,20 @@ static void hear_answer(struct work_reports *r, const char *budget,
 }
 
 /* A key of our own lets the client repeat what may have been lost on the way. */
-static const char *take_usage(struct work_reports *r, struct cli_arena *arena,
-                              const struct cli_json *line, const struct cli_json *usage) {
-  const struct cli_json *budget = member(line, "budget_id"), *key = member(line, "dedup_key");
+static const char *take_usage(struct work_reports *r, struct arena *arena,
+                              const struct json *line, const struct json *usage) {
+  const struct json *budget = json_member(line, "budget_id"), *key = json_member(line, "dedup_key");
   struct ff_report_usage_args args = FF_ARGS(report_usage);
   struct ff_report_usage_result answer;
   struct ff_error error = {0};
   char id[64], own_key[FF_ID_MAX + 16];
-  if (usage->type != CLI_JSON_OBJECT || !budget || budget->type != CLI_JSON_STRING)
+  if (usage->type != JSON_OBJECT || !budget || budget->type != JSON_STRING)
     return "\"usage\" must be an object of amounts and requires a \"budget_id\" string";
-  if (key && key->type != CLI_JSON_STRING) return "\"dedup_key\" must be a string";
-  struct ff_budget_amount *amounts = cli_arena_alloc(arena, (usage->count + 1) * sizeof *amounts);
-  for (const struct cli_json *m = usage->first; m; m = m->next) {
+  if (key && key->type != JSON_STRING) return "\"dedup_key\" must be a string";
+  struct ff_budget_amount *amounts = arena_zalloc(arena, (usage->count + 1) * sizeof *amounts);
+  for (const struct json *m = usage->first; m; m = m->next) {
     int64_t amount;
-    if (!cli_json_integer(m, &amount) || amount < 0) return "each amount in \"usage\" must be a "
+    if (!json_i64(m, &amount) || amount < 0) return "each amount in \"usage\" must be a "
                                                             "non-negative integer";
     amounts[args.custom.count++] = (struct ff_budget_amount){m->key, (uint64_t)amount};
   }
@@ -90,24 +84,24 @@ static const char *take_usage(struct work_reports *r, struct cli_arena *arena,
 
 /* ---- lines ---- */
 
-static const char *take_line(struct work_reports *r, struct cli_arena *arena, const char *text,
+static const char *take_line(struct work_reports *r, struct arena *arena, const char *text,
                              size_t len) {
-  struct cli_json_error problem = {0, NULL};
-  const struct cli_json *line = cli_json_parse(arena, text, len, &problem), *m = NULL;
+  struct json_error problem;
+  const struct json *line = cli_json_parse(arena, text, len, &problem), *m = NULL;
   if (!line) return problem.message;
-  if (line->type == CLI_JSON_OBJECT) {
-    if ((m = member(line, "progress"))) return take_progress(r, line, m);
-    if ((m = member(line, "frame"))) return take_frame(r, m);
-    if ((m = member(line, "usage"))) return take_usage(r, arena, line, m);
+  if (line->type == JSON_OBJECT) {
+    if ((m = json_member(line, "progress"))) return take_progress(r, line, m);
+    if ((m = json_member(line, "frame"))) return take_frame(r, m);
+    if ((m = json_member(line, "usage"))) return take_usage(r, arena, line, m);
   }
   return "expected an object with \"progress\", \"frame\" or \"usage\"";
 }
 
 void work_report(struct work_reports *r, const char *text, size_t len) {
-  struct cli_arena arena = {0};
+  struct arena arena = {0};
   const char *wrong = take_line(r, &arena, text, len);
   if (wrong)
     cli_note(r->cli, "%s: ignored an invalid line on file descriptor 3: %s",
              ff_job_task(r->job)->execution_id.text, wrong);
-  cli_arena_fini(&arena);
+  arena_fini(&arena);
 }

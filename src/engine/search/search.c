@@ -148,12 +148,6 @@ static void mark_end(struct question *q) {
   if (found >= 0) words_mark(WORDS_END, text_of(&end, 1), &q->words);
 }
 
-static int hex_digit(char c) {
-  static const char digits[] = "0123456789abcdef0123456789ABCDEF";
-  const char *at = c ? strchr(digits, c) : NULL;
-  return at ? (int)(at - digits) % 16 : -1;
-}
-
 /* `149.01a2a08b-8d76`, `{fp:149}:01a2…` and `01a2a08b`: what people copy, whole or in part. */
 static void read_id(struct question *q) {
   struct ff_str text = q->args.words;
@@ -164,7 +158,7 @@ static void read_id(struct question *q) {
   while (skip < text.len && text.ptr[skip] >= '0' && text.ptr[skip] <= '9') skip++;
   bool part = skip < text.len && (text.ptr[skip] == '.' || text.ptr[skip] == '}');
   for (size_t i = !part ? 0 : skip + (text.ptr[skip] == '}' ? 2 : 1); i < text.len; i++) {
-    int digit = hex_digit(text.ptr[i]);
+    int digit = hex_digit_value(text.ptr[i]);
     if (text.ptr[i] == '-') continue;
     if (digit < 0 || digits == 32) return;
     q->id[digits / 2] = (uint8_t)(digits % 2 ? q->id[digits / 2] | digit : digit << 4);

@@ -15,17 +15,11 @@ static bool starts_with(struct ff_str t, const char *prefix) {
   return t.len >= n && memcmp(t.ptr, prefix, n) == 0;
 }
 
-static int hex_digit(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  return c >= 'A' && c <= 'F' ? c - 'A' + 10 : -1;
-}
-
 /* The byte that `%XX` at p stands for; -1 when it is no such escape, and for NUL, which no path
  * holds. */
 static int escaped_byte(struct ff_str text, size_t at) {
   if (text.ptr[at] != '%' || at + 2 >= text.len) return -1;
-  int high = hex_digit(text.ptr[at + 1]), low = hex_digit(text.ptr[at + 2]);
+  int high = hex_digit_value(text.ptr[at + 1]), low = hex_digit_value(text.ptr[at + 2]);
   return high < 0 || low < 0 || high + low == 0 ? -1 : high * 16 + low;
 }
 
