@@ -5,6 +5,7 @@
  */
 #include "cli/args.h"
 #include "cli/input/json.h"
+#include "cli/operation.h"
 #include "cli/output/out.h"
 
 #include <ctype.h>
@@ -23,15 +24,6 @@ struct call {
 
 static int wrong(const struct call *call, const struct ff_field *field, const char *expected) {
   return cli_usage(call->cli, "%s expects %s", field->name, expected);
-}
-
-static const struct ff_field *find_field(const struct ff_struct *description, const char *name,
-                                         size_t len) {
-  for (uint32_t i = 0; i < description->field_count; i++)
-    if (strlen(description->fields[i].name) == len &&
-        memcmp(description->fields[i].name, name, len) == 0)
-      return &description->fields[i];
-  return NULL;
 }
 
 /* A number as text into an integer member. */
@@ -294,7 +286,7 @@ static int set_struct(struct call *call, const struct ff_struct *description, vo
                       const struct json *object) {
   set_size(description, at);
   for (const struct json *member = object->first; member; member = member->next) {
-    const struct ff_field *field = find_field(description, member->key.ptr, member->key.len);
+    const struct ff_field *field = cli_find_field(description, member->key);
     if (!field)
       return cli_usage(call->cli, "%s has no argument '%.*s'", description->name,
                        (int)member->key.len, member->key.ptr);
@@ -304,7 +296,7 @@ static int set_struct(struct call *call, const struct ff_struct *description, vo
   }
   /* Who says `has_…` beside its number has decided. */
   for (const struct json *member = object->first; member; member = member->next) {
-    const struct ff_field *field = find_field(description, member->key.ptr, member->key.len);
+    const struct ff_field *field = cli_find_field(description, member->key);
     if (is_presence(field) && member->type == JSON_FALSE)
       *(bool *)((unsigned char *)at + field->offset) = false;
   }
@@ -342,7 +334,7 @@ static int set_argument(struct call *call, const struct ff_operation *op, void *
   const char *equals = strchr(word, '=');
   if (!equals)
     return cli_usage(call->cli, "call expects name=value, a JSON object or -, got '%s'", word);
-  const struct ff_field *field = find_field(op->args, word, (size_t)(equals - word));
+  const struct ff_field *field = cli_find_field(op->args, text_of(word, (size_t)(equals - word)));
   if (!field)
     return cli_usage(call->cli, "%s has no argument '%.*s'; run `ff ops %s` to list its arguments",
                      op->name, (int)(equals - word), word, op->name);

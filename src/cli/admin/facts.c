@@ -3,6 +3,7 @@
  * result as JSON.
  */
 #include "cli/args.h"
+#include "cli/operation.h"
 #include "cli/output/out.h"
 
 #include <string.h>
@@ -17,11 +18,6 @@ static void add_pairs(struct cli_table *table, struct ff_pairs pairs) {
   char name[80];
   for (size_t i = 0; i < pairs.count; i++)
     add(table, cli_line(pairs.items[i].key, name, sizeof(name)), pairs.items[i].value);
-}
-
-static void print_json(const char *operation, const void *result) {
-  cli_json_struct(stdout, ff_operation_find(ff_text(operation))->result, result);
-  putchar('\n');
 }
 
 /* A command line without words, then the store, then `show`. */
@@ -42,7 +38,7 @@ static void print_config(const struct cli *cli, const struct ff_read_config_resu
   static const char *const headings[] = {"SETTING", "VALUE"};
   struct cli_table table;
   if (cli->format != CLI_TABLE) {
-    print_json("read_config", config);
+    cli_print_json("read_config", config);
     return;
   }
   cli_table_init(&table, headings, CLI_COUNT(headings));
@@ -91,7 +87,7 @@ static int show_capabilities(struct cli *cli) {
     add_pairs(&table, found.supports);
     cli_table_print(&table, stdout);
   } else {
-    print_json("capabilities", &found);
+    cli_print_json("capabilities", &found);
   }
   ff_clear(&found);
   return CLI_OK;

@@ -2,6 +2,7 @@
  * ff scanners: what the background scanners of the process that has the store did, and running one now.
  */
 #include "cli/args.h"
+#include "cli/operation.h"
 #include "cli/output/out.h"
 
 #include <inttypes.h>
@@ -54,8 +55,7 @@ static int run_scanner(struct cli *cli, const char *name) {
   if (cli->format == CLI_TABLE) {
     printf("%" PRIu32 " done, %" PRIu32 " errors\n", result.processed, result.errors);
   } else {
-    cli_json_struct(stdout, ff_operation_find(ff_text("run_scanner"))->result, &result);
-    putchar('\n');
+    cli_print_json("run_scanner", &result);
   }
   int code = result.errors ? CLI_REFUSED : CLI_OK;
   ff_clear(&result);

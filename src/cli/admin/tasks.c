@@ -2,6 +2,7 @@
  * ff tasks: lists and shows the tasks that workers have registered, and pauses and resumes them.
  */
 #include "cli/args.h"
+#include "cli/operation.h"
 #include "cli/output/out.h"
 
 #include <stdlib.h>
@@ -44,33 +45,16 @@ static void add_row(struct cli_table *table, const struct ff_registered_task *ta
   cli_table_add(table, cells);
 }
 
-static int list_pages(struct cli *cli, struct cli_table *table, struct cli_list *items) {
-  struct ff_error error = {0};
-  struct ff_list_tasks_args call = FF_ARGS(list_tasks);
-  char cursor[272] = "";
-  call.limit = 1000;
-  do {
-    struct ff_list_tasks_result page;
-    call.cursor = ff_text(cursor);
-    if (ff_list_tasks(cli->engine, &call, &page, &error) != FF_OK) return cli_fail(cli, &error);
-    for (size_t i = 0; i < page.tasks.count; i++)
-      if (cli->format == CLI_TABLE) add_row(table, &page.tasks.items[i]);
-      else cli_list_item(items, cli_described("list_tasks", "tasks"), &page.tasks.items[i]);
-    cli_str(page.next_cursor, cursor, sizeof cursor);
-    ff_clear(&page);
-  } while (cursor[0]);
-  return CLI_OK;
-}
-
 static int list_tasks(struct cli *cli, const char *name) {
   static const char *const headings[] = {"TASK", "QUEUE", "STATE", "RETRIES", "WORKERS", "DETAIL"};
-  struct cli_table table = {0};
-  struct cli_list items;
+  struct ff_list_tasks_args call = FF_ARGS(list_tasks);
+  struct cli_pager pager = {cli, "list_tasks", "tasks", &call};
   (void)name;
-  if (cli->format == CLI_TABLE) cli_table_init(&table, headings, CLI_COUNT(headings));
-  else cli_list_begin(&items, cli);
-  int code = list_pages(cli, &table, &items);
-  return cli_end_rows(cli, code, &table, &items, "registered tasks");
+  call.limit = 1000;
+  cli_listing_begin(&pager, headings, CLI_COUNT(headings));
+  for (const struct ff_registered_task *item; (item = cli_listing_next(&pager));)
+    add_row(&pager.table, item);
+  return cli_listing_end(&pager, "registered tasks");
 }
 
 /* ---- show ---- */
@@ -156,21 +140,13 @@ static int show_task(struct cli *cli, const char *name) {
 /* ---- pause, resume ---- */
 
 static int set_state(struct cli *cli, const char *name, const char *state) {
-  struct ff_error error = {0};
   struct ff_set_task_state_args call = FF_ARGS(set_task_state);
-  struct ff_set_task_state_result result;
+  char already[32];
+  snprintf(already, sizeof already, "already %s", state);
   call.name = ff_text(name);
   call.state = ff_text(state);
-  if (ff_set_task_state(cli->engine, &call, &result, &error) != FF_OK)
-    return cli_fail_about(cli, name, &error);
-  if (cli->format == CLI_TABLE) {
-    cli_print_line("%s  %s%s", name, result.outcome == FF_outcome_set ? "" : "already ", state);
-  } else {
-    cli_json_struct(stdout, ff_operation_find(ff_text("set_task_state"))->result, &result);
-    putchar('\n');
-  }
-  ff_clear(&result);
-  return CLI_OK;
+  struct cli_reply reply = {already, FF_outcome_set, state};
+  return cli_apply(cli, "set_task_state", &call, name, reply);
 }
 
 static int pause_task(struct cli *cli, const char *name) { return set_state(cli, name, "paused"); }

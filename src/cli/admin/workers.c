@@ -2,6 +2,7 @@
  * ff workers: who is registered and live, and removing one that is not coming back.
  */
 #include "cli/args.h"
+#include "cli/operation.h"
 #include "cli/output/out.h"
 
 #include <inttypes.h>
@@ -120,24 +121,13 @@ static int list_workers(struct cli *cli, const char *namespace_) {
 
 static int mark_dead(struct cli *cli, const char *instance, const char *namespace_,
                      const char *reason) {
-  struct ff_error error = {0};
   struct ff_mark_worker_dead_args call = FF_ARGS(mark_worker_dead);
-  struct ff_mark_worker_dead_result result;
   call.worker_instance_id = ff_text(instance);
   call.namespace_ = ff_text(namespace_);
   call.reason = ff_text(reason);
-  if (ff_mark_worker_dead(cli->engine, &call, &result, &error) != FF_OK)
-    return cli_fail_about(cli, instance, &error);
-  if (cli->format != CLI_TABLE) {
-    cli_json_struct(stdout, ff_operation_find(ff_text("mark_worker_dead"))->result, &result);
-    putchar('\n');
-  } else {
-    bool removed = result.outcome == FF_outcome_marked;
-    cli_print_line("%s  %s", instance,
-                   removed ? "removed; its leases will expire as usual" : "not registered");
-  }
-  ff_clear(&result);
-  return CLI_OK;
+  struct cli_reply reply = {"not registered", FF_outcome_marked,
+                            "removed; its leases will expire as usual"};
+  return cli_apply(cli, "mark_worker_dead", &call, instance, reply);
 }
 
 static int run_workers(struct cli *cli, int argc, char **argv) {

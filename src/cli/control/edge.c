@@ -3,6 +3,7 @@
  */
 #include "cli/args.h"
 #include "cli/flow/build.h"
+#include "cli/operation.h"
 #include "cli/output/out.h"
 
 #include <inttypes.h>
@@ -145,8 +146,7 @@ static int set_policy(struct cli *cli, const char *down, const char *word, const
   if (ff_set_edge_group_policy(cli->engine, &call, &result, &error) != FF_OK)
     return cli_fail_about(cli, down, &error);
   if (cli->format != CLI_TABLE) {
-    cli_json_struct(stdout, ff_operation_find(ff_text("set_edge_group_policy"))->result, &result);
-    putchar('\n');
+    cli_print_json("set_edge_group_policy", &result);
   } else {
     printf("%s  %s%s\n", down, word, result.outcome == FF_outcome_already_set ? " already" : "");
   }

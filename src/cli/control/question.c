@@ -2,6 +2,7 @@
  * The questions of steps that wait for people (ff ask, await_step): where ff approve answers, and ff suspended lists.
  */
 #include "cli/args.h"
+#include "cli/operation.h"
 #include "cli/output/out.h"
 #include "question.h"
 #include "cli/output/style.h"
@@ -63,7 +64,7 @@ int cli_answer(struct cli *cli, const char *id, const char *signal, const char *
                    cli_id(id, (char[FF_ID_MAX]){0}));
   else if (cli->format == CLI_TABLE)
     printf("%s  %s\n", ff_word(FF_WORD_outcome, sent.outcome), answer);
-  else cli_json_struct(stdout, ff_operation_find(ff_text("send_signal"))->result, &sent), puts("");
+  else cli_print_json("send_signal", &sent);
   ff_clear(&sent);
   return CLI_OK;
 }

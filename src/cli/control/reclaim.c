@@ -2,6 +2,7 @@
  * ff reclaim: lets a worker take over an execution whose worker is lost.
  */
 #include "cli/args.h"
+#include "cli/operation.h"
 #include "cli/output/out.h"
 
 #include <inttypes.h>
@@ -22,8 +23,7 @@ static void show(const struct cli *cli, const char *id,
                  const struct ff_issue_reclaim_grant_result *r) {
   char detail[300], until[32];
   if (cli->format != CLI_TABLE) {
-    cli_json_struct(stdout, ff_operation_find(ff_text("issue_reclaim_grant"))->result, r);
-    putchar('\n');
+    cli_print_json("issue_reclaim_grant", r);
   } else if (r->outcome == FF_outcome_granted) {
     printf("%s  granted until %s\n", id, cli_time_text(r->expires_at_ms, until));
   } else if (r->outcome == FF_outcome_reclaim_cap_exceeded) {

@@ -2,6 +2,7 @@
  * ff send: a signal for a step that waits, or will (ff receive, ff ask, ff_job_wait).
  */
 #include "cli/args.h"
+#include "cli/operation.h"
 #include "cli/output/out.h"
 #include "cli/output/run_details.h"
 #include "cli/output/style.h"
@@ -28,7 +29,7 @@ static int send_to(struct cli *cli, const char *id, struct ff_send_signal_args *
   if (ff_send_signal(cli->engine, call, &sent, &error) != FF_OK)
     return cli_fail_about(cli, id, &error);
   if (cli->format == CLI_TABLE) puts(ff_word(FF_WORD_outcome, sent.outcome));
-  else cli_json_struct(stdout, ff_operation_find(ff_text("send_signal"))->result, &sent), puts("");
+  else cli_print_json("send_signal", &sent);
   ff_clear(&sent);
   return CLI_OK;
 }
@@ -55,7 +56,7 @@ static int send_with_start(struct cli *cli, struct ff_submit_args *start, const 
   free(data);
   if (code != CLI_OK) return code;
   if (cli->format == CLI_TABLE) puts(cli_id(result.execution_id.text, (char[FF_ID_MAX]){0}));
-  else cli_json_struct(stdout, ff_operation_find(ff_text("submit"))->result, &result), puts("");
+  else cli_print_json("submit", &result);
   ff_clear(&result);
   return CLI_OK;
 }

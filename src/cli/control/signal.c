@@ -8,6 +8,7 @@
 #include "cli/args.h"
 #include "base/os/os.h"
 #include "cli/output/children.h"
+#include "cli/operation.h"
 #include "cli/output/out.h"
 #include "question.h"
 #include "cli/output/run_details.h"
@@ -19,15 +20,6 @@
 #include <unistd.h>
 
 /* ---- shared ---- */
-
-static const struct ff_struct *result_of(const char *operation) {
-  return ff_operation_find(ff_text(operation))->result;
-}
-
-static void print_json(const char *operation, const void *result) {
-  cli_json_struct(stdout, result_of(operation), result);
-  putchar('\n');
-}
 
 /* The waitpoint named by the second word, else the one the execution waits on; with its lane. */
 struct target {
@@ -155,21 +147,14 @@ static bool show_suspended(struct cli *cli, struct cli_list *list, struct cli_ta
 static int list_partition(struct cli *cli, unsigned partition, struct cli_list *list,
                           struct cli_table *table) {
   struct ff_list_suspended_args args = FF_ARGS(list_suspended);
-  struct ff_list_suspended_result page;
-  struct ff_error error;
-  char name[16], cursor[FF_ID_MAX] = "";
+  struct cli_pager pager = {cli, "list_suspended", "entries", &args};
+  char name[16];
   snprintf(name, sizeof(name), "{fp:%u}", partition);
   args.partition = ff_text(name);
   args.limit = 1000;
-  do {
-    args.cursor = ff_text(cursor);
-    if (ff_list_suspended(cli->engine, &args, &page, &error) != FF_OK) return cli_fail(cli, &error);
-    for (size_t i = 0; i < page.entries.count; i++)
-      show_suspended(cli, list, table, &page.entries.items[i]);
-    cli_str(page.next_cursor, cursor, sizeof(cursor));
-    ff_clear(&page);
-  } while (cursor[0]);
-  return CLI_OK;
+  for (const void *entry; (entry = cli_pager_next(&pager));)
+    show_suspended(cli, list, table, entry);
+  return cli_pager_end(&pager);
 }
 
 static int count_partitions(struct cli *cli, unsigned *count) {
@@ -292,7 +277,7 @@ static int send_signal(struct cli *cli, const char *id, const char *name,
   split_source(s->source, &args);
   if (ff_deliver_signal(cli->engine, &args, &sent, &error) != FF_OK)
     return cli_fail_about(cli, id, &error);
-  if (cli->format != CLI_TABLE) print_json("deliver_signal", &sent);
+  if (cli->format != CLI_TABLE) cli_print_json("deliver_signal", &sent);
   else
     printf("%s  %s\n", ff_word(FF_WORD_outcome, sent.outcome),
            sent.outcome == FF_outcome_accepted ? ff_word(FF_WORD_signal_effect, sent.effect)
@@ -318,7 +303,7 @@ static int signal_step(struct cli *cli, const char *id, const char *name, const 
   free(payload);
   if (code != CLI_OK) return code;
   if (cli->format == CLI_TABLE) puts(ff_word(FF_WORD_outcome, sent.outcome));
-  else print_json("send_signal", &sent);
+  else cli_print_json("send_signal", &sent);
   ff_clear(&sent);
   return CLI_OK;
 }
@@ -428,7 +413,7 @@ static int approve(struct cli *cli, const char *id, const char *by, bool reject,
   args.signal_dedup_ttl_ms = 86400000;
   if (ff_deliver_approval_signal(cli->engine, &args, &sent, &error) != FF_OK)
     return cli_fail_about(cli, id, &error);
-  if (cli->format != CLI_TABLE) print_json("deliver_approval_signal", &sent);
+  if (cli->format != CLI_TABLE) cli_print_json("deliver_approval_signal", &sent);
   else if (cli_for_people() && sent.effect == FF_signal_effect_resume_condition_satisfied)
     printf("%s run %s\n", reject ? "Rejected" : "Approved", cli_id(id, (char[FF_ID_MAX]){0}));
   else
@@ -590,7 +575,7 @@ static int list_kids(struct cli *cli) {
   if (ff_list_waitpoint_hmac_kids(cli->engine, &args, &kids, &error) != FF_OK)
     return cli_fail(cli, &error);
   if (cli->format != CLI_TABLE) {
-    print_json("list_waitpoint_hmac_kids", &kids);
+    cli_print_json("list_waitpoint_hmac_kids", &kids);
   } else {
     printf("%s  current\n", cli_line(kids.current_kid, kid, sizeof(kid)));
     for (size_t i = 0; i < kids.verifying.count; i++)
@@ -615,7 +600,7 @@ static int rotate(struct cli *cli, const char *kid, const char *secret, int64_t 
     cli_note(cli, "ff: note: this secret is weak; use at least 64 hex digits");
   const struct ff_rotation *entry = &rotated.entries.items[0];
   if (entry->error.rc != FF_OK) code = cli_fail_about(cli, kid, &entry->error);
-  else if (cli->format != CLI_TABLE) print_json("rotate_waitpoint_hmac_secret_all", &rotated);
+  else if (cli->format != CLI_TABLE) cli_print_json("rotate_waitpoint_hmac_secret_all", &rotated);
   else cli_print_line("%s  %s", kid, ff_word(FF_WORD_outcome, entry->outcome));
   ff_clear(&rotated);
   return code;
@@ -629,7 +614,7 @@ static int seed(struct cli *cli, const char *kid, const char *secret) {
   args.secret_hex = ff_text(secret);
   if (ff_seed_waitpoint_hmac_secret(cli->engine, &args, &seeded, &error) != FF_OK)
     return cli_fail_about(cli, kid, &error);
-  if (cli->format != CLI_TABLE) print_json("seed_waitpoint_hmac_secret", &seeded);
+  if (cli->format != CLI_TABLE) cli_print_json("seed_waitpoint_hmac_secret", &seeded);
   else
     cli_print_line("%s  %s%s", kid, ff_word(FF_WORD_outcome, seeded.outcome),
                    seeded.same_secret ? "" : ", with a different secret");

@@ -3,6 +3,7 @@
  */
 #include "cli/args.h"
 #include "cli/flow/build.h"
+#include "cli/operation.h"
 #include "cli/output/out.h"
 #include "cli/output/run_details.h"
 #include "cli/output/style.h"
@@ -206,8 +207,7 @@ static int submit(struct cli *cli, struct submission *s) {
   } else if (cli->format == CLI_TABLE) {
     puts(cli_id(id.text, (char[FF_ID_MAX]){0}));
   } else {
-    cli_json_struct(stdout, ff_operation_find(ff_text("submit"))->result, &result);
-    putchar('\n');
+    cli_print_json("submit", &result);
   }
   ff_clear(&result);
   if (!s->wait) return CLI_OK;

@@ -3,6 +3,7 @@
  */
 #include "build.h"
 
+#include "cli/operation.h"
 #include "cli/output/out.h"
 
 int cli_flow_find(struct cli *cli, const char *id, struct ff_describe_flow_result *found) {
@@ -45,8 +46,7 @@ int cli_flow_create(struct cli *cli, const char *kind, const char *id) {
   if (cli->format == CLI_TABLE) {
     puts(result.flow_id.text);
   } else {
-    cli_json_struct(stdout, ff_operation_find(ff_text("create_flow"))->result, &result);
-    putchar('\n');
+    cli_print_json("create_flow", &result);
   }
   ff_clear(&result);
   return CLI_OK;

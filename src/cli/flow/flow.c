@@ -4,6 +4,7 @@
 #include "cli/args.h"
 #include "build.h"
 #include "run.h"
+#include "cli/operation.h"
 #include "cli/output/out.h"
 #include "cli/output/style.h"
 
@@ -256,8 +257,7 @@ static int cancel_flow(struct cli *cli, const char *id, const struct wishes *w) 
   if (ff_cancel_flow(cli->engine, &call, &result, &error) != FF_OK)
     return cli_fail_about(cli, id, &error);
   if (cli->format != CLI_TABLE) {
-    cli_json_struct(stdout, ff_operation_find(ff_text("cancel_flow"))->result, &result);
-    putchar('\n');
+    cli_print_json("cancel_flow", &result);
   } else {
     printf("%s  %s, %s\n", id, ff_word(FF_WORD_outcome, result.outcome),
            ff_word(FF_WORD_flow_cancel_policy, result.cancellation_policy));

@@ -2,6 +2,7 @@
  * ff list, ff search and ff lanes.
  */
 #include "cli/args.h"
+#include "cli/operation.h"
 #include "cli/output/out.h"
 #include "cli/output/run_details.h"
 #include "cli/output/run_view.h"
@@ -386,8 +387,7 @@ static int set_lane(struct cli *cli, const char *lane, const char *state) {
   }
   if (rc != FF_OK) return cli_fail_about(cli, lane, &error);
   if (cli->format != CLI_TABLE) {
-    cli_json_struct(stdout, ff_operation_find(ff_text("set_lane_state"))->result, &result);
-    putchar('\n');
+    cli_print_json("set_lane_state", &result);
   } else {
     cli_print_line("%s  %s%s", lane, state,
                    result.outcome == FF_outcome_already_set ? " already" : "");

@@ -2,6 +2,7 @@
  * ff state, input and tags: one part of an execution, for scripts and for operators.
  */
 #include "cli/args.h"
+#include "cli/operation.h"
 #include "cli/output/out.h"
 #include "cli/output/terminal.h"
 
@@ -61,8 +62,7 @@ static int run_input(struct cli *cli, int argc, char **argv) {
   if (cli->format == CLI_TABLE) {
     cli_print_bytes(found.input_payload, raw);
   } else {
-    cli_json_struct(stdout, ff_operation_find(ff_text("read_execution_context"))->result, &found);
-    putchar('\n');
+    cli_print_json("read_execution_context", &found);
   }
   ff_clear(&found);
   return CLI_OK;
@@ -113,8 +113,7 @@ static int show_tags(struct cli *cli, bool flow, const char *id, const char *key
     if (key) code = CLI_OK;
   }
   if (code == CLI_OK && !key && cli->format != CLI_TABLE) {
-    cli_json_struct(stdout, ff_operation_find(ff_text("get_execution_tags"))->result, &found);
-    putchar('\n');
+    cli_print_json("get_execution_tags", &found);
   }
   ff_clear(&found);
   return code;

@@ -2,6 +2,7 @@
  * Reading executions: ff get and ff attempts.
  */
 #include "cli/args.h"
+#include "cli/operation.h"
 #include "cli/output/out.h"
 #include "cli/output/run_details.h"
 #include "cli/output/run_view.h"
@@ -223,8 +224,7 @@ static int run_why(struct cli *cli, int argc, char **argv) {
     show_why(cli, id, &found);
     cli_show_steps(cli, id);
   } else {
-    cli_json_struct(stdout, ff_operation_find(ff_text("why"))->result, &found);
-    putchar('\n');
+    cli_print_json("why", &found);
   }
   ff_clear(&found);
   return code;

@@ -2,6 +2,7 @@
  * ff stats: throughput, failures and latency for each task, or for one task over time.
  */
 #include "cli/args.h"
+#include "cli/operation.h"
 #include "cli/output/out.h"
 
 #include <inttypes.h>
@@ -69,8 +70,7 @@ static int show_stats(struct cli *cli, const struct ff_read_stats_args *call) {
   char from[32];
   if (ff_read_stats(cli->engine, call, &stats, &error) != FF_OK) return cli_fail(cli, &error);
   if (cli->format != CLI_TABLE) {
-    cli_json_struct(stdout, ff_operation_find(ff_text("read_stats"))->result, &stats);
-    putchar('\n');
+    cli_print_json("read_stats", &stats);
   } else if (is_idle(&stats.total)) {
     cli_print_line("No runs started or finished since %s. Use --period to look further back.",
                    cli_time_text((int64_t)stats.from, from));

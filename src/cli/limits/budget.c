@@ -1,8 +1,7 @@
 /*
  * ff budget: the budgets of a store: defining, reading, charging, raising, resetting and deleting them.
  */
-#include "cli/args.h"
-#include "cli/output/out.h"
+#include "cli/limits/subcommand.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -56,7 +55,9 @@ static int add_limit(struct cli *cli, struct wishes *w, char *text) {
   return CLI_OK;
 }
 
-static int add_amounts(struct cli *cli, struct wishes *w, char **words, int count) {
+static int add_amounts(const struct cli_request *r, char **words, int count) {
+  struct cli *cli = r->cli;
+  struct wishes *w = r->options;
   for (int i = 0; i < count; i++) {
     int64_t amount = 0;
     struct ff_str name;
@@ -116,17 +117,6 @@ static const char *usage_line(const struct ff_budget_amounts *usage,
   return line;
 }
 
-static int answer(struct cli *cli, const char *operation, const void *result, const char *id,
-                  const char *text) {
-  if (cli->format == CLI_TABLE) {
-    cli_print_line("%s  %s", id, text);
-    return CLI_OK;
-  }
-  cli_json_struct(stdout, ff_operation_find(ff_text(operation))->result, result);
-  putchar('\n');
-  return CLI_OK;
-}
-
 static int answer_charge(struct cli *cli, const char *operation, const void *result,
                          const char *id, uint8_t outcome, struct ff_str dimension, uint64_t usage,
                          uint64_t limit) {
@@ -137,71 +127,47 @@ static int answer_charge(struct cli *cli, const char *operation, const void *res
              cli_line(dimension, name, sizeof(name)), usage, limit);
   else
     snprintf(text, sizeof(text), "%s", ff_word(FF_WORD_outcome, outcome));
-  (void)answer(cli, operation, result, id, text);
+  cli_print_outcome(cli, operation, result, id, text);
   return breach ? CLI_REFUSED : CLI_OK;
 }
 
 /* ---- the verbs ---- */
 
-static int create(struct cli *cli, char **words, const struct wishes *w) {
-  struct ff_error error = {0};
+static int create(const struct cli_request *r) {
+  const struct wishes *w = r->options;
   struct ff_create_budget_args call = FF_ARGS(create_budget);
-  struct ff_create_budget_result result;
-  call.budget_id = ff_text(words[0]);
+  call.budget_id = ff_text(r->words[0]);
   call.scope_type = w->scope_type;
   call.scope_id = w->scope_id;
   call.on_hard_limit = w->on_hard_limit;
   call.reset_interval_ms = (uint64_t)w->every_ms;
   call.limits = (struct ff_budget_limits){w->limits, w->limit_count};
-  if (ff_create_budget(cli->engine, &call, &result, &error) != FF_OK)
-    return cli_fail_about(cli, words[0], &error);
-  int code = answer(
-      cli, "create_budget", &result, words[0],
-      result.outcome == FF_outcome_created
-          ? "created"
-          : "already exists and was not changed; use `ff budget raise` to change its limits");
-  ff_clear(&result);
-  return code;
+  struct cli_reply reply = {
+      "already exists and was not changed; use `ff budget raise` to change its limits",
+      FF_outcome_created, "created"};
+  return cli_apply(r->cli, "create_budget", &call, r->words[0], reply);
 }
 
-static int raise_limits(struct cli *cli, char **words, const struct wishes *w) {
-  struct ff_error error = {0};
+static int raise_limits(const struct cli_request *r) {
+  const struct wishes *w = r->options;
   struct ff_update_budget_limits_args call = FF_ARGS(update_budget_limits);
-  struct ff_update_budget_limits_result result;
-  call.budget_id = ff_text(words[0]);
+  call.budget_id = ff_text(r->words[0]);
   call.limits = (struct ff_budget_limits){w->limits, w->limit_count};
-  if (ff_update_budget_limits(cli->engine, &call, &result, &error) != FF_OK)
-    return cli_fail_about(cli, words[0], &error);
-  int code = answer(cli, "update_budget_limits", &result, words[0], "updated");
-  ff_clear(&result);
-  return code;
+  struct cli_reply reply = {"updated"};
+  return cli_apply(r->cli, "update_budget_limits", &call, r->words[0], reply);
 }
 
-static int reset(struct cli *cli, char **words, const struct wishes *w) {
-  struct ff_error error = {0};
+static int reset(const struct cli_request *r) {
   struct ff_reset_budget_args call = FF_ARGS(reset_budget);
-  struct ff_reset_budget_result result;
-  (void)w;
-  call.budget_id = ff_text(words[0]);
-  if (ff_reset_budget(cli->engine, &call, &result, &error) != FF_OK)
-    return cli_fail_about(cli, words[0], &error);
-  int code = answer(cli, "reset_budget", &result, words[0], "reset");
-  ff_clear(&result);
-  return code;
+  call.budget_id = ff_text(r->words[0]);
+  return cli_apply(r->cli, "reset_budget", &call, r->words[0], (struct cli_reply){"reset"});
 }
 
-static int delete(struct cli *cli, char **words, const struct wishes *w) {
-  struct ff_error error = {0};
+static int delete(const struct cli_request *r) {
   struct ff_delete_budget_args call = FF_ARGS(delete_budget);
-  struct ff_delete_budget_result result;
-  (void)w;
-  call.budget_id = ff_text(words[0]);
-  if (ff_delete_budget(cli->engine, &call, &result, &error) != FF_OK)
-    return cli_fail_about(cli, words[0], &error);
-  int code = answer(cli, "delete_budget", &result, words[0],
-                    result.outcome == FF_outcome_deleted ? "deleted" : "not found");
-  ff_clear(&result);
-  return code;
+  call.budget_id = ff_text(r->words[0]);
+  struct cli_reply reply = {"not found", FF_outcome_deleted, "deleted"};
+  return cli_apply(r->cli, "delete_budget", &call, r->words[0], reply);
 }
 
 static void print_status(const struct ff_get_budget_status_result *b) {
@@ -218,63 +184,59 @@ static void print_status(const struct ff_get_budget_status_result *b) {
   cli_show(stdout, "last breach", cli_time_text(b->last_breach_at, at));
 }
 
-static int get(struct cli *cli, char **words, const struct wishes *w) {
+static int get(const struct cli_request *r) {
   struct ff_error error = {0};
   struct ff_get_budget_status_args call = FF_ARGS(get_budget_status);
   struct ff_get_budget_status_result result;
-  (void)w;
-  call.budget_id = ff_text(words[0]);
-  if (ff_get_budget_status(cli->engine, &call, &result, &error) != FF_OK)
-    return cli_fail_about(cli, words[0], &error);
-  if (cli->format == CLI_TABLE) print_status(&result);
-  else (void)answer(cli, "get_budget_status", &result, words[0], NULL);
+  call.budget_id = ff_text(r->words[0]);
+  if (ff_get_budget_status(r->cli->engine, &call, &result, &error) != FF_OK)
+    return cli_fail_about(r->cli, r->words[0], &error);
+  if (r->cli->format == CLI_TABLE) print_status(&result);
+  else cli_print_json("get_budget_status", &result);
   ff_clear(&result);
   return CLI_OK;
 }
 
-static int charge(struct cli *cli, char **words, const struct wishes *w) {
+static int charge(const struct cli_request *r) {
+  const struct wishes *w = r->options;
   struct ff_error error = {0};
   struct ff_report_usage_admin_args call = FF_ARGS(report_usage_admin);
-  struct ff_report_usage_admin_result r;
-  call.budget_id = ff_text(words[0]);
+  struct ff_report_usage_admin_result result;
+  call.budget_id = ff_text(r->words[0]);
   call.deltas = (struct ff_budget_amounts){w->amounts, w->amount_count};
   call.dedup_key = w->key;
-  if (ff_report_usage_admin(cli->engine, &call, &r, &error) != FF_OK)
-    return cli_fail_about(cli, words[0], &error);
-  int code = answer_charge(cli, "report_usage_admin", &r, words[0], r.outcome, r.dimension,
-                           r.current_usage, r.hard_limit ? r.hard_limit : r.soft_limit);
-  ff_clear(&r);
-  return code;
-}
-
-static int spend(struct cli *cli, char **words, const struct wishes *w) {
-  struct ff_error error = {0};
-  struct ff_record_spend_args call = FF_ARGS(record_spend);
-  struct ff_record_spend_result r;
-  call.budget_id = ff_text(words[0]);
-  call.execution_id = ff_text(words[1]);
-  call.deltas = (struct ff_budget_amounts){w->amounts, w->amount_count};
-  call.idempotency_key = w->key;
-  if (ff_record_spend(cli->engine, &call, &r, &error) != FF_OK)
-    return cli_fail_about(cli, words[0], &error);
-  int code = answer_charge(cli, "record_spend", &r, words[0], r.outcome, r.dimension,
-                           r.current_usage, r.hard_limit ? r.hard_limit : r.soft_limit);
-  ff_clear(&r);
-  return code;
-}
-
-static int release(struct cli *cli, char **words, const struct wishes *w) {
-  struct ff_error error = {0};
-  struct ff_release_budget_args call = FF_ARGS(release_budget);
-  struct ff_release_budget_result result;
-  (void)w;
-  call.budget_id = ff_text(words[0]);
-  call.execution_id = ff_text(words[1]);
-  if (ff_release_budget(cli->engine, &call, &result, &error) != FF_OK)
-    return cli_fail_about(cli, words[0], &error);
-  int code = answer(cli, "release_budget", &result, words[0], "released");
+  if (ff_report_usage_admin(r->cli->engine, &call, &result, &error) != FF_OK)
+    return cli_fail_about(r->cli, r->words[0], &error);
+  int code = answer_charge(r->cli, "report_usage_admin", &result, r->words[0], result.outcome,
+                           result.dimension, result.current_usage,
+                           result.hard_limit ? result.hard_limit : result.soft_limit);
   ff_clear(&result);
   return code;
+}
+
+static int spend(const struct cli_request *r) {
+  const struct wishes *w = r->options;
+  struct ff_error error = {0};
+  struct ff_record_spend_args call = FF_ARGS(record_spend);
+  struct ff_record_spend_result result;
+  call.budget_id = ff_text(r->words[0]);
+  call.execution_id = ff_text(r->words[1]);
+  call.deltas = (struct ff_budget_amounts){w->amounts, w->amount_count};
+  call.idempotency_key = w->key;
+  if (ff_record_spend(r->cli->engine, &call, &result, &error) != FF_OK)
+    return cli_fail_about(r->cli, r->words[0], &error);
+  int code = answer_charge(r->cli, "record_spend", &result, r->words[0], result.outcome,
+                           result.dimension, result.current_usage,
+                           result.hard_limit ? result.hard_limit : result.soft_limit);
+  ff_clear(&result);
+  return code;
+}
+
+static int release(const struct cli_request *r) {
+  struct ff_release_budget_args call = FF_ARGS(release_budget);
+  call.budget_id = ff_text(r->words[0]);
+  call.execution_id = ff_text(r->words[1]);
+  return cli_apply(r->cli, "release_budget", &call, r->words[0], (struct cli_reply){"released"});
 }
 
 /* As --scope takes it. */
@@ -287,7 +249,7 @@ static const char *scope_text(struct ff_str scope_type, struct ff_str scope_id, 
 }
 
 /* What one execution has used. */
-static int spent(struct cli *cli, char **words, const struct wishes *w) {
+static int spent(const struct cli_request *r) {
   static const char *const headings[] = {"BUDGET", "SCOPE", "USED"};
   const struct ff_budget_limits none = {NULL, 0};
   struct ff_error error = {0};
@@ -295,19 +257,18 @@ static int spent(struct cli *cli, char **words, const struct wishes *w) {
   struct ff_list_spend_result result;
   struct cli_table table = {0};
   struct cli_list items;
-  const char *id = words[0];
-  int code = cli_take_key(cli, &id);
-  (void)w;
+  const char *id = r->words[0];
+  int code = cli_take_key(r->cli, &id);
   if (code != CLI_OK) return code;
   call.execution_id = ff_text(id);
-  if (ff_list_spend(cli->engine, &call, &result, &error) != FF_OK)
-    return cli_fail_about(cli, words[0], &error);
-  if (cli->format == CLI_TABLE) cli_table_init(&table, headings, CLI_COUNT(headings));
-  else cli_list_begin(&items, cli);
+  if (ff_list_spend(r->cli->engine, &call, &result, &error) != FF_OK)
+    return cli_fail_about(r->cli, r->words[0], &error);
+  if (r->cli->format == CLI_TABLE) cli_table_init(&table, headings, CLI_COUNT(headings));
+  else cli_list_begin(&items, r->cli);
   for (size_t i = 0; i < result.spends.count; i++) {
     const struct ff_spend *s = &result.spends.items[i];
     char scope[600], line[4000];
-    if (cli->format != CLI_TABLE) {
+    if (r->cli->format != CLI_TABLE) {
       cli_list_item(&items, cli_described("list_spend", "spends"), s);
       continue;
     }
@@ -317,74 +278,42 @@ static int spent(struct cli *cli, char **words, const struct wishes *w) {
     cli_table_add(&table, cells);
   }
   ff_clear(&result);
-  return cli_end_rows(cli, CLI_OK, &table, &items, "charges for this run");
+  return cli_end_rows(r->cli, CLI_OK, &table, &items, "charges for this run");
 }
 
-static int list_pages(struct cli *cli, struct cli_table *table, struct cli_list *list) {
-  struct ff_error error = {0};
-  struct ff_list_budgets_args call = FF_ARGS(list_budgets);
-  struct ff_id cursor = {{0}};
-  call.limit = 1000;
-  do {
-    struct ff_list_budgets_result page;
-    call.cursor = ff_text(cursor.text);
-    if (ff_list_budgets(cli->engine, &call, &page, &error) != FF_OK) return cli_fail(cli, &error);
-    for (size_t i = 0; i < page.budgets.count; i++) {
-      const struct ff_budget_entry *b = &page.budgets.items[i];
-      char line[4000], scope[600], at[32];
-      if (cli->format != CLI_TABLE) {
-        cli_list_item(list, cli_described("list_budgets", "budgets"), b);
-        continue;
-      }
-      const char *cells[] = {b->budget_id.text, b->exhausted ? "exhausted" : "open",
-                             scope_text(b->scope_type, b->scope_id, scope, sizeof(scope)),
-                             cli_time_text(b->next_reset_at, at),
-                             usage_line(&b->usage, &b->limits, line, sizeof(line))};
-      cli_table_add(table, cells);
-    }
-    cli_str(page.next_cursor, cursor.text, sizeof(cursor.text));
-    ff_clear(&page);
-  } while (cursor.text[0]);
-  return CLI_OK;
+static void add_row(struct cli_table *table, const struct ff_budget_entry *b) {
+  char line[4000], scope[600], at[32];
+  const char *cells[] = {b->budget_id.text, b->exhausted ? "exhausted" : "open",
+                         scope_text(b->scope_type, b->scope_id, scope, sizeof(scope)),
+                         cli_time_text(b->next_reset_at, at),
+                         usage_line(&b->usage, &b->limits, line, sizeof(line))};
+  cli_table_add(table, cells);
 }
 
-static int list(struct cli *cli, char **words, const struct wishes *w) {
+static int list(const struct cli_request *r) {
   static const char *const headings[] = {"BUDGET", "STATE", "SCOPE", "NEXT RESET", "USED"};
-  struct cli_table table = {0};
-  struct cli_list items;
-  (void)words, (void)w;
-  if (cli->format == CLI_TABLE) cli_table_init(&table, headings, CLI_COUNT(headings));
-  else cli_list_begin(&items, cli);
-  int code = list_pages(cli, &table, &items);
-  return cli_end_rows(cli, code, &table, &items, "budgets");
+  struct ff_list_budgets_args call = FF_ARGS(list_budgets);
+  struct cli_pager pager = {r->cli, "list_budgets", "budgets", &call};
+  call.limit = 1000;
+  cli_listing_begin(&pager, headings, CLI_COUNT(headings));
+  for (const struct ff_budget_entry *item; (item = cli_listing_next(&pager));)
+    add_row(&pager.table, item);
+  return cli_listing_end(&pager, "budgets");
 }
 
-static const struct action {
-  const char *name;
-  int ids; /* words it takes; amounts may follow */
-  bool charges, writes;
-  int (*run)(struct cli *, char **words, const struct wishes *);
-} actions[] = {
-    {"list", 0, false, false, list},     {"get", 1, false, false, get},
-    {"create", 1, false, true, create},  {"raise", 1, false, true, raise_limits},
-    {"reset", 1, false, true, reset},    {"delete", 1, false, true, delete},
-    {"usage", 1, true, true, charge},    {"spend", 2, true, true, spend},
-    {"release", 2, false, true, release}, {"spent", 1, false, false, spent},
+static const struct cli_subcommand subcommands[] = {
+    {"list", 0, CLI_READ, list},
+    {"get", 1, CLI_READ, get},
+    {"create", 1, CLI_WRITE, create},
+    {"raise", 1, CLI_WRITE, raise_limits},
+    {"reset", 1, CLI_WRITE, reset},
+    {"delete", 1, CLI_WRITE, delete},
+    {"usage", 1, CLI_WRITE, charge, add_amounts},
+    {"spend", 2, CLI_WRITE, spend, add_amounts},
+    {"release", 2, CLI_WRITE, release},
+    {"spent", 1, CLI_READ, spent},
+    {NULL},
 };
-
-static int run_words(struct cli *cli, const struct cli_args *args, struct wishes *w) {
-  const char *name = args->word_count ? args->words[0] : "list";
-  const struct action *a = NULL;
-  for (size_t i = 0; i < CLI_COUNT(actions); i++)
-    if (strcmp(actions[i].name, name) == 0) a = &actions[i];
-  int given = args->word_count ? args->word_count - 1 : 0;
-  if (!a) return cli_unknown_subcommand(cli, name);
-  if (given < a->ids || (given > a->ids && !a->charges))
-    return cli_usage(cli, "wrong number of arguments for `ff budget %s`", name);
-  int code = a->charges ? add_amounts(cli, w, args->words + 1 + a->ids, given - a->ids) : CLI_OK;
-  if (code == CLI_OK) code = cli_open(cli, a->writes ? CLI_WRITE : CLI_READ);
-  return code == CLI_OK ? a->run(cli, args->words + 1, w) : code;
-}
 
 /* Engines keep any word and act on these (BU-83): a misspelt one would do nothing when it matters. */
 static int take_hard(struct cli *cli, struct wishes *w, const char *word) {
@@ -394,22 +323,21 @@ static int take_hard(struct cli *cli, struct wishes *w, const char *word) {
   return cli_usage(cli, "--on-hard-limit expects reject, block or cancel_flow, got '%s'", word);
 }
 
+static int parse_option(struct cli *cli, void *wishes, int option, const char *text) {
+  struct wishes *w = wishes;
+  char *value = (char *)(uintptr_t)text; /* points into argv, which may be changed */
+  if (option == LIMIT) return add_limit(cli, w, value);
+  if (option == SCOPE) return take_scope(cli, w, value);
+  if (option == HARD) return take_hard(cli, w, value);
+  if (option == KEY) w->key = ff_text(value);
+  else if (!cli_parse_duration(value, &w->every_ms))
+    return cli_usage(cli, "--every expects a duration such as 1d, got '%s'", value);
+  return CLI_OK;
+}
+
 static int run_budget(struct cli *cli, int argc, char **argv) {
-  struct wishes w = {.every_ms = 0};
-  struct cli_args args;
-  int option, code = CLI_OK;
-  cli_args_init(&args, cli, argc, argv);
-  while ((option = cli_args_next(&args)) >= 0) {
-    char *value = (char *)(uintptr_t)args.value; /* of argv: ours to cut */
-    if (option == LIMIT) code = add_limit(cli, &w, value);
-    else if (option == SCOPE) code = take_scope(cli, &w, value);
-    else if (option == HARD) code = take_hard(cli, &w, value);
-    else if (option == KEY) w.key = ff_text(value);
-    else if (!cli_parse_duration(value, &w.every_ms))
-      code = cli_usage(cli, "--every expects a duration such as 1d, got '%s'", value);
-    if (code != CLI_OK) return code;
-  }
-  return option == CLI_ARGS_END ? run_words(cli, &args, &w) : cli_args_stop(option);
+  struct cli_command command = {subcommands, parse_option};
+  return cli_run_subcommand(cli, argc, argv, command, &(struct wishes){.every_ms = 0});
 }
 
 const struct cli_verb cli_verb_budget = {

@@ -1,8 +1,7 @@
 /*
  * ff limit: how much work of a name runs at once, is open, or starts in a span of time.
  */
-#include "cli/args.h"
-#include "cli/output/out.h"
+#include "cli/limits/subcommand.h"
 #include "cli/output/style.h"
 
 #include <string.h>
@@ -24,18 +23,7 @@ struct wishes {
   unsigned given, removed; /* a bit for each option; removed: its value was `none` */
 };
 
-static int answer(const struct cli *cli, const char *operation, const void *result,
-                  const char *name, uint8_t outcome) {
-  if (cli->format != CLI_TABLE) {
-    cli_json_struct(stdout, ff_operation_find(ff_text(operation))->result, result);
-    putchar('\n');
-    return CLI_OK;
-  }
-  const char *done =
-      outcome == FF_outcome_already_satisfied ? "unchanged" : ff_word(FF_WORD_outcome, outcome);
-  cli_print_line("%s  %s", name, done);
-  return CLI_OK;
-}
+static const struct cli_reply reply = {NULL, FF_outcome_already_satisfied, "unchanged"};
 
 /* With --each `tenant` is `tenant:*`. */
 static const char *name_of(const char *word, const struct wishes *w, char out[256]) {
@@ -46,27 +34,19 @@ static const char *name_of(const char *word, const struct wishes *w, char out[25
 /* The bounds that apply to the name: its own, or those of its pattern. */
 static int read_bounds(struct cli *cli, const char *name, struct wishes *out) {
   struct ff_list_limits_args call = FF_ARGS(list_limits);
-  struct ff_error error = {0};
-  char cursor[256] = "", pattern[260];
+  struct cli_pager pager = {cli, "list_limits", "limits", &call};
+  char pattern[260];
   bool is_own = false;
   snprintf(pattern, sizeof(pattern), "%.*s:*", (int)strcspn(name, ":"), name);
   *out = (struct wishes){0};
   call.limit = 1000;
-  do {
-    struct ff_list_limits_result page;
-    call.cursor = ff_text(cursor);
-    if (ff_list_limits(cli->engine, &call, &page, &error) != FF_OK) return cli_fail(cli, &error);
-    for (size_t i = 0; i < page.limits.count && !is_own; i++) {
-      const struct ff_limit *l = &page.limits.items[i];
-      is_own = text_equal(l->limit, ff_text(name));
-      if (!is_own && !(strchr(name, ':') && text_equal(l->limit, ff_text(pattern)))) continue;
-      *out = (struct wishes){.running = l->max_running, .open = l->max_open};
-      cli_str(l->per, out->per, sizeof(out->per));
-    }
-    cli_str(page.next_cursor, cursor, sizeof(cursor));
-    ff_clear(&page);
-  } while (cursor[0] && !is_own);
-  return CLI_OK;
+  for (const struct ff_limit *l; !is_own && (l = cli_pager_next(&pager));) {
+    is_own = text_equal_c(l->limit, name);
+    if (!is_own && !(strchr(name, ':') && text_equal_c(l->limit, pattern))) continue;
+    *out = (struct wishes){.running = l->max_running, .open = l->max_open};
+    cli_str(l->per, out->per, sizeof(out->per));
+  }
+  return cli_pager_end(&pager);
 }
 
 static bool has_bounds(const struct wishes *w) { return w->running || w->open || w->per[0]; }
@@ -80,10 +60,8 @@ static void show_bounds(const char *name, const struct wishes *w) {
   cli_show(stdout, name, has_bounds(w) ? text + 1 : "no limit");
 }
 
-static int set(struct cli *cli, const char *word, const struct wishes *w) {
-  struct ff_error error = {0};
+static int set_bounds(struct cli *cli, const char *word, const struct wishes *w) {
   struct ff_set_limit_args call = FF_ARGS(set_limit);
-  struct ff_set_limit_result result;
   char name[256];
   call.limit = ff_text(name_of(word, w, name));
   call.running = (uint32_t)w->running;
@@ -93,20 +71,21 @@ static int set(struct cli *cli, const char *word, const struct wishes *w) {
     return cli_usage(cli, "limit set requires at least one of --running, --open and --per");
   struct wishes old;
   bool compares = cli_for_people() && read_bounds(cli, name, &old) == CLI_OK;
-  if (ff_set_limit(cli->engine, &call, &result, &error) != FF_OK)
-    return cli_fail_about(cli, name, &error);
-  int code = answer(cli, "set_limit", &result, name, result.outcome);
-  if (compares) show_bounds("before", &old), show_bounds("after", w);
-  ff_clear(&result);
+  int code = cli_apply(cli, "set_limit", &call, name, reply);
+  if (code == CLI_OK && compares) show_bounds("before", &old), show_bounds("after", w);
   return code;
 }
 
-static int update(struct cli *cli, const char *word, const struct wishes *w) {
+static int set(const struct cli_request *r) { return set_bounds(r->cli, r->words[0], r->options); }
+
+static int update(const struct cli_request *r) {
+  struct cli *cli = r->cli;
+  const struct wishes *w = r->options;
   struct wishes merged;
   char name[256];
   if (!w->given)
     return cli_usage(cli, "limit update requires at least one of --running, --open and --per");
-  int code = read_bounds(cli, name_of(word, w, name), &merged);
+  int code = read_bounds(cli, name_of(r->words[0], w, name), &merged);
   if (code != CLI_OK) return code;
   if (!has_bounds(&merged))
     return cli_error(CLI_MISSING, "limit %s is not defined; use `ff limit set`", name);
@@ -116,20 +95,14 @@ static int update(struct cli *cli, const char *word, const struct wishes *w) {
   if (!has_bounds(&merged))
     return cli_usage(cli, "this would remove every bound; use `ff limit delete`");
   cli->wide = true; /* a pipe gets the comparison too */
-  return set(cli, name, &merged);
+  return set_bounds(cli, name, &merged);
 }
 
-static int delete(struct cli *cli, const char *word, const struct wishes *w) {
-  struct ff_error error = {0};
+static int delete(const struct cli_request *r) {
   struct ff_delete_limit_args call = FF_ARGS(delete_limit);
-  struct ff_delete_limit_result result;
   char name[256];
-  call.limit = ff_text(name_of(word, w, name));
-  if (ff_delete_limit(cli->engine, &call, &result, &error) != FF_OK)
-    return cli_fail_about(cli, name, &error);
-  int code = answer(cli, "delete_limit", &result, name, result.outcome);
-  ff_clear(&result);
-  return code;
+  call.limit = ff_text(name_of(r->words[0], r->options, name));
+  return cli_apply(r->cli, "delete_limit", &call, name, reply);
 }
 
 /* ---- list ---- */
@@ -165,85 +138,52 @@ static void add_row(struct cli_table *table, const struct ff_limit *l) {
   cli_table_add(table, cells);
 }
 
-static int list_pages(struct cli *cli, struct cli_table *table, struct cli_list *items) {
-  struct ff_error error = {0};
-  struct ff_list_limits_args call = FF_ARGS(list_limits);
-  char cursor[256] = "";
-  call.limit = 1000;
-  do {
-    struct ff_list_limits_result page;
-    call.cursor = ff_text(cursor);
-    if (ff_list_limits(cli->engine, &call, &page, &error) != FF_OK) return cli_fail(cli, &error);
-    for (size_t i = 0; i < page.limits.count; i++)
-      if (cli->format == CLI_TABLE) add_row(table, &page.limits.items[i]);
-      else cli_list_item(items, cli_described("list_limits", "limits"), &page.limits.items[i]);
-    cli_str(page.next_cursor, cursor, sizeof(cursor));
-    ff_clear(&page);
-  } while (cursor[0]);
-  return CLI_OK;
-}
-
-static int list(struct cli *cli, const char *word, const struct wishes *w) {
+static int list(const struct cli_request *r) {
   static const char *const headings[] = {"LIMIT", "RUNNING", "OPEN", "STARTS", "DETAIL"};
-  struct cli_table table = {0};
-  struct cli_list items;
-  (void)word, (void)w;
-  if (cli->format == CLI_TABLE) cli_table_init(&table, headings, CLI_COUNT(headings));
-  else cli_list_begin(&items, cli);
-  int code = list_pages(cli, &table, &items);
-  return cli_end_rows(cli, code, &table, &items, "limits");
+  struct ff_list_limits_args call = FF_ARGS(list_limits);
+  struct cli_pager pager = {r->cli, "list_limits", "limits", &call};
+  call.limit = 1000;
+  cli_listing_begin(&pager, headings, CLI_COUNT(headings));
+  for (const struct ff_limit *item; (item = cli_listing_next(&pager));)
+    add_row(&pager.table, item);
+  return cli_listing_end(&pager, "limits");
 }
 
 /* ---- share ---- */
 
-static int share(struct cli *cli, char **words) {
-  struct ff_error error = {0};
+static int share(const struct cli_request *r) {
   struct ff_set_share_args call = FF_ARGS(set_share);
-  struct ff_set_share_result result;
   int64_t weight;
-  if (!cli_parse_number(words[2], 1, 1000, &weight))
-    return cli_usage(cli, "the weight must be a number from 1 to 1000, got '%s'", words[2]);
-  call.lane_id = ff_text(words[0]);
-  call.share = ff_text(words[1]);
+  if (!cli_parse_number(r->words[2], 1, 1000, &weight))
+    return cli_usage(r->cli, "the weight must be a number from 1 to 1000, got '%s'", r->words[2]);
+  call.lane_id = ff_text(r->words[0]);
+  call.share = ff_text(r->words[1]);
   call.weight = (uint32_t)weight;
-  if (ff_set_share(cli->engine, &call, &result, &error) != FF_OK)
-    return cli_fail_about(cli, words[1], &error);
-  int code = answer(cli, "set_share", &result, words[1], result.outcome);
-  ff_clear(&result);
-  return code;
+  return cli_apply(r->cli, "set_share", &call, r->words[1], reply);
 }
 
 /* ---- the verb ---- */
 
-static const struct action {
-  const char *name;
-  int words;
-  bool writes;
-  int (*run)(struct cli *, const char *word, const struct wishes *);
-} actions[] = {{"list", 0, false, list},
-               {"set", 1, true, set},
-               {"update", 1, true, update},
-               {"delete", 1, true, delete},
-               {"share", 3, true, NULL}};
+static const struct cli_subcommand subcommands[] = {
+    {"list", 0, CLI_READ, list},
+    {"set", 1, CLI_WRITE, set},
+    {"update", 1, CLI_WRITE, update},
+    {"delete", 1, CLI_WRITE, delete},
+    {"share", 3, CLI_WRITE, share},
+    {NULL},
+};
 
-static int run_words(struct cli *cli, const struct cli_args *args, const struct wishes *w) {
-  const char *name = args->word_count ? args->words[0] : "list";
-  const struct action *a = NULL;
-  for (size_t i = 0; i < CLI_COUNT(actions); i++)
-    if (strcmp(actions[i].name, name) == 0) a = &actions[i];
-  int given = args->word_count ? args->word_count - 1 : 0;
-  if (!a) return cli_unknown_subcommand(cli, name);
-  if (given != a->words) return cli_usage(cli, "wrong number of arguments for `ff limit %s`", name);
-  if (w->removed && a->run != update)
-    return cli_usage(cli, "the value `none` applies only to `ff limit update`");
-  if (w->each && given && strchr(args->words[1], ':'))
-    return cli_usage(cli, "--each expects a limit name without a key, got '%s'", args->words[1]);
-  int code = cli_open(cli, a->writes ? CLI_WRITE : CLI_READ);
-  if (code != CLI_OK) return code;
-  return a->run ? a->run(cli, given ? args->words[1] : NULL, w) : share(cli, args->words + 1);
+static int validate(const struct cli_request *r) {
+  const struct wishes *w = r->options;
+  if (w->removed && strcmp(r->subcommand, "update") != 0)
+    return cli_usage(r->cli, "the value `none` applies only to `ff limit update`");
+  if (w->each && r->word_count && strchr(r->words[0], ':'))
+    return cli_usage(r->cli, "--each expects a limit name without a key, got '%s'", r->words[0]);
+  return CLI_OK;
 }
 
-static int take(struct cli *cli, struct wishes *w, int option, const char *value) {
+static int parse_option(struct cli *cli, void *wishes, int option, const char *value) {
+  struct wishes *w = wishes;
   size_t used = strlen(w->per);
   if (option != EACH) w->given |= 1U << option;
   if (option == EACH) {
@@ -264,13 +204,8 @@ static int take(struct cli *cli, struct wishes *w, int option, const char *value
 }
 
 static int run_limit(struct cli *cli, int argc, char **argv) {
-  struct wishes w = {0};
-  struct cli_args args;
-  int option, code = CLI_OK;
-  cli_args_init(&args, cli, argc, argv);
-  while ((option = cli_args_next(&args)) >= 0)
-    if ((code = take(cli, &w, option, args.value)) != CLI_OK) return code;
-  return option == CLI_ARGS_END ? run_words(cli, &args, &w) : cli_args_stop(option);
+  struct cli_command command = {subcommands, parse_option, validate};
+  return cli_run_subcommand(cli, argc, argv, command, &(struct wishes){0});
 }
 
 const struct cli_verb cli_verb_limit = {

@@ -2,8 +2,7 @@
  * ff quota: the quotas of a store: defining, reading, changing and deleting them, and asking for
  * admission.
  */
-#include "cli/args.h"
-#include "cli/output/out.h"
+#include "cli/limits/subcommand.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -39,195 +38,131 @@ static const char *limits_line(uint64_t rate, uint64_t seconds, uint64_t cap, ch
   return line;
 }
 
-static int answer(struct cli *cli, const char *operation, const void *result, const char *id,
-                  const char *text) {
-  if (cli->format == CLI_TABLE) {
-    cli_print_line("%s  %s", id, text);
-    return CLI_OK;
-  }
-  cli_json_struct(stdout, ff_operation_find(ff_text(operation))->result, result);
-  putchar('\n');
-  return CLI_OK;
-}
-
 /* ---- the verbs ---- */
 
-static int create(struct cli *cli, char **words, const struct wishes *w) {
-  struct ff_error error = {0};
+static int create(const struct cli_request *r) {
+  const struct wishes *w = r->options;
   struct ff_create_quota_policy_args call = FF_ARGS(create_quota_policy);
-  struct ff_create_quota_policy_result result;
-  call.quota_policy_id = ff_text(words[0]);
+  call.quota_policy_id = ff_text(r->words[0]);
   call.window_seconds = (uint64_t)(w->window_ms / 1000);
   call.max_requests_per_window = (uint64_t)w->rate;
   call.max_concurrent = (uint64_t)w->concurrent;
   call.jitter_ms = (uint64_t)w->jitter_ms;
-  if (ff_create_quota_policy(cli->engine, &call, &result, &error) != FF_OK)
-    return cli_fail_about(cli, words[0], &error);
-  int code = answer(cli, "create_quota_policy", &result, words[0],
-                    result.outcome == FF_outcome_created
-                        ? "created"
-                        : "already exists and was not changed; use `ff quota set` to change it");
-  ff_clear(&result);
-  return code;
+  struct cli_reply reply = {
+      "already exists and was not changed; use `ff quota set` to change it",
+      FF_outcome_created, "created"};
+  return cli_apply(r->cli, "create_quota_policy", &call, r->words[0], reply);
 }
 
-static int set(struct cli *cli, char **words, const struct wishes *w) {
-  struct ff_error error = {0};
+static int set(const struct cli_request *r) {
+  const struct wishes *w = r->options;
   struct ff_update_quota_policy_args call = FF_ARGS(update_quota_policy);
-  struct ff_update_quota_policy_result result;
-  call.quota_policy_id = ff_text(words[0]);
+  call.quota_policy_id = ff_text(r->words[0]);
   call.window_seconds = (uint64_t)(w->window_ms / 1000);
   call.max_requests_per_window = (uint64_t)w->rate;
   call.max_concurrent = (uint64_t)w->concurrent;
   call.jitter_ms = (uint64_t)w->jitter_ms;
-  if (ff_update_quota_policy(cli->engine, &call, &result, &error) != FF_OK)
-    return cli_fail_about(cli, words[0], &error);
-  int code = answer(cli, "update_quota_policy", &result, words[0], "updated");
-  ff_clear(&result);
-  return code;
+  struct cli_reply reply = {"updated"};
+  return cli_apply(r->cli, "update_quota_policy", &call, r->words[0], reply);
 }
 
-static int delete(struct cli *cli, char **words, const struct wishes *w) {
-  struct ff_error error = {0};
+static int delete(const struct cli_request *r) {
   struct ff_delete_quota_policy_args call = FF_ARGS(delete_quota_policy);
-  struct ff_delete_quota_policy_result result;
-  (void)w;
-  call.quota_policy_id = ff_text(words[0]);
-  if (ff_delete_quota_policy(cli->engine, &call, &result, &error) != FF_OK)
-    return cli_fail_about(cli, words[0], &error);
-  int code = answer(cli, "delete_quota_policy", &result, words[0],
-                    result.outcome == FF_outcome_deleted ? "deleted" : "not found");
-  ff_clear(&result);
-  return code;
+  call.quota_policy_id = ff_text(r->words[0]);
+  struct cli_reply reply = {"not found", FF_outcome_deleted, "deleted"};
+  return cli_apply(r->cli, "delete_quota_policy", &call, r->words[0], reply);
 }
 
-static int get(struct cli *cli, char **words, const struct wishes *w) {
+static int get(const struct cli_request *r) {
   struct ff_error error = {0};
   struct ff_read_quota_policy_limits_args call = FF_ARGS(read_quota_policy_limits);
-  struct ff_read_quota_policy_limits_result r;
+  struct ff_read_quota_policy_limits_result result;
   char line[160], at[32];
   int code = CLI_OK;
-  (void)w;
-  call.quota_policy_id = ff_text(words[0]);
-  if (ff_read_quota_policy_limits(cli->engine, &call, &r, &error) != FF_OK)
-    return cli_fail_about(cli, words[0], &error);
-  if (r.outcome == FF_outcome_none) {
-    code = cli_error(CLI_MISSING, "quota %s was not found", words[0]);
-  } else if (cli->format != CLI_TABLE) {
-    (void)answer(cli, "read_quota_policy_limits", &r, words[0], NULL);
+  call.quota_policy_id = ff_text(r->words[0]);
+  if (ff_read_quota_policy_limits(r->cli->engine, &call, &result, &error) != FF_OK)
+    return cli_fail_about(r->cli, r->words[0], &error);
+  if (result.outcome == FF_outcome_none) {
+    code = cli_error(CLI_MISSING, "quota %s was not found", r->words[0]);
+  } else if (r->cli->format != CLI_TABLE) {
+    cli_print_json("read_quota_policy_limits", &result);
   } else {
-    cli_show(stdout, "quota", words[0]);
+    cli_show(stdout, "quota", r->words[0]);
     cli_show(stdout, "limits",
-             limits_line(r.max_requests_per_window, r.requests_per_window_seconds,
-                         r.active_concurrency_cap, line, sizeof(line)));
-    cli_show(stdout, "created", cli_time_text(r.created_at, at));
-    snprintf(line, sizeof(line), "%" PRIu64, r.active_concurrency);
+             limits_line(result.max_requests_per_window, result.requests_per_window_seconds,
+                         result.active_concurrency_cap, line, sizeof(line)));
+    cli_show(stdout, "created", cli_time_text(result.created_at, at));
+    snprintf(line, sizeof(line), "%" PRIu64, result.active_concurrency);
     cli_show(stdout, "running", line);
   }
-  ff_clear(&r);
+  ff_clear(&result);
   return code;
 }
 
-static int admit(struct cli *cli, char **words, const struct wishes *w) {
+static int admit(const struct cli_request *r) {
+  const struct wishes *w = r->options;
   struct ff_error error = {0};
   struct ff_check_admission_args call = FF_ARGS(check_admission);
-  struct ff_check_admission_result r;
+  struct ff_check_admission_result result;
   char text[120], span[32];
-  call.quota_policy_id = ff_text(words[0]);
-  call.execution_id = ff_text(words[1]);
+  call.quota_policy_id = ff_text(r->words[0]);
+  call.execution_id = ff_text(r->words[1]);
   call.dimension = w->dimension;
-  if (ff_check_admission(cli->engine, &call, &r, &error) != FF_OK)
-    return cli_fail_about(cli, words[0], &error);
-  bool admitted = r.outcome == FF_outcome_admitted || r.outcome == FF_outcome_already_admitted;
-  if (r.outcome == FF_outcome_rate_exceeded)
+  if (ff_check_admission(r->cli->engine, &call, &result, &error) != FF_OK)
+    return cli_fail_about(r->cli, r->words[0], &error);
+  bool admitted =
+      result.outcome == FF_outcome_admitted || result.outcome == FF_outcome_already_admitted;
+  if (result.outcome == FF_outcome_rate_exceeded)
     snprintf(text, sizeof(text), "rate_exceeded: retry in %s",
-             cli_span_text((int64_t)r.retry_after_ms, span));
+             cli_span_text((int64_t)result.retry_after_ms, span));
   else
-    snprintf(text, sizeof(text), "%s", ff_word(FF_WORD_outcome, r.outcome));
-  (void)answer(cli, "check_admission", &r, words[1], text);
-  ff_clear(&r);
+    snprintf(text, sizeof(text), "%s", ff_word(FF_WORD_outcome, result.outcome));
+  cli_print_outcome(r->cli, "check_admission", &result, r->words[1], text);
+  ff_clear(&result);
   return admitted ? CLI_OK : CLI_REFUSED;
 }
 
-static int release(struct cli *cli, char **words, const struct wishes *w) {
-  struct ff_error error = {0};
+static int release(const struct cli_request *r) {
   struct ff_release_admission_args call = FF_ARGS(release_admission);
-  struct ff_release_admission_result result;
-  (void)w;
-  call.quota_policy_id = ff_text(words[0]);
-  call.execution_id = ff_text(words[1]);
-  if (ff_release_admission(cli->engine, &call, &result, &error) != FF_OK)
-    return cli_fail_about(cli, words[0], &error);
-  int code = answer(cli, "release_admission", &result, words[1], "released");
-  ff_clear(&result);
-  return code;
+  call.quota_policy_id = ff_text(r->words[0]);
+  call.execution_id = ff_text(r->words[1]);
+  struct cli_reply reply = {"released", .subject = r->words[1]};
+  return cli_apply(r->cli, "release_admission", &call, r->words[0], reply);
 }
 
-static int list_pages(struct cli *cli, struct cli_table *table, struct cli_list *items) {
-  struct ff_error error = {0};
-  struct ff_list_quota_policies_args call = FF_ARGS(list_quota_policies);
-  struct ff_id cursor = {{0}};
-  call.limit = 1000;
-  do {
-    struct ff_list_quota_policies_result page;
-    call.cursor = ff_text(cursor.text);
-    if (ff_list_quota_policies(cli->engine, &call, &page, &error) != FF_OK)
-      return cli_fail(cli, &error);
-    for (size_t i = 0; i < page.quota_policies.count; i++) {
-      const struct ff_quota_entry *q = &page.quota_policies.items[i];
-      char line[160], running[24];
-      if (cli->format != CLI_TABLE) {
-        cli_list_item(items, cli_described("list_quota_policies", "quota_policies"), q);
-        continue;
-      }
-      snprintf(running, sizeof(running), "%" PRIu64, q->active_concurrency);
-      const char *cells[] = {q->quota_policy_id.text, running,
-                             limits_line(q->max_requests_per_window,
-                                         q->requests_per_window_seconds,
-                                         q->active_concurrency_cap, line, sizeof(line))};
-      cli_table_add(table, cells);
-    }
-    cli_str(page.next_cursor, cursor.text, sizeof(cursor.text));
-    ff_clear(&page);
-  } while (cursor.text[0]);
-  return CLI_OK;
+static void add_row(struct cli_table *table, const struct ff_quota_entry *q) {
+  char line[160], running[24];
+  snprintf(running, sizeof(running), "%" PRIu64, q->active_concurrency);
+  const char *cells[] = {q->quota_policy_id.text, running,
+                         limits_line(q->max_requests_per_window, q->requests_per_window_seconds,
+                                     q->active_concurrency_cap, line, sizeof(line))};
+  cli_table_add(table, cells);
 }
 
-static int list(struct cli *cli, char **words, const struct wishes *w) {
+static int list(const struct cli_request *r) {
   static const char *const headings[] = {"QUOTA", "RUNNING", "LIMITS"};
-  struct cli_table table = {0};
-  struct cli_list items;
-  (void)words, (void)w;
-  if (cli->format == CLI_TABLE) cli_table_init(&table, headings, CLI_COUNT(headings));
-  else cli_list_begin(&items, cli);
-  int code = list_pages(cli, &table, &items);
-  return cli_end_rows(cli, code, &table, &items, "quotas");
+  struct ff_list_quota_policies_args call = FF_ARGS(list_quota_policies);
+  struct cli_pager pager = {r->cli, "list_quota_policies", "quota_policies", &call};
+  call.limit = 1000;
+  cli_listing_begin(&pager, headings, CLI_COUNT(headings));
+  for (const struct ff_quota_entry *item; (item = cli_listing_next(&pager));)
+    add_row(&pager.table, item);
+  return cli_listing_end(&pager, "quotas");
 }
 
-static const struct action {
-  const char *name;
-  int words;
-  bool writes;
-  int (*run)(struct cli *, char **words, const struct wishes *);
-} actions[] = {
-    {"list", 0, false, list}, {"get", 1, false, get},    {"create", 1, true, create},
-    {"set", 1, true, set},    {"delete", 1, true, delete}, {"admit", 2, true, admit},
-    {"release", 2, true, release},
+static const struct cli_subcommand subcommands[] = {
+    {"list", 0, CLI_READ, list},
+    {"get", 1, CLI_READ, get},
+    {"create", 1, CLI_WRITE, create},
+    {"set", 1, CLI_WRITE, set},
+    {"delete", 1, CLI_WRITE, delete},
+    {"admit", 2, CLI_WRITE, admit},
+    {"release", 2, CLI_WRITE, release},
+    {NULL},
 };
 
-static int run_words(struct cli *cli, const struct cli_args *args, const struct wishes *w) {
-  const char *name = args->word_count ? args->words[0] : "list";
-  const struct action *a = NULL;
-  for (size_t i = 0; i < CLI_COUNT(actions); i++)
-    if (strcmp(actions[i].name, name) == 0) a = &actions[i];
-  int given = args->word_count ? args->word_count - 1 : 0;
-  if (!a) return cli_unknown_subcommand(cli, name);
-  if (given != a->words) return cli_usage(cli, "wrong number of arguments for `ff quota %s`", name);
-  int code = cli_open(cli, a->writes ? CLI_WRITE : CLI_READ);
-  return code == CLI_OK ? a->run(cli, args->words + 1, w) : code;
-}
-
-static int take(struct cli *cli, struct wishes *w, int option, const char *value) {
+static int parse_option(struct cli *cli, void *wishes, int option, const char *value) {
+  struct wishes *w = wishes;
   if (option == DIMENSION) {
     w->dimension = ff_text(value);
     return CLI_OK;
@@ -245,13 +180,8 @@ static int take(struct cli *cli, struct wishes *w, int option, const char *value
 }
 
 static int run_quota(struct cli *cli, int argc, char **argv) {
-  struct wishes w = {.window_ms = 60000};
-  struct cli_args args;
-  int option, code = CLI_OK;
-  cli_args_init(&args, cli, argc, argv);
-  while ((option = cli_args_next(&args)) >= 0)
-    if ((code = take(cli, &w, option, args.value)) != CLI_OK) return code;
-  return option == CLI_ARGS_END ? run_words(cli, &args, &w) : cli_args_stop(option);
+  struct cli_command command = {subcommands, parse_option};
+  return cli_run_subcommand(cli, argc, argv, command, &(struct wishes){.window_ms = 60000});
 }
 
 const struct cli_verb cli_verb_quota = {

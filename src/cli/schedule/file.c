@@ -8,6 +8,7 @@
 
 #include "cli/args.h"
 #include "cli/flow/file.h"
+#include "cli/operation.h"
 #include "cli/output/out.h"
 #include "cli/run/interpreter.h"
 #include "cli/input/text_file.h"
@@ -161,25 +162,16 @@ struct names {
 
 /* Of the same namespace; none is one, too. */
 static int find_gone(struct cli *cli, const struct plan *plan, struct names *gone) {
-  struct ff_error error = {0};
   struct ff_list_schedules_args call = FF_ARGS(list_schedules);
-  char cursor[600] = "";
+  struct cli_pager pager = {cli, "list_schedules", "schedules", &call};
   call.namespace_ = cli->namespace_ ? ff_text(cli->namespace_) : (struct ff_str){"", 0};
   call.limit = 1000;
-  do {
-    struct ff_list_schedules_result page;
-    call.cursor = ff_text(cursor);
-    if (ff_list_schedules(cli->engine, &call, &page, &error) != FF_OK) return cli_fail(cli, &error);
-    for (size_t i = 0; i < page.schedules.count; i++) {
-      const struct ff_schedule *s = &page.schedules.items[i];
-      if (!text_equal(s->source, plan->source) || has(plan, s->name)) continue;
-      gone->items = cli_grow(gone->items, (gone->count + 1) * sizeof(*gone->items));
-      gone->items[gone->count++] = cli_copy(s->name.ptr, s->name.len);
-    }
-    cli_str(page.next_cursor, cursor, sizeof(cursor));
-    ff_clear(&page);
-  } while (cursor[0]);
-  return CLI_OK;
+  for (const struct ff_schedule *s; (s = cli_pager_next(&pager));) {
+    if (!text_equal(s->source, plan->source) || has(plan, s->name)) continue;
+    gone->items = cli_grow(gone->items, (gone->count + 1) * sizeof(*gone->items));
+    gone->items[gone->count++] = cli_copy(s->name.ptr, s->name.len);
+  }
+  return cli_pager_end(&pager);
 }
 
 /* In a store of its own, which refuses what the real one would, before half of the file is applied. */

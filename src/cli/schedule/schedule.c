@@ -4,6 +4,7 @@
 #include "schedule.h"
 
 #include "cli/args.h"
+#include "cli/operation.h"
 #include "cli/output/out.h"
 #include "cli/output/run_details.h"
 #include "cli/output/style.h"
@@ -65,18 +66,6 @@ struct wishes {
   int64_t from_ms, until_ms, count; /* 0 = not given */
 };
 
-static int answer(const struct cli *cli, const char *operation, const void *result,
-                  const char *name, const char *text) {
-  if (cli->format == CLI_TABLE) {
-    char clean[300];
-    printf("%s  %s\n", cli_line(ff_text(name), clean, sizeof(clean)), text);
-    return CLI_OK;
-  }
-  cli_json_struct(stdout, ff_operation_find(ff_text(operation))->result, result);
-  putchar('\n');
-  return CLI_OK;
-}
-
 /* ---- put, delete ---- */
 
 int cli_schedule_put(struct cli *cli, const struct ff_put_schedule_args *args) {
@@ -90,9 +79,9 @@ int cli_schedule_put(struct cli *cli, const struct ff_put_schedule_args *args) {
                      : result.outcome == FF_outcome_updated ? "changed"
                                                             : "unchanged";
   snprintf(text, sizeof(text), "%s, next at %s", done, cli_time_text(result.next_at, at));
-  int code = answer(cli, "put_schedule", &result, name, text);
+  cli_print_outcome(cli, "put_schedule", &result, name, text);
   ff_clear(&result);
-  return code;
+  return CLI_OK;
 }
 
 static int put(struct cli *cli, char **words, struct wishes *w) {
@@ -104,17 +93,11 @@ static int put(struct cli *cli, char **words, struct wishes *w) {
 }
 
 int cli_schedule_delete(struct cli *cli, struct ff_str namespace_, const char *name) {
-  struct ff_error error = {0};
   struct ff_delete_schedule_args call = FF_ARGS(delete_schedule);
-  struct ff_delete_schedule_result result;
   call.namespace_ = namespace_;
   call.name = ff_text(name);
-  if (ff_delete_schedule(cli->engine, &call, &result, &error) != FF_OK)
-    return cli_fail_about(cli, name, &error);
-  int code = answer(cli, "delete_schedule", &result, name,
-                    result.outcome == FF_outcome_deleted ? "deleted" : "does not exist");
-  ff_clear(&result);
-  return code;
+  struct cli_reply reply = {"does not exist", FF_outcome_deleted, "deleted"};
+  return cli_apply(cli, "delete_schedule", &call, name, reply);
 }
 
 static int delete(struct cli *cli, char **words, struct wishes *w) {
@@ -175,7 +158,7 @@ static int get(struct cli *cli, char **words, struct wishes *w) {
   if (ff_get_schedule(cli->engine, &call, &r, &error) != FF_OK)
     return cli_fail_about(cli, words[0], &error);
   if (cli->format == CLI_TABLE) show(&r);
-  else (void)answer(cli, "get_schedule", &r, words[0], NULL);
+  else cli_print_json("get_schedule", &r);
   ff_clear(&r);
   return CLI_OK;
 }
@@ -213,72 +196,40 @@ static void add_row_for_people(struct cli *cli, struct cli_table *table,
   ff_clear(&run);
 }
 
-static int list_pages(struct cli *cli, struct cli_table *table, struct cli_list *items) {
-  struct ff_error error = {0};
-  struct ff_list_schedules_args call = FF_ARGS(list_schedules);
-  char cursor[600] = "";
-  call.namespace_ = ff_text(cli->namespace_);
-  call.limit = 1000;
-  do {
-    struct ff_list_schedules_result page;
-    call.cursor = ff_text(cursor);
-    if (ff_list_schedules(cli->engine, &call, &page, &error) != FF_OK) return cli_fail(cli, &error);
-    for (size_t i = 0; i < page.schedules.count; i++) {
-      const struct ff_schedule *s = &page.schedules.items[i];
-      if (cli_for_people()) add_row_for_people(cli, table, s);
-      else if (cli->format == CLI_TABLE) add_row(table, s);
-      else cli_list_item(items, cli_described("list_schedules", "schedules"), s);
-    }
-    cli_str(page.next_cursor, cursor, sizeof(cursor));
-    ff_clear(&page);
-  } while (cursor[0]);
-  return CLI_OK;
-}
-
 static int list(struct cli *cli, char **words, struct wishes *w) {
   static const char *const headings[] = {"SCHEDULE", "NEXT", "LAST", "TASK", "TIMES"};
-  struct cli_table table = {0};
-  struct cli_list items;
-  static const char *const shown[] = {"SCHEDULE", "NEXT",  "LAST", "STATUS",
-                                      "TASK",     "TIMES", "ZONE"};
+  static const char *const shown[] = {"SCHEDULE", "NEXT", "LAST", "STATUS", "TASK", "TIMES", "ZONE"};
+  struct ff_list_schedules_args call = FF_ARGS(list_schedules);
+  struct cli_pager pager = {cli, "list_schedules", "schedules", &call};
   (void)words, (void)w;
-  if (cli_for_people()) cli_table_init(&table, shown, CLI_COUNT(shown));
-  else if (cli->format == CLI_TABLE) cli_table_init(&table, headings, CLI_COUNT(headings));
-  else cli_list_begin(&items, cli);
-  int code = list_pages(cli, &table, &items);
-  return cli_end_rows(cli, code, &table, &items, "schedules");
+  call.namespace_ = ff_text(cli->namespace_);
+  call.limit = 1000;
+  if (cli_for_people()) cli_listing_begin(&pager, shown, CLI_COUNT(shown));
+  else cli_listing_begin(&pager, headings, CLI_COUNT(headings));
+  for (const struct ff_schedule *s; (s = cli_listing_next(&pager));)
+    if (cli_for_people()) add_row_for_people(cli, &pager.table, s);
+    else add_row(&pager.table, s);
+  return cli_listing_end(&pager, "schedules");
 }
 
 /* ---- pause, resume, run, backfill ---- */
 
 static int hold(struct cli *cli, char **words, struct wishes *w) {
-  struct ff_error error = {0};
   struct ff_pause_schedule_args call = FF_ARGS(pause_schedule);
-  struct ff_pause_schedule_result result;
   call.namespace_ = ff_text(cli->namespace_);
   call.name = ff_text(words[0]);
   call.note = ff_text(w->note);
-  if (ff_pause_schedule(cli->engine, &call, &result, &error) != FF_OK)
-    return cli_fail_about(cli, words[0], &error);
-  int code = answer(cli, "pause_schedule", &result, words[0],
-                    result.outcome == FF_outcome_updated ? "paused" : "already paused");
-  ff_clear(&result);
-  return code;
+  struct cli_reply reply = {"already paused", FF_outcome_updated, "paused"};
+  return cli_apply(cli, "pause_schedule", &call, words[0], reply);
 }
 
 static int resume(struct cli *cli, char **words, struct wishes *w) {
-  struct ff_error error = {0};
   struct ff_resume_schedule_args call = FF_ARGS(resume_schedule);
-  struct ff_resume_schedule_result result;
   call.namespace_ = ff_text(cli->namespace_);
   call.name = ff_text(words[0]);
   call.make_up = w->make_up;
-  if (ff_resume_schedule(cli->engine, &call, &result, &error) != FF_OK)
-    return cli_fail_about(cli, words[0], &error);
-  int code = answer(cli, "resume_schedule", &result, words[0],
-                    result.outcome == FF_outcome_resumed ? "resumed" : "was not paused");
-  ff_clear(&result);
-  return code;
+  struct cli_reply reply = {"was not paused", FF_outcome_resumed, "resumed"};
+  return cli_apply(cli, "resume_schedule", &call, words[0], reply);
 }
 
 static int run_now(struct cli *cli, char **words, struct wishes *w) {
@@ -291,7 +242,7 @@ static int run_now(struct cli *cli, char **words, struct wishes *w) {
   if (ff_run_schedule(cli->engine, &call, &result, &error) != FF_OK)
     return cli_fail_about(cli, words[0], &error);
   if (cli->format == CLI_TABLE) puts(cli_id(result.execution_id.text, (char[FF_ID_MAX]){0}));
-  else (void)answer(cli, "run_schedule", &result, words[0], NULL);
+  else cli_print_json("run_schedule", &result);
   ff_clear(&result);
   return CLI_OK;
 }
@@ -302,21 +253,14 @@ static int64_t time_back(const struct wishes *w, int option, int64_t ms) {
 }
 
 static int backfill(struct cli *cli, char **words, struct wishes *w) {
-  struct ff_error error = {0};
   struct ff_backfill_schedule_args call = FF_ARGS(backfill_schedule);
-  struct ff_backfill_schedule_result result;
   if (!(w->given & WITH(FROM))) return cli_usage(cli, "backfill expects --from WHEN");
   call.namespace_ = ff_text(cli->namespace_);
   call.name = ff_text(words[0]);
   call.from = time_back(w, FROM, w->from_ms);
   call.until = time_back(w, UNTIL, w->until_ms);
-  if (ff_backfill_schedule(cli->engine, &call, &result, &error) != FF_OK)
-    return cli_fail_about(cli, words[0], &error);
-  int code = answer(cli, "backfill_schedule", &result, words[0],
-                    "backfill accepted; its runs start one at a time unless the schedule is "
-                    "paused");
-  ff_clear(&result);
-  return code;
+  struct cli_reply reply = {"backfill accepted; its runs start one at a time unless the schedule is paused"};
+  return cli_apply(cli, "backfill_schedule", &call, words[0], reply);
 }
 
 /* ---- the verb ---- */
