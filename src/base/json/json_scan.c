@@ -56,8 +56,8 @@ static bool start_item(struct json_cursor *c, char opening, char closing) {
 }
 
 bool json_next_field(struct json_cursor *c, struct ff_str *key, struct ff_str *value) {
-  return start_item(c, '{', '}') && json_peek(c) == '"' && json_skip_value(c, key) && json_skip_colon(c) &&
-         json_skip_value(c, value);
+  return start_item(c, '{', '}') && json_peek(c) == '"' && json_skip_value(c, key) &&
+         json_skip_colon(c) && json_skip_value(c, value);
 }
 
 bool json_next_element(struct json_cursor *c, struct ff_str *value) {

@@ -144,8 +144,7 @@ static int list(const struct cli_request *r) {
   struct cli_pager pager = {r->cli, "list_limits", "limits", &call};
   call.limit = 1000;
   cli_listing_begin(&pager, headings, CLI_COUNT(headings));
-  for (const struct ff_limit *item; (item = cli_listing_next(&pager));)
-    add_row(&pager.table, item);
+  for (const struct ff_limit *item; (item = cli_listing_next(&pager));) add_row(&pager.table, item);
   return cli_listing_end(&pager, "limits");
 }
 
@@ -165,12 +164,9 @@ static int share(const struct cli_request *r) {
 /* ---- the verb ---- */
 
 static const struct cli_subcommand subcommands[] = {
-    {"list", 0, CLI_READ, list},
-    {"set", 1, CLI_WRITE, set},
-    {"update", 1, CLI_WRITE, update},
-    {"delete", 1, CLI_WRITE, delete},
-    {"share", 3, CLI_WRITE, share},
-    {NULL},
+    {"list", 0, CLI_READ, list},      {"set", 1, CLI_WRITE, set},
+    {"update", 1, CLI_WRITE, update}, {"delete", 1, CLI_WRITE, delete},
+    {"share", 3, CLI_WRITE, share},   {NULL},
 };
 
 static int validate(const struct cli_request *r) {

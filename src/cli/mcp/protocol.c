@@ -226,7 +226,8 @@ void mcp_handle_message(const struct mcp_server *server, struct ff_str message,
   struct request r = {.server = server, .out = response};
   struct json_error problem;
   struct ff_str value;
-  if (message.len <= MCP_MESSAGE_MAX && json_peek(&(struct json_cursor){.text = message}) < 0) return;
+  if (message.len <= MCP_MESSAGE_MAX && json_peek(&(struct json_cursor){.text = message}) < 0)
+    return;
   arena_init(&r.arena);
   /* An ID that precedes a syntax error lets the client fail that request instead of waiting. */
   struct ff_str id = find_field(&r, message, "id");

@@ -28,8 +28,7 @@ struct plan {
 /* ---- reading ---- */
 
 static bool take_text(struct run_reader *r, const struct json *m, struct ff_str *out) {
-  if (m->type != JSON_STRING && m->type != JSON_NUMBER)
-    return run_wrong_type(r, m, "a string");
+  if (m->type != JSON_STRING && m->type != JSON_NUMBER) return run_wrong_type(r, m, "a string");
   *out = m->text;
   return true;
 }
@@ -74,8 +73,10 @@ static bool take_member(struct run_reader *r, struct ff_put_schedule_args *s,
   struct ff_str payload = {0};
   if (text_equal_c(m->key, "times")) return take_text(r, m, &s->expression);
   if (text_equal_c(m->key, "zone")) return take_text(r, m, &s->zone);
-  if (text_equal_c(m->key, "task") || text_equal_c(m->key, "kind")) return take_text(r, m, &s->execution_kind);
-  if (text_equal_c(m->key, "queue") || text_equal_c(m->key, "lane")) return take_text(r, m, &s->lane_id);
+  if (text_equal_c(m->key, "task") || text_equal_c(m->key, "kind"))
+    return take_text(r, m, &s->execution_kind);
+  if (text_equal_c(m->key, "queue") || text_equal_c(m->key, "lane"))
+    return take_text(r, m, &s->lane_id);
   if (text_equal_c(m->key, "policy")) return take_text(r, m, &s->policy);
   if (text_equal_c(m->key, "tags")) return take_tags(r, m, &s->tags);
   if (text_equal_c(m->key, "jitter")) return take_jitter(r, m, &s->jitter_ms);
@@ -119,13 +120,12 @@ static void read_plan(struct run_reader *r, const struct cli *cli, bool json, st
   struct json_error error = {0};
   const struct json *schedules = NULL;
   const struct json *root = json ? cli_json_parse(&r->file->arena, r->text, r->len, &error)
-                               : cli_yaml_parse(&r->file->arena, r->text, r->len, &error);
+                                 : cli_yaml_parse(&r->file->arena, r->text, r->len, &error);
   if (!root) {
     run_wrong(r, error.offset, "%s", error.message);
     return;
   }
-  for (const struct json *m = root->type == JSON_OBJECT ? root->first : NULL; m;
-       m = m->next) {
+  for (const struct json *m = root->type == JSON_OBJECT ? root->first : NULL; m; m = m->next) {
     if (text_equal_c(m->key, "schedules")) schedules = m;
     else if (text_equal_c(m->key, "name")) take_text(r, m, &plan->source);
     else

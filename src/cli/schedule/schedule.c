@@ -198,7 +198,8 @@ static void add_row_for_people(struct cli *cli, struct cli_table *table,
 
 static int list(struct cli *cli, char **words, struct wishes *w) {
   static const char *const headings[] = {"SCHEDULE", "NEXT", "LAST", "TASK", "TIMES"};
-  static const char *const shown[] = {"SCHEDULE", "NEXT", "LAST", "STATUS", "TASK", "TIMES", "ZONE"};
+  static const char *const shown[] = {"SCHEDULE", "NEXT",  "LAST", "STATUS",
+                                      "TASK",     "TIMES", "ZONE"};
   struct ff_list_schedules_args call = FF_ARGS(list_schedules);
   struct cli_pager pager = {cli, "list_schedules", "schedules", &call};
   (void)words, (void)w;
@@ -259,7 +260,8 @@ static int backfill(struct cli *cli, char **words, struct wishes *w) {
   call.name = ff_text(words[0]);
   call.from = time_back(w, FROM, w->from_ms);
   call.until = time_back(w, UNTIL, w->until_ms);
-  struct cli_reply reply = {"backfill accepted; its runs start one at a time unless the schedule is paused"};
+  struct cli_reply reply = {
+      "backfill accepted; its runs start one at a time unless the schedule is paused"};
   return cli_apply(cli, "backfill_schedule", &call, words[0], reply);
 }
 
