@@ -62,6 +62,12 @@ void text_make_utf8(char *text) {
   }
 }
 
+struct ff_str text_cut(struct ff_str text, size_t max) {
+  size_t len = text.len < max ? text.len : max;
+  while (len && len < text.len && (text.ptr[len] & 0xc0) == 0x80) len--;
+  return text_of(text.ptr, len);
+}
+
 size_t text_edit_distance(struct ff_str a, struct ff_str b, bool swaps) {
   size_t rows[3][EDIT_DISTANCE_MAX_LEN + 1]; /* rows[i % 3][j]: i bytes of a against j bytes of b */
   if (b.len > EDIT_DISTANCE_MAX_LEN) return SIZE_MAX;

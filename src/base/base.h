@@ -39,6 +39,8 @@ bool text_equal_c(struct ff_str a, const char *b);
 bool text_is_utf8(struct ff_str t);
 /* Puts '?' for each octet of a NUL-terminated text that is not. */
 void text_make_utf8(char *text);
+/* At most `max` bytes from the start of the text, in whole UTF-8 characters. */
+struct ff_str text_cut(struct ff_str text, size_t max);
 #define EDIT_DISTANCE_MAX_LEN 40
 /* The fewest insertions, deletions and substitutions that turn a into b. With `swaps`, exchanging
  * two adjacent bytes is one edit too. SIZE_MAX if b is longer than EDIT_DISTANCE_MAX_LEN. */

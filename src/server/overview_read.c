@@ -8,6 +8,7 @@
 #include "flowfabric/flowfabric.h"
 #include "op/values.h"
 #include "server/overview.h"
+#include "wire/json_writer.h"
 #include "wire/runs.h"
 
 #include <stdlib.h>
@@ -163,9 +164,9 @@ static void put_failures(struct buffer *out, struct failed_kinds *all) {
     begin_item(out);
     buffer_append_c(out, "\"kind\":");
     json_write_text(out, f->kind);
-    run_write_text(out, "state", ff_text(ff_word(FF_WORD_public_state, f->state)));
+    write_text(out, "state", ff_text(ff_word(FF_WORD_public_state, f->state)));
     put_number(out, "count", f->count);
-    run_write_text(out, "last_error", f->last_error);
+    write_text(out, "last_error", f->last_error);
     put_number(out, "at", (uint64_t)f->last_at);
     buffer_append_char(out, '}');
   }
@@ -205,10 +206,10 @@ static bool read_failed(struct overview_parts *p, int64_t now_ms) {
 static void put_approval(struct buffer *out, struct ff_str id, struct ff_str kind,
                          struct ff_str name, struct ff_str question, int64_t since) {
   begin_item(out);
-  run_write_text(out, "id", id);
-  run_write_text(out, "kind", kind);
-  run_write_text(out, "name", name);
-  run_write_text(out, "question", question);
+  write_text(out, "id", id);
+  write_text(out, "kind", kind);
+  write_text(out, "name", name);
+  write_text(out, "question", question);
   put_number(out, "since", (uint64_t)since);
   buffer_append_char(out, '}');
 }
@@ -271,8 +272,8 @@ static bool read_approvals(struct overview_parts *p) {
 static void put_full(struct buffer *out, const char *kind, struct ff_str name, uint64_t used,
                      uint64_t limit) {
   begin_item(out);
-  run_write_text(out, "kind", ff_text(kind));
-  run_write_text(out, "name", name);
+  write_text(out, "kind", ff_text(kind));
+  write_text(out, "name", name);
   put_number(out, "used", used);
   put_number(out, "limit", limit);
 }
@@ -288,7 +289,7 @@ static void put_scope(struct buffer *out, const struct ff_budget_entry *b) {
   char scope[2 * 256 + 2];
   snprintf(scope, sizeof scope, TEXT_FMT "%s" TEXT_FMT, TEXT_ARG(b->scope_type),
            b->scope_type.len && b->scope_id.len ? " " : "", TEXT_ARG(b->scope_id));
-  run_write_text(out, "scope", ff_text(scope));
+  write_text(out, "scope", ff_text(scope));
 }
 
 static void put_budget(struct buffer *out, const struct ff_budget_entry *b) {
@@ -297,7 +298,7 @@ static void put_budget(struct buffer *out, const struct ff_budget_entry *b) {
     uint64_t used = used_of(b, l->dimension);
     if (!l->hard_limit || used < l->hard_limit) continue;
     put_full(out, "budget", ff_text(b->budget_id.text), used, l->hard_limit);
-    run_write_text(out, "dimension", l->dimension);
+    write_text(out, "dimension", l->dimension);
     put_scope(out, b);
     buffer_append_char(out, '}');
   }
@@ -326,8 +327,8 @@ static void put_limit(struct buffer *out, const struct ff_limit *l, const struct
            running ? bounds->max_running
            : open  ? bounds->max_open
                    : 0);
-  run_write_text(out, "dimension", ff_text(running ? "running" : open ? "open" : "starts"));
-  run_write_text(out, "per", running || open ? (struct ff_str){NULL, 0} : bounds->per);
+  write_text(out, "dimension", ff_text(running ? "running" : open ? "open" : "starts"));
+  write_text(out, "per", running || open ? (struct ff_str){NULL, 0} : bounds->per);
   if (l->room_at) put_number(out, "room_at", (uint64_t)l->room_at);
   buffer_append_char(out, '}');
 }
@@ -355,7 +356,7 @@ static void put_quota(struct buffer *out, const struct ff_quota_entry *q, int64_
   if (!running && !room_at) return;
   put_full(out, "quota", ff_text(q->quota_policy_id.text), running ? q->active_concurrency : rate,
            running ? cap : rate);
-  run_write_text(out, "dimension", ff_text(running ? "running" : "starts"));
+  write_text(out, "dimension", ff_text(running ? "running" : "starts"));
   if (!running) put_number(out, "room_at", (uint64_t)room_at);
   buffer_append_char(out, '}');
 }
@@ -418,9 +419,9 @@ static const struct skipped_schedule *known_skip(const struct overview_parts *p,
 static void put_schedule(struct buffer *out, const struct ff_schedule *s,
                          const struct skipped_schedule *skip) {
   begin_item(out);
-  run_write_text(out, "name", s->name);
-  run_write_text(out, "namespace", s->namespace_);
-  run_write_text(out, "reason", ff_text(skip->reason));
+  write_text(out, "name", s->name);
+  write_text(out, "namespace", s->namespace_);
+  write_text(out, "reason", ff_text(skip->reason));
   put_number(out, "at", (uint64_t)skip->at);
   buffer_append_char(out, '}');
 }

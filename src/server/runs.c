@@ -13,6 +13,7 @@
 #include "flowfabric/flowfabric.h"
 #include "op/values.h"
 #include "server/impl.h"
+#include "wire/json_writer.h"
 #include "wire/runs.h"
 
 #include <stdlib.h>
@@ -387,7 +388,7 @@ void runs_answered(struct connection *c, const struct exchange *x) {
     case WAITING: describe(c); break;
     case DESCRIBING: described(c, result); break;
     case EXPLAINING:
-      run_write_text(&c->run->body, "why", ((const struct ff_why_result *)result)->sentence);
+      write_text(&c->run->body, "why", ((const struct ff_why_result *)result)->sentence);
       end(c);
       break;
   }

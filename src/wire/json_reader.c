@@ -37,11 +37,7 @@ static bool next_item(struct reader *r, char closing, bool first) {
 /* ---- misfits ---- */
 
 /* How much of a value an error shows, in whole UTF-8 characters. */
-static int shown_length(struct ff_str value) {
-  size_t len = value.len < SHOWN_MAX ? value.len : SHOWN_MAX;
-  while (len && len < value.len && (value.ptr[len] & 0xc0) == 0x80) len--;
-  return (int)len;
-}
+static int shown_length(struct ff_str value) { return (int)text_cut(value, SHOWN_MAX).len; }
 
 static void reject(struct reader *r, const char *format, ...) __attribute__((format(printf, 2, 3)));
 static void reject(struct reader *r, const char *format, ...) {

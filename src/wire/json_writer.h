@@ -48,4 +48,16 @@ static inline void write_item(struct buffer *out) {
   if (out->ptr[out->len - 1] != '[') buffer_append_char(out, ',');
 }
 
+static inline void write_tags(struct buffer *out, struct ff_pairs tags) {
+  if (!tags.count) return;
+  write_open(out, "tags", '{');
+  for (size_t i = 0; i < tags.count; i++) {
+    if (i) buffer_append_char(out, ',');
+    json_write_text(out, tags.items[i].key);
+    buffer_append_char(out, ':');
+    json_write_text(out, tags.items[i].value);
+  }
+  buffer_append_char(out, '}');
+}
+
 #endif

@@ -83,7 +83,6 @@ void run_write_begin(struct buffer *, struct ff_str execution_id, int public_sta
 void run_write_created(struct buffer *, bool created);
 /* Everything but the input, the result and `why`. */
 void run_write_details(struct buffer *, const struct ff_execution *, const struct ff_run_details *);
-void run_write_text(struct buffer *, const char *name, struct ff_str); /* nothing when it is absent or empty */
 /* `input` and `result`: JSON as it is written, or text, or `…_base64`. plain: what has no encoding is text. */
 void run_write_input(struct buffer *, struct ff_bytes, struct ff_str encoding);
 void run_write_result(struct buffer *, struct ff_bytes, struct ff_str encoding, bool plain);

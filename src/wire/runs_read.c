@@ -43,11 +43,7 @@ static bool refuse(const struct reading *r, struct ff_str field, const char *for
 }
 
 /* How much of a value an error shows, in whole UTF-8 characters. */
-static int shown_length(struct ff_str value) {
-  size_t len = value.len < SHOWN_MAX ? value.len : SHOWN_MAX;
-  while (len && len < value.len && (value.ptr[len] & 0xc0) == 0x80) len--;
-  return (int)len;
-}
+static int shown_length(struct ff_str value) { return (int)text_cut(value, SHOWN_MAX).len; }
 
 static bool reject_type(const struct reading *r, const struct run_member *m, const char *expected,
                         struct ff_str raw) {

@@ -4,27 +4,9 @@
 #include "base/ids/ids.h"
 #include "base/json/json_scan.h"
 #include "op/values.h"
+#include "wire/json_writer.h"
 #include "wire/original_error.h"
 #include "wire/runs.h"
-
-static void put_name(struct buffer *out, const char *name) {
-  if (out->ptr[out->len - 1] != '{') buffer_append_char(out, ',');
-  buffer_append_char(out, '"');
-  buffer_append_c(out, name);
-  buffer_append_c(out, "\":");
-}
-
-void run_write_text(struct buffer *out, const char *name, struct ff_str text) {
-  if (!text.len) return;
-  put_name(out, name);
-  json_write_text(out, text);
-}
-
-static void put_number(struct buffer *out, const char *name, uint64_t number) {
-  if (!number) return;
-  put_name(out, name);
-  buffer_append_u64(out, number);
-}
 
 void run_write_id(struct buffer *out, const char *name, struct ff_str text) {
   struct exec_id id;
@@ -32,14 +14,14 @@ void run_write_id(struct buffer *out, const char *name, struct ff_str text) {
   if (!text.len) return;
   INVARIANT(exec_id_parse(text, name, UINT16_MAX + 1, &id, NULL) == FF_OK);
   exec_id_format_plain(id, &plain);
-  run_write_text(out, name, ff_text(plain.text));
+  write_text(out, name, ff_text(plain.text));
 }
 
 void run_write_begin(struct buffer *out, struct ff_str execution_id, int public_state, int status) {
   buffer_append_char(out, '{');
   run_write_id(out, "id", execution_id);
-  run_write_text(out, "state", ff_text(ff_word(FF_WORD_public_state, public_state)));
-  if (status) run_write_text(out, "status", ff_text(ff_word(FF_WORD_run_status, status)));
+  write_text(out, "state", ff_text(ff_word(FF_WORD_public_state, public_state)));
+  if (status) write_text(out, "status", ff_text(ff_word(FF_WORD_run_status, status)));
 }
 
 void run_write_created(struct buffer *out, bool created) {
@@ -47,24 +29,19 @@ void run_write_created(struct buffer *out, bool created) {
 }
 
 static void put_time(struct buffer *out, const char *name, int64_t at) {
-  if (at > 0) put_number(out, name, (uint64_t)at);
-}
-
-static void open_object(struct buffer *out, const char *name) {
-  put_name(out, name);
-  buffer_append_char(out, '{');
+  if (at > 0) write_number(out, name, (uint64_t)at);
 }
 
 static void put_error(struct buffer *out, struct ff_str type, struct ff_str message,
                       struct ff_str details) {
   struct ff_str json;
   if (!type.len && !message.len) return;
-  open_object(out, "error");
-  run_write_text(out, "type", type);
-  run_write_text(out, "message", message);
+  write_open(out, "error", '{');
+  write_text(out, "type", type);
+  write_text(out, "message", message);
   original_error_write(out, type, message);
   if (details.len && json_scan_all(details, &json, NULL)) {
-    put_name(out, "details");
+    write_name(out, "details");
     buffer_append_text(out, json);
   }
   buffer_append_char(out, '}');
@@ -102,13 +79,13 @@ static void put_payload(struct buffer *out, const char *name, const char *name_o
   if (!payload.ptr || (!payload.len && !encoding.len)) return;
   if (encoding.len) plain = run_is_plain(encoding);
   if (!plain && json_scan_all(text, &value, NULL)) {
-    put_name(out, name);
+    write_name(out, name);
     buffer_append_text(out, value);
   } else if (is_text(text)) {
-    put_name(out, name_of_text);
+    write_name(out, name_of_text);
     json_write_text(out, text);
   } else {
-    put_name(out, name);
+    write_name(out, name);
     out->len -= 2; /* its quote and colon */
     buffer_append_c(out, "_base64\":\"");
     base64_append(out, payload);
@@ -133,40 +110,28 @@ static void put_reason(struct buffer *out, const struct ff_execution *x) {
   if (!said.len) said = x->cancellation_reason;
   if (!said.len) said = x->failure_category;
   if (!said.len) said = x->blocking_detail;
-  run_write_text(out, "reason", said);
+  write_text(out, "reason", said);
 }
 
 /* ---- runs ---- */
 
-static void put_tags(struct buffer *out, struct ff_pairs tags) {
-  if (!tags.count) return;
-  open_object(out, "tags");
-  for (size_t i = 0; i < tags.count; i++) {
-    if (i) buffer_append_char(out, ',');
-    json_write_text(out, tags.items[i].key);
-    buffer_append_char(out, ':');
-    json_write_text(out, tags.items[i].value);
-  }
-  buffer_append_char(out, '}');
-}
-
 static void put_progress(struct buffer *out, const struct ff_execution *x) {
   if (!x->has_progress && !x->progress_message.len) return;
-  open_object(out, "progress");
+  write_open(out, "progress", '{');
   if (x->has_progress) buffer_printf(out, "\"percent\":%u", x->progress_percent);
-  run_write_text(out, "message", x->progress_message);
+  write_text(out, "message", x->progress_message);
   buffer_append_char(out, '}');
 }
 
 static void put_approvals(struct buffer *out, struct ff_pending_approvals approvals) {
   if (!approvals.count) return;
-  put_name(out, "approvals");
+  write_name(out, "approvals");
   for (size_t i = 0; i < approvals.count; i++) {
     const struct ff_pending_approval *approval = &approvals.items[i];
     buffer_append_c(out, i ? ",{" : "[{");
-    run_write_text(out, "name", approval->name);
-    run_write_text(out, "key", approval->key);
-    run_write_text(out, "question", approval->question);
+    write_text(out, "name", approval->name);
+    write_text(out, "key", approval->key);
+    write_text(out, "question", approval->question);
     put_time(out, "asked_at", approval->asked_at);
     put_time(out, "due_at", approval->due_at);
     buffer_append_char(out, '}');
@@ -176,16 +141,16 @@ static void put_approvals(struct buffer *out, struct ff_pending_approvals approv
 
 void run_write_details(struct buffer *out, const struct ff_execution *x,
                        const struct ff_run_details *details) {
-  run_write_text(out, "task", x->execution_kind);
-  run_write_text(out, "queue", details->queue);
-  run_write_text(out, "kind", x->execution_kind);
-  run_write_text(out, "key", details->key);
-  put_tags(out, x->tags);
-  put_name(out, "attempt");
+  write_text(out, "task", x->execution_kind);
+  write_text(out, "queue", details->queue);
+  write_text(out, "kind", x->execution_kind);
+  write_text(out, "key", details->key);
+  write_tags(out, x->tags);
+  write_name(out, "attempt");
   buffer_append_u64(out, x->current_attempt_index);
   run_write_id(out, "parent", ff_text(details->parent.text));
-  run_write_text(out, "definition", details->definition);
-  run_write_text(out, "trace", details->trace);
+  write_text(out, "definition", details->definition);
+  write_text(out, "trace", details->trace);
   put_progress(out, x);
   put_approvals(out, details->approvals);
   put_time(out, "created_at", x->created_at);
@@ -195,11 +160,11 @@ void run_write_details(struct buffer *out, const struct ff_execution *x,
   put_error(out, details->error_type, details->error_message, details->error_details);
   put_reason(out, x);
   run_write_cause(out, details);
-  put_number(out, "max_attempts", details->max_attempts);
-  run_write_text(out, "throttled_by", details->throttled_by);
-  put_number(out, "child_count", details->child_count);
-  run_write_text(out, "flow", ff_text(x->flow_id.text));
-  put_number(out, "priority", x->priority > 0 ? (uint64_t)x->priority : 0);
+  write_number(out, "max_attempts", details->max_attempts);
+  write_text(out, "throttled_by", details->throttled_by);
+  write_number(out, "child_count", details->child_count);
+  write_text(out, "flow", ff_text(x->flow_id.text));
+  write_number(out, "priority", x->priority > 0 ? (uint64_t)x->priority : 0);
 }
 
 /* The engine's `TIME:ID` as `TIME_ID` with the plain id, which needs no escaping in a URL or a shell. */
@@ -271,22 +236,22 @@ static const char *step_status(const struct ff_step *s, const struct ff_step_det
 static void put_step(struct buffer *out, const struct ff_step *s,
                      const struct ff_step_detail *detail) {
   buffer_append_char(out, '{');
-  run_write_text(out, "name", s->name);
-  run_write_text(out, "key", s->key);
-  run_write_text(out, "state", ff_text(ff_word(FF_WORD_step_state, s->state)));
+  write_text(out, "name", s->name);
+  write_text(out, "key", s->key);
+  write_text(out, "state", ff_text(ff_word(FF_WORD_step_state, s->state)));
   put_payload(out, "result", "result", s->result, s->result_encoding, false);
-  if (!s->result.ptr) put_number(out, "result_size", s->result_size);
-  run_write_text(out, "reason", s->reason);
-  put_number(out, "tries", s->tries);
-  run_write_text(out, "signal", s->signal);
-  run_write_text(out, "question", s->question);
-  run_write_text(out, "by", s->sender);
-  run_write_text(out, "comment", detail->comment);
+  if (!s->result.ptr) write_number(out, "result_size", s->result_size);
+  write_text(out, "reason", s->reason);
+  write_number(out, "tries", s->tries);
+  write_text(out, "signal", s->signal);
+  write_text(out, "question", s->question);
+  write_text(out, "by", s->sender);
+  write_text(out, "comment", detail->comment);
   run_write_id(out, "child", ff_text(s->child_execution_id.text));
-  run_write_text(out, "kind", ff_text(step_kind(s)));
-  run_write_text(out, "status", ff_text(step_status(s, detail)));
-  put_number(out, "attempts", s->tries);
-  put_number(out, "seq", s->saved);
+  write_text(out, "kind", ff_text(step_kind(s)));
+  write_text(out, "status", ff_text(step_status(s, detail)));
+  write_number(out, "attempts", s->tries);
+  write_number(out, "seq", s->saved);
   put_error(out, s->category, s->reason, detail->error_details);
   put_time(out, "started_at", s->began_at);
   put_time(out, "finished_at", s->ended_at);

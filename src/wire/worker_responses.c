@@ -113,18 +113,6 @@ static void write_history_fields(struct buffer *out, const struct ff_history *hi
 
 /* ---- claimed runs ---- */
 
-static void write_tags(struct buffer *out, struct ff_pairs tags) {
-  if (!tags.count) return;
-  write_open(out, "tags", '{');
-  for (size_t i = 0; i < tags.count; i++) {
-    if (i) buffer_append_char(out, ',');
-    json_write_text(out, tags.items[i].key);
-    buffer_append_char(out, ':');
-    json_write_text(out, tags.items[i].value);
-  }
-  buffer_append_char(out, '}');
-}
-
 static void write_run(struct buffer *out, const struct ff_invocation *run) {
   const struct ff_task *task = &run->task;
   buffer_append_char(out, '{');

@@ -366,6 +366,45 @@ static void scanning_takes_any_depth_and_changes_nothing(void **state) {
   assert_false(is_scanned(TEXT_LIT("1 2"), &value));
 }
 
+static void fields_and_elements_are_iterated(void **state) {
+  struct json_cursor object = {.text = TEXT_LIT(" { \"a\" : [ 1 , {} ] , 2 : 3}")};
+  struct ff_str key, value;
+  (void)state;
+  assert_true(json_next_field(&object, &key, &value) && text_equal_c(key, "\"a\""));
+  struct json_cursor array = {.text = value}, not_object = array;
+  assert_false(json_next_field(&object, &key, &value));
+  assert_false(json_next_field(&not_object, &key, &value));
+  assert_true(json_next_element(&array, &value) && text_equal_c(value, "1"));
+  assert_true(json_next_element(&array, &value) && text_equal_c(value, "{}"));
+  assert_false(json_next_element(&array, &value));
+}
+
+static void tighter_limits_are_exact(void **state) {
+  static const struct {
+    const char *text;
+    enum json_problem problem;
+    size_t offset;
+  } rows[] = {{"[1]"},
+              {"[[]]"},
+              {"[[1]]", JSON_TOO_DEEP, 2},
+              {"[1,2,3]"},
+              {"{\"a\":1,\"b\":2}"},
+              {"{\"a\":1,\"b\":2,\"c\":3}", JSON_TOO_MANY_FIELDS, 13},
+              {"{\"a\":1, \"a\":?", JSON_DUPLICATE_KEY, 8}};
+  const struct json_options limits = {.max_levels = 2, .max_fields = 2};
+  size_t i = 0;
+  (void)state;
+  for (; i < ARRAY_LEN(rows); i++) {
+    const struct json *value;
+    struct json_error error = {0};
+    bool parsed = json_parse_with(ff_text(rows[i].text), limits, &arena, &value, &error);
+    assert_int_equal(parsed, !rows[i].problem);
+    assert_int_equal(error.problem, rows[i].problem);
+    assert_int_equal(error.offset, rows[i].offset);
+  }
+  assert_int_equal(i, 7);
+}
+
 static int close_arena(void **state) {
   (void)state;
   arena_fini(&arena);
@@ -393,6 +432,8 @@ int main(void) {
       JSON_TEST(every_place_of_a_text_is_looked_at),
       JSON_TEST(scanning_agrees_with_reading),
       JSON_TEST(scanning_takes_any_depth_and_changes_nothing),
+      JSON_TEST(fields_and_elements_are_iterated),
+      JSON_TEST(tighter_limits_are_exact),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

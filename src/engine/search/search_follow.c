@@ -60,9 +60,7 @@ static bool is_secret(struct ff_pairs tags) {
 }
 
 static void put_payload(struct ff_bytes payload, struct buffer *out) {
-  struct ff_str text = {payload.ptr, payload.len < TEXT_MAX ? payload.len : TEXT_MAX};
-  while (text.len < payload.len && text.len && (text.ptr[text.len] & 0xc0) == 0x80) text.len--;
-  words_fold(text, out);
+  words_fold(text_cut(text_of(payload.ptr, payload.len), TEXT_MAX), out);
 }
 
 /* What lies in records of its own, in the order of the rows that have any. */

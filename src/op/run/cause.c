@@ -9,12 +9,6 @@
 enum { SUMMARY_MAX_BYTES = 300 };
 #define STEP_FAILED "StepFailed"
 
-struct ff_str text_cut(struct ff_str text, size_t max) {
-  size_t len = text.len < max ? text.len : max;
-  while (len && len < text.len && (text.ptr[len] & 0xc0) == 0x80) len--;
-  return text_of(text.ptr, len);
-}
-
 struct ff_str error_summary(struct ff_str message) {
   const char *end = message.len ? memchr(message.ptr, '\n', message.len) : NULL;
   if (end) message.len = (size_t)(end - message.ptr);

@@ -11,8 +11,6 @@
 
 #define THROTTLED_BY_LIMIT "throttled by limit " /* starts the blocking_detail of a run whose step is throttled */
 
-/* At most `max` bytes, in whole UTF-8 characters. */
-struct ff_str text_cut(struct ff_str, size_t max);
 /* The first line of an error message, up to 300 bytes. */
 struct ff_str error_summary(struct ff_str message);
 
