@@ -476,14 +476,6 @@ enum ff_rc engine_stats_run(struct engine *, const void *args, void *result,
 enum ff_rc doctor_run(struct engine *, const void *args, void *result, struct ff_error *) MUST_USE;
 enum ff_rc ping_run(struct engine *, const void *args, void *result, struct ff_error *) MUST_USE;
 
-/* ---- flow_repair.c ---- */
-enum ff_rc cascade_completion_run(struct engine *, const void *args, void *result,
-                                  struct ff_error *) MUST_USE;
-enum ff_rc drain_sibling_cancel_group_run(struct engine *, const void *args, void *result,
-                                          struct ff_error *) MUST_USE;
-enum ff_rc reconcile_execution_index_run(struct engine *, const void *args, void *result,
-                                         struct ff_error *) MUST_USE;
-
 /* ---- cancel_flow.c ---- */
 /* One step as a transaction of its own. *out: its result, without texts and lists. */
 enum ff_rc run_step(struct engine *, enum op_id, const void *args, void *out,

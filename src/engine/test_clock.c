@@ -212,16 +212,17 @@ static bool next_to_renew(struct test_clock *c, int64_t until, struct held *out)
 }
 
 static void renew(struct engine *e, struct test_clock *c, const struct held *held) {
-  struct ff_renew_lease_args args = FF_ARGS(renew_lease);
-  struct ff_renew_lease_result result;
-  struct ff_id execution, lease, attempt;
-  exec_id_format(held->execution, &execution);
-  uuid_format_id(held->lease_id, &lease);
-  uuid_format_id(held->attempt_id, &attempt);
-  args.execution_id = ff_text(execution.text);
-  args.fence = (struct ff_fence){ff_text(lease.text), held->epoch, ff_text(attempt.text)};
-  args.lease_ttl_ms = (uint64_t)(c->target - c->now + held->ttl_ms);
-  bool renewed = run_step(e, OP_renew_lease, &args, &result, NULL) == FF_OK;
+  struct ff_renew_args args = FF_ARGS(renew);
+  struct ff_renew_result result;
+  struct handle_body lease = {.execution = held->execution,
+                              .attempt_id = held->attempt_id,
+                              .lease_id = held->lease_id,
+                              .lease_epoch = held->epoch,
+                              .lease_ttl_ms = (uint64_t)(c->target - c->now + held->ttl_ms),
+                              .lane_id = TEXT_LIT("default"), /* renew ignores these two */
+                              .worker_instance_id = TEXT_LIT("")};
+  handle_encode(&lease, e->config.backend, FF_handle_kind_fresh, &args.handle);
+  bool renewed = run_step(e, OP_renew, &args, &result, NULL) == FF_OK;
   pthread_mutex_lock(&c->lock);
   struct held *h = held_find(c, held->execution);
   if (h && h->epoch == held->epoch)

@@ -1,12 +1,8 @@
 /*
  * Defining, changing, resetting and reading budgets: create_budget, update_budget_limits,
- * reset_budget, get_budget_status, read_budget_usage_and_limits, reconcile_budget_counters.
+ * reset_budget, get_budget_status, read_budget_usage_and_limits.
  */
 #include "op/budget/budget.h"
-
-#define RECONCILE_MAX 1000
-
-
 
 enum ff_rc budget_prepare_id(const struct op_config *config, const void *args, void *prep,
                              struct arena *arena, struct ff_error *e) {
@@ -295,55 +291,3 @@ static enum ff_rc limits_run(struct tx *tx, const void *args, const void *prep, 
 
 const struct op_code op_code_read_budget_usage_and_limits = {
     sizeof(struct budget), budget_prepare_id, budget_declare_prepared, limits_run};
-
-/* ---- reconcile_budget_counters ---- */
-
-static enum ff_rc reconcile_prepare(const struct op_config *config, const void *args, void *prep,
-                                    struct arena *arena, struct ff_error *e) {
-  const struct ff_reconcile_budget_counters_args *a = args;
-  struct budget *from = prep;
-  (void)arena;
-  TRY(partition_parse_family(a->partition, "partition", "b", config->budget_partitions,
-                             &from->partition, e));
-  if (!text_nonempty(a->cursor)) return FF_OK;
-  return own_uuid_parse(a->cursor, "cursor", &from->budget_id, e);
-}
-
-static void reconcile_declare(struct declare *d, const void *args, const void *prep) {
-  const struct budget *from = prep;
-  (void)args;
-  declare_scan(d, INDEX_budget_by_id, from, !uuid_is_nil(from->budget_id), RECONCILE_MAX + 1);
-}
-
-static enum ff_rc reconcile_run(struct tx *tx, const void *args, const void *prep, void *result,
-                                struct ff_error *e) {
-  const struct budget *from = prep, *last = NULL;
-  struct ff_reconcile_budget_counters_result *r = result;
-  struct tx_scan scan;
-  (void)args, (void)e;
-  TRY(tx_scan_open(tx, INDEX_budget_by_id, from, !uuid_is_nil(from->budget_id), RECONCILE_MAX + 1,
-                   &scan));
-  for (uint32_t seen = 0;; seen++) {
-    const void *record = NULL;
-    struct budget_dimensions d;
-    TRY(tx_scan_next(&scan, &record));
-    if (!record) return FF_OK;
-    if (seen == RECONCILE_MAX) break;
-    last = record;
-    if (last->reset_interval_ms) continue;
-    if (budget_decode(last, tx_arena(tx), &d, NULL) != FF_OK) {
-      r->errors++;
-      continue;
-    }
-    bool breached = false;
-    for (uint32_t i = 0; i < d.count; i++)
-      breached |= d.items[i].hard && d.items[i].usage > d.items[i].hard;
-    if (breached != (last->breached_at != 0)) budget_store(tx, tx_edit_budget(tx, last), &d, false);
-    r->processed++;
-  }
-  uuid_format_id(last->budget_id, &r->next_cursor);
-  return FF_OK;
-}
-
-const struct op_code op_code_reconcile_budget_counters = {
-    sizeof(struct budget), reconcile_prepare, reconcile_declare, reconcile_run};

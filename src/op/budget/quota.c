@@ -8,7 +8,7 @@
 
 #include "op/claim/admission.h"
 #include "op/claim/candidates.h"
-#include "op/claim/grant.h"
+#include "op/execution/execution.h"
 
 enum {
   SLOTS_AT_ONCE = 64,     /* looked at by one refusal */

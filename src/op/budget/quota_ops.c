@@ -1,11 +1,9 @@
 /*
  * The operations on quotas: create_quota_policy, update_quota_policy, delete_quota_policy,
- * check_admission, release_admission, read_quota_policy_limits, reconcile_quota_counters,
- * and the steps of the due loop.
+ * check_admission, release_admission, read_quota_policy_limits, and the steps of the due loop.
  */
 #include "op/budget/quota.h"
 
-enum { RECONCILE_MAX = 100, RECOUNT_MAX = 10000 };
 #define NUMBER_MAX ((uint64_t)1 << 53)
 
 /* ---- arguments that begin with `size, quota_policy_id` ---- */
@@ -238,75 +236,6 @@ static enum ff_rc read_run(struct tx *tx, const void *args, const void *prep, vo
 
 const struct op_code op_code_read_quota_policy_limits = {sizeof(struct quota), prepare_id,
                                                          declare_quota, read_run};
-
-/* ---- reconcile_quota_counters ---- */
-
-static enum ff_rc reconcile_prepare(const struct op_config *config, const void *args, void *prep,
-                                    struct arena *arena, struct ff_error *e) {
-  const struct ff_reconcile_quota_counters_args *a = args;
-  struct quota *from = prep;
-  (void)arena;
-  TRY(partition_parse_family(a->partition, "partition", "q", config->quota_partitions,
-                             &from->partition, e));
-  if (!text_nonempty(a->cursor)) return FF_OK;
-  return own_uuid_parse(a->cursor, "cursor", &from->quota_policy_id, e);
-}
-
-static void reconcile_declare(struct declare *d, const void *args, const void *prep) {
-  const struct quota *from = prep;
-  (void)args;
-  declare_scan(d, INDEX_quota_by_id, from, !uuid_is_nil(from->quota_policy_id),
-               RECONCILE_MAX + 1);
-}
-
-/* A policy with more admissions than can be counted at once counts as right. */
-static enum ff_rc recount(struct tx *tx, const struct quota *q, bool *right) {
-  struct quota_admission from = {.partition = q->partition, .quota_policy_id = q->quota_policy_id};
-  struct tx_scan scan;
-  uint64_t slots = 0;
-  TRY(tx_scan_open(tx, INDEX_quota_admission_by_policy, &from, false, 64, &scan));
-  for (uint32_t seen = 0; seen < RECOUNT_MAX; seen++) {
-    const void *record = NULL;
-    TRY(tx_scan_next(&scan, &record));
-    if (!record) {
-      *right = slots == q->active_concurrency;
-      return FF_OK;
-    }
-    slots += ((const struct quota_admission *)record)->holds_slot;
-  }
-  *right = true;
-  return FF_OK;
-}
-
-static enum ff_rc reconcile_run(struct tx *tx, const void *args, const void *prep, void *result,
-                                struct ff_error *e) {
-  const struct quota *from = prep, *last = NULL;
-  struct ff_reconcile_quota_counters_result *r = result;
-  struct tx_scan scan;
-  enum ff_rc worst = FF_OK;
-  (void)args, (void)e;
-  TRY(tx_scan_open(tx, INDEX_quota_by_id, from, !uuid_is_nil(from->quota_policy_id),
-                   RECONCILE_MAX + 1, &scan));
-  for (uint32_t seen = 0;; seen++) {
-    const void *record = NULL;
-    bool right = true;
-    TRY(tx_scan_next(&scan, &record));
-    if (!record) return worst;
-    if (seen == RECONCILE_MAX) break;
-    last = record;
-    enum ff_rc rc = recount(tx, last, &right);
-    if (rc == FF_OK && last->next_due_at && last->next_due_at <= tx_now(tx))
-      rc = quota_settle(tx, last);
-    if (rc != FF_OK) worst = rc; /* the others ask for what they need in the same round */
-    r->errors += !right;
-    r->processed++;
-  }
-  uuid_format_id(last->quota_policy_id, &r->next_cursor);
-  return worst;
-}
-
-const struct op_code op_code_reconcile_quota_counters = {sizeof(struct quota), reconcile_prepare,
-                                                         reconcile_declare, reconcile_run};
 
 /* ---- settle_quota ---- */
 

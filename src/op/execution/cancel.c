@@ -99,10 +99,9 @@ static enum ff_rc cancel_execution_prepare(const struct op_config *config, const
 static enum ff_rc check_holder(struct tx *tx, const struct ff_cancel_execution_args *a,
                                const struct execution *x, struct ff_error *e) {
   struct fence fence;
-  bool absent;
   if (x->lifecycle_phase != FF_lifecycle_phase_active)
     return fence_is_absent(&a->fence) ? FF_OK : execution_not_active(x, e);
-  TRY(fence_from_arguments(&a->fence, false, a->source, &absent, &fence, e));
+  TRY(fence_from_arguments(&a->fence, &fence, e));
   return fence_check(tx, x, &fence, FENCE_FULL, e);
 }
 

@@ -143,22 +143,6 @@ void lease_claim_resumed(struct tx *, struct execution *, const struct resumed_c
 /* Reclaim body L-145: ends and stores the old attempt, begins one of type reclaim, + acquire +
  * event reclaimed. The grant is not touched. */
 void lease_reclaim(struct tx *, struct execution *, const struct fresh_claim *);
-/* reclaim_execution from the checks of L-143 (behind NotFound and the replay rule) to the effects of L-145
- * and L-146; in reclaim.c, also used by claim_from_reclaim. Reads the lane record and the grant.
- * The words are reclaim_execution's outcomes. */
-struct reclaim_request {
-  struct fresh_claim claim;
-  bool has_max_reclaim_count;
-  uint32_t max_reclaim_count;
-};
-struct reclaim_answer {
-  uint8_t outcome; /* claimed, not_reclaimable, reclaim_cap_exceeded, grant_not_found */
-  const struct execution *claimed; /* the staged record, only when claimed */
-  struct ff_str detail;
-  uint32_t reclaim_count;
-};
-enum ff_rc lease_reclaim_body(struct tx *, const struct execution *read,
-                              const struct reclaim_request *, struct reclaim_answer *) MUST_USE;
 /* release(): clears what SV-4 clears (claim_request_id too), event released with the reason, which
  * is handed to execution_terminate. Does not move the vector and leaves the attempt and its timer
  * to attempt_end or attempt_pause. */
@@ -215,6 +199,10 @@ void attempt_pause(struct tx *, struct execution *, struct ff_str suspension_id)
 /* Writes the row of the latest attempt into the attempt table: before another attempt replaces it.
  */
 void attempt_archive(struct tx *, const struct execution *);
+/* An expired grant counts as absent (S-14). */
+static inline bool grant_is_live(const struct execution *x, int64_t now) {
+  return now < x->grant_expires_at;
+}
 /* The delete of the grant record and of grant_expires_at, live or dead; FF_MISS until it is loaded.
  */
 enum ff_rc grant_drop(struct tx *, struct execution *) MUST_USE;
@@ -236,20 +224,29 @@ bool fence_holds(const struct execution *, const struct fence *);
  * tx_commit_on_error. A passed check notes tx_valid_before(lease_expires_at). */
 enum ff_rc fence_check(struct tx *, const struct execution *, const struct fence *, enum fence_mode,
                        struct ff_error *) MUST_USE;
-/* The L-34/HD-7 rules for argument forms: complete, absent (source decides; the stored triple is
- * substituted), partial. */
-enum ff_rc fence_from_arguments(const struct ff_fence *, bool override_allowed,
-                                struct ff_str source, bool *absent, struct fence *,
-                                struct ff_error *) MUST_USE;
+/* Parses a fence, and rejects one that is absent or partial (L-34, HD-7). */
+enum ff_rc fence_from_arguments(const struct ff_fence *, struct fence *, struct ff_error *) MUST_USE;
 /* Before anything is loaded: the ids of the triple parse where given. */
 enum ff_rc fence_check_syntax(const struct ff_fence *, struct ff_error *) MUST_USE;
 bool fence_is_absent(const struct ff_fence *);
 struct fence fence_of_handle(const struct handle_body *);
-/* Who a release is attributed to: operator for source operator_override, backend for the
- * holder's own calls. */
-enum ff_revoked_by released_by(struct ff_str source);
-struct fence fence_stored(
-    const struct execution *); /* the latest lease's own triple, for overrides */
+/* A caller that claims to hold the lease of a run. */
+struct lease_holder {
+  const struct execution *execution;
+  struct fence fence;
+  bool is_override; /* an operator sent no fence, so the call is never treated as a repeat */
+  enum ff_revoked_by released_by;
+};
+/* Loads the run that a handle names. The fence is not checked yet. */
+static inline enum ff_rc lease_holder_load(struct tx *tx, const struct handle_body *handle,
+                                           struct lease_holder *holder, struct ff_error *e) {
+  *holder = (struct lease_holder){.fence = fence_of_handle(handle),
+                                  .released_by = FF_revoked_by_backend};
+  return execution_load(tx, handle->execution, &holder->execution, e);
+}
+/* Checks the fence and extends the lease. holder->execution becomes the staged record (renew.c). */
+enum ff_rc lease_renew(struct tx *, struct lease_holder *, uint64_t ttl_ms,
+                       struct ff_error *) MUST_USE;
 /* HD-5 step 1, before the other arguments are looked at: handle_from_other_backend. */
 enum ff_rc handle_check_tag(const struct op_config *, const struct ff_handle *,
                             struct ff_error *) MUST_USE;
@@ -337,12 +334,28 @@ void execution_schedule_retry(struct tx *, struct execution *, struct ff_str rea
                               int64_t delay_ms, struct ff_str next_attempt_policy_json,
                               struct ff_str release_reason, enum ff_revoked_by);
 
-/* The operation fail after its argument checks, with what only the finish command can say (fail.c). */
+/* ---- ending an attempt (complete.c, fail.c): a repeat succeeds, a stale fence is an error ---- */
+enum ff_rc execution_check_result(const struct op_config *, struct ff_bytes payload,
+                                  struct ff_str encoding, struct ff_error *) MUST_USE;
+enum ff_rc execution_complete(struct tx *, const struct lease_holder *, struct ff_bytes payload,
+                              struct ff_str encoding, struct ff_error *) MUST_USE;
+enum { FAILURE_REASON_MAX_BYTES = 65536, FAILURE_CATEGORY_MAX_BYTES = 256 /* LM-34 */ };
+/* The fields that only the finish command can set. */
 struct failure_extras {
   struct ff_str details;
   bool has_retry_after_ms;
   uint64_t retry_after_ms; /* replaces the backoff */
 };
+struct attempt_failure {
+  struct ff_str reason, category;
+  enum ff_failure_class class_;
+  const struct retry_policy *retry; /* NULL = the stored policy */
+  struct ff_str next_attempt_policy_json;
+  struct failure_extras extras;
+};
+enum ff_rc attempt_fail(struct tx *, const struct lease_holder *, const struct attempt_failure *,
+                        struct ff_fail_result *, struct ff_error *) MUST_USE;
+/* The operation fail after its argument checks. */
 enum ff_rc execution_fail(struct tx *, const struct ff_fail_args *, const struct handle_body *,
                           struct failure_extras, struct ff_fail_result *,
                           struct ff_error *) MUST_USE;

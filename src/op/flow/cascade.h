@@ -69,15 +69,6 @@ bool cascade_done(const struct cascade *, uint32_t n);
 bool siblings_decode(struct arena *, struct ff_str, const struct uuid **ids, uint32_t *count)
     MUST_USE;
 
-/* A group as arguments name it. */
-struct sibling_group {
-  struct flow_id flow;
-  struct exec_id downstream;
-};
-enum ff_rc sibling_group_parse(const struct op_config *,
-                               const struct ff_drain_sibling_cancel_group_args *,
-                               struct sibling_group *, struct ff_error *) MUST_USE;
-
 /* ---- groups (edge_group.c) ---- */
 enum ff_rc edge_group_get(struct tx *, struct flow_id, struct uuid downstream,
                           const struct edge_group **) MUST_USE;

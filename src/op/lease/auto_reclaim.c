@@ -2,7 +2,6 @@
  * auto_reclaim: a lease that stays lost returns its execution to the queue, where the next claim
  * makes an attempt of type reclaim (PO-16).
  */
-#include "op/flow/cancel.h"
 #include "op/lease/reclaim.h"
 
 #include "flowfabric/lifecycle.h"
@@ -39,28 +38,13 @@ static enum ff_rc auto_run(struct tx *tx, const void *args, const void *prep, vo
   const struct execution *read;
   (void)args;
   TRY(execution_load(tx, *(const struct exec_id *)prep, &read, e));
-  if (!lease_is_lost(read) && !lease_is_due(tx, read)) {
-    result->outcome = FF_outcome_not_reclaimable;
-    result->detail = unreclaimable_state(read);
-    return FF_OK;
-  }
-  struct execution *x = NULL;
-  if (!lease_is_lost(read)) { /* its delay begins now */
-    x = tx_edit_execution(tx, read);
-    lease_mark_expired(tx, x);
-    read = x;
-  }
-  bool cancelled; /* FX-16 */
-  TRY(flow_cancel_deserted(tx, read, &cancelled));
-  if (cancelled) {
-    result->outcome = FF_outcome_not_reclaimable;
-    result->detail = TEXT_LIT("flow_cancelled");
-    return FF_OK;
-  }
+  result->outcome = FF_outcome_not_reclaimable;
+  TRY(reclaim_begin(tx, &read, &result->detail));
+  if (text_present(result->detail)) return FF_OK;
   int64_t due_at = execution_auto_reclaim_at(read, tx_config(tx));
   result->outcome = FF_outcome_not_due;
   if (due_at == INT64_MAX || tx_now(tx) < due_at) return FF_OK;
-  x = tx_edit_execution(tx, read);
+  struct execution *x = tx_edit_execution(tx, read);
   uint32_t cap = reclaim_cap(x, false, 0);
   if (x->lease_reclaim_count >= cap) {
     result->outcome = FF_outcome_reclaim_cap_exceeded;

@@ -72,11 +72,6 @@ enum ff_rc fence_check(struct tx *tx, const struct execution *x, const struct fe
   return FF_OK;
 }
 
-struct fence fence_stored(const struct execution *x) {
-  return (struct fence){
-      .lease_id = x->lease_id, .attempt_id = x->attempt_id, .lease_epoch = x->current_lease_epoch};
-}
-
 /* ---- argument forms ---- */
 
 enum ff_rc fence_check_syntax(const struct ff_fence *arguments, struct ff_error *e) {
@@ -91,23 +86,15 @@ bool fence_is_absent(const struct ff_fence *arguments) {
   return !arguments->lease_id.len && !arguments->attempt_id.len && !arguments->lease_epoch;
 }
 
-enum ff_rc fence_from_arguments(const struct ff_fence *arguments, bool override_allowed,
-                                struct ff_str source, bool *is_absent, struct fence *fence,
+enum ff_rc fence_from_arguments(const struct ff_fence *arguments, struct fence *fence,
                                 struct ff_error *e) {
   *fence = (struct fence){.lease_epoch = arguments->lease_epoch};
-  *is_absent = fence_is_absent(arguments);
-  if (*is_absent) {
-    if (override_allowed && text_equal_c(source, "operator_override")) return FF_OK;
+  if (fence_is_absent(arguments))
     return error_field(e, FF_CODE_invalid_input, "fence", "fence_required");
-  }
   if (!arguments->lease_id.len || !arguments->attempt_id.len || !arguments->lease_epoch)
     return error_field(e, FF_CODE_invalid_input, "fence", "partial_fence_triple");
   TRY(uuid_parse_field(arguments->lease_id, "lease_id", &fence->lease_id, e));
   return uuid_parse_field(arguments->attempt_id, "attempt_id", &fence->attempt_id, e);
-}
-
-enum ff_revoked_by released_by(struct ff_str source) {
-  return text_equal_c(source, "operator_override") ? FF_revoked_by_operator : FF_revoked_by_backend;
 }
 
 /* ---- receipts (L-40 … L-44) ---- */

@@ -1,6 +1,5 @@
 /*
- * Lost leases: what issue_reclaim_grant, reclaim_execution and auto_reclaim share.
- * lease_reclaim_body is in execution.h.
+ * Runs whose lease was lost. auto_reclaim.c returns them to their queue.
  */
 #ifndef OP_LEASE_RECLAIM_H
 #define OP_LEASE_RECLAIM_H
@@ -8,10 +7,13 @@
 #include "op/execution/execution.h"
 
 bool lease_is_lost(const struct execution *);                   /* marked expired, or revoked */
-bool lease_is_due(const struct tx *, const struct execution *); /* leased, but its time is over */
-/* The detail of NotReclaimable: what the execution is instead. */
+bool lease_is_due(const struct tx *, const struct execution *); /* expired, but not yet marked */
+/* The detail of the outcome not_reclaimable, for a run whose lease is not lost. */
 struct ff_str unreclaimable_state(const struct execution *);
-/* L-146: the cap is reached and the execution fails. */
+/* Marks a due lease as expired, in which case *x becomes the staged record. Sets *obstacle if the
+ * lease is not lost or the run's flow is cancelled (FX-16), and leaves it absent otherwise. */
+enum ff_rc reclaim_begin(struct tx *, const struct execution **x, struct ff_str *obstacle) MUST_USE;
+/* Fails a run that has lost its lease too often (L-146). */
 enum ff_rc reclaim_fail_at_cap(struct tx *, struct execution *) MUST_USE;
 
 #endif

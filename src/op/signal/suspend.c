@@ -1,7 +1,7 @@
 /*
- * suspend and suspend_by_triple: the holder gives its lease back and waits for signals.
+ * suspend: the holder gives its lease back and waits for signals.
  *
- * One core for both. Whatever pending waitpoints have kept is applied first, and may satisfy the
+ * Whatever pending waitpoints have kept is applied first, and may satisfy the
  * condition before anything is released (SP-20 … SP-24).
  */
 #include "op/signal/suspend.h"
@@ -41,7 +41,7 @@ static struct suspend_replay replay_key(const struct suspend_prep *p) {
                                  .idempotency_key = p->request.idempotency_key};
 }
 
-static void suspend_declare(struct declare *d, const void *args, const void *prep) {
+void suspend_declare(struct declare *d, const void *args, const void *prep) {
   const struct suspend_prep *p = prep;
   struct exec_id id = p->handle.execution;
   struct suspend_replay replay = replay_key(p);
@@ -455,47 +455,3 @@ static enum ff_rc suspend_run(struct tx *tx, const void *args, const void *prep,
 
 const struct op_code op_code_suspend = {sizeof(struct suspend_prep), suspend_prepare,
                                         suspend_declare, suspend_run};
-
-/* ---- suspend_by_triple ---- */
-
-static struct ff_suspend_args as_suspend(const struct ff_suspend_by_triple_args *a) {
-  return (struct ff_suspend_args){.size = sizeof(struct ff_suspend_args),
-                                  .suspension_id = a->suspension_id,
-                                  .waitpoints = a->waitpoints,
-                                  .resume_condition = a->resume_condition,
-                                  .resume_policy = a->resume_policy,
-                                  .reason_code = a->reason_code,
-                                  .requested_by = a->requested_by,
-                                  .timeout_at = a->timeout_at,
-                                  .timeout_behavior = a->timeout_behavior,
-                                  .continuation_metadata_pointer =
-                                      a->continuation_metadata_pointer,
-                                  .idempotency_key = a->idempotency_key};
-}
-
-static enum ff_rc triple_prepare(const struct op_config *config, const void *args, void *prep,
-                                 struct arena *arena, struct ff_error *e) {
-  const struct ff_suspend_by_triple_args *a = args;
-  struct suspend_prep *p = prep;
-  struct ff_suspend_args same = as_suspend(a);
-  bool absent;
-  TRY(exec_id_parse(a->execution_id, "execution_id", config->flow_partitions,
-                    &p->handle.execution, e));
-  TRY(fence_check_syntax(&a->fence, e));
-  TRY(suspend_check(&same, arena, &p->request, e));
-  return fence_from_arguments(&a->fence, false, (struct ff_str){NULL, 0}, &absent, &p->fence, e);
-}
-
-static_assert(sizeof(struct ff_suspend_by_triple_result) == sizeof(struct ff_suspend_result) &&
-                  offsetof(struct ff_suspend_by_triple_result, handle) ==
-                      offsetof(struct ff_suspend_result, handle),
-              "one answer for both forms");
-
-static enum ff_rc triple_run(struct tx *tx, const void *args, const void *prep, void *result,
-                             struct ff_error *e) {
-  (void)args;
-  return suspend_execute(tx, prep, true, result, e);
-}
-
-const struct op_code op_code_suspend_by_triple = {sizeof(struct suspend_prep), triple_prepare,
-                                                  suspend_declare, triple_run};

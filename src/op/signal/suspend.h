@@ -33,6 +33,7 @@ struct suspend_prep {
   struct suspend_request request;
   struct fence fence;
 };
+void suspend_declare(struct declare *, const void *args, const void *prep);
 /* From SP-3 on. by_triple: attempt index and ttl are the execution's. */
 enum ff_rc suspend_execute(struct tx *, const struct suspend_prep *, bool by_triple,
                            struct ff_suspend_result *, struct ff_error *) MUST_USE;

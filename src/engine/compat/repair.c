@@ -2,9 +2,9 @@
  * cascade_completion, drain_sibling_cancel_group, reconcile_execution_index: what the service thread
  * does by itself, or what need not be done at all, as calls.
  */
-#include "engine/impl.h"
+#include "engine/compat/repair.h"
 #include "op/query/read.h"
-#include "op/flow/cascade.h"
+#include "op/compat/repair/repair.h"
 
 #define TRANSACTIONS_MAX 16 /* of cascade_completion (FR-17) */
 #define WORK_MAX 4096

@@ -2,7 +2,7 @@
  * reconcile_sibling_cancel_group and project_flow_summary: looking after what the
  * transactions of flows keep right by themselves.
  */
-#include "op/flow/cascade.h"
+#include "op/compat/repair/repair.h"
 #include "op/flow/state.h"
 
 #include "flowfabric/flow_repair.h"
