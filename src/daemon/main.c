@@ -13,7 +13,7 @@
 #include "daemon/notify.h"
 #include "daemon/users.h"
 #include "flowfabric/schedule.h"
-#include "wire/route.h"
+#include "wire/compat/named_route.h"
 
 #include <errno.h>
 #include <getopt.h>

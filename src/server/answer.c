@@ -25,8 +25,7 @@ static void count_request(const struct connection *c, int status) {
   const struct request *r = &c->request;
   struct metrics *metrics = c->loop->server->metrics;
   uint64_t us = (uint64_t)(clock_monotonic_us() - r->started_us);
-  bool calls = r->route == ROUTE_OPERATION || r->route == ROUTE_NAMED || r->route == ROUTE_RUNS ||
-               r->route == ROUTE_ENDPOINT;
+  bool calls = r->route == ROUTE_OPERATION || r->route == ROUTE_RUNS || r->route == ROUTE_ENDPOINT;
   if (!metrics) return;
   metrics_count(metrics, r->method, r->path ? r->path : "unknown", status, us);
   if (calls && r->op && !c->stream)
@@ -187,20 +186,6 @@ void answer_bad_argument(struct connection *c, const struct ff_error *e) {
   answer_begin(c, 400, buffer_text(body), "");
 }
 
-/* As the table of routes has it. */
-static void answer_named(struct connection *c, const struct exchange *x, bool secret) {
-  struct route_answer a = {.path = text_of(c->target.ptr, c->request.path_len),
-                           .arena = &c->loop->arena,
-                           .body = &c->loop->scratch};
-  char extra[220];
-  buffer_clear(a.body);
-  route_reply(c->request.named, x->op->result, x->result, &a);
-  snprintf(extra, sizeof extra, "%s%s", a.headers,
-           secret && !strstr(a.headers, "no-store") ? "Cache-Control: no-store\r\n" : "");
-  c->request.content_type = a.content_type;
-  answer_begin(c, a.status, buffer_text(a.body), extra);
-}
-
 /* M-40: which kid, on how many partitions; never its secret. */
 static void audit_rotation(const struct connection *c, const struct ff_rotation *r) {
   char rotated[16], failed[16], duration[24];
@@ -292,6 +277,13 @@ void answer_hide(const struct connection *c, const struct exchange *x) {
   if (sees && !(c->request.scopes & sees)) wire_hide_credentials(x->op->result, (void *)x->result);
 }
 
+bool answer_prepare_result(struct connection *c, const struct exchange *x) {
+  if (strcmp(x->op->name, "doctor") == 0) tell_more(c, (void *)x->result);
+  if (strcmp(x->op->name, "read_config") == 0) tell_commit(c, (void *)x->result);
+  answer_hide(c, x);
+  return access_of(x->op).sees != 0;
+}
+
 void answer_result(struct connection *c, struct exchange *x) {
   struct buffer *body = &c->loop->scratch;
   if (c->request.route == ROUTE_OVERVIEW || c->request.route == ROUTE_CHANGES) {
@@ -302,10 +294,6 @@ void answer_result(struct connection *c, struct exchange *x) {
     audit(c, x);
     if (x->rc == FF_OK) c->request.endpoint->answered(c, x);
     else c->request.endpoint->failed(c, &x->error);
-    return;
-  }
-  if (c->stream) {
-    events_answer(c, x);
     return;
   }
   if (c->request.route == ROUTE_METRICS) {
@@ -330,14 +318,7 @@ void answer_result(struct connection *c, struct exchange *x) {
     answer_ready(c);
     return;
   }
-  if (strcmp(x->op->name, "doctor") == 0) tell_more(c, (void *)x->result);
-  if (strcmp(x->op->name, "read_config") == 0) tell_commit(c, (void *)x->result);
-  bool secret = access_of(x->op).sees != 0;
-  answer_hide(c, x);
-  if (c->request.named) {
-    answer_named(c, x, secret);
-    return;
-  }
+  bool secret = answer_prepare_result(c, x);
   buffer_clear(body);
   wire_result_write(x->op->result, x->result, body);
   answer_begin(c, 200, buffer_text(body), secret ? "Cache-Control: no-store\r\n" : "");

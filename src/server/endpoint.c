@@ -1,26 +1,13 @@
 /*
- * Finds the endpoint of a request (endpoint.h).
+ * Finds the endpoint of a request, and keeps its state between calls (endpoint.h).
  */
 #include "server/endpoint.h"
 
-#include "wire/route_impl.h"
-
 #include <stdlib.h>
-
-bool endpoint_next_parameter(struct ff_str *query, struct ff_str *name, struct ff_str *value) {
-  if (!query->len) return false;
-  const char *end = memchr(query->ptr, '&', query->len);
-  size_t len = end ? (size_t)(end - query->ptr) : query->len;
-  const char *equals = memchr(query->ptr, '=', len);
-  *name = text_of(query->ptr, equals ? (size_t)(equals - query->ptr) : len);
-  *value = equals ? text_of(equals + 1, len - name->len - 1) : TEXT_LIT("");
-  *query = text_of(query->ptr + len + (end != NULL), query->len - len - (end != NULL));
-  return true;
-}
 
 static bool has_token(struct ff_str query) {
   struct ff_str name, value;
-  while (endpoint_next_parameter(&query, &name, &value))
+  while (route_next_query(&query, &name, &value))
     if (text_equal_c(name, "token")) return true;
   return false;
 }
@@ -55,6 +42,7 @@ bool endpoint_find(struct connection *c, struct ff_str method, struct ff_str pat
   }
   r->route = ROUTE_ENDPOINT;
   r->endpoint = e;
+  r->endpoint_scopes = e->scopes;
   r->op = ff_operation_find(ff_text(e->op));
   r->by_token = by_token;
   return true;
@@ -68,4 +56,17 @@ void endpoint_state_free(struct connection *c) {
 void *endpoint_state_new(struct connection *c, size_t size) {
   endpoint_state_free(c);
   return c->endpoint_state = heap_zalloc(size);
+}
+
+void events_close(struct connection *c) {
+  if (!c->stream) return;
+  pool_leave(c);
+  buffer_fini(&c->stream->position);
+  free(c->stream);
+  c->stream = NULL;
+}
+
+void events_next(struct connection *c) {
+  if (c->request.endpoint) c->request.endpoint->flushed(c);
+  else overview_next(c);
 }

@@ -34,7 +34,5 @@ bool endpoint_find(struct connection *, struct ff_str method, struct ff_str path
 /* Frees the state of the previous request, and returns zeroed memory for this one. */
 void *endpoint_state_new(struct connection *, size_t size);
 void endpoint_state_free(struct connection *);
-/* Takes the next parameter off a query string, without decoding it. */
-bool endpoint_next_parameter(struct ff_str *query, struct ff_str *name, struct ff_str *value);
 
 #endif

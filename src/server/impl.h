@@ -51,7 +51,6 @@ enum route_kind {
   ROUTE_CONSOLE, /* a file of it, or without one the way to a page */
   ROUTE_PRIVATE_CONSOLE, /* POST /v1/console */
   ROUTE_OPERATION, /* POST /v1/ops/… */
-  ROUTE_NAMED,
   ROUTE_RUNS, /* /v1/runs… */
   ROUTE_ENDPOINT, /* endpoint.h */
   ROUTE_OVERVIEW,
@@ -63,9 +62,10 @@ enum route_kind {
 struct request {
   enum route_kind route;
   const struct ff_operation *op;
-  const struct route *named;
   const struct run_route *run;
   const struct endpoint *endpoint;
+  unsigned endpoint_scopes; /* any one of these may call the endpoint */
+  const void *route_data;   /* for the handlers of the endpoint */
   const struct console_file *file;
   const char *path;         /* the template */
   const char *content_type; /* of the answer; NULL = JSON when it has a body */
@@ -239,6 +239,8 @@ void answer_too_large(struct connection *);
 /* An argument of the path or the query: {"error","code","context"} without a kind (HE-2). */
 void answer_bad_argument(struct connection *, const struct ff_error *);
 void answer_result(struct connection *, struct exchange *);
+/* Adds the server's own fields to a result and hides its credentials. True if it must not be cached. */
+bool answer_prepare_result(struct connection *, const struct exchange *);
 void answer_metrics(struct connection *);
 void answer_not_ready(struct connection *, const char *reason);
 /* Why the store does not serve, for /readyz. */
@@ -267,13 +269,9 @@ void pools_init(struct server *);
 bool pool_enter(struct connection *) MUST_USE;
 void pool_leave(struct connection *); /* nothing when it has no place */
 
-/* ---- events.c ---- */
-/* A request for a stream: args are those of its first call. */
-void events_begin(struct connection *, void *args);
-/* What was written has left. */
+/* ---- endpoint.c: streams ---- */
+/* Continues a stream whose events have been sent. */
 void events_next(struct connection *);
-void events_answer(struct connection *, struct exchange *);
-void events_failed(struct connection *, const struct ff_error *);
 void events_close(struct connection *); /* nothing when there is none */
 
 /* ---- overview.c ---- */
@@ -311,8 +309,9 @@ const char *request_lacks(const struct connection *, unsigned asks, char *text, 
 void request_mint_id(struct loop *, char *out);
 /* Calls the operation of the request; when the engine does not take it, answers. */
 void request_call(struct connection *, const void *args);
-/* The arguments of a named route without a body, in the loop's arena. */
-bool request_read_target(struct connection *, void **args, struct route_problem *) MUST_USE;
+/* Checks the scopes and limits for a call, and responds if it is rejected. `ignored` lists the
+ * unknown fields of the body. */
+bool request_admit(struct connection *, const void *args, struct ff_str ignored) MUST_USE;
 /* Judges a request by its head: true when it may go on, else it is answered. */
 bool request_judge(struct connection *, const struct http_head *);
 /* The whole body is here: calls, or answers. */

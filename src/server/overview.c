@@ -205,7 +205,7 @@ static bool wants_failed(const struct connection *c) {
   size_t path_len = c->request.path_len;
   if (c->target.len > path_len)
     query = text_of(c->target.ptr + path_len + 1, c->target.len - path_len - 1);
-  while (endpoint_next_parameter(&query, &name, &value))
+  while (route_next_query(&query, &name, &value))
     if (text_equal_c(name, "failed")) return !text_equal_c(value, "false");
   return true;
 }

@@ -13,8 +13,7 @@ void pools_init(struct server *s) {
 static struct pool *pool_of(const struct connection *c) {
   const struct request *r = &c->request;
   struct server *s = c->loop->server;
-  if (r->route == ROUTE_CHANGES || (r->named && route_is_stream(r->named)) ||
-      (r->endpoint && r->endpoint->flushed))
+  if (r->route == ROUTE_CHANGES || (r->endpoint && r->endpoint->flushed))
     return &s->pools[POOL_EVENT_STREAMS];
   bool rotates = strcmp(r->op->name, "rotate_waitpoint_hmac_secret_all") == 0;
   return rotates ? &s->pools[POOL_ADMIN_ROTATE] : NULL;

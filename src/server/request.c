@@ -5,6 +5,7 @@
 #include "flowfabric/schedule.h"
 #include "op/op.h"
 #include "op/values.h"
+#include "server/compat/named_routes.h"
 #include "server/endpoint.h"
 #include "server/local_gate.h"
 #include "wire/openapi.h"
@@ -176,18 +177,6 @@ static bool find_run(struct connection *c, struct ff_str method, struct ff_str p
   return true;
 }
 
-/* A path of the table with another method is a route too: the wrong one. */
-static void find_named(struct connection *c, struct ff_str method, struct ff_str path) {
-  struct request *r = &c->request;
-  r->named = route_find(method, path, r->allow, sizeof r->allow);
-  if (!r->named) return;
-  r->route = ROUTE_NAMED;
-  r->op = ff_operation_find(ff_text(r->named->op));
-  r->path = r->named->path;
-  r->takes_body = r->named->body != NULL;
-  r->body_max = body_limit(&c->loop->server->options, r->named->limit);
-}
-
 static void find_route(struct connection *c, struct ff_str method, struct ff_str path,
                        struct ff_str query) {
   const struct server_options *o = &c->loop->server->options;
@@ -214,7 +203,8 @@ static void find_route(struct connection *c, struct ff_str method, struct ff_str
   if (find_run(c, method, path)) return;
   size_t skip = sizeof OPS - 1;
   if (path.len < skip || memcmp(path.ptr, OPS, skip) != 0) {
-    find_named(c, method, path);
+    enum route_limit limit;
+    if (named_route_find(c, method, path, &limit)) r->body_max = body_limit(o, limit);
     return;
   }
   r->op = ff_operation_find(text_of(path.ptr + skip, path.len - skip));
@@ -255,16 +245,14 @@ const char *request_lacks(const struct connection *c, unsigned asks, char *text,
   return text;
 }
 
-/* Which of two rows is meant, and for whom a call acts, the body says: then it is judged again. */
+/* The body can change which scope a call needs, so request_admit checks again. */
 static bool judge_scope(struct connection *c) {
   const struct request *r = &c->request;
   char text[80];
-  bool calls = r->route == ROUTE_OPERATION || r->route == ROUTE_NAMED || r->route == ROUTE_RUNS ||
+  bool calls = r->route == ROUTE_OPERATION || r->route == ROUTE_RUNS ||
                r->route == ROUTE_ENDPOINT || is_overview(r->route);
   if (!calls || r->by_token) return true;
-  const struct route *second = r->named ? route_second(r->named) : NULL;
-  unsigned asks = r->endpoint ? r->endpoint->scopes : access_of(r->op).asks;
-  if (second) asks |= access_of(ff_operation_find(ff_text(second->op))).asks;
+  unsigned asks = r->endpoint ? r->endpoint_scopes : access_of(r->op).asks;
   if (r->route == ROUTE_RUNS && r->run->name == RUN_retry && r->scopes & SCOPE_READ) return true;
   const char *why = request_lacks(c, asks, text, sizeof text);
   return why ? refuse(c, 403, why, "") : true;
@@ -287,7 +275,7 @@ static bool judge_method(struct connection *c, const struct http_head *h) {
   struct request *r = &c->request;
   bool get = text_equal_c(h->method, "GET"), head = text_equal_c(h->method, "HEAD");
   bool post = text_equal_c(h->method, "POST");
-  if (r->route == ROUTE_NAMED || r->route == ROUTE_RUNS || r->endpoint) return true;
+  if (r->route == ROUTE_RUNS || r->endpoint) return true;
   if (r->allow[0]) return refuse_method(c, h, r->allow);
   if (r->route == ROUTE_NONE) return refuse(c, 404, "no such route", "");
   if (r->route == ROUTE_OPERATION || r->route == ROUTE_PRIVATE_CONSOLE)
@@ -341,11 +329,11 @@ bool request_judge(struct connection *c, const struct http_head *h) {
   if (r->route == ROUTE_CHANGES)
     r->accepts_text = http_same(http_header(h, "accept", NULL), "text/plain");
   if (c->loop->server->options.spans) trace_begin(c, h);
-  if (r->route == ROUTE_NAMED || r->route == ROUTE_RUNS || r->endpoint || is_overview(r->route)) {
+  if (r->route == ROUTE_RUNS || r->endpoint || is_overview(r->route)) {
     buffer_clear(&c->target);
     buffer_append_text(&c->target, h->target);
     r->path_len = len;
-    if ((r->named && route_is_stream(r->named)) || (r->endpoint && r->endpoint->flushed))
+    if (r->endpoint && r->endpoint->flushed)
       resume_behind(c, http_header(h, "last-event-id", NULL));
   }
   return local_gate_admit(c, h) && judge_origin(c, h) && !is_preflight(c, h) &&
@@ -414,10 +402,6 @@ void request_call(struct connection *c, const void *args) {
     runs_failed(c, &e);
     return;
   }
-  if (c->stream) {
-    events_failed(c, &e);
-    return;
-  }
   pool_leave(c);
   if (c->request.route == ROUTE_METRICS) answer_metrics(c);
   else if (c->request.route == ROUTE_READY) answer_not_ready(c, answer_reason(&e));
@@ -432,7 +416,7 @@ static bool shows_token(const struct connection *c, const void *args) {
   return token.len > 0;
 }
 
-static void call_allowed(struct connection *c, void *args) {
+static bool is_allowed(struct connection *c, const void *args) {
   char text[80];
   const char *why = NULL;
   if (!c->request.by_token)
@@ -441,9 +425,8 @@ static void call_allowed(struct connection *c, void *args) {
     answer_refuse(c, 401, "missing or invalid Authorization header",
                   "WWW-Authenticate: Bearer\r\n");
   else if (why) answer_refuse(c, 403, why, "");
-  else if (!room_is_left(c) || !pool_enter(c)) return;
-  else if (c->request.named && route_is_stream(c->request.named)) events_begin(c, args);
-  else request_call(c, args);
+  else return room_is_left(c) && pool_enter(c);
+  return false;
 }
 
 /* A schedule or a limit with a misspelt member would do something else than meant, for years. */
@@ -455,16 +438,13 @@ static bool is_strict(const struct ff_operation *op) {
   return false;
 }
 
-/* ignored: members of the body that mean nothing. */
-static void call_read(struct connection *c, void *args, struct ff_str ignored) {
+bool request_admit(struct connection *c, const void *args, struct ff_str ignored) {
   struct ff_error e = {.retry_after_ms = -1};
   snprintf(c->request.ignored, sizeof c->request.ignored, TEXT_FMT, TEXT_ARG(ignored));
-  if (!ignored.len || !is_strict(c->request.op)) {
-    call_allowed(c, args);
-    return;
-  }
+  if (!ignored.len || !is_strict(c->request.op)) return is_allowed(c, args);
   (void)error_field(&e, FF_CODE_invalid_input, "body", "unknown fields: %s", c->request.ignored);
   answer_bad_argument(c, &e);
+  return false;
 }
 
 static void run_operation(struct connection *c, struct ff_str body) {
@@ -474,37 +454,7 @@ static void run_operation(struct connection *c, struct ff_str body) {
   enum wire_fault fault =
       wire_args_read(c->request.op->args, body, &c->loop->arena, &args, &ignored, &e);
   if (fault != WIRE_FINE) answer_fault(c, fault, &e);
-  else call_read(c, args, ignored);
-}
-
-static bool read_named(struct connection *c, struct ff_str body, void **args,
-                       struct route_problem *problem) {
-  struct request *r = &c->request;
-  struct route_request request = {
-      .path = text_of(c->target.ptr, r->path_len),
-      .body = body,
-      .backend = (enum ff_backend)ff_word_parse(FF_WORD_backend,
-                                                ff_text(c->loop->server->options.label))};
-  if (c->target.len > r->path_len)
-    request.query = text_of(c->target.ptr + r->path_len + 1, c->target.len - r->path_len - 1);
-  return route_args(&r->named, &request, &c->loop->arena, args, problem);
-}
-
-bool request_read_target(struct connection *c, void **args, struct route_problem *problem) {
-  return read_named(c, (struct ff_str){NULL, 0}, args, problem);
-}
-
-static void run_named(struct connection *c, struct ff_str body) {
-  struct request *r = &c->request;
-  struct route_problem problem;
-  void *args;
-  if (!read_named(c, body, &args, &problem)) {
-    if (problem.fault != WIRE_FINE) answer_fault(c, problem.fault, &problem.error);
-    else answer_bad_argument(c, &problem.error);
-  } else {
-    r->op = ff_operation_find(ff_text(r->named->op));
-    call_read(c, args, problem.ignored);
-  }
+  else if (request_admit(c, args, ignored)) request_call(c, args);
 }
 
 /* U-70. While the store has not answered an earlier question it is not asked another one. */
@@ -562,7 +512,6 @@ void request_run(struct connection *c, struct ff_str body) {
     case ROUTE_TOKEN: run_token(c); break;
     case ROUTE_CONSOLE: console_answer(c); break;
     case ROUTE_PRIVATE_CONSOLE: private_console_answer(c); break;
-    case ROUTE_NAMED: run_named(c, body); break;
     case ROUTE_RUNS: runs_begin(c, body); break;
     case ROUTE_ENDPOINT: c->request.endpoint->begin(c, body); break;
     case ROUTE_OVERVIEW:

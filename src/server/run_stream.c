@@ -14,7 +14,7 @@
 #include "server/endpoint.h"
 #include "wire/json_reader.h"
 #include "wire/json_writer.h"
-#include "wire/route_impl.h"
+#include "wire/route.h"
 
 #define KEEP_ALIVE_MS 15000
 #define NO_STORE "Cache-Control: no-store\r\n"
@@ -106,7 +106,7 @@ static enum ff_rc read_query(struct connection *c, struct stream_call *s, struct
   size_t path_len = c->request.path_len;
   if (c->target.len > path_len)
     query = text_of(c->target.ptr + path_len + 1, c->target.len - path_len - 1);
-  while (endpoint_next_parameter(&query, &name, &value)) {
+  while (route_next_query(&query, &name, &value)) {
     bool resumes = text_equal_c(name, "last-event-id"); /* the header, which comes last */
     if (text_equal_c(name, "token") && c->request.endpoint->takes_token) {
       s->token = value;

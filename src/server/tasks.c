@@ -5,7 +5,7 @@
  */
 #include "flowfabric/task.h"
 #include "server/endpoint.h"
-#include "wire/route_impl.h"
+#include "wire/route.h"
 #include "wire/tasks.h"
 
 enum variant { LIST_TASKS, GET_TASK, PAUSE_TASK, RESUME_TASK };
@@ -36,7 +36,7 @@ static enum ff_rc read_query(struct connection *c, struct ff_list_tasks_args *ar
   uint64_t limit = 0;
   if (c->target.len > path_len)
     query = text_of(c->target.ptr + path_len + 1, c->target.len - path_len - 1);
-  while (endpoint_next_parameter(&query, &name, &value)) {
+  while (route_next_query(&query, &name, &value)) {
     if (text_equal_c(name, "after")) {
       if (!route_decode(value, true, &c->loop->arena, &args->cursor))
         return error_field(e, FF_CODE_invalid_input, "after", "is not valid percent-encoded UTF-8");

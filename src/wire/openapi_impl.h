@@ -4,7 +4,7 @@
 #ifndef WIRE_OPENAPI_IMPL_H
 #define WIRE_OPENAPI_IMPL_H
 
-#include "wire/route_impl.h"
+#include "wire/route.h"
 
 #define SCHEMAS "#/components/schemas/"
 #define FAILS "\"default\":{\"$ref\":\"#/components/responses/error\"}"
@@ -42,9 +42,7 @@ bool openapi_is_always_there(const struct ff_struct *, const struct ff_field *) 
 const char *openapi_required(const struct ff_operation *);
 /* Is a word in a list with blanks between them? */
 bool openapi_lists(const char *words, struct ff_str word) MUST_USE;
-/* The paths of routes.def, each behind a comma. */
-void openapi_routes(struct wanted *, struct buffer *);
-/* Those of runs.def, and their schemas, likewise. */
+/* The paths of runs.def, each after a comma, and their schemas. */
 void openapi_runs(struct wanted *, struct buffer *);
 void openapi_runs_schemas(struct wanted *, struct buffer *);
 /* The stream and the tokens of a run, likewise. */

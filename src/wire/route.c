@@ -1,15 +1,9 @@
 /*
- * Finding the route of a request.
+ * See route.h.
  */
-#include "op/values.h"
-#include "wire/route_impl.h"
+#include "wire/route.h"
 
-static const struct route routes[] = {
-#define ROUTE(method, path, limit, op, params, query, body, fixed, replies) \
-  {method, path, ROUTE_LIMIT_##limit, #op, params, query, body, fixed, replies},
-#include "wire/routes.def"
-#undef ROUTE
-};
+#include "op/values.h"
 
 size_t route_limit_bytes(enum route_limit limit) {
   static const size_t bytes[] = {[ROUTE_LIMIT_C] = 65536,
@@ -47,13 +41,6 @@ enum route_limit route_limit_of_operation(const struct ff_operation *op) {
   return ROUTE_LIMIT_L;
 }
 
-const struct route *route_all(size_t *count) {
-  *count = ARRAY_LEN(routes);
-  return routes;
-}
-
-bool route_is_stream(const struct route *r) { return strstr(r->replies, "@events") != NULL; }
-
 /* Takes what stands before the next slash. */
 static struct ff_str take_segment(struct ff_str *rest) {
   const char *slash = rest->len ? memchr(rest->ptr, '/', rest->len) : NULL;
@@ -77,25 +64,62 @@ bool route_matches(const char *template, struct ff_str path) {
   return slashes == 0;
 }
 
-/* A path without parameters is meant before one with. */
-static bool is_plainer(const struct route *r, const struct route *than) {
-  return !than || (strchr(than->path, '{') && !strchr(r->path, '{'));
+bool route_next_param(const char **template, struct ff_str *path, struct ff_str *name,
+                      struct ff_str *raw) {
+  size_t plain = strcspn(*template, "{");
+  if (!(*template)[plain]) return false;
+  const char *from = path->ptr + plain, *end = path->ptr + path->len;
+  const char *slash = memchr(from, '/', (size_t)(end - from));
+  if (!slash) slash = end;
+  *raw = text_of(from, (size_t)(slash - from));
+  *name = text_of(*template + plain + 1, strcspn(*template + plain + 1, "}"));
+  *template = name->ptr + name->len + 1;
+  *path = text_of(slash, (size_t)(end - slash));
+  return true;
 }
 
-const struct route *route_find(struct ff_str method, struct ff_str path, char *allow, size_t size) {
-  const struct route *found = NULL;
-  bool head = text_equal_c(method, "HEAD");
+struct ff_str route_param(const char *template, struct ff_str path, struct ff_str name,
+                          struct arena *arena) {
+  struct ff_str found, raw, text;
+  while (path.len && route_next_param(&template, &path, &found, &raw))
+    if (text_equal(found, name) && route_decode(raw, false, arena, &text)) return text;
+  return TEXT_LIT("");
+}
+
+bool route_next_query(struct ff_str *query, struct ff_str *name, struct ff_str *value) {
+  if (!query->len) return false;
+  const char *end = memchr(query->ptr, '&', query->len);
+  size_t len = end ? (size_t)(end - query->ptr) : query->len;
+  const char *equals = memchr(query->ptr, '=', len);
+  *name = text_of(query->ptr, equals ? (size_t)(equals - query->ptr) : len);
+  *value = equals ? text_of(equals + 1, len - name->len - 1) : TEXT_LIT("");
+  *query = text_of(query->ptr + len + (end != NULL), query->len - len - (end != NULL));
+  return true;
+}
+
+static int hex(char c) {
+  if (c >= '0' && c <= '9') return c - '0';
+  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
+  return c >= 'A' && c <= 'F' ? c - 'A' + 10 : -1;
+}
+
+bool route_decode(struct ff_str raw, bool plus, struct arena *arena, struct ff_str *out) {
+  char *text = arena_alloc(arena, raw.len + 1);
   size_t len = 0;
-  allow[0] = '\0';
-  for (size_t i = 0; i < ARRAY_LEN(routes); i++) {
-    const struct route *r = &routes[i];
-    if (!route_matches(r->path, path)) continue;
-    bool same = text_equal_c(method, r->method) || (head && strcmp(r->method, "GET") == 0);
-    if (same && is_plainer(r, found)) found = r; /* of a pair: the first */
-    bool get = strcmp(r->method, "GET") == 0;
-    if (!strstr(allow, r->method))
-      len += (size_t)snprintf(allow + len, size - len, "%s%s%s", len ? ", " : "", r->method,
-                              get ? ", HEAD" : "");
+  for (size_t i = 0; i < raw.len; i++) {
+    char c = raw.ptr[i];
+    if (c == '%') {
+      int high = i + 2 < raw.len ? hex(raw.ptr[i + 1]) : -1;
+      int low = i + 2 < raw.len ? hex(raw.ptr[i + 2]) : -1;
+      if (high < 0 || low < 0) return false;
+      c = (char)(high << 4 | low);
+      i += 2;
+    } else if (c == '+' && plus) {
+      c = ' ';
+    }
+    text[len++] = c;
   }
-  return found;
+  text[len] = '\0';
+  *out = text_of(text, len);
+  return text_is_utf8(*out);
 }

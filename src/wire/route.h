@@ -1,11 +1,9 @@
 /*
- * The named routes as one table: which operation, where each argument comes from,
- * what each outcome looks like. The generic route POST /v1/ops/{operation} is not among them.
+ * What all HTTP routes share: body limits, path templates and query strings.
  */
 #ifndef WIRE_ROUTE_H
 #define WIRE_ROUTE_H
 
-#include "flowfabric/stream.h"
 #include "wire/wire.h"
 
 /* 64 KiB, 256 KiB, 1 MiB, of many-forms 8 MiB, and 64 MiB for a value: 16 MiB after base64 or JSON escaping
@@ -15,58 +13,17 @@ size_t route_limit_bytes(enum route_limit);
 /* The limit of POST /v1/ops/{operation}. */
 enum route_limit route_limit_of_operation(const struct ff_operation *);
 
-struct route {
-  const char *method, *path; /* the template */
-  enum route_limit limit;
-  const char *op;
-  const char *params;  /* arguments the {…} of the path fill; `*handle`, `*cursor`: route_args.c */
-  const char *query;   /* `name`, `name:argument`, with `=default`, or `!`: required; NULL: none */
-  const char *body;    /* NULL: none, or ignored; else renamed members, `name:argument`; `name!`: required */
-  const char *fixed;   /* `argument=text`, `argument=$VARIABLE` */
-  const char *replies; /* see route_reply.c */
-};
-
-/* The route of a method and a path (without its query). NULL: none; then *allow names the methods
- * the path has, "" when there is no such path. HEAD finds GET. */
-const struct route *route_find(struct ff_str method, struct ff_str path, char *allow, size_t size);
-/* The second row of the same method and path, NULL when there is none. */
-const struct route *route_second(const struct route *);
-/* Every route, for what is made from them. */
-const struct route *route_all(size_t *count);
-
-/* What is wrong with a request's arguments. */
-struct route_problem {
-  int status; /* 400, 422 */
-  enum wire_fault fault; /* of the body */
-  struct ff_str ignored; /* no problem: members of the body that mean nothing (meant.h) */
-  struct ff_error error;
-};
-struct route_request {
-  struct ff_str path, query, body;
-  enum ff_backend backend; /* of the store: a fence becomes a handle of it (WT-14) */
-};
-/* The arguments of a request, in the arena. False: the problem says what to answer. *route becomes its
- * second row when there is one and it is meant: the body has no handle, or the query has what only the
- * second row knows. */
-bool route_args(const struct route **route, const struct route_request *, struct arena *,
-                void **args, struct route_problem *) MUST_USE;
-
-/* An answer to a request for `path`. `body` is appended to. */
-struct route_answer {
-  struct ff_str path;
-  struct arena *arena;
-  int status;
-  const char *content_type; /* NULL: none */
-  char headers[160];        /* whole lines */
-  struct buffer *body;
-};
-/* Does it answer a stream of events (events.h) instead of a result? */
-bool route_is_stream(const struct route *);
-/* What a result is told as. */
-void route_reply(const struct route *, const struct ff_struct *, const void *result,
-                 struct route_answer *);
-
-/* A frame as JSON, every value of it text (RT-41). */
-void route_frame(struct buffer *, const struct ff_frame *);
+/* Whether a path fits a template such as /v1/runs/{run}. */
+bool route_matches(const char *template, struct ff_str path) MUST_USE;
+/* Advances past the next {name} of a template that matches the path. *raw is not decoded. */
+bool route_next_param(const char **template, struct ff_str *path, struct ff_str *name,
+                      struct ff_str *raw);
+/* The decoded value of {name} in a path, or "" if there is none. */
+struct ff_str route_param(const char *template, struct ff_str path, struct ff_str name,
+                          struct arena *);
+/* Takes the next parameter off a query string, without decoding it. */
+bool route_next_query(struct ff_str *query, struct ff_str *name, struct ff_str *value);
+/* Decodes percent escapes, and `+` if `plus` is set. False for a broken escape or invalid UTF-8. */
+bool route_decode(struct ff_str raw, bool plus, struct arena *, struct ff_str *out) MUST_USE;
 
 #endif

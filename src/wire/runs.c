@@ -3,7 +3,7 @@
  */
 #include "wire/runs.h"
 
-#include "wire/route_impl.h"
+#include "wire/route.h"
 
 const struct run_route run_routes[RUNS] = {
 #define RUN(name, method, path, op, about) {RUN_##name, #name, method, path, #op, about},

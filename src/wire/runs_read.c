@@ -8,7 +8,7 @@
 #include "flowfabric/lifecycle.h"
 #include "op/values.h"
 #include "wire/meant.h"
-#include "wire/route_impl.h"
+#include "wire/route.h"
 #include "wire/runs.h"
 
 #define WAIT_MAX_MS 3600000 /* wait_execution refuses more */
@@ -354,15 +354,11 @@ static bool refuse_name(const struct reading *r, enum run_place place, struct ff
 /* ---- the query ---- */
 
 static bool take_query(const struct reading *r, struct ff_str query) {
-  while (query.len) {
-    const char *end = memchr(query.ptr, '&', query.len);
-    size_t len = end ? (size_t)(end - query.ptr) : query.len;
-    const char *equals = memchr(query.ptr, '=', len);
-    size_t name_len = equals ? (size_t)(equals - query.ptr) : len;
-    struct ff_str raw = equals ? text_of(equals + 1, len - name_len - 1) : TEXT_LIT("");
+  struct ff_str key, raw;
+  while (route_next_query(&query, &key, &raw)) {
     struct value v = {.type = JSON_STRING};
     struct ff_str name;
-    if (!route_decode(text_of(query.ptr, name_len), true, r->arena, &name) ||
+    if (!route_decode(key, true, r->arena, &name) ||
         !route_decode(raw, true, r->arena, &v.text))
       return refuse(r, TEXT_LIT(""), "the query string is not valid percent-encoded UTF-8");
     const struct run_member *m = name.len ? find(r, RUN_QUERY, name) : NULL;
@@ -373,7 +369,6 @@ static bool take_query(const struct reading *r, struct ff_str query) {
       return refuse(r, name, "appears more than once%s",
                     text_equal_c(name, "status") ? "; separate statuses with commas" : "");
     if (m && !set(r, m, &v)) return false;
-    query = text_of(query.ptr + len + (end != NULL), query.len - len - (end != NULL));
   }
   return true;
 }

@@ -6,7 +6,7 @@
 #include "api/api.h"
 #include "engine/impl.h"
 #include "test/lib/schema_check.h"
-#include "wire/route.h"
+#include "wire/compat/named_route.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

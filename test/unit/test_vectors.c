@@ -13,7 +13,7 @@
 #include "op/signal/token.h"
 #include "op/values.h"
 #include "test/lib/vectors.h"
-#include "wire/route.h"
+#include "wire/compat/named_route.h"
 
 static struct arena arena;
 static struct ff_error error;

@@ -4,10 +4,8 @@
  * and holds no more than one answer (EV-5).
  */
 #include "op/values.h"
-#include "server/endpoint.h"
-#include "wire/events.h"
-
-#include <stdlib.h>
+#include "server/compat/named_routes.h"
+#include "wire/compat/events.h"
 
 #define SILENCE_MS 15000 /* EV-2 */
 #define FRAMES_A_CALL 256
@@ -34,14 +32,6 @@ static void go_on_from(const struct connection *c, void *args) {
   if (!s->frames) set(c, args, "from_start", &no, sizeof no);
 }
 
-void events_close(struct connection *c) {
-  if (!c->stream) return;
-  pool_leave(c);
-  buffer_fini(&c->stream->position);
-  free(c->stream);
-  c->stream = NULL;
-}
-
 /* The last event of a stream, then the end of the connection. */
 static void end_with(struct connection *c, const char *name) {
   if (name) events_write_end(name, &c->stream->position, c->stream->frames, &c->out);
@@ -51,7 +41,10 @@ static void end_with(struct connection *c, const char *name) {
   c->deadline_ms = c->loop->now_ms + c->loop->server->options.write_ms;
 }
 
-void events_begin(struct connection *c, void *args) {
+static void events_begin(struct connection *c, struct ff_str body) {
+  struct ff_str ignored;
+  void *args;
+  if (!named_route_parse(c, body, &args, &ignored) || !request_admit(c, args, ignored)) return;
   c->stream = heap_zalloc(sizeof *c->stream);
   buffer_init(&c->stream->position);
   const struct ff_field *after = values_field(c->request.op->args, TEXT_LIT("after"));
@@ -65,25 +58,17 @@ void events_begin(struct connection *c, void *args) {
   request_call(c, args);
 }
 
-void events_next(struct connection *c) {
-  struct route_problem problem;
+static void events_flushed(struct connection *c) {
+  struct ff_str ignored;
   void *args;
-  if (c->request.endpoint) {
-    c->request.endpoint->flushed(c);
-    return;
-  }
-  if (c->request.route == ROUTE_CHANGES) {
-    overview_next(c);
-    return;
-  }
   /* The path and the query were fine before. */
-  INVARIANT(request_read_target(c, &args, &problem));
+  INVARIANT(named_route_parse(c, (struct ff_str){NULL, 0}, &args, &ignored));
   go_on_from(c, args);
   request_call(c, args);
   arena_reset(&c->loop->arena);
 }
 
-void events_failed(struct connection *c, const struct ff_error *e) {
+static void events_failed(struct connection *c, const struct ff_error *e) {
   if (c->stream->begun && e->code == FF_CODE_resource_exhausted) { /* others read: it is its turn later */
     c->state = CONNECTION_PAUSE;
     c->deadline_ms = c->loop->now_ms + e->retry_after_ms;
@@ -97,14 +82,10 @@ void events_failed(struct connection *c, const struct ff_error *e) {
   answer_error(c, e);
 }
 
-void events_answer(struct connection *c, struct exchange *x) {
+static void events_answer(struct connection *c, const struct exchange *x) {
   struct event_stream *s = c->stream;
   struct buffer *out = &c->out;
   bool closed;
-  if (x->rc != FF_OK) {
-    events_failed(c, &x->error);
-    return;
-  }
   answer_hide(c, x);
   if (!s->begun) answer_begin_stream(c, "text/event-stream");
   if (c->request.head_only) {
@@ -120,3 +101,8 @@ void events_answer(struct connection *c, struct exchange *x) {
   if (closed) end_with(c, NULL);
   else if (c->loop->server->draining) end_with(c, "shutdown");
 }
+
+const struct endpoint named_stream_endpoint = {.begin = events_begin,
+                                               .answered = events_answer,
+                                               .failed = events_failed,
+                                               .flushed = events_flushed};

@@ -2,12 +2,12 @@
  * The text of server-sent events. A subscription's events are described by the tables; a frame has the
  * shape of the other stream routes.
  */
-#include "wire/events.h"
+#include "wire/compat/events.h"
 
 #include "flowfabric/events.h"
 #include "flowfabric/stream.h"
 #include "op/values.h"
-#include "wire/route.h"
+#include "wire/compat/named_route.h"
 
 /* The id of a frame is text; a cursor becomes base64url without padding. */
 static void put_id(struct ff_bytes id, bool frame, struct buffer *out) {

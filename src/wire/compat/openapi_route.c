@@ -4,6 +4,7 @@
  * The schema of an answer is read off the same words that route_reply.c writes it by.
  */
 #include "base/json/json.h"
+#include "wire/compat/route_impl.h"
 #include "wire/openapi_impl.h"
 
 /* ---- members ---- */

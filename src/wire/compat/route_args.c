@@ -12,7 +12,7 @@
 #include "op/op.h"
 #include "op/values.h"
 #include "wire/meant.h"
-#include "wire/route_impl.h"
+#include "wire/compat/route_impl.h"
 
 #include <stdlib.h>
 
@@ -73,35 +73,6 @@ static struct source read_source(struct ff_str word) {
     s.name = text_of(s.name.ptr, len);
   }
   return s;
-}
-
-/* ---- octets of a URL ---- */
-
-static int hex(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  return c >= 'A' && c <= 'F' ? c - 'A' + 10 : -1;
-}
-
-bool route_decode(struct ff_str raw, bool plus, struct arena *arena, struct ff_str *out) {
-  char *text = arena_alloc(arena, raw.len + 1);
-  size_t len = 0;
-  for (size_t i = 0; i < raw.len; i++) {
-    char c = raw.ptr[i];
-    if (c == '%') {
-      int high = i + 2 < raw.len ? hex(raw.ptr[i + 1]) : -1;
-      int low = i + 2 < raw.len ? hex(raw.ptr[i + 2]) : -1;
-      if (high < 0 || low < 0) return false;
-      c = (char)(high << 4 | low);
-      i += 2;
-    } else if (c == '+' && plus) {
-      c = ' ';
-    }
-    text[len++] = c;
-  }
-  text[len] = '\0';
-  *out = text_of(text, len);
-  return text_is_utf8(*out);
 }
 
 /* ---- members from texts ---- */
@@ -203,33 +174,10 @@ static bool set_text(struct gathering *g, struct ff_str argument, struct ff_str 
 
 /* ---- the path ---- */
 
-/* The next {…} of a template and what the path has there. */
-static bool next_param(const char **template, struct ff_str *path, struct ff_str *name,
-                       struct ff_str *raw) {
-  size_t plain = strcspn(*template, "{");
-  if (!(*template)[plain]) return false;
-  const char *from = path->ptr + plain, *end = path->ptr + path->len;
-  const char *slash = memchr(from, '/', (size_t)(end - from));
-  if (!slash) slash = end;
-  *raw = text_of(from, (size_t)(slash - from));
-  *name = text_of(*template + plain + 1, strcspn(*template + plain + 1, "}"));
-  *template = name->ptr + name->len + 1;
-  *path = text_of(slash, (size_t)(end - slash));
-  return true;
-}
-
-struct ff_str route_param(const char *template, struct ff_str path, struct ff_str name,
-                          struct arena *arena) {
-  struct ff_str found, raw, text;
-  while (path.len && next_param(&template, &path, &found, &raw))
-    if (text_equal(found, name) && route_decode(raw, false, arena, &text)) return text;
-  return TEXT_LIT("");
-}
-
 static bool take_params(struct gathering *g, struct ff_str path) {
   const char *template = g->route->path, *names = g->route->params;
   struct ff_str raw, text, name;
-  while (next_param(&template, &path, &text, &raw)) {
+  while (route_next_param(&template, &path, &text, &raw)) {
     INVARIANT(take_word(&names, &name));
     if (!route_decode(raw, false, g->arena, &text))
       return refuse(g, 400, NULL, "the path is not valid percent-encoded UTF-8");
@@ -243,18 +191,12 @@ static bool take_params(struct gathering *g, struct ff_str path) {
 
 /* The raw value of a name, absent when it is not there; *twice when it is there again. */
 static struct ff_str query_value(struct ff_str query, struct ff_str name, bool *twice) {
-  struct ff_str found = {NULL, 0};
+  struct ff_str found = {NULL, 0}, key, value;
   *twice = false;
-  while (query.len) {
-    const char *end = memchr(query.ptr, '&', query.len);
-    size_t len = end ? (size_t)(end - query.ptr) : query.len;
-    const char *equals = memchr(query.ptr, '=', len);
-    size_t name_len = equals ? (size_t)(equals - query.ptr) : len;
-    if (text_equal(text_of(query.ptr, name_len), name)) {
-      *twice |= found.ptr != NULL;
-      found = equals ? text_of(equals + 1, len - name_len - 1) : text_of(query.ptr + len, 0);
-    }
-    query = text_of(query.ptr + len + (end != NULL), query.len - len - (end != NULL));
+  while (route_next_query(&query, &key, &value)) {
+    if (!text_equal(key, name)) continue;
+    *twice |= found.ptr != NULL;
+    found = value;
   }
   return found;
 }
@@ -536,14 +478,6 @@ static bool asks_second(const struct route *r, const struct route *second, struc
     if (!route_reads(r, name) && query_value(query, name, &twice).ptr) return true;
   }
   return false;
-}
-
-const struct route *route_second(const struct route *r) {
-  size_t count;
-  const struct route *end = route_all(&count) + count, *second = r + 1;
-  bool pair = second < end && strcmp(r->method, second->method) == 0 &&
-              strcmp(r->path, second->path) == 0;
-  return pair ? second : NULL;
 }
 
 /* The second row of a pair is for bodies without a handle, or for queries of its own. */

@@ -4,7 +4,7 @@
  */
 #include "base/json/json.h"
 #include "flowfabric/flowfabric.h"
-#include "wire/route_impl.h"
+#include "wire/compat/route_impl.h"
 
 /* ---- requests ---- */
 

@@ -5,7 +5,7 @@
 #include "base/ids/ids.h"
 #include "base/json/json.h"
 #include "op/values.h"
-#include "wire/route_impl.h"
+#include "wire/compat/route_impl.h"
 
 #define ANY_PARTITION 65536
 #define WORKER_MAX_BYTES 256 /* LM-5 */

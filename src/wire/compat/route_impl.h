@@ -1,10 +1,10 @@
 /*
- * The insides of named routes, shared by src/wire/route*.c only.
+ * The insides of named routes, shared by this folder only.
  */
 #ifndef WIRE_ROUTE_IMPL_H
 #define WIRE_ROUTE_IMPL_H
 
-#include "wire/route.h"
+#include "wire/compat/named_route.h"
 
 struct json;
 
@@ -38,13 +38,6 @@ const struct ff_field *reply_field(const struct ff_struct **s, const void **valu
 /* ---- route_args.c ---- */
 /* Does a row read this name of the query? */
 bool route_reads(const struct route *, struct ff_str name);
-/* What a path has in the place of {name} of its template; "" when it has nothing there. */
-struct ff_str route_param(const char *template, struct ff_str path, struct ff_str name,
-                          struct arena *);
-/* Octets of a URL, decoded once, `+` for a blank in a query; false for a broken escape, or what is no UTF-8 then. */
-bool route_decode(struct ff_str raw, bool plus, struct arena *, struct ff_str *out) MUST_USE;
-/* ---- route.c ---- */
-bool route_matches(const char *template, struct ff_str path) MUST_USE;
 
 /* ---- route_check.c: false: the error says what is wrong ---- */
 struct exec_id;

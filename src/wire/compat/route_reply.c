@@ -4,7 +4,7 @@
 #include "base/ids/ids.h"
 #include "base/json/json.h"
 #include "op/values.h"
-#include "wire/route_impl.h"
+#include "wire/compat/route_impl.h"
 
 /* Which answer of which route is being told. */
 struct telling {

@@ -3,7 +3,7 @@
  * waitpoints without their tags, a condition that is one word as JSON text.
  */
 #include "base/json/json.h"
-#include "wire/route_impl.h"
+#include "wire/compat/route_impl.h"
 
 static struct json *copy_of(const struct json *m, struct arena *arena) {
   struct json *copy = arena_copy(arena, m, sizeof *m);
