@@ -358,8 +358,7 @@ static bool take_query(const struct reading *r, struct ff_str query) {
   while (route_next_query(&query, &key, &raw)) {
     struct value v = {.type = JSON_STRING};
     struct ff_str name;
-    if (!route_decode(key, true, r->arena, &name) ||
-        !route_decode(raw, true, r->arena, &v.text))
+    if (!route_decode(key, true, r->arena, &name) || !route_decode(raw, true, r->arena, &v.text))
       return refuse(r, TEXT_LIT(""), "the query string is not valid percent-encoded UTF-8");
     const struct run_member *m = name.len ? find(r, RUN_QUERY, name) : NULL;
     if (name.len && !m) return refuse_name(r, RUN_QUERY, name);

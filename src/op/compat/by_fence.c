@@ -110,7 +110,8 @@ static enum ff_rc fail_prepare(const struct op_config *config, const void *args,
   TRY(check_call(config, a->execution_id, p, e));
   TRY(text_check(a->failure_reason, "failure_reason", FAILURE_REASON_MAX_BYTES, e));
   TRY(text_check(a->failure_category, "failure_category", FAILURE_CATEGORY_MAX_BYTES, e));
-  TRY(text_check(a->next_attempt_policy_json, "next_attempt_policy_json", POLICY_JSON_MAX_BYTES, e));
+  TRY(text_check(a->next_attempt_policy_json, "next_attempt_policy_json", POLICY_JSON_MAX_BYTES,
+                 e));
   return retry_policy_parse(a->retry_policy_json, arena, &p->retry, e);
 }
 
@@ -154,7 +155,8 @@ static enum ff_rc suspend_prepare(const struct op_config *config, const void *ar
                                  .timeout_behavior = a->timeout_behavior,
                                  .continuation_metadata_pointer = a->continuation_metadata_pointer,
                                  .idempotency_key = a->idempotency_key};
-  TRY(exec_id_parse(a->execution_id, "execution_id", config->flow_partitions, &p->handle.execution, e));
+  TRY(exec_id_parse(a->execution_id, "execution_id", config->flow_partitions, &p->handle.execution,
+                    e));
   TRY(fence_check_syntax(&a->fence, e));
   TRY(suspend_check(&same, arena, &p->request, e));
   return fence_from_arguments(&a->fence, &p->fence, e);

@@ -15,11 +15,10 @@ bool named_route_parse(struct connection *c, struct ff_str body, void **args,
   struct request *r = &c->request;
   const struct route *route = r->route_data;
   struct route_problem problem;
-  struct route_request request = {
-      .path = text_of(c->target.ptr, r->path_len),
-      .body = body,
-      .backend = (enum ff_backend)ff_word_parse(FF_WORD_backend,
-                                                ff_text(c->loop->server->options.label))};
+  struct route_request request = {.path = text_of(c->target.ptr, r->path_len),
+                                  .body = body,
+                                  .backend = (enum ff_backend)ff_word_parse(
+                                      FF_WORD_backend, ff_text(c->loop->server->options.label))};
   if (c->target.len > r->path_len)
     request.query = text_of(c->target.ptr + r->path_len + 1, c->target.len - r->path_len - 1);
   if (!route_args(&route, &request, &c->loop->arena, args, &problem)) {

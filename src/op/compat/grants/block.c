@@ -8,8 +8,8 @@
 
 /* The queue is only validated, because the run's own queue decides where the run is listed. */
 static enum ff_rc check_arguments(const struct op_config *config, struct ff_str execution_id,
-                                  struct ff_str lane_id, struct ff_str detail,
-                                  struct block_prep *p, struct ff_error *e) {
+                                  struct ff_str lane_id, struct ff_str detail, struct block_prep *p,
+                                  struct ff_error *e) {
   TRY(exec_id_parse(execution_id, "execution_id", config->flow_partitions, &p->id, e));
   if (text_nonempty(lane_id)) TRY(lane_check(lane_id, "lane_id", e));
   return text_check(detail, "reason_detail", BLOCK_DETAIL_MAX_BYTES, e);

@@ -218,6 +218,6 @@ static enum ff_rc reclaim_grant_run(struct tx *tx, const void *args, const void 
   return FF_OK;
 }
 
-const struct op_code op_code_issue_reclaim_grant = {
-    sizeof(struct grant_request), reclaim_grant_prepare, declare_prepared_execution,
-    reclaim_grant_run};
+const struct op_code op_code_issue_reclaim_grant = {sizeof(struct grant_request),
+                                                    reclaim_grant_prepare,
+                                                    declare_prepared_execution, reclaim_grant_run};

@@ -211,10 +211,9 @@ static enum ff_rc reclaim_prepare(const struct op_config *config, const void *ar
   const struct ff_reclaim_execution_args *a = args;
   struct claim_request *p = prep;
   (void)arena;
-  *p = (struct claim_request){CLAIMER_FIELDS(a),
-                              .claim.attempt_policy_json = a->attempt_policy_json,
-                              .has_max_reclaim_count = a->has_max_reclaim_count,
-                              .max_reclaim_count = a->max_reclaim_count};
+  *p = (struct claim_request){
+      CLAIMER_FIELDS(a), .claim.attempt_policy_json = a->attempt_policy_json,
+      .has_max_reclaim_count = a->has_max_reclaim_count, .max_reclaim_count = a->max_reclaim_count};
   TRY(check_claimer(config, a->execution_id, p, e));
   TRY(own_uuid_parse(a->lease_id, "lease_id", &p->claim.lease.lease_id, e));
   TRY(own_uuid_parse(a->attempt_id, "attempt_id", &p->claim.attempt_id, e));
@@ -406,8 +405,7 @@ static enum ff_rc check_operator_claim(struct tx *tx, const struct execution *x,
   if (x->attempt_state == FF_attempt_state_running_attempt)
     return error_set(e, FF_CODE_active_attempt_exists, NULL);
   if (grant_is_live(x, tx_now(tx))) return error_set(e, FF_CODE_grant_already_exists, NULL);
-  if (!execution_is_ready(x))
-    return error_set(e, FF_CODE_execution_not_in_eligible_set, NULL);
+  if (!execution_is_ready(x)) return error_set(e, FF_CODE_execution_not_in_eligible_set, NULL);
   if (!text_equal(x->lane_id, lane_id))
     return error_field(e, FF_CODE_execution_not_in_eligible_set, "lane_id", NULL);
   return queue_check_room(tx, x, e);

@@ -9,7 +9,7 @@ enum { BUDGETS_PER_CALL = 1000, QUOTAS_PER_CALL = 100, RECOUNT_MAX = 10000 };
 /* ---- reconcile_budget_counters ---- */
 
 static enum ff_rc budgets_prepare(const struct op_config *config, const void *args, void *prep,
-                                    struct arena *arena, struct ff_error *e) {
+                                  struct arena *arena, struct ff_error *e) {
   const struct ff_reconcile_budget_counters_args *a = args;
   struct budget *from = prep;
   (void)arena;
@@ -26,13 +26,13 @@ static void budgets_declare(struct declare *d, const void *args, const void *pre
 }
 
 static enum ff_rc budgets_run(struct tx *tx, const void *args, const void *prep, void *result,
-                                struct ff_error *e) {
+                              struct ff_error *e) {
   const struct budget *from = prep, *last = NULL;
   struct ff_reconcile_budget_counters_result *r = result;
   struct tx_scan scan;
   (void)args, (void)e;
-  TRY(tx_scan_open(tx, INDEX_budget_by_id, from, !uuid_is_nil(from->budget_id), BUDGETS_PER_CALL + 1,
-                   &scan));
+  TRY(tx_scan_open(tx, INDEX_budget_by_id, from, !uuid_is_nil(from->budget_id),
+                   BUDGETS_PER_CALL + 1, &scan));
   for (uint32_t seen = 0;; seen++) {
     const void *record = NULL;
     struct budget_dimensions d;
@@ -55,13 +55,13 @@ static enum ff_rc budgets_run(struct tx *tx, const void *args, const void *prep,
   return FF_OK;
 }
 
-const struct op_code op_code_reconcile_budget_counters = {
-    sizeof(struct budget), budgets_prepare, budgets_declare, budgets_run};
+const struct op_code op_code_reconcile_budget_counters = {sizeof(struct budget), budgets_prepare,
+                                                          budgets_declare, budgets_run};
 
 /* ---- reconcile_quota_counters ---- */
 
 static enum ff_rc quotas_prepare(const struct op_config *config, const void *args, void *prep,
-                                    struct arena *arena, struct ff_error *e) {
+                                 struct arena *arena, struct ff_error *e) {
   const struct ff_reconcile_quota_counters_args *a = args;
   struct quota *from = prep;
   (void)arena;
@@ -98,7 +98,7 @@ static enum ff_rc recount(struct tx *tx, const struct quota *q, bool *right) {
 }
 
 static enum ff_rc quotas_run(struct tx *tx, const void *args, const void *prep, void *result,
-                                struct ff_error *e) {
+                             struct ff_error *e) {
   const struct quota *from = prep, *last = NULL;
   struct ff_reconcile_quota_counters_result *r = result;
   struct tx_scan scan;
