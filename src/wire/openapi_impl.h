@@ -1,5 +1,5 @@
 /*
- * What openapi.c (schemas, operations), openapi_route.c (named routes), openapi_runs.c and openapi_overview.c share.
+ * What openapi.c (schemas, operations) and the files that describe each group of routes share.
  */
 #ifndef WIRE_OPENAPI_IMPL_H
 #define WIRE_OPENAPI_IMPL_H

@@ -1,5 +1,6 @@
 #!/bin/sh
-# tool/check-layers rejects every way in which a layer could depend on one above it.
+# tool/check-layers rejects every way in which a layer could depend on one above it,
+# and in which the core could depend on compatibility code.
 . "${SOURCE_DIR:?}/test/e2e/lib.inc"
 mkdir tool
 cp -R "$SOURCE_DIR/src" "$SOURCE_DIR/include" .
@@ -16,6 +17,14 @@ cat >src/op/planted.c <<'END'
 /* None of these is a use of ff_close(). */
 static void engine_close(struct ff_call *call) { call->ff_close("ff_close()"); }
 END
+cat >src/engine/planted_compat.c <<'END'
+#include "op/compat/grants/grant.h"
+void *code = &op_code_claim_execution, *function = cascade_completion_run;
+void f(void) { run_step(0, OP_renew_lease, 0, 0, 0); }
+bool is_no_call(int op) { return op == OP_fail_execution; }
+END
+echo 'void f(void) { ff_claim_for_worker_async(0, 0, 0, 0, 0); }' >src/worker/planted_compat.c
+echo '#include "wire/compat/events.h"' >>src/server/request.c
 
 python3 tool/check-layers >out 2>err && fail 'the planted dependencies were accepted'
 equal "$(LC_ALL=C sort err)" 'LAYERS: daemon depends on itself
@@ -23,7 +32,13 @@ LAYERS: program depends on itself
 src/api/planted.c:1: api must not include server/server.h
 src/client/planted.c: client must not use api_forks, which is defined in api
 src/engine/planted.c: engine must not use ff_submit_async, which is defined in api
+src/engine/planted_compat.c: the core must not call renew_lease, which is a compatibility operation
+src/engine/planted_compat.c: the core must not include op/compat/grants/grant.h
+src/engine/planted_compat.c: the core must not use cascade_completion_run, which is compatibility code
+src/engine/planted_compat.c: the core must not use op_code_claim_execution, which is compatibility code
 src/record/planted.c: record must not use ff_##, which is defined in api
 src/server/planted.c: server must not use ff_open, which is defined in open
+src/server/request.c: the core must not include wire/compat/events.h
 src/store/planted.c: store must not use engine_close, which is defined in engine
-src/wire/planted.c: wire must not use ff_clear, which is defined in api'
+src/wire/planted.c: wire must not use ff_clear, which is defined in api
+src/worker/planted_compat.c: the core must not call claim_for_worker, which is a compatibility operation'
