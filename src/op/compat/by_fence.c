@@ -19,8 +19,9 @@ struct fenced_call {
 };
 
 /* The public argument structs are different types with the same field names. */
-#define FENCE_FIELDS(a) \
-  .fence = (a)->fence, .has_attempt_index = (a)->has_attempt_index, .attempt_index = (a)->attempt_index
+#define FENCE_FIELDS(a)                                             \
+  .fence = (a)->fence, .has_attempt_index = (a)->has_attempt_index, \
+  .attempt_index = (a)->attempt_index
 
 static enum ff_rc check_call(const struct op_config *config, struct ff_str execution_id,
                              struct fenced_call *p, struct ff_error *e) {

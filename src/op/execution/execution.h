@@ -225,7 +225,8 @@ bool fence_holds(const struct execution *, const struct fence *);
 enum ff_rc fence_check(struct tx *, const struct execution *, const struct fence *, enum fence_mode,
                        struct ff_error *) MUST_USE;
 /* Parses a fence, and rejects one that is absent or partial (L-34, HD-7). */
-enum ff_rc fence_from_arguments(const struct ff_fence *, struct fence *, struct ff_error *) MUST_USE;
+enum ff_rc fence_from_arguments(const struct ff_fence *, struct fence *,
+                                struct ff_error *) MUST_USE;
 /* Before anything is loaded: the ids of the triple parse where given. */
 enum ff_rc fence_check_syntax(const struct ff_fence *, struct ff_error *) MUST_USE;
 bool fence_is_absent(const struct ff_fence *);

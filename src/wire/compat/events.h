@@ -1,8 +1,8 @@
 /*
  * Answers of subscriptions and tails as server-sent events.
  */
-#ifndef WIRE_EVENTS_H
-#define WIRE_EVENTS_H
+#ifndef WIRE_COMPAT_EVENTS_H
+#define WIRE_COMPAT_EVENTS_H
 
 #include "wire/wire.h"
 

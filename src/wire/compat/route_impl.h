@@ -1,8 +1,8 @@
 /*
  * The insides of named routes, shared by this folder only.
  */
-#ifndef WIRE_ROUTE_IMPL_H
-#define WIRE_ROUTE_IMPL_H
+#ifndef WIRE_COMPAT_ROUTE_IMPL_H
+#define WIRE_COMPAT_ROUTE_IMPL_H
 
 #include "wire/compat/named_route.h"
 
