@@ -54,11 +54,7 @@ read_test_list(not_quick_tests quick.txt "^!")
 read_test_list(slow_tests slow.txt "^[^#]")
 read_test_list(unsanitized_tests unsanitized.txt "^[^#]")
 read_test_list(portable_tests portable.txt "^[^#]")
-
-# These keep the Linux back end under `FF_OS_BACKEND=portable ./dev test`.
-file(STRINGS linux_only.txt linux_only_tests REGEX "^[^#]")
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS linux_only.txt)
-list(JOIN linux_only_tests "|" linux_only_tests)
+read_test_list(linux_only_tests linux_only.txt "^[^#]")
 
 # A fresh clone has no recorded durations. These start first, in this order, so that short tests fill up the end.
 set(long_tests
@@ -96,7 +92,7 @@ function(ff_test name labels timeout_s)
   if(NOT labels MATCHES "unit|script|fuzz")
     string(REPLACE "use_after_return=1" "use_after_return=0" environment "${environment}")
   endif()
-  if(name MATCHES "^(${linux_only_tests})$")
+  if(name MATCHES "${linux_only_tests}")
     set(environment ${environment} FF_OS_BACKEND=)
   endif()
   file(MAKE_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/work/${name})
