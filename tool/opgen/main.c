@@ -23,10 +23,12 @@ static _Noreturn void fail_on_file(const char *path) {
 static const char *read_file(struct model *model, const char *path) {
   FILE *file = fopen(path, "rb");
   if (!file) return NULL;
-  long size = fseek(file, 0, SEEK_END) == 0 ? ftell(file) : -1;
-  if (size < 0 || fseek(file, 0, SEEK_SET) != 0) fail_on_file(path);
-  char *text = model_allocate(model, (size_t)size + 1);
-  if (fread(text, 1, (size_t)size, file) != (size_t)size) fail_on_file(path);
+  size_t size = 0;
+  while (getc(file) != EOF) size++;
+  if (ferror(file)) fail_on_file(path);
+  rewind(file);
+  char *text = model_allocate(model, size + 1);
+  if (fread(text, 1, size, file) != size) fail_on_file(path);
   fclose(file);
   return text;
 }
