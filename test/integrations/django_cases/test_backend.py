@@ -88,6 +88,8 @@ def test_run_after(use_tz: bool) -> None:
         assert finish(soon).started_at >= soon.task.run_after
         stored = backend.get_result(later.id)
         assert (stored.status, stored.task.run_after) == ("READY", later.task.run_after)
+        with pytest.raises(InvalidTask, match=r"must be a datetime, not datetime\.timedelta\(seconds=5\)"):
+            tasks.echo.using(run_after=datetime.timedelta(seconds=5)).enqueue("delayed")
     assert backend.app.find(later.id).status == "scheduled"
 
 

@@ -1,6 +1,7 @@
 """The class that the TASKS setting names."""
 
 import dataclasses
+import datetime
 import functools
 import re
 import secrets
@@ -70,7 +71,12 @@ class FlowFabricBackend(BaseTaskBackend):
         return framework_of_backend(self, self.alias)
 
     def validate_task(self, task: Any) -> None:
-        (framework_of_task(task) or self._framework).base_backend.validate_task(self, task)
+        framework = framework_of_task(task) or self._framework
+        if not isinstance(task.run_after, datetime.datetime | None):  # Django's own check raises AttributeError
+            raise framework.invalid_task(
+                f"run_after must be a datetime, not {task.run_after!r}. For a delay, add it to timezone.now()."
+            )
+        framework.base_backend.validate_task(self, task)
 
     def enqueue(self, task: Any, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Any:
         self.validate_task(task)
