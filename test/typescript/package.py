@@ -91,12 +91,14 @@ def main(folder: pathlib.Path) -> None:
     print("ok     installed from tarballs")
 
     repository = folder / "repository"
-    shutil.copytree(ROOT / "sdk/typescript", repository / "sdk/typescript", ignore=lambda *_: ["node_modules", "dist", "out"])
+    generated = shutil.ignore_patterns("node_modules", "dist", "out")
+    shutil.copytree(ROOT / "sdk/typescript", repository / "sdk/typescript", ignore=generated)
     run(repository, "git", "init", "--quiet")
     run(repository, "git", "add", ".")
-    run(repository, "git", "-c", "user.name=test", "-c", "user.email=test@example.com", "commit", "--quiet", "-m", "SDK")
+    author = ["-c", "user.name=test", "-c", "user.email=test@example.com"]
+    run(repository, "git", *author, "commit", "--quiet", "-m", "SDK")
     project = new_project(folder / "from-git")
-    os.environ["npm_config_prefer_offline"] = "true"
+    os.environ["NPM_CONFIG_PREFER_OFFLINE"] = "true"
     url = f"git+file://{repository}#path:/sdk/typescript"
     run(project, SDK / "node_modules/.bin/pnpm", "add", "--store-dir", folder / "store", url)
     check_program(project, program, [tools, programs])

@@ -9,7 +9,7 @@ const exported = checker
   .getExportsOfModule(checker.getSymbolAtLocation(program.getSourceFile(entry)))
   .map((symbol) => (symbol.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(symbol) : symbol));
 
-const isError = (node) => ts.isClassDeclaration(node) && /extends \w*Error\b/.test(node.getText());
+const isError = (node) => ts.isClassDeclaration(node) && /extends (\w*Error|Failure)\b/.test(node.getText());
 const SECTIONS = {
   Classes: (node) => ts.isClassDeclaration(node) && !isError(node),
   Functions: ts.isVariableDeclaration,

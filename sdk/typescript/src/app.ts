@@ -1,35 +1,21 @@
-import { Client } from "./client/client.js";
-import { type Duration, milliseconds } from "./client/duration.js";
-import { BadValue, checkOptions } from "./client/errors.js";
+import { Client, type ClientOptions } from "./client/client.js";
+import { BadValue } from "./client/errors.js";
 import { TaskHandle } from "./client/handle.js";
-import type { FailedAttempt, Logger } from "./client/hooks.js";
-import type { Json, Schema } from "./client/json.js";
-import { type BatchOptions, define, type Definition, type TaskOptions } from "./definition.js";
-import { scopes } from "./runtime/scope.js";
+import type { FailedAttempt } from "./client/hooks.js";
+import { checkOptions, type Duration, type Json, milliseconds, type Schema } from "./client/values.js";
+import { define, type Definition } from "./definition.js";
+import type { BatchOptions, LimitOptions, TaskOptions } from "./options.js";
+import { scopes } from "./runtime/invocation.js";
 import { Server } from "./server.js";
 import type { BatchTask, Task } from "./task.js";
-import { type Catalog, Worker, type WorkerOptions } from "./worker.js";
+import { type Catalog, createWorker, type Worker, type WorkerOptions } from "./worker.js";
 
 /** Options of an `App`. */
-export interface AppOptions {
+export interface AppOptions extends Pick<ClientOptions, "logger"> {
   /** Lets the server remove the schedules of tasks that this app no longer defines. */
   name?: string;
   /** The API token for an `http(s)://` store. Defaults to `FF_API_TOKEN`. */
   token?: string;
-  /** Defaults to `console`. */
-  logger?: Logger;
-}
-
-/** A concurrency or rate limit. */
-export interface LimitOptions {
-  /** The most runs or steps that execute at once. */
-  running?: number;
-  /** The most runs that have started and not finished, including suspended ones. */
-  open?: number;
-  /** The most starts in each window, such as `{ "1m": 500 }`. */
-  per?: { [Window in Exclude<Duration, number>]?: number };
-  /** Applies the limit to each key, as in `tenant:acme`. */
-  each?: boolean;
 }
 
 /** Without a schema, nothing converts the input back, so its type must survive JSON. */
@@ -41,16 +27,15 @@ type BatchHandler<Item, Result> = (task: BatchTask, items: Item[]) => Promise<Re
 /** Defines tasks, submits runs and starts workers. It connects on first use, and keeps no process alive. */
 export class App extends Client {
   readonly #catalog: Catalog;
-  readonly #workers = new Set<Worker>();
+  readonly #workers = new Set<ReturnType<typeof createWorker>>();
   /** @internal Resolves once the running workers have registered the latest tasks and limits. */
   registered: Promise<unknown> = Promise.resolve();
-  #isUpdateDue = false;
 
   /** `store` is a SQLite file, a `postgres://` or `valkey://` URL, or the `http(s)://` URL of an ff-server. */
   constructor(store: string, options: AppOptions = {}) {
     checkOptions(options, ["name", "token", "logger"]);
     super(new Server(store, options.token ?? process.env.FF_API_TOKEN), options);
-    this.#catalog = { name: options.name, tasks: new Map(), limits: new Map() };
+    this.#catalog = { app: options.name, tasks: new Map(), limits: new Map() };
     this.connection.whileWaiting = (wait) => {
       const run = scopes.getStore()?.run;
       return run ? run.host.lendSlot(run, wait) : wait();
@@ -84,9 +69,8 @@ export class App extends Client {
   limit(name: string, options: LimitOptions): void {
     checkOptions(options, ["running", "open", "per", "each"]);
     const { running, open, per = {}, each } = options;
-    const windows = Object.entries(per).map(
-      ([size, most]) => `${milliseconds(size as Duration, "per") / 1000}s=${most}`,
-    );
+    const seconds = (size: string) => milliseconds(size as Duration, "per") / 1000;
+    const windows = Object.entries(per).map(([size, most]) => `${seconds(size)}s=${most}`);
     const fields = { name: each ? `${name}:*` : name, running, open, per: windows.join() || undefined };
     this.#catalog.limits.set(fields.name, fields);
     this.#updateWorkers();
@@ -99,15 +83,10 @@ export class App extends Client {
 
   /** Starts a worker. It replaces a worker of this process with the same store, `queues` and a task in common. */
   async worker(options: WorkerOptions = {}): Promise<Worker> {
-    const worker = new Worker(this.connection, this.#catalog, options);
+    const worker = createWorker(this.connection, this.#catalog, options);
     this.#workers.add(worker);
     void worker.stopped.then(() => this.#workers.delete(worker));
-    try {
-      await worker.start(options.handleSignals);
-    } catch (error) {
-      await worker.stop();
-      throw error;
-    }
+    await worker.start().catch((error: unknown) => worker.stop().then(() => Promise.reject(error)));
     return worker;
   }
 
@@ -133,14 +112,11 @@ export class App extends Client {
     return new TaskHandle(definition.name, this.connection, definition);
   }
 
+  /** Definitions that are made together are registered together, by the last update. */
   #updateWorkers(): void {
-    if (this.#isUpdateDue || this.#workers.size === 0) return;
-    this.#isUpdateDue = true;
-    const update = () => {
-      this.#isUpdateDue = false;
-      return Promise.all([...this.#workers].map((worker) => worker.register()));
-    };
+    if (this.#workers.size === 0) return;
+    const update = () => Promise.all(this.registered === latest ? [...this.#workers].map((one) => one.register()) : []);
     const warn = (error: unknown) => this.connection.hooks.warn(`cannot register the new tasks: ${String(error)}`);
-    this.registered = this.registered.then(update).catch(warn);
+    const latest: Promise<unknown> = (this.registered = this.registered.then(update).catch(warn));
   }
 }

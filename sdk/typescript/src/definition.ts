@@ -1,54 +1,7 @@
-import { type Duration, milliseconds, optionalMs } from "./client/duration.js";
-import { BadValue, checkCount, checkOptions } from "./client/errors.js";
-import type { ErrorClasses } from "./client/failure.js";
-import type { Schema } from "./client/json.js";
+import { BadValue } from "./client/errors.js";
+import { checkCount, checkOptions, type Duration, milliseconds, optionalMs, type Schema } from "./client/values.js";
+import type { Backoff, BatchOptions, RetryOptions, TaskOptions } from "./options.js";
 import { sha256 } from "./runtime/history.js";
-
-/** Exponential backoff, by default from 1 second up to 1 minute, or a list of delays whose last entry repeats. */
-export type Backoff =
-  { initial?: Duration; max?: Duration; multiplier?: number; jitter?: boolean } | readonly Duration[];
-
-/** When a failed attempt is retried. A step's options default to those of its task. */
-export interface RetryOptions {
-  /** How often a failed attempt is retried. Defaults to 0. */
-  retries?: number;
-  backoff?: Backoff;
-  /** Errors of these classes are not retried. */
-  noRetry?: ErrorClasses;
-}
-
-/** A cron expression such as `"0 9 * * mon-fri"`, `"@daily"` or `"every 90s"`, in UTC or in an IANA time zone. */
-export type Schedule = string | { cron: string; zone?: string };
-
-/** Options of a task. They apply to all its runs, however those were submitted. */
-export interface TaskOptions extends RetryOptions {
-  /** Defaults to the task's name. */
-  queue?: string;
-  /** The longest that one attempt may take. */
-  timeout?: Duration;
-  /** The longest that the whole run may take. */
-  deadline?: Duration;
-  /** How long finished runs are stored. */
-  retention?: Duration;
-  /** Names of concurrency and rate limits. */
-  limits?: readonly string[];
-  /** The group that fair scheduling rotates over. */
-  share?: string;
-  /** The most that one run may charge of each unit. */
-  budget?: Record<string, number>;
-  /** Starts a run at these times. Its input is an empty object. */
-  schedule?: Schedule | readonly Schedule[];
-  /** Change it to mark a new definition of the task when no other option changes. */
-  version?: string | number;
-}
-
-/** Options of a task that handles several runs in one call. */
-export interface BatchOptions extends Omit<TaskOptions, "schedule" | "budget"> {
-  /** The most runs in one batch, up to 1,000. */
-  size: number;
-  /** How long the oldest run waits for the batch to fill. Defaults to 1 second. */
-  wait?: Duration;
-}
 
 /** `fields` is the task as a worker registers it. The server checks the values. */
 export type Definition = ReturnType<typeof define>;
@@ -66,6 +19,8 @@ export function define(name: string, options: AnyOptions, handler: Handler, isBa
   }
   checkOptions(options, [...OPTIONS, ...(isBatch ? ["size", "wait"] : ["schedule", "budget"])]);
   const { queue = name, limits, share, budget, schedule = [], input: schema } = options;
+  const batch = { size: options.size, wait_ms: milliseconds(options.wait ?? "1s", "wait") };
+  if (isBatch) checkCount(batch.size, "size", 1);
   const fields = {
     ...{ name, queue, limits, share, budget },
     ...retryFields({ ...options, retries: options.retries ?? 0 }),
@@ -73,22 +28,11 @@ export function define(name: string, options: AnyOptions, handler: Handler, isBa
     deadline_ms: optionalMs(options.deadline, "deadline"),
     retention_ms: optionalMs(options.retention, "retention"),
     schedules: [schedule].flat().map((one) => (typeof one === "string" ? { cron: one } : one)),
-    batch: isBatch
-      ? { size: checkCount(options.size, "size", 1), wait_ms: milliseconds(options.wait ?? "1s", "wait") }
-      : undefined,
+    batch: isBatch ? batch : undefined,
     input_schema: jsonSchemaOf(schema),
   };
-  if (schema && fields.schedules.length > 0) checkScheduledInput(name, schema);
   const hash = sha256(JSON.stringify([fields, options.version])).slice(0, 24);
   return { name, queue, hash, options, schema, isBatch, fields: { ...fields, definition: hash }, handler };
-}
-
-/** An asynchronous schema cannot be checked here, so it rejects each scheduled run instead. */
-function checkScheduledInput(name: string, schema: Schema): void {
-  const result = schema["~standard"].validate({});
-  if ("then" in result) return void result.catch(() => undefined);
-  const problem = `a schedule passes the input {}, which the schema of task "${name}" rejects`;
-  if (result.issues) throw new BadValue("schedule", problem, "use an object schema whose fields are all optional");
 }
 
 export function retryFields({ retries, backoff }: RetryOptions): object {

@@ -5,7 +5,6 @@ import { createRequire } from "node:module";
 import { join } from "node:path";
 
 export const PLATFORM_PACKAGE = `@flowfabric/${process.platform}-${process.arch}`;
-export const STOP_SIGNALS = ["SIGTERM", "SIGINT"] as const;
 
 /** The program that was named, the one in this platform's package, or the one in PATH. */
 export function serverCommand(): [string, ...string[]] {
@@ -24,27 +23,13 @@ export function serverCommand(): [string, ...string[]] {
   return ["ff-server"];
 }
 
-/** Lets a server or a worker on the same machine notice that this process has died. */
+/** Lets a server on the same machine notice that this process has died. Only Linux has these files. */
 export function processIdentity(): { machine?: string; process_start?: string } {
-  if (process.platform !== "linux") return {};
   try {
     const boot = readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
-    return { machine: `${boot}/${statSync("/proc/self/ns/pid").ino}`, process_start: processStart(process.pid) };
+    const afterName = readFileSync("/proc/self/stat", "utf8").split(") ").at(-1);
+    return { machine: `${boot}/${statSync("/proc/self/ns/pid").ino}`, process_start: afterName?.split(" ")[19] };
   } catch {
     return {};
   }
-}
-
-export function isDead({ pid, process_start }: { pid?: number; process_start?: string }): boolean {
-  try {
-    return pid !== undefined && process.kill(pid, 0) && processStart(pid) !== process_start;
-  } catch (error) {
-    return (error as NodeJS.ErrnoException).code === "ESRCH";
-  }
-}
-
-function processStart(pid: number): string | undefined {
-  const stat = readFileSync(`/proc/${pid}/stat`, "utf8");
-  const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
-  return fields[0] === "Z" ? undefined : fields[19];
 }

@@ -4,18 +4,15 @@ import http from "node:http";
 import https from "node:https";
 import type { Socket } from "node:net";
 import { createInterface } from "node:readline";
+import { text as readText } from "node:stream/consumers";
 import { urlToHttpOptions } from "node:url";
 import { endpoint, PATIENCE_MS, type Reply, type Request, type Transport } from "./client/connection.js";
 import { BadValue, FlowFabricError } from "./client/errors.js";
-import { httpAgent, loopbackAddress } from "./loopback.js";
 import { PLATFORM_PACKAGE, serverCommand } from "./platform.js";
-import { SocketPool } from "./socket-pool.js";
+import { type Address, connectEmbedded, exchange } from "./socket.js";
 
-/** Where requests go. It is plain data, so that the heartbeat thread can use it too. `path` is a prefix. */
-export type Address = http.RequestOptions & { path: string };
-type Joined = Record<"name" | "socket" | "url" | "token", string> & {
-  error?: Record<"code" | "message" | "advice" | "retryable", string>;
-};
+type JoinError = Record<"code" | "message" | "advice" | "retryable", string>;
+type Joined = Record<"name" | "socket" | "url" | "token", string> & { error?: JoinError };
 
 // A hot reload discards an app without closing it, which would leave its `ff-server --join` process running.
 const discarded = new FinalizationRegistry<Socket>((membership) => membership.destroy());
@@ -26,74 +23,57 @@ export class Server implements Transport {
   readonly url?: string;
   /** Called when the embedded server has been joined, because its address may have changed. */
   readonly onJoin = new Set<(address: Address) => void>();
-  readonly #agent: http.Agent;
-  readonly #sockets = new SocketPool();
-  readonly #environment: NodeJS.ProcessEnv;
-  readonly #directory = process.cwd();
+  readonly #agent?: http.Agent;
+  /** Only a socket with a request in flight keeps the process alive. */
+  #idle: Socket[] = [];
+  readonly #options: { cwd: string; env: NodeJS.ProcessEnv };
   #address?: Promise<Address>;
   #membership?: Socket;
 
   constructor(store: string, token?: string, settings: NodeJS.ProcessEnv = {}) {
     if (typeof store !== "string" || !store) throw new BadValue("store", "it is missing", "pass a file name or a URL");
     // The store is not an argument, because every user can read those and it may have a password.
-    this.#environment = { ...settings, FF_STORE_URL: store };
-    this.#agent = /^https:/i.test(store) ? new https.Agent({ keepAlive: true }) : httpAgent();
+    this.#options = { cwd: process.cwd(), env: { ...settings, FF_STORE_URL: store } };
     if (!/^https?:/i.test(store)) return;
     const { name, headers } = endpoint(store, token);
     const { protocol, hostname, port, path } = urlToHttpOptions(new URL(name));
     this.url = this.name = name;
+    this.#agent = new (protocol === "https:" ? https : http).Agent({ keepAlive: true });
     this.#address = Promise.resolve({ protocol, hostname, port, path: path === "/" ? "" : String(path), headers });
   }
 
   address(): Promise<Address> {
-    return (this.#address ??= this.#join().catch((error: unknown) => {
-      this.#address = undefined;
-      throw error;
-    }));
+    return (this.#address ??= this.#join());
   }
 
   async send(request: Request): Promise<Reply> {
-    const address = this.address();
+    const joined = this.address();
+    let address: Address | undefined;
     try {
-      const { socketPath } = await address;
-      request.signal?.throwIfAborted();
-      if (socketPath && !request.stream) return await this.#sockets.send(socketPath, request);
-      return await this.#exchange(await address, request);
+      address = await joined;
+      if (this.url) return await sendWithHttp({ ...address, agent: this.#agent }, request);
+      this.#idle = this.#idle.filter(({ writable }) => writable);
+      const socket = this.#idle.pop()?.ref() ?? (await connectEmbedded(address));
+      if (request.stream) return await sendWithHttp({ ...address, createConnection: () => socket }, request);
+      const reply = await exchange(socket, request, address.localToken);
+      this.#idle.push(socket.unref());
+      return reply;
     } catch (error) {
       const hasExited = ["ENOENT", "ECONNREFUSED"].includes((error as NodeJS.ErrnoException).code ?? "");
-      if (hasExited && !this.url && address === this.#address) this.#address = undefined;
+      if ((hasExited || !address) && !this.url && joined === this.#address) this.#address = undefined;
       throw error;
     }
   }
 
   close(): void {
-    this.#agent.destroy();
-    this.#sockets.close();
-    this.#membership?.destroy();
+    for (const open of [this.#agent, this.#membership, ...this.#idle]) open?.destroy();
     if (!this.url) this.#address = undefined;
-  }
-
-  /** Uses `node:http`, which reaches Unix sockets and costs less than `fetch`. Idle sockets keep no process alive. */
-  #exchange(address: Address, { path, body, signal, stream, waitMs = 0 }: Request): Promise<Reply> {
-    const method = body === undefined ? "GET" : "POST";
-    const options = { ...address, path: address.path + path, method, agent: this.#agent, signal };
-    return new Promise((resolve, reject) => {
-      const request = http.request({ ...options, timeout: waitMs + PATIENCE_MS }, (response) => {
-        const status = response.on("error", reject).statusCode ?? 0;
-        if (stream && status === 200) return resolve({ status, text: "", chunks: response });
-        let text = "";
-        response.setEncoding("utf8").on("data", (part: string) => (text += part));
-        response.on("end", () => resolve({ status, text, retryAfter: response.headers["retry-after"] }));
-      });
-      request.on("error", reject).on("timeout", () => request.destroy(new Error("the request timed out")));
-      request.setHeader("content-type", "application/json").end(body);
-    });
   }
 
   /** `ff-server --join` starts the server if necessary, and keeps it running until its own standard input closes. */
   async #join(): Promise<Address> {
     const [program, ...words] = serverCommand();
-    const options = { cwd: this.#directory, env: { ...process.env, ...this.#environment }, windowsHide: true };
+    const options = { ...this.#options, env: { ...process.env, ...this.#options.env }, windowsHide: true };
     const child = spawn(program, [...words, "--join"], { ...options, stdio: ["pipe", "pipe", "ignore"] });
     const install = `install ${PLATFORM_PACKAGE}, or set FLOWFABRIC_SERVER to the path of a current ff-server`;
     const unusable = (problem: string) => new BadValue("store", `${program} ${problem}`, install, "config");
@@ -113,4 +93,24 @@ export class Server implements Transport {
     }
     throw unusable("exited without joining the store");
   }
+}
+
+function loopbackAddress(url: string, localToken: string): Address {
+  const { hostname, port } = new URL(url);
+  return { hostname, port, path: "", localToken, headers: { "flowfabric-local-token": localToken } };
+}
+
+/** `node:http` costs less than `fetch`, and its idle sockets keep no process alive. */
+function sendWithHttp(address: Address, { path, body, signal, stream, waitMs = 0 }: Request): Promise<Reply> {
+  const timeout = waitMs + PATIENCE_MS;
+  const options = { ...address, path: address.path + path, method: body === undefined ? "GET" : "POST", signal };
+  return new Promise((resolve, reject) => {
+    const request = http.request({ ...options, timeout }, (response) => {
+      const status = response.on("error", reject).statusCode ?? 0;
+      if (stream && status === 200) return resolve({ status, text: "", chunks: response });
+      readText(response).then((text) => resolve({ status, text, retryAfter: response.headers["retry-after"] }), reject);
+    });
+    request.on("error", reject).setTimeout(timeout, () => request.destroy(new Error("the request timed out")));
+    request.setHeader("content-type", "application/json").end(body);
+  });
 }

@@ -1,16 +1,16 @@
-import { AsyncResource } from "node:async_hooks";
-import { type Duration, milliseconds, optionalMs } from "./client/duration.js";
-import { BadValue, BudgetExceeded, checkCount, checkOptions, StepFailed, TimeoutError } from "./client/errors.js";
+import { BadValue, BudgetExceeded, StepFailed } from "./client/errors.js";
 import { RUN_OPTIONS, type TaskHandle } from "./client/handle.js";
-import { checkText, decode, encode, type Json, type Schema, validate } from "./client/json.js";
-import { type Definition, RETRY_OPTIONS, retryFields } from "./definition.js";
-import { type SavedStep, sha256 } from "./runtime/history.js";
-import type { Invocation } from "./runtime/invocation.js";
-import { allEnded, endSuccessfully, rejectValue, type Runs } from "./runtime/invoke.js";
-import { type Plan, TaskPromise } from "./runtime/operation.js";
-import { type Scope, scopes } from "./runtime/scope.js";
-import { attemptStep, type StepCall } from "./runtime/step-attempt.js";
-import type { ChildOptions, GroupOptions, SignalOptions, Step, StepOptions, WaitOptions } from "./step-options.js";
+import { markHandled } from "./client/hooks.js";
+import { checkCount, checkOptions, checkText, encode, milliseconds, optionalMs, validate } from "./client/values.js";
+import type { Duration, Json, Schema } from "./client/values.js";
+import { RETRY_OPTIONS } from "./definition.js";
+import type { ChildOptions, GroupOptions, SignalOptions, StartOptions } from "./options.js";
+import type { Step, StepOptions, WaitOptions } from "./options.js";
+import { type SavedStep, sha256, valueOf } from "./runtime/history.js";
+import { type Invocation, type Scope, scopes } from "./runtime/invocation.js";
+import { endSuccessfully, rejectValue, type Runs } from "./runtime/invoke.js";
+import { type Operation, type Plan, TaskPromise } from "./runtime/operation.js";
+import { planStep } from "./runtime/step-attempt.js";
 
 /** A child run that has started. */
 export interface Child<Result> {
@@ -22,8 +22,11 @@ export interface Child<Result> {
 /** The outcome of a child of `task.allSettled`. */
 export type Settled<Result> = { status: "fulfilled"; value: Result } | { status: "rejected"; reason: StepFailed };
 
+/** The inputs of a group of children. */
+export type Inputs<Input> = Iterable<NoInfer<Input>>;
+
 /** The first argument of a batch handler. What it reports applies to every run of the batch. */
-export type BatchTask = Pick<Task, "abortSignal" | "emit" | "log" | "progress">;
+export type BatchTask = Pick<Task, "emit" | "log" | "progress">;
 
 const WAIT_OPTIONS = ["key", "signal", "cleanup"];
 const STEP_OPTIONS = [...RETRY_OPTIONS, "timeout", "limits", "input"];
@@ -35,12 +38,6 @@ export const currentTask = (): Task | undefined => scopes.getStore()?.task;
 
 /** Returns the step whose function is running, or undefined outside a step. */
 export const currentStep = (): Step | undefined => scopes.getStore()?.step;
-
-/** Returns fields for your log records, such as Pino's `mixin` expects. The object is empty outside a handler. */
-export function logContext(): { runId?: string; task?: string; step?: string } {
-  const scope = scopes.getStore();
-  return scope ? { runId: scope.task.id, task: scope.run.claim.task, step: scope.step?.name } : {};
-}
 
 /**
  * The first argument of a handler. When the handler is waiting and no step is running, the run is suspended: the
@@ -60,9 +57,9 @@ export class Task {
   readonly #run: Invocation;
   readonly #scope: Scope;
   readonly #counts = new Map<string, number>();
-  #abortSignal?: AbortSignal;
 
-  private constructor(runs: Runs) {
+  /** @internal */
+  constructor(runs: Runs) {
     this.#runs = runs;
     this.#run = runs[0];
     this.#scope = { task: this, run: runs[0], emitted: 0 };
@@ -72,35 +69,18 @@ export class Task {
   }
 
   /** @internal */
-  static call(runs: Runs, handler: Definition["handler"], input: unknown): unknown {
-    const task = new Task(runs);
-    return scopes.run(task.#scope, handler, task, input);
+  call(handler: (task: Task, input: unknown) => unknown, input: unknown): unknown {
+    return scopes.run(this.#scope, handler, this, input);
   }
 
   /** Aborted when the worker no longer holds the run, because it was cancelled, timed out or was released. */
   get abortSignal(): AbortSignal {
-    if (this.#abortSignal) return this.#abortSignal;
-    const controller = new AbortController();
-    void allEnded(this.#runs).then(() => this.#run.outcome === "interrupted" && controller.abort());
-    return (this.#abortSignal = controller.signal);
+    return this.#run.controller.signal;
   }
 
   /** Calls `work` at least once and saves its result, which later invocations reuse. Throws `StepFailed`. */
   step<T>(name: string, work: (step: Step) => T, options: StepOptions = {}): Promise<Json<Awaited<T>>> {
-    return this.#open(name, options, STEP_OPTIONS, () => {
-      if (typeof work !== "function") throw new BadValue(name, "expected a function", "pass () => work()");
-      const { noRetry = this.#run.definition.options.noRetry, limits = [] } = options;
-      const timeoutMs = optionalMs(options.timeout, "timeout");
-      const input = decode(encode(options.input, "input", 65_536));
-      const call: StepCall = { work, noRetry, limits, timeoutMs, input, retry: retryFields(options) };
-      const caller = new AsyncResource("flowfabric.step");
-      return {
-        kind: "step",
-        isFunction: true,
-        perform: (_, operation) => caller.runInAsyncScope(attemptStep, null, this.#scope, operation, call),
-        read: (step) => valueOf<Json<Awaited<T>>>(step, call.cause),
-      };
-    });
+    return this.#open(name, options, STEP_OPTIONS, () => planStep(this.#scope, work, options));
   }
 
   /** Waits for a duration or until a date. The wait survives restarts, and a suspended run holds no memory. */
@@ -138,12 +118,7 @@ export class Task {
   }
 
   /** Starts a child run without waiting for it. A `detached` child outlives this run, and has no `result` here. */
-  start<I, R>(
-    name: string,
-    child: TaskHandle<I, R>,
-    input: NoInfer<I>,
-    options: ChildOptions & { detached?: boolean } = {},
-  ): Promise<Child<R>> {
+  start<I, R>(name: string, child: TaskHandle<I, R>, input: NoInfer<I>, options: StartOptions = {}): Promise<Child<R>> {
     const { key, detached } = options;
     const result = (waitOptions: WaitOptions = {}) =>
       this.#open(name, { ...waitOptions, key }, [], () => {
@@ -157,17 +132,12 @@ export class Task {
   }
 
   /** Runs a child for each input and returns the results in order. It throws only after all have finished. */
-  all<I, R>(name: string, child: TaskHandle<I, R>, inputs: Iterable<NoInfer<I>>, options?: GroupOptions): Promise<R[]> {
+  all<I, R>(name: string, child: TaskHandle<I, R>, inputs: Inputs<I>, options?: GroupOptions): Promise<R[]> {
     return this.#children(name, child, inputs, options, valueOf<R>);
   }
 
   /** Like `all`, but reports each child's outcome as `Promise.allSettled` does. */
-  allSettled<I, R>(
-    name: string,
-    child: TaskHandle<I, R>,
-    inputs: Iterable<NoInfer<I>>,
-    options?: GroupOptions,
-  ): Promise<Settled<R>[]> {
+  allSettled<I, R>(name: string, child: TaskHandle<I, R>, inputs: Inputs<I>, options?: GroupOptions) {
     return this.#children(name, child, inputs, options, (step): Settled<R> => {
       if (step.state === "completed") return { status: "fulfilled", value: valueOf<R>(step) };
       return { status: "rejected", reason: new StepFailed(step.error, { code: "step_failed", field: name }) };
@@ -176,12 +146,9 @@ export class Task {
 
   /** Like `Promise.race`, but also cancels the losers that are steps, waits or children. */
   race<const T extends readonly unknown[]>(contenders: T): Promise<Awaited<T[number]>> {
-    const cancelLosers = () => {
-      for (const { operation } of contenders.filter((contender) => contender instanceof TaskPromise)) {
-        operation?.owner.abandon(operation, new DOMException("it lost a race", "AbortError"));
-      }
-    };
-    return markHandled(Promise.race(contenders).finally(cancelLosers));
+    const operations = contenders.flatMap((one) => (one instanceof TaskPromise && one.operation) || []);
+    const cancel = (loser: Operation) => loser.owner.abandon(loser, new DOMException("it lost a race", "AbortError"));
+    return markHandled(Promise.race(contenders).finally(() => operations.forEach(cancel)));
   }
 
   /** Adds to the run's usage of a unit and returns the total. Throws `BudgetExceeded` if that is over the budget. */
@@ -212,9 +179,8 @@ export class Task {
   emit(value: unknown): void {
     const json = encode(value, "event", 65_536) ?? "null";
     const scope = this.#currentScope();
-    const { step, isOver } = scope;
-    const position = scope.emitted++;
-    if (isOver || (this.#runs.length === 1 && this.#run.host.sender.merge(scope, json))) return;
+    const [step, position] = [scope.step, scope.emitted++];
+    if (scope.isOver) return;
     const runs = this.#runs.filter(({ claim }) => step ?? position >= (claim.emitted ?? 0));
     this.#report(runs, "emit", { position, name: step?.name, key: step?.key, attempt: step?.attempt }, `[${json}]`);
   }
@@ -237,9 +203,9 @@ export class Task {
   #report(runs: Invocation[], type: string, fields: object, events?: string): void {
     const scope = this.#currentScope();
     for (const run of runs.filter(({ outcome }) => !outcome)) {
-      void run.post(type, fields, events, events ? scope : undefined).then(({ error }) => {
+      void run.post(type, fields, events).then(({ error }) => {
         if (error && !scope.hasWarned) run.host.hooks.warn(`${type} failed in run ${run.claim.run}: ${error.message}`);
-        scope.hasWarned ||= error !== undefined;
+        if (error) scope.hasWarned = true;
       });
     }
   }
@@ -259,7 +225,7 @@ export class Task {
   }
 
   #children<I, T>(name: string, child: TaskHandle<I>, inputs: Iterable<I>, options: GroupOptions = {}, read: Read<T>) {
-    return this.#open(name, options, [...RUN_OPTIONS, "concurrency"], (key) => {
+    return this.#open<T[]>(name, options, [...RUN_OPTIONS, "concurrency"], (key) => {
       const fields = child.fields(options);
       const json = new Map([...inputs].map((input, at) => [childKey(key, at), encode(input, `inputs[${at}]`)]));
       return {
@@ -292,7 +258,6 @@ export class Task {
       const plan = prepare(key);
       if (plan.keys?.length === 0) return Promise.resolve(plan.read(undefined!, []));
       const operation = run.open(name, plan.keys ?? [key], plan, cleanup);
-      operation.callSite = new Error();
       const abandon = () => run.abandon(operation, signal?.reason);
       signal?.addEventListener("abort", abandon);
       operation.onClose = () => signal?.removeEventListener("abort", abandon);
@@ -316,20 +281,8 @@ export class Task {
 
 type Read<T> = (step: SavedStep) => T | PromiseLike<T>;
 
-function valueOf<T>({ name, state, json, error }: SavedStep, cause?: unknown): T {
-  if (state === "completed") return decode(json) as T;
-  if (state === "failed") throw new StepFailed(error, { code: "step_failed", field: name, cause });
-  const problem = state === "withdrawn" ? "was cancelled by an earlier invocation" : "timed out";
-  throw new TimeoutError(`"${name}" ${problem}`, { code: "timeout", field: name });
-}
-
 /** The step key of a child of `task.all`. Every SDK must use this format. */
 function childKey(scope: string, index: number): string {
   const key = scope ? JSON.stringify([scope, String(index)]) : String(index);
   return Buffer.byteLength(key) > 256 ? sha256(key) : key;
-}
-
-function markHandled<T>(promise: Promise<T>): Promise<T> {
-  promise.catch(() => undefined);
-  return promise;
 }

@@ -1,6 +1,5 @@
 import type { App } from "./app.js";
-import { type Duration, milliseconds } from "./client/duration.js";
-import { checkCount } from "./client/errors.js";
+import { checkCount, type Duration, milliseconds } from "./client/values.js";
 import { Server } from "./server.js";
 import type { Worker, WorkerOptions } from "./worker.js";
 
@@ -23,11 +22,8 @@ export class TestApp {
     const settings = { FF_TEST_CLOCK: clock, FF_DEV_MODE: "1", FF_RETENTION_MS: RETENTION_MS };
     const test = new TestApp(app, new Server("memory:", undefined, settings));
     app.connection.transport = test.server;
-    try {
-      test.#worker = await app.worker({ handleSignals: false, ...options });
-    } finally {
-      if (!test.#worker) await test.close();
-    }
+    const fail = (error: unknown) => test.close().then(() => Promise.reject(error));
+    test.#worker = await app.worker({ handleSignals: false, ...options }).catch(fail);
     return test;
   }
 

@@ -4,9 +4,10 @@ import { test } from "node:test";
 import { context as otelContext, trace } from "@opentelemetry/api";
 import { InMemorySpanExporter, NodeTracerProvider, SimpleSpanProcessor } from "@opentelemetry/sdk-trace-node";
 import * as sentry from "@sentry/core";
-import { App, reportToSentry, TestApp } from "flowfabric";
+import { App, TestApp } from "flowfabric";
 import { Client } from "flowfabric/client";
 import pg from "pg";
+import { reportToSentry } from "../examples/sentry.js";
 import { collect, gate, start, temporaryFolder, until } from "./helpers.js";
 
 const DATABASE = `
@@ -47,6 +48,8 @@ async function checkTransactions(app: App, connectionString: string, file: strin
   try {
     await transaction.query("BEGIN");
     await echo.submit("rolled back", { transaction, key: "first" });
+    const many = await echo.submitMany([{ input: "a" }, { input: "b" }], { transaction });
+    assert.equal(new Set(many.map(({ id }) => id)).size, 2);
     await transaction.query("ROLLBACK; BEGIN");
     const run = await echo.submit("committed", { transaction, key: "second", tags: { a: "b" }, delay: 1 });
     await assert.rejects(echo.submit("", { transaction, key: "k".repeat(257) }), { field: "key" });

@@ -7,7 +7,7 @@ import { type AddressInfo, createServer } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
 import { App } from "flowfabric";
-import { startNode, temporaryFolder, until } from "./helpers.js";
+import { collect, startNode, temporaryFolder, until } from "./helpers.js";
 
 process.env.FF_OS_BACKEND = "portable";
 
@@ -17,12 +17,15 @@ test("a blocked event loop keeps its lease over loopback TCP", async (context) =
     app.task("block", async (task) => {
       console.log("blocking");
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 9000);
+      task.emit("done");
     });
     await app.worker({ lease: "6s" });`;
   const worker = startNode(context, store, source);
   const app = new App(store);
   context.after(() => app.close());
-  await app.remote("block").run(null);
+  const run = await app.remote("block").submit(null);
+  assert.deepEqual(await collect(run.stream()), [{ id: 1, value: "done" }]);
+  await run.result();
   await worker.prints("blocking");
   assert.deepEqual(worker.lines, ["blocking"]);
   assert.match(readFileSync(`${store}.sock`, "utf8"), /"token"/);

@@ -5,7 +5,6 @@ import type { AddressInfo } from "node:net";
 import { json } from "node:stream/consumers";
 import { after, before, test } from "node:test";
 import { App, TestApp } from "flowfabric";
-import { z } from "zod";
 import { startHeartbeat } from "../src/runtime/heartbeat.js";
 import { reaches, until } from "./helpers.js";
 
@@ -32,18 +31,15 @@ test("a wait that is not awaited logs a warning, unlike the loser of a race", as
   assert.match(warnings.filter((warning) => warning.includes("hasty")).join(), /without awaiting "forgotten"/);
 });
 
-test("the schema of a scheduled task must accept an empty object", () => {
-  const other = new App("unused.db");
-  const define = (input: z.ZodType) => other.task("report", { schedule: "@daily", input }, () => 1);
-  assert.throws(() => define(z.object({ days: z.number() })), { field: "schedule", message: /task "report"/ });
-  define(z.object({ days: z.number().default(7) }));
-});
-
 test("the stack of a StepFailed has the handler's frame", async () => {
   const traced = app.task("traced", async function tracedHandler(task) {
-    return task.step("fail", () => assert.fail("broken")).catch((error: Error) => error.stack);
+    try {
+      await task.step("fail", () => assert.fail("broken"));
+    } catch (error) {
+      return (error as Error).stack;
+    }
   });
-  assert.match((await traced.run()) ?? "", /^StepFailed: broken\n.*at tracedHandler /s);
+  assert.match((await traced.run()) ?? "", /^StepFailed: broken\n.*at async \S*tracedHandler /s);
 });
 
 test("an answer with another name is stored for later, and describe returns only declared fields", async () => {
@@ -68,13 +64,10 @@ test("a heartbeat splits more than 10,000 leases over several requests", async (
     }, response.destroy.bind(response));
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
-  const thread = startHeartbeat(
-    { host: "127.0.0.1", port: (server.address() as AddressInfo).port, path: "" },
-    "w",
-    1000,
-  );
+  const thread = startHeartbeat("w", 1000);
   context.after(() => thread.terminate().then(() => server.close()));
-  thread.postMessage({ leases: Array.from({ length: 10_001 }, (_, index) => String(index)) });
+  const address = { host: "127.0.0.1", port: (server.address() as AddressInfo).port, path: "" };
+  thread.postMessage({ address, leases: Array.from({ length: 10_001 }, (_, index) => String(index)) });
   await until(() => sizes.includes(1));
   assert.equal(Math.max(...sizes), 10_000);
 });

@@ -10,7 +10,6 @@ import {
   currentTask,
   DuplicateRun,
   type FailedAttempt,
-  logContext,
   NonRetryable,
   RetryAfter,
   StepFailed,
@@ -61,7 +60,6 @@ test("retries follow the backoff and RetryAfter, with one idempotency key", asyn
       keys.push(idempotencyKey);
       assert.equal(currentStep()?.attempt, attempt);
       assert.equal(currentTask(), task);
-      assert.deepEqual(logContext(), { runId: task.id, task: "flaky", step: "call" });
       if (attempt < 2) throw attempt === 0 ? new Error("down") : new RetryAfter("1h");
       return attempt;
     }),
@@ -107,6 +105,18 @@ test("a failure keeps its type, message and details, reaches the hooks, and can 
   assert.equal(await run.result(), "paid");
 });
 
+test("the type of a failure is the class that was thrown, and anything can be thrown", async () => {
+  class Fraud extends NonRetryable {}
+  const thrown = [new Fraud("stolen"), new Error("outer", { cause: new RangeError("inner") }), "text", { big: 1n }];
+  const throwing = app.task("throwing", (_task, index: number) => Promise.reject(thrown[index]));
+  await assert.rejects(throwing.run(0), { errorType: "Fraud", message: "stolen" });
+  const run = await throwing.submit(1);
+  await assert.rejects(run.result(), { errorType: "Error", message: "outer" });
+  assert.match((await run.describe()).error?.message ?? "", /\ncaused by: RangeError: inner\n +at /);
+  await assert.rejects(throwing.run(2), { message: "text" });
+  await assert.rejects(throwing.run(3), { message: "{ big: 1n }" });
+});
+
 test("a step's timeout aborts its signal, and its retry waits for the function", async () => {
   const events: string[] = [];
   const slow = app.task("slow", (task) =>
@@ -123,25 +133,6 @@ test("a step's timeout aborts its signal, and its retry waits for the function",
   );
   await slow.run();
   assert.deepEqual(events, ["aborted", "retry"]);
-});
-
-test("a timed-out function holds back the next holder of its limit", async () => {
-  app.limit("single", { running: 1 });
-  const events: string[] = [];
-  const overrun = async ({ signal }: { signal: AbortSignal }) => {
-    await until(() => signal.aborted);
-    await setTimeout(100);
-    events.push("first returned");
-  };
-  const holders = app.task("holders", async (task) => {
-    await assert.rejects(task.step("first", overrun, { timeout: 10, limits: ["single"] }), {
-      errorType: "TimeoutError",
-    });
-    await task.step("second", () => events.push("second"), { limits: ["single"], input: { n: 2 } });
-  });
-  await clock.advance();
-  await holders.run();
-  assert.deepEqual(events, ["first returned", "second"]);
 });
 
 test("signals, approvals and their timeouts", async () => {
@@ -244,7 +235,7 @@ test("step limits and budgets", async () => {
     running--;
   };
   const spend = app.task("spend", { budget: { tokens: 10 } }, async (task) => {
-    await Promise.all([0, 1, 2].map((key) => task.step("call", call, { key, limits: ["one"] })));
+    await Promise.all([0, 1, 2].map((key) => task.step("call", call, { key, limits: ["one"], input: { key } })));
     const totals = [await task.charge("tokens", 5), await task.charge("tokens", 5)];
     return [totals, await task.charge("tokens", 1).catch((error) => error instanceof BudgetExceeded)];
   });

@@ -20,7 +20,8 @@ export class Batcher<Item extends { body: string }> {
 
   #schedule(): void {
     this.isBusy = this.queue.length > 0;
-    if (this.isBusy) this.defer(() => void this.send(this.#takeBatch()).then(() => this.#schedule()));
+    const { defer } = this; // a browser rejects its own functions if they are called as methods
+    if (this.isBusy) defer(() => void this.send(this.#takeBatch()).then(() => this.#schedule()));
   }
 
   #takeBatch(): Item[] {

@@ -1,9 +1,9 @@
 import { Connection, fetchTransport, type Transport } from "./connection.js";
 import { describeRun, queryString, type RunDescription, type RunStatus } from "./descriptions.js";
-import { checkOptions } from "./errors.js";
 import { TaskHandle } from "./handle.js";
 import { Hooks, type Logger, type Middleware } from "./hooks.js";
 import { findRun, Run } from "./run.js";
+import { checkOptions } from "./values.js";
 
 /** Options of a `Client`. */
 export interface ClientOptions {

@@ -1,5 +1,4 @@
 import { Batcher } from "./batcher.js";
-import { backoffMs, pause } from "./duration.js";
 import { BadValue, DuplicateRun, FlowFabricError, ServerAway } from "./errors.js";
 import type { Hooks } from "./hooks.js";
 
@@ -10,13 +9,14 @@ export interface Request {
   signal?: AbortSignal;
   /** How long the server may hold the request. */
   waitMs?: number;
-  /** Return the body of a successful response as `chunks`. */
+  /** Return the body of a successful response as chunks, instead of parsing it. */
   stream?: boolean;
   /** Repeat the request for as long as it takes, as a worker must. */
   persist?: boolean;
 }
 
-export type Reply = { status: number; retryAfter?: string | null; text: string; chunks?: AsyncIterable<Uint8Array> };
+export type Chunks = AsyncIterable<Uint8Array>;
+export type Reply = { status: number; retryAfter?: string | null; text: string; chunks?: Chunks };
 
 export interface Transport {
   /** Names the server in messages, without credentials. */
@@ -33,6 +33,7 @@ export const PATIENCE_MS = 30_000;
 const FAILURES_BEFORE_WARNING = 8;
 const TEMPORARY_CODES = ["no_memory", "retry_exhausted", "store_busy", "transport"];
 const ADVICE: Record<number, string> = {
+  200: "check that the URL points to an ff-server",
   401: "pass a valid token option",
   403: "use a token that has the required scope",
   413: "store large data elsewhere, and pass its location",
@@ -42,10 +43,7 @@ const ADVICE: Record<number, string> = {
 export class Connection {
   /** Wraps each wait for another run. A worker uses it to lend the waiting run's slot. */
   whileWaiting = <T>(wait: () => Promise<T>): Promise<T> => wait();
-  readonly #submissions = new Batcher<Submission>(
-    (flush) => queueMicrotask(flush),
-    (batch) => this.#submitBatch(batch),
-  );
+  readonly #submissions = new Batcher<Submission>(queueMicrotask, (batch) => this.#submitBatch(batch));
 
   constructor(
     public transport: Transport,
@@ -62,13 +60,6 @@ export class Connection {
   }
 
   async call<T>(request: Request): Promise<T> {
-    const response = parse((await this.send(request)).text);
-    if (response) return response as T;
-    const advice = "check that the URL points to an ff-server";
-    throw new FlowFabricError(`the response of ${this.transport.name} is not JSON`, { code: "transport", advice });
-  }
-
-  async send(request: Request): Promise<Reply> {
     let deadline: number | undefined;
     for (let failures = 0; ; failures++) {
       request.signal?.throwIfAborted();
@@ -76,9 +67,9 @@ export class Connection {
       let delayMs = backoffMs(failures);
       try {
         const { status, text, retryAfter, chunks } = await this.transport.send(request);
-        if (status < 300) return { status, text, chunks };
-        const body = parse(text) ?? {};
-        if (!isTemporary(status, body, request)) throw toError(body, status);
+        const body: object | undefined = chunks ?? parse(text);
+        if (status < 300 && body) return body as T;
+        if (!isTemporary(status, body ?? {}, request)) throw toError(body ?? {}, status);
         cause = `HTTP ${status}`;
         delayMs = Math.max(delayMs, Math.min(Number(retryAfter) * 1000 || 0, PATIENCE_MS));
       } catch (error) {
@@ -164,4 +155,22 @@ async function* chunksOf(body: ReadableStream<Uint8Array>): AsyncGenerator<Uint8
   } finally {
     await reader.cancel();
   }
+}
+
+/** Resolves early if the signal is aborted. */
+export function pause(ms: number, signal?: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    const finish = () => {
+      clearTimeout(timer);
+      signal?.removeEventListener("abort", finish);
+      resolve();
+    };
+    const timer = setTimeout(finish, signal?.aborted ? 0 : ms);
+    signal?.addEventListener("abort", finish);
+  });
+}
+
+/** Exponential, with jitter so that the clients of a restarted server do not all return at once. */
+export function backoffMs(failures: number): number {
+  return Math.min(20 * 2 ** failures, 1000) * (0.5 + Math.random() / 2);
 }

@@ -1,12 +1,10 @@
-import { type Duration, milliseconds } from "./duration.js";
-import { encode } from "./json.js";
+import { type Duration, encode, milliseconds } from "./values.js";
 
 /** A failure as the server stores it. `original` has neither a stack trace nor the `StepFailed`s that wrap it. */
 export type StoredError = { type?: string; message?: string; details?: unknown; original?: StoredError };
 
 /** The base class of every error that the SDK throws. */
 export class FlowFabricError extends Error {
-  override name = "FlowFabricError";
   /** A stable identifier, such as `invalid_input` or `execution_not_found`. */
   readonly code: string;
   /** The option, value or step that the error is about, or an empty string. */
@@ -27,8 +25,6 @@ export class FlowFabricError extends Error {
 
 /** An option or a value is invalid. For a value, `field` is its path, such as `input.items[2].price`. */
 export class BadValue extends FlowFabricError {
-  override name = "BadValue";
-
   /** @internal */
   constructor(field: string, problem: string, advice: string, code = "bad_value") {
     super(`${field}: ${problem}`, { code, field, advice });
@@ -36,28 +32,19 @@ export class BadValue extends FlowFabricError {
 }
 
 /** The server could not be reached for 30 seconds. The request may or may not have taken effect. */
-export class ServerAway extends FlowFabricError {
-  override name = "ServerAway";
-}
+export class ServerAway extends FlowFabricError {}
 
 /** A wait, a step or a call of `run.result` exceeded its timeout. */
-export class TimeoutError extends FlowFabricError {
-  override name = "TimeoutError";
-}
+export class TimeoutError extends FlowFabricError {}
 
 /** The run was asked to clean up and stop. Rethrow this error to finish the run as cancelled. */
-export class CancelRequested extends FlowFabricError {
-  override name = "CancelRequested";
-}
+export class CancelRequested extends FlowFabricError {}
 
 /** A charge took the run over its task's budget. The charge is recorded. `field` is the unit. */
-export class BudgetExceeded extends FlowFabricError {
-  override name = "BudgetExceeded";
-}
+export class BudgetExceeded extends FlowFabricError {}
 
 /** A run was submitted with `onConflict: "reject"`, and the run `runId` holds its key. */
 export class DuplicateRun extends FlowFabricError {
-  override name = "DuplicateRun";
   readonly runId: string = "";
 }
 
@@ -78,19 +65,15 @@ export class Failure extends FlowFabricError {
 }
 
 /** A step has no retries left, or a child run did not complete. `field` is the step's name. */
-export class StepFailed extends Failure {
-  override name = "StepFailed";
-}
+export class StepFailed extends Failure {}
 
 /** A run did not complete. `code` is `run_failed`, `run_cancelled` or `run_expired`. */
 export class RunFailed extends Failure {
-  override name = "RunFailed";
   readonly runId: string = "";
 }
 
 /** Throw it in a step or a handler to fail without further retries. `details` is JSON of up to 64 KiB. */
 export class NonRetryable extends FlowFabricError {
-  override name = "NonRetryable";
   readonly details: unknown;
 
   constructor(message: string, options: { details?: unknown; cause?: unknown } = {}) {
@@ -102,7 +85,6 @@ export class NonRetryable extends FlowFabricError {
 
 /** Throw it in a step or a handler to retry after `delay` instead of the backoff. It counts as an attempt. */
 export class RetryAfter extends FlowFabricError {
-  override name = "RetryAfter";
   readonly delayMs: number;
 
   constructor(delay: Duration, message = `retry after ${delay}${typeof delay === "number" ? "ms" : ""}`) {
@@ -111,16 +93,9 @@ export class RetryAfter extends FlowFabricError {
   }
 }
 
+// The names are listed, because a minifier renames classes.
+const CALLER_ERRORS = { FlowFabricError, BadValue, ServerAway, TimeoutError, DuplicateRun, RunFailed };
+const HANDLER_ERRORS = { CancelRequested, BudgetExceeded, StepFailed, NonRetryable, RetryAfter };
+for (const [name, kind] of Object.entries({ ...CALLER_ERRORS, ...HANDLER_ERRORS })) kind.prototype.name = name;
+
 export const hasCode = (error: unknown, code: string) => error instanceof FlowFabricError && error.code === code;
-
-/** Rejects misspelled options, which the compiler misses in JavaScript and in objects that are not literals. */
-export function checkOptions(options: object, known: readonly string[]): void {
-  for (const name in options) {
-    if (!known.includes(name)) throw new BadValue(name, "unknown option", `use one of ${known.join(", ")}`);
-  }
-}
-
-export function checkCount(count: number | undefined, field: string, least: number, most = 2 ** 32 - 1): number {
-  if (count !== undefined && Number.isInteger(count) && count >= least && count <= most) return count;
-  throw new BadValue(field, `${count} is not a valid number`, `use an integer from ${least} to ${most}`);
-}

@@ -1,11 +1,10 @@
 import type { Connection } from "./connection.js";
-import { type Duration, durationText } from "./duration.js";
-import { BadValue, checkOptions } from "./errors.js";
 import type { Activity } from "./hooks.js";
-import { decode, encode, type Schema, validate, withField } from "./json.js";
 import { findRun, Run } from "./run.js";
 import { currentTraceparent } from "./tracing.js";
-import { submitInTransaction, type Transaction } from "./transaction.js";
+import { submitInSql, type Transaction } from "./transaction.js";
+import { checkOptions, decode, durationText, encode, validate, withField } from "./values.js";
+import type { Duration, Schema } from "./values.js";
 
 /** Options of a run that override those of its task. Child runs take them too. */
 export interface RunOptions {
@@ -40,9 +39,9 @@ export interface SubmitOptions extends RunOptions {
 }
 
 export const RUN_OPTIONS = ["queue", "priority", "tags", "limits", "extraLimits", "share"];
-const UNIQUE_OPTIONS = ["onConflict", "uniqueUntil", "debounce", "maxWait"] as const;
+const SQL_OPTIONS = [...RUN_OPTIONS, "key", "delay", "transaction"];
+const SUBMIT_OPTIONS = [...SQL_OPTIONS, "onConflict", "uniqueUntil", "debounce", "maxWait"];
 const MAX_SQL_INPUT_BYTES = 1 << 20;
-const SUBMIT_OPTIONS = [...RUN_OPTIONS, ...UNIQUE_OPTIONS, "key", "delay", "transaction"];
 
 /** One run of `submitMany`. */
 export type Submission<Input> = { input: Input; options?: Omit<SubmitOptions, "transaction"> };
@@ -61,8 +60,8 @@ export class TaskHandle<in Input = unknown, out Result = unknown> {
   }
 
   /** Creates a run, and resolves once it is stored. Submissions that are made together share a commit. */
-  async submit(input: Input, options: SubmitOptions = {}): Promise<Run<Result>> {
-    return (await this.#submit([{ input, options }], options.transaction))[0] as Run<Result>;
+  submit(input: Input, options: SubmitOptions = {}): Promise<Run<Result>> {
+    return this.#submit(input, options);
   }
 
   /** Submits a run and waits for its result. */
@@ -73,17 +72,17 @@ export class TaskHandle<in Input = unknown, out Result = unknown> {
   /** Submits any number of runs in batches, and returns them in order. If one is rejected, others may still exist. */
   async submitMany(runs: Iterable<Submission<Input>>, options: Pick<SubmitOptions, "transaction"> = {}) {
     checkOptions(options, ["transaction"]);
-    return this.#submit([...runs], options.transaction);
+    const submit = (run: Submission<Input>) => this.#submit(run.input, { ...run.options, ...options });
+    if (!options.transaction) return Promise.all(Array.from(runs, submit));
+    const submitted: Run<Result>[] = [];
+    for (const run of runs) submitted.push(await submit(run)); // a pg client takes one query at a time
+    return submitted;
   }
 
   /** Signals the unfinished run that has `key`. If there is none, the same commit starts one with `input`. */
-  async signalWithStart(
-    name: string,
-    value: unknown,
-    { input, ...options }: RunOptions & { key: string; input: Input },
-  ): Promise<Run<Result>> {
-    const signal = withField(JSON.stringify({ name }), "value", encode(value, "value"));
-    return (await this.#submit([{ input, options }], undefined, signal))[0] as Run<Result>;
+  async signalWithStart(name: string, value: unknown, options: RunOptions & { key: string; input: Input }) {
+    const { input, ...rest } = options;
+    return this.#submit(input, rest, withField(JSON.stringify({ name }), "value", encode(value, "value")));
   }
 
   /** Returns the newest run of this task with that key or ID, or undefined if there is none. */
@@ -97,37 +96,26 @@ export class TaskHandle<in Input = unknown, out Result = unknown> {
     return { task: this.name, queue, priority, tags, limits, extra_limits: extraLimits, share, ...origin };
   }
 
-  #submit(entries: Submission<Input>[], transaction?: Transaction, signal?: string): Promise<Run<Result>[]> {
+  #submit(value: Input, options: SubmitOptions, signal?: string): Promise<Run<Result>> {
+    const { transaction, uniqueUntil: until } = options;
     const activity: Activity = { kind: "submit", task: this.name, attempt: 0, tags: {} };
     return this.#connection.hooks.observe(activity, async () => {
-      const runs = entries.map(({ input, options = {} }) => ({
-        input: encode(input, "input", transaction && MAX_SQL_INPUT_BYTES),
-        fields: this.#submitFields(options, activity.tags, transaction),
-      }));
-      const { schema } = this.#definition;
-      if (schema) await Promise.all(runs.map(({ input }) => validate(schema, decode(input), "input")));
-      if (transaction) return submitInTransaction<Result>(this.#connection, transaction, runs);
-      const ids = runs.map(({ fields, input }) => {
-        const body = JSON.stringify({ ...fields, request_id: newRequestId() });
-        return this.#connection.submit(withField(withField(body, "signal", signal), "input", input));
+      checkOptions(options, transaction ? SQL_OPTIONS : SUBMIT_OPTIONS);
+      const input = encode(value, "input", transaction && MAX_SQL_INPUT_BYTES);
+      const fields = Object.assign(this.fields(options), {
+        tags: Object.keys(activity.tags).length > 0 ? { ...activity.tags, ...options.tags } : options.tags,
+        key: options.key,
+        delay: durationText(options.delay, "delay"),
+        on_conflict: options.onConflict,
+        unique_until: until === "started" || until === "finished" ? until : durationText(until, "uniqueUntil"),
+        debounce: durationText(options.debounce, "debounce"),
+        max_wait: durationText(options.maxWait, "maxWait"),
+        request_id: newRequestId(),
       });
-      return (await Promise.all(ids)).map((id) => new Run<Result>(this.#connection, id));
-    });
-  }
-
-  #submitFields(options: SubmitOptions, tags: Record<string, string>, transaction?: Transaction) {
-    checkOptions(options, SUBMIT_OPTIONS);
-    const unsupported = transaction && UNIQUE_OPTIONS.find((name) => options[name] !== undefined);
-    if (unsupported) throw new BadValue(unsupported, "it cannot be used in a transaction", "submit after the commit");
-    const until = options.uniqueUntil;
-    return Object.assign(this.fields(options), {
-      tags: Object.keys(tags).length > 0 ? { ...tags, ...options.tags } : options.tags,
-      key: options.key,
-      delay: durationText(options.delay, "delay"),
-      on_conflict: options.onConflict,
-      unique_until: until === "started" || until === "finished" ? until : durationText(until, "uniqueUntil"),
-      debounce: durationText(options.debounce, "debounce"),
-      max_wait: durationText(options.maxWait, "maxWait"),
+      if (this.#definition.schema) await validate(this.#definition.schema, decode(input), "input");
+      if (transaction) return submitInSql<Result>(this.#connection, transaction, fields, input);
+      const body = withField(withField(JSON.stringify(fields), "signal", signal), "input", input);
+      return new Run<Result>(this.#connection, await this.#connection.submit(body));
     });
   }
 }

@@ -1,4 +1,3 @@
-import { describeError } from "./failure.js";
 import { isTracing, traceActivity } from "./tracing.js";
 
 /** How a submission, an invocation or an attempt of a step ended. */
@@ -26,9 +25,8 @@ export interface Activity {
 export type Middleware = (activity: Activity, next: () => Promise<void>) => unknown;
 
 /** A failed attempt of a step or of a run. */
-export interface FailedAttempt {
+export interface FailedAttempt extends Pick<Activity, "task" | "attempt"> {
   runId: string;
-  task: string;
   /** The step that failed, or whose `StepFailed` left the handler. */
   step?: string;
   error: unknown;
@@ -36,7 +34,6 @@ export interface FailedAttempt {
   final: boolean;
   /** Whether the step or run gets another attempt. */
   willRetry: boolean;
-  attempt: number;
 }
 
 /** Receives the SDK's messages. `console` and most logging libraries fit. Without `error`, it uses `warn`. */
@@ -50,8 +47,8 @@ export class Hooks {
 
   constructor(private readonly logger: Logger = console) {}
 
-  warn(message: string): void {
-    this.logger.warn(`flowfabric: ${message}`);
+  warn(message: string, isError = false): void {
+    this.logger[isError && this.logger.error ? "error" : "warn"]?.(`flowfabric: ${message}`);
   }
 
   get isObserving(): boolean {
@@ -60,48 +57,34 @@ export class Hooks {
 
   observe<T>(activity: Activity, work: () => Promise<T>): Promise<T> {
     if (!this.isObserving) return work();
-    return this.nest(isTracing() ? [traceActivity, ...this.middleware] : this.middleware, activity, async () => {
-      try {
-        return await work();
-      } catch (error) {
-        activity.outcome ??= "failed";
-        throw error;
-      } finally {
-        activity.outcome ??= "completed";
-      }
+    return this.#nest([traceActivity, ...this.middleware], activity, () => {
+      const result = work();
+      const record = (outcome: Outcome) => () => (activity.outcome ??= outcome);
+      return result.then(record("completed"), record("failed")).then(() => result);
     });
   }
 
-  async reportFailure(failure: FailedAttempt): Promise<void> {
-    const { runId, task, step, error, final, willRetry } = failure;
-    const what = `${step && !final ? `step ${step} of ` : ""}run ${runId} of task ${task}`;
-    const message = `flowfabric: ${what} failed${willRetry ? " and will be retried" : ""}: ${describeError(error)}`;
-    this.logger[final && this.logger.error ? "error" : "warn"]?.(message);
-    this.active++;
-    for (const hook of this.onFailure) {
-      try {
-        await hook(failure);
-      } catch (error) {
-        this.warn(`an onFailure hook threw an error, which is ignored: ${String(error)}`);
-      }
+  /** Logs what the user's hook throws, unless it only passes on the failure of `wrapped`. */
+  async callSafely(what: string, hook: () => unknown, wrapped?: () => Promise<unknown>): Promise<void> {
+    try {
+      await hook();
+    } catch (error) {
+      const failure = await wrapped?.().catch((failure: unknown) => failure);
+      if (error !== failure) this.warn(`${what} threw an error, which is ignored: ${String(error)}`);
     }
-    this.active--;
   }
 
-  private nest<T>([outer, ...inner]: Middleware[], activity: Activity, work: () => Promise<T>): Promise<T> {
+  #nest<T>([outer, ...inner]: Middleware[], activity: Activity, work: () => Promise<T>): Promise<T> {
     if (!outer) return work();
     let started: Promise<T> | undefined;
-    let failure: unknown;
-    const start = () => (started ??= this.nest(inner, activity, work));
-    const next = () => {
-      const finished = start().then(() => undefined);
-      finished.catch((error: unknown) => (failure = error));
-      return finished;
-    };
-    const wrap = async () => await outer(activity, next);
-    return wrap().then(start, (error: unknown) => {
-      if (error !== failure) this.warn(`middleware threw an error, which is ignored: ${String(error)}`);
-      return start();
-    });
+    const start = () => (started ??= this.#nest(inner, activity, work));
+    const next = () => markHandled(start().then(() => undefined));
+    return this.callSafely("middleware", () => outer(activity, next), start).then(start);
   }
+}
+
+/** Keeps a promise that is never awaited from causing an unhandled rejection. */
+export function markHandled<T extends Promise<unknown>>(promise: T): T {
+  promise.catch(() => undefined);
+  return promise;
 }

@@ -5,8 +5,7 @@ export { type RunOptions, type Submission, type SubmitOptions, TaskHandle } from
 export { Run } from "./run.js";
 export type { RunDescription, RunStatus, StepDescription, StreamEvent } from "./descriptions.js";
 export type { Activity, FailedAttempt, Logger, Middleware, Outcome } from "./hooks.js";
-export type { Duration } from "./duration.js";
-export type { Json, NotJson, Schema } from "./json.js";
+export type { Duration, Json, NotJson, Schema } from "./values.js";
 export type { Transaction } from "./transaction.js";
 export type { StoredError } from "./errors.js";
 export { BadValue, DuplicateRun, Failure, FlowFabricError, RunFailed, ServerAway, TimeoutError } from "./errors.js";

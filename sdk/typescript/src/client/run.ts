@@ -1,25 +1,15 @@
-import { type Connection, PATIENCE_MS, toError } from "./connection.js";
+import { backoffMs, type Chunks, type Connection, PATIENCE_MS, pause, toError } from "./connection.js";
 import { describeRun, describeStep, fromWire, queryString } from "./descriptions.js";
 import type { RunDescription, StepDescription, StreamEvent } from "./descriptions.js";
-import { backoffMs, type Duration, durationText, optionalMs, pause } from "./duration.js";
 import { BadValue, FlowFabricError, hasCode, RunFailed, TimeoutError } from "./errors.js";
-import { encode } from "./json.js";
+import { type Duration, durationText, encode, optionalMs } from "./values.js";
 
 const POLL_MS = 20_000;
 const FIRST_POLL_MS = 5000;
-const FAILURE_CODES = {
-  failed: "run_failed",
-  cancelled: "run_cancelled",
-  skipped: "run_cancelled",
-  timed_out: "run_expired",
-};
+const ENDINGS = { failed: "failed", cancelled: "cancelled", skipped: "cancelled", timed_out: "expired" };
 
-interface Origin {
-  /** A run token. */
-  token?: string;
-  /** The run was submitted in a transaction, so the server may not have created it yet. */
-  uncommitted?: { task: string; key?: string };
-}
+/** `token` is a run token. `uncommitted` is set for a run from a transaction, which may not exist yet. */
+type Origin = { token?: string; uncommitted?: { task: string; key?: string } };
 
 /** One submission of a task. It is not a promise, so call `result()` to wait for it. */
 export class Run<Result = unknown> {
@@ -44,9 +34,9 @@ export class Run<Result = unknown> {
         const path = await this.#path("", { input: "false", wait: `${waitMs}ms` });
         const run = await this.#connection.call<RunDescription & { result: Result }>({ path, waitMs, ...options });
         if (run.status === "completed") return run.result;
-        const code = (FAILURE_CODES as Record<string, string>)[run.status];
+        const ending = (ENDINGS as Record<string, string>)[run.status];
         const error = (run.status === "failed" && run.error) || { message: run.reason ?? run.status };
-        if (code) throw Object.assign(new RunFailed(error, { code }), { runId: this.id });
+        if (ending) throw Object.assign(new RunFailed(error, { code: `run_${ending}` }), { runId: this.id });
         const problem = `run ${this.id} has not finished: ${run.why}`;
         if (Date.now() >= deadline) throw new TimeoutError(problem, { code: "timeout", field: "timeout" });
         if (isFirst && run.status === "queued") await this.#warnIfUnclaimed(options.signal);
@@ -91,11 +81,9 @@ export class Run<Result = unknown> {
 
   /** Cancels the run. With `ask`, its handler receives `CancelRequested` and can clean up first. */
   async cancel(reason?: string, options: { ask?: boolean } = {}): Promise<void> {
-    try {
-      await this.#connection.post(await this.#path("/cancel"), { reason, ...options });
-    } catch (error) {
+    await this.#connection.post(await this.#path("/cancel"), { reason, ...options }).catch(async (error: unknown) => {
       if (!hasCode(error, "execution_not_active") || (await this.describe()).status !== "cancelled") throw error;
-    }
+    });
   }
 
   /** Starts a finished run again. It reuses its completed steps, except those from `fromStep` on, or all if `fresh`. */
@@ -114,7 +102,7 @@ export class Run<Result = unknown> {
     let after = options.after ?? 0;
     for (let failures = 0; ; failures++) {
       const path = await this.#path("/stream", { after: String(after) });
-      const { chunks = [] } = await this.#connection.send({ path, stream: true, signal: options.signal });
+      const chunks = await this.#connection.call<Chunks>({ path, stream: true, signal: options.signal });
       for await (const { type, data } of serverSentEvents(chunks)) {
         if (type === "end") return;
         if (type === "failure") throw toError(data);
@@ -141,43 +129,36 @@ export class Run<Result = unknown> {
 
   async #path(suffix: string, query: Record<string, string | undefined> = {}): Promise<string> {
     const deadline = Date.now() + PATIENCE_MS;
+    const advice = "commit its transaction first. If you did, run `ff doctor` to see why it was rejected";
     for (let tries = 0; this.#origin.uncommitted; tries++) {
       const { task, key } = this.#origin.uncommitted;
       // Another client may have taken the key while the transaction was open.
       const found = (await findRun(this.#connection, this.id)) ?? (key && (await findRun(this.#connection, key, task)));
       if (found) [this.id, this.#origin.uncommitted] = [found.id, undefined];
       else if (Date.now() < deadline) await pause(backoffMs(tries));
-      else {
-        const advice = "commit its transaction first. If you did, run `ff doctor` to see why it was rejected";
-        throw new FlowFabricError(`run ${this.id} does not exist`, { code: "execution_not_found", advice });
-      }
+      else throw new FlowFabricError(`run ${this.id} does not exist`, { code: "execution_not_found", advice });
     }
     return `/v1/runs/${encodeURIComponent(this.id)}${suffix}${queryString({ ...query, token: this.#origin.token })}`;
   }
 }
 
 export async function findRun<R>(connection: Connection, keyOrId: string, task?: string): Promise<Run<R> | undefined> {
-  try {
-    const path = `/v1/runs/${encodeURIComponent(keyOrId)}${queryString({ input: "false", task })}`;
-    return new Run(connection, (await connection.call<{ id: string }>({ path })).id);
-  } catch (error) {
-    if (hasCode(error, "execution_not_found")) return undefined;
-    throw error;
-  }
+  const path = `/v1/runs/${encodeURIComponent(keyOrId)}${queryString({ input: "false", task })}`;
+  const ifMissing = (error: unknown) => (hasCode(error, "execution_not_found") ? undefined : Promise.reject(error));
+  return connection.call<{ id: string }>({ path }).then(({ id }) => new Run<R>(connection, id), ifMissing);
 }
 
 /** Ends when the connection does, for whatever reason. */
-async function* serverSentEvents(chunks: AsyncIterable<Uint8Array> | never[]) {
+async function* serverSentEvents(chunks: Chunks) {
   const decoder = new TextDecoder();
   let unread = "";
   try {
     for await (const chunk of chunks) {
       const blocks = (unread + decoder.decode(chunk, { stream: true })).split("\n\n");
       unread = blocks.pop() ?? "";
-      for (const lines of blocks.map((block) => block.split("\n"))) {
-        const field = (name: string) => lines.find((line) => line.startsWith(name))?.slice(name.length);
-        const data = field("data: ");
-        if (data) yield { type: field("event: "), data: JSON.parse(data) as object };
+      for (const block of blocks) {
+        const [, type, data] = /(?:^|\n)(?:event: (\w+)\n)?data: ([^\n]+)/.exec(block) ?? [];
+        if (data) yield { type, data: JSON.parse(data) as object };
       }
     }
   } catch (error) {

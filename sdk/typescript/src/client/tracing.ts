@@ -1,24 +1,9 @@
 // OpenTelemetry spans, without a dependency. Every 1.x version of its API shares one registration on globalThis.
 
+import type { ContextManager, Span, TracerProvider } from "@opentelemetry/api";
 import type { Activity } from "./hooks.js";
 
-interface Span {
-  spanContext(): { traceId: string; spanId: string; traceFlags: number };
-  setAttribute(name: string, value: string): void;
-  setStatus(status: { code: number }): void;
-  recordException(error: unknown): void;
-  end(): void;
-}
-
-interface Context {
-  getValue(key: symbol): unknown;
-  setValue(key: symbol, value: unknown): Context;
-}
-
-interface Registration {
-  trace?: { getTracer(name: string): { startSpan(name: string, options: object, parent: Context): Span } };
-  context?: { active(): Context; with<T>(context: Context, work: () => T): T };
-}
+type Registration = { trace?: TracerProvider; context?: ContextManager };
 
 const API = Symbol.for("opentelemetry.js.api.1");
 const SPAN = Symbol.for("OpenTelemetry Context Key SPAN");
@@ -45,23 +30,16 @@ export async function traceActivity(activity: Activity, next: () => Promise<void
   });
   const submitter = origin?.isLinked ? undefined : submitters[0];
   const parent = submitter ? context.active().setValue(SPAN, { spanContext: () => submitter }) : context.active();
-  const options = {
-    kind: step ? INTERNAL : CONSUMER,
-    root: !step && !submitter,
-    links: submitter ? [] : submitters.map((linked) => ({ context: linked })),
-    attributes: {
-      "flowfabric.task": task,
-      "flowfabric.run_id": runId,
-      "flowfabric.step_key": stepKey || undefined,
-      "flowfabric.attempt": attempt || undefined,
-    },
-  };
+  const links = submitter ? [] : submitters.map((linked) => ({ context: linked }));
+  const attributes = { "flowfabric.task": task, "flowfabric.run_id": runId }; // a sampler can see these
+  const options = { kind: step ? INTERNAL : CONSUMER, root: !step && !submitter, links, attributes };
   const span = trace.getTracer("flowfabric").startSpan(step ? `step ${step}` : `task ${task}`, options, parent);
+  span.setAttributes({ "flowfabric.step_key": stepKey || undefined, "flowfabric.attempt": attempt || undefined });
   try {
     await context.with(parent.setValue(SPAN, span), next);
   } catch (error) {
     span.setStatus({ code: ERROR });
-    span.recordException(error);
+    span.recordException(error as Error);
   } finally {
     if (activity.outcome && activity.outcome !== "completed") span.setAttribute("flowfabric.outcome", activity.outcome);
     span.end();

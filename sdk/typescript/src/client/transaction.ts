@@ -1,8 +1,8 @@
 import type { Connection, Transport } from "./connection.js";
-import { BadValue, checkCount } from "./errors.js";
+import { BadValue } from "./errors.js";
 import type { TaskHandle } from "./handle.js";
-import { checkText } from "./json.js";
 import { Run } from "./run.js";
+import { checkCount, checkText } from "./values.js";
 
 /** A `Client` or `PoolClient` of the `pg` package on which you have run `BEGIN`. */
 export interface Transaction {
@@ -11,21 +11,22 @@ export interface Transaction {
   totalCount?: never;
 }
 
-type Submitted = { fields: ReturnType<TaskHandle["fields"]> & { key?: string; delay?: string }; input?: string };
+type Fields = ReturnType<TaskHandle["fields"]> & { key?: string; delay?: string };
 type Store = { family?: string; database_id?: string; sql_schema?: string };
 
-const stores = new WeakMap<Transport, Store>();
+const QUEUE = /^[ -~]{1,64}$/;
 
-export async function submitInTransaction<R>(connection: Connection, transaction: Transaction, runs: Submitted[]) {
-  const rows = runs.map(sqlArguments);
-  const sql = `SELECT ${await storeSchema(connection, transaction)}.submit($1::text, $2::text, lane => $3::text,
+/** A client stays on its database, so it is checked once for each store. */
+const checked = new WeakMap<Transaction, { store: Transport; schema: string }>();
+
+export async function submitInSql<R>(connection: Connection, client: Transaction, fields: Fields, input = "null") {
+  const known = checked.get(client);
+  const schema = known?.store === connection.transport ? known.schema : await storeSchema(connection, client);
+  checked.set(client, { store: connection.transport, schema });
+  const sql = `SELECT ${schema}.submit($1::text, $2::text, lane => $3::text,
     delay => $4::interval, priority => $5::int4, key => $6::text, tags => $7::jsonb, policy => $8::jsonb) AS id`;
-  const submitted: Run<R>[] = [];
-  for (const [index, values] of rows.entries()) {
-    const id = String((await transaction.query(sql, values)).rows[0]?.id);
-    submitted.push(new Run(connection, id, { uncommitted: runs[index]?.fields }));
-  }
-  return submitted;
+  const { rows } = await client.query(sql, sqlArguments(fields, input));
+  return new Run<R>(connection, String(rows[0]?.id), { uncommitted: fields });
 }
 
 /** Returns the store's quoted schema. URLs cannot be compared, because one may name a pooler or an ff-server. */
@@ -33,8 +34,7 @@ async function storeSchema(connection: Connection, transaction: Transaction): Pr
   if (typeof transaction.query !== "function" || "totalCount" in transaction) {
     throw new BadValue("transaction", "expected a pg client", "pass the client that you got from pool.connect()");
   }
-  const store = stores.get(connection.transport) ?? (await connection.post<Store>("/v1/ops/capabilities", {}));
-  stores.set(connection.transport, store);
+  const store = await connection.post<Store>("/v1/ops/capabilities", {});
   const [oid, system] = store.family === "postgres" ? (store.database_id ?? "").split("@") : [];
   const sql = `SELECT 1 FROM pg_database, pg_namespace WHERE datname = current_database() AND pg_database.oid::text = $1
     AND nspname = $2 ${system ? "AND (SELECT system_identifier::text FROM pg_control_system()) = $3" : ""}`;
@@ -44,12 +44,11 @@ async function storeSchema(connection: Connection, transaction: Transaction): Pr
 }
 
 /** Checks the SQL function's limits first, because an error in SQL would abort the caller's transaction. */
-function sqlArguments({ fields, input = "null" }: Submitted): unknown[] {
-  const { task, queue = "default", key, priority = 0, delay, tags = {}, limits, share, ...submit_options } = fields;
-  const { definition, trace, extra_limits } = submit_options;
+function sqlArguments(fields: Fields, input: string): unknown[] {
+  const { task, queue = "default", key, priority = 0, delay, tags = {}, limits, share } = fields;
+  const { definition, trace, extra_limits } = fields;
   if (key !== undefined) checkText(key, "key", 1, 256);
-  if (!/^[ -~]{1,64}$/.test(queue))
-    throw new BadValue("queue", `"${queue}" is not valid`, "use 1 to 64 ASCII characters");
+  if (!QUEUE.test(queue)) throw new BadValue("queue", `"${queue}" is not valid`, "use 1 to 64 ASCII characters");
   checkCount(priority, "priority", 0, 9000);
   for (const text of Object.entries(tags).flat()) checkText(text, "tags");
   for (const text of [limits ?? [], extra_limits ?? [], share ?? []].flat()) checkText(text, "limits");

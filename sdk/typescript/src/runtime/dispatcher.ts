@@ -1,21 +1,19 @@
 import { AsyncResource } from "node:async_hooks";
 import type { Worker as Thread } from "node:worker_threads";
-import { pause } from "../client/duration.js";
+import { pause } from "../client/connection.js";
 import type { Hooks } from "../client/hooks.js";
 import type { Definition } from "../definition.js";
-import { History, HistoryCache } from "./history.js";
 import { Invocation, RELEASE_DELAY_MS } from "./invocation.js";
 import { invoke, type Runs } from "./invoke.js";
 import { type Call, type ClaimedRun, WAIT_MS } from "./protocol.js";
 import { Sender } from "./sender.js";
-import { Stragglers } from "./stragglers.js";
 import { Watcher } from "./watcher.js";
 
 const TICK_MS = 250;
 const CLAIMS_AHEAD = 16; // announced in advance, so that most claims don't wake the heartbeat thread
 const RELEASE_WAIT_MS = 5000;
 
-export type Settings = { queues?: readonly string[]; concurrency: number; leaseMs: number; graceMs: number };
+export type Settings = { queues?: readonly string[]; slots: number; leaseMs: number; graceMs: number };
 export type Claim = { fields: object; accept(runs: ClaimedRun[], isCancelled?: boolean): void };
 
 /** Claims runs, gives them slots and starts their handlers. */
@@ -26,12 +24,12 @@ export class Dispatcher {
   readonly context = new AsyncResource("flowfabric.worker");
   readonly sender = new Sender(this);
   readonly watcher = new Watcher(this);
-  readonly stragglers: Stragglers;
+  /** Step functions that are still running although their attempt is over, by run and step. */
+  readonly stragglers = new Map<string, Promise<unknown>>();
   /** The first run of a batch holds the slot. */
   readonly #slots = new Set<Invocation>();
   /** For each claim in flight, the slots that it may fill. */
   readonly #reserved = new Map<string, number>();
-  readonly #cache = new HistoryCache();
   readonly #ticker = setInterval(() => this.#tick(), TICK_MS);
   #claims = 0;
   #waitingClaim?: AbortController;
@@ -43,11 +41,9 @@ export class Dispatcher {
     readonly call: Call,
     readonly hooks: Hooks,
     private readonly tasks: ReadonlyMap<string, Definition>,
-    private readonly settings: Settings,
+    readonly settings: Settings,
     private readonly heartbeat: Thread,
-  ) {
-    this.stragglers = new Stragglers(settings.graceMs);
-  }
+  ) {}
 
   /** Starts claiming runs of the current tasks, in place of an earlier claim. */
   restartClaim(): void {
@@ -61,12 +57,10 @@ export class Dispatcher {
     this.restartClaim();
     await until(() => this.held.size === 0, graceMs);
     for (const run of this.held.values()) run.release();
-    await until(
-      () => this.held.size + this.#reserved.size + this.hooks.active === 0 && !this.sender.isBusy,
-      RELEASE_WAIT_MS,
-    );
+    const isIdle = () => this.held.size + this.#reserved.size + this.hooks.active === 0 && !this.sender.isBusy;
+    await until(isIdle, RELEASE_WAIT_MS);
     clearInterval(this.#ticker);
-    this.watcher.stop();
+    this.watcher.request?.abort();
   }
 
   running(): Invocation[] {
@@ -75,10 +69,7 @@ export class Dispatcher {
 
   /** The last commands of these runs are about to be sent. Returns a claim to send along with them. */
   freeSlots(runs: Invocation[]): Claim | undefined {
-    for (const run of runs) {
-      if (run.outcome === "suspended") this.#cache.put(run.claim.run, run.history);
-      this.#slots.delete(run);
-    }
+    for (const run of runs) this.#slots.delete(run);
     return this.#hasBacklog ? this.#reserve() : undefined;
   }
 
@@ -89,14 +80,10 @@ export class Dispatcher {
   }
 
   /** Frees the run's slot until `wait` settles, so that the run that it waits for can start. */
-  async lendSlot<T>(run: Invocation, wait: () => Promise<T>): Promise<T> {
+  lendSlot<T>(run: Invocation, wait: () => Promise<T>): Promise<T> {
     this.#slots.delete(run);
     void this.#claimIfFree();
-    try {
-      return await wait();
-    } finally {
-      if (!run.outcome) this.#slots.add(run);
-    }
+    return wait().finally(() => run.outcome ?? this.#slots.add(run));
   }
 
   #tick(): void {
@@ -112,7 +99,7 @@ export class Dispatcher {
 
   #reserve(): Claim | undefined {
     const reserved = [...this.#reserved.values()].reduce((sum, slots) => sum + slots, 0);
-    const max = Math.min(this.settings.concurrency - this.#slots.size - reserved, 1000);
+    const max = Math.min(this.settings.slots - this.#slots.size - reserved, 1000);
     if (max <= 0 || this.#isolation || this.#isStopping || this.tasks.size === 0) return undefined;
     const tasks = [...this.tasks.values()];
     const queues = this.settings.queues ?? [...new Set(tasks.map(({ queue }) => queue))];
@@ -140,15 +127,14 @@ export class Dispatcher {
     const claim = this.#waitingClaim ? undefined : this.#reserve();
     if (!claim) return;
     const { signal } = (this.#waitingClaim = new AbortController());
-    const response = await this.call<{ runs?: ClaimedRun[] }>("claim", { ...claim.fields, wait_ms: WAIT_MS }, signal)
-      .catch(async (error: unknown) => {
-        // The server may have handed out runs at the last moment, and repeating the request returns them.
-        // Their leases may be stale, so they are released and never started.
-        if (signal.aborted) return this.call<{ runs?: ClaimedRun[] }>("claim", claim.fields);
-        this.hooks.warn(`cannot claim runs, and will keep retrying: ${String(error)}`);
-        await pause(1000, signal);
-      })
-      .catch(() => undefined);
+    const send = (fields: object, signal?: AbortSignal) => this.call<{ runs?: ClaimedRun[] }>("claim", fields, signal);
+    const response = await send({ ...claim.fields, wait_ms: WAIT_MS }, signal).catch(async (error: unknown) => {
+      // The server may have handed out runs at the last moment, and repeating the request returns them.
+      // Their leases may be stale, so they are released and never started.
+      if (signal.aborted) return send(claim.fields).catch(() => undefined);
+      this.hooks.warn(`cannot claim runs, and will keep retrying: ${String(error)}`);
+      await pause(1000, signal);
+    });
     this.#waitingClaim = undefined;
     claim.accept(response?.runs ?? [], signal.aborted);
   }
@@ -169,18 +155,13 @@ export class Dispatcher {
 
   async #start(runs: Runs): Promise<void> {
     const [run] = runs;
-    const { history, alone_ms, limits } = run.claim;
+    const { history, alone_ms } = run.claim;
     this.#slots.add(run);
     while (this.#isolation) await this.#isolation;
     if (alone_ms !== undefined) await this.#isolate(run, alone_ms);
-    if (limits) await this.stragglers.waitFor(limits);
-    if (history) {
-      const cached = this.#cache.take(run.claim.run, history.id);
-      run.history = (history.complete ? undefined : cached) ?? new History(history.id);
-      for (const step of history.steps ?? []) run.history.record(step);
-      if (!history.complete) await run.refresh();
-      run.history.markSeen(history.last);
-    }
+    for (const step of history?.steps ?? []) run.history.record(step);
+    if (history && !history.complete) await run.refresh();
+    run.history.markSeen(history?.last);
     for (const each of runs) each.isLoaded = true;
     invoke(runs);
   }

@@ -41,7 +41,7 @@ setTimeout(beat, state.intervalMs / 2);
  * Renews leases from a thread of its own, so that a blocked event loop doesn't lose them. Post it the current
  * `address`, `leases` and `claims`. It posts a message if the server has forgotten the worker.
  */
-export function startHeartbeat(address: object, worker: string, leaseMs: number): Thread {
-  const workerData = { address, worker, intervalMs: Math.ceil(leaseMs / 3) };
+export function startHeartbeat(worker: string, leaseMs: number): Thread {
+  const workerData = { worker, intervalMs: Math.ceil(leaseMs / 3) };
   return new Thread(THREAD, { eval: true, workerData, execArgv: [], env: {} });
 }

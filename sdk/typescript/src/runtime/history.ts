@@ -1,4 +1,6 @@
 import { createHash } from "node:crypto";
+import { StepFailed, TimeoutError } from "../client/errors.js";
+import { decode } from "../client/values.js";
 import { readValue, type WireStep } from "./protocol.js";
 
 /** A step as the server last reported it. Its state is `absent` until the server knows it. */
@@ -10,10 +12,6 @@ export interface SavedStep extends WireStep {
   isBusy?: boolean;
 }
 
-const STEP_OVERHEAD = 200;
-const MIN_CACHED_SIZE = 32 << 10; // a claim includes a smaller history anyway
-const MAX_CACHE_SIZE = 16 << 20;
-
 export const stepId = ({ name, key = "" }: { name: string; key?: string }) => `${name}\0${key}`;
 export const sha256 = (text: string) => createHash("sha256").update(text).digest("hex");
 
@@ -21,11 +19,7 @@ export class History {
   readonly steps = new Map<string, SavedStep>();
   /** Every finished step up to this seq is known. */
   seen = 0;
-  size = 0;
   readonly #ahead = new Set<number>();
-
-  /** The server changes the `id` whenever it changes or deletes a finished step. */
-  constructor(readonly id?: string) {}
 
   /** Always returns the same object for a step, so operations see its updates. */
   step(name: string, key = "", kind = "step"): SavedStep {
@@ -40,7 +34,6 @@ export class History {
     const step = this.step(name, key, kind);
     if (step.seq || (!seq && attempts < (step.attempts ?? 0))) return;
     Object.assign(step, { state, seq, attempts, child, error, json });
-    if (seq) this.size += STEP_OVERHEAD + (json?.length ?? 0);
     if (seq > this.seen) this.#ahead.add(seq);
     this.markSeen();
   }
@@ -52,24 +45,10 @@ export class History {
   }
 }
 
-/** The long histories of recently suspended runs, so that resuming a run transfers only its new steps. */
-export class HistoryCache {
-  readonly #histories = new Map<string, History>();
-  #size = 0;
-
-  put(runId: string, history: History): void {
-    if (!history.id || history.size < MIN_CACHED_SIZE) return;
-    this.take(runId);
-    for (const [id, step] of history.steps) if (!step.seq) history.steps.delete(id);
-    this.#histories.set(runId, history);
-    this.#size += history.size;
-    for (const oldest of this.#histories.keys()) if (this.#size > MAX_CACHE_SIZE) this.take(oldest);
-  }
-
-  take(runId: string, historyId?: string): History | undefined {
-    const history = this.#histories.get(runId);
-    this.#histories.delete(runId);
-    this.#size -= history?.size ?? 0;
-    return history?.id === historyId ? history : undefined;
-  }
+/** Returns the result of a finished step, or throws its failure. */
+export function valueOf<T>({ name, state, json, error }: SavedStep, cause?: unknown): T {
+  if (state === "completed") return decode(json) as T;
+  if (state === "failed") throw new StepFailed(error, { code: "step_failed", field: name, cause });
+  const problem = state === "withdrawn" ? "was cancelled by an earlier invocation" : "timed out";
+  throw new TimeoutError(`"${name}" ${problem}`, { code: "timeout", field: name });
 }

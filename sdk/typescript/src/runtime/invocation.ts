@@ -9,14 +9,17 @@
 // 3. It starts new work. This comes after all deliveries, so a branch that lost a race never starts anything again.
 // 4. It suspends the run, if no step is executing and no response is outstanding.
 
-import { BadValue, CancelRequested } from "../client/errors.js";
+import { AsyncLocalStorage } from "node:async_hooks";
+import { BadValue, CancelRequested, FlowFabricError } from "../client/errors.js";
 import type { Outcome } from "../client/hooks.js";
-import { withField } from "../client/json.js";
+import { withField } from "../client/values.js";
 import type { Definition } from "../definition.js";
+import type { Step } from "../options.js";
+import type { Task } from "../task.js";
 import type { Dispatcher } from "./dispatcher.js";
 import { History, type SavedStep, sha256, stepId } from "./history.js";
 import { Operation, type Plan } from "./operation.js";
-import { type ClaimedRun, commandError, type CommandResult, type WireStep } from "./protocol.js";
+import type { ClaimedRun, CommandResult, StepPage, WireStep } from "./protocol.js";
 
 const CANCEL_STEP = "cancel requested"; // saved as a failed step, so that retrying the run deletes it
 const MAX_SPARED = 100; // so that the list fits into the details of an error
@@ -24,8 +27,12 @@ const MAX_STEPS = 10_000;
 const LINGER_MIN_STEPS = 50; // with a longer history, a run waits a few times the cost of a replay before it suspends
 export const RELEASE_DELAY_MS = 10_000;
 
+/** The code that is running: a handler, or one attempt of a step. Each counts its own events. */
+export type Scope = { task: Task; run: Invocation; step?: Step; emitted: number; isOver?: boolean; hasWarned?: true };
+export const scopes = new AsyncLocalStorage<Scope>();
+
 export class Invocation {
-  history = new History();
+  readonly history = new History();
   /** The operations whose promises have not settled. */
   readonly pending = new Set<Operation>();
   cancelReason?: string;
@@ -33,7 +40,8 @@ export class Invocation {
   outcome?: Outcome;
   /** What the handler threw, if the outcome is a failure. */
   failure: unknown;
-  readonly onEnd: (() => void)[] = [];
+  onEnd?: () => void;
+  readonly controller = new AbortController();
   /** The highest seq that the handler has received. */
   delivered = 0;
   /** The highest seq that an event has reported. */
@@ -45,7 +53,7 @@ export class Invocation {
   #outstanding = 0; // attempts and requests in progress
   #barriers = 0; // requests that must be answered before new work starts
   #isAdvanceDue = false;
-  #linger?: NodeJS.Timeout | "over";
+  #activeAt = 0;
 
   constructor(
     readonly claim: ClaimedRun,
@@ -67,7 +75,7 @@ export class Invocation {
     operation.ordinal = this.#uses.get(operation.steps[0]) ?? 0;
     for (const step of steps) this.#uses.set(step, (this.#uses.get(step) ?? 0) + 1);
     const position = this.cancelReason && this.history.steps.get(stepId(cancelStep(operation)))?.seq;
-    if (position) operation.failure = { error: this.#cancelRequested(), position };
+    if (position) operation.failure = { error: cancelRequested(this), position };
     this.pending.add(operation);
     this.notify();
     return operation;
@@ -88,17 +96,19 @@ export class Invocation {
   }
 
   unusedSteps(): object[] {
-    return [...this.history.steps.values()]
-      .filter((step) => !this.#uses.has(step) && step.name !== CANCEL_STEP && step.state !== "withdrawn")
-      .map(({ name, key }) => ({ name, key }));
+    const saved = [...this.history.steps.values()].filter(
+      (one) => one.name !== CANCEL_STEP && one.state !== "withdrawn",
+    );
+    return saved.filter((step) => !this.#uses.has(step)).map(({ name, key }) => ({ name, key }));
   }
 
   /** Sends a command. `json` is its `value`, `values` or `input`. */
-  async post(type: string, fields: object, json?: string, emitter?: object): Promise<CommandResult> {
+  async post(type: string, fields: object, json?: string): Promise<CommandResult> {
     const { lease } = this.claim;
-    const field = type === "start_child" || type === "continue_as_new" ? "input" : emitter ? "values" : "value";
+    const field = type === "start_child" || type === "continue_as_new" ? "input" : type === "emit" ? "values" : "value";
     const body = withField(JSON.stringify({ type, lease, ...fields }), field, json);
-    const result = await this.host.sender.submit({ body, emitter, ends: this.outcome && this });
+    const ends = this.outcome && this;
+    const result = await new Promise<CommandResult>((resolve) => this.host.sender.add({ body, ends, resolve }));
     this.cancelReason ??= result.cancel_requested;
     if (result.error?.code !== "lease_lost") return result;
     this.lose();
@@ -107,9 +117,9 @@ export class Invocation {
 
   /** Sends a command about a step, and records the step's new state. Throws if the server rejects the command. */
   async request(type: string, step: { name: string; key: string }, fields: object, json?: string) {
-    const identity = { name: type === "charge" ? undefined : step.name, key: step.key, started_after: this.delivered };
-    const result = await this.post(type, { ...identity, ...fields }, json);
-    if (result.error) throw commandError(result.error);
+    const name = type === "charge" ? undefined : step.name;
+    const result = await this.post(type, { name, key: step.key, started_after: this.delivered, ...fields }, json);
+    if (result.error) throw new FlowFabricError(result.error.message, result.error);
     if (result.step) this.receiveStep(result.step, result.saved ? json : undefined);
     return result;
   }
@@ -126,7 +136,8 @@ export class Invocation {
   stop(outcome: Outcome): void {
     this.outcome = outcome;
     for (const operation of this.pending) this.#close(operation);
-    for (const listener of this.onEnd.splice(0)) listener();
+    if (outcome === "interrupted") this.controller.abort();
+    this.onEnd?.();
   }
 
   release(delayMs = 0): void {
@@ -140,7 +151,7 @@ export class Invocation {
   }
 
   receiveStep(step: WireStep, json?: string): void {
-    if (!this.outcome) this.history.record(step, json);
+    this.history.record(step, json);
     this.notify();
   }
 
@@ -149,10 +160,9 @@ export class Invocation {
     const { run, lease } = this.claim;
     try {
       for (let more = true; more && !this.outcome;) {
-        const fields = { run, lease, after: this.history.seen };
-        const page = await this.host.call<{ steps?: WireStep[]; more?: boolean }>("steps", fields);
+        const page = await this.host.call<StepPage>("steps", { run, lease, after: this.history.seen });
         for (const step of page.steps ?? []) this.receiveStep(step);
-        if (!this.outcome) this.history.markSeen(Math.max(0, ...(page.steps ?? []).map(({ seq = 0 }) => seq)));
+        this.history.markSeen(Math.max(0, ...(page.steps ?? []).map(({ seq = 0 }) => seq)));
         more = page.more ?? false;
       }
     } catch {
@@ -191,16 +201,16 @@ export class Invocation {
     const fail = (error: unknown) => (operation.failure ??= { error, position: this.history.seen + 0.5 });
     for (const step of operation.due) {
       step.isBusy = true;
-      this.#stopLingering();
       this.#track(operation.plan.perform(step, operation).catch(fail), () => (step.isBusy = false));
     }
   }
 
   /** Keeps the run from being suspended until `work` has settled. */
-  #track(work: Promise<unknown>, onSettled?: () => void): void {
+  #track(work: Promise<unknown>, onSettled: () => void): void {
     const finish = () => {
       this.#outstanding--;
-      onSettled?.();
+      this.#activeAt = performance.now();
+      onSettled();
       this.notify();
     };
     this.#outstanding++;
@@ -208,11 +218,8 @@ export class Invocation {
   }
 
   #deliver(operation: Operation, seq: number): void {
-    if (seq > this.history.seen && this.pending.size > 1) {
-      // Another operation may have finished earlier.
-      if (this.#barriers === 0) this.#holdBack(this.refresh());
-      return;
-    }
+    const mayBeOvertaken = seq > this.history.seen && this.pending.size > 1; // by a step that finished earlier
+    if (mayBeOvertaken) return this.#barriers === 0 ? this.#holdBack(this.refresh()) : undefined;
     this.delivered = Math.max(this.delivered, seq);
     this.#settle(operation);
     if (!(operation.failure?.error instanceof CancelRequested)) return;
@@ -220,8 +227,8 @@ export class Invocation {
     // Steps that were under way may finish, including their retries. Python's record spares all open steps.
     const spared = this.history.steps.get(stepId(cancelStep(operation)))?.error?.details as string[] | undefined;
     for (const other of this.pending) {
-      if (other.plan.isFunction)
-        other.isCleanup ||= other.isStarted || (spared?.includes(stepId(other.steps[0])) ?? true);
+      const isSpared = other.isStarted || (spared?.includes(stepId(other.steps[0])) ?? true);
+      if (other.plan.isFunction && isSpared) other.isCleanup = true;
     }
   }
 
@@ -229,7 +236,7 @@ export class Invocation {
   #recordCancel(candidates: Operation[]): boolean {
     const target = this.cancelReason && candidates.find((other) => !other.isCleanup && !isAttempting(other));
     if (!target) return false;
-    const failure = (target.failure = { error: this.#cancelRequested(), position: Infinity });
+    const failure = (target.failure = { error: cancelRequested(this), position: Infinity });
     const started = [...this.pending].filter(({ plan, isStarted }) => plan.isFunction && isStarted);
     const details = started.slice(0, MAX_SPARED).map(({ steps }) => stepId(steps[0]));
     const error = { type: "CancelRequested", message: this.cancelReason, details };
@@ -248,11 +255,9 @@ export class Invocation {
     if (!pending.some(({ isAwaited }) => isAwaited)) return; // the handler is busy with something else
     const needed = pending.filter(({ plan }) => plan.kind === "child").map(({ needed }) => needed);
     const count = this.history.steps.size;
-    if (count >= LINGER_MIN_STEPS && this.#linger !== "over" && (needed.length === 0 || needed.includes(1))) {
-      this.#linger ??= setTimeout(() => {
-        this.#linger = "over";
-        this.notify();
-      }, count / 10);
+    const lingerMs = count < LINGER_MIN_STEPS ? 0 : this.#activeAt + count / 10 - performance.now();
+    if (lingerMs > 0 && (needed.length === 0 || needed.includes(1))) {
+      setTimeout(() => this.notify(), lingerMs);
       return this.host.watcher.watch(this);
     }
     const children = Math.min(MAX_STEPS, ...needed);
@@ -265,17 +270,10 @@ export class Invocation {
       throw new BadValue(name, `this run already has a ${step.kind} with that name`, "use a different name");
     }
     if (step && this.#uses.has(step) && (!plan.isShared || plan.isUnordered)) {
-      throw new BadValue(
-        name,
-        `this step name was used twice${key && ` with the key "${key}"`}`,
-        "give each call a key option",
-      );
+      const problem = `this step name was used twice${key && ` with the key "${key}"`}`;
+      throw new BadValue(name, problem, "give each call a key option");
     }
     return !step;
-  }
-
-  #cancelRequested(): CancelRequested {
-    return new CancelRequested(this.cancelReason ?? "", { code: "cancel_asked" });
   }
 
   #withdraw({ plan, steps }: Operation): void {
@@ -289,23 +287,19 @@ export class Invocation {
 
   #settle(operation: Operation): void {
     this.#close(operation);
+    this.#activeAt = performance.now();
     operation.settle();
     this.notify();
   }
 
   #close(operation: Operation): void {
     this.pending.delete(operation);
-    this.#stopLingering();
     operation.onClose?.();
     operation.abort?.();
   }
-
-  #stopLingering(): void {
-    clearTimeout(this.#linger);
-    this.#linger = undefined;
-  }
 }
 
+const cancelRequested = (run: Invocation) => new CancelRequested(run.cancelReason ?? "", { code: "cancel_asked" });
 const isAttempting = ({ plan, steps }: Operation) => plan.isFunction && steps[0].isBusy;
 
 /** The step that records a cancellation request for this operation. Every SDK must use this format. */

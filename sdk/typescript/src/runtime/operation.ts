@@ -1,4 +1,4 @@
-import { FlowFabricError } from "../client/errors.js";
+import { markHandled } from "../client/hooks.js";
 import type { SavedStep } from "./history.js";
 
 /** Describes something that a handler can wait for: a step, a wait, a charge or a group of children. */
@@ -20,8 +20,6 @@ export interface Plan<T = unknown> {
   isShared?: boolean;
 }
 
-const ignore = () => undefined;
-
 /** A plan in progress, and its promise. It notices when it is awaited, and never causes an unhandled rejection. */
 export class Operation<T = unknown> {
   readonly promise: TaskPromise<T>;
@@ -34,8 +32,6 @@ export class Operation<T = unknown> {
   abort?: () => void;
   /** Called once the operation has been delivered or abandoned, or its invocation has ended. */
   onClose?: () => void;
-  /** Has the stack of the handler's call, because outcomes are delivered from the event loop. */
-  callSite?: Error;
   settle!: () => void;
   #unfinished: SavedStep[];
   #lastSeq = 0;
@@ -50,16 +46,26 @@ export class Operation<T = unknown> {
     this.promise = new TaskPromise<T>((resolve, reject) => {
       this.settle = () => {
         try {
-          if (this.failure) return reject(this.failure.error);
-          resolve(plan.read(steps[0], steps));
+          if (!this.failure) return resolve(plan.read(steps[0], steps));
+          void markHandled(this.promise);
+          reject(this.failure.error);
         } catch (error) {
-          if (error instanceof FlowFabricError) error.stack = this.callSite?.stack?.replace(/.*/, () => String(error));
-          reject(error);
+          resolve(this.#throwInHandler(error as Error));
         }
       };
     });
-    this.promise.catch(ignore);
     this.promise.operation = this;
+  }
+
+  /**
+   * Outcomes are delivered from the event loop, so an error has none of the handler's frames. V8 finds the functions
+   * that await this one, which costs nothing until a step fails. It needs a chain of promises without branches.
+   */
+  async #throwInHandler(error: Error): Promise<never> {
+    await Promise.resolve().then(); // by then `promise` follows this function's promise
+    Error.captureStackTrace(error);
+    void markHandled(this.promise);
+    throw error;
   }
 
   get unfinished(): SavedStep[] {

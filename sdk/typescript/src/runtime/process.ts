@@ -1,16 +1,12 @@
 // What all workers of a process share. It is kept on globalThis, so that it survives a hot reload of this module.
 
-import { describeError } from "../client/failure.js";
-import { STOP_SIGNALS } from "../platform.js";
-import { scopes } from "./scope.js";
+import { describeError } from "./failure.js";
+import { scopes } from "./invocation.js";
 
-export interface Member {
-  store: string;
-  queues: string;
-  tasks: ReadonlyMap<string, unknown>;
-  handlesSignals: boolean;
-  stop(): Promise<void>;
-}
+const STOP_SIGNALS = ["SIGTERM", "SIGINT"] as const;
+
+/** `source` names the store and the queues. */
+type Member = { source: string; tasks: ReadonlyMap<string, unknown>; handleSignals: boolean; stop(): Promise<void> };
 
 const shared = globalThis as Record<symbol, Set<Member> | undefined>;
 const members = (shared[Symbol.for("flowfabric.workers")] ??= new Set());
@@ -19,14 +15,14 @@ const members = (shared[Symbol.for("flowfabric.workers")] ??= new Set());
 export function joinProcess(member: Member): () => void {
   for (const other of members) {
     const sharesTask = [...other.tasks.keys()].some((name) => member.tasks.has(name));
-    if (other.store === member.store && other.queues === member.queues && sharesTask) void other.stop();
+    if (other.source === member.source && sharesTask) void other.stop();
   }
   members.add(member);
 
   // A listener disables Node's default action. Unless the program listens too, that action follows the drain.
   const onSignal = (signal: NodeJS.Signals) => {
     const isDefault = process.listeners(signal).every((listener) => "flowfabric" in listener);
-    void Promise.all([...members].filter((each) => each.handlesSignals).map((each) => each.stop())).then(() => {
+    void Promise.all([...members].filter((each) => each.handleSignals).map((each) => each.stop())).then(() => {
       if (isDefault) setTimeout(() => process.kill(process.pid, signal), 1000).unref();
     });
     for (const name of STOP_SIGNALS) process.off(name, onSignal);
@@ -39,7 +35,7 @@ export function joinProcess(member: Member): () => void {
     else if (listeners.every((listener) => "flowfabric" in listener)) throw reason;
   };
   for (const listener of [onSignal, onRejection]) Object.assign(listener, { flowfabric: true });
-  for (const name of member.handlesSignals ? STOP_SIGNALS : []) process.prependListener(name, onSignal);
+  for (const name of member.handleSignals ? STOP_SIGNALS : []) process.prependListener(name, onSignal);
   process.on("unhandledRejection", onRejection);
   return () => {
     members.delete(member);

@@ -1,36 +1,23 @@
 // The messages of the worker protocol, as doc/reference/worker-protocol.md specifies them.
 
-import { FlowFabricError, type StoredError } from "../client/errors.js";
+import type { RunDescription, StepDescription } from "../client/descriptions.js";
 
-export interface WireStep {
-  name: string;
-  key?: string;
-  kind?: string;
-  state: string;
-  seq?: number;
-  attempts?: number;
-  child?: string;
-  error?: StoredError;
-}
+type StepFields = Pick<StepDescription, "name" | "key" | "seq" | "attempts" | "child" | "error">;
+export type WireStep = StepFields & { kind?: string; state: string };
+export type StepPage = { last?: number; steps?: WireStep[]; more?: boolean };
 
-export interface ClaimedRun {
+export interface ClaimedRun extends Pick<RunDescription, "task" | "key" | "tags" | "attempt" | "parent"> {
   run: string;
   lease: string;
-  task: string;
-  key?: string;
-  tags?: Record<string, string>;
-  attempt?: number;
   retried?: number;
-  limits?: string[];
   scheduled_for?: number;
   trace?: string;
-  parent?: string;
   batch?: number;
   emitted?: number;
   idempotency_prefix?: string;
   cancel_requested?: string;
   alone_ms?: number;
-  history?: { id?: string; last?: number; steps?: WireStep[]; complete?: boolean };
+  history?: StepPage & { complete?: boolean };
 }
 
 export interface CommandResult {
@@ -49,10 +36,6 @@ export type Call = <T>(route: string, fields: object, signal?: AbortSignal, comm
 export const WAIT_MS = 20_000;
 /** The most that one request may list. A worker with large batches can hold more. */
 export const MAX_LEASES = 10_000;
-
-export function commandError({ code, field, message }: NonNullable<CommandResult["error"]>): FlowFabricError {
-  return new FlowFabricError(message, { code, field });
-}
 
 /** Reads the field `input` or `value`. A value that is not JSON, such as a signal from a shell, becomes a string. */
 export function readValue(message: object, name: "input" | "value"): unknown {

@@ -1,20 +1,12 @@
 import { Batcher } from "../client/batcher.js";
-import { backoffMs, pause } from "../client/duration.js";
+import { backoffMs, pause } from "../client/connection.js";
 import { FlowFabricError } from "../client/errors.js";
 import type { Claim, Dispatcher } from "./dispatcher.js";
 import type { Invocation } from "./invocation.js";
 import type { ClaimedRun, CommandResult } from "./protocol.js";
 
-const MAX_MERGED_SIZE = 8192; // few enough characters for the limit of 10,000 events in a command
-
-interface Command {
-  body: string;
-  /** The scope whose events this `emit` has. */
-  emitter?: object;
-  /** The invocation whose lease this command ends. */
-  ends?: Invocation;
-  resolve(result: CommandResult): void;
-}
+/** `ends` is the invocation whose lease the command ends. */
+type Command = { body: string; ends?: Invocation; resolve(result: CommandResult): void };
 
 /** Sends the commands of all runs. A batch waits for the runs that are ready to advance, so that they can join it. */
 export class Sender extends Batcher<Command> {
@@ -25,18 +17,6 @@ export class Sender extends Batcher<Command> {
       await this.#sendBatch(batch, ending.length > 0 ? host.freeSlots(ending) : undefined);
       for (const run of ending) host.forget(run);
     });
-  }
-
-  submit(command: Omit<Command, "resolve">): Promise<CommandResult> {
-    return new Promise((resolve) => this.add({ ...command, resolve }));
-  }
-
-  /** Adds an event to the last command, if that is an `emit` of the same scope and has not been sent yet. */
-  merge(emitter: object, json: string): boolean {
-    const last = this.queue.at(-1);
-    if (last?.emitter !== emitter || last.body.length > MAX_MERGED_SIZE) return false;
-    last.body = `${last.body.slice(0, -2)},${json}]}`;
-    return true;
   }
 
   async #sendBatch(batch: Command[], claim?: Claim, failures = 0): Promise<void> {

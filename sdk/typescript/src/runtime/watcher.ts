@@ -1,4 +1,4 @@
-import { pause } from "../client/duration.js";
+import { pause } from "../client/connection.js";
 import type { Dispatcher } from "./dispatcher.js";
 import { stepId } from "./history.js";
 import type { Invocation } from "./invocation.js";
@@ -10,7 +10,7 @@ type RunEvent = { type: "step" | "cancel" | "lost"; lease: string; step?: WireSt
 export class Watcher {
   /** The retrying steps with which each lease is listed in the open request. */
   #listed = new Map<string, string>();
-  #request?: AbortController;
+  request?: AbortController;
   #isRestartDue = false;
 
   constructor(private readonly host: Dispatcher) {}
@@ -23,9 +23,9 @@ export class Watcher {
   }
 
   async #restart(): Promise<void> {
-    this.#request?.abort();
+    this.request?.abort();
     this.#isRestartDue = false;
-    const { signal } = (this.#request = new AbortController());
+    const { signal } = (this.request = new AbortController());
     while (!signal.aborted) {
       const runs = this.host.running().map((run) => ({
         lease: run.claim.lease,
@@ -41,10 +41,6 @@ export class Watcher {
     }
   }
 
-  stop(): void {
-    this.#request?.abort();
-  }
-
   #dispatch({ type, lease, step, reason }: RunEvent): void {
     const run = this.host.held.get(lease);
     if (!run || type === "lost") return run?.lose();
@@ -56,8 +52,6 @@ export class Watcher {
 }
 
 function retryingSteps(run: Invocation): { name: string; key: string }[] {
-  const steps = [...run.pending].map(({ steps }) => steps[0]);
-  return steps
-    .filter(({ state }) => state === "retrying" || state === "throttled")
-    .map(({ name, key }) => ({ name, key }));
+  const steps = [...run.pending].map(({ steps: [{ name, key, state }] }) => ({ state, id: { name, key } }));
+  return steps.filter(({ state }) => state === "retrying" || state === "throttled").map(({ id }) => id);
 }

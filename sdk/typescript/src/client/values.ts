@@ -1,3 +1,5 @@
+// Checks and converts the values that users pass: JSON, durations, counts, texts and options.
+
 import { BadValue } from "./errors.js";
 
 type Scalar = string | number | boolean | null | undefined | void;
@@ -37,17 +39,14 @@ type Validation<T> = { readonly value: T; readonly issues?: undefined } | { read
 export async function validate<T>(schema: Schema<unknown, T>, value: unknown, field: string): Promise<T> {
   const result = await schema["~standard"].validate(value);
   if (!result.issues) return result.value;
-  const path = (result.issues[0]?.path ?? []).map((part) => (typeof part === "object" ? part.key : part));
-  throw new BadValue(
-    pathText(field, path),
-    result.issues[0]?.message ?? "invalid",
-    "pass a value that fits the schema",
-  );
+  const { message = "invalid", path = [] } = result.issues[0] ?? {};
+  const place = path.map((part) => pathPart(typeof part === "object" ? part.key : part)).join("");
+  throw new BadValue(field + place, message, "pass a value that fits the schema");
 }
 
 /** Like `JSON.stringify`, but rejects values that it would change. Returns undefined for undefined. */
 export function encode(value: unknown, field: string, maxBytes = Infinity): string | undefined {
-  check(value, field, [], []);
+  check(value, field, []);
   const text = JSON.stringify(value) as string | undefined;
   if (text && text.length * 3 > maxBytes && byteLength(text) > maxBytes) {
     const problem = `the value is ${byteLength(text)} bytes of JSON, and the limit is ${maxBytes}`;
@@ -75,33 +74,68 @@ export function checkText(text: unknown, field: string, least = 0, most = 65_536
   throw new BadValue(field, problem, `use ${least} to ${most} bytes of text`);
 }
 
-function check(value: unknown, field: string, path: PropertyKey[], parents: unknown[]): void {
+function check(value: unknown, path: string, parents: unknown[]): void {
   if (value === null || typeof value === "string" || typeof value === "boolean" || Number.isFinite(value)) return;
-  if (value === undefined && typeof path.at(-1) !== "number") return;
+  if (value === undefined && !Array.isArray(parents.at(-1))) return;
   const reject = (what: string, advice = "convert it to a string, a number, an array or a plain object") =>
-    new BadValue(pathText(field, path), `${what} cannot be stored as JSON`, advice);
+    new BadValue(path, `${what} cannot be stored as JSON`, advice);
   if (value === undefined || typeof value === "number") throw reject(String(value), "use null instead");
   if (typeof value !== "object") throw reject(`a ${typeof value}`);
   if (parents.includes(value)) throw reject("a circular reference", "remove the reference");
   if (value instanceof Date && Number.isNaN(value.getTime())) throw reject("an invalid Date", "use null instead");
 
-  parents.push(value);
-  const { toJSON } = value as { toJSON?: unknown };
-  const converted: unknown = typeof toJSON === "function" ? toJSON.call(value) : value;
-  if (converted === value) {
-    const kind = Object.prototype.toString.call(value).slice(8, -1);
-    if (kind !== "Object" && kind !== "Array") throw reject(`an instance of ${kind}`);
-    for (const name of Array.isArray(value) ? value.keys() : Object.keys(value)) {
-      path.push(name);
-      check((value as Record<PropertyKey, unknown>)[name], field, path, parents);
-      path.pop();
-    }
-  } else {
-    check(converted, field, path, parents);
-  }
-  parents.pop();
+  const fields = value as Record<PropertyKey, unknown> & { toJSON?(): unknown };
+  const converted = typeof fields.toJSON === "function" ? fields.toJSON() : value;
+  if (converted !== value) return check(converted, path, [value, ...parents]);
+  const kind = Object.prototype.toString.call(value).slice(8, -1);
+  if (kind !== "Object" && kind !== "Array") throw reject(`an instance of ${kind}`);
+  const names = Array.isArray(value) ? value.keys() : Object.keys(value);
+  const ancestors = [...parents, value];
+  for (const name of names) check(fields[name], path + pathPart(name), ancestors);
 }
 
-function pathText(field: string, path: readonly PropertyKey[]): string {
-  return field + path.map((part) => (typeof part === "number" ? `[${part}]` : `.${String(part)}`)).join("");
+const pathPart = (name: PropertyKey) => (typeof name === "number" ? `[${name}]` : `.${String(name)}`);
+
+type Part = `${number}${"ms" | "s" | "m" | "h" | "d" | "w"}`;
+
+/** A number of milliseconds, or a string such as `"500ms"`, `"20s"`, `"1h30m"` or `"3d"`. */
+export type Duration = number | Part | `${number}${"m" | "h" | "d" | "w"}${Part}`;
+
+const UNITS: Record<string, number> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000, w: 604_800_000 };
+const PARTS = /(\d+(?:\.\d+)?)(ms|[smhdw])/g;
+const LONGEST_MS = 100 * 366 * 86_400_000;
+
+/** With `mayBeNegative`, a negative duration counts as 0. */
+export function milliseconds(duration: Duration, field: string, mayBeNegative = false): number {
+  let total = typeof duration === "number" ? duration : NaN;
+  if (typeof duration === "string" && duration.length > 0 && !duration.replace(PARTS, "")) {
+    total = 0;
+    for (const [, count, unit = ""] of duration.matchAll(PARTS)) total += Number(count) * (UNITS[unit] ?? NaN);
+  }
+  if (mayBeNegative && total < 0) return 0;
+  if (total >= 0 && total <= LONGEST_MS) return Math.round(total);
+  const advice = 'use milliseconds or a string such as "90s", "1h30m" or "3d", up to 100 years';
+  throw new BadValue(field, `"${duration}" is not a valid duration`, advice);
+}
+
+export function optionalMs(duration: Duration | undefined, field: string, mayBeNegative = false): number | undefined {
+  return duration === undefined ? undefined : milliseconds(duration, field, mayBeNegative);
+}
+
+/** The form that `/v1/runs` takes. */
+export function durationText(duration: Duration | undefined, field: string): string | undefined {
+  return duration === undefined ? undefined : `${milliseconds(duration, field)}ms`;
+}
+
+/** Rejects misspelled options, which the compiler misses in JavaScript and in objects that are not literals. */
+export function checkOptions(options: object, known: readonly string[]): void {
+  for (const name in options) {
+    if (!known.includes(name))
+      throw new BadValue(name, "this call has no such option", `use one of ${known.join(", ")}`);
+  }
+}
+
+export function checkCount(count: number | undefined, field: string, least: number, most = 2 ** 32 - 1): number {
+  if (count !== undefined && Number.isInteger(count) && count >= least && count <= most) return count;
+  throw new BadValue(field, `${count} is not a valid number`, `use an integer from ${least} to ${most}`);
 }

@@ -1,14 +1,10 @@
-import type { App } from "./app.js";
-import { StepFailed } from "./client/errors.js";
+// Reports to Sentry. Copy this file, and call reportToSentry(app, Sentry) after Sentry.init.
 
-/** The functions that `reportToSentry` uses. `@sentry/node` and the other Sentry SDKs export them. */
-export interface SentrySdk {
-  withIsolationScope<T>(work: (scope: { setTags(tags: Record<string, string | undefined>): unknown }) => T): T;
-  captureException(error: unknown, context: { tags: Record<string, string | undefined> }): unknown;
-}
+import type * as Sentry from "@sentry/core";
+import { type App, StepFailed } from "flowfabric";
 
 /** Gives each invocation its own Sentry scope, and sends one event for each run that fails permanently. */
-export function reportToSentry(app: App, sentry: SentrySdk): void {
+export function reportToSentry(app: App, sentry: Pick<typeof Sentry, "withIsolationScope" | "captureException">): void {
   app.use(({ kind, task, runId }, next) => {
     if (kind !== "invocation") return;
     return sentry.withIsolationScope((scope) => {

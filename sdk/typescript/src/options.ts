@@ -1,0 +1,106 @@
+// The options of tasks, limits, steps and waits.
+
+import type { RunOptions } from "./client/handle.js";
+import type { Duration } from "./client/values.js";
+
+/** Exponential backoff, by default from 1 second up to 1 minute, or a list of delays whose last entry repeats. */
+export type Backoff =
+  { initial?: Duration; max?: Duration; multiplier?: number; jitter?: boolean } | readonly Duration[];
+
+/** When a failed attempt is retried. A step's options default to those of its task. */
+export interface RetryOptions {
+  /** How often a failed attempt is retried. Defaults to 0. */
+  retries?: number;
+  backoff?: Backoff;
+  /** Errors of these classes are not retried. */
+  noRetry?: readonly (abstract new (...args: never[]) => unknown)[];
+}
+
+/** A cron expression such as `"0 9 * * mon-fri"`, `"@daily"` or `"every 90s"`, in UTC or in an IANA time zone. */
+export type Schedule = string | { cron: string; zone?: string };
+
+/** Options of a task. They apply to all its runs, however those were submitted. */
+export interface TaskOptions extends RetryOptions {
+  /** Defaults to the task's name. */
+  queue?: string;
+  /** The longest that one attempt may take. */
+  timeout?: Duration;
+  /** The longest that the whole run may take. */
+  deadline?: Duration;
+  /** How long finished runs are stored. */
+  retention?: Duration;
+  /** Names of concurrency and rate limits. */
+  limits?: readonly string[];
+  /** The group that fair scheduling rotates over. */
+  share?: string;
+  /** The most that one run may charge of each unit. */
+  budget?: Record<string, number>;
+  /** Starts a run at these times. Its input is an empty object. */
+  schedule?: Schedule | readonly Schedule[];
+  /** Change it to mark a new definition of the task when no other option changes. */
+  version?: string | number;
+}
+
+/** Options of a task that handles several runs in one call. */
+export interface BatchOptions extends Omit<TaskOptions, "schedule" | "budget"> {
+  /** The most runs in one batch, up to 1,000. */
+  size: number;
+  /** How long the oldest run waits for the batch to fill. Defaults to 1 second. */
+  wait?: Duration;
+}
+
+/** A concurrency or rate limit. */
+export interface LimitOptions {
+  /** The most runs or steps that execute at once. */
+  running?: number;
+  /** The most runs that have started and not finished, including suspended ones. */
+  open?: number;
+  /** The most starts in each window, such as `{ "1m": 500 }`. */
+  per?: { [Window in Exclude<Duration, number>]?: number };
+  /** Applies the limit to each key, as in `tenant:acme`. */
+  each?: boolean;
+}
+
+/** Options of every step, wait and child. */
+export interface WaitOptions {
+  /** Tells steps with the same name apart, as in a loop. */
+  key?: string | number;
+  /** Aborting it withdraws the wait, abandons the step or cancels the child, and rejects with the signal's reason. */
+  signal?: AbortSignal;
+  /** Runs it even after the run was asked to cancel. */
+  cleanup?: boolean;
+}
+
+/** Options of `task.step`. */
+export interface StepOptions extends WaitOptions, RetryOptions {
+  /** The longest that one attempt may take. After that, its `signal` is aborted and its result is dropped. */
+  timeout?: Duration;
+  /** Names of concurrency and rate limits in which each attempt holds a slot. */
+  limits?: readonly string[];
+  /** JSON of up to 64 KiB that the console shows as the step's input. Every token with the `read` scope can see it. */
+  input?: unknown;
+}
+
+/** Options of a wait for a signal or an approval. */
+export type SignalOptions = WaitOptions & { timeout?: Duration };
+
+/** Options of a child run. */
+export type ChildOptions = WaitOptions & RunOptions;
+
+/** Options of `task.start`. A `detached` child outlives its parent. */
+export type StartOptions = ChildOptions & { detached?: boolean };
+
+/** Options of a group of children. `concurrency` is the most that are unfinished at once. */
+export type GroupOptions = ChildOptions & { concurrency?: number };
+
+/** The argument of a step's function. */
+export interface Step {
+  readonly name: string;
+  readonly key: string;
+  /** Counted from 0. */
+  readonly attempt: number;
+  /** Stays the same on every attempt of this step. Pass it to APIs that must not act twice. */
+  readonly idempotencyKey: string;
+  /** Aborted when the attempt times out, the step is abandoned or the worker no longer holds the run. */
+  readonly signal: AbortSignal;
+}
