@@ -2,8 +2,8 @@
  * What every file of the command line shares: the verb table's row, the options of one invocation, exit codes and
  * errors.
  *
- * The command line reaches the engine only through the public API. A verb prints results on standard output and everything else on
- * standard error, and answers an exit code; nothing but main() ends the process.
+ * The command line reaches the engine only through the public API. A verb prints results on standard output and
+ * everything else on standard error, and answers an exit code; nothing but main() ends the process.
  */
 #ifndef CLI_CLI_H
 #define CLI_CLI_H

@@ -3,8 +3,8 @@
  *
  * Unlike json_parse, it accepts any depth, duplicate keys, and escapes for NUL or lone surrogates.
  */
-#ifndef BASE_JSON_SCAN_H
-#define BASE_JSON_SCAN_H
+#ifndef BASE_JSON_JSON_SCAN_H
+#define BASE_JSON_JSON_SCAN_H
 
 #include "base/json/json.h"
 

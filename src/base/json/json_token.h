@@ -4,8 +4,8 @@
  * Three layers use it: json_scan.h validates a value without copying it, json.h builds a tree, and
  * wire/json_reader.h fills structs. It never reads past the end of the text.
  */
-#ifndef BASE_JSON_TOKEN_H
-#define BASE_JSON_TOKEN_H
+#ifndef BASE_JSON_JSON_TOKEN_H
+#define BASE_JSON_JSON_TOKEN_H
 
 #include "base/base.h"
 

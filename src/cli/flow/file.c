@@ -111,7 +111,8 @@ static bool take_policy(struct run_reader *r, struct flow_step *step, const stru
   const struct json *names = NULL, *quorum = NULL;
   bool ok = true;
   for (const struct json *m = v->first; m; m = m->next) {
-    bool list = text_equal_c(m->key, "all_of") || text_equal_c(m->key, "any_of") || text_equal_c(m->key, "of");
+    bool list = text_equal_c(m->key, "all_of") || text_equal_c(m->key, "any_of") ||
+                text_equal_c(m->key, "of");
     if (list && names)
       ok = run_wrong(r, m->key_offset, "\"needs\" accepts only one of all_of, any_of and of");
     else if (list) {
@@ -174,7 +175,8 @@ static bool take_member(struct run_reader *r, struct flow_step *step, const stru
   if (text_equal_c(m->key, "run"))
     return take_words(r, m, "a shell command", &step->run) &&
            (m->type != JSON_STRING || run_check_shell(r, m));
-  if (text_equal_c(m->key, "approve")) return take_words(r, m, "the question to ask", &step->approve);
+  if (text_equal_c(m->key, "approve"))
+    return take_words(r, m, "the question to ask", &step->approve);
   if (text_equal_c(m->key, "approvals"))
     return run_take_integer(r, m, 100, &step->approvals) &&
            (step->approvals || run_wrong(r, m->offset,
@@ -182,10 +184,12 @@ static bool take_member(struct run_reader *r, struct flow_step *step, const stru
   if (text_equal_c(m->key, "needs")) return take_needs(r, step, m);
   if (text_equal_c(m->key, "matrix")) return take_matrix(r, step, m);
   if (text_equal_c(m->key, "env")) return take_env(r, m, &step->env);
-  if (text_equal_c(m->key, "retries")) return run_take_integer(r, m, RUN_RETRIES_MAX, &step->job.retries);
+  if (text_equal_c(m->key, "retries"))
+    return run_take_integer(r, m, RUN_RETRIES_MAX, &step->job.retries);
   if (text_equal_c(m->key, "timeout")) return run_take_timeout(r, &step->job, m);
   if (text_equal_c(m->key, "priority")) return run_take_integer(r, m, 9000, &step->job.priority);
-  if (text_equal_c(m->key, "queue") || text_equal_c(m->key, "lane")) return run_take_lane(r, &step->job, m);
+  if (text_equal_c(m->key, "queue") || text_equal_c(m->key, "lane"))
+    return run_take_lane(r, &step->job, m);
   if (text_equal_c(m->key, "capabilities")) return run_take_capabilities(r, &step->job, m);
   if (text_equal_c(m->key, "limits")) return run_take_limits(r, &step->job, m);
   if (text_equal_c(m->key, "share")) return run_take_share(r, &step->job, m);
@@ -271,7 +275,8 @@ void flow_file_read(struct run_reader *r, bool json, struct flow_plan *plan) {
     if (text_equal_c(m->key, "steps")) steps = m;
     else if (text_equal_c(m->key, "name")) take_words(r, m, "a name for the flow", &plan->name);
     else if (text_equal_c(m->key, "env")) take_env(r, m, &plan->env);
-    else if (text_equal_c(m->key, "retries")) run_take_integer(r, m, RUN_RETRIES_MAX, &usual.retries);
+    else if (text_equal_c(m->key, "retries"))
+      run_take_integer(r, m, RUN_RETRIES_MAX, &usual.retries);
     else if (text_equal_c(m->key, "timeout")) run_take_timeout(r, &usual, m);
     else unknown(r, m, "name, env, retries, timeout or steps");
   }

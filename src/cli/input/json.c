@@ -35,7 +35,8 @@ const struct json *cli_json_parse(struct arena *arena, const char *text, size_t 
   /* A missing quote is more likely the cause than the line break that the string runs into. */
   bool unterminated = in_string && !memchr(text + token + 1, '"', len - token - 1);
   if (unterminated) message = "unterminated string";
-  if (found.problem == JSON_EXPECTED_VALUE && token == len) message = "unexpected end of JSON input";
+  if (found.problem == JSON_EXPECTED_VALUE && token == len)
+    message = "unexpected end of JSON input";
   size_t offset = unterminated || found.problem == JSON_LEADING_ZERO ? token : found.offset;
   *error = (struct json_error){.offset = offset, .message = message};
   return NULL;

@@ -1,8 +1,8 @@
 /*
  * Parses JSON from arguments and files, as strictly as json_parse and with tighter limits.
  */
-#ifndef CLI_JSON_H
-#define CLI_JSON_H
+#ifndef CLI_INPUT_JSON_H
+#define CLI_INPUT_JSON_H
 
 #include "cli/cli.h"
 
