@@ -116,6 +116,8 @@ struct ff_str buffer_text(const struct buffer *b);
 void *heap_alloc(size_t size);
 void *heap_zalloc(size_t size);
 void *heap_realloc(void *ptr, size_t size);
+/* If a program sets this before it starts threads, running out of memory exits with this status instead of aborting. */
+extern int heap_failure_status;
 
 /* ---- hashes (none is security relevant) ---- */
 uint64_t hash_fnv1a64(const void *ptr, size_t len);

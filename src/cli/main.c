@@ -168,6 +168,7 @@ int main(int argc, char **argv) {
   if (argc > 1 && strcmp(argv[1], "ff-server") == 0) return ff_server_main(argc - 1, argv + 1);
 #endif
   program_begin();
+  heap_failure_status = CLI_UNREACHABLE;
   struct cli cli = {.commit = program_commit, .timeout_ms = -1};
   bool help = false, version = false;
   open_standard_files();

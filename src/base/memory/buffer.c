@@ -8,9 +8,12 @@
 
 #include <stdlib.h>
 
+int heap_failure_status;
+
 static void *must_have(void *ptr, size_t size) {
   if (ptr == NULL) {
     fprintf(stderr, "flowfabric: out of memory (%zu bytes requested)\n", size);
+    if (heap_failure_status) _Exit(heap_failure_status);
     abort();
   }
   return ptr;
