@@ -21,7 +21,7 @@ from typing import Any
 from peers import report, servers
 from peers.engines import ENGINES
 from peers.install import install
-from peers.measure import measure
+from peers.measure import FAILURES, measure
 
 PYTHON_ENGINES = {engine.name: engine for engine in ENGINES}
 PGQUEUER = PYTHON_ENGINES["python/pgqueuer/postgresql"]
@@ -41,7 +41,7 @@ def ff_bench(work: str, size: float, *options: str, serve: servers.Server | None
     with servers.scratch_folder() as folder, serve(folder) if serve else contextlib.nullcontext() as store:
         command = [str(ff), "bench", work, "-n", str(max(200, round(size))), "--runs", "1", "-q", "-o", "jsonl"]
         command += [*options, *(["--url", store.url] if store else [])]
-        printed = subprocess.run(command, cwd=folder, stdout=subprocess.PIPE, text=True, check=True).stdout
+        printed = subprocess.check_output(command, cwd=folder, text=True, timeout=300)
     return next(line for line in map(json.loads, printed.splitlines()) if line["work"] == work)
 
 
@@ -112,6 +112,27 @@ def format_results(results: dict[Target, list[float]]) -> str:
     return report.format_table(["Measurement", "Median", "Range", "Pairs", "Target", "Met"], rows)
 
 
+def measure_rounds(chosen: list[Target], rounds: int, minutes: float | None, output: Path) -> list[str]:
+    """Rewrites `output` after each pair, and returns the failures."""
+    results: dict[Target, list[float]] = {target: [] for target in chosen}
+    machine, began, failures = report.describe_machine(), time.monotonic(), []
+    output.parent.mkdir(parents=True, exist_ok=True)
+    output.write_text("")
+    for number in range(1, rounds + 1):
+        for target, ratios in results.items():
+            try:
+                ratios.append(target.measure_pair(number))
+            except FAILURES as error:
+                failures.append(f"{target.name} failed in round {number}: {error}")
+                print(failures[-1], file=sys.stderr)
+                continue
+            print(f"{time.monotonic() - began:4.0f} s  {target.name}: {ratios[-1]:.3f}", file=sys.stderr)
+            output.write_text(f"{machine}.\n\n{format_results(results)}")
+        if minutes and (time.monotonic() - began) * (number + 1) / number > minutes * 60:
+            break
+    return failures
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(prog="./dev bench targets", description=__doc__)
     parser.add_argument("names", nargs="*", metavar="TARGET", help="such as limits or limits.sqlite (default: all)")
@@ -125,19 +146,12 @@ def main() -> None:
     for name in options.names:
         if not any(target.name.startswith(name) for target in known):
             parser.error(f"unknown target {name!r}; choose from {', '.join(target.name for target in known)}")
-    results: dict[Target, list[float]] = {t: [] for t in known if t.name.startswith(tuple(options.names) or "")}
-    if any(target.name.startswith("python") for target in results):
+    chosen = [target for target in known if target.name.startswith(tuple(options.names) or "")]
+    if any(target.name.startswith("python") for target in chosen):
         install([PGQUEUER])
-    options.output.parent.mkdir(parents=True, exist_ok=True)
-    machine, began = report.describe_machine(), time.monotonic()
-    for number in range(1, options.rounds + 1):
-        for target, ratios in results.items():
-            ratios.append(target.measure_pair(number))
-            print(f"{time.monotonic() - began:4.0f} s  {target.name}: {ratios[-1]:.2f}", file=sys.stderr)
-            options.output.write_text(f"{machine}.\n\n{format_results(results)}")
-        if options.minutes and (time.monotonic() - began) * (number + 1) / number > options.minutes * 60:
-            break
-    print(f"{machine}.\n\n{format_results(results)}")
+    failures = measure_rounds(chosen, options.rounds, options.minutes, options.output)
+    print(options.output.read_text())
+    sys.exit("\n".join(failures) or None)
 
 
 if __name__ == "__main__":

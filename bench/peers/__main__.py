@@ -14,7 +14,7 @@ from pathlib import Path
 from . import report
 from .engines import ENGINES, Engine
 from .install import install
-from .measure import measure
+from .measure import FAILURES, measure
 from .servers import INSTALLED
 
 
@@ -53,7 +53,7 @@ def run_round(number: int, results: report.Results, options: argparse.Namespace,
         began = time.monotonic()
         try:
             figures = measure(engine, options.scale, options.timeout)
-        except RuntimeError as error:
+        except FAILURES as error:
             failures.append(f"{engine.name} failed in round {number}: {error}")
             print(failures[-1], file=sys.stderr)
             continue

@@ -11,6 +11,8 @@ from .engines import Engine
 from .servers import FF_SERVER, INSTALLED, ROOT, scratch_folder
 
 Figures = dict[str, float]
+# A measurement that raises one of these is reported, and the others continue.
+FAILURES = (RuntimeError, OSError, ValueError, subprocess.SubprocessError)
 
 
 def driver_command(engine: Engine) -> list[str]:
