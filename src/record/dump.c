@@ -22,17 +22,13 @@ void field_print(const struct field *f, const void *record, struct buffer *out) 
     return;
   }
   switch (f->type) {
-    case FIELD_U8: buffer_printf(out, "%u", (unsigned)*at); return;
-    case FIELD_U16: buffer_printf(out, "%u", (unsigned)*(const uint16_t *)(const void *)at); return;
-    case FIELD_U32: buffer_printf(out, "%u", *(const uint32_t *)(const void *)at); return;
-    case FIELD_U64:
-      buffer_printf(out, "%llu", (unsigned long long)*(const uint64_t *)(const void *)at);
-      return;
-    case FIELD_I32: buffer_printf(out, "%d", *(const int32_t *)(const void *)at); return;
+    case FIELD_U8: buffer_append_u64(out, *at); return;
+    case FIELD_U16: buffer_append_u64(out, *(const uint16_t *)(const void *)at); return;
+    case FIELD_U32: buffer_append_u64(out, *(const uint32_t *)(const void *)at); return;
+    case FIELD_U64: buffer_append_u64(out, *(const uint64_t *)(const void *)at); return;
+    case FIELD_I32: buffer_append_i64(out, *(const int32_t *)(const void *)at); return;
     case FIELD_I64:
-    case FIELD_IDX:
-      buffer_printf(out, "%lld", (long long)*(const int64_t *)(const void *)at);
-      return;
+    case FIELD_IDX: buffer_append_i64(out, *(const int64_t *)(const void *)at); return;
     case FIELD_UUID: {
       char text[37];
       uuid_format(*(const struct uuid *)at, text);

@@ -51,6 +51,7 @@ enum record_kind record_owner(enum record_kind kind) {
     case RECORD_KIND_stream:
     case RECORD_KIND_frame:
     case RECORD_KIND_summary:
+    case RECORD_KIND_step:
     case RECORD_KIND_waitpoint:
     case RECORD_KIND_signal: return RECORD_KIND_execution;
     case RECORD_KIND_flow_member:
@@ -88,13 +89,22 @@ bool record_cold_is_default(enum record_kind kind, const void *record) {
 }
 
 bool field_is_default(const struct field *f, const void *record) {
-  static const uint8_t zero[sizeof(struct ff_str)];
+  static const uint8_t zero[sizeof(struct uuid)];
   switch (f->type) {
     case FIELD_IDX: return *(const int64_t *)at(record, f) == -1;
     case FIELD_TEXT: return ((const struct ff_str *)at(record, f))->ptr == NULL;
     case FIELD_BYTES: return ((const struct ff_bytes *)at(record, f))->ptr == NULL;
-    default: return memcmp(at(record, f), zero, type_sizes[f->type]) == 0;
+    /* Constant sizes, so that no comparison is a call. */
+    case FIELD_U8:
+    case FIELD_ENUM: return memcmp(at(record, f), zero, 1) == 0;
+    case FIELD_U16: return memcmp(at(record, f), zero, 2) == 0;
+    case FIELD_U32:
+    case FIELD_I32: return memcmp(at(record, f), zero, 4) == 0;
+    case FIELD_U64:
+    case FIELD_I64: return memcmp(at(record, f), zero, 8) == 0;
+    case FIELD_UUID: break;
   }
+  return memcmp(at(record, f), zero, sizeof zero) == 0;
 }
 
 void *record_clone(enum record_kind kind, const void *record, struct arena *arena) {

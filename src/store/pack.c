@@ -93,8 +93,11 @@ void pack_measure(enum record_kind kind, const void *record, struct pack_plan *p
   uint64_t texts = 0;
   for (uint32_t m = 0; m < l->maps; m++) {
     uint32_t count = l->words - 64 * m < 64 ? l->words - 64 * m : 64;
-    uint64_t map =
-        differing((const uint8_t *)record + 512 * (size_t)m, &l->defaults[64 * m], count);
+    const uint8_t *part = (const uint8_t *)record + 512 * (size_t)m;
+    const uint64_t *defaults = &l->defaults[64 * m];
+    /* The later parts hold the cold fields, which most records leave at their defaults. */
+    bool is_default = m && memcmp(part, defaults, 8 * (size_t)count) == 0;
+    uint64_t map = is_default ? 0 : differing(part, defaults, count);
     map |= l->key_text_map[m];
     if (m == 0) map &= ~((uint64_t)1 << STORE_ROW_WORD);
     plan->maps[m] = map;
