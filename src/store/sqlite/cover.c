@@ -13,9 +13,9 @@ void sqlite_covers_init(struct sqlite_covers *all) {
 
 static struct sqlite_cover_pool *pool_of(struct sqlite_covers *all, enum index_id index) {
   const struct index_info *info = &index_infos[index];
-  bool owned = sqlite_index_is_of_queue(index) ||
-               (record_owner(info->kind) != RECORD_KIND_COUNT && info->prefix_count >= 2);
-  return owned ? &all->owned : &all->common;
+  for (unsigned i = 0; i < info->prefix_count; i++)
+    if (info->parts[i].field->type == FIELD_UUID) return &all->owned; /* the owner's id */
+  return &all->common;
 }
 
 /* ---- by prefix ---- */
