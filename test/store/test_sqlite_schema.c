@@ -53,7 +53,7 @@ static void test_every_key_statement_seeks(void **state) {
   for (unsigned kind = 0; kind < RECORD_KIND_COUNT; kind++) {
     bool log = record_infos[kind].tag == RECORD_TAG_LOG;
     for (unsigned which = 0; which < SQLITE_ST_COUNT; which++) {
-      if ((which >= SQLITE_ST_INSERT && which <= SQLITE_ST_USUAL_LAST) ||
+      if ((which >= SQLITE_ST_INSERT && which <= SQLITE_ST_INSERT_LAST) ||
           (log && which != SQLITE_ST_GET && which != SQLITE_ST_CLEAR))
         continue;
       struct buffer sql, expected;

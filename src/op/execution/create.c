@@ -283,9 +283,18 @@ static void enter_queue(struct tx *tx, struct execution *x, int64_t delay_until)
   execution_move(tx, x, v, detail);
 }
 
+static bool tags_are_normalized(struct ff_pairs tags) {
+  for (size_t i = 0; i < tags.count; i++) {
+    if (!text_present(tags.items[i].key) || !text_present(tags.items[i].value)) return false;
+    if (i && text_compare(tags.items[i - 1].key, tags.items[i].key) >= 0) return false;
+  }
+  return true;
+}
+
 static void set_tags(struct tx *tx, struct execution *x, struct ff_pairs given) {
   x->tags = tags_encode(tx_arena(tx), given);
-  struct ff_pairs tags = tags_decode(tx_arena(tx), x->tags); /* unique and sorted (SU-60) */
+  /* unique and sorted (SU-60) */
+  struct ff_pairs tags = tags_are_normalized(given) ? given : tags_decode(tx_arena(tx), x->tags);
   tag_rows_add(tx, x, tags);
   for (size_t i = 0; i < tags.count; i++) {
     struct event *event = execution_event(tx, x);

@@ -26,6 +26,12 @@ struct sqlite_blank {
   uint16_t count, word[SQLITE_HOT_WORDS];
   uint64_t bits[SQLITE_HOT_WORDS];
 };
+struct sqlite_column_list {
+  uint16_t count; /* 0 = this kind has no such list */
+  bool has_cold;
+  const struct field *fields[SQLITE_HOT_MAX];
+  struct sqlite_blank omitted; /* the other hot fields */
+};
 struct sqlite_layout {
   uint16_t hot_count;
   uint16_t hot_size; /* of the struct: where its cold fields begin */
@@ -36,15 +42,14 @@ struct sqlite_layout {
   uint16_t text_count, hot_text_count;
   const struct field **texts; /* TEXT and BYTES fields, hot ones first */
   const void *blank;          /* a record with every field at its default */
-  uint16_t usual_count;       /* 0 = this kind has no usual rows */
-  const struct field *usual[SQLITE_HOT_MAX]; /* what most rows bring when they are inserted */
+  struct sqlite_column_list inserted[SQLITE_COLUMNS_COUNT];
   /* What is at its default before and after most changes: an UPDATE that leaves it out has fewer indexes to look at. */
   uint16_t still_count, moving_count; /* moving: the others that may change */
   const struct field *still[SQLITE_HOT_MAX], *moving[SQLITE_HOT_MAX];
-  struct sqlite_blank still_blank, usual_blank; /* what must be at its default for that, and in a usual row */
+  struct sqlite_blank still_blank; /* what must be at its default for that */
 };
 const struct sqlite_layout *sqlite_layout(enum record_kind kind);
-bool sqlite_is_usual(enum record_kind kind, const void *record);
+enum sqlite_columns sqlite_columns_for(enum record_kind kind, const void *record);
 bool sqlite_is_still(enum record_kind kind, const void *record);
 /* Binds one field at parameter `at`; texts and bytes must stay until the statement is reset. */
 void sqlite_bind_field(struct sqlite_prepared *p, int at, const struct field *f,

@@ -14,16 +14,18 @@ static bool is_text(const struct field *f) {
   return f->type == FIELD_TEXT || f->type == FIELD_BYTES;
 }
 
-/* Each name between spaces. usual: an execution that nobody has claimed yet, and what happens to leases; still: what
+/* Each name between spaces. usual: an execution that nobody has claimed yet, and what happens to leases; tagged:
+ * what tags, a key and an SDK's options add to those, together with the cold column; still: what
  * plain work has at its default whenever nobody is at work on it. */
 static const struct {
   enum record_kind kind;
-  const char *usual, *still;
+  const char *usual, *tagged, *still;
 } plain[] = {
     {RECORD_KIND_execution,
      " partition id lane_id execution_kind creator_identity required_capabilities created_at "
      "payload kind_part lifecycle_phase eligibility_state blocking_reason attempt_state "
      "last_transition_at last_mutation_at ",
+     " tags tag_rows key_mark has_policy kind_offer queue_id ",
      " priority ownership_state claim_request_id lease_acquired_at lease_last_renewed_at "
      "lease_expires_at grant_expires_at delay_until execution_deadline_at attempt_timeout_at "
      "result_external tags tag_rows flow_id payload_replaced blocked_on wait_status "},
@@ -31,7 +33,7 @@ static const struct {
      " event_id at partition execution_id execution_created_at lease_event completion revoked_by "
      "lease_id lease_epoch attempt_id attempt_index worker_id worker_instance_id reason "
      "expires_at ",
-     ""},
+     " tags tag_key tag_value ", ""},
 };
 
 static bool has_name(const char *names, const struct field *f) {
@@ -55,11 +57,18 @@ static void add_bits(struct sqlite_blank *b, const struct field *f) {
   }
 }
 
-static void layout_plain(const char *usual, const char *still, struct sqlite_layout *layout) {
+static void add_column(struct sqlite_column_list *list, const struct field *f, bool is_listed) {
+  if (is_listed) list->fields[list->count++] = f;
+  else add_bits(&list->omitted, f);
+}
+
+static void layout_plain(const char *usual, const char *tagged, const char *still,
+                         struct sqlite_layout *layout) {
   for (unsigned i = 0; i < layout->hot_count; i++) {
     const struct field *f = layout->hot[i];
-    if (has_name(usual, f)) layout->usual[layout->usual_count++] = f;
-    else add_bits(&layout->usual_blank, f);
+    bool is_usual = has_name(usual, f);
+    add_column(&layout->inserted[SQLITE_COLUMNS_PLAIN], f, is_usual);
+    add_column(&layout->inserted[SQLITE_COLUMNS_TAGGED], f, is_usual || has_name(tagged, f));
     if (has_name(still, f)) {
       layout->still[layout->still_count++] = f;
       add_bits(&layout->still_blank, f);
@@ -69,26 +78,34 @@ static void layout_plain(const char *usual, const char *still, struct sqlite_lay
   }
 }
 
-/* Are those fields as in a blank record, and the cold ones? */
-static bool is_blank(enum record_kind kind, const struct sqlite_blank *b, const void *record) {
-  const uint8_t *blank = sqlite_layout(kind)->blank;
+/* Are those fields as in a blank record? */
+static bool is_blank(const struct sqlite_layout *layout, const struct sqlite_blank *b,
+                     const void *record) {
+  const uint8_t *blank = layout->blank;
   for (unsigned i = 0; i < b->count; i++) {
     uint64_t is, was;
     memcpy(&is, (const uint8_t *)record + 8 * (size_t)b->word[i], 8);
     memcpy(&was, blank + 8 * (size_t)b->word[i], 8);
     if ((is ^ was) & b->bits[i]) return false;
   }
-  return record_cold_is_default(kind, record);
+  return true;
 }
 
-bool sqlite_is_usual(enum record_kind kind, const void *record) {
+enum sqlite_columns sqlite_columns_for(enum record_kind kind, const void *record) {
   const struct sqlite_layout *layout = sqlite_layout(kind);
-  return layout->usual_count && is_blank(kind, &layout->usual_blank, record);
+  for (unsigned i = 0; i < SQLITE_COLUMNS_ALL; i++) {
+    const struct sqlite_column_list *list = &layout->inserted[i];
+    if (list->count && is_blank(layout, &list->omitted, record) &&
+        (list->has_cold || record_cold_is_default(kind, record)))
+      return (enum sqlite_columns)i;
+  }
+  return SQLITE_COLUMNS_ALL;
 }
 
 bool sqlite_is_still(enum record_kind kind, const void *record) {
   const struct sqlite_layout *layout = sqlite_layout(kind);
-  return layout->still_count && is_blank(kind, &layout->still_blank, record);
+  return layout->still_count && is_blank(layout, &layout->still_blank, record) &&
+         record_cold_is_default(kind, record);
 }
 
 /* Kept until the process ends. */
@@ -103,12 +120,15 @@ static void layout_make(enum record_kind kind, struct sqlite_layout *layout) {
     if (cold && f->offset < layout->hot_size) layout->hot_size = f->offset;
     INVARIANT(cold || (f->offset < layout->hot_size && layout->hot_count < SQLITE_HOT_MAX));
     if (!cold) layout->hot[layout->hot_count++] = f;
+    if (!cold) add_column(&layout->inserted[SQLITE_COLUMNS_ALL], f, true);
     if (!cold && !(f->flags & FIELD_FIXED)) layout->open[layout->open_count++] = f;
     if (is_text(f)) layout->texts[layout->text_count++] = f;
     if (is_text(f) && !cold) layout->hot_text_count++;
   }
   for (size_t i = 0; i < ARRAY_LEN(plain); i++)
-    if (plain[i].kind == kind) layout_plain(plain[i].usual, plain[i].still, layout);
+    if (plain[i].kind == kind) layout_plain(plain[i].usual, plain[i].tagged, plain[i].still, layout);
+  layout->inserted[SQLITE_COLUMNS_TAGGED].has_cold = info->has_cold;
+  layout->inserted[SQLITE_COLUMNS_ALL].has_cold = info->has_cold;
   void *blank = heap_alloc(info->size);
   record_init(kind, blank);
   layout->blank = blank;

@@ -95,11 +95,18 @@ struct sqlite_prepared {
 #define SQLITE_INSERT_ROWS {1, 4, 16, 64}
 #define SQLITE_INSERT_SIZES 4
 #define SQLITE_INSERT_ROWS_MAX 64
+/* The column lists of INSERT statements, the shortest first. A row uses the first list that has all
+ * its fields that are not at their defaults. */
+enum sqlite_columns {
+  SQLITE_COLUMNS_PLAIN,
+  SQLITE_COLUMNS_TAGGED,
+  SQLITE_COLUMNS_ALL,
+  SQLITE_COLUMNS_COUNT
+};
 enum sqlite_statement {
   SQLITE_ST_GET,
-  SQLITE_ST_INSERT, /* one for each of SQLITE_INSERT_ROWS */
-  SQLITE_ST_USUAL = SQLITE_ST_INSERT + SQLITE_INSERT_SIZES, /* the same of usual rows */
-  SQLITE_ST_USUAL_LAST = SQLITE_ST_USUAL + SQLITE_INSERT_SIZES - 1,
+  SQLITE_ST_INSERT, /* for each column list, one for each of SQLITE_INSERT_ROWS */
+  SQLITE_ST_INSERT_LAST = SQLITE_ST_INSERT + SQLITE_COLUMNS_COUNT * SQLITE_INSERT_SIZES - 1,
   SQLITE_ST_UPDATE,
   SQLITE_ST_MOVE, /* an update of what may move, where the rest was still and is */
   SQLITE_ST_DELETE,

@@ -29,18 +29,19 @@ static void append_key(enum record_kind kind, struct buffer *out) {
     buffer_printf(out, "%s%s=?", i ? " AND " : "", info->fields[i].name);
 }
 
-/* What a usual row leaves out is what the columns have by themselves. */
-static void append_insert(enum record_kind kind, unsigned rows, bool usual, struct buffer *out) {
+/* The columns that a list omits get their defaults. */
+static void append_insert(enum record_kind kind, unsigned rows, unsigned which_list,
+                          struct buffer *out) {
   const struct sqlite_layout *layout = sqlite_layout(kind);
-  const struct field *const *fields = usual ? layout->usual : layout->hot;
+  const struct sqlite_column_list *list = &layout->inserted[which_list];
   /* FAIL: a conflict undoes the whole group anyway, so no statement needs to be able to undo
    * itself. */
   buffer_printf(out, "INSERT OR FAIL INTO %s(", record_infos[kind].name);
-  unsigned count = usual ? layout->usual_count : layout->hot_count, columns = count;
+  unsigned count = list->count, columns = count;
   for (unsigned i = 0; i < count; i++)
-    buffer_printf(out, "%s%s", i ? "," : "", fields[i]->name);
+    buffer_printf(out, "%s%s", i ? "," : "", list->fields[i]->name);
   if (!layout->log) buffer_append_c(out, ",version"), columns++;
-  if (record_infos[kind].has_cold && !usual) buffer_append_c(out, ",cold"), columns++;
+  if (list->has_cold) buffer_append_c(out, ",cold"), columns++;
   buffer_append_c(out, ")VALUES");
   for (unsigned row = 0; row < rows; row++) {
     buffer_append_c(out, row ? ",(" : "(");
@@ -76,9 +77,9 @@ void sqlite_kind_sql(enum record_kind kind, enum sqlite_statement which, struct 
   const struct sqlite_layout *layout = sqlite_layout(kind);
   const char *name = record_infos[kind].name;
   static const unsigned rows[] = SQLITE_INSERT_ROWS;
-  if (which >= SQLITE_ST_INSERT && which <= SQLITE_ST_USUAL_LAST) {
-    bool usual = which >= SQLITE_ST_USUAL;
-    append_insert(kind, rows[which - (usual ? SQLITE_ST_USUAL : SQLITE_ST_INSERT)], usual, out);
+  if (which >= SQLITE_ST_INSERT && which <= SQLITE_ST_INSERT_LAST) {
+    unsigned nth = (unsigned)(which - SQLITE_ST_INSERT);
+    append_insert(kind, rows[nth % SQLITE_INSERT_SIZES], nth / SQLITE_INSERT_SIZES, out);
     return;
   }
   switch (which) {

@@ -7,6 +7,8 @@
  */
 #include "store/sqlite/flush.h"
 
+#include <stdlib.h>
+
 static const struct record_head *head_of(const void *record) {
   return record;
 }
@@ -85,11 +87,11 @@ static enum ff_rc clear_one(struct sqlite_session *c, enum record_kind kind, con
   return FF_OK;
 }
 
-/* Records of one kind to be inserted, all of them usual or none: several rows a statement, which saves opening its
+/* Records of one kind to be inserted, with the same columns: several rows a statement, which saves opening its
  * indexes for each. */
 struct insert_queue {
   enum record_kind kind;
-  bool usual;
+  enum sqlite_columns columns;
   unsigned count;
   const void *records[SQLITE_INSERT_ROWS_MAX];
 };
@@ -97,17 +99,17 @@ struct insert_queue {
 static int bind_row(struct sqlite_session *c, struct sqlite_prepared *p, int at,
                     const struct insert_queue *q, const void *record) {
   const struct sqlite_layout *layout = sqlite_layout(q->kind);
-  const struct field *const *fields = q->usual ? layout->usual : layout->hot;
-  unsigned count = q->usual ? layout->usual_count : layout->hot_count;
-  at = sqlite_bind_fields(p, at, fields, count, record);
+  const struct sqlite_column_list *list = &layout->inserted[q->columns];
+  at = sqlite_bind_fields(p, at, list->fields, list->count, record);
   if (!layout->log) sqlite3_bind_int64(p->st, at++, (int64_t)head_of(record)->version);
-  return q->usual ? at : bind_cold(c, p, at, q->kind, record);
+  return list->has_cold ? bind_cold(c, p, at, q->kind, record) : at;
 }
 
 static enum ff_rc insert_queued(struct sqlite_session *c, struct insert_queue *q, int *code,
                                 struct ff_error *e) {
   static const unsigned sizes[] = SQLITE_INSERT_ROWS;
-  unsigned first = q->usual ? SQLITE_ST_USUAL : SQLITE_ST_INSERT, size = SQLITE_INSERT_SIZES - 1;
+  unsigned first = SQLITE_ST_INSERT + SQLITE_INSERT_SIZES * (unsigned)q->columns;
+  unsigned size = SQLITE_INSERT_SIZES - 1;
   for (unsigned done = 0; done < q->count && *code == SQLITE_DONE;) {
     struct sqlite_prepared *p;
     while (sizes[size] > q->count - done) size--;
@@ -125,8 +127,8 @@ static enum ff_rc insert_queued(struct sqlite_session *c, struct insert_queue *q
 }
 
 static enum ff_rc insert_later(struct sqlite_session *c, enum record_kind kind, const void *record,
-                               struct insert_queue queues[2], int *code, struct ff_error *e) {
-  struct insert_queue *q = &queues[sqlite_is_usual(kind, record)];
+                               struct insert_queue *queues, int *code, struct ff_error *e) {
+  struct insert_queue *q = &queues[kind * SQLITE_COLUMNS_COUNT + sqlite_columns_for(kind, record)];
   q->records[q->count++] = record;
   return q->count == SQLITE_INSERT_ROWS_MAX ? insert_queued(c, q, code, e) : FF_OK;
 }
@@ -150,23 +152,24 @@ static enum ff_rc write_records(struct sqlite_session *c, const struct store_gro
     for (uint32_t i = 0; i < g->changes.write_count && !rc && *code == SQLITE_DONE; i++)
       if (g->changes.writes[i].kind == changes[pass])
         rc = change_one(c, &g->changes.writes[i], code, e);
-  struct insert_queue queues[RECORD_KIND_COUNT][2];
-  for (unsigned i = 0; i < 2 * RECORD_KIND_COUNT; i++) {
-    struct insert_queue *q = &queues[i / 2][i % 2];
-    q->kind = (enum record_kind)(i / 2);
-    q->usual = i % 2;
+  enum { QUEUES = RECORD_KIND_COUNT * SQLITE_COLUMNS_COUNT };
+  struct insert_queue *queues = heap_alloc(QUEUES * sizeof *queues);
+  for (unsigned i = 0; i < QUEUES; i++) {
+    struct insert_queue *q = &queues[i];
+    q->kind = (enum record_kind)(i / SQLITE_COLUMNS_COUNT);
+    q->columns = (enum sqlite_columns)(i % SQLITE_COLUMNS_COUNT);
     q->count = 0;
   }
   for (uint32_t i = 0; i < g->changes.write_count && !rc && *code == SQLITE_DONE; i++) {
     const struct record_write *w = &g->changes.writes[i];
     if (w->kind == RECORD_INSERT || (clear && w->kind == RECORD_UPDATE))
-      rc = insert_later(c, w->record_kind, w->record, queues[w->record_kind], code, e);
+      rc = insert_later(c, w->record_kind, w->record, queues, code, e);
   }
   for (uint32_t i = 0; i < g->changes.event_count && !rc && *code == SQLITE_DONE; i++)
-    rc = insert_later(c, RECORD_KIND_event, g->changes.events[i], queues[RECORD_KIND_event], code,
-                      e);
-  for (unsigned i = 0; i < 2 * RECORD_KIND_COUNT && !rc && *code == SQLITE_DONE; i++)
-    rc = insert_queued(c, &queues[i / 2][i % 2], code, e);
+    rc = insert_later(c, RECORD_KIND_event, g->changes.events[i], queues, code, e);
+  for (unsigned i = 0; i < QUEUES && !rc && *code == SQLITE_DONE; i++)
+    rc = insert_queued(c, &queues[i], code, e);
+  free(queues);
   return rc;
 }
 
