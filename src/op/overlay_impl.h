@@ -87,6 +87,7 @@ struct overlay {
   uint32_t table_size, slot_count;
   VEC(struct slot *) wanted;
   VEC(struct slot *) dirty;
+  VEC(struct slot *) dirty_by_kind[RECORD_KIND_COUNT]; /* the same slots */
   VEC(struct range *) ranges;
   struct range *range_buckets[RANGE_BUCKETS];
   VEC(enum index_id) used[RECORD_KIND_COUNT]; /* indexes that have ranges */

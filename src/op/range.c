@@ -175,8 +175,22 @@ static void consider_for(struct overlay *o, struct range *r, struct slot *slot) 
   if (key) range_consider(o, r, slot, key, len);
 }
 
+/* A batch can load a range for each of a thousand runs or queues, and change a row in each. The id
+ * in the prefix rules out the rows of the other ranges without encoding their keys. */
+static void consider_changed_rows(struct overlay *o, struct range *r) {
+  const struct index_info *info = &index_infos[r->index];
+  const struct field *id = NULL;
+  for (unsigned i = 0; i < info->prefix_count; i++)
+    if (info->parts[i].field->type == FIELD_UUID) id = info->parts[i].field;
+  for (uint32_t i = 0; i < o->dirty_by_kind[info->kind].count; i++) {
+    struct slot *slot = o->dirty_by_kind[info->kind].items[i];
+    const uint8_t *row = slot->current, *from = r->from;
+    if (row && (!id || memcmp(row + id->offset, from + id->offset, sizeof(struct uuid)) == 0))
+      consider_for(o, r, slot);
+  }
+}
+
 void range_load(struct overlay *o, struct range *r, const struct record_scan *scan) {
-  enum record_kind kind = index_infos[r->index].kind;
   const void *const *records = scan->records;
   uint32_t count = scan->count;
   r->asked = true;
@@ -197,6 +211,5 @@ void range_load(struct overlay *o, struct range *r, const struct record_scan *sc
   }
   /* A row this batch has already changed is judged by its present state, wherever that puts it. */
   for (uint32_t i = 0; i < count; i++) consider_for(o, r, slot_of_row(o, r, records[i]));
-  for (uint32_t i = 0; i < o->dirty.count; i++)
-    if (o->dirty.items[i]->kind == kind) consider_for(o, r, o->dirty.items[i]);
+  consider_changed_rows(o, r);
 }

@@ -237,7 +237,10 @@ static void take_slot(struct tx *tx, struct slot *s) {
   s->current = after;
   s->unread |= !s->loaded;
   s->loaded = true;
-  if (!s->dirty) VEC_PUSH(o->arena, o->dirty, s);
+  if (!s->dirty) {
+    VEC_PUSH(o->arena, o->dirty, s);
+    VEC_PUSH(o->arena, o->dirty_by_kind[s->kind], s);
+  }
   s->dirty = true;
   ranges_consider(o, s);
   if (s->kind == RECORD_KIND_execution && before && after) execution_count(tx, before, after);

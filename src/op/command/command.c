@@ -124,6 +124,14 @@ static enum ff_rc prepare(const struct op_config *config, const void *args, void
   return code->check ? rename_field(code->check(&check), e) : FF_OK;
 }
 
+static void declare(struct declare *d, const void *args, const void *prep) {
+  const struct ff_command *a = args;
+  const struct command_prep *p = prep;
+  if (a->type == FF_command_type_save_step)
+    p->delegate->declare(d, p->delegate_args, p->delegate_prep);
+  else declare_prepared_execution(d, args, prep);
+}
+
 static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *result,
                       struct ff_error *e) {
   struct command_call c = {.tx = tx, .args = args, .prep = prep, .result = result, .e = e};
@@ -135,5 +143,4 @@ static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *r
   return FF_OK;
 }
 
-const struct op_code op_code_apply_command = {sizeof(struct command_prep), prepare,
-                                              declare_prepared_execution, run};
+const struct op_code op_code_apply_command = {sizeof(struct command_prep), prepare, declare, run};

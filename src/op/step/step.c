@@ -176,6 +176,18 @@ static bool is_charge(struct ff_str name) {
   return name.len > prefix.len && text_equal(text_of(name.ptr, prefix.len), prefix);
 }
 
+/* Most runs are in their first generation, so the step is loaded in the same round as its run. */
+static void save_declare(struct declare *d, const void *args, const void *prep) {
+  const struct ff_save_step_args *a = args;
+  const struct handle_body *handle = prep;
+  struct step key = {.partition = handle->execution.partition,
+                     .execution_id = handle->execution.uuid,
+                     .name = a->name,
+                     .step_key = text_nonempty(a->key) ? a->key : TEXT_LIT("")};
+  declare_execution(d, handle->execution);
+  declare_get(d, RECORD_KIND_step, &key);
+}
+
 static enum ff_rc save_run(struct tx *tx, const void *args, const void *prep, void *result,
                            struct ff_error *e) {
   const struct ff_save_step_args *a = args;
@@ -202,8 +214,8 @@ static enum ff_rc save_run(struct tx *tx, const void *args, const void *prep, vo
   return FF_OK;
 }
 
-const struct op_code op_code_save_step = {sizeof(struct handle_body), save_prepare,
-                                          declare_prepared_execution, save_run};
+const struct op_code op_code_save_step = {sizeof(struct handle_body), save_prepare, save_declare,
+                                          save_run};
 
 /* ---- fail_step ---- */
 
