@@ -126,7 +126,8 @@ static void layout_make(enum record_kind kind, struct sqlite_layout *layout) {
     if (is_text(f) && !cold) layout->hot_text_count++;
   }
   for (size_t i = 0; i < ARRAY_LEN(plain); i++)
-    if (plain[i].kind == kind) layout_plain(plain[i].usual, plain[i].tagged, plain[i].still, layout);
+    if (plain[i].kind == kind)
+      layout_plain(plain[i].usual, plain[i].tagged, plain[i].still, layout);
   layout->inserted[SQLITE_COLUMNS_TAGGED].has_cold = info->has_cold;
   layout->inserted[SQLITE_COLUMNS_ALL].has_cold = info->has_cold;
   void *blank = heap_alloc(info->size);
