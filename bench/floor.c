@@ -130,6 +130,7 @@ struct bench_floor {
   int64_t started_ms;
   uint64_t created, claimed,
       completed; /* executions are numbered: those below have taken the step */
+  uint64_t stepped[BENCH_TYPICAL_STEPS]; /* and those that have saved each step */
   uint64_t appended; /* frames */
   int frames, checkpointed;
   bool typical;
@@ -245,15 +246,19 @@ static void add_key_and_tags(struct bench_floor *f, const unsigned char id[16]) 
   }
 }
 
-static void add_steps(struct bench_floor *f, const unsigned char id[16]) {
-  for (int i = 0; i < BENCH_TYPICAL_STEPS; i++) {
-    sqlite3_stmt *st = f->statements[STEP];
-    sqlite3_bind_blob(st, 1, id, 16, SQLITE_STATIC);
-    sqlite3_bind_int(st, 2, i);
-    sqlite3_bind_int64(st, 3, f->started_ms);
-    sqlite3_bind_blob(st, 4, f->payload, (int)f->payload_bytes, SQLITE_STATIC);
-    step(f, STEP);
-  }
+/* Each running run saves its next step, so that its steps are in separate commits. */
+static void save_next_steps(struct bench_floor *f) {
+  sqlite3_stmt *st = f->statements[STEP];
+  unsigned char id[16];
+  for (int i = BENCH_TYPICAL_STEPS - 1; i >= 0; i--)
+    while (f->stepped[i] < (i ? f->stepped[i - 1] : f->claimed)) {
+      id_of(f->stepped[i]++, 0, id);
+      sqlite3_bind_blob(st, 1, id, 16, SQLITE_STATIC);
+      sqlite3_bind_int(st, 2, i);
+      sqlite3_bind_int64(st, 3, f->started_ms);
+      sqlite3_bind_blob(st, 4, f->payload, (int)f->payload_bytes, SQLITE_STATIC);
+      step(f, STEP);
+    }
 }
 
 static void create_one(struct bench_floor *f) {
@@ -283,7 +288,6 @@ static void claim_one(struct bench_floor *f) {
   sqlite3_bind_blob(st, 5, id, 16, SQLITE_STATIC);
   step(f, CLAIM);
   add_event(f, id, 2, lease);
-  if (f->typical) add_steps(f, id);
   f->claimed++;
 }
 
@@ -319,8 +323,10 @@ bool bench_floor_commit(struct bench_floor *f, unsigned creates, unsigned claims
   /* Only what earlier transactions left is claimed or completed, as with callers that wait for the
    * answer. */
   claims = at_most(claims, f->created - f->claimed);
-  completes = at_most(completes, f->claimed - f->completed);
+  uint64_t ready = f->typical ? f->stepped[BENCH_TYPICAL_STEPS - 1] : f->claimed;
+  completes = at_most(completes, ready - f->completed);
   step(f, BEGIN);
+  if (f->typical) save_next_steps(f);
   for (unsigned i = 0; i < creates; i++) create_one(f);
   for (unsigned i = 0; i < claims; i++) claim_one(f);
   for (unsigned i = 0; i < completes; i++) complete_one(f);
@@ -361,7 +367,8 @@ static void end_phase(const struct bench_usage *start, uint64_t commits,
 static bool drain_step(struct bench_floor *f, const struct bench_floor_load *load,
                        uint64_t commits) {
   unsigned group = load->drain_group;
-  if (!load->bulk) return bench_floor_commit(f, 0, group / 2, group - group / 2);
+  unsigned claims = (group + (unsigned)(commits % 2)) / 2; /* half of the group on average */
+  if (!load->bulk) return bench_floor_commit(f, 0, claims, group - claims);
   return commits % 2 == 0 ? bench_floor_commit(f, 0, group, 0) : bench_floor_commit(f, 0, 0, group);
 }
 
