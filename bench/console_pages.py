@@ -1,12 +1,13 @@
 #!/usr/bin/env python3
 """Times the requests behind every page of the console on a large store, and fails if a median reaches 100 ms.
 
-usage: console_pages.py FF_SERVER [--runs 1000000] [--backlog 5000] [--store URL]
+usage: console_pages.py FF_SERVER [--runs 1000000] [--backlog 50000] [--store URL]
 
 It fills an empty store through the worker protocol. Of the runs, 2% fail, 1% each sleep, back off or await an approval,
 the newest stay queued as the backlog, and the rest complete. One parent has 1,000 children. The default store is a
 temporary SQLite file. A store that an earlier call has filled is used as it is. Like the console, a list continues past
 empty pages. The `cpu` column is the server's mean CPU time for a request, which depends less on other load.
+The output ends with the table for doc/internals/benchmarks.md.
 """
 
 from __future__ import annotations
@@ -30,6 +31,7 @@ OVERVIEW = "overview?failed=false"
 TASKS = [f"task{number}" for number in range(10)]
 FAILURE = {"type": "KeyError", "message": "KeyError: 'email'\n" + '  File "shop.py", line 7, in order\n' * 10}
 Command = dict[str, Any]
+Request = tuple[str, Any]  # a path below /v1, and the body of a POST
 
 
 class Client:
@@ -94,23 +96,36 @@ def fill(client: Client, count: int, backlog: int) -> None:
             print(f"{numbers.stop:,} runs", file=sys.stderr)
 
 
-def requests(client: Client) -> list[tuple[str, Any]]:
+def requests(client: Client) -> dict[str, list[Request]]:
+    """Returns the requests for each row of the table in doc/internals/benchmarks.md."""
     parent, hour_ago = client.call("runs/payroll-1")["id"], int(time.time() * 1000) - 3_600_000
     filters = ["parent=none", "task=task3", "queue=task3", "tag=shop=5", "error_type=KeyError", f"parent={parent}"]
-    filters += ["q=order-1007", "q=order-100", "q=KeyError", f"q={parent[:-12]}"]
-    statuses = ["queued", "running", "retrying", "throttled", "paused", "awaiting_approval", "failed", "completed"]
-    paths = ["stats?period=1h", "stats?period=7d", "tasks", "approvals", "approvals?state=answered"]
-    paths += [f"{route}?{one}" for one in filters for route in ("runs", "counts")]
-    paths += [f"runs?parent=none&status={status}" for status in statuses]
-    paths += [f"runs?status=failed&task=task0&error_type=KeyError&finished_from={hour_ago}", "runs?order=oldest"]
-    paths += [f"runs/{parent}", "runs/order-7", f"runs/{parent}/steps?results=false"]
-    paths += [f"runs/{parent}/attempts?step=payout&key=7", OVERVIEW]
-    lists = ("lanes", "limits", "workers", "schedules", "flows", "budgets", "quota_policies")
-    operations: list[tuple[str, Any]] = [(f"ops/list_{name}", {}) for name in lists]
-    operations += [(f"ops/{name}", {"execution_id": parent}) for name in ("list_attempts", "list_events")]
-    operations += [("ops/list_waits", {"questions": True, "limit": 100}), ("ops/doctor", {})]
-    operations += [("ops/query_executions", {"public_state": "active", "limit": 1000})]
-    return [*((path, None) for path in paths), *operations, (f"runs/{parent}/retry", {"dry_run": True})]
+    words = ["q=order-1007", "q=order-100", "q=KeyError", f"q={parent[:-12]}"]
+    statuses = ["queued", "running", "retrying", "throttled", "paused", "awaiting_approval", "failed"]
+    incident = f"status=failed&task=task0&error_type=KeyError&finished_from={hour_ago}"
+    run = ["", "/steps?results=false", "/attempts?step=payout&key=7"]
+    lists = ["lanes", "limits", "workers", "schedules", "flows", "budgets", "quota_policies"]
+    paths = {
+        "Overview": [OVERVIEW],
+        "Statistics and tasks": ["stats?period=1h", "stats?period=7d", "tasks"],
+        "Runs, filtered": [f"runs?{one}" for one in [*filters, incident, "order=oldest"]],
+        "Runs by status": [f"runs?parent=none&status={status}" for status in statuses],
+        "Completed runs behind the backlog": [f"runs?{one}&status=completed" for one in filters[:2]],
+        "Runs, 1,000 for sorting": ["runs?parent=none&limit=1000"],
+        "Counts of the status tabs": [f"counts?{one}" for one in filters],
+        "Search": [f"{route}?{one}" for one in words for route in ("runs", "counts")],
+        "A run with 1,000 children": [f"runs/{parent}{part}" for part in run],
+        "Approvals": ["approvals", "approvals?state=answered"],
+    }
+    pages: dict[str, list[Request]] = {page: [(path, None) for path in some] for page, some in paths.items()}
+    waiting = [{"public_state": "waiting", "newest_first": newest} for newest in (True, False)]
+    pages["Runs by status"] += [("ops/query_executions", query) for query in waiting]
+    pages["A run with 1,000 children"] += [(f"ops/list_{x}", {"execution_id": parent}) for x in ("attempts", "events")]
+    pages["Approvals"] += [("ops/list_waits", {"questions": True, "limit": 100})]
+    pages["Retry preview for that run"] = [(f"runs/{parent}/retry", {"dry_run": True})]
+    pages["Other pages"] = [(f"ops/list_{name}", {}) for name in lists]
+    pages["Other pages"] += [("ops/doctor", {}), ("ops/query_executions", {"public_state": "active", "limit": 1000})]
+    return pages
 
 
 def cpu_ms(pid: int) -> float:
@@ -119,33 +134,48 @@ def cpu_ms(pid: int) -> float:
     return sum(int(thread.read_text().split()[0]) for thread in threads) / 1e6
 
 
+def load(client: Client, path: str, body: Any) -> None:
+    """Makes the requests that the console makes, including those of console/src/pages/runs/behind-backlog.ts."""
+    if (others := path.removesuffix("&status=completed")) != path:
+        newest = client.call(f"{others}&limit=200")["runs"]
+        if all(run["status"] == "queued" for run in newest):
+            [oldest] = client.call(f"{others}&status=queued&order=oldest&limit=1")["runs"]
+            path += f"&created_to={oldest['created_at'] + 1}"
+    page = client.call(path, body)
+    while page.get("runs") == [] and "next" in page:
+        page = client.call(f"{path}&after={page['next']}")
+
+
+def time_request(client: Client, pid: int, path: str, body: Any) -> float:
+    times, cpu = [], 0.0
+    for _ in range(REPEATS):
+        if path == OVERVIEW:
+            time.sleep(5.1)  # otherwise the server responds from its previous read
+        cpu -= cpu_ms(pid)
+        began = time.perf_counter()
+        load(client, path, body)
+        times.append((time.perf_counter() - began) * 1000)
+        cpu += cpu_ms(pid)
+    median = statistics.median(times)
+    verdict = "" if median < LIMIT_MS else "  TOO SLOW"
+    print(f"{median:8.1f} {max(times):8.1f} {cpu / REPEATS:8.1f}  {path}{verdict}", flush=True)
+    return median
+
+
 def measure(client: Client, pid: int) -> bool:
-    fast = True
     print(f"{'median':>8} {'slowest':>8} {'cpu':>8}  request (ms)")
-    for path, body in requests(client):
-        times, cpu = [], 0.0
-        for _ in range(REPEATS):
-            if path == OVERVIEW:
-                time.sleep(5.1)  # otherwise the server responds from its previous read
-            cpu -= cpu_ms(pid)
-            began = time.perf_counter()
-            page = client.call(path, body)
-            while page.get("runs") == [] and "next" in page:
-                page = client.call(f"{path}&after={page['next']}")
-            times.append((time.perf_counter() - began) * 1000)
-            cpu += cpu_ms(pid)
-        median = statistics.median(times)
-        fast &= median < LIMIT_MS
-        verdict = "" if median < LIMIT_MS else "  TOO SLOW"
-        print(f"{median:8.1f} {max(times):8.1f} {cpu / REPEATS:8.1f}  {path}{verdict}", flush=True)
-    return fast
+    slowest = {page: max(time_request(client, pid, *one) for one in some) for page, some in requests(client).items()}
+    print("\n| Data | Slowest request, median of 5 |\n|---|---|")
+    for page, median in slowest.items():
+        print(f"| {page} | {median:.0f} ms |")
+    return max(slowest.values()) < LIMIT_MS
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
     parser.add_argument("server")
     parser.add_argument("--runs", type=int, default=1_000_000)
-    parser.add_argument("--backlog", type=int, default=5000)
+    parser.add_argument("--backlog", type=int, default=50_000)
     parser.add_argument("--store")
     options = parser.parse_args()
     with tempfile.TemporaryDirectory() as folder:

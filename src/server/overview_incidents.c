@@ -11,6 +11,8 @@
 enum {
   GROUPS_MAX = 100, /* of each cause */
   PAGE = 1000,
+  FAILED_COUNTED = 500,
+  UNFINISHED_COUNTED = 250, /* of each status */
   SPAN_MS = 3600000,
   UNSERVED_MS = 5000, /* a younger run may be on its way to a worker */
   REST_FACTOR = 50,   /* reading takes at most a fiftieth of the time, */
@@ -49,7 +51,9 @@ static bool read_sources(struct overview_parts *p, struct incident_sources *s) {
   ff_clear(&now);
   failed.filter.status = TEXT_LIT("failed,timed_out");
   failed.filter.ended_from = s->now_ms > SPAN_MS ? s->now_ms - SPAN_MS : 1;
-  failed.filter.limit = tasks.limit = lanes.limit = PAGE;
+  tasks.limit = lanes.limit = PAGE;
+  failed.filter.limit = FAILED_COUNTED;
+  unfinished.filter.limit = UNFINISHED_COUNTED;
   unfinished.filter.status = TEXT_LIT(UNFINISHED);
   return parts_call(p, "count_runs", &failed, &s->failed) &&
          parts_call(p, "count_runs", &unfinished, &s->unfinished) &&

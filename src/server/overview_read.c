@@ -20,7 +20,7 @@ enum {
   LIMITS = 5, /* by name, that hold work back */
   PAGE = 1000,
   FAILED_PAGES = 20,   /* the newest by creation */
-  RECENT_PAGES = 2,    /* the index of recent failures helps only if they fit in these */
+  RECENT_PAGES = 1,    /* the index of recent failures helps only if they fit in these */
   SUSPENDED_PAGES = 2, /* the oldest; some of them wait for approval */
   DEFINED = 1000       /* workers, budgets, quotas, schedules, kinds that failed */
 };

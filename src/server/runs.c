@@ -18,7 +18,7 @@
 
 #include <stdlib.h>
 
-enum { SEARCH_HITS = 500 };
+enum { SEARCH_HITS = 500, COUNTED_PER_STATUS = 250 };
 enum stage {
   FINDING,
   MATCHING,
@@ -141,6 +141,7 @@ static void preview_retry(struct connection *c) {
 static void query_runs(struct connection *c) {
   const struct ff_query_executions_args *filter = c->run->request.args;
   struct ff_count_runs_args count = {.size = sizeof count, .filter = *filter};
+  count.filter.limit = COUNTED_PER_STATUS;
   if (c->run->request.route->name == RUN_count) call(c, ACTING, "count_runs", &count);
   else call(c, ACTING, "query_executions", filter);
 }

@@ -453,9 +453,70 @@ static void whatever_is_rare_is_found_at_once(void **state) {
   ff_close(engine);
 }
 
+/* ---- a backlog among other runs ---- */
+
+enum { READY = 600, HIDING = 300 };
+
+/* Half of the runs have a share, so they wait in the other index of ready runs. */
+static void submit_mixed(int count, bool is_ready, unsigned priorities) {
+  for (int i = 0; i < count; i++) {
+    struct ff_submit_args args = FF_ARGS(submit);
+    args.lane_id = ff_text(lanes[roll(LANES)]);
+    args.priority = (int32_t)roll(priorities);
+    if (roll(2)) args.share = ff_text("s");
+    if (!is_ready) args.delay_until = now + 1000000;
+    CALL(submit, &args, NULL);
+    now += roll(2);
+  }
+}
+
+static void check_backlog(size_t store, unsigned priorities) {
+  struct ff_query_executions_args every = FF_ARGS(query_executions);
+  struct ff_query_executions_result page;
+  static struct ff_execution all[READY + 2 * HIDING];
+  static struct ff_query_executions_result pages[2];
+  size_t count = 0;
+  open_store(store);
+  submit_mixed(HIDING, false, 1);
+  submit_mixed(READY, true, priorities);
+  submit_mixed(HIDING, false, 1);
+  every.limit = 1000;
+  for (size_t i = 0; i < 2; every.cursor = pages[i++].next_cursor) {
+    CALL(query_executions, &every, &pages[i]);
+    memcpy(all + count, pages[i].executions.items, pages[i].executions.count * sizeof *all);
+    count += pages[i].executions.count;
+  }
+  assert_int_equal(count, READY + 2 * HIDING);
+  for (int i = 0; i < 4; i++) {
+    struct ff_query_executions_args q = FF_ARGS(query_executions);
+    q.public_state = ff_text("waiting");
+    q.newest_first = i % 2;
+    if (i >= 2) q.lane_id = ff_text(lanes[0]);
+    q.limit = 170;
+    check_pages(q, "waiting", &(struct ff_executions){all, count});
+    CALL(query_executions, &q, &page);
+    assert_int_equal(page.executions.count, q.limit);
+    ff_clear(&page);
+  }
+  ff_clear(&pages[0]);
+  ff_clear(&pages[1]);
+  ff_close(engine);
+  test_store_remove(store, "query");
+}
+
+/* With 2 priorities the groups of ready runs are merged. With 40 there are too many, so the runs are sorted. */
+static void a_backlog_is_listed_in_creation_order(void **state) {
+  int missing = 0;
+  (void)state;
+  for (size_t i = 0; i < TEST_STORES; i++)
+    if (test_store_available(i, &missing)) check_backlog(i, 2);
+  check_backlog(0, 40);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {cmocka_unit_test(every_way_gives_the_same_pages),
                                      cmocka_unit_test(a_large_flow_is_whole),
+                                     cmocka_unit_test(a_backlog_is_listed_in_creation_order),
                                      cmocka_unit_test(little_is_found_among_many),
                                      cmocka_unit_test(whatever_is_rare_is_found_at_once)};
   return cmocka_run_group_tests(tests, NULL, NULL);

@@ -15,7 +15,7 @@ enum {
   WALK_ROWS = 1000,
   RANGE_ROWS = 500,
   RANGE_ROWS_MAX = 1000,
-  RANGES_MAX = 8 + FF_run_status_COUNT + FF_blocking_reason_COUNT,
+  RANGES_MAX = 9 + FF_run_status_COUNT + FF_blocking_reason_COUNT,
   LANES_MAX = 100,
   LANE_ROWS = 20,
   ROWS_MAX = QUERY_ROWS_MAX + RANGES_MAX * RANGE_ROWS_MAX + LANES_MAX * LANE_ROWS,
@@ -43,6 +43,7 @@ struct range_head {
   uint32_t most;
   bool by_creation, by_finish; /* the order of the index, which is then read backwards */
   bool in_one_lane;
+  bool before_due; /* read backwards from `from.next_due_at` */
 };
 
 static bool is_past_filter(const struct count *c, const struct range_head *r,
@@ -55,11 +56,11 @@ static bool is_past_filter(const struct count *c, const struct range_head *r,
 /* *unread is the first row that was left out, or NULL. The statuses that occur in such a range count as partial. */
 static enum ff_rc read_range(struct count *c, const struct range_head *r,
                              const struct execution **unread) {
-  bool after = r->in_one_lane || r->from.created_at || r->from.completed_at;
+  bool after = r->in_one_lane || r->before_due || r->from.created_at || r->from.completed_at;
   uint32_t statuses = 0;
   struct tx_scan scan;
   *unread = NULL;
-  TRY((r->by_creation || r->by_finish ? tx_scan_open_backwards : tx_scan_open)(
+  TRY((r->by_creation || r->by_finish || r->before_due ? tx_scan_open_backwards : tx_scan_open)(
       c->tx, r->index, &r->from, after, r->most + 1, &scan));
   for (uint32_t seen = 0;; seen++) {
     const void *record = NULL;
@@ -139,15 +140,28 @@ static void add_unfinished(struct count *c) {
   }
 }
 
-static void add_finished(struct count *c) {
-  struct execution finished = {.lifecycle_phase = FF_lifecycle_phase_terminal};
-  bool by_finish = c->filter->ended_from || c->filter->ended_to;
+static uint32_t count_completed(const struct count *c) {
   uint32_t completed = 0;
   for (uint32_t i = 0; i < c->row_count; i++)
     completed += c->rows[i]->terminal_outcome == FF_terminal_outcome_success;
-  if (completed > c->range_rows) c->partial |= STATUS_BIT(completed);
-  else if (c->statuses & STATUS_BIT(completed))
-    add_range(c, (struct range_head){.index = INDEX_execution_due, .from = finished});
+  return completed;
+}
+
+/* Completed runs have only the index of deletion times. If its oldest runs don't match, tries those that have just
+ * finished with the default retention. */
+static void add_completed(struct count *c) {
+  struct range_head head = {INDEX_execution_due, {.lifecycle_phase = FF_lifecycle_phase_terminal}};
+  if (!add_range(c, head) || count_completed(c)) return;
+  head.from.next_due_at = add_saturating(tx_now(c->tx) + 1, tx_config(c->tx)->retention_ms);
+  head.before_due = true;
+  add_range(c, head);
+}
+
+static void add_finished(struct count *c) {
+  struct execution finished = {.lifecycle_phase = FF_lifecycle_phase_terminal};
+  bool by_finish = c->filter->ended_from || c->filter->ended_to;
+  if (count_completed(c) > c->range_rows) c->partial |= STATUS_BIT(completed);
+  else if (c->statuses & STATUS_BIT(completed)) add_completed(c);
   for (unsigned outcome = FF_terminal_outcome_success + 1; outcome < FF_terminal_outcome_COUNT;
        outcome++) {
     finished.terminal_outcome = (uint8_t)outcome;

@@ -18,6 +18,7 @@ struct query_prep {
   struct flow_id flow;
   bool newest_first;
   bool skips_ready; /* no ready run can match, so the indexes of held runs have every match */
+  bool walks_ready; /* the indexes of ready runs are one of the ways */
   bool after; /* start strictly behind (start_at, start), in the direction of the walk */
   int64_t start_at;
   struct exec_id start;
@@ -39,6 +40,21 @@ enum ff_rc shortlist_check(const struct op_config *, const struct ff_query_execu
 bool shortlist_applies(const struct ff_query_executions_args *, const struct query_prep *);
 enum ff_rc shortlist_load(struct tx *, const struct ff_query_executions_args *,
                           const struct query_prep *, struct run_candidates *) MUST_USE;
+
+/* ready_groups.c. The indexes of ready runs are sorted by queue, capabilities and priority. Runs that share those form
+ * a group, which is in creation order. */
+enum { READY_GROUPS_MAX = 16 }; /* finding each takes a round of loads */
+struct ready_groups {
+  const struct execution *first[READY_GROUPS_MAX];
+  uint32_t count;
+  bool complete; /* false: the index has more groups */
+};
+enum ff_rc ready_groups_find(struct tx *, enum index_id, struct ready_groups *) MUST_USE;
+/* Starts after `start`, or at one end of the group if it is NULL. The scan continues into other groups. */
+enum ff_rc ready_group_open(struct tx *, enum index_id, const struct execution *group,
+                            const struct execution *start, bool backwards, uint32_t expect,
+                            struct tx_scan *) MUST_USE;
+bool ready_group_has(const struct execution *group, const struct execution *);
 
 /* Whether a member of the flow is in one of the states (a bit each; not waiting, not completed), as far as that can be
  * told without looking at the members: *known. */

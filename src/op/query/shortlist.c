@@ -12,7 +12,7 @@ enum {
   BARE_PREFIX_DIGITS_MIN =
       8, /* a short number is more likely the key of a run that does not exist */
   PREFIX_MATCHES_MAX = 20,
-  FAILURES_MAX = 2000,
+  FAILURES_MAX = 1000,
   FAILURES_EXPECTED = 64
 };
 

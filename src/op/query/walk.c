@@ -4,7 +4,7 @@
  * The members of a flow are found by their own rows. For the others each filter that has an index is a way: the states
  * (but waiting), the lane, the kind, the namespace, a tag. Nobody knows which is the rarest, so all of them are
  * walked in step, and the first to arrive answers. Who waits, or runs, has an index in another order: a short one is
- * read whole and sorted.
+ * read whole and sorted, and a long one of ready runs is merged from its groups (ready_groups.c).
  */
 #include "op/execution/tag_rows.h"
 #include "op/limit/queue.h"
@@ -33,7 +33,8 @@ struct walk {
   /* ranges of indexes, each in creation order, and the next row of each */
   struct walked {
     struct tx_scan scan;
-    bool of_tags; /* its rows name executions */
+    bool of_tags;                  /* its rows name executions */
+    const struct execution *group; /* if set, the range ends with this run's ready group */
     const struct execution *next;
   } ranges[RANGES_MAX];
   uint32_t range_count;
@@ -291,7 +292,7 @@ static uint32_t find_ways(const struct ff_query_executions_args *a, const struct
     return 1;
   }
   if (!uuid_is_nil(p->filter.parent.uuid)) ways[count++] = (struct way){.of_parent = true};
-  if (p->states != UINT32_MAX && !has_common_state(p))
+  if (p->states != UINT32_MAX && (!has_common_state(p) || p->walks_ready))
     ways[count++] = way_of_states(p);
   if (text_present(a->lane_id)) ways[count++] = way_of_lane(a->lane_id, false, p, filtered);
   if (a->queue.len) ways[count++] = way_of_lane(a->queue, true, p, filtered);
@@ -375,6 +376,7 @@ static enum ff_rc advance(struct tx *tx, struct walked *r) {
   while (!r->next) {
     const void *record = NULL;
     TRY(tx_scan_next(&r->scan, &record));
+    if (record && r->group && !ready_group_has(r->group, record)) record = NULL;
     if (!record || !r->of_tags) {
       r->next = record;
       break;
@@ -427,21 +429,44 @@ static void sort_rows(const struct query_prep *p, struct rows *rows) {
 
 enum { LISTED_FIRST = 64 }; /* rows */
 
-/* Adds what lies behind the start. *all false: there are too many to sort. */
+/* Adds what lies behind the start. *all false: the list would have more than `most` rows. */
 static enum ff_rc list_range(struct walk *w, enum index_id index, enum ff_lifecycle_phase phase,
-                             const struct execution *start, bool after, bool *all) {
+                             const struct execution *start, bool after, uint32_t most, bool *all) {
   const struct execution from = {.lifecycle_phase = (uint8_t)phase};
   struct tx_scan scan;
   TRY(tx_scan_open(w->tx, index, &from, false, LISTED_FIRST, &scan));
-  while (*all) {
+  for (uint32_t seen = 0; *all; seen++) {
     const void *record = NULL;
     TRY(tx_scan_next(&scan, &record));
     if (!record) break;
-    *all = w->listed.count < QUERY_ROWS_MAX;
+    *all = w->listed.count < QUERY_ROWS_MAX && seen < most;
     if (*all && (!after || comes_first(w->prep, start, record)))
       w->listed.items[w->listed.count++] = record;
   }
   return FF_OK;
+}
+
+/* Lists the ready runs of an index if they are few. Otherwise adds a range for each group. */
+static enum ff_rc add_ready(struct walk *w, enum index_id index, const struct execution *start,
+                            bool after, bool *all) {
+  uint32_t listed = w->listed.count;
+  struct ready_groups groups;
+  TRY(list_range(w, index, FF_lifecycle_phase_runnable, start, after, CHUNK - 1, all));
+  if (*all) return FF_OK;
+  w->listed.count = listed;
+  *all = true;
+  TRY(ready_groups_find(w->tx, index, &groups));
+  if (!groups.complete || w->range_count + groups.count > RANGES_MAX)
+    return list_range(w, index, FF_lifecycle_phase_runnable, start, after, UINT32_MAX, all);
+  enum ff_rc worst = FF_OK;
+  for (uint32_t i = 0; i < groups.count; i++) {
+    struct walked *r = &w->ranges[w->range_count++];
+    *r = (struct walked){.group = groups.first[i]};
+    tx_note(ready_group_open(w->tx, index, r->group, after ? start : NULL, w->prep->newest_first,
+                             w->prep->limit / groups.count + 8, &r->scan),
+            &worst);
+  }
+  return worst;
 }
 
 /* Whose lease is lost has a due time of its own only when it goes back by itself: it may be found twice. */
@@ -471,7 +496,12 @@ static enum ff_rc list_open(struct walk *w, const struct execution *start, bool 
   w->listed.items = ARENA_ARRAY(tx_arena(w->tx), const struct execution *, QUERY_ROWS_MAX);
   for (size_t i = 0; i < ARRAY_LEN(lists) && *all; i++) {
     if (!has_state(w->prep, lists[i].state)) continue;
-    enum ff_rc rc = list_range(w, lists[i].index, lists[i].phase, start, after, all);
+    if (i && lists[i].index == lists[i - 1].index && lists[i].phase == lists[i - 1].phase &&
+        has_state(w->prep, lists[i - 1].state))
+      continue;
+    enum ff_rc rc = lists[i].phase == FF_lifecycle_phase_runnable && w->prep->walks_ready
+                        ? add_ready(w, lists[i].index, start, after, all)
+                        : list_range(w, lists[i].index, lists[i].phase, start, after, UINT32_MAX, all);
     if (rc != FF_OK && worst != FF_MISS) worst = rc;
   }
   sort_rows(w->prep, &w->listed);
@@ -694,17 +724,17 @@ static bool goes_by_members(const struct query_prep *p) {
   return p->by_flow && !uuid_is_nil(p->flow.uuid);
 }
 
-/* Ready runs are few unless there is a backlog, and a backlog is among the newest runs. So if a short walk does not
- * fill the page, listing them is cheaper than walking on. */
+/* Ready runs are usually among the newest. If a short walk does not fill the page, their own indexes become one of the
+ * ways. */
 static enum ff_rc walk_ready(struct tx *tx, const struct ff_query_executions_args *a,
-                             const struct query_prep *p, struct walk *out, bool *known,
-                             struct ff_error *e) {
-  struct query_prep *few = arena_copy(tx_arena(tx), p, sizeof *p);
-  few->rows_max = FEW;
-  TRY(walk_ranges(tx, a, few, out, e));
-  out->prep = p;
-  *known = !out->more || out->page.count == out->page.limit;
-  return *known ? FF_OK : finish(out, known, e);
+                             const struct query_prep *p, struct walk *out, struct ff_error *e) {
+  struct query_prep *own = arena_copy(tx_arena(tx), p, sizeof *p);
+  own->rows_max = p->limit > CHUNK ? p->limit : CHUNK;
+  TRY(walk_ranges(tx, a, own, out, e));
+  if (!out->more || out->page.count == out->page.limit) return FF_OK;
+  own->rows_max = p->rows_max;
+  own->walks_ready = true;
+  return walk_ranges(tx, a, own, out, e);
 }
 
 void query_declare(struct declare *d, const void *args, const void *prep) {
@@ -734,14 +764,14 @@ enum ff_rc query_walk(struct tx *tx, const struct ff_query_executions_args *a,
   p = narrowed;
   struct walk walk = walk_new(tx, a, p);
   bool known = false;
-  bool wants_ready = p->filter.statuses && p->rows_max > FEW && has_common_state(p) &&
+  bool wants_ready = p->rows_max > FEW && has_common_state(p) &&
                      !has_state(p, FF_public_state_completed) && !a->idempotency_key.len;
   if (shortlist_applies(a, p)) TRY(walk_shortlist(&walk, &known, e));
   if (!known && goes_by_members(p)) TRY(walk_members(tx, a, p, &walk, &known, e));
-  if (!known && wants_ready) TRY(walk_ready(tx, a, p, &walk, &known, e));
-  if (!known) TRY(walk_ranges(tx, a, p, &walk, e));
+  if (!known) TRY((wants_ready ? walk_ready : walk_ranges)(tx, a, p, &walk, e));
   bool short_of = walk.more && walk.rows == QUERY_ROWS_MAX && walk.page.count < walk.page.limit;
-  if (short_of && has_common_state(p) && p->states != UINT32_MAX && !a->idempotency_key.len)
+  if (short_of && has_common_state(p) && p->states != UINT32_MAX && !a->idempotency_key.len &&
+      !wants_ready)
     TRY(finish(&walk, &known, e));
   *page = walk.page;
   *last = walk.more ? walk.looked_at : NULL;
