@@ -210,9 +210,21 @@ def named_approval(server: Server) -> None:
     apply(worker, worker.start(key="tools"), *asks, {"type": "suspend"})
     assert ["tools", worker.name] in [row[:2] for row in rows(on_terminal(server, "suspended"))]
     assert rows(on_pipe(server, "suspended"))[0] == ["RUN", "REASON", "SINCE", "UNTIL"]
-    assert server.ff("approve", "tools", "--name", "other").returncode == 1
+    misspelled = server.ff("approve", "tools", "--name", "sned")
+    assert (misspelled.returncode, "it is waiting for 'delete', 'send'" in misspelled.stderr) == (1, True)
+    assert "unread" not in on_pipe(server, "why", "tools")
     assert on_terminal(server, "approve", "tools", "--name", "send").startswith("Approved send")
     assert [pending["name"] for pending in get(server, "runs/tools")["approvals"]] == ["delete"]
+
+    worker = Worker(server)
+    apply(worker, worker.start(key="typo"), asks[1], {"type": "suspend"})
+    stored = on_terminal(server, "send", "typo", "sned", "yes", "--answer")
+    assert "no step is waiting for 'sned', so it was only stored; the run is waiting for the approval 'send'" in stored
+    assert get(server, "runs/typo")["why"].endswith('; unread signal "sned"')
+    server.ok("POST", "/v1/runs/typo/approve", {"name": "snd"})
+    assert '; unread signal "snd" and 1 more' in on_pipe(server, "why", "typo")
+    piped = server.ff("send", "typo", "later")
+    assert (piped.returncode, piped.stdout, piped.stderr) == (0, "accepted\n", "")
 
 
 def history(server: Server) -> None:
@@ -236,6 +248,8 @@ def history(server: Server) -> None:
         ["Started", worker.name, "attempt 1"],
         ["Suspended", "-", "-"],
     ]
+    spent = r"^time +\S+s queued, \S+s running, \S+s waiting$"
+    assert re.search(spent, on_terminal(server, "get", "story"), re.MULTILINE)
     assert rows(on_pipe(server, "events", "story"))[1][2:4] == ["acquired", "0"]
     assert rows(on_terminal(server, "steps", "story"))[1][-1] == "yes (by ann)"
     assert rows(on_pipe(server, "steps", "story"))[1][-1] == "yes"

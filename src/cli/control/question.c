@@ -4,6 +4,7 @@
 #include "cli/args.h"
 #include "cli/operation.h"
 #include "cli/output/out.h"
+#include "cli/output/run_details.h"
 #include "question.h"
 #include "cli/output/style.h"
 
@@ -45,6 +46,26 @@ bool cli_step_waits_for(const struct cli *cli, const char *id, const char *signa
   return find_wait(cli, id, signal, false, found, sizeof found);
 }
 
+const char *cli_pending_approvals(struct cli *cli, const char *id, char *out, size_t size) {
+  struct ff_describe_run_result run;
+  char name[160];
+  *out = '\0';
+  if (cli_describe_run(cli, id, false, &run, &(struct ff_error){0}) != FF_OK) return out;
+  for (size_t i = 0, used = 0; i < run.details.approvals.count && used < size; i++) {
+    cli_line(run.details.approvals.items[i].name, name, sizeof name);
+    used += (size_t)snprintf(out + used, size - used, "%s'%s'", i ? ", " : "", name);
+  }
+  ff_clear(&run);
+  return out;
+}
+
+void cli_note_unread_signal(struct cli *cli, const char *id, const char *signal) {
+  char pending[400];
+  cli_pending_approvals(cli, id, pending, sizeof pending);
+  cli_note(cli, "ff: note: no step is waiting for '%s', so it was only stored%s%s", signal,
+           *pending ? "; the run is waiting for the approval " : "", pending);
+}
+
 int cli_answer(struct cli *cli, const char *id, const char *signal, const char *by,
                const char *comment, bool reject) {
   struct ff_send_signal_args call = FF_ARGS(send_signal);
@@ -59,7 +80,9 @@ int cli_answer(struct cli *cli, const char *id, const char *signal, const char *
   call.answer = true;
   if (ff_send_signal(cli->engine, &call, &sent, &error) != FF_OK)
     return cli_fail_about(cli, id, &error);
-  if (cli_for_people())
+  bool is_unread = sent.outcome == FF_outcome_accepted; /* the step has stopped waiting meanwhile */
+  if (is_unread) cli_note_unread_signal(cli, id, signal);
+  if (cli_for_people() && !is_unread)
     cli_print_line("%s %s of run %s", reject ? "Rejected" : "Approved", signal,
                    cli_id(id, (char[FF_ID_MAX]){0}));
   else if (cli->format == CLI_TABLE)

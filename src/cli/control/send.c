@@ -6,6 +6,7 @@
 #include "cli/output/out.h"
 #include "cli/output/run_details.h"
 #include "cli/output/style.h"
+#include "question.h"
 
 #include <stdlib.h>
 
@@ -30,6 +31,8 @@ static int send_to(struct cli *cli, const char *id, struct ff_send_signal_args *
     return cli_fail_about(cli, id, &error);
   if (cli->format == CLI_TABLE) puts(ff_word(FF_WORD_outcome, sent.outcome));
   else cli_print_json("send_signal", &sent);
+  if (sent.outcome == FF_outcome_accepted && cli_for_people())
+    cli_note_unread_signal(cli, id, cli_str(call->name, (char[160]){0}, 160));
   ff_clear(&sent);
   return CLI_OK;
 }

@@ -399,9 +399,12 @@ static int approve(struct cli *cli, const char *id, const char *by, bool reject,
   char question[160];
   if (!waitpoint && cli_question_of(cli, id, name, question, sizeof question))
     return cli_answer(cli, id, question, by, comment, reject);
-  if (name)
-    return cli_error(CLI_REFUSED, "%s has no pending approval named '%s'; see `ff steps RUN`", id,
-                     name);
+  if (name) {
+    char pending[400];
+    cli_pending_approvals(cli, id, pending, sizeof pending);
+    return cli_error(CLI_REFUSED, "%s has no pending approval named '%s'; %s%s", id, name,
+                     *pending ? "it is waiting for " : "see `ff steps RUN`", pending);
+  }
   int code = find_target(cli, id, waitpoint, &target);
   if (code != CLI_OK) return code;
   args.comment = ff_text(comment);
@@ -420,6 +423,8 @@ static int approve(struct cli *cli, const char *id, const char *by, bool reject,
     printf("%s  %s\n", ff_word(FF_WORD_outcome, sent.outcome),
            sent.outcome == FF_outcome_accepted ? ff_word(FF_WORD_signal_effect, sent.effect)
                                                : sent.existing_signal_id.text);
+  if (cli_for_people() && sent.effect != FF_signal_effect_resume_condition_satisfied)
+    cli_note(cli, "ff: note: this answer did not resume the run; see `ff why RUN`");
   ff_clear(&sent);
   return CLI_OK;
 }

@@ -172,6 +172,53 @@ static void add_waits(struct cli *cli, struct history *h) {
   }
 }
 
+/* ---- queued, running and waiting time ---- */
+
+/* Returns -1 if the first events have been deleted, or if there are too many to read. */
+static int64_t read_running_ms(struct cli *cli, const struct ff_execution *x, int64_t end) {
+  struct ff_list_events_args args = FF_ARGS(list_events);
+  struct ff_list_events_result page;
+  int64_t total = 0, since = 0;
+  bool has_first_start = false;
+  args.execution_id = ff_text(x->execution_id.text);
+  args.limit = PAGE;
+  if (ff_list_events(cli->engine, &args, &page, NULL) != FF_OK) return -1;
+  for (size_t i = 0; i < page.events.count; i++) {
+    const struct ff_event *e = &page.events.items[i];
+    if ((!e->lease_event && !e->completion) || e->lease_event == FF_lease_event_renewed) continue;
+    bool acquired = e->lease_event == FF_lease_event_acquired;
+    has_first_start |= acquired && e->lease_epoch == 1;
+    if (since) total += e->at - since;
+    since = acquired || e->lease_event == FF_lease_event_reclaimed ? e->at : 0;
+  }
+  if (since && end > since) total += end - since;
+  bool is_complete = has_first_start && !page.more;
+  ff_clear(&page);
+  return is_complete ? total : -1;
+}
+
+static void append_time(char line[TEXT_BYTES], int64_t ms, const char *label) {
+  size_t used = strlen(line);
+  char text[32];
+  if (ms < 1000) snprintf(text, sizeof text, "%" PRId64 "ms", ms < 0 ? 0 : ms);
+  else cli_span_text(ms, text);
+  snprintf(line + used, TEXT_BYTES - used, "%s%s %s", used ? ", " : "", text, label);
+}
+
+void cli_show_time_spent(struct cli *cli, const struct ff_execution *x) {
+  int64_t end = x->completed_at ? x->completed_at : cli_now_ms();
+  char line[TEXT_BYTES] = "";
+  append_time(line, (x->started_at ? x->started_at : end) - x->created_at, "queued");
+  if (x->started_at) {
+    int64_t started_ms = end - x->started_at, running_ms = read_running_ms(cli, x, end);
+    if (running_ms < 0) append_time(line, started_ms, "running or waiting");
+    else append_time(line, running_ms, "running");
+    if (running_ms >= 0 && started_ms > running_ms)
+      append_time(line, started_ms - running_ms, "waiting");
+  }
+  cli_show(stdout, "time", line);
+}
+
 /* ---- together ---- */
 
 /* Within a millisecond, an answer comes before the event that resumes the run. */

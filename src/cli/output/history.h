@@ -8,5 +8,7 @@
 
 /* Merges the run's events with its creation, its approvals and the signals that its steps received. */
 int cli_show_history(struct cli *, const char *id);
+/* Prints how long the run has been queued, running and waiting, as a line of `ff get`. */
+void cli_show_time_spent(struct cli *, const struct ff_execution *);
 
 #endif

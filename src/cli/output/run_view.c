@@ -5,6 +5,7 @@
 
 #include "cli/args.h"
 #include "children.h"
+#include "history.h"
 #include "run_details.h"
 #include "style.h"
 
@@ -221,6 +222,7 @@ void cli_show_run(struct cli *cli, const struct ff_describe_run_result *run) {
   show_time("started", x->started_at);
   show_time("deadline", x->execution_deadline_at);
   show_time("finished", x->completed_at);
+  cli_show_time_spent(cli, x);
   show_time("retained until", run->details.retained_until);
   show_value("input", run->input_payload);
   show_value("result", run->result_payload);

@@ -8,6 +8,7 @@
 #include "op/flow/edge.h"
 #include "op/query/read.h"
 #include "op/run/cause.h"
+#include "op/run/status.h"
 #include "op/step/open_steps.h"
 #include "op/signal/suspension.h"
 #include "op/task/hold.h"
@@ -21,7 +22,8 @@ enum {
   AHEAD_FIRST = 50, /* loaded at first */
   BLOCKERS_MAX = 512,
   CAPABLE_MAX = 16,
-  EDGES_EXAMINED_MAX = 10000
+  EDGES_EXAMINED_MAX = 10000,
+  SIGNALS_EXAMINED_MAX = 64
 };
 
 READ_TAKES_ID(why);
@@ -583,6 +585,32 @@ static enum ff_rc judge(struct inquiry *q) {
   }
 }
 
+/* A signal or an answer with a misspelled name is stored without an error, and the run keeps
+ * waiting. The console reads this clause at the end of the sentence. */
+static enum ff_rc mention_unread_signal(struct inquiry *q) {
+  const struct execution *x = q->x;
+  enum ff_run_status status = run_stored_status(x);
+  bool waits = status == FF_run_status_awaiting_approval || status == FF_run_status_awaiting_signal;
+  if (!waits || !x->mail_count) return FF_OK;
+  struct mail from = {.partition = x->partition, .execution_id = x->id, .name = TEXT_LIT("")};
+  struct arena *arena = tx_arena(q->tx);
+  struct tx_scan scan;
+  TRY(tx_scan_open(q->tx, INDEX_mail_by_execution, &from, false, 4, &scan));
+  for (uint32_t seen = 0; seen < SIGNALS_EXAMINED_MAX; seen++) {
+    const void *record = NULL;
+    TRY(tx_scan_next(&scan, &record));
+    const struct mail *signal = record;
+    if (!signal) break;
+    if (!signal->seq) continue; /* only marks a question that is over */
+    struct ff_str others =
+        x->mail_count > 1 ? arena_printf(arena, " and %u more", x->mail_count - 1) : TEXT_LIT("");
+    q->r->sentence = arena_printf(arena, "%.*s; unread signal \"%.*s\"%.*s", TEXT(q->r->sentence),
+                                  TEXT(signal->name), TEXT(others));
+    break;
+  }
+  return FF_OK;
+}
+
 static enum ff_rc why_run(struct tx *tx, const void *args, const void *prep, void *result,
                           struct ff_error *e) {
   struct ff_why_result *r = result;
@@ -603,7 +631,7 @@ static enum ff_rc why_run(struct tx *tx, const void *args, const void *prep, voi
                                "\"rejected signal\")",
                                TEXT(r->sentence), q.x->signals_set_aside,
                                q.x->signals_set_aside == 1 ? " was" : "s were");
-  return FF_OK;
+  return mention_unread_signal(&q);
 }
 
 const struct op_code op_code_why = {sizeof(struct exec_id), read_prepare_id,
