@@ -3,7 +3,7 @@ import type { FunctionComponent } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
 import { connectionLost } from './api/http';
 import { overview } from './api/live';
-import { logOut, needsLogin, scopes, storedToken } from './api/session';
+import { describeAccess, logOut, may, needsLogin, scopes, storedToken } from './api/session';
 import { atLeast } from './lib/format';
 import { link, route } from './lib/route';
 import { ApprovalsPage } from './pages/approvals';
@@ -71,10 +71,19 @@ const NotFoundPage = () => (
   </Page>
 );
 
+const NoAccessPage = () => (
+  <Page title="No access">
+    <Alert>
+      The console needs the scope read, and this token has only {scopes.value?.join(', ')}. Log out, and then log in
+      with a token that has the role viewer, operator or administrator.
+    </Alert>
+  </Page>
+);
+
 function Frame() {
   const { page, subject } = route.value;
   const section = SECTIONS.find(({ path }) => path === page);
-  const Content = (subject ? section?.detail : section?.list) ?? NotFoundPage;
+  const Content = may('read') ? ((subject ? section?.detail : section?.list) ?? NotFoundPage) : NoAccessPage;
   const isFirstPage = useRef(true);
   const focusHeading = () => document.querySelector('h1')?.focus({ preventScroll: true });
   useEffect(() => {
@@ -100,6 +109,7 @@ function Frame() {
         <Content />
       </main>
       <footer class="preferences">
+        {storedToken() && <p>{describeAccess()}</p>}
         <TimePreference />
         {storedToken() && <button onClick={logOut}>Log out</button>}
       </footer>

@@ -83,6 +83,7 @@ try {
       await ui.open(path);
       if (button) await ui.press(button);
       await ui.loaded();
+      await ui.page.evaluate(() => scrollTo(0, 0));
       await ui.page.waitForTimeout(300);
       await ui.page.screenshot({ path: `${output}/${name}${suffix}.png`, fullPage: Boolean(all) });
     }

@@ -6,7 +6,7 @@ import { createInterface } from 'node:readline';
 import { PATIENCE_MS } from './harness.mjs';
 
 /** Each token is named after the role or the scopes that it has. */
-const TOKENS = ['administrator', 'operator', 'viewer', 'read+submit', 'submit'];
+const TOKENS = ['administrator', 'operator', 'viewer', 'read+submit', 'admin'];
 const tokenHashes = (tokens) =>
   tokens.map((token) => `${token}:${createHash('sha256').update(token).digest('hex')}`).join();
 

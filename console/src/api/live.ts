@@ -1,6 +1,7 @@
 // Keeps pages current. A visible tab follows /v1/changes, and a hidden tab sends no requests.
 import { effect, signal } from '@preact/signals';
 import { useEffect, useRef, useState } from 'preact/hooks';
+import { withFullBacklog } from '../lib/backlog';
 import { setServerTime } from '../lib/clock';
 import { connectionLost, readLines } from './http';
 import { needsLogin } from './session';
@@ -33,7 +34,7 @@ async function readChanges(abort: AbortSignal) {
     for (const line of lines.filter(Boolean)) {
       const message = JSON.parse(line) as { at: number; overview?: Overview };
       setServerTime(message.at);
-      if (message.overview) overview.value = message.overview;
+      if (message.overview) overview.value = withFullBacklog(message.overview);
       changes.value++;
     }
   }

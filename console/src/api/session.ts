@@ -16,6 +16,13 @@ export function may(scope: Scope): boolean {
   return granted.includes(scope) || (scope === 'operate' && granted.includes('admin'));
 }
 
+/** Names the role that the scopes amount to, or else lists them. */
+export function describeAccess(): string {
+  const granted = scopes.value ?? [];
+  if (may('read') && may('submit') && may('operate')) return may('admin') ? 'Role: administrator' : 'Role: operator';
+  return granted.join() === 'read' ? 'Role: viewer' : `Scopes: ${granted.join(', ')}`;
+}
+
 export function storedToken(): string | null {
   const session = JSON.parse(localStorage.getItem(SESSION_KEY) ?? 'null') as {
     token: string;

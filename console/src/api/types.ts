@@ -203,6 +203,8 @@ export interface Attempt {
   attempt_state: string;
   started_at: number;
   ended_at: number;
+  suspended_at: number;
+  resumed_at: number;
   failure_reason?: string;
   failure_category?: string;
 }
@@ -211,6 +213,7 @@ export interface RunEvent {
   event_id: number;
   at: number;
   lease_event: string;
+  lease_epoch: number;
   completion: string;
   operator_event: string;
   signal_delivery: string;

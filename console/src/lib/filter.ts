@@ -16,9 +16,9 @@ export const TERMS = {
   limit: 'Runs throttled by a limit',
   parent: 'Children of a run ID',
 };
-const NAMES = ['q', ...Object.keys(TERMS), 'children', 'order'];
+const NAMES = ['q', ...Object.keys(TERMS), 'children', 'order', 'sort'];
 
-export type Filter = { [name in Exclude<keyof typeof TERMS, 'tag'> | 'q' | 'children' | 'order']?: string } & {
+export type Filter = { [name in Exclude<keyof typeof TERMS, 'tag'> | 'q' | 'children' | 'order' | 'sort']?: string } & {
   tag?: string[];
 };
 

@@ -84,7 +84,7 @@ interface DialogProps {
   dismiss?: string;
   danger?: boolean;
   disabled?: boolean;
-  /** Returns the message to show. If it throws, the dialog stays open and shows the error. */
+  /** Returns the message to show, if any. If it throws, the dialog stays open and shows the error. */
   onSubmit?: (field: (name: string) => string) => Promise<string>;
 }
 
@@ -110,7 +110,8 @@ export function Dialog({ title, children, confirm, dismiss, danger, disabled, on
     setBusy(true);
     setError('');
     try {
-      showToast(await onSubmit!((name) => (form.get(name) as string | null) ?? ''));
+      const message = await onSubmit!((name) => (form.get(name) as string | null) ?? '');
+      if (message) showToast(message);
       if (element.current) closeDialog();
       refresh();
     } catch (failure) {

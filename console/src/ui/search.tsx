@@ -113,8 +113,10 @@ export function SearchBox() {
   };
   const search = (value: string) => {
     edit(value, false);
-    const { children, order } = applied;
-    navigate(isRunId(value.trim()) ? runLink(value.trim()) : runsLink({ ...filterFromText(value), children, order }));
+    const { children, order, sort } = applied;
+    navigate(
+      isRunId(value.trim()) ? runLink(value.trim()) : runsLink({ ...filterFromText(value), children, order, sort }),
+    );
   };
   const choose = ({ href, word = '' }: Suggestion) => {
     const completed = text.slice(0, text.length - lastWord.length) + word;

@@ -16,6 +16,15 @@ export interface Column<T> {
   class?: string;
 }
 
+export interface Sort {
+  /** The column's name. */
+  name: string;
+  /** 1 for the column's first order, and -1 for the reverse. */
+  sign: number;
+}
+
+export type SortState = [sort: Sort | undefined, setSort: (sort: Sort | undefined) => void];
+
 interface TableProps<T> {
   label: string;
   rows: readonly T[];
@@ -23,20 +32,25 @@ interface TableProps<T> {
   rowKey: (row: T) => string;
   /** The most rows to show, after sorting. */
   limit?: number;
-  /** Whether `rows` is one page of a longer list. */
-  isPartial?: boolean;
+  /** Replaces the table's own state, for a caller that sorts a longer list. */
+  sorting?: SortState;
   /** More rows to show after this row. */
   after?: (row: T) => ComponentChildren;
 }
 
+const collator = new Intl.Collator('en', { numeric: true });
 const compare = (a: string | number, b: string | number) =>
-  typeof a === 'number' ? Number(b) - a : a.localeCompare(String(b), 'en', { numeric: true });
+  typeof a === 'number' ? Number(b) - a : collator.compare(a, String(b));
 
-export function Table<T>({ label, rowKey, after, limit, isPartial, ...props }: TableProps<T>) {
-  const [sort, setSort] = useState<{ name: string; sign: number }>();
+export const sortRows = <T,>(rows: readonly T[], sortBy: (row: T) => string | number, sign: number) =>
+  rows.toSorted((a, b) => sign * compare(sortBy(a), sortBy(b)));
+
+export function Table<T>({ label, rowKey, after, limit, sorting, ...props }: TableProps<T>) {
+  const ownSorting = useState<Sort>();
+  const [sort, setSort] = sorting ?? ownSorting;
   const columns = props.columns.filter((column) => column !== false);
   const sortBy = columns.find(({ name }) => name === sort?.name)?.sortBy;
-  const sorted = sortBy ? props.rows.toSorted((a, b) => sort!.sign * compare(sortBy(a), sortBy(b))) : props.rows;
+  const sorted = sortBy ? sortRows(props.rows, sortBy, sort!.sign) : props.rows;
   const rows = sorted.slice(0, limit);
   const isAscending = sortBy && rows.length > 0 && (typeof sortBy(rows[0]) === 'string') === sort!.sign > 0;
   const direction = isAscending ? 'ascending' : 'descending';
@@ -54,7 +68,6 @@ export function Table<T>({ label, rowKey, after, limit, isPartial, ...props }: T
     );
   return (
     <table aria-label={label}>
-      {sortBy && isPartial && <caption class="note">Only the rows on this page are sorted.</caption>}
       <thead>
         <tr>
           {columns.map((column) => (

@@ -41,10 +41,16 @@ testChangingBrowser('each role is offered only what it may do', async ({ ui, ser
   ];
   const offered = {};
   await ui.open('system');
-  for (const token of ['viewer', 'read+submit', 'administrator', 'operator']) {
+  const labels = {
+    viewer: 'Role: viewer',
+    'read+submit': 'Scopes: read, submit',
+    administrator: 'Role: administrator',
+    operator: 'Role: operator',
+  };
+  for (const [token, label] of Object.entries(labels)) {
     await ui.press('Log out');
     await ui.logIn(token);
-    await ui.button('Log out').waitFor();
+    await ui.shows(label);
     offered[token] = [];
     for (const [path, name] of actions) {
       await ui.visit(path);
@@ -65,8 +71,8 @@ testChangingBrowser('each role is offered only what it may do', async ({ ui, ser
   await ui.navigate('Overview');
   await ui.card('Needs attention').waitFor();
   await ui.press('Log out');
-  await ui.logIn('submit');
-  await ui.shows(/scope read/);
+  await ui.logIn('admin');
+  await ui.shows(/needs the scope read, and this token has only admin.*viewer, operator or administrator/);
   assert.equal(await ui.card('Needs attention').count(), 0);
 });
 

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test, until } from '../harness.mjs';
-import { complete, fail, failStep, log, save, suspend } from '../server.mjs';
+import { ask, complete, fail, failStep, log, save, suspend } from '../server.mjs';
 
 const stepNames = async (server, id) => (await server.steps(id)).map(({ name }) => name);
 async function repeatedSteps(ui) {
@@ -160,6 +160,56 @@ test('a run follows a signal, a cancellation and a retry without a reload', asyn
   await ui.shows('Cancelled: sold out');
   await server.request(`runs/${id}/retry`, {});
   await ui.shows(/waiting for a worker/);
+});
+
+test('an answer with a misspelled name does not look like an approval', async ({ ui, server }) => {
+  const { id } = await server.work('misspelled', {}, ask('Ship it?'), suspend());
+  await server.request(`runs/${id}/approve`, { name: 'shpi' });
+  await ui.open(`runs/${id}`);
+  await ui.shows('The run received “shpi”, but no step is waiting for that name.');
+  await ui.press('Send signal…');
+  await ui.fill('Signal name', 'sip');
+  await ui.shows(/No step is waiting for “sip”.* The run is waiting for: ship\./, ui.dialog);
+  await ui.confirm('Store for later');
+  await ui.shows('No step is waiting for “sip”, so the signal was only stored.');
+  await ui.shows('The run received “shpi” and 1 more');
+  assert.equal(await server.status(id), 'awaiting_approval');
+});
+
+test('idle time is not running time, also after the events are deleted', async ({ ui, page, server }) => {
+  const { id } = await server.work('idle', {}, save('charge'), complete());
+  // The run starts after 2 s, works for 100 ms, waits for 11 min and works for another 29 ms.
+  const { created_at } = await server.run(id);
+  const [start, pause, resume, end] = [2000, 2100, 662_100, 662_129].map((ms) => created_at + ms);
+  const event = (at, lease_event, lease_epoch) => ({ at, lease_event, lease_epoch });
+  let events = [
+    event(start, 'acquired', 1),
+    event(pause, 'released', 1),
+    event(resume, 'acquired', 2),
+    event(end, 'released', 2),
+  ];
+  const edit = (url, change) =>
+    page.route(url, async (route) => {
+      const json = await (await route.fetch()).json();
+      change(json);
+      await route.fulfill({ json });
+    });
+  try {
+    await edit(`**/v1/runs/${id}`, (run) => Object.assign(run, { started_at: start, finished_at: end }));
+    await edit('**/steps?*', ({ steps }) => Object.assign(steps[0], { started_at: start + 10, finished_at: pause }));
+    await edit('**/list_attempts', ({ attempts }) =>
+      Object.assign(attempts[0], { started_at: start, resumed_at: resume, ended_at: end }),
+    );
+    await edit('**/list_events', (json) => (json.events = events.map((one) => ({ ...json.events[0], ...one }))));
+    await ui.open(`runs/${id}`);
+    await ui.shows('Completed in 11 min (129 ms running)');
+    await ui.shows('2.0 s queued · 129 ms running · 11 min waiting');
+    events = events.slice(2);
+    await ui.open(`runs/${id}`);
+    await ui.shows('2.0 s queued · at least 119 ms running · up to 11 min waiting');
+  } finally {
+    await page.unrouteAll({ behavior: 'ignoreErrors' });
+  }
 });
 
 test('a signal wakes a run that is suspended at a waitpoint', async ({ ui, server }) => {

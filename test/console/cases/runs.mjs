@@ -44,7 +44,7 @@ test('the filter box suggests values, and tabs count each status', async ({ ui, 
   for (const order of [
     [2, 1, 4, 3],
     [3, 4, 1, 2],
-    [1, 2, 3, 4],
+    [4, 3, 2, 1],
   ]) {
     await ui.press('Sort by Status');
     await lists(
@@ -52,6 +52,8 @@ test('the filter box suggests values, and tabs count each status', async ({ ui, 
       order.map((n) => `photo-${n}`),
     );
   }
+  await page.getByLabel('Order').selectOption('Oldest first');
+  await lists(ui, ['photo-1', 'photo-2', 'photo-3', 'photo-4']);
   await ui.shows('Total time', page.getByTitle('including waits'));
   await ui.click(ui.link('Sleeping 1'));
   await lists(ui, ['photo-3']);
@@ -74,6 +76,80 @@ test('the filter box suggests values, and tabs count each status', async ({ ui, 
   await ui.search((await server.run('photo-4')).id);
   await ui.heading('photo-4');
   assert.equal(ui.searches, 9);
+});
+
+test('a sort covers all pages, is part of the link, and says when it reaches its limit', async ({
+  ui,
+  page,
+  server,
+}) => {
+  const keys = (from, to) => Array.from({ length: to - from }, (_, n) => `row-${from + n}`);
+  const run = (key) => ({ task: 'sorted', queue: 'sorted', key, delay: '1d' });
+  await server.request('runs/batch', { runs: keys(0, 1000).map(run) });
+  await ui.open('runs?task=sorted');
+  await ui.press('Sort by Key or ID');
+  await lists(ui, keys(0, 50));
+  await ui.click(ui.link('Next page'));
+  await lists(ui, keys(50, 100));
+  await page.reload();
+  await lists(ui, keys(50, 100));
+  assert.equal(await page.getByText('runs are sorted').count(), 0);
+
+  await server.request('runs', run('row-1000'));
+  await page.getByLabel('Order').selectOption('Key, Z to A');
+  await ui.shows('Only the newest 1,000 matching runs are sorted.');
+  assert.equal((await ui.listedRuns())[0], 'row-1000');
+});
+
+test('completed runs are found behind a backlog, and the backlog is counted in full', async ({ ui, page, server }) => {
+  const later = async (id) => {
+    const { created_at } = await server.run(id);
+    await until('the clock has advanced', async () => (await server.call('server_time_ms')).now_ms > created_at);
+  };
+  await later((await server.work('burst', { key: 'burst-before' }, complete())).id);
+  await later(await server.submit('burst'));
+  await later((await server.work('burst', { key: 'burst-urgent', priority: 1 }, complete())).id);
+  await server.request('runs/batch', { runs: Array(299).fill({ task: 'burst', queue: 'burst' }) });
+  // The engine counts queues in the background, so the test supplies that count instead of waiting for it.
+  const overview = {
+    ...(await server.request('overview')),
+    backlog: { more: true, queues: [{ queue: 'burst', counts: { queued: 250 } }] },
+    lanes: [{ lane: 'burst', waiting: 300, per_minute: [], oldest_per_minute: [] }],
+  };
+  await page.route('**/v1/changes*', (route) =>
+    route.fulfill({ body: `${JSON.stringify({ at: Date.now(), overview })}\n` }),
+  );
+  try {
+    await ui.open('queues');
+    await ui.link('300', ui.row('burst')).waitFor();
+    await ui.visit('runs?task=burst&status=completed');
+    await lists(ui, ['burst-before']);
+    await ui.click(ui.link('Search the newer runs too'));
+    await lists(ui, ['burst-urgent', 'burst-before']);
+    assert.equal(await page.getByText('The newest runs are all queued').count(), 0);
+  } finally {
+    await page.unrouteAll({ behavior: 'ignoreErrors' });
+    await server.send((await server.claimMany('burst', 300)).map(({ lease }) => ({ ...complete(), lease })));
+  }
+});
+
+test('a menu selects a range of dates', async ({ ui, page, server }) => {
+  const year = new Date((await server.run(await server.submit('dated', { key: 'dated-1' }))).created_at).getFullYear();
+  const menu = page.getByLabel('Time of creation');
+  await ui.open('runs?task=dated');
+  await menu.selectOption('Choose dates…');
+  await ui.submit('Apply');
+  await ui.shows('Enter a start, an end or both.', ui.dialog);
+  await ui.fill('From', `${year - 2}-01-01T00:00`);
+  await ui.fill(/^To/, `${year - 3}-01-01T00:00`);
+  await ui.submit('Apply');
+  await ui.shows('Enter an end that is after the start.', ui.dialog);
+  await ui.fill(/^To/, `${year - 1}-01-01T00:00`);
+  await ui.confirm('Apply');
+  await ui.shows('No matching runs.');
+  await menu.selectOption('Last 24 hours');
+  await lists(ui, ['dated-1']);
+  assert.match(page.url(), /task=dated&created=24h$/);
 });
 
 test('children are folded under their parent, failures first', async ({ ui, server }) => {
@@ -115,8 +191,6 @@ test('a bulk action changes only the selected runs, or all that match', async ({
   await ui.confirm('Change the priority of 1 run');
   assert.deepEqual([(await server.run(first)).priority, (await server.run(second)).priority ?? 0], [9000, 0]);
 
-  await ui.press('Sort by Key or ID');
-  await ui.shows('Only the rows on this page are sorted.');
   await ui.click(ui.link('Next page'));
   await until('the second page is listed', async () => (await ui.listedRuns()).length === 10);
   await ui.click(ui.link('First page'));

@@ -28,6 +28,8 @@ test('a bad link or filter says what to enter, and offers no command or action',
     ['runs?task=a&task=b', /“task” appears more than once/],
     ['runs?tag=acme', /Invalid tag “acme”. Enter a name and a value/],
     ['runs?order=random', /Unknown order “random”. Use one of: newest, oldest/],
+    ['runs?sort=size', /Unknown sort “size”. Use one of: key, /],
+    ['runs?sort=key&after=x', /Invalid value “x” for after. Enter a number/],
     ['runs?parent=nothing', /parent/],
     ['runs?after=nothing', /after/],
     ['runs/--help', /No run has the ID or key “--help”/],
@@ -44,7 +46,7 @@ test('a bad link or filter says what to enter, and offers no command or action',
     assert.equal(await page.locator('.command, td.select').count(), 0, path);
     checked++;
   }
-  assert.equal(checked, 15);
+  assert.equal(checked, 17);
   await ui.open(`runs/${id}?step=nothing`);
   await ui.shows('This run has no step “nothing”');
   await ui.open('runs?key=mail%03x'); // Ctrl-C

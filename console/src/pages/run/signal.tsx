@@ -1,10 +1,13 @@
 // Sends a signal to a run's steps, or to the waitpoint at which the run is suspended.
+import { useState } from 'preact/hooks';
 import { call, encodeBase64 } from '../../api/http';
 import { may, storeUserName, userName } from '../../api/session';
 import type { Execution } from '../../api/types';
 import { Dialog, Field } from '../../ui/actions';
 import { describeDelivery, type Delivery } from '../approve';
 import type { RunData } from './data';
+
+const NAMES_LISTED = 5;
 
 /** A signal to a waitpoint needs the waitpoint's token, which only `admin` can read. */
 export const maySignal = (execution: Execution) => !execution.current_waitpoint_id || may('admin');
@@ -31,25 +34,34 @@ async function signalWaitpoint(execution: Execution, name: string, payload: stri
 }
 
 export function SignalDialog({ data: { execution, steps } }: { data: RunData }) {
-  const awaited = steps.find((step) => step.status === 'waiting' && step.signal && !step.question)?.signal;
+  const waits = steps.filter((step) => step.status === 'waiting' && step.signal);
+  const awaited = [...new Set(waits.map((step) => step.signal!))];
+  const [name, setName] = useState(waits.find((step) => !step.question)?.signal ?? '');
+  const isEarly = name !== '' && !execution.current_waitpoint_id && !awaited.includes(name);
   const send = async (field: (name: string) => string) => {
     const payload = field('payload') ? encodeBase64(field('payload')) : undefined;
     const sender = field('by').trim() || 'console';
     storeUserName(field('by').trim());
-    if (execution.current_waitpoint_id) return signalWaitpoint(execution, field('name'), payload, sender);
+    if (execution.current_waitpoint_id) return signalWaitpoint(execution, name, payload, sender);
     const outcome = await call('send_signal', {
       execution_id: execution.execution_id,
-      name: field('name'),
+      name,
       payload,
       sender,
     });
-    return outcome === 'Resumed' ? 'Signal sent' : 'Signal sent. It is stored until a step reads it.';
+    return outcome === 'Resumed' ? 'Signal sent' : `No step is waiting for “${name}”, so the signal was only stored.`;
   };
   return (
-    <Dialog title="Send a signal" confirm="Send" onSubmit={send}>
+    <Dialog title="Send a signal" confirm={isEarly ? 'Store for later' : 'Send'} onSubmit={send}>
       <Field label="Signal name">
-        <input name="name" defaultValue={awaited} required />
+        <input value={name} onInput={(event) => setName(event.currentTarget.value)} required />
       </Field>
+      {isEarly && (
+        <p class="warning">
+          No step is waiting for “{name}”, so the signal has no effect until one does.
+          {awaited.length > 0 && ` The run is waiting for: ${awaited.slice(0, NAMES_LISTED).join(', ')}.`}
+        </p>
+      )}
       <Field label="Payload" hint="JSON or text">
         <textarea name="payload" rows={4} />
       </Field>

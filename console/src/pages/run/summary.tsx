@@ -14,7 +14,8 @@ import { formatTime, RelativeTime, Time } from '../../ui/time';
 import { ApprovalButtons, awaitsFlowApproval, FLOW_QUESTION } from '../approve';
 import { EditLimitDialog } from '../queues/limits';
 import { attemptLabel } from '../runs/table';
-import { MAX_EVENTS, type Payload, type RunData } from './data';
+import type { Payload, RunData } from './data';
+import { describeRunning, describeTimeSpent, timeSpent } from './time-spent';
 
 const Due = ({ text, at }: { text: string; at: number | undefined }) =>
   at ? (
@@ -35,12 +36,32 @@ export function countByStatus(steps: Step[]): Record<string, number> {
 
 const flowQuestion = (input: Payload) => (!input.isJson && input.text) || FLOW_QUESTION;
 
-function Sentence({ data: { run, steps, execution, input } }: { data: RunData }) {
+/** Mentions the running time if the run spent most of its life, and at least a second, without a worker. */
+function describeCompletion(data: RunData): string {
+  const total = data.run.finished_at! - data.run.created_at;
+  const spent = timeSpent(data, data.run.finished_at!);
+  const wasIdle = total - spent.running > Math.max(1000, spent.running);
+  return `Completed in ${duration(total)}${wasIdle ? ` (${describeRunning(spent)})` : ''}`;
+}
+
+/** An answer or a signal with a misspelled name is stored without an error. The server's explanation names it. */
+function UnreadSignal({ run }: { run: RunDetails }) {
+  const [, name, others] = /; unread signal "(.*)"( and \d+ more)?$/s.exec(run.why ?? '') ?? [];
+  return name ? (
+    <p class="warning">
+      The run received “{name}”{others}, but no step is waiting for that name. It may be misspelled, or meant for a
+      later step.
+    </p>
+  ) : null;
+}
+
+function Sentence({ data }: { data: RunData }) {
+  const { run, steps, execution, input } = data;
   const error = errorLine(run.cause ?? run.error ?? { message: run.reason });
   const inStep = run.step ? ` in step ${stepName(run.step)}` : '';
   const approval = run.approvals?.[0];
   const children = steps.filter((step) => step.kind === 'child');
-  if (run.status === 'completed') return <>Completed in {duration(run.finished_at! - run.created_at)}</>;
+  if (run.status === 'completed') return <>{describeCompletion(data)}</>;
   if (run.status === 'failed')
     return (
       <>
@@ -103,28 +124,7 @@ function Remedy({ data: { run, execution, steps, input } }: { data: RunData }) {
   return null;
 }
 
-/** Splits the run's life into the time before its first start, the time on a worker, and the rest. */
-function TimeSpent({ data: { run, events } }: { data: RunData }) {
-  const end = run.finished_at ?? now.value;
-  const firstStart = events.find((event) => event.lease_event === 'acquired')?.at;
-  if (events.length >= MAX_EVENTS || (run.started_at && !firstStart))
-    return <>{duration(end - run.created_at)} in total</>;
-  let running = 0;
-  let since = 0;
-  for (const { at, lease_event, completion } of events) {
-    if ((lease_event === 'none' && completion === 'none') || lease_event === 'renewed') continue;
-    if (since) running += at - since;
-    since = lease_event === 'acquired' || lease_event === 'reclaimed' ? at : 0;
-  }
-  if (since) running += Math.max(0, end - since);
-  const waiting = firstStart ? end - firstStart - running : 0;
-  const parts = [
-    `${duration((firstStart ?? end) - run.created_at)} queued`,
-    firstStart && `${duration(running)} running`,
-    waiting > 0 && `${duration(waiting)} waiting`,
-  ];
-  return <>{parts.filter(Boolean).join(' · ')}</>;
-}
+const TimeSpent = ({ data }: { data: RunData }) => <>{describeTimeSpent(data, data.run.finished_at ?? now.value)}</>;
 
 interface Spend {
   budget_id: string;
@@ -194,6 +194,7 @@ export function Summary({ data }: { data: RunData }) {
           <Remedy data={data} />
         </div>
       </div>
+      <UnreadSignal run={run} />
       <Facts facts={facts} />
     </section>
   );

@@ -17,8 +17,12 @@ import { atLeast, count } from '../../lib/format';
 import { link, navigate, route, runsLink } from '../../lib/route';
 import { STATUSES, statusLabel, total, type Status } from '../../lib/status';
 import { DialogButton } from '../../ui/actions';
-import { Empty, Loaded, Page, Pager, Tabs } from '../../ui/layout';
+import { Empty, Loaded, Note, Page, Pager, Tabs } from '../../ui/layout';
+import { formatTime } from '../../ui/time';
+import { findBacklogStart } from './behind-backlog';
 import { BULK_ACTIONS, BulkDialog, type BulkActionName } from './bulk';
+import { CreatedMenu, OrderMenu } from './controls';
+import { formatSort, listSortedRuns, parseSort, type SortedPage } from './sort';
 import { RunTable } from './table';
 
 const PAGE_SIZE = 50;
@@ -64,8 +68,11 @@ function SelectableRuns({ page, filter, counted }: { page: RunPage; filter: Filt
       : statuses.some((status) => BULK_ACTIONS[name].statuses.includes(status));
   const isOldestFirst = filter.order === 'oldest';
   const sortLink = (
-    <a href={runsLink({ ...filter, order: isOldestFirst ? undefined : 'oldest' })} title="Reverse the order">
-      Created {isOldestFirst ? '↑' : '↓'}
+    <a
+      href={runsLink({ ...filter, sort: undefined, order: isOldestFirst || filter.sort ? undefined : 'oldest' })}
+      title="Sort by creation"
+    >
+      Created {!filter.sort && (isOldestFirst ? '↑' : '↓')}
     </a>
   );
   const ids = new Set((allMatching ? page.runs : runs).map((run) => run.id));
@@ -98,7 +105,10 @@ function SelectableRuns({ page, filter, counted }: { page: RunPage; filter: Filt
         runs={page.runs}
         selection={selection}
         createdHeader={sortLink}
-        isComplete={!page.next && !route.value.query.has('after')}
+        sorting={[
+          parseSort(filter.sort),
+          (sort) => navigate(runsLink({ ...filter, sort: formatSort(sort), order: undefined })),
+        ]}
       />
     </>
   );
@@ -115,14 +125,19 @@ export function RunsPage() {
   const after = query.get('after') ?? '';
   const list = useQuery(
     `${query}`,
-    async (abort) => {
+    async (abort): Promise<SortedPage & { backlogStart?: number }> => {
       checkQuery(query);
-      return listRuns(filterToParameters(filter), PAGE_SIZE, abort, after);
+      const parameters = filterToParameters(filter);
+      if (filter.sort) return listSortedRuns(parameters, filter.sort, PAGE_SIZE, abort, after);
+      const backlogStart = after ? undefined : await findBacklogStart(parameters, abort);
+      if (backlogStart) parameters.set('created_to', `${backlogStart + 1}`);
+      return { ...(await listRuns(parameters, PAGE_SIZE, abort, after)), backlogStart };
     },
-    after ? REFRESH.onAction : REFRESH.often,
+    after ? REFRESH.onAction : filter.sort ? REFRESH.seldom : REFRESH.often,
   );
-  const counts = useQuery(runsLink({ ...filter, status: undefined, order: undefined }), async (abort) =>
-    countRuns(filterToParameters(filter), abort),
+  const counts = useQuery(
+    runsLink({ ...filter, status: undefined, order: undefined, sort: undefined }),
+    async (abort) => countRuns(filterToParameters(filter), abort),
   );
   // Filters come from links, so offer a command only for a filter that the server has accepted.
   const flags = list.data && filterToFlags(filter);
@@ -140,6 +155,8 @@ export function RunsPage() {
           Include child runs
         </label>
       )}
+      <CreatedMenu filter={filter} />
+      <OrderMenu filter={filter} />
       <a class="button" href={link('flows')}>
         Flows
       </a>
@@ -153,6 +170,23 @@ export function RunsPage() {
         <Loaded query={list}>
           {(page) => (
             <>
+              {page.backlogStart && (
+                <Note>
+                  The newest runs are all queued, so this list starts at the oldest queued run (
+                  {formatTime(page.backlogStart, 'dayAndSecond')}).{' '}
+                  <a href={runsLink({ ...filter, order: 'newest' })}>Search the newer runs too</a>
+                </Note>
+              )}
+              {page.sortedOnly ? (
+                <Note>
+                  Only the newest {count(page.sortedOnly)} matching runs are sorted. Add a filter to sort others.
+                </Note>
+              ) : null}
+              {filter.q && counts.data?.more?.length ? (
+                <Note>
+                  Too many runs match these words, so only the newest are listed. Add words to find older runs.
+                </Note>
+              ) : null}
               {page.runs.length ? (
                 <SelectableRuns key={`${query}`} page={page} filter={filter} counted={counts.data} />
               ) : (

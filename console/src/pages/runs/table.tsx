@@ -4,7 +4,6 @@ import { useState } from 'preact/hooks';
 import { useQuery } from '../../api/live';
 import { countRuns, listRuns } from '../../api/runs';
 import type { Run } from '../../api/types';
-import { serverNow } from '../../lib/clock';
 import { errorLine, firstLine, runName, taskName } from '../../lib/format';
 import { runLink, runsLink } from '../../lib/route';
 import { isFinished, STATUSES, summarizeCounts, urgency } from '../../lib/status';
@@ -12,8 +11,9 @@ import { Icon } from '../../ui/icon';
 import { Loaded } from '../../ui/layout';
 import { RunId } from '../../ui/run-id';
 import { StatusBadge, StatusIcon } from '../../ui/status';
-import { Table, type Column } from '../../ui/table';
+import { Table, type Column, type SortState } from '../../ui/table';
 import { Elapsed, RelativeTime, Time } from '../../ui/time';
+import { RUN_SORTS } from './sort';
 
 const CHILDREN_SHOWN = 5;
 
@@ -137,12 +137,10 @@ interface RunTableProps {
   runs: Run[];
   selection?: Selection;
   createdHeader?: ComponentChildren;
-  /** Whether `runs` has all matching runs. */
-  isComplete?: boolean;
+  sorting?: SortState;
 }
 
 export function RunTable(props: RunTableProps) {
-  const now = serverNow();
   const { runs, selection } = props;
   const [unfolded, setUnfolded] = useState<string[]>([]);
   const toggle = (id: string) =>
@@ -172,21 +170,10 @@ export function RunTable(props: RunTableProps) {
   );
   const columns: (Column<Run> | false)[] = [
     selection ? selectColumn(runs, selection) : false,
+    { ...RUN_SORTS.key, cell: nameCell, class: 'title' },
+    { ...RUN_SORTS.status, cell: (run) => <StatusBadge status={run.status} />, class: 'status' },
     {
-      name: 'Key or ID',
-      cell: nameCell,
-      sortBy: (run) => run.key ?? run.tags?.['flow.step'] ?? run.id,
-      class: 'title',
-    },
-    {
-      name: 'Status',
-      cell: (run) => <StatusBadge status={run.status} />,
-      sortBy: (run) => run.status,
-      class: 'status',
-    },
-    {
-      name: 'Task',
-      sortBy: (run) => run.task ?? '',
+      ...RUN_SORTS.task,
       cell: (run) => <div class="truncate name">{run.tags?.['flow.step'] ? 'Flow step' : run.task}</div>,
     },
     {
@@ -199,9 +186,8 @@ export function RunTable(props: RunTableProps) {
       class: 'fill',
     },
     {
-      name: 'Total time',
+      ...RUN_SORTS.time,
       hint: 'From the first start to the finish, including waits. Open a run to see its running time.',
-      sortBy: (run) => (run.started_at ? (run.finished_at ?? now) - run.started_at : -1),
       cell: (run) => <Elapsed from={run.started_at} to={run.finished_at} />,
       class: 'number optional',
     },
@@ -222,7 +208,7 @@ export function RunTable(props: RunTableProps) {
       columns={columns}
       rowKey={(run) => run.id}
       after={childRow}
-      isPartial={!props.isComplete}
+      sorting={props.sorting}
     />
   );
 }

@@ -81,13 +81,13 @@ const COLUMNS: Column<Row>[] = [
   {
     name: 'p50',
     sortBy: ({ totals }) => totals?.duration?.p50_ms ?? -1,
-    cell: ({ totals }) => percentile(totals?.duration, 'p50_ms'),
+    cell: ({ totals }) => (totals?.duration?.count ? percentile(totals.duration, 'p50_ms') : <None />),
     class: 'number',
   },
   {
     name: 'p95',
     sortBy: ({ totals }) => totals?.duration?.p95_ms ?? -1,
-    cell: ({ totals }) => percentile(totals?.duration, 'p95_ms'),
+    cell: ({ totals }) => (totals?.duration?.count ? percentile(totals.duration, 'p95_ms') : <None />),
     class: 'number',
   },
   {
