@@ -15,7 +15,8 @@ static struct execution position_in(const struct execution *group, const struct 
                             .id = at->id};
 }
 
-static const struct execution before_all = {.created_at = -1}, after_all = {.created_at = INT64_MAX};
+static const struct execution before_all = {.created_at = -1},
+                              after_all = {.created_at = INT64_MAX};
 
 enum ff_rc ready_groups_find(struct tx *tx, enum index_id index, struct ready_groups *out) {
   struct execution from = {0};

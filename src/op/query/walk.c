@@ -499,9 +499,10 @@ static enum ff_rc list_open(struct walk *w, const struct execution *start, bool 
     if (i && lists[i].index == lists[i - 1].index && lists[i].phase == lists[i - 1].phase &&
         has_state(w->prep, lists[i - 1].state))
       continue;
-    enum ff_rc rc = lists[i].phase == FF_lifecycle_phase_runnable && w->prep->walks_ready
-                        ? add_ready(w, lists[i].index, start, after, all)
-                        : list_range(w, lists[i].index, lists[i].phase, start, after, UINT32_MAX, all);
+    enum ff_rc rc =
+        lists[i].phase == FF_lifecycle_phase_runnable && w->prep->walks_ready
+            ? add_ready(w, lists[i].index, start, after, all)
+            : list_range(w, lists[i].index, lists[i].phase, start, after, UINT32_MAX, all);
     if (rc != FF_OK && worst != FF_MISS) worst = rc;
   }
   sort_rows(w->prep, &w->listed);
