@@ -155,6 +155,14 @@ static void stage(struct tx *tx, struct slot *s, enum staged_how how, void *stag
   s->staged = staged;
 }
 
+const void *tx_next_staged(const struct tx *tx, enum record_kind kind, uint32_t *position) {
+  while (*position < tx->staged.count) {
+    const struct slot *s = tx->staged.items[(*position)++];
+    if (s->kind == kind && s->staged) return s->staged;
+  }
+  return NULL;
+}
+
 void *tx_edit(struct tx *tx, enum record_kind kind, const void *read) {
   struct slot *s = overlay_slot(tx->overlay, kind, read);
   INVARIANT(s->loaded && s->how != STAGED_DELETE);

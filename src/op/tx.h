@@ -144,6 +144,9 @@ uint32_t tx_company(const struct tx *);
 /* Asks for `more` beyond what is loaded: an operation about to hand up FF_MISS knows it will pass over
  * many. */
 void tx_scan_want(struct tx_scan *, uint32_t more);
+/* Scans omit the records that this operation has inserted or edited. This returns the next such record of a kind, or
+ * NULL after the last one. Start with *position = 0. */
+const void *tx_next_staged(const struct tx *, enum record_kind, uint32_t *position);
 
 /* ---- declaring: what can be read off the arguments, loaded before the first run ---- */
 struct declare;

@@ -77,27 +77,49 @@ enum ff_rc limit_closes(struct tx *tx, struct ff_str name, int64_t free_at) {
   return FF_OK;
 }
 
+/* Opens a queue if the limit has capacity for it. Otherwise the limit keeps `closes` set. */
+static enum ff_rc open_if_free(struct tx *tx, struct named_limit *l, const struct queue *q,
+                               bool *full) {
+  struct limit_want want = queue_wants(q);
+  int64_t free_at;
+  enum ff_rc rc = limit_ask(tx, l->name, &want, &free_at);
+  *full = rc != FF_OK || free_at;
+  if (!*full) return queue_open(tx, q);
+  l->closes = 1;
+  if (free_at && free_at != INT64_MAX) limit_due_by(l, free_at);
+  return rc;
+}
+
+/* The index scan omits a closed queue that this operation has edited, for example because another limit has just
+ * reopened a queue inside it. */
+static enum ff_rc open_staged(struct tx *tx, struct named_limit *l) {
+  enum ff_rc worst = FF_OK;
+  uint32_t position = 0;
+  bool full;
+  for (const struct queue *q; (q = tx_next_staged(tx, RECORD_KIND_queue, &position));)
+    if (text_equal(q->closed_by, l->name)) tx_note(open_if_free(tx, l, q, &full), &worst);
+  return worst;
+}
+
 /* Queues come in the order of their demands: behind the first without room none has any. Those that were closed first
  * are opened first, so that all have their turn when there are more than one commit opens. What opening them reads is
  * asked for at once. */
 enum ff_rc limit_opens(struct tx *tx, struct named_limit *l) {
   struct queue from = {.closed_by = l->name};
   struct tx_scan scan;
-  enum ff_rc worst = FF_OK;
+  l->closes = 0;
+  enum ff_rc worst = open_staged(tx, l);
   TRY(tx_scan_open(tx, INDEX_queue_closed, &from, true, 4, &scan));
   for (uint32_t opened = 0; opened < QUEUES_OPENED_MAX; opened++) {
     const void *record = NULL;
-    int64_t free_at;
+    bool full;
     TRY(tx_scan_next(&scan, &record));
     const struct queue *q = record;
-    l->closes = q && text_equal(q->closed_by, l->name);
-    if (!l->closes) return worst;
-    struct limit_want want = queue_wants(q);
-    TRY(limit_ask(tx, l->name, &want, &free_at));
-    if (free_at && free_at != INT64_MAX) limit_due_by(l, free_at);
-    if (free_at) return worst;
-    tx_note(queue_open(tx, q), &worst);
+    if (!q || !text_equal(q->closed_by, l->name)) return worst;
+    tx_note(open_if_free(tx, l, q, &full), &worst);
+    if (full) return worst;
   }
+  l->closes = 1;
   limit_due_by(l, tx_now(tx));
   return worst;
 }
