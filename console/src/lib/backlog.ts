@@ -8,7 +8,8 @@ export function withFullBacklog(overview: Overview): Overview {
   for (const { queue, counts } of backlog.queues ?? []) {
     const waiting = lanes.find(({ lane }) => lane === queue)?.waiting ?? 0;
     // That count also includes paused and throttled runs, and in `default` the runs of other queues.
-    if (!counts.queued || waiting <= counts.queued || counts.paused || counts.throttled || queue === 'default') continue;
+    if (!counts.queued || waiting <= counts.queued || counts.paused || counts.throttled || queue === 'default')
+      continue;
     const own = backlog.tasks?.find((entry) => entry.task === queue && entry.counts.queued === counts.queued);
     if (own) own.counts.queued = waiting;
     counts.queued = waiting;
