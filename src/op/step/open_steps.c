@@ -79,10 +79,20 @@ enum ff_rc steps_start_tracking(struct tx *tx, struct execution *x, struct step_
   return worst;
 }
 
+/* The index scan omits a step whose timer has fired in this operation. */
+static void add_staged_open(struct tx *tx, const struct execution *x, struct step_list *open) {
+  uint32_t position = 0;
+  for (const struct step *s;
+       open->count < x->open_steps && (s = tx_next_staged(tx, RECORD_KIND_step, &position));)
+    if (s->partition == x->partition && uuid_equal(s->execution_id, x->id) && counts_as_open(s))
+      open->items[open->count++] = s;
+}
+
 enum ff_rc steps_stop_tracking(struct tx *tx, struct execution *x, bool completed) {
   struct step_list open;
   if (!x->steps_tracked) return FF_OK;
   TRY(steps_load_open(tx, x, false, &open));
+  add_staged_open(tx, x, &open);
   for (uint32_t i = 0; i < open.count; i++) {
     struct step *s = tx_edit_step(tx, open.items[i]);
     if (completed) step_end(tx, x, s, FF_step_state_withdrawn);
