@@ -348,6 +348,10 @@ if(TARGET ff)
     endforeach()
     ff_test(released/${release}_programs released 300 ${CMAKE_CURRENT_SOURCE_DIR}/released/programs.sh ${release})
   endforeach()
+  foreach(store sqlite postgres valkey) # of format 6, only unfinished runs are recorded
+    ff_test(released/df7ed0ca_python_in_flight_${store} released 600
+      ${CMAKE_CURRENT_SOURCE_DIR}/released/check_python.py df7ed0ca in_flight_${store})
+  endforeach()
   ff_test(released/random_programs_find_bugs released 1200
     python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/released/random_programs_find_bugs.py)
   add_dependencies(tests flowfabric)

@@ -97,7 +97,7 @@ static unsigned index_since(const struct index_info *info) {
 
 /* What programs of all formats have in common. When this fails, a field, a kind or an index came, went or changed
  * without a format of its own: records.def says what to do. What older programs cannot live with changes the number. */
-#define COMMON UINT64_C(0xe216066d542570d3)
+#define COMMON UINT64_C(0xfe23ec3aa5ae62d3)
 
 static void changes_have_a_format(void **state) {
   (void)state;
