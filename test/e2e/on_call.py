@@ -15,7 +15,7 @@ import tty
 import unicodedata
 
 from http_api import ALL_SCOPES, Server, run_cases, serving, wait_for
-from operating import AT_ONCE, SLOW, apply, error, fail, failed_family, get, give_up, save
+from operating import AT_ONCE, SLOW, apply, error, fail, failed_family, get, give_up, save, suspend_for_approval
 from worker_protocol import Worker
 
 
@@ -258,6 +258,36 @@ def history(server: Server) -> None:
     assert [server.ff("list", "--newer", age).returncode for age in ("1w", "1h30", "1h 30m", "")] == [0, 2, 2, 2]
 
 
+def answers(server: Server) -> None:
+    """The history and the list of answers read an answer as the task does."""
+    worker = Worker(server)
+    meanings = {"ok": "Approved", " Y\n": "Approved", '"APPROVED"': "Approved", "true": "Approved"}
+    meanings |= {"false": "Rejected", "yes please": "Rejected", "approveds": "Rejected", '""': "Rejected"}
+    lease = worker.start(key="wording")
+    for number, text in enumerate(meanings):
+        apply(worker, lease, {"type": "wait", "name": f"ask{number}", "signal": f"ask{number}", "question": "OK?"})
+        on_pipe(server, "send", "wording", f"ask{number}", text, "--by", f"user{number}")
+    senders = [f"user{number}" for number in range(8)]
+    shown = {row[2]: row[1] for row in rows(on_terminal(server, "events", "wording"))}
+    listed = {entry.get("by"): entry["answer"] for entry in get(server, "approvals", state="answered")["approvals"]}
+    assert [shown[by] for by in senders] == [listed[by].capitalize() for by in senders] == list(meanings.values())
+
+
+def flow_history(server: Server) -> None:
+    suspend_for_approval(server)
+    on_pipe(server, "approve", "deploy", "--by", "bo", "--reject", "--comment", "not today")
+    assert ["Rejected", "bo", "not today"] in [row[1:] for row in rows(on_terminal(server, "events", "deploy"))]
+
+
+def workers(server: Server) -> None:
+    worker = Worker(server)
+    worker.post("register", **worker.registration, host="web-1", pid=4711, slots=12)
+    headings, *listed = rows(on_terminal(server, "workers", columns=80))
+    assert headings[:4] == ["WORKER", "SLOTS", "TASKS", "LAST SEEN"]
+    assert ["web-1:4711", "12", worker.name] in [row[:3] for row in listed]
+    assert rows(on_pipe(server, "workers"))[0][:2] == ["INSTANCE", "WORKER"]
+
+
 def queue_of_the_task(server: Server) -> None:
     """A run that was submitted without a queue, and that its paused task holds back."""
     worker = Worker(server)
@@ -290,4 +320,4 @@ def limits(server: Server) -> None:
 if __name__ == "__main__":
     with serving() as started:
         cases = [tables, ids, retry, backoff_and_logs, signals, named_approval, history, queue_of_the_task, limits]
-        run_cases(started, [*cases, failed_child, hints])
+        run_cases(started, [*cases, failed_child, hints, answers, flow_history, workers])

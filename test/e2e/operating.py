@@ -326,7 +326,8 @@ def overflowing_statistics(server: Server) -> None:
     assert (len(started), started["many-1999"], started["(other)"]) == (2001, 1, 2)
 
 
-def flow_approvals(server: Server) -> None:
+def suspend_for_approval(server: Server) -> str:
+    """Creates the run `deploy` as a flow file creates an approval step, and returns its ID."""
     tags, condition = {"flow.step": "release"}, {"Single": {"waitpoint_key": "approval", "matcher": "Wildcard"}}
     run_id = server.submit("ff-flow", queue="flows", key="deploy", text="Release it?", tags=tags)
     claim = {"lane_id": "flows", "worker_id": "w", "worker_instance_id": "w", "lease_ttl_ms": HOUR_MS}
@@ -334,6 +335,11 @@ def flow_approvals(server: Server) -> None:
     waitpoint = {"waitpoint_id": "00000000-0000-7000-8000-0000000000b1", "waitpoint_key": "approval"}
     wait = {"waitpoints": [waitpoint], "resume_condition": condition, "reason_code": "WaitingForApproval"}
     server.operation("suspend", handle=handle, suspension_id="00000000-0000-7000-8000-0000000000a1", **wait)
+    return run_id
+
+
+def flow_approvals(server: Server) -> None:
+    run_id = suspend_for_approval(server)
     expected = {"run": run_id, "name": "release", "question": "Release it?"}
     assert expected.items() <= get(server, "approvals")["approvals"][-1].items()
     assert server.request("POST", "/v1/runs/deploy/approve", {"comment": "x" * 1025}).problem[::2] == (400, "comment")

@@ -4,6 +4,7 @@
 #include "cli/args.h"
 #include "cli/operation.h"
 #include "cli/output/out.h"
+#include "cli/output/style.h"
 
 #include <inttypes.h>
 #include <stddef.h>
@@ -61,6 +62,15 @@ static const char *number_or_null(uint32_t number, char out[16]) {
   return number ? out : NULL;
 }
 
+/* A terminal drops columns from the right, so people get the most useful ones first. */
+static void add_row(struct cli_table *table, const char *const *cells, const char *name) {
+  enum { INSTANCE, WORKER, SPACE, QUEUES, CAPABILITIES, SEEN, HOST, PID, SDK, SLOTS, TASKS };
+  const char *shown[] = {name,         cells[SLOTS],        cells[TASKS],
+                         cells[SEEN],  cells[QUEUES],       cells[INSTANCE],
+                         cells[SPACE], cells[CAPABILITIES], cells[SDK]};
+  cli_table_add(table, cli_for_people() ? shown : cells);
+}
+
 static void add(struct listing *listing, const struct ff_worker *w,
                 const struct ff_worker_detail *detail) {
   char host[272], pid[16], sdk[272], slots[16], tasks[512];
@@ -80,7 +90,9 @@ static void add(struct listing *listing, const struct ff_worker *w,
                          cli_line(detail->sdk, sdk, sizeof(sdk)),
                          number_or_null(detail->slots, slots),
                          words_line(detail->tasks, tasks, sizeof(tasks))};
-  cli_table_add(&listing->table, cells);
+  char name[300];
+  snprintf(name, sizeof(name), "%s:%s", host, pid);
+  add_row(&listing->table, cells, *host && detail->pid ? name : instance);
 }
 
 static int list_pages(struct listing *listing, struct ff_str namespace_) {
@@ -112,8 +124,12 @@ static int list_workers(struct cli *cli, const char *namespace_) {
   static const char *const headings[] = {
       "INSTANCE", "WORKER", "NAMESPACE", "QUEUES", "CAPABILITIES", "LAST SEEN",
       "HOST",     "PID",    "SDK",       "SLOTS",  "TASKS"};
+  static const char *const shown[] = {"WORKER",    "SLOTS",        "TASKS",
+                                      "LAST SEEN", "QUEUES",       "INSTANCE",
+                                      "NAMESPACE", "CAPABILITIES", "SDK"};
   struct listing listing = {.cli = cli};
-  if (cli->format == CLI_TABLE) cli_table_init(&listing.table, headings, CLI_COUNT(headings));
+  if (cli_for_people()) cli_table_init(&listing.table, shown, CLI_COUNT(shown));
+  else if (cli->format == CLI_TABLE) cli_table_init(&listing.table, headings, CLI_COUNT(headings));
   else cli_list_begin(&listing.list, cli);
   int code = list_pages(&listing, ff_text(namespace_));
   return cli_end_rows(cli, code, &listing.table, &listing.list, "registered workers");

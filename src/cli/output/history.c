@@ -4,6 +4,7 @@
 #include "history.h"
 
 #include "cli/args.h"
+#include "cli/control/question.h"
 #include "out.h"
 #include "run_details.h"
 #include "style.h"
@@ -25,6 +26,8 @@ struct history {
   size_t count;
   const struct ff_execution *run;
   char worker[TEXT_BYTES]; /* of the last start */
+  struct ff_list_approvals_result answers;
+  bool has_read_answers;
 };
 
 static struct entry *add(struct history *h, int64_t at, const char *what) {
@@ -90,7 +93,27 @@ static void describe_priority(struct ff_str details, struct entry *entry) {
     snprintf(entry->detail, sizeof entry->detail, "from %s to %s", before, after);
 }
 
-static void add_event(struct history *h, const struct ff_event *e) {
+/* An event doesn't name its signal, so the answer to a flow's approval is looked up among the latest answers. */
+static void describe_answer(struct cli *cli, struct history *h, const struct ff_event *e,
+                            struct entry *entry) {
+  struct ff_list_approvals_args args = FF_ARGS(list_approvals);
+  args.state = ff_text("answered");
+  args.limit = PAGE;
+  if (!h->has_read_answers && ff_list_approvals(cli->engine, &args, &h->answers, NULL) != FF_OK)
+    h->answers.approvals.count = 0;
+  h->has_read_answers = true;
+  for (size_t i = 0; i < h->answers.approvals.count; i++) {
+    const struct ff_approval *a = &h->answers.approvals.items[i];
+    if (a->answered_at != e->at || !text_equal(a->by, e->source_identity) ||
+        strcmp(a->execution_id.text, h->run->execution_id.text) != 0)
+      continue;
+    bool yes = text_equal_c(a->answer, "approved");
+    snprintf(entry->what, sizeof entry->what, "%s", yes ? "Approved" : "Rejected");
+    cli_first_line(a->comment, entry->detail, sizeof entry->detail);
+  }
+}
+
+static void add_event(struct cli *cli, struct history *h, const struct ff_event *e) {
   const char *label = label_of(e);
   char key[150], value[200];
   if (!label) return;
@@ -104,6 +127,8 @@ static void add_event(struct history *h, const struct ff_event *e) {
     snprintf(entry->detail, sizeof entry->detail, "attempt %" PRIu32, e->attempt_index + 1);
   } else if (e->operator_event == FF_operator_event_priority_changed) {
     describe_priority(e->details, entry);
+  } else if (e->signal_delivery && e->signal_delivery != FF_signal_delivery_deduped) {
+    describe_answer(cli, h, e, entry);
   } else if (e->tag_key.ptr) {
     snprintf(entry->detail, sizeof entry->detail, "%s=%s", cli_line(e->tag_key, key, sizeof key),
              cli_line(e->tag_value, value, sizeof value));
@@ -124,7 +149,7 @@ static enum ff_rc add_events(struct cli *cli, struct history *h, struct ff_error
     enum ff_rc rc = ff_list_events(cli->engine, &args, &page, error);
     if (rc != FF_OK) return rc;
     for (size_t i = 0; i < page.events.count; i++) {
-      add_event(h, &page.events.items[i]);
+      add_event(cli, h, &page.events.items[i]);
       args.after = page.events.items[i].event_id;
     }
     more = page.more && page.events.count;
@@ -136,9 +161,7 @@ static enum ff_rc add_events(struct cli *cli, struct history *h, struct ff_error
 
 static void add_wait(struct history *h, const struct ff_step *s, struct ff_str comment) {
   bool is_approval = s->question.len > 0, timed_out = s->state == FF_step_state_timed_out;
-  struct ff_str result = {s->result.ptr, s->result.len};
-  bool yes = text_equal(result, ff_text("yes")) || text_equal(result, ff_text("\"yes\"")) ||
-             text_equal(result, ff_text("true"));
+  bool yes = cli_is_yes(text_of(s->result.ptr, s->result.len));
   struct entry *entry;
   if (is_approval) {
     entry = add(h, s->began_at, "Approval requested");
@@ -253,6 +276,7 @@ int cli_show_history(struct cli *cli, const char *id) {
   }
   if (code == CLI_OK) print_history(&h);
   free(h.entries);
+  ff_clear(&h.answers);
   ff_clear(&run);
   return code;
 }

@@ -3,12 +3,11 @@
  * ended: these do not return before the wait is over, in a later pass.
  */
 #include "cli/args.h"
+#include "cli/control/question.h"
 #include "cli/task/client.h"
 
-#include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 
 enum { KEY, CLEANUP, TEXT };
 #define WAIT_ROWS                                                      \
@@ -27,19 +26,6 @@ struct line {
   char **words; /* NULL: there is nothing more to do */
 };
 
-/* Refusals have too many forms for a list. The words are those of Python's task.approval, also as a JSON string. */
-static bool is_yes(const struct task_message *answer) {
-  static const char *const words[] = {"yes", "y", "ok", "true", "approve", "approved"};
-  const char *at = answer->bytes;
-  size_t len = answer->size;
-  while (len && isspace((unsigned char)at[len - 1])) len--;
-  while (len && isspace((unsigned char)*at)) at++, len--;
-  if (len >= 2 && at[0] == '"' && at[len - 1] == '"') at++, len -= 2;
-  for (size_t i = 0; i < CLI_COUNT(words); i++)
-    if (len == strlen(words[i]) && strncasecmp(at, words[i], len) == 0) return true;
-  return false;
-}
-
 /* Prints what came, byte for byte. */
 static int wait_in_task(const struct cli *cli, const struct line *line,
                         struct task_message *question) {
@@ -51,7 +37,8 @@ static int wait_in_task(const struct cli *cli, const struct line *line,
     if (strcmp(task_message_text(&answer, "state"), "refused") == 0)
       code = task_client_refused(line->words[0], &answer);
     else code = (int)task_message_number(&answer, "exit");
-    if (code == CLI_OK && cli->verb == &cli_verb_ask && !line->text && !is_yes(&answer)) code = 1;
+    bool is_yes = cli_is_yes(text_of(answer.bytes, answer.size));
+    if (code == CLI_OK && cli->verb == &cli_verb_ask && !line->text && !is_yes) code = 1;
     if (answer.size) fwrite(answer.bytes, 1, answer.size, stdout);
   }
   task_client_close(&client);
