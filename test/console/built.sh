@@ -1,5 +1,5 @@
 #!/bin/sh
-# The source passes the linters and the type checker, and the files that ff-server embeds are current and small.
+# The source passes the linters, the type checker and filter.mjs, and the embedded files are current and small.
 set -eu
 here=$SOURCE_DIR/test/console
 sh "$here/install.sh" "$CONSOLE_BUILD"
@@ -7,6 +7,7 @@ cd "$CONSOLE_BUILD"
 rm -rf src dist
 cp -r "$SOURCE_DIR"/console/src "$SOURCE_DIR"/console/index.html "$SOURCE_DIR"/console/*config* .
 npm run --silent lint
+node "$here/filter.mjs"
 npm run --silent build >build.log 2>&1 || { cat build.log; exit 1; }
 diff -rq "$SOURCE_DIR/console/dist" dist || { echo "console/dist is not what console/src gives: npm run build, in console/"; exit 1; }
 size=$(cat dist/index.html dist/console/* | gzip -9c | wc -c)

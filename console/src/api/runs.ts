@@ -1,7 +1,7 @@
 // Reading and changing runs, and the tasks and queues that they belong to.
 import type { Status } from '../lib/status';
 import { call, get, post, type ApiError } from './http';
-import type { Counts, Execution, RetryPlan, Run, Task } from './types';
+import type { Answered, Counts, Execution, RetryPlan, Run, Task } from './types';
 
 export interface RunPage {
   runs: Run[];
@@ -47,6 +47,10 @@ export function countRuns(parameters: Parameters, abort: AbortSignal) {
 /** The low-level view of a run. Returns undefined if the run doesn't exist. */
 export const describeRun = async (execution_id: string, abort: AbortSignal) =>
   (await call<{ execution: Execution } | null>('describe_execution', { execution_id }, abort))?.execution;
+
+/** The latest answers to the approvals of all runs. */
+export const listAnswers = (limit: number, abort: AbortSignal) =>
+  get<{ approvals: Answered[] }>(`v1/approvals?state=answered&limit=${limit}`, abort);
 
 export const previewRetry = (id: string, options: RetryOptions, abort: AbortSignal) =>
   post<RetryPlan>(`${runPath(id)}/retry`, { ...options, dry_run: true }, abort);

@@ -54,7 +54,7 @@ export interface Step {
   kind: 'step' | 'sleep' | 'signal' | 'child';
   status: string;
   seq?: number;
-  /** Listed only for approvals, as "yes" or "no". */
+  /** Listed only for approvals. */
   result?: unknown;
   attempts?: number;
   error?: Failure;
@@ -67,6 +67,19 @@ export interface Step {
   started_at?: number;
   finished_at?: number;
   due_at?: number;
+}
+
+export interface Answered {
+  run: string;
+  task?: string;
+  run_key?: string;
+  name: string;
+  key?: string;
+  question?: string;
+  answer: 'approved' | 'rejected' | 'timed_out';
+  by?: string;
+  comment?: string;
+  answered_at: number;
 }
 
 export interface RetryPlan {

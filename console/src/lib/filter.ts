@@ -78,18 +78,22 @@ const AGE_UNITS: Record<string, number> = { s: 1000, m: 60_000, h: HOUR, d: DAY 
 function timeRange(name: string, text: string): { from?: number; to?: number } {
   const [, amount, unit] = AGE.exec(text) ?? [];
   if (amount) return { from: Math.max(1, serverNow() - Number(amount) * AGE_UNITS[unit]) };
+  const invalid = (advice: string) => new Error(`Invalid value “${text}” for ${name}. Enter ${advice}.`);
+  const malformed = invalid('a duration, such as 20m or 7d, or dates, such as 2030-01-01..2030-01-31');
   const parse = (end: string, isLast: boolean) => {
     if (!end) return undefined;
-    const isDate = end.length === 10;
-    const time = new Date(/^\d{4}-\d\d-\d\d(T|$)/.test(end) ? end + (isDate ? 'T00:00' : '') : NaN);
-    if (isDate && isLast) time.setDate(time.getDate() + 1);
-    if (time.getTime() > 0) return time.getTime();
-    throw new Error(
-      `Invalid value “${text}” for ${name}. Enter a duration, such as 20m or 7d, or dates, such as 2030-01-01..2030-01-31.`,
-    );
+    const [, date, day] = /^(\d{4}-\d\d-(\d\d))(?:T|$)/.exec(end) ?? [];
+    const time = new Date(end === date ? `${end}T00:00` : end);
+    if (end === date && isLast) time.setDate(time.getDate() + 1);
+    // Browsers read February 31 as a day in March.
+    if (time.getTime() > 0 && new Date(date).getUTCDate() === Number(day)) return time.getTime();
+    throw malformed;
   };
-  const [first, last = first] = text.split('..', 2);
-  return { from: parse(first, false), to: parse(last, true) };
+  const [first, last = first, extra] = text.split('..');
+  if (extra !== undefined || (!first && !last)) throw malformed;
+  const [from, to] = [parse(first, false), parse(last, true)];
+  if (from && to && from >= to) throw invalid('an end that is after the start, as in 2030-01-01..2030-01-31');
+  return { from, to };
 }
 
 export const formatTimeRange = (from: number, to: number) =>

@@ -1,8 +1,8 @@
 // Pending approvals, oldest first, and the latest answers.
 import { call, decodeBase64, get } from '../api/http';
 import { overview, useQuery } from '../api/live';
-import { describeRun, listRuns, runPath } from '../api/runs';
-import type { Run, RunName } from '../api/types';
+import { describeRun, listAnswers, listRuns, runPath } from '../api/runs';
+import type { Answered, Run, RunName } from '../api/types';
 import { atLeast, plainId, runName, taskName } from '../lib/format';
 import { runLink, runsLink } from '../lib/route';
 import { Card, Empty, Loaded, Note, Page } from '../ui/layout';
@@ -14,19 +14,6 @@ import { ApprovalButtons, FLOW_QUESTION, type Approval } from './approve';
 const MAX_PENDING = 100;
 const MAX_ANSWERED = 25;
 const MAX_QUESTION_LENGTH = 1024;
-
-interface Answered {
-  run: string;
-  task?: string;
-  run_key?: string;
-  name: string;
-  key?: string;
-  question?: string;
-  answer: 'approved' | 'rejected' | 'timed_out';
-  by?: string;
-  comment?: string;
-  answered_at: number;
-}
 
 /** The question of a flow's step is its input. */
 export async function loadFlowApproval(run: RunName, abort: AbortSignal): Promise<Approval[]> {
@@ -129,9 +116,7 @@ const ANSWERED_COLUMNS: Column<Answered>[] = [
 
 export function ApprovalsPage() {
   const pending = useQuery('pending', loadPending);
-  const answered = useQuery('answered', (abort) =>
-    get<{ approvals: Answered[] }>(`v1/approvals?state=answered&limit=${MAX_ANSWERED}`, abort),
-  );
+  const answered = useQuery('answered', (abort) => listAnswers(MAX_ANSWERED, abort));
   const { approvals_count = 0, more_approvals } = overview.value?.attention ?? {};
   return (
     <Page title="Approvals" command={['list', '--status', 'awaiting_approval']}>

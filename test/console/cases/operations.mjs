@@ -41,6 +41,18 @@ test('an approval that needs two people counts each name once', async ({ ui, ser
   await approveAs(ui, 'Bob');
   await until('the run resumes', async () => (await server.status('book')) === 'queued');
   await ui.shows('Proofread', ui.row('Bob', ui.card('Recently answered')).filter({ hasText: 'book' }));
+  await ui.visit('runs/book');
+  await ui.shows(/^Approved by Ann$/, ui.card('History'));
+  await ui.shows('Approved by Bob · Proofread', ui.card('History'));
+});
+
+test('the history reads an answer as the task does', async ({ ui, server }) => {
+  const { id } = await server.work('wording', {}, ask('Now?', { key: 'a' }), ask('Later?', { key: 'b' }));
+  await server.request(`runs/${id}/signals/ship?by=Ann`, 'false');
+  await server.request(`runs/${id}/signals/ship?by=Bob`, '"OK"');
+  await ui.open(`runs/${id}`);
+  await ui.shows('Rejected by Ann', ui.card('History'));
+  await ui.shows('Approved by Bob', ui.card('History'));
 });
 
 test('all pending approvals are counted and listed', async ({ ui, server }) => {

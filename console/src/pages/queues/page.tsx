@@ -112,7 +112,12 @@ function queueColumns(): Column<Queue>[] {
       class: 'status',
     },
     ...COUNTED.map(countColumn),
-    { name: 'Attempts, 1 h', cell: attempts, class: 'number optional' },
+    {
+      name: 'Recent attempts',
+      hint: 'Attempts of runs that finished through this server in the last hour, or since it started.',
+      cell: attempts,
+      class: 'number optional',
+    },
     { name: 'Longest wait', cell: longestWait, class: 'number' },
     { name: 'Actions', cell: (queue) => <QueueButtons {...queue} />, class: 'actions' },
   ];

@@ -1,5 +1,7 @@
 // Who did what to a run, and when.
-import type { RunEvent } from '../../api/types';
+import { REFRESH, useQuery } from '../../api/live';
+import { listAnswers } from '../../api/runs';
+import type { Answered, RunEvent } from '../../api/types';
 import { count, firstLine, runName, workerName } from '../../lib/format';
 import { statusLabel } from '../../lib/status';
 import { Card, Note } from '../../ui/layout';
@@ -36,8 +38,27 @@ const LABELS: Record<string, string> = {
 /** A reason that is one identifier only repeats the event. */
 const isCode = (reason: string) => /^[a-z_]+$/.test(reason);
 
-function describeEvent(event: RunEvent): Entry {
+const MAX_ANSWERS = 1000;
+/** The answers that the SDKs treat as an approval. */
+const YES = ['yes', 'y', 'ok', 'true', 'approve', 'approved'];
+const isYes = (answer: unknown) => YES.includes(String(answer).trim().toLowerCase());
+const isAcceptedSignal = (event: RunEvent) => ['satisfied', 'buffered'].includes(event.signal_delivery);
+
+/** An event doesn't name its signal, so the answer to a flow's approval is looked up among the latest answers. */
+function useAnswers({ run, events }: RunData): Answered[] {
+  const signals = events.filter(isAcceptedSignal).length;
+  const load = async (abort: AbortSignal) => (signals ? (await listAnswers(MAX_ANSWERS, abort)).approvals : []);
+  const { data = [] } = useQuery(`${run.id} ${signals}`, load, REFRESH.onAction);
+  return data.filter((answer) => answer.run === run.id);
+}
+
+function describeEvent(event: RunEvent, answers: Answered[]): Entry {
   const { at, reason = '', lease_event, source_identity } = event;
+  const found = isAcceptedSignal(event) && answers.find((one) => one.answered_at === at && one.by === source_identity);
+  if (found) {
+    const detail = [found.by && `by ${found.by}`, found.comment].filter(Boolean).join(' · ');
+    return { at, text: statusLabel(found.answer), detail };
+  }
   const signal = event.signal_delivery === 'none' ? 'none' : `signal_${event.signal_delivery}`;
   const word =
     [event.operator_event, event.completion, signal, lease_event].find((w) => w && w !== 'none') ?? 'changed';
@@ -46,7 +67,7 @@ function describeEvent(event: RunEvent): Entry {
   return { at, text: (word === 'released' && RELEASES[reason]) || label, detail: details.filter(Boolean).join(' · ') };
 }
 
-function entriesOf({ run, events, steps, attempts }: RunData): Entry[] {
+function entriesOf({ run, events, steps, attempts }: RunData, answers: Answered[]): Entry[] {
   const parent = run.ancestors?.at(-1);
   const created = { at: run.created_at, text: 'Created', detail: parent && `by ${runName(parent)}` };
   let lastWorker: string | undefined;
@@ -58,11 +79,11 @@ function entriesOf({ run, events, steps, attempts }: RunData): Entry[] {
   };
   const fromEvents = events
     .filter((event) => event.lease_event !== 'renewed' && !event.tag_key)
-    .map((event) => (event.lease_event === 'acquired' ? describeStart(event) : describeEvent(event)));
+    .map((event) => (event.lease_event === 'acquired' ? describeStart(event) : describeEvent(event, answers)));
   const fromSteps = steps
     .filter((step) => step.kind === 'signal')
     .flatMap(({ question, signal, status, result, by, comment, started_at, finished_at }): Entry[] => {
-      const answer = !question ? `Signal ${signal} received` : result === 'no' ? 'Rejected' : 'Approved';
+      const answer = !question ? `Signal ${signal} received` : isYes(result) ? 'Approved' : 'Rejected';
       const detail = [by && `by ${by}`, comment].filter(Boolean).join(' · ');
       return [
         question ? { at: started_at!, text: 'Approval requested', detail: firstLine(question) } : [],
@@ -75,18 +96,21 @@ function entriesOf({ run, events, steps, attempts }: RunData): Entry[] {
   return [created, ...fromSteps, ...fromEvents].sort((a, b) => a.at - b.at);
 }
 
-export const History = ({ data }: { data: RunData }) => (
-  <Card title="History">
-    <ol class="history" tabIndex={0} aria-label="Events">
-      {entriesOf(data).map(({ at, text, detail }) => (
-        <li>
-          <time title={formatTime(at, 'full')}>{formatTime(at, 'dayAndSecond')}</time>
-          <span>
-            {text} <span class="muted">{detail}</span>
-          </span>
-        </li>
-      ))}
-    </ol>
-    {data.events.length >= MAX_EVENTS && <Note>Showing the first {count(MAX_EVENTS)} events.</Note>}
-  </Card>
-);
+export function History({ data }: { data: RunData }) {
+  const answers = useAnswers(data);
+  return (
+    <Card title="History">
+      <ol class="history" tabIndex={0} aria-label="Events">
+        {entriesOf(data, answers).map(({ at, text, detail }) => (
+          <li>
+            <time title={formatTime(at, 'full')}>{formatTime(at, 'dayAndSecond')}</time>
+            <span>
+              {text} <span class="muted">{detail}</span>
+            </span>
+          </li>
+        ))}
+      </ol>
+      {data.events.length >= MAX_EVENTS && <Note>Showing the first {count(MAX_EVENTS)} events.</Note>}
+    </Card>
+  );
+}
