@@ -2,7 +2,7 @@ import { Client, type ClientOptions } from "./client/client.js";
 import { BadValue } from "./client/errors.js";
 import { TaskHandle } from "./client/handle.js";
 import type { FailedAttempt } from "./client/hooks.js";
-import { checkOptions, type Duration, type Json, milliseconds, type Schema } from "./client/values.js";
+import { checkOptions, type Duration, encode, type Json, milliseconds, type Schema } from "./client/values.js";
 import { define, type Definition } from "./definition.js";
 import type { BatchOptions, LimitOptions, TaskOptions } from "./options.js";
 import { scopes } from "./runtime/invocation.js";
@@ -68,6 +68,7 @@ export class App extends Client {
   /** Defines a limit that tasks, runs and steps can name in `limits`. It takes effect when a worker starts. */
   limit(name: string, options: LimitOptions): void {
     checkOptions(options, ["running", "open", "per", "each"]);
+    encode(options, "options"); // rejects NaN, which would be sent as null and mean no limit
     const { running, open, per = {}, each } = options;
     const seconds = (size: string) => milliseconds(size as Duration, "per") / 1000;
     const windows = Object.entries(per).map(([size, most]) => `${seconds(size)}s=${most}`);

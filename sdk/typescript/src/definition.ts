@@ -1,5 +1,6 @@
 import { BadValue } from "./client/errors.js";
-import { checkCount, checkOptions, type Duration, milliseconds, optionalMs, type Schema } from "./client/values.js";
+import { checkCount, checkOptions, encode, milliseconds, optionalMs } from "./client/values.js";
+import type { Duration, Schema } from "./client/values.js";
 import type { Backoff, BatchOptions, RetryOptions, TaskOptions } from "./options.js";
 import { sha256 } from "./runtime/history.js";
 
@@ -21,6 +22,7 @@ export function define(name: string, options: AnyOptions, handler: Handler, isBa
   const { queue = name, limits, share, budget, schedule = [], input: schema } = options;
   const batch = { size: options.size, wait_ms: milliseconds(options.wait ?? "1s", "wait") };
   if (isBatch) checkCount(batch.size, "size", 1);
+  encode(budget, "budget"); // rejects NaN, which would be sent as null
   const fields = {
     ...{ name, queue, limits, share, budget },
     ...retryFields({ ...options, retries: options.retries ?? 0 }),
@@ -35,7 +37,10 @@ export function define(name: string, options: AnyOptions, handler: Handler, isBa
   return { name, queue, hash, options, schema, isBatch, fields: { ...fields, definition: hash }, handler };
 }
 
-export function retryFields({ retries, backoff }: RetryOptions): object {
+export function retryFields({ retries, backoff, noRetry = [] }: RetryOptions): object {
+  if (!Array.isArray(noRetry) || !noRetry.every((kind?: { prototype?: object }) => kind?.prototype)) {
+    throw new BadValue("noRetry", "expected an array of error classes", "use a value such as [TypeError]");
+  }
   if (retries !== undefined) checkCount(retries, "retries", 0);
   if (!backoff) return { retries };
   if (isList(backoff)) {

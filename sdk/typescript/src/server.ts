@@ -86,7 +86,8 @@ export class Server implements Transport {
       this.#membership?.destroy();
       this.#membership = child.stdin as Socket;
       discarded.register(this, this.#membership);
-      this.name = name;
+      // Workers with the same store name replace each other, but each TestApp has a store of its own.
+      this.name = this.#options.env.FF_TEST_CLOCK ? `the test store at ${socket ?? url}` : name;
       const address = socket ? { socketPath: socket, path: "" } : loopbackAddress(url, token);
       for (const listener of this.onJoin) listener(address);
       return address;

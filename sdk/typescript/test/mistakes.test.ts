@@ -55,6 +55,31 @@ test("an answer with another name is stored for later, and describe returns only
   for (const name of ["state", "kind", "childCount", "result"]) assert.ok(!(name in description), name);
 });
 
+test("a second TestApp with the same task leaves the first one running", async (context) => {
+  const apps = [new App("unused.db"), new App("unused.db")];
+  const handles = apps.map((each, index) => each.task("same", () => index));
+  for (const each of apps) {
+    const store = await TestApp.start(each);
+    context.after(() => store.close());
+  }
+  const runs = await Promise.all(handles.map((handle) => handle.submit()));
+  assert.deepEqual(await Promise.all(runs.map((run) => run.result({ timeout: "2m" }))), [0, 1]);
+});
+
+test("noRetry must be a list of classes", async () => {
+  for (const value of [TypeError, ["TypeError"], [undefined], [() => true]]) {
+    assert.throws(() => app.task("picky", { noRetry: value as never }, () => 1), { field: "noRetry" });
+  }
+  const picky = app.task("picky", (task) => task.step("call", () => assert.fail(), { noRetry: TypeError as never }));
+  await assert.rejects(picky.run(), { errorType: "BadValue", message: /^noRetry: / });
+});
+
+test("NaN in an option is rejected, because JSON would turn it into no value", async () => {
+  assert.throws(() => app.limit("llm", { running: NaN }), { field: "options.running" });
+  assert.throws(() => app.task("spend", { budget: { tokens: NaN } }, () => 1), { field: "budget.tokens" });
+  await assert.rejects(app.remote("any").submit(1, { priority: NaN }), { field: "priority" });
+});
+
 test("a heartbeat splits more than 10,000 leases over several requests", async (context) => {
   const sizes: number[] = [];
   const server = createServer((request, response) => {

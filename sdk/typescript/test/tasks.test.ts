@@ -262,6 +262,20 @@ test("unique runs, debounce and listing", async () => {
   assert.equal(await run.result(), 42);
 });
 
+test("replace, uniqueUntil and maxWait", async () => {
+  const old = await double.submit(1, { key: "replaced", delay: "1h" });
+  assert.equal(await double.run(2, { key: "replaced", onConflict: "replace" }), 4);
+  await assert.rejects(old.result(), { code: "run_cancelled" });
+  for (const n of [1, 2]) assert.equal(await double.run(n, { key: "released", uniqueUntil: "finished" }), n * 2);
+  const options = { key: "bounded", debounce: "30s", maxWait: "40s" } as const;
+  const run = await double.submit(1, options);
+  await clock.advance("20s");
+  await double.submit(3, options);
+  await clock.advance("20s");
+  assert.equal((await run.describe()).status, "completed");
+  assert.equal(await run.result(), 6);
+});
+
 test("submissions are batched, keep their order and fail on their own", async () => {
   const later = app.remote<number>("elsewhere");
   const runs = await later.submitMany(Array.from({ length: 1001 }, (_, input) => ({ input })));

@@ -13,6 +13,8 @@ export interface Request {
   stream?: boolean;
   /** Repeat the request for as long as it takes, as a worker must. */
   persist?: boolean;
+  /** The body has results that would be lost. Give up only if the body is invalid, and not after a proxy's 404. */
+  hasResults?: boolean;
 }
 
 export type Chunks = AsyncIterable<Uint8Array>;
@@ -32,6 +34,7 @@ type Submission = { body: string; resolve(id: string): void; reject(error: unkno
 export const PATIENCE_MS = 30_000;
 const FAILURES_BEFORE_WARNING = 8;
 const TEMPORARY_CODES = ["no_memory", "retry_exhausted", "store_busy", "transport"];
+const INVALID_BODY_STATUSES = [400, 413, 422];
 const ADVICE: Record<number, string> = {
   200: "check that the URL points to an ff-server",
   401: "pass a valid token option",
@@ -100,6 +103,7 @@ export class Connection {
 }
 
 function isTemporary(status: number, { code, error }: ErrorBody, request: Request): boolean {
+  if (request.hasResults) return !INVALID_BODY_STATUSES.includes(status);
   if (status < 500) return status === 408 || status === 429;
   return request.persist === true || status !== 500 || !code || !error || TEMPORARY_CODES.includes(code);
 }

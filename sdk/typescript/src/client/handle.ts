@@ -92,6 +92,7 @@ export class TaskHandle<in Input = unknown, out Result = unknown> {
 
   /** @internal The fields that a submission and a child run have in common. */
   fields({ queue, priority, tags, limits, extraLimits, share }: RunOptions) {
+    encode(priority, "priority"); // rejects NaN, which would be sent as null
     const origin = { definition: this.#definition.hash, trace: currentTraceparent() };
     return { task: this.name, queue, priority, tags, limits, extra_limits: extraLimits, share, ...origin };
   }
