@@ -39,3 +39,15 @@ def test_there_is_no_import_cycle() -> None:
 def test_importing_the_package_does_not_import_asyncio() -> None:
     program = "import sys, flowfabric; sys.exit('asyncio' in sys.modules)"
     subprocess.run([sys.executable, "-c", program], cwd=ROOT, check=True)
+
+
+def test_importing_the_package_does_not_look_for_the_libraries_of_integrations() -> None:
+    """An audit hook also sees the import of a library that is not installed."""
+    program = """
+import sys
+sys.addaudithook(lambda event, arguments: event == "import" and print(arguments[0].partition(".")[0]))
+from flowfabric import *
+"""
+    imported = set(subprocess.check_output([sys.executable, "-c", program], cwd=ROOT, text=True).split())
+    assert "flowfabric" in imported
+    assert not imported & {"django", "django_tasks", "pydantic_ai", "mcp", "agents", "langgraph"}
