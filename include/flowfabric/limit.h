@@ -30,6 +30,9 @@ extern "C" {
  * - `per`: up to 4 time windows, each with the maximum number of attempts that can start in it, such as `1m=500` or
  *  `1m=500,1d=100000`.
  *
+ * To change some bounds atomically, name the others in `keep_bounds` and leave their fields unset. The limit must be
+ * defined, either by its own name or by `name:*`, and at least one bound must remain.
+ *
  * Raising a limit takes effect immediately. Lowering a limit affects later claims and never interrupts a run.
  *
  * Outcomes: created, updated, already_satisfied.
@@ -41,6 +44,7 @@ struct ff_set_limit_args {
   struct ff_str limit;    /* `openai`, `tenant`, `tenant:acme` or `tenant:*` */
   uint32_t running, open; /* 0 = unlimited */
   struct ff_str per;
+  struct ff_strs keep_bounds FF_OMIT_EMPTY; /* any of `running`, `open` and `per` */
 };
 struct ff_set_limit_result {
   struct ff_memory *memory;

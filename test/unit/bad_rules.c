@@ -361,6 +361,7 @@ static const struct rule rules[] = {
     {"delete_limit.limit", ANY, 0, "openai", 0},
     {"set_limit.running", ANY, 0, NULL, 2},
     {"set_limit.open", ANY, 0, NULL, 0},
+    {"keep_bounds", ANY, 0, NULL, 0}, /* limit_update.ff */
     {"per", CHOICE, 0, "1m=5", 0},
     {"list_limits.cursor", TEXT, 256, NULL, 0},
     {"share", TEXT, 128, NULL, 0},

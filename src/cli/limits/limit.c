@@ -60,42 +60,62 @@ static void show_bounds(const char *name, const struct wishes *w) {
   cli_show(stdout, name, has_bounds(w) ? text + 1 : "no limit");
 }
 
-static int set_bounds(struct cli *cli, const char *word, const struct wishes *w) {
-  struct ff_set_limit_args call = FF_ARGS(set_limit);
-  char name[256];
-  call.limit = ff_text(name_of(word, w, name));
-  call.running = (uint32_t)w->running;
-  call.open = (uint32_t)w->open;
-  call.per = ff_text(w->per);
-  if (!w->running && !w->open && !w->per[0])
-    return cli_usage(cli, "limit set requires at least one of --running, --open and --per");
+static struct ff_set_limit_args set_args(const char *name, const struct wishes *w) {
+  return *FF_WITH(set_limit, .limit = ff_text(name), .running = (uint32_t)w->running,
+                  .open = (uint32_t)w->open, .per = ff_text(w->per));
+}
+
+static int set(const struct cli_request *r) {
+  const struct wishes *w = r->options;
   struct wishes old;
-  bool compares = cli_for_people() && read_bounds(cli, name, &old) == CLI_OK;
-  int code = cli_apply(cli, "set_limit", &call, name, reply);
+  char name[256];
+  struct ff_set_limit_args call = set_args(name_of(r->words[0], w, name), w);
+  if (!has_bounds(w))
+    return cli_usage(r->cli, "limit set requires at least one of --running, --open and --per");
+  bool compares = cli_for_people() && read_bounds(r->cli, name, &old) == CLI_OK;
+  int code = cli_apply(r->cli, "set_limit", &call, name, reply);
   if (code == CLI_OK && compares) show_bounds("before", &old), show_bounds("after", w);
   return code;
 }
 
-static int set(const struct cli_request *r) { return set_bounds(r->cli, r->words[0], r->options); }
-
+/* The engine merges the bounds. The reads here serve only the messages. */
 static int update(const struct cli_request *r) {
   struct cli *cli = r->cli;
   const struct wishes *w = r->options;
-  struct wishes merged;
+  struct wishes old, now;
+  struct ff_str kept[EACH];
   char name[256];
+  struct ff_set_limit_args call = set_args(name_of(r->words[0], w, name), w);
   if (!w->given)
     return cli_usage(cli, "limit update requires at least one of --running, --open and --per");
-  int code = read_bounds(cli, name_of(r->words[0], w, name), &merged);
+  int code = read_bounds(cli, name, &old);
   if (code != CLI_OK) return code;
-  if (!has_bounds(&merged))
+  if (!has_bounds(&old))
     return cli_error(CLI_MISSING, "limit %s is not defined; use `ff limit set`", name);
-  if (w->given & 1U << RUNNING) merged.running = w->running;
-  if (w->given & 1U << OPEN) merged.open = w->open;
-  if (w->given & 1U << PER) memcpy(merged.per, w->per, sizeof(merged.per));
-  if (!has_bounds(&merged))
-    return cli_usage(cli, "this would remove every bound; use `ff limit delete`");
+  const bool had[EACH] = {[RUNNING] = old.running, [OPEN] = old.open, [PER] = old.per[0]};
+  bool any_remains = has_bounds(w);
+  call.keep_bounds.items = kept;
+  for (int i = 0; i < EACH; i++) {
+    if (w->given & 1U << i) continue;
+    kept[call.keep_bounds.count++] = ff_text(options[i].name);
+    any_remains |= had[i];
+  }
+  if (!any_remains) return cli_usage(cli, "this would remove every bound; use `ff limit delete`");
+  struct ff_set_limit_result result;
+  struct ff_error error = {0};
+  if (ff_set_limit(cli->engine, &call, &result, &error) != FF_OK)
+    return strcmp(error.field, "body") == 0 /* an older server rejects keep_bounds as unknown */
+               ? cli_error(CLI_REFUSED, "the server is too old for `ff limit update`; "
+                                        "upgrade it, or use `ff limit set`")
+               : cli_fail_about(cli, name, &error);
   cli->wide = true; /* a pipe gets the comparison too */
-  return set_bounds(cli, name, &merged);
+  bool unchanged = result.outcome == reply.if_outcome;
+  cli_print_outcome(cli, "set_limit", &result, name,
+                    unchanged ? reply.then : ff_word(FF_WORD_outcome, result.outcome));
+  ff_clear(&result);
+  if (cli_for_people() && read_bounds(cli, name, &now) == CLI_OK)
+    show_bounds("before", &old), show_bounds("after", &now);
+  return CLI_OK;
 }
 
 static int delete(const struct cli_request *r) {
@@ -226,8 +246,7 @@ const struct cli_verb cli_verb_limit = {
         "`limit set` replaces the whole definition, so any option that you leave out is\n"
         "removed. `limit update` changes only the options that you give, and the value\n"
         "`none` removes one. Setting or updating NAME:KEY overrides NAME:* for that key\n"
-        "until you delete it. `limit update` reads the limit and then writes it, so don't\n"
-        "run two updates of one limit at the same time.\n"
+        "until you delete it.\n"
         "\n"
         "`limit share` sets the weight of a share, from 1 to 1000. See\n"
         "doc/guides/concurrency.md.",

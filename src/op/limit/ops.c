@@ -32,7 +32,25 @@ static struct ff_str of_each(struct ff_str name) {
 
 struct set_prep {
   struct ff_str per;
+  bool keeps_running, keeps_open, keeps_per;
 };
+
+static enum ff_rc parse_kept_bounds(const struct ff_set_limit_args *a, struct set_prep *p,
+                                    struct ff_error *e) {
+  for (size_t i = 0; i < a->keep_bounds.count; i++) {
+    struct ff_str name = a->keep_bounds.items[i];
+    TRY(text_check(name, "keep_bounds", NAME_MAX_BYTES, e));
+    if (text_equal_c(name, "running") && !a->running) p->keeps_running = true;
+    else if (text_equal_c(name, "open") && !a->open) p->keeps_open = true;
+    else if (text_equal_c(name, "per") && !p->per.len) p->keeps_per = true;
+    else
+      return error_field(e, FF_CODE_invalid_input, "keep_bounds",
+                         "must name running, open or per, and only a bound that the call does "
+                         "not set; got \"" TEXT_FMT "\"",
+                         TEXT_ARG(name));
+  }
+  return FF_OK;
+}
 
 static enum ff_rc set_prepare(const struct op_config *config, const void *args, void *prep,
                               struct arena *arena, struct ff_error *e) {
@@ -41,7 +59,8 @@ static enum ff_rc set_prepare(const struct op_config *config, const void *args, 
   (void)config;
   TRY(limit_name_check(a->limit, "limit", true, e));
   TRY(windows_parse(a->per, "per", arena, &p->per, e));
-  if (a->running || a->open || p->per.len) return FF_OK;
+  TRY(parse_kept_bounds(a, p, e));
+  if (a->running || a->open || p->per.len || a->keep_bounds.count) return FF_OK;
   return error_field(e, FF_CODE_invalid_input, "running",
                      "set at least one of running, open and per; to remove a limit, use "
                      "delete_limit");
@@ -69,14 +88,29 @@ static enum ff_rc reconsider(struct tx *tx, struct named_limit *l) {
   return FF_OK;
 }
 
+static enum ff_rc copy_kept_bounds(struct tx *tx, struct ff_set_limit_args *a, struct set_prep *p,
+                                   struct ff_error *e) {
+  const struct named_limit *own = NULL, *current = NULL;
+  TRY(limit_find(tx, a->limit, &own, &current));
+  if (!current)
+    return error_field(e, FF_CODE_invalid_input, "keep_bounds",
+                       "the limit is not defined, so it has no bounds to keep");
+  if (p->keeps_running && current->max_running > 0) a->running = (uint32_t)current->max_running;
+  if (p->keeps_open && current->max_open > 0) a->open = (uint32_t)current->max_open;
+  if (p->keeps_per) p->per = current->per;
+  if (a->running || a->open || p->per.len) return FF_OK;
+  return error_field(e, FF_CODE_invalid_input, "keep_bounds",
+                     "no bound would remain; to remove a limit, use delete_limit");
+}
+
 static enum ff_rc set_run(struct tx *tx, const void *args, const void *prep, void *result,
                           struct ff_error *e) {
-  const struct ff_set_limit_args *a = args;
-  const struct set_prep *p = prep;
+  struct ff_set_limit_args merged = *(const struct ff_set_limit_args *)args, *a = &merged;
+  struct set_prep merged_prep = *(const struct set_prep *)prep, *p = &merged_prep;
   struct ff_set_limit_result *r = result;
   struct named_limit key = limit_key(a->limit);
   const struct named_limit *read = NULL;
-  (void)e;
+  if (a->keep_bounds.count) TRY(copy_kept_bounds(tx, a, p, e));
   TRY(tx_get_named_limit(tx, &key, &read));
   r->outcome = FF_outcome_already_satisfied;
   if (read && limit_is_defined_as(read, a, p)) return FF_OK;
