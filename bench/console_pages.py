@@ -7,6 +7,7 @@ It fills an empty store through the worker protocol. Of the runs, 2% fail, 1% ea
 the newest stay queued as the backlog, and the rest complete. One parent has 1,000 children. The default store is a
 temporary SQLite file. A store that an earlier call has filled is used as it is. Like the console, a list continues past
 empty pages. The `cpu` column is the server's mean CPU time for a request, which depends less on other load.
+Statistics cover only the time that filling took. A full period has 60 (1h), 24 (24h) or 28 (7d) rows for each task.
 The output ends with the table for doc/internals/benchmarks.md.
 """
 
@@ -107,7 +108,7 @@ def requests(client: Client) -> dict[str, list[Request]]:
     lists = ["lanes", "limits", "workers", "schedules", "flows", "budgets", "quota_policies"]
     paths = {
         "Overview": [OVERVIEW],
-        "Statistics and tasks": ["stats?period=1h", "stats?period=7d", "tasks"],
+        "Statistics and tasks": ["stats?period=1h", "stats?period=24h", "stats?period=7d", "tasks"],
         "Runs, filtered": [f"runs?{one}" for one in [*filters, incident, "order=oldest"]],
         "Runs by status": [f"runs?parent=none&status={status}" for status in statuses],
         "Completed runs behind the backlog": [f"runs?{one}&status=completed" for one in filters[:2]],
