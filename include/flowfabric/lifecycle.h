@@ -549,6 +549,7 @@ struct ff_change_priority_args {
   struct ff_str execution_id;
   int32_t new_priority;  /* clamped to 0..9000 */
   struct ff_str lane_id; /* empty = look up */
+  struct ff_str source_identity; /* the name to record in the event, up to 512 bytes; not verified */
 };
 struct ff_change_priority_result {
   struct ff_memory *memory;
@@ -571,6 +572,7 @@ struct ff_replay_execution_args {
   bool fresh; /* clears all of them: another generation, with other effect keys */
   bool keep;  /* clears none: a failed one fails again, at once */
   struct ff_str request_id; /* up to 128 bytes; repeating the run's latest replay with it changes nothing */
+  struct ff_str source_identity; /* the name to record in the event, up to 512 bytes; not verified */
 };
 struct ff_replay_execution_result {
   struct ff_memory *memory;

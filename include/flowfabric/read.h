@@ -377,7 +377,7 @@ struct ff_event {
   uint8_t signal_delivery;                        /* enum ff_signal_delivery, none = no signal part */
   uint8_t observed_effect FF_ENUM(signal_effect); /* what exactly the signal did */
   struct ff_id signal_id, waitpoint_id;
-  struct ff_str source_identity; /* of the signal; absent when empty */
+  struct ff_str source_identity; /* of the signal, retry or priority change; absent when empty */
 };
 struct ff_events {
   const struct ff_event *items;

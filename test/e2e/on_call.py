@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import concurrent.futures
 import contextlib
 import fcntl
 import json
@@ -174,6 +175,22 @@ def hints(server: Server) -> None:
         assert (rejected.returncode, hint in rejected.stderr) == (2, True), rejected.stderr
 
 
+def rerun(server: Server) -> None:
+    worker, warning = Worker(server), "The current result of the run is deleted."
+    apply(worker, worker.start(key="again"), save("charge"), {"type": "finish", "value": 1})
+    assert on_pipe(server, "retry", "again", "--dry-run").splitlines()[1] == warning
+    assert get(server, "runs/again")["result"] == 1
+    on_terminal(server, "retry", "again", USER="ann")
+    assert "result" not in get(server, "runs/again")
+    apply(worker, worker.claim()["lease"], {"type": "finish"})
+    assert server.request("POST", "/v1/runs/again/retry", {"by": "x" * 513}).problem == (400, "invalid_input", "by")
+    server.ok("POST", "/v1/runs/again/retry", {"by": "bo"})
+    apply(worker, worker.claim()["lease"], {"type": "finish"})
+    on_terminal(server, "retry", "again", USER="\udcff" * 600)  # an unusable name must not block the retry
+    names = [row[2] for row in rows(on_terminal(server, "events", "again")) if row[1] == "Retry or rerun"]
+    assert (names[:2], len(names)) == (["ann", "bo"], 3)
+
+
 def backoff_and_logs(server: Server) -> None:
     worker = Worker(server, retries=10, backoff=SLOW)
     logs = [{"type": "log", "text": text} for text in ("one\ntw", "o\nthree\n")]
@@ -233,7 +250,7 @@ def history(server: Server) -> None:
     apply(worker, worker.start(key="story"), {"type": "finish", "error": error("OSError")})
     apply(worker, worker.claim()["lease"], ask, {"type": "suspend"})
     on_pipe(server, "approve", "story", "--by", "ann", "--comment", "checked")
-    on_pipe(server, "priority", "story", "5")
+    on_terminal(server, "priority", "story", "5", USER="bo")
     apply(worker, worker.claim()["lease"], {"type": "finish", "error": error("KeyError")})
     headings, created, *entries = (row[1:] for row in rows(on_terminal(server, "events", "story")))
     assert (headings, created) == (["EVENT", "BY", "DETAIL"], ["Created", "-", "-"])
@@ -242,7 +259,7 @@ def history(server: Server) -> None:
         ["Approved", "ann", "checked"],
         ["Attempt failed", "-", "-"],
         ["Failed", "-", "KeyError: 'email'"],
-        ["Priority changed", "-", "from 0 to 5"],
+        ["Priority changed", "bo", "from 0 to 5"],
         ["Resumed", "-", "attempt 2"],
         ["Started", "-", "attempt 2"],
         ["Started", worker.name, "attempt 1"],
@@ -315,9 +332,15 @@ def limits(server: Server) -> None:
     assert rows(on_pipe(server, "limit", "update", "api:acme", "--per=none"))[2] == ["after", "--running 30"]
     assert server.ff("limit", "update", "api:acme", "--running=none").returncode == 2
     assert server.ff("limit", "update", "undefined", "--running=1").returncode == 3
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        for n in range(1, 6):
+            options = (f"--running={n}", f"--open={n}", f"--per=1m={n}")
+            list(pool.map(lambda option: on_pipe(server, "limit", "update", "api:acme", option), options))
+            [acme] = (one for one in server.operation("list_limits")["limits"] if one["limit"] == "api:acme")
+            assert (acme["max_running"], acme["max_open"], acme["per"]) == (n, n, f"1m={n}")
 
 
 if __name__ == "__main__":
     with serving() as started:
         cases = [tables, ids, retry, backoff_and_logs, signals, named_approval, history, queue_of_the_task, limits]
-        run_cases(started, [*cases, failed_child, hints, answers, flow_history, workers])
+        run_cases(started, [*cases, failed_child, hints, answers, flow_history, workers, rerun])

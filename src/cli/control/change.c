@@ -69,6 +69,7 @@ struct change {
   const char *reason;
   const char *waits_for; /* a word of FF_WORD_blocking_reason */
   const char *from_step, *from_key;
+  char by[256]; /* the user's name, for the run's history */
   bool ask, fresh, keep, now;
   bool previews; /* a dry run shows the plan of each retry */
   int32_t priority;
@@ -159,13 +160,11 @@ static enum ff_rc apply_retry_now(struct change *change, size_t index, struct ff
 }
 
 static enum ff_rc apply_replay(struct change *change, size_t index, struct ff_error *error) {
-  struct ff_replay_execution_args args = FF_ARGS(replay_execution);
+  struct ff_replay_execution_args args = *FF_WITH(
+      replay_execution, .execution_id = ff_text(change->ids[index]),
+      .from_step = ff_text(change->from_step), .from_key = ff_text(change->from_key),
+      .fresh = change->fresh, .keep = change->keep, .source_identity = ff_text(change->by));
   struct ff_replay_execution_result result;
-  args.execution_id = ff_text(change->ids[index]);
-  args.from_step = ff_text(change->from_step);
-  args.from_key = ff_text(change->from_key);
-  args.fresh = change->fresh;
-  args.keep = change->keep;
   bool covered;
   enum ff_rc rc = cli_family_covers(&change->family, change->cli->engine, change->ids[index],
                                     change->fresh, &covered, error);
@@ -180,11 +179,11 @@ static enum ff_rc apply_replay(struct change *change, size_t index, struct ff_er
 }
 
 static enum ff_rc apply_priority(struct change *change, size_t index, struct ff_error *error) {
-  struct ff_change_priority_args args = FF_ARGS(change_priority);
+  struct ff_change_priority_args args =
+      *FF_WITH(change_priority, .execution_id = ff_text(change->ids[index]),
+               .new_priority = change->priority, .source_identity = ff_text(change->by));
   struct ff_change_priority_result result;
   char now[32];
-  args.execution_id = ff_text(change->ids[index]);
-  args.new_priority = change->priority;
   enum ff_rc rc = ff_change_priority(change->cli->engine, &args, &result, error);
   if (rc != FF_OK) return rc;
   snprintf(now, sizeof(now), "priority %d", (int)change->priority);
@@ -554,6 +553,8 @@ static int take_now(struct change *change) {
 /* `states`: those a filter without --state means. */
 static int run_change(struct change *change, const char *states, int argc, char **argv) {
   struct cli_args args;
+  cli_line(ff_text(cli_own_name((char[32]){0})), change->by, sizeof change->by);
+  if (!text_is_utf8(ff_text(change->by))) change->by[0] = '\0';
   cli_args_init(&args, change->cli, argc, argv);
   change->selection = (struct cli_selection){.args = FF_ARGS(query_executions)};
   change->selection.args.public_state = ff_text(states);
@@ -629,6 +630,7 @@ const struct cli_verb cli_verb_retry = {
                 "ff retry --task sync_crm --error-type KeyError --ended 1h --yes",
     .notes = "By default, completed steps reuse their saved results, failed steps run again\n"
              "and failed children resume. The run gets its full number of retries again.\n"
+             "Rerunning a completed run deletes the run's result.\n"
              "\n"
              "Without --status, a filter matches failed, timed-out, cancelled and skipped\n"
              "runs, or with --now the runs that are retrying." BULK_NOTES,

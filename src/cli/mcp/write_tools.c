@@ -135,6 +135,7 @@ enum ff_rc mcp_retry_run(struct mcp_call *call) {
   struct ff_replay_execution_args *args = call->request.args;
   struct ff_replay_execution_result result;
   args->execution_id = call->run_id;
+  args->source_identity = SENDER;
   TRY(mcp_preview_retry(call));
   TRY(ff_replay_execution(call->engine, args, &result, &call->error));
   ff_clear(&result);

@@ -301,10 +301,19 @@ static void show_planned_run(const struct cli *cli, const struct ff_planned_run 
     printf("  repeat  %zu more\n", run->repeated - run->repeated_steps.count);
 }
 
-void cli_show_retry_plan(const struct cli *cli, const struct ff_preview_retry_result *plan) {
+static void warn_if_completed(struct cli *cli, const char *id) {
+  struct ff_describe_run_result run;
+  if (cli_describe_run(cli, id, false, &run, &(struct ff_error){0}) != FF_OK) return;
+  if (run.execution.public_state == FF_public_state_completed)
+    puts("The current result of the run is deleted.");
+  ff_clear(&run);
+}
+
+void cli_show_retry_plan(struct cli *cli, const struct ff_preview_retry_result *plan) {
   char text[300], step[1300], key[1300];
   printf("Keeps %" PRIu32 " result%s. Repeats %" PRIu32 " step%s.\n", plan->kept,
          plural(plan->kept), plan->repeated, plural(plan->repeated));
+  if (plan->runs.count) warn_if_completed(cli, plan->runs.items[0].execution_id.text);
   cli_quoted(cli_str(plan->from_step, text, sizeof text), step, sizeof step);
   cli_quoted(cli_str(plan->from_key, text, sizeof text), key, sizeof key);
   if (plan->from_step.len)

@@ -16,7 +16,7 @@ bool cli_show_failed_step(struct cli *, const char *id);
 bool cli_show_status(struct cli *, const char *id);
 const char *cli_attempt_status(const struct ff_attempt *);
 /* The plan of `ff retry --dry-run`. */
-void cli_show_retry_plan(const struct cli *, const struct ff_preview_retry_result *);
+void cli_show_retry_plan(struct cli *, const struct ff_preview_retry_result *);
 /* The `queues` table with the number of runs in each. False if the server cannot count them. */
 bool cli_show_queues(struct cli *, struct ff_lanes);
 

@@ -104,6 +104,7 @@ void declare_by_execution(struct declare *, enum record_kind kind,
   (&(struct type){.partition = (id).partition, .execution_id = (id).uuid})
 
 /* ---- events (event.c) ---- */
+enum { SOURCE_IDENTITY_MAX_BYTES = 512 }; /* as for a signal */
 /* A new event of this execution: at, ids, namespace and tags are set; the rest is for the caller.
  */
 struct event *execution_event(struct tx *, const struct execution *);

@@ -15,6 +15,7 @@ static enum ff_rc priority_prepare(const struct op_config *config, const void *a
   const struct ff_change_priority_args *a = args;
   (void)arena;
   TRY(exec_id_parse(a->execution_id, "execution_id", config->flow_partitions, prep, e));
+  TRY(text_check(a->source_identity, "source_identity", SOURCE_IDENTITY_MAX_BYTES, e));
   return text_nonempty(a->lane_id) ? lane_check(a->lane_id, "lane_id", e) : FF_OK;
 }
 
@@ -35,6 +36,7 @@ static enum ff_rc priority_run(struct tx *tx, const void *args, const void *prep
   execution_touch(tx, x);
   struct event *event = execution_event(tx, x);
   event->operator_event = FF_operator_event_priority_changed;
+  if (a->source_identity.len) event->source_identity = a->source_identity;
   event->details = arena_printf(tx_arena(tx), "{\"old_priority\":%d,\"new_priority\":%d}",
                                 read->priority, x->priority);
   r->outcome = FF_outcome_changed;

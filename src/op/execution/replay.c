@@ -18,6 +18,7 @@ static enum ff_rc replay_prepare(const struct op_config *config, const void *arg
   const struct ff_replay_execution_args *a = args;
   (void)arena;
   TRY(text_check(a->request_id, "request_id", REQUEST_ID_MAX_BYTES, e));
+  TRY(text_check(a->source_identity, "source_identity", SOURCE_IDENTITY_MAX_BYTES, e));
   return exec_id_parse(a->execution_id, "execution_id", config->flow_partitions, prep, e);
 }
 
@@ -87,10 +88,12 @@ static struct ff_str details(struct tx *tx, const struct execution *x,
 }
 
 /* One row for both parts: the lease history's and the operator's (L-15, L-158). */
-static void append_events(struct tx *tx, const struct execution *x, const struct member_replay *m) {
+static void append_events(struct tx *tx, const struct execution *x, const struct member_replay *m,
+                          struct ff_str by) {
   struct event *event = execution_lease_event(tx, x, FF_lease_event_replay_initiated,
                                               (struct ff_str){0}, FF_revoked_by_none);
   event->operator_event = FF_operator_event_replayed;
+  if (by.len) event->source_identity = by;
   event->details = details(tx, x, m);
 }
 
@@ -122,7 +125,7 @@ enum ff_rc execution_replay(struct tx *tx, const struct execution *read,
   forget_outcome(tx, x);
   x->replay_count++;
   move_back(tx, x, &member);
-  append_events(tx, x, &member);
+  append_events(tx, x, &member, args->source_identity);
   return FF_OK;
 }
 
