@@ -11,6 +11,7 @@ from .app import App
 from .call import Call
 from .context import StepInfo, current_step
 from .current import current_task
+from .duration import Duration, milliseconds
 from .errors import (
     AlreadyAnswered,
     BadValue,
@@ -55,6 +56,7 @@ __all__ = [
     "CancelRequested",
     "Child",
     "DuplicateRun",
+    "Duration",
     "FailedAttempt",
     "Failure",
     "FlowFabricError",
@@ -80,6 +82,7 @@ __all__ = [
     "annotate_failure",
     "current_step",
     "current_task",
+    "milliseconds",
 ]
 
 # These modules are slow to import, and many programs don't need them.

@@ -14,7 +14,16 @@ LONGEST_MS = 100 * 366 * UNITS_MS["d"]
 
 
 def milliseconds(value: Duration, field: str, *, may_be_negative: bool = False) -> int:
-    """With `may_be_negative`, a negative duration counts as 0."""
+    """Converts a `Duration` to milliseconds. Use this function to check the options of a library that wraps the SDK.
+
+    Args:
+        value: The duration.
+        field: The name of the option, for the error message.
+        may_be_negative: Whether a negative duration counts as 0 instead of being rejected.
+
+    Raises:
+        BadValue: The value is not a duration between 0 and 100 years.
+    """
     if isinstance(value, str):
         parts = PART.findall(value)
         if not parts or "".join(number + unit for number, unit in parts) != value:

@@ -21,8 +21,17 @@ from pydantic_ai.durable_exec import (
 )
 from pydantic_ai.exceptions import ModelRequestRejectedError
 
-from .. import AsyncTask, Backoff, BadValue, FlowFabricError, StepFailed, annotate_failure, current_step, current_task
-from ..duration import Duration
+from .. import (
+    AsyncTask,
+    Backoff,
+    BadValue,
+    Duration,
+    FlowFabricError,
+    StepFailed,
+    annotate_failure,
+    current_step,
+    current_task,
+)
 from .saved_errors import decode_error, encode_error
 from .step_keys import MAX_KEY_BYTES, MAX_NAME_BYTES, keys_of, shorten
 

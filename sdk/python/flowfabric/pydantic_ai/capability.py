@@ -32,8 +32,7 @@ from pydantic_ai.durable_exec import JSON_CODEC, BaseDurabilityCapability, Durab
 from pydantic_ai.models import Model, ModelRequestContext
 from pydantic_ai.tools import AgentDepsT
 
-from .. import current_task
-from ..duration import Duration, milliseconds
+from .. import Duration, current_task, milliseconds
 from .backend import StepBackend, StepOptions, async_task, check_options, is_in_step, is_in_task, step_tokens
 from .step_keys import MAX_NAME_BYTES, calling_tool, keys_of, shorten
 
