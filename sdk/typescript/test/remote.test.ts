@@ -70,3 +70,12 @@ test("a worker behind an https proxy loses no result to the proxy's own errors",
   );
   await until(() => heartbeats > 0);
 });
+
+test("a binary result from another kind of worker is an error, not undefined", async (context) => {
+  context.after(() => app.close()); // before the folder is removed
+  const store = join(temporaryFolder(context), "app.db");
+  const app = new App(store);
+  const run = await app.remote("thumbnail").submit(null);
+  start(context, process.env.FF ?? "ff", ["work", "thumbnail", "--url", `sqlite:${store}`, "--", "printf", "\\377"]);
+  await assert.rejects(run.result(), { code: "bad_value", field: "result" });
+});

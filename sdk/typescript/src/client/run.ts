@@ -33,6 +33,7 @@ export class Run<Result = unknown> {
         const waitMs = Math.max(0, Math.min(isFirst ? FIRST_POLL_MS : POLL_MS, deadline - Date.now()));
         const path = await this.#path("", { input: "false", wait: `${waitMs}ms` });
         const run = await this.#connection.call<RunDescription & { result: Result }>({ path, waitMs, ...options });
+        if ("result_base64" in run) throw new BadValue("result", "is binary", "read it from GET /v1/runs/{run}");
         if (run.status === "completed") return run.result;
         const ending = (ENDINGS as Record<string, string>)[run.status];
         const error = (run.status === "failed" && run.error) || { message: run.reason ?? run.status };
