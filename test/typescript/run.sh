@@ -1,6 +1,6 @@
 #!/bin/sh
 # Tests the TypeScript SDK in a copy that all parts share. FF and FFSERVER name the programs.
-# usage: run.sh FOLDER lint|tests|scenarios|programs|package|docs|release [ARGS]
+# usage: run.sh FOLDER lint|tests|loopback|scenarios|programs|package|docs|release [ARGS]
 set -eu
 SOURCE_DIR=$(cd "$(dirname "$0")/../.." && pwd)
 source=$SOURCE_DIR/sdk/typescript conformance=$SOURCE_DIR/sdk/conformance part=$2
@@ -32,7 +32,8 @@ case $part in
     node_modules/.bin/prettier --check .
     node scripts/reference.js | diff "$SOURCE_DIR/doc/reference/typescript.md" - ||
       { echo "The API reference is out of date. Run 'npm run reference' in sdk/typescript."; exit 1; } ;;
-  tests) exec node --test --test-reporter=spec out/test/*.test.js ;;
+  tests) find out/test -name '*.test.js' ! -name loopback.test.js -exec node --test --test-reporter=spec {} + ;;
+  loopback) exec node --test --test-reporter=spec out/test/loopback.test.js ;; # release builds lack the portable back end
   scenarios) exec python3 "$conformance/run.py" "$@" node out/test/drivers/scenarios.js -- python3 "$conformance/driver.py" ;;
   programs)
     exec python3 "$conformance/random_programs.py" "$@" node out/test/drivers/programs.js \
