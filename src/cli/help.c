@@ -91,10 +91,14 @@ void cli_print_overview(FILE *out) {
   fputs("ff: durable background jobs and workflows from the command line\n\n"
         "Usage: ff COMMAND [ARGUMENTS] [OPTIONS]\n\n"
         "Examples:\n"
+#ifdef _WIN32
+        "  ff submit greet -p Ada          submit a run of the task greet\n"
+#else
         "  echo 'echo hello' > jobs.txt\n"
         "  ff run jobs.txt                 run each line; rerun to resume after a crash\n"
         "  ff submit greet -p Ada          submit a run of the task greet\n"
         "  ff work greet -- tr a-z A-Z     start a worker for that task\n"
+#endif
         "  ff list                         list runs and their statuses\n"
         "  ff dev                          start a local server with a demo\n",
         out);

@@ -80,6 +80,8 @@ until_true 300 grep -q 'http://127.0.0.1' dev.out || fail "ff dev did not start:
 url=$(grep -o 'http://127.0.0.1:[0-9]*' dev.out | head -n 1)
 demo_completed() { "$FF" --url "$url" list | grep -q completed; }
 until_true 300 demo_completed || fail "the demo did not run: $(cat dev.out)"
+has dev.out 'cd /d "Z:'
+has dev.out '-d "{\"task\": \"greet\", '
 kill -INT "$dev"
 wait "$dev"
 equal $? 0 'the exit code of ff dev'
@@ -92,6 +94,10 @@ for command in 'run jobs.txt' 'work greet -- true' 'step one -- true' 'flow run 
   windows 2 $command
   has err 'is not available on Windows'
 done
+windows 0 help
+hasnt out 'ff run jobs.txt'
+windows 5 --url sqlite:missing.db list
+hasnt err 'ff run'
 for url in postgres://127.0.0.1/app valkey://127.0.0.1; do
   timeout 300 wine "$programs/ff-server.exe" --listen 127.0.0.1:0 --store-url $url >out 2>err </dev/null
   equal $? 2 "the exit code for $url"

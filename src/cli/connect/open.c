@@ -7,6 +7,7 @@
  */
 #include "cli/args.h"
 #include "base/net/password.h"
+#include "base/os/os.h"
 #include "store.h"
 
 #include <errno.h>
@@ -177,10 +178,15 @@ static int no_file(struct cli *cli, const char *path, int why) {
   if (named || why != ENOENT)
     cli_error(CLI_UNREACHABLE, "transport: cannot open %s: %s", path, strerror(why));
   else cli_error(CLI_UNREACHABLE, "no store was found in this directory or at %s", path);
-  fprintf(stderr, "    hint: %s\n",
-          named ? "check --url, or create the file with `ff submit` or `ff run`"
-                : "`ff dev`, `ff submit` and `ff run` create a store; to open an existing one, "
-                  "pass --url sqlite:FILE or set FF_URL");
+  bool has_run = strcmp(OS_NAME, "Windows") != 0;
+  if (named)
+    fprintf(stderr, "    hint: check --url, or create the file with `ff submit`%s\n",
+            has_run ? " or `ff run`" : "");
+  else
+    fprintf(stderr,
+            "    hint: %s create a store; to open an existing one, pass --url sqlite:FILE or set "
+            "FF_URL\n",
+            has_run ? "`ff dev`, `ff submit` and `ff run`" : "`ff dev` and `ff submit`");
   return CLI_UNREACHABLE;
 }
 

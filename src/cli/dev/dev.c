@@ -29,14 +29,20 @@ static bool is_found(const struct cli *cli, const struct dev_options *options) {
 
 static void say_commands(const struct cli *cli, const struct dev_options *options, bool demo) {
   char folder[4096], quoted[4200], named[64] = "";
+  bool is_windows = strcmp(OS_NAME, "Windows") == 0; /* its Command Prompt has no single quotes */
   bool found = is_found(cli, options) && getcwd(folder, sizeof folder);
   puts("Try in another terminal:");
-  if (found) printf("  cd %s\n", cli_quoted(folder, quoted, sizeof quoted));
+  if (found && is_windows) printf("  cd /d \"%s\"\n", cli_clean(folder));
+  else if (found) printf("  cd %s\n", cli_quoted(folder, quoted, sizeof quoted));
   else snprintf(named, sizeof named, " --url %s", cli->url);
   printf("  ff%s submit greet -p Ada%s\n"
          "  ff%s top\n"
-         "  curl %s/v1/runs -d '{\"task\": \"greet\", \"input\": \"Lin\"%s}'\n",
-         named, demo ? " --wait" : "", named, cli->url, demo ? ", \"wait\": \"20s\"" : "");
+         "  curl %s/v1/runs -d %c",
+         named, demo ? " --wait" : "", named, cli->url, is_windows ? '"' : '\'');
+  const char *body = demo ? "{\"task\": \"greet\", \"input\": \"Lin\", \"wait\": \"20s\"}"
+                          : "{\"task\": \"greet\", \"input\": \"Lin\"}";
+  for (; *body; body++) printf("%s%c", is_windows && *body == '"' ? "\\" : "", *body);
+  puts(is_windows ? "\"" : "'");
 }
 
 static void say_hello(const struct cli *cli, const struct dev_options *options, bool demo) {

@@ -186,6 +186,8 @@ static struct join_failure database_failure(struct arena *arena, const char *nam
       return (struct join_failure){"transport",
                                    arena_printf(arena, "cannot reach %s (%s)", name, reason).ptr,
                                    "check that the database is running and reachable", true};
+  static const char not_ready[] = "backend not ready: unavailable: "; /* waiting would not help */
+  if (strncmp(reason, not_ready, strlen(not_ready)) == 0) reason += strlen(not_ready);
   return config_failure(arena_printf(arena, "cannot open %s: %s", name, reason), "");
 }
 
