@@ -193,6 +193,35 @@ def test_the_server_stops_when_its_python_process_is_killed() -> None:
     until(lambda: not server_pids())
 
 
+CRASHING_WORKER = """
+import os, flowfabric, flowfabric.runtime.leases
+flowfabric.runtime.leases.find_interpreter = lambda: None  # no renewal process reports the crash
+app = flowfabric.App("shop.db")
+
+@app.task()
+def order(task):
+    os.kill(os.getpid(), 9)
+
+with app.worker(lease="1h"):
+    order.options(key="order-1").run()
+"""
+
+
+def test_the_next_server_requeues_the_runs_of_a_dead_worker() -> None:
+    crashed = subprocess.run([sys.executable, "-c", CRASHING_WORKER], timeout=DEADLINE_S, check=False)
+    assert crashed.returncode == -signal.SIGKILL
+    until(lambda: not server_pids())
+    app = App("shop.db")
+
+    @app.task()
+    def order(task: Task) -> str:
+        return "shipped"
+
+    with app.worker():
+        assert order.options(key="order-1").submit().result(timeout=DEADLINE_S) == "shipped"
+    until(lambda: "has exited; requeued 1 of its runs" in Path("shop.db.log").read_text())
+
+
 def test_python_reports_the_errors_of_the_join() -> None:
     Path("shop.db").write_text("not a database" * 100)
     with pytest.raises(FlowFabricError, match="is not a SQLite database: use a different file name"):

@@ -65,6 +65,14 @@ with TestApp(app) as test:
     print(run.result(timeout=60))
 """
 
+LONG_LEASE = """
+import { App } from "flowfabric";
+const { worker } = App.prototype;
+App.prototype.worker = function () {
+  return worker.call(this, { lease: "1h" });
+};
+"""
+
 
 def run(folder: Path, *command: str | Path, succeeds: bool = True, **settings: str) -> str:
     ran = subprocess.run(
@@ -131,8 +139,10 @@ def python_readme(folder: Path) -> None:
 
 
 def python_kill(folder: Path) -> None:
+    """The store's only process dies. Its lease outlasts the check, so the next server has to notice the death."""
     program = Path(__file__).with_name("resume.py")
-    assert run(folder, PYTHON, program, folder / "données 订单.db", "crash", succeeds=False) == "charged\n"
+    assert run(folder, PYTHON, program, folder / "données 订单.db", "crash", "1h", succeeds=False) == "charged\n"
+    until(lambda: not (folder / "données 订单.db.sock").exists())
     assert run(folder, PYTHON, program, "données 订单.db", "finish") == "shipped\n"
 
 
@@ -164,7 +174,9 @@ def databases_are_rejected(folder: Path) -> None:
     if sys.platform == "linux":
         return
     code = "import flowfabric; list(flowfabric.App('postgres:///shop?host=/missing').runs())"
-    assert "Linux" in run(folder, PYTHON, "-c", code, succeeds=False).splitlines()[-1]
+    error = run(folder, PYTHON, "-c", code, succeeds=False).splitlines()[-1]
+    assert "Linux" in error, error
+    assert "not ready" not in error, error
 
 
 def typescript_readme(folder: Path) -> None:
@@ -172,8 +184,11 @@ def typescript_readme(folder: Path) -> None:
 
 
 def typescript_kill(folder: Path) -> None:
+    """As in python_kill, the lease outlasts the check."""
     program, kill = HOME / "node-tests/shop.js", (HOME / "node-tests/kill.js").as_uri()
-    assert run(folder, NODE, "--import", kill, program, succeeds=False) == CHARGED
+    (folder / "lease.js").write_text(LONG_LEASE)
+    assert run(folder, NODE, "--import", kill, "--import", "./lease.js", program, succeeds=False) == CHARGED
+    until(lambda: not (folder / "shop.db.sock").exists())
     assert run(folder, NODE, program) == SHIPPED
     assert run(folder, PYTHON, "-c", "import flowfabric; print(len(list(flowfabric.App('shop.db').runs())))") == "1\n"
 

@@ -1,4 +1,7 @@
-"""A run that crashes after its first step if the argument is `crash`, and otherwise runs to its end."""
+"""A run that crashes after its first step if the action is `crash`, and otherwise runs to its end.
+
+usage: resume.py STORE ACTION [LEASE]
+"""
 
 import os
 import sys
@@ -17,6 +20,6 @@ def order(task: Task, city: str) -> str:
     return city
 
 
-with app.worker(lease="6s"):
+with app.worker(lease=sys.argv[3] if len(sys.argv) > 3 else "6s"):
     assert order.options(key="order-1").submit("Zürich").result(timeout=300) == "Zürich"
 print("shipped")

@@ -171,7 +171,8 @@ class Worker:
     def _register(self, request: Callable[[str, dict[str, Any]], Any]) -> None:
         version = self._tasks.version
         slots = sum(one.capacity for one in {self._slots[task.is_async] for task in list(self._tasks.values())})
-        register(request, self._leases.worker_id, self._leases.lease_ms, slots, self._tasks, self._queues)
+        leases = self._leases
+        register(request, leases.worker_id, leases.lease_ms, slots, self._tasks, self._queues, self._asks_once.place)
         self._registered_version = version
 
     def _register_again(self) -> None:

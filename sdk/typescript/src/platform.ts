@@ -23,8 +23,9 @@ export function serverCommand(): [string, ...string[]] {
   return ["ff-server"];
 }
 
-/** Lets a server on the same machine notice that this process has died. Only Linux has these files. */
-export function processIdentity(): { machine?: string; process_start?: string } {
+/** Lets a server on the same machine notice that this process has died. */
+export function processIdentity(isEmbedded: boolean): { machine?: string; process_start?: string } {
+  if (process.platform !== "linux") return isEmbedded ? { machine: "embedded" } : {};
   try {
     const boot = readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
     const afterName = readFileSync("/proc/self/stat", "utf8").split(") ").at(-1);

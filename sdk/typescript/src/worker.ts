@@ -67,7 +67,8 @@ export function createWorker(connection: Connection, { app, tasks, limits }: Cat
   let leaveProcess: (() => void) | undefined;
 
   async function register(): Promise<void> {
-    const origin = { host: hostname(), pid: process.pid, sdk: `typescript/${VERSION}`, ...processIdentity() };
+    const identity = processIdentity(!server.url);
+    const origin = { host: hostname(), pid: process.pid, sdk: `typescript/${VERSION}`, ...identity };
     const defined = [...tasks.values()].map(({ fields }) => fields);
     const catalog = { app, tasks: defined, limits: [...limits.values()] };
     const fields = { protocol: 1, ...origin, ...catalog, slots, lease_ms: leaseMs, queues };

@@ -1,6 +1,7 @@
 /*
  * Notices when a worker process on this machine exits, so that its runs don't wait for their leases to expire.
  */
+#include "base/os/os.h"
 #include "base/process.h"
 #include "engine/impl.h"
 
@@ -24,8 +25,10 @@ static struct local_worker **find_link(struct engine *e, struct ff_str instance)
 }
 
 void local_workers_add(struct engine *e, struct ff_str machine, const struct ff_neighbor *worker) {
-  if (!worker->pid || worker->pid > INT32_MAX || !worker->process_start.len) return;
-  if (!process_is_local(machine)) return;
+  if (!worker->pid || worker->pid > INT32_MAX) return;
+  /* macOS and Windows have no /proc, so a worker reports that it uses the embedded server. */
+  bool is_embedded = os_is_portable() && text_equal_c(machine, "embedded");
+  if (!is_embedded && !(worker->process_start.len && process_is_local(machine))) return;
   pthread_mutex_lock(&e->lock);
   struct local_worker **link = find_link(e, worker->worker_instance_id);
   bool is_new = !*link;

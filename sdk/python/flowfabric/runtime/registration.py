@@ -7,6 +7,7 @@ import sys
 from collections.abc import Callable, Collection
 from pathlib import Path
 
+from ..place import Place, Url, uses_join
 from ..tasks import Tasks
 from ..version import VERSION
 from .history import Fields
@@ -62,7 +63,9 @@ def register(
     slots: int,
     tasks: Tasks,
     queues: Collection[str],
+    place: Place,
 ) -> None:
+    by_pid_only = uses_join() and not isinstance(place, Url)  # macOS and Windows have no /proc
     fields = {
         "protocol": PROTOCOL,
         "worker": worker_id,
@@ -71,8 +74,8 @@ def register(
         "sdk": f"python/{VERSION}",
         "slots": slots,
         "lease_ms": lease_ms,
-        "machine": machine(),
-        "process_start": process_start(os.getpid()),
+        "machine": "embedded" if by_pid_only else machine(),
+        "process_start": "" if by_pid_only else process_start(os.getpid()),
         "app": tasks.app_name,
         "queues": list(queues),
         "tasks": [task.definition.fields() for task in list(tasks.values())],
@@ -81,5 +84,7 @@ def register(
     response = request("register", {name: value for name, value in fields.items() if value})
     for warning in response.get("warnings", ()):
         log.warning("%s", warning)
+    if by_pid_only:  # the embedded server checks the neighbors, and is_dead works only on Linux
+        return
     for neighbor in filter(is_dead, response.get("neighbors", ())):
         request("leave", {"worker": neighbor["worker"], "crashed": True})

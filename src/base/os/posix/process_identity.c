@@ -60,5 +60,5 @@ bool process_has_exited(int pid, const char *start_time) {
   /* A process whose main thread has exited looks like a zombie, although other threads run. */
   bool is_zombie = (*fields == 'Z' || *fields == 'X') &&
                    (text_equal_c(threads, "1") || text_equal_c(threads, "0"));
-  return is_zombie || (start.len && !text_equal_c(start, start_time));
+  return is_zombie || (start.len && *start_time && !text_equal_c(start, start_time));
 }

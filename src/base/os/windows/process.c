@@ -127,15 +127,19 @@ int os_process_wait(int pid) {
 
 void os_detach(void) { SetConsoleCtrlHandler(NULL, TRUE); }
 
-/* The worker protocol identifies a process by /proc, so no worker counts as local. */
+/* Only Linux has boot IDs and PID namespaces. */
 bool process_is_local(struct ff_str machine) {
   (void)machine;
   return false;
 }
 
 bool process_has_exited(int pid, const char *start_time) {
-  (void)pid, (void)start_time;
-  return false;
+  (void)start_time;
+  HANDLE process = OpenProcess(SYNCHRONIZE, FALSE, (DWORD)pid);
+  if (!process) return GetLastError() == ERROR_INVALID_PARAMETER; /* no process has this ID */
+  bool has_exited = WaitForSingleObject(process, 0) == WAIT_OBJECT_0;
+  CloseHandle(process);
+  return has_exited;
 }
 
 /* Windows has no signals to block. */
