@@ -142,7 +142,7 @@ static void query_runs(struct connection *c) {
   const struct ff_query_executions_args *filter = c->run->request.args;
   struct ff_count_runs_args count = {.size = sizeof count, .filter = *filter};
   count.filter.limit = COUNTED_PER_STATUS;
-  if (c->run->request.route->name == RUN_count) call(c, ACTING, "count_runs", &count);
+  if (c->run->request.route->name == RUN_counts) call(c, ACTING, "count_runs", &count);
   else call(c, ACTING, "query_executions", filter);
 }
 
@@ -169,7 +169,7 @@ static void act(struct connection *c) {
   if (id) memcpy((char *)run->request.args + id->offset, &run->id, sizeof run->id);
   if (route->name == RUN_get) wait_and_describe(c);
   else if (route->name == RUN_approve) look(c, ASKING, 0);
-  else if (route->name == RUN_list || route->name == RUN_count) search(c);
+  else if (route->name == RUN_list || route->name == RUN_counts) search(c);
   else if (run->request.dry_run) preview_retry(c);
   else call(c, ACTING, route->op, run->request.args);
 }
@@ -333,7 +333,7 @@ static void acted(struct connection *c, const void *result) {
     case RUN_steps: run_write_steps(&run->body, result); break;
     case RUN_list: run_write_list(&run->body, result); break;
     case RUN_batch: run_write_batch(&run->body, &run->request, result); break;
-    case RUN_count: run_write_counts(&run->body, result, run->more_hits); break;
+    case RUN_counts: run_write_counts(&run->body, result, run->more_hits); break;
     case RUN_attempts: run_write_attempts(&run->body, result); break;
     case RUN_approvals: run_write_approvals(&run->body, result); break;
     default:

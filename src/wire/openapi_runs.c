@@ -88,7 +88,7 @@ static void put_response(const struct run_route *r, struct buffer *out) {
       [RUN_list] = {"A page of runs", "run_list"},
       [RUN_attempts] = {"The earlier attempts of the step", "run_step_attempts"},
       [RUN_retry] = {"The run, or with dry_run the plan", "run_or_plan"},
-      [RUN_count] = {"The number of runs with each status", "run_counts"},
+      [RUN_counts] = {"The number of runs with each status", "run_counts"},
       [RUN_approvals] = {"The approvals", "run_approvals"},
       [RUN_batch] = {"A run or an error for each submission", "run_batch"}};
   const char *const *response = special[r->name];
@@ -151,8 +151,7 @@ static void put_details(struct wanted *w, struct buffer *out) {
            ",\"created_at\":" COUNT ",\"started_at\":" COUNT ",\"finished_at\":" COUNT
            ",\"resumes_at\":" COUNT ",\"error\":" REF("run_error"));
   buffer_append_c(
-      out, ",\"cause\":" REF("run_error") ",\"step\":" OBJECT(
-          "\"name\":" TEXT ",\"key\":" TEXT ",\"attempts\":" COUNT ",\"max_attempts\":" COUNT)
+      out, ",\"cause\":" REF("run_error") ",\"step\":" REF("run_current_step")
       ",\"max_attempts\":" COUNT ",\"throttled_by\":" TEXT ",\"child_count\":" COUNT
       ",\"flow\":" TEXT ",\"priority\":" COUNT ",\"retained_until\":" COUNT ",\"share\":" TEXT
       ",\"worker\":" TEXT ",\"limits\":" LIST_OF(TEXT) ",\"ancestors\":" LIST_OF(OBJECT(
@@ -163,6 +162,8 @@ static void put_operating(struct buffer *out) {
   buffer_append_c(
       out, ",\"run_counts\":" OBJECT("\"counts\":{\"type\":\"object\",\"additionalProperties\":"
                                      COUNT "},\"more\":" LIST_OF(TEXT))
+      ",\"run_current_step\":" OBJECT(
+          "\"name\":" TEXT ",\"key\":" TEXT ",\"attempts\":" COUNT ",\"max_attempts\":" COUNT)
       ",\"run_planned_step\":" OBJECT(
           "\"name\":" TEXT ",\"key\":" TEXT ",\"status\":" TEXT ",\"count\":" COUNT)
       ",\"run_plan\":" OBJECT(

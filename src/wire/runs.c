@@ -43,7 +43,7 @@ bool runs_own(struct ff_str method, struct ff_str path, const struct run_route *
   *allow = *template = "";
   bool below = path.len >= len && memcmp(path.ptr, all, len) == 0 &&
                (path.len == len || path.ptr[len] == '/');
-  if (!below && !text_equal_c(path, run_routes[RUN_count].path) &&
+  if (!below && !text_equal_c(path, run_routes[RUN_counts].path) &&
       !text_equal_c(path, run_routes[RUN_approvals].path))
     return false;
   for (size_t i = 0; i < RUNS; i++) {

@@ -363,7 +363,7 @@ static bool take_query(const struct reading *r, struct ff_str query) {
     const struct run_member *m = name.len ? find(r, RUN_QUERY, name) : NULL;
     if (name.len && !m) return refuse_name(r, RUN_QUERY, name);
     /* A second value would silently replace the first filter. */
-    bool filters = m && (m->route == RUN_list || m->route == RUN_count);
+    bool filters = m && (m->route == RUN_list || m->route == RUN_counts);
     if (filters && r->out->given & member_bit(r->out->route, m))
       return refuse(r, name, "appears more than once%s",
                     text_equal_c(name, "status") ? "; separate statuses with commas" : "");
