@@ -84,7 +84,7 @@ approve | signal) suspend 3 ;;
 token | resume | suspended) suspend 1 ;;
 revoke | leases) claim default ;;
 reclaim) claim images && ff revoke "$RUN" ;;
-attempts | result | wait | tail | logs | stream | summary | replay | retry | events | state)
+attempts | result | wait | tail | logs | stream | summary | replay | retry | rerun | events | state)
   claim default
   ff call append_frame "handle=$(held)" bytes='{"at":1}' mode=summary patch_kind=json-merge-patch
   ff call complete "handle=$(held)" result_payload=done ;;
