@@ -67,11 +67,9 @@ export function createWorker(connection: Connection, { app, tasks, limits }: Cat
   let leaveProcess: (() => void) | undefined;
 
   async function register(): Promise<void> {
-    const identity = processIdentity(!server.url);
-    const origin = { host: hostname(), pid: process.pid, sdk: `typescript/${VERSION}`, ...identity };
-    const defined = [...tasks.values()].map(({ fields }) => fields);
-    const catalog = { app, tasks: defined, limits: [...limits.values()] };
-    const fields = { protocol: 1, ...origin, ...catalog, slots, lease_ms: leaseMs, queues };
+    const origin = { host: hostname(), pid: process.pid, ...processIdentity(!server.url) };
+    const catalog = { queues, tasks: [...tasks.values()].map((task) => task.fields), limits: [...limits.values()] };
+    const fields = { protocol: 1, app, sdk: `typescript/${VERSION}`, ...origin, ...catalog, slots, lease_ms: leaseMs };
     const { warnings } = await call<{ warnings?: string[] }>("register", fields).catch((error: FlowFabricError) => {
       const [, index, option] = /^tasks\[(\d+)\]\.(.+)/.exec(error.field) ?? [];
       const task = defined[Number(index)];
