@@ -9,6 +9,7 @@ import './cases/jobs.mjs';
 import './cases/runs.mjs';
 import './cases/run.mjs';
 import './cases/operations.mjs';
+import './cases/dialogs.mjs';
 import './cases/safety.mjs';
 import './cases/connection.mjs';
 import { cases, Console, launchBrowser, newProfile, PATIENCE_MS } from './harness.mjs';

@@ -18,6 +18,8 @@ export interface RunName {
 
 export interface Run extends RunName {
   status: Status;
+  /** The low-level state. */
+  state: string;
   queue?: string;
   parent?: string;
   flow?: string;
@@ -233,5 +235,7 @@ export interface RunEvent {
   worker_instance_id?: string;
   source_identity?: string;
   reason?: string;
+  /** JSON text. */
+  details?: string;
   tag_key?: string;
 }

@@ -1,5 +1,5 @@
 // Run statuses, and how the console shows every kind of status.
-import type { Counts } from '../api/types';
+import type { Counts, Run } from '../api/types';
 import { atLeast, capitalize } from './format';
 
 export const UNFINISHED = [
@@ -22,6 +22,10 @@ export const isFinished = (status: Status) => !(UNFINISHED as readonly string[])
 export const isFailure = (status: string) => status === 'failed' || status === 'timed_out';
 export const statusLabel = (status: string) => capitalize(status.replaceAll('_', ' '));
 
+/** The API's `awaiting_children` also covers a step of a flow that waits for earlier steps and has no children. */
+export const displayStatus = ({ status, state, flow }: Run) =>
+  flow && status === 'awaiting_children' && state === 'waiting_children' ? 'awaiting_dependencies' : status;
+
 export type Tone = 'good' | 'bad' | 'warn' | 'busy' | 'idle';
 
 /** Each status has an icon as well as a color, so that color is never the only signal. */
@@ -34,6 +38,7 @@ const APPEARANCES = {
   awaiting_approval: ['approval', 'warn'],
   awaiting_signal: ['bell', 'idle'],
   awaiting_children: ['branch', 'busy'],
+  awaiting_dependencies: ['clock', 'idle'],
   sleeping: ['clock', 'idle'],
   scheduled: ['clock', 'idle'],
   waiting: ['clock', 'idle'],

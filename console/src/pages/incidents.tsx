@@ -219,6 +219,7 @@ function IncidentRow({ row }: { row: Row }) {
         <a href={row.href}>{row.title}</a> <span class="muted">{row.detail}</span>
       </div>
       <span class="when muted">
+        {row.at && <RelativeTime at={row.at} />}
         {row.failures && (
           <button
             class="icon-button"
@@ -230,7 +231,6 @@ function IncidentRow({ row }: { row: Row }) {
             <Icon name="chevron" />
           </button>
         )}
-        {row.at && <RelativeTime at={row.at} />}
       </span>
       <div class="actions">{row.remedy}</div>
       {expanded && row.failures && <NewestError filter={row.failures} />}

@@ -30,7 +30,7 @@ const COLUMNS: Column<Check>[] = [
 /** Shows `retention_ms` with the value 86400000 as "Retention: 1 d". */
 function describeSetting([name, value]: [string, string]): Fact {
   const [, stem, unit] = (/^\d+$/.test(value) && /^(.*)_(ms|bytes)$/.exec(name)) || [];
-  if (!stem) return [statusLabel(name), value];
+  if (!stem) return [name === 'lanes' ? 'Queues at startup' : statusLabel(name), value];
   return [statusLabel(stem), (unit === 'ms' ? duration : byteSize)(Number(value))];
 }
 

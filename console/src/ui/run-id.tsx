@@ -1,9 +1,6 @@
-const TAIL_LENGTH = 8;
-
-/** Hides the middle of an ID, because runs that are created together differ only at its end. Copying gets all of it. */
+/** A narrow container cuts off only the end, so the visible part is a prefix that `ff` and the search box accept. */
 export const RunId = ({ id }: { id: string }) => (
   <span class="id run-id" title={id}>
-    <span>{id.slice(0, -TAIL_LENGTH)}</span>
-    {id.slice(-TAIL_LENGTH)}
+    {id}
   </span>
 );

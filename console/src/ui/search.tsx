@@ -8,7 +8,7 @@ import type { Task } from '../api/types';
 import { filterFromQuery, filterFromText, filterToText, formatTerm, TERMS } from '../lib/filter';
 import { isRunId, runName, taskName } from '../lib/format';
 import { navigate, route, runLink, runsLink } from '../lib/route';
-import { STATUSES } from '../lib/status';
+import { displayStatus, STATUSES } from '../lib/status';
 import { Icon } from './icon';
 import { StatusIcon } from './status';
 
@@ -73,7 +73,7 @@ function useSuggestions(text: string, lastWord: string, enabled: boolean): Sugge
   const runs = (found.data ?? []).map((run) => ({
     label: runName(run),
     hint: run.key ? taskName(run) : run.id,
-    status: run.status,
+    status: displayStatus(run),
     href: runLink(run.id),
   }));
   return [...suggestTerms(lastWord, values.data ?? {}).slice(0, MAX_SUGGESTIONS - runs.length), ...runs];

@@ -1,9 +1,7 @@
-// Every page and dialog is accessible, fits a phone and works by keyboard.
+// Every page is accessible, fits a phone and works by keyboard. dialogs.mjs checks the same for dialogs.
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
-import { packages, test, testChangingBrowser, until } from '../harness.mjs';
-
-const axe = readFileSync(packages.resolve('axe-core/axe.min.js'), 'utf8');
+import { audit } from '../audit.mjs';
+import { test, testChangingBrowser, until } from '../harness.mjs';
 
 test('an empty store shows how to start a run', async ({ ui, server }) => {
   await ui.open('');
@@ -32,31 +30,6 @@ const viewsOf = (ui, flow) => [
   [`flows/${flow}`],
 ];
 
-/** Presses Tab through the page or its dialog, and returns the visible controls that never got the focus. */
-async function unreachableControls(page) {
-  const controls = await page.evaluateHandle(() => {
-    const all = (document.querySelector('dialog[open]') ?? document).querySelectorAll(
-      'a, button, input, select, textarea, summary, [tabindex="0"]',
-    );
-    // The arrow keys move between the bars of a chart, as the next case shows.
-    const isChartBar = (control) => control.matches('a[tabindex="-1"]') && /\d completed/.test(control.ariaLabel);
-    const pending = new Set(
-      [...all].filter((control) => control.checkVisibility() && !control.disabled && !isChartBar(control)),
-    );
-    for (const control of pending) control.addEventListener('focus', () => pending.delete(control), { once: true });
-    return pending;
-  });
-  const remaining = () =>
-    controls.evaluate((pending) => [...pending].filter((one) => one.isConnected).map((one) => one.outerHTML));
-  const { length } = await remaining();
-  assert.ok(length > 0);
-  for (let round = 0; round < 4 && (await remaining()).length; round++)
-    await Promise.all(
-      Array.from({ length: round ? Math.ceil(length / 2) + 2 : length }, () => page.keyboard.press('Tab')),
-    );
-  return remaining();
-}
-
 testChangingBrowser(
   'Tab reaches every control, axe reports nothing, and nothing overflows, in light and dark mode and at 390 px',
   async ({ ui, page, server }) => {
@@ -66,41 +39,38 @@ testChangingBrowser(
     const problems = [];
     let checked = 0;
     await ui.open('system');
-    await page.evaluate(`${axe};0`);
     for (const [path, prepare] of [...views, ['', () => ui.press('Log out')]]) {
-      await page.setViewportSize({ width: 1360, height: 860 });
       await ui.visit(path);
       await prepare?.();
       await ui.loaded();
       assert.equal(await page.getByRole('alert').count(), 0, `${path} shows an error`);
-      for (const [width, colorScheme] of [
-        [1360, 'light'],
-        [390, 'dark'],
-      ]) {
-        await page.setViewportSize({ width, height: 860 });
-        await page.emulateMedia({ colorScheme });
-        const { violations } = await page.evaluate(() => axe.run({ resultTypes: ['violations'] }));
-        problems.push(
-          ...violations.map(({ id, nodes }) => `${path} at ${width}: ${id} ${nodes.map((node) => node.target)}`),
-        );
-        const overflows = () =>
-          [...document.querySelectorAll('html, dialog, .card')].some((box) => box.scrollWidth > box.clientWidth + 1);
-        if (await page.evaluate(overflows)) problems.push(`${path} at ${width}: overflows`);
-        const squeezed = () =>
-          [...document.querySelectorAll('td')].some(
-            (cell) => cell.innerText.length > 3 && cell.checkVisibility() && cell.clientWidth < 20,
-          );
-        if (await page.evaluate(squeezed)) problems.push(`${path} at ${width}: a cell has no room`);
-        checked++;
-      }
-      await page.setViewportSize({ width: 1360, height: 860 });
-      problems.push(...(await unreachableControls(page)).map((control) => `${path}: Tab never reaches ${control}`));
+      problems.push(...(await audit(page, path)));
+      checked++;
       await page.keyboard.press('Escape');
     }
     assert.deepEqual(problems, []);
-    assert.equal(checked, 32);
+    assert.equal(checked, 16);
   },
 );
+
+test('the times and chevrons of incidents line up, however long a time is', async ({ ui, server }) => {
+  await server.withSample();
+  await ui.open('');
+  await ui.shows('KeyError in sync_crm');
+  const edges = await ui.card('Needs attention').evaluate((card) => {
+    card.querySelector('time').append(' and much longer');
+    const rightEdges = (selector) =>
+      [...card.querySelectorAll(selector)].map((one) => Math.round(one.getBoundingClientRect().right));
+    return [rightEdges('time'), rightEdges('[aria-expanded]')];
+  });
+  for (const column of edges) assert.ok(column.length > 1 && new Set(column).size === 1, `${column}`);
+});
+
+test('the system page says queue, not lane', async ({ ui, page }) => {
+  await ui.open('system');
+  await ui.shows('Queues at startup');
+  assert.doesNotMatch(await page.getByRole('main').innerText(), /\blanes?\b/i);
+});
 
 test('the keyboard reaches the search, a step, a dialog and the chart', async ({ ui, page, server }) => {
   await server.withSample();

@@ -245,3 +245,17 @@ test('a flow is drawn by levels, and is approved, retried and cancelled from its
   await ui.heading('Flow steps');
   await ui.shows('Each flow file defines its own steps');
 });
+
+test('a blocked step of a flow has the same status on every page', async ({ ui, page, server }) => {
+  const flow = await server.createFlow('blocked');
+  await ui.open(`flows/${flow}`);
+  await ui.shows('Awaiting dependencies', ui.row('clean'));
+  await ui.visit('runs?queue=blocked');
+  await ui.click(ui.link(/^Awaiting other runs/));
+  await ui.row('extract').waitFor({ state: 'detached' });
+  await ui.shows('Awaiting dependencies', ui.row('clean'));
+  await ui.click(ui.link('clean'));
+  await ui.heading('clean');
+  await ui.shows('Awaiting dependencies');
+  assert.doesNotMatch(await page.getByRole('main').innerText(), /child/i);
+});

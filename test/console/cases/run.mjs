@@ -162,6 +162,56 @@ test('a run follows a signal, a cancellation and a retry without a reload', asyn
   await ui.shows(/waiting for a worker/);
 });
 
+const historyOf = async (ui) =>
+  (await ui.card('History').locator('li > span').allInnerTexts()).map((text) => text.trim().replace(/ on test$/, ''));
+
+test('the history explains the backoff of a step, also after a retry has cleared the step', async ({ ui, server }) => {
+  const backoff = { ...failStep('post'), final: false, attempt: 0, retries: 1, retry_after_ms: 3_600_000 };
+  const { id } = await server.work('flaky', {}, backoff, suspend());
+  await ui.open(`runs/${id}`);
+  await ui.shows('Step post failed waiting to retry', ui.card('History'));
+  await server.request(`runs/${id}/retry-now`, {});
+  await (
+    await server.claim('flaky')
+  )({ ...failStep('post'), attempt: 1 }, fail('no'));
+  const expected = ['Created', 'Started', 'Step post failed waiting to retry', 'Retrying step post', 'Failed'];
+  await ui.shows(/^Failed/, ui.card('History'));
+  assert.deepEqual(await historyOf(ui), expected);
+  await server.request(`runs/${id}/retry`, {});
+  await (
+    await server.claim('flaky')
+  )(save('post'), complete());
+  await ui.visit(`runs/${id}`);
+  await ui.shows('Retrying step post', ui.card('History'));
+  assert.deepEqual((await historyOf(ui)).slice(0, 5), expected);
+});
+
+test('the history says what a run waited for, and who changed its priority', async ({ ui, page, server }) => {
+  const waits = [
+    [{ type: 'wait', name: 'trial', duration_ms: 3_600_000 }, 'Sleeping in step trial'],
+    [{ type: 'wait', name: 'paid', signal: 'paid' }, 'Waiting for signal paid'],
+    [ask('Ship it?'), 'Waiting for approval'],
+    [{ type: 'start_child', name: 'part', task: 'part', queue: 'part' }, 'Waiting for child runs'],
+  ];
+  const shown = [];
+  await ui.open('system');
+  for (const [command] of waits) {
+    const { id } = await server.work('patient', {}, command, suspend());
+    await ui.visit(`runs/${id}`);
+    shown.push((await historyOf(ui)).at(-1));
+    await server.request(`runs/${id}/cancel`, {});
+  }
+  assert.deepEqual(
+    shown,
+    waits.map(([, text]) => text),
+  );
+
+  const id = await server.submit('urgent');
+  await server.call('change_priority', { execution_id: id, new_priority: 7 });
+  await ui.visit(`runs/${id}`);
+  await ui.shows(/^Priority changed from 0 to 7/, ui.card('History'));
+});
+
 test('an answer with a misspelled name does not look like an approval', async ({ ui, server }) => {
   const { id } = await server.work('misspelled', {}, ask('Ship it?'), suspend());
   await server.request(`runs/${id}/approve`, { name: 'shpi' });

@@ -158,10 +158,44 @@ test('children are folded under their parent, failures first', async ({ ui, serv
   await ui.press('Children of payroll-june');
   const children = ui.page.getByRole('list', { name: 'Child runs' });
   await ui.shows('All children: 1 failed, 49 completed', children);
-  assert.match(await children.getByRole('listitem').first().innerText(), /has no email address/);
+  assert.match(await children.getByRole('listitem').first().innerText(), /^payout 7\s.*has no email address/s);
+  assert.equal(await ui.link(/^payout \d+$/, children).count(), 5);
   assert.equal(await ui.link('child').count(), 0);
   await ui.click(ui.page.getByLabel('Include child runs'));
   await ui.link('child').waitFor();
+});
+
+test('an ID is shown whole if it fits, and the search box accepts what is shown or selected', async ({
+  ui,
+  page,
+  server,
+}) => {
+  const id = await server.submit('keyless');
+  /** Returns the characters that fit. An ellipsis covers up to two of them if the ID is truncated. */
+  const read = () =>
+    page.locator('.run-id').evaluate((element) => {
+      const { right } = element.parentElement.getBoundingClientRect();
+      const range = document.createRange();
+      const drawn = [...element.textContent].filter((_, i) => {
+        range.setStart(element.firstChild, i);
+        range.setEnd(element.firstChild, i + 1);
+        return range.getBoundingClientRect().right <= right + 1;
+      });
+      getSelection().selectAllChildren(element);
+      return { drawn: drawn.join(''), selected: `${getSelection()}` };
+    });
+  await ui.open('runs?task=keyless');
+  assert.deepEqual(await read(), { drawn: id, selected: id });
+  await page.setViewportSize({ width: 390, height: 860 });
+  const narrow = await read();
+  await page.setViewportSize({ width: 1360, height: 860 });
+  assert.ok(narrow.drawn.length < id.length && id.startsWith(narrow.drawn), narrow.drawn);
+  assert.equal(narrow.selected, id);
+  await ui.visit('system');
+  await ui.search(narrow.drawn.slice(0, -2));
+  await ui.click(ui.link(id));
+  await ui.heading('keyless');
+  assert.deepEqual(await read(), { drawn: id, selected: id });
 });
 
 test('throttled runs are listed by their limit', async ({ ui, server }) => {

@@ -31,7 +31,7 @@ const nameOf = (member: Member) => taskName({ task: member.execution_kind, tags:
 
 function statusOf(member: Member): string {
   if (awaitsFlowApproval(member)) return 'awaiting_approval';
-  if (member.public_state === 'waiting_children') return 'waiting';
+  if (member.public_state === 'waiting_children') return 'awaiting_dependencies';
   if (member.blocking_reason === 'waiting_for_retry_backoff') return 'retrying';
   return STATUSES_OF_STATE[member.public_state]?.[0] ?? member.public_state;
 }

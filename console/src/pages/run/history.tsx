@@ -1,12 +1,13 @@
 // Who did what to a run, and when.
 import { REFRESH, useQuery } from '../../api/live';
 import { listAnswers } from '../../api/runs';
-import type { Answered, RunEvent } from '../../api/types';
+import type { Answered, RunEvent, Step } from '../../api/types';
 import { count, firstLine, runName, workerName } from '../../lib/format';
 import { statusLabel } from '../../lib/status';
 import { Card, Note } from '../../ui/layout';
 import { formatTime } from '../../ui/time';
 import { MAX_EVENTS, type RunData } from './data';
+import { describeWait, isSuspension, useClearedBackoffs } from './waits';
 
 interface Entry {
   at: number;
@@ -16,8 +17,7 @@ interface Entry {
 
 const RELEASES: Record<string, string> = {
   failed_retry_scheduled: 'Attempt failed',
-  suspend: 'Suspended',
-  worker_delay: 'Suspended',
+  suspend: 'Waiting for a signal or approval',
   waiting_children: 'Waiting for child runs',
   begin_again: 'Continued as new',
   auto_reclaimed: 'Worker lost',
@@ -63,23 +63,37 @@ function describeEvent(event: RunEvent, answers: Answered[]): Entry {
   const word =
     [event.operator_event, event.completion, signal, lease_event].find((w) => w && w !== 'none') ?? 'changed';
   const label = word === 'expired' && lease_event === word ? 'Worker lost' : (LABELS[word] ?? statusLabel(word));
-  const details = [source_identity && `by ${source_identity}`, !isCode(reason) && firstLine(reason)];
+  const [, from, to] = /^{"old_priority":(-?\d+),"new_priority":(-?\d+)/.exec(event.details ?? '') ?? [];
+  const details = [
+    to && `from ${from} to ${to}`,
+    source_identity && `by ${source_identity}`,
+    !isCode(reason) && firstLine(reason),
+  ];
   return { at, text: (word === 'released' && RELEASES[reason]) || label, detail: details.filter(Boolean).join(' · ') };
 }
 
-function entriesOf({ run, events, steps, attempts }: RunData, answers: Answered[]): Entry[] {
+function entriesOf({ run, events, steps, attempts }: RunData, answers: Answered[], cleared: Step[]): Entry[] {
   const parent = run.ancestors?.at(-1);
   const created = { at: run.created_at, text: 'Created', detail: parent && `by ${runName(parent)}` };
+  const allSteps = [...steps, ...cleared];
   let lastWorker: string | undefined;
+  let resumed: string | undefined;
   const describeStart = ({ at, worker_instance_id: worker }: RunEvent): Entry => {
     const detail = worker && worker !== lastWorker ? `on ${workerName(worker)}` : undefined;
     lastWorker = worker;
     const index = attempts.find((attempt) => attempt.started_at === at)?.attempt_index;
-    return { at, detail, text: index === undefined ? 'Resumed' : index ? `Attempt ${index + 1} started` : 'Started' };
+    const text = index === undefined ? (resumed ?? 'Resumed') : index ? `Attempt ${index + 1} started` : 'Started';
+    resumed = undefined;
+    return { at, detail, text };
   };
-  const fromEvents = events
-    .filter((event) => event.lease_event !== 'renewed' && !event.tag_key)
-    .map((event) => (event.lease_event === 'acquired' ? describeStart(event) : describeEvent(event, answers)));
+  const describe = (event: RunEvent): Entry => {
+    if (event.lease_event === 'acquired') return describeStart(event);
+    if (!isSuspension(event)) return describeEvent(event, answers);
+    const wait = describeWait(event.at, allSteps);
+    resumed = wait.resumed;
+    return { at: event.at, ...wait };
+  };
+  const fromEvents = events.filter((event) => event.lease_event !== 'renewed' && !event.tag_key).map(describe);
   const fromSteps = steps
     .filter((step) => step.kind === 'signal')
     .flatMap(({ question, signal, status, result, by, comment, started_at, finished_at }): Entry[] => {
@@ -98,10 +112,11 @@ function entriesOf({ run, events, steps, attempts }: RunData, answers: Answered[
 
 export function History({ data }: { data: RunData }) {
   const answers = useAnswers(data);
+  const cleared = useClearedBackoffs(data);
   return (
     <Card title="History">
       <ol class="history" tabIndex={0} aria-label="Events">
-        {entriesOf(data, answers).map(({ at, text, detail }) => (
+        {entriesOf(data, answers, cleared).map(({ at, text, detail }) => (
           <li>
             <time title={formatTime(at, 'full')}>{formatTime(at, 'dayAndSecond')}</time>
             <span>

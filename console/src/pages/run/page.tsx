@@ -2,7 +2,7 @@
 import { retryNow } from '../../api/runs';
 import { runName, stepName } from '../../lib/format';
 import { link, route, runLink } from '../../lib/route';
-import { isFinished } from '../../lib/status';
+import { displayStatus, isFinished } from '../../lib/status';
 import { ActionButton, DialogButton } from '../../ui/actions';
 import { CopyButton } from '../../ui/copy';
 import { Alert, Loaded, Page } from '../../ui/layout';
@@ -131,7 +131,7 @@ export function RunPage() {
     <Page
       title={run ? runName(run) : 'Run'}
       breadcrumb={breadcrumb}
-      badge={run && <StatusBadge status={run.status} />}
+      badge={run && <StatusBadge status={displayStatus(run)} />}
       actions={query.data && <Actions data={query.data} />}
       command={run && ['get', run.id]}
     >

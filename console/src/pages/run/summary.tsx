@@ -5,7 +5,7 @@ import type { RunDetails, Step } from '../../api/types';
 import { now } from '../../lib/clock';
 import { capitalize, count, duration, errorLine, firstLine, stepName, taskName, workerName } from '../../lib/format';
 import { link, runLink, runsLink } from '../../lib/route';
-import { appearanceOf, isFinished, summarizeCounts } from '../../lib/status';
+import { appearanceOf, displayStatus, isFinished, summarizeCounts } from '../../lib/status';
 import { DialogButton } from '../../ui/actions';
 import { CopyButton } from '../../ui/copy';
 import { Facts, type Fact } from '../../ui/layout';
@@ -94,6 +94,7 @@ function Sentence({ data }: { data: RunData }) {
       </>
     );
   if (run.status === 'running') return <>Running{run.worker && ` on ${workerName(run.worker)}`}</>;
+  if (displayStatus(run) === 'awaiting_dependencies') return <>Waiting for earlier steps of its flow</>;
   if (run.status === 'awaiting_children' && children.length)
     return <>Waiting for child runs: {summarizeCounts(countByStatus(children))}</>;
   return <>{capitalize(firstLine(run.why ?? run.reason ?? run.status))}</>;
@@ -120,7 +121,7 @@ function Remedy({ data: { run, execution, steps, input } }: { data: RunData }) {
   if (run.status === 'throttled') return button(link('queues'), 'View limits');
   if (run.status === 'paused') return button(link('tasks', run.task), 'View task');
   if (run.status === 'queued') return button(link('workers'), 'View workers');
-  if (run.status === 'awaiting_children' && run.flow) return button(link('flows', run.flow), 'View flow');
+  if (displayStatus(run) === 'awaiting_dependencies') return button(link('flows', run.flow), 'View flow');
   return null;
 }
 
@@ -186,7 +187,7 @@ export function Summary({ data }: { data: RunData }) {
   ];
   return (
     <section class="card" aria-label="Summary">
-      <div class={`sentence ${appearanceOf(run.status)[1]}`}>
+      <div class={`sentence ${appearanceOf(displayStatus(run))[1]}`}>
         <p class={run.status === 'awaiting_approval' ? undefined : 'clamp'}>
           <Sentence data={data} />
         </p>

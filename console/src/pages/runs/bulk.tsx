@@ -6,7 +6,7 @@ import type { Scope } from '../../api/session';
 import type { RetryPlan, Run } from '../../api/types';
 import { filterToFlags, filterToParameters, type Filter } from '../../lib/filter';
 import { count, errorLine, plural, runName } from '../../lib/format';
-import { UNFINISHED, UNSUCCESSFUL, type Status } from '../../lib/status';
+import { displayStatus, UNFINISHED, UNSUCCESSFUL, type Status } from '../../lib/status';
 import { Dialog, Field, parseWholeNumber } from '../../ui/actions';
 import { Command } from '../../ui/copy';
 import { Alert } from '../../ui/layout';
@@ -147,7 +147,7 @@ function BatchPreview({ batch }: { batch: Batch }) {
         <ul class="boxed-list" aria-label="Affected runs">
           {runs.slice(0, RUNS_LISTED).map((run) => (
             <li key={run.id}>
-              <StatusIcon status={run.status} />
+              <StatusIcon status={displayStatus(run)} />
               <b class="truncate">{runName(run)}</b>
               <span class="truncate muted">
                 {run.error ? errorLine(run.cause ?? run.error) : run.key ? run.task : run.id}

@@ -28,6 +28,10 @@ import { RunTable } from './table';
 const PAGE_SIZE = 50;
 const PERMANENT_TABS: Status[] = ['running', 'queued', 'failed', 'completed'];
 
+/** One tab lists both the parents that await children and the steps of flows that await dependencies. */
+const tabLabel = (status?: Status) =>
+  status === 'awaiting_children' ? 'Awaiting other runs' : statusLabel(status ?? 'all');
+
 function StatusTabs({ filter, counted }: { filter: Filter; counted?: StatusCounts }) {
   const { counts, more = [] } = counted ?? {};
   // The permanent tabs come first, so that they stay in place while the others come and go.
@@ -36,7 +40,7 @@ function StatusTabs({ filter, counted }: { filter: Filter; counted?: StatusCount
     ...STATUSES.filter((status) => counts?.[status] || filter.status === status),
   ]);
   const tabs = [undefined, ...shown].map((status) => ({
-    label: status ? statusLabel(status) : 'All',
+    label: tabLabel(status),
     href: runsLink({ ...filter, status }),
     current: filter.status === status,
     count: counts && atLeast(total(counts, status && [status]), status ? more.includes(status) : more.length > 0),

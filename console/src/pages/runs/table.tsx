@@ -1,18 +1,19 @@
 // A list of runs, with the key first and children folded under their parent.
 import type { ComponentChildren } from 'preact';
-import { useState } from 'preact/hooks';
+import { useRef, useState } from 'preact/hooks';
 import { useQuery } from '../../api/live';
 import { countRuns, listRuns } from '../../api/runs';
-import type { Run } from '../../api/types';
-import { errorLine, firstLine, runName, taskName } from '../../lib/format';
+import type { Run, Step } from '../../api/types';
+import { errorLine, firstLine, runName, stepName, taskName } from '../../lib/format';
 import { runLink, runsLink } from '../../lib/route';
-import { isFinished, STATUSES, summarizeCounts, urgency } from '../../lib/status';
+import { displayStatus, isFinished, STATUSES, summarizeCounts, urgency } from '../../lib/status';
 import { Icon } from '../../ui/icon';
 import { Loaded } from '../../ui/layout';
 import { RunId } from '../../ui/run-id';
 import { StatusBadge, StatusIcon } from '../../ui/status';
 import { Table, type Column, type SortState } from '../../ui/table';
 import { Elapsed, RelativeTime, Time } from '../../ui/time';
+import { loadSteps } from '../run/data';
 import { RUN_SORTS } from './sort';
 
 const CHILDREN_SHOWN = 5;
@@ -56,7 +57,7 @@ function RunSummary({ run }: { run: Run }) {
   if (isFinished(status) && run.reason) return <>{firstLine(run.reason)}</>;
   if (run.approvals?.length) return <>{firstLine(run.approvals[0].question)}</>;
   if (run.throttled_by) return <>Held by limit {run.throttled_by}</>;
-  if (status === 'awaiting_children' && run.flow) return <>Waiting for earlier steps of its flow</>;
+  if (displayStatus(run) === 'awaiting_dependencies') return <>Waiting for earlier steps of its flow</>;
   if (status === 'sleeping') return <Until text="Wakes" at={resumes_at} />;
   if (status === 'scheduled') return <Until text="Starts" at={resumes_at} />;
   if (status === 'awaiting_signal' && resumes_at) return <Until text="Times out" at={resumes_at} />;
@@ -81,8 +82,18 @@ async function loadChildren(parent: string, abort: AbortSignal) {
   return { runs, summary: summarizeCounts(counts, more) };
 }
 
+/** Names a child by its key, or else by the step that started it. */
 function Children({ parent }: { parent: string }) {
-  const children = useQuery(parent, (abort) => loadChildren(parent, abort));
+  const stepOf = useRef(new Map<string | undefined, Step | undefined>()).current;
+  const children = useQuery(parent, async (abort) => {
+    const loaded = await loadChildren(parent, abort);
+    const unnamed = loaded.runs.filter(({ id, key }) => !key && !stepOf.has(id));
+    const steps = unnamed.length ? await loadSteps(parent, abort) : [];
+    for (const { id } of unnamed) stepOf.set(id, undefined); // so that a child without a step is looked up only once
+    for (const step of steps) stepOf.set(step.child, step);
+    return loaded;
+  });
+  const nameOf = ({ id, key }: Run) => key ?? (stepOf.get(id) ? stepName(stepOf.get(id)!) : <RunId id={id} />);
   return (
     <Loaded query={children}>
       {({ runs, summary }) => (
@@ -90,8 +101,8 @@ function Children({ parent }: { parent: string }) {
           {runs.map((run) => (
             <li key={run.id}>
               <StatusIcon status={run.status} />
-              <a href={runLink(run.id)}>{run.key ?? <RunId id={run.id} />}</a>
-              <span class="truncate name">{taskName(run)}</span>
+              <a href={runLink(run.id)}>{nameOf(run)}</a>
+              {stepOf.get(run.id)?.name !== run.task && <span class="truncate name">{taskName(run)}</span>}
               <span class="truncate muted">
                 <RunSummary run={run} />
               </span>
@@ -171,7 +182,7 @@ export function RunTable(props: RunTableProps) {
   const columns: (Column<Run> | false)[] = [
     selection ? selectColumn(runs, selection) : false,
     { ...RUN_SORTS.key, cell: nameCell, class: 'title' },
-    { ...RUN_SORTS.status, cell: (run) => <StatusBadge status={run.status} />, class: 'status' },
+    { ...RUN_SORTS.status, cell: (run) => <StatusBadge status={displayStatus(run)} />, class: 'status' },
     {
       ...RUN_SORTS.task,
       cell: (run) => <div class="truncate name">{run.tags?.['flow.step'] ? 'Flow step' : run.task}</div>,
