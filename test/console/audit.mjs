@@ -42,7 +42,9 @@ async function unreachableControls(page) {
 async function findProblems(options) {
   const dialog = document.querySelector('dialog[open]');
   // axe skips the contrast of text that overlaps other content, so the page behind a dialog is hidden meanwhile.
-  const behind = dialog ? [...document.querySelectorAll('header, nav, main')].filter((one) => !one.contains(dialog)) : [];
+  const behind = dialog
+    ? [...document.querySelectorAll('header, nav, main')].filter((one) => !one.contains(dialog))
+    : [];
   for (const element of behind) element.style.visibility = 'hidden';
   const { violations, passes } = await axe.run(dialog ?? document, options);
   for (const element of behind) element.style.visibility = '';

@@ -2,7 +2,8 @@
 //
 // usage: pictures.mjs FOLDER [--all]
 //
-// Needs the environment of pages.sh. An hour of earlier runs comes from restarting the server with its clock set back.
+// Needs the environment of pages.sh, and the font Inter (Debian: fonts-inter). An hour of earlier runs comes from
+// restarting the server with its clock set back.
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -18,10 +19,10 @@ async function addEarlierRuns(server, folder) {
     `${process.env.SOURCE_DIR}/test/released/clock.c`,
     '-ldl',
   ]);
-  // Ends at the current minute, however long the restarts take.
+  // Ends before the current minute, which the sample fills, however long the restarts take.
   const seconds = () => Math.floor(Date.now() / 1000);
   const firstMinute = Math.floor(seconds() / 60) - 59;
-  for (let minutes = 59; (firstMinute + 59 - minutes) * 60 + 10 < seconds(); minutes--) {
+  for (let minutes = 59; (firstMinute + 60 - minutes) * 60 <= seconds(); minutes--) {
     const offset = (firstMinute + 59 - minutes) * 60 + 10 - seconds();
     await server.start({ LD_PRELOAD: `${folder}/clock.so`, SUITE_CLOCK_OFFSET: `${offset}` });
     const volume = Math.round(62 + 18 * Math.sin(minutes / 7) + (Math.abs(minutes * 37) % 17));
@@ -57,6 +58,7 @@ const OTHER_VIEWS = {
     ['tasks', 'approvals', 'schedules', 'queues', 'workers', 'system', 'flows'].map((page) => [page, [page]]),
   ),
 };
+const DOC_LOOK = { viewport: { width: 1500, height: 940 }, deviceScaleFactor: 2 };
 const LOOKS = {
   '': {},
   '-dark': { colorScheme: 'dark' },
@@ -77,7 +79,7 @@ try {
   };
   if (all) await server.suspend('nightly-etl', 'waiting_for_approval', approvedBy(1));
   await new Promise((done) => setTimeout(done, 6000)); // statistics are stored within five seconds
-  for (const [suffix, look] of Object.entries(all ? LOOKS : { '': { deviceScaleFactor: 2 } })) {
+  for (const [suffix, look] of Object.entries(all ? LOOKS : { '': DOC_LOOK })) {
     const ui = new Console(await (await newProfile(browser, server, look)).newPage(), server);
     for (const [name, [path, button]] of Object.entries(views)) {
       await ui.open(path);

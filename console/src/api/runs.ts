@@ -1,6 +1,7 @@
 // Reading and changing runs, and the tasks and queues that they belong to.
 import type { Status } from '../lib/status';
 import { call, get, post, type ApiError } from './http';
+import { userName } from './session';
 import type { Answered, Counts, Execution, RetryPlan, Run, Task } from './types';
 
 export interface RunPage {
@@ -52,14 +53,18 @@ export const describeRun = async (execution_id: string, abort: AbortSignal) =>
 export const listAnswers = (limit: number, abort: AbortSignal) =>
   get<{ approvals: Answered[] }>(`v1/approvals?state=answered&limit=${limit}`, abort);
 
+/** The name for a run's history. It is cut so that it never exceeds the server's limit of 512 bytes. */
+const actor = () => [...userName()].slice(0, 128).join('') || 'console';
+
 export const previewRetry = (id: string, options: RetryOptions, abort: AbortSignal) =>
   post<RetryPlan>(`${runPath(id)}/retry`, { ...options, dry_run: true }, abort);
-export const retryRun = (id: string, options: RetryOptions = {}) => post(`${runPath(id)}/retry`, options);
+export const retryRun = (id: string, options: RetryOptions = {}) =>
+  post(`${runPath(id)}/retry`, { ...options, by: actor() });
 export const retryNow = (id: string) => post(`${runPath(id)}/retry-now`);
 export const cancelRun = (id: string, reason: string) =>
   post(`${runPath(id)}/cancel`, { reason: reason || 'Cancelled from the console' });
 export const changePriority = (id: string, priority: number) =>
-  call('change_priority', { execution_id: id, new_priority: priority });
+  call('change_priority', { execution_id: id, new_priority: priority, source_identity: actor() });
 
 export const setTaskPaused = (task: string, paused: boolean) =>
   post(`v1/tasks/${encodeURIComponent(task)}/${paused ? 'pause' : 'resume'}`);

@@ -34,7 +34,7 @@ job('see why a run failed, and retry it', async ({ ui, server }) => {
   await ui.shows('book-shipment', ui.dialog.getByLabel('Repeated steps'));
   assert.equal((await server.run('order-1007')).attempt, 0);
   await ui.confirm('Retry');
-  await ui.shows('Retry or rerun requested', ui.card('History'));
+  await ui.shows('Retry or rerun requested by console', ui.card('History'));
   await ui.shows('before the retry', step);
 });
 

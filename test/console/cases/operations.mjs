@@ -109,8 +109,9 @@ test('editing a limit keeps its other fields, and an override is marked and can 
   await ui.press('Edit… shop:north');
   await ui.click(ui.dialog.getByLabel('Change shop:* for every key'));
   await ui.fill(/^Running/, '3');
+  await server.call('set_limit', { limit: 'shop:*', running: 2, per: '1m=600' }); // while the dialog is open
   await ui.confirm('Save');
-  await ui.shows('Changed shop:* from 2 running, 500 per 1m to 3 running, 500 per 1m');
+  await ui.shows('Changed shop:* from 2 running, 500 per 1m to 3 running, 600 per 1m');
   await ui.shows('1 of 3 running', north);
   assert.equal(await north.getByText('override').count(), 0);
   await ui.press('Edit… shop:north');

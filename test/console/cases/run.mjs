@@ -186,7 +186,7 @@ test('the history explains the backoff of a step, also after a retry has cleared
   assert.deepEqual((await historyOf(ui)).slice(0, 5), expected);
 });
 
-test('the history says what a run waited for, and who changed its priority', async ({ ui, page, server }) => {
+test('the history says what a run waited for, and who changed its priority', async ({ ui, server }) => {
   const waits = [
     [{ type: 'wait', name: 'trial', duration_ms: 3_600_000 }, 'Sleeping in step trial'],
     [{ type: 'wait', name: 'paid', signal: 'paid' }, 'Waiting for signal paid'],
@@ -207,9 +207,12 @@ test('the history says what a run waited for, and who changed its priority', asy
   );
 
   const id = await server.submit('urgent');
-  await server.call('change_priority', { execution_id: id, new_priority: 7 });
+  await server.call('change_priority', { execution_id: id, new_priority: 7, source_identity: 'Eve' });
   await ui.visit(`runs/${id}`);
-  await ui.shows(/^Priority changed from 0 to 7/, ui.card('History'));
+  await ui.shows('Priority changed from 0 to 7 · by Eve', ui.card('History'));
+  await ui.press('Change priority…');
+  await ui.confirm('Change the priority of 1 run');
+  await ui.shows(/^Priority changed from 7 to 100 · by \w+$/, ui.card('History'));
 });
 
 test('an answer with a misspelled name does not look like an approval', async ({ ui, server }) => {

@@ -28,7 +28,7 @@ interface Limit extends Bounds {
   room_at: number;
 }
 
-const loadLimits = async (abort: AbortSignal) =>
+const loadLimits = async (abort?: AbortSignal) =>
   (await call<{ limits: Limit[] }>('list_limits', { limit: 1000 }, abort)).limits;
 const isPattern = (limit: Limit) => limit.limit.endsWith(':*');
 const patternOf = (limit: Limit, all: Limit[]) =>
@@ -90,8 +90,20 @@ export function EditLimitDialog({ name }: { name: string }) {
       bound('open', 'number of runs in progress'),
       field('per').trim(),
     ];
-    await call('set_limit', { limit: target!.limit, running, open, per: per || undefined });
-    return `Changed ${target!.limit} from ${describeBounds(target!)} to ${describeBounds({ max_running: running, max_open: open, per })}`;
+    const before = target!;
+    // The server keeps the untouched bounds, so that saving does not undo a concurrent change to them.
+    const untouched = {
+      running: running === before.max_running,
+      open: open === before.max_open,
+      per: per === (before.per ?? ''),
+    };
+    const keep_bounds = Object.entries(untouched).flatMap(([bound, isSame]) => (isSame && before.defined ? bound : []));
+    const changed = Object.entries({ running, open, per }).filter(
+      ([bound, value]) => value && !keep_bounds.includes(bound),
+    );
+    await call('set_limit', { limit: before.limit, ...Object.fromEntries(changed), keep_bounds });
+    const after = (await loadLimits().catch(() => [])).find((entry) => entry.limit === before.limit);
+    return `Changed ${before.limit}${after ? ` from ${describeBounds(before)} to ${describeBounds(after)}` : ''}`;
   };
   const choice = (forPattern: boolean, label: string) => (
     <label class="checkbox">
