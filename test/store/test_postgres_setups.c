@@ -535,6 +535,15 @@ static bool doctor_says(struct ff_engine *engine, const char *words) {
   return said;
 }
 
+/* Background work may have connected during the freeze. That connection is read-only, and the engine replaces it when
+ * a write on it fails. */
+static enum ff_rc work_after_freeze(struct ff_engine *engine) {
+  enum ff_rc rc = work(engine);
+  for (int writers = 2; writers && rc != FF_OK && error.code == FF_CODE_store_read_only; writers--)
+    rc = work(engine);
+  return rc;
+}
+
 static void a_freeze_holds(void **state) {
   (void)state;
   const char *frozen = "default_transaction_read_only is on";
@@ -551,8 +560,8 @@ static void a_freeze_holds(void **state) {
   assert_refused(try_open(url_at(server.port[0], "schema=new")), FF_CODE_store_read_only, frozen);
   assert_string_equal(ff_error_context_get(&error, "waits_for"), "writes");
   sql("BEGIN READ WRITE; ALTER DATABASE postgres RESET default_transaction_read_only; COMMIT");
-  assert_fine(work(engine)); /* by itself */
-  assert_fine(work(later));
+  assert_fine(work_after_freeze(engine)); /* by itself */
+  assert_fine(work_after_freeze(later));
   assert_false(doctor_says(engine, frozen));
   ff_close(engine);
   ff_close(later);
