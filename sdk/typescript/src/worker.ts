@@ -72,7 +72,7 @@ export function createWorker(connection: Connection, { app, tasks, limits }: Cat
     const fields = { protocol: 1, app, sdk: `typescript/${VERSION}`, ...origin, ...catalog, slots, lease_ms: leaseMs };
     const { warnings } = await call<{ warnings?: string[] }>("register", fields).catch((error: FlowFabricError) => {
       const [, index, option] = /^tasks\[(\d+)\]\.(.+)/.exec(error.field) ?? [];
-      const task = defined[Number(index)];
+      const task = catalog.tasks[Number(index)];
       throw task ? new FlowFabricError(`${option} of task "${task.name}": ${error.message}`, error) : error;
     });
     for (const warning of warnings ?? []) hooks.warn(warning);
