@@ -57,7 +57,7 @@ def run_round(number: int, results: report.Results, options: argparse.Namespace,
             failures.append(f"{engine.name} failed in round {number}: {error}")
             print(failures[-1], file=sys.stderr)
             continue
-        results[engine].append(figures)
+        results[engine].append(figures | {"round": number})
         about = {"engine": engine.name, "round": number, "seconds": round(time.monotonic() - began, 1)}
         line = json.dumps(about | {name: round(value, 3) for name, value in figures.items()})
         print(line, file=sys.stderr)

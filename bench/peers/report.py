@@ -102,10 +102,16 @@ def speedups(results: Results) -> str:
     """Compares each engine with FlowFabric on the same store, or on SQLite if the engine has a store of its own."""
 
     def speedup(ours: Engine, theirs: Engine, figure: str) -> str:
-        mine, other = median(results[ours], figure), median(results[theirs], figure)
-        if not mine or not other:
+        """The median of the ratios within each round, because the machine's speed drifts between rounds."""
+        ratios = [
+            other[figure] / mine[figure] if figure.endswith("_p50") else mine[figure] / other[figure]
+            for mine in results[ours]
+            for other in results[theirs]
+            if mine["round"] == other["round"] and mine.get(figure) and other.get(figure)
+        ]
+        if not ratios:
             return ""
-        ratio = other / mine if figure.endswith("_p50") else mine / other
+        ratio = statistics.median(ratios)
         return format_number(ratio) if ratio >= 1 else f"**{ratio:.2f}**"
 
     rows = []
