@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { packages } from './harness.mjs';
 
 const [bundle] = packages('esbuild').buildSync({
-  entryPoints: [`${process.env.SOURCE_DIR}/console/src/lib/filter.ts`],
+  entryPoints: [`${process.env.CONSOLE_BUILD}/src/lib/filter.ts`], // the copy next to the installed packages
   bundle: true,
   format: 'esm',
   define: { setInterval: 'Number' }, // the page's clock would keep this process alive
