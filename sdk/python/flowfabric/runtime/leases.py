@@ -5,6 +5,7 @@ import json
 import logging
 import os
 import subprocess
+import sys
 import threading
 from collections.abc import Callable, Collection
 from pathlib import Path
@@ -31,6 +32,9 @@ class Leases:
         self._place = place
         self._register_again = register_again
         self._python = find_interpreter() if RENEWER.is_file() else None
+        if sys.platform == "win32" and self._python:
+            # A virtual environment's python.exe starts the interpreter as a child, which can survive stop().
+            self._python = getattr(sys, "_base_executable", self._python)
         self._file: LeaseFile | None = None
         self._lock = threading.Lock()
         self._stopped = threading.Event()
