@@ -120,3 +120,18 @@ int64_t add_saturating(int64_t a, int64_t b) {
   if (!__builtin_add_overflow(a, b, &sum)) return sum;
   return b > 0 ? INT64_MAX : INT64_MIN;
 }
+
+bool text_is_yes(struct ff_str answer) {
+  static const char *const words[] = {"yes", "y", "ok", "true", "approve", "approved"};
+  const char *at = answer.ptr;
+  size_t len = answer.len;
+  char lower[8];
+  while (len && (at[len - 1] == ' ' || (at[len - 1] >= '\t' && at[len - 1] <= '\r'))) len--;
+  while (len && (*at == ' ' || (*at >= '\t' && *at <= '\r'))) at++, len--;
+  if (len >= 2 && at[0] == '"' && at[len - 1] == '"') at++, len -= 2;
+  if (!len || len > sizeof lower) return false;
+  for (size_t i = 0; i < len; i++) lower[i] = (char)(at[i] | 0x20); /* the words are all letters */
+  for (size_t i = 0; i < ARRAY_LEN(words); i++)
+    if (text_equal_c(text_of(lower, len), words[i])) return true;
+  return false;
+}

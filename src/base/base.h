@@ -34,6 +34,8 @@ static inline bool text_equal(struct ff_str a, struct ff_str b) {
 }
 /* Byte order, shorter first on a common prefix; absent sorts as empty. */
 int text_compare(struct ff_str a, struct ff_str b);
+/* Whether an answer approves. Accepts the same words as the SDKs, in any case and also as a JSON string. */
+bool text_is_yes(struct ff_str answer);
 bool text_equal_c(struct ff_str a, const char *b);
 /* True when the bytes are well-formed UTF-8 (no surrogates, no overlong forms) without NUL. */
 bool text_is_utf8(struct ff_str t);

@@ -66,21 +66,6 @@ void cli_note_unread_signal(struct cli *cli, const char *id, const char *signal)
            *pending ? "; the run is waiting for the approval " : "", pending);
 }
 
-bool cli_is_yes(struct ff_str answer) {
-  static const char *const words[] = {"yes", "y", "ok", "true", "approve", "approved"};
-  const char *at = answer.ptr;
-  size_t len = answer.len;
-  char lower[8];
-  while (len && (at[len - 1] == ' ' || (at[len - 1] >= '\t' && at[len - 1] <= '\r'))) len--;
-  while (len && (*at == ' ' || (*at >= '\t' && *at <= '\r'))) at++, len--;
-  if (len >= 2 && at[0] == '"' && at[len - 1] == '"') at++, len -= 2;
-  if (!len || len > sizeof lower) return false;
-  for (size_t i = 0; i < len; i++) lower[i] = (char)(at[i] | 0x20); /* the words are all letters */
-  for (size_t i = 0; i < ARRAY_LEN(words); i++)
-    if (text_equal_c(text_of(lower, len), words[i])) return true;
-  return false;
-}
-
 int cli_answer(struct cli *cli, const char *id, const char *signal, const char *by,
                const char *comment, bool reject) {
   struct ff_send_signal_args call = FF_ARGS(send_signal);

@@ -21,7 +21,4 @@ typedef void (*cli_wait_fn)(void *user, const struct ff_suspended_entry *entry);
 /* Those that wait for a signal or an answer, the first 1,000. */
 int cli_list_waits(struct cli *cli, cli_wait_fn show, void *user);
 
-/* Rejections have too many forms for a list. The words are those of the SDKs, also as a JSON string. */
-bool cli_is_yes(struct ff_str answer);
-
 #endif

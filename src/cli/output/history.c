@@ -4,7 +4,6 @@
 #include "history.h"
 
 #include "cli/args.h"
-#include "cli/control/question.h"
 #include "out.h"
 #include "run_details.h"
 #include "style.h"
@@ -161,7 +160,7 @@ static enum ff_rc add_events(struct cli *cli, struct history *h, struct ff_error
 
 static void add_wait(struct history *h, const struct ff_step *s, struct ff_str comment) {
   bool is_approval = s->question.len > 0, timed_out = s->state == FF_step_state_timed_out;
-  bool yes = cli_is_yes(text_of(s->result.ptr, s->result.len));
+  bool yes = text_is_yes(text_of(s->result.ptr, s->result.len));
   struct entry *entry;
   if (is_approval) {
     entry = add(h, s->began_at, "Approval requested");

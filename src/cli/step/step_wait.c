@@ -3,7 +3,6 @@
  * ended: these do not return before the wait is over, in a later pass.
  */
 #include "cli/args.h"
-#include "cli/control/question.h"
 #include "cli/task/client.h"
 
 #include <stdlib.h>
@@ -37,7 +36,7 @@ static int wait_in_task(const struct cli *cli, const struct line *line,
     if (strcmp(task_message_text(&answer, "state"), "refused") == 0)
       code = task_client_refused(line->words[0], &answer);
     else code = (int)task_message_number(&answer, "exit");
-    bool is_yes = cli_is_yes(text_of(answer.bytes, answer.size));
+    bool is_yes = text_is_yes(text_of(answer.bytes, answer.size));
     if (code == CLI_OK && cli->verb == &cli_verb_ask && !line->text && !is_yes) code = 1;
     if (answer.size) fwrite(answer.bytes, 1, answer.size, stdout);
   }

@@ -45,26 +45,10 @@ static struct ff_approval *add(struct listing *l, const struct execution *x) {
 
 /* ---- steps ---- */
 
-/* The words that the SDKs and `ff ask` accept, in any case, and also as a JSON string. */
-static bool is_yes(struct ff_str answer) {
-  static const char *const words[] = {"yes", "y", "ok", "true", "approve", "approved"};
-  const char *at = answer.ptr;
-  size_t len = answer.len;
-  char lower[8];
-  while (len && (at[len - 1] == ' ' || (at[len - 1] >= '\t' && at[len - 1] <= '\r'))) len--;
-  while (len && (*at == ' ' || (*at >= '\t' && *at <= '\r'))) at++, len--;
-  if (len >= 2 && at[0] == '"' && at[len - 1] == '"') at++, len -= 2;
-  if (!len || len > sizeof lower) return false;
-  for (size_t i = 0; i < len; i++) lower[i] = (char)(at[i] | 0x20); /* the words are all letters */
-  for (size_t i = 0; i < ARRAY_LEN(words); i++)
-    if (text_equal_c(text_of(lower, len), words[i])) return true;
-  return false;
-}
-
 static struct ff_str answer_of(const struct step *s) {
   if (!s->answered_at) return (struct ff_str){NULL, 0};
   if (s->state == FF_step_state_timed_out) return TEXT_LIT("timed_out");
-  bool yes = is_yes(text_of(s->result.ptr, s->result.len));
+  bool yes = text_is_yes(text_of(s->result.ptr, s->result.len));
   return yes ? TEXT_LIT("approved") : TEXT_LIT("rejected");
 }
 
