@@ -9,6 +9,8 @@ import time
 from pathlib import Path
 from typing import Any
 
+from child_processes import DEADLINE_S, wait_for_exit
+
 STARTUP_S = 60
 
 
@@ -46,7 +48,8 @@ class Database:
             os.chown(data, user.pw_uid, user.pw_gid)
             self._options |= {"user": user.pw_uid, "group": user.pw_gid, "extra_groups": []}
         initdb = [find_program("initdb"), "-D", "data", "-U", "app", "--auth=trust", "-E", "UTF8", "--no-sync"]
-        subprocess.run([*initdb, "--locale=C"], check=True, stdout=subprocess.DEVNULL, **self._options)
+        initdb.append("--locale=C")
+        subprocess.run(initdb, check=True, stdout=subprocess.DEVNULL, timeout=DEADLINE_S, **self._options)
         self.url = f"postgres://app@127.0.0.1:{port}/postgres"
         self._command = [find_program("postgres"), "-D", "data", "-h", "127.0.0.1", "-p", port, "-k", ""]
         self._ready = "ready to accept connections"
@@ -64,4 +67,4 @@ class Database:
     def stop(self) -> None:
         """SIGINT makes both servers drop their clients and shut down cleanly."""
         self._process.send_signal(signal.SIGINT)
-        self._process.wait()
+        wait_for_exit(self._process)

@@ -4,7 +4,6 @@ import asyncio
 import contextlib
 import itertools
 import json
-import os
 import secrets
 import sys
 import time
@@ -12,6 +11,7 @@ from collections.abc import AsyncIterator, Callable, Sequence
 from pathlib import Path
 from typing import Any
 
+from child_processes import DEADLINE_S, driver_launch, wait_for_exit
 from program_generator import TICK_MS
 from proxy import CONTENT_LENGTH, Proxy
 from world import start_server
@@ -38,8 +38,10 @@ class Driver:
         self.alive = False
         with contextlib.suppress(ProcessLookupError):
             self._process.kill()
-        await self._process.wait()
-        await self._reader
+        try:
+            await asyncio.wait_for(asyncio.gather(self._process.wait(), self._reader), DEADLINE_S)
+        except asyncio.TimeoutError:
+            raise RuntimeError("The killed driver's output is still open. Is one of its subprocesses alive?") from None
 
     def check(self) -> None:
         if self.alive and self._reader.done():
@@ -84,15 +86,14 @@ class Stage:
     async def __aexit__(self, *_: object) -> None:
         self.proxy.plan = lambda _operation: None
         try:
-            for driver in self.drivers:
-                await driver.kill()
+            await asyncio.gather(*(driver.kill() for driver in self.drivers))
         finally:
             while not self._connections.empty():
                 self._connections.get_nowait()[1].close()
             self.proxy.close()
             is_killed = sys.platform == "win32" and self._server.poll() is None  # Windows has no SIGTERM
             self._server.terminate()
-            status = self._server.wait()
+            status = wait_for_exit(self._server)
         if status and not is_killed:
             raise RuntimeError(f"The server exited with status {status}:\n{self._log.read_text()}")
 
@@ -100,8 +101,8 @@ class Stage:
         url = f"http://127.0.0.1:{self.proxy.port if through_proxy else self.proxy.server}"
         settings = {"FF_URL": url, "FF_API_TOKEN": self._token, "LEASE_S": str(LEASE_S), "SLOTS": str(self._slots)}
         pipe = asyncio.subprocess.PIPE
-        command = next(self._commands)
-        process = await asyncio.create_subprocess_exec(*command, stdin=pipe, stdout=pipe, env=os.environ | settings)
+        command, environment = driver_launch(next(self._commands), settings)
+        process = await asyncio.create_subprocess_exec(*command, stdin=pipe, stdout=pipe, env=environment)
         self.is_starting = True
         self.drivers.append(Driver(process, self._dispatch))
 
@@ -128,10 +129,7 @@ class Stage:
                 writer.close()
                 reader, writer = await asyncio.open_connection("127.0.0.1", self.proxy.server)
             writer.write(head.encode() + content)
-            headers = await reader.readuntil(b"\r\n\r\n")
-            length = CONTENT_LENGTH.search(headers)
-            assert length, headers
-            response = json.loads(await reader.readexactly(int(length[1])))
+            headers, response = await read_response(reader)
         finally:
             self._connections.put_nowait((reader, writer))
         if not headers.startswith(b"HTTP/1.1 2"):
@@ -200,6 +198,19 @@ class Stage:
         while leases:
             commands, leases = [{"type": "release", "lease": lease} for lease in leases[:1000]], leases[1000:]
             await self.request("worker/commands", worker | {"commands": commands})
+
+
+async def read_response(reader: asyncio.StreamReader) -> tuple[bytes, Any]:
+    # Before Python 3.12, asyncio.wait_for() can swallow the cancellation that ends a failed batch.
+    timeout = TimeoutError(f"The server did not respond within {DEADLINE_S} seconds.")
+    timer = asyncio.get_running_loop().call_later(DEADLINE_S, reader.set_exception, timeout)
+    try:
+        headers = await reader.readuntil(b"\r\n\r\n")
+        length = CONTENT_LENGTH.search(headers)
+        assert length, headers
+        return headers, json.loads(await reader.readexactly(int(length[1])))
+    finally:
+        timer.cancel()
 
 
 class RequestFailed(Exception):

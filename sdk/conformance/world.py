@@ -14,6 +14,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
+from child_processes import DEADLINE_S, driver_launch, wait_for_exit
 from databases import Database
 from proxy import Proxy
 
@@ -45,12 +46,13 @@ class World:
         return self
 
     def __exit__(self, *_: object) -> None:
-        for process in (self._driver, self._server):
-            process.terminate()
-            process.wait()
-        self.proxy.close()
-        if self._database:
-            self._database.stop()
+        with contextlib.ExitStack() as cleanup:  # runs in reverse order, and continues after a timeout
+            if self._database:
+                cleanup.callback(self._database.stop)
+            cleanup.callback(self.proxy.close)
+            for process in (self._server, self._driver):
+                cleanup.callback(wait_for_exit, process)
+                cleanup.callback(process.terminate)
 
     def restart_database(self, step: str) -> None:
         """Lets a gated step return while the database is down, so that saving its result fails at first."""
@@ -71,12 +73,12 @@ class World:
 
     def restart_server(self) -> None:
         self._server.kill()
-        self._server.wait()
+        wait_for_exit(self._server)
         self._start_server()
 
     def next_driver(self) -> None:
         self._driver.kill()
-        self._driver.wait()
+        wait_for_exit(self._driver)
         self._start_driver()
 
     def effects(self) -> list[str]:
@@ -127,7 +129,8 @@ class World:
         url = f"http://127.0.0.1:{self.proxy.port}"
         settings = {"FF_URL": url, "FF_API_TOKEN": self._token, "EFFECTS": str(self._folder / "effects")}
         settings["LEASE_S"] = str(LEASE_S)
-        self._driver = subprocess.Popen(next(self._drivers), env={**os.environ, **settings})
+        command, environment = driver_launch(next(self._drivers), settings)
+        self._driver = subprocess.Popen(command, env=environment)
 
 
 def start_server(store_url: str, log: Path, settings: dict[str, str]) -> tuple[subprocess.Popen[bytes], int]:
@@ -137,9 +140,11 @@ def start_server(store_url: str, log: Path, settings: dict[str, str]) -> tuple[s
     settings = {**settings, "FF_LOG": "warn,server=info", "FF_LOG_FORMAT": "text"}
     with log.open("wb") as output:
         process = subprocess.Popen(command, stdout=output, stderr=output, env={**os.environ, **settings})
+    deadline = time.monotonic() + DEADLINE_S
     while not (found := LISTENING.search(log.read_text(encoding="utf-8"))):
-        if process.poll() is not None:
-            raise RuntimeError(f"{server} exited: {log.read_text(encoding='utf-8')}")
+        if process.poll() is not None or time.monotonic() > deadline:
+            process.kill()
+            raise RuntimeError(f"{server} did not start: {log.read_text(encoding='utf-8')}")
         time.sleep(0.01)
     return process, int(found[1])
 

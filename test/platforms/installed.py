@@ -65,6 +65,14 @@ with TestApp(app) as test:
     print(run.result(timeout=60))
 """
 
+DIRECT_CHILD = """
+import subprocess, sys
+from child_processes import driver_launch
+command, environment = driver_launch([sys.executable, "-c", "import flowfabric, os; print(os.getpid())"], {})
+driver = subprocess.Popen(command, env=environment, stdout=subprocess.PIPE)
+print(int(driver.communicate()[0]) == driver.pid)
+"""
+
 LONG_LEASE = """
 import { App } from "flowfabric";
 const { worker } = App.prototype;
@@ -75,19 +83,23 @@ App.prototype.worker = function () {
 
 
 def run(folder: Path, *command: str | Path, succeeds: bool = True, **settings: str) -> str:
-    ran = subprocess.run(
+    """Fails if the command, or a subprocess that shares its output, is still running at the deadline."""
+    process = subprocess.Popen(
         command,
         cwd=folder,
         env={**os.environ, **settings},
         stdin=subprocess.DEVNULL,
-        capture_output=True,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
         encoding="utf-8",
         errors="replace",
-        timeout=DEADLINE_S,
-        check=False,
     )
-    assert (ran.returncode == 0) == succeeds, f"{command} exited with {ran.returncode}:\n{ran.stdout}{ran.stderr}"
-    return ran.stdout if succeeds else ran.stdout + ran.stderr
+    try:
+        output, errors = process.communicate(timeout=DEADLINE_S)
+    finally:
+        process.kill()  # on Windows, subprocess.run() would now read the pipes again, without a deadline
+    assert (process.returncode == 0) == succeeds, f"{command} exited with {process.returncode}:\n{output}{errors}"
+    return output if succeeds else output + errors
 
 
 def until(condition: Callable[[], object]) -> None:
@@ -193,6 +205,11 @@ def typescript_kill(folder: Path) -> None:
     assert run(folder, PYTHON, "-c", "import flowfabric; print(len(list(flowfabric.App('shop.db').runs())))") == "1\n"
 
 
+def python_driver_is_a_direct_child(_folder: Path) -> None:
+    """The conformance suite kills only its own child, which must be the interpreter that has the installed SDK."""
+    assert run(DRIVERS, PYTHON, "-B", "-c", DIRECT_CHILD) == "True\n"
+
+
 def play_scenarios(folder: Path, *driver: str | Path) -> None:
     harness = [PYTHON, DRIVERS / "run.py", "--name", "^(?!PostgreSQL|Valkey)"]
     print(run(folder, *harness, *driver, FLOWFABRIC_SERVER=SERVER), end="")
@@ -213,7 +230,7 @@ def random_programs(folder: Path) -> None:
 
 CHECKS = [install_wheel, install_npm, self_test, python_readme, python_kill, python_test_app, python_worker]
 CHECKS += [databases_are_rejected, typescript_readme, typescript_kill]
-CHECKS += [python_scenarios, typescript_scenarios, random_programs]
+CHECKS += [python_driver_is_a_direct_child, python_scenarios, typescript_scenarios, random_programs]
 
 
 def main() -> None:

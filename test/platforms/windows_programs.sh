@@ -15,6 +15,13 @@ windows() {
   equal $? "$want" "the exit code of ff.exe $*"
 }
 
+# wait_for_exit PID: like `wait`, with a deadline.
+has_exited() { ! grep -qs '^State:.[^Z]' "/proc/$1/status"; }
+wait_for_exit() {
+  until_true 300 has_exited "$1" || fail "process $1 did not exit"
+  wait "$1"
+}
+
 start_windows_server() {
   : >log
   wine "$programs/ff-server.exe" --listen 127.0.0.1:0 "$@" >/dev/null 2>log </dev/null &
@@ -46,19 +53,19 @@ rm dump
 
 # ---- one owner, the console, and recovery after a kill ----
 start_windows_server --store-url "$store"
-curl -fsS --noproxy '*' "http://127.0.0.1:$port/console/app.js" | cmp - "$root/console/dist/console/app.js" ||
+curl -fsS -m 300 --noproxy '*' "http://127.0.0.1:$port/console/app.js" | cmp - "$root/console/dist/console/app.js" ||
   fail 'the console differs'
 timeout 300 wine "$programs/ff-server.exe" --listen 127.0.0.1:0 --store-url "$store" >out 2>err </dev/null
 has err 'only one process can write'
 windows 0 --url "$store" submit greet shared
 second=$(cat out)
 kill -9 "$server"
-wait "$server"
+wait_for_exit "$server"
 start_windows_server --store-url "$store"
 expect 0 --url "http://127.0.0.1:$port" input "$second"
 has out shared
 kill -INT "$server"
-wait "$server"
+wait_for_exit "$server"
 equal $? 0 'the exit code after Ctrl-C'
 has log stopped
 
@@ -83,9 +90,9 @@ until_true 300 demo_completed || fail "the demo did not run: $(cat dev.out)"
 has dev.out 'cd /d "Z:'
 has dev.out '-d "{\"task\": \"greet\", '
 kill -INT "$dev"
-wait "$dev"
+wait_for_exit "$dev"
 equal $? 0 'the exit code of ff dev'
-! curl -s --noproxy '*' "$url/healthz" || fail 'the server outlived ff dev'
+! curl -s -m 300 --noproxy '*' "$url/healthz" || fail 'the server outlived ff dev'
 
 # ---- unsupported features ----
 printf 'steps:\n  one: {run: "true"}\n' >flow.yaml

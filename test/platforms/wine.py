@@ -9,7 +9,9 @@ import shutil
 import subprocess
 import sys
 import tempfile
+import threading
 import time
+from collections.abc import Iterable
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
@@ -29,13 +31,14 @@ def prepare() -> None:
         if not shutil.which("micromamba"):
             sys.exit("wine.py: install micromamba, which downloads Python and Node for Windows from conda-forge")
         create = ["micromamba", "create", "-q", "-y", "-p", str(RUNTIMES), "--platform", "win-64", "-c", "conda-forge"]
-        subprocess.run([*create, *PACKAGES], check=True)
+        subprocess.run([*create, *PACKAGES], check=True, timeout=DEADLINE_S)
     search_path = ";".join(windows_path(folder) for folder in (RUNTIMES, RUNTIMES / "Library/bin"))
     os.environ.update(WINEPREFIX=str(BUILD / "wine"), WINEDEBUG="-all", WINEPATH=search_path, LC_ALL="C.UTF-8")
     os.environ.update(PYTHONIOENCODING="utf-8")
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)  # these runtimes come without bytecode, and start slowly without it
     if not (BUILD / "wine").exists():
-        subprocess.run(["wine", "winecfg", "-v", "win10"], check=True, stdin=subprocess.DEVNULL)  # Node requires it
+        windows_10 = ["wine", "winecfg", "-v", "win10"]  # Node requires it
+        subprocess.run(windows_10, check=True, stdin=subprocess.DEVNULL, timeout=DEADLINE_S)
 
 
 def resume(system: str, store: Path, action: str) -> str:
@@ -66,16 +69,25 @@ def move_stores() -> None:
         print(f"ok     a run that started on {first} finished on {second}", flush=True)
 
 
+def print_lines(lines: Iterable[bytes]) -> None:
+    for line in lines:
+        print(line.decode(errors="replace").rstrip(), flush=True)
+
+
 def main(names: list[str]) -> None:
     prepare()
     checks = [name for name in names if name != "moving"]
     if checks or not names:
         command = ["wine", str(RUNTIMES / "python.exe"), windows_path(HERE / "installed.py"), windows_path(BUILD)]
         pipes = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
-        with subprocess.Popen([*command, *checks], **pipes) as process:  # Windows Python cannot use a Linux terminal
-            assert process.stdout
-            for line in process.stdout:
-                print(line.decode(errors="replace").rstrip(), flush=True)
+        process = subprocess.Popen([*command, *checks], **pipes)  # Windows Python cannot use a Linux terminal
+        relay = threading.Thread(target=print_lines, args=(process.stdout,), daemon=True)
+        relay.start()
+        try:
+            process.wait(DEADLINE_S)
+        finally:
+            process.kill()
+            relay.join(30)  # Wine's own services also hold the pipe, until a few seconds after the last program
         if process.returncode:
             sys.exit(process.returncode)
     if "moving" in names or not names:
