@@ -18,6 +18,7 @@
 #define COME_US 1000000        /* from the end of a task, or of a claim, to the next; until the first worker is there */
 #define LATEST INT64_C(253402300799999) /* the last ms of the year 9999 */
 #define WORKERS 64             /* of those that were there last */
+#define ABANDONED 16           /* the latest calls whose callers have hung up */
 #define MOVES 256              /* before others have their turn on the service thread */
 
 /* A task that a worker has. Real time in us. */
@@ -40,11 +41,16 @@ struct test_clock {
   struct held *held;
   uint32_t held_count, held_room;
   int64_t claimable; /* tasks */
-  struct {
+  struct seen_worker {
     uint64_t worker;
     int64_t seen_us;
+    bool is_registered; /* and has not left since */
   } workers[WORKERS];
-  uint32_t next_worker;
+  struct {
+    const void *user;
+    uint32_t sequence; /* a later call may have the same `user` */
+  } abandoned[ABANDONED];
+  uint32_t next_worker, next_abandoned;
   bool had_workers; /* or nobody came in time */
 };
 
@@ -89,13 +95,16 @@ static uint64_t worker_hash(struct ff_str instance) {
 }
 
 /* Lock held. */
-static void note_worker(struct test_clock *c, uint64_t worker) {
+static struct seen_worker *note_worker(struct test_clock *c, uint64_t worker) {
   uint32_t i = 0;
   while (i < WORKERS && c->workers[i].worker != worker) i++;
-  if (i == WORKERS) i = c->next_worker++ % WORKERS;
-  c->workers[i].worker = worker;
+  if (i == WORKERS) {
+    i = c->next_worker++ % WORKERS;
+    c->workers[i] = (struct seen_worker){.worker = worker};
+  }
   c->workers[i].seen_us = clock_monotonic_us();
   c->had_workers = true;
+  return &c->workers[i];
 }
 
 static struct held *held_find(struct test_clock *c, struct exec_id id) {
@@ -159,13 +168,38 @@ void test_clock_claim_ended(struct engine *e, const struct call *call) {
   pthread_mutex_unlock(&c->lock);
 }
 
+void test_clock_set_registered(struct engine *e, struct ff_str instance, bool is_registered) {
+  struct test_clock *c = e->clock;
+  pthread_mutex_lock(&c->lock);
+  note_worker(c, worker_hash(instance))->is_registered = is_registered;
+  pthread_mutex_unlock(&c->lock);
+}
+
+void test_clock_abandoned(struct engine *e, const void *user) {
+  struct test_clock *c = e->clock;
+  pthread_mutex_lock(&c->lock);
+  uint32_t i = c->next_abandoned++ % ABANDONED;
+  c->abandoned[i].user = user;
+  c->abandoned[i].sequence = (uint32_t)__atomic_load_n(&e->seed_count, __ATOMIC_RELAXED);
+  pthread_mutex_unlock(&c->lock);
+}
+
 /* ---- is there anything that workers may still do at this instant? ---- */
 
 static bool is_over(int64_t since_us, int64_t us) { return clock_monotonic_us() - since_us >= us; }
 
+static bool is_abandoned(const struct test_clock *c, const struct call *claim) {
+  for (uint32_t i = 0; i < ABANDONED && claim->user; i++)
+    if (c->abandoned[i].user == claim->user &&
+        (int32_t)(c->abandoned[i].sequence - claim->requests[0].sequence) > 0)
+      return true;
+  return false;
+}
+
 static bool waits(const struct engine *e, uint64_t worker) {
   const struct call *c = e->waiters.claims.first;
-  while (c && worker_hash(c->acquire.worker_instance_id) != worker) c = c->next;
+  while (c && (worker_hash(c->acquire.worker_instance_id) != worker || is_abandoned(e->clock, c)))
+    c = c->next;
   return c != NULL;
 }
 
@@ -175,8 +209,10 @@ static bool somebody_comes(struct engine *e, struct test_clock *c) {
   if (e->waiters.claims.first || is_over(c->began_us, COME_US)) c->had_workers = true;
   if (!c->had_workers) return true;
   for (uint32_t i = 0; i < WORKERS; i++) {
-    int64_t seen_us = c->workers[i].seen_us;
-    if (seen_us && !is_over(seen_us, COME_US) && !waits(e, c->workers[i].worker)) return true;
+    const struct seen_worker *w = &c->workers[i];
+    /* A registered worker reports when it stops, so until then it is only slow. */
+    int64_t grace_us = w->is_registered && c->wait_us > COME_US ? c->wait_us : COME_US;
+    if (w->seen_us && !is_over(w->seen_us, grace_us) && !waits(e, w->worker)) return true;
   }
   return false;
 }
@@ -246,10 +282,11 @@ static void arrive(struct engine *e, struct test_clock *c) {
 }
 
 static bool move(struct engine *e, struct test_clock *c) {
-  int64_t now = c->now, left = duties_stop_ms(e, now), next = c->target;
   if (atomic_load(&e->gate.closing)) return false;
+  bool is_done = work_is_done(e, c); /* first, because the last work may make something due */
+  int64_t now = c->now, left = duties_stop_ms(e, now), next = c->target;
   if (left <= 0) return true;
-  if (!work_is_done(e, c)) return false;
+  if (!is_done) return false;
   if (now == c->target) {
     arrive(e, c);
     return false;

@@ -224,6 +224,64 @@ static void worker_that_died(void **state) {
   ff_clear(&second);
 }
 
+/* ---- a registered worker that is slow to claim ---- */
+
+static void *claim_late(void *claimed_at) {
+  struct ff_claim_task_result held;
+  int64_t begin = *(int64_t *)claimed_at;
+  while (now() == begin) usleep(1000);
+  usleep(1500000); /* longer than the second that any worker has */
+  claim(&held);
+  *(int64_t *)claimed_at = now();
+  OK(ff_complete(engine, FF_WITH(complete, .handle = held.task.handle), NULL, &error));
+  ff_clear(&held);
+  return NULL;
+}
+
+static void discard(void *user, enum ff_rc rc, void *result, const struct ff_error *problem) {
+  (void)user, (void)rc, (void)result, (void)problem;
+}
+
+/* Hangs up a claim before it waits, as a worker may when it replaces its claim. This is a callback,
+ * so the engine's thread cannot run the claim in between. */
+static void abandon_claim(void *is_done, enum ff_rc rc, struct ff_ping_result *result,
+                          const struct ff_error *problem) {
+  static struct ff_str lanes[] = {{"other", 5}};
+  struct ff_claim_task_args args = FF_ARGS(claim_task);
+  (void)rc, (void)result, (void)problem;
+  args.lane_ids = (struct ff_strs){lanes, 1};
+  args.worker_id = args.worker_instance_id = ff_text("by-hand");
+  args.lease_ttl_ms = 30000;
+  args.max_wait_ms = 30000;
+  const struct ff_operation *op = ff_operation_find(ff_text("claim_task"));
+  assert_int_equal(ff_call_async(engine, op, &args, discard, lanes, NULL), FF_OK);
+  assert_false(ff_end_wait(engine, lanes));
+  atomic_store((atomic_bool *)is_done, true);
+}
+
+static void slow_worker(void **state) {
+  struct ff_str id = ff_text("by-hand");
+  struct ff_ping_args ping = FF_ARGS(ping);
+  (void)state;
+  OK(ff_register_tasks(engine,
+                       FF_WITH(register_tasks, .worker_instance_id = id, .liveness_ttl_ms = DAY),
+                       NULL, &error));
+  for (int with_abandoned_claim = 0; with_abandoned_claim < 2; with_abandoned_claim++) {
+    int64_t begin = now(), claimed_at = begin;
+    pthread_t thread;
+    atomic_bool is_ready = !with_abandoned_claim;
+    if (!is_ready) OK(ff_ping_async(engine, &ping, abandon_claim, &is_ready, &error));
+    while (!is_ready) usleep(1000);
+    submit(MINUTE, NULL);
+    assert_int_equal(pthread_create(&thread, NULL, claim_late, &claimed_at), 0);
+    advance(HOUR, 60000);
+    pthread_join(thread, NULL);
+    assert_int_equal(claimed_at, begin + MINUTE);
+  }
+  OK(ff_retire_worker(engine, FF_WITH(retire_worker, .worker_instance_id = id, .crashed = true),
+                      NULL, &error));
+}
+
 static void *advance_far(void *user) {
   struct ff_error problem; /* may lose against the other thread */
   (void)user;
@@ -301,8 +359,8 @@ int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(stands_still),        cmocka_unit_test(month_of_retries),
       cmocka_unit_test(many_at_one_instant), cmocka_unit_test(handler_that_hangs),
-      cmocka_unit_test(worker_that_died),    cmocka_unit_test(refusals),
-      cmocka_unit_test(who_has_none),
+      cmocka_unit_test(worker_that_died),    cmocka_unit_test(slow_worker),
+      cmocka_unit_test(refusals),            cmocka_unit_test(who_has_none),
   };
   return cmocka_run_group_tests(tests, open_engine, close_engine);
 }

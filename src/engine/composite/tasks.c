@@ -100,6 +100,7 @@ enum ff_rc register_tasks_finish(struct engine *e, struct call *call, void *view
   *out = ((const struct store_tasks_result *)r->result)->registration;
   struct ff_neighbor self = {a->worker_instance_id, a->pid, a->process_start};
   local_workers_add(e, a->machine, &self);
+  if (e->clock) test_clock_set_registered(e, a->worker_instance_id, true);
   /* They may have died while no engine was watching. */
   for (size_t i = 0; i < out->neighbors.count; i++)
     local_workers_add(e, a->machine, &out->neighbors.items[i]);
@@ -235,6 +236,7 @@ enum ff_rc retire_worker_run(struct engine *e, const void *args, void *result,
   }
   TRY(run_step(e, OP_mark_worker_dead, &mark, &marked, error));
   local_workers_remove(e, a->worker_instance_id);
+  if (e->clock) test_clock_set_registered(e, a->worker_instance_id, false);
   out->outcome = marked.outcome;
   return FF_OK;
 }

@@ -469,6 +469,8 @@ void batch_end(struct batch *b) {
   effects_on_watches(e, &group);
   uint32_t calls = b->calls.count;
   reply(b);
+  /* A test clock may move as soon as no call is active, so it must know the new due times by then. */
+  if (e->clock) effects_publish(e, &b->effects);
   queue_batch_over(&e->queue, calls, b->last_size);
   b->loaded = false;
 }

@@ -256,6 +256,7 @@ bool engine_end_wait(struct engine *e, const void *user) {
     found = end_in(e, &e->waiters.watches[i], user);
     e->waiters.watch_count -= found;
   }
+  if (!found && e->clock) test_clock_abandoned(e, user);
   pthread_mutex_unlock(&e->lock);
   return found;
 }
