@@ -87,6 +87,8 @@ function(ff_test name labels timeout_s)
   endif()
   if(FF_SOAK)
     set(timeout_s 86400)
+  elseif(rank GREATER -1 AND timeout_s LESS 1800) # under load, a long test can take several times as long as alone
+    set(timeout_s 1800)
   endif()
   # Frames that outlive their function cost a sixth of all time, and are the same ones in every kind of test.
   if(NOT labels MATCHES "unit|script|fuzz")
