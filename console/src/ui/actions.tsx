@@ -104,6 +104,8 @@ export function Dialog({ title, children, confirm, dismiss, danger, disabled, on
     if (!document.activeElement?.matches(TEXT_FIELDS))
       element.current!.querySelector<HTMLElement>(TEXT_FIELDS)?.focus();
   }, [disabled]);
+  // A response or the close event can arrive when the next dialog is already open.
+  const closeIfShown = () => element.current && closeDialog();
   const submit = async (event: JSX.TargetedSubmitEvent<HTMLFormElement>) => {
     event.preventDefault();
     const form = new FormData(event.currentTarget);
@@ -112,7 +114,7 @@ export function Dialog({ title, children, confirm, dismiss, danger, disabled, on
     try {
       const message = await onSubmit!((name) => (form.get(name) as string | null) ?? '');
       if (message) showToast(message);
-      if (element.current) closeDialog();
+      closeIfShown();
       refresh();
     } catch (failure) {
       setError((failure as Error).message);
@@ -120,7 +122,7 @@ export function Dialog({ title, children, confirm, dismiss, danger, disabled, on
     }
   };
   return (
-    <dialog ref={element} onClose={closeDialog} aria-labelledby={titleId}>
+    <dialog ref={element} onCancel={closeIfShown} onClose={closeIfShown} aria-labelledby={titleId}>
       <form onSubmit={submit}>
         <h2 id={titleId}>{title}</h2>
         <div class="dialog-body">{children}</div>

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { audit } from '../audit.mjs';
-import { testChangingBrowser, until } from '../harness.mjs';
+import { test, testChangingBrowser, until } from '../harness.mjs';
 import { ask, fail, failStep, save, suspend } from '../server.mjs';
 
 function countDialogsInSource() {
@@ -80,3 +80,21 @@ testChangingBrowser(
     assert.equal(checked.size, countDialogsInSource(), 'a dialog is missing from this test');
   },
 );
+
+test('a dialog that opens within a frame of Escape stays open', async ({ ui, page }) => {
+  const menu = page.getByLabel('Time of creation');
+  await ui.open('runs?task=unknown');
+  await menu.selectOption('custom');
+  await ui.dialog.waitFor();
+  await menu.evaluate(async (select) => {
+    const first = document.querySelector('dialog');
+    const closed = new Promise((resolve) => first.addEventListener('close', resolve));
+    await first.dispatchEvent(new Event('cancel')); // as Escape does; awaiting lets the page render
+    first.close();
+    select.value = 'custom';
+    select.dispatchEvent(new Event('change'));
+    await closed;
+  });
+  assert.equal(await ui.dialog.count(), 1);
+  await ui.confirm('Cancel');
+});
