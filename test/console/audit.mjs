@@ -14,20 +14,19 @@ const LOOKS = [
 
 /** Presses Tab through the page or its dialog, and returns the visible controls that never got the focus. */
 async function unreachableControls(page) {
-  const controls = await page.evaluateHandle(() => {
+  const listPending = await page.evaluateHandle(() => {
     const all = (document.querySelector('dialog[open]') ?? document).querySelectorAll(
       'a, button, input, select, textarea, summary, [tabindex="0"]',
     );
     // The arrow keys move between the bars of a chart, as the next case shows.
     const isChartBar = (control) => control.matches('a[tabindex="-1"]') && /\d completed/.test(control.ariaLabel);
-    const pending = new Set(
-      [...all].filter((control) => control.checkVisibility() && !control.disabled && !isChartBar(control)),
-    );
+    const isTabStop = (control) => control.checkVisibility() && !control.disabled && !isChartBar(control);
+    const pending = new Set([...all].filter(isTabStop));
     for (const control of pending) control.addEventListener('focus', () => pending.delete(control), { once: true });
-    return pending;
+    // The page is live. For example, the chart's tab stop moves to a new bar every minute.
+    return () => [...pending].filter(isTabStop).map((control) => control.outerHTML);
   });
-  const remaining = () =>
-    controls.evaluate((pending) => [...pending].filter((one) => one.isConnected).map((one) => one.outerHTML));
+  const remaining = () => listPending.evaluate((list) => list());
   const { length } = await remaining();
   assert.ok(length > 0);
   // A date field has a tab stop for each of its parts, so one round may not be enough.

@@ -98,6 +98,15 @@ export class Console {
     await this.dialog.waitFor({ state: 'detached' });
   }
 
+  /** Presses a copy button, and returns the copied text. */
+  async copy(name) {
+    const read = () => this.page.evaluate(() => navigator.clipboard.readText());
+    await this.page.evaluate(() => navigator.clipboard.writeText(''));
+    await this.press(name);
+    await until('the text is copied', read);
+    return read();
+  }
+
   async type(text) {
     this.searches++;
     await this.page.getByRole('combobox', { name: 'Search runs' }).fill(text);

@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { createHash, randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
-import { PATIENCE_MS } from './harness.mjs';
+import { PATIENCE_MS, until } from './harness.mjs';
 
 /** Each token is named after the role or the scopes that it has. */
 const TOKENS = ['administrator', 'operator', 'viewer', 'read+submit', 'admin'];
@@ -111,8 +111,8 @@ export class Server {
   }
 
   async claim(queue) {
-    const [send] = await this.claimMany(queue, 1);
-    if (!send) throw new Error(`there is nothing to claim in ${queue}`);
+    let send;
+    await until(`there is a run to claim in ${queue}`, async () => ([send] = await this.claimMany(queue, 1)).length);
     return send;
   }
 

@@ -167,8 +167,7 @@ job('share a link to a step', async ({ ui, page, server }) => {
   await ui.findRun('order-1004');
   await ui.click(ui.link(/reserve-stock/));
   await ui.card('Step reserve-stock').waitFor();
-  await ui.press('Copy link');
-  const url = await page.evaluate(() => navigator.clipboard.readText());
+  const url = await ui.copy('Copy link');
   const otherTab = new Console(await page.context().newPage(), server);
   await otherTab.page.goto(url);
   await otherTab.shows('BER-2', otherTab.card('Step reserve-stock'));

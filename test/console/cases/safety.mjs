@@ -54,14 +54,13 @@ test('a bad link or filter says what to enter, and offers no command or action',
   assert.equal(await page.locator('.command').count(), 0);
 });
 
-test('each value in a copied command reaches ff as one argument', async ({ ui, page, server }) => {
+test('each value in a copied command reaches ff as one argument', async ({ ui, server }) => {
   const values = ['a; echo hi', '$(echo hi) `echo hi`', "it's", "\\'; echo hi; #", '~ * "x"'];
   await ui.open('system');
   let checked = 0;
   for (const value of values) {
     await ui.visit(`runs?${new URLSearchParams({ status: 'failed', task: value, created: '1h' })}`);
-    await ui.press('Copy command');
-    const command = await page.evaluate(() => navigator.clipboard.readText());
+    const command = await ui.copy('Copy command');
     const { stdout } = spawnSync('sh', ['-c', `ff() { printf '%s\\n' "$@"; }; ${command}`], { encoding: 'utf8' });
     const expected = ['--url', server.origin, 'list', '--status', 'failed', '--task', value, '--newer', '1h', ''];
     assert.deepEqual(stdout.split('\n'), expected, command);
