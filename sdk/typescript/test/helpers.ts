@@ -1,6 +1,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync } from "node:fs";
+import { rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
@@ -32,7 +33,13 @@ export function gate(): { opened: Promise<void>; open: () => void } {
 
 export function temporaryFolder(context: TestContext): string {
   const folder = mkdtempSync(join(tmpdir(), "flowfabric-test-"));
-  context.after(() => rmSync(folder, { recursive: true, force: true, maxRetries: 5 }));
+  // A server that is still stopping can create a file while the folder is being removed.
+  const isRemoved = () =>
+    rm(folder, { recursive: true, force: true }).then(
+      () => true,
+      (error: NodeJS.ErrnoException) => (error.code === "ENOTEMPTY" ? false : Promise.reject(error)),
+    );
+  context.after(() => until(isRemoved));
   return folder;
 }
 

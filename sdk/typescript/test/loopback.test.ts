@@ -16,10 +16,10 @@ test("a blocked event loop keeps its lease over loopback TCP", async (context) =
   const source = `
     app.task("block", async (task) => {
       console.log("blocking");
-      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 9000);
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 35000);
       task.emit("done");
     });
-    await app.worker({ lease: "6s" });`;
+    await app.worker({ lease: "30s" });`;
   const worker = startNode(context, store, source);
   const app = new App(store);
   context.after(() => app.close());

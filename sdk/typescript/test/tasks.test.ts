@@ -431,7 +431,13 @@ test("middleware sees every activity and cannot change it", async () => {
   await reaches(run, "retrying");
   await clock.advance("1s");
   assert.deepEqual(await run.result(), { origin: "test" });
-  assert.equal(seen.join(), "submit completed,step failed,invocation suspended,step completed,invocation completed");
+  // The worker can start the run before the submitter has its response.
+  const isSubmit = (entry: string) => entry.startsWith("submit");
+  assert.deepEqual(seen.filter(isSubmit), ["submit completed"]);
+  assert.deepEqual(
+    seen.filter((entry) => !isSubmit(entry)),
+    ["step failed", "invocation suspended", "step completed", "invocation completed"],
+  );
   assert.ok(warnings.some((warning) => warning.includes("middleware threw")));
 });
 
