@@ -49,5 +49,5 @@ async def forecast(task: AsyncTask) -> tuple[str, int]:
     return result.output, result.usage.total_tokens
 
 
-with app.worker(lease="3s") as worker:
+with app.worker() as worker:
     worker.wait()
