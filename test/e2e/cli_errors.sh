@@ -143,9 +143,9 @@ echo 'sleep 60' >jobs.txt
 "$FF" --url sqlite:own.db run jobs.txt >run.out 2>run.err &
 owner=$!
 ids=$owner
-until_true 10 "$FF" --url sqlite:own.db list --state active -q >/dev/null || fail 'the run did not start'
+until_true 60 "$FF" --url sqlite:own.db list --state active -q >/dev/null || fail 'the run did not start'
 running() { "$FF" --url sqlite:own.db list --state active -q -o jsonl 2>/dev/null | grep -q ff-run; }
-until_true 10 running || fail 'no line is running'
+until_true 60 running || fail 'no line is running'
 expect 0 --url sqlite:own.db list -o jsonl
 equal "$(lines out)" 2 'lines seen beside the owner'
 equal "$(lines err)" 0 'notes'

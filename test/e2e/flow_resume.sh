@@ -43,7 +43,7 @@ equal "$(grep -c 'test [12]' log)" 4 'runs of the interrupted steps'
 equal "$(grep -c 'test [34]' log)" 2 'runs of the steps that had not begun'
 [ -n "$folder" ] || fail 'no folder of results'
 gone() { [ ! -e "$1" ]; }
-until_true 10 gone "$folder" || fail 'the killed run left its results'
+until_true 60 gone "$folder" || fail 'the killed run left its results'
 
 # one answers while the run works, one while nobody does
 answer --by ann

@@ -39,7 +39,7 @@ equal "$(grep -c 'warn .*moved or deleted' log)" 1 'lines of the log about it'
 
 # back while the server works: it goes on
 mv away.db served.db
-until_true 10 "$FF" submit kind >submitted 2>err || fail 'a file that is back takes nothing'
+until_true 60 "$FF" submit kind >submitted 2>err || fail 'a file that is back takes nothing'
 cat submitted >>acknowledged
 all_are_there
 

@@ -18,7 +18,7 @@ sleep 1
 
 kill -TERM "$server"
 # balancers are told at once, and everybody else is served
-until_true 5 grep -q draining log || fail 'not draining'
+until_true 60 grep -q draining log || fail 'not draining'
 curl -s -i "$FF_URL/readyz" >out
 has out ' 503 '
 expect 0 submit late

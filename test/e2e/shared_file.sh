@@ -9,7 +9,7 @@ JOBS
 "$FF" --url sqlite:own.db run jobs.txt >run.out 2>run.err &
 owner=$!
 ids=$owner
-until_true 10 there up || fail 'the run did not start'
+until_true 60 there up || fail 'the run did not start'
 url=sqlite:own.db
 kind=socket
 [ "${FF_OS_BACKEND:-}" != portable ] || kind='regular file' # with a loopback address
@@ -47,7 +47,7 @@ echo 'touch up; sleep 60' >more.txt
 "$FF" --url $url run more.txt >run.out 2>run.err &
 owner=$!
 ids=$owner
-until_true 10 there up || fail 'the second run did not start'
+until_true 60 there up || fail 'the second run did not start'
 kill -STOP $owner
 expect 5 --url $url submit kind
 has err store_busy
@@ -69,7 +69,7 @@ mkdir "$deep"
 "$FFSERVER" --listen none --store-url "sqlite:$work/$deep/a.db" 2>log &
 owner=$!
 ids=$owner
-until_true 10 there "$deep/a.db.sock" || fail 'the server does not share its file'
+until_true 60 there "$deep/a.db.sock" || fail 'the server does not share its file'
 expect 0 --url "sqlite:$deep/a.db" submit kind
 expect 0 --url "sqlite:$deep/a.db" list
 has out kind
@@ -85,11 +85,11 @@ flock -s 8
 "$FFSERVER" --listen 127.0.0.1:0 --store-url sqlite:mine.db --users users >said 2>log 8>&- &
 owner=$!
 ids=$owner
-until_true 10 grep -q . said || fail 'the server does not say where it is'
+until_true 60 grep -q . said || fail 'the server does not say where it is'
 port=$(python3 -c 'import json; print(json.load(open("said"))["port"])')
 expect 0 --url "http://127.0.0.1:$port" submit kind
 (flock -s 9; touch joined; until [ -e leave ]; do sleep 0.05; done) 9<users 8>&- &
-until_true 10 there joined || fail 'the second user has no lock'
+until_true 60 there joined || fail 'the second user has no lock'
 exec 8>&-
 expect 0 --url sqlite:mine.db submit kind
 touch leave

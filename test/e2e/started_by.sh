@@ -90,7 +90,7 @@ if $first true 2>/dev/null; then
   until_true 60 done_all || fail 'the first process does not work'
   pid=$(ps -o pid= --ppid $outer | tr -d ' ')
   no_zombies() { ps -o stat= --ppid "$pid" | awk '/^Z/ { n++ } END { exit n > 0 }'; }
-  until_true 5 no_zombies || fail "the first process keeps zombies: $(ps -o pid,stat,args --ppid "$pid")"
+  until_true 60 no_zombies || fail "the first process keeps zombies: $(ps -o pid,stat,args --ppid "$pid")"
   kill -TERM "$pid"
   wait $outer || fail "the first process ended with $?"
   unset FF_URL

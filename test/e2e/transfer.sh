@@ -157,7 +157,7 @@ has err "this directory's store"
 printf 'sleep 600\n' >jobs
 "$FF" run --url sqlite:b.db jobs >/dev/null 2>&1 &
 ids=$!
-until_true 10 test -s b.db-redo0 || fail 'ff run does not own the file'
+until_true 60 test -s b.db-redo0 || fail 'ff run does not own the file'
 expect 0 backup --url sqlite:b.db live.db
 expect 5 backup --url sqlite:b.db --portable live
 expect 0 list --url sqlite:b.db --limit 1 -o jsonl

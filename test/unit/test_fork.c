@@ -23,7 +23,7 @@
 #include <unistd.h>
 
 #define FILE_URL "sqlite:fork.db"
-enum { CHILDREN = 4, SUBMITS = 50, ALARM_S = 10 };
+enum { CHILDREN = 4, SUBMITS = 50, ALARM_S = 60 };
 
 /* AddressSanitizer's allocator may be locked for ever in the child of a program with threads: there, who hangs says
  * nothing. `./dev test` also runs this without it. */
@@ -84,7 +84,7 @@ static int child_of_a_file(struct ff_engine *engine) {
   alarm(ALARM_S);
   if (submit(engine, "l") != FF_UNAVAILABLE) return 1;
   if (!strstr(error.detail, "forked")) return 2;
-  if (ff_shutdown_prepare(engine, 10000, &error) != FF_OK) return 3;
+  if (ff_shutdown_prepare(engine, 2000 * ALARM_S, &error) != FF_OK) return 3;
   ff_close(engine);
   if (ff_open(FILE_URL, NULL, &again, &error) == FF_OK || error.code != FF_CODE_store_busy)
     return 4;

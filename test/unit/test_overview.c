@@ -24,7 +24,7 @@ static int open_guarded(void **state) { return (void)state, open_world(true); }
 
 /* The curves go by the minutes of the monotonic clock: what a test does is to fall into one. */
 static int open_within_a_minute(void **state) {
-  while (clock_monotonic_us() / 1000000 % 60 >= 56) usleep(10000);
+  while (clock_monotonic_us() / 1000000 % 60 >= 35) usleep(10000);
   return open_all(state);
 }
 

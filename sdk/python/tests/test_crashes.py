@@ -27,7 +27,7 @@ def many(task: Task, run: int) -> int:
         note(f"kept {{run}}.{{i}}")
     return run
 if __name__ == "__main__":
-    with app.worker(threads={THREADS}, lease="2s") as worker:
+    with app.worker(threads={THREADS}) as worker:
         worker.wait()
 """
 

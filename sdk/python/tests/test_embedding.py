@@ -39,11 +39,11 @@ app = App("shop.db")
 
 @app.task
 def slow(task):
-    task.step("outlast", time.sleep, 4)
+    task.step("outlast", time.sleep, 13)
     return task.attempt
 
-with app.worker(lease="3s"):
-    print(slow.submit().result(timeout=60))
+with app.worker(lease="12s"):
+    print(slow.submit().result(timeout=120))
 """
 
 

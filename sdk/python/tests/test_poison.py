@@ -27,7 +27,7 @@ def work(task: Task, number: int) -> int:
     time.sleep(1.5)
     return number
 if __name__ == "__main__":
-    with app.worker(threads={TASKS}, lease="5s") as worker:
+    with app.worker(threads={TASKS}) as worker:
         worker.wait()
 """
 

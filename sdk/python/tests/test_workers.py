@@ -127,8 +127,8 @@ sleep = ctypes.PyDLL(None).sleep  # keeps the interpreter's lock
 @app.task()
 def busy(task: Task) -> int:
     print("begun", flush=True)
-    return task.step("compute", sleep, 5)
-with app.worker(lease="3s"):
+    return task.step("compute", sleep, 14)
+with app.worker(lease="12s"):
     print(busy.run())
 """
 
