@@ -196,7 +196,11 @@ static int read_as_nobody(void) {
 static void test_files_of_root(void **state) {
   (void)state;
   struct stat st;
-  if (geteuid() != 0) skip();
+  if (geteuid() != 0) {
+    const char *ci = getenv("CI");
+    if (ci && strcmp(ci, "true") == 0) fail_msg("CI must run this test as root");
+    skip();
+  }
   assert_int_equal(chown(f.directory, 65534, 65534), 0);
   assert_int_equal(fixture_open(&f, ""), FF_OK);
   for (size_t i = 0; i < ARRAY_LEN(suffixes); i++) {
