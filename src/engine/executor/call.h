@@ -96,6 +96,7 @@ struct call {
   uint64_t move;          /* of advance_clock: which one it is */
   char passed[48];        /* of tail_stream: up to this frame all are left out */
   bool found;             /* what it waits for is in its result: nobody looks again */
+  bool is_outdated;       /* its run has changed since it looked, but has not finished */
   bool look_again;        /* it looked at much and found nothing: there is more */
   int64_t began_us;       /* of a claim: when it came, or work for it while it waited */
 };

@@ -85,7 +85,9 @@ void effects_follow(struct batch *b) {
 
 static void take_watches(struct engine *e, const struct record_write *w, struct call_list *taken) {
   if (w->record_kind == RECORD_KIND_execution) {
-    watches_take(e, execution_id_of(w->record), WATCH_STATE, taken);
+    const struct execution *x = w->record;
+    bool is_open = w->kind != RECORD_DELETE && x->lifecycle_phase != FF_lifecycle_phase_terminal;
+    watches_take(e, execution_id_of(x), is_open ? WATCH_PROGRESS : WATCH_STATE, taken);
     watches_take_for_run(e, w->record, taken);
   } else if (w->record_kind == RECORD_KIND_stream) {
     const struct stream *s = w->record;

@@ -160,6 +160,7 @@ static struct call_list *watch_bucket(struct engine *e, struct exec_id id) {
 
 void watch_add(struct engine *e, struct call *call) {
   call->state = CALL_WAITING;
+  call->is_outdated = false;
   list_push(watch_bucket(e, call->watched), call);
   e->waiters.watch_count++;
   if (watches_blind(e)) service_look_by(e, call);
@@ -178,6 +179,12 @@ void watches_take(struct engine *e, struct exec_id id, enum watch_change change,
     if (c->watched.partition != id.partition || !uuid_equal(c->watched.uuid, id.uuid)) continue;
     if (change == WATCH_STREAM && c->op != OP_tail_stream && c->op != OP_read_run_stream) continue;
     if (change == WATCH_EVENTS && !op_is_feed(c->op)) continue;
+    /* Otherwise a caller that waits for the result would read the run again after every step. */
+    if (change == WATCH_PROGRESS && c->op == OP_wait_execution &&
+        !((const struct ff_wait_execution_args *)c->args)->until_change) {
+      c->is_outdated = true;
+      continue;
+    }
     watch_remove(e, c);
     c->state = CALL_QUEUED;
     list_push(taken, c);
@@ -219,12 +226,24 @@ void watches_drop(struct engine *e, void (*drop)(struct call_list *)) {
 
 /* ---- both ---- */
 
+/* Ends the wait of an asynchronous call. If its result is outdated, it looks once more. */
+static void time_out(struct engine *e, struct call_list *list, struct call *c) {
+  list_remove(list, c);
+  if (!c->is_outdated) {
+    call_answered(e, c);
+    return;
+  }
+  c->deadline = 0;
+  c->state = CALL_QUEUED;
+  list_push(&e->service.deferred, c);
+  service_wake(e);
+}
+
 static void expire_list(struct engine *e, struct call_list *list, int64_t now) {
   for (struct call *c = list->first, *next; c; c = next) {
     next = c->next;
     if (c->blocking || c->deadline > now) continue; /* a sleeping caller watches its own clock */
-    list_remove(list, c);
-    call_answered(e, c);
+    time_out(e, list, c);
   }
 }
 
@@ -243,10 +262,8 @@ void waiters_expire(struct engine *e, int64_t now) {
 static bool end_in(struct engine *e, struct call_list *list, const void *user) {
   struct call *c = list->first;
   while (c && (c->blocking || c->user != user)) c = c->next;
-  if (!c) return false;
-  list_remove(list, c);
-  call_answered(e, c);
-  return true;
+  if (c) time_out(e, list, c);
+  return c != NULL;
 }
 
 bool engine_end_wait(struct engine *e, const void *user) {

@@ -44,7 +44,12 @@ void claims_poll_next(struct engine *, const struct call *found);
 /* ---- watches; engine.lock held ---- */
 void watch_add(struct engine *, struct call *);
 void watch_remove(struct engine *, struct call *);
-enum watch_change { WATCH_STATE, WATCH_STREAM, WATCH_EVENTS /* of no execution: exec_id {0} */ };
+enum watch_change {
+  WATCH_STATE,
+  WATCH_PROGRESS, /* the state of a run that has not finished */
+  WATCH_STREAM,
+  WATCH_EVENTS /* of no execution: exec_id {0} */
+};
 /* Calls that wait for this change of it go to `taken`, to look again. */
 void watches_take(struct engine *, struct exec_id, enum watch_change, struct call_list *taken);
 /* The same for calls of watch_runs to which this new state of a run may matter. */
