@@ -1,4 +1,5 @@
 // FlowFabric, through the TypeScript SDK of this checkout. It stores every result.
+// The App gets the URL of the database, because its embedded server is quicker to reach than a separate ff-server.
 
 import { addSteps, CONCURRENCY, countEvents, handle, inFlight, inputOf, jobs, range, sum, url } from "./workload.js";
 
