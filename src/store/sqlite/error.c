@@ -11,6 +11,8 @@
 #include <errno.h>
 
 enum ff_code sqlite_code(int code) {
+  /* Since 3.45, SQLite reports this for a large value in a truncated file. */
+  if (code == SQLITE_IOERR_SHORT_READ) return FF_CODE_corruption;
   switch (code & 0xff) {
     case SQLITE_BUSY:
     case SQLITE_LOCKED: return FF_CODE_store_busy;
@@ -47,7 +49,7 @@ enum ff_rc sqlite_error(struct sqlite_store *s, sqlite3 *db, int code, const cha
   if ((extended & 0xff) != (code & 0xff)) extended = code;
   const char *text = db ? sqlite3_errmsg(db) : sqlite3_errstr(code);
   int quota = extended == SQLITE_IOERR_WRITE && db ? quota_reached(db) : 0;
-  enum ff_rc rc = error_set(e, quota ? FF_CODE_store_full : sqlite_code(code),
+  enum ff_rc rc = error_set(e, quota ? FF_CODE_store_full : sqlite_code(extended),
                             "%s: cannot %s: %s", s->target.path, doing,
                             quota ? strerror(quota) : text);
   error_context(e, "sqlite_code", "%d", extended);
