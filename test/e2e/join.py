@@ -67,6 +67,12 @@ def wait_for_exit(pid: int) -> None:
             time.sleep(0.01)
 
 
+def has_socket(pid: int) -> bool:
+    with contextlib.suppress(OSError):
+        return any(os.readlink(fd).startswith("socket:") for fd in Path(f"/proc/{pid}/fd").iterdir())
+    return False
+
+
 def error_of(store: str | Path) -> dict[str, Any]:
     joiner = Joiner(store).read()
     assert joiner.leave() == 1
@@ -153,6 +159,21 @@ def test_a_temporary_directory_that_is_a_file_is_skipped(join: Callable[..., Joi
     Path("file").touch()
     joiner = join("memory:", TMPDIR=str(tmp_path / "file"), TEMP=str(tmp_path), FF_DEV_MODE="1").read()
     assert Path(joiner.line["socket"]).parent.parent == tmp_path
+
+
+def test_a_command_survives_the_exit_of_the_last_user(join: Callable[..., Joiner]) -> None:
+    """The user leaves as soon as the command has a socket."""
+    submit = [os.environ["FF"], "--url", "sqlite:shop.db", "submit", "report"]
+    for _ in range(8):
+        joiner = join("shop.db").read()
+        command = subprocess.Popen(submit)
+        while command.poll() is None and not has_socket(command.pid):
+            pass
+        command.send_signal(signal.SIGSTOP)
+        assert joiner.leave() == 0
+        time.sleep(0.1)  # lets the server stop, if nothing holds it
+        command.send_signal(signal.SIGCONT)
+        assert command.wait(DEADLINE_S) == 0
 
 
 def test_memory_stores_are_private_and_leave_no_files(join: Callable[..., Joiner], tmp_path: Path) -> None:

@@ -202,6 +202,7 @@ static enum ff_rc open_chosen(struct cli *cli, enum cli_access access, char path
   *missing = file && access != CLI_WRITE && stat(path, &about) != 0 ? errno : 0;
   if (*missing) return ff_code_family(FF_CODE_transport);
   if (file && access == CLI_WATCH) return open_read_only(cli, path, error);
+  if (file) cli_hold_embedded_server(path);
   if (file && access == CLI_READ) return open_reader(cli, path, error);
   if (access != CLI_WRITE && cli_store_is_database(cli)) return open_database(cli, error);
   return open_owner(cli, &options, file ? WRITE_PATIENCE_MS : 0, error);
@@ -331,4 +332,5 @@ int cli_open_beside(struct cli *cli) {
 void cli_close(struct cli *cli) {
   ff_close(cli->engine);
   cli->engine = NULL;
+  cli_release_embedded_server();
 }

@@ -31,6 +31,11 @@ bool cli_find_served(char store_url[CLI_STORE_URL_MAX], char server_url[CLI_STOR
 /* What this user serves in any directory. */
 void cli_each_served(void (*each)(void *user, const char *store_url), void *user);
 
+/* ---- embedded.c ---- */
+/* Keeps the embedded server of this SQLite file running, or waits for it to exit if it is stopping. */
+void cli_hold_embedded_server(const char *path);
+void cli_release_embedded_server(void);
+
 /* ---- store.c, open.c ---- */
 /* Opens without a word, CLI_WATCH without ever owning it. */
 bool cli_open_silently(struct cli *cli, enum cli_access access);

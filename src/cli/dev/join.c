@@ -3,24 +3,14 @@
  */
 #include "dev.h"
 
-#include "base/os/file.h"
+#include "cli/connect/store.h"
 #include "cli/output/out.h"
 
-#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 enum { PING_MS = 1000 };
-
-/* An SDK's embedded server stops when no process holds a shared lock on FILE.users. -1 if the owner is not one. */
-static int hold_owner(const char *file) {
-  char path[4300];
-  snprintf(path, sizeof path, "%s.users", file);
-  int fd = open(path, O_RDWR | O_CLOEXEC);
-  if (fd >= 0) (void)os_lock(fd, OS_LOCK_SHARED, true);
-  return fd;
-}
 
 static void print_console(const struct cli *cli, const char *store_url, const char *url) {
   if (cli->format != CLI_TABLE) {
@@ -58,7 +48,7 @@ bool dev_join(const struct cli *cli, const struct dev_options *options, int stop
   char *file = realpath(options->store_url + strlen("sqlite:"), NULL);
   if (!file) return false;
   snprintf(socket, sizeof socket, "%s.sock", file);
-  int users = hold_owner(file);
+  cli_hold_embedded_server(file);
   free(file);
   open_options.console = open_options.no_scanners = true;
   bool joined = false;
@@ -73,6 +63,6 @@ bool dev_join(const struct cli *cli, const struct dev_options *options, int stop
     if (joined) *code = wait_for_stop(engine, stop_fd);
     ff_close(engine);
   }
-  if (users >= 0) close(users);
+  cli_release_embedded_server();
   return joined;
 }

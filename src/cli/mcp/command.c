@@ -2,6 +2,7 @@
  * ff mcp: reads one message per line from standard input, and writes each response to standard output.
  */
 #include "cli/args.h"
+#include "cli/connect/store.h"
 #include "cli/mcp/mcp.h"
 
 #include <stdlib.h>
@@ -44,6 +45,7 @@ static void serve(const struct mcp_server *server) {
   while (read_line(&line)) {
     buffer_clear(&response);
     mcp_handle_message(server, buffer_text(&line), &response);
+    cli_release_embedded_server();
     if (response.len && (puts(response.ptr) == EOF || fflush(stdout) != 0)) break;
   }
   buffer_fini(&line);

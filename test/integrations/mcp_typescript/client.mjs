@@ -1,8 +1,6 @@
 // Calls every tool of `ff mcp` with the official TypeScript client, which checks each result against its schema.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { readFileSync } from "node:fs";
-import { setTimeout } from "node:timers/promises";
 import { Client } from "@modelcontextprotocol/client";
 import { StdioClientTransport } from "@modelcontextprotocol/client/stdio";
 
@@ -49,8 +47,6 @@ with app.worker():
         time.sleep(0.02)
 `;
   execFileSync("python", ["-c", program, `${mode}.db`], { timeout: 300_000 });
-  // A call fails if it reaches the program's embedded server just as that server stops.
-  while (!readFileSync(`${mode}.db.log`, "utf8").includes("stopped")) await setTimeout(50);
   assert.equal((await call("approve_run", { run: "c" })).run.status, "queued");
 
   assert.equal((await client.callTool({ name: "describe_run", arguments: { run: "missing" } })).isError, true);
