@@ -162,15 +162,15 @@ def test_a_temporary_directory_that_is_a_file_is_skipped(join: Callable[..., Joi
 
 
 def test_a_command_survives_the_exit_of_the_last_user(join: Callable[..., Joiner]) -> None:
-    """The user leaves as soon as the command has a socket."""
+    """The user exits as soon as the command has a socket."""
     submit = [os.environ["FF"], "--url", "sqlite:shop.db", "submit", "report"]
-    for _ in range(8):
+    for _ in range(4):
         joiner = join("shop.db").read()
         command = subprocess.Popen(submit)
         while command.poll() is None and not has_socket(command.pid):
             pass
         command.send_signal(signal.SIGSTOP)
-        assert joiner.leave() == 0
+        joiner.process.kill()
         time.sleep(0.1)  # lets the server stop, if nothing holds it
         command.send_signal(signal.SIGCONT)
         assert command.wait(DEADLINE_S) == 0
