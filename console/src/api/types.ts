@@ -189,7 +189,7 @@ export interface Overview {
     }[];
     schedules: { name: string; namespace?: string; reason: string; at: number }[];
   };
-  lanes: { lane: string; waiting: number; oldest_ms: number; per_minute: number[]; oldest_per_minute: number[] }[];
+  lanes: { lane: string; waiting: number; oldest_ms: number }[];
   newest: unknown[];
 }
 

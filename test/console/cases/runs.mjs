@@ -114,7 +114,7 @@ test('completed runs are found behind a backlog, and the backlog is counted in f
   const overview = {
     ...(await server.request('overview')),
     backlog: { more: true, queues: [{ queue: 'burst', counts: { queued: 250 } }] },
-    lanes: [{ lane: 'burst', waiting: 300, per_minute: [], oldest_per_minute: [] }],
+    lanes: [{ lane: 'burst', waiting: 300, oldest_ms: 90_000 }],
   };
   await page.route('**/v1/changes*', (route) =>
     route.fulfill({ body: `${JSON.stringify({ at: Date.now(), overview })}\n` }),
@@ -122,6 +122,7 @@ test('completed runs are found behind a backlog, and the backlog is counted in f
   try {
     await ui.open('queues');
     await ui.link('300', ui.row('burst')).waitFor();
+    await ui.shows(/^1 min/, ui.row('burst'));
     await ui.visit('runs?task=burst&status=completed');
     await lists(ui, ['burst-before']);
     await ui.click(ui.link('Search the newer runs too'));

@@ -2,12 +2,11 @@
 import { call } from '../../api/http';
 import { overview, REFRESH, useQuery } from '../../api/live';
 import { setQueueState } from '../../api/runs';
-import { count, duration, plural } from '../../lib/format';
+import { duration } from '../../lib/format';
 import { runsLink } from '../../lib/route';
 import { statusLabel, type Status } from '../../lib/status';
 import { ActionButton, Dialog, DialogButton } from '../../ui/actions';
 import { Card, Empty, Loaded, Note, Page } from '../../ui/layout';
-import { Sparkline } from '../../ui/sparkline';
 import { StatusBadge } from '../../ui/status';
 import { CountLink, Table, type Column } from '../../ui/table';
 import { None } from '../../ui/time';
@@ -69,32 +68,9 @@ function queueColumns(): Column<Queue>[] {
     ),
     class: 'number',
   });
-  const trendsOf = ({ lane_id }: Queue) => lanes?.find((entry) => entry.lane === lane_id);
-  const attempts = (queue: Queue) => {
-    const values = trendsOf(queue)?.per_minute ?? [];
-    const sum = values.reduce((a, b) => a + b, 0);
-    return (
-      <Sparkline
-        values={values}
-        tone="good"
-        label={`${plural(sum, 'attempt')} finished on this server in the last hour`}
-      >
-        {sum ? count(sum) : <None />}
-      </Sparkline>
-    );
-  };
-  const longestWait = (queue: Queue) => {
-    const { waiting, oldest_ms = 0, oldest_per_minute: values = [] } = trendsOf(queue) ?? {};
-    return (
-      <Sparkline
-        values={values}
-        floor={1000}
-        tone="warn"
-        label={`Longest wait in the last hour: ${duration(Math.max(0, ...values))}`}
-      >
-        {waiting ? duration(oldest_ms) : <None />}
-      </Sparkline>
-    );
+  const longestWait = ({ lane_id }: Queue) => {
+    const lane = lanes?.find((entry) => entry.lane === lane_id);
+    return lane?.waiting ? duration(lane.oldest_ms) : <None />;
   };
   return [
     {
@@ -113,12 +89,11 @@ function queueColumns(): Column<Queue>[] {
     },
     ...COUNTED.map(countColumn),
     {
-      name: 'Recent attempts',
-      hint: 'Attempts of runs that finished through this server in the last hour, or since it started.',
-      cell: attempts,
-      class: 'number optional',
+      name: 'Longest wait',
+      hint: 'The age of the oldest run that is waiting now.',
+      cell: longestWait,
+      class: 'number',
     },
-    { name: 'Longest wait', cell: longestWait, class: 'number' },
     { name: 'Actions', cell: (queue) => <QueueButtons {...queue} />, class: 'actions' },
   ];
 }
