@@ -120,7 +120,7 @@ struct ff_step_attempt {
   bool superseded;                       /* it was the step's outcome until a retry of the run cleared the step */
   int64_t started_at, finished_at;
   struct ff_str error_type, error_message; /* the message is cut to 4 KiB */
-  struct ff_bytes result;                  /* absent above 64 KiB */
+  struct ff_bytes result;                  /* absent if a step's result exceeds 64 KiB */
   struct ff_str result_encoding;
   uint64_t result_size;
 };
@@ -132,6 +132,8 @@ struct ff_step_attempts {
  * Returns the earlier outcomes of a step, oldest first: the failed attempts that were retried, and the outcomes that
  * a retry of the run cleared. At most the latest 100 are returned. A step records its first 100 failed attempts, and a
  * run records about 32 MiB in total. `input` is the JSON that the worker sent with the step, if any.
+ *
+ * Without `name`, returns the run's own results that reruns cleared, in full. `attempt` is then an attempt of the run.
  *
  * Errors: execution_not_found, invalid_input.
  */
@@ -146,7 +148,7 @@ struct ff_list_step_attempts_result {
   struct ff_step_attempts attempts;
 };
 FF_OPERATION(list_step_attempts, .summary = "Lists the earlier attempts of a step", .class = "read",
-             .scopes = "read", .required = "execution_id name");
+             .scopes = "read", .required = "execution_id");
 
 struct ff_approval {
   struct ff_id execution_id;

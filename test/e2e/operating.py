@@ -171,7 +171,30 @@ def step_attempts(server: Server) -> None:
     assert (superseded["attempt"], superseded["superseded"], superseded["result"]) == (1, True, "charge result")
     apply(worker, worker.claim()["lease"], {"type": "continue_as_new"})
     assert get(server, "runs/receipt/attempts", step="charge") == {"attempts": []}
-    assert server.request("GET", "/v1/runs/receipt/attempts").problem == (400, "invalid_input", "step")
+    assert server.request("GET", "/v1/runs/receipt/attempts?key=7").problem == (400, "invalid_input", "step")
+
+
+def earlier_results(server: Server) -> None:
+    """OM-7"""
+    worker, large = Worker(server), "x" * 100_000  # too large to be stored in the run's own record
+    apply(worker, worker.start(key="quote"), save("charge"), {"type": "finish", "value": {"receipt": 1}})
+    first = get(server, "runs/quote")
+    assert server.request("POST", "/v1/runs/quote/retry", {"from_step": "missing"}).status >= 400
+    assert get(server, "runs/quote")["result"] == {"receipt": 1}
+    assert get(server, "runs/quote/attempts") == {"attempts": []}
+    advance(server, 10)
+    for options, outcome in (({}, give_up("charge")), ({"keep": True}, {"type": "finish", "value": large})):
+        server.ok("POST", "/v1/runs/quote/retry", options)
+        apply(worker, worker.claim()["lease"], outcome)
+    server.ok("POST", "/v1/runs/quote/retry", {"fresh": True})
+    assert "result" not in get(server, "runs/quote")
+    earlier = get(server, "runs/quote/attempts")["attempts"]
+    assert [(a["attempt"], a["result"]) for a in earlier] == [(0, {"receipt": 1}), (2, large)]
+    assert (earlier[0]["finished_at"], earlier[0]["superseded"]) == (first["finished_at"], True)
+    assert [a["result"] for a in get(server, "runs/quote/attempts", step="charge")["attempts"]] == ["charge result"]
+    apply(worker, worker.claim()["lease"], {"type": "continue_as_new"})
+    assert get(server, "runs/quote/attempts") == {"attempts": []}
+    apply(worker, worker.claim()["lease"], {"type": "finish"})
 
 
 def full_step_log(server: Server) -> None:
@@ -428,6 +451,7 @@ def roles(server: Server) -> None:
     worker = Worker(server)
     apply(worker, worker.start(key="roles"), {"type": "finish"})
     requests = [
+        ("/v1/ops/list_lanes", {}, {"viewer", "operator", "administrator"}),
         ("/v1/runs/roles/retry", {"dry_run": True}, {"viewer", "operator", "administrator"}),
         ("/v1/runs/missing/retry", {}, {"operate", "operator", "admin", "administrator"}),
         ("/v1/runs/missing/retry-now", {}, {"operate", "operator", "admin", "administrator"}),
@@ -453,6 +477,6 @@ def base_path(server: Server) -> None:
 if __name__ == "__main__":
     with serving("memory:", FF_DEV_MODE="1", FF_TEST_CLOCK="1", FF_BASE_PATH="/ff/") as started:
         runs = [skipping_failures, causes, retry_preview, blocked_child, retry_now, step_attempts, full_step_log]
-        runs += [search_and_prefixes, approvals, flow_approvals, races]
+        runs += [earlier_results, search_and_prefixes, approvals, flow_approvals, races]
         runs += [roles, base_path, incidents, counts, repeated_approval, original_errors, unread_claims]
         run_cases(started, [*runs, store_clock_behind, behind_a_backlog, overflowing_statistics])

@@ -199,6 +199,7 @@ export interface Execution {
   execution_id: string;
   execution_kind: string;
   version: number;
+  replay_count?: number;
   lane_id: string;
   public_state: string;
   blocking_reason: string;

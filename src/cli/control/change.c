@@ -630,7 +630,7 @@ const struct cli_verb cli_verb_retry = {
                 "ff retry --task sync_crm --error-type KeyError --ended 1h --yes",
     .notes = "By default, completed steps reuse their saved results, failed steps run again\n"
              "and failed children resume. The run gets its full number of retries again.\n"
-             "Rerunning a completed run deletes the run's result.\n"
+             "After a rerun, `ff get` on a terminal shows the run's earlier result.\n"
              "\n"
              "Without --status, a filter matches failed, timed-out, cancelled and skipped\n"
              "runs, or with --now the runs that are retrying." BULK_NOTES,

@@ -130,6 +130,23 @@ static void show_value(const char *name, struct ff_bytes value) {
   cli_show(stdout, name, line);
 }
 
+static void show_earlier_results(struct cli *cli, const struct ff_execution *x) {
+  struct ff_list_step_attempts_args args = FF_ARGS(list_step_attempts);
+  struct ff_list_step_attempts_result log;
+  char start[VALUE_SHOWN_BYTES + 1], line[VALUE_SHOWN_BYTES + 100];
+  args.execution_id = ff_text(x->execution_id.text);
+  if (!x->replay_count || ff_list_step_attempts(cli->engine, &args, &log, NULL) != FF_OK) return;
+  for (size_t i = log.attempts.count; i-- > 0;) {
+    struct ff_bytes result = log.attempts.items[i].result;
+    cli_line(text_of(result.ptr, result.len), start, sizeof start);
+    snprintf(line, sizeof line, "attempt %" PRIu32 ": %s%s", log.attempts.items[i].attempt + 1,
+             cli_is_text(result.ptr, result.len) ? start : "binary data",
+             result.len > VALUE_SHOWN_BYTES ? "…" : "");
+    cli_show(stdout, "earlier result", line);
+  }
+  ff_clear(&log);
+}
+
 static void show_why(struct cli *cli, const struct ff_execution *x) {
   struct ff_why_args args = FF_ARGS(why);
   struct ff_why_result why;
@@ -226,6 +243,7 @@ void cli_show_run(struct cli *cli, const struct ff_describe_run_result *run) {
   show_time("retained until", run->details.retained_until);
   show_value("input", run->input_payload);
   show_value("result", run->result_payload);
+  show_earlier_results(cli, x);
   if (x->public_state != FF_public_state_completed && (!child_failed || cli->wide))
     show_lines("error", x->failure_reason);
   show_str("cancel reason", x->cancellation_reason);
@@ -301,19 +319,10 @@ static void show_planned_run(const struct cli *cli, const struct ff_planned_run 
     printf("  repeat  %zu more\n", run->repeated - run->repeated_steps.count);
 }
 
-static void warn_if_completed(struct cli *cli, const char *id) {
-  struct ff_describe_run_result run;
-  if (cli_describe_run(cli, id, false, &run, &(struct ff_error){0}) != FF_OK) return;
-  if (run.execution.public_state == FF_public_state_completed)
-    puts("The current result of the run is deleted.");
-  ff_clear(&run);
-}
-
 void cli_show_retry_plan(struct cli *cli, const struct ff_preview_retry_result *plan) {
   char text[300], step[1300], key[1300];
   printf("Keeps %" PRIu32 " result%s. Repeats %" PRIu32 " step%s.\n", plan->kept,
          plural(plan->kept), plan->repeated, plural(plan->repeated));
-  if (plan->runs.count) warn_if_completed(cli, plan->runs.items[0].execution_id.text);
   cli_quoted(cli_str(plan->from_step, text, sizeof text), step, sizeof step);
   cli_quoted(cli_str(plan->from_key, text, sizeof text), key, sizeof key);
   if (plan->from_step.len)

@@ -8,6 +8,7 @@
 #include "op/flow/replay_member.h"
 #include "op/step/child.h"
 #include "op/step/replay_steps.h"
+#include "op/step/step_log.h"
 
 #include "flowfabric/lifecycle.h"
 
@@ -40,11 +41,11 @@ enum ff_rc execution_check_retry(struct tx *tx, const struct execution *x,
 }
 
 static enum ff_rc drop_result(struct tx *tx, struct execution *x) {
-  if (x->result_external) {
-    const struct result *stored = NULL;
+  const struct result *stored = NULL;
+  if (x->result_external)
     TRY(tx_get_result(tx, EXECUTION_KEY(result, execution_id_of(x)), &stored));
-    if (stored) tx_delete_result(tx, stored);
-  }
+  step_log_result(tx, x, stored ? stored->data : x->result);
+  if (stored) tx_delete_result(tx, stored);
   x->result_external = 0;
   x->result = (struct ff_bytes){0};
   x->result_encoding = (struct ff_str){0};
@@ -120,8 +121,8 @@ enum ff_rc execution_replay(struct tx *tx, const struct execution *read,
   TRY(execution_check_replayable(read, e));
   if (!uuid_is_nil(read->flow_id)) TRY(replay_member(tx, read, &member, e));
   struct execution *x = tx_edit_execution(tx, read);
+  TRY(drop_result(tx, x)); /* first, because the cleared steps can fill the step log */
   TRY(replay_steps(tx, x, args, e));
-  TRY(drop_result(tx, x));
   forget_outcome(tx, x);
   x->replay_count++;
   move_back(tx, x, &member);

@@ -67,6 +67,21 @@ void step_log_superseded(struct tx *tx, struct execution *x, const struct step *
   entry->result_size = s->result_size;
 }
 
+/* No step has an empty name, so that name stands for the run. */
+void step_log_result(struct tx *tx, struct execution *x, struct ff_bytes result) {
+  struct step run = step_key_of(x, TEXT_LIT(""), TEXT_LIT(""));
+  struct step_log *entry = result.len ? append(tx, x, &run, result.len) : NULL;
+  if (!entry) return;
+  entry->state = FF_history_state_completed;
+  entry->superseded = 1;
+  entry->attempt = x->attempt_index;
+  entry->began_at = x->attempt_started_at;
+  entry->ended_at = x->completed_at;
+  entry->data = result;
+  entry->result_encoding = x->result_encoding;
+  entry->result_size = result.len;
+}
+
 enum ff_rc step_log_delete(struct tx *tx, const struct execution *x) {
   struct step_log from = {.partition = x->partition, .execution_id = x->id};
   struct tx_scan scan;
@@ -84,7 +99,7 @@ enum ff_rc step_log_delete(struct tx *tx, const struct execution *x) {
 static enum ff_rc list_prepare(const struct op_config *config, const void *args, void *prep,
                                struct arena *arena, struct ff_error *e) {
   const struct ff_list_step_attempts_args *a = args;
-  TRY(step_check_name(a->name, a->key, e));
+  if (a->name.ptr || a->key.len) TRY(step_check_name(a->name, a->key, e));
   return read_prepare_id(config, args, prep, arena, e);
 }
 
@@ -113,7 +128,7 @@ static enum ff_rc list_run(struct tx *tx, const void *args, const void *prep, vo
   if (!x->step_log_bytes) return FF_OK;
   struct step_log from = {.partition = x->partition,
                           .execution_id = x->id,
-                          .name = a->name,
+                          .name = a->name.len ? a->name : TEXT_LIT(""),
                           .step_key = a->key.len ? a->key : TEXT_LIT("")};
   TRY(tx_scan_open(tx, INDEX_step_log_by_step, &from, false, ATTEMPTS_MAX, &scan));
   for (const void *record;;) {

@@ -38,6 +38,23 @@ test('a rerun names the steps that repeat, clears only those, and keeps their ol
   assert.equal(await ui.value('Earlier output'), '"first charge"');
 });
 
+test('a rerun keeps the earlier result with the attempt that produced it', async ({ ui, server }) => {
+  const { id } = await server.work('quote', {}, complete('first quote'));
+  await ui.open(`runs/${id}?view=run`);
+  await ui.press('Rerun…');
+  await ui.shows("The current result moves to the run's list of attempts.", ui.dialog);
+  await ui.confirm('Rerun');
+  const attempt = ui.page.getByLabel('Attempts').locator('summary').filter({ hasText: 'earlier result' });
+  await ui.shows('Attempt 1', attempt);
+  await (
+    await server.claim('quote')
+  )(complete('second quote'));
+  await ui.shows('second quote');
+  await ui.click(attempt);
+  assert.equal(await ui.value('Earlier result'), '"first quote"');
+  assert.equal(await ui.value('Result'), '"second quote"');
+});
+
 test('a retry warns if the run continued after the failed step', async ({ ui, server }) => {
   const { id } = await server.work('saga', {}, save('charge'), failStep('ship'), save('refund'), fail('no'));
   await ui.open(`runs/${id}`);

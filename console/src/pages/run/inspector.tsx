@@ -9,7 +9,7 @@ import { rawFields, splitJson } from '../../lib/json';
 import { runLink } from '../../lib/route';
 import { isFinished } from '../../lib/status';
 import { DialogButton } from '../../ui/actions';
-import { Card, Facts, Loaded } from '../../ui/layout';
+import { Alert, Card, Facts, Loaded } from '../../ui/layout';
 import { StatusBadge, StatusIcon } from '../../ui/status';
 import { Elapsed, formatTime, Time } from '../../ui/time';
 import { ErrorDetails, Value } from '../../ui/value';
@@ -29,8 +29,8 @@ interface AttemptRow {
   started_at?: number;
   finished_at?: number;
   error?: Failure;
-  /** JSON text. */
-  result?: string;
+  /** JSON text, or null for binary data. */
+  result?: string | null;
   /** A retry of the run cleared this outcome. */
   superseded?: boolean;
 }
@@ -42,7 +42,7 @@ const Part = ({ title, children }: { title: string; children: ComponentChildren 
   </div>
 );
 
-const Attempts = ({ attempts }: { attempts: AttemptRow[] }) => (
+const Attempts = ({ attempts, ofRun }: { attempts: AttemptRow[]; ofRun?: boolean }) => (
   <Part title="Attempts">
     <ol class="attempts" aria-label="Attempts">
       {attempts.toReversed().map(({ attempt, status, started_at, finished_at, error, result, superseded }) => (
@@ -51,7 +51,7 @@ const Attempts = ({ attempts }: { attempts: AttemptRow[] }) => (
             <summary>
               <StatusIcon status={status} />
               <b>Attempt {attempt + 1}</b>
-              {superseded && <span class="tag">before the retry</span>}
+              {superseded && <span class="tag">{ofRun ? 'earlier result' : 'before the retry'}</span>}
               <span class="truncate muted">{error && errorLine(error)}</span>
               <span class="muted">
                 <Time at={finished_at || started_at} />
@@ -63,7 +63,7 @@ const Attempts = ({ attempts }: { attempts: AttemptRow[] }) => (
               </p>
             ) : null}
             {error && <ErrorDetails error={error} />}
-            {result && <Value text={result} label="Earlier output" />}
+            {result !== undefined && <Value text={result} label={ofRun ? 'Earlier result' : 'Earlier output'} />}
           </details>
         </li>
       ))}
@@ -71,8 +71,26 @@ const Attempts = ({ attempts }: { attempts: AttemptRow[] }) => (
   </Part>
 );
 
-export function RunInspector({ data: { run, input, result, attempts, steps } }: { data: RunData }) {
+/** The earlier outcomes of a step, or without one the results of the run that reruns cleared. */
+async function loadAttempts(runId: string, step: Step | undefined, abort: AbortSignal) {
+  const query = new URLSearchParams(step && { step: step.name, ...(step.key && { key: step.key }) });
+  const response = await request(`${runPath(runId)}/attempts?${query}`, { signal: abort });
+  const fields = rawFields(await response.text());
+  const attempts = splitJson(fields.get('attempts') ?? '[]').map((json): AttemptRow => {
+    const raw = rawFields(json);
+    return { ...(JSON.parse(json) as AttemptRow), result: raw.has('result_base64') ? null : raw.get('result') };
+  });
+  return { input: fields.get('input'), attempts };
+}
+
+export function RunInspector({ data: { run, execution, input, result, attempts, steps } }: { data: RunData }) {
+  const { data: earlier = [], error } = useQuery(
+    `${run.id} ${execution.replay_count}`,
+    async (abort) => (execution.replay_count ? (await loadAttempts(run.id, undefined, abort)).attempts : []),
+    REFRESH.onAction,
+  );
   const rows = attempts.map((attempt) => ({
+    ...earlier.find((one) => one.attempt === attempt.attempt_index),
     attempt: attempt.attempt_index,
     status: attemptStatus(attempt),
     started_at: attempt.started_at,
@@ -95,7 +113,8 @@ export function RunInspector({ data: { run, input, result, attempts, steps } }: 
             <Value text={result} label="Result" />
           </Part>
         )}
-        {rows.length > 1 && <Attempts attempts={rows} />}
+        {error && <Alert>{error}</Alert>}
+        {(rows.length > 1 || earlier.length > 0) && <Attempts attempts={rows} ofRun />}
       </div>
     </Card>
   );
@@ -103,16 +122,10 @@ export function RunInspector({ data: { run, input, result, attempts, steps } }: 
 
 async function loadStep(runId: string, step: Step, abort: AbortSignal) {
   const { name, key } = step;
-  const query = new URLSearchParams({ step: name, ...(key && { key }) });
-  const [saved, response] = await Promise.all([
+  const [saved, { input, attempts }] = await Promise.all([
     call<{ step?: { result?: string } } | null>('read_step', { execution_id: runId, name, key }, abort),
-    request(`${runPath(runId)}/attempts?${query}`, { signal: abort }),
+    loadAttempts(runId, step, abort),
   ]);
-  const fields = rawFields(await response.text());
-  const attempts = splitJson(fields.get('attempts') ?? '[]').map((json): AttemptRow => ({
-    ...(JSON.parse(json) as AttemptRow),
-    result: rawFields(json).get('result'),
-  }));
   // The server lists only the earlier outcomes, because the step has the current one.
   const current = attempts.filter((attempt) => !attempt.superseded);
   if (step.finished_at)
@@ -123,7 +136,7 @@ async function loadStep(runId: string, step: Step, abort: AbortSignal) {
       finished_at: step.finished_at,
       error: step.status === 'completed' ? undefined : step.error,
     });
-  return { output: decodeBase64(saved?.step?.result), input: fields.get('input'), attempts };
+  return { output: decodeBase64(saved?.step?.result), input, attempts };
 }
 
 const DUE_LABELS: Record<string, string> = { sleep: 'Wakes', signal: 'Times out', step: 'Next attempt', child: 'Due' };

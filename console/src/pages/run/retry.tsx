@@ -165,7 +165,7 @@ export function RetryDialog({ run, from }: { run: RunDetails; from?: Step }) {
         </p>
       )}
       <Loaded query={preview}>{(loaded) => <PlanSummary plans={[loaded]} />}</Loaded>
-      {verb === 'Rerun' && <p>The current result of the run is deleted.</p>}
+      {verb === 'Rerun' && <p>The current result moves to the run's list of attempts.</p>}
       {parent && (
         <p>
           This does not retry the parent. If the parent has failed, retry{' '}

@@ -214,7 +214,7 @@ export function BulkDialog(props: { action: BulkActionName; target: Target; onDo
       onSubmit={apply}
     >
       {error ? <Alert>{error}</Alert> : batch ? <BatchPreview batch={batch} /> : <p class="muted loading">Loading…</p>}
-      {props.action === 'rerun' && <p>The current results of these runs are deleted.</p>}
+      {props.action === 'rerun' && <p>The current result of each run moves to its list of attempts.</p>}
       {props.action === 'priority' && (
         <Field label="Priority" hint="0 to 9000, higher starts first">
           <input name="priority" inputMode="numeric" defaultValue="100" />
