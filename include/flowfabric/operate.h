@@ -167,12 +167,16 @@ struct ff_approvals {
  * `pending` (the default; oldest first) or `answered` (newest first, for as long as their runs are stored). `limit` is
  * 0 for 100, and at most 1,000.
  *
+ * With `execution_id`, `state` must be `answered`, and only the answers at that run's waitpoints are listed. Up to
+ * 5,000 of its signals are examined, in no particular order. list_steps returns the answers to the run's steps.
+ *
  * Errors: invalid_input.
  */
 struct ff_list_approvals_args {
   uint32_t size;
   struct ff_str state;
   uint32_t limit;
+  struct ff_str execution_id;
 };
 struct ff_list_approvals_result {
   struct ff_memory *memory;

@@ -14,10 +14,11 @@ import subprocess
 import termios
 import tty
 import unicodedata
+from typing import Any
 
 from http_api import ALL_SCOPES, Server, run_cases, serving, wait_for
 from operating import AT_ONCE, SLOW, apply, error, fail, failed_family, get, give_up, save, suspend_for_approval
-from worker_protocol import Worker
+from worker_protocol import HOUR_MS, Worker
 
 
 def on_terminal(server: Server, *arguments: str, columns: int = 200, **environment: str) -> str:
@@ -262,12 +263,12 @@ def history(server: Server) -> None:
         ["Approval requested", "-", "Ship [2J it?"],
         ["Approved", "ann", "checked"],
         ["Attempt failed", "-", "-"],
+        ["Awaiting approval", "-", "step ship"],
         ["Failed", "-", "KeyError: 'email'"],
         ["Priority changed", "bo", "from 0 to 5"],
         ["Resumed", "-", "attempt 2"],
         ["Started", "-", "attempt 2"],
         ["Started", worker.name, "attempt 1"],
-        ["Suspended", "-", "-"],
     ]
     spent = r"^time +\S+s queued, \S+s running, \S+s waiting$"
     assert re.search(spent, on_terminal(server, "get", "story"), re.MULTILINE)
@@ -297,7 +298,51 @@ def answers(server: Server) -> None:
 def flow_history(server: Server) -> None:
     suspend_for_approval(server)
     on_pipe(server, "approve", "deploy", "--by", "bo", "--reject", "--comment", "not today")
-    assert ["Rejected", "bo", "not today"] in [row[1:] for row in rows(on_terminal(server, "events", "deploy"))]
+    answered_at = max(entry["answered_at"] for entry in get(server, "approvals", state="answered")["approvals"])
+    wait_for(lambda: server.operation("server_time_ms")["now_ms"] > answered_at)
+    worker = Worker(server)
+    lease = worker.start()
+    for first in range(0, 1000, 100):  # these time out, and push the verdict out of the latest 1,000 answers
+        ask = {"type": "wait", "name": "ok", "signal": "ok", "question": "OK?", "duration_ms": 0}
+        apply(worker, lease, *({**ask, "key": str(n)} for n in range(first, first + 100)))
+    latest = get(server, "approvals", state="answered", limit=1000)["approvals"]
+    assert {entry["task"] for entry in latest} == {worker.name}
+    shown = [row[1:] for row in rows(on_terminal(server, "events", "deploy"))]
+    assert ["Rejected", "bo", "not today"] in shown
+    assert ["Awaiting signal or approval", "-", "-"] in shown
+
+
+def waits(server: Server) -> None:
+    """The history names the reason for a wait, and a pipe gets the low-level event."""
+    sleep = {"type": "wait", "name": "trial", "duration_ms": HOUR_MS}
+    signal = {"type": "wait", "name": "payment", "signal": "paid"}
+    child = {"type": "start_child", "name": "part", "task": "part"}
+    cases: list[tuple[list[dict[str, Any]], str, str]] = [
+        ([sleep], "Sleeping", "step trial"),
+        ([sleep, fail("post")], "Retrying", "step post"),
+        ([child], "Waiting for child runs", "step part"),
+        ([fail("post"), signal], "Awaiting signal", "signal paid"),
+        ([signal, {**signal, "name": "ship", "signal": "ship", "question": "OK?"}], "Awaiting approval", "step ship"),
+    ]
+    for number, (commands, label, detail) in enumerate(cases):
+        worker, key = Worker(server, retries=3, backoff=SLOW), f"wait-{number}"
+        apply(worker, worker.start(key=key), *commands, {"type": "suspend"})
+        assert rows(on_terminal(server, "events", key))[-1][1:] == [label, "-", detail]
+        assert "worker_delay" in on_pipe(server, "events", key)
+    assert number == 4
+
+
+def cleared_backoff(server: Server) -> None:
+    """The backoff of a step keeps its name after the step has failed and the run has been retried."""
+    worker = Worker(server, retries=3, backoff=SLOW)
+    apply(worker, worker.start(key="cleared"), fail("post"), {"type": "suspend"})
+    on_pipe(server, "retry", "--now", "cleared")
+    apply(worker, worker.claim()["lease"], fail("post", attempt=1, final=True), give_up("post"))
+    backoff = ["Retrying", "-", "step post"]
+    assert backoff in [row[1:] for row in rows(on_terminal(server, "events", "cleared"))]
+    on_pipe(server, "retry", "cleared")
+    apply(worker, worker.claim()["lease"], save("post"), {"type": "finish"})
+    assert backoff in [row[1:] for row in rows(on_terminal(server, "events", "cleared"))]
 
 
 def workers(server: Server) -> None:
@@ -347,4 +392,4 @@ def limits(server: Server) -> None:
 if __name__ == "__main__":
     with serving() as started:
         cases = [tables, ids, retry, backoff_and_logs, signals, named_approval, history, queue_of_the_task, limits]
-        run_cases(started, [*cases, failed_child, hints, answers, flow_history, workers, rerun])
+        run_cases(started, [*cases, failed_child, hints, answers, flow_history, waits, cleared_backoff, workers, rerun])

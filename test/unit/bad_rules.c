@@ -52,6 +52,7 @@ static const struct rule rules[] = {
     {"list_step_attempts.name", TEXT, 128, "charge", 0},
     {"list_step_attempts.key", TEXT, 256, NULL, 0},
     {"list_approvals.state", CHOICE, 0, "answered", 0},
+    {"list_approvals.execution_id", ANY, 0, NULL, 0}, /* depends on the state: operating.ff */
     {"query_executions.status", CHOICE, 0, "queued", 0},
     {"query_executions.parent", ANY, 0, "none", 0}, /* an id or a word: run_status.ff */
     {"query_executions.queue", LANE, 0, "default", 0},

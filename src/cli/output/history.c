@@ -12,7 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { PAGE = 1000, TEXT_BYTES = 400 };
+enum { PAGE = 1000, TEXT_BYTES = 400, STEP_LOGS_MAX = 100 };
 
 struct entry {
   int64_t at;
@@ -20,9 +20,20 @@ struct entry {
   char what[200], by[TEXT_BYTES], detail[TEXT_BYTES];
 };
 
+/* If several steps were open, the last of these explains the wait, as it does in the run's status. */
+enum wait_kind { SLEEP, THROTTLED, RETRY, CHILD, SIGNAL, APPROVAL };
+
+/* Events don't record what a suspended run was waiting for, so that is derived from its steps. */
+struct step_wait {
+  int64_t from, until;
+  enum wait_kind kind;
+  char name[200];
+};
+
 struct history {
   struct entry *entries;
-  size_t count;
+  struct step_wait *waits;
+  size_t count, wait_count, step_logs_read;
   const struct ff_execution *run;
   char worker[TEXT_BYTES]; /* of the last start */
   struct ff_list_approvals_result answers;
@@ -42,7 +53,7 @@ static struct entry *add(struct history *h, int64_t at, const char *what) {
 
 static const char *release_label(struct ff_str reason) {
   static const char *const labels[][2] = {{"failed_retry_scheduled", "Attempt failed"},
-                                          {"suspend", "Suspended"},
+                                          {"suspend", "Awaiting signal or approval"},
                                           {"worker_delay", "Suspended"},
                                           {"waiting_children", "Waiting for child runs"},
                                           {"begin_again", "Continued as new"},
@@ -92,24 +103,38 @@ static void describe_priority(struct ff_str details, struct entry *entry) {
     snprintf(entry->detail, sizeof entry->detail, "from %s to %s", before, after);
 }
 
-/* An event doesn't name its signal, so the answer to a flow's approval is looked up among the latest answers. */
+/* An event doesn't name its signal, so the answer to a flow's approval is looked up among the run's answers. */
 static void describe_answer(struct cli *cli, struct history *h, const struct ff_event *e,
                             struct entry *entry) {
   struct ff_list_approvals_args args = FF_ARGS(list_approvals);
   args.state = ff_text("answered");
+  args.execution_id = ff_text(h->run->execution_id.text);
   args.limit = PAGE;
   if (!h->has_read_answers && ff_list_approvals(cli->engine, &args, &h->answers, NULL) != FF_OK)
     h->answers.approvals.count = 0;
   h->has_read_answers = true;
   for (size_t i = 0; i < h->answers.approvals.count; i++) {
     const struct ff_approval *a = &h->answers.approvals.items[i];
-    if (a->answered_at != e->at || !text_equal(a->by, e->source_identity) ||
-        strcmp(a->execution_id.text, h->run->execution_id.text) != 0)
-      continue;
+    if (a->answered_at != e->at || !text_equal(a->by, e->source_identity)) continue;
     bool yes = text_equal_c(a->answer, "approved");
     snprintf(entry->what, sizeof entry->what, "%s", yes ? "Approved" : "Rejected");
     cli_first_line(a->comment, entry->detail, sizeof entry->detail);
   }
+}
+
+static void describe_suspension(const struct history *h, struct entry *entry) {
+  static const char *const labels[] = {"Sleeping",        "Throttled",
+                                       "Retrying",        "Waiting for child runs",
+                                       "Awaiting signal", "Awaiting approval"};
+  const struct step_wait *best = NULL;
+  for (size_t i = 0; i < h->wait_count; i++) {
+    const struct step_wait *w = &h->waits[i];
+    if (w->from <= entry->at && entry->at <= w->until && (!best || w->kind > best->kind)) best = w;
+  }
+  if (!best) return;
+  snprintf(entry->what, sizeof entry->what, "%s", labels[best->kind]);
+  snprintf(entry->detail, sizeof entry->detail, "%s %s", best->kind == SIGNAL ? "signal" : "step",
+           best->name);
 }
 
 static void add_event(struct cli *cli, struct history *h, const struct ff_event *e) {
@@ -124,6 +149,8 @@ static void add_event(struct cli *cli, struct history *h, const struct ff_event 
     if (strcmp(entry->by, h->worker) == 0) *entry->by = '\0';
     else memcpy(h->worker, entry->by, sizeof h->worker);
     snprintf(entry->detail, sizeof entry->detail, "attempt %" PRIu32, e->attempt_index + 1);
+  } else if (e->lease_event && text_equal_c(e->reason, "worker_delay")) {
+    describe_suspension(h, entry);
   } else if (e->operator_event == FF_operator_event_priority_changed) {
     describe_priority(e->details, entry);
   } else if (e->signal_delivery && e->signal_delivery != FF_signal_delivery_deduped) {
@@ -174,6 +201,43 @@ static void add_wait(struct history *h, const struct ff_step *s, struct ff_str c
   cli_first_line(is_approval ? comment : s->signal, entry->detail, sizeof entry->detail);
 }
 
+static void note_wait(struct history *h, const struct ff_step *s, enum wait_kind kind, int64_t from,
+                      int64_t until) {
+  if (h->wait_count % PAGE == 0)
+    h->waits = cli_grow(h->waits, (h->wait_count + PAGE) * sizeof *h->waits);
+  struct step_wait *w = &h->waits[h->wait_count++];
+  *w = (struct step_wait){.from = from, .until = until ? until : INT64_MAX, .kind = kind};
+  cli_line(kind == SIGNAL ? s->signal : s->name, w->name, sizeof w->name);
+}
+
+/* A retry of the run clears the failed step, so its earlier backoffs are only in the step's log. */
+static void note_cleared_backoffs(struct cli *cli, struct history *h, const struct ff_step *s) {
+  struct ff_list_step_attempts_args args = FF_ARGS(list_step_attempts);
+  struct ff_list_step_attempts_result log;
+  if (!h->run->replay_count || !s->attempt_index || h->step_logs_read++ >= STEP_LOGS_MAX) return;
+  args.execution_id = ff_text(h->run->execution_id.text);
+  args.name = s->name;
+  args.key = s->key;
+  if (ff_list_step_attempts(cli->engine, &args, &log, NULL) != FF_OK) return;
+  for (size_t i = 1; i < log.attempts.count; i++) {
+    const struct ff_step_attempt *a = &log.attempts.items[i - 1];
+    if (!a->superseded) note_wait(h, s, RETRY, a->finished_at, a[1].finished_at);
+  }
+  ff_clear(&log);
+}
+
+static void note_waits(struct cli *cli, struct history *h, const struct ff_step *s) {
+  bool is_trying = s->state == FF_step_state_trying;
+  int64_t from = s->began_at, until = s->ended_at;
+  if (s->signal.len) note_wait(h, s, s->question.len ? APPROVAL : SIGNAL, from, until);
+  else if (s->child_execution_id.text[0]) note_wait(h, s, CHILD, from, until);
+  else if (s->due_at || s->state == FF_step_state_waiting) note_wait(h, s, SLEEP, from, until);
+  else {
+    if (is_trying || s->tries > 1) note_wait(h, s, s->tries ? RETRY : THROTTLED, from, until);
+    note_cleared_backoffs(cli, h, s);
+  }
+}
+
 /* A server that predates steps has none to add. */
 static void add_waits(struct cli *cli, struct history *h) {
   struct ff_list_steps_args args = FF_ARGS(list_steps);
@@ -184,6 +248,7 @@ static void add_waits(struct cli *cli, struct history *h) {
   for (bool more = true; more && ff_list_steps(cli->engine, &args, &page, NULL) == FF_OK;) {
     for (size_t i = 0; i < page.steps.count; i++) {
       const struct ff_step *s = &page.steps.items[i];
+      note_waits(cli, h, s);
       if (s->signal.len)
         add_wait(h, s, page.details.count ? page.details.items[i].comment : ff_text(""));
       args.after_name = ff_text(cli_str(s->name, name, sizeof name));
@@ -275,6 +340,7 @@ int cli_show_history(struct cli *cli, const char *id) {
   }
   if (code == CLI_OK) print_history(&h);
   free(h.entries);
+  free(h.waits);
   ff_clear(&h.answers);
   ff_clear(&run);
   return code;

@@ -23,8 +23,14 @@ struct listing {
 
 static enum ff_rc prepare(const struct op_config *config, const void *args, void *prep,
                           struct arena *arena, struct ff_error *e) {
-  struct ff_str state = ((const struct ff_list_approvals_args *)args)->state;
-  (void)config, (void)prep, (void)arena;
+  const struct ff_list_approvals_args *a = args;
+  struct ff_str state = a->state;
+  (void)arena;
+  if (a->execution_id.ptr) {
+    TRY(exec_id_parse(a->execution_id, "execution_id", config->flow_partitions, prep, e));
+    if (text_equal_c(state, "answered")) return FF_OK;
+    return error_field(e, FF_CODE_invalid_input, "state", "must be answered with execution_id");
+  }
   if (!state.ptr || text_equal_c(state, "pending") || text_equal_c(state, "answered")) return FF_OK;
   return error_field(e, FF_CODE_invalid_input, "state", "must be pending or answered");
 }
@@ -132,6 +138,20 @@ static enum ff_rc add_waitpoints(struct listing *l) {
   }
 }
 
+static enum ff_rc add_answers_of_run(struct listing *l, const struct exec_id *id) {
+  struct tx_scan scan;
+  TRY(tx_scan_open(l->tx, INDEX_signal_by_execution, EXECUTION_KEY(signal, *id), false,
+                   l->limit + 1, &scan));
+  for (uint32_t examined = 0;; examined++) {
+    const void *record = NULL;
+    TRY(tx_scan_next(&scan, &record));
+    const struct signal *s = record;
+    l->more = s && (examined == EXAMINED_MAX || (s->answered_at && l->count == l->limit));
+    if (!s || l->more) return FF_OK;
+    if (s->answered_at) add_answer(l, s);
+  }
+}
+
 /* ---- together ---- */
 
 static int compare(const void *left, const void *right) {
@@ -149,16 +169,15 @@ static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *r
   const struct ff_list_approvals_args *a = args;
   struct ff_list_approvals_result *r = result;
   struct listing l = {.tx = tx, .answered = text_equal_c(a->state, "answered")};
-  (void)prep, (void)e;
+  (void)e;
   l.limit = !a->limit ? PAGE_DEFAULT : a->limit < PAGE_MAX ? a->limit : PAGE_MAX;
   l.items = ARENA_ARRAY(tx_arena(tx), struct ff_approval, 2 * l.limit);
-  enum ff_rc steps = add_steps(&l), waitpoints = add_waitpoints(&l);
-  tx_note(steps, &l.worst);
-  tx_note(waitpoints, &l.worst);
+  tx_note(a->execution_id.ptr ? add_answers_of_run(&l, prep) : add_steps(&l), &l.worst);
+  if (!a->execution_id.ptr) tx_note(add_waitpoints(&l), &l.worst);
   qsort(l.items, l.count, sizeof *l.items, compare);
   r->approvals = (struct ff_approvals){l.items, l.count < l.limit ? l.count : l.limit};
   r->more = l.more || l.count > l.limit;
   return l.worst;
 }
 
-const struct op_code op_code_list_approvals = {0, prepare, NULL, run};
+const struct op_code op_code_list_approvals = {sizeof(struct exec_id), prepare, NULL, run};

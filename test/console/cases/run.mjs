@@ -206,8 +206,8 @@ test('the history explains the backoff of a step, also after a retry has cleared
 test('the history says what a run waited for, and who changed its priority', async ({ ui, server }) => {
   const waits = [
     [{ type: 'wait', name: 'trial', duration_ms: 3_600_000 }, 'Sleeping in step trial'],
-    [{ type: 'wait', name: 'paid', signal: 'paid' }, 'Waiting for signal paid'],
-    [ask('Ship it?'), 'Waiting for approval'],
+    [{ type: 'wait', name: 'paid', signal: 'paid' }, 'Awaiting signal paid'],
+    [ask('Ship it?'), 'Awaiting approval'],
     [{ type: 'start_child', name: 'part', task: 'part', queue: 'part' }, 'Waiting for child runs'],
   ];
   const shown = [];

@@ -1,6 +1,6 @@
 // Who did what to a run, and when.
+import { call } from '../../api/http';
 import { REFRESH, useQuery } from '../../api/live';
-import { listAnswers } from '../../api/runs';
 import type { Answered, RunEvent, Step } from '../../api/types';
 import { count, firstLine, runName, workerName } from '../../lib/format';
 import { statusLabel } from '../../lib/status';
@@ -17,7 +17,7 @@ interface Entry {
 
 const RELEASES: Record<string, string> = {
   failed_retry_scheduled: 'Attempt failed',
-  suspend: 'Waiting for a signal or approval',
+  suspend: 'Awaiting signal or approval',
   waiting_children: 'Waiting for child runs',
   begin_again: 'Continued as new',
   auto_reclaimed: 'Worker lost',
@@ -44,12 +44,13 @@ const YES = ['yes', 'y', 'ok', 'true', 'approve', 'approved'];
 const isYes = (answer: unknown) => YES.includes(String(answer).trim().toLowerCase());
 const isAcceptedSignal = (event: RunEvent) => ['satisfied', 'buffered'].includes(event.signal_delivery);
 
-/** An event doesn't name its signal, so the answer to a flow's approval is looked up among the latest answers. */
+/** An event doesn't name its signal, so the answer to a flow's approval is looked up among the run's answers. */
 function useAnswers({ run, events }: RunData): Answered[] {
   const signals = events.filter(isAcceptedSignal).length;
-  const load = async (abort: AbortSignal) => (signals ? (await listAnswers(MAX_ANSWERS, abort)).approvals : []);
-  const { data = [] } = useQuery(`${run.id} ${signals}`, load, REFRESH.onAction);
-  return data.filter((answer) => answer.run === run.id);
+  const args = { execution_id: run.id, state: 'answered', limit: MAX_ANSWERS };
+  const load = async (abort: AbortSignal) =>
+    signals ? (await call<{ approvals: Answered[] }>('list_approvals', args, abort)).approvals : [];
+  return useQuery(`${run.id} ${signals}`, load, REFRESH.onAction).data ?? [];
 }
 
 function describeEvent(event: RunEvent, answers: Answered[]): Entry {

@@ -61,8 +61,8 @@ export function describeWait(at: number, steps: Step[]): Wait {
   );
   const throttled = open.find((step) => step.status === 'throttled');
   const sleep = open.find((step) => step.kind === 'sleep');
-  if (open.some((step) => step.question)) return { text: 'Waiting for approval' };
-  if (signal) return { text: `Waiting for signal ${signal.signal}` };
+  if (open.some((step) => step.question)) return { text: 'Awaiting approval' };
+  if (signal) return { text: `Awaiting signal ${signal.signal}` };
   if (open.some((step) => step.kind === 'child')) return { text: 'Waiting for child runs' };
   if (retrying) {
     const name = stepName(retrying);
