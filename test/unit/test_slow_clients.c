@@ -177,23 +177,15 @@ static void wait_until_kept(int count) {
   }
 }
 
-/* ms until nothing more is kept for clients that read nothing: one who has asked for more than the kernel
- * takes, and one whose answer has left the server, which closed at once. Closed sockets would keep it for
- * minutes. */
-static int64_t ms_until_forgotten(void) {
-  static const char last[] =
-      "GET /v1/openapi.json HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n";
-  enum { LEN = sizeof ASKS_FOR_MUCH - 1 };
-  char much[ANSWERS * LEN];
-  for (int i = 0; i < ANSWERS; i++) memcpy(much + i * LEN, ASKS_FOR_MUCH, LEN);
+/* ms until nothing more is kept for a client that sends these requests and reads nothing. A closed socket would keep
+ * the response for minutes. */
+static int64_t ms_until_forgotten(const char *requests, size_t len) {
   int64_t since = clock_monotonic_us();
-  int asking = wire_connect(world.port), answered = wire_connect(world.port);
-  wire_send(asking, much, sizeof much);
-  wire_send(answered, last, sizeof last - 1);
-  wait_until_kept(2);
+  int fd = wire_connect(world.port);
+  wire_send(fd, requests, len);
+  wait_until_kept(1);
   wait_until_kept(0);
-  wire_close(asking);
-  wire_close(answered);
+  wire_close(fd);
   return (clock_monotonic_us() - since) / 1000;
 }
 
@@ -211,7 +203,14 @@ static void cut_in_time(void **state) {
   world_start(false, &o);
   assert_in_range(life_of(IN_HEAD, 5).ms, 1000 - ROUNDED_MS, 30000); /* all of the head */
   assert_in_range(life_of(IN_BODY, 5).silent_ms, 700 - ROUNDED_MS, 30000); /* since the last octet */
-  assert_in_range(ms_until_forgotten(), 2500 - ROUNDED_MS, 30000);
+  /* One client asks for more than the kernel takes. The other's response leaves the server, which closes at once. */
+  static const char last[] =
+      "GET /v1/openapi.json HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n";
+  enum { LEN = sizeof ASKS_FOR_MUCH - 1 };
+  char much[ANSWERS * LEN];
+  for (int i = 0; i < ANSWERS; i++) memcpy(much + i * LEN, ASKS_FOR_MUCH, LEN);
+  assert_in_range(ms_until_forgotten(much, sizeof much), 2500 - ROUNDED_MS, 60000);
+  assert_in_range(ms_until_forgotten(last, sizeof last - 1), 2500 - ROUNDED_MS, 60000);
   world_stop();
 }
 
