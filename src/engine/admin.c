@@ -95,9 +95,7 @@ enum ff_rc capabilities_run(struct engine *e, const void *args, void *result,
 enum ff_rc prepare_run(struct engine *e, const void *args, void *result, struct ff_error *error) {
   bool applied = false;
   (void)args;
-  if (!e->slots.count)
-    return error_set(error, FF_CODE_store_read_only,
-                     "the store is read-only because it was opened with mode=ro");
+  TRY(engine_check_writable(e, error));
   TRY(e->store->vtable->migrate(e->store, &applied, error));
   struct arena arena;
   arena_init(&arena);
@@ -187,9 +185,7 @@ enum ff_rc run_scanner_run(struct engine *e, const void *args, void *result,
   struct ff_run_scanner_result *out = result;
   bool all = !text_nonempty(a->name);
   int which = -1;
-  if (!e->slots.count)
-    return error_set(error, FF_CODE_store_read_only,
-                     "the store is read-only because it was opened with mode=ro");
+  TRY(engine_check_writable(e, error));
   for (int i = 0; i < SCANNER_COUNT; i++)
     if (text_equal_c(a->name, scanner_infos[i].name)) which = i;
   if (!all && which < 0)

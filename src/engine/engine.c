@@ -419,7 +419,7 @@ void engine_close(struct engine *e) {
 
 /* ---- calls ---- */
 
-static enum ff_rc writable(const struct engine *e, struct ff_error *error) {
+enum ff_rc engine_check_writable(const struct engine *e, struct ff_error *error) {
   if (e->slots.count) return FF_OK;
   return error_set(error, FF_CODE_store_read_only,
                    "the store is read-only because it was opened with mode=ro");
@@ -453,7 +453,7 @@ static enum ff_rc run_wait(struct engine *e, enum op_id op, const void *args, vo
 static enum ff_rc run_queued(struct engine *e, enum op_id op, const void *args, void *result,
                              struct ff_error *error) {
   struct call call = {.op = op, .args = args, .out = result, .blocking = true};
-  TRY(writable(e, error));
+  TRY(engine_check_writable(e, error));
   arena_init(&call.arena);
   error_none(&call.error);
   enum ff_rc rc = call_prepare(e, &call, error);
@@ -574,7 +574,7 @@ static enum ff_rc submit_async(struct engine *e, struct call *c, struct ff_error
     call_defer(e, c);
     return FF_OK;
   }
-  TRY(writable(e, error));
+  TRY(engine_check_writable(e, error));
   TRY(call_prepare(e, c, error));
   if (c->request_count) return executor_submit(e, c, error);
   TRY(gate_enter(e, error));

@@ -538,5 +538,6 @@ void lanes_assure(struct engine *);
 /* Registers the lanes of $FF_LANES, a comma list (ID-10, RC-16; LN-2). */
 enum ff_rc lanes_seed(struct engine *, struct ff_error *) MUST_USE;
 void lanes_fini(struct engine *);
+enum ff_rc engine_check_writable(const struct engine *e, struct ff_error *error);
 
 #endif

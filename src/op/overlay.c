@@ -81,15 +81,6 @@ void overlay_want(struct overlay *o, struct slot *s) {
 
 /* ---- loading ---- */
 
-bool overlay_wants_anything(const struct overlay *o) {
-  if (o->wanted.count) return true;
-  for (uint32_t i = 0; i < o->ranges.count; i++) {
-    const struct range *r = o->ranges.items[i];
-    if (!r->complete && r->wanted > r->loaded) return true;
-  }
-  return false;
-}
-
 static void wants_gets(struct overlay *o) {
   uint32_t n = o->wanted.count;
   o->gets = ARENA_ARRAY(o->arena, struct record_get, n + 1);

@@ -36,7 +36,6 @@ struct overlay_time {
 void overlay_loaded(struct overlay *, const struct overlay_time *);
 /* What could not be read since this was last asked, for the log. */
 const struct ff_error *const *overlay_unreadable(struct overlay *, uint32_t *count);
-bool overlay_wants_anything(const struct overlay *);
 
 /* Declares what `code` can read off its arguments. */
 void overlay_declare(struct overlay *, const struct op_code *code, const void *args,

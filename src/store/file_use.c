@@ -64,8 +64,6 @@ bool file_use_no_room(int problem) {
   return problem == ENOSPC || problem == EDQUOT || problem == EFBIG;
 }
 
-bool file_use_locked(const char *path) { return look_at(path).locked; }
-
 static enum ff_rc reject_url(const char *path, struct ff_error *e) {
   if (!path_is_url(path)) return FF_OK;
   return error_field(e, FF_CODE_config, "file", "expected the path of a file, got a %.*s URL",

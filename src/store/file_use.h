@@ -12,8 +12,6 @@
 
 /* Whether a write failed with this errno for want of room: on the disk, in a quota, or in a file that may not grow. */
 bool file_use_no_room(int problem);
-/* Whether a connection to a database, of any process, has the file locked. */
-bool file_use_locked(const char *path);
 /* Before a file is opened for reading: config when this process has it open as a database. */
 enum ff_rc file_use_check_read(const char *path, struct ff_error *) MUST_USE;
 /* Before a file is written, made or replaced: config when it belongs to a database in use, or would be

@@ -18,4 +18,20 @@ void sql_append_public_state(const char *queues, struct buffer *out);
 /* Whether a field holds a time in ms, by its name. */
 bool sql_is_time(const struct field *);
 
+/* The record's memory at a field; all of it is suitably aligned by construction of the struct. */
+static inline const void *field_at(const struct field *f, const void *record) {
+  return (const uint8_t *)record + f->offset;
+}
+
+static inline int64_t field_number(const struct field *f, const void *at) {
+  switch (f->type) {
+    case FIELD_U8:
+    case FIELD_ENUM: return *(const uint8_t *)at;
+    case FIELD_U16: return *(const uint16_t *)at;
+    case FIELD_U32: return *(const uint32_t *)at;
+    case FIELD_I32: return *(const int32_t *)at;
+    default: return *(const int64_t *)at; /* U64 is below 2^63 */
+  }
+}
+
 #endif

@@ -11,12 +11,6 @@
 enum { SIZE, BLANKS, EXTENSION, SIZE_LF, DATA, DATA_CR, DATA_LF, TRAILER, TRAILER_LF, END_LF,
        OVER };
 
-static int hex(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  return c >= 'A' && c <= 'F' ? c - 'A' + 10 : -1;
-}
-
 static bool is_plain(char c) { return (unsigned char)c >= ' ' ? c != 0x7f : c == '\t'; }
 
 /* What may stand behind the digits of a size. */
@@ -29,7 +23,7 @@ static bool take_size_end(struct http_chunks *c, char octet) {
 
 /* One octet outside of the data; false when it does not belong there. */
 static bool take(struct http_chunks *c, char octet) {
-  int digit = hex(octet);
+  int digit = hex_digit_value(octet);
   switch (c->state) {
     case SIZE:
       if (digit >= 0 && c->digits < SIZE_DIGITS_MAX) {

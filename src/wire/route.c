@@ -97,20 +97,14 @@ bool route_next_query(struct ff_str *query, struct ff_str *name, struct ff_str *
   return true;
 }
 
-static int hex(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  return c >= 'A' && c <= 'F' ? c - 'A' + 10 : -1;
-}
-
 bool route_decode(struct ff_str raw, bool plus, struct arena *arena, struct ff_str *out) {
   char *text = arena_alloc(arena, raw.len + 1);
   size_t len = 0;
   for (size_t i = 0; i < raw.len; i++) {
     char c = raw.ptr[i];
     if (c == '%') {
-      int high = i + 2 < raw.len ? hex(raw.ptr[i + 1]) : -1;
-      int low = i + 2 < raw.len ? hex(raw.ptr[i + 2]) : -1;
+      int high = i + 2 < raw.len ? hex_digit_value(raw.ptr[i + 1]) : -1;
+      int low = i + 2 < raw.len ? hex_digit_value(raw.ptr[i + 2]) : -1;
       if (high < 0 || low < 0) return false;
       c = (char)(high << 4 | low);
       i += 2;

@@ -35,7 +35,7 @@ static bool has_key(const struct json *object, const struct json *end, struct ff
   return false;
 }
 
-static int compare_fields(const void *a, const void *b) {
+int json_compare_fields(const void *a, const void *b) {
   const struct json *left = *(const struct json *const *)a, *right = *(const struct json *const *)b;
   int order = text_compare(left->key, right->key);
   if (order != 0) return order;
@@ -54,7 +54,7 @@ static const struct json *find_duplicate(const struct json *object, struct arena
   size_t count = 0;
   for (const struct json *field = object->first; field; field = field->next)
     fields[count++] = field;
-  qsort(fields, count, sizeof(*fields), compare_fields);
+  qsort(fields, count, sizeof(*fields), json_compare_fields);
   for (size_t i = 1; i < count; i++) {
     bool same = text_equal(fields[i - 1]->key, fields[i]->key);
     if (same && (!first || fields[i]->offset < first->offset)) first = fields[i];

@@ -43,14 +43,6 @@ struct members {
   size_t count;
 };
 
-/* By key; of one key by place, so that the last one written stands last. */
-static int compare_members(const void *a, const void *b) {
-  const struct json *left = *(const struct json *const *)a, *right = *(const struct json *const *)b;
-  int order = text_compare(left->key, right->key);
-  if (order != 0) return order;
-  return left->offset < right->offset ? -1 : left->offset > right->offset;
-}
-
 /* Sorted, of equal keys the last only. */
 static struct members members_of(const struct json *object, struct arena *arena) {
   struct members m = {NULL, 0};
@@ -58,7 +50,7 @@ static struct members members_of(const struct json *object, struct arena *arena)
   m.at = ARENA_ARRAY(arena, const struct json *, object->count);
   for (const struct json *child = object->first; child != NULL; child = child->next)
     m.at[m.count++] = child;
-  qsort(m.at, m.count, sizeof(m.at[0]), compare_members);
+  qsort(m.at, m.count, sizeof(m.at[0]), json_compare_fields);
   size_t kept = 0;
   for (size_t i = 0; i < m.count; i++) {
     if (kept > 0 && text_equal(m.at[kept - 1]->key, m.at[i]->key)) kept--;

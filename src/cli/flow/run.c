@@ -8,21 +8,13 @@
 #include <string.h>
 #include <unistd.h>
 
-static bool can(const struct run *run, struct ff_str token) {
-  for (size_t i = 0; i < run->capability_count; i++)
-    if (run->capabilities[i].len == token.len &&
-        memcmp(run->capabilities[i].ptr, token.ptr, token.len) == 0)
-      return true;
-  return false;
-}
-
 /* A step nobody can run would hold up all behind it. */
 static int check_capabilities(const struct run *run, const struct flow_plan *plan) {
   for (size_t i = 0; i < plan->step_count; i++) {
     const struct flow_step *step = &plan->steps[i];
     for (size_t c = 0; c < step->job.capabilities.count; c++) {
       struct ff_str token = step->job.capabilities.items[c];
-      if (can(run, token)) continue;
+      if (run_has_capability(run, token)) continue;
       return cli_error(CLI_USAGE,
                        "invalid_input: step \"%.*s\" requires a capability; add --capability "
                        "%.*s",

@@ -48,16 +48,11 @@ static void show_text(const char *name, struct ff_str text) {
   }
 }
 
-static void show_time(const char *name, int64_t ms) {
-  char text[32];
-  cli_show(stdout, name, cli_time_text(ms, text));
-}
-
 static void show_lease(const struct ff_execution *e) {
   if (!e->leased) return;
   show_str("worker", e->worker_id);
   show_str("instance", e->worker_instance_id);
-  show_time("lease expires", e->lease_expires_at);
+  cli_show_time("lease expires", e->lease_expires_at);
   cli_show(stdout, "lease", e->lease_id.text);
   show_number("epoch", e->current_lease_epoch);
 }
@@ -110,11 +105,11 @@ static void show_execution(const struct cli *cli, const struct ff_execution *e,
   show_number("replays", e->replay_count);
   show_lease(e);
   cli_show_steps(cli, e->execution_id.text);
-  show_time("created", e->created_at);
-  show_time("started", e->started_at);
-  show_time("not before", e->delay_until);
-  show_time("deadline", e->execution_deadline_at);
-  show_time("finished", e->completed_at);
+  cli_show_time("created", e->created_at);
+  cli_show_time("started", e->started_at);
+  cli_show_time("not before", e->delay_until);
+  cli_show_time("deadline", e->execution_deadline_at);
+  cli_show_time("finished", e->completed_at);
   char kept[32];
   if (e->completed_at)
     cli_show(stdout, "retained until", cli_kept_until(cli, e->execution_id.text, kept));
@@ -204,7 +199,7 @@ static void show_why(struct cli *cli, const char *id, const struct ff_why_result
     cli_show(stdout, "state", ff_word(FF_WORD_public_state, found->public_state));
     cli_show(stdout, "reason", ff_word(FF_WORD_why_reason, found->reason));
   }
-  show_time("until", found->until);
+  cli_show_time("until", found->until);
   for (size_t i = 0; i < found->blockers.count; i++) show_blocker(&found->blockers.items[i]);
 }
 

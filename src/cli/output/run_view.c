@@ -105,7 +105,7 @@ static void show_str(const char *name, struct ff_str value) {
   cli_show(stdout, name, cli_line(value, text, sizeof text));
 }
 
-static void show_time(const char *name, int64_t ms) {
+void cli_show_time(const char *name, int64_t ms) {
   char text[32];
   cli_show(stdout, name, cli_time_text(ms, text));
 }
@@ -235,12 +235,12 @@ void cli_show_run(struct cli *cli, const struct ff_describe_run_result *run) {
   cli_show(stdout, "progress", x->has_progress ? progress : message);
   cli_show_steps(cli, x->execution_id.text);
   show_settings(x, &run->details);
-  show_time("created", x->created_at);
-  show_time("started", x->started_at);
-  show_time("deadline", x->execution_deadline_at);
-  show_time("finished", x->completed_at);
+  cli_show_time("created", x->created_at);
+  cli_show_time("started", x->started_at);
+  cli_show_time("deadline", x->execution_deadline_at);
+  cli_show_time("finished", x->completed_at);
   cli_show_time_spent(cli, x);
-  show_time("retained until", run->details.retained_until);
+  cli_show_time("retained until", run->details.retained_until);
   show_value("input", run->input_payload);
   show_value("result", run->result_payload);
   show_earlier_results(cli, x);

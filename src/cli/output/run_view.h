@@ -22,5 +22,6 @@ bool cli_show_queues(struct cli *, struct ff_lanes);
 
 /* A page of the console, if the store is behind a server whose address is known. Free it. `run` may be NULL. */
 char *cli_console_link(const struct cli *, const char *run);
+void cli_show_time(const char *name, int64_t ms);
 
 #endif

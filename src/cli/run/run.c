@@ -161,7 +161,7 @@ int run_take_option(struct run *run, enum run_option option, const char *value) 
   }
 }
 
-static bool has_capability(const struct run *run, struct ff_str token) {
+bool run_has_capability(const struct run *run, struct ff_str token) {
   for (size_t i = 0; i < run->capability_count; i++)
     if (run->capabilities[i].len == token.len &&
         memcmp(run->capabilities[i].ptr, token.ptr, token.len) == 0)
@@ -183,7 +183,7 @@ static void make_lines(struct run *run) {
     struct run_line *line = &run->lines[i];
     line->job = &run->file.jobs[i];
     for (size_t c = 0; c < line->job->capabilities.count && !line->unmatched; c++)
-      line->unmatched = !has_capability(run, line->job->capabilities.items[c]);
+      line->unmatched = !run_has_capability(run, line->job->capabilities.items[c]);
     if (line->unmatched) run->counts.unmatched++;
     else run->counts.left++;
   }

@@ -11,12 +11,6 @@
 #define CHECKED_AT_ONCE 250
 #define LOOKS 3
 
-static enum ff_rc writable(const struct engine *e, struct ff_error *error) {
-  if (e->slots.count) return FF_OK;
-  return error_set(error, FF_CODE_store_read_only,
-                   "the store is read-only because it was opened with mode=ro");
-}
-
 /* ---- cascade_completion ---- */
 
 /* What else is left of the flow: the skips of one transaction leave the next. */
@@ -45,7 +39,7 @@ enum ff_rc cascade_completion_run(struct engine *e, const void *args, void *resu
   struct flow_work_item item = {.kind = FLOW_WORK_CASCADE};
   struct flow_id flow;
   bool left = true;
-  TRY(writable(e, error));
+  TRY(engine_check_writable(e, error));
   TRY(exec_id_parse(a->execution_id, "execution_id", e->config.flow_partitions, &item.member,
                     error));
   r->synchronous = true;
@@ -73,7 +67,7 @@ enum ff_rc drain_sibling_cancel_group_run(struct engine *e, const void *args, vo
   struct ff_drain_sibling_cancel_group_result *r = result;
   struct sibling_group group;
   struct drain_flow_work_result done = {.more = true};
-  TRY(writable(e, error));
+  TRY(engine_check_writable(e, error));
   TRY(sibling_group_parse(&e->config, args, &group, error));
   struct drain_flow_work_args step = {
       sizeof step, {FLOW_WORK_SIBLINGS, group.downstream, group.flow.uuid, 0}, false};
@@ -84,19 +78,13 @@ enum ff_rc drain_sibling_cancel_group_run(struct engine *e, const void *args, vo
 
 /* ---- reconcile_execution_index ---- */
 
-static struct uuid before(struct uuid id) {
-  for (int i = 15; i >= 0 && id.b[i]-- == 0; i--) {
-  }
-  return id;
-}
-
 /* A record and its index entry are looked at one after the other: who was changed in between is looked
  * at again, alone. */
 static enum ff_rc is_missing(struct engine *e, const struct check_index_args *page, struct uuid id,
                              bool *missing, struct ff_error *error) {
   struct check_index_args args = *page;
   struct check_index_result found;
-  args.after = before(id);
+  args.after = uuid_before(id);
   args.limit = 1;
   *missing = true;
   for (int i = 0; i < LOOKS && *missing; i++) {

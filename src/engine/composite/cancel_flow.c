@@ -185,9 +185,7 @@ static enum ff_rc flip(struct engine *e, struct ff_str flow_id, struct ff_str re
                        struct ff_str policy, struct flip_flow_result *out,
                        struct ff_error *error) {
   struct flip_flow_args args = {sizeof args, flow_id, reason, policy};
-  if (!e->slots.count)
-    return error_set(error, FF_CODE_store_read_only,
-                     "the store is read-only because it was opened with mode=ro");
+  TRY(engine_check_writable(e, error));
   return run_step(e, OP_flip_flow, &args, out, error);
 }
 

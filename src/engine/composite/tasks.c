@@ -2,6 +2,7 @@
  * register_tasks, renew_worker and retire_worker as sequences of operations.
  */
 #include "engine/impl.h"
+#include "op/query/read.h"
 #include "op/task/definition.h"
 #include "op/task/schedules.h"
 #include "op/task/task.h"
@@ -170,9 +171,7 @@ enum ff_rc renew_worker_finish(struct engine *e, struct call *call, void *view, 
 static void request_reclaim(struct engine *e, struct call *call, const struct execution *x) {
   struct ff_revoke_lease_args *revoke = ARENA_NEW(&call->arena, struct ff_revoke_lease_args);
   struct ff_auto_reclaim_args *reclaim = ARENA_NEW(&call->arena, struct ff_auto_reclaim_args);
-  struct ff_id id;
-  exec_id_format(execution_id_of(x), &id);
-  revoke->execution_id = reclaim->execution_id = arena_text(&call->arena, ff_text(id.text));
+  revoke->execution_id = reclaim->execution_id = execution_id_text(x, &call->arena);
   revoke->worker_instance_id = x->worker_instance_id;
   revoke->reason = TEXT_LIT("worker process exited");
   call_request(e, call, OP_revoke_lease, revoke);
@@ -226,9 +225,7 @@ enum ff_rc retire_worker_run(struct engine *e, const void *args, void *result,
       .worker_instance_id = a->worker_instance_id,
       .reason = a->crashed ? TEXT_LIT("crashed") : TEXT_LIT("stopped")};
   struct ff_mark_worker_dead_result marked;
-  if (!e->slots.count)
-    return error_set(error, FF_CODE_store_read_only,
-                     "the store is read-only because it was opened with mode=ro");
+  TRY(engine_check_writable(e, error));
   TRY(worker_id_check(a->worker_instance_id, "worker_instance_id", error));
   if (a->crashed) {
     claims_end_of_worker(e, a->worker_instance_id);

@@ -6,18 +6,12 @@
  */
 #include "op/execution/execution.h"
 #include "op/flow/cancel.h"
+#include "op/query/read.h"
 #include "op/step/open_steps.h"
 
 #include "flowfabric/lifecycle.h"
 
 static const struct ff_str absent;
-
-/* The execution of a hook: missing is an answer, not an error. */
-static enum ff_rc find(struct tx *tx, const void *prep, const struct execution **out) {
-  const struct exec_id *id = prep;
-  struct execution key = {.partition = id->partition, .id = id->uuid};
-  return tx_get_execution(tx, &key, out);
-}
 
 /* ---- mark_lease_expired_if_due ---- */
 
@@ -46,7 +40,7 @@ static enum ff_rc mark_run(struct tx *tx, const void *args, const void *prep, vo
   struct ff_mark_lease_expired_if_due_result *result = result_;
   const struct execution *x;
   (void)args, (void)e;
-  TRY(find(tx, prep, &x));
+  TRY(read_execution(tx, prep, &x));
   result->reason = unmarkable(tx, x);
   result->outcome = FF_outcome_already_satisfied;
   if (text_present(result->reason)) return FF_OK;
@@ -133,7 +127,7 @@ static enum ff_rc expire_run(struct tx *tx, const void *args, const void *prep, 
   const struct ff_expire_execution_args *a = args;
   struct ff_expire_execution_result *result = result_;
   const struct execution *x;
-  TRY(find(tx, prep, &x));
+  TRY(read_execution(tx, prep, &x));
   if (!x || x->lifecycle_phase == FF_lifecycle_phase_terminal) {
     result->outcome = x ? FF_outcome_already_terminal : FF_outcome_not_found;
     return FF_OK;
@@ -187,7 +181,7 @@ static enum ff_rc promote_run(struct tx *tx, const void *args, const void *prep,
   const struct execution *read;
   (void)args, (void)e;
   const struct step *awaited = NULL;
-  TRY(find(tx, prep, &read));
+  TRY(read_execution(tx, prep, &read));
   result->reason = unpromotable(read);
   result->outcome = FF_outcome_cleaned;
   if (text_present(result->reason)) return FF_OK;

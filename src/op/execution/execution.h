@@ -378,6 +378,12 @@ void view_claimed(const struct execution *, enum ff_backend, enum ff_handle_kind
 static inline bool execution_has_payload_record(const struct execution *x) {
   return x->payload_external || x->payload_replaced;
 }
+static inline enum ff_rc execution_payload_record(struct tx *tx, const struct execution *x,
+                                                  const struct payload **out) {
+  *out = NULL;
+  if (!execution_has_payload_record(x)) return FF_OK;
+  return tx_get_payload(tx, EXECUTION_KEY(payload, execution_id_of(x)), out);
+}
 /* The stored input payload: inline, or the payload record (FF_MISS until loaded). */
 enum ff_rc view_payload(struct tx *, const struct execution *, struct ff_bytes *) MUST_USE;
 /* The next claim takes it over from a worker that died, or whose lease was revoked. */

@@ -4,11 +4,7 @@
  * Executions of no flow pay nothing here.
  */
 #include "op/flow/cancel.h"
-
-static bool lease_lost(const struct execution *x) {
-  return x->ownership_state == FF_ownership_state_lease_expired_reclaimable ||
-         x->ownership_state == FF_ownership_state_lease_revoked;
-}
+#include "op/lease/reclaim.h"
 
 bool flow_is_cancelling(const struct flow *f) {
   return f->state == FF_flow_state_cancelled &&
@@ -22,7 +18,7 @@ bool flow_cancels(const struct flow *f, const struct execution *x) {
     case FF_flow_cancel_policy_cancel_all: return true;
     case FF_flow_cancel_policy_cancel_pending:
       return x->lifecycle_phase == FF_lifecycle_phase_submitted ||
-             x->lifecycle_phase == FF_lifecycle_phase_runnable || lease_lost(x);
+             x->lifecycle_phase == FF_lifecycle_phase_runnable || lease_is_lost(x);
     default: return false;
   }
 }

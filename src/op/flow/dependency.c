@@ -111,19 +111,12 @@ static enum ff_rc stored_result(struct tx *tx, const struct execution *from, str
   return FF_OK;
 }
 
-static enum ff_rc payload_record(struct tx *tx, const struct execution *x,
-                                 const struct payload **out) {
-  *out = NULL;
-  if (!execution_has_payload_record(x)) return FF_OK;
-  return tx_get_payload(tx, EXECUTION_KEY(payload, execution_id_of(x)), out);
-}
-
 enum ff_rc dependency_want_data(struct tx *tx, const struct execution *from,
                                 const struct execution *x) {
   const struct payload *record;
   struct ff_bytes bytes;
   enum ff_rc first = from ? stored_result(tx, from, &bytes) : FF_OK;
-  TRY(payload_record(tx, x, &record));
+  TRY(execution_payload_record(tx, x, &record));
   return first;
 }
 
@@ -132,7 +125,7 @@ enum ff_rc dependency_pass_data(struct tx *tx, const struct execution *from, str
   struct ff_bytes bytes;
   TRY(stored_result(tx, from, &bytes));
   if (!bytes.ptr) return FF_OK;
-  TRY(payload_record(tx, x, &read));
+  TRY(execution_payload_record(tx, x, &read));
   struct payload *record =
       read ? tx_edit_payload(tx, read)
            : tx_insert_new_payload(tx, EXECUTION_KEY(payload, execution_id_of(x)));

@@ -16,7 +16,7 @@ struct core_field {
 
 static const struct ff_str absent = {NULL, 0};
 
-static struct ff_str execution_id_text(const struct execution *x, struct arena *arena) {
+struct ff_str execution_id_text(const struct execution *x, struct arena *arena) {
   struct ff_id id;
   exec_id_format(execution_id_of(x), &id);
   return arena_text(arena, ff_text(id.text));

@@ -37,12 +37,6 @@ static void list_declare(struct declare *d, const void *args, const void *prep) 
   if (p->limit) declare_scan(d, INDEX_execution_by_id, &from, p->after, p->limit + 1);
 }
 
-static struct ff_str id_text(const struct execution *x, struct arena *arena) {
-  struct ff_id id;
-  exec_id_format(execution_id_of(x), &id);
-  return arena_text(arena, ff_text(id.text));
-}
-
 static enum ff_rc list_run(struct tx *tx, const void *args, const void *prep, void *result,
                            struct ff_error *e) {
   struct ff_list_executions_result *r = result;
@@ -58,7 +52,7 @@ static enum ff_rc list_run(struct tx *tx, const void *args, const void *prep, vo
     TRY(tx_scan_next(&scan, &record));
     if (!record) break;
     if (page.count == p->limit) {
-      r->next_cursor = id_text(page.rows[page.count - 1], tx_arena(tx));
+      r->next_cursor = execution_id_text(page.rows[page.count - 1], tx_arena(tx));
       break;
     }
     page.rows[page.count++] = record;

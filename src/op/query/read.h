@@ -60,5 +60,6 @@ struct page_request {
 enum ff_rc read_prepare_page(const struct op_config *, struct ff_str partition,
                              struct ff_str cursor, uint32_t limit, struct page_request *,
                              struct ff_error *) MUST_USE;
+struct ff_str execution_id_text(const struct execution *x, struct arena *arena);
 
 #endif

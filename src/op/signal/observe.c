@@ -33,12 +33,6 @@ static bool is_observable(const struct suspension *s, uint32_t attempt_index) {
           s->resume_trigger == FF_resume_trigger_timeout);
 }
 
-static bool is_satisfier(const struct signal *s) {
-  return s->observed_effect == FF_signal_effect_appended_to_waitpoint ||
-         s->observed_effect == FF_signal_effect_resume_condition_satisfied ||
-         s->observed_effect == FF_signal_effect_timeout_auto_resume;
-}
-
 static void view_signal(const struct signal *s, struct ff_resume_signal *out) {
   *out = (struct ff_resume_signal){.signal_name = s->signal_name,
                                    .signal_category = s->signal_category,
@@ -108,7 +102,7 @@ static enum ff_rc read_signals(struct arrivals *a, struct ff_resume_signals *out
   for (const struct signal *s;;) {
     TRY(arrivals_next(a, room_for(out->count + 1, bytes), &s));
     if (!s) return FF_OK;
-    if (!is_satisfier(s)) continue;
+    if (!signal_is_satisfier(s)) continue;
     if (bytes > PAGE_BYTES) {
       *next = s->seq; /* never 0: that is the first */
       return FF_OK;

@@ -226,7 +226,7 @@ static enum ff_rc remember(struct tx *tx, const struct delivery *d, struct uuid 
   return FF_OK;
 }
 
-static bool is_satisfier(const struct signal *s) {
+bool signal_is_satisfier(const struct signal *s) {
   return s->observed_effect == FF_signal_effect_appended_to_waitpoint ||
          s->observed_effect == FF_signal_effect_resume_condition_satisfied ||
          s->observed_effect == FF_signal_effect_timeout_auto_resume;
@@ -245,7 +245,7 @@ static enum ff_rc trim(struct tx *tx, struct waitpoint *w, uint64_t maxlen) {
     const void *record = NULL;
     TRY(tx_scan_next(&scan, &record));
     if (!record) return FF_OK;
-    if (is_satisfier(record)) continue;
+    if (signal_is_satisfier(record)) continue;
     tx_delete_signal(tx, record);
     w->retained_signal_count--;
   }

@@ -63,5 +63,6 @@ struct condition_signal suspension_signal(const struct signal *, struct ff_str k
 /* The signals of all bindings, in order of arrival. FF_MISS until they are loaded. */
 enum ff_rc bindings_signals(struct tx *, struct exec_id, struct bindings, const struct signal ***,
                             size_t *count) MUST_USE;
+bool signal_is_satisfier(const struct signal *s);
 
 #endif

@@ -19,13 +19,6 @@ static enum ff_rc prepare(const struct op_config *config, const void *args, void
   return handle_decode(&a->handle, config->backend, config->flow_partitions, prep, e);
 }
 
-static enum ff_rc find_payload(struct tx *tx, const struct execution *x,
-                               const struct payload **out) {
-  *out = NULL;
-  if (!execution_has_payload_record(x)) return FF_OK;
-  return tx_get_payload(tx, EXECUTION_KEY(payload, execution_id_of(x)), out);
-}
-
 /* The input of the record itself stays as it was submitted. */
 static void replace_payload(struct tx *tx, struct execution *x, const struct payload *read,
                             struct ff_bytes input) {
@@ -49,7 +42,7 @@ static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *r
   const struct payload *payload;
   TRY(execution_load(tx, handle->execution, &read, e));
   TRY(fence_check(tx, read, &fence, FENCE_FULL, e));
-  TRY(find_payload(tx, read, &payload));
+  TRY(execution_payload_record(tx, read, &payload));
   struct execution *x = tx_edit_execution(tx, read);
   TRY(steps_begin_anew(tx, x, e));
   if (!a->keep_input) replace_payload(tx, x, payload, a->input_payload);

@@ -1,6 +1,7 @@
 /*
  * list_waits: the steps that wait for somebody. find_executions: what was submitted under a key.
  */
+#include "op/query/read.h"
 #include "op/query/run_filter.h"
 #include "op/step/step.h"
 
@@ -170,11 +171,7 @@ static enum ff_rc find_run(struct tx *tx, const void *args, const void *prep, vo
   (void)prep, (void)e;
   TRY(key_find_runs(tx, args, &f));
   struct ff_str *ids = ARENA_ARRAY(arena, struct ff_str, f.count + 1);
-  for (uint32_t i = 0; i < f.count; i++) {
-    struct ff_id id;
-    exec_id_format(execution_id_of(f.items[i]), &id);
-    ids[i] = arena_text(arena, ff_text(id.text));
-  }
+  for (uint32_t i = 0; i < f.count; i++) ids[i] = execution_id_text(f.items[i], arena);
   r->execution_ids = (struct ff_strs){ids, f.count};
   return FF_OK;
 }

@@ -65,7 +65,3 @@ struct ff_strs names_sort_unique(struct ff_str *items, size_t count) {
     if (!kept || !text_equal(items[kept - 1], items[i])) items[kept++] = items[i];
   return (struct ff_strs){items, kept};
 }
-
-bool names_contain(struct ff_strs sorted, struct ff_str name) {
-  return sorted.count && bsearch(&name, sorted.items, sorted.count, sizeof name, compare_names);
-}

@@ -18,6 +18,5 @@ struct ff_str lines_prepend(struct arena *, struct ff_str lines, struct ff_str l
 struct ff_pair line_pair(struct ff_str line);
 /* Sorts the items in place and drops duplicates. */
 struct ff_strs names_sort_unique(struct ff_str *items, size_t count);
-bool names_contain(struct ff_strs sorted, struct ff_str name);
 
 #endif

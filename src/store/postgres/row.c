@@ -51,22 +51,6 @@ static size_t set_i64(char *at, int64_t n) {
 void postgres_put_i32(struct buffer *b, int32_t n) { set_i32(buffer_extend(b, 4), n); }
 void postgres_put_i64(struct buffer *b, int64_t n) { set_i64(buffer_extend(b, 8), n); }
 
-/* The record's memory at a field; all of it is suitably aligned by construction of the struct. */
-static const void *field_at(const struct field *f, const void *record) {
-  return (const uint8_t *)record + f->offset;
-}
-
-static int64_t field_number(const struct field *f, const void *at) {
-  switch (f->type) {
-    case FIELD_U8:
-    case FIELD_ENUM: return *(const uint8_t *)at;
-    case FIELD_U16: return *(const uint16_t *)at;
-    case FIELD_U32: return *(const uint32_t *)at;
-    case FIELD_I32: return *(const int32_t *)at;
-    default: return *(const int64_t *)at;
-  }
-}
-
 /* Absent texts, and what is at its default in a column that may be NULL. An absent text of a key is
  * stored empty: NULLs would slip through the unique index. */
 static bool is_null(const struct field *f, const void *at) {

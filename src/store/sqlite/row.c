@@ -147,22 +147,6 @@ const struct sqlite_layout *sqlite_layout(enum record_kind kind) {
   return &layouts[kind];
 }
 
-/* The record's memory at a field; all of it is suitably aligned by construction of the struct. */
-static const void *field_at(const struct field *f, const void *record) {
-  return (const uint8_t *)record + f->offset;
-}
-
-static int64_t field_number(const struct field *f, const void *at) {
-  switch (f->type) {
-    case FIELD_U8:
-    case FIELD_ENUM: return *(const uint8_t *)at;
-    case FIELD_U16: return *(const uint16_t *)at;
-    case FIELD_U32: return *(const uint32_t *)at;
-    case FIELD_I32: return *(const int32_t *)at;
-    default: return *(const int64_t *)at; /* U64 is below 2^63 */
-  }
-}
-
 static void bind_null(struct sqlite_prepared *p, int at) {
   if (p->bound[at] == SQLITE_BOUND_NULL) return;
   sqlite3_bind_null(p->st, at);

@@ -5,7 +5,7 @@
  * An index is a function of the record and kept in the same transaction. This asks the store for the
  * entry all the same, by looking at what follows the key just before it.
  */
-#include "op/execution/execution.h"
+#include "op/compat/repair/repair.h"
 
 static struct execution start_of(const struct check_index_args *a) {
   return (struct execution){.partition = a->partition, .id = a->after};
@@ -38,7 +38,7 @@ static bool is_asked_for(const struct check_index_args *a, const struct executio
 }
 
 /* Every index ends with the id. */
-static struct uuid before(struct uuid id) {
+struct uuid uuid_before(struct uuid id) {
   for (int i = 15; i >= 0 && id.b[i]-- == 0; i--) {
   }
   return id;
@@ -49,7 +49,7 @@ static enum ff_rc find_in(struct tx *tx, enum index_id index, const struct execu
   struct execution from = *x;
   const void *record = NULL;
   struct tx_scan scan;
-  from.id = before(x->id);
+  from.id = uuid_before(x->id);
   TRY(tx_scan_open(tx, index, &from, true, 1, &scan));
   TRY(tx_scan_next(&scan, &record));
   *found &= record && uuid_equal(((const struct execution *)record)->id, x->id);

@@ -13,5 +13,6 @@ struct sibling_group {
 enum ff_rc sibling_group_parse(const struct op_config *,
                                const struct ff_drain_sibling_cancel_group_args *,
                                struct sibling_group *, struct ff_error *) MUST_USE;
+struct uuid uuid_before(struct uuid id);
 
 #endif
