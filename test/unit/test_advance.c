@@ -357,10 +357,14 @@ static void who_has_none(void **state) {
 
 int main(void) {
   const struct CMUnitTest tests[] = {
-      cmocka_unit_test(stands_still),        cmocka_unit_test(month_of_retries),
-      cmocka_unit_test(many_at_one_instant), cmocka_unit_test(handler_that_hangs),
-      cmocka_unit_test(worker_that_died),    cmocka_unit_test(slow_worker),
-      cmocka_unit_test(refusals),            cmocka_unit_test(who_has_none),
+      cmocka_unit_test(stands_still),
+      cmocka_unit_test(month_of_retries),
+      cmocka_unit_test(many_at_one_instant),
+      cmocka_unit_test(handler_that_hangs),
+      cmocka_unit_test(worker_that_died),
+      cmocka_unit_test(slow_worker),
+      cmocka_unit_test(refusals),
+      cmocka_unit_test(who_has_none),
   };
   return cmocka_run_group_tests(tests, open_engine, close_engine);
 }
