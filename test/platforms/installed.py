@@ -239,8 +239,11 @@ def main() -> None:
     HOME.mkdir(parents=True, exist_ok=True)
     by_name = {check.__name__: check for check in CHECKS}
     for name in sys.argv[2:] or by_name:
-        with tempfile.TemporaryDirectory(dir=HOME, ignore_cleanup_errors=True) as folder:
-            by_name[name](Path(folder))
+        folder = Path(tempfile.mkdtemp(dir=HOME))
+        by_name[name](folder)
+        # An embedded server may still be closing its store. That can make TemporaryDirectory raise an error on
+        # Windows, even with ignore_cleanup_errors.
+        shutil.rmtree(folder, ignore_errors=True)
         print(f"ok     {name}", flush=True)
 
 
