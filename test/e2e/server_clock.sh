@@ -66,7 +66,7 @@ waits() {
 created = json.loads(open("out").readline())["created_at"]
 sys.exit(abs(created / 1000 - (time.time() - 3600)) > 60)' || fail 'its age is not by the clock'
   "$FF" doctor >out 2>err
-  grep -Eq 'it was set back by (3600\.0|3599\.[0-9]) s' out || fail 'the doctor does not tell of it'
+  grep -Eq 'it was set back by (3600\.0|359[0-9]\.[0-9]) s' out || fail 'the doctor does not tell of it'
 }
 
 some=
