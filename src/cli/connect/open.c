@@ -17,7 +17,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { WRITE_PATIENCE_MS = 1000, WRITE_PAUSE_MS = 50 };
+enum { WRITE_PATIENCE_MS = 5000, WRITE_PAUSE_MS = 50 };
 enum { ANSWER_MIN_MS = 1000, ANSWER_MAX_MS = 30000 };
 enum { TABLES_PATIENCE_MS = 1000, TABLES_PAUSE_MS = 20 };
 
