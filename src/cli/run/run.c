@@ -161,14 +161,6 @@ int run_take_option(struct run *run, enum run_option option, const char *value) 
   }
 }
 
-bool run_has_capability(const struct run *run, struct ff_str token) {
-  for (size_t i = 0; i < run->capability_count; i++)
-    if (run->capabilities[i].len == token.len &&
-        memcmp(run->capabilities[i].ptr, token.ptr, token.len) == 0)
-      return true;
-  return false;
-}
-
 /* ---- setting up ---- */
 static void make_lines(struct run *run) {
   size_t count = run->file.job_count;

@@ -202,6 +202,11 @@ void run_show_progress(struct run *run, bool last);
 void run_show_event(struct run *run, const struct run_line *line, const char *format, ...)
     CLI_PRINTF(3, 4);
 int run_show_summary(struct run *run);
-bool run_has_capability(const struct run *run, struct ff_str token);
+
+static inline bool run_has_capability(const struct run *run, struct ff_str token) {
+  for (size_t i = 0; i < run->capability_count; i++)
+    if (text_equal(run->capabilities[i], token)) return true;
+  return false;
+}
 
 #endif
