@@ -116,6 +116,7 @@ def run(app: App, options: argparse.Namespace, sources: Sources) -> bool:
     queues = [name for name in ",".join([*options.queues, options.lanes]).split(",") if name]
     sizes = {"threads": options.threads, "concurrency": options.concurrency}
     with app.worker(queues=queues, lease=options.lease, grace=options.grace, **sizes) as worker:
+        worker.wait(0)  # so that a SIGTERM right after the next message exits with 0
         report_start()
         say(f"{', '.join(app.tasks)} (worker started)")
         if options.console:

@@ -43,6 +43,7 @@ def slow(task: Task) -> None:
     time.sleep(1)
     task.step("end", print, "ended", flush=True)
 with app.worker() as worker:
+    worker.wait("1ms")  # from here on SIGTERM ends the wait, even if it comes before the next call
     slow.options(key="1").submit()
     worker.wait()
 print("stopped")
