@@ -29,7 +29,9 @@ static enum ff_rc prepare(const struct op_config *config, const void *args, void
   if (a->execution_id.ptr) {
     TRY(exec_id_parse(a->execution_id, "execution_id", config->flow_partitions, prep, e));
     if (text_equal_c(state, "answered")) return FF_OK;
-    return error_field(e, FF_CODE_invalid_input, "state", "must be answered with execution_id");
+    return error_field(e, FF_CODE_invalid_input, "state",
+                       "must be \"answered\" if execution_id is set, got \"%.*s\"",
+                       state.len < 64 ? (int)state.len : 64, state.ptr ? state.ptr : "");
   }
   if (!state.ptr || text_equal_c(state, "pending") || text_equal_c(state, "answered")) return FF_OK;
   return error_field(e, FF_CODE_invalid_input, "state", "must be pending or answered");
