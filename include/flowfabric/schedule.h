@@ -327,8 +327,8 @@ FF_OPERATION(run_scanner, .summary = "Runs one cycle of a background scanner imm
  *
  * The clock goes from one instant at which something is due to the next. At each it waits, in real time, until workers
  * have done what there is for them:
- * - A claim that waits gets what is due at once. While there is work for others, too, a worker that has just ended a
- *   task or a claim has a second to claim again, as has the very first. One that called register_tasks has wait_ms.
+ * - A waiting claim gets due work at once. If more is due, the clock waits for a worker that is between two claims:
+ *   up to wait_ms if it has called register_tasks, and otherwise 1 second. It also waits 1 second for the first worker.
  * - A task that a worker holds stops the clock until it has ended or was given back, for wait_ms since it was claimed.
  *   Then it is left alone, and its lease lasts however far the clock goes, when its worker has been heard of meanwhile:
  *   the runtime of runtime.h asks for its leases every 1 to 2 s. One that has been silent for wait_ms has died, and the
