@@ -19,22 +19,13 @@ from collections.abc import Callable, Iterator
 from typing import Any
 from urllib.parse import urlsplit
 
+import result_file
+from figures import BLOCKS, RUN_COSTS
 from flowfabric import App, AsyncTask
 from peers import report, servers
 
 STEPS = ("reserve", "charge", "ship")
 PAYLOAD = "x" * 100
-COLUMNS = {
-    "database_cpu": "Database CPU, µs",
-    "log": "Log, bytes",
-    "stored": "Stored, bytes",
-    "round_trips": "Round trips",
-    "server_cpu": "`ff-server` CPU, µs",
-    "python_cpu": "Python CPU, µs",
-}
-LOADS = ((10, 1), (100, 1), (1000, 64), (5000, 64))  # runs a second, and the runs in flight whose cost applies
-HEADROOM = 2
-SECONDS_A_DAY = 86_400
 Usage = dict[str, float]
 
 
@@ -123,7 +114,7 @@ async def cost_per_run(url: str, runs: int, in_flight: int, usage: Callable[[], 
         after = usage()
         if [await run.aresult() for run in submitted] != list(range(runs)):
             raise RuntimeError("a run has a wrong result")
-    return {name: (after[name] - before[name]) / runs for name in COLUMNS}
+    return {name: (after[name] - before[name]) / runs for name in RUN_COSTS}
 
 
 def measure(serve: servers.Server, read_bytes: Callable[[str], Usage], runs: int, in_flight: int) -> Usage:
@@ -146,33 +137,23 @@ def measure(serve: servers.Server, read_bytes: Callable[[str], Usage], runs: int
         return asyncio.run(cost_per_run(server.url, runs, in_flight, usage))
 
 
-def estimate(per_second: int, cost: Usage) -> list[str]:
-    """Applies the formulas of the capacity guide."""
-    cores = [per_second * cost[part] / 1e6 * HEADROOM for part in ("database_cpu", "server_cpu", "python_cpu")]
-    sizes = [per_second * cost["log"] / 1e6, per_second * SECONDS_A_DAY * cost["stored"] / 1e9]
-    return [f"{per_second:,}", *(f"{float(f'{value:.2g}'):,g}" for value in (*cores, *sizes))]
-
-
 def main() -> None:
     parser = argparse.ArgumentParser(prog="./dev bench capacity", description=__doc__)
     parser.add_argument("--scale", type=float, default=1, help="multiplies the number of runs (default: 1)")
-    scale = parser.parse_args().scale
-    costs: dict[tuple[str, int], Usage] = {}
+    result_file.add_record_option(parser)
+    options = parser.parse_args()
+    rows: report.Rows = []
     for name, serve, read_bytes in (
         ("PostgreSQL", servers.postgres, postgres_bytes),
         ("Valkey", servers.valkey, valkey_bytes),
     ):
         for in_flight, runs in (1, 300), (64, 3000):
-            costs[name, in_flight] = measure(serve, read_bytes, max(10, round(runs * scale)), in_flight)
-    rows = [
-        [name, str(in_flight), *(report.format_number(cost[column]) for column in COLUMNS)]
-        for (name, in_flight), cost in costs.items()
-    ]
-    print(f"{report.describe_machine()}.\n\n### Measured cost of one run\n")
-    print(report.format_table(["Store", "Runs in flight", *COLUMNS.values()], rows))
-    header = ["Store", "Runs/s", "Database cores", "`ff-server` cores", "Python cores", "Log, MB/s", "Stored, GB a day"]
-    rows = [[name, *estimate(load, cost)] for (name, n), cost in costs.items() for load, wanted in LOADS if n == wanted]
-    print(f"### Estimated hardware\n\n{report.format_table(header, rows)}")
+            cost = measure(serve, read_bytes, max(10, round(runs * options.scale)), in_flight)
+            rows.append({"store": name, "in_flight": in_flight, **cost})
+    print(f"{report.describe_machine()}.\n\n### Measured cost of one run\n\n{BLOCKS['capacity.cost'](rows)}")
+    print(f"### Estimated hardware\n\n{BLOCKS['capacity.estimate'](rows)}")
+    if options.record:
+        result_file.record("capacity", rows)
 
 
 if __name__ == "__main__":

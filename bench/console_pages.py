@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Times the requests behind every page of the console on a large store, and fails if a median reaches 100 ms.
 
-usage: console_pages.py FF_SERVER [--runs 1000000] [--backlog 50000] [--store URL]
+usage: console_pages.py FF_SERVER [--runs 1000000] [--backlog 50000] [--store URL] [--record]
 
 It fills an empty store through the worker protocol. Of the runs, 2% fail, 1% each sleep, back off or await an approval,
 the newest stay queued as the backlog, and the rest complete. One parent has 1,000 children. The default store is a
@@ -26,6 +26,9 @@ import sys
 import tempfile
 import time
 from typing import Any
+
+import result_file
+from figures import BLOCKS
 
 LIMIT_MS, REPEATS, DAY_MS = 100, 5, 86_400_000
 OVERVIEW = "overview?failed=false"
@@ -163,12 +166,13 @@ def time_request(client: Client, pid: int, path: str, body: Any) -> float:
     return median
 
 
-def measure(client: Client, pid: int) -> bool:
+def measure(client: Client, pid: int, record: bool) -> bool:
     print(f"{'median':>8} {'slowest':>8} {'cpu':>8}  request (ms)")
     slowest = {page: max(time_request(client, pid, *one) for one in some) for page, some in requests(client).items()}
-    print("\n| Data | Slowest request, median of 5 |\n|---|---|")
-    for page, median in slowest.items():
-        print(f"| {page} | {median:.0f} ms |")
+    rows = [{"page": page, "ms": round(median)} for page, median in slowest.items()]
+    print(f"\n{BLOCKS['console'](rows)}", end="")
+    if record:
+        result_file.record("console", rows, program="bench/console_pages.py")
     return max(slowest.values()) < LIMIT_MS
 
 
@@ -178,7 +182,10 @@ def main() -> int:
     parser.add_argument("--runs", type=int, default=1_000_000)
     parser.add_argument("--backlog", type=int, default=50_000)
     parser.add_argument("--store")
+    result_file.add_record_option(parser)
     options = parser.parse_args()
+    if options.record and options.store:
+        parser.error("--record publishes the command line and needs a fresh SQLite store, so omit --store")
     with tempfile.TemporaryDirectory() as folder:
         log = pathlib.Path(folder, "server.log")
         environment = {name: value for name, value in os.environ.items() if not name.startswith("FF_API_TOKEN")}
@@ -194,7 +201,7 @@ def main() -> int:
                 fill(client, options.runs, options.backlog)
             while client.call("search?q=order&limit=1")["behind_ms"]:
                 time.sleep(1)
-            return 0 if measure(client, server.pid) else 1
+            return 0 if measure(client, server.pid, options.record) else 1
         finally:
             server.terminate()
             server.wait()

@@ -11,6 +11,8 @@ import sys
 import time
 from pathlib import Path
 
+import result_file
+
 from . import report
 from .engines import ENGINES, Engine
 from .install import install
@@ -28,6 +30,7 @@ def parse_options() -> tuple[argparse.Namespace, list[Engine]]:
     parser.add_argument("--timeout", type=float, default=120, help="seconds for one measurement (default: 120)")
     parser.add_argument("--output", type=Path, default=INSTALLED / "results", help="default: build/peers/results")
     parser.add_argument("--install", action="store_true", help="install the engines without measuring them")
+    result_file.add_record_option(parser)
     options = parser.parse_args()
     for name in ("rounds", "scale", "timeout"):
         if not getattr(options, name) > 0:
@@ -43,6 +46,8 @@ def parse_options() -> tuple[argparse.Namespace, list[Engine]]:
     if not shutil.which("micromamba") and any(engine.adapter == "temporal" for engine in chosen):
         print("Skipping Temporal. Install micromamba to get its server from conda-forge.", file=sys.stderr)
         chosen = [engine for engine in chosen if engine.adapter != "temporal"]
+    if options.record and chosen != ENGINES:
+        parser.error(f"--record needs all {len(ENGINES)} engines, got {len(chosen)}")
     return options, chosen
 
 
@@ -57,14 +62,15 @@ def run_round(number: int, results: report.Results, options: argparse.Namespace,
             failures.append(f"{engine.name} failed in round {number}: {error}")
             print(failures[-1], file=sys.stderr)
             continue
-        results[engine].append(figures | {"round": number})
+        results[engine].append(figures)
         about = {"engine": engine.name, "round": number, "seconds": round(time.monotonic() - began, 1)}
         line = json.dumps(about | {name: round(value, 3) for name, value in figures.items()})
         print(line, file=sys.stderr)
         with (options.output / "rounds.jsonl").open("a") as file:
             print(line, file=file)
-        (options.output / "peers.md").write_text(f"{heading}. Rounds: {number}.\n\n{report.tables(results)}")
-        (options.output / "peers.svg").write_text(report.chart(results))
+        rows = report.medians(results)
+        (options.output / "peers.md").write_text(f"{heading}. Rounds: {number}.\n\n{report.summary(rows)}")
+        (options.output / "peers.svg").write_text(report.chart(rows))
     return failures
 
 
@@ -84,6 +90,8 @@ def main() -> None:
             break
     print((options.output / "peers.md").read_text())
     print(f"The tables, the chart and each round's figures are in {options.output}.", file=sys.stderr)
+    if options.record and not failures:
+        result_file.record("peers", report.medians(results), note=f"Rounds: {number}.")
     sys.exit("\n".join(failures) or None)
 
 

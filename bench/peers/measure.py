@@ -22,7 +22,7 @@ def driver_command(engine: Engine) -> list[str]:
     return [str(python) if python.exists() else sys.executable, "-m", "peers.python.driver"]
 
 
-def measure(engine: Engine, scale: float, timeout_s: float, only_jobs: bool = False) -> Figures:
+def measure(engine: Engine, scale: float, timeout_s: float) -> Figures:
     """Raises RuntimeError if the driver fails, finds a wrong result or exceeds the timeout."""
 
     def scaled(size: int) -> int:
@@ -35,7 +35,6 @@ def measure(engine: Engine, scale: float, timeout_s: float, only_jobs: bool = Fa
             "workflows": scaled(engine.workflows),
             "children": scaled(200),
             "sample_seconds": 0.7 * scale,
-            "only_jobs": only_jobs,
             "server_pids": store.pids,
             "output": str(folder / "figures.json"),
         }

@@ -7,6 +7,7 @@ import statistics
 import subprocess
 from collections.abc import Iterable, Sequence
 from pathlib import Path
+from typing import Any
 
 from .engines import Engine
 from .install import pinned_version
@@ -14,6 +15,9 @@ from .measure import Figures
 from .servers import postgres_program, valkey_program
 
 Results = dict[Engine, list[Figures]]
+Row = dict[str, Any]
+Rows = list[Row]
+OURS = "FlowFabric"
 LANGUAGES = {"python": "Python", "node": "Node.js"}
 STORES = ["SQLite", "PostgreSQL", "Valkey", "Built-in"]
 WORKFLOW_COLUMNS = {
@@ -22,41 +26,26 @@ WORKFLOW_COLUMNS = {
     "steps": "Steps/s",
     "fan_out": "Children/s",
 }
+JOB_RATES = {"single_and_drain": "Jobs/s, single submits", "bulk_and_drain": "Jobs/s, bulk submits"}
+JOB_COLUMNS = JOB_RATES | {"single": "Single submits/s", "bulk": "Bulk submits/s", "drain": "Drain, jobs/s"}
+PYTHON_COLUMNS = {
+    "latency_p50": "Submit to result, p50, ms",
+    "latency_p95": "p95, ms",
+    "client_cpu": "Client CPU, µs/job",
+    "server_cpu": "Server CPU, µs/job",
+}
+NODE_COLUMNS = {"calls": "Direct calls/s", "latency_p50": "Submit to handler, p50, ms", "latency_p95": "p95, ms"}
+SPEEDUP_COLUMNS = JOB_RATES | {"latency_p50": "Job latency", "ten_steps_p50": "Ten-step latency", "steps": "Steps/s"}
 TABLES = [
-    (
-        "python",
-        "Jobs",
-        {
-            "bulk_and_drain": "Bulk submit and drain, jobs/s",
-            "single": "Single submits/s",
-            "bulk": "Bulk submits/s",
-            "drain": "Drain, jobs/s",
-            "latency_p50": "Submit to result, p50, ms",
-            "latency_p95": "p95, ms",
-            "client_cpu": "Client CPU, µs/job",
-            "server_cpu": "Server CPU, µs/job",
-        },
-    ),
+    ("python", "Jobs", JOB_COLUMNS | PYTHON_COLUMNS),
     ("python", "Workflows", WORKFLOW_COLUMNS),
-    (
-        "node",
-        "Jobs",
-        {
-            "single_and_drain": "Submit and drain, jobs/s",
-            "single": "Single submits/s",
-            "bulk": "Bulk submits/s",
-            "drain": "Drain, jobs/s",
-            "latency_p50": "Submit to handler, p50, ms",
-            "latency_p95": "p95, ms",
-        },
-    ),
+    ("node", "Jobs", JOB_COLUMNS | NODE_COLUMNS),
     ("node", "Workflows", WORKFLOW_COLUMNS),
 ]
 CHARTS = [
-    ("python", "bulk_and_drain", "Python: jobs per second (bulk submit, then drain)"),
-    ("node", "single_and_drain", "Node.js: jobs per second (single submits, then drain)"),
-    ("python", "steps", "Python: durable steps per second"),
-    ("node", "steps", "Node.js: durable steps per second"),
+    (language, figure, f"{name}: {title}")
+    for figure, title in (JOB_RATES | {"steps": "Steps/s"}).items()
+    for language, name in LANGUAGES.items()
 ]
 
 
@@ -87,72 +76,83 @@ def describe_machine() -> str:
     )
 
 
-def median(rounds: list[Figures], figure: str) -> float | None:
-    values = [figures[figure] for figures in rounds if figure in figures]
-    return statistics.median(values) if values else None
+def medians(results: Results) -> Rows:
+    """Returns one row for each engine that has finished a round."""
+    return [
+        {"language": engine.language, "engine": engine.title, "version": pinned_version(engine), "store": engine.store}
+        | {figure: statistics.median(each[figure] for each in rounds) for figure in rounds[0]}
+        for engine, rounds in results.items()
+        if rounds
+    ]
 
 
-def engines_with(results: Results, language: str, figure: str) -> list[Engine]:
-    """Groups the engines by store, so that those on the same store are adjacent."""
-    found = [engine for engine in results if engine.language == language and median(results[engine], figure)]
-    return sorted(found, key=lambda engine: (STORES.index(engine.store), not engine.is_ours))
+def with_job_rates(row: Row) -> Row:
+    """Adds the rate of submitting and then draining, for each submit method that the engine has."""
+    methods = [method for method in ("single", "bulk") if method in row]
+    return row | {f"{method}_and_drain": 1 / (1 / row[method] + 1 / row["drain"]) for method in methods}
 
 
-def speedups(results: Results) -> str:
+def engines_with(rows: Rows, language: str, *figures: str) -> Rows:
+    """Selects the rows that have any of the figures. Engines on the same store are adjacent."""
+    found = [row for row in map(with_job_rates, rows) if row["language"] == language and row.keys() & figures]
+    return sorted(found, key=lambda row: (STORES.index(row["store"]), row["engine"] != OURS))
+
+
+def speedups(rows: Rows) -> str:
     """Compares each engine with FlowFabric on the same store, or on SQLite if the engine has a store of its own."""
 
-    def speedup(ours: Engine, theirs: Engine, figure: str) -> str:
-        """The median of the ratios within each round, because the machine's speed drifts between rounds."""
-        ratios = [
-            other[figure] / mine[figure] if figure.endswith("_p50") else mine[figure] / other[figure]
-            for mine in results[ours]
-            for other in results[theirs]
-            if mine["round"] == other["round"] and mine.get(figure) and other.get(figure)
-        ]
-        if not ratios:
+    def speedup(ours: Row, theirs: Row, figure: str) -> str:
+        if figure not in ours or figure not in theirs:
             return ""
-        ratio = statistics.median(ratios)
+        ratio = theirs[figure] / ours[figure] if figure.endswith("_p50") else ours[figure] / theirs[figure]
         return format_number(ratio) if ratio >= 1 else f"**{ratio:.2f}**"
 
-    rows = []
-    for theirs in (engine for engine in results if results[engine] and not engine.is_ours):
-        wanted = f"{theirs.language}/flowfabric/{'sqlite' if theirs.store == 'Built-in' else theirs.store.lower()}"
-        jobs = "bulk_and_drain" if theirs.language == "python" else "single_and_drain"
-        for ours in (engine for engine in results if engine.name == wanted):
-            cells = [speedup(ours, theirs, figure) for figure in (jobs, "latency_p50", "ten_steps_p50", "steps")]
-            rows.append([LANGUAGES[theirs.language], theirs.title, ours.store, *cells])
-    header = ["SDKs", "Compared with", "FlowFabric on", "Jobs/s", "Job latency", "Ten-step latency", "Steps/s"]
-    return f"### How many times as fast FlowFabric is\n\n{format_table(header, rows)}" if rows else ""
+    lines = []
+    for language, name in LANGUAGES.items():
+        engines = engines_with(rows, language, *SPEEDUP_COLUMNS)
+        ours = {row["store"]: row for row in engines if row["engine"] == OURS}
+        for theirs in engines:
+            store = "SQLite" if theirs["store"] == "Built-in" else theirs["store"]
+            if theirs["engine"] != OURS and store in ours:
+                cells = [speedup(ours[store], theirs, figure) for figure in SPEEDUP_COLUMNS]
+                lines.append([name, theirs["engine"], store, *cells])
+    lines.sort(key=lambda line: (line[0] != "Python", line[2] == "SQLite"))  # the closest comparisons come first
+    return format_table(["SDKs", "Compared with", "FlowFabric on", *SPEEDUP_COLUMNS.values()], lines) if lines else ""
 
 
-def tables(results: Results) -> str:
+def tables(rows: Rows) -> str:
     parts = []
     for language, title, columns in TABLES:
-        rows = []
-        for engine in engines_with(results, language, next(iter(columns))):
-            name = f"**{engine.title}**" if engine.is_ours else f"{engine.title} {pinned_version(engine)}"
-            rows.append([name, engine.store, *(format_number(median(results[engine], figure)) for figure in columns)])
-        if rows:
-            table = format_table(["Engine", "Store", *columns.values()], rows)
+        lines = []
+        for row in engines_with(rows, language, *columns):
+            name = f"**{OURS}**" if row["engine"] == OURS else f"{row['engine']} {row['version']}"
+            lines.append([name, row["store"], *(format_number(row.get(figure)) for figure in columns)])
+        if lines:
+            table = format_table(["Engine", "Store", *columns.values()], lines)
             parts.append(f"### {title} from {LANGUAGES[language]}\n\n{table}")
-    return "\n".join([*parts, speedups(results)])
+    return "\n".join(parts)
 
 
-def chart(results: Results) -> str:
+def summary(rows: Rows) -> str:
+    ratios = speedups(rows)
+    return tables(rows) + (f"\n### How many times as fast FlowFabric is\n\n{ratios}" if ratios else "")
+
+
+def chart(rows: Rows) -> str:
     """Returns an SVG image with one panel of bars for each entry of CHARTS, two panels to a row."""
     shapes, top, bottom = [], 0, 0
     for index, (language, figure, title) in enumerate(CHARTS):
         left, top = (16, bottom) if index % 2 == 0 else (476, top)
-        values = {engine: median(results[engine], figure) or 0 for engine in engines_with(results, language, figure)}
+        values = {(row["engine"], row["store"]): row[figure] for row in engines_with(rows, language, figure)}
         y = top + 30
         if values:
             shapes.append(f'<text x="{left}" y="{y}" font-weight="bold">{html.escape(title)}</text>')
-        for engine, value in values.items():
+        for (engine, store), value in values.items():
             y += 22
             width = 200 * value / max(values.values())
-            color = "#2563eb" if engine.is_ours else "#9ca3af"
+            color = "#2563eb" if engine == OURS else "#9ca3af"
             shapes += [
-                f'<text x="{left}" y="{y}">{engine.title}, {engine.store}</text>',
+                f'<text x="{left}" y="{y}">{engine}, {store}</text>',
                 f'<rect x="{left + 190}" y="{y - 12}" width="{width:.1f}" height="15" fill="{color}"/>',
                 f'<text x="{left + 195 + width:.1f}" y="{y}">{format_number(value)}</text>',
             ]

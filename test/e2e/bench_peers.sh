@@ -1,5 +1,5 @@
 #!/bin/sh
-# The harness of `./dev bench peers`, with FlowFabric alone, and the workloads of `./dev bench targets`.
+# The harness of `./dev bench peers`, with FlowFabric alone, and the workloads of `./dev bench costs`.
 . "$(dirname "$0")/lib.inc"
 
 export PYTHONPATH="$SOURCE_DIR/bench" TMPDIR="$PWD"
@@ -10,7 +10,7 @@ equal "$(grep -c '^| \*\*FlowFabric\*\* | SQLite\( | [0-9][0-9.,]*\)* |$' out)" 
 equal "$(cat results/peers.md)" "$(cat out)" 'the saved and printed tables'
 equal "$(lines results/rounds.jsonl)" 1 'measurements'
 equal "$(python3 -c 'import xml.etree.ElementTree as tree
-print(sum("width" in shape.attrib and "x" in shape.attrib for shape in tree.parse("results/peers.svg").iter()))')" 2 'bars'
+print(sum("width" in shape.attrib and "x" in shape.attrib for shape in tree.parse("results/peers.svg").iter()))')" 3 'bars'
 
 # A measurement that doesn't finish fails the command, and leaves no figure.
 ! peers python/flowfabric/sqlite --rounds 1 --timeout 0.001 || fail 'a timeout was ignored'
@@ -19,6 +19,9 @@ hasnt out FlowFabric
 
 ! peers python/bullmq || fail 'an unknown engine was accepted'
 has err "no engine matches 'python/bullmq'"
+
+! peers python/flowfabric --record || fail 'a partial comparison was recorded'
+has err 'record needs all'
 
 expect 0 bench typical tags -n 50 -c 4 --runs 1 -q -o jsonl
 has out 'of the floor'

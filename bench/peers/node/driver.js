@@ -32,12 +32,12 @@ async function measureQueue(count) {
   if (engine.submitBulk) figures.bulk = await perSecond(count, () => submitInBulk(newInputs(count)));
   const total = engine.submitBulk ? 2 * count : count;
   figures.drain = await perSecond(total, () => engine.drain(total));
-  return { ...figures, single_and_drain: 1 / (1 / figures.single + 1 / figures.drain) };
+  return figures;
 }
 
 async function measureCalls(count) {
   const call = async (input) => deepStrictEqual(await engine.call(input), input.number);
-  return { single_and_drain: await perSecond(count, () => inFlight(newInputs(count), call)) };
+  return { calls: await perSecond(count, () => inFlight(newInputs(count), call)) };
 }
 
 async function measureJobs() {

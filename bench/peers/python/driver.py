@@ -86,7 +86,6 @@ def measure_jobs(queue: Queue, worker_pid: int, release_worker: Callable[[], Non
     release_worker()
     figures["drain"] = total / (queue.wait_until_drained() - began)
     drained = used_cpu()
-    figures["bulk_and_drain"] = 1 / (1 / figures["bulk"] + 1 / figures["drain"])
     figures["client_cpu"] = ((submitted[0] - start[0]) / bulk + (drained[1] - submitted[1]) / total) * 1e6
     figures["server_cpu"] = ((submitted[2] - start[2]) / bulk + (drained[2] - submitted[2]) / total) * 1e6
     verify(sorted(queue.results()), list(range(total)))
@@ -122,8 +121,6 @@ def measure() -> dict[str, float]:
             figures |= measure_jobs(producer, pid, release_worker)
         else:
             release_worker()
-        if PLAN["only_jobs"]:
-            return figures
         if isinstance(producer, Workflows):
             verify(producer.many_workflows(1), [STEP_SUM])  # warms up
             figures |= measure_workflows(producer)

@@ -1,0 +1,53 @@
+"""Formats the rows of bench/results.json as the tables of the docs. To publish a new table, add it to BLOCKS."""
+
+from collections.abc import Callable
+
+from peers import report
+from peers.report import Rows, format_number, format_table
+
+RUN_COSTS = {
+    "database_cpu": "Database CPU, µs",
+    "log": "Log, bytes",
+    "stored": "Stored, bytes",
+    "round_trips": "Round trips",
+    "server_cpu": "`ff-server` CPU, µs",
+    "python_cpu": "Python CPU, µs",
+}
+LOADS = {1: (10, 100), 64: (1000, 5000)}  # runs in flight, and the runs a second to which that cost applies
+HEADROOM = 2
+SECONDS_A_DAY = 86_400
+
+
+def table_of(**headings: str) -> Callable[[Rows], str]:
+    """Returns a formatter with one column for each named field. A missing field leaves its cell empty."""
+
+    def cell(value: str | float | None) -> str:
+        if isinstance(value, str):
+            return value
+        return f"{value:,}" if isinstance(value, int) else format_number(value)
+
+    return lambda rows: format_table([*headings.values()], ([cell(row.get(key)) for key in headings] for row in rows))
+
+
+def hardware_estimate(costs: Rows) -> str:
+    """Applies the formulas of the capacity guide."""
+    rows = []
+    for cost in costs:
+        for load in LOADS[cost["in_flight"]]:
+            cores = [load * cost[part] / 1e6 * HEADROOM for part in ("database_cpu", "server_cpu", "python_cpu")]
+            sizes = [load * cost["log"] / 1e6, load * SECONDS_A_DAY * cost["stored"] / 1e9]
+            rows.append([cost["store"], f"{load:,}", *(f"{float(f'{value:.2g}'):,g}" for value in (*cores, *sizes))])
+    header = ["Store", "Runs/s", "Database cores", "`ff-server` cores", "Python cores", "Log, MB/s", "Stored, GB a day"]
+    return format_table(header, rows)
+
+
+# The part of a name before the first dot is the section that supplies the rows.
+BLOCKS: dict[str, Callable[[Rows], str]] = {
+    "capacity.cost": table_of(store="Store", in_flight="Runs in flight", **RUN_COSTS),
+    "capacity.estimate": hardware_estimate,
+    "console": table_of(page="Data", ms="Slowest request, median of 5, ms"),
+    "costs": table_of(title="Measurement", median="Median", lowest="Lowest", highest="Highest", pairs="Pairs"),
+    "engine": table_of(work="Workload", store="Store", per_s="Lifecycles/s", p50_ms="p50, ms", p99_ms="p99, ms"),
+    "peers.speedups": report.speedups,
+    "peers.tables": report.tables,
+}
