@@ -1,6 +1,6 @@
 /*
  * Translates the database URLs that frameworks and hosting services hand out into those that the stores accept.
- * sdk/python/flowfabric/database_urls.py does the same, and a test compares the two.
+ * sdk/python/flowfabric/_embedded/database_urls.py does the same, and a test compares the two.
  */
 #ifndef DAEMON_DATABASE_URL_H
 #define DAEMON_DATABASE_URL_H

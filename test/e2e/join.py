@@ -16,8 +16,8 @@ from typing import Any
 
 import pytest
 from flowfabric import App, FlowFabricError
-from flowfabric.connection import Connection
-from flowfabric.database_urls import parse_database_url
+from flowfabric._embedded.database_urls import parse_database_url
+from flowfabric._transport.connection import Connection
 from flowfabric.version import VERSION
 from private_servers import Valkey, running
 from test_database_urls import TRANSLATIONS

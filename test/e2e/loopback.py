@@ -19,8 +19,8 @@ from typing import Any
 
 import pytest
 from flowfabric import App, FlowFabricError, Task
-from flowfabric.client import Client
-from flowfabric.place import Loopback
+from flowfabric._embedded.location import Loopback
+from flowfabric._transport.client import Client
 from flowfabric.testing import join_memory_server
 from flowfabric.version import VERSION
 

@@ -16,7 +16,7 @@ from typing import Any, NoReturn
 
 from .app import App
 from .errors import FlowFabricError
-from .reload import Sources, load
+from .runtime.reload import Sources, load
 
 USAGE = "python -m flowfabric work shop:app"
 STARTED_PIPE = "FLOWFABRIC_STARTED_PIPE"  # on which a process tells its supervisor that the worker has started

@@ -7,22 +7,21 @@ import weakref
 from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, Protocol, TypeVar, cast, overload
 
-from .app_client import AppClient
-from .batch_signature import BatchSignature
+from ._client.app_client import AppClient
+from ._codec.batch_signature import BatchSignature
+from ._codec.signature import Signature
+from ._definition.definition import MAX_BATCH, Definition, check_batch_wait, check_budget, check_share, positive_ms
+from ._definition.limits import check_count, check_limit_names, limit_fields
+from ._definition.names import check_name, check_queue, choose_queue, choose_queues, lane_of
+from ._definition.registry import Tasks
+from ._transport.client import Client
 from .call import Options
-from .client import Client
-from .cron import check_schedule
-from .definition import MAX_BATCH, Definition, check_batch_wait, check_budget, check_share, positive_ms
 from .duration import Duration, milliseconds
 from .errors import BadValue, FlowFabricError
 from .handler import Handler
 from .hooks import FailedAttempt, Middleware
-from .limits import check_count, check_limit_names, limit_fields
-from .names import check_name, check_queue, choose_queue, choose_queues, lane_of
 from .retries import Backoff, RetryOptions, check_retries
-from .signature import Signature
 from .task import Task
-from .tasks import Tasks
 
 if TYPE_CHECKING:
     import asyncio
@@ -255,6 +254,8 @@ class App(AppClient):
             BadValue: The expression or zone is invalid, or the task has a parameter without a default value. A schedule
                 passes no arguments.
         """
+        from ._definition.cron import check_schedule  # many programs never need it
+
         check_schedule(expression, zone)
 
         def define(function: Callable[..., Any]) -> Handler[..., Any]:
@@ -406,13 +407,13 @@ class Lifespan:
     async def __aenter__(self) -> None:
         import asyncio
 
-        from .in_thread import in_thread
+        from ._util.in_thread import in_thread
 
         self._worker = self._create_worker(asyncio.get_running_loop())
         await in_thread(self._worker.__enter__)
 
     async def __aexit__(self, *_: object) -> None:
-        from .in_thread import in_thread
+        from ._util.in_thread import in_thread
 
         await in_thread(self._worker.stop)
 

@@ -10,8 +10,8 @@ from .call import Call
 from .duration import Duration
 from .errors import StepFailed, TaskEnded
 from .runtime.branches import Branches
+from .runtime.task_calls import Pending, Withdrawn
 from .task import BaseTask, Task
-from .task_calls import Pending, Withdrawn
 
 P = ParamSpec("P")
 R = TypeVar("R")

@@ -3,10 +3,10 @@
 from collections.abc import Awaitable, Callable, Mapping
 from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar, overload
 
+from ._codec.signature import Signature
+from ._definition.definition import Definition
 from .call import Options
-from .definition import Definition
 from .errors import FlowFabricError
-from .signature import Signature
 from .submitter import Connector, Submitter
 
 if TYPE_CHECKING:

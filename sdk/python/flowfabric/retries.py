@@ -5,10 +5,10 @@ import math
 from collections.abc import Collection, Sequence
 from typing import Any, NamedTuple
 
+from ._codec.encode import to_json
+from ._codec.values import json_text
 from .duration import Duration, milliseconds
 from .errors import BadValue
-from .values import json_text
-from .writing import to_json
 
 MAX_RETRIES = 2**32 - 1
 MAX_DELAYS = 100

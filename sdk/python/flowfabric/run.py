@@ -14,17 +14,17 @@ import uuid
 from collections.abc import AsyncGenerator, Callable, Generator
 from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
 
-from .client import Client
-from .connection import Request
+from ._client.run_stream import StreamCursor, aread_stream, read_stream
+from ._codec.values import dump, load
+from ._transport.client import Client
+from ._transport.connection import Request
+from ._transport.exchange import Exchange, call_operation, json_body, pause
+from ._transport.reconnect import backoff_delays
+from ._transport.responses import old_server_error
 from .context import waiting_for_run
 from .duration import Duration, milliseconds
 from .errors import BadValue, FlowFabricError, RunCancelled, RunExpired, RunFailed, RunNotFound
-from .exchange import Exchange, call_operation, json_body, pause
-from .loop import at_work
-from .responses import old_server_error
-from .retrying import backoff_delays
-from .run_stream import StreamCursor, aread_stream, read_stream
-from .values import dump, load
+from .runtime.loop import at_work
 
 if TYPE_CHECKING:
     from .descriptions import RunDescription, StepDescription, StreamEvent

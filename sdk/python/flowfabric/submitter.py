@@ -6,21 +6,21 @@ import logging
 from collections.abc import Collection, Iterable, Mapping
 from typing import Any, Generic, Literal, ParamSpec, Protocol, TypeVar
 
+from ._client.finding import find_run_id
+from ._client.observed_submission import ObservedSubmission
+from ._client.submission import submit_calls
+from ._client.transaction_adapters import adapt
+from ._codec.encode import to_json
+from ._codec.signature import Signature
+from ._codec.values import json_text
+from ._definition.names import choose_queue
+from ._transport.client import Client
+from ._transport.exchange import Exchange
 from .call import Call, Options, check_limits
-from .client import Client
 from .duration import Duration, milliseconds
 from .errors import BadValue
-from .exchange import Exchange
-from .finding import find_run_id
 from .hooks import Middleware
-from .names import choose_queue
-from .observed_submission import ObservedSubmission
 from .run import Run, refuse_to_block
-from .signature import Signature
-from .submission import submit_calls
-from .transaction_adapters import adapt
-from .values import json_text
-from .writing import to_json
 
 P = ParamSpec("P")
 R = TypeVar("R")

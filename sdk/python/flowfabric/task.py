@@ -5,18 +5,18 @@ import threading
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from typing import Any, Generic, Literal, NoReturn, ParamSpec, TypeVar, cast, overload
 
+from ._codec.signature import return_type
+from ._definition.definition import positive_ms
+from ._definition.limits import check_limit_names
 from .call import Call
 from .context import running_step
-from .definition import positive_ms
 from .duration import Duration
 from .errors import StepFailed
-from .limits import check_limit_names
 from .retries import Backoff
 from .runtime.history import Step
 from .runtime.session import Session
+from .runtime.task_calls import Calls, Pending, StepOptions, signal_value
 from .runtime.threads import Threads
-from .signature import return_type
-from .task_calls import Calls, Pending, StepOptions, signal_value
 
 P = ParamSpec("P")
 R = TypeVar("R")

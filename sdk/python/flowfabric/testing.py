@@ -7,15 +7,15 @@ import sys
 import threading
 from pathlib import Path
 
+from ._definition.registry import Tasks
+from ._embedded.location import Place, Url
+from ._transport.client import Client
+from ._transport.connection import Connection
+from ._util.timestamps import parse_datetime
 from .app import App, apps_with_schedules
-from .client import Client
-from .connection import Connection
 from .duration import Duration, milliseconds
 from .errors import BadValue, FlowFabricError
-from .place import Place, Url
 from .run import epoch_ms
-from .tasks import Tasks
-from .timestamps import parse_datetime
 from .worker import DEFAULT_THREADS, Worker
 
 KEEP_MS = 100 * 366 * 86_400_000  # what has ended stays there to be looked at
@@ -175,7 +175,7 @@ def start_memory_server(opened: contextlib.ExitStack, settings: dict[str, str]) 
     import secrets  # as little as possible is loaded where nobody tests
     import tempfile
 
-    from .embedded import start, use
+    from ._embedded.embedded import start, use
 
     folder = Path(opened.enter_context(tempfile.TemporaryDirectory(prefix="flowfabric-")))
     opened.callback(os.close, use(folder / "users"))  # the server ends with its last user
@@ -185,6 +185,6 @@ def start_memory_server(opened: contextlib.ExitStack, settings: dict[str, str]) 
 
 
 def join_memory_server(opened: contextlib.ExitStack, settings: dict[str, str]) -> Place:
-    from .joined import Joined
+    from ._embedded.joined import Joined
 
     return opened.enter_context(contextlib.closing(Joined("TestApp", "memory:", settings)))

@@ -13,17 +13,17 @@ import types
 from collections.abc import Callable, Collection
 from typing import TYPE_CHECKING, Any
 
-from .client import Client, HungUp
+from ._definition.names import choose_queues
+from ._definition.registry import Tasks
+from ._transport.client import Client, HungUp
 from .duration import Duration, milliseconds
 from .errors import FlowFabricError, ServerAway
-from .names import choose_queues
 from .runtime import sigterm
 from .runtime.claims import Slots
 from .runtime.dispatcher import Dispatcher
 from .runtime.leases import Leases
 from .runtime.link import Link
 from .runtime.registration import new_worker_id, register
-from .tasks import Tasks
 
 if TYPE_CHECKING:
     import asyncio

@@ -15,8 +15,8 @@ from typing import Any
 import pytest
 from conftest import Start
 from flowfabric import App, AsyncTask, FlowFabricError, RunFailed, Task
-from flowfabric.client import Client
-from flowfabric.connection import Request, Response
+from flowfabric._transport.client import Client
+from flowfabric._transport.connection import Request, Response
 from helpers import until
 
 

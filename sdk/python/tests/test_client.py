@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 from flowfabric import FlowFabricError, ServerAway
-from flowfabric.client import Client, HungUp, error_of, read_answer
-from flowfabric.connection import Connection, Response
-from flowfabric.place import Url
+from flowfabric._embedded.location import Url
+from flowfabric._transport.client import Client, HungUp, error_of, read_answer
+from flowfabric._transport.connection import Connection, Response
 from flowfabric.runtime.link import Link
 
 

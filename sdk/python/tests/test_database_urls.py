@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 from flowfabric import App, FlowFabricError
-from flowfabric.database import private_folder
-from flowfabric.database_urls import parse_database_url
+from flowfabric._embedded.database import private_folder
+from flowfabric._embedded.database_urls import parse_database_url
 
 TRANSLATIONS = [
     ("postgresql+psycopg://u:p@db/shop", "postgres://u:p@db/shop"),

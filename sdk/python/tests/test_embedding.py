@@ -52,7 +52,7 @@ with app.worker(lease="12s"):
     [
         "",
         "sys.frozen = True",
-        "import flowfabric.embedded; flowfabric.embedded.SHELL = os.path.abspath('missing')",
+        "import flowfabric._embedded.embedded; flowfabric._embedded.embedded.SHELL = os.path.abspath('missing')",
     ],
     ids=["uwsgi", "no interpreter", "no shell"],
 )

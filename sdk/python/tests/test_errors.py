@@ -7,7 +7,7 @@ from concurrent.futures import ProcessPoolExecutor
 
 import pytest
 from flowfabric import App, BadValue, FlowFabricError, Task, errors
-from flowfabric.values import dump, load
+from flowfabric._codec.values import dump, load
 
 EACH = [
     errors.RunNotFound("no such run", code="execution_not_found"),

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import flowfabric
 import pytest
-from flowfabric.extras import require_package
+from flowfabric._util.extras import require_package
 
 
 def install_fake_package(folder: Path, version: str, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -1,15 +1,25 @@
-"""The package has no import cycle, even counting imports inside functions and those for type checkers."""
+"""What importing the package does, and which import paths work."""
 
 import ast
 import graphlib
+import importlib
 import subprocess
 import sys
 from collections.abc import Iterator
 from pathlib import Path
 
 import flowfabric
+import pytest
 
 ROOT = Path(flowfabric.__file__).parents[1]
+RELEASED_MODULES = """
+    app app_client async_io async_task batch_signature call client connection context cron current database
+    database_urls definition descriptions dialer duration embedded errors exchange extras failure_annotations finding
+    forks handler hooks https_proxy in_thread interpreter joined limits log_capture log_context loop loopback models
+    names observed_submission place programs pytest_plugin reading refusal reload remote renamed responses retries
+    retrying run run_stream schema sentry_events signature sigterm step_limits submission submitter task task_calls
+    tasks testing timestamps tracing transaction_adapters transactions upgrade urls values version worker writing
+"""
 
 
 def imports_of(path: Path) -> Iterator[str]:
@@ -26,6 +36,7 @@ def imports_of(path: Path) -> Iterator[str]:
 
 
 def test_there_is_no_import_cycle() -> None:
+    """Imports inside functions and imports for type checkers count too."""
     paths = {
         ".".join(path.relative_to(ROOT).with_suffix("").parts).removesuffix(".__init__"): path
         for path in (ROOT / "flowfabric").rglob("*.py")
@@ -51,3 +62,23 @@ from flowfabric import *
     imported = set(subprocess.check_output([sys.executable, "-c", program], cwd=ROOT, text=True).split())
     assert "flowfabric" in imported
     assert not imported & {"django", "django_tasks", "pydantic_ai", "mcp", "agents", "langgraph"}
+
+
+def test_released_module_paths_give_the_modules_that_the_sdk_uses() -> None:
+    for name in RELEASED_MODULES.split():
+        module = importlib.import_module(f"flowfabric.{name}")
+        assert module is sys.modules[module.__spec__.name] is getattr(flowfabric, name)
+        assert Path(module.__file__) == ROOT.joinpath(*module.__name__.split(".")).with_suffix(".py")
+    with pytest.raises(ModuleNotFoundError):
+        importlib.import_module("flowfabric.missing")
+
+
+def test_a_moved_module_is_an_attribute_of_the_package_without_an_import() -> None:
+    program = "import flowfabric; flowfabric.place.Url; from flowfabric.reload import load"
+    subprocess.run([sys.executable, "-c", program], cwd=ROOT, check=True)
+
+
+@pytest.mark.parametrize("path", ["step_limits.InvalidStep", "task_calls.Withdrawn", "place.InUse", "client.HungUp"])
+def test_exceptions_keep_the_paths_under_which_they_were_saved(path: str) -> None:
+    module, _, name = f"flowfabric.{path}".rpartition(".")
+    assert getattr(importlib.import_module(module), name).__module__ == module

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 from flowfabric import App, FlowFabricError, RunCancelled, ServerAway, Task, TestApp
-from flowfabric.client import Client
-from flowfabric.connection import Response
+from flowfabric._transport.client import Client
+from flowfabric._transport.connection import Response
 
 sys.path.append(str(Path(__file__).parents[2] / "conformance"))
 from proxy import FAULTS, Fault, Plan, Proxy

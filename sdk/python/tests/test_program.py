@@ -183,8 +183,8 @@ def test_two_processes_share_a_file(start: Start, tmp_path: Path) -> None:
 
 
 NEWER = """
-import flowfabric.upgrade
-flowfabric.upgrade.VERSION = "9.0"
+import flowfabric._embedded.upgrade
+flowfabric._embedded.upgrade.VERSION = "9.0"
 from flowfabric import App
 print(App("shop.db").find("1").result())
 """

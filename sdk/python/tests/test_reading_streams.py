@@ -14,8 +14,8 @@ from typing import Any
 
 import pytest
 from flowfabric import App, BadValue, FlowFabricError, StreamEvent, TestApp
-from flowfabric.connection import Connection, Request, complete
-from flowfabric.run_stream import StreamCursor
+from flowfabric._client.run_stream import StreamCursor
+from flowfabric._transport.connection import Connection, Request, complete
 
 
 class Relay:

@@ -114,7 +114,7 @@ def test_retry_skips_completed_steps(test: TestApp) -> None:
 
 
 def test_runs_are_filtered_and_paged(test: TestApp, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("flowfabric.finding.PAGE_RUNS", 2)
+    monkeypatch.setattr("flowfabric._client.finding.PAGE_RUNS", 2)
     child = test.task(echo)
     parent = test.task(name="parent")(lambda task: task.all("children", {1: child.call("child")})).submit()
     parent.result()

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 from flowfabric import App, FlowFabricError, RunFailed, Task
-from flowfabric.embedded import start, use
+from flowfabric._embedded.embedded import start, use
 
 
 def token_for(scopes: str) -> str:

@@ -13,8 +13,8 @@ from typing import Any
 
 import pytest
 from flowfabric import App, CancelAsked, FlowFabricError, RunCancelled, RunExpired, RunFailed, StepFailed, Task, TestApp
-from flowfabric.reload import load as load_app
-from flowfabric.values import dump
+from flowfabric._codec.values import dump
+from flowfabric.runtime.reload import load as load_app
 
 app = App("never-opened.db")
 done: list[str] = []

@@ -15,7 +15,7 @@ from typing import Any
 
 import pytest
 from flowfabric import App, FlowFabricError, ServerAway
-from flowfabric.exchange import call_operation
+from flowfabric._transport.exchange import call_operation
 
 READY = {"status": "ready", "backend": "memory"}
 
@@ -100,8 +100,8 @@ def closed_port() -> Iterator[int]:
 
 
 def use_default_ports(monkeypatch: pytest.MonkeyPatch, first: int, second: int) -> None:
-    monkeypatch.setattr("flowfabric.dialer.SERVER_PORT", first)
-    monkeypatch.setattr("flowfabric.dialer.STANDARD_PORTS", {"http": second, "https": second})
+    monkeypatch.setattr("flowfabric._transport.dialer.SERVER_PORT", first)
+    monkeypatch.setattr("flowfabric._transport.dialer.STANDARD_PORTS", {"http": second, "https": second})
 
 
 def call(url: str) -> None:

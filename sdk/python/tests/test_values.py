@@ -17,9 +17,9 @@ from typing import Annotated, Any
 
 import pytest
 from flowfabric import App, BadValue, Task
+from flowfabric._codec.signature import Signature
+from flowfabric._codec.values import dump, dump_json, dump_step, load, load_step
 from flowfabric.duration import milliseconds
-from flowfabric.signature import Signature
-from flowfabric.values import dump, dump_json, dump_step, load, load_step
 
 
 class Size(enum.Enum):

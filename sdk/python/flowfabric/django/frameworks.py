@@ -11,7 +11,7 @@ from typing import Any
 
 import django
 
-from ..extras import require_package
+from .._util.extras import require_package
 
 BUILT_IN = "django.tasks"
 BACKPORT = "django_tasks"

@@ -1,6 +1,6 @@
 """Makes a Pydantic AI agent durable: add `FlowFabricDurability()` to its capabilities and run it in an async task."""
 
-from ..extras import require_package
+from .._util.extras import require_package
 
 require_package("pydantic-ai-slim", at_least="2.82", below="2.83", extra="pydantic-ai")
 

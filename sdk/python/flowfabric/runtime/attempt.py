@@ -5,19 +5,19 @@ import threading
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
+from .._codec.values import dump_json
+from .._telemetry.log_context import log_fields
 from ..context import running_task
 from ..errors import BadValue, CancelAsked, TaskEnded
 from ..hooks import Outcome
-from ..log_context import log_fields
 from ..task import Task
-from ..task_calls import ContinueAsNew, undecodable_signal
-from ..values import dump_json
 from .commands import error_of
 from .failure import failure_fields, is_final, members_of, reason_of
 from .history import Fields, read_value
 from .invocation import Invocation
 from .observation import Observation, is_observed
 from .session import Session
+from .task_calls import ContinueAsNew, undecodable_signal
 
 if TYPE_CHECKING:
     from .event_loop import EventLoop

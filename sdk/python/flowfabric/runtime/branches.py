@@ -18,7 +18,7 @@ from collections.abc import Callable, Coroutine, Iterator
 from types import FrameType
 from typing import Any
 
-from ..log_context import log_fields
+from .._telemetry.log_context import log_fields
 from .event_loop import EventLoop, observer
 from .operations import Operation
 from .pool import django_cleanup

@@ -5,7 +5,7 @@ import os
 from collections.abc import Collection, Iterator, Mapping
 from typing import NamedTuple
 
-from ..definition import Definition
+from .._definition.definition import Definition
 from .history import Fields
 
 MAX_RUNS = 1000  # in one claim

@@ -9,10 +9,10 @@ from collections import deque
 from collections.abc import Callable, Collection, Iterable, Mapping
 from typing import TYPE_CHECKING
 
-from ..client import Client, HungUp
+from .._definition.registry import Tasks
+from .._telemetry.log_context import add_context_to_log_records, log_fields
+from .._transport.client import Client, HungUp
 from ..errors import FlowFabricError
-from ..log_context import add_context_to_log_records, log_fields
-from ..tasks import Tasks
 from .attempt import Attempt, release
 from .claims import Claim, Slots, Source, plan_sources
 from .history import Fields, HistoryCache, Step

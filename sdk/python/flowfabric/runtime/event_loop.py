@@ -14,7 +14,7 @@ from typing import Any, Protocol
 
 from ..context import running_step
 from ..errors import FlowFabricError
-from ..loop import at_work
+from .loop import at_work
 
 HOOKED = ("call_soon", "call_later", "call_at")
 TIMEOUT_CALLBACKS = {"_release_waiter", "_on_timeout", "_timeout"}  # of wait_for, asyncio.timeout and AnyIO

@@ -3,15 +3,13 @@
 import os
 import traceback
 
+from .._definition.step_limits import InvalidStep
 from ..errors import BadValue, BudgetExceeded, FlowFabricError, StepFailed
 from ..failure_annotations import annotations_of
 from ..retries import NonRetryable, RetryAfter
-from ..step_limits import InvalidStep
 from .history import Fields
 
 PACKAGE_FOLDER = os.path.dirname(os.path.dirname(__file__))
-# Frames in these folders are left out of tracebacks.
-SDK_FOLDERS = (os.path.dirname(__file__), PACKAGE_FOLDER, os.path.join(PACKAGE_FOLDER, "django"))
 REASON_MAX = 60_000  # bytes, of 64 KiB
 CATEGORY_MAX = 256
 FINAL = (StepFailed, BadValue, BudgetExceeded, InvalidStep)
@@ -77,9 +75,14 @@ def before(problem: BaseException) -> BaseException | None:
 def account_of(problem: BaseException) -> str:
     said = "".join(traceback.format_exception_only(type(problem), problem)).strip()
     trace = traceback.extract_tb(problem.__traceback__)
-    own = [frame for frame in trace if os.path.dirname(frame.filename) not in SDK_FOLDERS]
+    own = [frame for frame in trace if not is_sdk_file(frame.filename)]
     shown = own if own or isinstance(problem, FlowFabricError) else trace
     return f"{said}\n{''.join(traceback.format_list(shown))}"
+
+
+def is_sdk_file(path: str) -> bool:
+    """The SDK's own frames are left out of tracebacks."""
+    return path.startswith(PACKAGE_FOLDER + os.sep)
 
 
 def as_text(text: str, octets: int) -> str:

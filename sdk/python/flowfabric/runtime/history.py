@@ -5,8 +5,8 @@ import json
 import threading
 from typing import Any, TypeAlias
 
-from ..reading import from_json
-from ..values import load_json, load_step
+from .._codec.decode import from_json
+from .._codec.values import load_json, load_step
 
 StepId: TypeAlias = tuple[str, str]  # name and key
 Fields: TypeAlias = dict[str, Any]  # a JSON object of the protocol

@@ -21,10 +21,10 @@ import time
 from collections.abc import Callable, Collection
 from typing import Protocol
 
+from .._definition.step_limits import MAX_STEPS, check_name_and_key, check_step_count
+from .._telemetry.log_context import log_fields
 from ..context import StepInfo
 from ..errors import CancelAsked, FlowFabricError
-from ..log_context import log_fields
-from ..step_limits import MAX_STEPS, check_name_and_key, check_step_count
 from .commands import Command, Emit, error_of
 from .history import Fields, History, Step, StepId
 from .operations import FunctionStep, Operation

@@ -11,9 +11,9 @@ from collections.abc import Callable, Collection
 from pathlib import Path
 from typing import Any
 
-from ..interpreter import find_interpreter
-from ..place import Place
-from ..programs import NO_TERMINAL
+from .._embedded.interpreter import find_interpreter
+from .._embedded.location import Place
+from .._embedded.programs import NO_TERMINAL
 from .lease_file import LeaseFile
 from .renewer import Renewer
 

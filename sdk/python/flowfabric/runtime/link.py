@@ -4,9 +4,9 @@ import logging
 import threading
 import time
 
-from ..client import Client, HungUp
+from .._embedded.location import Place
+from .._transport.client import Client, HungUp
 from ..errors import FlowFabricError
-from ..place import Place
 from .commands import ENCODER
 from .history import Fields
 

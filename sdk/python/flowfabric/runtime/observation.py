@@ -4,10 +4,10 @@ import sys
 import time
 from typing import Any
 
+from .._telemetry.sentry_events import active_sentry, set_run_tags
+from .._telemetry.tracing import API, ActiveSpan, load_tracing
 from ..context import StepInfo
 from ..hooks import Activity, MiddlewareStack, Outcome, log_hook_error
-from ..sentry_events import active_sentry, set_run_tags
-from ..tracing import API, ActiveSpan, load_tracing
 from .session import Session
 
 LONG_WAIT_MS = 5 * 60_000

@@ -7,8 +7,8 @@ import sys
 from collections.abc import Callable, Collection
 from pathlib import Path
 
-from ..place import Place, Url, uses_join
-from ..tasks import Tasks
+from .._definition.registry import Tasks
+from .._embedded.location import Place, Url, uses_join
 from ..version import VERSION
 from .history import Fields
 

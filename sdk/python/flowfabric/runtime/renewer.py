@@ -31,8 +31,8 @@ MAX_LEASES = 10_000  # in one heartbeat
 
 class Renewer:
     def __init__(self, terms: dict[str, Any], register_again: Callable[[], None]) -> None:
-        from flowfabric.client import Client
-        from flowfabric.place import place_from
+        from flowfabric._embedded.location import place_from
+        from flowfabric._transport.client import Client
 
         self._terms = terms
         self._interval_s = terms["lease_ms"] / 3000

@@ -7,11 +7,11 @@ import time
 from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING, Any
 
+from .._telemetry.log_context import log_fields
+from .._telemetry.sentry_events import active_sentry, capture_failed_run, without_sentry_events
 from ..context import StepInfo
 from ..errors import StepFailed
 from ..hooks import FailedAttempt, Hooks, log_hook_error
-from ..log_context import log_fields
-from ..sentry_events import active_sentry, capture_failed_run, without_sentry_events
 from .failure import members_of, reason_of
 from .history import Fields
 from .pool import Pool

@@ -8,9 +8,9 @@ from collections import deque
 from collections.abc import Callable
 from typing import Protocol
 
-from ..client import HungUp
+from .._transport.client import HungUp
+from .._transport.reconnect import backoff_delays
 from ..errors import FlowFabricError
-from ..retrying import backoff_delays
 from .claims import Claim
 from .commands import ENCODER, Command, Emit
 from .history import Fields

@@ -3,8 +3,8 @@
 from collections.abc import Callable, Sequence
 from typing import Any, Protocol
 
-from ..client import Client
-from ..definition import Definition
+from .._definition.definition import Definition
+from .._transport.client import Client
 from ..hooks import Hooks
 from .invocation import Invocation
 from .pool import Pool

@@ -5,10 +5,10 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
+from .._codec.values import dump_step
 from ..context import StepInfo, running_step
 from ..errors import BadValue
 from ..retries import RetryOptions
-from ..values import dump_step
 from .failure import failure_fields
 from .observation import Observation, is_observed
 from .operations import FunctionStep

@@ -5,7 +5,7 @@ import json
 from collections.abc import Callable
 from typing import Any
 
-from ..writing import Json, to_json
+from .._codec.encode import Json, to_json
 
 MAX_INPUT_BYTES = 64 * 1024
 MAX_ARGUMENT_BYTES = 8 * 1024  # applies once the arguments together are too large

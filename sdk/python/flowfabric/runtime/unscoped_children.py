@@ -7,9 +7,9 @@ under the step key that started it.
 
 import uuid
 
+from .._codec.values import ENCODER
+from .._definition.step_limits import MAX_KEY_BYTES, is_storable
 from ..errors import FlowFabricError, ServerAway
-from ..step_limits import MAX_KEY_BYTES, is_storable
-from ..values import ENCODER
 from .session import Session
 
 

@@ -5,7 +5,7 @@ import threading
 import time
 from collections.abc import Callable, Collection
 
-from ..client import HungUp
+from .._transport.client import HungUp
 from ..errors import FlowFabricError
 from .history import Fields, Step, StepId
 from .invocation import Invocation

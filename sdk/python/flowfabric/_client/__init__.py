@@ -1,0 +1,1 @@
+"""Submits and finds runs, and reads their streams."""

@@ -1,0 +1,200 @@
+"""The client half of an app: the connection to its store, and the calls that find runs."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import AsyncIterator, Collection, Iterator, Mapping
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, NoReturn, TypeVar, overload
+
+from .._codec.remote import RemoteSignature
+from .._definition.names import check_name
+from .._embedded.database_urls import is_database_url, parse_database_url
+from .._embedded.location import Place, Url, uses_join
+from .._transport.client import Client
+from .._transport.exchange import Exchange, call_operation
+from .._transport.urls import is_meant_as_url
+from ..call import Options
+from ..errors import BadValue, FlowFabricError
+from ..hooks import Middleware
+from ..run import Run
+from ..submitter import Submitter
+from .finding import RunPages, find_run_id
+
+if TYPE_CHECKING:
+    from ..descriptions import RunDescription
+
+R = TypeVar("R")
+
+
+class AppClient:
+    """The base class of `App`."""
+
+    def __init__(self, store: str | os.PathLike[str], *, token: str | None = None) -> None:
+        self.client = Client(place_of(store, token))
+
+    def __reduce__(self) -> NoReturn:
+        raise BadValue(
+            "app", "an App and its tasks cannot be pickled or copied", "pass a plain function that calls the task"
+        )
+
+    def connect(self) -> Client:
+        """Return the low-level client that the SDK uses internally. Applications do not need to call this."""
+        return self.client
+
+    def _middleware(self) -> tuple[Middleware, ...]:
+        return ()
+
+    def _result_type(self, task: str) -> Any:
+        """The annotation by which the result of a run of this task is decoded."""
+        return Any
+
+    def find(self, key: str) -> Run[Any]:
+        """Return an existing run of any task.
+
+        Args:
+            key: The key that the run was submitted with, or its `Run.id`.
+
+        Raises:
+            RunNotFound: No run matches.
+            FlowFabricError: Runs of several tasks have this key.
+                In that case, use `Handler.find`.
+        """
+        client = self.connect()
+        return client.perform(self._find(client, key))
+
+    async def afind(self, key: str) -> Run[Any]:
+        """The async form of `find`."""
+        client = self.connect()
+        return await client.aperform(self._find(client, key))
+
+    def runs(
+        self,
+        *,
+        task: str | Submitter[..., Any] | None = None,
+        status: str | Collection[str] | None = None,
+        tags: Mapping[str, str] | None = None,
+        parent: str | Run[Any] | None = None,
+        queue: str | None = None,
+        key: str | None = None,
+        limit: int | None = None,
+    ) -> Iterator[Run[Any]]:
+        """Iterate over the runs that match all the filters, newest first. Each has its `Run.snapshot`.
+
+        Args:
+            task: A task or its name.
+            status: A value of `Run.status`, or a list of them.
+            tags: Tags that the runs must have, such as `{"user": "7"}`.
+            parent: A run or its ID, to list its children. `"none"` lists the runs that have no parent.
+            queue: The name of a queue.
+            key: The key that the runs were submitted with.
+            limit: The most runs to return. By default, further pages are read for as long as you iterate.
+
+        Raises:
+            FlowFabricError: A filter is invalid.
+        """
+        client, pages = self.connect(), RunPages(text_filters(task, parent, queue, key), status, tags, limit)
+        while pages.has_more:
+            for description in client.perform(pages.read_next()):
+                yield self._listed_run(client, description)
+
+    async def aruns(
+        self,
+        *,
+        task: str | Submitter[..., Any] | None = None,
+        status: str | Collection[str] | None = None,
+        tags: Mapping[str, str] | None = None,
+        parent: str | Run[Any] | None = None,
+        queue: str | None = None,
+        key: str | None = None,
+        limit: int | None = None,
+    ) -> AsyncIterator[Run[Any]]:
+        """The async form of `runs`, for `async for`."""
+        client, pages = self.connect(), RunPages(text_filters(task, parent, queue, key), status, tags, limit)
+        while pages.has_more:
+            for description in await client.aperform(pages.read_next()):
+                yield self._listed_run(client, description)
+
+    @overload
+    def remote(self, name: str, *, returns: type[R]) -> Submitter[..., R]: ...
+    @overload
+    def remote(self, name: str, *, returns: Any = ...) -> Submitter[..., Any]: ...
+    def remote(self, name: str, *, returns: Any = Any) -> Submitter[..., Any]:
+        """Refer to a task that another program implements, in any language.
+
+        The result has the methods of a `Handler` that submit and find runs. Pass the task's arguments by name, or pass
+        one value as the whole input. The runs get the queue, retries and limits that the task's workers registered.
+
+        Args:
+            name: The task's name.
+            returns: The type to convert results to. By default, results are plain JSON.
+        """
+        return Submitter(self, check_name(name), RemoteSignature(name, returns), Options(lane=""), {})
+
+    def console_url(self) -> str:
+        """Return the URL of the web console for the app's store.
+
+        For a file or a database URL, the embedded server starts the console on a free port of 127.0.0.1. The URL
+        contains an access token that keeps other users of the machine out, so treat it like a password. It works for as
+        long as the embedded server runs, which is while any process uses the store.
+        """
+        client = self.connect()
+        if not isinstance(client.place, Url):
+            return str(client.request("POST", "/v1/console", b"{}")["url"])
+        client.call("capabilities")  # finds the port of a URL that has none
+        return client.place.console_url(with_token=client.clock_stands)
+
+    def _find(self, client: Client, key: str) -> Exchange[Run[Any]]:
+        run_id = yield from find_run_id(key, None)
+        answer = yield from call_operation("describe_execution", execution_id=run_id)
+        task = answer.body["execution"].get("execution_kind", "")
+        return Run(client, run_id, lambda: self._result_type(task))
+
+    def find_id(self, key: str, kind: str | None) -> str:
+        """Return the ID of the run that `find` would return. `kind` is a task name, or `None` for any task."""
+        return self.connect().perform(find_run_id(key, kind))
+
+    def _listed_run(self, client: Client, description: RunDescription) -> Run[Any]:
+        return Run(client, description.id, lambda: self._result_type(description.task), snapshot=description)
+
+
+def text_filters(
+    task: str | Submitter[..., Any] | None, parent: str | Run[Any] | None, queue: str | None, key: str | None
+) -> dict[str, object]:
+    name = task.name if isinstance(task, Submitter) else task
+    return {"task": name, "parent": parent.id if isinstance(parent, Run) else parent, "queue": queue, "key": key}
+
+
+def joined_place(name: str, store: str) -> Place:
+    from .._embedded.joined import Joined
+
+    return Joined(name, store)
+
+
+def place_of(store: str | os.PathLike[str], token: str | None) -> Place:
+    if not isinstance(store, str | os.PathLike):
+        problem = f"expected a file name or a URL, got {type(store).__name__}"  # its repr may contain a password
+        raise BadValue("store", problem, 'pass a string such as "shop.db"')
+    if isinstance(store, str) and is_database_url(store):
+        url = parse_database_url(store)
+        if uses_join():
+            return joined_place(url.shown, url.secret)
+        from .._embedded.database import Database
+
+        return Database(url)
+    if is_meant_as_url(store):
+        return Url(os.fspath(store), token)
+    if store == ":memory:":
+        raise FlowFabricError(
+            "App does not support ':memory:'", code="config", field="store", advice="use TestApp for an in-memory store"
+        )
+    path = Path(store)
+    if not path.name or path.is_dir():
+        raise FlowFabricError(
+            f"{str(store)!r} is not a file name", code="config", field="store", advice="pass a name such as shop.db"
+        )
+    if uses_join():
+        return joined_place(os.path.realpath(path), os.path.realpath(path))
+    from .._embedded.embedded import File
+
+    return File(path)

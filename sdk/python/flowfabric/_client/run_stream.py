@@ -1,0 +1,88 @@
+"""Reads a run's stream of server-sent events, and resumes after the last event when a connection is lost."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import time
+from collections.abc import AsyncGenerator, Generator, Iterator
+from typing import TYPE_CHECKING
+
+from .._transport.client import Client
+from .._transport.connection import Request, complete
+from .._transport.reconnect import backoff_delays
+from .._transport.responses import error_of
+
+if TYPE_CHECKING:
+    from ..descriptions import StreamEvent
+
+
+class StreamCursor:
+    """The position in a stream, and the parser of one connection's bytes."""
+
+    def __init__(self, run_id: str, after: int) -> None:
+        self.has_ended = False
+        self._run_id = run_id
+        self._after = after
+        self._unparsed = b""
+        self._delays = backoff_delays()
+
+    def next_request(self) -> Request:
+        self._unparsed = b""  # the start of an event that the server sends again
+        return Request("GET", f"/v1/runs/{self._run_id}/stream?after={self._after}", is_stream=True)
+
+    def next_delay_s(self) -> float:
+        return next(self._delays)
+
+    def parse(self, part: bytes) -> Iterator[StreamEvent]:
+        from ..descriptions import read_event  # slow to import
+
+        *blocks, self._unparsed = (self._unparsed + part).split(b"\n\n")
+        for block in blocks:
+            lines = [line.partition(b":") for line in block.split(b"\n")]
+            kind = next((value.strip() for name, _, value in lines if name == b"event"), b"message")
+            data = b"\n".join(value for name, _, value in lines if name == b"data")
+            if kind == b"end":
+                self.has_ended = True
+            elif kind == b"failure":
+                raise error_of(json.loads(data), 400)
+            elif kind == b"message" and data:
+                event = read_event(json.loads(data))
+                self._after, self._delays = event.id, backoff_delays()
+                yield event
+
+
+def read_stream(client: Client, cursor: StreamCursor) -> Generator[StreamEvent, None, None]:
+    while True:
+        connection = client.send(cursor.next_request()).connection
+        try:
+            with contextlib.suppress(OSError):
+                while not cursor.has_ended and (part := complete(connection.read_part())):
+                    yield from cursor.parse(part)
+        finally:
+            client.discard(connection)
+        if cursor.has_ended:
+            return
+        time.sleep(cursor.next_delay_s())
+
+
+async def aread_stream(client: Client, cursor: StreamCursor) -> AsyncGenerator[StreamEvent, None]:
+    import asyncio
+
+    from .._transport.async_io import acomplete
+
+    while True:
+        connection = (await client.asend(cursor.next_request())).connection
+        try:
+            with contextlib.suppress(OSError):
+                while not cursor.has_ended and (
+                    part := await acomplete(connection, connection.read_part(), client.timeout_s)
+                ):
+                    for event in cursor.parse(part):
+                        yield event
+                    await asyncio.sleep(0)  # a long backlog never makes the socket wait
+        finally:
+            client.discard(connection)
+        if cursor.has_ended:
+            return
+        await asyncio.sleep(cursor.next_delay_s())

@@ -1,0 +1,142 @@
+"""Turns calls into runs. Every submission from this SDK passes through `submit_calls`."""
+
+import json
+import os
+import threading
+import time
+from collections.abc import Iterable, Iterator
+from typing import Any, TypeVar
+
+from .._transport.client import Client
+from .._transport.connection import Request
+from .._transport.exchange import Exchange
+from .._transport.responses import error_of
+from .._util.forks import begin_anew_in_children
+from ..call import Call
+from ..errors import BadValue, FlowFabricError
+from ..run import Run
+
+R = TypeVar("R")
+
+BATCH_RUNS = 1000
+BATCH_BYTES = 4 << 20
+UUID_VARIANT = dict(zip("0123456789abcdef", "89ab" * 4, strict=True))  # the two high bits are 10
+RELEASED_FIELDS = {"queue": "lane", "input": "input_payload"}  # programs may check the `field` of an error
+
+
+def submit_calls(client: Client, calls: list[Call[R]], transaction: Any = None) -> Exchange[list[Run[R]]]:
+    """The one path of submit, submit_many and signal_with_start, sync or async, with or without a transaction."""
+    checked = None
+    for call in calls:
+        if call.options is not checked or call.signal:
+            check_options(call, transaction)
+            checked = call.options
+    if transaction is not None:
+        from .transactions import submit_in_transaction  # many programs never need it
+
+        return (yield from submit_in_transaction(client, calls, transaction, send_calls))
+    run_ids = yield from send_calls(calls)
+    return [Run(client, run_id, call.returns) for run_id, call in zip(run_ids, calls, strict=True)]
+
+
+def check_options(call: Call[Any], transaction: Any) -> None:
+    """The server checks these too, but its error would be lost for a run that is submitted after a commit."""
+    options = call.options
+    if options.transaction is not None and options.transaction is not transaction:
+        advice = f"use {call.task}.options(transaction=…).submit_many(…)"
+        raise BadValue("transaction", "a call has another transaction than the task that submits it", advice)
+    for name in [*options.uniqueness(), *(["signal_with_start"] if call.signal else [])]:
+        if options.key is None:
+            raise BadValue("key", f"{name} needs a key", 'add an option such as key="doc-7"')
+        if transaction is not None:
+            raise BadValue("transaction", f"{name} cannot be used in a transaction", "submit after the commit instead")
+
+
+def send_calls(calls: list[Call[Any]]) -> Exchange[list[str]]:
+    """Returns the IDs of the runs."""
+    run_ids: list[str] = []
+    for batch in batches(request_bodies(calls)):
+        try:
+            if len(batch) == 1:
+                run_ids.append((yield Request("POST", "/v1/runs", batch[0]))["id"])
+                continue
+            for run in (yield Request("POST", "/v1/runs/batch", b'{"runs":[%s]}' % b",".join(batch)))["runs"]:
+                if "id" not in run:
+                    raise error_of(run["error"], 400)
+                run_ids.append(run["id"])
+        except FlowFabricError as problem:
+            problem.field = RELEASED_FIELDS.get(problem.field, problem.field)
+            if len(calls) > 1:
+                problem.args = (f"calls[{len(run_ids)}]: {problem}",)
+            raise
+    return run_ids
+
+
+def batches(bodies: Iterable[bytes]) -> Iterator[list[bytes]]:
+    batch: list[bytes] = []
+    size = 0
+    for body in bodies:
+        if batch and (len(batch) == BATCH_RUNS or size + len(body) > BATCH_BYTES):
+            yield batch
+            batch, size = [], 0
+        batch.append(body)
+        size += len(body)
+    if batch:
+        yield batch
+
+
+def request_bodies(calls: list[Call[Any]]) -> Iterator[bytes]:
+    """Consecutive calls usually differ only in their input, so they share the encoding of their other fields."""
+    encoded: Call[Any] | None = None
+    opening = ""
+    for call, request_id in zip(calls, request_ids.take(len(calls)), strict=True):
+        if encoded is None or not differs_only_in_input(call, encoded):
+            encoded, opening = call, encode_options(call)
+        yield f'{opening},"request_id":"{request_id}","input":{call.input}}}'.encode()
+
+
+def differs_only_in_input(call: Call[Any], other: Call[Any]) -> bool:
+    return (
+        call.options is other.options
+        and call.policy is other.policy
+        and call.task == other.task
+        and call.definition == other.definition
+        and call.signal == other.signal
+        and call.trace == other.trace
+    )
+
+
+def encode_options(call: Call[Any]) -> str:
+    """Returns a JSON object without its closing brace."""
+    options = call.options
+    fields = {"task": call.task, **call.fields()}
+    if options.key is not None:
+        fields |= {"key": options.key, **options.uniqueness()}
+    if options.delay_ms:
+        fields["delay"] = f"{options.delay_ms}ms"
+    signal = f',"signal":{{"name":{json.dumps(call.signal[0])},"value":{call.signal[1]}}}' if call.signal else ""
+    return json.dumps(fields)[:-1] + signal
+
+
+class RequestIds:
+    """Increasing version 7 UUIDs. The server makes such a request ID the run's ID, so it stores nothing extra."""
+
+    def __init__(self) -> None:
+        self._tick = 0  # milliseconds, followed by a counter of 12 bits
+        self.begin_anew()
+        begin_anew_in_children(self)
+
+    def begin_anew(self) -> None:
+        self._lock = threading.Lock()
+
+    def take(self, count: int) -> Iterator[str]:
+        with self._lock:
+            first = max(self._tick + 1, time.time_ns() // 1_000_000 << 12)
+            self._tick = first + count - 1
+        random = os.urandom(8 * count).hex()
+        for index in range(count):
+            clock, rest = f"{first + index:015x}", random[16 * index : 16 * index + 16]
+            yield f"{clock[:8]}-{clock[8:12]}-7{clock[12:]}-{UUID_VARIANT[rest[0]]}{rest[1:4]}-{rest[4:]}"
+
+
+request_ids = RequestIds()

@@ -1,0 +1,71 @@
+"""The signature of a batch task. Each run's input is one item, and the function receives a list of them."""
+
+import functools
+import operator
+import types
+import typing
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from ..errors import BadValue
+from .decode import LISTS, UNIONS, from_json
+from .encode import Json, to_json
+from .signature import Signature, return_type
+from .values import json_text
+
+
+class BatchSignature(Signature):
+    def __init__(self, function: Callable[..., Any], name: str) -> None:
+        super().__init__(function, name)
+        if self._names is None or len(self._names) != 1:
+            advice = f"define it as def {name}(task: Task, items: list[Item])"
+            raise BadValue("batch", f"the batch task {name} must have exactly one parameter after the Task", advice)
+
+    @functools.cached_property
+    def item_type(self) -> Any:
+        [(parameter, annotation)] = self.hints.items()
+        if not accepts_list(annotation):
+            problem = f"the batch task {self.name} receives a list, but {parameter} is annotated as one item"
+            raise BadValue("batch", problem, f"annotate it as list[{annotation.__name__}]")
+        return item_of(annotation)
+
+    @functools.cached_property
+    def returns(self) -> Any:
+        """The result of one run, such as `int | None` for a function that returns `list[int | Exception] | None`."""
+        choices = [
+            choice
+            for whole in choices_of(return_type(self.function))
+            for choice in choices_of(whole if whole is types.NoneType else item_of(whole))
+            if not (isinstance(choice, type) and issubclass(choice, BaseException))
+        ]
+        return Any if not choices or Any in choices else functools.reduce(operator.or_, choices)
+
+    def pack_json(self, args: tuple[Any, ...], kwargs: Mapping[str, Any]) -> str:
+        if len(args) != 1 or kwargs:
+            raise BadValue(self.name, "a batch task takes one item per run", f"use {self.name}.submit(item)")
+        written = to_json(args[0], self.name)
+        text = json_text(written, self.name)
+        from_json(written, self.item_type, self.name, args[0])
+        return text
+
+    def unpack(self, packed: Json) -> tuple[tuple[Any, ...], dict[str, Any]]:
+        return (from_json(packed, self.item_type, self.name),), {}
+
+
+def accepts_list(annotation: Any) -> bool:
+    """Only a plain class, such as `Event`, is known not to."""
+    if annotation is Any or typing.get_origin(annotation) or not isinstance(annotation, type):
+        return True
+    try:
+        return issubclass(list, annotation)
+    except TypeError:  # a TypedDict or a protocol
+        return not typing.is_typeddict(annotation)
+
+
+def choices_of(annotation: Any) -> tuple[Any, ...]:
+    return typing.get_args(annotation) if typing.get_origin(annotation) in UNIONS else (annotation,)
+
+
+def item_of(annotation: Any) -> Any:
+    arguments = typing.get_args(annotation)
+    return arguments[0] if arguments and typing.get_origin(annotation) in LISTS else Any

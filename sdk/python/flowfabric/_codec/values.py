@@ -1,0 +1,107 @@
+"""Values as the server takes and returns them: JSON text, in base64 for the low-level operations."""
+
+import base64
+import contextlib
+import json
+import sys
+from typing import Any
+
+from ..errors import BadValue, WouldChange
+from .decode import from_json
+from .encode import PLAIN, Json, to_json
+from .renamed import Read, has_model, renamed_member, without_ignored
+
+ENCODER = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":"))
+
+
+def dump(value: Any, where: str, annotation: Any = Any) -> str:
+    return base64.b64encode(dump_json(value, where, annotation).encode()).decode()
+
+
+def dump_json(value: Any, where: str, annotation: Any = Any) -> str:
+    """Rejects a value that would be a different one when it is read according to `annotation`."""
+    if value is None:
+        return "null"
+    if type(value) is int and (annotation is int or annotation is Any) and value.bit_length() < 64:
+        return str(value)
+    return dump_and_read(value, where, annotation)[0]
+
+
+def dump_and_read(value: Any, where: str, annotation: Any) -> tuple[str, Any]:
+    """Also what the check has read, or None. Unlike what load gives, it may hold subclasses of str and float."""
+    try:
+        written = to_json(value, where)
+    except RecursionError:
+        raise BadValue(where, "the value is nested too deeply or contains itself", "flatten the value") from None
+    data = json_text(written, where)  # first: a __post_init__ may change what it is given
+    try:
+        read = from_json(written, annotation, where, value)
+    except WouldChange:
+        raise
+    except Exception:  # its reader is told: the value is kept, and a mended annotation can read it
+        read = None
+    return data, read
+
+
+def dump_step(value: Any, where: str, annotation: Any) -> str:
+    """Without the members that load_step would take for a sign of change, as a dictionary may bring for a model."""
+    if not may_be_model(annotation):
+        return dump_json(value, where, annotation)
+    data, read = dump_and_read(value, where, annotation)
+    with contextlib.suppress(Exception):  # its reader is told
+        if has_model(read):
+            kept = json.loads(data)
+            read = from_json(json.loads(data), annotation, where)
+            needed = without_ignored(kept, read, reader(annotation, where))
+            return data if needed is kept else json_text(needed, where)
+    return data
+
+
+def load_step(data: str, annotation: Any, where: str) -> Any:
+    value, member = from_json(json.loads(data), annotation, where), ""
+    if not may_be_model(annotation):
+        return value
+    with contextlib.suppress(Exception):  # a model that cannot be written does not show its members
+        if has_model(value):
+            member = renamed_member(json.loads(data), value, reader(annotation, where), where)
+    if member:
+        advice = "keep the field until those runs have finished, or add the old name to the new field's AliasChoices"
+        raise BadValue(member, "the saved result has this field, but the model does not", advice)
+    return value
+
+
+def reader(annotation: Any, where: str) -> Read:
+    return lambda kept: from_json(kept, annotation, where)
+
+
+def may_be_model(annotation: Any) -> bool:
+    return "pydantic" in sys.modules and annotation is not Any and annotation not in tuple(PLAIN)
+
+
+def json_text(value: Json, where: str) -> str:
+    try:
+        text = ENCODER.encode(value)
+        text.encode()  # fails on an unpaired surrogate
+        return text
+    except RecursionError:
+        raise BadValue(where, "the value is nested too deeply or contains itself", "flatten the value") from None
+    except UnicodeEncodeError:
+        advice = 'clean it with text.encode(errors="replace").decode()'
+        raise BadValue(where, "a string contains an unpaired surrogate, which is not valid Unicode", advice) from None
+    except ValueError:
+        raise BadValue(
+            where, "a number is not finite or has too many digits for JSON", "use None or a string"
+        ) from None
+
+
+def load(data: str | None, annotation: Any, where: str) -> Any:
+    """The reverse of dump."""
+    return from_json(load_json(base64.b64decode(data or "")), annotation, where)
+
+
+def load_json(raw: bytes) -> Json:
+    """A value that is not JSON, such as a signal sent by a shell, is taken as text."""
+    try:
+        return json.loads(raw) if raw else None
+    except (ValueError, RecursionError):
+        return raw.decode(errors="replace").rstrip("\n")

@@ -1,0 +1,46 @@
+"""The server's limits on steps. They are checked here first, so that a step that cannot be saved has no effect."""
+
+from ..errors import FlowFabricError
+
+MAX_NAME_BYTES = 128
+MAX_KEY_BYTES = 256
+MAX_STEPS = 10_000
+
+
+class InvalidStep(FlowFabricError):
+    """A step's name or key is invalid, or the run has too many steps. Retrying the run would not help."""
+
+    __module__ = "flowfabric.step_limits"  # saved errors refer to the class by this path
+
+
+def is_storable(text: str, max_bytes: int) -> bool:
+    try:
+        return len(text.encode()) <= max_bytes and "\0" not in text
+    except UnicodeEncodeError:
+        return False
+
+
+def check_name_and_key(name: str, key: str) -> None:
+    if not name:
+        raise InvalidStep("name: the step name is empty", code="invalid_input", field="name", advice="name the step")
+    if not is_storable(name, MAX_NAME_BYTES):
+        raise unstorable("name", name, MAX_NAME_BYTES, "use a shorter name")
+    if not is_storable(key, MAX_KEY_BYTES):
+        raise unstorable("key", key, MAX_KEY_BYTES, "use a shorter key, such as an id or a hash")
+
+
+def check_step_count(name: str, count: int) -> None:
+    if count > MAX_STEPS:
+        problem = f"step {name!r} would bring the run to {count:,} steps, and the limit is {MAX_STEPS:,}"
+        advice = "do more work in each step, or split the work across child runs"
+        raise InvalidStep(problem, code="step_limit_exceeded", field="name", advice=advice)
+
+
+def unstorable(field: str, text: str, max_bytes: int, advice_if_long: str) -> InvalidStep:
+    size = len(text.encode(errors="replace"))
+    shown = repr(text) if len(text) <= 60 else f"{text[:60]!r}…"
+    if size > max_bytes:
+        problem, advice = f"is {size} bytes long, and the limit is {max_bytes}", advice_if_long
+    else:
+        problem, advice = "contains a NUL character or an unpaired surrogate", "remove that character"
+    return InvalidStep(f"{field}: the step {field} {shown} {problem}", code="invalid_input", field=field, advice=advice)

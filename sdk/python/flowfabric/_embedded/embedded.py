@@ -1,0 +1,178 @@
+"""An ff-server of one's own: joined when it runs, started when it does not."""
+
+import contextlib
+import fcntl
+import json
+import os
+import subprocess
+import threading
+from collections.abc import Mapping
+from pathlib import Path
+
+from .._transport.connection import Connection
+from .._util.forks import begin_anew_in_children
+from ..errors import FlowFabricError, ServerAway
+from .location import InUse, Owner
+from .open_errors import not_yours, refusal
+from .programs import server_command
+from .upgrade import makes_room
+
+# Environment variables that are meant for other servers, or for the application's own telemetry and service manager.
+NOT_INHERITED_PREFIXES = ("OTEL_", "WATCHDOG_", "LISTEN_")
+NOT_INHERITED = (
+    "FF_API_TOKEN",
+    "FF_API_TOKEN_HASHES",
+    "FF_LISTEN_ADDR",
+    "FF_BACKEND",
+    "FF_TLS_CERT",
+    "FF_TLS_KEY",
+    "FF_ENV_FILE",
+    "JOURNAL_STREAM",
+    "NOTIFY_SOCKET",
+)
+SHELL = "/bin/sh"
+NAME_MAX = 80  # octets: with /proc/self/fd/N/ and .sock it must fit into the address of a socket
+NOBODY = (FileNotFoundError, ConnectionRefusedError)  # serves the file
+
+child_servers: "list[subprocess.Popen[bytes]]" = []  # those started without a shell
+
+
+def use(lock: Path) -> int:
+    """Says that this process uses a server, until it ends; waits while an old one is ending."""
+    users = os.open(lock, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
+    fcntl.flock(users, fcntl.LOCK_SH)
+    return users
+
+
+def start(store_url: str, lock: Path, log: Path, listen: str, settings: Mapping[str, str]) -> int:
+    """The port on which it listens. The caller holds the lock."""
+    environment = {
+        name: value
+        for name, value in os.environ.items()
+        if name not in NOT_INHERITED and not name.startswith(NOT_INHERITED_PREFIXES)
+    }
+    environment |= {"FF_LOG": "warn,server=info", "FF_LOG_FORMAT": "text"}
+    environment |= {"FF_SHUTDOWN_GRACE_MS": "300", **settings}  # it ends when nobody is there
+    command = [*server_command(), "--listen", listen, "--users", str(lock)]
+    if store_url.startswith(("sqlite:", "memory:")):
+        command += ["--store-url", store_url]
+    else:
+        environment["FF_STORE_URL"] = store_url  # every user can read a command line, and this URL has a password
+    if announcement := spawn_detached(command, environment, log):
+        return int(json.loads(announcement)["port"])
+    output = log.read_text(errors="replace").partition("usage: ff-server")[0]  # help follows an unknown option
+    raise ServerAway(output.strip().rpartition("\n")[2] or "ff-server exited without a message")
+
+
+def spawn_detached(command: list[str], environment: Mapping[str, str], log: Path) -> bytes:
+    """Returns the first line that the program prints, or nothing if it exits first.
+
+    The server may outlive this process, so a shell starts it in the background and exits. That keeps it out of the
+    application's child processes. Some container images have no shell, and there it stays a child.
+    """
+    has_shell = os.access(SHELL, os.X_OK)
+    with log.open("wb") as errors:
+        try:
+            process = subprocess.Popen(
+                [SHELL, "-c", '"$@" &', "sh", *command] if has_shell else command,
+                env=environment,
+                stdin=subprocess.DEVNULL,
+                stdout=subprocess.PIPE,
+                stderr=errors,
+                start_new_session=True,
+            )
+        except OSError as problem:
+            raise ServerAway(f"cannot start {command[0]} ({problem.strerror})") from None
+    assert process.stdout
+    with process.stdout:
+        line = process.stdout.readline()
+    if has_shell or not line:
+        process.wait()
+    else:
+        child_servers[:] = [server for server in [*child_servers, process] if server.poll() is None]
+    return line
+
+
+class Embedded(Owner):
+    """A server that this user's processes share through the socket PATH.sock. The first to need it starts it."""
+
+    def __init__(self, name: str, path: str = "") -> None:
+        super().__init__(path)
+        self.name = name
+        self._users = -1
+        self._has_joined = False
+        self.begin_anew()
+        begin_anew_in_children(self)
+
+    def begin_anew(self) -> None:
+        self._lock = threading.Lock()  # the lock on the file is held together with the parent
+
+    def connect(self, timeout_s: float) -> Connection:
+        with self._lock:
+            if self._users < 0:
+                self._use()
+            with contextlib.suppress(*NOBODY):
+                return self._join(timeout_s)
+            self._has_joined = True
+            self._use()  # the files may have been deleted in the meantime
+            with open(self._beside(".log"), "ab") as turn:
+                fcntl.flock(turn, fcntl.LOCK_EX)  # one process starts it, the others wait
+                with contextlib.suppress(*NOBODY):
+                    return super().connect(timeout_s)
+                self._start()
+            return super().connect(timeout_s)
+
+    def terms(self) -> dict[str, str]:
+        return {"file": self.path or self._claim_path()}
+
+    def _join(self, timeout_s: float) -> Connection:
+        connection = super().connect(timeout_s)
+        if not self._has_joined:
+            self._has_joined = True
+            if makes_room(connection):
+                raise ConnectionRefusedError("an older server is shutting down")
+        return connection
+
+    def _beside(self, ending: str) -> Path:
+        return Path(self.path + ending)
+
+    def _use(self) -> None:
+        self.path = self._claim_path()
+        try:
+            previous, self._users = self._users, use(self._beside(".users"))
+        except OSError as problem:
+            raise self._unusable(problem) from None
+        if previous >= 0:
+            os.close(previous)
+
+    def _claim_path(self) -> str:
+        return self.path
+
+    def _unusable(self, problem: OSError) -> FlowFabricError:
+        raise NotImplementedError
+
+    def _start(self) -> None:
+        raise NotImplementedError
+
+
+class File(Embedded):
+    """A SQLite file, and the process that owns it."""
+
+    def __init__(self, path: Path) -> None:
+        path = Path(os.path.realpath(path))  # the socket lies beside the file, not beside a link to it
+        if (size := len(os.fsencode(path.name))) > NAME_MAX:
+            problem = f"the file name of {path} is {size} bytes long, and the limit is {NAME_MAX}"
+            raise FlowFabricError(problem, code="config", field="store", advice="use a shorter name")
+        super().__init__(str(path), str(path))
+
+    def _unusable(self, problem: OSError) -> FlowFabricError:
+        return not_yours(Path(self.path), problem)
+
+    def _start(self) -> None:
+        try:
+            start(f"sqlite:{self.path}", self._beside(".users"), self._beside(".log"), "none", {})
+        except ServerAway as problem:
+            if "store_busy" not in str(problem):
+                raise refusal(Path(self.path), str(problem)) from None
+            # Or its last owner is still shutting down.
+            raise InUse(f"another program is using {self.path}", "stop that program first") from None

@@ -1,0 +1,51 @@
+"""The server that an older package has started for a file makes room for the one of this package.
+
+Its users notice nothing: their next calls reach the new one, which knows all that the old one knew.
+"""
+
+import json
+import os
+import signal
+import socket
+import struct
+import time
+from pathlib import Path
+
+from .._transport.connection import Connection
+from ..version import VERSION
+
+ANSWER_S = 10.0
+
+
+def makes_room(connection: Connection) -> bool:
+    """True: it is ending. Servers that nobody's package has started stay."""
+    version = str(json.loads(connection.call("capabilities", b"{}", ANSWER_S).body).get("version", ""))
+    server = struct.unpack("3i", connection.peer().getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))[0]
+    if number_of(version) >= number_of(VERSION) or not is_kept(server):
+        return False
+    os.kill(server, signal.SIGTERM)
+    over = time.monotonic() + ANSWER_S
+    while command_line(server) and time.monotonic() < over:
+        time.sleep(0.01)
+    return True
+
+
+def number_of(version: str) -> list[int]:
+    return [int(part) for part in version.split(".") if part.isdigit()]
+
+
+def is_kept(server: int) -> bool:
+    """Whether an SDK started it: with --users, or, up to release 6aa13a2f, as a child of keeper.py."""
+    try:
+        parent = int(Path(f"/proc/{server}/stat").read_text().rpartition(")")[2].split()[1])
+    except OSError:
+        return False
+    return b"\0--users\0" in command_line(server) or b"keeper.py" in command_line(parent)
+
+
+def command_line(pid: int) -> bytes:
+    """Empty once the process has exited, even if nothing has reaped it."""
+    try:
+        return Path(f"/proc/{pid}/cmdline").read_bytes()
+    except OSError:
+        return b""

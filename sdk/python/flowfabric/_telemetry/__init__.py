@@ -1,0 +1,1 @@
+"""Connects runs to OpenTelemetry, Sentry and `logging`."""

@@ -1,0 +1,249 @@
+"""Sends requests to the server over pooled connections, and sends them again during an outage."""
+
+import contextlib
+import threading
+import time
+from typing import Any, NamedTuple, NoReturn, TypeVar
+
+from .._embedded.location import InUse, Place
+from .._util.forks import begin_anew_in_children
+from ..errors import BadValue, FlowFabricError, ServerAway
+from .connection import Connection, Request, Response, complete
+from .exchange import Effect, Exchange, operation_request
+from .reconnect import backoff_delays, temporary_failure
+from .responses import Answer as Answer
+from .responses import answer_of, read_json
+from .responses import error_of as error_of
+from .responses import read_answer as read_answer
+
+T = TypeVar("T")
+
+ANSWER_S = 60.0  # how long a response may take, besides the time that the request asks the server to wait
+MAX_IDLE_CONNECTIONS = 128
+
+
+class Outage(NamedTuple):
+    """Why a request has to be sent again."""
+
+    problem: str
+    advice: str
+    retry_after_s: float = 0
+
+
+class Stream(NamedTuple):
+    """A successful response whose body is still to be read. Pass the connection to `Client.discard` afterwards."""
+
+    connection: Connection
+
+
+class HungUp(Exception):
+    """Another thread has called hang_up."""
+
+    __module__ = "flowfabric.client"  # saved errors refer to the class by this path
+
+
+class Patience:
+    """How long one request is retried. The time that a long poll spent waiting does not count."""
+
+    def __init__(self, started: float, request: Request, patience_s: float) -> None:
+        self._deadline = min(time.monotonic(), started + request.waiting_ms / 1000) + patience_s
+        self._delays = backoff_delays()
+
+    def next_delay_s(self, outage: Outage) -> float:
+        remaining_s = self._deadline - time.monotonic()
+        if remaining_s <= 0:
+            raise ServerAway(outage.problem, advice=outage.advice)
+        return min(max(next(self._delays), outage.retry_after_s), remaining_s)
+
+
+class Client:
+    """Safe to use from any thread and event loop. A request may be sent twice, so it has to be idempotent."""
+
+    def __init__(self, place: Place, patience_s: float = 30.0, timeout_s: float = ANSWER_S) -> None:
+        self.place = place
+        self.timeout_s = timeout_s
+        self.patience_s = patience_s  # for a server that is unavailable or overloaded
+        self.hung_up = False
+        self.clock_stands = False  # of a TestApp
+        self.capabilities: dict[str, Any] | None = None  # cached by the code that needs them
+        self.begin_anew()
+        begin_anew_in_children(self)
+
+    def __reduce__(self) -> NoReturn:
+        raise BadValue(
+            "value", "a Run or Task cannot be pickled or copied", "pass run.id, and look the run up with app.find"
+        )
+
+    def begin_anew(self) -> None:
+        self._idle: list[Connection] = []
+        self._busy: set[Connection] = set()
+        self._lock = threading.Lock()
+        self._hanging_up = threading.Event()
+
+    def call(self, operation: str, /, *, waiting_ms: int = 0, **arguments: Any) -> Answer:
+        """Calls a low-level operation. waiting_ms is how long the operation itself may wait."""
+        return answer_of(self.send(operation_request(operation, arguments, waiting_ms)))
+
+    def request(self, method: str, path: str, body: bytes | None = None, waiting_ms: int = 0) -> Any:
+        return self.send(Request(method, path, body or b"", waiting_ms))
+
+    def perform(self, exchange: Exchange[T]) -> T:
+        with contextlib.closing(exchange):
+            try:
+                step = next(exchange)
+                while True:
+                    try:
+                        result = step.perform() if isinstance(step, Effect) else self.send(step)
+                    except FlowFabricError as problem:
+                        step = exchange.throw(problem)
+                    else:
+                        step = exchange.send(result)
+            except StopIteration as finished:
+                value: T = finished.value
+                return value
+
+    async def aperform(self, exchange: Exchange[T]) -> T:
+        with contextlib.closing(exchange):
+            try:
+                step = next(exchange)
+                while True:
+                    try:
+                        result = await (step.aperform() if isinstance(step, Effect) else self.asend(step))
+                    except FlowFabricError as problem:
+                        step = exchange.throw(problem)
+                    else:
+                        step = exchange.send(result)
+            except StopIteration as finished:
+                value: T = finished.value
+                return value
+
+    def send(self, request: Request) -> Any:
+        """Returns the parsed response, or a `Stream` if the request asks for one."""
+        started, patience = time.monotonic(), None
+        while True:
+            try:
+                response = self._exchange(request)
+            except OSError as problem:
+                outcome = self._outage_of(problem)
+            else:
+                outcome = self._outcome_of(response, was_resent=patience is not None)
+            if not isinstance(outcome, Outage):
+                return outcome
+            if self.hung_up:
+                raise HungUp
+            patience = patience or Patience(started, request, self.patience_s)
+            self._hanging_up.wait(patience.next_delay_s(outcome))
+
+    async def asend(self, request: Request) -> Any:
+        import asyncio
+
+        started, patience = time.monotonic(), None
+        while True:
+            try:
+                response = await self._aexchange(request)
+            except OSError as problem:
+                outcome = self._outage_of(problem)
+            else:
+                outcome = self._outcome_of(response, was_resent=patience is not None)
+            if not isinstance(outcome, Outage):
+                return outcome
+            if self.hung_up:
+                raise HungUp
+            patience = patience or Patience(started, request, self.patience_s)
+            await asyncio.sleep(patience.next_delay_s(outcome))
+
+    def _outage_of(self, problem: OSError) -> Outage:
+        self.close()  # the idle connections are probably broken too, and each would cost a retry
+        if isinstance(problem, InUse):
+            return Outage(str(problem), problem.advice)
+        reason = str(problem) or type(problem).__name__
+        return Outage(f"cannot reach {self.place.name} ({reason})", "check that ff-server is running there")
+
+    def _outcome_of(self, response: Response | Stream, was_resent: bool) -> Any:
+        if isinstance(response, Stream):
+            return response
+        if failure := temporary_failure(response):
+            advice = "check the server's log, its database and any proxy in front of it"
+            return Outage(f"{self.place.name} is unavailable ({failure})", advice, response.retry_after_s or 0)
+        try:
+            return read_json(response.status, response.body)
+        except FlowFabricError as problem:
+            problem._was_resent = was_resent
+            raise
+
+    def hang_up(self) -> None:
+        """Ends the requests that are waiting. No more can be made."""
+        with self._lock:
+            self.hung_up = True
+            self._hanging_up.set()
+            for connection in self._busy:
+                with contextlib.suppress(OSError):
+                    connection.hang_up()
+
+    def close(self) -> None:
+        """Closes the idle connections."""
+        with self._lock:
+            idle, self._idle = self._idle, []
+        for connection in idle:
+            connection.close()
+
+    def discard(self, connection: Connection) -> None:
+        connection.is_over = True
+        self._release(connection)
+
+    def _exchange(self, request: Request) -> Response | Stream:
+        timeout_s = request.waiting_ms / 1000 + self.timeout_s
+        connection = self._take(timeout_s)
+        try:
+            connection.set_timeout(timeout_s)
+            response = complete(connection.exchange(request))
+        except BaseException:
+            self.discard(connection)
+            raise
+        return self._finish(connection, request, response)
+
+    async def _aexchange(self, request: Request) -> Response | Stream:
+        from .async_io import acomplete, opener
+
+        timeout_s = request.waiting_ms / 1000 + self.timeout_s
+        connection = self._take_idle()
+        if connection is None:
+            connection = await opener.open(lambda: self._take(timeout_s), self._release, self.timeout_s)
+        try:
+            response = await acomplete(connection, connection.exchange(request), timeout_s)
+        except BaseException:
+            self.discard(connection)
+            raise
+        return self._finish(connection, request, response)
+
+    def _finish(self, connection: Connection, request: Request, response: Response) -> Response | Stream:
+        if request.is_stream and response.status == 200:
+            return Stream(connection)
+        self._release(connection)
+        return response
+
+    def _release(self, connection: Connection) -> None:
+        with self._lock:
+            self._busy.discard(connection)
+            if not connection.is_over and len(self._idle) < MAX_IDLE_CONNECTIONS:
+                self._idle.append(connection)
+                return
+        connection.close()
+
+    def _take_idle(self) -> Connection | None:
+        with self._lock:
+            if not self._idle or self.hung_up:
+                return None
+            connection = self._idle.pop()
+            self._busy.add(connection)
+            return connection
+
+    def _take(self, timeout_s: float) -> Connection:
+        if connection := self._take_idle():
+            return connection
+        connection = self.place.connect(timeout_s)
+        with self._lock:
+            self._busy.add(connection)
+            if self.hung_up:
+                connection.hang_up()
+        return connection

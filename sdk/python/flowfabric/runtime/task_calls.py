@@ -1,0 +1,357 @@
+"""The calls that `Task` and `AsyncTask` share. Each checks its arguments and returns the operation to wait for."""
+
+import datetime
+import logging
+import os
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from typing import Any, NamedTuple
+
+from .._client.observed_submission import traced_child_fields
+from .._codec.decode import from_json
+from .._codec.encode import to_json
+from .._codec.signature import return_type
+from .._codec.values import ENCODER, dump_json
+from .._definition.limits import check_count
+from .._telemetry.log_capture import capture_print_and_logging
+from .._telemetry.log_context import log_fields
+from ..call import Call
+from ..context import running_step
+from ..duration import Duration, milliseconds
+from ..errors import BadValue, BudgetExceeded, FlowFabricError, StepFailed, TaskEnded
+from ..retries import RetryOptions
+from .history import Fields, Step, StepId
+from .operations import Charge, Children, ChildStart, FunctionStep, Operation, Request
+from .session import Session
+from .step_attempt import StepCall
+from .unscoped_children import child_key
+
+log = logging.getLogger("flowfabric")
+
+YES = (True, "yes", "y", "ok", "true", "approve", "approved")
+MAX_EVENT_BYTES = 65_536
+LOG_PIECE = 16_000  # characters, because a log entry holds 64 KiB
+
+
+class ContinueAsNew(TaskEnded):
+    """Unwinds the task function, which can still run steps in its `finally` blocks."""
+
+    def __init__(self, input_text: str) -> None:
+        super().__init__()
+        self.input_text = input_text
+
+
+class StepOptions(NamedTuple):
+    key: str = ""
+    retry: RetryOptions = RetryOptions()
+    timeout_ms: int | None = None
+    limits: tuple[str, ...] = ()
+
+
+class Pending(NamedTuple):
+    """Once the driver has waited for `operation`, `outcome` returns the call's result or raises its error."""
+
+    operation: Operation | None
+    read: Callable[[], Any]
+    call: StepCall | None = None
+    is_repeatable: bool = False
+
+    def outcome(self) -> Any:
+        if self.operation and self.operation.error:
+            raise self.operation.error
+        return self.read()
+
+
+class Calls:
+    def __init__(self, session: Session, budget: Mapping[str, int]) -> None:
+        self.session = session
+        self._budget = budget
+        self._counts: dict[tuple[str, str], int] = {}  # of equal charges and log lines
+        if session.definition.capture_logs:
+            capture_print_and_logging()
+            session.write_log = self.write_log
+
+    def step(
+        self,
+        options: StepOptions,
+        name: str,
+        function: Callable[..., Any],
+        args: tuple[Any, ...],
+        kwargs: dict[str, Any],
+    ) -> Pending:
+        is_new = self._check_place(name, options.key)
+        if is_new and not callable(function):
+            advice = f'pass the function without calling it, as in step("{name}", print, "hello")'
+            raise BadValue(f"step {name}", f"expected a function, got {function!r}", advice)
+        returns = return_type(function)  # an annotation that cannot be resolved is rejected before any effect
+        operation = FunctionStep(name, options.key, options.limits)
+
+        def read() -> Any:
+            if operation.step.state == "failed":
+                raise failure_of(name, operation.step) from operation.problem
+            return finished(operation.step).step_result(returns, f"step {name}")
+
+        call = StepCall(operation, function, args, kwargs, returns, options.retry, options.timeout_ms)
+        return Pending(operation, read, call)
+
+    def sleep(self, key: str, name: str, length: Duration | datetime.datetime) -> Pending:
+        fields = {}
+        if self._check_place(name, key):
+            if isinstance(length, datetime.datetime):
+                fields["until"] = max(1, round(length.timestamp() * 1000))
+            else:
+                fields["duration_ms"] = milliseconds(length, name, may_be_negative=True)
+        wait = Request("sleep", name, key, "wait", fields)
+        return Pending(wait, lambda: finished(wait.step) and None)
+
+    def signal(self, key: str, name: str, kind: Any, timeout: Duration | None, question: str | None = None) -> Pending:
+        fields: Fields = {"signal": name} if question is None else {"signal": name, "question": question}
+        is_new = self._check_place(name, key)
+        if is_new and timeout is not None:
+            fields["duration_ms"] = milliseconds(timeout, "timeout", may_be_negative=True)
+        elif is_new and isinstance(kind, str | int | float | datetime.timedelta):
+            message = "run %s waits for signal %r without a timeout, because %r was passed as the type. Use timeout=%r."
+            log.warning(message, self.session.invocation.run_id, name, kind, kind)
+        wait = Request("signal", name, key, "wait", fields)
+
+        def read() -> Any:
+            if wait.step.state == "timed_out":
+                raise TimeoutError(f"timed out waiting for the signal or approval {name!r}")
+            return signal_value(finished(wait.step), kind)
+
+        return Pending(wait, read)
+
+    def approval(self, key: str, name: str, question: str, timeout: Duration | None) -> Pending:
+        if not isinstance(question, str):
+            raise BadValue("question", f"expected a string, got {question!r}", 'use a value such as "Ship it?"')
+        wait = self.signal(key, name, Any, timeout, question)
+
+        def read() -> bool:
+            answer = wait.read()
+            return (answer.strip().lower() if isinstance(answer, str) else answer) in YES
+
+        return Pending(wait.operation, read)
+
+    def signals(self, key: str, name: str, kind: Any) -> Pending:
+        self._check_place(name, key)
+        request = Request("step", f"signals {name}", key, "take_signals", {"signal": name})
+
+        def read() -> list[Any]:
+            values = []
+            for value in finished(request.step).value(Any, name):
+                try:
+                    values.append(from_json(value, kind, f"signal {name}"))
+                except BadValue as problem:  # the others in the list must not be lost with it
+                    line = f"skipped a signal that cannot be decoded: {problem}"
+                    self._post("log", {"text": line + "\n", "id": self._line_id(line)})
+                    log.warning("run %s %s", self.session.invocation.run_id, line)
+            return values
+
+        return Pending(request, read)
+
+    def all(self, scope: str, name: str, calls: object, concurrency: int | None, return_exceptions: bool) -> Pending:
+        self._check_place(name, scope)
+        if concurrency is not None:
+            check_count(concurrency, "concurrency", 10)
+        given: dict[Any, Any] = {0: None}
+        if isinstance(calls, Iterable):
+            given = dict(calls) if isinstance(calls, Mapping) else dict(enumerate(calls))
+        if not all(isinstance(call, Call) for call in given.values()):
+            advice = "pass a value such as {photo: resize.call(photo) for photo in photos}"
+            raise BadValue(name, "task.all expects a dict of calls or a list of calls", advice)
+        keys = {key: key_text(key, name) for key in given}
+        if len(set(keys.values())) < len(keys):
+            raise BadValue(name, "two keys become the same string in JSON", "use keys of one type")
+        if scope:
+            keys = {key: child_key(self.session, name, scope, text) for key, text in keys.items()}
+        commands = {keys[key]: (traced_child_fields(call), call.input) for key, call in given.items()}
+        children = Children(name, commands, concurrency) if given else None
+
+        def read() -> Any:
+            steps = {key: children.finished[keys[key]] for key in given} if children else {}
+            failures = {key: failure_of(f"{name}[{key!r}]", step) for key, step in steps.items() if has_failed(step)}
+            if failures and not return_exceptions:
+                raise next(iter(failures.values()))
+            results = {
+                key: failures.get(key) or step.value(given[key].returns(), f"{name}[{key!r}]")
+                for key, step in steps.items()
+            }
+            return results if isinstance(calls, Mapping) else list(results.values())
+
+        return Pending(children, read)
+
+    def run(self, key: str, name: str, call: Call[Any], *, is_started: bool = False) -> Pending:
+        self._check_child(name, key, call)
+        child = Children(name, {key: (traced_child_fields(call), call.input)})
+
+        def read() -> Any:
+            if has_failed(child.finished[key]):
+                raise failure_of(name, child.finished[key])
+            return child.finished[key].value(call.returns(), name)
+
+        return Pending(child, read, is_repeatable=is_started)
+
+    def start(self, key: str, name: str, call: Call[Any], detached: bool) -> Pending:
+        """The outcome is the child's ID."""
+        self._check_child(name, key, call)
+        start = ChildStart(name, key, {**traced_child_fields(call), "detached": bool(detached)}, call.input)
+        return Pending(start, lambda: start.step.child)
+
+    def child_result(self, key: str, name: str, call: Call[Any], detached: bool) -> Pending:
+        if detached:
+            advice = "start it without detached=True, or look it up with app.find(child.id)"
+            raise FlowFabricError(f"cannot wait for the detached child {name!r}", code="config", advice=advice)
+        return self.run(key, name, call, is_started=True)
+
+    def charge(self, key: str, unit: str, amount: int, is_in_branch: bool) -> Pending:
+        """Without a key, the function's second charge is its second in every invocation. Branches may take turns in a
+        different order, so their charges are counted by amount, and only equal ones can be confused.
+        """
+        if isinstance(amount, bool) or not isinstance(amount, int) or amount < 0:
+            advice = "use an integer of 0 or more, such as a number of cents"
+            raise BadValue(unit, f"{amount!r} is not a valid amount", advice)
+        self._check_place(f"charge {unit}", key)
+        if not key:
+            row = str(amount) if is_in_branch else ""
+            key = f"{row}#{self._count(f'charge {unit}', row)}"
+        charge = Charge(str(unit), key, amount)
+        if self._budget and unit not in self._budget:
+            self._warn_if_misspelled(unit)
+
+        def read() -> int:
+            used, limit = int(charge.step.value(int, f"charge {unit}")), self._budget.get(unit)
+            if limit is not None and used > limit:
+                raise BudgetExceeded(unit, used, limit)
+            return used
+
+        return Pending(charge, read, is_repeatable=True)
+
+    def continue_as_new(self, args: tuple[Any, ...], kwargs: Mapping[str, Any]) -> ContinueAsNew:
+        self._check_place("continue_as_new", "")
+        return ContinueAsNew(self.session.definition.signature.pack_json(args, kwargs))
+
+    def emit(self, value: object) -> None:
+        text = dump_json(value, "event")
+        if len(text) > MAX_EVENT_BYTES // 4 and (size := len(text.encode())) > MAX_EVENT_BYTES:
+            problem = f"the value is {size:,} bytes of JSON, and the limit is {MAX_EVENT_BYTES:,}"
+            raise BadValue("event", problem, "split it into several events")
+        for run in self.session.runs:
+            with run.lock:
+                run.emit(text, running_step.get())
+
+    def log(self, values: tuple[object, ...], on_sent: Callable[[], None] | None = None) -> None:
+        self.write_log(" ".join(map(str, values)) + "\n", on_sent)
+
+    def write_log(self, text: str, on_sent: Callable[[], None] | None = None) -> None:
+        text = text.encode(errors="replace").decode()
+        pieces = [text[first : first + LOG_PIECE] for first in range(0, len(text), LOG_PIECE)]
+        for number, piece in enumerate(pieces, 1):
+            self._post("log", {"text": piece, "id": self._line_id(piece)}, on_sent if number == len(pieces) else None)
+
+    def progress(self, percent: float | None, message: str | None, on_sent: Callable[[], None] | None = None) -> None:
+        if percent is not None and (not isinstance(percent, int | float) or not 0 <= percent < 101):
+            raise BadValue("percent", f"{percent!r} is not a valid percentage", "use a number from 0 to 100")
+        if not isinstance(message, str | None):
+            raise BadValue("message", f"expected a string, got {message!r}", "convert it with str(…)")
+        fields = {"percent": None if percent is None else int(percent), "message": message}
+        self._post("progress", {name: value for name, value in fields.items() if value is not None}, on_sent)
+
+    def _post(self, kind: str, fields: Fields, on_sent: Callable[[], None] | None = None) -> None:
+        def check(result: Fields) -> None:
+            if "error" in result and result["error"].get("code") != "lease_lost":
+                reason, extra = result["error"].get("message"), log_fields(runs[0].claim)
+                log.warning("cannot save the %s of run %s: %s", kind, runs[0].run_id, reason, extra=extra)
+            if on_sent:
+                on_sent()
+
+        runs = [run for run in self.session.runs if not run.is_ended]
+        if not runs:
+            raise TaskEnded
+        for run in runs:
+            run.post(kind, fields, check)
+
+    def _line_id(self, piece: str) -> str:
+        """A later invocation writes the same lines with the same IDs, so the server stores them once."""
+        if running_step.get():
+            return os.urandom(16).hex()
+        import hashlib  # slow to import, and most tasks write no log
+
+        prefix = self.session.invocation.claim.get("idempotency_prefix", "")  # changes with continue_as_new
+        if prefix.endswith("\n0\n"):  # the run has not continued, and an older SDK may have logged the line
+            prefix = ""
+        content = hashlib.sha256((prefix + piece).encode(errors="replace")).hexdigest()
+        return f"{content}/{self._count('log', content)}"
+
+    def _count(self, what: str, which: str) -> int:
+        with self.session.invocation.lock:
+            count = self._counts[what, which] = self._counts.get((what, which), 0) + 1
+            return count
+
+    def _check_place(self, name: str, key: str) -> bool:
+        """Returns whether the step is new. A saved step ignores its arguments, so those are checked only then."""
+        if not isinstance(name, str):
+            advice = 'pass the name first, as in step("charge", charge, card)'
+            raise BadValue("name", f"expected a step name, got {name!r}", advice)
+        if running_step.get():
+            advice = "steps and waits cannot be nested, so move the call to the task function"
+            raise FlowFabricError(f"{name!r} was called inside another step", code="config", field=name, advice=advice)
+        if self.session.definition.batch_size:
+            problem = f"{name!r} was called in a batch task, which cannot have steps or waits"
+            raise FlowFabricError(problem, code="config", field=name, advice="call the function directly")
+        return (name, key) not in self.session.invocation.history.steps
+
+    def _check_child(self, name: str, key: str, call: object) -> None:
+        self._check_place(name, key)
+        if not isinstance(call, Call):
+            raise BadValue(name, f"expected a call, got {call!r}", "pass a value such as resize.call(photo)")
+
+    def _warn_if_misspelled(self, unit: str) -> None:
+        """This is no error, because a run may count a unit that it does not limit."""
+        invocation = self.session.invocation
+        if self._count("unit", unit) > 1 or any(name == f"charge {unit}" for name, _ in list(invocation.history.steps)):
+            return
+        import difflib
+
+        for meant in difflib.get_close_matches(str(unit).lower(), self._budget, n=1, cutoff=0.8):
+            message = "run %s charged %r, which is not in its budget. Did you mean %r?"
+            log.warning(message, invocation.run_id, unit, meant)
+
+
+class Withdrawn(TimeoutError):
+    """An earlier invocation cancelled the step or wait, usually through `asyncio.wait_for`."""
+
+    __module__ = "flowfabric.task_calls"  # saved errors refer to the class by this path
+
+
+def finished(step: Step) -> Step:
+    if step.state == "withdrawn":
+        raise Withdrawn(f"{step.id[0]!r} was cancelled by an earlier invocation, and is not started again")
+    return step
+
+
+def signal_value(step: Step, kind: Any) -> Any:
+    try:
+        return step.value(kind, f"signal {step.id[0]}")
+    except BadValue as problem:
+        vars(problem)["_signal_wait"] = step.id
+        raise
+
+
+def has_failed(step: Step) -> bool:
+    return step.state != "completed"
+
+
+def failure_of(name: str, step: Step) -> StepFailed:
+    error = step.error or {}
+    return StepFailed(name, error.get("message", ""), error.get("type", ""), to_json(error.get("details"), name))
+
+
+def key_text(key: object, where: str) -> str:
+    """A child's key, as `ff steps` and the console show it."""
+    written = to_json(key, where)
+    return written if isinstance(written, str) else ENCODER.encode(written)
+
+
+def undecodable_signal(problems: list[BaseException]) -> StepId | None:
+    """The wait whose signal caused one of these errors."""
+    waits: Iterator[StepId | None] = (getattr(problem, "_signal_wait", None) for problem in problems)
+    return next(filter(None, waits), None)
