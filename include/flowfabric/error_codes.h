@@ -95,6 +95,8 @@
   X(schedule_not_found, FF_NOT_FOUND, FF_CLASS_TERMINAL)                       \
   X(replay_not_allowed, FF_STATE, FF_CLASS_TERMINAL)                           \
   X(duplicate_run, FF_CONFLICT, FF_CLASS_TERMINAL)                             \
-  X(task_not_found, FF_NOT_FOUND, FF_CLASS_TERMINAL)
+  X(task_not_found, FF_NOT_FOUND, FF_CLASS_TERMINAL)                           \
+  X(schema_upgrade_required, FF_CONFLICT, FF_CLASS_TERMINAL)                   \
+  X(stream_diverged, FF_CONFLICT, FF_CLASS_TERMINAL)
 
 #endif

@@ -55,8 +55,9 @@ struct ff_stream_events {
 /* Returns the events whose ID is above `after`, in order. A page ends after `limit` events (default
  * 1,000, at most 10,000) or about 1 MiB. If there are none and the run is unfinished, it waits up to
  * max_wait_ms (at most 30,000). `ended` means that the run has finished and no events follow the
- * page. If `run_token` is present, it must be a valid token for this run. Errors: invalid_input,
- * invalid_token, token_expired, execution_not_found. */
+ * page. If `run_token` is present, it must be a valid token for this run. A failover can lose events,
+ * whose IDs are then reused. To detect that, set `verify` and pass the digest of the event `after`.
+ * Errors: invalid_input, invalid_token, token_expired, execution_not_found, stream_diverged. */
 struct ff_read_run_stream_args {
   uint32_t size;
   struct ff_str execution_id;
@@ -64,12 +65,16 @@ struct ff_read_run_stream_args {
   uint32_t limit;
   uint64_t max_wait_ms;
   struct ff_str run_token FF_SECRET;
+  bool verify;          /* require that the event `after` exists, and return `digests` */
+  struct ff_str digest; /* if present, the event `after` must have this digest */
 };
 struct ff_read_run_stream_result {
   struct ff_memory *memory;
   struct ff_stream_events events;
   bool ended;
   uint8_t status FF_ENUM(run_status);
+  struct ff_strs digests; /* with `verify`, one for each event */
+  bool truncated;         /* with `ended`: events were rejected because the stream was full */
 };
 FF_OPERATION(read_run_stream, .summary = "Reads the stream of a run, waiting for new events",
              .class = "wait", .scopes = "read", .required = "execution_id");

@@ -127,6 +127,7 @@ static enum ff_rc config_make(struct engine *e, struct ff_error *error) {
                                  .budget_partitions = (uint32_t)counts[1],
                                  .quota_partitions = (uint32_t)counts[2],
                                  .inline_bytes = 256,
+                                 .raised_format = &e->store->traits.raised_format,
                                  .retention_ms = o->retention_ms ? o->retention_ms : ended};
   if (!e->config.retention_ms) {
     e->config.retention_ms = RETENTION_DEFAULT_MS;

@@ -111,6 +111,7 @@ struct tx {
   const struct overlay_run *run;
   uint64_t draws;
   uint32_t minted;
+  int format; /* tx_format; copied so that it cannot change during a run */
   VEC(struct slot *) staged;
   VEC(struct event *) events;
   VEC(struct overlay_count) counts;

@@ -24,6 +24,15 @@ int64_t tx_stood_still_ms(const struct tx *tx, int64_t *awake_from) {
   return tx->overlay->time.still_ms;
 }
 const struct op_config *tx_config(const struct tx *tx) { return tx->overlay->config; }
+int tx_format(const struct tx *tx) { return tx->format ? tx->format : RECORD_FORMAT; }
+enum ff_rc tx_require_format(const struct tx *tx, int format, const char *feature,
+                             struct ff_error *e) {
+  if (tx_format(tx) >= format) return FF_OK;
+  return error_set(e, FF_CODE_schema_upgrade_required,
+                   "%s needs store format %d, but the store is still compatible with format %d; "
+                   "upgrade every server, then run `ff schema upgrade`",
+                   feature, format, tx_format(tx));
+}
 bool tx_contended(const struct tx *tx) { return tx->run->contended; }
 void tx_misses_first(struct tx *tx, const void *args) { tx->overlay->missed_first = args; }
 const void *tx_missed_first(const struct tx *tx) { return tx->overlay->missed_first; }
@@ -382,6 +391,7 @@ static void purity_check(struct tx *tx, void *result, uint32_t result_size, stru
 enum ff_rc overlay_run(struct overlay *o, const struct overlay_run *run, uint32_t result_size,
                        bool *wrote, struct ff_error *e) {
   struct tx tx = {.overlay = o, .run = run};
+  if (o->config && o->config->raised_format) tx.format = *o->config->raised_format;
   *wrote = false;
   enum ff_rc rc = run_once(&tx, run->result, result_size, e);
 #ifdef FF_DEBUG_PURITY

@@ -40,6 +40,7 @@ struct op_config {
   bool lease_renewed_events;     /* FF_LEASE_RENEWED_EVENTS */
   uint32_t cascade_steps;        /* of one transaction, 16..4,096 (256) */
   bool rivals; /* others write at the same time: who rests on a row that he has read writes it */
+  const _Atomic int *raised_format; /* points to the store's trait; NULL means RECORD_FORMAT */
 };
 
 #define RETENTION_DEFAULT_MS INT64_C(86400000)
@@ -60,6 +61,14 @@ int64_t tx_from_clock(const struct tx *, int64_t clock);
  * lease_over_at. */
 int64_t tx_stood_still_ms(const struct tx *, int64_t *awake_from);
 const struct op_config *tx_config(const struct tx *);
+/* The format that every engine on this store understands (store/format.h). It costs no read. */
+int tx_format(const struct tx *);
+/* False while engines of format 7 may share the store. Write nothing that they would misread then. */
+static inline bool tx_format_raised(const struct tx *tx) { return tx_format(tx) >= 8; }
+/* Fails with schema_upgrade_required if tx_format is below `format`. `feature` is the subject of the
+ * message, such as "the option `ordered`". */
+enum ff_rc tx_require_format(const struct tx *, int format, const char *feature,
+                             struct ff_error *) MUST_USE;
 /* Whether it runs again after a lost race, or has needed many loads: what may be left for later is
  * better left (FK-6). */
 bool tx_contended(const struct tx *);

@@ -15,6 +15,12 @@ enum store_fit store_fit(struct store_format own, struct store_format stored, bo
   return STORE_WAITS;
 }
 
+struct store_format store_format_after(struct store_format own, struct store_format stored,
+                                       bool raise) {
+  if (raise || stored.format < own.oldest) return (struct store_format){own.format, own.format};
+  return (struct store_format){own.format, stored.oldest > own.oldest ? stored.oldest : own.oldest};
+}
+
 static void note_oldest(void *user, const struct ff_program *program) {
   int64_t *oldest = user;
   if (program->format < *oldest) *oldest = program->format;

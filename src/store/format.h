@@ -3,6 +3,10 @@
  *
  * A store says two numbers: its format, and the oldest format whose programs can work beside it. What follows from
  * them is decided here, for every store.
+ *
+ * An upgrade has two phases, and neither stops the engines. The first new engine adds its tables and fields and sets
+ * `format`. Older engines keep working, so the release can be rolled back. `ff schema upgrade` then raises `oldest` to
+ * `format`, which locks older engines out and enables the features that they would misread (tx_format).
  */
 #ifndef STORE_FORMAT_H
 #define STORE_FORMAT_H
@@ -24,6 +28,11 @@ enum store_fit {
 
 /* same: what is stored is declared as this program declares it, whatever the numbers say. */
 enum store_fit store_fit(struct store_format own, struct store_format stored, bool same);
+
+/* The numbers of a store after this program has changed its schema. A store that no older engine could be using, such
+ * as a new one, is always raised. */
+struct store_format store_format_after(struct store_format own, struct store_format stored,
+                                       bool raise);
 
 /* Whether a store that STORE_WAITS can be upgraded without being asked, because no engine that would have to stop is
  * connected. Engines have announced their format since format 5, so older stores always wait. */

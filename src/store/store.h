@@ -45,6 +45,7 @@ struct store_traits {
   const char *sql_schema;
   _Atomic int schema_generation; /* the format that an opened store has; 0: no schema (memory) */
   int newest_generation; /* the one this program would give it */
+  _Atomic int raised_format; /* whose features may be used (format.h); 0 if only one engine can write */
 };
 
 /* A stored row that does not parse fails nobody but who asked for it: the answer of a get, or a row

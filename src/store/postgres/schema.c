@@ -235,8 +235,13 @@ static enum ff_rc schema_read(struct postgres_store *s, PGconn *conn, struct sto
 
 static const struct store_format own = {RECORD_FORMAT, RECORD_OLDEST};
 
+/* Transactions compare the fingerprint but don't read `oldest`, so raising the format must change the fingerprint. */
+static uint64_t fingerprint_at(const struct postgres_store *s, struct store_format format) {
+  return s->fingerprint ^ (uint64_t)(format.format - format.oldest);
+}
+
 static enum store_fit fit_of(const struct postgres_store *s, const struct stored *stored) {
-  return store_fit(own, stored->format, stored->fingerprint == s->fingerprint);
+  return store_fit(own, stored->format, stored->fingerprint == fingerprint_at(s, stored->format));
 }
 
 static enum ff_rc unfit(const struct postgres_store *s, enum store_fit fit,
@@ -248,6 +253,7 @@ static enum ff_rc unfit(const struct postgres_store *s, enum store_fit fit,
 
 /* This program works on a schema of these numbers. */
 static void accept(struct postgres_store *s, const struct stored *stored) {
+  s->base.traits.raised_format = (int)stored->format.oldest;
   atomic_store(&s->accepted_format, stored->format.format);
   atomic_store(&s->accepted_fingerprint, stored->fingerprint);
   s->base.traits.schema_generation = (int)stored->format.format;
@@ -409,7 +415,7 @@ static void drop_sql(const struct postgres_store *s, const PGresult *things, boo
   }
 }
 
-static void rows_sql(struct postgres_store *s, struct buffer *sql) {
+static void rows_sql(struct postgres_store *s, struct store_format format, struct buffer *sql) {
   const char *schema = s->target.schema;
   buffer_append_c(sql, "ALTER TABLE ");
   postgres_table(sql, schema, "meta", "");
@@ -420,7 +426,7 @@ static void rows_sql(struct postgres_store *s, struct buffer *sql) {
   buffer_printf(sql,
                 "(generation,oldest,fingerprint,changes) SELECT %d,%d,%lld,"
                 "1+coalesce(max(changes),0) FROM old;INSERT INTO ",
-                RECORD_FORMAT, RECORD_OLDEST, (long long)s->fingerprint);
+                (int)format.format, (int)format.oldest, (long long)fingerprint_at(s, format));
   postgres_table(sql, schema, "event_mark", "");
   buffer_append_c(sql, " SELECT 0 WHERE NOT EXISTS (SELECT 1 FROM ");
   postgres_table(sql, schema, "event_mark", "");
@@ -500,7 +506,7 @@ static enum ff_rc change(struct postgres_store *s, PGconn *conn, const struct st
     buffer_append_text(&steps, buffer_text(&derived));
     postgres_submit_ddl(s->target.schema, &steps);
     if (format) postgres_preserve_finish_sql(&steps);
-    rows_sql(s, &steps);
+    rows_sql(s, store_format_after(own, stored->format, s->upgrades), &steps);
     rc = postgres_run(s, conn, steps.ptr, "upgrade the schema", NULL, e);
   }
   PQclear(things);
@@ -529,7 +535,8 @@ static enum ff_rc bring_up(struct postgres_store *s, PGconn *conn, bool *applied
   struct stored stored;
   TRY(schema_read(s, conn, &stored, e));
   enum store_fit fit = fit_of(s, &stored);
-  bool upgrades = s->upgrades && stored.format.format < own.format;
+  bool upgrades = s->upgrades && stored.format.format <= own.format &&
+                  stored.format.oldest < own.format;
   if (fit == STORE_WAITS && !upgrades && !s->visitor)
     upgrades = store_can_upgrade_unasked(&s->base, own, stored.format);
   if (fit == STORE_BEYOND || (fit == STORE_WAITS && !upgrades)) return unfit(s, fit, &stored, e);
@@ -541,7 +548,7 @@ static enum ff_rc bring_up(struct postgres_store *s, PGconn *conn, bool *applied
     if (rc && fit == STORE_WAITS && !s->upgrades) return unfit(s, fit, &stored, e);
     TRY(rc);
     *applied = true;
-    stored = (struct stored){own, s->fingerprint};
+    TRY(schema_read(s, conn, &stored, e));
   }
   accept(s, &stored);
   return FF_OK;

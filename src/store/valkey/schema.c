@@ -205,6 +205,7 @@ static void adopt(struct valkey_store *s, const struct stored *stored, const cha
   new->older = s->schemas;
   s->schemas = new;
   s->base.traits.schema_generation = (int)stored->format.format;
+  s->base.traits.raised_format = (int)stored->format.oldest;
   atomic_store(&s->schema, new);
 }
 
@@ -338,9 +339,9 @@ static enum ff_rc change(struct valkey_store *s, struct valkey_wire *w, struct f
   TRY(build_indexes(s, w, text, &stored->layouts, again, e));
   if (*again) return FF_OK;
   complete(&stored->layouts);
-  stored->format = own;
+  stored->format = store_format_after(own, stored->format, s->upgrades);
   buffer_init(&new);
-  append_schema(&stored->layouts, own, &new);
+  append_schema(&stored->layouts, stored->format, &new);
   mark_of(buffer_text(&new), mark);
   if (text.len) mark_of(text, old);
   enum ff_rc rc = store_schema(s, w, old, buffer_text(&new), mark, applied, e);
@@ -362,7 +363,8 @@ static enum ff_rc bring_up(struct valkey_store *s, struct valkey_wire *w, bool *
   enum ff_rc rc = read_stored(s, w, &arena, &text, e);
   if (!rc) rc = parse(s, text, &stored, e);
   if (!rc) fit = fit_of(&stored, text);
-  bool upgrades = s->upgrades && !rc && stored.format.format < own.format;
+  bool upgrades = s->upgrades && !rc && stored.format.format <= own.format &&
+                  stored.format.oldest < own.format;
   if (fit == STORE_WAITS && !upgrades && !s->visitor)
     upgrades = store_can_upgrade_unasked(&s->base, own, stored.format);
   if (rc) {
