@@ -563,7 +563,8 @@ FF_OPERATION(change_priority, .summary = "Changes the priority of a run", .class
  * are kept when they were good; failed ones are cleared and run again. When others were begun behind a failed one (a
  * refund, perhaps) it refuses and asks for one of the last members. Errors: execution_not_found,
  * execution_not_terminal, max_replays_exhausted, flow_already_terminal, invalid_input (from_step),
- * replay_not_allowed (an unsuccessful child that its parent has replaced; from_step and fresh override this).
+ * replay_not_allowed (an unsuccessful child that its parent has replaced; from_step and fresh override this),
+ * duplicate_run (another unfinished run has its key; the context has run_id).
  * Failed children are resumed when the handler starts them again. */
 struct ff_replay_execution_args {
   uint32_t size;
@@ -573,6 +574,7 @@ struct ff_replay_execution_args {
   bool keep;  /* clears none: a failed one fails again, at once */
   struct ff_str request_id; /* up to 128 bytes; repeating the run's latest replay with it changes nothing */
   struct ff_str source_identity; /* the name to record in the event, up to 512 bytes; not verified */
+  bool skip_replaced; /* for bulk retries: fail with replay_not_allowed if on_conflict `replace` has replaced the run */
 };
 struct ff_replay_execution_result {
   struct ff_memory *memory;

@@ -89,7 +89,8 @@ struct ff_preview_retry_result {
   uint32_t kept, repeated;
   struct ff_str from_step, from_key;
   struct ff_planned_runs runs;
-  bool more; /* more runs would run again than are listed */
+  bool more;     /* more runs would run again than are listed */
+  bool replaced; /* on_conflict `replace` has replaced the run, so a bulk retry should skip it */
 };
 FF_OPERATION(preview_retry, .summary = "Reports which steps a retry would keep and repeat",
              .class = "read", .scopes = "read", .required = "execution_id");

@@ -289,6 +289,7 @@ static const struct rule rules[] = {
     {"from_key", ANY, 0, NULL, 0},
     {"fresh", ANY, 0, NULL, 0},
     {"keep", ANY, 0, NULL, 0},
+    {"skip_replaced", ANY, 0, NULL, 0},
     {"read_step.name", TEXT, 128, "charge", 0},
     {"read_step.key", TEXT, 256, NULL, 0},
     {"after_name", TEXT, 128, NULL, 0},

@@ -4,11 +4,9 @@
  * Both sides of a match are the form made here. Matching never uses the capability hash.
  */
 #include "base/ids/ids.h"
+#include "base/submit_limits.h"
 
 #include <stdlib.h>
-
-#define TOKENS_MAX 256
-#define BYTES_MAX 4096
 
 /* The problem of one token, NULL when it is good; in the order of PO-8. */
 static const char *token_problem(struct ff_str token) {
@@ -62,8 +60,8 @@ enum ff_rc capabilities_csv(struct ff_strs tokens, const char *prefix, struct ar
     sorted[count++] = sorted[i];
   }
   /* The limits are those of the set, after duplicates collapsed (CA-2). */
-  if (count > TOKENS_MAX) return refuse(e, prefix, "too_many_tokens");
-  if (bytes > BYTES_MAX) return refuse(e, prefix, "too_many_bytes");
+  if (count > CAPABILITY_TOKENS_MAX) return refuse(e, prefix, "too_many_tokens");
+  if (bytes > CAPABILITY_LIST_MAX_BYTES) return refuse(e, prefix, "too_many_bytes");
   *csv = join(sorted, count, arena);
   return FF_OK;
 }

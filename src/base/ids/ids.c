@@ -5,6 +5,7 @@
  * nothing else has more than one.
  */
 #include "base/ids/ids.h"
+#include "base/submit_limits.h"
 
 #include "base/utf8.h"
 
@@ -167,7 +168,6 @@ uint16_t partition_of_uuid(struct uuid u, uint32_t partitions) {
 
 /* ---- names and free text ---- */
 
-#define LANE_MAX_BYTES 64
 #define WORKER_MAX_BYTES 256
 /* Programs know the word before the colon, people need what follows. */
 #define LANE_ALLOWED "a queue name must be 1 to 64 printable ASCII characters"

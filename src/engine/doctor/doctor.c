@@ -20,7 +20,7 @@
 #define PAGE 100 /* of each index; lanes that are looked into */
 #define LANES_MAX 10000
 #define WORKERS_MAX 1000
-#define LIMITS_MAX 1000
+#define LIMITS_PAGE 1000
 #define MIB 1048576.0
 #define NEARLY_FULL 0.9
 
@@ -235,7 +235,7 @@ static enum ff_rc check_submissions(struct doctor *d, struct ff_error *error) {
 
 /* Limits with and without a key stand together. What nobody has defined bounds nothing: perhaps a misspelt name. */
 static enum ff_rc check_limits(struct doctor *d, struct ff_error *error) {
-  struct ff_list_limits_args args = {.size = sizeof args, .limit = LIMITS_MAX};
+  struct ff_list_limits_args args = {.size = sizeof args, .limit = LIMITS_PAGE};
   struct ff_list_limits_result found;
   struct ff_str unknown = {0};
   size_t defined = 0, full = 0;

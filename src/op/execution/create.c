@@ -13,11 +13,7 @@
 #include "op/run/submit.h"
 #include "op/task/task.h"
 
-enum {
-  TAGS_MAX_BYTES = 16 * 1024,    /* of one create, keys and values together */
-  POLICY_MAX_BYTES = 256 * 1024, /* far above any policy the member limits allow */
-  PRIORITY_MAX = 9000            /* PO-9 */
-};
+enum { PRIORITY_MAX = 9000 }; /* PO-9 */
 #define DEDUP_WINDOW_DEFAULT_MS INT64_C(86400000)
 
 /* ---- arguments ---- */
@@ -84,9 +80,9 @@ enum ff_rc create_check(const struct op_config *config, const struct ff_create_e
     error_context(e, "limit_bytes", "%llu", (unsigned long long)config->max_input_payload_bytes);
     return rc;
   }
-  if (a->policy.len > POLICY_MAX_BYTES)
+  if (a->policy.len > RUN_POLICY_MAX_BYTES)
     return error_field(e, FF_CODE_invalid_input, "policy", "%zu bytes exceeds the limit of %d",
-                       a->policy.len, POLICY_MAX_BYTES);
+                       a->policy.len, RUN_POLICY_MAX_BYTES);
   return policy_parse(a->policy, arena, &p->policy, e);
 }
 

@@ -8,12 +8,11 @@
 #ifndef OP_EXECUTION_EXECUTION_H
 #define OP_EXECUTION_EXECUTION_H
 
+#include "base/submit_limits.h"
 #include "op/op.h"
 
 /* Limits of LM-34. */
-#define NAME_MAX_BYTES 256
 #define REQUEST_ID_MAX_BYTES 128 /* OP-8 */
-#define TAG_VALUE_MAX_BYTES 4096
 
 /* ---- date.c: times that were named by the calendar ---- */
 /* They keep to the clock when it is set: execution.dates says which they are, dates_ahead how far the clock was ahead

@@ -9,9 +9,6 @@
 #include "base/json/json.h"
 #include "op/limit/place.h"
 
-#define BUDGETS_MAX 64 /* LM-33 */
-#define DELAYS_MAX 100
-
 /* PO-1. Debug builds check that nothing else is read. */
 static const char *const members[] = {"retry_policy.max_retries",
                                       "retry_policy.backoff.type",
@@ -194,7 +191,7 @@ static enum ff_rc read_delay_list(const struct scope *s, struct retry_policy *ou
   TRY(read_array(s, "delays_ms", &array));
   if (!array) return bad(s, "delays_ms", "missing");
   if (!array->count) return bad(s, "delays_ms", "empty");
-  if (array->count > DELAYS_MAX) return bad(s, "delays_ms", "too_many");
+  if (array->count > BACKOFF_DELAYS_MAX) return bad(s, "delays_ms", "too_many");
   int64_t *delays = ARENA_ARRAY(s->arena, int64_t, array->count);
   for (const struct json *item = array->first; item; item = item->next) {
     uint64_t ms;
@@ -320,7 +317,7 @@ static enum ff_rc read_budget_ids(const struct scope *s, struct ff_str *csv) {
   const struct json *array;
   TRY(read_array(s, "budget_ids", &array));
   if (!array || array->count == 0) return FF_OK;
-  struct uuid ids[BUDGETS_MAX];
+  struct uuid ids[RUN_BUDGETS_MAX];
   size_t n = 0;
   for (const struct json *item = array->first; item; item = item->next) {
     struct uuid id;
@@ -329,7 +326,7 @@ static enum ff_rc read_budget_ids(const struct scope *s, struct ff_str *csv) {
     size_t i = 0;
     while (i < n && !uuid_equal(ids[i], id)) i++;
     if (i < n) continue;
-    if (n == BUDGETS_MAX) return bad(s, "budget_ids", "too_many");
+    if (n == RUN_BUDGETS_MAX) return bad(s, "budget_ids", "too_many");
     ids[n++] = id;
   }
   char *text = arena_alloc(s->arena, n * 37);

@@ -61,7 +61,7 @@ enum ff_rc limit_name_check(struct ff_str name, const char *field, bool all, str
 }
 
 enum ff_rc share_check(struct ff_str share, const char *field, struct ff_error *e) {
-  TRY(text_check(share, field, SHARE_MAX, e));
+  TRY(text_check(share, field, SHARE_MAX_BYTES, e));
   if (is_key(share)) return FF_OK;
   return error_field(e, FF_CODE_invalid_input, field,
                      "invalid share \"" TEXT_FMT

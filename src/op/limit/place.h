@@ -11,15 +11,10 @@
 #define OP_LIMIT_PLACE_H
 
 #include "base/base.h"
+#include "base/submit_limits.h"
 #include "flowfabric/error.h"
 
-enum {
-  LIMITS_MAX = 4, /* of one execution */
-  LIMIT_NAME_MAX = 64,
-  LIMIT_KEY_MAX = 128,
-  SHARE_MAX = 128,
-  PLACE_PARTS_MAX = 2 * LIMITS_MAX + 3
-};
+enum { PLACE_PARTS_MAX = 2 * LIMITS_MAX + 3 };
 
 /* `name` or `name:key`; with `all` also `name:*`, which stands for each key. */
 enum ff_rc limit_name_check(struct ff_str name, const char *field, bool all,

@@ -9,7 +9,6 @@
 #include "op/task/task.h"
 
 enum {
-  LANE_MAX_BYTES = 64,
   BACKOFF_MAX_BYTES = 4096,
   BUDGET_MAX_BYTES = 4096,
   SCHEMA_MAX_BYTES = 256 * 1024,

@@ -10,8 +10,6 @@
 #include "op/task/lines.h"
 #include "op/task/roster.h"
 
-enum { TRACE_MAX_BYTES = 256 };
-
 void task_declare(struct declare *d, struct ff_str name) {
   struct registered_task key = {.name = name};
   if (name.len) declare_get(d, RECORD_KIND_registered_task, &key);

@@ -9,7 +9,7 @@
 
 #include "op/execution/create.h"
 
-enum { TASKS_OF_WORKER_MAX = 10000, DEFINITION_MAX_BYTES = 64, TASK_BATCH_MAX = 1000 };
+enum { TASKS_OF_WORKER_MAX = 10000, TASK_BATCH_MAX = 1000 };
 
 /* Exists once any task is registered. Until then, claims don't look for the tasks of their runs. */
 #define TASKS_SETTING "task_definitions"
