@@ -594,29 +594,3 @@ void config_warn(const struct config *c, char **environment) {
     log_write(&c->log, FF_LOG_WARN, "server", "ignoring invalid entries in FF_CORS_ORIGINS",
               &field, 1);
 }
-
-static bool set_line(char *line) {
-  char *name = line + strspn(line, " \t"), *equals = strchr(name, '=');
-  line[strcspn(line, "\r\n")] = '\0';
-  if (!*name || *name == '#') return true;
-  if (!equals || equals == name) return false;
-  *equals = '\0';
-  for (const char *p = name; *p; p++)
-    if (!isalnum((unsigned char)*p) && *p != '_') return false;
-  return setenv(name, equals + 1, 0) == 0;
-}
-
-bool config_env_file(const char *path, char *problem, size_t size) {
-  char line[8192];
-  FILE *f = fopen(path, "re");
-  int count = 0;
-  bool fine = f != NULL;
-  if (!f) snprintf(problem, size, "cannot read %s", path);
-  while (fine && fgets(line, sizeof line, f)) {
-    count++;
-    fine = set_line(line);
-    if (!fine) snprintf(problem, size, "%s:%d: expected NAME=VALUE", path, count);
-  }
-  if (f) fclose(f);
-  return fine;
-}

@@ -37,8 +37,5 @@ void config_fini(struct config *);
 void config_warn_of_values(const struct config *);
 /* Warns of what is ignored: FF_ variables nobody knows, origins that are none. */
 void config_warn(const struct config *, char **environment);
-/* Sets the variables a file lists, one NAME=VALUE a line, that are not set already; false when it
- * cannot be read or has another line. */
-bool config_env_file(const char *path, char *problem, size_t size) MUST_USE;
 
 #endif

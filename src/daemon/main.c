@@ -9,6 +9,7 @@
 #include "base/net/tls.h"
 #include "program/program.h"
 #include "daemon/await.h"
+#include "daemon/env_file.h"
 #include "daemon/join/join.h"
 #include "daemon/notify.h"
 #include "daemon/users.h"
@@ -370,6 +371,7 @@ static void set_variable(int option, char *value) {
 }
 
 extern char **environ;
+static struct buffer env_file_warnings; /* logged once the log is configured */
 
 static int run(bool check, const char *users) {
   struct config c;
@@ -378,6 +380,7 @@ static int run(bool check, const char *users) {
   int code = fine ? 0 : EXIT_CONFIG;
   if (c.problems.len) password_strip_message(c.problems.ptr);
   if (!fine) fputs(buffer_text(&c.problems).ptr, stderr);
+  buffer_append_text(&c.warnings, buffer_text(&env_file_warnings));
   config_warn_of_values(&c);
   if (fine && !check) {
     config_warn(&c, environ);
@@ -418,11 +421,12 @@ int main(int argc, char **argv) {
   bool check = false, joins = false;
   const char *users = NULL;
   char problem[400];
+  buffer_init(&env_file_warnings);
   os_stop_ignore_other_signals();
   for (int option; (option = getopt_long(argc, argv, ":", options, NULL)) != -1;) {
     switch (option) {
       case ENV_FILE:
-        if (config_env_file(optarg, problem, sizeof problem)) break;
+        if (env_file_load(optarg, &env_file_warnings, problem, sizeof problem)) break;
         return usage(problem);
       case USERS: users = optarg; break;
       case JOIN: joins = true; break;

@@ -68,6 +68,35 @@ has err FF_LANES
 printf 'no equals sign\n' >env
 "$FFSERVER" --env-file env --check-config 2>err
 equal $? 2
+# env_file CONTENT EXIT_CODE [VARIABLE=VALUE…]
+env_file() {
+  printf '%b' "$1" >env
+  want=$2
+  shift 2
+  env "$@" "$FFSERVER" --env-file env --check-config 2>err
+  equal $? "$want" "exit code of --check-config with $(cat -v env)"
+  hasnt err s3cret
+}
+# This address passes the check only if a token is in effect.
+public=FF_LISTEN_ADDR=0.0.0.0:9090
+env_file 'FF_API_TOKEN=s3cret\n' 0 $public FF_API_TOKEN=
+env_file 'FF_API_TOKEN=\nFF_API_TOKEN=s3cret\n' 0 $public
+env_file "FF_API_TOKEN_HASHES=read:$(printf %064d 0)" 0 $public FF_API_TOKEN_HASHES=,
+env_file '\0357\0273\0277FF_API_TOKEN=s3cret\r\n\r\n# a comment\r\nFF_LANES=a#b' 0 $public
+hasnt err env:
+env_file 'FF_LANES=a,a\n' 0 FF_LANES=
+has err 'env:1: FF_LANES is ignored'
+for line in 'FF_SQLITE_PATH=a.db ' 'FF_SQLITE_PATH=a.db # main' 'FF_API_TOKEN="s3cret"' "FF_API_TOKEN=\${s3cret}" \
+  ff_api_token=s3cret FF_LANES=b; do
+  env_file "FF_LANES=a\n$line\n" 0
+  has err "env:2: ${line%=*} "
+done
+env_file '# settings\rFF_API_TOKEN=s3cret\r' 2
+has err 'env:1: the line ends with CR'
+env_file '#\0\n\0A\0=\0b\0' 2
+has err UTF-16
+"$FFSERVER" --env-file . --check-config 2>err
+equal $? 2
 "$FFSERVER" --nonsense 2>err
 equal $? 2
 "$FFSERVER" extra 2>err
