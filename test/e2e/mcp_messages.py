@@ -10,7 +10,7 @@ MESSAGE_MAX = 1 << 20
 SEED = int(os.environ.get("FF_SEED", "47"))
 
 
-def exchange(*lines: bytes, ending: bytes = b"\n") -> list[dict[str, Any]]:
+def exchange(*lines: bytes, ending: bytes = b"\n") -> list[Any]:
     command = [os.environ["FF"], "mcp", "--url", "memory:"]
     output = subprocess.run(command, input=ending.join(lines), stdout=subprocess.PIPE, check=True, timeout=300).stdout
     return [json.loads(line) for line in output.split(b"\n")[:-1]]
@@ -37,7 +37,7 @@ def check_malformed_messages() -> None:
     cases = [
         (b"{", (None, -32700)),
         (b'{"id":3,"method":"\xff"}', (3, -32700)),
-        (b"[" + request("ping") + b"]", (None, -32600)),
+        (b"[]", (None, -32600)),
         (b'{"id":4,"method":"ping"}', (4, -32600)),
         (request("ping", request_id=None), (None, -32600)),
         (request("ping", request_id=1.5), (None, -32600)),
@@ -51,6 +51,15 @@ def check_malformed_messages() -> None:
     for ending in b"\n", b"\r\n":
         responses = exchange(*ignored, *(line for line, _ in cases), ending=ending)
         assert [outcome(response) for response in responses] == [expected for _, expected in cases], responses
+
+
+def check_batches() -> None:
+    notification = b'{"jsonrpc":"2.0","method":"notifications/initialized"}'
+    call = request("tools/call", {"name": "list_tasks"}, 2)
+    batches = [notification], [notification, call, b"[7]", call], [request("ping")] * 100, [request("ping")] * 101
+    mixed, largest, too_large = exchange(*(b" [" + b", ".join(batch) + b"]" for batch in batches))
+    assert [outcome(response) for response in mixed] == [(2, 0), (None, -32600), (2, 0)]
+    assert (len(largest), outcome(too_large)) == (100, (None, -32600))
 
 
 def check_size_limit() -> None:
@@ -88,5 +97,6 @@ def check_random_messages() -> None:
 
 check_versions()
 check_malformed_messages()
+check_batches()
 check_size_limit()
 check_random_messages()

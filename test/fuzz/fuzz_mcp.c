@@ -40,16 +40,23 @@ static const struct json *parse_line(const struct buffer *line, struct arena *ar
   return parsed;
 }
 
+static void check_response(struct ff_str text, struct arena *arena) {
+  const struct json *response = NULL;
+  struct json_error problem;
+  INVARIANT(json_parse_nul(text, arena, &response, &problem) && json_member(response, "id"));
+  INVARIANT(!json_member(response, "result") != !json_member(response, "error"));
+}
+
 static void check_message(struct ff_str message, bool allow_writes, struct arena *arena) {
   struct mcp_server server = {.allow_writes = allow_writes, .open = fail_to_open, .user = &server};
   struct buffer out;
   buffer_init(&out);
   mcp_handle_message(&server, message, &out);
-  if (out.len) {
-    const struct json *response = parse_line(&out, arena);
-    INVARIANT(response && json_member(response, "id"));
-    INVARIANT(!json_member(response, "result") != !json_member(response, "error"));
-  }
+  struct json_cursor batch = {.text = buffer_text(&out)};
+  if (out.len) INVARIANT(parse_line(&out, arena));
+  if (out.len && out.ptr[0] != '[') check_response(batch.text, arena);
+  else
+    for (struct ff_str item; json_next_element(&batch, &item);) check_response(item, arena);
   buffer_fini(&out);
 }
 

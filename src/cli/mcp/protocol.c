@@ -14,6 +14,7 @@ enum {
   UNSUPPORTED_VERSION = -32022
 };
 enum { ID_MAX = 1024, SHOWN_MAX = 100 }; /* bytes that a response repeats from its request */
+enum { BATCH_MAX = 100 };                /* messages; bounds the size of the response */
 
 #define STATELESS_VERSION "2026-07-28"
 static const char *const handshake_versions[] = {"2025-11-25", "2025-06-18", "2025-03-26",
@@ -221,6 +222,40 @@ static void handle_object(struct request *r, struct ff_str message, bool has_id)
   else dispatch(r, method);
 }
 
+/* Returns whether the message has an ID, even an invalid one. */
+static bool read_id(struct request *r, struct ff_str message) {
+  struct ff_str id = find_field(r, message, "id");
+  if (is_valid_id(r, id)) r->id = id;
+  return id.ptr != NULL;
+}
+
+/* Only version 2025-03-26 has batches. They are always accepted, because the version isn't stored. */
+static void handle_batch(struct request *batch, struct ff_str array) {
+  struct ff_str message;
+  struct buffer response;
+  size_t count = 0, responses = 0;
+  for (struct json_cursor c = {.text = array}; json_next_element(&c, &message);) count++;
+  if (count == 0 || count > BATCH_MAX) {
+    respond_error(batch, INVALID_REQUEST,
+                  arena_printf(&batch->arena, "a batch must have 1 to %d messages, got %zu",
+                               BATCH_MAX, count));
+    return;
+  }
+  buffer_init(&response);
+  for (struct json_cursor c = {.text = array}; json_next_element(&c, &message);) {
+    struct request r = {.server = batch->server, .out = &response};
+    buffer_clear(&response);
+    arena_init(&r.arena);
+    handle_object(&r, message, read_id(&r, message));
+    arena_fini(&r.arena);
+    if (!response.len) continue;
+    buffer_append_char(batch->out, responses++ ? ',' : '[');
+    buffer_append_text(batch->out, buffer_text(&response));
+  }
+  if (responses) buffer_append_char(batch->out, ']');
+  buffer_fini(&response);
+}
+
 void mcp_handle_message(const struct mcp_server *server, struct ff_str message,
                         struct buffer *response) {
   struct request r = {.server = server, .out = response};
@@ -230,8 +265,7 @@ void mcp_handle_message(const struct mcp_server *server, struct ff_str message,
     return;
   arena_init(&r.arena);
   /* An ID that precedes a syntax error lets the client fail that request instead of waiting. */
-  struct ff_str id = find_field(&r, message, "id");
-  if (is_valid_id(&r, id)) r.id = id;
+  bool has_id = read_id(&r, message);
   if (message.len > MCP_MESSAGE_MAX)
     respond_error(&r, INVALID_REQUEST,
                   arena_printf(&r.arena, "a message must be at most %d bytes", MCP_MESSAGE_MAX));
@@ -239,6 +273,7 @@ void mcp_handle_message(const struct mcp_server *server, struct ff_str message,
     respond_error(
         &r, PARSE_ERROR,
         arena_printf(&r.arena, "invalid JSON at column %zu: %s", problem.column, problem.message));
-  else handle_object(&r, value, id.ptr != NULL);
+  else if (value.ptr[0] == '[') handle_batch(&r, value);
+  else handle_object(&r, value, has_id);
   arena_fini(&r.arena);
 }
