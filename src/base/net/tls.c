@@ -7,6 +7,9 @@
 
 #include "base/os/socket.h"
 #include "base/net/system_roots.h"
+#ifdef _WIN32
+#include "base/os/windows/roots.h"
+#endif
 
 #include <errno.h>
 #include <openssl/err.h>
@@ -145,10 +148,27 @@ static void trust_root(void *ssl, const uint8_t *der, size_t size) {
   X509_free(root);
 }
 
+/* Adds the root that Windows finds for the server's chain. OpenSSL then verifies as usual. */
+static int verify_with_windows_root(X509_STORE_CTX *verification, void *ssl) {
+  STACK_OF(X509) *sent = X509_STORE_CTX_get0_untrusted(verification);
+  struct os_certificate chain[16] = {0};
+  size_t count = 0;
+  while (count < ARRAY_LEN(chain) && (int)count < sk_X509_num(sent)) {
+    int size = i2d_X509(sk_X509_value(sent, (int)count), &chain[count].der);
+    if (size <= 0) break;
+    chain[count++].size = (size_t)size;
+  }
+  os_find_trusted_root(chain, count, trust_root, ssl);
+  for (size_t i = 0; i < count; i++) OPENSSL_free(chain[i].der);
+  return X509_verify_cert(verification) > 0;
+}
+
 /* Any user can create /etc on a Windows drive, so the bundles of other systems must not count. */
 static void trust_system_roots(SSL_CTX *ssl) {
-  if (!getenv("SSL_CERT_FILE")) os_each_trusted_root(trust_root, ssl);
   (void)SSL_CTX_set_default_verify_paths(ssl);
+  if (getenv("SSL_CERT_FILE") || SSL_CTX_get_verify_mode(ssl) == SSL_VERIFY_NONE) return;
+  os_each_trusted_root(trust_root, ssl);
+  SSL_CTX_set_cert_verify_callback(ssl, verify_with_windows_root, ssl);
 }
 #else
 /* If OpenSSL's own directory is missing, the program was linked statically on another distribution. */

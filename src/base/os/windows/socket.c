@@ -66,12 +66,29 @@ bool os_socket_set_blocking(int fd) { return set_nonblocking(fd, 0); }
 
 void os_shutdown(int fd, int how) { (void)shutdown((SOCKET)fd, how); }
 
-/* SO_REUSEADDR would let two servers share a port here. A restart works without it. */
+static void set_option(int fd, int level, int name, DWORD value) {
+  (void)setsockopt((SOCKET)fd, level, name, (const char *)&value, sizeof value);
+}
+
+static bool is_wildcard(const struct sockaddr *address) {
+  if (address->sa_family == AF_INET6)
+    return IN6_IS_ADDR_UNSPECIFIED(&((const struct sockaddr_in6 *)address)->sin6_addr);
+  return ((const struct sockaddr_in *)address)->sin_addr.s_addr == INADDR_ANY;
+}
+
+/* SO_REUSEADDR would let two servers share a port here. A restart works without it.
+ *
+ * Unless a wildcard listener is exclusive, another server can bind 127.0.0.1 and take its local
+ * clients. Other listeners aren't exclusive, because open connections can then delay a restart. */
 int os_listen(const struct sockaddr *address, size_t size) {
   int fd = os_socket(address->sa_family);
-  if (fd >= 0 && checked(bind((SOCKET)fd, address, (int)size)) == 0 &&
+  if (fd < 0) return -1;
+  if (is_wildcard(address)) set_option(fd, SOL_SOCKET, SO_EXCLUSIVEADDRUSE, 1);
+  if (address->sa_family == AF_INET6) set_option(fd, IPPROTO_IPV6, IPV6_V6ONLY, 0);
+  if (checked(bind((SOCKET)fd, address, (int)size)) == 0 &&
       checked(listen((SOCKET)fd, BACKLOG)) == 0)
     return fd;
+  if (errno == EACCES) errno = EADDRINUSE; /* the port is held exclusively, or reserved */
   os_socket_close(fd);
   return -1;
 }
@@ -157,15 +174,11 @@ int os_poll(struct pollfd *fds, size_t count, int timeout_ms) {
   return ready;
 }
 
-static void set_tcp_option(int fd, int name, DWORD value) {
-  (void)setsockopt((SOCKET)fd, IPPROTO_TCP, name, (const char *)&value, sizeof value);
-}
-
-void os_tcp_no_delay(int fd) { set_tcp_option(fd, TCP_NODELAY, 1); }
+void os_tcp_no_delay(int fd) { set_option(fd, IPPROTO_TCP, TCP_NODELAY, 1); }
 
 void os_tcp_send_timeout(int fd, unsigned timeout_ms) {
   enum { MAX_RETRANSMISSION_SECONDS = 5 }; /* TCP_MAXRT, which mingw-w64 10 does not define */
-  set_tcp_option(fd, MAX_RETRANSMISSION_SECONDS, (timeout_ms + 999) / 1000);
+  set_option(fd, IPPROTO_TCP, MAX_RETRANSMISSION_SECONDS, (timeout_ms + 999) / 1000);
 }
 
 void os_listener_defer(int listener) { (void)listener; }
