@@ -5,19 +5,11 @@
 #include "base/module.h"
 #include "store/module.h"
 
-#ifdef __GLIBC__
-#include <nss.h>
-#endif
-
 extern const struct store_module ff_store_postgres, ff_store_valkey;
 
 __attribute__((constructor)) static void register_stores(void) {
 #ifdef FF_LINKS_postgres
   module_register("postgres", &ff_store_postgres);
-#ifdef __GLIBC__
-  /* libpq looks up the current user. Other sources would load shared libraries of another C library. */
-  (void)__nss_configure_lookup("passwd", "files");
-#endif
 #endif
 #ifdef FF_LINKS_valkey
   module_register("valkey", &ff_store_valkey);
