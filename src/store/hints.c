@@ -163,13 +163,15 @@ static void receive(struct hints *h) {
 static void rest(struct hints *h, int64_t until_us) {
   struct pollfd ready[] = {{h->wake, POLLIN, 0},
                            {h->connection ? h->link->socket(h->connection) : -1, POLLIN, 0}};
+  int64_t due_us = h->connection && h->link->due_us ? h->link->due_us(h->connection) : INT64_MAX;
+  if (due_us < until_us) until_us = due_us;
   int64_t left = until_us - clock_monotonic_us();
   int timeout = until_us == INT64_MAX ? -1 : left > 0 ? (int)(left / 1000) + 1 : 0;
-  if (poll(ready, 2, timeout) <= 0) return;
+  if (poll(ready, 2, timeout) < 0) return;
   uint64_t ignored;
   ssize_t n = ready[0].revents ? read(h->wake, &ignored, sizeof ignored) : 0;
   (void)n;
-  if (ready[1].revents) receive(h);
+  if (ready[1].revents || due_us <= clock_monotonic_us()) receive(h);
 }
 
 static bool pending(struct hints *h, bool *stop) {

@@ -21,6 +21,8 @@ struct hints_link {
   bool (*receive)(void *connection, void (*take)(void *user, const char *payload), void *user);
   int (*socket)(void *connection);
   void (*disconnect)(void *connection);
+  /* The monotonic time at which `receive` must be called even if nothing has arrived. May be NULL. */
+  int64_t (*due_us)(void *connection);
 };
 
 /* What follows the token 0 in a message of somebody who is no engine: records of the kind submission wait. */

@@ -192,22 +192,9 @@ static void poolers(void **state) {
   assert_fine(work(engine));
   ff_close(engine);
   server_stop(&pooler);
-  if (!server_start_pooler(&pooler, &server, "transaction")) fail_msg("%s", pooler.reason);
+  if (!server_start_pooler(&pooler, &server, "statement")) fail_msg("%s", pooler.reason);
   assert_refused(try_open(url_at(pooler.port[0], "schema=pooled&sslmode=disable")), FF_CODE_config,
-                 "pool_mode=session");
-  server_stop(&pooler);
-  /* also one that others use, which has several connections to the server by now */
-  if (!server_start_pooler(&pooler, &server, "transaction\nserver_round_robin=1"))
-    fail_msg("%s", pooler.reason);
-  PGconn *others[3];
-  for (size_t i = 0; i < ARRAY_LEN(others); i++) {
-    others[i] = PQconnectdb(url_at(pooler.port[0], "sslmode=disable"));
-    PQclear(PQexec(others[i], "BEGIN"));
-  }
-  for (size_t i = 0; i < ARRAY_LEN(others); i++) PQclear(PQexec(others[i], "ROLLBACK"));
-  for (size_t i = 0; i < ARRAY_LEN(others); i++) PQfinish(others[i]);
-  assert_refused(try_open(url_at(pooler.port[0], "schema=pooled&sslmode=disable")), FF_CODE_config,
-                 "pool_mode=session");
+                 "pool_mode=transaction");
   server_stop(&pooler);
 }
 

@@ -9,35 +9,72 @@
 #include <poll.h>
 
 #define SERVER_MIN 140000
+#define FIRST_RESPONSE_MS 10000 /* a pooler accepts a login even if it has no server */
 
-/* What operators set for the server, the database or the role holds: of two time-outs the shorter one, and a
- * default_transaction_read_only=on. A machine that is gone without a word is noticed as soon there as here
- * (url.c). */
+static const struct {
+  const char *name, *value;
+} settings[] = {
+    {"search_path", "pg_catalog"}, {"plan_cache_mode", "force_generic_plan"},
+    {"jit", "off"},                {"enable_seqscan", "off"},
+    {"enable_hashjoin", "off"},    {"enable_mergejoin", "off"},
+    {"enable_bitmapscan", "off"},  {"enable_sort", "off"},
+    {"enable_memoize", "off"},     {"max_parallel_workers_per_gather", "0"},
+};
+
+/* A shorter timeout of the server, the database or the role still applies. */
+static void limit_timeout(const char *name, int64_t ms, const char *is_local, struct buffer *out) {
+  buffer_printf(out,
+                ",CASE WHEN current_setting('%s')::interval NOT BETWEEN '1ms' AND '%lldms' "
+                "THEN set_config('%s','%lld',%s) END",
+                name, (long long)ms, name, (long long)ms, is_local);
+}
+
+void postgres_settings_sql(const struct postgres_store *s, const PGconn *conn, struct buffer *out) {
+  const struct postgres_link *link = postgres_link(conn);
+  const char *is_local = link->pooled ? "true" : "false";
+  for (size_t i = 0; i < ARRAY_LEN(settings); i++)
+    buffer_printf(out, "%sset_config('%s','%s',%s)", i ? "," : "SELECT ", settings[i].name,
+                  settings[i].value, is_local);
+  limit_timeout("statement_timeout", s->target.statement_timeout_ms, is_local, out);
+  limit_timeout("idle_in_transaction_session_timeout", s->target.idle_timeout_ms, is_local, out);
+  if (link->pooled) buffer_printf(out, ",set_config('application_name','%s',true)", link->tag);
+  if (s->target.read_only)
+    buffer_printf(out, ",set_config('%stransaction_read_only','on',%s)",
+                  link->pooled ? "" : "default_", is_local);
+}
+
+/* The TCP settings let the server notice a lost machine as soon as we do (url.c). */
 static enum ff_rc configure(struct postgres_store *s, PGconn *conn, struct ff_error *e) {
   struct buffer sql;
   buffer_init(&sql);
-  buffer_printf(&sql,
-                "SET search_path=pg_catalog;"
-                "SET plan_cache_mode=force_generic_plan;SET jit=off;SET enable_seqscan=off;"
-                "SET enable_hashjoin=off;SET enable_mergejoin=off;SET enable_bitmapscan=off;"
-                "SET enable_sort=off;SET enable_memoize=off;SET max_parallel_workers_per_gather=0;"
-                "SET default_transaction_isolation='read committed';%s"
-                "SELECT set_config(name,ours::text,false) FROM (VALUES('statement_timeout',%lld),"
-                "('idle_in_transaction_session_timeout',%lld),('tcp_user_timeout',30000),"
-                "('tcp_keepalives_idle',30),('tcp_keepalives_interval',10)) t(name,ours) "
-                "JOIN pg_settings USING(name) WHERE setting::int8 NOT BETWEEN 1 AND ours",
-                s->target.read_only ? "SET default_transaction_read_only=on;" : "",
-                (long long)s->target.statement_timeout_ms, (long long)s->target.idle_timeout_ms);
-  enum ff_rc rc = postgres_run(s, conn, sql.ptr, "configure the connection", NULL, e);
+  postgres_settings_sql(s, conn, &sql);
+  buffer_append_c(&sql,
+                  ";SET default_transaction_isolation='read committed';"
+                  "SELECT set_config(name,ours::text,false) FROM (VALUES('tcp_user_timeout',30000),"
+                  "('tcp_keepalives_idle',30),('tcp_keepalives_interval',10)) t(name,ours) "
+                  "JOIN pg_settings USING(name) WHERE setting::int8 NOT BETWEEN 1 AND ours");
+  enum ff_rc rc = postgres_query(s, conn, sql.ptr, NULL, "configure the connection", NULL, e);
   buffer_fini(&sql);
   return rc;
 }
 
-enum ff_rc postgres_connect_with(struct postgres_store *s, const char *const *keywords,
-                                 const char *const *values, PGconn **out, struct ff_error *e) {
+/* Pooled mode is correct on any connection, so a store never leaves it. Once the store is open, a session pool that is
+ * sized for our connections may have none to spare for a thorough check. */
+static enum ff_rc select_mode(struct postgres_store *s, PGconn *conn, const char *const *overrides,
+                              struct ff_error *e) {
+  struct postgres_link *link = postgres_link(conn);
+  link->pooled = atomic_load(&s->pooled);
+  if (!link->pooled) TRY(postgres_detect_pooler(s, conn, overrides, !s->base.traits.version[0], e));
+  if (!link->pooled) return configure(s, conn, e);
+  atomic_store(&s->pooled, true);
+  return FF_OK;
+}
+
+enum ff_rc postgres_connect_with(struct postgres_store *s, const char *const *overrides,
+                                 PGconn **out, struct ff_error *e) {
   PGconn *conn;
   *out = NULL;
-  TRY(postgres_log_in(s, keywords, values, &conn, e));
+  TRY(postgres_log_in(s, overrides, &conn, e));
   enum ff_rc rc = FF_OK;
   if (PQserverVersion(conn) < SERVER_MIN) {
     rc = error_set(e, FF_CODE_config,
@@ -45,19 +82,27 @@ enum ff_rc postgres_connect_with(struct postgres_store *s, const char *const *ke
                    s->target.shown, PQparameterStatus(conn, "server_version"));
     error_context(e, "waits_for", "upgrade");
   }
-  if (!rc) rc = postgres_reject_pooler(s, conn, keywords, values, e);
-  if (!rc) rc = configure(s, conn, e);
-  if (!rc && PQsetnonblocking(conn, 1) != 0) rc = postgres_error(s, conn, NULL, "connect", e);
+  if (!rc) rc = postgres_identify(s, conn, FIRST_RESPONSE_MS, e);
+  if (!rc) rc = select_mode(s, conn, overrides, e);
   if (rc) PQfinish(conn);
   else *out = conn;
   return rc;
 }
 
-/* ---- what the server promises ---- */
-
-/* ---- who is here: engines share an advisory lock, who wants none here takes it alone ---- */
-
-/* ---- sessions ---- */
+enum ff_rc postgres_run(struct postgres_store *s, PGconn *conn, const char *sql, const char *doing,
+                        PGresult **out, struct ff_error *e) {
+  struct buffer all;
+  buffer_init(&all);
+  if (postgres_link(conn)->pooled && strncmp(sql, "BEGIN;", strlen("BEGIN;")) == 0) {
+    buffer_append_c(&all, "BEGIN ISOLATION LEVEL READ COMMITTED;");
+    postgres_settings_sql(s, conn, &all);
+    sql += strlen("BEGIN");
+  }
+  buffer_append_c(&all, sql);
+  PGresult *r = PQexec(conn, all.ptr);
+  buffer_fini(&all);
+  return postgres_check_result(s, conn, r, doing, out, e);
+}
 
 bool postgres_alive(PGconn *conn) {
   if (!conn || PQstatus(conn) != CONNECTION_OK) return false;

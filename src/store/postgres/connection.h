@@ -6,6 +6,15 @@
 
 #include "store/postgres/state.h"
 
+#define POSTGRES_BRIEF_MS 5000 /* the deadline for a statement that does no real work */
+#define POSTGRES_STARTED_US "(extract(epoch FROM pg_postmaster_start_time())*1000000)::int8"
+#define POSTGRES_NOW_MS "(extract(epoch FROM now())*1000)::int8"
+
+/* ---- link.c ---- */
+void postgres_link_attach(PGconn *conn);
+/* NULL unless the connection has logged in. */
+struct postgres_link *postgres_link(const PGconn *conn);
+
 /* ---- error.c ---- */
 bool postgres_state_is(const PGresult *r, const char *sqlstate);
 /* The typed error of a failed result, or of the connection when r is NULL. */
@@ -17,15 +26,35 @@ bool postgres_server_said(const char *message);
 /* A race was lost, not a fault: a version that moved, a key that exists, a deadlock. */
 bool postgres_is_conflict(const PGresult *r);
 
+/* ---- query.c ---- */
+/* Waits for the socket and reads what has arrived. Returns 1, or 0 on a timeout, or -1 if the connection is lost. */
+int postgres_poll(PGconn *conn, bool writing, int64_t timeout_ms);
+/* Like PQexecParams, but closes the connection on a timeout. `params` is NULL or ends with NULL. */
+PGresult *postgres_exec(PGconn *conn, const char *sql, const char *const *params,
+                        int64_t timeout_ms);
+/* Moves a successful result to *out, or frees it and returns its error. `out` may be NULL. */
+enum ff_rc postgres_check_result(struct postgres_store *s, PGconn *conn, PGresult *r,
+                                 const char *doing, PGresult **out, struct ff_error *e) MUST_USE;
+/* Combines the two, with the URL's statement timeout. */
+enum ff_rc postgres_query(struct postgres_store *s, PGconn *conn, const char *sql,
+                          const char *const *params, const char *doing, PGresult **out,
+                          struct ff_error *e) MUST_USE;
+
 /* ---- login.c, connect.c ---- */
-/* A connection on which nothing has been sent yet; *out is NULL on errors. */
-enum ff_rc postgres_log_in(struct postgres_store *s, const char *const *keywords,
-                           const char *const *values, PGconn **out, struct ff_error *e) MUST_USE;
+/* A connection on which nothing has been sent yet; *out is NULL on errors. `overrides` replaces parameters of the URL.
+ * It is NULL, or pairs of a keyword and a value that end with NULL. */
+enum ff_rc postgres_log_in(struct postgres_store *s, const char *const *overrides, PGconn **out,
+                           struct ff_error *e) MUST_USE;
+/* Records in the connection's link which server and backend it has reached. */
+enum ff_rc postgres_identify(struct postgres_store *s, PGconn *conn, int64_t timeout_ms,
+                             struct ff_error *e) MUST_USE;
 /* A connection with every setting made, whichever primary answers; *out is NULL on errors. */
-enum ff_rc postgres_connect_with(struct postgres_store *s, const char *const *keywords,
-                                 const char *const *values, PGconn **out,
-                                 struct ff_error *e) MUST_USE;
-/* One statement, its text answered or an error; simple protocol, outside pipelines. */
+enum ff_rc postgres_connect_with(struct postgres_store *s, const char *const *overrides,
+                                 PGconn **out, struct ff_error *e) MUST_USE;
+/* Appends a SELECT that applies our settings to the session or, if it is pooled, to the transaction. */
+void postgres_settings_sql(const struct postgres_store *s, const PGconn *conn, struct buffer *out);
+/* Runs statements without a deadline, for schema changes. They must leave no session state on a pooled connection,
+ * where our settings apply only to a transaction that `sql` opens with "BEGIN;". */
 enum ff_rc postgres_run(struct postgres_store *s, PGconn *conn, const char *sql, const char *doing,
                         PGresult **out, struct ff_error *e) MUST_USE;
 /* Is the connection still there, as far as can be told without sending? */
@@ -34,12 +63,11 @@ bool postgres_alive(PGconn *conn);
 /* ---- primary.c ---- */
 /* A connection to the newest primary; none to one that a fail-over has left behind. */
 enum ff_rc postgres_connect(struct postgres_store *s, PGconn **out, struct ff_error *e) MUST_USE;
-/* Of the server behind a connection; 0 = it is a standby, or does not say. */
-uint32_t postgres_timeline(PGconn *conn);
-/* Remembers the highest timeline, and refuses older ones. */
-enum ff_rc postgres_settle(struct postgres_store *s, uint32_t timeline,
-                           struct ff_error *e) MUST_USE;
-/* Has a newer primary been found since the session connected? */
+/* Makes the store replace `conn` and all connections of the same age before their next use. */
+void postgres_retire_connections(struct postgres_store *s, const PGconn *conn);
+/* Whether that has happened, or a newer primary was found, since the connection was opened. */
+bool postgres_is_retired(const struct postgres_store *s, const PGconn *conn);
+/* The same for the connection of a session. */
 bool postgres_is_left(const struct postgres_session *c);
 /* After a commit; and once a session is connected again: are the last commits of all still there? */
 void postgres_wrote(struct postgres_session *c, const struct store_group *g);
@@ -54,6 +82,17 @@ enum ff_rc postgres_room(struct store *store, struct store_use *out, struct ff_e
 /* ---- presence.c: who is at work here ---- */
 /* Tells others that an engine writes here, as long as the connection lasts. */
 enum ff_rc postgres_enter(struct postgres_store *s, PGconn *conn, struct ff_error *e) MUST_USE;
+/* Appends a condition that does so, for one transaction if `pooled`. It is false while the store is being copied. */
+void postgres_enter_sql(const struct postgres_store *s, bool pooled, struct buffer *out);
+/* Counts the engine's writer sessions. The last one to close deletes the engine's row; `conn` may be NULL. */
+void postgres_presence_open(struct postgres_store *s);
+void postgres_presence_close(struct postgres_store *s, PGconn *conn);
+/* Keeps the row of a pooled engine from expiring. Call it at least every POSTGRES_BRIEF_MS. */
+void postgres_presence_renew(struct postgres_store *s, PGconn *conn);
+/* Lets engines in again after postgres_others. */
+void postgres_guard_close(struct postgres_store *s);
+/* Appends the FROM and WHERE clauses that find the marks of a move. */
+void postgres_marks_sql(const struct postgres_store *s, struct buffer *out);
 /* Fails if the store has moved or is part of an unfinished copy (mark.h). */
 enum ff_rc postgres_check_marks(struct postgres_store *s, PGconn *conn,
                                 struct ff_error *e) MUST_USE;
@@ -66,9 +105,10 @@ enum ff_rc postgres_programs(struct store *, void (*each)(void *user, const stru
 bool postgres_submit_upgrade(struct postgres_store *s, PGconn *conn);
 
 /* ---- pooler.c ---- */
-/* Rejects a connection whose server process is shared with other clients. Changes nothing in that process. */
-enum ff_rc postgres_reject_pooler(struct postgres_store *s, PGconn *conn,
-                                  const char *const *keywords, const char *const *values,
+/* Sets `pooled` in the link of an identified connection. Changes nothing in its backend. A `thorough` check opens a
+ * second connection, without which an idle pool can be missed. */
+enum ff_rc postgres_detect_pooler(struct postgres_store *s, PGconn *conn,
+                                  const char *const *overrides, bool thorough,
                                   struct ff_error *e) MUST_USE;
 
 /* ---- schema.c ---- */

@@ -133,6 +133,8 @@ static struct cause cause_in(const char *text) {
 static enum ff_rc connection_error(const struct postgres_store *s, const PGconn *conn,
                                    const char *doing, struct ff_error *e) {
   const char *text = conn ? PQerrorMessage(conn) : "";
+  const struct postgres_link *link = postgres_link(conn);
+  if (link && link->timed_out) text = "the server did not respond";
   char state[6] = "";
   struct cause cause = {FF_CODE_config, "add a password to the URL, or set PGPASSWORD"};
   if (state_in(text, state)) cause = cause_of(state);

@@ -1,5 +1,5 @@
 /*
- * Logging in, and single statements on such a connection.
+ * Logging in, and identifying the server.
  */
 #include "store/postgres/connection.h"
 
@@ -7,22 +7,11 @@
 
 #include <locale.h>
 #include <pthread.h>
+#include <stdlib.h>
 
 #define FORK_WAITS_MS 500 /* a login that takes longer waits for the network, and holds no lock */
 
 static void silence(void *user, const PGresult *r) { (void)user, (void)r; }
-
-enum ff_rc postgres_run(struct postgres_store *s, PGconn *conn, const char *sql, const char *doing,
-                        PGresult **out, struct ff_error *e) {
-  PGresult *r = PQexec(conn, sql);
-  ExecStatusType status = PQresultStatus(r);
-  enum ff_rc rc = FF_OK;
-  if (status != PGRES_COMMAND_OK && status != PGRES_TUPLES_OK)
-    rc = postgres_error(s, conn, PQresultErrorField(r, PG_DIAG_SQLSTATE) ? r : NULL, doing, e);
-  if (!rc && out) *out = r;
-  else PQclear(r);
-  return rc;
-}
 
 /* A login takes locks of Kerberos and OpenSSL, which a child would find held for ever: a fork waits for its end. */
 static pthread_rwlock_t logins = PTHREAD_RWLOCK_INITIALIZER;
@@ -70,18 +59,64 @@ static PGconn *log_in(const char *const *keywords, const char *const *values) {
   return conn;
 }
 
-enum ff_rc postgres_log_in(struct postgres_store *s, const char *const *keywords,
-                           const char *const *values, PGconn **out, struct ff_error *e) {
-  *out = NULL;
+/* Of two entries for one keyword, libpq uses the later. */
+static PGconn *log_in_with(const struct postgres_target *t, const char *const *overrides) {
+  size_t count = 0, extra = 0;
+  while (t->keywords[count]) count++;
+  while (overrides && overrides[2 * extra]) extra++;
+  const char **keywords = heap_zalloc((count + extra + 1) * sizeof *keywords);
+  const char **values = heap_zalloc((count + extra + 1) * sizeof *values);
+  for (size_t i = 0; i < count; i++) keywords[i] = t->keywords[i], values[i] = t->values[i];
+  for (size_t i = 0; i < extra; i++)
+    keywords[count + i] = overrides[2 * i], values[count + i] = overrides[2 * i + 1];
   PGconn *conn = log_in(keywords, values);
+  free(keywords);
+  free(values);
+  return conn;
+}
+
+enum ff_rc postgres_log_in(struct postgres_store *s, const char *const *overrides, PGconn **out,
+                           struct ff_error *e) {
+  *out = NULL;
+  PGconn *conn = log_in_with(&s->target, overrides);
   if (!conn)
     return error_set(e, FF_CODE_no_memory, "%s: cannot connect: out of memory", s->target.shown);
-  if (PQstatus(conn) == CONNECTION_OK) {
+  if (PQstatus(conn) == CONNECTION_OK && PQsetnonblocking(conn, 1) == 0) {
     PQsetNoticeReceiver(conn, silence, NULL);
+    postgres_link_attach(conn);
+    postgres_link(conn)->epoch = atomic_load(&s->epoch);
     *out = conn;
     return FF_OK;
   }
   enum ff_rc rc = postgres_error(s, conn, NULL, "connect", e);
   PQfinish(conn);
   return rc;
+}
+
+#define BACKEND "SELECT pg_backend_pid()," POSTGRES_STARTED_US ",pg_is_in_recovery()"
+#define TIMELINE \
+  "CASE WHEN NOT pg_is_in_recovery() THEN left(pg_walfile_name(pg_current_wal_lsn()),8) END"
+#define SYSTEM "(SELECT system_identifier FROM pg_control_system())"
+
+/* One statement, so that a pooler cannot mix two servers. Some services block one of the functions. */
+enum ff_rc postgres_identify(struct postgres_store *s, PGconn *conn, int64_t timeout_ms,
+                             struct ff_error *e) {
+  static const char *const queries[] = {BACKEND "," TIMELINE "," SYSTEM, BACKEND "," TIMELINE ",0",
+                                        BACKEND ",0," SYSTEM, BACKEND ",0,0"};
+  struct postgres_link *link = postgres_link(conn);
+  PGresult *r = NULL;
+  for (size_t i = 0; i < ARRAY_LEN(queries); i++) {
+    PQclear(r);
+    r = postgres_exec(conn, queries[i], NULL, timeout_ms);
+    bool was_cancelled = postgres_state_is(r, "57");
+    if (PQntuples(r) || was_cancelled || PQstatus(conn) != CONNECTION_OK) break;
+  }
+  TRY(postgres_check_result(s, conn, r, "connect", &r, e));
+  link->pid = strtoll(PQgetvalue(r, 0, 0), NULL, 10);
+  link->started_us = strtoll(PQgetvalue(r, 0, 1), NULL, 10);
+  link->standby = *PQgetvalue(r, 0, 2) == 't';
+  link->timeline = (uint32_t)strtoul(PQgetvalue(r, 0, 3), NULL, 16);
+  link->system = strtoll(PQgetvalue(r, 0, 4), NULL, 10);
+  PQclear(r);
+  return FF_OK;
 }

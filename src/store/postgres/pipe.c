@@ -2,32 +2,31 @@
  * Pipelines: many statements sent together, one wait for all their results.
  *
  * The connection is non-blocking: results are taken in while statements still go out, so that
- * neither side waits for the other with full buffers. The server keeps its answers until it has many, so one that
- * says nothing for longer than a statement may take is asked whether it is still at work, and given up if not.
- * Knows nothing of what the statements mean.
+ * neither side waits for the other with full buffers.
+ *
+ * Behind a pooler in transaction mode, statements are unnamed, and the pipe starts each transaction with a prologue
+ * that replaces the state of a session. Callers send the same statements in both modes, in the same round trips. They
+ * must begin and end transactions with POSTGRES_BEGIN, POSTGRES_BEGIN_READ, POSTGRES_COMMIT and POSTGRES_ROLLBACK.
  */
 #include "store/postgres/session.h"
-
-#include <errno.h>
-#include <poll.h>
-
-#define GRACE_MAX_MS 5000 /* beyond a statement's time-out */
 
 void postgres_pipe_clear(struct postgres_session *c) {
   struct postgres_pipe *p = &c->pipe;
   for (uint32_t i = 0; i < p->count; i++) PQclear(p->entries[i].result);
   p->count = p->failed = 0;
+  p->bytes = 0;
   p->sent = p->lost = p->too_large = false;
 }
 
 void postgres_pipe_begin(struct postgres_session *c) {
   postgres_pipe_clear(c);
+  c->pipe.in_transaction = PQtransactionStatus(c->conn) != PQTRANS_IDLE;
   if (!c->conn || !PQenterPipelineMode(c->conn)) c->pipe.lost = true;
 }
 
 static struct postgres_entry *entry_new(struct postgres_pipe *p, unsigned statement, bool prepare) {
   INVARIANT(p->count < POSTGRES_PIPE_MAX);
-  p->entries[p->count] = (struct postgres_entry){(uint16_t)statement, prepare, NULL};
+  p->entries[p->count] = (struct postgres_entry){(uint16_t)statement, prepare};
   return &p->entries[p->count++];
 }
 
@@ -41,6 +40,64 @@ static void prepare(struct postgres_session *c, unsigned statement, const char *
   buffer_fini(&sql);
 }
 
+/* ---- behind a pooler ---- */
+
+static void send_prologue_statement(struct postgres_session *c, const char *sql) {
+  entry_new(&c->pipe, 0, false)->prologue = true;
+  if (!c->pipe.lost && !PQsendQueryParams(c->conn, sql, 0, NULL, NULL, NULL, NULL, 1))
+    c->pipe.lost = true;
+}
+
+/* Applies our settings, and divides by zero unless what the session checked when it connected is still true: it has the
+ * same server, and the store is not being copied and has not moved. The marks are read after the lock is taken. */
+static void send_prologue(struct postgres_session *c) {
+  const struct postgres_store *s = c->store;
+  struct buffer sql;
+  buffer_init(&sql);
+  postgres_settings_sql(s, c->conn, &sql);
+  if (!s->target.read_only)
+    buffer_printf(&sql, ",1/(" POSTGRES_STARTED_US "=%lld)::int4",
+                  (long long)postgres_link(c->conn)->started_us);
+  if (c->writer && !s->visitor) {
+    buffer_append_c(&sql, ",1/(");
+    postgres_enter_sql(s, true, &sql);
+    buffer_append_c(&sql, ")::int4");
+    send_prologue_statement(c, sql.ptr);
+    buffer_clear(&sql);
+    buffer_append_c(&sql, "SELECT 1/(count(*)=0)::int4");
+    postgres_marks_sql(s, &sql);
+  }
+  send_prologue_statement(c, sql.ptr);
+  buffer_fini(&sql);
+}
+
+static uint32_t send_pooled(struct postgres_session *c, unsigned statement, int count,
+                            const char *const *values, const int *lengths, const int *binary) {
+  struct postgres_pipe *p = &c->pipe;
+  bool begins = statement == POSTGRES_ST_FIXED(POSTGRES_BEGIN) ||
+                statement == POSTGRES_ST_FIXED(POSTGRES_BEGIN_READ);
+  bool ends = statement == POSTGRES_ST_FIXED(POSTGRES_COMMIT) ||
+              statement == POSTGRES_ST_FIXED(POSTGRES_ROLLBACK);
+  if (!p->in_transaction && !begins && !ends) {
+    /* This lasts for the implicit transaction. SET TRANSACTION would log a warning. */
+    send_prologue_statement(c, "SET transaction_isolation='read committed'");
+    send_prologue(c);
+  }
+  struct buffer sql;
+  buffer_init(&sql);
+  postgres_sql(c->store->target.schema, statement, &sql);
+  uint32_t number = p->count;
+  (void)entry_new(p, statement, false);
+  if (!p->lost && !PQsendQueryParams(c->conn, sql.ptr, count, NULL, values, lengths, binary, 1))
+    p->lost = true;
+  buffer_fini(&sql);
+  if (!p->in_transaction && begins) send_prologue(c);
+  p->in_transaction = !ends;
+  return number;
+}
+
+/* ---- queueing ---- */
+
 #define PARAMS_MAX (POSTGRES_ALIKE_MAX + 4) /* rows, how many, two versions */
 uint32_t postgres_pipe_add(struct postgres_session *c, unsigned statement,
                            const struct postgres_param *params, int param_count) {
@@ -48,14 +105,17 @@ uint32_t postgres_pipe_add(struct postgres_session *c, unsigned statement,
   int lengths[PARAMS_MAX], binary[PARAMS_MAX];
   char name[16];
   INVARIANT(param_count <= PARAMS_MAX);
-  snprintf(name, sizeof name, "ff%u", statement);
-  if (!c->pipe.lost && !c->prepared[statement]) prepare(c, statement, name);
   for (int i = 0; i < param_count; i++) {
     if (params[i].len > POSTGRES_VALUE_MAX) c->pipe.lost = c->pipe.too_large = true;
     values[i] = params[i].data;
     lengths[i] = (int)params[i].len;
     binary[i] = 1;
+    c->pipe.bytes += params[i].len;
   }
+  if (!c->pipe.lost && postgres_link(c->conn)->pooled)
+    return send_pooled(c, statement, param_count, values, lengths, binary);
+  snprintf(name, sizeof name, "ff%u", statement);
+  if (!c->pipe.lost && !c->prepared[statement]) prepare(c, statement, name);
   uint32_t number = c->pipe.count;
   (void)entry_new(&c->pipe, statement, false);
   if (!c->pipe.lost &&
@@ -99,43 +159,6 @@ static bool take_result(struct postgres_session *c, PGresult *r, uint32_t *at) {
   return false;
 }
 
-/* Is the server busy with what the session has sent? Asked over another connection. */
-static bool is_at_work(const struct postgres_session *c) {
-  char sql[160];
-  PGconn *conn;
-  PGresult *r;
-  struct ff_error ignored;
-  if (postgres_connect(c->store, &conn, &ignored) != FF_OK) return false;
-  snprintf(sql, sizeof sql,
-           "SELECT 1 FROM pg_stat_activity WHERE pid=%d AND state='active' AND "
-           "coalesce(wait_event,'') NOT IN ('ClientRead','SyncRep')",
-           PQbackendPID(c->conn));
-  bool is = false;
-  if (postgres_run(c->store, conn, sql, "query the server's status", &r, &ignored) == FF_OK) {
-    is = PQntuples(r) == 1;
-    PQclear(r);
-  }
-  PQfinish(conn);
-  return is;
-}
-
-/* Waits until the socket can be used. `looks`: how often the server may still be found at work meanwhile. */
-static bool await(struct postgres_session *c, bool writing, uint32_t *looks) {
-  struct pollfd ready = {PQsocket(c->conn), (short)(POLLIN | (writing ? POLLOUT : 0)), 0};
-  int64_t may_take = c->store->target.statement_timeout_ms;
-  int64_t patience = may_take + (may_take < GRACE_MAX_MS ? may_take : GRACE_MAX_MS);
-  for (int64_t until = clock_monotonic_us() / 1000 + patience;;) {
-    int64_t left = until - clock_monotonic_us() / 1000;
-    int n = left > 0 ? poll(&ready, 1, (int)left) : 0;
-    if (n > 0) break;
-    if (n < 0 && errno == EINTR) continue;
-    if (n < 0 || !*looks || !is_at_work(c)) return false;
-    --*looks;
-    until = clock_monotonic_us() / 1000 + patience;
-  }
-  return !(ready.revents & (POLLIN | POLLERR | POLLHUP)) || PQconsumeInput(c->conn);
-}
-
 static bool gather(struct postgres_session *c) {
   uint32_t at = 0, looks = c->pipe.count; /* each statement may take its time */
   for (int writing = 1;;) {
@@ -146,7 +169,7 @@ static bool gather(struct postgres_session *c) {
       if (!r && PQstatus(c->conn) != CONNECTION_OK) return false;
       if (take_result(c, r, &at)) return true;
     }
-    if (!await(c, writing != 0, &looks)) {
+    if (!postgres_await(c, writing != 0, &looks)) {
       /* Results that had come before the end. */
       while (PQstatus(c->conn) == CONNECTION_OK && !PQisBusy(c->conn)) {
         PGresult *r = PQgetResult(c->conn);
@@ -173,6 +196,18 @@ static bool is_outdated(const PGresult *r) {
           strncmp(PQresultErrorField(r, PG_DIAG_MESSAGE_PRIMARY), "cache lookup failed", 19) == 0);
 }
 
+/* Such a failure is reported as a lost connection, so that the caller reconnects and retries. Connecting then returns
+ * the precise error, if there still is one. */
+static bool needs_new_connection(struct postgres_session *c, const struct postgres_entry *failed) {
+  if (failed->prologue && postgres_is_conflict(failed->result)) {
+    postgres_retire_connections(c->store, c->conn);
+    return true;
+  }
+  /* A backend that started while the database was read-only stays read-only. */
+  if (postgres_state_is(failed->result, "25006")) return c->writer && !c->reconnected;
+  return is_outdated(failed->result);
+}
+
 bool postgres_pipe_run(struct postgres_session *c) {
   struct postgres_pipe *p = &c->pipe;
   p->failed = p->count;
@@ -180,7 +215,8 @@ bool postgres_pipe_run(struct postgres_session *c) {
   p->sent = true;
   p->lost = !PQpipelineSync(c->conn) || !gather(c) || !PQexitPipelineMode(c->conn);
   settle_prepared(c);
-  if (p->failed < p->count && is_outdated(p->entries[p->failed].result)) p->lost = true;
+  if (p->failed < p->count && needs_new_connection(c, &p->entries[p->failed])) p->lost = true;
+  if (PQtransactionStatus(c->conn) == PQTRANS_IDLE) c->reconnected = false;
   return !p->lost && p->failed == p->count;
 }
 

@@ -12,6 +12,7 @@
 static void session_close(struct store_session *session) {
   struct postgres_session *c = postgres_session_of(session);
   if (!c) return;
+  if (c->writer) postgres_presence_close(c->store, c->conn);
   postgres_session_drop(c); /* the server ends what was open */
   postgres_writes_no_more(c);
   for (size_t i = 0; i < ARRAY_LEN(c->out); i++) buffer_fini(&c->out[i]);
@@ -39,7 +40,9 @@ static enum ff_rc session_open(struct store *store, enum store_session_kind kind
   buffer_init(&c->seen);
   buffer_init(&c->held);
   for (size_t i = 0; i < ARRAY_LEN(c->out); i++) buffer_init(&c->out[i]);
+  if (c->writer) postgres_presence_open(s);
   enum ff_rc rc = postgres_session_ready(c, e);
+  c->reconnected = false;
   if (rc) session_close((struct store_session *)c);
   else *out = (struct store_session *)c;
   return rc;
@@ -69,7 +72,9 @@ static void close_store(struct store *store) {
   hints_free(s->hints);
   recall_free(s->recall);
   PQfinish(s->spare);
-  PQfinish(s->guard);
+  postgres_guard_close(s);
+  pthread_mutex_destroy(&s->presence.lock);
+  pthread_mutex_destroy(&s->clusters_lock);
   pthread_mutex_destroy(&s->spare_lock);
   pthread_mutex_destroy(&s->wrote_lock);
   pthread_mutex_destroy(&s->turn_lock);
@@ -120,6 +125,9 @@ static enum ff_rc open_store(struct ff_str url, const struct store_options *opti
   s->warn = options->warn;
   s->warn_user = options->warn_user;
   s->fingerprint = postgres_schema_fingerprint(s->target.schema);
+  atomic_store(&s->pooled, target.pooled);
+  pthread_mutex_init(&s->presence.lock, NULL);
+  pthread_mutex_init(&s->clusters_lock, NULL);
   pthread_mutex_init(&s->spare_lock, NULL);
   pthread_mutex_init(&s->wrote_lock, NULL);
   pthread_mutex_init(&s->turn_lock, NULL);

@@ -4,10 +4,10 @@
  * Each promotion of a standby begins a timeline, with a higher number. The primary from before it, once it is back,
  * takes writes that nobody else will see. So the highest timeline seen is remembered, an older one is left for the
  * next host of the URL or refused, and who connects looks at every host. What a fail-over has lost is told.
+ *
+ * Timelines are compared only within one cluster. A restored dump or a major upgrade starts again at timeline 1.
  */
 #include "store/postgres/connection.h"
-
-#include <stdlib.h>
 
 #define LOOK_S "2"        /* for one host beside the one that answered */
 #define LOOKED_US 1000000 /* so long nobody looks again, unless a connection was lost */
@@ -34,46 +34,31 @@ static void piece(const char *list, unsigned which, char out[256]) {
   snprintf(out, 256, "%.*s", (int)strcspn(list, ","), list);
 }
 
-uint32_t postgres_timeline(PGconn *conn) {
-  char digits[9] = "";
-  PGresult *r = PQexec(conn,
-                       "SELECT CASE WHEN NOT pg_is_in_recovery() THEN "
-                       "pg_walfile_name(pg_current_wal_lsn()) END");
-  if (PQresultStatus(r) == PGRES_TUPLES_OK)
-    snprintf(digits, sizeof digits, "%s", PQgetvalue(r, 0, 0));
-  PQclear(r);
-  return (uint32_t)strtoul(digits, NULL, 16);
-}
-
-/* The same settings for one of the hosts; where one is given twice libpq takes the last. */
+/* The same settings for one of the hosts. */
 static PGconn *connect_one(struct postgres_store *s, const PQconninfoOption *all, unsigned which) {
-  static const char *const names[] = {"host", "hostaddr", "port"};
-  const struct postgres_target *t = &s->target;
-  char places[ARRAY_LEN(names)][256];
+  char host[256], address[256], port[256];
   struct ff_error ignored;
   PGconn *conn;
-  size_t count = 0;
-  while (t->keywords[count]) count++;
-  size_t room = count + ARRAY_LEN(names) + 2;
-  const char **keywords = heap_alloc(room * sizeof *keywords);
-  const char **values = heap_alloc(room * sizeof *values);
-  for (size_t i = 0; i < count; i++) keywords[i] = t->keywords[i], values[i] = t->values[i];
-  for (size_t i = 0; i < ARRAY_LEN(names); i++) {
-    piece(value_of(all, names[i]), which, places[i]);
-    keywords[count] = names[i];
-    values[count++] = places[i];
-  }
-  keywords[count] = "connect_timeout";
-  values[count++] = LOOK_S;
-  keywords[count] = values[count] = NULL;
-  (void)!postgres_connect_with(s, keywords, values, &conn, &ignored);
-  free(keywords);
-  free(values);
+  piece(value_of(all, "host"), which, host);
+  piece(value_of(all, "hostaddr"), which, address);
+  piece(value_of(all, "port"), which, port);
+  const char *const overrides[] = {
+      "host", host, "hostaddr", address, "port", port, "connect_timeout", LOOK_S, NULL};
+  (void)!postgres_connect_with(s, overrides, &conn, &ignored);
   return conn;
 }
 
-/* Takes the connection's place if another host is on a newer timeline, which is answered. */
-static uint32_t look_elsewhere(struct postgres_store *s, PGconn **conn, uint32_t timeline) {
+static bool is_same_cluster(int64_t a, int64_t b) { return a == b || !a || !b; }
+
+/* The cluster that the store is using comes first, and then the newer timeline. */
+static bool is_preferred(const struct postgres_link *a, const struct postgres_link *b,
+                         int64_t current_system) {
+  if (is_same_cluster(a->system, b->system)) return a->timeline > b->timeline;
+  return a->timeline && a->system == current_system;
+}
+
+/* Replaces the connection if another host of the URL is preferred. */
+static void look_elsewhere(struct postgres_store *s, PGconn **conn, int64_t current_system) {
   PQconninfoOption *all = PQconninfo(*conn);
   unsigned hosts = pieces(value_of(all, "host")), addresses = pieces(value_of(all, "hostaddr"));
   unsigned count = hosts > addresses ? hosts : addresses;
@@ -83,14 +68,13 @@ static uint32_t look_elsewhere(struct postgres_store *s, PGconn **conn, uint32_t
     piece(value_of(all, "port"), i, port);
     if (strcmp(host, PQhost(*conn)) == 0 && strcmp(port, PQport(*conn)) == 0) continue;
     PGconn *other = connect_one(s, all, i);
-    uint32_t its = other ? postgres_timeline(other) : 0;
-    PGconn *worse = its > timeline ? *conn : other;
-    if (its > timeline) *conn = other, timeline = its;
-    PQfinish(worse);
+    bool is_better =
+        other && is_preferred(postgres_link(other), postgres_link(*conn), current_system);
+    PQfinish(is_better ? *conn : other);
+    if (is_better) *conn = other;
   }
   PQconninfoFree(all);
   atomic_store(&s->hosts_looked_us, clock_monotonic_us());
-  return timeline;
 }
 
 static enum ff_rc refuse(const struct postgres_store *s, uint32_t timeline, uint32_t newest,
@@ -104,30 +88,58 @@ static enum ff_rc refuse(const struct postgres_store *s, uint32_t timeline, uint
   return rc;
 }
 
-enum ff_rc postgres_settle(struct postgres_store *s, uint32_t timeline, struct ff_error *e) {
-  uint32_t newest = atomic_load(&s->timeline);
-  while (newest < timeline)
-    if (atomic_compare_exchange_weak(&s->timeline, &newest, timeline)) return FF_OK;
-  return timeline && timeline < newest ? refuse(s, timeline, newest, e) : FF_OK;
+/* Makes the link's cluster and timeline the current ones, unless that cluster has had a newer timeline. */
+static enum ff_rc adopt_server(struct postgres_store *s, struct postgres_link *link,
+                               struct ff_error *e) {
+  struct postgres_cluster *seen = s->clusters;
+  size_t i = 0;
+  pthread_mutex_lock(&s->clusters_lock);
+  while (i + 1 < ARRAY_LEN(s->clusters) && !is_same_cluster(seen[i].system, link->system)) i++;
+  uint32_t newest = is_same_cluster(seen[i].system, link->system) ? seen[i].timeline : 0;
+  if (link->timeline > newest || (i > 0 && link->timeline == newest)) {
+    memmove(seen + 1, seen, i * sizeof *seen);
+    seen[0] = (struct postgres_cluster){link->system, link->timeline};
+    atomic_fetch_add(&s->history, 1);
+  }
+  link->history = atomic_load(&s->history);
+  pthread_mutex_unlock(&s->clusters_lock);
+  return link->timeline < newest ? refuse(s, link->timeline, newest, e) : FF_OK;
 }
 
 enum ff_rc postgres_connect(struct postgres_store *s, PGconn **out, struct ff_error *e) {
-  const struct postgres_target *t = &s->target;
-  TRY(postgres_connect_with(s, (const char *const *)t->keywords, (const char *const *)t->values,
-                            out, e));
-  if (t->read_only) return FF_OK;
-  uint32_t timeline = postgres_timeline(*out), newest = atomic_load(&s->timeline);
-  bool looked = newest && clock_monotonic_us() - atomic_load(&s->hosts_looked_us) < LOOKED_US;
-  if (timeline && (!looked || timeline < newest)) timeline = look_elsewhere(s, out, timeline);
-  enum ff_rc rc = postgres_settle(s, timeline, e);
+  TRY(postgres_connect_with(s, NULL, out, e));
+  const struct postgres_link *link = postgres_link(*out);
+  if (s->target.read_only || !link->timeline) return FF_OK;
+  pthread_mutex_lock(&s->clusters_lock);
+  struct postgres_cluster current = s->clusters[0];
+  pthread_mutex_unlock(&s->clusters_lock);
+  bool looked = clock_monotonic_us() - atomic_load(&s->hosts_looked_us) < LOOKED_US;
+  if (!looked || link->timeline != current.timeline || link->system != current.system)
+    look_elsewhere(s, out, current.system);
+  enum ff_rc rc = adopt_server(s, postgres_link(*out), e);
   if (!rc) return FF_OK;
   PQfinish(*out);
   *out = NULL;
   return rc;
 }
 
+void postgres_retire_connections(struct postgres_store *s, const PGconn *conn) {
+  uint32_t epoch = postgres_link(conn)->epoch;
+  atomic_compare_exchange_strong(&s->epoch, &epoch, epoch + 1);
+}
+
+bool postgres_is_retired(const struct postgres_store *s, const PGconn *conn) {
+  const struct postgres_link *link = postgres_link(conn);
+  return link->epoch != atomic_load(&s->epoch) ||
+         (link->history && link->history != atomic_load(&s->history));
+}
+
 bool postgres_is_left(const struct postgres_session *c) {
-  return c->timeline && c->timeline < atomic_load(&c->store->timeline);
+  return c->conn && postgres_is_retired(c->store, c->conn);
+}
+
+static uint32_t history_of(const struct postgres_session *c) {
+  return postgres_link(c->conn)->history;
 }
 
 /* ---- what a fail-over has lost ---- */
@@ -151,8 +163,8 @@ void postgres_wrote(struct postgres_session *c, const struct store_group *g) {
   pthread_mutex_lock(&c->store->wrote_lock);
   struct postgres_wrote *place = place_of(c);
   if (place)
-    *place = (struct postgres_wrote){c, last->kind == RECORD_DELETE ? 0 : c->timeline, x->partition,
-                                     x->id, x->head.version};
+    *place = (struct postgres_wrote){c, last->kind == RECORD_DELETE ? 0 : history_of(c),
+                                     x->partition, x->id, x->head.version};
   pthread_mutex_unlock(&c->store->wrote_lock);
 }
 
@@ -172,7 +184,8 @@ static bool is_there(struct postgres_session *c, const struct postgres_wrote *w,
   postgres_table(&sql, c->store->target.schema, "execution", "");
   buffer_printf(&sql, " WHERE partition=%u AND id='%s' AND version>=%llu", w->partition, id,
                 (unsigned long long)w->version);
-  enum ff_rc rc = postgres_run(c->store, c->conn, sql.ptr, "check for lost commits", &r, &ignored);
+  enum ff_rc rc =
+      postgres_query(c->store, c->conn, sql.ptr, NULL, "check for lost commits", &r, &ignored);
   buffer_fini(&sql);
   if (rc) return true;
   bool is = PQntuples(r) == 1;
@@ -186,10 +199,11 @@ static void tell_of_loss(struct postgres_session *c, const struct postgres_wrote
   uuid_format(w->id, id);
   if (is_there(c, w, id)) return;
   hints_doubt(s->hints);
-  if (atomic_exchange(&s->lost_before, c->timeline) == c->timeline || !s->warn) return;
+  if (atomic_exchange(&s->lost_before, history_of(c)) == history_of(c) || !s->warn) return;
   snprintf(text, sizeof text,
            "%s: the server has lost acknowledged writes, including the last write to run "
-           "{fp:%u}:%s, because a standby without the latest data was promoted",
+           "{fp:%u}:%s, because a standby without the latest data was promoted or a backup was "
+           "restored",
            s->target.shown, w->partition, id);
   s->warn(s->warn_user, text);
 }
@@ -201,9 +215,9 @@ void postgres_look_for_losses(struct postgres_session *c) {
   size_t count = 0;
   pthread_mutex_lock(&s->wrote_lock);
   for (size_t i = 0; i < POSTGRES_WROTE_MAX; i++) {
-    if (!s->wrote[i].timeline || s->wrote[i].timeline >= c->timeline) continue;
+    if (!s->wrote[i].history || s->wrote[i].history >= history_of(c)) continue;
     old[count++] = s->wrote[i];
-    s->wrote[i].timeline = 0;
+    s->wrote[i].history = 0;
   }
   pthread_mutex_unlock(&s->wrote_lock);
   for (size_t i = 0; i < count; i++) tell_of_loss(c, &old[i]);

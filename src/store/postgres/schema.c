@@ -183,15 +183,7 @@ uint64_t postgres_schema_fingerprint(const char *schema) {
 
 static enum ff_rc query(struct postgres_store *s, PGconn *conn, const char *sql, const char *param,
                         PGresult **out, struct ff_error *e) {
-  const char *params[] = {param};
-  PGresult *r = PQexecParams(conn, sql, 1, NULL, params, NULL, NULL, 0);
-  *out = r;
-  if (PQresultStatus(r) == PGRES_TUPLES_OK) return FF_OK;
-  *out = NULL;
-  enum ff_rc rc = postgres_error(s, conn, PQresultErrorField(r, PG_DIAG_SQLSTATE) ? r : NULL,
-                                 "read the schema", e);
-  PQclear(r);
-  return rc;
+  return postgres_query(s, conn, sql, (const char *[]){param, NULL}, "read the schema", out, e);
 }
 
 struct stored {

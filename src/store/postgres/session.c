@@ -25,7 +25,7 @@ void postgres_session_drop(struct postgres_session *c) {
                  0); /* its server may be an old primary when it is back */
   PQfinish(c->conn);
   c->conn = NULL;
-  c->in_transaction = false;
+  c->in_transaction = c->frozen = false;
   memset(c->prepared, 0, sizeof c->prepared);
   if (c->recalls) forget(c->store);
 }
@@ -35,12 +35,14 @@ static PGconn *take_spare(struct postgres_store *s) {
   PGconn *conn = s->spare;
   s->spare = NULL;
   pthread_mutex_unlock(&s->spare_lock);
-  if (conn && postgres_alive(conn)) return conn;
+  if (postgres_alive(conn) && !postgres_is_retired(s, conn)) return conn;
   PQfinish(conn);
   return NULL;
 }
 
 bool postgres_is_replica(const struct postgres_session *c) {
+  const struct postgres_link *link = postgres_link(c->conn);
+  if (link->pooled) return link->standby; /* a pooler reports the status of its first server */
   const char *standby = PQparameterStatus(c->conn, "in_hot_standby");
   return standby && strcmp(standby, "on") == 0;
 }
@@ -67,8 +69,6 @@ static enum ff_rc connect_session(struct postgres_session *c, struct ff_error *e
   c->conn = take_spare(c->store);
   if (!c->conn) rc = postgres_connect(c->store, &c->conn, e);
   if (!rc) rc = refuse_standby(c, e);
-  if (!rc && !c->store->target.read_only) c->timeline = postgres_timeline(c->conn);
-  if (!rc) rc = postgres_settle(c->store, c->timeline, e);
   if (!rc) rc = postgres_schema_check(c->store, c->conn, e);
   if (!rc && c->writer) rc = postgres_enter(c->store, c->conn, e);
   /* A move cannot see an engine that has no connection. It checks for engines after it has written its marks. */
@@ -80,7 +80,9 @@ static enum ff_rc connect_session(struct postgres_session *c, struct ff_error *e
     return rc;
   }
   PQsetNoticeReceiver(c->conn, hear_notice, c);
+  if (c->writer) postgres_presence_renew(c->store, c->conn);
   postgres_look_for_losses(c);
+  c->reconnected = true;
   return FF_OK;
 }
 
@@ -108,10 +110,10 @@ enum ff_rc postgres_session_ready(struct postgres_session *c, struct ff_error *e
  * this schema or holds up the readers of its events (horizon.c), has stopped. */
 static void throw_out(struct postgres_session *c, int64_t older_than_ms) {
   char age[24], events[24];
-  const char *params[] = {c->store->target.schema, age, events};
+  const char *params[] = {c->store->target.schema, age, events, NULL};
   snprintf(events, sizeof events, "%d", postgres_horizon_class(c->store->target.schema));
   snprintf(age, sizeof age, "%lld ms", (long long)older_than_ms);
-  PQclear(PQexecParams(
+  PQclear(postgres_exec(
       c->conn,
       "SELECT pg_terminate_backend(a.pid) FROM pg_stat_activity a WHERE "
       "a.datname=current_database() AND pg_has_role(a.usesysid,'USAGE') AND a.state='active' AND "
@@ -120,7 +122,7 @@ static void throw_out(struct postgres_session *c, int64_t older_than_ms) {
       "LEFT JOIN pg_class c ON c.oid=l.relation LEFT JOIN pg_namespace n ON n.oid=c.relnamespace "
       "WHERE l.pid=a.pid AND (n.nspname=$1 AND l.mode IN ('RowShareLock','RowExclusiveLock') OR "
       "l.locktype='advisory' AND l.classid=$3::oid AND l.objsubid=2))",
-      3, NULL, params, NULL, NULL, 0));
+      params, POSTGRES_BRIEF_MS));
 }
 
 void postgres_free_locks(struct postgres_session *c) {
@@ -143,16 +145,17 @@ void postgres_session_failed(struct postgres_session *c, const PGresult *r) {
   c->frozen |= postgres_state_is(r, "25006");
 }
 
-/* Who has been let in when only reading was allowed stays so: the next connection may write again. */
+/* Who has been let in when only reading was allowed stays so: the next connection may write again. Disconnecting
+ * inside the transaction makes a pooler discard that backend too. */
 static void thaw(struct postgres_session *c) {
   postgres_session_drop(c);
-  c->frozen = false;
   c->retry_at_us = clock_monotonic_us() + FROZEN_PAUSE_MS * 1000;
 }
 
 void postgres_rollback(struct postgres_session *c) {
   if (!c->in_transaction) return;
   c->in_transaction = false;
+  if (c->frozen) thaw(c);
   if (!c->conn) return;
   postgres_pipe_begin(c);
   (void)postgres_pipe_add(c, POSTGRES_ST_FIXED(POSTGRES_ROLLBACK), NULL, 0);
@@ -160,6 +163,5 @@ void postgres_rollback(struct postgres_session *c) {
   postgres_pipe_clear(c);
   if (!ok) postgres_session_drop(c);
   else if (c->blocked) postgres_free_locks(c);
-  if (c->frozen) thaw(c);
   c->blocked = false;
 }

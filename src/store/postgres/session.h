@@ -35,6 +35,11 @@ enum ff_rc postgres_row_load(const PGresult *r, int row, int column, enum record
                              struct ff_error *e) MUST_USE;
 Oid postgres_type_oid(const struct field *f);
 
+/* ---- silence.c ---- */
+/* Waits until the connection makes progress; false if it is lost. While the server is working, the statement timeout
+ * restarts up to *extensions times. */
+bool postgres_await(struct postgres_session *c, bool writing, uint32_t *extensions);
+
 /* ---- pipe.c ---- */
 void postgres_pipe_begin(struct postgres_session *c);
 /* Queues a statement, prepared on the way when it is not; answers its entry. */

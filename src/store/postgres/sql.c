@@ -514,7 +514,7 @@ static void prove_rest_sql(const char *schema, bool range, struct buffer *out) {
 
 static void fixed_sql(const char *schema, unsigned which, struct buffer *out) {
   static const char *const texts[POSTGRES_FIXED_STATEMENTS] = {
-      [POSTGRES_BEGIN] = "BEGIN", /* read committed, read write: connect.c */
+      [POSTGRES_BEGIN] = "BEGIN ISOLATION LEVEL READ COMMITTED",
       [POSTGRES_BEGIN_READ] = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY",
       [POSTGRES_COMMIT] = "COMMIT",
       [POSTGRES_REPLICATED] = "SELECT CASE WHEN current_setting('synchronous_standby_names')<>'' "

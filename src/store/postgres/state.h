@@ -29,11 +29,39 @@ struct postgres_vacuum {
   _Atomic uint32_t changes; /* of executions since then */
 };
 
-/* The last execution that a writer has written, and on which timeline; 0 = none. */
+#define POSTGRES_TAG_PREFIX "flowfabric #"
+/* What is known about one connection and the server behind it. */
+struct postgres_link {
+  bool pooled; /* each transaction may get another backend, which other clients use too */
+  bool timed_out;
+  bool standby;
+  int64_t pid;        /* of the backend, unless it is pooled */
+  char tag[32];       /* the application_name of its pooled transactions */
+  int64_t system;     /* the cluster's system_identifier; 0 if the role may not read it */
+  int64_t started_us; /* the server's start time, which identifies the server */
+  uint32_t timeline;  /* 0 on a standby, or if the role may not read it */
+  uint32_t history, epoch; /* the store's, when it connected */
+};
+
+/* The highest timeline seen in a cluster. */
+struct postgres_cluster {
+  int64_t system;
+  uint32_t timeline;
+};
+
+/* The row that announces an engine behind a pooler (presence.c). */
+struct postgres_presence {
+  pthread_mutex_t lock; /* guards the rest, and is held while the row is written */
+  uint32_t writers;     /* open writer sessions */
+  char name[40];        /* empty until the row is first written */
+  int64_t renew_at_us;  /* monotonic */
+};
+
+/* The last execution that a writer has written, and in which history; 0 = none. */
 #define POSTGRES_WROTE_MAX 16 /* writers that are remembered */
 struct postgres_wrote {
   const struct postgres_session *by;
-  uint32_t timeline;
+  uint32_t history;
   uint16_t partition;
   struct uuid id;
   uint64_t version;
@@ -65,8 +93,13 @@ struct postgres_store {
   pthread_cond_t turn_ended;
   struct postgres_session *applying; /* those that rest on guesses of executions */
   struct postgres_vacuum vacuum;
-  _Atomic uint32_t timeline;    /* the highest seen (primary.c); 0 = none */
-  _Atomic uint32_t lost_before; /* the timeline before which losses were last told of */
+  atomic_bool pooled; /* a pooler in transaction mode was found, or the URL says so */
+  struct postgres_presence presence;
+  pthread_mutex_t clusters_lock;
+  struct postgres_cluster clusters[4]; /* the current one first (primary.c) */
+  _Atomic uint32_t history;     /* incremented by each failover, and when the cluster is replaced */
+  _Atomic uint32_t epoch;       /* incremented to replace all connections */
+  _Atomic uint32_t lost_before; /* the history before which losses were last told of */
   _Atomic int64_t hosts_looked_us; /* when every host was last asked for its timeline, monotonic */
   pthread_mutex_t wrote_lock;
   struct postgres_wrote wrote[POSTGRES_WROTE_MAX];
@@ -79,6 +112,7 @@ struct postgres_store {
 struct postgres_entry {
   uint16_t statement;
   bool prepare;
+  bool prologue;    /* added by the pipe at the start of a pooled transaction */
   PGresult *result; /* NULL: none came */
 };
 /* Statements sent together, and their results. */
@@ -86,6 +120,8 @@ struct postgres_pipe {
   struct postgres_entry entries[POSTGRES_PIPE_MAX];
   uint32_t count;
   uint32_t failed; /* the entry that failed; count when none did */
+  size_t bytes;    /* of the parameters */
+  bool in_transaction; /* the next statement continues a transaction */
   bool sent;       /* something may have reached the server */
   bool lost;       /* the connection broke meanwhile */
   bool too_large;  /* a parameter no server takes; nothing of it was sent */
@@ -99,7 +135,7 @@ struct postgres_session {
   bool blocked; /* a statement took too long: perhaps for a lock that a stopped process holds */
   bool frozen;  /* a write was refused: only reading is allowed for now */
   bool unreplicated;  /* a commit was cancelled while it waited for a standby */
-  uint32_t timeline;  /* of the server it is connected to; 0 = unknown */
+  bool reconnected;   /* the connection was opened for the current transaction */
   bool doomed; /* locks of this transaction were lost on the way: its apply is a conflict */
   bool queues;        /* it has the lock of the queues */
   struct buffer held; /* what this transaction of a recaller has locked (held.c) */

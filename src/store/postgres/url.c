@@ -12,8 +12,27 @@
 #include <libpq-fe.h>
 #include <stdlib.h>
 
-#define PARAMETERS_ACCEPTED \
-  "schema, mode, writers, statement_timeout_ms, idle_in_transaction_timeout_ms or a libpq parameter"
+#define PARAMETERS_ACCEPTED                                                                   \
+  "schema, mode, writers, pool_mode, listen_url, statement_timeout_ms, "                      \
+  "idle_in_transaction_timeout_ms or a libpq parameter"
+
+/* Parameters that only configure another client library or its pool. */
+static bool is_foreign_parameter(struct ff_str key) {
+  static const char *const names[] = {
+      /* Prisma */
+      "pgbouncer", "pool", "connection_limit", "pool_timeout", "socket_timeout",
+      "max_connection_lifetime", "max_idle_connection_lifetime", "single_use_connections",
+      /* Supabase, node-postgres and libpq 17 */
+      "supa", "workaround", "uselibpqcompat", "sslnegotiation",
+      /* asyncpg, psycopg and JDBC */
+      "async_fallback", "command_timeout", "prepare_threshold", "prepareThreshold",
+      "prepared_statement_cache_size", "statement_cache_size", "max_cached_statement_lifetime",
+      /* Django */
+      "conn_max_age", "conn_health_checks", "disable_server_side_cursors", "atomic_requests"};
+  for (size_t i = 0; i < ARRAY_LEN(names); i++)
+    if (text_equal_c(key, names[i])) return true;
+  return false;
+}
 
 static bool is_libpq_parameter(struct ff_str key) {
   PQconninfoOption *all = PQconndefaults();
@@ -48,18 +67,58 @@ static enum ff_rc take_schema(struct ff_str value, struct postgres_target *out,
                      POSTGRES_NAME_MAX);
 }
 
+static char *copy(const char *text) {
+  size_t size = strlen(text) + 1;
+  char *out = heap_alloc(size);
+  memcpy(out, text, size);
+  return out;
+}
+
+/* *is_first: the value is the first of the two words. */
+static enum ff_rc take_choice(struct ff_str key, struct ff_str value, const char *first,
+                              const char *second, bool *is_first, struct ff_error *e) {
+  *is_first = text_equal_c(value, first);
+  if (*is_first || text_equal_c(value, second)) return FF_OK;
+  return error_field(e, FF_CODE_config, "url",
+                     "postgres: " TEXT_FMT " must be %s or %s, got \"%.*s\"", TEXT_ARG(key), first,
+                     second, value.len < 32 ? (int)value.len : 32, value.len ? value.ptr : "");
+}
+
+/* What it omits comes from the store's URL. Polling pauses while it connects, so its timeout is short. */
+static enum ff_rc take_listen_url(struct ff_str value, struct postgres_target *t,
+                                  struct ff_error *e) {
+  char url[2048];
+  bool is_url = !t->listen && url_decode(value, url, sizeof url) && strstr(url, "://");
+  PQconninfoOption *all = is_url ? PQconninfoParse(url, NULL) : NULL;
+  if (!all)
+    return error_field(e, FF_CODE_config, "url",
+                       "postgres: listen_url must be one percent-encoded URL with only libpq "
+                       "parameters, such as postgres://HOST:5432");
+  size_t count = 0;
+  while (all[count].keyword) count++;
+  char **next = t->listen = heap_zalloc((2 * count + 3) * sizeof *next);
+  *next++ = copy("connect_timeout"), *next++ = copy("2");
+  for (const PQconninfoOption *o = all; o->keyword; o++)
+    if (o->val) *next++ = copy(o->keyword), *next++ = copy(o->val);
+  PQconninfoFree(all);
+  return FF_OK;
+}
+
 /* *ours: the parameter is not for libpq. */
 static enum ff_rc take_parameter(struct ff_str key, struct ff_str value, struct postgres_target *t,
                                  bool *ours, struct ff_error *e) {
   int64_t n;
   *ours = true;
   if (text_equal_c(key, "schema")) return take_schema(value, t, e);
-  if (text_equal_c(key, "mode")) {
-    if (text_equal_c(value, "ro") || text_equal_c(value, "rw")) {
-      t->read_only = text_equal_c(value, "ro");
-      return FF_OK;
-    }
-    return error_field(e, FF_CODE_config, "url", "postgres: mode must be ro or rw");
+  if (text_equal_c(key, "mode")) return take_choice(key, value, "ro", "rw", &t->read_only, e);
+  if (text_equal_c(key, "pool_mode"))
+    return take_choice(key, value, "transaction", "auto", &t->pooled, e);
+  if (text_equal_c(key, "listen_url")) return take_listen_url(value, t, e);
+  if (text_equal_c(key, "sslaccept")) { /* Prisma */
+    bool is_strict;
+    TRY(take_choice(key, value, "strict", "accept_invalid_certs", &is_strict, e));
+    t->sslaccept = is_strict ? POSTGRES_ACCEPT_STRICT : POSTGRES_ACCEPT_INVALID;
+    return FF_OK;
   }
   if (text_equal_c(key, "writers")) {
     enum ff_rc rc = take_number(key, value, 1, 8, &n, e);
@@ -70,8 +129,8 @@ static enum ff_rc take_parameter(struct ff_str key, struct ff_str value, struct 
     return take_number(key, value, 100, 3600000, &t->statement_timeout_ms, e);
   if (text_equal_c(key, "idle_in_transaction_timeout_ms"))
     return take_number(key, value, 100, 3600000, &t->idle_timeout_ms, e);
-  *ours = false;
-  if (is_libpq_parameter(key)) return FF_OK;
+  *ours = !is_libpq_parameter(key);
+  if (!*ours || is_foreign_parameter(key)) return FF_OK;
   if (key.len && memchr(key.ptr, '@', key.len))
     return error_field(e, FF_CODE_config, "url", "postgres: %s", URL_ENCODING);
   return error_field(e, FF_CODE_config, "url",
@@ -93,6 +152,7 @@ static enum ff_rc take_query(struct ff_str url, struct postgres_target *t, struc
     enum ff_rc rc = take_parameter(key, value, t, &ours, e);
     if (rc) return rc;
     if (ours) continue;
+    if (text_equal_c(pair, "sslmode=no-verify")) pair = TEXT_LIT("sslmode=require"); /* node-pg */
     buffer_append_char(rest, glue);
     buffer_append_text(rest, pair);
     glue = '&';
@@ -120,13 +180,6 @@ static bool is_set(const PQconninfoOption *all, const char *keyword) {
   return o && o->val && *o->val;
 }
 
-static char *copy(const char *text) {
-  size_t size = strlen(text) + 1;
-  char *out = heap_alloc(size);
-  memcpy(out, text, size);
-  return out;
-}
-
 static void add(struct postgres_target *t, uint32_t *count, const char *keyword,
                 const char *value) {
   t->keywords = heap_realloc(t->keywords, (*count + 2) * sizeof *t->keywords);
@@ -150,21 +203,30 @@ static bool has_own_roots(void) {
   return file != NULL;
 }
 
+/* In Prisma's URLs, sslcert names the certificate authority and not the client's certificate. */
+static const char *libpq_keyword(const struct postgres_target *t, const PQconninfoOption *all,
+                                 const char *keyword) {
+  bool is_prisma = t->sslaccept && !is_set(all, "sslkey") && !is_set(all, "sslrootcert");
+  return is_prisma && strcmp(keyword, "sslcert") == 0 ? "sslrootcert" : keyword;
+}
+
 /* libpq knows sslrootcert=system only from version 16 on, and fails on sslmode=verify-full without a root.crt. Both
- * use the system's roots here. No weaker mode does, because anyone can get a certificate from a public authority. Of
- * two entries for one keyword, libpq uses the later. */
+ * use the system's roots here. They always imply verify-full, because anyone can get a certificate from a public
+ * authority. Of two entries for one keyword, libpq uses the later. */
 static void add_system_roots(struct postgres_target *t, uint32_t *count,
                              const PQconninfoOption *all) {
   const char *mode = setting(all, "sslmode", "PGSSLMODE"), *bundle = system_roots_file();
   const char *roots = setting(all, "sslrootcert", "PGSSLROOTCERT");
-  bool is_full = strcmp(mode, "verify-full") == 0;
+  for (uint32_t i = 0; i < *count; i++) /* it may have been renamed */
+    if (strcmp(t->keywords[i], "sslrootcert") == 0 && *t->values[i]) roots = t->values[i];
+  bool is_system = strcmp(roots, "system") == 0;
+  bool verifies =
+      is_system || t->sslaccept == POSTGRES_ACCEPT_STRICT || strcmp(mode, "verify-full") == 0;
   bool has_service = *setting(all, "service", "PGSERVICE") != '\0'; /* it may name the roots */
-  bool wanted = strcmp(roots, "system") == 0
-                    ? is_full || !*mode
-                    : is_full && !*roots && !has_service && !has_own_roots();
-  if (!wanted || !bundle) return;
+  if (!verifies || strcmp(mode, "disable") == 0) return;
   add(t, count, "sslmode", "verify-full");
-  add(t, count, "sslrootcert", bundle);
+  if (bundle && (is_system || (!*roots && !has_service && !has_own_roots())))
+    add(t, count, "sslrootcert", bundle);
 }
 
 /* What the URL says, and for what it leaves open: a dead network ends a call instead of hanging it,
@@ -177,7 +239,8 @@ static void keep_options(struct postgres_target *t, const PQconninfoOption *all)
                   {"tcp_user_timeout", "30000"}, {"fallback_application_name", "flowfabric"}};
   uint32_t count = 0;
   for (const PQconninfoOption *o = all; o->keyword; o++)
-    if (o->val && strcmp(o->keyword, "client_encoding") != 0) add(t, &count, o->keyword, o->val);
+    if (o->val && strcmp(o->keyword, "client_encoding") != 0)
+      add(t, &count, libpq_keyword(t, all, o->keyword), o->val);
   add(t, &count, "client_encoding", "UTF8");
   add_system_roots(t, &count, all);
   for (size_t i = 0; i < ARRAY_LEN(defaults); i++)
@@ -242,5 +305,7 @@ void postgres_target_fini(struct postgres_target *t) {
   }
   free(t->keywords);
   free(t->values);
-  t->keywords = t->values = NULL;
+  for (size_t i = 0; t->listen && t->listen[i]; i++) free(t->listen[i]);
+  free(t->listen);
+  t->keywords = t->values = t->listen = NULL;
 }

@@ -15,6 +15,9 @@ struct postgres_target {
   uint32_t writers;
   int64_t statement_timeout_ms, idle_timeout_ms;
   bool read_only;
+  bool pooled;   /* pool_mode=transaction */
+  char **listen; /* heap: the keywords and values of listen_url in turn, then NULL; NULL without one */
+  enum { POSTGRES_ACCEPT_UNSET, POSTGRES_ACCEPT_STRICT, POSTGRES_ACCEPT_INVALID } sslaccept;
 };
 /* Takes our own parameters out of the URL and hands the rest to libpq. Connects to nothing. */
 enum ff_rc postgres_target_parse(struct ff_str url, struct postgres_target *out,

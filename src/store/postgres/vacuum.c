@@ -17,7 +17,7 @@
 #define PAUSE_MS 1000    /* between two at least, */
 #define SHARE 10         /* and so many times what the last one took */
 #define PAUSE_FAILED_MS 60000
-#define TIMEOUT_MS "5000" /* far less than a migration waits for the table */
+#define TIMEOUT_MS 5000   /* far less than a migration waits for the table */
 #define LOOK_MS 20       /* for the end of the store, while the server works */
 
 static bool is_stopping(struct postgres_vacuum *v) {
@@ -27,12 +27,24 @@ static bool is_stopping(struct postgres_vacuum *v) {
   return stop;
 }
 
-/* NULL when the connection broke or the store is closed meanwhile: the server then ends by itself. */
+static void cancel(PGconn *conn) {
+  char ignored[256];
+  PGcancel *request = PQgetCancel(conn);
+  if (request) (void)PQcancel(request, ignored, sizeof ignored);
+  PQfreeCancel(request);
+}
+
+/* NULL when the connection broke, the time is up or the store is closed meanwhile. VACUUM can't run in a transaction,
+ * so it has no statement timeout behind a pooler and must be cancelled. */
 static PGresult *run(struct postgres_vacuum *v, PGconn *conn, const char *sql, const char *param) {
   struct pollfd ready = {PQsocket(conn), POLLIN, 0};
+  int64_t deadline_us = clock_monotonic_us() + TIMEOUT_MS * 1000;
   if (!PQsendQueryParams(conn, sql, param != NULL, NULL, &param, NULL, NULL, 0)) return NULL;
   while (PQflush(conn) == 1 || PQisBusy(conn)) {
-    if (is_stopping(v)) return NULL;
+    if (is_stopping(v) || clock_monotonic_us() > deadline_us) {
+      if (postgres_link(conn)->pooled) cancel(conn);
+      return NULL;
+    }
     if (poll(&ready, 1, LOOK_MS) > 0 && !PQconsumeInput(conn)) return NULL;
   }
   PGresult *result = PQgetResult(conn);
@@ -44,7 +56,10 @@ static PGconn *connect(struct postgres_store *s) {
   PGconn *conn;
   struct ff_error ignored;
   if (postgres_connect(s, &conn, &ignored) != FF_OK) return NULL;
-  PGresult *r = run(&s->vacuum, conn, "SET statement_timeout=" TIMEOUT_MS, NULL);
+  if (postgres_link(conn)->pooled) return conn;
+  char sql[48];
+  snprintf(sql, sizeof sql, "SET statement_timeout=%d", TIMEOUT_MS);
+  PGresult *r = run(&s->vacuum, conn, sql, NULL);
   bool ok = PQresultStatus(r) == PGRES_COMMAND_OK;
   PQclear(r);
   if (ok) return conn;
@@ -68,7 +83,7 @@ static bool is_wanted(struct postgres_store *s, PGconn *conn) {
 
 /* Answers the pause behind it. */
 static int64_t vacuum(struct postgres_store *s, PGconn **conn) {
-  if (!postgres_alive(*conn)) {
+  if (!postgres_alive(*conn) || PQisBusy(*conn) || postgres_is_retired(s, *conn)) {
     PQfinish(*conn);
     *conn = connect(s);
   }
