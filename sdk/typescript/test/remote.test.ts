@@ -4,14 +4,14 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
-import { request, type RequestListener } from "node:http";
+import { createServer as createHttpServer, request, type RequestListener } from "node:http";
 import { createServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { App } from "flowfabric";
-import { start, temporaryFolder, until } from "./helpers.js";
+import { gate, start, temporaryFolder, until } from "./helpers.js";
 
 const CERTIFICATE = `req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -subj /CN=proxy
   -addext subjectAltName=IP:127.0.0.1 -keyout proxy.key -out proxy.pem`.split(/\s+/);
@@ -69,6 +69,40 @@ test("a worker behind an https proxy loses no result to the proxy's own errors",
     [...statuses, 413].map((status) => `card ${status}`),
   );
   await until(() => heartbeats > 0);
+});
+
+test("heartbeats stop listing the lease and the claim of a finished run", async (context) => {
+  context.after(() => remote.close().then(() => app.close())); // before the folder is removed
+  const app = new App(join(temporaryFolder(context), "app.db"));
+  const { origin, hash } = new URL(await app.consoleUrl());
+  const heartbeats: { leases: string[]; claims: string[] }[] = [];
+  const proxy = createHttpServer((incoming, outgoing) => {
+    const drop = () => void outgoing.destroy();
+    text(incoming).then((body) => {
+      const { url = "", method, headers } = incoming;
+      if (url === "/v1/worker/heartbeat") heartbeats.push(JSON.parse(body) as never);
+      const upstream = request(origin + url, { method, headers }, (response) => {
+        response.on("error", drop).pipe(outgoing.writeHead(response.statusCode ?? 502));
+      });
+      outgoing.on("close", () => upstream.destroy());
+      upstream.on("error", drop).end(body);
+    }, drop);
+  });
+  await once(proxy.listen(0, "127.0.0.1").unref(), "listening");
+  const { port } = proxy.address() as AddressInfo;
+  const remote = new App(`http://127.0.0.1:${port}`, { token: hash.replace("#token=", "") });
+  const { opened, open } = gate();
+  remote.task("pay", (task) => task.step("charge", () => opened));
+  const run = await app.remote("pay").submit(null);
+  await remote.worker({ lease: "3s" });
+  await until(() => heartbeats.at(-1)?.leases.length);
+  open();
+  await run.result();
+
+  heartbeats.length = 0;
+  const isDropped = () => heartbeats.some(({ leases, claims }) => leases.length === 0 && !claims.includes("1"));
+  await until(() => isDropped() || heartbeats.length > 20);
+  assert.ok(isDropped(), JSON.stringify(heartbeats.at(-1)));
 });
 
 test("a binary result from another kind of worker is an error, not undefined", async (context) => {

@@ -206,7 +206,7 @@ class Dispatcher:
                     self._by_run[run.run_id] = run
             self._held.update((run.lease, (run, None)) for run in unknown)
             if invocations:
-                self._leases.add([run.lease for run in invocations], self._held)
+                self._leases.update(self._held, added=[run.lease for run in invocations])
             is_stopping = self._is_stopping
             if not is_stopping:
                 self._queued.extend(jobs)
@@ -407,6 +407,7 @@ class Dispatcher:
         """The invocation has lost its lease, but its function may still be running."""
         with self._lock:
             _, job = self._held.pop(invocation.lease, (None, None))
+            self._leases.update(self._held, dropped=[invocation.lease])
             if job and job.running:
                 limits = [*job.limits(), *(name for one in list(job.running) if one is not job for name in one.limits)]
                 self.stragglers.add(Straggler(invocation.run_id, None, limits, lambda: bool(job.running)))
@@ -450,5 +451,5 @@ class Dispatcher:
         with self._lock:
             for lease in leases:
                 self._held.pop(lease, None)
-            self._leases.trim(self._held)
+            self._leases.update(self._held, dropped=leases)
             self._has_fewer_runs.notify_all()

@@ -1,7 +1,7 @@
 """The list of leases that a worker shares with its renewer, as a file in memory.
 
 The renewer reads the file before each heartbeat, so it does not have to wake up when a run starts or ends. The file is
-a series of checksummed records that ends with an empty one. Every change is a single write.
+a series of checksummed records that ends with an empty one. Each record adds and drops leases, in a single write.
 """
 
 import binascii
@@ -35,8 +35,8 @@ class LeaseFile:
         self.count = 0
         self._end = 0
 
-    def append(self, leases: Collection[str]) -> None:
-        content = json.dumps(list(leases)).encode()
+    def append(self, added: Collection[str], dropped: Collection[str]) -> None:
+        content = json.dumps([list(added), list(dropped)]).encode()
         record = HEAD.pack(len(content), binascii.crc32(content)) + content
         if sys.platform == "win32":
             os.lseek(self.descriptor, self._end, os.SEEK_SET)
@@ -44,11 +44,11 @@ class LeaseFile:
         else:
             os.pwrite(self.descriptor, record + END, self._end)
         self._end += len(record)
-        self.count += len(leases)
+        self.count += len(added) + len(dropped)
 
     def replace(self, leases: Collection[str]) -> None:
         self._end = self.count = 0
-        self.append(leases)
+        self.append(leases, ())
 
     def close(self) -> None:
         os.close(self.descriptor)
@@ -63,18 +63,20 @@ def read_file(file: int | str) -> bytes:
 
 
 def read_leases(file: int | str) -> list[str]:
-    leases: list[str] = []
+    leases: set[str] = set()
     for _ in range(READ_ATTEMPTS):
         data = read_file(file) + END
-        leases, at = [], 0
+        leases, at = set(), 0
         while at + HEAD.size <= len(data):
             length, checksum = HEAD.unpack_from(data, at)
             content = data[at + HEAD.size : at + HEAD.size + length]
             if not length:
-                return leases
+                return list(leases)
             if binascii.crc32(content) != checksum:  # the worker is writing
                 break
-            leases += json.loads(content)
+            added, dropped = json.loads(content)
+            leases.update(added)
+            leases.difference_update(dropped)
             at += HEAD.size + length
         time.sleep(0.001)
-    return leases
+    return list(leases)

@@ -21,7 +21,7 @@ log = logging.getLogger("flowfabric")
 
 RESTART_S = 1.0
 ADDRESS_POLL_S = 0.1
-STALE_LEASES = 64  # a heartbeat ignores leases that have ended, so some may stay in the file
+SPARE_ENTRIES = 128  # in the lease file, before it is compacted
 RENEWER = Path(__file__).with_name("renewer.py")
 
 
@@ -59,18 +59,17 @@ class Leases:
                 self._file.close()
             self._file = None
 
-    def add(self, leases: Collection[str], held: Collection[str]) -> None:
-        """`held` is every lease of the worker, including the new ones."""
+    def update(self, held: Collection[str], added: Collection[str] = (), dropped: Collection[str] = ()) -> None:
+        """`held` is every lease of the worker after the change.
+
+        A dropped lease must leave the heartbeats, because a failover can lose the commit that ended it. Renewing the
+        lease would then keep its run from every worker.
+        """
         with self._lock:
-            if self._file and self._file.count > len(held) + STALE_LEASES:
+            if self._file and self._file.count > 3 * len(held) + SPARE_ENTRIES:
                 self._file.replace(held)
             elif self._file:
-                self._file.append(leases)
-
-    def trim(self, held: Collection[str]) -> None:
-        with self._lock:
-            if self._file and self._file.count > 2 * len(held) + STALE_LEASES:
-                self._file.replace(held)
+                self._file.append(added, dropped)
 
     def _terms(self) -> dict[str, Any]:
         assert self._file

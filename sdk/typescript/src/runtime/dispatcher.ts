@@ -34,6 +34,8 @@ export class Dispatcher {
   #claims = 0;
   #waitingClaim?: AbortController;
   #hasBacklog = false;
+  /** A failover can make a dropped lease valid again, and renewing it would keep its run from every worker. */
+  #isHeartbeatStale = false;
   #isolation?: Promise<void>;
   #isStopping = false;
 
@@ -76,6 +78,7 @@ export class Dispatcher {
   forget(run: Invocation): void {
     this.#slots.delete(run);
     this.held.delete(run.claim.lease);
+    this.#isHeartbeatStale = true;
     if (!this.#waitingClaim) void this.#claimIfFree();
   }
 
@@ -88,11 +91,12 @@ export class Dispatcher {
 
   #tick(): void {
     for (const run of this.running()) this.watcher.watch(run);
-    if (this.held.size > 0) this.#updateHeartbeat();
+    if (this.#isHeartbeatStale) this.#updateHeartbeat();
   }
 
   /** The claims cover the runs that arrive before the next update, however long the event loop is blocked. */
   #updateHeartbeat(): void {
+    this.#isHeartbeatStale = false;
     const next = Array.from({ length: CLAIMS_AHEAD }, (_, index) => String(this.#claims + index + 1));
     this.heartbeat.postMessage({ leases: [...this.held.keys()], claims: [...this.#reserved.keys(), ...next] });
   }
@@ -116,6 +120,7 @@ export class Dispatcher {
     if (this.#claims % CLAIMS_AHEAD === 1) this.#updateHeartbeat();
     const accept = (runs: ClaimedRun[], isCancelled = false) => {
       this.#reserved.delete(fields.request_id);
+      this.#isHeartbeatStale = true;
       this.#hasBacklog = runs.length >= max;
       if (runs.length > 0) this.context.runInAsyncScope(() => this.#accept(runs, isCancelled || this.#isStopping));
       setImmediate(() => void this.#claimIfFree());
