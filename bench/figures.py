@@ -2,6 +2,7 @@
 
 from collections.abc import Callable
 
+from distance.table import format_distance
 from peers import report
 from peers.report import Rows, format_number, format_table
 
@@ -47,6 +48,7 @@ BLOCKS: dict[str, Callable[[Rows], str]] = {
     "capacity.estimate": hardware_estimate,
     "console": table_of(page="Data", ms="Slowest request, median of 5, ms"),
     "costs": table_of(title="Measurement", median="Median", lowest="Lowest", highest="Highest", pairs="Pairs"),
+    "distance": format_distance,
     "engine": table_of(work="Workload", store="Store", per_s="Lifecycles/s", p50_ms="p50, ms", p99_ms="p99, ms"),
     "peers.speedups": report.speedups,
     "peers.tables": report.tables,

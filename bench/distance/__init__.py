@@ -1,0 +1,1 @@
+"""Measures engines whose database is several milliseconds away. test/staging shares the proxy and the client."""
