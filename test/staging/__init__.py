@@ -1,0 +1,1 @@
+"""A production-like deployment under disruptions. See README.md in this folder."""

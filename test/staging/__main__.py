@@ -1,0 +1,119 @@
+"""Runs a shop on a production-like deployment on 127.0.0.1, disrupts it, and checks the guarantees."""
+
+import argparse
+import random
+import shutil
+import signal
+import sys
+import tempfile
+import time
+import traceback
+from pathlib import Path
+
+from .crowd import idle_crowd
+from .databases import DATABASES
+from .deployment import Deployment
+from .disruptions import DISRUPTIONS, raise_format, roll_out, wait_for_recovery
+from .ledger import Ledger
+from .machine import Machine
+from .releases import current_release, previous_release
+from .report import print_report
+from .workload import Workload
+
+LONG = {"pods": 8, "idle_clients": 300, "rounds": 15, "rate": 8}
+CALM_S = 2
+
+
+def parse_options():
+    parser = argparse.ArgumentParser(prog="./dev staging", description=__doc__)
+
+    def add_number(flag, default, lowest, highest, description):
+        def number(text):
+            if not lowest <= int(text) <= highest:
+                raise argparse.ArgumentTypeError(f"must be from {lowest} to {highest}, not {text}")
+            return int(text)
+
+        parser.add_argument(flag, type=number, default=default, metavar="N", help=f"{description} (default: {default})")
+
+    names = ["upgrade", *DISRUPTIONS]
+    parser.add_argument("--store", choices=DATABASES, default="postgres", help="the database (default: postgres)")
+    parser.add_argument("--long", action="store_true", help="use more pods, clients and rounds, and add a rollback")
+    parser.add_argument("--only", nargs="*", choices=names, default=names, help="the disruptions (default: all)")
+    parser.add_argument("--previous", action="store_true", help="test the previous release alone, without an upgrade")
+    parser.add_argument("--direct", action="store_true", help="connect the engines to PostgreSQL without PgBouncer")
+    parser.add_argument("--keep", action="store_true", help="keep the ledger and the logs even if the test passes")
+    add_number("--seed", 1, 0, 2**32, "selects the customers, the order of the disruptions and their victims")
+    add_number("--delay", 5, 0, 100, "round-trip time to the database in milliseconds")
+    add_number("--pods", 4, 2, 16, "Python and Node processes with embedded engines")
+    add_number("--idle-clients", 200, 0, 300, "clients that stream or wait during the disruptions")
+    add_number("--rate", 4, 1, 100, "new customers a second")
+    add_number("--rounds", 1, 1, 1000, "how often each disruption happens")
+    add_number("--patience", 240, 1, 3600, "seconds until a run or a process counts as stuck")
+    if parser.parse_args().long:
+        parser.set_defaults(**LONG)
+    return parser.parse_args()
+
+
+def run_phase(workload, name, action, *args):
+    print(f"staging: {name}", flush=True)
+    began = time.monotonic()
+    action(workload, *args)
+    wait_for_recovery(workload)
+    workload.ledger.record("phase", name=name, began=began)
+    assert not workload.ledger.read()["problem"], f"stopped after the phase '{name}'"
+
+
+def stay_calm(_workload):
+    time.sleep(CALM_S)
+
+
+def run_shop(machine, ledger, options):
+    tested = previous_release() if options.previous else current_release(uses_pooler=not options.direct)
+    first = previous_release() if "upgrade" in options.only and not options.previous else tested
+    deployment = Deployment(DATABASES[options.store](machine, options.delay), first, options.pods)
+    workload = Workload(deployment, ledger, options.seed, options.rate)
+    if first is tested:
+        workload.is_upgraded = not options.previous
+    else:
+        with workload.traffic():
+            run_phase(workload, "previous release", stay_calm)
+            run_phase(workload, "upgrade", roll_out, tested)
+            if options.long:
+                run_phase(workload, "rollback", roll_out, first)
+                run_phase(workload, "upgrade", roll_out, tested)
+            run_phase(workload, "ff schema upgrade", raise_format)
+
+    choices = random.Random(options.seed)
+    names = [name for name in DISRUPTIONS if name in options.only]
+    with idle_crowd(workload, options.idle_clients), workload.traffic():
+        for _ in range(options.rounds):
+            run_phase(workload, "calm", stay_calm)
+            for name in choices.sample(names, len(names)):
+                run_phase(workload, name, DISRUPTIONS[name], choices)
+    workload.check_all_completed()
+
+
+def main():
+    options = parse_options()
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    folder = Path(tempfile.mkdtemp(prefix="ff-staging-"))
+    folder.chmod(0o711)  # nginx's workers may run as another user
+    print(f"staging: {options.store} {options.delay} ms away, seed {options.seed}, in {folder}", flush=True)
+    ledger = Ledger(folder)
+    with Machine(folder, options.patience) as machine:
+        try:
+            run_shop(machine, ledger, options)
+        except AssertionError as error:
+            ledger.record("problem", message=str(error))
+        except (Exception, KeyboardInterrupt):
+            ledger.record("problem", message=traceback.format_exc())
+        has_passed = print_report(ledger.read())
+    if has_passed and not options.keep:
+        shutil.rmtree(folder)
+    else:
+        print(f"\nThe ledger, the logs and the databases are in {folder}")
+    return 0 if has_passed else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,157 @@
+"""A client of the shop. It reaches the servers through nginx, and retries as the HTTP reference recommends."""
+
+import contextlib
+import http.client
+import json
+import math
+import random
+import subprocess
+import time
+
+from distance.client import Client, RequestFailed
+
+from .deployment import LANGUAGES
+
+FINISHED = ("completed", "failed", "cancelled", "expired", "skipped")
+RETRY_S = 0.25
+SQL_TIMEOUT_S = 8  # doubles after each timeout
+
+
+class Customer:
+    """Looks after one run, which has the key `key`."""
+
+    def __init__(self, workload, key):
+        self.workload = workload
+        self.key = key
+        self.random = random.Random(f"{workload.seed}/{key}")
+        self.language = self.random.choice(LANGUAGES)
+        self.port = workload.deployment.port
+        self.patience_s = workload.machine.patience_s
+        self.events = []  # what the stream shows now
+        self._path = f"/v1/runs/{key}"
+
+    def record(self, kind, **fields):
+        self.workload.ledger.record(kind, **{"key": self.key, **fields})
+
+    @contextlib.contextmanager
+    def timed(self, name):
+        began = time.monotonic()
+        yield
+        self.record("latency", name=name, began=began)
+
+    def request(self, path, body=None):
+        deadline = time.monotonic() + self.patience_s
+        while True:
+            try:
+                with contextlib.closing(Client(self.port)) as client:
+                    return client.request(path, body)
+            except RequestFailed as error:
+                if not error.is_retryable or time.monotonic() > deadline:
+                    raise
+            time.sleep(RETRY_S)
+
+    def submit(self, task, arguments, **options):
+        body = {"task": f"{task}-{self.language}", "key": self.key, "input": {"key": self.key, **arguments}}
+        run = self.write("submit", lambda: self.request("/v1/runs", {"queue": self.language, **body, **options}))
+        self._acknowledge(run["id"])
+
+    def submit_in_transaction(self, task, commits):
+        sql = f"""BEGIN;
+            INSERT INTO receipts VALUES ('{self.key}') ON CONFLICT DO NOTHING;
+            SELECT flowfabric.submit('{task}-{self.language}', '{json.dumps({"key": self.key})}',
+                                     lane => '{self.language}', key => '{self.key}');
+            {"COMMIT" if commits else "ROLLBACK"}"""
+        self.write("transaction", lambda: self._execute_sql(sql))
+        if commits:
+            self._acknowledge(self.write("creation after commit", self._wait_for_creation)["id"])
+        else:
+            self.record("rollback")
+
+    def signal(self, name, value):
+        self.write("signal", lambda: self.request(f"{self._path}/signals/{name}?key=once", value))
+
+    def write(self, name, call):
+        """Repeats an idempotent call only if a failover may have lost it. Any other acknowledged write must last."""
+        while True:
+            began = time.monotonic()
+            with self.timed(name):
+                response = call()
+            if not self.workload.wait_out_loss(began):
+                return response
+
+    def wait_for_result(self, is_idle=False):
+        """An idle client has no deadline, and waits for almost as long as nginx allows."""
+        deadline, wait = (math.inf, "50s") if is_idle else (time.monotonic() + self.patience_s, "20s")
+        while (run := self.request(f"{self._path}?wait={wait}"))["state"] not in FINISHED:
+            assert time.monotonic() < deadline, f"the run is stuck as {run['status']}: {run.get('why')}"
+        assert run["status"] == "completed", f"the run is {run['status']}: {run.get('reason')}"
+        return run["result"]
+
+    def read_stream(self):
+        """Follows the stream to its end like an EventSource, and returns the values that remain after resets."""
+        cursor, began = None, time.monotonic()
+        while True:
+            for message in self._receive_messages(cursor):
+                if message.get("event") == "end":
+                    return [event["value"] for event in self.events]
+                if message.get("event") == "failure":
+                    assert self.workload.wait_out_loss(began), f"the stream failed: {message['data']}"
+                    self.events, cursor, began = [], None, time.monotonic()
+                    break
+                cursor = message.get("id", cursor)
+                self._apply_event(json.loads(message["data"]))
+            time.sleep(4 * RETRY_S)
+
+    def _apply_event(self, event):
+        def is_discarded(old):
+            return old["id"] >= event["discard_from"] and old.get("step") == event.get("step")
+
+        self.events = (
+            [old for old in self.events if not is_discarded(old)] if "reset" in event else [*self.events, event]
+        )
+
+    def _receive_messages(self, cursor):
+        """Yields the server-sent events of one connection. A permanent HTTP error becomes a `failure` event."""
+        with contextlib.closing(Client(self.port)) as client, contextlib.suppress(OSError, http.client.HTTPException):
+            client.connection.request(
+                "GET", f"{self._path}/stream", headers={"Last-Event-ID": cursor} if cursor else {}
+            )
+            response, message = client.connection.getresponse(), {}
+            if response.status != 200:
+                error = RequestFailed(self._path, response.status, response.read().decode())
+                if not error.is_retryable:
+                    yield {"event": "failure", "data": str(error)}
+            for line in response:
+                name, _, value = line.decode().rstrip("\n").partition(": ")
+                message[name] = value
+                if line == b"\n" and "data" in message:
+                    yield message
+                    message = {}
+
+    def _acknowledge(self, run_id):
+        self._path = f"/v1/runs/{run_id}"
+        self.workload.acknowledged.append(self)
+
+    def _wait_for_creation(self):
+        deadline = time.monotonic() + self.patience_s
+        while not (runs := self.request(f"/v1/runs?key={self.key}")["runs"]):
+            assert time.monotonic() < deadline, "the committed submission did not become a run"
+            time.sleep(RETRY_S)
+        return runs[0]
+
+    def _execute_sql(self, sql):
+        database = self.workload.deployment.database
+        deadline, timeout_s = time.monotonic() + self.patience_s, SQL_TIMEOUT_S
+        while time.monotonic() < deadline:
+            began = time.monotonic()
+            try:
+                psql = database.run_psql(database.application_url, sql, timeout_s)
+            except subprocess.TimeoutExpired:
+                timeout_s *= 2
+                continue
+            if psql.returncode == 0:
+                return
+            is_disconnected = psql.returncode == 2
+            assert is_disconnected or self.workload.wait_out_loss(began), f"the transaction failed: {psql.stderr}"
+            time.sleep(RETRY_S)
+        raise AssertionError("the database stayed unavailable for a transaction")

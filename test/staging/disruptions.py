@@ -1,0 +1,116 @@
+"""What goes wrong while customers arrive. To add a disruption, write a function and list it in DISRUPTIONS."""
+
+import contextlib
+import itertools
+import time
+
+from .customer import Customer
+from .deployment import LEASE_S
+from .scenarios import read_answer
+
+
+class Gate:
+    """Holds a customer's run inside a step, so that a disruption hits it there. See `pass_gate` in shop/shop.py."""
+
+    def __init__(self, customer):
+        self._machine = customer.workload.machine
+        self._name = customer.key
+
+    def wait_until_reached(self):
+        self._machine.wait_until((self._machine.folder / f"{self._name}.reached").exists, f"{self._name} to start")
+
+    def open(self):
+        (self._machine.folder / f"{self._name}.open").touch()
+
+
+def submit_to_pod(customer, pod, gate=None):
+    customer.language = pod.language
+    customer.submit("receipt", {"gate": gate}, queue=pod.name)
+
+
+def wait_for_recovery(workload):
+    """Returns once every server has accepted a new run and every pod has completed one."""
+
+    def probe(customer, pod, server):
+        customer.port = server.port
+        submit_to_pod(customer, pod)
+        customer.wait_for_result()
+
+    pairs = zip(workload.deployment.pods, itertools.cycle(workload.deployment.servers))
+    workload.join([workload.spawn(probe, workload.new_customer("probe"), *pair) for pair in pairs])
+    for service in workload.deployment.services:
+        service.check_running()
+
+
+def roll_out(workload, release):
+    """Replaces one process at a time. Every mix of the two releases has to execute runs."""
+    deployment = workload.deployment
+    for service in deployment.services:
+        status = service.container.stop()
+        assert status == 0, f"{service.name} exited with status {status} after SIGTERM"
+        service.start(release)
+        wait_for_recovery(workload)
+    deployment.release = release
+
+
+def raise_format(workload):
+    workload.deployment.run_ff("schema", "upgrade")
+    workload.is_upgraded = True
+
+
+def choose_victims(workload, random):
+    """Returns a server and two neighboring pods, which have different languages."""
+    pods = workload.deployment.pods
+    first = random.randrange(len(pods) - 1)
+    return [random.choice(workload.deployment.servers), *pods[first : first + 2]]
+
+
+def kill(workload, random):
+    victims = choose_victims(workload, random)
+    for service in victims:
+        service.container.kill()
+    for service in victims:
+        service.start(workload.deployment.release)
+
+
+def freeze(workload, random):
+    """Pauses processes until their leases have expired."""
+    with contextlib.ExitStack() as paused:
+        for service in choose_victims(workload, random):
+            paused.enter_context(service.container.frozen())
+        time.sleep(LEASE_S * random.uniform(1.1, 1.5))
+
+
+def silence(workload, _random):
+    for proxy in workload.deployment.database.endpoints.values():
+        proxy.silence()
+
+
+def failover(workload, _random):
+    """Besides the traffic's commits, it always loses the end of a run on each pod, and half of a streamed answer."""
+    database, words = workload.deployment.database, 8
+    database.ensure_replica()
+    reader = workload.new_customer("lost-answer")
+    reader.submit("chat", {"words": words, "gate": reader.key})
+    clients = [workload.spawn(read_answer, reader, words)]
+    finishers = {pod: workload.new_customer(f"lost-finish-{pod.language}") for pod in workload.deployment.pods}
+    for pod, customer in finishers.items():
+        submit_to_pod(customer, pod, gate=customer.key)
+    for customer in finishers.values():
+        Gate(customer).wait_until_reached()
+
+    with workload.losing_commits():
+        database.stop_replication()
+        clients.append(workload.spawn(Customer.signal, reader, "question", "Is my refund approved?"))
+        for customer in finishers.values():
+            Gate(customer).open()
+        workload.play_all(Customer.wait_for_result, list(finishers.values()))
+        workload.machine.wait_until(lambda: len(reader.events) > 2, "the start of the answer")
+        database.fail_over()
+
+    Gate(reader).open()
+    workload.play_all(Customer.wait_for_result, list(finishers.values()))  # before a restart could free these runs
+    workload.join(clients)
+
+
+DISRUPTIONS = {disrupt.__name__: disrupt for disrupt in (kill, freeze, silence, failover)}

@@ -1,0 +1,67 @@
+"""What customers do. To cover a feature, add its task to shop/ and a scenario here.
+
+A scenario takes its choices from `customer.random`. It asserts what one client can see, and records anything else in
+the ledger for audit.py.
+"""
+
+import time
+from collections.abc import Callable
+from dataclasses import dataclass
+
+SCENARIOS = []
+
+
+@dataclass
+class Scenario:
+    play: Callable
+    weight: int
+    stores: tuple = ("postgres", "valkey")
+    needs_upgrade: bool = False  # it starts only once the previous release has gone and the format is raised
+
+
+def scenario(**options):
+    def register(play):
+        SCENARIOS.append(Scenario(play, **options))
+        return play
+
+    return register
+
+
+@scenario(weight=5)
+def order(customer):
+    """Steps, a signal that may arrive early, children, a sleep, and limits on runs and on a step."""
+    pick = customer.random.randint
+    tenant, parcels, cents = f"tenant:{pick(1, 3)}", pick(1, 4), pick(100, 9999)
+    arguments = {"tenant": tenant, "warehouse": f"warehouse:{pick(1, 2)}", "parcels": parcels}
+    customer.submit("order", arguments, extra_limits=[tenant])
+    time.sleep(customer.random.uniform(0, 0.5))
+    customer.signal("paid", cents)
+    with customer.timed("order after payment"):
+        result = customer.wait_for_result()
+    assert (result["cents"], len(result["packed"])) == (cents, parcels), f"wrong result: {result}"
+    customer.record("outcome", step="charge", token=result["charge"])
+    for number, token in enumerate(result["packed"]):
+        customer.record("outcome", key=f"{customer.key}/{number}", step="pack", token=token)
+
+
+@scenario(weight=3)
+def chat(customer):
+    """Streams an answer that differs in every attempt."""
+    words = customer.random.randint(5, 25)
+    customer.submit("chat", {"words": words})
+    customer.signal("question", "Where is my parcel?")
+    read_answer(customer, words)
+
+
+@scenario(weight=2, stores=("postgres",))
+def receipt(customer):
+    """Submits in the shop's own transaction, through the pooler."""
+    commits = customer.random.random() < 0.7
+    customer.submit_in_transaction("receipt", commits)
+    if commits:
+        customer.record("outcome", step="send", token=customer.wait_for_result())
+
+
+def read_answer(customer, words):
+    events = customer.read_stream()
+    customer.record("stream", events=events, words=words, token=customer.wait_for_result())

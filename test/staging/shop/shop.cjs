@@ -1,0 +1,73 @@
+// The shop's tasks in JavaScript. shop.py has the same tasks, and explains the helpers.
+
+const { existsSync, openSync, writeFileSync, writeSync } = require("node:fs");
+const { setTimeout: sleep } = require("node:timers/promises");
+const { App } = require("flowfabric");
+
+const { SHOP_POD: pod, SHOP_LEASE_S: leaseS, SHOP_STORE: store } = process.env;
+const ledger = openSync("ledger.jsonl", "a");
+
+const app = new App(store);
+for (const [name, running] of Object.entries(require("./limits.json"))) app.limit(name, { each: true, running });
+
+const define = (name, handler) => app.task(`${name}-node`, { queue: "node" }, handler);
+const now = () => Number(process.hrtime.bigint()) / 1e9; // the clock of Python's time.monotonic
+const record = (kind, fields) => writeSync(ledger, `${JSON.stringify({ kind, at: now(), ...fields })}\n`);
+
+async function sideEffect(task, key, step, { limit = null, work = () => sleep(100), ...options }) {
+  const [token, asked] = [crypto.randomUUID(), now()];
+  async function execute() {
+    const began = now();
+    await work(token);
+    record("execution", { key, step, token, limit, pod, asked, began });
+    return token;
+  }
+  const saved = await task.step(step, execute, options);
+  record("result", { key, step, token, saved });
+  return saved;
+}
+
+async function passGate(gate) {
+  if (!gate) return;
+  writeFileSync(`${gate}.reached`, "");
+  while (!existsSync(`${gate}.open`)) await sleep(20);
+}
+
+const parcel = define("parcel", (task, { key, warehouse }) => sideEffect(task, key, "pack", { limit: warehouse }));
+
+define("order", async (task, { key, tenant, warehouse, parcels }) => {
+  await sideEffect(task, key, "reserve", { limit: tenant });
+  const cents = await task.signal("paid");
+  const charge = await sideEffect(task, key, "charge", { limit: "gateway:cards", limits: ["gateway:cards"] });
+  const inputs = Array.from({ length: parcels }, (_, number) => ({ key: `${key}/${number}`, warehouse }));
+  const packed = await task.all("parcels", parcel, inputs, { extraLimits: [warehouse] });
+  await task.sleep("pickup", "100ms");
+  return { cents, charge, packed };
+});
+
+define("chat", async (task, { key, words, gate }) => {
+  async function answer(token) {
+    for (let number = 0; number < words; number++) {
+      task.emit([token, number]);
+      await sleep(50);
+      if (number === Math.floor(words / 2)) await passGate(gate);
+    }
+  }
+  task.emit("welcome");
+  await task.signal("question");
+  return sideEffect(task, key, "answer", { work: answer });
+});
+
+define("receipt", (task, { key, gate }) => sideEffect(task, key, "send", { work: () => passGate(gate) }));
+
+async function main() {
+  const workers = [
+    await app.worker({ queues: ["node"], concurrency: 16, lease: `${leaseS}s` }),
+    await app.worker({ queues: [pod], lease: `${2 * leaseS}s` }),
+  ];
+  writeFileSync(`${process.env.TMPDIR}/ready`, "");
+  await Promise.all(workers.map((worker) => worker.stopped));
+  await app.close();
+}
+
+main();

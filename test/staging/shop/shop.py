@@ -1,0 +1,91 @@
+"""The shop's tasks in Python. shop.cjs has the same tasks, and both must also load with the previous release's SDK."""
+
+import json
+import os
+import signal
+import sys
+import time
+import uuid
+from pathlib import Path
+
+from flowfabric import App
+
+POD, LEASE_S = os.environ["SHOP_POD"], int(os.environ["SHOP_LEASE_S"])
+LEDGER = os.open("ledger.jsonl", os.O_WRONLY | os.O_APPEND)
+
+app = App(os.environ["SHOP_STORE"])
+for limit_name, slots in json.loads(Path(__file__).with_name("limits.json").read_text()).items():
+    app.limit(limit_name, each=True, running=slots)
+
+
+def define(function):
+    return app.task(name=f"{function.__name__}-python", queue="python")(function)
+
+
+def record(kind, **fields):
+    os.write(LEDGER, json.dumps({"kind": kind, "at": time.monotonic(), **fields}).encode() + b"\n")
+
+
+def side_effect(task, key, step, limit=None, work=lambda token: time.sleep(0.1)):
+    """Runs a step whose result is a new token for each execution. `limit` is a limit that must cover the execution."""
+    token, asked = uuid.uuid4().hex, time.monotonic()
+
+    def execute():
+        began = time.monotonic()
+        work(token)
+        record("execution", key=key, step=step, token=token, limit=limit, pod=POD, asked=asked, began=began)
+        return token
+
+    saved = task.step(step, execute)
+    record("result", key=key, step=step, token=token, saved=saved)
+    return saved
+
+
+def pass_gate(gate):
+    if gate:
+        Path(f"{gate}.reached").touch()
+        while not Path(f"{gate}.open").exists():
+            time.sleep(0.02)
+
+
+@define
+def parcel(task, key, warehouse):
+    return side_effect(task, key, "pack", warehouse)
+
+
+@define
+def order(task, key, tenant, warehouse, parcels):
+    side_effect(task, key, "reserve", tenant)
+    cents = task.signal("paid")
+    charge = side_effect(task.options(limits=["gateway:cards"]), key, "charge", "gateway:cards")
+    limited = parcel.options(extra_limits=[warehouse])
+    packed = task.all("parcels", [limited.call(f"{key}/{number}", warehouse) for number in range(parcels)])
+    task.sleep("pickup", "100ms")
+    return {"cents": cents, "charge": charge, "packed": packed}
+
+
+@define
+def chat(task, key, words, gate=None):
+    def answer(token):
+        for number in range(words):
+            task.emit([token, number])
+            time.sleep(0.05)
+            if number == words // 2:
+                pass_gate(gate)
+
+    task.emit("welcome")
+    task.signal("question")
+    return side_effect(task, key, "answer", work=answer)
+
+
+@define
+def receipt(task, key, gate=None):
+    return side_effect(task, key, "send", work=lambda token: pass_gate(gate))
+
+
+signal.signal(signal.SIGTERM, lambda *_: sys.exit())
+# The second worker serves a queue that only this pod has. It is mostly idle, and its leases outlast a failover.
+with app.worker(queues=["python"], threads=16, lease=f"{LEASE_S}s"), app.worker(queues=[POD], lease=f"{2 * LEASE_S}s"):
+    Path(os.environ["TMPDIR"], "ready").touch()
+    while True:
+        time.sleep(1)
