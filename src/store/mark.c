@@ -6,10 +6,14 @@
 #include "base/error.h"
 #include "store/calls.h"
 
+static bool has_prefix(struct ff_str name, const char *prefix) {
+  return name.len >= strlen(prefix) && memcmp(name.ptr, prefix, strlen(prefix)) == 0;
+}
+
 bool mark_is(enum record_kind kind, const void *record) {
   if (kind != RECORD_KIND_setting) return false;
   struct ff_str name = ((const struct setting *)record)->name;
-  return name.len >= strlen(MARK_PREFIX) && memcmp(name.ptr, MARK_PREFIX, strlen(MARK_PREFIX)) == 0;
+  return has_prefix(name, MARK_PREFIX) || has_prefix(name, ENGINE_ROW_PREFIX);
 }
 
 static enum ff_rc load(struct store_session *session, enum mark_place place, struct arena *arena,

@@ -9,6 +9,9 @@
 #include "store/store.h"
 
 #define MARK_PREFIX "move." /* of the names of these settings */
+/* The settings that list pooled engines are not copied either. They must not have MARK_PREFIX,
+ * because the released SQL function `submit` fails while any setting has that prefix. */
+#define ENGINE_ROW_PREFIX "engine."
 
 enum mark_place { MARK_SOURCE, MARK_TARGET };
 #define MARK_PLACES 2

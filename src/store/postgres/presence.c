@@ -5,8 +5,8 @@
  * program knows.
  *
  * Behind a pooler, each write transaction takes these locks (pipe.c), which keeps copies safe. To be visible between
- * transactions, the engine also renews a row in the table `setting`, whose version is its expiry time. The row's name
- * has the prefix of marks, so no release copies it.
+ * transactions, the engine also renews a row in the table `setting`, whose version is its expiry time. The row is
+ * not copied (store/mark.h).
  */
 #include "store/mark.h"
 #include "store/postgres/connection.h"
@@ -14,7 +14,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#define ROW_PREFIX MARK_PREFIX "engine."
+#define ROW_PREFIX ENGINE_ROW_PREFIX
 #define IS_ENGINE_ROW "name LIKE '" ROW_PREFIX "%'"
 #define ROW_TTL_MS "15000"
 #define RENEW_US 4000000
