@@ -3,6 +3,7 @@
 import contextlib
 import itertools
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 from .customer import Customer
 from .deployment import LEASE_S
@@ -43,12 +44,18 @@ def wait_for_recovery(workload):
 
 
 def roll_out(workload, release):
-    """Replaces one process at a time. Every mix of the two releases has to execute runs."""
-    deployment = workload.deployment
-    for service in deployment.services:
+    """Replaces half of the processes at a time. In between, both releases have to execute runs."""
+
+    def replace(service):
         status = service.container.stop()
         assert status == 0, f"{service.name} exited with status {status} after SIGTERM"
         service.start(release)
+
+    deployment = workload.deployment
+    half = len(deployment.pods) // 2
+    for server, pods in zip(deployment.servers, (deployment.pods[:half], deployment.pods[half:]), strict=True):
+        with ThreadPoolExecutor() as pool:
+            list(pool.map(replace, [server, *pods]))
         wait_for_recovery(workload)
     deployment.release = release
 
