@@ -88,10 +88,11 @@ enum ff_rc schedule_start(struct tx *tx, struct schedule *s, struct uuid id, int
                                           .payload_encoding = s->payload_encoding,
                                           .priority = s->priority,
                                           .creator_identity = s->creator_identity,
-                                          .tags = tags_of_run(tx_arena(tx), s, at),
                                           .policy = s->policy};
   if (!text_nonempty(s->namespace_)) args.namespace_ = (struct ff_str){0};
   TRY(create_check(tx_config(tx), &args, &prep, tx_arena(tx), e));
+  /* put_schedule has checked its own tags, and the two that are added don't count toward the limit. */
+  args.tags = tags_of_run(tx_arena(tx), s, at);
   TRY(create_check_lane(tx, prep.lane, e));
   TRY(task_check_queue(tx, &prep, e));
   *run = tx_insert_execution(tx, &key);
