@@ -39,6 +39,7 @@ struct run_call {
   int made_as, made_status;
   bool made;                           /* submitted by this request */
   bool sees;                           /* may be shown more than id and state */
+  bool is_early_answer;                /* no open question matched the approval */
   bool more_hits;                      /* than the search returned */
   struct ff_str after_name, after_key; /* of the steps that were looked through */
   struct buffer body;
@@ -292,6 +293,7 @@ static void listed(struct connection *c, const struct ff_list_steps_result *r) {
     run->after_key = arena_text(&run->arena, last->key);
     list_steps(c);
   } else if (args->name.len) {
+    run->is_early_answer = true;
     answer_question(c, args->name);
   } else {
     (void)error_set(&e, FF_CODE_target_not_signalable, "the run is not waiting for an approval");
@@ -299,11 +301,17 @@ static void listed(struct connection *c, const struct ff_list_steps_result *r) {
   }
 }
 
-static void end_as_created(struct connection *c) {
+/* Also true of a duplicate, whose run may have been deleted while its key is still held. */
+static bool was_submitted(const struct run_call *run) {
+  return run->request.route->name == RUN_submit && run->id.len;
+}
+
+static void end_as_submitted(struct connection *c) {
   struct run_call *run = c->run;
   buffer_clear(&run->body);
   run_write_begin(&run->body, run->id, run->made_as, run->made_status);
-  run_write_created(&run->body, true);
+  run_write_created(&run->body, run->made);
+  write_flag(&run->body, "deleted", !run->made);
   end(c);
 }
 
@@ -323,11 +331,14 @@ static void submitted(struct connection *c, const struct ff_submit_result *r) {
     wait_and_describe(c);
     return;
   }
-  end_as_created(c);
+  end_as_submitted(c);
 }
 
 static void acted(struct connection *c, const void *result) {
   struct run_call *run = c->run;
+  if (run->is_early_answer) /* unless the run has asked meanwhile, or the request is a repeat */
+    run->is_early_answer =
+        ((const struct ff_send_signal_result *)result)->outcome == FF_outcome_accepted;
   switch (run->request.route->name) {
     case RUN_submit: submitted(c, result); return;
     case RUN_steps: run_write_steps(&run->body, result); break;
@@ -358,12 +369,13 @@ static void described(struct connection *c, const struct ff_describe_run_result 
   const struct ff_execution *x = &r->execution;
   bool get = run->request.route->name == RUN_get;
   if (r->outcome == FF_outcome_none) {
-    if (run->made) end_as_created(c);
+    if (was_submitted(run)) end_as_submitted(c);
     else end_missing(c);
     return;
   }
   run_write_begin(&run->body, run->id, x->public_state, r->details.status);
   if (run->request.route->name == RUN_submit) run_write_created(&run->body, run->made);
+  write_flag(&run->body, "early_answer", run->is_early_answer);
   if (!run->sees) {
     end(c);
     return;
@@ -403,8 +415,8 @@ void runs_failed(struct connection *c, const struct ff_error *e) {
   } else if (run->stage == SEARCHING &&
              (e->rc == FF_VALIDATION || e->code == FF_CODE_unavailable)) {
     query_runs(c); /* keys and ids are found without the search index */
-  } else if (run->made) {
-    end_as_created(c);
+  } else if (run->made || (was_submitted(run) && e->code == FF_CODE_execution_not_found)) {
+    end_as_submitted(c);
   } else if (e->code == FF_CODE_execution_not_found) {
     end_missing(c);
   } else {

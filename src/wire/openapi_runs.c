@@ -143,7 +143,7 @@ static void put_details(struct wanted *w, struct buffer *out) {
   buffer_append_c(out, ",\"status\":");
   openapi_word(w, FF_WORD_run_status, out);
   buffer_append_c(
-      out, ",\"created\":{\"type\":\"boolean\"},\"key\":" TEXT
+      out, ",\"created\":" YES ",\"deleted\":" YES ",\"early_answer\":" YES ",\"key\":" TEXT
            ",\"tags\":{\"type\":\"object\",\"additionalProperties\":" TEXT "},\"attempt\":" COUNT
            ",\"parent\":" TEXT ",\"definition\":" TEXT ",\"trace\":" TEXT
            ",\"progress\":{\"type\":\"object\",\"properties\":{\"percent\":" COUNT
@@ -168,7 +168,7 @@ static void put_operating(struct buffer *out) {
           "\"name\":" TEXT ",\"key\":" TEXT ",\"status\":" TEXT ",\"count\":" COUNT)
       ",\"run_plan\":" OBJECT(
           "\"kept\":" COUNT ",\"repeated\":" COUNT ",\"from_step\":" TEXT ",\"from_key\":" TEXT
-          ",\"more\":" YES ",\"runs\":" LIST_OF(OBJECT(
+          ",\"more\":" YES ",\"replaced\":" YES ",\"runs\":" LIST_OF(OBJECT(
               "\"id\":" TEXT ",\"task\":" TEXT ",\"key\":" TEXT ",\"parent\":" TEXT
               ",\"action\":" TEXT ",\"reason\":" TEXT ",\"kept\":" COUNT ",\"repeated\":" COUNT
               ",\"kept_steps\":" LIST_OF(REF("run_planned_step"))

@@ -212,6 +212,7 @@ void run_write_batch(struct buffer *out, const struct run_request *request,
     } else {
       run_write_begin(out, ff_text(slot->execution_id.text), slot->public_state, slot->status);
       run_write_created(out, slot->outcome == FF_outcome_created);
+      write_flag(out, "deleted", slot->outcome != FF_outcome_created && !slot->status);
     }
     buffer_append_char(out, '}');
   }

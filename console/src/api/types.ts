@@ -85,6 +85,7 @@ export interface Answered {
 }
 
 export interface RetryPlan {
+  replaced?: boolean;
   kept?: number;
   repeated?: number;
   from_step?: string;

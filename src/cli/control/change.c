@@ -81,7 +81,7 @@ struct change {
   size_t changed, passed, moved;
   struct cli_family family; /* empty unless runs are retried */
   atomic_size_t left_to_parent;
-  size_t replaced;
+  size_t replaced, key_taken;
   int code; /* the first failure's */
   pthread_mutex_t lock;
   pthread_cond_t turns[CALLERS_MAX]; /* each waits for its own: at most so many are under way */
@@ -135,6 +135,12 @@ static enum ff_rc apply_cancel(struct change *change, size_t index, struct ff_er
   return rc;
 }
 
+/* A refusal that the engine answers as an outcome. */
+static enum ff_rc refuse(struct ff_error *error, struct ff_str code) {
+  *error = (struct ff_error){.code = ff_code_parse(code)};
+  return error->rc = ff_code_family(error->code);
+}
+
 static enum ff_rc preview(struct change *change, size_t index,
                           const struct ff_replay_execution_args *retry, struct ff_error *error) {
   struct ff_preview_retry_args args = {sizeof args,     retry->execution_id, retry->from_step,
@@ -142,6 +148,10 @@ static enum ff_rc preview(struct change *change, size_t index,
   struct ff_preview_retry_result plan;
   enum ff_rc rc = ff_preview_retry(change->cli->engine, &args, &plan, error);
   if (rc != FF_OK) return rc;
+  if (retry->skip_replaced && plan.replaced) {
+    ff_clear(&plan);
+    return refuse(error, ff_text("replay_not_allowed"));
+  }
   await_turn(change, index);
   if (change->cli->format == CLI_TABLE) cli_show_retry_plan(change->cli, &plan);
   else print_changed(change, "preview_retry", index, "", &plan);
@@ -166,6 +176,7 @@ static enum ff_rc apply_replay(struct change *change, size_t index, struct ff_er
       .fresh = change->fresh, .keep = change->keep, .source_identity = ff_text(change->by));
   struct ff_replay_execution_result result;
   bool covered;
+  args.skip_replaced = change->selection.given;
   enum ff_rc rc = cli_family_covers(&change->family, change->cli->engine, change->ids[index],
                                     change->fresh, &covered, error);
   change->left_to_parent += covered;
@@ -213,12 +224,6 @@ static enum ff_rc apply_release(struct change *change, size_t index, struct ff_e
   print_changed(change, "release_hold", index, "released", &result);
   ff_clear(&result);
   return rc;
-}
-
-/* A refusal that the engine answers as an outcome. */
-static enum ff_rc refuse(struct ff_error *error, struct ff_str code) {
-  *error = (struct ff_error){.code = ff_code_parse(code)};
-  return error->rc = ff_code_family(error->code);
 }
 
 static enum ff_rc apply_block(struct change *change, size_t index, struct ff_error *error) {
@@ -363,6 +368,8 @@ static void print_outcome(struct change *change, size_t index, bool moved, enum 
     else change->changed++;
   } else if (change->selection.given && error->code == FF_CODE_replay_not_allowed) {
     change->replaced++;
+  } else if (change->selection.given && error->code == FF_CODE_duplicate_run) {
+    change->key_taken++;
   } else if (change->selection.given &&
              (error->code == change->moot || error->code == FF_CODE_execution_not_found)) {
     change->passed++;
@@ -427,8 +434,10 @@ static void say_how_many(const struct change *change) {
     cli_note(change->cli, "ff: note: %zu skipped: child runs are retried through their parent",
              (size_t)change->left_to_parent);
   if (change->replaced)
-    cli_note(change->cli, "ff: note: %zu skipped: their parent has replaced these child runs",
-             change->replaced);
+    cli_note(change->cli, "ff: note: %zu skipped: newer runs have replaced them", change->replaced);
+  if (change->key_taken)
+    cli_note(change->cli, "ff: note: %zu skipped: other unfinished runs have their keys",
+             change->key_taken);
   if (change->passed)
     cli_note(change->cli, "ff: note: %zu skipped because %s", change->passed, change->why);
   if (change->moved)
@@ -633,7 +642,8 @@ const struct cli_verb cli_verb_retry = {
              "After a rerun, `ff get` on a terminal shows the run's earlier result.\n"
              "\n"
              "Without --status, a filter matches failed, timed-out, cancelled and skipped\n"
-             "runs, or with --now the runs that are retrying." BULK_NOTES,
+             "runs, or with --now the runs that are retrying. It skips runs that a later\n"
+             "submission has replaced." BULK_NOTES,
     .options = retry_options,
     .run = run_replay,
 };

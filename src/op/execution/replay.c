@@ -6,6 +6,7 @@
  * What that means for the flow of a member is in replay_member.c.
  */
 #include "op/flow/replay_member.h"
+#include "op/run/retry_key.h"
 #include "op/step/child.h"
 #include "op/step/replay_steps.h"
 #include "op/step/step_log.h"
@@ -37,6 +38,9 @@ enum ff_rc execution_check_replayable(const struct execution *x, struct ff_error
 enum ff_rc execution_check_retry(struct tx *tx, const struct execution *x,
                                  const struct ff_replay_execution_args *a, struct ff_error *e) {
   TRY(execution_check_replayable(x, e));
+  if (a->skip_replaced && run_is_replaced(x))
+    return error_set(e, FF_CODE_replay_not_allowed, "a later submission has replaced this run");
+  TRY(retry_check_key(tx, x, e));
   return a->fresh || text_nonempty(a->from_step) ? FF_OK : child_reject_replaced(tx, x, e);
 }
 
@@ -61,6 +65,7 @@ static void forget_outcome(struct tx *tx, struct execution *x) {
   x->failure_category = x->failure_details = absent;
   x->cancellation_reason = absent;
   x->cancelled_by = absent;
+  x->replaced = 0;
   x->cancel_asked = absent;
   x->progress_pct = -1;
   x->progress_message = absent;
@@ -140,6 +145,7 @@ static enum ff_rc replay_run(struct tx *tx, const void *args, const void *prep, 
   r->public_state = (uint8_t)execution_public_state(read);
   if (a->request_id.len && text_equal(a->request_id, read->replay_request_id)) return FF_OK;
   TRY(execution_check_retry(tx, read, a, e));
+  TRY(retry_take_key(tx, read, e));
   TRY(execution_replay(tx, read, a, e));
   struct execution *x = tx_edit_execution(tx, read);
   if (a->request_id.len) x->replay_request_id = a->request_id;

@@ -78,6 +78,12 @@ static bool is_default_namespace(struct ff_str name) {
   return !name.len || text_equal_c(name, "default");
 }
 
+struct ff_str submission_key_namespace(const struct op_config *config, const struct execution *x) {
+  bool may_be_from_sql = config->backend == FF_backend_postgres && !x->key_mark;
+  bool has_none = may_be_from_sql ? is_default_namespace(x->namespace_) : !x->namespace_.len;
+  return has_none ? TEXT_LIT("") : x->namespace_;
+}
+
 /* Every name under which another client may have recorded the key: by kind, or by lane. */
 static uint32_t list_key_names(const struct op_config *config, const struct parsed_submission *s,
                                struct key_name out[KEY_NAMES_MAX]) {

@@ -15,6 +15,9 @@ struct parsed_submission {
 enum ff_rc submission_parse(const struct op_config *, const struct submission *, struct arena *,
                             struct parsed_submission *out, struct ff_error *) MUST_USE;
 
+/* The namespace under which other clients find the run's key. For SQL's "default", that is the one without a name. */
+struct ff_str submission_key_namespace(const struct op_config *, const struct execution *);
+
 /* Where SQL may have put the run of a key without recording the key. Only PostgreSQL has such runs. */
 struct submission_ids {
   bool possible;

@@ -166,8 +166,9 @@ enum ff_rc signal_start_hand_over(struct tx *tx, struct execution *x) {
   if (!x->mail_count) return FF_OK;
   enum ff_rc rc = tx_get_restart(tx, EXECUTION_KEY(restart, execution_id_of(x)), &restart);
   tx_note(list_unread(tx, x, &unread), &rc);
-  /* A task that reads none of these signals would restart forever. */
-  if (rc == FF_OK && restart && unread.count && unread.count < x->start_signals)
+  /* If such a signal started the run and it read none, its task would restart forever. */
+  bool may_restart = x->predates_signals || unread.count < x->start_signals;
+  if (rc == FF_OK && restart && unread.count && may_restart)
     rc = move_to_next_run(tx, x, restart, unread);
   /* No error may keep the run from completing. Signals that were not moved stay in its mailbox. */
   return rc == FF_MISS ? FF_MISS : FF_OK;

@@ -60,6 +60,7 @@ enum ff_rc submit_create(const struct submit *s, struct uuid id, struct executio
   if (!submit_has_key_options(s->args)) return FF_OK;
   struct execution *x = *out;
   x->key_mark = key_mark(s->prep->key.key);
+  x->unique_until = s->prep->unique_until;
   x->debounce_count = s->args->debounce_ms != 0;
   x->debounce_limit_at = debounce_limit(s, x);
   TRY(key_find(s->tx, &s->prep->key, &entry));
@@ -136,12 +137,21 @@ static enum ff_rc reject_duplicate(const struct submit *s, struct exec_id holder
   return rc;
 }
 
-static enum ff_rc cancel_holder(const struct submit *s, struct exec_id holder,
-                                struct exec_id next) {
+/* A run that has finished or released the key is only marked, because retrying it would undo the newer run. */
+static enum ff_rc replace_previous(const struct submit *s, struct exec_id holder,
+                                   struct exec_id next) {
   const struct execution *x = NULL;
+  struct key_entry entry;
   struct ff_id id;
-  TRY(get_run(s->tx, holder, &x));
-  if (!x || x->lifecycle_phase == FF_lifecycle_phase_terminal) return FF_OK;
+  bool is_held = !uuid_is_nil(holder.uuid);
+  TRY(key_find(s->tx, &s->prep->key, &entry));
+  if (!is_held) holder = (struct exec_id){s->prep->key.partition, entry.execution_id};
+  if (!uuid_is_nil(holder.uuid)) TRY(get_run(s->tx, holder, &x));
+  if (!x) return FF_OK;
+  if (!is_held || x->lifecycle_phase == FF_lifecycle_phase_terminal) {
+    tx_edit_execution(s->tx, x)->replaced = 1;
+    return FF_OK;
+  }
   exec_id_format_plain(next, &id);
   return execution_cancel(s->tx, x, arena_printf(tx_arena(s->tx), "replaced by run %s", id.text),
                           TEXT_LIT("replace"), FF_revoked_by_operator);
@@ -176,7 +186,7 @@ static enum ff_rc create_new(const struct submit *s, struct exec_id holder,
   struct execution *x = NULL;
   if (uuid_is_nil(id.uuid)) id.uuid = tx_mint_uuid(s->tx);
   TRY(create_check_lane(s->tx, s->prep->create.lane, s->error));
-  if (!uuid_is_nil(holder.uuid)) TRY(cancel_holder(s, holder, id));
+  if (s->args->on_conflict == FF_on_conflict_replace) TRY(replace_previous(s, holder, id));
   TRY(submit_create(s, id.uuid, &x));
   if (text_present(s->args->signal_name)) signal_start_new(s, x);
   TRY(request_id_remember(s, id));

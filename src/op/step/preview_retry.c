@@ -3,6 +3,7 @@
  */
 #include "op/flow/cancel.h"
 #include "op/query/read.h"
+#include "op/run/retry_key.h"
 #include "op/step/child.h"
 #include "op/step/replay_steps.h"
 #include "op/step/retry_plan.h"
@@ -145,6 +146,7 @@ static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *r
     r->kept += p.run->kept;
     r->repeated += p.run->repeated;
   }
+  r->replaced = run_is_replaced(p.visits[0].x);
   r->more = p.truncated || p.count > RUNS_LISTED;
   r->runs = (struct ff_planned_runs){runs, p.count < RUNS_LISTED ? p.count : RUNS_LISTED};
   return worst;

@@ -83,6 +83,7 @@ enum ff_rc signal_send(struct tx *tx, struct exec_id id, const struct ff_send_si
                       .comment = a->comment,
                       .starts_run = starts_run,
                       .sent_at = tx_now(tx)};
+  x->predates_signals |= starts_run && !x->start_signals;
   x->start_signals += starts_run;
   remember(tx, x, a->idempotency_key);
   r->outcome = waits ? FF_outcome_resumed : FF_outcome_accepted;

@@ -76,6 +76,7 @@ interface Batch {
   truncated: boolean;
   plans?: RetryPlan[];
   resumedByParent?: number;
+  replaced?: number;
   needDecision?: number;
 }
 
@@ -109,7 +110,7 @@ async function findRuns(target: Target, action: BulkAction, abort: AbortSignal):
 /** A run needs a decision if it, or one of its children, continued after a failed step. */
 const isStraightforward = (plan: RetryPlan) => !plan.from_step && plan.runs.every((run) => run.action !== 'blocked');
 
-/** Leaves out children that their parent will resume, and runs that can't be retried as they are. */
+/** Leaves out children that their parent will resume, replaced runs, and runs that can't be retried as they are. */
 async function planRetries(batch: Batch, abort: AbortSignal): Promise<Batch> {
   const plans = new Map<string, RetryPlan>();
   await forEachConcurrently(batch.runs, abort, async ({ id }) => {
@@ -119,16 +120,18 @@ async function planRetries(batch: Batch, abort: AbortSignal): Promise<Batch> {
       if (![400, 404, 409].includes((error as ApiError).status)) throw error;
     }
   });
-  const usable = new Map([...plans].filter(([, plan]) => isStraightforward(plan)));
+  const usable = new Map([...plans].filter(([, plan]) => isStraightforward(plan) && !plan.replaced));
   const descendants = new Set([...usable.values()].flatMap((plan) => plan.runs.slice(1).map((run) => run.id)));
   const roots = batch.runs.filter((run) => !descendants.has(run.id) && !usable.get(run.parent ?? '')?.more);
   const runs = roots.filter((run) => usable.has(run.id));
+  const replaced = roots.filter((run) => plans.get(run.id)?.replaced).length;
   return {
     runs,
     truncated: batch.truncated,
     plans: runs.map((run) => usable.get(run.id)!),
     resumedByParent: batch.runs.length - roots.length,
-    needDecision: roots.length - runs.length,
+    replaced,
+    needDecision: roots.length - runs.length - replaced,
   };
 }
 
@@ -139,7 +142,7 @@ function commandFor(action: BulkAction, target: Target, runs: Run[]): string[] |
 }
 
 function BatchPreview({ batch }: { batch: Batch }) {
-  const { runs, plans, resumedByParent, needDecision } = batch;
+  const { runs, plans, resumedByParent, replaced, needDecision } = batch;
   return (
     <>
       {plans && runs.length > 0 && <PlanSummary plans={plans} />}
@@ -165,6 +168,7 @@ function BatchPreview({ batch }: { batch: Batch }) {
       {resumedByParent ? (
         <p>Skips {plural(resumedByParent, 'child run')}, because a parent resumes its children.</p>
       ) : null}
+      {replaced ? <p>Skips {plural(replaced, 'run')} that a later submission has replaced.</p> : null}
       {needDecision ? (
         <p class="warning">
           Skips {plural(needDecision, 'run')} that can't be retried automatically, for example because a later step

@@ -1,0 +1,68 @@
+/*
+ * The key of a retried run: see retry_key.h.
+ */
+#include "op/run/retry_key.h"
+
+#include "op/execution/submission.h"
+
+struct run_key {
+  bool is_needed; /* the run holds a key while it is unfinished */
+  enum ff_unique_until until;
+  struct key_name name;
+  struct key_entry entry;
+};
+
+static enum ff_rc load_key(struct tx *tx, const struct execution *x, struct run_key *key, struct ff_error *e) {
+  struct policy_facts policy;
+  *key = (struct run_key){.until = x->debounce_count ? FF_unique_until_started : x->unique_until};
+  if (!x->idempotency_key.len || x->partition != key_partition(x->idempotency_key, tx_config(tx)))
+    return FF_OK;
+  if (key->until == FF_unique_until_elapsed) return FF_OK;
+  if (key->until == FF_unique_until_started && x->total_attempt_count) return FF_OK;
+  key->name = (struct key_name){x->partition, true, submission_key_namespace(tx_config(tx), x),
+                                x->idempotency_key,
+                                x->execution_kind.len ? x->execution_kind : TEXT_LIT("")};
+  enum ff_rc worst = key_find(tx, &key->name, &key->entry);
+  tx_note(execution_policy(tx, x, &policy, e), &worst);
+  TRY(worst);
+  /* A key of a queue can be in the same partition by chance. */
+  bool is_by_task = key->entry.record || x->key_mark;
+  key->is_needed = is_by_task && policy.dedup_window_ms <= 0;
+  if (!key->until) key->until = FF_unique_until_finished;
+  return FF_OK;
+}
+
+enum ff_rc retry_check_key(struct tx *tx, const struct execution *x, struct ff_error *e) {
+  const struct execution *holder = NULL;
+  struct run_key key;
+  struct ff_id id;
+  TRY(load_key(tx, x, &key, e));
+  if (!key.is_needed || !key.entry.record) return FF_OK;
+  struct execution at = {.partition = x->partition, .id = key.entry.execution_id};
+  TRY(tx_get_execution(tx, &at, &holder));
+  if (!key_is_held_by(holder, key.until)) return FF_OK;
+  exec_id_format_plain(execution_id_of(holder), &id);
+  enum ff_rc rc = error_set(e, FF_CODE_duplicate_run,
+                            "the unfinished run %s now has this run's key; wait for that run to "
+                            "finish, or cancel it",
+                            id.text);
+  error_context(e, "run_id", "%s", id.text);
+  return rc;
+}
+
+/* The key's record is always written, so that a concurrent submission conflicts with the retry. */
+enum ff_rc retry_take_key(struct tx *tx, const struct execution *x, struct ff_error *e) {
+  struct run_key key;
+  bool held = false;
+  TRY(load_key(tx, x, &key, e));
+  if (!key.is_needed) return FF_OK;
+  if (key.entry.record) TRY(key_holds(tx, &key.name, &key.entry, &held));
+  bool keeps_rule = held || uuid_equal(key.entry.execution_id, x->id);
+  key_put(tx, &key.name, &key.entry, x->id, key.entry.record ? key.entry.expires_at : tx_now(tx));
+  struct key_entry before = key.entry;
+  TRY(key_find(tx, &key.name, &key.entry));
+  struct kind_key *record = tx_edit_kind_key(tx, key.entry.record);
+  record->unique_until = keeps_rule ? before.unique_until : (uint8_t)key.until;
+  record->unique_at = keeps_rule ? before.unique_at : 0;
+  return FF_OK;
+}
