@@ -118,9 +118,6 @@ class SqlCaller(OpsCaller):
         options = f"lane => '{queue}', key => nullif('{key}', ''), tags => '{json.dumps(tags)}'"
         run = self.sql(f"SELECT flowfabric.submit('{task}', '{value.decode()}', {options});")
         self.call("run_scanner", name="submissions")  # the run exists only when an engine has read the row
-        if any(tags.values()) and (problem := self.sql("SELECT problem FROM flowfabric.v_submission;")):
-            self.sql("DELETE FROM flowfabric.submission;")
-            raise RejectedError(problem)  # the size of tags is checked after the commit
         return run
 
     def sql(self, statement: str) -> str:

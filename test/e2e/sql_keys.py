@@ -94,6 +94,60 @@ def both_orders(work: pathlib.Path) -> None:
         assert postgres.sql(sql_submit("by-lane")) == by_lane["execution_id"]
 
 
+def released_keys(work: pathlib.Path) -> None:
+    """SQL creates a run when the holder has released the key, and not before."""
+    postgres = Postgres(work)
+    with running(postgres), serving(postgres.url, work) as server:
+
+        def by_http(key: str, **options: str) -> str:
+            body = json.dumps({"task": "charge", "queue": "charge", "key": key, **options})
+            return str(server.ask("POST", "/v1/runs", body)[1]["id"])
+
+        def by_sql(key: str) -> str:
+            run_id = postgres.sql(sql_submit(key))
+            assert count_runs(postgres, f"execution_id = '{run_id}'") == 1
+            return run_id
+
+        started = by_http("started", unique_until="started")
+        server.call("claim_task", lane_ids=["charge"], worker_id="w", worker_instance_id="w", lease_ttl_ms=600_000)
+        assert uuid_of(by_sql("started")) != uuid_of(started)
+        assert uuid_of(by_http("long", unique_until="1h")) == uuid_of(by_sql("long"))
+        short = by_http("short", unique_until="1ms")
+        until(lambda: uuid_of(by_sql("short")) != uuid_of(short))
+
+        # From the second round on, an earlier SQL run has the ID that is derived from the key.
+        seen = set()
+        for options in ({"unique_until": "finished"}, {"debounce": "1h"}, {"unique_until": "finished"}):
+            holder = by_http("k", **options)
+            assert uuid_of(by_sql("k")) == uuid_of(holder)
+            server.call("cancel_execution", execution_id=holder)
+            run_id = by_sql("k")
+            assert uuid_of(run_id) == uuid_of(by_sql("k")) == uuid_of(by_http("k"))
+            server.call("cancel_execution", execution_id=run_id)
+            seen |= {uuid_of(holder), uuid_of(run_id)}
+        assert len(seen) == 6
+        server.call("cancel_execution", execution_id=by_http("k", unique_until="finished"))
+
+        # A row that is still waiting hides the previous run and holds the key.
+        hold = "UPDATE flowfabric.submission SET due_at = due_at + 3600000;"
+        waiting = postgres.sql(f"BEGIN; {sql_submit('k')} {hold} COMMIT;")
+        assert server.ask("GET", "/v1/runs/k?task=charge")[0] == 404
+        assert uuid_of(by_http("k", debounce="1h", queue="other")) == uuid_of(waiting)
+        assert server.ask("GET", "/v1/runs/k?task=charge")[1]["queue"] == "other"
+        postgres.sql("DELETE FROM flowfabric.submission")
+
+        # A key outlives its run.
+        policy = json.dumps({"stream_policy": {"retention_ttl_ms": 1}})
+        deleted = postgres.sql(f"SELECT flowfabric.submit('charge', key => 'gone', policy => '{policy}')")
+        others = count_runs(postgres) - 1
+        server.call("cancel_execution", execution_id=deleted)
+        until(lambda: count_runs(postgres) == others)
+        assert postgres.sql(sql_submit("gone")) == deleted
+        assert {uuid_of(submit("gone")) for submit in other_clients(server).values()} == {uuid_of(deleted)}
+        assert server.ask("POST", "/v1/runs", '{"task": "charge", "key": "gone", "wait": "1m"}')[1]["deleted"]
+        assert count_runs(postgres) == others
+
+
 def waiting_row(work: pathlib.Path) -> None:
     """A row that no engine has processed yet already holds its key, and its input is the one that counts."""
     postgres = Postgres(work)
@@ -173,4 +227,4 @@ def released_store(work: pathlib.Path) -> None:
         assert sql("SELECT fingerprint FROM flowfabric.meta") == fingerprint
 
 
-run_cases([both_orders, waiting_row, races, released_store])
+run_cases([both_orders, released_keys, waiting_row, races, released_store])

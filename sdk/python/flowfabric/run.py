@@ -64,13 +64,14 @@ class Run(Generic[R]):
         returns: Callable[[], Any],
         *,
         snapshot: RunDescription | None = None,
-        uncommitted: tuple[str, str | None] | None = None,
+        uncommitted: tuple[str, str | None, str | None] | None = None,
     ) -> None:
         self.id = plain_id(run_id)
         self.snapshot = snapshot
         self._client = client
         self._returns = returns
-        self._uncommitted = uncommitted  # the task and key of a run submitted in SQL, until the server has created it
+        # For a run submitted in SQL, until the server has created it: its task, its key and that key's previous run.
+        self._uncommitted = uncommitted
 
     def __repr__(self) -> str:
         return f"Run({self.id!r})"
@@ -172,6 +173,8 @@ class Run(Generic[R]):
     def approve(self, name: str, *, by: str | None = None, comment: str | None = None) -> None:
         """Answer an approval with yes, so that `Task.approval` returns `True`.
 
+        If no open approval has this name, the answer is stored until the run asks, and a warning is logged.
+
         Args:
             name: The name that the task passes to `Task.approval`.
             by: The name of the person who answered, which is recorded with the answer.
@@ -189,6 +192,8 @@ class Run(Generic[R]):
 
     def reject(self, name: str, *, by: str | None = None, comment: str | None = None) -> None:
         """Answer an approval with no, so that `Task.approval` returns `False`.
+
+        If no open approval has this name, the answer is stored until the run asks, and a warning is logged.
 
         Args:
             name: The name that the task passes to `Task.approval`.
@@ -233,6 +238,7 @@ class Run(Generic[R]):
             fresh: Discard all saved steps. The steps get new idempotency keys.
 
         Raises:
+            DuplicateRun: Another unfinished run now has this run's key.
             FlowFabricError: The run has not finished, or it has no such step. Also if steps started after the failed
                 one, such as a refund. In that case, choose with `from_step` or `fresh`.
         """
@@ -295,11 +301,11 @@ class Run(Generic[R]):
         """A server creates a run that was submitted in SQL shortly after the commit."""
         given_up_at, delays = time.monotonic() + self._client.patience_s, backoff_delays()
         while self._uncommitted:
-            task, key = self._uncommitted
+            task, key, previous = self._uncommitted
             found = [self.id] if (yield from self._execution()) else []
             if key and not found:  # another client may have taken the key while the transaction was open
                 answer = yield from call_operation("find_executions", idempotency_key=key, execution_kind=task)
-                found = answer.body["execution_ids"]
+                found = [run_id for run_id in answer.body["execution_ids"] if run_id != previous]
             if found:
                 self.id, self._uncommitted = plain_id(found[0]), None
             elif deadline is not None and time.monotonic() >= deadline:
@@ -408,7 +414,7 @@ class Run(Generic[R]):
         for field, text in (("key", key), ("by", by), ("comment", None if comment == "" else comment)):
             if not isinstance(text, str | None) or text == "":
                 raise BadValue(field, f"expected a non-empty string, got {text!r}", "pass a string or omit it")
-        yield from call_operation(
+        sent = yield from call_operation(
             "send_signal",
             execution_id=self.id,
             name=name,
@@ -419,6 +425,8 @@ class Run(Generic[R]):
             comment=comment or None,
             idempotency_key=key or uuid.uuid4().hex,
         )
+        if is_answer and sent.outcome == "Accepted":
+            log.warning("run %s has no open approval named %r. The answer is stored until the run asks.", self.id, name)
 
     def _cancel(self, reason: object, ask: bool) -> Exchange[None]:
         if not isinstance(reason, str | None):

@@ -93,7 +93,7 @@ class Submitter(Generic[P, R]):
                 `"replace"` cancels it if it is unfinished, and creates a run. `"reject"` raises `DuplicateRun`.
             unique_until: When the run releases its key: `"started"`, `"finished"` or a duration after submission.
             debounce: Delays the run. Until the run starts, each submission with its key replaces its arguments and
-                restarts the delay.
+                options, and restarts the delay.
             max_wait: The longest that `debounce` may delay the run after the first submission. Defaults to no limit.
             transaction: A psycopg connection, a SQLAlchemy session or connection, or a Django connection. The run is
                 submitted only if its transaction commits.
@@ -161,8 +161,8 @@ class Submitter(Generic[P, R]):
     def signal_with_start(self, name: str, value: Any = None, *, call: Call[R] | None = None) -> Run[R]:
         """Send a signal to the unfinished run with the `key` option. If there is none, start one in the same commit.
 
-        If the run completes with such signals unread, a new run starts and receives them in order, unless the completed
-        run read none.
+        If the run completes with such signals unread, a new run starts and receives them in order, unless such a signal
+        started the completed run and that run read none.
 
         Args:
             name: The name that the task passes to `Task.signal` or `Task.signals`.

@@ -305,3 +305,28 @@ def test_the_example_of_the_guide(url: str, tmp_path: Path) -> None:
     environment = {**os.environ, "DATABASE_URL": url.replace("postgres:", "postgresql+psycopg:")}
     output = subprocess.check_output([sys.executable, "orders.py"], cwd=tmp_path, env=environment)
     assert output == b"confirmed order-7\n"
+
+
+@pytest.mark.parametrize("store", ["own", "file"])
+def test_an_invalid_option_is_rejected_before_the_commit(shops: dict[str, Shop], url: str, store: str) -> None:
+    with contextlib.ExitStack() as stack:
+        handle, begin, _ = open_library("session", url, stack)
+        mail = shops[store].mail.options(transaction=handle)
+        with begin():
+            with pytest.raises(BadValue, match="Acme Inc"):
+                mail.options(share="Acme Inc").submit("lost")
+            if store == "own":  # only the SQL function checks this
+                with pytest.raises(BadValue, match="trace"):
+                    mail.submit_many([dataclasses.replace(mail.call("lost"), trace="x" * 257)])
+            run = mail.submit("sent")
+    assert run.result(60) == "sent"
+
+
+def test_a_released_key_gets_a_new_run(shops: dict[str, Shop], url: str, test: str) -> None:
+    mail = shops["own"].mail.options(key=test)
+    mail.options(unique_until="finished").submit("first").result(60)
+    with psycopg.connect(url) as connection:
+        run = mail.options(transaction=connection).submit("second")
+        with pytest.raises(TimeoutError):
+            run.result(0.05)
+    assert run.result(60) == "second"

@@ -54,12 +54,17 @@ async function checkTransactions(app: App, connectionString: string, file: strin
     const run = await echo.submit("committed", { transaction, key: "second", tags: { a: "b" }, delay: 1 });
     await assert.rejects(echo.submit("", { transaction, key: "k".repeat(257) }), { field: "key" });
     await assert.rejects(echo.submit("", { transaction, key: "k", debounce: "1s" }), { field: "debounce" });
+    await assert.rejects(echo.submit("", { transaction, share: "Acme Inc" }), { field: "share" });
+    await assert.rejects(echo.submit("", { transaction, extraLimits: ["a:*"] }), { field: "extra_limits" });
+    await echo.run("previous", { key: "released", uniqueUntil: "finished" });
+    const next = (await echo.submit("next", { transaction, key: "released" })).result();
     await assert.rejects(elsewhere.remote("echo").submit("", { transaction }), { field: "transaction" });
     // @ts-expect-error A pool is not a transaction.
     await assert.rejects(echo.submit("", { transaction: pool }), { field: "transaction" });
     assert.equal(await echo.find("second"), undefined);
     await transaction.query("COMMIT");
     assert.deepEqual(await run.result(), ["committed", { a: "b" }]);
+    assert.deepEqual(await next, ["next", {}]);
     assert.equal(await echo.find("first"), undefined);
   } finally {
     transaction.release();

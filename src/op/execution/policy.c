@@ -10,40 +10,12 @@
 #include "op/limit/place.h"
 
 /* PO-1. Debug builds check that nothing else is read. */
-static const char *const members[] = {"retry_policy.max_retries",
-                                      "retry_policy.backoff.type",
-                                      "retry_policy.backoff.delay_ms",
-                                      "retry_policy.backoff.initial_delay_ms",
-                                      "retry_policy.backoff.max_delay_ms",
-                                      "retry_policy.backoff.multiplier",
-                                      "retry_policy.backoff.jitter",
-                                      "retry_policy.backoff.delays_ms",
-                                      "retry_policy.retryable_categories",
-                                      "timeout_policy.attempt_timeout_ms",
-                                      "timeout_policy.execution_deadline_ms",
-                                      "timeout_policy.max_reclaim_count",
-                                      "max_reclaim_count",
-                                      "auto_reclaim_delay_ms",
-                                      "max_replay_count",
-                                      "budget_ids",
-                                      "quota_policy_id",
-                                      "limits",
-                                      "share",
-                                      "routing_requirements.required_capabilities",
-                                      "routing_requirements.preferred_locality",
-                                      "routing_requirements.isolation_level",
-                                      "suspension_policy.default_timeout_ms",
-                                      "suspension_policy.timeout_behavior",
-                                      "stream_policy.retention_ttl_ms",
-                                      "stream_policy.retention_maxlen",
-                                      "stream_policy.durability_mode",
-                                      "dedup_window_ms",
-                                      "max_signals_per_execution",
-                                      "delay_until",
-                                      "priority",
-                                      "fallback_policy.tiers.provider",
-                                      "fallback_policy.tiers.model",
-                                      "fallback_policy.tiers.timeout_ms"};
+static const char *const members[] = {
+#define FIELD(path, type) path,
+#define LIST FIELD
+#define BACKOFF(kind, name, type) ("retry_policy.backoff." name),
+#include "base/policy_fields.def"
+};
 
 const char *const *ff_policy_members(size_t *count) {
   *count = ARRAY_LEN(members);

@@ -100,13 +100,13 @@ static uint32_t list_key_names(const struct op_config *config, const struct pars
   return count;
 }
 
-/* Whether the entry stands for another run of this kind. A purged run counts as one of this kind. */
-static enum ff_rc is_held_by_other(struct tx *tx, const struct parsed_submission *s,
+/* Whether the entry stands for a run of this kind. A purged run counts as one of this kind. */
+static enum ff_rc is_held(struct tx *tx, const struct parsed_submission *s,
                                    const struct key_name *name, const struct key_entry *entry,
                                    bool *held) {
   const struct execution *x = NULL;
   *held = false;
-  if (!entry->record || uuid_equal(entry->execution_id, s->prep.id.uuid)) return FF_OK;
+  if (!entry->record) return FF_OK;
   TRY(key_holds(tx, name, entry, held));
   if (!*held || name->of_kind) return FF_OK;
   struct execution at = {.partition = name->partition, .id = entry->execution_id};
@@ -129,7 +129,9 @@ static enum ff_rc create_run(struct tx *tx, const struct parsed_submission *s, s
   for (uint32_t i = 0; i < count; i++) {
     bool held;
     TRY(key_find(tx, &names[i], &entries[i]));
-    TRY(is_held_by_other(tx, s, &names[i], &entries[i], &held));
+    /* Other clients don't update the copy under "default" when they take the key from an SQL run. */
+    if (names[i].of_kind && entries[0].unique_until && !entries[i].unique_until) continue;
+    TRY(is_held(tx, s, &names[i], &entries[i], &held));
     if (!held) continue;
     *run = (struct exec_id){names[i].partition, entries[i].execution_id};
     return FF_OK;
@@ -191,6 +193,15 @@ void submission_ids_of(const struct op_config *config, const struct key_name *ke
   out->of_lane.uuid = old;
 }
 
+/* The ID of the next run, if of_key belongs to a run that has lost the key. */
+static struct exec_id successor_id(const struct key_name *key, const struct key_entry *entry) {
+  char run[37], expiry[24];
+  uuid_format(entry->execution_id, run);
+  snprintf(expiry, sizeof expiry, "%lld", (long long)entry->expires_at);
+  struct ff_str items[] = {ff_text(run), ff_text(expiry)};
+  return (struct exec_id){key->partition, hash_json_array(items, ARRAY_LEN(items))};
+}
+
 void submission_declare_ids(struct declare *d, const struct submission_ids *ids) {
   const struct exec_id both[] = {ids->of_key, ids->of_lane};
   for (size_t i = 0; ids->possible && i < ARRAY_LEN(both); i++) {
@@ -225,7 +236,32 @@ enum ff_rc submission_find(struct tx *tx, const struct key_name *key,
   if (entry.record) TRY(key_holds(tx, key, &entry, &held));
   if (held) return FF_OK;
   TRY(find_at(tx, ids->of_lane, found, e));
-  return uuid_is_nil(found->uuid) ? find_at(tx, ids->of_key, found, e) : FF_OK;
+  if (uuid_is_nil(found->uuid)) TRY(find_at(tx, ids->of_key, found, e));
+  if (!uuid_is_nil(found->uuid) || !entry.record) return FF_OK;
+  const struct execution *first = NULL;
+  struct execution at = {.partition = ids->of_key.partition, .id = ids->of_key.uuid};
+  TRY(tx_get_execution(tx, &at, &first));
+  return first ? find_at(tx, successor_id(key, &entry), found, e) : FF_OK;
+}
+
+enum ff_rc submission_follows(struct tx *tx, const struct execution *x, bool *follows) {
+  struct key_name key = {x->partition, true, submission_key_namespace(tx_config(tx), x),
+                         x->idempotency_key, x->execution_kind};
+  const struct submission *first = NULL, *next = NULL;
+  struct submission_ids ids = {0};
+  struct key_entry entry;
+  bool held = true;
+  *follows = false;
+  if (x->key_mark) submission_ids_of(tx_config(tx), &key, x->lane_id, &ids);
+  if (!ids.possible) return FF_OK;
+  TRY(key_find(tx, &key, &entry));
+  if (entry.record) TRY(key_holds(tx, &key, &entry, &held));
+  if (held) return FF_OK;
+  struct exec_id successor = successor_id(&key, &entry);
+  enum ff_rc worst = tx_get_submission(tx, EXECUTION_KEY(submission, ids.of_key), &first);
+  tx_note(tx_get_submission(tx, EXECUTION_KEY(submission, successor), &next), &worst);
+  *follows = (first && !first->refused_at) || (next && !next->refused_at);
+  return worst;
 }
 
 /* ---- settle_submission ---- */

@@ -31,5 +31,7 @@ void submission_declare_ids(struct declare *, const struct submission_ids *);
  * becomes its run now, so that the id is valid when the caller gets it. FF_MISS. */
 enum ff_rc submission_find(struct tx *, const struct key_name *, const struct submission_ids *,
                            struct exec_id *found, struct ff_error *) MUST_USE;
+/* Whether the run has released its key, and a committed row is about to take it. */
+enum ff_rc submission_follows(struct tx *, const struct execution *, bool *follows) MUST_USE;
 
 #endif

@@ -1,6 +1,7 @@
 /*
  * list_waits: the steps that wait for somebody. find_executions: what was submitted under a key.
  */
+#include "op/execution/submission.h"
 #include "op/query/read.h"
 #include "op/query/run_filter.h"
 #include "op/step/step.h"
@@ -170,6 +171,11 @@ static enum ff_rc find_run(struct tx *tx, const void *args, const void *prep, vo
   struct run_candidates f;
   (void)prep, (void)e;
   TRY(key_find_runs(tx, args, &f));
+  /* The SDKs of fbc84f8a would take the previous run for the one that their transaction has submitted. */
+  bool is_previous = false;
+  if (f.count == 1 && ((const struct ff_find_executions_args *)args)->execution_kind.len)
+    TRY(submission_follows(tx, f.items[0], &is_previous));
+  if (is_previous) f.count = 0;
   struct ff_str *ids = ARENA_ARRAY(arena, struct ff_str, f.count + 1);
   for (uint32_t i = 0; i < f.count; i++) ids[i] = execution_id_text(f.items[i], arena);
   r->execution_ids = (struct ff_strs){ids, f.count};

@@ -5,12 +5,17 @@
  * The function inserts a `submission` row, which an engine turns into the run (op/execution/submission.c). It runs with
  * the privileges of its owner, so callers need none on the tables. It has a revision of its own and is replaced without
  * a change of format, because engines of every revision understand the rows of every other.
+ *
+ * An SDK puts `"reply":"json"` in the policy, which earlier revisions ignore. The function may then return a JSON object
+ * instead of an ID: {"error"} for an invalid argument, because raising it would abort the caller's transaction, or
+ * {"id", "previous"} if a lookup of the key still finds a previous run.
  */
 #include "store/mark.h"
 #include "store/postgres/connection.h"
+#include "store/postgres/submit_checks.h"
 #include "store/postgres/submit_format5.h"
 
-#define REVISION "3" /* count it up with every change of the text */
+#define REVISION "4" /* count it up with every change of the text */
 
 #define RAISE(text, code) "RAISE EXCEPTION " text " USING ERRCODE='" code "';\n"
 #define REJECT(text) RAISE(text, "invalid_parameter_value")
@@ -29,32 +34,19 @@ static const char declarations[] =
     "  namespaces text[]:=CASE WHEN coalesce(namespace,'') IN ('','default') "
     "THEN ARRAY['default',''] ELSE ARRAY[namespace] END;\n"
     "  partitions int4;\n  place int4;\n  id uuid;\n  key_id uuid;\n  places int4[];\n"
-    "  bytes bytea;\n  crc int4;\n  mixed int4;\n  bad_tag text;\n  holder text;\n"
+    "  bytes bytea;\n  crc int4;\n  mixed int4;\n  invalid text;\n  holder text;\n"
     "  arguments jsonb;\n"
-    "BEGIN\n";
+    "  latest record;\n  previous text;\n"
+    "  replies_json bool:=policy->>'reply'='json';\n"
+    "BEGIN\n"
+    "  IF replies_json THEN\n    policy:=policy-'reply';\n  END IF;\n";
 
-/* Most invalid arguments are rejected here, the rest by the engine. The lock is held until the commit, because a copy
- * of the store would miss the row. */
-static const char checks[] =
-    "  IF kind IS NULL OR octet_length(kind) NOT BETWEEN 1 AND 256 THEN\n"
-    "    " REJECT("'kind: must be 1 to 256 bytes long, got %',coalesce(octet_length(kind),0)")
-    "  ELSIF lane IS NULL OR lane!~'^[ -~]{1,64}$' THEN\n"
-    "    " REJECT("'lane: must be 1 to 64 printable ASCII characters, got %',"
-                  "quote_nullable(left(lane,99))")
-    "  ELSIF octet_length(namespace)>256 THEN\n"
-    "    " REJECT("'namespace: must be at most 256 bytes long, got %',octet_length(namespace)")
-    "  ELSIF octet_length(payload)>1048576 THEN\n"
-    "    " REJECT("'payload: must be at most 1048576 bytes long, got %; store the data in your own "
-                  "table and submit a reference to it',octet_length(payload)")
-    "  ELSIF jsonb_typeof(policy)<>'object' THEN\n"
-    "    " REJECT("'policy: must be a JSON object, not %',jsonb_typeof(policy)")
-    "  ELSIF jsonb_typeof(tags)<>'object' THEN\n"
-    "    " REJECT("'tags: must be a JSON object, not %',jsonb_typeof(tags)")
-    "  END IF;\n"
-    "  SELECT t.key INTO bad_tag FROM jsonb_each(tags) t "
-    "WHERE jsonb_typeof(t.value) IN ('null','array','object') LIMIT 1;\n"
-    "  IF FOUND THEN\n"
-    "    " REJECT("'tags: the value of % must be a string or a number',quote_literal(bad_tag)")
+/* The lock is held until the commit, because a copy of the store would miss the row. */
+static const char admit[] =
+    "  IF invalid IS NOT NULL AND replies_json THEN\n"
+    "    RETURN jsonb_build_object('error',invalid)::text;\n"
+    "  ELSIF invalid IS NOT NULL THEN\n"
+    "    " REJECT("'%',invalid")
     "  END IF;\n"
     "  SELECT jsonb_object_agg(t.key,t.value) INTO tags FROM jsonb_each_text(tags) t;\n"
     "  IF NOT pg_try_advisory_xact_lock_shared(@engine) THEN\n"
@@ -85,8 +77,11 @@ static const char choose_id[] =
     "'policy',(policy-'submit_options')::text,'submit_options',policy->'submit_options',"
     "'delay_until',at+floor(extract(epoch FROM delay)*1000)::int8));\n";
 
-/* Returns the run of another client that holds the key, by the rule of key_holds. The partitions of the key and of the
- * lane are their CRC-16 (partition_of_lane). The lookup takes no locks: the engine checks the key again. */
+/* Returns the run that holds the key, by the rule of key_holds. The partitions of the key and of the
+ * lane are their CRC-16 (partition_of_lane). The lookup takes no locks: the engine checks the key again.
+ *
+ * The key's own ID may belong to a run that has lost the key. The next run then gets an ID derived from the key's record
+ * (successor_id), on which concurrent transactions still agree. */
 static const char find_holder[] =
     "  IF octet_length(key) BETWEEN 1 AND 256 AND NOT EXISTS (SELECT 1 FROM @schema.execution x "
     "WHERE x.partition=place AND x.id=id UNION ALL SELECT 1 FROM @schema.submission s "
@@ -101,19 +96,41 @@ static const char find_holder[] =
     "      places:=places||crc%partitions;\n"
     "    END LOOP;\n"
     "    key_id:=md5(jsonb_build_array(namespaces[1],kind,key)::text)::uuid;\n"
-    "    SELECT '{fp:'||h.partition||'}:'||h.execution_id INTO holder FROM ("
-    "SELECT 1 AS rank,k.partition,k.execution_id,k.expires_at FROM @schema.kind_key k "
+    "    SELECT k.execution_id,k.expires_at,k.unique_until INTO latest FROM @schema.kind_key k "
     "WHERE k.partition=places[1] AND k.namespace=ANY(namespaces) AND k.idempotency_key=key AND "
-    "k.execution_kind=kind AND k.execution_id<>key_id UNION ALL "
-    "SELECT 2,k.partition,k.execution_id,k.expires_at FROM @schema.idempotency k "
+    "k.execution_kind=kind ORDER BY k.namespace LIMIT 1;\n"
+    "    SELECT '{fp:'||h.partition||'}:'||h.execution_id INTO holder FROM ("
+    "SELECT 1 AS rank,k.namespace AS space,k.partition,k.execution_id,k.expires_at,k.unique_until,"
+    "k.unique_at FROM @schema.kind_key k "
+    "WHERE k.partition=places[1] AND k.namespace=ANY(namespaces) AND k.idempotency_key=key AND "
+    "k.execution_kind=kind AND (coalesce(latest.unique_until,0)=0 OR k.unique_until>0) UNION ALL "
+    "SELECT 2,k.namespace,k.partition,k.execution_id,k.expires_at,NULL,NULL "
+    "FROM @schema.idempotency k "
     "WHERE k.partition=places[2] AND k.namespace=ANY(namespaces) AND k.idempotency_key=key) h "
     "LEFT JOIN @schema.execution x ON x.partition=h.partition AND x.id=h.execution_id "
     "LEFT JOIN @schema.policy p ON p.partition=h.partition AND p.execution_id=h.execution_id "
-    "WHERE (x.id IS NULL OR x.execution_kind=kind) AND (at<h.expires_at OR x.lifecycle_phase<>4 "
-    "AND coalesce(p.json,'')!~'\"dedup_window_ms\"[[:space:]]*:[[:space:]]*[1-9]') "
-    "ORDER BY h.rank LIMIT 1;\n"
-    "    IF FOUND THEN\n      RETURN holder;\n    END IF;\n";
-static_assert(FF_lifecycle_phase_terminal == 4, "find_holder compares lifecycle_phase with 4");
+    "WHERE (x.id IS NULL OR x.execution_kind=kind AND (x.id<>key_id OR h.unique_until>0)) "
+    "AND CASE h.unique_until "
+    "WHEN 1 THEN x.lifecycle_phase<>4 AND x.total_attempt_count=0 "
+    "WHEN 2 THEN x.lifecycle_phase<>4 WHEN 3 THEN at<h.unique_at "
+    "ELSE at<h.expires_at OR x.lifecycle_phase<>4 "
+    "AND coalesce(p.json,'')!~'\"dedup_window_ms\"[[:space:]]*:[[:space:]]*[1-9]' END "
+    "ORDER BY h.rank,h.space LIMIT 1;\n"
+    "    IF FOUND THEN\n      RETURN holder;\n    END IF;\n"
+    "    IF latest.execution_id<>key_id OR latest.unique_until>0 THEN\n"
+    "      previous:='{fp:'||places[1]||'}:'||latest.execution_id;\n"
+    "      IF EXISTS (SELECT 1 FROM @schema.execution x WHERE x.partition=places[1] AND "
+    "x.id=key_id) THEN\n"
+    "        key_id:=md5(jsonb_build_array(latest.execution_id,latest.expires_at::text)::text)::uuid;\n"
+    "      END IF;\n"
+    "    END IF;\n";
+static_assert(FF_lifecycle_phase_terminal == 4 && FF_unique_until_started == 1 &&
+                  FF_unique_until_finished == 2 && FF_unique_until_elapsed == 3,
+              "find_holder compares these words by number");
+
+#define RETURN_ID(id)                                                                   \
+  "RETURN CASE WHEN replies_json AND previous IS NOT NULL THEN jsonb_build_object('id'," id \
+  ",'previous',previous)::text ELSE " id " END;\n"
 
 #define INSERT_KEY_ROW                                                                          \
   "INSERT INTO @schema.submission (partition,execution_id,version,submitted_at,arguments,"      \
@@ -141,7 +158,7 @@ static const char choose_key_id[] =
     "          BEGIN\n"
     "            " INSERT_KEY_ROW
     "          EXCEPTION WHEN serialization_failure THEN\n"
-    "            RETURN '{fp:'||places[1]||'}:'||key_id;\n"
+    "            " RETURN_ID("'{fp:'||places[1]||'}:'||key_id")
     "          END;\n"
     "        END IF;\n"
     "        CONTINUE WHEN NOT FOUND;\n"
@@ -163,15 +180,21 @@ static const char insert_row[] =
     "problem=NULL WHERE s.partition=place AND s.execution_id=id AND s.due_at IS NULL;\n"
     "  END IF;\n"
     "  PERFORM pg_notify('@listen','0 " HINTS_SUBMITTED "');\n"
-    "  RETURN '{fp:'||place||'}:'||id;\n"
+    "  " RETURN_ID("'{fp:'||place||'}:'||id")
     "END $submit$;\n"
     "REVOKE EXECUTE ON FUNCTION @schema.submit(text,text,text,interval,int4,text,jsonb,jsonb,text) "
     "FROM PUBLIC;\n";
 
+/* An @ without a name belongs to an SQL/JSON path. */
+static const char *next_placeholder(const char *text) {
+  while ((text = strchr(text, '@')) && (text[1] < 'a' || text[1] > 'z')) text++;
+  return text;
+}
+
 static void substitute(const char *schema, const char *text, struct buffer *out) {
   char channel[32];
   hints_channel(schema, channel);
-  for (const char *mark; (mark = strchr(text, '@')); text = mark + strlen("@schema")) {
+  for (const char *mark; (mark = next_placeholder(text)); text = mark + strlen("@schema")) {
     buffer_append(out, text, (size_t)(mark - text));
     if (mark[1] == 's') postgres_name(out, schema);
     else if (mark[1] == 'l') buffer_append_c(out, channel);
@@ -181,9 +204,13 @@ static void substitute(const char *schema, const char *text, struct buffer *out)
 }
 
 void postgres_submit_ddl(const char *schema, struct buffer *out) {
-  static const char *const parts[] = {declarations, checks,        choose_id,
-                                      find_holder,  choose_key_id, insert_row};
+  struct buffer checks;
+  buffer_init(&checks);
+  postgres_submit_checks(&checks);
+  const char *parts[] = {declarations, checks.ptr,    admit,     choose_id,
+                         find_holder,  choose_key_id, insert_row};
   for (size_t i = 0; i < ARRAY_LEN(parts); i++) substitute(schema, parts[i], out);
+  buffer_fini(&checks);
 }
 
 void postgres_submit_format5_ddl(const char *schema, struct buffer *out) {
@@ -217,8 +244,8 @@ bool postgres_submit_upgrade(struct postgres_store *s, PGconn *conn) {
   buffer_clear(&sql);
   if (rc && s->warn) {
     buffer_printf(&sql,
-                  "the SQL function %s.submit is out of date and does not share its keys with "
-                  "other clients; run `ff schema upgrade` as the owner of the schema (%s)",
+                  "the SQL function %s.submit is out of date and can lose submissions; "
+                  "run `ff schema upgrade` as the owner of the schema (%s)",
                   s->target.schema, why.detail);
     s->warn(s->warn_user, sql.ptr);
   }

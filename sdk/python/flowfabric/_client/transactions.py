@@ -2,9 +2,11 @@
 
 import json
 import logging
-from collections.abc import Callable
+import re
+from collections.abc import Callable, Mapping
 from typing import Any, TypeVar
 
+from .._definition.limits import check_limit_names
 from .._definition.names import check_queue
 from .._transport.client import Client
 from .._transport.exchange import Exchange, call_operation
@@ -17,9 +19,12 @@ from .transaction_adapters import Transaction, adapt
 R = TypeVar("R")
 Send = Callable[[list[Call[Any]]], Exchange[list[str]]]
 
-# The limits of the SQL function. They are checked here, because an error in SQL would abort the transaction.
+# The limits of src/base/submit_limits.h. A run that is submitted after the commit has no other check before it.
 MAX_INPUT_BYTES = 1 << 20
 MAX_KEY_BYTES = 256
+MAX_TAG_VALUE_BYTES = 4096
+MAX_TAGS_BYTES = 16 << 10
+SHARE = re.compile(rb"[^\x00-\x20\x7f]{1,128}")
 
 # As in src/store/postgres/server.c.
 DATABASE_OID = "SELECT CAST(oid AS text) FROM pg_database WHERE datname = current_database()"
@@ -45,9 +50,19 @@ def submit_in_transaction(client: Client, calls: list[Call[R]], handle: Any, sen
     statement = SUBMIT.format(schema='"' + schema.replace('"', '""').replace("%", "%%") + '"')
     runs: list[Run[R]] = []
     for call, parameters in zip(calls, arguments, strict=True):
-        run_id = yield transaction.effect(transaction.query, statement, parameters)
-        runs.append(Run(client, run_id, call.returns, uncommitted=(call.task, call.options.key)))
+        reply = read_reply((yield transaction.effect(transaction.query, statement, parameters)))
+        uncommitted = (call.task, call.options.key, reply.get("previous"))
+        runs.append(Run(client, reply["id"], call.returns, uncommitted=uncommitted))
     return runs
+
+
+def read_reply(text: str) -> dict[str, str]:
+    """The SQL function returns its errors, because raising them would abort the transaction."""
+    reply: dict[str, str] = json.loads(text) if text.startswith('{"') else {"id": text}
+    if "error" in reply:
+        field, _, problem = reply["error"].removeprefix("submit_options.").partition(": ")
+        raise BadValue(field, problem, "correct it and submit again")
+    return reply
 
 
 def find_store_schema(client: Client, transaction: Transaction) -> Exchange[str | None]:
@@ -74,8 +89,21 @@ def find_store_schema(client: Client, transaction: Transaction) -> Exchange[str 
     return schema
 
 
-def sql_arguments(call: Call[Any]) -> dict[str, Any]:
-    options, fields = call.options, call.fields()
+def check_tags(tags: Mapping[str, str]) -> None:
+    keys, values = ([len(str(text).encode()) for text in texts] for texts in (tags, tags.values()))
+    for subject, size, limit in (
+        ("a key", max(keys, default=0), MAX_KEY_BYTES),
+        ("a value", max(values, default=0), MAX_TAG_VALUE_BYTES),
+        ("the total", sum(keys + values), MAX_TAGS_BYTES),
+    ):
+        if size > limit:
+            raise BadValue("tags", f"{subject} is {size} bytes, and the limit is {limit}", "shorten the tags")
+
+
+def check_call(call: Call[Any]) -> None:
+    options = call.options
+    if (size := len(call.task.encode())) > MAX_KEY_BYTES:
+        raise BadValue("task", f"the name is {size} bytes long, and the limit is {MAX_KEY_BYTES}", "shorten it")
     if (size := len(call.input.encode())) > MAX_INPUT_BYTES:
         problem = f"the arguments are {size} bytes of JSON, and the limit in a transaction is {MAX_INPUT_BYTES}"
         raise BadValue(call.task, problem, "store the data in your own table and pass its id")
@@ -93,6 +121,16 @@ def sql_arguments(call: Call[Any]) -> dict[str, Any]:
         for value in map(str, values):
             if "\0" in value or value.encode(errors="replace").decode() != value:
                 raise BadValue(field, f"{value!r} contains a NUL character or an unpaired surrogate", "remove it")
+    check_tags(options.tags)
+    check_limit_names(texts["limits"])
+    share: object = options.share
+    if share is not None and not (isinstance(share, str) and SHARE.fullmatch(share.encode())):
+        raise BadValue("share", f"{share!r} is not a valid share", 'use up to 128 bytes without spaces, such as "acme"')
+
+
+def sql_arguments(call: Call[Any]) -> dict[str, Any]:
+    check_call(call)
+    options, fields = call.options, call.fields()
     extras = {name: fields[name] for name in ("definition", "trace", "extra_limits") if name in fields}
     return {
         "task": call.task,
@@ -102,7 +140,7 @@ def sql_arguments(call: Call[Any]) -> dict[str, Any]:
         "priority": fields.get("priority", 0),
         "key": options.key,
         "tags": json.dumps(fields.get("tags", {})),
-        "policy": json.dumps({**fields.get("policy", {}), **({"submit_options": extras} if extras else {})}),
+        "policy": json.dumps({**fields.get("policy", {}), "submit_options": extras, "reply": "json"}),
     }
 
 

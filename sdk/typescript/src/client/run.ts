@@ -9,7 +9,7 @@ const FIRST_POLL_MS = 5000;
 const ENDINGS = { failed: "failed", cancelled: "cancelled", skipped: "cancelled", timed_out: "expired" };
 
 /** `token` is a run token. `uncommitted` is set for a run from a transaction, which may not exist yet. */
-type Origin = { token?: string; uncommitted?: { task: string; key?: string } };
+type Origin = { token?: string; uncommitted?: { task: string; key?: string; previous?: string } };
 
 /** One submission of a task. It is not a promise, so call `result()` to wait for it. */
 export class Run<Result = unknown> {
@@ -70,14 +70,14 @@ export class Run<Result = unknown> {
     await this.#connection.call({ path: await this.#path(`/signals/${encodeURIComponent(name)}`, query), body });
   }
 
-  /** Answers the approval `name` with yes. An early answer is stored, so a misspelled name causes no error. */
+  /** Answers the approval `name` with yes. If it is not open, the answer is stored and a warning is logged. */
   async approve(name: string, options: { by?: string; comment?: string } = {}): Promise<void> {
-    await this.#act("/approve", { name, ...options });
+    await this.#answer(name, options);
   }
 
   /** Answers the approval `name` with no. */
   async reject(name: string, options: { by?: string; comment?: string } = {}): Promise<void> {
-    await this.#act("/approve", { name, ...options, reject: true });
+    await this.#answer(name, { ...options, reject: true });
   }
 
   /** Cancels the run. With `ask`, its handler receives `CancelRequested` and can clean up first. */
@@ -123,19 +123,26 @@ export class Run<Result = unknown> {
     this.#connection.hooks.warn(`run ${this.id} has not started: ${why.sentence}. Start a worker with app.worker().`);
   }
 
+  async #answer(name: string, fields: object): Promise<void> {
+    const reply = await this.#act<{ early_answer?: boolean }>("/approve", { name, ...fields });
+    const problem = `run ${this.id} has no open approval named "${name}"`;
+    if (reply.early_answer) this.#connection.hooks.warn(`${problem}. The answer is stored until the run asks.`);
+  }
+
   /** The request ID makes the request safe to send again. */
-  async #act(suffix: string, fields: object): Promise<void> {
-    await this.#connection.post(await this.#path(suffix), { ...fields, request_id: crypto.randomUUID() });
+  async #act<T>(suffix: string, fields: object): Promise<T> {
+    return this.#connection.post<T>(await this.#path(suffix), { ...fields, request_id: crypto.randomUUID() });
   }
 
   async #path(suffix: string, query: Record<string, string | undefined> = {}): Promise<string> {
     const deadline = Date.now() + PATIENCE_MS;
     const advice = "commit its transaction first. If you did, run `ff doctor` to see why it was rejected";
     for (let tries = 0; this.#origin.uncommitted; tries++) {
-      const { task, key } = this.#origin.uncommitted;
+      const { task, key, previous } = this.#origin.uncommitted;
       // Another client may have taken the key while the transaction was open.
       const found = (await findRun(this.#connection, this.id)) ?? (key && (await findRun(this.#connection, key, task)));
-      if (found) [this.id, this.#origin.uncommitted] = [found.id, undefined];
+      const isPrevious = found && previous?.endsWith(found.id.slice(-36)); // it had released the key
+      if (found && !isPrevious) [this.id, this.#origin.uncommitted] = [found.id, undefined];
       else if (Date.now() < deadline) await pause(backoffMs(tries));
       else throw new FlowFabricError(`run ${this.id} does not exist`, { code: "execution_not_found", advice });
     }

@@ -12,6 +12,7 @@ export interface Transaction {
 }
 
 type Fields = ReturnType<TaskHandle["fields"]> & { key?: string; delay?: string };
+type Reply = { id: string; previous?: string; error?: string };
 type Store = { family?: string; database_id?: string; sql_schema?: string };
 
 const QUEUE = /^[ -~]{1,64}$/;
@@ -26,7 +27,16 @@ export async function submitInSql<R>(connection: Connection, client: Transaction
   const sql = `SELECT ${schema}.submit($1::text, $2::text, lane => $3::text,
     delay => $4::interval, priority => $5::int4, key => $6::text, tags => $7::jsonb, policy => $8::jsonb) AS id`;
   const { rows } = await client.query(sql, sqlArguments(fields, input));
-  return new Run<R>(connection, String(rows[0]?.id), { uncommitted: fields });
+  const { id, previous } = readReply(String(rows[0]?.id));
+  return new Run<R>(connection, id, { uncommitted: { ...fields, previous } });
+}
+
+/** The SQL function returns its errors, because raising them would abort the caller's transaction. */
+function readReply(text: string): Reply {
+  const reply = text.startsWith('{"') ? (JSON.parse(text) as Reply) : { id: text };
+  const [, field, problem = ""] = /^(?:submit_options\.)?(.+?): (.*)/s.exec(reply.error ?? "") ?? [];
+  if (field) throw new BadValue(field, problem, "correct it and submit again");
+  return reply;
 }
 
 /** Returns the store's quoted schema. URLs cannot be compared, because one may name a pooler or an ff-server. */
@@ -43,7 +53,7 @@ async function storeSchema(connection: Connection, transaction: Transaction): Pr
   throw new BadValue("transaction", "it is not on the store's PostgreSQL database", "submit after the commit instead");
 }
 
-/** Checks the SQL function's limits first, because an error in SQL would abort the caller's transaction. */
+/** Checks for values that PostgreSQL cannot receive, and for those that only SQL accepts. */
 function sqlArguments(fields: Fields, input: string): unknown[] {
   const { task, queue = "default", key, priority = 0, delay, tags = {}, limits, share } = fields;
   const { definition, trace, extra_limits } = fields;
@@ -52,6 +62,6 @@ function sqlArguments(fields: Fields, input: string): unknown[] {
   checkCount(priority, "priority", 0, 9000);
   for (const text of Object.entries(tags).flat()) checkText(text, "tags");
   for (const text of [limits ?? [], extra_limits ?? [], share ?? []].flat()) checkText(text, "limits");
-  const policy = JSON.stringify({ limits, share, submit_options: { definition, trace, extra_limits } });
+  const policy = JSON.stringify({ limits, share, submit_options: { definition, trace, extra_limits }, reply: "json" });
   return [task, input, queue, delay, priority, key, JSON.stringify(tags), policy];
 }
