@@ -244,11 +244,11 @@ static void take_slot(struct tx *tx, struct slot *s) {
     struct record_head *head = after;
     if (s->kind == RECORD_KIND_execution) execution_seal(before, after, o->config);
     if (s->kind == RECORD_KIND_flow) flow_seal(after, o->config);
-    /* A row that replaces a deleted one is a new row and starts again. */
+    /* A row that replaces a deleted one is a new row. Its version starts again, unless one operation did both. */
     const struct record_head *same = s->how == STAGED_INSERT ? NULL : before;
-    head->version = same ? same->version + 1 : 1;
+    head->version = before ? ((const struct record_head *)before)->version + 1 : 1;
     head->store_row = same ? same->store_row : 0;
-    if (!same) head->unknown = (struct ff_bytes){NULL, 0};
+    if (!before) head->unknown = (struct ff_bytes){NULL, 0};
   }
   if (before && s->stored && s->how != STAGED_EDIT) s->replaced = true;
   s->current = after;

@@ -105,7 +105,7 @@ def released_keys(work: pathlib.Path) -> None:
 
         def by_sql(key: str) -> str:
             run_id = postgres.sql(sql_submit(key))
-            assert count_runs(postgres, f"execution_id = '{run_id}'") == 1
+            assert count_runs(postgres, f"id = '{run_id}'") == 1
             return run_id
 
         started = by_http("started", unique_until="started")

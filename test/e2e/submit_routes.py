@@ -81,7 +81,7 @@ class Routes:
     def by_schedule(self, fields: Fields) -> bool:
         is_accepted = self.call("put_schedule", fields, name="s", expression="@yearly")
         if is_accepted:
-            self.server.call("trigger_schedule", name="s")
+            self.server.call("run_schedule", name="s")
         return is_accepted
 
     def by_http(self, fields: Fields) -> bool:

@@ -6,6 +6,7 @@
  * which.
  */
 #include "op/execution/create.h"
+#include "op/execution/rewrite.h"
 #include "op/execution/submission.h"
 #include "op/execution/tag_rows.h"
 #include "op/flow/flow.h"
@@ -229,11 +230,10 @@ enum ff_rc create_check_lane(struct tx *tx, struct ff_str lane_id, struct ff_err
 
 /* ---- effects ---- */
 
-static void set_policy_facts(struct tx *tx, struct execution *x, const struct policy_facts *f,
-                             struct ff_str json) {
-  if (!f->present) return;
-  x->has_policy = 1;
-  if (text_nonempty(f->required_capabilities)) x->required_capabilities = f->required_capabilities;
+static void set_policy_facts(struct execution *x, const struct policy_facts *f) {
+  x->has_policy = f->present;
+  x->required_capabilities = f->required_capabilities;
+  x->place = f->place;
   x->policy_attempt_timeout_ms = f->attempt_timeout_ms;
   x->policy_auto_reclaim_delay_ms = f->auto_reclaim_delay_ms;
   x->policy_retention_ms = f->retention_ms;
@@ -241,7 +241,6 @@ static void set_policy_facts(struct tx *tx, struct execution *x, const struct po
   x->policy_max_replay_count = f->max_replay_count;
   x->budget_ids = f->budget_ids;
   x->quota_policy_id = f->quota_policy_id;
-  tx_insert_new_policy(tx, EXECUTION_KEY(policy, execution_id_of(x)))->json = json;
 }
 
 static void set_payload(struct tx *tx, struct execution *x, struct ff_bytes payload) {
@@ -299,26 +298,31 @@ static void set_tags(struct tx *tx, struct execution *x, struct ff_pairs given) 
   }
 }
 
+/* What a debounced submission can replace, besides the input and the tags. */
+static void set_options(struct tx *tx, struct execution *x,
+                        const struct ff_create_execution_args *a, const struct create_prep *p) {
+  x->lane_id = p->lane;
+  x->kind_offer = p->offered ? FF_kind_offer_kept : FF_kind_offer_none; /* execution_seal opens it */
+  x->priority = a->priority < 0 ? 0 : a->priority > PRIORITY_MAX ? PRIORITY_MAX : a->priority;
+  x->execution_deadline_at = deadline_of(a, &p->policy, tx_now(tx));
+  if (a->deadline_at && x->execution_deadline_at == a->deadline_at && !p->deadline_lasts)
+    execution_add_date(tx, x, DATE_DEADLINE);
+  set_policy_facts(x, &p->policy);
+}
+
 enum ff_rc create_fill(struct tx *tx, struct execution *x, const struct ff_create_execution_args *a,
                        const struct create_prep *p, struct ff_error *e) {
-  int64_t now = tx_now(tx);
   x->namespace_ = a->namespace_;
-  x->lane_id = p->lane;
   x->execution_kind = a->execution_kind;
   x->kind_part = execution_kind_part(a->execution_kind);
   x->creator_identity = a->creator_identity;
-  x->required_capabilities = TEXT_LIT("");
-  x->created_at = now;
+  x->created_at = tx_now(tx);
   x->payload_encoding = a->payload_encoding;
-  x->priority = a->priority < 0 ? 0 : a->priority > PRIORITY_MAX ? PRIORITY_MAX : a->priority;
-  x->execution_deadline_at = deadline_of(a, &p->policy, now);
-  if (a->deadline_at && x->execution_deadline_at == a->deadline_at && !p->deadline_lasts)
-    execution_add_date(tx, x, DATE_DEADLINE);
   if (text_nonempty(a->idempotency_key)) x->idempotency_key = a->idempotency_key;
-  if (p->offered) x->kind_offer = FF_kind_offer_kept; /* execution_seal opens it */
   set_payload(tx, x, a->input_payload);
-  set_policy_facts(tx, x, &p->policy, a->policy);
-  x->place = p->policy.place;
+  set_options(tx, x, a, p);
+  if (x->has_policy)
+    tx_insert_new_policy(tx, EXECUTION_KEY(policy, execution_id_of(x)))->json = a->policy;
   int64_t of_policy = p->policy.delay_until ? tx_from_clock(tx, p->policy.delay_until) : 0;
   enter_queue(tx, x, a->delay_until ? a->delay_until : of_policy);
   if (x->delay_until && !p->delay_lasts) execution_add_date(tx, x, DATE_DELAY);
@@ -421,6 +425,26 @@ enum ff_rc submit_insert(const struct submit *s, struct uuid id, struct executio
   if (p->key.key.len)
     create_remember_key(tx, x, &p->key, &earlier, p->create.policy.dedup_window_ms);
   return FF_OK;
+}
+
+enum ff_rc submit_replace_options(const struct submit *s, struct execution **run) {
+  struct tx *tx = s->tx;
+  struct execution *x = *run;
+  const struct create_prep *p = &s->prep->create;
+  struct ff_create_execution_args a = submit_as_create(s->args, tx_now(tx));
+  bool moves = !text_equal(x->lane_id, p->lane);
+  if (moves) TRY(create_check_lane(tx, p->lane, s->error));
+  enum ff_rc worst = tags_replace(tx, x, a.tags);
+  TRY(execution_rewrite_policy(tx, x, p->policy.present ? a.policy : (struct ff_str){0}));
+  TRY(worst);
+  if (moves || x->has_policy != p->policy.present ||
+      !text_equal(x->required_capabilities, p->policy.required_capabilities))
+    x = *run = execution_rewrite(tx, x);
+  x->dates &= (uint8_t)~DATE_DEADLINE;
+  set_options(tx, x, &a, p);
+  bool has_duration = x->execution_deadline_at && !(x->dates & DATE_DEADLINE);
+  x->deadline_ms = has_duration ? x->execution_deadline_at - tx_now(tx) : 0;
+  return task_apply_again(tx, x, p, s->error);
 }
 
 const struct op_code op_code_create_execution = {

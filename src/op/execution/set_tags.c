@@ -35,16 +35,11 @@ enum ff_rc tags_merge(struct arena *arena, struct ff_pairs old, struct ff_pairs 
   return tags_check_total(*merged, e);
 }
 
-static enum ff_rc apply_tags(struct tx *tx, const char *op, const struct execution *x,
-                             struct ff_pairs set, struct ff_error *e) {
-  struct ff_pairs old, merged;
-  struct ff_str encoded;
-  TRY(read_tags(op, x, tx_arena(tx), &old, e));
-  TRY(tags_merge(tx_arena(tx), old, set, &encoded, &merged, e));
-  TRY(tag_rows_renew(tx, x, merged));
-
-  struct execution *edit = tx_edit_execution(tx, x);
+static enum ff_rc store_tags(struct tx *tx, struct execution *edit, struct ff_pairs old,
+                             struct ff_pairs merged, struct ff_str encoded) {
+  TRY(tag_rows_renew(tx, edit, merged));
   edit->tags = encoded;
+  if (edit->tag_rows > merged.count) edit->tag_rows = (uint32_t)merged.count;
   tag_rows_add(tx, edit, merged);
   execution_touch(tx, edit);
   for (size_t i = 0; i < merged.count; i++) {
@@ -54,6 +49,22 @@ static enum ff_rc apply_tags(struct tx *tx, const char *op, const struct executi
     attached->tag_value = merged.items[i].value;
   }
   return FF_OK;
+}
+
+static enum ff_rc apply_tags(struct tx *tx, const char *op, const struct execution *x,
+                             struct ff_pairs set, struct ff_error *e) {
+  struct ff_pairs old, merged;
+  struct ff_str encoded;
+  TRY(read_tags(op, x, tx_arena(tx), &old, e));
+  TRY(tags_merge(tx_arena(tx), old, set, &encoded, &merged, e));
+  return store_tags(tx, tx_edit_execution(tx, x), old, merged, encoded);
+}
+
+enum ff_rc tags_replace(struct tx *tx, struct execution *x, struct ff_pairs tags) {
+  struct arena *arena = tx_arena(tx);
+  struct ff_str encoded = tags_encode(arena, tags);
+  if (text_equal(encoded, x->tags)) return FF_OK;
+  return store_tags(tx, x, tags_decode(arena, x->tags), tags_decode(arena, encoded), encoded);
 }
 
 /* ---- one ---- */

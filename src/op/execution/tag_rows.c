@@ -33,17 +33,16 @@ enum ff_rc tag_rows_open(struct tx *tx, const struct execution *x, struct tx_sca
 }
 
 enum ff_rc tag_rows_renew(struct tx *tx, const struct execution *x, struct ff_pairs tags) {
-  struct tx_scan scan;
-  if (!x->tag_rows) return FF_OK;
-  TRY(tag_rows_open(tx, x, &scan));
-  for (;;) {
-    const void *record = NULL;
-    TRY(tx_scan_next(&scan, &record));
-    const struct tag_row *row = record;
-    if (!row || row->position >= tags.count) return FF_OK;
-    struct tag_row wanted;
-    set_marks(&wanted, tags.items[row->position]);
+  enum ff_rc worst = FF_OK;
+  for (uint32_t position = 0; position < x->tag_rows; position++) {
+    struct tag_row wanted = row_of(x, position);
+    const struct tag_row *row = NULL;
+    tx_note(tx_get_tag_row(tx, &wanted, &row), &worst);
+    if (row && position >= tags.count) tx_delete_tag_row(tx, row);
+    if (!row || position >= tags.count) continue;
+    set_marks(&wanted, tags.items[position]);
     if (wanted.pair_mark != row->pair_mark)
-      set_marks(tx_edit_tag_row(tx, row), tags.items[row->position]);
+      set_marks(tx_edit_tag_row(tx, row), tags.items[position]);
   }
+  return worst;
 }

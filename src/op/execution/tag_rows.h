@@ -1,6 +1,6 @@
 /*
  * The rows by which executions are found by a tag (query/walk.c): the n-th row has the marks of the n-th tag in key
- * order. Tags are never removed, so rows only change and come.
+ * order. Only a debounced submission removes tags.
  *
  * A mark is a hash, so the execution itself is asked whether it has the tag. An execution that was tagged before there
  * were such rows has none until a tag of it is set; the index execution_by_tag_rows has those apart.
@@ -17,5 +17,7 @@ uint64_t tag_mark(struct ff_str key, struct ff_str value);
 enum ff_rc tag_rows_renew(struct tx *, const struct execution *, struct ff_pairs tags) MUST_USE;
 void tag_rows_add(struct tx *, struct execution *, struct ff_pairs tags);
 enum ff_rc tag_rows_open(struct tx *, const struct execution *, struct tx_scan *) MUST_USE;
+/* Replaces all tags of a staged run, and their rows (set_tags.c). */
+enum ff_rc tags_replace(struct tx *, struct execution *, struct ff_pairs tags) MUST_USE;
 
 #endif

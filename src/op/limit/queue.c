@@ -238,8 +238,11 @@ static bool waits(const struct execution *x) {
 }
 
 enum ff_rc queue_follow(struct tx *tx, const struct execution *before, struct execution *after) {
-  enum ff_rc counted = count(tx, before, after);
-  if (!after || !execution_is_ready(after)) {
+  /* A run that continues as new can get other limits. */
+  bool moves = after && execution_is_open(before) && !text_equal(before->place, after->place);
+  enum ff_rc counted = count(tx, moves ? NULL : before, after);
+  if (moves) tx_note(count(tx, before, NULL), &counted);
+  if (!after || !after->place.len || !execution_is_ready(after)) {
     if (after) after->queue_id = (struct uuid){{0}};
     return counted;
   }

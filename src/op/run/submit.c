@@ -113,14 +113,25 @@ static void restart_deadline(struct tx *tx, struct execution *x) {
   x->execution_deadline_at = add_saturating(tx_now(tx), x->deadline_ms);
 }
 
-/* Appends no event, so that the store doesn't grow with the number of submissions. */
+static bool waits_in_same_line(const struct execution *a, const struct execution *b) {
+  return text_equal(a->lane_id, b->lane_id) && text_equal(a->place, b->place) &&
+         text_equal(a->required_capabilities, b->required_capabilities) &&
+         !a->kind_offer == !b->kind_offer;
+}
+
+/* Appends events only for changed tags, so that the store doesn't grow with the number of submissions. */
 static enum ff_rc debounce(const struct submit *s, const struct execution *holder) {
   struct execution *x = tx_edit_execution(s->tx, holder);
   int64_t until = add_saturating(tx_now(s->tx), (int64_t)s->args->debounce_ms);
-  TRY(replace_input(s->tx, x, s->args));
+  enum ff_rc worst = replace_input(s->tx, x, s->args);
+  /* A run that is reserved for a worker has already taken slots in its limits. */
+  if (!x->grant_expires_at) tx_note(submit_replace_options(s, &x), &worst);
+  TRY(worst);
   x->debounce_count = (x->debounce_count ? x->debounce_count : 1) + 1;
   x->debounce_limit_at = debounce_limit(s, x);
   if (x->debounce_limit_at && until > x->debounce_limit_at) until = x->debounce_limit_at;
+  /* The end of a delay is what makes the run visible to the workers of its new queue. */
+  if (until <= tx_now(s->tx) && !waits_in_same_line(holder, x)) until = tx_now(s->tx) + 1;
   restart_delay(s->tx, x, until);
   restart_deadline(s->tx, x);
   execution_touch(s->tx, x);

@@ -5,6 +5,7 @@
  * as short as one turn.
  */
 #include "op/step/replay_steps.h"
+#include "op/task/inherit.h"
 
 static enum ff_rc prepare(const struct op_config *config, const void *args, void *prep,
                           struct arena *arena, struct ff_error *e) {
@@ -45,6 +46,7 @@ static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *r
   TRY(execution_payload_record(tx, read, &payload));
   struct execution *x = tx_edit_execution(tx, read);
   TRY(steps_begin_anew(tx, x, e));
+  TRY(task_inherit_current(tx, &x, e));
   if (!a->keep_input) replace_payload(tx, x, payload, a->input_payload);
   attempt_pause(tx, x, TEXT_LIT("begin_again"));
   lease_release(tx, x, TEXT_LIT("begin_again"), FF_revoked_by_backend);

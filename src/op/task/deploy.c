@@ -4,6 +4,7 @@
 #include "op/task/deploy.h"
 
 #include "op/task/hold.h"
+#include "op/task/limits.h"
 #include "op/task/lines.h"
 #include "op/task/task.h"
 
@@ -122,6 +123,27 @@ static struct schedule_starts starts_of(struct schedule_starts all, struct ff_st
   return (struct schedule_starts){all.items, count};
 }
 
+/* If other running apps define a task with this name, the schedules of their current versions stay too. */
+static enum ff_rc add_schedules_of_other_apps(struct deploy *d, const struct registered_task *task,
+                                              struct ff_str *wanted) {
+  struct current_app other = {0};
+  for (size_t i = 0; i < d->roster.count; i++) {
+    const struct roster_entry *entry = &d->roster.items[i];
+    const struct task_definition *definition;
+    if (!entry->worker->app.len || text_equal(entry->worker->app, task->app)) continue;
+    struct task_definition key = {.name = task->name,
+                                  .definition = roster_entry_definition(entry, task->name)};
+    if (!key.definition.len) continue;
+    TRY(find_current_app(d, entry->worker->app, &other));
+    if (other.worker != entry) continue;
+    TRY(tx_get_task_definition(d->tx, &key, &definition));
+    if (!definition) continue;
+    for (struct ff_str rest = definition->schedules, line; lines_next(&rest, &line);)
+      *wanted = lines_prepend(tx_arena(d->tx), *wanted, line);
+  }
+  return FF_OK;
+}
+
 static enum ff_rc settle_task(struct deploy *d, struct ff_str name, struct current_app *app,
                               struct queue_moves *moves) {
   const struct registered_task *read;
@@ -143,6 +165,7 @@ static enum ff_rc settle_task(struct deploy *d, struct ff_str name, struct curre
                    (task->orphaned || was_replaced(d));
   if (current->keeps_schedules && !task->dropped) return worst;
   struct ff_str wanted = task->dropped ? (struct ff_str){0} : current->schedules;
+  TRY(add_schedules_of_other_apps(d, task, &wanted));
   tx_note(schedules_follow(d->tx, task, wanted, starts_of(d->starts, name), d->error), &worst);
   return worst;
 }
@@ -227,7 +250,7 @@ static enum ff_rc add_tasks_of(struct tx *tx, const struct worker *w, struct nam
 enum ff_rc deploy_settle(struct deploy *d) {
   struct names names = {0};
   struct current_app app = {0};
-  enum ff_rc worst = FF_OK;
+  enum ff_rc worst = task_limits_settle(d);
   if (d->after && d->after->app.len && !d->keeps_schedules)
     tx_note(record_app_version(d->tx, d->after), &worst);
   if (d->before) tx_note(add_tasks_of(d->tx, d->before, &names), &worst);

@@ -4,6 +4,7 @@
 #include "op/limit/limit.h"
 #include "op/task/definition.h"
 #include "op/task/deploy.h"
+#include "op/task/limits.h"
 #include "op/task/lines.h"
 #include "op/task/task.h"
 
@@ -148,6 +149,7 @@ static const struct worker *store_worker(struct registration *r, const struct wo
   w->process_start = absent_if_empty(a->process_start);
   w->app = absent_if_empty(a->app);
   w->tasks = r->prep->tasks;
+  w->limits = a->keep_limits ? (struct ff_str){0} : task_limits_encode(tx_arena(r->tx), a->limits);
   worker_announce(r->tx, w, was_live);
   r->result->outcome = was_live ? FF_outcome_refreshed : FF_outcome_registered;
   r->result->next_expiry_ms = w->expires_at;
@@ -185,12 +187,13 @@ static enum ff_rc store_definition(struct registration *r, const struct task_def
   return FF_OK;
 }
 
-static enum ff_rc store_limit(struct registration *r, const struct limit_call *call,
+/* For a worker that may not change limits. Those of other workers follow deploys (limits.h). */
+static enum ff_rc create_limit(struct registration *r, const struct limit_call *call,
                               struct ff_error *e) {
   struct ff_set_limit_result ignored = {0};
   const struct named_limit *stored;
   TRY(tx_get_named_limit(r->tx, &(struct named_limit){.name = call->args.limit}, &stored));
-  if (!r->args->keep_limits || !stored || !stored->defined_at)
+  if (!stored || !stored->defined_at)
     return op_code_set_limit.run(r->tx, &call->args, call->prep, &ignored, e);
   if (!limit_is_defined_as(stored, &call->args, call->prep))
     add_warning(r, arena_printf(tx_arena(r->tx),
@@ -243,6 +246,22 @@ static enum ff_rc list_task_schedules(struct tx *tx, const struct schedule ***ou
   return FF_OK;
 }
 
+static void report_name_clash(struct registration *r, const struct roster *others,
+                              struct ff_str task) {
+  struct ff_str app = r->args->app;
+  for (size_t i = 0; app.len && i < others->count; i++) {
+    struct ff_str other = others->items[i].worker->app;
+    if (!other.len || text_equal(other, app)) continue;
+    if (!roster_entry_definition(&others->items[i], task).len) continue;
+    add_warning(r, arena_printf(tx_arena(r->tx),
+                                "the apps \"" TEXT_FMT "\" and \"" TEXT_FMT "\" both define the "
+                                "task \"" TEXT_FMT "\", so they can take each other's runs; "
+                                "rename the task in one of them",
+                                TEXT_ARG(app), TEXT_ARG(other), TEXT_ARG(task)));
+    return;
+  }
+}
+
 static struct ff_neighbors list_neighbors(struct arena *arena, const struct roster *others,
                                           struct ff_str machine) {
   struct ff_neighbor *items = ARENA_ARRAY(arena, struct ff_neighbor, others->count + 1);
@@ -275,10 +294,11 @@ static enum ff_rc register_run(struct tx *tx, const void *args, const void *prep
   if (a->tasks.count) tx_note(enable_task_lookups(tx), &worst);
   for (size_t i = 0; i < a->tasks.count; i++)
     tx_note(store_definition(&r, &r.prep->definitions[i]), &worst);
-  for (size_t i = 0; i < a->limits.count; i++)
-    tx_note(store_limit(&r, &r.prep->limits[i], e), &worst);
+  for (size_t i = 0; a->keep_limits && i < a->limits.count; i++)
+    tx_note(create_limit(&r, &r.prep->limits[i], e), &worst);
   TRY(worst);
   r.result->neighbors = list_neighbors(tx_arena(tx), &d.roster, a->machine);
+  for (size_t i = 0; i < a->tasks.count; i++) report_name_clash(&r, &d.roster, a->tasks.items[i].name);
   d.after = store_worker(&r, d.before);
   roster_add(tx_arena(tx), &d.roster, d.after);
   TRY(deploy_settle(&d));

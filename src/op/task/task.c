@@ -7,6 +7,7 @@
 #include "op/limit/place.h"
 #include "op/step/child.h"
 #include "op/task/hold.h"
+#include "op/task/inherit.h"
 #include "op/task/lines.h"
 #include "op/task/roster.h"
 
@@ -66,13 +67,19 @@ enum ff_rc task_options_prepare(const struct task_options *o, struct create_prep
 static enum ff_rc apply_place(struct arena *arena, struct execution *x,
                               const struct registered_task *task, bool names_limits, bool strict,
                               struct ff_error *e) {
+  if (!task->place.len && !x->place.len) return FF_OK;
+  struct ff_strs limits = place_limits(x->place, arena);
+  struct ff_str share = place_share(x->place);
+  if (!share.len && place_share(task->place).len) x->inherited |= INHERITS_SHARE;
+  if (!names_limits) {
+    x->inherited |= INHERITS_LIMITS;
+    x->extra_limits = lines_join(arena, limits);
+  }
   if (!task->place.len) return FF_OK;
   if (!x->place.len && !names_limits) {
     x->place = task->place;
     return FF_OK;
   }
-  struct ff_strs limits = place_limits(x->place, arena);
-  struct ff_str share = place_share(x->place);
   if (!names_limits) limits = merge_limits(arena, place_limits(task->place, arena), limits);
   if (strict) TRY(check_limit_count(limits.count, e));
   if (limits.count > LIMITS_MAX) limits.count = LIMITS_MAX;
@@ -84,10 +91,13 @@ static enum ff_rc apply_place(struct arena *arena, struct execution *x,
 static void apply_settings(struct execution *x, const struct registered_task *task) {
   x->task_retry = task->retry_policy;
   x->adds_limits = 0;
-  if (x->kind_offer && !text_equal(task->lane_id, x->lane_id)) x->task_lane = task->lane_id;
+  bool has_other_queue = x->kind_offer && !text_equal(task->lane_id, x->lane_id);
+  x->task_lane = has_other_queue ? task->lane_id : (struct ff_str){0};
   if (!x->policy_attempt_timeout_ms) x->policy_attempt_timeout_ms = task->timeout_ms;
-  if (!x->execution_deadline_at && task->deadline_ms)
+  if (!x->execution_deadline_at && task->deadline_ms) {
     x->execution_deadline_at = add_saturating(x->created_at, task->deadline_ms);
+    x->inherited |= INHERITS_DEADLINE;
+  }
   if (x->policy_retention_ms < 0 && task->retention_ms) x->policy_retention_ms = task->retention_ms;
   /* The lease has already run out, or its worker is known to be dead, so there is nothing more to wait for. */
   if (x->policy_auto_reclaim_delay_ms < 0) x->policy_auto_reclaim_delay_ms = 0;
@@ -99,38 +109,61 @@ enum ff_rc task_check_queue(struct tx *tx, const struct create_prep *p, struct f
   return task && (p->offered || p->without_lane) ? create_check_lane(tx, task->lane_id, e) : FF_OK;
 }
 
+static enum ff_rc apply_to_submitted(struct arena *arena, struct execution *x,
+                                     const struct registered_task *task,
+                                     const struct create_prep *p, struct ff_error *e) {
+  x->definition = p->definition;
+  x->trace = p->trace;
+  if (!task) {
+    x->adds_limits =
+        x->place.len && !p->policy.names_limits && place_limits(x->place, arena).count > 0;
+    return FF_OK;
+  }
+  if (p->without_lane) x->kind_offer = FF_kind_offer_kept;
+  apply_settings(x, task);
+  return apply_place(arena, x, task, p->policy.names_limits, !p->was_accepted, e);
+}
+
 enum ff_rc task_apply_to_new(struct tx *tx, struct execution *x, const struct create_prep *p,
                              struct ff_error *e) {
   const struct registered_task *task;
-  x->definition = p->definition;
-  x->trace = p->trace;
   TRY(task_find(tx, p->kind, &task));
-  if (!task) {
-    x->adds_limits =
-        x->place.len && !p->policy.names_limits && place_limits(x->place, tx_arena(tx)).count > 0;
-    return FF_OK;
-  }
-  if (!p->was_accepted) TRY(task_check_queue(tx, p, e));
-  if (p->without_lane) x->kind_offer = FF_kind_offer_kept;
+  if (task && !p->was_accepted) TRY(task_check_queue(tx, p, e));
+  TRY(apply_to_submitted(tx_arena(tx), x, task, p, e));
+  return task && task->batch_size > 1 ? hold_for_batch(tx, x, task) : FF_OK;
+}
+
+enum ff_rc task_apply_again(struct tx *tx, struct execution *x, const struct create_prep *p,
+                            struct ff_error *e) {
+  const struct registered_task *task;
+  TRY(task_find(tx, p->kind, &task));
+  bool was_offered = x->task_lane.len > 0;
+  x->inherited = 0;
+  x->extra_limits = (struct ff_str){0};
+  TRY(apply_to_submitted(tx_arena(tx), x, task, p, e));
+  bool leaves_paused_queue = x->task_hold == FF_task_hold_parked && was_offered && !x->kind_offer;
+  return leaves_paused_queue ? hold_recheck(tx, p->kind) : FF_OK;
+}
+
+enum ff_rc task_apply_to_stored(struct tx *tx, struct execution *x,
+                                const struct registered_task *task, bool names_limits) {
+  const struct execution *parent = NULL;
+  struct execution parent_key = {.partition = x->partition, .id = x->parent_id};
+  bool place_changes = task->place.len || (x->place.len && x->total_attempt_count);
+  if (place_changes && !uuid_is_nil(x->parent_id)) TRY(tx_get_execution(tx, &parent_key, &parent));
   apply_settings(x, task);
-  TRY(apply_place(tx_arena(tx), x, task, p->policy.names_limits, !p->was_accepted, e));
-  return task->batch_size > 1 ? hold_for_batch(tx, x, task) : FF_OK;
+  TRY(apply_place(tx_arena(tx), x, task, names_limits, false, NULL));
+  return parent ? child_share_open_slots(tx, x, parent) : FF_OK;
 }
 
 enum ff_rc task_apply_to_queued(struct tx *tx, const struct execution *read,
                                 const struct registered_task *task, bool *moved) {
   struct policy_facts own = {0};
-  const struct execution *parent = NULL;
-  struct execution parent_key = {.partition = read->partition, .id = read->parent_id};
   if (task->place.len) TRY(execution_policy(tx, read, &own, NULL));
-  if (task->place.len && !uuid_is_nil(read->parent_id))
-    TRY(tx_get_execution(tx, &parent_key, &parent));
   bool has_limits = read->place.len && place_limits(read->place, tx_arena(tx)).count > 0;
   bool names_limits = own.names_limits || (has_limits && !read->adds_limits);
   struct execution *x = tx_edit_execution(tx, read);
-  apply_settings(x, task);
-  TRY(apply_place(tx_arena(tx), x, task, names_limits, false, NULL));
-  if (parent) TRY(child_share_open_slots(tx, x, parent));
+  TRY(task_apply_to_stored(tx, x, task, names_limits));
   *moved = !text_equal(x->place, read->place);
   return FF_OK;
 }

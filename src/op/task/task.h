@@ -2,6 +2,7 @@
  * How the current definition of a task applies to its runs (flowfabric/task.h).
  *
  * The settings are copied to a run when it is created, or at its first claim if the task was not registered by then.
+ * They are copied again by a debounced submission, and when the run continues as new (inherit.h).
  * Only the budget, the batch size and the pause are read from the task each time.
  */
 #ifndef OP_TASK_TASK_H
@@ -36,6 +37,12 @@ enum ff_rc task_check_queue(struct tx *, const struct create_prep *, struct ff_e
 /* The last part of create_fill. */
 enum ff_rc task_apply_to_new(struct tx *, struct execution *, const struct create_prep *,
                              struct ff_error *) MUST_USE;
+/* The same after a debounced submission has replaced the run's options. */
+enum ff_rc task_apply_again(struct tx *, struct execution *, const struct create_prep *,
+                            struct ff_error *) MUST_USE;
+/* Fills in the settings that a run lacks. Unless it names its limits, those that it has are extra limits. */
+enum ff_rc task_apply_to_stored(struct tx *, struct execution *, const struct registered_task *,
+                                bool names_limits) MUST_USE;
 
 /* Whether the run was queued before its task was registered, and has not started. */
 static inline bool task_is_unapplied(const struct execution *x) {

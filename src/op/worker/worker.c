@@ -147,7 +147,7 @@ static enum ff_rc register_run(struct tx *tx, const void *args, const void *prep
   w->capabilities = p->capabilities;
   w->liveness_ttl_ms = (int64_t)a->liveness_ttl_ms;
   if (read && !live) TRY(deploy_remove_worker(tx, read, e));
-  if (!live) w->tasks = (struct ff_str){0};
+  if (!live) w->tasks = w->limits = (struct ff_str){0};
   worker_announce(tx, w, live);
   r->outcome = live ? FF_outcome_refreshed : FF_outcome_registered;
   r->next_expiry_ms = w->expires_at;

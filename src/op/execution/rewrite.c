@@ -1,0 +1,21 @@
+/*
+ * Changing the FIXED fields of a run: see rewrite.h.
+ */
+#include "op/execution/rewrite.h"
+
+struct execution *execution_rewrite(struct tx *tx, const struct execution *staged) {
+  tx_delete_execution(tx, staged);
+  struct execution *copy = tx_insert_execution(tx, staged);
+  *copy = *staged;
+  return copy;
+}
+
+enum ff_rc execution_rewrite_policy(struct tx *tx, const struct execution *x, struct ff_str json) {
+  const struct policy *key = EXECUTION_KEY(policy, execution_id_of(x)), *stored = NULL;
+  if (!x->has_policy && !json.len) return FF_OK;
+  TRY(tx_get_policy(tx, key, &stored));
+  if (stored && text_equal(stored->json, json)) return FF_OK;
+  if (stored) tx_delete_policy(tx, stored);
+  if (json.len) tx_insert_policy(tx, key)->json = json;
+  return FF_OK;
+}

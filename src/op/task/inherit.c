@@ -1,0 +1,128 @@
+/*
+ * Applying the current definition to a run that continues as new: see inherit.h.
+ */
+#include "op/task/inherit.h"
+
+#include "base/json/json.h"
+#include "op/execution/rewrite.h"
+#include "op/limit/place.h"
+#include "op/task/lines.h"
+#include "op/task/task.h"
+
+/* ---- copies of a definition ----
+ *
+ * The Python SDK sends its task's settings with every run, so that they apply before a worker has registered the task.
+ * A setting that equals that of the submitter's definition is therefore not an override. */
+
+static bool has_same_retries(struct arena *arena, const struct retry_policy *own,
+                             const struct task_definition *d) {
+  struct retry_policy its;
+  if (retry_policy_parse(d->retry_policy, arena, &its, NULL) != FF_OK) return false;
+  if (own->delay_count != its.delay_count || own->retryable_category_count) return false;
+  for (size_t i = 0; i < its.delay_count; i++)
+    if (own->delays_ms[i] != its.delays_ms[i]) return false;
+  return own->max_retries == its.max_retries && own->exponential == its.exponential &&
+         own->delay_ms == its.delay_ms && own->initial_delay_ms == its.initial_delay_ms &&
+         own->max_delay_ms == its.max_delay_ms && own->multiplier == its.multiplier &&
+         own->jitter == its.jitter;
+}
+
+/* If the run has all limits of the definition, its other limits become extra limits. */
+static bool inherit_limits(struct arena *arena, struct execution *x,
+                           const struct task_definition *d) {
+  struct ff_strs all = place_limits(x->place, arena), its = place_limits(d->place, arena);
+  struct ff_str defined = lines_join(arena, its), extra[PLACE_PARTS_MAX];
+  size_t count = 0;
+  for (size_t i = 0; i < all.count; i++)
+    if (!lines_contain(defined, all.items[i])) extra[count++] = all.items[i];
+  if (all.count - count < its.count) return false;
+  x->inherited |= INHERITS_LIMITS;
+  x->extra_limits = lines_join(arena, (struct ff_strs){extra, count});
+  return true;
+}
+
+/* Returns whether a field of the policy is a copy, and marks its setting as inherited if so. */
+static bool inherit_field(struct arena *arena, struct execution *x, struct ff_str field,
+                          const struct policy_facts *own, const struct task_definition *d) {
+  if (text_equal_c(field, "retry_policy")) return has_same_retries(arena, &own->retry, d);
+  if (text_equal_c(field, "limits")) return inherit_limits(arena, x, d);
+  if (text_equal_c(field, "share") && text_equal(place_share(x->place), place_share(d->place))) {
+    x->inherited |= INHERITS_SHARE;
+    return true;
+  }
+  if (!text_equal_c(field, "timeout_policy") || own->attempt_timeout_ms != d->timeout_ms ||
+      own->execution_deadline_ms != d->deadline_ms || own->max_reclaim_count >= 0)
+    return false;
+  if (d->deadline_ms && x->deadline_ms == d->deadline_ms) x->inherited |= INHERITS_DEADLINE;
+  return true;
+}
+
+/* Afterwards the run looks as if it had been submitted without the copies. */
+static enum ff_rc remove_copies(struct tx *tx, struct execution *x, const struct task_definition *d,
+                                struct policy_facts *own, struct ff_error *e) {
+  struct arena *arena = tx_arena(tx);
+  const struct policy *stored = NULL;
+  const struct json *policy;
+  struct buffer kept;
+  if (!x->kind_offer && text_equal(x->lane_id, d->lane_id)) x->inherited |= INHERITS_QUEUE;
+  if (x->has_policy) TRY(tx_get_policy(tx, EXECUTION_KEY(policy, execution_id_of(x)), &stored));
+  if (!stored || !json_parse(stored->json, arena, &policy, &(struct json_error){0})) return FF_OK;
+  buffer_init(&kept);
+  buffer_append_char(&kept, '{');
+  for (const struct json *field = policy->first; field; field = field->next) {
+    if (inherit_field(arena, x, field->key, own, d)) continue;
+    if (kept.len > 1) buffer_append_char(&kept, ',');
+    json_write_text(&kept, field->key);
+    buffer_append_char(&kept, ':');
+    json_write(&kept, field);
+  }
+  buffer_append_char(&kept, '}');
+  struct ff_str json = arena_text(arena, buffer_text(&kept));
+  buffer_fini(&kept);
+  TRY(execution_rewrite_policy(tx, x, json));
+  return policy_parse(json, arena, own, e);
+}
+
+/* ---- applying ---- */
+
+static enum ff_rc replace_inherited(struct tx *tx, struct execution *x,
+                                    const struct registered_task *task,
+                                    const struct policy_facts *own, struct ff_error *e) {
+  struct arena *arena = tx_arena(tx);
+  struct ff_strs limits = place_limits(x->place, arena);
+  struct ff_str share = x->inherited & INHERITS_SHARE ? TEXT_LIT("") : place_share(x->place);
+  bool names_limits = own->names_limits || (limits.count && !(x->inherited & INHERITS_LIMITS));
+  if (!names_limits) limits = lines_split(arena, x->extra_limits);
+  TRY(place_make(limits, share, arena, &x->place, e));
+  x->policy_attempt_timeout_ms = own->attempt_timeout_ms;
+  x->policy_retention_ms = own->present ? own->retention_ms : -1;
+  if (x->inherited & INHERITS_DEADLINE) x->execution_deadline_at = x->deadline_ms = 0;
+  TRY(task_apply_to_stored(tx, x, task, names_limits));
+  if (x->inherited & INHERITS_DEADLINE && task->deadline_ms) {
+    x->deadline_ms = task->deadline_ms;
+    x->execution_deadline_at = add_saturating(tx_now(tx), task->deadline_ms);
+  }
+  return FF_OK;
+}
+
+enum ff_rc task_inherit_current(struct tx *tx, struct execution **run, struct ff_error *e) {
+  struct execution *x = *run;
+  const struct registered_task *task;
+  const struct task_definition *submitted = NULL;
+  struct task_definition key = {.name = x->execution_kind, .definition = x->definition};
+  struct policy_facts own;
+  if (!x->execution_kind.len) return FF_OK;
+  enum ff_rc worst = task_find(tx, x->execution_kind, &task);
+  /* Later, `definition` is that of the worker which wrote the input. */
+  bool names_submitter = x->definition.len && (x->generation == 1 || !x->payload_replaced);
+  if (names_submitter) tx_note(tx_get_task_definition(tx, &key, &submitted), &worst);
+  tx_note(execution_policy(tx, x, &own, e), &worst);
+  if (worst != FF_OK || !task) return worst;
+  if (submitted) TRY(remove_copies(tx, x, submitted, &own, e));
+  TRY(replace_inherited(tx, x, task, &own, e));
+  if (x->inherited & INHERITS_QUEUE && !text_equal(x->lane_id, task->lane_id)) {
+    *run = execution_rewrite(tx, x);
+    (*run)->lane_id = task->lane_id;
+  }
+  return FF_OK;
+}

@@ -1,0 +1,24 @@
+/*
+ * Gives a run that continues as new the settings of its task's current definition, except those that the submitter
+ * overrode (TK-19).
+ *
+ * The run's policy shows whether its retries, timeout and retention are overrides. The other settings can also be
+ * arguments of the submission, so execution.inherited marks those that came from a definition. An unmarked value stays.
+ */
+#ifndef OP_TASK_INHERIT_H
+#define OP_TASK_INHERIT_H
+
+#include "op/execution/execution.h"
+
+/* The bits of execution.inherited, which are stored. */
+enum {
+  INHERITS_QUEUE = 1,
+  INHERITS_DEADLINE = 2,
+  INHERITS_LIMITS = 4, /* apart from execution.extra_limits, which has one name on each line */
+  INHERITS_SHARE = 8
+};
+
+/* Call it after the new generation has begun, and before the input is replaced. *run is staged, and may be replaced. */
+enum ff_rc task_inherit_current(struct tx *, struct execution **run, struct ff_error *) MUST_USE;
+
+#endif
