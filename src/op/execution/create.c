@@ -15,7 +15,6 @@
 #include "op/task/task.h"
 
 enum { PRIORITY_MAX = 9000 }; /* PO-9 */
-#define DEDUP_WINDOW_DEFAULT_MS INT64_C(86400000)
 
 /* ---- arguments ---- */
 

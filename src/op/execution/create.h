@@ -7,6 +7,8 @@
 #include "op/execution/execution.h"
 #include "op/execution/idempotency.h"
 
+#define DEDUP_WINDOW_DEFAULT_MS INT64_C(86400000)
+
 #include "flowfabric/lifecycle.h"
 
 struct create_prep {

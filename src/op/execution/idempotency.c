@@ -4,7 +4,7 @@
  */
 #include "op/execution/idempotency.h"
 
-#include "op/execution/execution.h"
+#include "op/execution/create.h"
 
 #define STILL_HELD_MS 3600000 /* until the next look at an execution that takes long */
 
@@ -59,13 +59,18 @@ enum ff_rc key_holds(struct tx *tx, const struct key_name *n, const struct key_e
   struct policy_facts policy;
   bool elapses = entry->unique_until == FF_unique_until_elapsed;
   *holds = tx_now(tx) < (elapses ? entry->unique_at : entry->expires_at);
-  if (elapses || (*holds && !entry->unique_until)) return FF_OK;
+  /* The key of a queue has no field in which postpone_removal could note that its window is over. */
+  bool may_be_postponed = !n->of_kind && entry->expires_at - tx_now(tx) <= STILL_HELD_MS;
+  if (elapses || (*holds && !entry->unique_until && !may_be_postponed)) return FF_OK;
   if (text_equal_c(n->namespace_, KEY_NAMESPACE_OF_REQUESTS)) return FF_OK;
   TRY(tx_get_execution(tx, &key, &x));
   if (entry->unique_until) *holds = key_is_held_by(x, (enum ff_unique_until)entry->unique_until);
-  if (entry->unique_until || !x || x->lifecycle_phase == FF_lifecycle_phase_terminal) return FF_OK;
+  if (entry->unique_until || !x) return FF_OK;
+  bool is_finished = x->lifecycle_phase == FF_lifecycle_phase_terminal;
+  if (is_finished && (!*holds || tx_now(tx) - x->created_at < DEDUP_WINDOW_DEFAULT_MS))
+    return FF_OK;
   TRY(execution_policy(tx, x, &policy, NULL));
-  *holds = policy.dedup_window_ms <= 0;
+  if (policy.dedup_window_ms <= 0) *holds = !is_finished;
   return FF_OK;
 }
 
@@ -76,7 +81,10 @@ void key_put(struct tx *tx, const struct key_name *n, const struct key_entry *fo
   if (n->of_kind) {
     struct kind_key *entry =
         found->record ? tx_edit_kind_key(tx, found->record) : tx_insert_kind_key(tx, &of_kind);
-    if (!uuid_equal(entry->execution_id, execution_id)) entry->unique_at = entry->unique_until = 0;
+    if (!uuid_equal(entry->execution_id, execution_id)) {
+      entry->unique_until = 0;
+      entry->unique_at = tx_now(tx); /* the creation time, unless the caller sets a duration */
+    }
     entry->execution_id = execution_id;
     entry->expires_at = expires_at;
   } else {
@@ -92,6 +100,16 @@ void key_put(struct tx *tx, const struct key_name *n, const struct key_entry *fo
 static void drop_declare(struct declare *d, const void *args, const void *prep) {
   (void)prep;
   key_declare(d, &((const struct drop_idempotency_args *)args)->name);
+}
+
+/* The new expires_at only schedules the next check, and must not extend the key's window. */
+static enum ff_rc postpone_removal(struct tx *tx, const struct key_name *name,
+                                   struct key_entry *entry) {
+  key_put(tx, name, entry, entry->execution_id, add_saturating(tx_now(tx), STILL_HELD_MS));
+  TRY(key_find(tx, name, entry));
+  if (name->of_kind && !entry->unique_until)
+    tx_edit_kind_key(tx, entry->record)->unique_until = FF_unique_until_finished;
+  return FF_OK;
 }
 
 static enum ff_rc drop_run(struct tx *tx, const void *args, const void *prep, void *result,
@@ -110,8 +128,7 @@ static enum ff_rc drop_run(struct tx *tx, const void *args, const void *prep, vo
     r->outcome = FF_outcome_not_found;
   } else if (held) {
     r->outcome = FF_outcome_not_due;
-    if (entry.expires_at <= tx_now(tx))
-      key_put(tx, name, &entry, entry.execution_id, add_saturating(tx_now(tx), STILL_HELD_MS));
+    if (entry.expires_at <= tx_now(tx)) TRY(postpone_removal(tx, name, &entry));
   } else {
     tx_delete(tx, name->of_kind ? RECORD_KIND_kind_key : RECORD_KIND_idempotency, entry.record);
     r->outcome = FF_outcome_purged;

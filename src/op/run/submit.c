@@ -35,6 +35,9 @@ enum ff_rc submit_find_holder(const struct submit *s, struct exec_id *id) {
   struct exec_id holder = {s->prep->key.partition, entry.execution_id};
   if (entry.record) {
     TRY(key_holds(s->tx, &s->prep->key, &entry, &held));
+    /* Retention may have deleted the run, and its creation time with it. */
+    if (s->args->unique_ms && entry.unique_at && entry.unique_until != FF_unique_until_elapsed)
+      held = tx_now(s->tx) < add_saturating(entry.unique_at, (int64_t)s->args->unique_ms);
     TRY(apply_own_rule(s, holder, &held));
   }
   if (!held) TRY(submit_find_elsewhere(s, &elsewhere));
