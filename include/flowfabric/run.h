@@ -44,6 +44,28 @@ FF_OPERATION(describe_run, .summary = "Returns a run with its status, input and 
              .class = "read", .scopes = "read", .credentials = "work", .required = "execution_id",
              .outcomes = "ok", .empty_outcomes = "none");
 
+/* Sends a signal as send_signal does, and returns the run as describe_run does, in one transaction. This saves round
+ * trips to a distant database. It both writes and reads, so over /v1/ops it needs the scope admin.
+ * Outcomes and errors: as for send_signal. */
+struct ff_signal_run_args {
+  uint32_t size;
+  struct ff_str execution_id;
+  struct ff_str name;
+  struct ff_bytes payload;
+  struct ff_str payload_encoding;
+  struct ff_str sender;
+  struct ff_str idempotency_key;
+};
+struct ff_signal_run_result {
+  struct ff_memory *memory;
+  uint8_t outcome;
+  struct ff_execution execution FF_ALWAYS;
+  struct ff_run_details details FF_ALWAYS;
+};
+FF_OPERATION(signal_run, .summary = "Sends a named signal to a run, and returns the run",
+             .class = "composite", .runs_in = "engine", .scopes = "admin", .credentials = "work",
+             .required = "execution_id name", .outcomes = "duplicate accepted resumed");
+
 struct ff_submit_list {
   const struct ff_submit_args *items;
   size_t count;

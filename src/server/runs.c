@@ -26,6 +26,7 @@ enum stage {
   ASKING,
   LISTING,
   ACTING,
+  SIGNALING,
   WAITING,
   DESCRIBING,
   EXPLAINING
@@ -139,6 +140,18 @@ static void preview_retry(struct connection *c) {
   call(c, ACTING, "preview_retry", &args);
 }
 
+static void signal_run(struct connection *c) {
+  const struct ff_send_signal_args *signal = c->run->request.args;
+  struct ff_signal_run_args args = {.size = sizeof args,
+                                    .execution_id = c->run->id,
+                                    .name = signal->name,
+                                    .payload = signal->payload,
+                                    .payload_encoding = signal->payload_encoding,
+                                    .sender = signal->sender,
+                                    .idempotency_key = signal->idempotency_key};
+  call(c, SIGNALING, "signal_run", &args);
+}
+
 static void query_runs(struct connection *c) {
   const struct ff_query_executions_args *filter = c->run->request.args;
   struct ff_count_runs_args count = {.size = sizeof count, .filter = *filter};
@@ -171,6 +184,7 @@ static void act(struct connection *c) {
   if (route->name == RUN_get) wait_and_describe(c);
   else if (route->name == RUN_approve) look(c, ASKING, 0);
   else if (route->name == RUN_list || route->name == RUN_counts) search(c);
+  else if (route->name == RUN_signal) signal_run(c);
   else if (run->request.dry_run) preview_retry(c);
   else call(c, ACTING, route->op, run->request.args);
 }
@@ -389,6 +403,14 @@ static void described(struct connection *c, const struct ff_describe_run_result 
   else end(c);
 }
 
+/* A repeated signal can find the run completed, and the response then includes its result. */
+static void signaled(struct connection *c, const struct ff_signal_run_result *r) {
+  struct ff_describe_run_result run = {
+      .outcome = FF_outcome_ok, .execution = r->execution, .details = r->details};
+  if (r->execution.public_state == FF_public_state_completed) describe(c);
+  else described(c, &run);
+}
+
 void runs_answered(struct connection *c, const struct exchange *x) {
   const void *result = x->result;
   switch (c->run->stage) {
@@ -398,6 +420,7 @@ void runs_answered(struct connection *c, const struct exchange *x) {
     case ASKING: asked(c, result); break;
     case LISTING: listed(c, result); break;
     case ACTING: acted(c, result); break;
+    case SIGNALING: signaled(c, result); break;
     case WAITING: describe(c); break;
     case DESCRIBING: described(c, result); break;
     case EXPLAINING:

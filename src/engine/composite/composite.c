@@ -7,6 +7,7 @@
  */
 #include "engine/compat/repair.h"
 #include "engine/composite/commands.h"
+#include "engine/composite/signal_run.h"
 #include "engine/impl.h"
 #include "op/claim/admission.h"
 
@@ -652,6 +653,7 @@ const struct composite composites[OP_COUNT] = {
     [OP_complete_many] = {.build = build_complete_many, .finish = finish_complete_many},
     [OP_fail_many] = {.build = build_fail_many, .finish = finish_fail_many},
     [OP_deliver_signals] = {.build = build_deliver_signals, .finish = finish_deliver_signals},
+    [OP_signal_run] = {.build = signal_run_build, .finish = signal_run_finish},
     [OP_trim_retention] = {.direct = trim_retention_run},
     [OP_register_tasks] = {.build = register_tasks_build, .finish = register_tasks_finish},
     [OP_renew_worker] = {.build = renew_worker_build, .finish = renew_worker_finish},

@@ -7,7 +7,7 @@
 #include "op/step/open_steps.h"
 
 enum { PAYLOAD_MAX_BYTES = 65536, WORD_MAX_BYTES = 256, MAIL_MAX = 10000 };
-enum { COMMENT_MAX_BYTES = 1024 };
+enum { COMMENT_MAX_BYTES = 1024, OPEN_WAITS_EXPECTED = 4 };
 
 static enum ff_rc prepare(const struct op_config *config, const void *args, void *prep,
                           struct arena *arena, struct ff_error *e) {
@@ -103,5 +103,12 @@ static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *r
   return signal_send(tx, *(const struct exec_id *)prep, args, false, result, e);
 }
 
-const struct op_code op_code_send_signal = {sizeof(struct exec_id), prepare,
-                                            declare_prepared_execution, run};
+/* Most runs are in their first generation, so their open waits can be loaded together with the run. */
+static void declare(struct declare *d, const void *args, const void *prep) {
+  const struct exec_id *id = prep;
+  struct step first = {.partition = id->partition, .execution_id = id->uuid};
+  declare_prepared_execution(d, args, prep);
+  declare_scan(d, INDEX_step_open, &first, false, OPEN_WAITS_EXPECTED);
+}
+
+const struct op_code op_code_send_signal = {sizeof(struct exec_id), prepare, declare, run};
