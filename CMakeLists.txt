@@ -227,15 +227,18 @@ function(ff_store_module name)
    src/store/mark_value.c src/store/pack.c src/store/recall.c src/store/sql.c)
   target_link_libraries(ff_module_${name} PRIVATE ${ARGN})
 endfunction()
-ff_store_module(postgres PkgConfig::LIBPQ)
 
-# What runs inside a Valkey server, as an array of bytes.
-set(lua src/store/valkey/valkey.lua)
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${lua})
-file(READ ${lua} lua_bytes HEX)
-string(REGEX REPLACE "([0-9a-f][0-9a-f])" "0x\\1," lua_bytes "${lua_bytes}")
-file(CONFIGURE OUTPUT ${PROJECT_BINARY_DIR}/made/valkey_lua.h
-  CONTENT "static const unsigned char valkey_lua_text[] = {\n@lua_bytes@};\n" @ONLY)
+# ff_embed(NAME FILE [END]): code that runs inside a database server, as the byte array NAME_text in made/NAME.h.
+function(ff_embed name file)
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${file})
+  file(READ ${file} bytes HEX)
+  string(REGEX REPLACE "([0-9a-f][0-9a-f])" "0x\\1," bytes "${bytes}")
+  file(CONFIGURE OUTPUT ${PROJECT_BINARY_DIR}/made/${name}.h
+    CONTENT "static const unsigned char @name@_text[] = {\n@bytes@@ARGN@};\n" @ONLY)
+endfunction()
+ff_embed(postgres_admission src/store/postgres/admission.sql 0)
+ff_embed(valkey_lua src/store/valkey/valkey.lua)
+ff_store_module(postgres PkgConfig::LIBPQ)
 ff_store_module(valkey PkgConfig::HIREDIS ff_tls)
 if(TARGET ff_module_valkey)
   target_include_directories(ff_module_valkey PRIVATE ${PROJECT_BINARY_DIR}/made)

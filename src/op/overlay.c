@@ -5,6 +5,7 @@
  */
 #include "op/flow/cascade.h"
 #include "op/overlay_impl.h"
+#include "record/admission.h"
 #include "record/key_hash.h"
 
 struct overlay *overlay_new(struct arena *arena, const struct op_config *config) {
@@ -106,8 +107,9 @@ static struct record_scan scan_of(const struct range *r) {
 
 static void wants_scans(struct overlay *o) {
   uint32_t n = o->ranges.count;
-  o->scans = ARENA_ARRAY(o->arena, struct record_scan, n + 1);
-  o->scan_ranges = arena_alloc(o->arena, (n + 1) * sizeof *o->scan_ranges);
+  uint32_t room = n + 1 + (o->merging ? contention_request_count(o) : 0);
+  o->scans = ARENA_ARRAY(o->arena, struct record_scan, room);
+  o->scan_ranges = ARENA_ARRAY(o->arena, struct range *, room);
   o->scan_count = 0;
   for (uint32_t i = 0; i < n; i++) {
     struct range *r = o->ranges.items[i];
@@ -115,6 +117,7 @@ static void wants_scans(struct overlay *o) {
     o->scan_ranges[o->scan_count] = r;
     o->scans[o->scan_count++] = scan_of(r);
   }
+  if (o->merging) contention_add_requests(o);
 }
 
 void overlay_wants(struct overlay *o, struct record_get **gets, uint32_t *get_count,
@@ -168,7 +171,9 @@ void overlay_loaded(struct overlay *o, const struct overlay_time *time) {
     struct slot *s = o->get_slots[i];
     if (!s->loaded) overlay_slot_load(o, s, o->gets[i].record, o->gets[i].unreadable);
   }
-  for (uint32_t i = 0; i < o->scan_count; i++) range_load(o, o->scan_ranges[i], &o->scans[i]);
+  for (uint32_t i = 0; i < o->scan_count && o->scan_ranges[i]; i++)
+    range_load(o, o->scan_ranges[i], &o->scans[i]);
+  if (o->merging) contention_loaded(o);
   o->get_count = o->scan_count = 0;
 }
 
@@ -251,6 +256,8 @@ bool overlay_collect(struct overlay *o, bool ids_repeat, struct record_changes *
                                  .event_count = o->events.count,
                                  .valid_until = o->valid_until};
   for (uint32_t i = 0; i < o->dirty.count; i++)
-    out->write_count += collect_slot(o->dirty.items[i], ids_repeat, writes + out->write_count);
+    if (!o->merging || !record_is_of_admission(o->dirty.items[i]->kind))
+      out->write_count += collect_slot(o->dirty.items[i], ids_repeat, writes + out->write_count);
+  if (o->merging) contention_collect(o, out);
   return o->wrote;
 }

@@ -18,6 +18,7 @@ struct slot {
   void *staged;           /* by the run under way */
   const struct ff_error *unreadable; /* why the stored row counts for nothing here */
   uint8_t how;            /* enum staged_how of `staged` */
+  uint8_t holder;         /* of a run: enum run_holder */
   bool loaded, wanted, dirty;
   bool unread;   /* inserted without a look at the store (tx_insert_new) */
   bool collides; /* the staged record is such an insert, but the batch has loaded a row with its key */
@@ -51,6 +52,7 @@ struct range {
   struct range_entry *entries;
   uint32_t count, capacity;
   uint32_t first_live;
+  uint32_t root_position; /* among the roots to prefetch, if it lists the children of one */
 };
 
 /* A batch of a thousand completions has a range of edges for each. */
@@ -97,6 +99,7 @@ struct overlay {
   VEC(const struct ff_error *) unreadable;
   uint32_t unreadable_told;
   const struct overlay_watch *watch;
+  struct merging *merging; /* contention.c; NULL unless the store merges */
   const struct overlay_source *source; /* NULL: there is none */
   bool source_fails;                   /* in this round */
   struct record_get *gets;
@@ -154,5 +157,11 @@ void overlay_note_unreadable(struct overlay *, const struct ff_error *);
 bool index_is_queue(enum index_id);
 /* The slot got a new current: makes it appear in the ranges where it now belongs. */
 void ranges_consider(struct overlay *, struct slot *);
+
+/* contention.c: its part of a round and of the commit. Only if overlay.merging is set. */
+uint32_t contention_request_count(const struct overlay *);
+void contention_add_requests(struct overlay *);
+void contention_loaded(struct overlay *);
+void contention_collect(struct overlay *, struct record_changes *);
 
 #endif

@@ -6,6 +6,7 @@
  */
 #include "op/answers.h"
 #include "op/claim/set_keep.h"
+#include "op/contention.h"
 #include "op/flow/flow.h"
 #include "op/overlay_impl.h"
 #include "op/limit/queue.h"
@@ -295,6 +296,11 @@ static void clear_staged(struct tx *tx) {
   tx->staged.count = 0;
   tx->events.count = 0;
   tx->counts.count = 0;
+}
+
+void tx_discard(struct tx *tx) {
+  clear_staged(tx);
+  tx->graph = NULL;
 }
 
 static void take_over(struct tx *tx, bool *wrote) {

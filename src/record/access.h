@@ -30,6 +30,9 @@ struct record_scan {
   bool complete;        /* out: nothing lies behind the last record of this range */
   const struct ff_error **unreadable; /* out: rows stepped over; they count for nothing above */
   uint32_t unreadable_count;
+  /* If one of these is set, the store answers that request (admission.h), and the range is empty. */
+  struct record_subtrees *subtrees;
+  struct record_reservation *reservation;
 };
 
 enum record_write_kind { RECORD_INSERT, RECORD_UPDATE, RECORD_DELETE };
@@ -54,6 +57,9 @@ struct record_changes {
   uint32_t event_count;
   int64_t valid_until; /* from then on they are a conflict; INT64_MAX = no bound. Of the clock for a
                           store, of the store's time for its callers */
+  const struct record_merge *merges; /* admission.h */
+  uint32_t merge_count;
+  int64_t merged_at; /* the due time of a limit that the merge leaves to background work */
 };
 
 #endif

@@ -260,12 +260,12 @@ void recall_forget_all(struct recall *r) {
 bool recall_is_global(enum record_kind kind) {
   return record_infos[kind].tag == RECORD_TAG_G && kind != RECORD_KIND_worker &&
          kind != RECORD_KIND_task_backlog && kind != RECORD_KIND_task_stats &&
-         !recall_is_of_queues(kind);
+         !record_is_of_admission(kind);
 }
 
 /* With the epoch: queues change with every step of work that is in one. */
 static bool is_kept(const struct recall *r, enum record_kind kind) {
-  return recall_is_global(kind) || (r->keeps_heads && recall_is_of_queues(kind));
+  return recall_is_global(kind) || (r->keeps_heads && record_is_of_admission(kind));
 }
 
 bool recall_row(struct recall *r, enum record_kind kind, const void *key, int64_t epoch,

@@ -22,11 +22,6 @@ void recall_free(struct recall *); /* NULL is fine */
 /* Lanes, settings and their like: all read them, few change them. They are known for one `epoch`, whose
  * meaning is the store's. */
 bool recall_is_global(enum record_kind);
-/* Queues, limits and shares: each step of work that names a limit changes some of them. */
-static inline bool recall_is_of_queues(enum record_kind kind) {
-  return kind == RECORD_KIND_queue || kind == RECORD_KIND_named_limit ||
-         kind == RECORD_KIND_lane_share;
-}
 
 /* False: nothing is known. *record is a copy in the arena, NULL = there was no such row. */
 bool recall_row(struct recall *, enum record_kind, const void *key, int64_t epoch, struct arena *,

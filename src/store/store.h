@@ -13,7 +13,7 @@
 #include "base/base.h"
 #include "flowfabric/error.h"
 #include "flowfabric/transfer.h"
-#include "record/access.h"
+#include "record/admission.h"
 #include "store/time.h"
 
 struct store;
@@ -36,6 +36,7 @@ struct store_traits {
   bool shared;            /* others may write it behind this engine's back: what falls due must be looked for */
   bool near;           /* a load is no trip */
   bool recalls;        /* has sessions of the kind STORE_RECALLER */
+  bool merges;         /* those sessions take the requests of record/admission.h: see store_merges */
   bool durable;        /* apply returned = survives power loss (as far as the store states) */
   char durability[64]; /* in words, for doctor and bench: "fsync", "none (memory)" … */
   const char *remedy;  /* what an operator does to make it durable when it is not; NULL = nothing helps */
@@ -62,6 +63,7 @@ enum store_outcome { STORE_APPLIED, STORE_CONFLICT, STORE_UNKNOWN, STORE_OUTRUN 
 struct store_group {
   struct record_changes changes;
   enum store_outcome outcome; /* out */
+  bool limit_due;             /* out: a merge has made a limit due */
   /* Called when the group is on its way and its outcome will be here in some 100 us, by a store that knows: one
    * in memory, or one that waits for a disk, never does. May be NULL. */
   void (*sent)(void *user);
@@ -181,6 +183,10 @@ struct store {
   struct store_traits traits;
   struct store_time time;
 };
+
+static inline bool store_merges(const struct store *s) {
+  return s->traits.merges && s->traits.raised_format >= ADMISSION_MERGE_FORMAT;
+}
 
 /* The faults a memory store can inject, for simulation and conformance tests. Each hook may be
  * NULL. With them, and be there none, it is loaded in rounds as a server is. */

@@ -17,11 +17,10 @@ struct dumper {
 };
 
 static void print(struct dumper *d, enum record_kind kind, const void *record) {
-  struct queue queue;
-  if (kind == RECORD_KIND_queue) { /* where others may write, one is written to be sure of it */
-    queue = *(const struct queue *)record;
-    queue.head.version = 1;
-    record = &queue;
+  if (record_is_of_admission(kind)) { /* their versions depend on how the store handles races */
+    struct record_head *copy = record_clone(kind, record, &d->arena);
+    copy->version = 1;
+    record = copy;
   }
   record_dump(kind, record, d->out);
   buffer_append_char(d->out, '\n');

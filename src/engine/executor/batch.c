@@ -228,6 +228,7 @@ bool batch_begin(struct batch *b) {
   arena_reset(&b->arena);
   e->counts.batches++;
   b->overlay = overlay_new(&b->arena, &e->config);
+  if (store_merges(e->store)) overlay_enable_merges(b->overlay, &e->slots.contention);
   effects_follow(b);
   b->source = (struct overlay_source){b, load_one};
   if (e->store->traits.near) overlay_load_from(b->overlay, &b->source);
@@ -458,6 +459,7 @@ void batch_end(struct batch *b) {
     if (sends) fail_written(b, &error);
   } else {
     settle(b, group.outcome);
+    if (group.limit_due) b->effects.next_due_at = group.changes.merged_at;
     b->effects.wrote &= group.outcome == STORE_APPLIED;
     if (group.outcome == STORE_APPLIED) walk_on(b);
     else part_losers(b);

@@ -172,6 +172,8 @@ void effects_on_claims(struct batch *b) {
     w->ready_count++;
   }
   if (b->effects.retry_all) claims_retry_all(e);
+  /* A claim that lost a run assumed that the winner took the slot, but this batch may have released another one. */
+  else if (b->effects.wrote && overlay_lost_runs(b->overlay)) claims_poll(e);
 }
 
 /* ---- the service thread and other engines ---- */

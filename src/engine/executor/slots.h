@@ -16,6 +16,7 @@
 #define ENGINE_EXECUTOR_SLOTS_H
 
 #include "engine/executor/batch.h"
+#include "op/contention.h"
 
 #include <pthread.h>
 
@@ -34,6 +35,7 @@ struct slots {
   _Atomic uint32_t idle_leaders; /* a bit each */
   _Atomic bool leaders_wanted;   /* the service thread is to start them */
   _Atomic bool stopping;
+  struct contention contention;
 };
 
 /* NULL when all are taken. */

@@ -31,6 +31,7 @@ struct chosen {
   const struct claim_batch **batches; /* of each item; NULL unless the claim takes batches */
   uint32_t count;
   struct task_claim by_task;
+  struct claim_pass *pass;
   struct candidates *walks; /* those used, NULL for a repeat */
   size_t walk_count;
   bool cut;                /* a walk ended early: there may be more */
@@ -79,6 +80,7 @@ static void acquire_declare(struct declare *d, const void *args, const void *pre
     candidates_declare(d, a->lane_ids.items[i], &a->capabilities, a->max);
   candidates_declare_kinds(d, a->kinds, &a->capabilities, a->max);
   task_claim_declare(d, a->kinds);
+  declare_claim(d, (uint32_t)a->max);
   if (!text_nonempty(a->request_id)) return;
   struct execution from = request_key(a);
   declare_scan(d, INDEX_execution_claim_request, &from, false, a->max);
@@ -215,7 +217,10 @@ static enum ff_rc choose_from_lanes(struct tx *tx, const struct acquire_args *a,
                                      .slots = a->max,
                                      .takes_batches = a->batches};
   if (a->batches) out->batches = arena_alloc(tx_arena(tx), TASKS_MAX * sizeof *out->batches);
-  for (size_t i = 0; i < count; i++) walks[i].by_task = &out->by_task;
+  for (size_t i = 0; i < count; i++) {
+    walks[i].by_task = &out->by_task;
+    walks[i].pass = out->pass;
+  }
   for (size_t i = 0; i < count && room_for_more(tx, out); i++) {
     out->walk_count = i + 1;
     while (room_for_more(tx, out)) {
@@ -241,20 +246,49 @@ static bool same_texts(struct ff_strs a, struct ff_strs b) {
   return i == a.count;
 }
 
+static bool is_equivalent(const void *args, const void *other) {
+  const struct acquire_args *a = args, *b = other;
+  return same_texts(a->lane_ids, b->lane_ids) && same_texts(a->kinds, b->kinds) &&
+         text_equal(a->capabilities, b->capabilities);
+}
+
+struct choice {
+  struct tx *tx;
+  const struct acquire_args *args;
+  struct chosen *chosen;
+  struct ff_error *error;
+};
+
 /* Queues are gone through by one claim after the other. The first of a batch that misses something there asks for all
  * that look for the same, and these need not find out for themselves. */
-static bool waits_behind_another(const struct tx *tx, const struct acquire_args *a) {
-  const struct acquire_args *first = tx_missed_first(tx);
-  return first && same_texts(first->lane_ids, a->lane_ids) && same_texts(first->kinds, a->kinds) &&
-         text_equal(first->capabilities, a->capabilities);
+static enum ff_rc choose_once(void *user, struct claim_pass *pass) {
+  const struct choice *c = user;
+  const void *first = tx_missed_first(c->tx);
+  if (first && is_equivalent(first, c->args)) return FF_MISS;
+  *c->chosen = (struct chosen){.items = c->chosen->items, .pass = pass};
+  enum ff_rc rc = choose_from_lanes(c->tx, c->args, c->chosen, c->error);
+  if (rc == FF_MISS && c->chosen->in_queues) tx_misses_first(c->tx, c->args);
+  if (pass) pass->found = c->chosen->count || c->chosen->cut;
+  return rc;
+}
+
+static void add_spares(void *user, struct claim_pass *pass, uint32_t total) {
+  const struct choice *c = user;
+  for (size_t i = 0; i < c->args->lane_ids.count; i++) {
+    claim_pass_add_spares(pass, c->chosen->walks[i].queues, total);
+    claim_pass_add_spares(pass, c->chosen->walks[i].offered, total);
+  }
 }
 
 static enum ff_rc choose_eligible(struct tx *tx, const struct acquire_args *a, struct chosen *out,
                                   struct ff_error *e) {
-  if (waits_behind_another(tx, a)) return FF_MISS;
-  enum ff_rc rc = choose_from_lanes(tx, a, out, e);
-  if (rc == FF_MISS && out->in_queues) tx_misses_first(tx, a);
-  return rc;
+  struct claimant claim = {.user = &(struct choice){tx, a, out, e},
+                           .args = a,
+                           .max = (uint32_t)a->max,
+                           .is_equivalent = is_equivalent,
+                           .choose = choose_once,
+                           .add_spares = add_spares};
+  return claim_choose_reserved(tx, &claim);
 }
 
 /* ---- load ---- */

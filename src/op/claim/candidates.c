@@ -35,6 +35,21 @@ static struct execution offer_key(struct ff_str kind, struct ff_str required) {
   return (struct execution){.execution_kind = kind, .required_capabilities = required};
 }
 
+static void declare_tree(struct declare *d, struct ff_str lane_id, struct ff_strs kinds,
+                         uint32_t expect) {
+  if (!declare_prefetches_tree(d, kinds.count ? TREE_BY_TASK : TREE_BY_LANE)) return;
+  struct arena *arena = declare_arena(d);
+  struct buffer only;
+  buffer_init(&only);
+  for (size_t i = 0; i < kinds.count; i++)
+    buffer_append_text(&only, part_of_kind(kinds.items[i], arena));
+  declare_subtree(d, (struct record_root){queue_root(arena, lane_id, TEXT_LIT("")),
+                                          arena_text(arena, buffer_text(&only)), expect});
+  declare_get(d, RECORD_KIND_lane_share,
+              &(struct lane_share){.lane_id = lane_id, .name = TEXT_LIT("")});
+  buffer_fini(&only);
+}
+
 void candidates_declare(struct declare *d, struct ff_str lane_id, const struct ff_str *capabilities,
                         uint32_t expect) {
   if (capabilities) declare_get(d, RECORD_KIND_lane, &(struct lane){.lane_id = lane_id});
@@ -42,6 +57,7 @@ void candidates_declare(struct declare *d, struct ff_str lane_id, const struct f
   declare_get(d, RECORD_KIND_setting, &(struct setting){.name = TEXT_LIT(ADMISSION_FLOW_SETTING)});
   struct execution from = head_key(lane_id, TEXT_LIT(""));
   declare_scan(d, INDEX_execution_eligible, &from, false, expect);
+  if (capabilities) declare_tree(d, lane_id, (struct ff_strs){0}, expect);
 }
 
 void candidates_declare_kinds(struct declare *d, struct ff_strs kinds,
@@ -54,6 +70,7 @@ void candidates_declare_kinds(struct declare *d, struct ff_strs kinds,
     struct execution from = offer_key(kinds.items[i], TEXT_LIT(""));
     declare_scan(d, INDEX_execution_offered, &from, false, expect);
   }
+  declare_tree(d, lane, kinds, expect);
 }
 
 static struct candidate_head *head_new(struct candidates *c) {
@@ -130,6 +147,7 @@ static struct queue_walk *queues_new(struct candidates *c, struct ff_str lane_id
   if (!let_in) let_in = ARENA_NEW(tx_arena(c->tx), struct let_in *);
   queue_walk_new(w, c->tx, lane_id, c->expect, let_in);
   if (kinds) queue_walk_only(w, *kinds);
+  tx_note_tree_use(c->tx, kinds ? TREE_BY_TASK : TREE_BY_LANE);
   w->want = want_queued;
   w->user = c;
   return w;
@@ -424,6 +442,7 @@ void candidates_foresee(struct candidates *c) {
 /* Whose turn comes next follows from who is served. */
 static enum ff_rc serve(struct candidates *c, const struct execution *x, struct queue_walk *in) {
   int64_t ignored;
+  if (in && c->pass) claim_pass_note_chosen(c->pass, c->tx, x);
   if (in) return queue_walk_take(in);
   bool turns = c->queues || c->offered;
   return turns ? share_served(c->tx, x->lane_id, TEXT_LIT(""), &ignored) : FF_OK;
@@ -441,6 +460,9 @@ static enum ff_rc next_admitted(struct candidates *c, const struct execution **o
     if (rc == FF_MISS && c->held_back) want_more(c, true);
     if (rc != FF_OK) return rc;
     if (!*out) return FF_OK;
+    bool skipped = false;
+    if (in && c->pass) TRY(claim_pass_filter(c->pass, in, *out, &skipped));
+    if (skipped) continue;
     enum trial trial = TRIAL_NONE;
     bool good = !spoiled(c, *out);
     if (good) TRY(judge_by_task(c, *out, &good));

@@ -10,7 +10,7 @@
 
 #include "op/claim/admission.h"
 #include "op/claim/candidate_head.h"
-#include "op/limit/queue_walk.h"
+#include "op/claim/reserve.h"
 #include "op/task/claim.h"
 
 struct candidates {
@@ -26,6 +26,7 @@ struct candidates {
   bool missing; /* a head is not loaded yet: the walk cannot start */
   struct admission admission;
   struct task_claim *by_task; /* set by whoever calls candidates_next_admitted */
+  struct claim_pass *pass;    /* NULL: runs are taken without a reservation */
   struct queue_walk *queues;  /* NULL: the lane has none */
   struct queue_walk *offered; /* those of the lane "default", for who claims by kind; NULL likewise */
   int64_t slot_check_at; /* whoever takes one gets a grant that dies then; 0 = a lease */

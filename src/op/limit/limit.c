@@ -3,6 +3,7 @@
  */
 #include "op/limit/limit.h"
 
+#include "op/contention.h"
 #include "op/limit/queue.h"
 #include "op/limit/window.h"
 
@@ -126,9 +127,11 @@ enum ff_rc limit_opens(struct tx *tx, struct named_limit *l) {
 
 /* ---- counting ---- */
 
-static void count(uint32_t *n, int change) {
+/* If the store merges, the limit may have been loaded before the run was claimed. The counter then goes below zero here,
+ * so that the store still subtracts the slot. */
+static void count(const struct tx *tx, uint32_t *n, int change) {
   if (change > 0) ++*n;
-  if (change < 0 && *n) --*n; /* a row edited by hand must not wrap */
+  if (change < 0 && (*n || tx_merges(tx))) --*n; /* a row edited by hand must not wrap */
 }
 
 bool limit_drop_if_unused(struct tx *tx, const struct named_limit *l) {
@@ -142,8 +145,8 @@ enum ff_rc limit_count(struct tx *tx, struct ff_str name, struct limit_change c)
   const struct named_limit *own = NULL, *bounds = NULL;
   TRY(limit_find(tx, name, &own, &bounds));
   struct named_limit *l = edit(tx, name, own);
-  count(&l->running, c.running);
-  count(&l->open, c.open);
+  count(tx, &l->running, c.running);
+  count(tx, &l->open, c.open);
 #ifdef FF_DEBUG_PURITY /* LI-1, in every test that runs */
   INVARIANT(c.running <= 0 || !bounds || !is_full(bounds->max_running, l->running - 1));
   INVARIANT(c.open <= 0 || !bounds || !is_full(bounds->max_open, l->open - 1));

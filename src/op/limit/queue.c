@@ -4,6 +4,7 @@
 #include "op/limit/queue.h"
 
 #include "base/hash/hmac.h"
+#include "op/contention.h"
 #include "op/limit/queue_budget.h"
 #include "op/limit/share.h"
 
@@ -101,11 +102,11 @@ static struct queue_rank rank_by_now(int64_t turn, struct ff_str place, struct q
 }
 
 /* Makes the queue `id` of that place, and those around it, findable for work of that rank. What is missing is asked for
- * at once. */
+ * at once. A store that merges gets the whole path, because a concurrent claim may be deleting any of its nodes. */
 static enum ff_rc announce(struct tx *tx, const struct line *l, struct uuid id, struct ff_str place,
                            struct queue_rank rank) {
   enum ff_rc worst = FF_OK;
-  for (; place.len; place = place_around(place)) {
+  for (bool findable = false; place.len; place = place_around(place)) {
     struct queue key = {.id = id};
     const struct queue *read = NULL;
     enum ff_rc rc = tx_get_queue(tx, &key, &read);
@@ -114,10 +115,13 @@ static enum ff_rc announce(struct tx *tx, const struct line *l, struct uuid id, 
       id = around_of(tx_arena(tx), l, place);
       continue;
     }
-    if (read && !read->idle &&
-        !queue_rank_before(rank, rank_by_now(rank.turn, place, queue_rank_of(read)))) {
+    findable |= read && !read->idle &&
+                !queue_rank_before(rank, rank_by_now(rank.turn, place, queue_rank_of(read)));
+    if (read && findable) {
       if (tx_config(tx)->rivals) (void)tx_edit_queue(tx, read); /* a claim may find it empty now */
-      return worst;
+      if (!tx_merges(tx)) return worst;
+      id = read->around;
+      continue;
     }
     struct queue *q = read ? tx_edit_queue(tx, read) : tx_insert_queue(tx, &key);
     if (!read) describe(tx_arena(tx), l, place, q);
@@ -129,7 +133,8 @@ static enum ff_rc announce(struct tx *tx, const struct line *l, struct uuid id, 
     q->created_at = rank.created_at;
     q->idle = 0;
     q->shut = text_present(q->closed_by);
-    if (q->shut) return worst;
+    if (q->shut && !tx_merges(tx)) return worst;
+    findable |= q->shut;
   }
   enum ff_rc rc = note_lane(tx, l->lane_id);
   return rc == FF_OK ? worst : rc;
@@ -140,7 +145,7 @@ enum ff_rc queue_open(struct tx *tx, const struct queue *read) {
   struct queue *q = tx_edit_queue(tx, read);
   q->closed_by = (struct ff_str){NULL, 0};
   q->shut = q->idle;
-  if (q->shut) return FF_OK;
+  if (q->shut && !tx_merges(tx)) return FF_OK;
   int64_t turn;
   enum ff_rc worst = share_turn(tx, l.lane_id, place_share(q->place), &turn);
   struct queue_rank rank = rank_by_now(turn, q->place, queue_rank_of(q));

@@ -203,11 +203,19 @@ static bool is_for(const struct queue_walk *w, const struct queue *q) {
   return false;
 }
 
+/* Whether the walk continues without something below `b` that is not loaded. */
+static bool skips_missing(const struct queue_walk *w, struct branch *b, enum ff_rc rc) {
+  bool skips = rc == FF_MISS && w->loaded_only;
+  b->later |= skips;
+  return skips;
+}
+
 static enum ff_rc next_unseen(struct queue_walk *w, struct branch *b) {
   b->unseen = NULL;
   while (!b->all_seen && !b->unseen) {
     const void *record = NULL;
-    TRY(tx_scan_next(&b->inside, &record));
+    enum ff_rc rc = tx_scan_next(&b->inside, &record);
+    if (!skips_missing(w, b, rc)) TRY(rc);
     const struct queue *q = record;
     b->all_seen = !q || q->shut;
     b->keeps |= q && q->shut;
@@ -244,12 +252,12 @@ static bool may_come_first(const struct queue *q, const struct branch *b) {
 static enum ff_rc look_at_unseen(struct queue_walk *w, struct branch *b) {
   while (b->unseen && may_come_first(b->unseen, b)) {
     struct branch *in;
-    if (w->looked >= LOOKED_MAX + w->requirements * PLACE_PARTS_MAX) {
+    if (w->looked >= LOOKED_MAX + (w->requirements + w->taken_by_others) * PLACE_PARTS_MAX) {
       w->cut = b->later = true;
       break;
     }
-    TRY(branch_open(w, b, b->unseen, &in));
-    TRY(look(w, in));
+    enum ff_rc rc = branch_open(w, b, b->unseen, &in);
+    if (!skips_missing(w, b, rc)) TRY(rc == FF_OK ? look(w, in) : rc);
     b->keeps |= !in->best && !in->gone;
     b->later |= in->later;
     if (in->best) {
@@ -264,7 +272,8 @@ static enum ff_rc look_at_unseen(struct queue_walk *w, struct branch *b) {
 
 static enum ff_rc look_at_work(struct queue_walk *w, struct branch *b) {
   if (!b->row) return FF_OK;
-  TRY(candidate_head_fill(w->tx, &b->work));
+  enum ff_rc rc = candidate_head_fill(w->tx, &b->work);
+  if (!skips_missing(w, b, rc)) TRY(rc);
   const struct execution *x = b->work.next;
   if (!x) return FF_OK;
   b->best = b;

@@ -224,6 +224,9 @@ static void add_group(struct postgres_session *c, const struct store_group *g) {
     if (counts[RECORD_INSERT][kind]) add_writes(c, g, (enum record_kind)kind, RECORD_INSERT);
   if (counted) (void)postgres_pipe_add(c, POSTGRES_ST_FIXED(POSTGRES_CHANGED), NULL, 0);
   if (g->changes.event_count) add_events(c, g);
+}
+
+static void add_deadline(struct postgres_session *c, const struct store_group *g) {
   if (g->changes.valid_until == INT64_MAX || c->store->clock_ms) return;
   struct buffer *b = &c->out[0];
   buffer_clear(b);
@@ -298,7 +301,14 @@ static void take_clock(struct postgres_session *c, uint32_t entry) {
 }
 
 static bool is_empty(const struct store_group *g) {
-  return !g->changes.write_count && !g->changes.event_count;
+  return !g->changes.write_count && !g->changes.event_count && !g->changes.merge_count;
+}
+
+/* The format was raised during the batch, so the batch has neither locked the admission tree nor prepared a merge. */
+static bool writes_unlocked_tree(const struct postgres_session *c, const struct store_group *g) {
+  for (uint32_t i = 0; c->recalls && !c->queues && i < g->changes.write_count; i++)
+    if (record_is_of_admission(g->changes.writes[i].record_kind)) return true;
+  return false;
 }
 
 static void queue_commit(struct postgres_session *c) {
@@ -339,7 +349,7 @@ static enum ff_rc prove_alone(struct postgres_session *c, struct store_group *g,
 
 /* The usual case: one group, whose conflict undoes the whole transaction. */
 static enum ff_rc apply_one(struct postgres_session *c, struct store_group *g, struct ff_error *e) {
-  if (too_late(c, g)) {
+  if (too_late(c, g) || writes_unlocked_tree(c, g)) {
     g->outcome = STORE_CONFLICT;
     return FF_OK;
   }
@@ -349,11 +359,19 @@ static enum ff_rc apply_one(struct postgres_session *c, struct store_group *g, s
   struct store_group sorted = *g;
   if (c->guess_count > 1) sorted.changes.writes = postgres_in_order(c, g);
   add_group(c, &sorted);
+  /* After all other writes, so that the holder of the merge's locks never waits for a row. */
+  bool merges = g->changes.merge_count > 0;
+  uint32_t merge = merges ? postgres_merge_add(c, &g->changes) : 0;
+  add_deadline(c, g);
   queue_commit(c);
   g->outcome = STORE_APPLIED;
   bool ok = postgres_pipe_run(c);
   if (ok) take_clock(c, clock);
-  return conclude(c, g, 1, ok, e);
+  g->limit_due = ok && merges && *PQgetvalue(postgres_pipe_result(c, merge), 0, 0);
+  bool lost = c->pipe.lost;
+  TRY(conclude(c, g, 1, ok, e));
+  if (merges && !lost && g->outcome == STORE_CONFLICT) g->outcome = STORE_OUTRUN;
+  return FF_OK;
 }
 
 /* One of several groups, between savepoints. */
@@ -364,6 +382,7 @@ static enum ff_rc apply_group(struct postgres_session *c, struct store_group *g,
   postgres_pipe_begin(c);
   (void)postgres_pipe_add(c, POSTGRES_ST_FIXED(POSTGRES_SAVEPOINT), NULL, 0);
   add_group(c, g);
+  add_deadline(c, g);
   bool ok = postgres_pipe_run(c), conflict = postgres_is_conflict(failure(c));
   if (ok) g->outcome = STORE_APPLIED;
   enum ff_rc rc = FF_OK;

@@ -125,8 +125,9 @@ static bool needs_transaction(const struct fetch *f) {
 
 static bool asks_for_queues(const struct fetch *f) {
   uint32_t i = 0, k = 0;
-  while (i < f->get_count && !recall_is_of_queues(f->gets[i].kind)) i++;
-  while (k < f->scan_count && !recall_is_of_queues(index_infos[f->scans[k].index].kind)) k++;
+  if (f->c->recalls && store_merges(&f->c->store->base)) return false;
+  while (i < f->get_count && !record_is_of_admission(f->gets[i].kind)) i++;
+  while (k < f->scan_count && !record_is_of_admission(index_infos[f->scans[k].index].kind)) k++;
   return i < f->get_count || k < f->scan_count;
 }
 

@@ -10,8 +10,8 @@
  * begun. A scan, one without an answer too, may also have locked what it does not answer, a row that a rival had
  * claimed a moment ago and soon wants to change: the new transaction locks no more than the heads themselves.
  *
- * Queues, limits and shares have one lock together, before all rows: what a claim finds in them rests on many, and
- * every step of work that names a limit changes some.
+ * Engines lock nothing in the admission tree until they commit (admission.sql). Imports take one lock on the whole tree
+ * instead, before all rows. So do engines until the store's format is raised, because older engines rely on that lock.
  */
 #include "store/postgres/transaction.h"
 
@@ -46,6 +46,11 @@ void postgres_held_add(struct postgres_session *c, const struct record_get *gets
   for (uint32_t i = 0; i < scan_count; i++)
     for (uint32_t k = 0; k < scans[i].count && postgres_gives_work(scans[i].index); k++)
       add(c, RECORD_KIND_execution, true, scans[i].records[k]);
+  for (uint32_t i = 0; i < scan_count; i++) {
+    const struct record_reservation *r = scans[i].reservation;
+    for (uint32_t k = 0; r && k < r->count; k++)
+      if (r->reserved[k]) add(c, RECORD_KIND_execution, true, r->candidates[k]);
+  }
 }
 
 void postgres_held_anew(struct postgres_session *c, bool queues) {

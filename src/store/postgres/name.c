@@ -69,3 +69,11 @@ int64_t postgres_lock_key(const char *schema, const char *what) {
   uint64_t of_what = hash_mix64(hash_fnv1a64(what, strlen(what)));
   return (int64_t)hash_mix64(of_what ^ hash_fnv1a64(schema, strlen(schema)));
 }
+
+void postgres_columns(struct buffer *out, enum record_kind kind, const char *alias) {
+  const struct postgres_layout *l = postgres_layout(kind);
+  if (!l->log) buffer_printf(out, "%s.\"version\",", alias);
+  for (unsigned i = 0; i < l->hot_count; i++)
+    buffer_printf(out, "%s%s.\"%s\"", i ? "," : "", alias, l->hot[i]->name);
+  if (record_infos[kind].has_cold) buffer_printf(out, ",%s.\"cold\"", alias);
+}

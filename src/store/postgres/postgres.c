@@ -115,6 +115,7 @@ static enum ff_rc open_store(struct ff_str url, const struct store_options *opti
                                          .shared = true,
                                          .newest_generation = RECORD_FORMAT,
                                          .recalls = true};
+  s->base.traits.merges = true;
   s->target = target;
   s->clock_ms = options->clock_ms;
   s->clock_user = options->clock_user;

@@ -43,7 +43,7 @@ static void add_scan(struct postgres_ranges *r, uint32_t scan) {
 /* A claim looks into many queues at once: a statement for each would cost more than what it finds. */
 static bool is_plain(const struct postgres_ranges *r, const struct record_scan *s) {
   return !s->after && !s->backwards && !is_claim(r, s) && index_infos[s->index].prefix_count &&
-         !postgres_index_is_aside(s->index);
+         !postgres_index_is_aside(s->index) && !s->subtrees && !s->reservation;
 }
 
 /* One statement for ranges of one index: an array for each part of their prefixes, and one of limits. */
@@ -78,7 +78,10 @@ void postgres_ranges_ask(struct postgres_ranges *r, uint32_t from, uint32_t to) 
     if (r->answers[i].entry != UINT32_MAX) continue;
     for (uint32_t k = i; k < to && is_plain(r, &r->scans[i]); k++)
       if (r->scans[k].index == r->scans[i].index && is_plain(r, &r->scans[k])) alike[count++] = k;
+    const struct record_scan *s = &r->scans[i];
     if (count > 1) add_many(r, alike, count);
+    else if (s->subtrees) r->answers[i].entry = postgres_subtrees_ask(r->c, s->subtrees);
+    else if (s->reservation) r->answers[i].entry = postgres_reservation_ask(r->c, s->reservation);
     else add_scan(r, i);
   }
 }
@@ -102,6 +105,9 @@ static enum ff_rc read_scan(struct postgres_ranges *r, uint32_t scan, struct ff_
   const PGresult *rows = postgres_pipe_result(r->c, a->entry);
   int row = row_of(rows, a->place);
   int end = a->place ? row_of(rows, a->place + 1) : PQntuples(rows);
+  if (s->subtrees) postgres_subtrees_read(rows, r->arena, s->subtrees);
+  if (s->reservation) postgres_reservation_read(rows, s->reservation);
+  if (s->subtrees || s->reservation) end = row;
   uint32_t found = (uint32_t)(end - row);
   store_scan_reset(s);
   for (; row < end && s->count < s->limit; row++) {

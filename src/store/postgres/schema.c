@@ -164,6 +164,7 @@ static void schema_ddl(const char *schema, const PGresult *there, struct buffer 
     index_ddl(schema, (enum index_id)index, derived);
   if (!there) postgres_fill_aside(schema, derived);
   postgres_horizon_ddl(schema, derived);
+  postgres_admission_ddl(schema, derived);
 }
 
 uint64_t postgres_schema_fingerprint(const char *schema) {

@@ -13,17 +13,6 @@ static void column(struct buffer *out, const char *alias, const char *name) {
   buffer_printf(out, "%s.\"%s\"", alias, name);
 }
 
-void postgres_columns(struct buffer *out, enum record_kind kind, const char *alias) {
-  const struct postgres_layout *l = postgres_layout(kind);
-  const char *glue = "";
-  if (!l->log) column(out, alias, "version"), glue = ",";
-  for (unsigned i = 0; i < l->hot_count; i++, glue = ",") {
-    buffer_append_c(out, glue);
-    column(out, alias, l->hot[i]->name);
-  }
-  if (record_infos[kind].has_cold) buffer_append_char(out, ','), column(out, alias, "cold");
-}
-
 static void is_default(struct buffer *out, const char *alias, const struct field *f) {
   column(out, alias, f->name);
   if (postgres_default_is_null(f)) buffer_append_c(out, " IS NULL");
@@ -541,6 +530,8 @@ static void fixed_sql(const char *schema, unsigned which, struct buffer *out) {
     buffer_append_c(out, "UPDATE ");
     postgres_table(out, schema, "meta", "");
     buffer_append_c(out, " SET changes=changes+1");
+  } else if (which >= POSTGRES_SUBTREES && which <= POSTGRES_MERGE) {
+    postgres_admission_sql(schema, which, out);
   } else if (which == POSTGRES_LOG_TRIM) {
     trim_sql(schema, out);
   } else if (which == POSTGRES_LOG_RESTORE || which == POSTGRES_LOG_RESUME) {

@@ -13,6 +13,8 @@
 void postgres_name(struct buffer *out, const char *name);
 /* "schema"."name" followed by `suffix` inside the second quotes. */
 void postgres_table(struct buffer *out, const char *schema, const char *name, const char *suffix);
+/* The columns of a SELECT, each with `alias`. */
+void postgres_columns(struct buffer *out, enum record_kind kind, const char *alias);
 const char *postgres_type(const struct field *f);
 /* What a column holds when its field says nothing: NULL, or this literal. */
 bool postgres_default_is_null(const struct field *f);
@@ -67,6 +69,9 @@ enum postgres_fixed_statement {
   POSTGRES_PROVE_REST, /* guess.c */
   POSTGRES_PROVE_RANGE,
   POSTGRES_CHANGED, /* one more change of what is counted */
+  POSTGRES_SUBTREES, /* these three: admission_sql.c */
+  POSTGRES_RESERVE,
+  POSTGRES_MERGE,
   POSTGRES_LOG_END,
   POSTGRES_LOG_HORIZON,
   POSTGRES_LOG_READ,
@@ -84,12 +89,14 @@ enum postgres_fixed_statement {
 #define POSTGRES_ST_FIXED(which) (POSTGRES_ST_FIXED0 + (which))
 #define POSTGRES_ST_COUNT (POSTGRES_ST_FIXED0 + POSTGRES_FIXED_STATEMENTS)
 void postgres_sql(const char *schema, unsigned statement, struct buffer *out);
-/* The columns of a SELECT, each with `alias`. */
-void postgres_columns(struct buffer *out, enum record_kind kind, const char *alias);
 /* The columns that fresh ones have, and one with all others: NULL when these are at their defaults. */
 void postgres_fresh_columns(struct buffer *out, enum record_kind kind, const char *alias);
 /* Rows of the table aside that are missing: a schema of an older program had none. */
 void postgres_fill_aside(const char *schema, struct buffer *out);
+
+/* ---- admission_sql.c ---- */
+void postgres_admission_ddl(const char *schema, struct buffer *out);
+void postgres_admission_sql(const char *schema, enum postgres_fixed_statement, struct buffer *out);
 
 /* ---- view.c, submit.c ---- */
 void postgres_view_ddl(const char *schema, enum record_kind kind, struct buffer *out);

@@ -24,6 +24,13 @@ uint32_t postgres_held_ask(const struct postgres_session *c, struct record_get *
 /* Did these answer what this transaction knew? */
 bool postgres_held_same(const struct record_get *gets, uint32_t count);
 
+/* ---- subtree.c, merge.c: each `ask` or `add` queues one statement and returns its entry ---- */
+uint32_t postgres_subtrees_ask(struct postgres_session *, const struct record_subtrees *);
+void postgres_subtrees_read(const PGresult *, struct arena *, struct record_subtrees *);
+uint32_t postgres_reservation_ask(struct postgres_session *, const struct record_reservation *);
+void postgres_reservation_read(const PGresult *, struct record_reservation *);
+uint32_t postgres_merge_add(struct postgres_session *, const struct record_changes *);
+
 /* ---- range.c ---- */
 struct postgres_answer {
   uint32_t entry; /* the statement */

@@ -1,0 +1,50 @@
+/*
+ * Requests that let many engines use the admission tree at once, without a lock that spans a round trip.
+ *
+ * Only a store with the trait `merges` receives them. doc/internals/admission-tree.md describes the protocol.
+ */
+#ifndef RECORD_ADMISSION_H
+#define RECORD_ADMISSION_H
+
+#include "record/access.h"
+
+/* Engines of earlier formats hold a lock on the whole tree, and would deadlock with reservations. */
+enum { ADMISSION_MERGE_FORMAT = 8 };
+
+static inline bool record_is_of_admission(enum record_kind kind) {
+  return kind == RECORD_KIND_queue || kind == RECORD_KIND_named_limit ||
+         kind == RECORD_KIND_lane_share;
+}
+
+struct record_root {
+  struct uuid id;
+  struct ff_str only; /* the places of the children to descend into, concatenated; empty means all */
+  uint32_t runs;      /* how many runs the claims will look at */
+};
+
+/* Prefetches the nodes, runs, limits and shares that a walk from these roots is likely to read. The store returns them
+ * as answered requests. It may return any subset, because the walk loads whatever is missing. */
+struct record_subtrees {
+  const struct record_root *roots;
+  uint32_t root_count;
+  struct record_get *gets;   /* out */
+  struct record_scan *scans; /* out */
+  uint32_t get_count, scan_count;
+};
+
+/* Reserves the first `wanted` candidates that are unchanged and not reserved by another transaction, until this
+ * transaction ends. A reservation only avoids conflicts: the commit still checks the version of each run. */
+struct record_reservation {
+  const struct execution **candidates;
+  uint32_t count, wanted;
+  bool *reserved; /* out: `count` flags, allocated by the caller */
+};
+
+/* A change to a node, limit or share, which the store combines with concurrent changes. */
+struct record_merge {
+  enum record_kind kind;
+  const void *base;   /* as it was loaded; NULL if it was absent */
+  const void *record; /* NULL if it was deleted */
+};
+
+#endif

@@ -1,0 +1,126 @@
+/*
+ * Passes a batch's changes to limits, shares and nodes to the function merge_admission (admission.sql).
+ */
+#include "store/postgres/transaction.h"
+
+#include <stdlib.h>
+
+enum { LOCKS = 64, OID_INT4 = 23, JSONB_VERSION = 1 };
+
+static void put_value(const struct field *f, const void *record, struct buffer *out) {
+  const void *value = (const char *)record + f->offset;
+  if (f->type == FIELD_BYTES) {
+    const struct ff_bytes *bytes = value;
+    buffer_append_c(out, "\"\\\\x");
+    for (size_t i = 0; i < bytes->len; i++) {
+      uint8_t byte = ((const uint8_t *)bytes->ptr)[i];
+      buffer_append_char(out, "0123456789abcdef"[byte >> 4]);
+      buffer_append_char(out, "0123456789abcdef"[byte & 15]);
+    }
+    buffer_append_char(out, '"');
+  } else if (f->type == FIELD_U32) { /* a counter can be negative (op/limit/limit.c) */
+    buffer_append_i64(out, *(const int32_t *)value);
+  } else {
+    field_write_json(f, record, out);
+  }
+}
+
+/* An absent row has the key of `other`, default values and version 0. */
+static void put_row(enum record_kind kind, const void *record, const void *other,
+                    struct buffer *out) {
+  const struct postgres_layout *layout = postgres_layout(kind);
+  const struct record_head *row = record ? record : layout->blank;
+  buffer_append_c(out, "{\"version\":");
+  buffer_append_u64(out, row->version);
+  for (unsigned i = 0; i < layout->hot_count; i++) {
+    const struct field *f = layout->hot[i];
+    bool is_key = f->flags & FIELD_KEY;
+    if (!is_key && postgres_default_is_null(f) && field_is_default(f, row)) continue;
+    buffer_printf(out, ",\"%s\":", f->name);
+    put_value(f, is_key && !record ? other : row, out);
+  }
+  buffer_append_char(out, '}');
+}
+
+static struct postgres_param put_changes(enum record_kind kind, const struct record_merge *merges,
+                                         uint32_t count, struct buffer *out) {
+  buffer_clear(out);
+  buffer_append_char(out, JSONB_VERSION);
+  buffer_append_char(out, '[');
+  for (uint32_t i = 0, written = 0; i < count; i++) {
+    if (merges[i].kind != kind) continue;
+    buffer_append_c(out, written++ ? ",[" : "[");
+    put_row(kind, merges[i].base, merges[i].record, out);
+    buffer_append_char(out, ',');
+    put_row(kind, merges[i].record, merges[i].base, out);
+    buffer_append_char(out, ']');
+  }
+  buffer_append_char(out, ']');
+  return (struct postgres_param){out->ptr, out->len};
+}
+
+static const void *row_of(const struct record_merge *m) { return m->record ? m->record : m->base; }
+
+/* The nodes and shares of a lane have one lock, and so do all keys of a limit. Engines of different releases must
+ * compute the same number. */
+static unsigned lock_of(const struct record_merge *m) {
+  struct ff_str name;
+  if (m->kind == RECORD_KIND_named_limit) {
+    name = ((const struct named_limit *)row_of(m))->name;
+    const char *colon = memchr(name.ptr, ':', name.len);
+    if (colon) name.len = (size_t)(colon - name.ptr);
+  } else if (m->kind == RECORD_KIND_queue) {
+    name = ((const struct queue *)row_of(m))->lane_id;
+  } else {
+    name = ((const struct lane_share *)row_of(m))->lane_id;
+  }
+  return (unsigned)(hash_mix64(hash_fnv1a64(name.ptr, name.len)) % LOCKS);
+}
+
+/* In ascending order, so that transactions can't deadlock. */
+static struct postgres_param put_locks(const struct record_changes *changes, struct buffer *out) {
+  uint64_t locks = 0;
+  for (uint32_t i = 0; i < changes->merge_count; i++)
+    locks |= UINT64_C(1) << lock_of(&changes->merges[i]);
+  buffer_clear(out);
+  postgres_put_array(out, OID_INT4, (uint32_t)__builtin_popcountll(locks));
+  for (; locks; locks &= locks - 1) {
+    postgres_put_i32(out, 4);
+    postgres_put_i32(out, __builtin_ctzll(locks));
+  }
+  return (struct postgres_param){out->ptr, out->len};
+}
+
+static size_t path_length(const struct record_merge *m) {
+  return m->kind == RECORD_KIND_queue ? ((const struct queue *)row_of(m))->place.len : 0;
+}
+
+static int compare_deepest_first(const void *a, const void *b) {
+  return (path_length(a) < path_length(b)) - (path_length(a) > path_length(b));
+}
+
+static int64_t count_updated_runs(const struct record_changes *changes) {
+  int64_t count = 0;
+  for (uint32_t i = 0; i < changes->write_count; i++) {
+    const struct record_write *w = &changes->writes[i];
+    count += w->record_kind == RECORD_KIND_execution && w->kind == RECORD_UPDATE;
+  }
+  return count;
+}
+
+uint32_t postgres_merge_add(struct postgres_session *c, const struct record_changes *changes) {
+  uint32_t count = changes->merge_count;
+  struct record_merge *sorted = arena_copy(&c->scratch, changes->merges, count * sizeof *sorted);
+  qsort(sorted, count, sizeof *sorted, compare_deepest_first);
+  struct buffer *numbers = &c->out[4];
+  buffer_clear(numbers);
+  postgres_put_i64(numbers, count_updated_runs(changes));
+  postgres_put_i64(numbers, changes->merged_at);
+  struct postgres_param params[] = {put_locks(changes, &c->out[0]),
+                                    put_changes(RECORD_KIND_lane_share, sorted, count, &c->out[1]),
+                                    put_changes(RECORD_KIND_queue, sorted, count, &c->out[2]),
+                                    put_changes(RECORD_KIND_named_limit, sorted, count, &c->out[3]),
+                                    {numbers->ptr, 8},
+                                    {numbers->ptr + 8, 8}};
+  return postgres_pipe_add(c, POSTGRES_ST_FIXED(POSTGRES_MERGE), params, ARRAY_LEN(params));
+}

@@ -1,0 +1,183 @@
+#!/usr/bin/env python3
+"""Engines on one PostgreSQL merge their changes to the admission tree without exceeding a limit or hiding a run.
+
+usage: shared_limits.py [CASE ...]
+"""
+
+import collections
+import contextlib
+import os
+import pathlib
+import random
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+from private_servers import Postgres, running, serving
+from stores import check
+
+ENGINES = 4
+CLIENTS = 12
+SCALE = 20 if os.environ.get("FF_SOAK") else 1
+
+# One statement, and so one snapshot. It returns a row for each violation.
+VIOLATIONS = """
+SET search_path = flowfabric; SET jit = off;
+WITH RECURSIVE run AS (
+  SELECT id, priority, created_at, queue_id, lease_expires_at, cold::jsonb ->> 'place' AS place FROM execution
+), path AS (
+  SELECT run.id, run.priority, run.created_at, q AS node FROM run LEFT JOIN queue q ON q.id = queue_id
+  WHERE queue_id IS NOT NULL
+  UNION ALL SELECT path.id, path.priority, path.created_at, q FROM path LEFT JOIN queue q ON q.id = (node).around
+  WHERE (node).closed_by IS NULL AND (node).place LIKE '% %'
+), held AS (
+  SELECT name, count(*) FROM run, unnest(string_to_array(place, ' ')) name
+  WHERE lease_expires_at > 0 AND name NOT LIKE '/%' GROUP BY name
+), bounded AS (
+  SELECT l.*, coalesce(l.max_running, keys.max_running) AS most FROM named_limit l
+  LEFT JOIN named_limit keys ON l.name LIKE '%:%' AND keys.name = split_part(l.name, ':', 1) || ':*'
+)
+SELECT 'hidden run ' || id FROM path WHERE (node).id IS NULL OR (node).idle = 1
+UNION ALL SELECT 'late rank ' || node::text FROM path
+  WHERE ' ' || (node).place LIKE '% /%' AND (-priority, created_at) < (-(node).priority, (node).created_at)
+UNION ALL SELECT 'wrong counter ' || name FROM held FULL JOIN named_limit USING (name)
+  WHERE coalesce(count, 0) <> coalesce(running, 0)
+UNION ALL SELECT 'exceeded ' || name FROM bounded WHERE running > most
+UNION ALL SELECT 'never reopened ' || q::text FROM queue q LEFT JOIN bounded l ON l.name = closed_by
+  WHERE closed_by IS NOT NULL AND NOT coalesce(closes = 1 AND (next_due_at IS NOT NULL OR running >= most), false)
+UNION ALL SELECT 'wrong node count ' || name FROM lane_share FULL JOIN (
+  SELECT lane_id, substr(split_part(place, ' ', -1), 2) AS name, count(*) FROM queue
+  WHERE split_part(place, ' ', -1) LIKE '/_%' GROUP BY 1, 2) nodes USING (lane_id, name)
+  WHERE coalesce(queues, 0) <> coalesce(count, 0)
+"""
+
+
+def claim(server, lane, most=1, wait_ms=0):
+    who = {"worker_id": "w", "worker_instance_id": "w1", "lease_ttl_ms": 3_600_000}
+    response = server.call("claim_tasks", lane_ids=[lane], max=most, max_wait_ms=wait_ms, **who)
+    return response.get("tasks", []) if isinstance(response, dict) else []
+
+
+def submit_many(server, lane, policies):
+    server.call("create_executions", items=[{"lane_id": lane, "policy": policy} for policy in policies])
+
+
+def run_clients(database, servers, client):
+    """Calls client(server, seeded random generator) concurrently, and checks the store meanwhile and afterwards."""
+    violations = ""
+    with ThreadPoolExecutor(CLIENTS) as pool:
+        clients = [pool.submit(client, servers[n % ENGINES], random.Random(n)) for n in range(CLIENTS)]
+        while not violations and not all(future.done() for future in clients):
+            violations = database.sql(VIOLATIONS)
+            time.sleep(0.05)
+    violations = violations or database.sql(VIOLATIONS)
+    assert not violations, violations
+    return [future.result() for future in clients]
+
+
+def every_run_starts_once_within_its_limits(database, servers):
+    bounds = {"api": 5, "user": 1, "team": 3}
+    for name, most in bounds.items():
+        servers[0].call("set_limit", limit=name if name == "api" else f"{name}:*", running=most)
+    runs_each, started, active, lock = 40 * SCALE, [], collections.Counter(), threading.Lock()
+
+    def submit(server, dice):
+        limits = dice.sample(["api", f"user:{dice.randrange(4)}", f"team:{dice.randrange(30)}"], dice.randint(1, 3))
+        share = dice.choice([{}, {"share": f"s{dice.randrange(4)}"}])
+        policy = {"limits": limits, **share}
+        server.call("submit", lane_id="mixed", execution_kind=",".join(limits), priority=dice.randrange(2), policy=policy)
+
+    def client(server, dice):
+        submitted = idle = 0
+        while len(started) < CLIENTS * runs_each:
+            if submitted < runs_each:
+                submit(server, dice)
+                submitted += 1
+            before = len(started)
+            tasks = claim(server, "mixed", dice.randint(1, 3), 0 if submitted < runs_each else 500)
+            with lock:
+                started.extend(task["execution_id"] for task in tasks)
+                active.update(name for task in tasks for name in task["execution_kind"].split(","))
+                assert all(count <= bounds[name.partition(":")[0]] for name, count in active.items()), active
+            idle = 0 if len(started) > before else idle + 1
+            assert idle < runs_each + 200, "the remaining runs never start"
+            for task in tasks:
+                with lock:
+                    active.subtract(task["execution_kind"].split(","))
+                server.call("complete", handle=task["handle"])
+
+    run_clients(database, servers, client)
+    assert len(set(started)) == len(started)
+
+
+def a_rate_admits_exactly_its_count(database, servers):
+    """Each client has its own queue, so only the commit can notice the other claims."""
+    servers[0].call("set_limit", limit="daily", per="1d=100,7d=150")
+    lanes = [f"rated{n}" for n in range(CLIENTS)]
+    for lane in lanes:
+        submit_many(servers[0], lane, [{"limits": ["daily"]}] * 20)
+
+    def client(server, dice):
+        lane, count = lanes.pop(), 0
+        while tasks := claim(server, lane, dice.randint(1, 2)):
+            count += len(tasks)
+        return count
+
+    assert sum(run_clients(database, servers, client)) == 100
+
+
+def shares_follow_their_weights(database, servers):
+    servers[0].call("set_share", lane_id="fair", share="heavy", weight=3)
+    for share in "light", "heavy":
+        items = [{"lane_id": "fair", "execution_kind": share, "policy": {"share": share}}] * 400
+        servers[0].call("create_executions", items=items)
+    claimed = run_clients(database, servers, lambda server, _: [t for _ in range(32) for t in claim(server, "fair")])
+    served = collections.Counter(task["execution_kind"] for tasks in claimed for task in tasks)
+    print(served)
+    assert served.total() == 32 * CLIENTS
+    assert 2 < served["heavy"] / served["light"] < 4.5
+
+
+def a_stalled_claim_holds_only_its_own_run(database, servers):
+    """The row lock is what an engine holds if it freezes between reserving a run and committing."""
+    servers[0].call("set_limit", limit="site:*", running=1)
+    runs = [
+        servers[0].call("submit", lane_id="stalled", priority=9 - n, limits=[f"site:{key}"])["execution_id"]
+        for n, key in enumerate("aab")
+    ]
+    command = [check.program("psql"), "-qXAt", "-v", "ON_ERROR_STOP=1", database.url]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as stalled:
+        lock = "BEGIN; SELECT 1 FROM flowfabric.execution WHERE lane_id = 'stalled' AND priority = 9 FOR NO KEY UPDATE;"
+        print(lock, file=stalled.stdin, flush=True)
+        assert stalled.stdout.readline() == "1\n"
+        assert [task["execution_id"] for task in claim(servers[1], "stalled", 3)] == [runs[2]]
+        assert not claim(servers[2], "stalled")
+        print("ROLLBACK;", file=stalled.stdin)
+    assert [task["execution_id"] for task in claim(servers[1], "stalled", 3)] == [runs[0]]
+
+
+CASES = [
+    a_stalled_claim_holds_only_its_own_run,
+    a_rate_admits_exactly_its_count,
+    shares_follow_their_weights,
+    every_run_starts_once_within_its_limits,
+]
+
+
+def main():
+    with tempfile.TemporaryDirectory() as folder, contextlib.ExitStack() as stack:
+        work = pathlib.Path(folder)
+        work.chmod(0o755)
+        check.alone(folder)
+        database = Postgres(work)
+        stack.enter_context(running(database))
+        servers = [stack.enter_context(serving(database.url, work)) for _ in range(ENGINES)]
+        for case in [globals()[name] for name in sys.argv[1:]] or CASES:
+            case(database, servers)
+            print(f"ok {case.__name__}")
+
+
+main()
