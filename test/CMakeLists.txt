@@ -114,7 +114,7 @@ function(ff_test_folder folder timeout_s)
   add_custom_target(tests-${folder} DEPENDS ${programs})
   foreach(name ${programs})
     set(labels ${folder})
-    file(STRINGS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/${name}.c threads REGEX "pthread_create\\(")
+    file(STRINGS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/${name}.c threads REGEX "pthread_create\\(|background_stop\\(")
     # Not where the thread is a false server or client, nor where children have threads: ThreadSanitizer lets nobody fork those.
     if(threads AND NOT name MATCHES "^(engines|test_(fork|postgres_faults|postgres_setups|redo|slow_clients|transfer|valkey_cluster|valkey_setups))$")
       list(APPEND labels threads)

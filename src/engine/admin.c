@@ -201,6 +201,7 @@ enum ff_rc run_scanner_run(struct engine *e, const void *args, void *result,
   if (asked & SCANNERS_CASCADE) atomic_store(&e->duties.flow_work, true);
   if (all || due) out->processed += scan_due(e, run, now, &out->errors);
   if (which == SCANNER_DEPENDENCIES) out->processed += scan_untold_ends(e, &out->errors);
+  if (which == SCANNER_PURGE) out->processed += scan_retention(e, now, &out->errors);
   if (cancels) out->processed += scan_cancels(e, true, now, &out->errors);
   if (schedules) out->processed += scan_schedules(e, now, &out->errors);
   if (unblock) out->processed += scan_unblock(e, now, &out->errors);

@@ -129,6 +129,10 @@ static enum ff_rc config_make(struct engine *e, struct ff_error *error) {
                                  .inline_bytes = 256,
                                  .raised_format = &e->store->traits.raised_format,
                                  .retention_ms = o->retention_ms ? o->retention_ms : ended};
+  /* Programs such as `ff run` set the option to extend the defaults. That must not delete the runs
+   * of a server with a still longer retention. */
+  e->duties.retention.is_enabled =
+      o->retention_ms ? o->retention_ms < FAILED_RETENTION_DEFAULT_MS : ended > 0;
   if (!e->config.retention_ms) {
     e->config.retention_ms = RETENTION_DEFAULT_MS;
     e->config.failed_retention_ms = FAILED_RETENTION_DEFAULT_MS;
@@ -233,6 +237,8 @@ static void hinted(void *user, const struct store_hint *hint) {
   bool submitted = hint->submitted || hint->was_deaf;
   if (submitted && engine_scans(e, SCANNER_SUBMISSIONS)) scan_hint(e, store_now(e));
   if (hint->was_deaf) lanes_doubt(e);
+  if (hint->was_deaf) e->service.reconnected = true;
+  e->service.hint_count++;
   /* Only calls that wait care; everything due is found by its time. */
   bool waiting = waiters_count(&e->waiters) > 0;
   if (!atomic_exchange(&e->service.hinted, true) && waiting) service_wake(e);
@@ -286,6 +292,7 @@ static enum ff_rc engine_boot(struct engine *e, struct ff_str url, struct ff_err
                              .warn_user = e};
   TRY(store_open(url, &so, &e->store, error));
   if (e->clock) e->store->traits.shared = false; /* others would not have the clock */
+  e->is_remote = e->store->traits.remote && !e->options.manual;
   TRY(config_make(e, error));
   TRY(e->store->vtable->migrate(e->store, &applied, error));
   TRY(settle_partitions(e, reads_only, error));
@@ -310,6 +317,8 @@ static enum ff_rc engine_boot(struct engine *e, struct ff_str url, struct ff_err
   atomic_store(&d->flow_work, !e->options.open.no_scanners && (d->scanning & SCANNERS_CASCADE));
   atomic_store(&d->next_cancel, 0);
   atomic_store(&d->next_schedule, engine_scans(e, SCANNER_SCHEDULES) ? 0 : INT64_MAX);
+  d->next_poll = store_now(e) + interval_shortest_ms(e, UINT32_MAX, POLL_MS);
+  d->retention.due_at = store_now(e) + POLL_MS; /* short-lived programs skip it */
   d->next_sweep = store_now(e) + interval_shortest_ms(e, SCANNERS_SWEEP, SWEEP_MS);
   if (!e->options.open.no_scanners) intervals_warn(e);
   if (e->options.manual) return FF_OK;
@@ -394,7 +403,7 @@ void engine_close(struct engine *e) {
   if (e->store) {
     if (e->listening) e->store->vtable->unlisten(e->store, e);
     for (uint32_t i = 0; i < e->readers.idle; i++)
-      e->store->vtable->session_close(e->readers.sessions[i]);
+      e->store->vtable->session_close(e->readers.sessions[i].session);
     for (uint32_t i = 0; i < e->slots.count; i++)
       e->store->vtable->session_close(e->slots.batches[i].writer);
     store_close(e->store);
@@ -404,6 +413,7 @@ void engine_close(struct engine *e) {
   queue_settle(&e->queue);
   for (size_t i = 0; i < ARRAY_LEN(lists); i++) drop_calls(lists[i]);
   watches_drop(e, drop_calls);
+  claim_poll_fini(&e->duties.claim_poll);
   lanes_fini(e);
   stats_fini(&e->stats);
   local_workers_fini(e);
@@ -445,8 +455,7 @@ static enum ff_rc run_wait(struct engine *e, enum op_id op, const void *args, vo
   struct call call = {.op = op, .args = args, .out = result, .blocking = true};
   TRY(gate_enter(e, error));
   enum ff_rc rc = wait_blocking(e, &call, error);
-  subscribe_end(&call);
-  run_watch_end(&call);
+  wait_fini(&call);
   gate_leave(e);
   return rc;
 }
@@ -495,43 +504,37 @@ enum ff_rc engine_call(struct engine *e, enum op_id op, const void *args, void *
 /* ---- async calls ---- */
 
 void call_free_async(struct call *c) {
-  subscribe_end(c);
-  run_watch_end(c);
+  wait_fini(c);
   values_free(*(struct ff_memory **)c->out);
   values_free(c->args_memory);
   arena_fini(&c->arena);
   free(c);
 }
 
-void call_defer(struct engine *e, struct call *c) {
-  pthread_mutex_lock(&e->lock);
+/* True if the service thread has to run the call. Lock held. */
+static bool assign_deferred(struct engine *e, struct call *c) {
+  if (e->is_remote && call_pools_offer(e, c)) return false;
   list_push(&e->service.deferred, c);
-  pthread_mutex_unlock(&e->lock);
-  service_wake(e);
+  return true;
 }
 
-/* A commit that comes while it looks queues it once more: what it has found by then stays its answer. */
-static void deferred_wait(struct engine *e, struct call *c) {
+void call_defer_locked(struct engine *e, struct call *c) {
+  if (assign_deferred(e, c)) service_wake(e);
+}
+
+void call_defer(struct engine *e, struct call *c) {
   pthread_mutex_lock(&e->lock);
-  bool closing = e->gate.closing;
-  if (!closing) watch_add(e, c);
+  bool for_service = assign_deferred(e, c);
   pthread_mutex_unlock(&e->lock);
-  if (!c->found) c->rc = wait_look(e, c, &c->found, &c->error);
-  pthread_mutex_lock(&e->lock);
-  bool more = c->rc == FF_OK && !c->found && c->look_again;
-  bool answer = !more && (c->rc != FF_OK || c->found || c->deadline <= engine_now(e));
-  bool again = more && !closing && c->state == CALL_WAITING;
-  if (!closing && c->state == CALL_WAITING && (answer || again)) watch_remove(e, c);
-  else answer = closing;
-  if (answer) call_answered(e, c);
-  pthread_mutex_unlock(&e->lock);
-  if (again) call_defer(e, c);
+  if (for_service) service_wake(e);
 }
 
 void call_run_deferred(struct engine *e, struct call *c) {
   if (search_takes(e, c)) return;
   if (op_watches(c->op)) {
-    deferred_wait(e, c);
+    wait_begin_look(e, c);
+    c->rc = wait_look(e, c, &c->found, &c->error);
+    wait_end_look(e, c);
     return;
   }
   if (composites[c->op].ahead && composites[c->op].ahead(e)) {

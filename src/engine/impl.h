@@ -8,6 +8,9 @@
 #define ENGINE_IMPL_H
 
 #include "base/scanners.def"
+#include "engine/background/poll.h"
+#include "engine/background/scan_retention.h"
+#include "engine/executor/pools.h"
 #include "engine/executor/queue.h"
 #include "engine/executor/slots.h"
 #include "engine/background/stats.h"
@@ -97,17 +100,19 @@ struct gate {
   _Atomic uint32_t stream_ops;  /* reads and tails of streams */
 };
 
-/* The one background thread (service.c). */
+/* The service thread, and the threads that do its I/O on a network store (service.c). */
 struct service {
-  pthread_t thread;
+  struct background_thread thread, writer, scanner, watcher;
   _Atomic bool started;
-  struct park park;
-  _Atomic bool hinted; /* another engine changed the store */
+  _Atomic bool hinted;           /* another engine changed the store */
+  _Atomic bool hinted_watches;   /* the same, while a watch was reading */
+  _Atomic bool reconnected;      /* a failover may have reused the versions of rows */
+  _Atomic uint64_t hint_count;
+  _Atomic int64_t writing_since; /* time since boot; 0 = the writer thread sleeps */
   /* engine.lock */
   struct call_list deferred; /* async calls that it runs itself */
   struct call_list answered; /* async calls whose callback is due */
   int64_t until;             /* engine time at which it wakes by itself */
-  bool stopping;
   /* its own; engine time */
   int64_t last_poll;
   int64_t looked_at, look_at; /* all watches, last and next */
@@ -116,8 +121,13 @@ struct service {
 struct readers {
   pthread_mutex_t lock; /* guards the rest */
   pthread_cond_t free;
-  struct store_session *sessions[8];
+  struct idle_reader {
+    struct store_session *session;
+    int64_t since;  /* engine time; only on a network store */
+  } sessions[8];    /* the longest idle first */
   uint32_t count, idle;
+  int64_t grow_at;         /* after a failure, no additional session is opened before then */
+  _Atomic int64_t trim_at; /* when to close unused sessions; 0 = there is at most one */
 };
 
 /* The duties (duties.c) and the scanners: when each is due, and how far it has come. */
@@ -132,9 +142,12 @@ struct duties {
   struct scanner_stats scanners[SCANNERS_MAX]; /* by enum scanner_id */
   int64_t intervals_ms[SCANNERS_MAX];          /* likewise; 0 = it does not run here */
   uint32_t scanning;                           /* the set of those that do */
+  int64_t next_poll;                           /* store time; poll_due.c */
+  struct claim_poll claim_poll;
+  struct retention_scan retention;
   /* tidying up in the store */
   _Atomic bool housekeeping;
-  int64_t tidy_at;         /* engine time; the service thread's, as the next */
+  int64_t tidy_at;         /* engine time; owned by the thread that runs duties, as the next */
   uint64_t tidied_batches; /* how many there were when it last looked */
   pthread_mutex_t lock;    /* guards the rest: run_scanner may look at the same time */
   struct unblock_position unblock_at;
@@ -150,14 +163,14 @@ struct lanes {
   pthread_mutex_t lock; /* guards `known` */
   struct lane_key *known[LANE_BUCKETS];
   _Atomic bool doubted; /* a fail-over may have lost them */
-  int64_t assure_at;    /* not before; the service thread's, engine time */
+  int64_t assure_at;    /* not before; engine time, owned by the thread that runs duties */
 };
 
-/* The store's time as it is written down (time.c). The service thread's. */
+/* The store's time as it is written down (time.c). The thread that runs duties owns it. */
 struct timekeeping {
   struct kept_time kept;
   _Atomic int64_t told_step; /* the last that is written down */
-  int64_t hear_at;           /* when to look again; engine time */
+  _Atomic int64_t hear_at;   /* when to look again; engine time */
   struct date_walk dates;
 };
 
@@ -176,6 +189,7 @@ struct engine {
   struct store *store;
   struct op_config config;
   struct engine_options options;
+  bool is_remote;      /* a network store, and not manual: the service thread does no I/O */
   bool listening;      /* for the hints of other engines */
   int64_t step_now;    /* of a manual engine */
   uint64_t seed, seed_count; /* how many requests there have been */
@@ -185,6 +199,7 @@ struct engine {
   pthread_mutex_t lock; /* guards the waiters and the calls of the service thread */
   struct waiters waiters;
   struct service service;
+  struct call_pool pools[CALL_CLASSES];
   struct readers readers;
   struct duties duties;
   struct lanes lanes;
@@ -223,8 +238,9 @@ enum ff_rc call_prepare(struct engine *, struct call *, struct ff_error *) MUST_
 void call_conclude(struct engine *, struct call *, struct arena *);
 /* The end of an async call; the service thread calls it back. Lock held. */
 void call_answered(struct engine *, struct call *);
-/* Hands an async call to the service thread (manual engines: to engine_step). */
+/* Hands an async call to its pool or the service thread (manual engines: to engine_step). */
 void call_defer(struct engine *, struct call *);
+void call_defer_locked(struct engine *, struct call *);
 /* Runs a deferred call: reads, direct composites, looks of wait_execution. */
 void call_run_deferred(struct engine *, struct call *);
 extern const struct composite composites[OP_COUNT];
@@ -264,6 +280,14 @@ void batch_announce(struct batch *b);
 /* ---- read.c ---- */
 enum ff_rc reader_take(struct engine *, struct store_session **, struct ff_error *) MUST_USE;
 void reader_give(struct engine *, struct store_session *);
+/* One store call on a session from the pool. */
+enum ff_rc reader_fetch(struct engine *, const struct read_loads *, struct arena *, int64_t *now,
+                        struct ff_error *) MUST_USE;
+bool reader_probe(struct engine *, struct store_probe *, uint32_t count) MUST_USE;
+/* The duty that closes the unused connections to a network store. */
+int64_t readers_trim_left_ms(const struct engine *, int64_t now);
+bool readers_trim(struct engine *, int64_t now);
+enum ff_rc read_too_deep(struct ff_error *) MUST_USE;
 enum ff_rc read_call(struct engine *, enum op_id, const void *args, void *result,
                      struct ff_error *) MUST_USE;
 /* Runs a read step; its result lives in the arena. */
@@ -272,6 +296,8 @@ enum ff_rc read_step(struct engine *, enum op_id, const void *args, void *result
 /* Asks the store for what the overlay wants. */
 enum ff_rc overlay_fetch(struct engine *, struct store_session *, struct overlay *, struct arena *,
                          struct ff_error *) MUST_USE;
+/* Its second half, after the store has returned the records at `now`. */
+void overlay_fetched(struct engine *, struct overlay *, int64_t now);
 
 /* ---- unreadable.c ---- */
 /* Counts and logs what the last load could not read. */
@@ -285,6 +311,14 @@ bool unreadable_first(struct engine *, const struct ff_error *, uint64_t salt);
 bool op_watches(enum op_id);
 enum ff_rc wait_arguments(struct engine *, struct call *, struct ff_error *) MUST_USE;
 enum ff_rc wait_look(struct engine *, struct call *, bool *over, struct ff_error *) MUST_USE;
+/* The parts of wait_look, for calls whose look is one read. wait_take_result returns whether the wait is over. */
+bool wait_is_read(enum op_id);
+void wait_plan_read(struct call *, struct arena *, struct read *);
+bool wait_take_result(struct call *, const void *result);
+/* Around each look of an asynchronous call. Afterwards the call is answered, waits or is deferred again. */
+void wait_begin_look(struct engine *, struct call *);
+void wait_end_look(struct engine *, struct call *);
+void wait_fini(struct call *);
 enum ff_rc wait_blocking(struct engine *, struct call *, struct ff_error *) MUST_USE;
 
 /* ---- gate.c: which calls come in ---- */
@@ -303,6 +337,7 @@ void gate_leave_stream(struct engine *, enum op_id);
 enum ff_rc subscribe_begin(struct engine *, struct call *, struct ff_error *) MUST_USE;
 /* Reads on behind what it has seen; *over when there is an answer. */
 enum ff_rc subscribe_look(struct engine *, struct call *, bool *over, struct ff_error *) MUST_USE;
+struct ff_str subscribe_position(const struct call *); /* a cursor */
 void subscribe_end(struct call *);
 
 /* ---- scan.c ---- */
@@ -379,7 +414,15 @@ void unblock_hint(struct engine *, int64_t at);
 
 /* ---- service.c ---- */
 /* There is something for the service thread. */
-static inline void service_wake(struct engine *e) { park_wake(&e->service.park, WAKE_LEAD); }
+static inline void service_wake(struct engine *e) { background_wake(&e->service.thread); }
+/* Asynchronous calls are in the queue. */
+static inline void writes_wake(struct engine *e) {
+  background_wake(e->is_remote ? &e->service.writer : &e->service.thread);
+}
+/* A duty is due earlier than before. */
+static inline void duties_wake(struct engine *e) {
+  background_wake(e->is_remote ? &e->service.scanner : &e->service.thread);
+}
 enum ff_rc service_start(struct engine *, struct ff_error *) MUST_USE;
 void service_stop(struct engine *);
 /* A call came to wait: the service thread polls for it, and ends it when it is async. Lock held. */
@@ -388,13 +431,6 @@ void service_look_by(struct engine *, const struct call *);
 bool service_answer(struct engine *);
 /* Between the steps of a long call: when the service thread carries it out, others get their answers. */
 void service_give_way(struct engine *);
-/* True on the service thread once the store has not answered in this round: nothing more is read in it.
- * *error: why. */
-bool service_store_silent(struct ff_error *error);
-/* A look at the store that began at since_us has failed. */
-void service_waited(const struct engine *, int64_t since_us, const struct ff_error *);
-/* Does this error say that the store is away, and was that logged in this round? It counts as logged from now on. */
-bool service_told(const struct ff_error *);
 
 /* ---- duties.c ---- */
 /* The duty with this time in engine.duties is due at `at`, or earlier. */
@@ -443,7 +479,7 @@ void test_clock_look(struct engine *, const struct call *, bool *over);
 /* ---- time.c: the store's time (src/store/time.h) ---- */
 /* Finds where the time goes on from; before anything is written. */
 enum ff_rc time_open(struct engine *, struct ff_error *) MUST_USE;
-/* Sees whether somebody has set the clock, and writes that down. The service thread's. */
+/* Sees whether somebody has set the clock, and writes that down. For the thread that runs duties. */
 void time_keep(struct engine *);
 
 /* ---- dates.c ---- */
@@ -533,7 +569,7 @@ bool lane_known(struct engine *, struct ff_str lane);
 void lane_learn(struct engine *, struct ff_str lane);
 /* The store was away, and may have come back without its newest writes. Any thread. */
 void lanes_doubt(struct engine *);
-/* Registers what is known again, if that was doubted. The service thread's. */
+/* Registers what is known again, if that was doubted. A duty. */
 void lanes_assure(struct engine *);
 /* Registers the lanes of $FF_LANES, a comma list (ID-10, RC-16; LN-2). */
 enum ff_rc lanes_seed(struct engine *, struct ff_error *) MUST_USE;

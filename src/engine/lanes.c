@@ -65,7 +65,7 @@ void lanes_fini(struct engine *e) {
 
 void lanes_doubt(struct engine *e) {
   atomic_store(&e->lanes.doubted, true);
-  service_wake(e);
+  duties_wake(e);
 }
 
 /* From `first` on: what is known stays, and new entries come before it. */

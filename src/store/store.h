@@ -5,7 +5,7 @@
  * A store knows records, indexes and logs (src/record); it knows nothing of leases, lanes or any
  * operation. It never retries, never sleeps on a caller's behalf except for the medium itself, and
  * knows no time but its clock's; the store's time is made of it in calls.h. Every entry of the vtable
- * is mandatory. test/store states this contract as tests; every store passes all of them.
+ * but `probe` is mandatory. test/store states this contract as tests; every store passes all of them.
  */
 #ifndef STORE_STORE_H
 #define STORE_STORE_H
@@ -17,6 +17,7 @@
 #include "store/time.h"
 
 struct store;
+struct store_probe;
 struct store_session; /* its first member is the pointer to its store (calls.h relies on it) */
 
 enum store_session_kind {
@@ -35,6 +36,7 @@ struct store_traits {
   uint32_t writers;    /* writer sessions that make sense (SQLite and memory: 1) */
   bool shared;            /* others may write it behind this engine's back: what falls due must be looked for */
   bool near;           /* a load is no trip */
+  bool remote;         /* every call is a round trip over a network */
   bool recalls;        /* has sessions of the kind STORE_RECALLER */
   bool merges;         /* those sessions take the requests of record/admission.h: see store_merges */
   bool durable;        /* apply returned = survives power loss (as far as the store states) */
@@ -124,6 +126,10 @@ struct store_vtable {
                       uint32_t get_count, struct record_scan *scans, uint32_t scan_count,
                       int64_t *now, struct ff_error *);
 
+  /* See probe.h. NULL if a fetch is as cheap. */
+  enum ff_rc (*probe)(struct store_session *, struct store_probe *, uint32_t count,
+                      struct ff_error *);
+
   /* Applies each group by itself and says how each went. Returns an error only when nothing at all
    * was applied and that is certain; STORE_UNKNOWN marks a group whose commit may or may not have
    * happened. Zero groups: ends the transaction. */
@@ -201,6 +207,7 @@ struct store_faults {
   enum store_outcome (*group)(void *user, const struct store_group *, bool *really_apply);
   bool one_owner;  /* not a fault: shared is false, as of a file; nobody else may have it open */
   bool recalls;    /* not a fault: the trait; nothing is ever answered from memory */
+  bool remote;     /* not a fault: the trait */
   uint32_t writers; /* not a fault: so many, as on a server; 0 = one */
   /* Per loaded row: the field that does not parse, NULL = all do. Not asked about events. */
   const char *(*spoiled)(void *user, enum record_kind, const void *record);

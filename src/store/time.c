@@ -116,3 +116,8 @@ void store_time_wakes(struct store_time *t, int64_t boot_ms) {
   look_up(t, boot_ms);
   if (!t->given) atomic_store(&t->look_by, boot_ms); /* what it does now may be held up as well */
 }
+
+void store_time_held_up(struct store_time *t, int64_t since_boot_ms, int64_t boot_ms) {
+  int64_t busy_ms = boot_ms - since_boot_ms;
+  if (!t->given && busy_ms > TIME_STILL_MS) note_still(t, busy_ms, store_time_at(t, boot_ms));
+}

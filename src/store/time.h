@@ -54,5 +54,7 @@ void store_time_agree(struct store_time *, int64_t ahead, int64_t boot_ms);
 /* A thread goes to sleep for so long (-1: until it is woken), and is awake again: then it looks soon, too. */
 void store_time_sleeps(struct store_time *, int64_t boot_ms, int64_t for_ms);
 void store_time_wakes(struct store_time *, int64_t boot_ms);
+/* A thread has been busy since then. If that is long, it counts as a standstill. */
+void store_time_held_up(struct store_time *, int64_t since_boot_ms, int64_t boot_ms);
 
 #endif

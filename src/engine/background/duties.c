@@ -1,8 +1,8 @@
 /*
  * Duties: what an engine does without being asked. One table: what says when each is due, and what it runs.
  *
- * The service thread runs those that are due and sleeps until the earliest; no other thread keeps a clock. All of
- * them look at what the store holds, so who opens it next, or another engine on it, finds again what a crash has left.
+ * The service thread, or on a network store the scanner thread, runs those that are due and sleeps until the next.
+ * They all work from stored data, so the next engine to open the store finds the work that a crash has left.
  */
 #include "engine/impl.h"
 
@@ -17,7 +17,7 @@ void duty_due(struct engine *e, _Atomic int64_t *next, int64_t at) {
   int64_t seen = atomic_load(next);
   while (at < seen && !atomic_compare_exchange_weak(next, &seen, at)) {
   }
-  if (at < seen) service_wake(e);
+  if (at < seen) duties_wake(e);
 }
 
 /* ---- work that falls due: the index of due times ---- */
@@ -164,6 +164,28 @@ static bool run_tidy(struct engine *e, int64_t now) {
   return true;
 }
 
+/* ---- what other engines have written to a network store (poll.h) ---- */
+
+static int64_t due_poll_left(const struct engine *e, int64_t now) {
+  return e->is_remote ? left(e->duties.next_poll, now) : INT64_MAX;
+}
+
+static bool run_due_poll(struct engine *e, int64_t now) {
+  poll_due_times(e, now);
+  return true;
+}
+
+static int64_t claim_poll_left(const struct engine *e, int64_t now) {
+  (void)now;
+  return e->duties.claim_poll.is_due ? 0 : INT64_MAX;
+}
+
+static bool run_claim_poll(struct engine *e, int64_t now) {
+  (void)now;
+  poll_claims(e);
+  return true;
+}
+
 /* ---- the table ---- */
 
 enum when {
@@ -181,12 +203,16 @@ static const struct duty {
     {lanes_left, run_lanes, REAL},
     {local_workers_left_ms, local_workers_check, REAL},
     {dates_left, run_dates, LOOKS | BY_HAND},
+    {due_poll_left, run_due_poll, LOOKS},
     {due_left, run_due, LOOKS | BY_HAND | STOPS},
     {cascade_left, run_cascades, BY_HAND | STOPS},
     {cancels_left, run_cancels, LOOKS | BY_HAND | STOPS},
     {schedules_left, run_schedules, LOOKS | BY_HAND | STOPS},
     {unblock_left, run_unblock, LOOKS | BY_HAND},
     {sweep_left, run_sweep, LOOKS},
+    {scan_retention_left_ms, scan_retention_page, LOOKS},
+    {claim_poll_left, run_claim_poll, REAL},
+    {readers_trim_left_ms, readers_trim, REAL},
     {tidy_left, run_tidy, REAL},
     {sample_left, run_sample, 0},
     {stats_left, run_stats, 0},

@@ -39,7 +39,7 @@ void local_workers_add(struct engine *e, struct ff_str machine, const struct ff_
   snprintf(w->instance, sizeof w->instance, TEXT_FMT, TEXT_ARG(worker->worker_instance_id));
   if (is_new) atomic_store(&e->local_workers.check_at, 1);
   pthread_mutex_unlock(&e->lock);
-  if (is_new) service_wake(e);
+  if (is_new) duties_wake(e);
 }
 
 void local_workers_remove(struct engine *e, struct ff_str worker_instance_id) {

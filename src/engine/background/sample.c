@@ -221,7 +221,7 @@ bool sample_refresh(struct engine *e) {
   if (!more) s->asked_until_us = 0;
   if (left) atomic_store(&s->next_page, store_now(e));
   atomic_store(&s->taken, false);
-  if (left) service_wake(e);
+  if (left) duties_wake(e);
   return more;
 }
 

@@ -296,7 +296,7 @@ uint32_t scan_due(struct engine *e, uint32_t scanners, int64_t now, uint32_t *er
   if (scanners & SCANNER_BIT(SCANNER_QUOTAS)) processed += scan_quotas(e, now, errors);
   if (scanners & SCANNER_BIT(SCANNER_PURGE)) processed += scan_flow_purge(e, now, errors);
   int64_t next_ms = interval_shortest_ms(e, SCANNERS_DUE | SCANNER_BIT(SCANNER_SUBMISSIONS), 0);
-  if (e->store->traits.shared && next_ms) scan_hint(e, now + next_ms);
+  if (e->store->traits.shared && !e->is_remote && next_ms) scan_hint(e, now + next_ms);
   return processed;
 }
 

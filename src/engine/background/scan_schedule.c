@@ -149,7 +149,8 @@ uint32_t scan_schedules(struct engine *e, int64_t now, uint32_t *errors) {
   if (failed) schedules_hint(e, clock + PAUSE_MS);
   else if (count == PAGE) schedules_hint(e, clock);
   else if (theirs) schedules_hint(e, clock + BEHIND_MS);
-  if (e->store->traits.shared) schedules_hint(e, clock + interval_ms(e, SCANNER_SCHEDULES));
+  if (e->store->traits.shared && !e->is_remote)
+    schedules_hint(e, clock + interval_ms(e, SCANNER_SCHEDULES));
   count_cycle(e, SCANNER_SCHEDULES, now, began_us);
   count_scanned(e, SCANNER_SCHEDULES, fired, failed);
   *errors += failed;

@@ -1,12 +1,16 @@
 /*
- * The one background thread: callbacks of async calls, duties, time-outs of async calls that wait.
+ * The service thread: callbacks of async calls, duties, time-outs of async calls that wait.
  *
  * It sleeps until the earliest of these; an idle engine wakes once a minute and writes nothing.
+ *
+ * On a network store it does no I/O, because every response would wait for that. The writer thread then leads
+ * asynchronous writes, the scanner thread runs the duties, the watcher thread polls for the watches, and the pools
+ * (executor/pools.h) run the deferred calls.
  */
 #include "engine/impl.h"
 #include "store/calls.h"
 
-#include "base/thread.h"
+#define PROBE_PAUSE_MS 10 /* at least, between two polls of the watches */
 
 static struct call *take_first(struct engine *e, struct call_list *list) {
   pthread_mutex_lock(&e->lock);
@@ -16,39 +20,9 @@ static struct call *take_first(struct engine *e, struct call_list *list) {
   return c;
 }
 
-static _Thread_local bool calling_back;
+static _Thread_local bool calling_back, is_service_thread;
 
 bool engine_in_callback(void) { return calling_back; }
-
-/* Of one round of the service thread: why the store, which is away, let it wait in vain. Each further look would
- * wait as long, and everybody whose answer comes from this thread with it. */
-struct silence {
-  struct ff_error error;
-  bool told;
-};
-static _Thread_local struct silence *silence; /* NULL on every other thread */
-
-#define SILENT_US 100000 /* what fails sooner may be tried again: it holds up nobody */
-
-bool service_store_silent(struct ff_error *error) {
-  if (!silence || silence->error.rc == FF_OK) return false;
-  if (error) *error = silence->error;
-  return true;
-}
-
-void service_waited(const struct engine *e, int64_t since_us, const struct ff_error *error) {
-  if (!silence || !error || error->code != FF_CODE_transport) return;
-  /* A store that has responded may respond to other calls, too. */
-  if (store_classify(e->store, error) != STORE_FAILURE_UNSPECIFIED) return;
-  if (clock_monotonic_us() - since_us >= SILENT_US) silence->error = *error;
-}
-
-bool service_told(const struct ff_error *error) {
-  if (!silence || error->code != FF_CODE_transport) return false;
-  bool told = silence->told;
-  silence->told = true;
-  return told;
-}
 
 static void answer(struct engine *e, struct call *c) {
   gate_leave_async(e, c);
@@ -73,7 +47,7 @@ bool service_answer(struct engine *e) {
 /* Not from within a callback: the others would begin before it has returned. */
 void service_give_way(struct engine *e) {
   static _Thread_local bool giving;
-  if (!silence || giving || calling_back) return;
+  if (!is_service_thread || giving || calling_back) return;
   giving = true;
   (void)service_answer(e);
   giving = false;
@@ -87,18 +61,17 @@ static int64_t poll_ms(const struct engine *e) {
 
 /* Between two looks of all who watch a store that others write, however often they are told of
  * something new: together they look some 5,000 times a second. One read serves all runs of a watch_runs call, so
- * four of them count as one look. */
+ * four of them count as one look. A probe costs much less than a look. */
 static int64_t pause_ms(struct engine *e) {
   pthread_mutex_lock(&e->lock);
   uint32_t looks = e->waiters.watch_count + watches_count_runs(e) / 4;
   pthread_mutex_unlock(&e->lock);
-  return min64(looks / 5, POLL_MS);
+  return min64(e->is_remote ? PROBE_PAUSE_MS + looks / 10 : looks / 5, POLL_MS);
 }
 
-/* How long to sleep, in ms; -1 = until woken. */
-static int64_t sleep_ms(struct engine *e, int64_t now) {
+/* How long to sleep, in ms, when the next duty is due in `left`. */
+static int64_t sleep_ms(struct engine *e, int64_t left) {
   struct service *s = &e->service;
-  int64_t left = duties_left_ms(e, now);
   pthread_mutex_lock(&e->lock);
   int64_t deadline = waiters_deadline(e);
   if (deadline != INT64_MAX) left = min64(left, deadline - engine_now(e));
@@ -108,7 +81,7 @@ static int64_t sleep_ms(struct engine *e, int64_t now) {
   if (test_clock_moves(e)) left = min64(left, 1);
   s->until = left == INT64_MAX ? INT64_MAX : engine_now(e) + left;
   pthread_mutex_unlock(&e->lock);
-  return left == INT64_MAX ? -1 : left;
+  return left;
 }
 
 void service_look_by(struct engine *e, const struct call *waiting) {
@@ -126,45 +99,112 @@ static void poll_waiters(struct engine *e) {
   struct service *s = &e->service;
   int64_t now = engine_now(e);
   bool told = atomic_exchange(&s->hinted, false), due = now - s->last_poll >= poll_ms(e);
-  if (told) s->look_at = min64(s->look_at, s->looked_at + pause_ms(e));
+  bool missed = s->hinted_watches && atomic_exchange(&s->hinted_watches, false);
+  if (told || missed) s->look_at = min64(s->look_at, s->looked_at + pause_ms(e));
   if (due) s->look_at = s->last_poll = now;
   bool look = now >= s->look_at;
   if (look) s->looked_at = now, s->look_at = INT64_MAX;
+  bool probes_claims = e->is_remote && due && !told && e->waiters.claims.count;
+  bool probes_watches = e->is_remote && look && !atomic_exchange(&s->reconnected, false);
   pthread_mutex_lock(&e->lock);
-  if (told || due) claims_poll(e);
-  if (look && watches_blind(e)) watches_look_again(e);
+  if ((told || due) && !probes_claims) claims_poll(e);
+  if (look && !probes_watches && watches_blind(e)) watches_look_again(e);
+  pthread_mutex_unlock(&e->lock);
+  if (probes_watches && e->waiters.watch_count) background_wake(&s->watcher);
+  if (!probes_claims) return;
+  e->duties.claim_poll.is_due = true;
+  duties_wake(e);
+}
+
+static void expire_waiters(struct engine *e) {
+  pthread_mutex_lock(&e->lock);
+  waiters_expire(e, engine_now(e));
   pthread_mutex_unlock(&e->lock);
 }
 
-static void *service_main(void *user) {
-  struct engine *e = user;
-  struct silence round;
-  e->service.last_poll = engine_now(e);
-  e->service.look_at = INT64_MAX;
-  for (silence = &round;;) {
-    round.error.rc = FF_OK;
-    round.told = false;
-    pthread_mutex_lock(&e->lock);
-    waiters_expire(e, engine_now(e));
-    bool stop = e->service.stopping;
-    pthread_mutex_unlock(&e->lock);
-    time_keep(e);
-    (void)duties_run(e, store_now(e));
+static void run_duties(struct engine *e) {
+  store_time_wakes(&e->store->time, store_boot_ms(e->store));
+  time_keep(e);
+  (void)duties_run(e, store_now(e));
+}
+
+/* The thread that runs the duties detects a paused process by waking up late. */
+static int64_t announce_sleep(struct engine *e, int64_t ms) {
+  store_time_sleeps(&e->store->time, store_boot_ms(e->store), ms == UNTIL_WOKEN ? -1 : ms);
+  return ms;
+}
+
+/* ---- a local store: one thread does everything ---- */
+
+static int64_t local_round(struct engine *e, struct background_thread *self) {
+  bool answered;
+  is_service_thread = true;
+  do {
+    expire_waiters(e);
+    run_duties(e);
     poll_waiters(e);
     leaders_serve(e);
-    bool any = service_answer(e);
+    answered = service_answer(e);
     test_clock_go_on(e);
-    if (stop && !any) return NULL;
-    int64_t ms = sleep_ms(e, store_now(e));
-    if (stop) continue;
-    store_time_sleeps(&e->store->time, store_boot_ms(e->store), ms);
-    (void)park_wait(&e->service.park, ms < 0 ? -1 : ms * 1000);
-    store_time_wakes(&e->store->time, store_boot_ms(e->store));
-  }
+  } while (answered && self->stopping);
+  return announce_sleep(e, sleep_ms(e, duties_left_ms(e, store_now(e))));
+}
+
+/* ---- a network store ---- */
+
+static int64_t remote_round(struct engine *e, struct background_thread *self) {
+  (void)self;
+  is_service_thread = true;
+  expire_waiters(e);
+  poll_waiters(e);
+  if (e->queue.requests && e->slots.free) writes_wake(e);
+  if (!e->store->time.given && engine_now(e) >= e->time.hear_at) duties_wake(e);
+  (void)service_answer(e);
+  return sleep_ms(e, UNTIL_WOKEN);
+}
+
+/* Heartbeats queue up during a stalled write, so leases get the same grace as after a pause. */
+static void report_stalled_write(struct engine *e) {
+  int64_t since = e->service.writing_since;
+  if (since) store_time_held_up(&e->store->time, since, store_boot_ms(e->store));
+}
+
+static int64_t writer_round(struct engine *e, struct background_thread *self) {
+  (void)self;
+  e->service.writing_since = store_boot_ms(e->store);
+  leaders_serve(e);
+  report_stalled_write(e);
+  e->service.writing_since = 0;
+  return UNTIL_WOKEN;
+}
+
+static int64_t scanner_round(struct engine *e, struct background_thread *self) {
+  (void)self;
+  report_stalled_write(e);
+  run_duties(e);
+  int64_t ms = duties_left_ms(e, store_now(e));
+  return announce_sleep(e, ms < 0 ? 0 : ms);
+}
+
+static int64_t watcher_round(struct engine *e, struct background_thread *self) {
+  (void)self;
+  poll_watches(e);
+  return UNTIL_WOKEN;
+}
+
+static bool start_threads(struct engine *e) {
+  struct service *s = &e->service;
+  if (!e->is_remote) return background_start(e, &s->thread, local_round);
+  return background_start(e, &s->thread, remote_round) &&
+         background_start(e, &s->writer, writer_round) &&
+         background_start(e, &s->watcher, watcher_round) &&
+         background_start(e, &s->scanner, scanner_round);
 }
 
 enum ff_rc service_start(struct engine *e, struct ff_error *error) {
-  if (thread_start(&e->service.thread, NULL, service_main, e) != 0)
+  e->service.last_poll = engine_now(e);
+  e->service.look_at = INT64_MAX;
+  if (!start_threads(e))
     return error_set(error, FF_CODE_resource_exhausted,
                      "cannot start the engine's background thread; check the process's limits on "
                      "threads and memory");
@@ -172,13 +212,13 @@ enum ff_rc service_start(struct engine *e, struct ff_error *error) {
   return FF_OK;
 }
 
+/* Each thread stops before those that it hands work to. */
 void service_stop(struct engine *e) {
-  if (!e->service.started) return;
-  pthread_mutex_lock(&e->lock);
-  e->service.stopping = true;
-  pthread_mutex_unlock(&e->lock);
-  service_wake(e);
-  pthread_join(e->service.thread, NULL);
+  background_stop(&e->service.scanner);
+  background_stop(&e->service.watcher);
+  call_pools_stop(e);
+  background_stop(&e->service.writer);
+  background_stop(&e->service.thread);
   leaders_stop(e);
   e->service.started = false;
 }

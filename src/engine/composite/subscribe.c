@@ -53,6 +53,10 @@ enum ff_rc subscribe_begin(struct engine *e, struct call *call, struct ff_error 
   return FF_OK;
 }
 
+struct ff_str subscribe_position(const struct call *call) {
+  return buffer_text(&call->feed->position);
+}
+
 void subscribe_end(struct call *call) {
   if (!call->feed) return;
   buffer_fini(&call->feed->position);

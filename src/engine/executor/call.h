@@ -97,6 +97,12 @@ struct call {
   char passed[48];        /* of tail_stream: up to this frame all are left out */
   bool found;             /* what it waits for is in its result: nobody looks again */
   bool is_outdated;       /* its run has changed since it looked, but has not finished */
+  bool is_looking;        /* asynchronous: a thread is reading for it, and no other may take it */
+  bool was_woken;         /* during that read */
+  bool is_last_look;      /* the engine was closing when that read began */
+  uint64_t hints_before;  /* service.hint_count when its latest look began */
+  uint64_t look_id;       /* on a network store: unique to that look, and 0 until it has ended */
+  struct buffer seen_rows; /* the versions that it read (poll_watches.c) */
   bool look_again;        /* it looked at much and found nothing: there is more */
   int64_t began_us;       /* of a claim: when it came, or work for it while it waited */
 };

@@ -84,20 +84,15 @@ void effects_follow(struct batch *b) {
 /* ---- watches ---- */
 
 static void take_watches(struct engine *e, const struct record_write *w, struct call_list *taken) {
+  struct exec_id id;
+  if (!watched_id_of(w->record_kind, w->record, &id)) return;
   if (w->record_kind == RECORD_KIND_execution) {
     const struct execution *x = w->record;
     bool is_open = w->kind != RECORD_DELETE && x->lifecycle_phase != FF_lifecycle_phase_terminal;
-    watches_take(e, execution_id_of(x), is_open ? WATCH_PROGRESS : WATCH_STATE, taken);
+    watches_take(e, id, is_open ? WATCH_PROGRESS : WATCH_STATE, taken);
     watches_take_for_run(e, w->record, taken);
-  } else if (w->record_kind == RECORD_KIND_stream) {
-    const struct stream *s = w->record;
-    watches_take(e, (struct exec_id){s->partition, s->execution_id}, WATCH_STREAM, taken);
-  } else if (w->record_kind == RECORD_KIND_flow) {
-    const struct flow *f = w->record;
-    watches_take(e, (struct exec_id){f->partition, f->flow_id}, WATCH_STATE, taken);
-  } else if (w->record_kind == RECORD_KIND_cancel_backlog) {
-    const struct cancel_backlog *f = w->record;
-    watches_take(e, (struct exec_id){f->partition, f->flow_id}, WATCH_STATE, taken);
+  } else {
+    watches_take(e, id, w->record_kind == RECORD_KIND_stream ? WATCH_STREAM : WATCH_STATE, taken);
   }
 }
 
@@ -187,6 +182,6 @@ void effects_publish(struct engine *e, const struct effects *x) {
   if (x->registered) unblock_hint(e, store_now(e));
   else if (x->blocked) unblock_hint(e, store_now(e) + interval_ms(e, SCANNER_UNBLOCK));
   if (!x->wrote) return;
-  if (!atomic_exchange(&e->duties.housekeeping, true)) service_wake(e);
+  if (!atomic_exchange(&e->duties.housekeeping, true)) duties_wake(e);
   e->store->vtable->notify(e->store, e, &hint, 1);
 }

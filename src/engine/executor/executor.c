@@ -104,7 +104,7 @@ static enum ff_rc enqueue(struct engine *e, struct call *call, struct ff_error *
 
 enum ff_rc executor_submit(struct engine *e, struct call *call, struct ff_error *error) {
   enum ff_rc rc = enqueue(e, call, error);
-  if (rc == FF_OK && !e->options.manual && e->slots.free) service_wake(e);
+  if (rc == FF_OK && !e->options.manual && e->slots.free) writes_wake(e);
   return rc;
 }
 

@@ -4,29 +4,108 @@
 #include "engine/impl.h"
 #include "store/calls.h"
 
-enum ff_rc reader_take(struct engine *e, struct store_session **out, struct ff_error *error) {
-  enum ff_rc rc = FF_OK;
-  pthread_mutex_lock(&e->readers.lock);
-  while (e->readers.idle == 0 && e->readers.count == ARRAY_LEN(e->readers.sessions))
-    pthread_cond_wait(&e->readers.free, &e->readers.lock);
-  if (e->readers.idle) {
-    *out = e->readers.sessions[--e->readers.idle];
-  } else {
-    e->readers.count++;
-    pthread_mutex_unlock(&e->readers.lock);
-    rc = e->store->vtable->session_open(e->store, STORE_READER, out, error);
-    pthread_mutex_lock(&e->readers.lock);
-    if (rc != FF_OK) e->readers.count--;
+#define READER_IDLE_MS 5000 /* then a connection is closed, unless it is the last */
+#define GROW_AGAIN_MS 5000
+
+static bool may_open(const struct engine *e) {
+  const struct readers *r = &e->readers;
+  if (r->count == ARRAY_LEN(r->sessions)) return false;
+  return !r->count || e->store->time.unreachable || engine_now(e) >= r->grow_at;
+}
+
+/* Releases the lock while it connects. */
+static enum ff_rc open_reader(struct engine *e, struct store_session **out,
+                              struct ff_error *error) {
+  struct readers *r = &e->readers;
+  r->count++;
+  pthread_mutex_unlock(&r->lock);
+  enum ff_rc rc = e->store->vtable->session_open(e->store, STORE_READER, out, error);
+  pthread_mutex_lock(&r->lock);
+  if (rc != FF_OK) {
+    r->count--;
+    pthread_cond_broadcast(&r->free);
+  } else if (e->is_remote && r->count > 1 && !r->trim_at) {
+    r->trim_at = engine_now(e) + READER_IDLE_MS;
+    duties_wake(e);
   }
-  pthread_mutex_unlock(&e->readers.lock);
   return rc;
 }
 
+/* A server at its connection limit still serves the open sessions, so the caller waits for one. */
+enum ff_rc reader_take(struct engine *e, struct store_session **out, struct ff_error *error) {
+  struct readers *r = &e->readers;
+  enum ff_rc rc = FF_OK;
+  pthread_mutex_lock(&r->lock);
+  while (!r->idle && !may_open(e)) pthread_cond_wait(&r->free, &r->lock);
+  bool reuses = r->idle > 0;
+  if (!reuses) rc = open_reader(e, out, error);
+  if (rc != FF_OK && e->is_remote && !e->store->time.unreachable) {
+    r->grow_at = engine_now(e) + GROW_AGAIN_MS;
+    while (!r->idle && r->count) pthread_cond_wait(&r->free, &r->lock);
+    reuses = r->idle > 0;
+  }
+  if (reuses) *out = r->sessions[--r->idle].session;
+  pthread_mutex_unlock(&r->lock);
+  return reuses ? FF_OK : rc;
+}
+
 void reader_give(struct engine *e, struct store_session *session) {
+  struct idle_reader idle = {session, e->is_remote ? engine_now(e) : 0};
   pthread_mutex_lock(&e->readers.lock);
-  e->readers.sessions[e->readers.idle++] = session;
+  e->readers.sessions[e->readers.idle++] = idle;
   pthread_cond_signal(&e->readers.free);
   pthread_mutex_unlock(&e->readers.lock);
+}
+
+int64_t readers_trim_left_ms(const struct engine *e, int64_t now) {
+  int64_t at = e->readers.trim_at;
+  (void)now;
+  return at ? at - engine_now(e) : INT64_MAX;
+}
+
+bool readers_trim(struct engine *e, int64_t now) {
+  struct readers *r = &e->readers;
+  struct store_session *unused = NULL;
+  (void)now;
+  pthread_mutex_lock(&r->lock);
+  if (r->count > 1 && r->idle && r->sessions[0].since + READER_IDLE_MS <= engine_now(e)) {
+    unused = r->sessions[0].session;
+    memmove(r->sessions, r->sessions + 1, --r->idle * sizeof *r->sessions);
+    r->count--;
+  }
+  int64_t since = r->idle ? r->sessions[0].since : engine_now(e);
+  r->trim_at = r->count > 1 ? since + READER_IDLE_MS : 0;
+  pthread_mutex_unlock(&r->lock);
+  store_session_close(unused);
+  return unused != NULL;
+}
+
+enum ff_rc reader_fetch(struct engine *e, const struct read_loads *l, struct arena *arena,
+                        int64_t *now, struct ff_error *error) {
+  struct store_session *session;
+  if (service_store_silent(error)) return FF_TRANSPORT;
+  int64_t began_us = clock_monotonic_us();
+  enum ff_rc rc = reader_take(e, &session, error);
+  if (rc == FF_OK) {
+    rc = store_fetch(session, arena, l->gets, l->get_count, l->scans, l->scan_count, now, error);
+    reader_give(e, session);
+  }
+  if (rc != FF_OK) service_waited(e, began_us, error);
+  return rc;
+}
+
+bool reader_probe(struct engine *e, struct store_probe *probes, uint32_t count) {
+  struct store_session *session;
+  struct ff_error error;
+  if (service_store_silent(&error)) return false;
+  int64_t began_us = clock_monotonic_us();
+  enum ff_rc rc = reader_take(e, &session, &error);
+  if (rc == FF_OK) {
+    rc = store_probe(session, probes, count, &error);
+    reader_give(e, session);
+  }
+  if (rc != FF_OK) service_waited(e, began_us, &error);
+  return rc == FF_OK;
 }
 
 enum ff_rc overlay_fetch(struct engine *e, struct store_session *session, struct overlay *o,
@@ -37,17 +116,24 @@ enum ff_rc overlay_fetch(struct engine *e, struct store_session *session, struct
   int64_t now;
   overlay_wants(o, &gets, &get_count, &scans, &scan_count);
   TRY(store_fetch(session, arena, gets, get_count, scans, scan_count, &now, error));
-  if (time_stepped(e)) service_wake(e);
+  overlay_fetched(e, o, now);
+  return FF_OK;
+}
+
+void overlay_fetched(struct engine *e, struct overlay *o, int64_t now) {
+  if (time_stepped(e)) duties_wake(e);
   const struct store_time *t = &e->store->time;
   overlay_loaded(o, &(struct overlay_time){.now = now,
                                            .ahead_ms = store_clock_ahead(e),
                                            .still_ms = atomic_load(&t->still_ms),
                                            .awake_from = atomic_load(&t->awake_from)});
   unreadable_report(e, o);
-  return FF_OK;
 }
 
-#define READ_ROUNDS_MAX 64
+enum ff_rc read_too_deep(struct ff_error *error) {
+  return error_set(error, FF_CODE_resource_exhausted,
+                   "the read needed more than %d round trips to the store", READ_ROUNDS_MAX);
+}
 
 static enum ff_rc run_read(struct engine *e, struct store_session *session,
                            const struct overlay_run *run, uint32_t result_size, struct arena *arena,
@@ -60,8 +146,7 @@ static enum ff_rc run_read(struct engine *e, struct store_session *session,
     enum ff_rc rc = overlay_run(o, run, result_size, &wrote, error);
     if (rc != FF_MISS) return rc;
   }
-  return error_set(error, FF_CODE_resource_exhausted,
-                   "the read needed more than %d round trips to the store", READ_ROUNDS_MAX);
+  return read_too_deep(error);
 }
 
 enum ff_rc read_step(struct engine *e, enum op_id op, const void *args, void *result,

@@ -52,7 +52,7 @@ void slot_give(struct batch *b) {
     b = atomic_load(&e->queue.arrivals) ? slot_take(e) : NULL;
   } while (b);
   /* Asynchronous calls have nobody who sleeps for them. */
-  if (e->queue.calls.count) service_wake(e);
+  if (e->queue.calls.count) writes_wake(e);
 }
 
 /* ---- leader threads ---- */
@@ -101,7 +101,7 @@ bool leaders_lead(struct engine *e) {
   struct slots *s = &e->slots;
   if (e->queue.active_calls < MANY_CALLS || !e->service.started) return false;
   if (complete(s)) return true;
-  if (!atomic_exchange(&s->leaders_wanted, true)) service_wake(e);
+  if (!atomic_exchange(&s->leaders_wanted, true)) writes_wake(e);
   return false;
 }
 

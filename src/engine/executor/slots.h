@@ -9,6 +9,8 @@
  *   8 and more        a leader thread, batch by batch   all callers
  *   asynchronous      the service thread; leader threads where 8 requests wait and the store takes several writers
  *
+ * On a network store, the writer thread takes the part of the service thread here.
+ *
  * Leader threads begin with the first load and stay. There are as many as slots, so that one is there for each slot
  * that is free; where the system refuses so many, callers lead.
  */

@@ -6,16 +6,20 @@
 #include "engine/composite/commands.h"
 #include "engine/impl.h"
 #include "op/query/feed.h"
+#include "op/stream/run_stream.h"
 
 /* ---- wait_execution, tail_stream, subscriptions: arguments, one look ---- */
 
 #define WAIT_MAX_MS 3600000
 #define TAIL_MAX_MS 30000
 
+bool wait_is_read(enum op_id op) {
+  return op == OP_wait_execution || op == OP_tail_stream || op == OP_read_run_stream ||
+         op == OP_wait_for_flow_cancellation || op == OP_watch_runs;
+}
+
 bool op_watches(enum op_id op) {
-  return op == OP_wait_execution || op == OP_advance_clock || op == OP_tail_stream ||
-         op == OP_read_run_stream || op == OP_wait_for_flow_cancellation ||
-         op == OP_watch_runs || op_is_feed(op);
+  return wait_is_read(op) || op == OP_advance_clock || op_is_feed(op);
 }
 
 static enum ff_rc wait_time(struct engine *e, struct call *call, const char *field, uint64_t ms,
@@ -59,79 +63,142 @@ enum ff_rc wait_arguments(struct engine *e, struct call *call, struct ff_error *
   return exec_id_parse(id, "execution_id", e->config.flow_partitions, &call->watched, error);
 }
 
-static enum ff_rc look_at_state(struct engine *e, struct call *call, bool *over,
-                                struct ff_error *error) {
+void wait_fini(struct call *call) {
+  subscribe_end(call);
+  run_watch_end(call);
+  buffer_fini(&call->seen_rows);
+}
+
+static void clear_result(struct call *call) {
+  values_free(*(struct ff_memory **)call->out);
+  memset(call->out, 0, op_infos[call->op].result_size);
+}
+
+/* Every new frame changes the version of this row. */
+static const struct record_get *stream_row(struct exec_id id, uint32_t attempt_index,
+                                           struct arena *arena) {
+  struct stream key = {
+      .partition = id.partition, .execution_id = id.uuid, .attempt_index = attempt_index};
+  struct record_get row = {.kind = RECORD_KIND_stream, .key = arena_copy(arena, &key, sizeof key)};
+  return arena_copy(arena, &row, sizeof row);
+}
+
+void wait_plan_read(struct call *call, struct arena *arena, struct read *read) {
+  clear_result(call);
+  buffer_clear(&call->seen_rows);
+  read->op = call->op;
+  read->args = call->args;
+  read->user = call;
+  read->on_loaded = watch_save_versions;
+  if (call->op == OP_wait_execution) {
+    struct ff_describe_execution_args *args = ARENA_NEW(arena, struct ff_describe_execution_args);
+    args->size = sizeof *args;
+    args->execution_id = ((const struct ff_wait_execution_args *)call->args)->execution_id;
+    read->op = OP_describe_execution;
+    read->args = args;
+  } else if (call->op == OP_tail_stream) {
+    struct look_at_stream_args *args = ARENA_NEW(arena, struct look_at_stream_args);
+    args->tail = *(const struct ff_tail_stream_args *)call->args;
+    if (call->passed[0]) args->tail.after = arena_text(arena, ff_text(call->passed));
+    read->op = OP_look_at_stream;
+    read->args = args;
+    read->extra_row = stream_row(call->watched, args->tail.attempt_index, arena);
+  } else if (call->op == OP_read_run_stream) {
+    read->extra_row = stream_row(call->watched, RUN_STREAM_ATTEMPT, arena);
+  }
+}
+
+static void copy_result(struct call *call, const void *view) {
+  values_deep_copy(op_infos[call->op].result, view, call->out, (struct ff_memory **)call->out);
+}
+
+static bool take_state(struct call *call, const struct ff_describe_execution_result *found) {
   const struct ff_wait_execution_args *args = call->args;
-  struct ff_describe_execution_args describe = {.size = sizeof describe,
-                                                .execution_id = args->execution_id};
-  struct ff_describe_execution_result found;
-  struct ff_wait_execution_result *out = call->out;
-  TRY(read_call(e, OP_describe_execution, &describe, &found, error));
-  *over = found.outcome == FF_outcome_none ||
-          found.execution.lifecycle_phase == FF_lifecycle_phase_terminal ||
-          (args->until_change && found.execution.version != args->after_version);
-  out->memory = found.memory;
-  out->outcome = *over ? found.outcome : FF_outcome_timed_out;
-  out->execution = found.execution;
-  return FF_OK;
+  bool over = found->outcome == FF_outcome_none ||
+              found->execution.lifecycle_phase == FF_lifecycle_phase_terminal ||
+              (args->until_change && found->execution.version != args->after_version);
+  struct ff_wait_execution_result view = {.outcome = over ? found->outcome : FF_outcome_timed_out,
+                                          .execution = found->execution};
+  copy_result(call, &view);
+  return over;
 }
 
 /* ST-100, ST-101. What is left out is read once, not again with each frame that comes. */
-static enum ff_rc look_at_stream(struct engine *e, struct call *call, bool *over,
-                                 struct ff_error *error) {
-  struct look_at_stream_args args = {*(const struct ff_tail_stream_args *)call->args};
-  struct look_at_stream_result found;
+static bool take_frames(struct call *call, const struct look_at_stream_result *found) {
+  if (found->passed.len)
+    snprintf(call->passed, sizeof call->passed, TEXT_FMT, TEXT_ARG(found->passed));
+  copy_result(call, &found->tail);
+  return found->tail.frames.count || found->tail.closed_at;
+}
+
+bool wait_take_result(struct call *call, const void *result) {
+  if (call->op == OP_wait_execution) return take_state(call, result);
+  if (call->op == OP_tail_stream) return take_frames(call, result);
+  copy_result(call, result);
+  if (call->op == OP_watch_runs)
+    return ((const struct ff_watch_runs_result *)result)->events.count > 0;
+  if (call->op == OP_wait_for_flow_cancellation) /* FX-20 */
+    return ((const struct ff_wait_for_flow_cancellation_result *)result)->outcome == FF_outcome_ok;
+  const struct ff_read_run_stream_result *page = result;
+  return page->events.count || page->ended;
+}
+
+/* Only a network store needs the versions that a read batch reports. */
+static enum ff_rc look_by_read(struct engine *e, struct call *call, bool *over,
+                               struct ff_error *error) {
+  struct read read = {.on_done = NULL};
   struct arena arena;
-  if (call->passed[0]) args.tail.after = ff_text(call->passed);
   arena_init(&arena);
-  enum ff_rc rc = read_step(e, OP_look_at_stream, &args, &found, &arena, error);
-  if (rc == FF_OK) {
-    *over = found.tail.frames.count || found.tail.closed_at;
-    if (found.passed.len)
-      snprintf(call->passed, sizeof call->passed, TEXT_FMT, TEXT_ARG(found.passed));
-    values_deep_copy(op_infos[OP_tail_stream].result, &found.tail, call->out,
-                     (struct ff_memory **)call->out);
+  wait_plan_read(call, &arena, &read);
+  if (e->is_remote) {
+    read_batch_run(e, &read, 1, &arena);
+    if (read.rc != FF_OK && error) *error = read.error;
+  } else {
+    read.result = arena_zalloc(&arena, op_infos[read.op].result_size);
+    read.rc = read_step(e, read.op, read.args, read.result, &arena, error);
   }
+  if (read.rc == FF_OK) *over = wait_take_result(call, read.result);
   arena_fini(&arena);
-  return rc;
-}
-
-static enum ff_rc look_at_run_stream(struct engine *e, struct call *call, bool *over,
-                                     struct ff_error *error) {
-  struct ff_read_run_stream_result *out = call->out;
-  TRY(read_call(e, OP_read_run_stream, call->args, out, error));
-  *over = out->events.count || out->ended;
-  return FF_OK;
-}
-
-/* FX-20 */
-static enum ff_rc look_at_cancel(struct engine *e, struct call *call, bool *over,
-                                 struct ff_error *error) {
-  struct ff_wait_for_flow_cancellation_result *out = call->out;
-  TRY(read_call(e, OP_wait_for_flow_cancellation, call->args, out, error));
-  *over = out->outcome == FF_outcome_ok;
-  return FF_OK;
+  return read.rc;
 }
 
 /* Reads what is there into the call's result, which stands as long as the wait is not over. */
 enum ff_rc wait_look(struct engine *e, struct call *call, bool *over, struct ff_error *error) {
-  values_free(*(struct ff_memory **)call->out);
-  memset(call->out, 0, op_infos[call->op].result_size);
+  if (wait_is_read(call->op)) return look_by_read(e, call, over, error);
+  clear_result(call);
   if (op_is_feed(call->op)) return subscribe_look(e, call, over, error);
-  if (call->op == OP_wait_for_flow_cancellation) return look_at_cancel(e, call, over, error);
-  if (call->op == OP_read_run_stream) return look_at_run_stream(e, call, over, error);
-  if (call->op == OP_watch_runs) {
-    TRY(read_call(e, OP_watch_runs, call->args, call->out, error));
-    *over = ((const struct ff_watch_runs_result *)call->out)->events.count > 0;
-    return FF_OK;
-  }
-  if (call->op == OP_advance_clock) {
-    test_clock_look(e, call, over);
-    return FF_OK;
-  }
-  return call->op == OP_tail_stream ? look_at_stream(e, call, over, error)
-                                    : look_at_state(e, call, over, error);
+  test_clock_look(e, call, over);
+  return FF_OK;
 }
+
+/* ---- asynchronous calls ---- */
+
+/* The call joins the waiters first, so that it cannot miss a commit during its read. */
+void wait_begin_look(struct engine *e, struct call *c) {
+  pthread_mutex_lock(&e->lock);
+  c->is_looking = true;
+  c->was_woken = false;
+  c->is_last_look = e->gate.closing;
+  watch_add(e, c);
+  pthread_mutex_unlock(&e->lock);
+}
+
+void wait_end_look(struct engine *e, struct call *c) {
+  pthread_mutex_lock(&e->lock);
+  c->is_looking = false;
+  bool timed_out = !c->look_again && c->deadline <= engine_now(e);
+  if (c->rc != FF_OK || c->found || c->is_last_look || timed_out) {
+    watch_remove(e, c);
+    call_answered(e, c);
+  } else if (c->look_again || c->was_woken) {
+    watch_wake(e, c);
+  } else {
+    watch_sleep(e, c);
+  }
+  pthread_mutex_unlock(&e->lock);
+}
+
+/* ---- blocking calls ---- */
 
 /* Leaves the list. A batch that has taken the call out meanwhile still holds it: its wake-up must
  * be awaited. */
@@ -159,6 +226,11 @@ enum ff_rc wait_blocking(struct engine *e, struct call *call, struct ff_error *e
     if (again || rc != FF_OK || over || left <= 0 || closing) stop_watching(e, call);
     if (again) continue;
     if (rc != FF_OK || over || left <= 0 || closing) return rc;
+    if (watches_blind(e)) {
+      pthread_mutex_lock(&e->lock);
+      watch_sleep(e, call);
+      pthread_mutex_unlock(&e->lock);
+    }
     if (park_wait(&call->park, left * 1000) != WAKE_DONE) stop_watching(e, call);
   }
 }

@@ -108,7 +108,7 @@ static bool same_texts(struct ff_strs p, struct ff_strs q) {
 }
 
 /* Whoever finds nothing for the one finds nothing for the other. */
-static bool same_kind(const struct call *a, const struct call *b) {
+bool claims_are_alike(const struct call *a, const struct call *b) {
   const struct acquire_args *p = claim_args(a), *q = claim_args(b);
   return same_texts(p->lane_ids, q->lane_ids) && same_texts(p->kinds, q->kinds) &&
          text_equal(p->capabilities, q->capabilities);
@@ -128,7 +128,7 @@ void claims_poll(struct engine *e) {
   for (struct call *c = e->waiters.claims.first, *next; c; c = next) {
     next = c->next;
     uint32_t k = 0;
-    while (k < count && !same_kind(kinds[k], c)) k++;
+    while (k < count && !claims_are_alike(kinds[k], c)) k++;
     if (k < count) continue;
     if (count < POLL_KINDS) kinds[count++] = c;
     poll_with(e, c);
@@ -140,7 +140,7 @@ void claims_poll_next(struct engine *e, const struct call *found) {
   uint32_t more = 2;
   for (struct call *c = e->waiters.claims.first, *next; c && more; c = next) {
     next = c->next;
-    if (!same_kind(found, c)) continue;
+    if (!claims_are_alike(found, c)) continue;
     poll_with(e, c);
     more--;
   }
@@ -154,16 +154,60 @@ static size_t bucket_of(struct exec_id id) {
   return hash_fnv1a64(&id.uuid, sizeof id.uuid) % WATCH_BUCKETS;
 }
 
-static struct call_list *watch_bucket(struct engine *e, struct exec_id id) {
+struct call_list *watch_bucket(struct engine *e, struct exec_id id) {
   return &e->waiters.watches[bucket_of(id)];
+}
+
+bool watched_id_of(enum record_kind kind, const void *key, struct exec_id *id) {
+  const struct stream *stream = key;
+  const struct flow *flow = key;
+  const struct cancel_backlog *backlog = key;
+  if (kind == RECORD_KIND_execution) *id = execution_id_of(key);
+  else if (kind == RECORD_KIND_stream)
+    *id = (struct exec_id){stream->partition, stream->execution_id};
+  else if (kind == RECORD_KIND_flow) *id = (struct exec_id){flow->partition, flow->flow_id};
+  else if (kind == RECORD_KIND_cancel_backlog)
+    *id = (struct exec_id){backlog->partition, backlog->flow_id};
+  else return false;
+  return true;
 }
 
 void watch_add(struct engine *e, struct call *call) {
   call->state = CALL_WAITING;
   call->is_outdated = false;
+  call->look_id = 0;
+  call->hints_before = e->service.hint_count;
   list_push(watch_bucket(e, call->watched), call);
   e->waiters.watch_count++;
-  if (watches_blind(e)) service_look_by(e, call);
+}
+
+void watch_sleep(struct engine *e, struct call *call) {
+  struct waiters *w = &e->waiters;
+  int64_t *of_bucket = &w->bucket_deadlines[bucket_of(call->watched)];
+  call->look_id = ++w->look_count;
+  if (!call->blocking && call->deadline < *of_bucket) *of_bucket = call->deadline;
+  if (*of_bucket < w->watch_deadline) w->watch_deadline = *of_bucket;
+  if (watches_blind(e) || e->is_remote) service_look_by(e, call);
+  /* The poll for that hint may have skipped the call, because it had no versions yet. */
+  bool missed_hint = e->is_remote && call->hints_before != e->service.hint_count;
+  if (missed_hint && !atomic_exchange(&e->service.hinted_watches, true)) service_wake(e);
+}
+
+/* False if a thread is reading for the call. That thread then repeats the look. */
+static bool take_watch(struct engine *e, struct call *c) {
+  if (c->is_looking) {
+    c->was_woken = true;
+    return false;
+  }
+  watch_remove(e, c);
+  c->state = CALL_QUEUED;
+  return true;
+}
+
+void watch_wake(struct engine *e, struct call *c) {
+  if (!take_watch(e, c)) return;
+  if (c->blocking) park_wake(&c->park, WAKE_DONE);
+  else call_defer_locked(e, c);
 }
 
 void watch_remove(struct engine *e, struct call *call) {
@@ -185,9 +229,7 @@ void watches_take(struct engine *e, struct exec_id id, enum watch_change change,
       c->is_outdated = true;
       continue;
     }
-    watch_remove(e, c);
-    c->state = CALL_QUEUED;
-    list_push(taken, c);
+    if (take_watch(e, c)) list_push(taken, c);
   }
 }
 
@@ -196,9 +238,7 @@ void watches_take_for_run(struct engine *e, const struct execution *x, struct ca
   for (struct call *c = watch_bucket(e, (struct exec_id){0})->first, *next; c; c = next) {
     next = c->next;
     if (!c->run_watch || !run_watch_wakes(c, x)) continue;
-    watch_remove(e, c);
-    c->state = CALL_QUEUED;
-    list_push(taken, c);
+    if (take_watch(e, c)) list_push(taken, c);
   }
 }
 
@@ -213,10 +253,7 @@ void watches_look_again(struct engine *e) {
   for (uint32_t i = 0; i < WATCH_BUCKETS && e->waiters.watch_count; i++)
     for (struct call *c = e->waiters.watches[i].first, *next; c; c = next) {
       next = c->next;
-      watch_remove(e, c);
-      c->state = CALL_QUEUED;
-      if (c->blocking) park_wake(&c->park, WAKE_DONE);
-      else list_push(&e->service.deferred, c);
+      watch_wake(e, c);
     }
 }
 
@@ -228,15 +265,19 @@ void watches_drop(struct engine *e, void (*drop)(struct call_list *)) {
 
 /* Ends the wait of an asynchronous call. If its result is outdated, it looks once more. */
 static void time_out(struct engine *e, struct call_list *list, struct call *c) {
-  list_remove(list, c);
+  if (c->is_looking) {
+    c->deadline = 0;
+    return;
+  }
+  if (list == &e->waiters.claims) list_remove(list, c);
+  else watch_remove(e, c);
   if (!c->is_outdated) {
     call_answered(e, c);
     return;
   }
   c->deadline = 0;
   c->state = CALL_QUEUED;
-  list_push(&e->service.deferred, c);
-  service_wake(e);
+  call_defer_locked(e, c);
 }
 
 static void expire_list(struct engine *e, struct call_list *list, int64_t now) {
@@ -247,16 +288,24 @@ static void expire_list(struct engine *e, struct call_list *list, int64_t now) {
   }
 }
 
-static void watches_expire(struct engine *e, struct call_list *list, int64_t now) {
-  uint32_t before = list->count;
-  expire_list(e, list, now);
-  e->waiters.watch_count -= before - list->count;
+static int64_t list_deadline(const struct call_list *list, int64_t earliest) {
+  for (const struct call *c = list->first; c; c = c->next)
+    if (!c->blocking && !c->is_looking && c->deadline < earliest) earliest = c->deadline;
+  return earliest;
 }
 
 void waiters_expire(struct engine *e, int64_t now) {
-  expire_list(e, &e->waiters.claims, now);
-  for (uint32_t i = 0; i < WATCH_BUCKETS && e->waiters.watch_count; i++)
-    if (e->waiters.watches[i].count) watches_expire(e, &e->waiters.watches[i], now);
+  struct waiters *w = &e->waiters;
+  expire_list(e, &w->claims, now);
+  if (!w->watch_count || now < w->watch_deadline) return;
+  w->watch_deadline = INT64_MAX;
+  for (uint32_t i = 0; i < WATCH_BUCKETS; i++) {
+    if (w->bucket_deadlines[i] <= now) {
+      expire_list(e, &w->watches[i], now);
+      w->bucket_deadlines[i] = list_deadline(&w->watches[i], INT64_MAX);
+    }
+    if (w->bucket_deadlines[i] < w->watch_deadline) w->watch_deadline = w->bucket_deadlines[i];
+  }
 }
 
 static bool end_in(struct engine *e, struct call_list *list, const void *user) {
@@ -269,24 +318,14 @@ static bool end_in(struct engine *e, struct call_list *list, const void *user) {
 bool engine_end_wait(struct engine *e, const void *user) {
   pthread_mutex_lock(&e->lock);
   bool found = end_in(e, &e->waiters.claims, user);
-  for (uint32_t i = 0; i < WATCH_BUCKETS && e->waiters.watch_count && !found; i++) {
+  for (uint32_t i = 0; i < WATCH_BUCKETS && e->waiters.watch_count && !found; i++)
     found = end_in(e, &e->waiters.watches[i], user);
-    e->waiters.watch_count -= found;
-  }
   if (!found && e->clock) test_clock_abandoned(e, user);
   pthread_mutex_unlock(&e->lock);
   return found;
 }
 
-static int64_t list_deadline(const struct call_list *list, int64_t earliest) {
-  for (const struct call *c = list->first; c; c = c->next)
-    if (!c->blocking && c->deadline < earliest) earliest = c->deadline;
-  return earliest;
-}
-
 int64_t waiters_deadline(const struct engine *e) {
-  int64_t earliest = list_deadline(&e->waiters.claims, INT64_MAX);
-  for (uint32_t i = 0; i < WATCH_BUCKETS && e->waiters.watch_count; i++)
-    earliest = list_deadline(&e->waiters.watches[i], earliest);
-  return earliest;
+  const struct waiters *w = &e->waiters;
+  return list_deadline(&w->claims, w->watch_count ? w->watch_deadline : INT64_MAX);
 }

@@ -19,6 +19,10 @@ struct waiters {
   struct call_list claims;                 /* the one that has waited longest is first */
   struct call_list watches[WATCH_BUCKETS]; /* by what they watch */
   _Atomic uint32_t watch_count;
+  /* No asynchronous watch times out earlier, in each bucket and overall. With these, a round of the service thread
+   * doesn't visit every watch. */
+  int64_t bucket_deadlines[WATCH_BUCKETS], watch_deadline;
+  uint64_t look_count;
   /* Lanes (hashes) in which commits have made work eligible, with several writers: a claim that looked before such a
    * commit and comes to wait after it would miss it. */
   uint64_t ready_lanes[READY_LANES];
@@ -37,12 +41,19 @@ void claim_retry(struct engine *, struct call *);
 void claims_retry_all(struct engine *);
 /* Ends the asynchronous claims of a worker that has died, so that they get none of its runs. Takes the lock. */
 void claims_end_of_worker(struct engine *, struct ff_str worker_instance_id);
+bool claims_are_alike(const struct call *, const struct call *); /* of one kind */
 /* One claim of each kind tries for all that wait; when it finds work the next two of its kind try. */
 void claims_poll(struct engine *);
 void claims_poll_next(struct engine *, const struct call *found);
 
 /* ---- watches; engine.lock held ---- */
+struct call_list *watch_bucket(struct engine *, struct exec_id);
+/* The run or flow whose watches depend on this row. False if none can. Needs no lock. */
+bool watched_id_of(enum record_kind, const void *key, struct exec_id *);
+/* Before a look, after a look that found nothing, and to make the call look again. */
 void watch_add(struct engine *, struct call *);
+void watch_sleep(struct engine *, struct call *);
+void watch_wake(struct engine *, struct call *);
 void watch_remove(struct engine *, struct call *);
 enum watch_change {
   WATCH_STATE,

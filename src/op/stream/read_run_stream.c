@@ -31,9 +31,16 @@ static enum ff_rc prepare(const struct op_config *config, const void *args, void
   return exec_id_parse(a->execution_id, "execution_id", config->flow_partitions, prep, e);
 }
 
+static struct stream stream_key(struct exec_id id) {
+  return (struct stream){
+      .partition = id.partition, .execution_id = id.uuid, .attempt_index = RUN_STREAM_ATTEMPT};
+}
+
 static void declare(struct declare *d, const void *args, const void *prep) {
   const struct ff_read_run_stream_args *a = args;
+  struct stream key = stream_key(*(const struct exec_id *)prep);
   declare_prepared_execution(d, args, prep);
+  declare_get(d, RECORD_KIND_stream, &key);
   if (text_present(a->run_token)) keystore_declare(d);
 }
 
@@ -79,7 +86,11 @@ static enum ff_rc read_page(struct tx *tx, const struct execution *x, uint64_t a
                        .execution_id = x->id,
                        .attempt_index = RUN_STREAM_ATTEMPT,
                        .n = after};
+  struct stream key = stream_key(execution_id_of(x));
+  const struct stream *stream = NULL;
   struct tx_scan scan;
+  TRY(tx_get_stream(tx, &key, &stream));
+  if (stream && stream->last_n <= after) return FF_OK;
   TRY(tx_scan_open(tx, INDEX_frame_by_stream, &from, true, FIRST_FRAMES, &scan));
   for (;;) {
     const void *record = NULL;

@@ -286,6 +286,7 @@ enum ff_rc store_memory_open(struct ff_str name, const struct store_options *opt
   store_time_open(&m->store.time, options);
   if (options->faults) m->faults = *options->faults;
   else m->store.traits.near = true;
+  m->store.traits.remote = m->faults.remote;
   m->store.traits.shared = !m->faults.one_owner;
   m->store.traits.recalls = m->faults.recalls;
   if (m->faults.writers) m->store.traits.writers = m->faults.writers;

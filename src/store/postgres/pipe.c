@@ -71,6 +71,14 @@ static void send_prologue(struct postgres_session *c) {
   buffer_fini(&sql);
 }
 
+/* The isolation level lasts for the implicit transaction. SET TRANSACTION would log a warning. */
+static void ensure_transaction(struct postgres_session *c) {
+  if (c->pipe.in_transaction) return;
+  send_prologue_statement(c, "SET transaction_isolation='read committed'");
+  send_prologue(c);
+  c->pipe.in_transaction = true;
+}
+
 static uint32_t send_pooled(struct postgres_session *c, unsigned statement, int count,
                             const char *const *values, const int *lengths, const int *binary) {
   struct postgres_pipe *p = &c->pipe;
@@ -78,11 +86,7 @@ static uint32_t send_pooled(struct postgres_session *c, unsigned statement, int 
                 statement == POSTGRES_ST_FIXED(POSTGRES_BEGIN_READ);
   bool ends = statement == POSTGRES_ST_FIXED(POSTGRES_COMMIT) ||
               statement == POSTGRES_ST_FIXED(POSTGRES_ROLLBACK);
-  if (!p->in_transaction && !begins && !ends) {
-    /* This lasts for the implicit transaction. SET TRANSACTION would log a warning. */
-    send_prologue_statement(c, "SET transaction_isolation='read committed'");
-    send_prologue(c);
-  }
+  if (!begins && !ends) ensure_transaction(c);
   struct buffer sql;
   buffer_init(&sql);
   postgres_sql(c->store->target.schema, statement, &sql);
@@ -122,6 +126,25 @@ uint32_t postgres_pipe_add(struct postgres_session *c, unsigned statement,
       !PQsendQueryPrepared(c->conn, name, param_count, values, lengths, binary, 1))
     c->pipe.lost = true;
   return number;
+}
+
+uint32_t postgres_pipe_add_text(struct postgres_session *c, const char *sql,
+                                const struct postgres_param *params, int param_count) {
+  size_t size = (size_t)param_count + 1;
+  const char **values = ARENA_ARRAY(&c->scratch, const char *, size);
+  int *lengths = ARENA_ARRAY(&c->scratch, int, size), *binary = ARENA_ARRAY(&c->scratch, int, size);
+  for (int i = 0; i < param_count; i++) {
+    values[i] = params[i].data;
+    lengths[i] = (int)params[i].len;
+    binary[i] = 1;
+    c->pipe.bytes += params[i].len;
+  }
+  if (!c->pipe.lost && postgres_link(c->conn)->pooled) ensure_transaction(c);
+  (void)entry_new(&c->pipe, 0, false);
+  if (!c->pipe.lost &&
+      !PQsendQueryParams(c->conn, sql, param_count, NULL, values, lengths, binary, 1))
+    c->pipe.lost = true;
+  return c->pipe.count - 1;
 }
 
 const PGresult *postgres_pipe_result(const struct postgres_session *c, uint32_t entry) {

@@ -89,6 +89,7 @@ static const struct store_vtable vtable = {
     .session_open = session_open,
     .session_close = session_close,
     .fetch = postgres_fetch,
+    .probe = postgres_probe,
     .apply = postgres_apply,
     .read_log = postgres_read_log,
     .trim_log = postgres_trim_log,
@@ -113,6 +114,7 @@ static enum ff_rc open_store(struct ff_str url, const struct store_options *opti
   s->base.traits = (struct store_traits){.backend = FF_backend_postgres,
                                          .writers = target.writers,
                                          .shared = true,
+                                         .remote = true,
                                          .newest_generation = RECORD_FORMAT,
                                          .recalls = true};
   s->base.traits.merges = true;

@@ -123,6 +123,7 @@ static enum ff_rc open_store(struct ff_str url, const struct store_options *opti
                                          .writers = target.writers,
                                          .recalls = true,
                                          .shared = true,
+                                         .remote = true,
                                          .newest_generation = RECORD_FORMAT};
   s->target = target;
   s->clock_ms = options->clock_ms;

@@ -1,0 +1,39 @@
+/*
+ * How an engine finds the changes that other engines make in a network store.
+ *
+ * Hints name no run and can be lost. So the engine probes the store (store/probe.h), and repeats a
+ * read, a claim or a scan only if its result may have changed. A failed probe counts as a change.
+ */
+#ifndef ENGINE_BACKGROUND_POLL_H
+#define ENGINE_BACKGROUND_POLL_H
+
+#include "engine/executor/read_batch.h"
+#include "store/probe.h"
+
+#include <stdatomic.h>
+
+/* ---- poll_watches.c ---- */
+/* The on_loaded function of a watch's read. It saves the versions that the call has seen. */
+void watch_save_versions(void *call, const struct read_loads *);
+/* Wakes the watches whose rows have changed since they were read. */
+void poll_watches(struct engine *);
+
+/* ---- poll_claims.c ---- */
+/* What the waiting claims read when they last found no work. The scanner thread owns it. */
+struct claim_poll {
+  _Atomic bool is_due; /* set by the service thread */
+  bool is_valid;
+  uint64_t claims_hash;
+  uint32_t backoff;     /* polls until the next trial */
+  struct buffer probes; /* struct store_probe, with the values that were read */
+  struct arena keys;
+};
+/* Retries the waiting claims, unless there is still no work for them. */
+void poll_claims(struct engine *);
+void claim_poll_fini(struct claim_poll *);
+
+/* ---- poll_due.c ---- */
+/* Schedules the scanners for the earliest due times in the store. */
+void poll_due_times(struct engine *, int64_t now);
+
+#endif

@@ -1,0 +1,64 @@
+/*
+ * Finds the earliest due times with one probe (poll.h), so that idle scanners read nothing.
+ */
+#include "engine/impl.h"
+
+#define SCANNERS_TIMED \
+  (SCANNERS_DUE | SCANNER_BIT(SCANNER_SUBMISSIONS) | SCANNER_BIT(SCANNER_SCHEDULES))
+
+/* Every index that scan_due and scan_schedules read must be listed here. */
+static const struct due_index {
+  enum index_id index;
+  uint32_t scanners;
+  bool by_clock; /* its times are those of the store's clock */
+} due_indexes[] = {
+    {INDEX_execution_due, SCANNERS_DUE, false},
+    {INDEX_cascade_backlog_due, SCANNERS_CASCADE, false},
+    {INDEX_pending_cancel_group_due, SCANNERS_CASCADE, false},
+    {INDEX_flow_purge, SCANNER_BIT(SCANNER_PURGE), false},
+    {INDEX_budget_due, SCANNER_BIT(SCANNER_BUDGET_RESET), false},
+    {INDEX_quota_due, SCANNER_BIT(SCANNER_QUOTAS), false},
+    {INDEX_limit_due, SCANNER_BIT(SCANNER_QUOTAS), false},
+    {INDEX_task_backlog_due, SCANNER_BIT(SCANNER_QUOTAS), false},
+    {INDEX_submission_due, SCANNER_BIT(SCANNER_SUBMISSIONS), true},
+    {INDEX_schedule_due, SCANNER_BIT(SCANNER_SCHEDULES), true},
+};
+
+enum { PROBES_MAX = ARRAY_LEN(due_indexes) + FF_lifecycle_phase_COUNT };
+
+/* A time in the past would make scan_due go over the work of disabled scanners again. */
+static void schedule_scan(struct engine *e, const struct due_index *source, int64_t at,
+                          int64_t now) {
+  if (at == PROBE_NOTHING) return;
+  if (source->index == INDEX_schedule_due) {
+    schedules_hint(e, at > 0 ? at : 0);
+    return;
+  }
+  if (source->by_clock) at = add_saturating(at, -store_clock_ahead(e));
+  scan_hint(e, at > now ? at : now);
+}
+
+void poll_due_times(struct engine *e, int64_t now) {
+  struct execution phases[FF_lifecycle_phase_COUNT] = {0}; /* the other indexes have no prefix */
+  struct store_probe probes[PROBES_MAX];
+  const struct due_index *sources[PROBES_MAX];
+  uint32_t count = 0, scanners = 0;
+  int64_t began_us = clock_monotonic_us(), every_ms = interval_shortest_ms(e, SCANNERS_TIMED, 0);
+  e->duties.next_poll = every_ms ? now + every_ms : INT64_MAX;
+  for (const struct due_index *d = due_indexes; d < due_indexes + ARRAY_LEN(due_indexes); d++) {
+    unsigned ranges = d->index == INDEX_execution_due ? FF_lifecycle_phase_COUNT : 1;
+    if (!(d->scanners & e->duties.scanning)) continue;
+    scanners |= d->scanners & e->duties.scanning;
+    for (unsigned i = 0; i < ranges; i++) {
+      phases[i].lifecycle_phase = (uint8_t)i;
+      sources[count] = d;
+      probes[count++] =
+          (struct store_probe){.is_range = true, .index = d->index, .key = &phases[i]};
+    }
+  }
+  bool failed = !reader_probe(e, probes, count);
+  for (uint32_t i = 0; i < count; i++)
+    schedule_scan(e, sources[i], failed ? 0 : probes[i].value, now);
+  for (int i = 0; i < SCANNER_COUNT && !failed; i++)
+    if (scanners & SCANNER_BIT(i)) count_cycle(e, (enum scanner_id)i, now, began_us);
+}

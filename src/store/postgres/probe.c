@@ -1,0 +1,155 @@
+/*
+ * Probes (store/probe.h) as one statement.
+ *
+ * The probes of one table or index form a group. Its keys are sent as an array for each column, and
+ * its values come back as one array in the same order.
+ */
+#include "store/probe.h"
+
+#include "store/postgres/postgres.h"
+
+enum {
+  GROUPS = RECORD_KIND_COUNT + INDEX_COUNT,
+  ARRAY_HEADER_BYTES = 20, /* of a binary array with one dimension */
+  LENGTH_BYTES = 4,
+  ELEMENT_BYTES = LENGTH_BYTES + 8
+};
+
+struct group {
+  uint32_t size, values_read;
+  int column; /* of the result */
+};
+
+struct query {
+  struct postgres_session *session;
+  struct store_probe *probes;
+  uint32_t count;
+  struct group groups[GROUPS];
+  struct buffer sql;
+  struct postgres_param *params;
+  int param_count, column_count;
+};
+
+static unsigned group_of(const struct store_probe *p) {
+  return p->is_range ? RECORD_KIND_COUNT + (unsigned)p->index : (unsigned)p->kind;
+}
+
+static unsigned key_count(const struct store_probe *p) {
+  return p->is_range ? index_infos[p->index].prefix_count : record_infos[p->kind].key_count;
+}
+
+static const struct field *key_field(const struct store_probe *p, unsigned i) {
+  return p->is_range ? index_infos[p->index].parts[i].field : &record_infos[p->kind].fields[i];
+}
+
+static void write_first_entry(struct buffer *sql, const struct index_info *info) {
+  if (info->when == INDEX_SET)
+    buffer_printf(sql, " AND t.\"%s\" IS NOT NULL", info->when_field->name);
+  if (info->when == INDEX_EQ || info->when == INDEX_ABOVE)
+    buffer_printf(sql, " AND t.\"%s\"%c%u", info->when_field->name,
+                  info->when == INDEX_EQ ? '=' : '>', info->when_value);
+  for (unsigned i = info->prefix_count; i < info->part_count; i++)
+    buffer_printf(sql, "%st.\"%s\"%s", i == info->prefix_count ? " ORDER BY " : ",",
+                  info->parts[i].field->name, info->parts[i].descending ? " DESC" : "");
+  buffer_append_c(sql, " LIMIT 1");
+}
+
+/* The subquery for one probe, whose key is the row k. */
+static void write_lookup(struct query *q, const struct store_probe *p) {
+  const struct field *time = p->is_range ? probe_time_field(p->index) : NULL;
+  enum record_kind kind = p->is_range ? index_infos[p->index].kind : p->kind;
+  if (time) buffer_printf(&q->sql, "SELECT coalesce(t.\"%s\",0) FROM ", time->name);
+  else buffer_printf(&q->sql, "SELECT %s FROM ", p->is_range ? "0" : "t.version");
+  postgres_table(&q->sql, q->session->store->target.schema, record_infos[kind].name,
+                 p->is_range && postgres_index_is_aside(p->index) ? "_fixed" : "");
+  buffer_append_c(&q->sql, " AS t WHERE true");
+  for (unsigned i = 0; i < key_count(p); i++)
+    buffer_printf(&q->sql, " AND t.\"%s\"=k.p%u", key_field(p, i)->name, i);
+  if (p->is_range) write_first_entry(&q->sql, &index_infos[p->index]);
+}
+
+static void add_key_array(struct query *q, unsigned group, const struct field *field) {
+  struct buffer *array = &q->session->out[0];
+  buffer_clear(array);
+  postgres_put_array(array, postgres_type_oid(field), q->groups[group].size);
+  for (uint32_t i = 0; i < q->count; i++)
+    if (group_of(&q->probes[i]) == group) postgres_put_field(array, field, q->probes[i].key);
+  q->params[q->param_count++] =
+      (struct postgres_param){arena_copy(&q->session->scratch, array->ptr, array->len), array->len};
+  buffer_printf(&q->sql, "$%d::%s[]", q->param_count, postgres_type(field));
+}
+
+static void add_group(struct query *q, const struct store_probe *first) {
+  unsigned group = group_of(first), keys = key_count(first);
+  buffer_append_c(&q->sql, q->column_count++ ? "," : "SELECT ");
+  buffer_append_c(&q->sql, "ARRAY(SELECT coalesce((");
+  write_lookup(q, first);
+  buffer_printf(&q->sql, "),%lld) FROM ", (long long)PROBE_NOTHING);
+  if (!keys) {
+    buffer_printf(&q->sql, "generate_series(1,%u))", q->groups[group].size);
+    return;
+  }
+  for (unsigned i = 0; i < keys; i++) {
+    buffer_append_c(&q->sql, i ? "," : "unnest(");
+    add_key_array(q, group, key_field(first, i));
+  }
+  buffer_append_c(&q->sql, ") WITH ORDINALITY AS k(");
+  for (unsigned i = 0; i < keys; i++) buffer_printf(&q->sql, "p%u,", i);
+  buffer_append_c(&q->sql, "ord) ORDER BY k.ord)");
+}
+
+static void build_query(struct query *q) {
+  const struct store_probe *firsts[GROUPS];
+  int columns = 0;
+  size_t params = 0;
+  for (const struct store_probe *p = q->probes; p < q->probes + q->count; p++) {
+    struct group *group = &q->groups[group_of(p)];
+    if (group->size++) continue;
+    group->column = columns;
+    firsts[columns++] = p;
+    params += key_count(p);
+  }
+  arena_reset(&q->session->scratch);
+  q->params = ARENA_ARRAY(&q->session->scratch, struct postgres_param, params + 1);
+  for (int i = 0; i < columns; i++) add_group(q, firsts[i]);
+}
+
+static void read_values(struct query *q, const PGresult *result) {
+  for (struct store_probe *p = q->probes; p < q->probes + q->count; p++) {
+    struct group *group = &q->groups[group_of(p)];
+    size_t at = ARRAY_HEADER_BYTES + (size_t)ELEMENT_BYTES * group->values_read++;
+    INVARIANT(at + ELEMENT_BYTES <= (size_t)PQgetlength(result, 0, group->column));
+    p->value = postgres_get_i64(PQgetvalue(result, 0, group->column) + at + LENGTH_BYTES);
+  }
+}
+
+static enum ff_rc probe_once(struct postgres_session *c, struct store_probe *probes, uint32_t count,
+                             bool *lost, struct ff_error *e) {
+  struct query q = {.session = c, .probes = probes, .count = count};
+  const struct postgres_pipe *pipe = &c->pipe;
+  enum ff_rc rc = postgres_session_ready(c, e);
+  if (rc) return rc;
+  buffer_init(&q.sql);
+  build_query(&q);
+  postgres_pipe_begin(c);
+  uint32_t entry = postgres_pipe_add_text(c, q.sql.ptr, q.params, q.param_count);
+  if (postgres_pipe_run(c)) {
+    read_values(&q, postgres_pipe_result(c, entry));
+  } else {
+    const PGresult *bad = pipe->failed < pipe->count ? postgres_pipe_result(c, pipe->failed) : NULL;
+    rc = postgres_error(c->store, c->conn, bad, "read", e);
+  }
+  *lost = pipe->lost;
+  postgres_pipe_clear(c);
+  if (rc) postgres_session_drop(c);
+  buffer_fini(&q.sql);
+  return rc;
+}
+
+enum ff_rc postgres_probe(struct store_session *session, struct store_probe *probes, uint32_t count,
+                          struct ff_error *e) {
+  struct postgres_session *c = postgres_session_of(session);
+  bool lost = false;
+  enum ff_rc rc = probe_once(c, probes, count, &lost, e);
+  return lost ? probe_once(c, probes, count, &lost, e) : rc;
+}
