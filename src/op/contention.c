@@ -6,6 +6,8 @@
 #include "op/limit/place.h"
 #include "op/overlay_impl.h"
 
+#include <stdlib.h>
+
 enum { SPARES_MIN = 4, SPARES_MAX = 2048 };
 
 struct merging {
@@ -163,6 +165,14 @@ void contention_loaded(struct overlay *o) {
 
 /* ---- merging ---- */
 
+static size_t path_length(const struct record_merge *m) {
+  return m->kind == RECORD_KIND_queue ? ((const struct queue *)record_merge_row(m))->place.len : 0;
+}
+
+static int compare_deepest_first(const void *a, const void *b) {
+  return (path_length(a) < path_length(b)) - (path_length(a) > path_length(b));
+}
+
 void contention_collect(struct overlay *o, struct record_changes *out) {
   VEC(struct record_merge) merges = {0};
   for (uint32_t i = 0; i < o->dirty.count; i++) {
@@ -171,6 +181,7 @@ void contention_collect(struct overlay *o, struct record_changes *out) {
     if (record_is_of_admission(slot->kind) && (merge.base || merge.record))
       VEC_PUSH(o->arena, merges, merge);
   }
+  if (merges.count) qsort(merges.items, merges.count, sizeof *merges.items, compare_deepest_first);
   out->merges = merges.items;
   out->merge_count = merges.count;
   out->merged_at = o->time.now;

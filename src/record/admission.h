@@ -40,11 +40,25 @@ struct record_reservation {
   bool *reserved; /* out: `count` flags, allocated by the caller */
 };
 
-/* A change to a node, limit or share, which the store combines with concurrent changes. */
+/* A change to a node, limit or share, which the store combines with concurrent changes. In a list of
+ * changes, a node comes before its parent. */
 struct record_merge {
   enum record_kind kind;
   const void *base;   /* as it was loaded; NULL if it was absent */
   const void *record; /* NULL if it was deleted */
 };
+static inline const void *record_merge_row(const struct record_merge *m) {
+  return m->record ? m->record : m->base;
+}
+
+/* The number of updated runs, which bounds how far the changes can have advanced a share's turn. */
+static inline uint32_t record_changes_count_runs(const struct record_changes *changes) {
+  uint32_t count = 0;
+  for (uint32_t i = 0; i < changes->write_count; i++) {
+    const struct record_write *w = &changes->writes[i];
+    count += w->record_kind == RECORD_KIND_execution && w->kind == RECORD_UPDATE;
+  }
+  return count;
+}
 
 #endif

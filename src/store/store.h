@@ -38,7 +38,7 @@ struct store_traits {
   bool near;           /* a load is no trip */
   bool remote;         /* every call is a round trip over a network */
   bool recalls;        /* has sessions of the kind STORE_RECALLER */
-  bool merges;         /* those sessions take the requests of record/admission.h: see store_merges */
+  _Atomic bool merges; /* those sessions take the requests of record/admission.h: see store_merges */
   bool durable;        /* apply returned = survives power loss (as far as the store states) */
   char durability[64]; /* in words, for doctor and bench: "fsync", "none (memory)" … */
   const char *remedy;  /* what an operator does to make it durable when it is not; NULL = nothing helps */

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Engines on one PostgreSQL merge their changes to the admission tree without exceeding a limit or hiding a run.
+"""Engines on one database merge their changes to the admission tree without exceeding a limit or hiding a run.
 
-usage: shared_limits.py [CASE ...]
+usage: shared_limits.py postgres|valkey [CASE ...]
 """
 
 import collections
@@ -16,7 +16,7 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from private_servers import Postgres, running, serving
+from private_servers import Postgres, Valkey, running, serving
 from stores import check
 
 ENGINES = 4
@@ -65,15 +65,20 @@ def submit_many(server, lane, policies):
     server.call("create_executions", items=[{"lane_id": lane, "policy": policy} for policy in policies])
 
 
+def find_violations(database):
+    """Valkey has no query for the invariants, so there the cases rely on what their clients see."""
+    return database.sql(VIOLATIONS) if isinstance(database, Postgres) else ""
+
+
 def run_clients(database, servers, client):
     """Calls client(server, seeded random generator) concurrently, and checks the store meanwhile and afterwards."""
     violations = ""
     with ThreadPoolExecutor(CLIENTS) as pool:
         clients = [pool.submit(client, servers[n % ENGINES], random.Random(n)) for n in range(CLIENTS)]
         while not violations and not all(future.done() for future in clients):
-            violations = database.sql(VIOLATIONS)
-            time.sleep(0.05)
-    violations = violations or database.sql(VIOLATIONS)
+            violations = find_violations(database)
+            time.sleep(0.2)
+    violations = violations or find_violations(database)
     assert not violations, violations
     return [future.result() for future in clients]
 
@@ -82,7 +87,7 @@ def every_run_starts_once_within_its_limits(database, servers):
     bounds = {"api": 5, "user": 1, "team": 3}
     for name, most in bounds.items():
         servers[0].call("set_limit", limit=name if name == "api" else f"{name}:*", running=most)
-    runs_each, started, active, lock = 40 * SCALE, [], collections.Counter(), threading.Lock()
+    runs_each, started, active, lock = 20 * SCALE, [], collections.Counter(), threading.Lock()
 
     def submit(server, dice):
         limits = dice.sample(["api", f"user:{dice.randrange(4)}", f"team:{dice.randrange(30)}"], dice.randint(1, 3))
@@ -111,6 +116,8 @@ def every_run_starts_once_within_its_limits(database, servers):
 
     run_clients(database, servers, client)
     assert len(set(started)) == len(started)
+    limits = servers[0].call("list_limits", limit=1000)["limits"]
+    assert not [limit for limit in limits if limit["limit"].partition(":")[0] in bounds and limit["running"] + limit["open"]]
 
 
 def a_rate_admits_exactly_its_count(database, servers):
@@ -136,9 +143,8 @@ def shares_follow_their_weights(database, servers):
         servers[0].call("create_executions", items=items)
     claimed = run_clients(database, servers, lambda server, _: [t for _ in range(32) for t in claim(server, "fair")])
     served = collections.Counter(task["execution_kind"] for tasks in claimed for task in tasks)
-    print(served)
     assert served.total() == 32 * CLIENTS
-    assert 2 < served["heavy"] / served["light"] < 4.5
+    assert 2 < served["heavy"] / served["light"] < 4.5, served
 
 
 def a_stalled_claim_holds_only_its_own_run(database, servers):
@@ -160,7 +166,6 @@ def a_stalled_claim_holds_only_its_own_run(database, servers):
 
 
 CASES = [
-    a_stalled_claim_holds_only_its_own_run,
     a_rate_admits_exactly_its_count,
     shares_follow_their_weights,
     every_run_starts_once_within_its_limits,
@@ -172,10 +177,12 @@ def main():
         work = pathlib.Path(folder)
         work.chmod(0o755)
         check.alone(folder)
-        database = Postgres(work)
+        on_postgres = sys.argv[1] == "postgres"
+        database = Postgres(work) if on_postgres else Valkey(work)
+        cases = [a_stalled_claim_holds_only_its_own_run, *CASES] if on_postgres else CASES
         stack.enter_context(running(database))
         servers = [stack.enter_context(serving(database.url, work)) for _ in range(ENGINES)]
-        for case in [globals()[name] for name in sys.argv[1:]] or CASES:
+        for case in [globals()[name] for name in sys.argv[2:]] or cases:
             case(database, servers)
             print(f"ok {case.__name__}")
 

@@ -1,6 +1,6 @@
 -- Merges a transaction's changes into the admission tree, just before its COMMIT. doc/internals/admission-tree.md gives
 -- the rules. Each change has the row that the engine loaded (`base`, with version 0 if there was none) and the row that it
--- wants (`ours`). admission_sql.c replaces the words between at signs.
+-- wants (`ours`). admission_sql.c replaces the words between at signs. valkey/contention.lua has the same rules.
 
 -- Adds the starts that `ours` has beyond `base` to the stored rate windows. Returns NULL if they don't fit.
 -- A window has 148 bytes: its duration, the number of its newest slice, and 33 counts (op/limit/window.c).

@@ -3,8 +3,6 @@
  */
 #include "store/postgres/transaction.h"
 
-#include <stdlib.h>
-
 enum { LOCKS = 64, OID_INT4 = 23, JSONB_VERSION = 1 };
 
 static void put_value(const struct field *f, const void *record, struct buffer *out) {
@@ -59,20 +57,18 @@ static struct postgres_param put_changes(enum record_kind kind, const struct rec
   return (struct postgres_param){out->ptr, out->len};
 }
 
-static const void *row_of(const struct record_merge *m) { return m->record ? m->record : m->base; }
-
 /* The nodes and shares of a lane have one lock, and so do all keys of a limit. Engines of different releases must
  * compute the same number. */
 static unsigned lock_of(const struct record_merge *m) {
   struct ff_str name;
   if (m->kind == RECORD_KIND_named_limit) {
-    name = ((const struct named_limit *)row_of(m))->name;
+    name = ((const struct named_limit *)record_merge_row(m))->name;
     const char *colon = memchr(name.ptr, ':', name.len);
     if (colon) name.len = (size_t)(colon - name.ptr);
   } else if (m->kind == RECORD_KIND_queue) {
-    name = ((const struct queue *)row_of(m))->lane_id;
+    name = ((const struct queue *)record_merge_row(m))->lane_id;
   } else {
-    name = ((const struct lane_share *)row_of(m))->lane_id;
+    name = ((const struct lane_share *)record_merge_row(m))->lane_id;
   }
   return (unsigned)(hash_mix64(hash_fnv1a64(name.ptr, name.len)) % LOCKS);
 }
@@ -91,36 +87,18 @@ static struct postgres_param put_locks(const struct record_changes *changes, str
   return (struct postgres_param){out->ptr, out->len};
 }
 
-static size_t path_length(const struct record_merge *m) {
-  return m->kind == RECORD_KIND_queue ? ((const struct queue *)row_of(m))->place.len : 0;
-}
-
-static int compare_deepest_first(const void *a, const void *b) {
-  return (path_length(a) < path_length(b)) - (path_length(a) > path_length(b));
-}
-
-static int64_t count_updated_runs(const struct record_changes *changes) {
-  int64_t count = 0;
-  for (uint32_t i = 0; i < changes->write_count; i++) {
-    const struct record_write *w = &changes->writes[i];
-    count += w->record_kind == RECORD_KIND_execution && w->kind == RECORD_UPDATE;
-  }
-  return count;
-}
-
 uint32_t postgres_merge_add(struct postgres_session *c, const struct record_changes *changes) {
   uint32_t count = changes->merge_count;
-  struct record_merge *sorted = arena_copy(&c->scratch, changes->merges, count * sizeof *sorted);
-  qsort(sorted, count, sizeof *sorted, compare_deepest_first);
   struct buffer *numbers = &c->out[4];
   buffer_clear(numbers);
-  postgres_put_i64(numbers, count_updated_runs(changes));
+  postgres_put_i64(numbers, record_changes_count_runs(changes));
   postgres_put_i64(numbers, changes->merged_at);
-  struct postgres_param params[] = {put_locks(changes, &c->out[0]),
-                                    put_changes(RECORD_KIND_lane_share, sorted, count, &c->out[1]),
-                                    put_changes(RECORD_KIND_queue, sorted, count, &c->out[2]),
-                                    put_changes(RECORD_KIND_named_limit, sorted, count, &c->out[3]),
-                                    {numbers->ptr, 8},
-                                    {numbers->ptr + 8, 8}};
+  struct postgres_param params[] = {
+      put_locks(changes, &c->out[0]),
+      put_changes(RECORD_KIND_lane_share, changes->merges, count, &c->out[1]),
+      put_changes(RECORD_KIND_queue, changes->merges, count, &c->out[2]),
+      put_changes(RECORD_KIND_named_limit, changes->merges, count, &c->out[3]),
+      {numbers->ptr, 8},
+      {numbers->ptr + 8, 8}};
   return postgres_pipe_add(c, POSTGRES_ST_FIXED(POSTGRES_MERGE), params, ARRAY_LEN(params));
 }

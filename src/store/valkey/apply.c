@@ -21,6 +21,7 @@ struct apply {
   bool conflict;
   bool learned;      /* what the schema is by now */
   bool plain;        /* commands for a transaction, not words for the function */
+  bool merges;       /* it goes to apply_merged */
   bool ahead;        /* that one is sent before the answer of the one before it */
   uint32_t commands; /* of that transaction, so far */
   uint32_t before;   /* replies to what stands in front of it */
@@ -253,7 +254,7 @@ static void put_call(struct apply *a) {
   uint32_t indexes = c->store->cluster ? INDEX_COUNT : 0;
   const struct buffer *fence = valkey_move_fence(c->store);
   uint32_t rows = a->count + (fence != NULL);
-  valkey_call(c->store, VALKEY_APPLY, 6 + rows + indexes, w);
+  valkey_call(c->store, a->merges ? VALKEY_APPLY_MERGED : VALKEY_APPLY, 6 + rows + indexes, w);
   for (size_t i = 0; i < ARRAY_LEN(names); i++)
     valkey_word(w, c->store->names.fixed[names[i]].ptr, c->store->names.fixed[names[i]].len);
   struct ff_str log = c->store->names.indexes[INDEX_event_by_execution];
@@ -377,11 +378,13 @@ static enum ff_rc conclude(struct valkey_session *c, struct store_group *g,
     return valkey_schema_learn(c->store, e);
   } else if (said->integer == 0) {
     g->outcome = STORE_CONFLICT;
+    c->lost_race = true;
     if (valkey_move_fence(c->store)) return valkey_check_marks(c->store, c->link.wire, e);
   } else {
     const struct valkey_reply *last = valkey_item(r[0], 1);
     g->outcome = count == 1 || waited(c, r[1]) ? STORE_APPLIED : STORE_UNKNOWN;
     if (valkey_is(last, VALKEY_INTEGER, 0)) valkey_saw(c->store, (uint64_t)last->integer);
+    valkey_merges_read(c, g, r[0]);
   }
   return FF_OK;
 }
@@ -404,6 +407,7 @@ static enum ff_rc send_function(struct apply *a, struct store_group *g, struct v
   a->plain = false;
   put_call(a);
   enum ff_rc rc = put_writes(a, list, e);
+  if (a->merges) valkey_merges_put(c, &g->changes);
   buffer_clear(&c->request);
   valkey_words_flush(&c->words, &c->request);
   if (rc) return rc;
@@ -550,6 +554,7 @@ static enum ff_rc look_again(struct apply *a, struct ff_error *e) {
     else a->conflict |= !text_equal((*r)->text, was);
     row->unseen = false;
   }
+  c->lost_race = a->conflict;
   return FF_OK;
 }
 
@@ -581,7 +586,10 @@ static enum ff_rc send_group(struct apply *a, struct store_group *g, struct ff_e
   bool done = false;
   buffer_init(&list.text);
   c->stamp = hash_mix64(++c->stamps);
-  enum ff_rc rc = try_plain(a, g, &list, &done, e);
+  a->merges = g->changes.merge_count || c->reserved;
+  a->conflict |= (a->merges && c->recalled) || !valkey_merges_fit(c->store, &g->changes);
+  bool may_be_alone = !a->merges && (!c->contends || c->recalled);
+  enum ff_rc rc = may_be_alone ? try_plain(a, g, &list, &done, e) : FF_OK;
   if (!rc && !done && !a->conflict) rc = send_function(a, g, &list, e);
   buffer_fini(&list.text);
   return rc;
@@ -626,7 +634,7 @@ static enum ff_rc apply_group(struct valkey_session *c, struct store_group *g,
   a.last = &a.touched;
   c->group++;
   g->outcome = STORE_CONFLICT;
-  if (c->recall && !g->changes.write_count && !g->changes.event_count)
+  if (c->recall && !g->changes.write_count && !g->changes.event_count && !g->changes.merge_count)
     return apply_nothing(c, g, e);
   if (s->clock_ms && g->changes.valid_until != INT64_MAX &&
       valkey_clock(s, 0) >= g->changes.valid_until)
@@ -665,6 +673,7 @@ enum ff_rc valkey_apply(struct store_session *session, struct store_group *group
   }
   /* Nothing locks here: engines that share a lane get in each other's way all the time, and one of them gets on. */
   if (!rc && c->recall && groups->outcome == STORE_CONFLICT) groups->outcome = STORE_OUTRUN;
+  if (c->recall) valkey_contention_end_batch(c, groups);
   forget(c);
   valkey_line_leave(c, !rc && group_count && groups->outcome == STORE_APPLIED);
   return rc;

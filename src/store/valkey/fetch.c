@@ -16,7 +16,7 @@ struct fetch {
   struct record_scan *scans;
   uint32_t get_count, scan_count;
   uint32_t row_count, event_count;   /* of the gets */
-  uint32_t range_count, log_count;   /* of the scans: of indexes, of events by their ids */
+  uint32_t range_count, call_count; /* of the scans: those in one call, and the separate ones */
   uint32_t watch_count;              /* replies in front of the answer */
   bool by_steps, no_steps;           /* ranges: members, then their rows; not any more */
   bool again;                        /* somebody wrote between the steps: nothing was read */
@@ -30,6 +30,11 @@ static bool is_event(const struct record_get *g) { return g->kind == RECORD_KIND
 static bool is_log(const struct record_scan *s) {
   const struct index_info *info = &index_infos[s->index];
   return info->kind == RECORD_KIND_event && info->when == INDEX_PRIMARY;
+}
+
+/* Whether the scan is answered by a call of its own. */
+static bool is_separate(const struct fetch *f, const struct record_scan *s) {
+  return is_log(s) || valkey_scan_contends(f->c, s);
 }
 
 static void put_name(struct valkey_words *w, struct ff_str name) {
@@ -48,7 +53,7 @@ static void count_kinds(struct fetch *f) {
       f->keys[f->row_count++] = valkey_row_key(&f->c->store->names, g->kind, g->key, scratch);
   }
   for (uint32_t i = 0; i < f->scan_count; i++)
-    if (is_log(&f->scans[i])) f->log_count++;
+    if (is_separate(f, &f->scans[i])) f->call_count++;
     else f->range_count++;
   f->extra = ARENA_ARRAY(scratch, uint32_t, f->scan_count + 1);
   for (uint32_t i = 0; i < f->scan_count; i++)
@@ -78,11 +83,11 @@ static void put_ranges(struct fetch *f) {
   valkey_call(c->store, VALKEY_FETCH, f->row_count + f->range_count + 1, w);
   for (uint32_t i = 0; i < f->row_count; i++) put_name(w, f->keys[i]);
   for (uint32_t i = 0; i < f->scan_count; i++)
-    if (!is_log(&f->scans[i])) put_name(w, c->store->names.indexes[f->scans[i].index]);
+    if (!is_separate(f, &f->scans[i])) put_name(w, c->store->names.indexes[f->scans[i].index]);
   put_name(w, c->store->names.fixed[VALKEY_EVENTS]);
   valkey_word_number(w, f->row_count);
   for (uint32_t i = 0; i < f->scan_count; i++)
-    if (!is_log(&f->scans[i])) put_range(f, &f->scans[i], f->extra[i]);
+    if (!is_separate(f, &f->scans[i])) put_range(f, &f->scans[i], f->extra[i]);
   valkey_words_flush(w, &c->request);
 }
 
@@ -132,7 +137,7 @@ static bool goes_by_steps(const struct fetch *f) {
   uint64_t rows = 0;
   bool watches = f->c->writer && (f->watch_count || (f->c->link.alone.opened &&
                                                       f->c->link.alone.watching));
-  if (!watches || f->no_steps || !f->range_count || f->event_count || f->log_count) return false;
+  if (!watches || f->no_steps || !f->range_count || f->event_count || f->call_count) return false;
   for (uint32_t i = 0; i < f->scan_count; i++) {
     if (index_infos[f->scans[i].index].kind == RECORD_KIND_event) return false;
     if (f->c->found[f->scans[i].index]) rows += (uint64_t)f->scans[i].limit + f->extra[i];
@@ -241,7 +246,7 @@ static uint32_t put_steps(struct fetch *f) {
 
 /* Answers how many replies there will be. */
 static uint32_t put_all(struct fetch *f) {
-  uint32_t count = f->log_count + (f->event_count > 0) + 1;
+  uint32_t count = f->call_count + (f->event_count > 0) + 1;
   buffer_clear(&f->c->request);
   f->watch_count = valkey_watch_put(f->c);
   if (!f->c->writer) { /* whose rows are never compared with the mark */
@@ -259,6 +264,8 @@ static uint32_t put_all(struct fetch *f) {
   if (f->event_count) put_events(f);
   for (uint32_t i = 0; i < f->scan_count; i++)
     if (is_log(&f->scans[i])) put_log(f, &f->scans[i], f->extra[i]);
+    else if (is_separate(f, &f->scans[i]))
+      valkey_contention_ask(f->c, &f->scans[i], f->scans[i].limit + f->extra[i]);
   return f->watch_count + count;
 }
 
@@ -333,8 +340,9 @@ static enum ff_rc push(struct fetch *f, struct record_scan *s, const void *recor
   return FF_OK;
 }
 
-static enum ff_rc read_range(struct fetch *f, struct record_scan *s, uint32_t asked,
+static enum ff_rc read_range(void *user, struct record_scan *s, uint32_t asked,
                              const struct valkey_reply *rows, struct ff_error *e) {
+  struct fetch *f = user;
   enum record_kind kind = index_infos[s->index].kind;
   enum ff_rc rc = FF_OK;
   store_scan_reset(s);
@@ -378,8 +386,10 @@ static enum ff_rc read_scans(struct fetch *f, const struct valkey_reply *ranges,
   for (uint32_t i = 0; i < f->scan_count && !rc; i++) {
     struct record_scan *s = &f->scans[i];
     uint32_t asked = s->limit + f->extra[i] < s->limit ? UINT32_MAX : s->limit + f->extra[i];
-    const struct valkey_reply *r = is_log(s) ? *logs++ : valkey_item(ranges, next++);
-    if (!valkey_is(r, VALKEY_ARRAY, is_log(s) ? 2 : 0))
+    const struct valkey_reply *r = is_separate(f, s) ? *logs++ : valkey_item(ranges, next++);
+    struct valkey_range_reader reader = {f, f->arena, read_range};
+    if (valkey_scan_contends(f->c, s)) rc = valkey_contention_read(f->c, s, asked, r, &reader, e);
+    else if (!valkey_is(r, VALKEY_ARRAY, is_log(s) ? 2 : 0))
       rc = valkey_strange(f->c->store, "read", e);
     else if (index_infos[s->index].kind == RECORD_KIND_event)
       rc = read_pairs(f, s, asked, is_log(s) ? 2 : 0, r, e);
@@ -460,7 +470,9 @@ enum ff_rc valkey_fetch(struct store_session *session, struct arena *arena, stru
   }
   arena_reset(&c->scratch);
   valkey_turn_take(c);
-  if (valkey_recall(c, arena, gets, get_count, scans, scan_count, now)) return FF_OK;
+  f.no_steps = c->contends = c->recall && c->store->base.traits.merges;
+  if (!c->contends && valkey_recall(c, arena, gets, get_count, scans, scan_count, now))
+    return FF_OK;
   (void)valkey_line_take(c);
   /* A writer's answers are what its apply compares with. */
   f.replies = c->writer ? &c->replies : &c->scratch;
@@ -469,6 +481,7 @@ enum ff_rc valkey_fetch(struct store_session *session, struct arena *arena, stru
   enum ff_rc rc = run_once(&f, now, &lost, e);
   if (lost) rc = run_once(&f, now, &lost, e); /* the connection had gone */
   while (!rc && (f.again || widen(&f))) rc = run_once(&f, now, &lost, e);
-  if (!rc) valkey_recall_loaded(c, gets, get_count, scans, scan_count);
+  if (rc && c->contends) c->store->contended_until_us = 0; /* a full server rejects reservations */
+  if (!rc && !c->contends) valkey_recall_loaded(c, gets, get_count, scans, scan_count);
   return rc;
 }

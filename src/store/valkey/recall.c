@@ -61,7 +61,7 @@ static bool comes_back(const struct record_scan *s) {
 }
 
 uint32_t valkey_recall_ahead(struct valkey_session *c, const struct record_scan *s) {
-  return c->recall && comes_back(s) ? c->load_ahead : 0;
+  return c->recall && !c->contends && comes_back(s) ? c->load_ahead : 0;
 }
 
 void valkey_recall_loaded(struct valkey_session *c, const struct record_get *gets,
@@ -93,7 +93,7 @@ void valkey_recall_applied(struct valkey_session *c, const struct store_group *g
   c->expected = NULL;
   c->recalled = false;
   if (!c->recall) return;
-  if (g->outcome == STORE_APPLIED) {
+  if (g->outcome == STORE_APPLIED && !g->changes.merge_count) {
     if (!known) recall_applied(c->recall, g, true, 0);
     c->link.alone.known += g->changes.write_count || g->changes.event_count;
   } else {

@@ -53,6 +53,7 @@ enum valkey_name {
   VALKEY_CLASH,
   VALKEY_HEAD,
   VALKEY_WAITS, /* written by who has nothing else to wait for */
+  VALKEY_RESERVED, /* contention.lua */
   VALKEY_NAMES
 };
 #define VALKEY_KIND_INDEXES_MAX 24

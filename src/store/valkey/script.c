@@ -4,22 +4,23 @@
  * functions, the same text serves as scripts.
  */
 #include "store/valkey/connection.h"
-#include "valkey_lua.h" /* made of valkey.lua by CMake: valkey_lua_text */
+#include "valkey_lua.h" /* made of the Lua files by CMake: valkey_lua_text */
 
 #include <stdlib.h>
 
-static const char *const names[VALKEY_FUNCTIONS] = {"fetch",    "apply",       "read_log",
-                                                    "trim_log", "restore_log", "migrate"};
+static const char *const names[VALKEY_FUNCTIONS] = {
+    "fetch",   "apply",         "read_log",     "trim_log",      "restore_log",
+    "migrate", "reserve_range", "reserve_runs", "read_subtrees", "apply_merged"};
 
 static struct ff_str body(void) {
-  return text_of((const char *)valkey_lua_text, sizeof valkey_lua_text);
+  return text_of((const char *)valkey_lua_text, sizeof valkey_lua_text - 1);
 }
 
 static void library_text(const struct valkey_library *l, struct buffer *out) {
   buffer_printf(out, "#!lua name=%s\n", l->name);
   buffer_append_text(out, body());
   for (int f = 0; f < VALKEY_FUNCTIONS; f++) {
-    bool reads = f == VALKEY_FETCH || f == VALKEY_READ_LOG;
+    bool reads = f == VALKEY_FETCH || f == VALKEY_READ_LOG || f == VALKEY_READ_SUBTREES;
     buffer_printf(out, "redis.register_function{function_name='%s',callback=%s,flags={%s}}\n",
                   l->functions[f], names[f], reads ? "'no-writes'" : "");
   }

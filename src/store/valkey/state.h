@@ -29,6 +29,10 @@ enum valkey_function {
   VALKEY_TRIM_LOG,
   VALKEY_RESTORE_LOG,
   VALKEY_MIGRATE,
+  VALKEY_RESERVE_RANGE,
+  VALKEY_RESERVE_RUNS,
+  VALKEY_READ_SUBTREES,
+  VALKEY_APPLY_MERGED,
   VALKEY_FUNCTIONS
 };
 struct valkey_library {
@@ -111,6 +115,8 @@ struct valkey_store {
   uint64_t token;            /* tells this store's connections from others' */
   struct valkey_wire *guard; /* keeps engines out (others) */
   struct valkey_line line;
+  _Atomic int64_t contended_until_us; /* monotonic (contention.h) */
+  atomic_bool cannot_merge;
 };
 
 struct valkey_session {
@@ -133,6 +139,9 @@ struct valkey_session {
   uint32_t group;
   struct recall *recall; /* NULL: this session asks for everything */
   bool recalled;         /* something, since the last apply */
+  bool contends;         /* the current fetch reserves runs and bypasses the cache (contention.h) */
+  bool reserved;         /* it holds reservations */
+  bool lost_race;        /* another writer had changed a row that this batch loaded */
   uint32_t load_ahead;   /* so many eligible rows more than are asked for */
   const struct store_group *expected; /* remembered already */
   int64_t answer_us;     /* what the last transaction took */

@@ -4,7 +4,7 @@
 #ifndef STORE_VALKEY_VALKEY_H
 #define STORE_VALKEY_VALKEY_H
 
-#include "store/valkey/session.h"
+#include "store/valkey/contention.h"
 
 enum ff_rc valkey_fetch(struct store_session *, struct arena *, struct record_get *gets,
                         uint32_t get_count, struct record_scan *scans, uint32_t scan_count,
