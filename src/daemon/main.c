@@ -300,7 +300,10 @@ static int serve(struct config *c, const char *users) {
   os_raise_descriptor_limit();
   c->server.overview = true;
   c->fails_fast = users && c->socket;
-  if (await_store(c, &options, &engine, &e) != FF_OK) return failed_to_open(c, &e);
+  if (await_store(c, &options, &engine, &e) != FF_OK) {
+    if (users) users_report_open_error(&e);
+    return failed_to_open(c, &e);
+  }
   banners(c, engine);
   c->server.backend = backend_of_engine(engine);
   c->server.label = ff_backend_label(engine);

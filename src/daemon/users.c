@@ -38,3 +38,12 @@ void users_tell(unsigned port) {
   printf("{\"port\":%u}\n", port);
   (void)!freopen("/dev/null", "w", stdout);
 }
+
+void users_report_open_error(const struct ff_error *e) {
+  const char *waits_for = ff_error_context_get(e, "waits_for");
+  bool needs_upgrade = waits_for && strcmp(waits_for, "schema") == 0;
+  bool is_temporary = e->code == FF_CODE_transport || e->code == FF_CODE_store_busy ||
+                      e->code == FF_CODE_store_read_only || e->code == FF_CODE_timeout;
+  fprintf(stderr, "{\"open_error\":\"%s\",\"retryable\":%s}\n", ff_code_name(e->code),
+          is_temporary && !needs_upgrade ? "true" : "false");
+}

@@ -166,7 +166,14 @@ struct join_failure join_lock_failure(struct arena *arena, const struct join_tar
                  : "make sure that its directory exists and is writable by this user");
 }
 
-static const char *last_log_line(struct arena *arena, const char *path) {
+/* What a server has logged before it exited. See users_report_open_error. */
+struct start_log {
+  const char *message; /* the last line */
+  struct ff_str code;  /* empty unless the store did not open */
+  bool is_retryable;
+};
+
+static struct start_log read_start_log(struct arena *arena, const char *path) {
   char *text = arena_zalloc(arena, LOG_MAX_BYTES + 1);
   FILE *log = fopen(path, "rb");
   size_t len = log ? fread(text, 1, LOG_MAX_BYTES, log) : 0;
@@ -174,18 +181,21 @@ static const char *last_log_line(struct arena *arena, const char *path) {
   while (len && isspace((unsigned char)text[len - 1])) text[--len] = '\0';
   const char *line = strrchr(text, '\n') ? strrchr(text, '\n') + 1 : text;
   if (strncmp(line, "ff-server: ", 11) == 0) line += 11;
-  return len ? line : "ff-server exited without a message";
+  char code[64] = "", retryable[6] = "";
+  const char *report = strstr(text, "{\"open_error\":");
+  if (report)
+    (void)sscanf(report, "{\"open_error\":\"%63[^\"]\",\"retryable\":%5[a-z]", code, retryable);
+  return (struct start_log){len ? line : "ff-server exited without a message",
+                            arena_text(arena, ff_text(code)), strcmp(retryable, "true") == 0};
 }
 
 static struct join_failure database_failure(struct arena *arena, const char *name,
-                                            const char *reason) {
-  static const char *const temporary[] = {
-      "transport:", "store_busy:", "store_read_only:", "timeout:"};
-  for (size_t i = 0; i < ARRAY_LEN(temporary) && !strstr(reason, "schema upgrade"); i++)
-    if (strstr(reason, temporary[i]))
-      return (struct join_failure){"transport",
-                                   arena_printf(arena, "cannot reach %s (%s)", name, reason).ptr,
-                                   "check that the database is running and reachable", true};
+                                            const struct start_log *log) {
+  const char *reason = log->message;
+  if (log->is_retryable)
+    return (struct join_failure){"transport",
+                                 arena_printf(arena, "cannot reach %s (%s)", name, reason).ptr,
+                                 "check that the database is running and reachable", true};
   static const char not_ready[] = "backend not ready: unavailable: "; /* waiting would not help */
   if (strncmp(reason, not_ready, strlen(not_ready)) == 0) reason += strlen(not_ready);
   return config_failure(arena_printf(arena, "cannot open %s: %s", name, reason), "");
@@ -193,26 +203,30 @@ static struct join_failure database_failure(struct arena *arena, const char *nam
 
 struct join_failure join_start_failure(struct arena *arena, const struct join_target *t) {
   static const struct {
-    const char *logged, *code, *problem, *advice;
-  } known[] = {
-      {"store_busy", "store_busy", "is in use by another program", "stop that program first"},
-      {"file is not a database", "config", "is not a SQLite database", "use a different file name"},
-      {"of another program", "config", "is a database that belongs to another program",
+    const char *logged, *problem, *advice;
+  } wordings[] = {
+      {"file is not a database", "is not a SQLite database", "use a different file name"},
+      {"of another program", "is a database that belongs to another program",
        "use a different file name"},
-      {"ermission denied", "config", "is not writable by this user",
+      {"ermission denied", "is not writable by this user",
        "change its owner or permissions, or use another file"},
-      {"store_read_only", "config", "is not writable by this user",
+      {"store_read_only", "is not writable by this user",
        "make both the file and its directory writable"},
-      {"schema_too_new", "config", "was written by a newer version of FlowFabric",
-       "upgrade FlowFabric"},
-      {"store_full", "store_full", "is on a disk that is full", "free up disk space"},
+      {"schema_too_new", "was written by a newer version of FlowFabric", "upgrade FlowFabric"},
   };
-  const char *reason = last_log_line(arena, t->log);
-  if (t->kind != JOIN_FILE) return database_failure(arena, t->name, reason);
-  for (size_t i = 0; i < ARRAY_LEN(known); i++)
-    if (strstr(reason, known[i].logged)) /* the last owner of a busy file may be shutting down */
-      return (struct join_failure){known[i].code,
-                                   arena_printf(arena, "%s %s", t->name, known[i].problem).ptr,
-                                   known[i].advice, strcmp(known[i].code, "store_busy") == 0};
-  return config_failure(arena_printf(arena, "cannot open %s: %s", t->name, reason), "");
+  struct start_log log = read_start_log(arena, t->log);
+  if (t->kind != JOIN_FILE) return database_failure(arena, t->name, &log);
+  if (text_equal_c(log.code, "store_busy")) /* its last owner may be shutting down */
+    return (struct join_failure){
+        "store_busy", arena_printf(arena, "%s is in use by another program", t->name).ptr,
+        "stop that program first", true};
+  if (text_equal_c(log.code, "store_full"))
+    return (struct join_failure){"store_full",
+                                 arena_printf(arena, "%s is on a disk that is full", t->name).ptr,
+                                 "free up disk space", false};
+  for (size_t i = 0; i < ARRAY_LEN(wordings); i++)
+    if (strstr(log.message, wordings[i].logged))
+      return config_failure(arena_printf(arena, "%s %s", t->name, wordings[i].problem),
+                            wordings[i].advice);
+  return config_failure(arena_printf(arena, "cannot open %s: %s", t->name, log.message), "");
 }

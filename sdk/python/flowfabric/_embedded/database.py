@@ -9,14 +9,14 @@ import stat
 import tempfile
 from pathlib import Path
 
-from ..errors import FlowFabricError, ServerAway
+from ..errors import FlowFabricError
 from .database_urls import DatabaseUrl
 from .embedded import Embedded, start
 from .location import InUse
+from .open_errors import StartFailed
 
 SALT_BYTES = 32
 MAX_FOLDERS = 100
-TEMPORARY_FAILURES = ("transport", "store_busy", "store_read_only", "timeout")
 
 
 class Database(Embedded):
@@ -42,9 +42,9 @@ class Database(Embedded):
     def _start(self) -> None:
         try:
             start(self._url.secret, self._beside(".users"), self._beside(".log"), f"unix:{self.path}.sock", {})
-        except ServerAway as failure:
+        except StartFailed as failure:
             reason = str(failure).removeprefix("ff-server: ")
-            if any(f"{code}:" in reason for code in TEMPORARY_FAILURES) and "schema upgrade" not in reason:
+            if failure.is_retryable:
                 advice = "check that the database is running and reachable"
                 raise InUse(f"cannot reach {self.name} ({reason})", advice) from None
             raise FlowFabricError(f"cannot open {self.name}: {reason}", code="config", field="store") from None

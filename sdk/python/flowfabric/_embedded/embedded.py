@@ -11,9 +11,9 @@ from pathlib import Path
 
 from .._transport.connection import Connection
 from .._util.forks import begin_anew_in_children
-from ..errors import FlowFabricError, ServerAway
+from ..errors import FlowFabricError
 from .location import InUse, Owner
-from .open_errors import not_yours, refusal
+from .open_errors import StartFailed, not_yours, read_start_failure, refusal
 from .programs import server_command
 from .upgrade import makes_room
 
@@ -60,8 +60,7 @@ def start(store_url: str, lock: Path, log: Path, listen: str, settings: Mapping[
         environment["FF_STORE_URL"] = store_url  # every user can read a command line, and this URL has a password
     if announcement := spawn_detached(command, environment, log):
         return int(json.loads(announcement)["port"])
-    output = log.read_text(errors="replace").partition("usage: ff-server")[0]  # help follows an unknown option
-    raise ServerAway(output.strip().rpartition("\n")[2] or "ff-server exited without a message")
+    raise read_start_failure(log.read_text(errors="replace"))
 
 
 def spawn_detached(command: list[str], environment: Mapping[str, str], log: Path) -> bytes:
@@ -82,7 +81,7 @@ def spawn_detached(command: list[str], environment: Mapping[str, str], log: Path
                 start_new_session=True,
             )
         except OSError as problem:
-            raise ServerAway(f"cannot start {command[0]} ({problem.strerror})") from None
+            raise StartFailed(f"cannot start {command[0]} ({problem.strerror})") from None
     assert process.stdout
     with process.stdout:
         line = process.stdout.readline()
@@ -171,8 +170,8 @@ class File(Embedded):
     def _start(self) -> None:
         try:
             start(f"sqlite:{self.path}", self._beside(".users"), self._beside(".log"), "none", {})
-        except ServerAway as problem:
-            if "store_busy" not in str(problem):
-                raise refusal(Path(self.path), str(problem)) from None
+        except StartFailed as problem:
+            if problem.store_code != "store_busy":
+                raise refusal(Path(self.path), str(problem), problem.store_code) from None
             # Or its last owner is still shutting down.
             raise InUse(f"another program is using {self.path}", "stop that program first") from None

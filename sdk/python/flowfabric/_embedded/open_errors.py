@@ -1,14 +1,18 @@
-"""Why a file could not be opened, in a sentence for who named it. The server speaks to operators."""
+"""Reads why an embedded server did not start, and rewords its message for application developers."""
 
+import json
 import os
 from pathlib import Path
 
-from ..errors import FlowFabricError
+from ..errors import FlowFabricError, ServerAway
 
 LITTLE = 1 << 20  # octets: a new file needs about as much
 
 TOO_OLD = "cannot be opened because the installed ff-server is too old"
 
+TEMPORARY_CODES = ("store_busy", "transport", "store_read_only", "timeout")
+
+# These choose only the wording of the error.
 KNOWN = (
     ("file is not a database", "is not a SQLite database", "use a different file name"),
     ("of another program", "is a database that belongs to another program", "use a different file name"),
@@ -21,12 +25,31 @@ KNOWN = (
 )
 
 
-def refusal(path: Path, said: str) -> FlowFabricError:
+class StartFailed(ServerAway):
+    store_code = ""  # the engine's error code, if it could not open the store
+    is_retryable = False
+
+
+def read_start_failure(log: str) -> StartFailed:
+    """The last line of the log is the message. An earlier line has the code as JSON (src/daemon/users.h)."""
+    lines = log.partition("usage: ff-server")[0].strip().split("\n")  # help follows an unknown option
+    message = lines[-1] or "ff-server exited without a message"
+    failure = StartFailed(message)
+    if report := next((line for line in lines if line.startswith('{"open_error":')), None):
+        fields = json.loads(report)
+        failure.store_code, failure.is_retryable = fields["open_error"], fields["retryable"]
+    else:  # an older server
+        failure.store_code = next((code for code in (*TEMPORARY_CODES, "store_full") if f"{code}:" in message), "")
+        failure.is_retryable = failure.store_code in TEMPORARY_CODES and "schema upgrade" not in message
+    return failure
+
+
+def refusal(path: Path, said: str, store_code: str = "") -> FlowFabricError:
     """said: the last line of ff-server."""
-    for words, problem, advice in KNOWN:
+    for words, problem, advice in () if store_code == "store_full" else KNOWN:
         if words in said:
             return FlowFabricError(f"{path} {problem}", code="config", field="store", advice=advice)
-    if "store_full" in said or is_full(path.parent):
+    if store_code == "store_full" or is_full(path.parent):
         problem = f"the disk that holds {path} is full"
         return FlowFabricError(problem, code="store_full", field="store", advice="free up disk space")
     return FlowFabricError(said, code="config", field="store")
