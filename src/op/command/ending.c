@@ -64,6 +64,14 @@ static enum ff_rc mark_unused(struct command_call *c, const struct execution *x)
   return worst;
 }
 
+/* A retry gets half of batch_size, to isolate a bad item. A requested delay does not suggest that there is one. */
+static enum ff_rc keep_batch_size(struct command_call *c) {
+  const struct execution *x = NULL;
+  TRY(execution_load(c->tx, c->prep->handle.execution, &x, c->e));
+  if (x->batch_size) tx_edit_execution(c->tx, x)->batch_size *= 2;
+  return FF_OK;
+}
+
 static enum ff_rc finish_run(struct command_call *c) {
   const struct ff_command *a = c->args;
   struct fence fence = fence_of_handle(&c->prep->handle);
@@ -79,6 +87,7 @@ static enum ff_rc finish_run(struct command_call *c) {
     struct failure_extras extras = {a->error.details, a->has_retry_after_ms, a->retry_after_ms};
     TRY(execution_fail(c->tx, c->prep->delegate_args, &c->prep->handle, extras, &ignored.failed,
                        c->e));
+    if (is_first && a->has_retry_after_ms && !a->final) TRY(keep_batch_size(c));
   } else {
     TRY(command_run_delegate(c, NULL, &ignored));
   }
