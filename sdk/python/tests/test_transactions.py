@@ -174,9 +174,68 @@ def test_async_sqlalchemy(url: str, shops: dict[str, Shop], test: str, driver: s
     assert shops[store].submitted(test) == ["committed"]
 
 
+def test_a_failing_django_callback_does_not_skip_submissions(url: str, shops: dict[str, Shop], test: str) -> None:
+    with contextlib.ExitStack() as stack:
+        connection, transaction, savepoint = open_library("django", url, stack)
+        mail = shops["file"].mail.options(transaction=connection, tags={"test": test})
+        with pytest.raises(ZeroDivisionError), transaction():
+            mail.submit("before")
+            connection.on_commit(lambda: 1 / 0)
+            with contextlib.suppress(RollbackError), savepoint():
+                mail.submit("rolled back")
+                raise RollbackError
+            mail.submit("after")
+    assert shops["file"].submitted(test) == ["after", "before"]
+
+
+@pytest.mark.parametrize("driver", ["sqlite", "postgresql+psycopg", "postgresql+psycopg2"])
+def test_sqlalchemy_in_autocommit_mode(url: str, shops: dict[str, Shop], test: str, driver: str) -> None:
+    database = f"{driver}://" + ("" if driver == "sqlite" else url[11:])
+    engine = sqlalchemy.create_engine(database, isolation_level="AUTOCOMMIT")
+    with engine.connect() as connection:
+        mail = shops["file"].mail.options(transaction=connection, tags={"test": test})
+        mail.submit("at once")
+        connection.exec_driver_sql("BEGIN")
+        mail.submit("never committed")
+    engine.dispose()
+    assert shops["file"].submitted(test) == ["at once"]
+
+
+@pytest.mark.parametrize("driver", ["sqlite+aiosqlite", "postgresql+asyncpg"])
+def test_async_sqlalchemy_in_autocommit_mode(url: str, shops: dict[str, Shop], driver: str) -> None:
+    async def main() -> str:
+        database = f"{driver}://" + ("" if "sqlite" in driver else url[11:])
+        engine = sqlalchemy_async.create_async_engine(database, isolation_level="AUTOCOMMIT")
+        async with sqlalchemy_async.AsyncSession(engine) as session:
+            run = await shops["file"].mail.options(transaction=session).asubmit("at once")
+        await engine.dispose()
+        return await run
+
+    assert asyncio.run(main()) == "at once"
+
+
+def test_a_session_without_a_default_bind(url: str, shops: dict[str, Shop]) -> None:
+    orders, other = (sqlalchemy.Table(name, sqlalchemy.MetaData()) for name in ("orders", "other"))
+    engine = sqlalchemy.create_engine(url.replace("postgres:", "postgresql+psycopg:"))
+    with sqlalchemy.orm.Session(binds={orders: engine}) as session, session.begin():
+        mail = shops["own"].mail.options(transaction=session)
+        run = mail.submit("one engine")
+        session.bind_table(other, sqlalchemy.create_engine("sqlite://"))
+        with pytest.raises(BadValue, match="uses 2 engines"):
+            mail.submit("two engines")
+    engine.dispose()
+    assert run.result(60) == "one engine"
+
+
+def test_a_connection_with_raw_cursors(url: str, shops: dict[str, Shop]) -> None:
+    with psycopg.connect(url, cursor_factory=psycopg.RawCursor) as connection:
+        run = shops["own"].mail.options(transaction=connection).submit("raw")
+    assert run.result(60) == "raw"
+
+
 def test_async_psycopg(url: str, shops: dict[str, Shop]) -> None:
     async def main() -> str:
-        async with await psycopg.AsyncConnection.connect(url) as connection:
+        async with await psycopg.AsyncConnection.connect(url, cursor_factory=psycopg.AsyncRawCursor) as connection:
             run = await shops["own"].mail.options(transaction=connection).asubmit("ünï: 100% 'sure'")
         return await run
 

@@ -1,7 +1,6 @@
 """A task follows the transaction that enqueued it. With POSTGRES_PORT, the store is in the same database."""
 
 import os
-import sys
 from collections.abc import Callable
 from typing import Any
 
@@ -52,9 +51,9 @@ def test_a_rollback_to_a_savepoint() -> None:
 
 def test_a_process_that_dies_after_the_commit() -> None:
     """Only a store in the same database closes this gap."""
-    with pytest.raises(SystemExit), transaction.atomic():
-        transaction.on_commit(sys.exit)  # Django skips the later callbacks
+    with transaction.atomic():
         result_id = tasks.echo.enqueue("committed").id
+        connection.run_on_commit.clear()  # a dead process runs no callbacks
     if "POSTGRES_PORT" in os.environ:
         app = framework.default_task_backend.app
         wait_until(lambda: list(app.runs(key=result_id, status="completed")))

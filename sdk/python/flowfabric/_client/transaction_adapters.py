@@ -1,5 +1,6 @@
 """What submitting needs from a psycopg, SQLAlchemy or Django transaction. Each library is used only if it is loaded."""
 
+import functools
 import importlib
 import inspect
 import re
@@ -31,7 +32,7 @@ class Transaction:
 
     def query(self, sql: str, parameters: Mapping[str, Any]) -> Any:
         """Returns the single value of the single row. Parameters have the form %(name)s."""
-        with self.handle.cursor() as cursor:
+        with self._cursor() as cursor:
             cursor.execute(sql, parameters)
             return first_value(cursor.fetchone())
 
@@ -59,12 +60,19 @@ class Transaction:
         result = method(*args)
         return await result if inspect.isawaitable(result) else result
 
+    def _cursor(self) -> Any:
+        """psycopg's raw cursors take no named parameters."""
+        psycopg, prefix = sys.modules.get("psycopg"), "Async" if self.is_async else ""
+        cursor = self.handle.cursor()
+        is_raw = isinstance(cursor, getattr(psycopg, f"{prefix}RawCursor", ()))
+        return getattr(psycopg, f"{prefix}Cursor")(self.handle) if is_raw else cursor
+
 
 class AsyncPsycopg(Transaction):
     is_async = True
 
     async def query(self, sql: str, parameters: Mapping[str, Any]) -> Any:
-        async with self.handle.cursor() as cursor:
+        async with self._cursor() as cursor:
             await cursor.execute(sql, parameters)
             return first_value(await cursor.fetchone())
 
@@ -74,7 +82,34 @@ class Django(Transaction):
         return bool(self.handle.vendor == "postgresql")
 
     def after_commit(self, client: Client, exchange: Exchange[None]) -> None:
-        self.handle.on_commit(lambda: client.perform(exchange))
+        connection = self.handle.on_commit.__self__  # django.db.connection is a proxy
+        if not isinstance(connection.run_and_clear_commit_hooks, DjangoHookRunner):
+            connection.run_and_clear_commit_hooks = DjangoHookRunner(connection)
+        connection.on_commit(DjangoSubmission(client.perform, exchange))
+
+
+class DjangoSubmission(functools.partial[None]):
+    """An `on_commit` callback. A second call does nothing, because its exchange has finished."""
+
+
+class DjangoHookRunner:
+    """Django skips the callbacks after one that raises. The data is committed by then, so submissions must still run.
+
+    They are not moved to the front instead, because `captureOnCommitCallbacks` relies on the order of the list.
+    """
+
+    def __init__(self, connection: Any) -> None:
+        self._connection: Any = weakref.proxy(connection)  # a cycle would keep a finished thread's connection open
+
+    def __call__(self) -> None:
+        connection = self._connection
+        submissions = [hook[1] for hook in connection.run_on_commit if isinstance(hook[1], DjangoSubmission)]
+        try:
+            connection.__class__.run_and_clear_commit_hooks(connection)
+        except BaseException:
+            for submit in submissions:
+                submit()
+            raise
 
 
 class SqlAlchemy(Transaction):
@@ -97,13 +132,23 @@ class SqlAlchemy(Transaction):
         connection = self._connection()
         if not connection.in_transaction():
             connection.begin()
-        if connection not in commit_hooks:
-            commit_hooks[connection] = CommitHooks(connection)
         wait = importlib.import_module("sqlalchemy.util").await_only
         is_async = connection.dialect.is_async
-        commit_hooks[connection].pending.append(
-            lambda: wait(client.aperform(exchange)) if is_async else client.perform(exchange)
-        )
+
+        def submit() -> None:
+            if is_async:
+                wait(client.aperform(exchange))
+            else:
+                client.perform(exchange)
+
+        if commits_each_statement(connection):
+            if flush := getattr(self._sync_handle(), "flush", None):  # the run may read a session's new objects
+                flush()
+            submit()
+            return
+        if connection not in commit_hooks:
+            commit_hooks[connection] = CommitHooks(connection)
+        commit_hooks[connection].pending.append(submit)
 
     async def _acall(self, method: Callable[..., Any], *args: Any) -> Any:
         def call(_sync_handle: object) -> Any:
@@ -111,9 +156,40 @@ class SqlAlchemy(Transaction):
 
         return await self.handle.run_sync(call)
 
+    def _sync_handle(self) -> Any:
+        return getattr(self.handle, "sync_session", None) or getattr(self.handle, "sync_connection", self.handle)
+
     def _connection(self) -> Any:
-        handle = getattr(self.handle, "sync_session", None) or getattr(self.handle, "sync_connection", self.handle)
-        return handle.connection() if hasattr(handle, "get_bind") else handle
+        handle = self._sync_handle()
+        if not hasattr(handle, "get_bind"):
+            return handle
+        try:
+            return handle.connection()
+        except sys.modules["sqlalchemy"].exc.UnboundExecutionError:
+            return handle.connection(bind_arguments={"bind": only_bind(handle)})
+
+
+def only_bind(session: Any) -> Any:
+    binds = getattr(session, "binds", None) or getattr(session, "_Session__binds", {})  # public since SQLAlchemy 2.1
+    engines = set(binds.values())
+    if len(engines) != 1:
+        problem = f"this session has no default bind and uses {len(engines)} engines, so its transaction is ambiguous"
+        raise BadValue("transaction", problem, 'pass session.connection(bind_arguments={"mapper": YourModel})')
+    return engines.pop()
+
+
+def commits_each_statement(connection: Any) -> bool:
+    """Whether a SQLAlchemy connection is in autocommit mode, and the application has not sent its own BEGIN."""
+    adapted, driver = connection.connection.dbapi_connection, connection.connection.driver_connection
+    if connection.dialect.name == "sqlite":
+        is_autocommit = getattr(adapted, "autocommit", None) is True or getattr(adapted, "isolation_level", "") is None
+        return is_autocommit and not driver.in_transaction
+    if hasattr(driver, "is_in_transaction"):  # asyncpg
+        has_begun = driver.is_in_transaction()
+    else:
+        has_begun = getattr(getattr(driver, "info", None), "transaction_status", 0)  # psycopg
+    is_autocommit = getattr(adapted, "autocommit", None) is True or connection._is_autocommit_isolation()
+    return bool(is_autocommit and not has_begun)
 
 
 class CommitHooks:
