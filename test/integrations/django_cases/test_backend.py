@@ -119,6 +119,8 @@ def test_a_failure_and_a_manual_retry(sent: Sent) -> None:
 def test_a_permanent_error_is_not_retried() -> None:
     result = finish(tasks.fail.enqueue(1, permanently=True))
     assert (result.status, [error.exception_class for error in result.errors]) == ("FAILED", [flowfabric.NonRetryable])
+    result = finish(tasks.fail.enqueue(0, unstorable=True))
+    assert (result.status, [error.exception_class for error in result.errors]) == ("FAILED", [TypeError])
 
 
 def test_a_timeout() -> None:

@@ -431,3 +431,20 @@ def test_resume_tokens_are_rejected(flowfabric_app: TestApp) -> None:
     agent = Agent(model, name="bot", tools=tools, capabilities=[handler, FlowFabricDurability()])
     with pytest.raises(RunFailed, match="UserError: FlowFabric does not support waiting for external events"):
         finish(ask(agent), flowfabric_app)
+
+
+def test_the_usage_of_concurrent_delegates_is_the_same_in_every_invocation(flowfabric_app: TestApp) -> None:
+    helper, seen = Agent(scripted()), []
+
+    async def delegate(ctx: RunContext[None]) -> str:
+        ctx.usage.incr(RequestUsage(details={"searches": 1}))
+        return (await helper.run("help", usage=ctx.usage)).output
+
+    agent = durable(scripted(("delegate", {}), ("delegate", {})), delegate)
+
+    async def record_usage() -> None:
+        usage = (await agent.run("go")).usage
+        seen.append((usage.total_tokens, usage.requests, usage.tool_calls, usage.details))
+
+    finish(submit(record_usage), flowfabric_app)
+    assert seen == [(40, 4, 2, {"searches": 2})] * 2

@@ -8,7 +8,7 @@ from typing import Any
 
 from django.utils import timezone
 
-from .. import StepFailed, Task
+from .. import StepFailed, Task, annotate_failure
 from .results import FAILED_STEP, STARTED_STEP, Enqueued, Record, build_result, class_path, import_task, update_result
 
 TRACEBACK_MAX = 60_000  # characters, from the end
@@ -43,7 +43,12 @@ def execute(task: Task, enqueued: Enqueued, alias: str) -> Any:
         if is_new:
             framework.signals.task_started.send_robust(sender, task_result=result)
         context = [framework.base.TaskContext(task_result=result)] if result.task.takes_context else []
-        value = framework.normalize_json(result.task.call(*context, *result.args, **result.kwargs))
+        returned = result.task.call(*context, *result.args, **result.kwargs)
+        try:
+            value = framework.normalize_json(returned)
+        except Exception as error:
+            annotate_failure(error, retryable=False)  # the work is done, and a retry would only repeat it
+            raise
     except StepFailed:
         raise  # a step after the failed one would keep `ff retry` from resuming the run
     except (Exception, SystemExit) as error:

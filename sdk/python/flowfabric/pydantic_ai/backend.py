@@ -34,6 +34,7 @@ from .. import (
 )
 from .saved_errors import decode_error, encode_error
 from .step_keys import MAX_KEY_BYTES, MAX_NAME_BYTES, keys_of, shorten
+from .tool_usage import ToolUsage, add_saved_usage
 
 MAX_RETRY_AFTER_S = 3600
 
@@ -145,6 +146,7 @@ class BoundStep:
                 raise annotate_failure(error, retryable=False) from failure.__cause__
             raise
         record_durable_unit(executed=was_executed)
+        add_saved_usage(params, saved)
         if tokens := saved.get("tokens"):
             await task.options(key=shorten(f"{name}:{key}", MAX_KEY_BYTES)).charge("tokens", tokens)
         return operation.result_codec.load(saved["result"])
@@ -171,9 +173,10 @@ async def execute_operation(operation: DurableOperation[Any, Any, Any], params: 
     """Returns the step's result. It includes the tokens, so that every invocation makes the same charge."""
     tokens = TokenCount()
     step_tokens.set(tokens)  # each attempt has its own context
+    usage = ToolUsage(params) if isinstance(operation.operation_id, ToolsetCallToolId) else None
     try:
         with durable_unit_scope():
-            result = await operation.handler(params)
+            result = await operation.handler(usage.params if usage else params)
             encoded = operation.result_codec.dump(result)
     except Exception as error:
         annotate_operation_error(error)
@@ -181,7 +184,8 @@ async def execute_operation(operation: DurableOperation[Any, Any, Any], params: 
     response = getattr(result, "response", result)  # a streamed response may be wrapped
     if operation.config_role == "model" and isinstance(response, ModelResponse):
         tokens.total += response.usage.total_tokens
-    return {"result": encoded, "tokens": tokens.total} if tokens.total else {"result": encoded}
+    saved = {"result": encoded, **(usage.saved_fields() if usage else {})}
+    return {**saved, "tokens": tokens.total} if tokens.total else saved
 
 
 def annotate_operation_error(error: Exception) -> None:

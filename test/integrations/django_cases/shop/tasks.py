@@ -30,7 +30,9 @@ async def double(context, number):
 
 
 @framework.task(takes_context=True)
-def fail(context, times, permanently=False):
+def fail(context, times, permanently=False, unstorable=False):
+    if unstorable:
+        return object()
     if permanently:
         raise NonRetryable("discontinued")
     if context.attempt <= times:
