@@ -27,6 +27,7 @@ class FlowFabricError(Exception):
         advice: A suggestion for fixing the problem. It may be empty.
     """
 
+    _status = 0  # of the HTTP response, if the whole request was rejected
     _was_resent = False  # the rejected call was a retry, so an earlier copy of it may have succeeded
 
     def __init__(self, message: str, *, code: str, field: str = "", advice: str = "") -> None:

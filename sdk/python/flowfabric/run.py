@@ -19,8 +19,9 @@ from ._codec.values import dump, load
 from ._transport.client import Client
 from ._transport.connection import Request
 from ._transport.exchange import Exchange, call_operation, json_body, pause
+from ._transport.long_polls import Waiter
 from ._transport.reconnect import backoff_delays
-from ._transport.responses import old_server_error
+from ._transport.responses import Answer, old_server_error
 from .context import waiting_for_run
 from .duration import Duration, milliseconds
 from .errors import BadValue, FlowFabricError, RunCancelled, RunExpired, RunFailed, RunNotFound
@@ -139,13 +140,13 @@ class Run(Generic[R]):
             ServerAway: The server was unavailable for 30 seconds. The run is not affected.
         """
         refuse_to_block(f"{self!r}.result()", "await run")
-        with waiting_for_run():
-            return self._client.perform(self._result(timeout))
+        with waiting_for_run(), Waiter(self._client.long_polls) as waiter:
+            return self._client.perform(self._result(timeout, waiter), waiter)
 
     async def aresult(self, timeout: Duration | None = None) -> R:
         """The async form of `result`. Cancelling it does not affect the run."""
-        with waiting_for_run():
-            return await self._client.aperform(self._result(timeout))
+        with waiting_for_run(), Waiter(self._client.long_polls) as waiter:
+            return await self._client.aperform(self._result(timeout, waiter), waiter)
 
     def __await__(self) -> Generator[Any, None, R]:
         """`await run` is short for `await run.aresult()`."""
@@ -349,14 +350,14 @@ class Run(Generic[R]):
         steps.sort(key=lambda step: (step.get("seq", math.inf), step.get("started_at", 0)))
         return [read_step(step) for step in steps]
 
-    def _result(self, timeout: Duration | None) -> Exchange[R]:
+    def _result(self, timeout: Duration | None, waiter: Waiter) -> Exchange[R]:
         over = None if timeout is None else time.monotonic() + milliseconds(timeout, "timeout") / 1000
         if self._uncommitted:
             yield from self._wait_until_created(over)
         longest = HINT_MS
         while True:
             left = longest if over is None else max(0, min(longest, round((over - time.monotonic()) * 1000)))
-            answer = yield from call_operation("wait_execution", waiting_ms=left, execution_id=self.id, timeout_ms=left)
+            answer = yield from self._wait(left, waiter)
             if answer.outcome != "TimedOut":
                 if "execution" not in answer.body:
                     raise RunNotFound(f"run {self.id} does not exist", code="execution_not_found", field="run")
@@ -369,6 +370,17 @@ class Run(Generic[R]):
             if longest == HINT_MS and (why := (yield from self._why()))["reason"] == "claimable":
                 log.warning("run %s has not started: %s", self.id, why["sentence"])
             longest = ROUND_MS
+
+    def _wait(self, left_ms: int, waiter: Waiter) -> Exchange[Answer]:
+        deadline = time.monotonic() + left_ms / 1000
+        while True:
+            poll_ms = waiter.poll_ms(left_ms)
+            answer = yield from call_operation(
+                "wait_execution", waiting_ms=poll_ms, execution_id=self.id, timeout_ms=poll_ms
+            )
+            left_ms = min(left_ms - poll_ms, round((deadline - time.monotonic()) * 1000))
+            if answer.outcome != "TimedOut" or left_ms <= 0:
+                return answer
 
     def _why(self) -> Exchange[dict[str, Any]]:
         return (yield from call_operation("why", execution_id=self.id)).body

@@ -16,8 +16,9 @@ from typing import TYPE_CHECKING, Any
 from ._definition.names import choose_queues
 from ._definition.registry import Tasks
 from ._transport.client import Client, HungUp
+from ._transport.responses import is_outage
 from .duration import Duration, milliseconds
-from .errors import FlowFabricError, ServerAway
+from .errors import FlowFabricError
 from .runtime import sigterm
 from .runtime.claims import Slots
 from .runtime.dispatcher import Dispatcher
@@ -88,8 +89,11 @@ class Worker:
                 field="tasks",
                 advice="define one with @app.task()",
             )
-        with contextlib.suppress(ServerAway):  # then the worker starts anyway, and registers when it can
+        try:
             self._register(self._request_once)
+        except FlowFabricError as problem:
+            if not is_outage(problem):  # during an outage the worker starts anyway, and registers when it can
+                raise
         self._dispatcher.start()
         self._leases.start()
         sigterm.catch(self._terminate)

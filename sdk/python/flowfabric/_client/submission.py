@@ -10,7 +10,7 @@ from typing import Any, TypeVar
 from .._transport.client import Client
 from .._transport.connection import Request
 from .._transport.exchange import Exchange
-from .._transport.responses import error_of
+from .._transport.responses import error_of, is_too_large
 from .._util.forks import begin_anew_in_children
 from ..call import Call
 from ..errors import BadValue, FlowFabricError
@@ -57,19 +57,33 @@ def send_calls(calls: list[Call[Any]]) -> Exchange[list[str]]:
     run_ids: list[str] = []
     for batch in batches(request_bodies(calls)):
         try:
-            if len(batch) == 1:
-                run_ids.append((yield Request("POST", "/v1/runs", batch[0]))["id"])
-                continue
-            for run in (yield Request("POST", "/v1/runs/batch", b'{"runs":[%s]}' % b",".join(batch)))["runs"]:
-                if "id" not in run:
-                    raise error_of(run["error"], 400)
-                run_ids.append(run["id"])
+            yield from send_batch(batch, run_ids)
         except FlowFabricError as problem:
             problem.field = RELEASED_FIELDS.get(problem.field, problem.field)
             if len(calls) > 1:
                 problem.args = (f"calls[{len(run_ids)}]: {problem}",)
             raise
     return run_ids
+
+
+def send_batch(batch: list[bytes], run_ids: list[str]) -> Exchange[None]:
+    """Appends to `run_ids`. A batch that exceeds the body limit of a proxy is sent in halves."""
+    if len(batch) == 1:
+        run_ids.append((yield Request("POST", "/v1/runs", batch[0]))["id"])
+        return
+    try:
+        response = yield Request("POST", "/v1/runs/batch", b'{"runs":[%s]}' % b",".join(batch))
+    except FlowFabricError as problem:
+        if not is_too_large(problem):
+            raise
+    else:
+        for run in response["runs"]:
+            if "id" not in run:
+                raise error_of(run["error"], 400)
+            run_ids.append(run["id"])
+        return
+    yield from send_batch(batch[: len(batch) // 2], run_ids)
+    yield from send_batch(batch[len(batch) // 2 :], run_ids)
 
 
 def batches(bodies: Iterable[bytes]) -> Iterator[list[bytes]]:

@@ -1,5 +1,6 @@
 """The signature of a batch task. Each run's input is one item, and the function receives a list of them."""
 
+import contextlib
 import functools
 import operator
 import types
@@ -49,7 +50,14 @@ class BatchSignature(Signature):
         return text
 
     def unpack(self, packed: Json) -> tuple[tuple[Any, ...], dict[str, Any]]:
-        return (from_json(packed, self.item_type, self.name),), {}
+        try:
+            return (from_json(packed, self.item_type, self.name),), {}
+        except BadValue:
+            # A run that was submitted before the task became a batch task has its item under the parameter's name.
+            if isinstance(packed, dict) and len(packed) == 1:
+                with contextlib.suppress(BadValue):
+                    return (from_json(next(iter(packed.values())), self.item_type, self.name),), {}
+            raise
 
 
 def accepts_list(annotation: Any) -> bool:

@@ -104,7 +104,10 @@ def from_json(value: Json, annotation: Any, where: str, sent: Any = UNKNOWN) -> 
 
 def misfit(value: Json, annotation: Any, where: str) -> BadValue:
     name = annotation.__name__ if isinstance(annotation, type) else str(annotation)
-    shown = json.dumps(value, ensure_ascii=False)
+    try:
+        shown = json.dumps(value, ensure_ascii=False)
+    except RecursionError:
+        shown = "a deeply nested value"
     return BadValue(where, f"{shown if len(shown) < 80 else shown[:77] + '...'} is not a valid {name}")
 
 

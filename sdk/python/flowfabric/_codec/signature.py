@@ -148,7 +148,7 @@ class Signature:
             first = parameters_of(self.function)[0].name
             advice = f"pass ({', '.join(self.inner.parameters)}) and leave out {first}, which the worker supplies"
             for option in RUN_OPTIONS:
-                if option in kwargs and f"unexpected keyword argument {option!r}" in str(problem):
+                if option in kwargs and option not in self.inner.parameters:
                     advice = f"to set the run's {option}, use {self.name}.options({option}=…).submit(…)"
             raise BadValue(self.name, str(problem), advice) from None
 

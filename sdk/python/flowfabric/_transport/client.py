@@ -10,6 +10,7 @@ from .._util.forks import begin_anew_in_children
 from ..errors import BadValue, FlowFabricError, ServerAway
 from .connection import Connection, Request, Response, complete
 from .exchange import Effect, Exchange, operation_request
+from .long_polls import LongPolls, Waiter
 from .reconnect import backoff_delays, temporary_failure
 from .responses import Answer as Answer
 from .responses import answer_of, read_json
@@ -20,6 +21,7 @@ T = TypeVar("T")
 
 ANSWER_S = 60.0  # how long a response may take, besides the time that the request asks the server to wait
 MAX_IDLE_CONNECTIONS = 128
+NO_TURN = contextlib.nullcontext()
 
 
 class Outage(NamedTuple):
@@ -79,6 +81,7 @@ class Client:
         self._busy: set[Connection] = set()
         self._lock = threading.Lock()
         self._hanging_up = threading.Event()
+        self.long_polls = LongPolls()
 
     def call(self, operation: str, /, *, waiting_ms: int = 0, **arguments: Any) -> Answer:
         """Calls a low-level operation. waiting_ms is how long the operation itself may wait."""
@@ -87,13 +90,13 @@ class Client:
     def request(self, method: str, path: str, body: bytes | None = None, waiting_ms: int = 0) -> Any:
         return self.send(Request(method, path, body or b"", waiting_ms))
 
-    def perform(self, exchange: Exchange[T]) -> T:
+    def perform(self, exchange: Exchange[T], waiter: Waiter | None = None) -> T:
         with contextlib.closing(exchange):
             try:
                 step = next(exchange)
                 while True:
                     try:
-                        result = step.perform() if isinstance(step, Effect) else self.send(step)
+                        result = step.perform() if isinstance(step, Effect) else self.send(step, waiter)
                     except FlowFabricError as problem:
                         step = exchange.throw(problem)
                     else:
@@ -102,13 +105,13 @@ class Client:
                 value: T = finished.value
                 return value
 
-    async def aperform(self, exchange: Exchange[T]) -> T:
+    async def aperform(self, exchange: Exchange[T], waiter: Waiter | None = None) -> T:
         with contextlib.closing(exchange):
             try:
                 step = next(exchange)
                 while True:
                     try:
-                        result = await (step.aperform() if isinstance(step, Effect) else self.asend(step))
+                        result = await (step.aperform() if isinstance(step, Effect) else self.asend(step, waiter))
                     except FlowFabricError as problem:
                         step = exchange.throw(problem)
                     else:
@@ -117,12 +120,13 @@ class Client:
                 value: T = finished.value
                 return value
 
-    def send(self, request: Request) -> Any:
+    def send(self, request: Request, waiter: Waiter | None = None) -> Any:
         """Returns the parsed response, or a `Stream` if the request asks for one."""
         started, patience = time.monotonic(), None
         while True:
             try:
-                response = self._exchange(request)
+                with waiter.turn() if waiter else NO_TURN:
+                    response = self._exchange(request)
             except OSError as problem:
                 outcome = self._outage_of(problem)
             else:
@@ -134,13 +138,14 @@ class Client:
             patience = patience or Patience(started, request, self.patience_s)
             self._hanging_up.wait(patience.next_delay_s(outcome))
 
-    async def asend(self, request: Request) -> Any:
+    async def asend(self, request: Request, waiter: Waiter | None = None) -> Any:
         import asyncio
 
         started, patience = time.monotonic(), None
         while True:
             try:
-                response = await self._aexchange(request)
+                async with waiter.aturn() if waiter else NO_TURN:
+                    response = await self._aexchange(request)
             except OSError as problem:
                 outcome = self._outage_of(problem)
             else:
@@ -168,7 +173,7 @@ class Client:
         try:
             return read_json(response.status, response.body)
         except FlowFabricError as problem:
-            problem._was_resent = was_resent
+            problem._status, problem._was_resent = response.status, was_resent
             raise
 
     def hang_up(self) -> None:

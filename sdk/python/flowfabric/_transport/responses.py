@@ -1,9 +1,9 @@
 """Turns the server's responses into values and exceptions."""
 
-import json
 from typing import Any, NamedTuple
 
-from ..errors import AlreadyAnswered, DuplicateRun, FlowFabricError, RunNotFound
+from .._codec.deep_json import loads
+from ..errors import AlreadyAnswered, DuplicateRun, FlowFabricError, RunNotFound, ServerAway
 
 ADVICE = {
     "http_401": "pass a valid token= to App, or set FF_API_TOKEN",
@@ -30,9 +30,9 @@ class Answer(NamedTuple):
 def parse_json(text: str) -> Any:
     """Python rejects an integer of thousands of digits. It becomes a string, so that the other values still arrive."""
     try:
-        return json.loads(text)
+        return loads(text)
     except ValueError:
-        return json.loads(text, parse_int=lambda digits: int(digits) if len(digits) <= MAX_DIGITS else digits)
+        return loads(text, parse_int=lambda digits: int(digits) if len(digits) <= MAX_DIGITS else digits)
 
 
 def read_json(status: int, text: bytes) -> Any:
@@ -61,6 +61,16 @@ def answer_of(body: Any) -> Answer:
         if outcome[:1].isupper() and isinstance(inner, dict):
             return Answer(outcome, body[outcome])
     return Answer("Ok", body)
+
+
+def is_too_large(problem: FlowFabricError) -> bool:
+    """Whether the server or a proxy has rejected the whole request for its size."""
+    return problem._status == 413
+
+
+def is_outage(problem: FlowFabricError) -> bool:
+    """Whether the server or its store is at fault. On a full disk, an embedded server may not even start."""
+    return isinstance(problem, ServerAway) or problem._status >= 500 or problem.code == "store_full"
 
 
 def old_server_error() -> FlowFabricError:

@@ -141,17 +141,39 @@ class Attempt:
                 message = "task %s caught TaskEnded and raised %r, which is ignored. Let TaskEnded propagate."
                 log.warning(message, self._session.definition.name, problem)
             return
+        if len(self._runs) == 1:
+            self._end_with_exception(self._runs[0], problem)
+            return
+        with self._session.services.group_commands():  # then the retries are due together, and form full batches
+            for run in self._runs:
+                self._end_with_exception(run, problem)
+
+    def _end_with_exception(self, run: Invocation, problem: BaseException) -> None:
         members = members_of(problem)
-        for run in self._runs:
-            if asked := [member for member in members if isinstance(member, CancelAsked)]:
-                end(run, "finish", {"cancelled": asked[0].reason or "cancelled"})
-            elif isinstance(members[0], ContinueAsNew) and len(members) == 1:
-                fields = {"definition": self._session.definition.hash()}
-                self._end_successfully(run, "continue_as_new", fields, members[0].input_text)
-            elif step_id := undecodable_signal(members):
-                reject(self._session, run, problem, {"name": step_id[0], "key": step_id[1]})
-            else:
-                self._fail(run, problem)
+        if asked := [member for member in members if isinstance(member, CancelAsked)]:
+            end(run, "finish", {"cancelled": asked[0].reason or "cancelled"})
+        elif isinstance(members[0], ContinueAsNew) and len(members) == 1:
+            fields = {"definition": self._session.definition.hash()}
+            self._end_successfully(run, "continue_as_new", fields, members[0].input_text)
+        elif step_id := undecodable_signal(members):
+            reject(self._session, run, problem, {"name": step_id[0], "key": step_id[1]})
+        else:
+            self._fail_after_steps(run, problem)
+
+    def _fail_after_steps(self, run: Invocation, problem: BaseException) -> None:
+        """Steps of other branches get the grace period to be saved, so that a retry does not repeat their effects."""
+        services = self._session.services
+        with run.lock:
+            drained = run.drain()
+        if drained is None:
+            self._fail(run, problem, is_shared=len(self._runs) > 1)
+            return
+
+        def wait_and_fail() -> None:
+            drained.wait(services.grace_s)
+            self._fail(run, problem)
+
+        services.pool.run(wait_and_fail)
 
     def _complete(self, run: Invocation, result: Any) -> None:
         definition = self._session.definition
@@ -183,12 +205,15 @@ class Attempt:
                     run.withdraw_all()
                 run.end(kind, fields, text, check)
 
-    def _fail(self, run: Invocation, problem: BaseException) -> None:
+    def _fail(self, run: Invocation, problem: BaseException, *, is_shared: bool = False) -> None:
+        """`is_shared` means that any item of the batch may have caused the error, so it is final for none of them."""
         with run.lock:
             if not run.is_ended:
-                self._send_failure(run, problem, any(map(is_final, members_of(problem))))
+                self._send_failure(run, problem, any(map(is_final, members_of(problem))), is_shared)
 
-    def _send_failure(self, run: Invocation, problem: BaseException, is_permanent: bool) -> None:
+    def _send_failure(
+        self, run: Invocation, problem: BaseException, is_permanent: bool, is_shared: bool = False
+    ) -> None:
         session = self._session
 
         def recorded(result: Fields) -> None:
@@ -201,7 +226,13 @@ class Attempt:
                 )
 
         fields = failure_fields(problem, session.definition.retry.no_retry or (), is_permanent)
-        run.end("finish", fields, None, recorded)
+        if is_shared:
+            fields.pop("final", None)
+        try:
+            run.end("finish", fields, None, recorded)
+        except RecursionError:  # the details came from a child in another language
+            del fields["error"]["details"]
+            run.end("finish", fields, None, recorded)
 
 
 def invocation_outcome(session: Session, problem: BaseException | None) -> Outcome:

@@ -9,7 +9,7 @@ from ..errors import FlowFabricError
 from .history import Fields
 
 MAX_EVENTS = 1000  # in one command
-MAX_EVENTS_BYTES = 1 << 20
+MAX_EVENTS_BYTES = 1 << 19  # well below nginx's default body limit
 
 ENCODER = json.JSONEncoder(separators=(",", ":"), allow_nan=False)
 
@@ -47,10 +47,11 @@ class Command:
 class Emit(Command):
     """Collects consecutive events of one `source`, a step's attempt or the task function, until it is sent."""
 
-    __slots__ = ("source", "values")
+    __slots__ = ("_fields", "source", "values")
 
     def __init__(self, lease: str, on_result: Callable[[Fields], None], fields: Fields, source: object) -> None:
         super().__init__("emit", lease, on_result, fields)
+        self._fields = fields
         self.source = source
         self.values: list[str] = []
 
@@ -60,6 +61,13 @@ class Emit(Command):
     def add(self, value: str) -> None:
         self.values.append(value)
         self.size += len(value)
+
+    def part(self, start: int, end: int) -> "Emit":
+        fields = {**self._fields, "position": self._fields["position"] + start}
+        part = Emit(self.lease, self.on_result, fields, self.source)
+        for value in self.values[start:end]:
+            part.add(value)
+        return part
 
     def text(self) -> str:
         return f'{self._text},"values":[{",".join(self.values)}]}}'

@@ -63,7 +63,9 @@ class Dispatcher:
         self.pool = Pool()
         self.reports = Reports(tasks.hooks, self.pool, self._event_loop)
         self.stragglers = Stragglers(grace_s)
+        self.grace_s = grace_s
         self._tasks = tasks
+        self._queues: Collection[str] = ()
         self._leases = leases
         self._slots = slots  # keyed by is_async
         self._given_loop = loop
@@ -98,6 +100,7 @@ class Dispatcher:
         """Starts claiming runs of the current tasks, in place of any earlier claims."""
         definitions = [task.definition for task in list(self._tasks.values())]
         with self._lock:
+            self._queues = queues
             retired = self._retire_claimers()
             for source in () if self._is_stopping else plan_sources(definitions, queues, self._slots):
                 link = Link(self.client.place)
@@ -107,6 +110,10 @@ class Dispatcher:
                 thread.start()
         for link in retired:
             link.close()
+
+    def restart_claims(self) -> None:
+        """Recovers from an unexpected error, after which a claim may still have slots reserved."""
+        self.claim_from(self._queues)
 
     def stop_claiming(self, timeout_s: float) -> None:
         with self._lock:
@@ -153,9 +160,16 @@ class Dispatcher:
     # ---- claiming ----
 
     def _claim_all(self, source: Source, link: Link) -> None:
-        with contextlib.suppress(HungUp):
+        try:
             while claim := self._wait_for_capacity(source):
                 self.accept(claim, self._claim(claim, link))
+        except HungUp:
+            pass
+        except Exception:
+            log.exception("unexpected error while claiming runs. The worker will keep retrying.")
+            time.sleep(RETRY_S)
+            if not source.is_retired:
+                self.restart_claims()
         with self._lock:
             del self._claimers[source]
 
@@ -418,6 +432,9 @@ class Dispatcher:
             self.pool.run(lambda: self._start(admitted))
         if job and job.invocation is not invocation and job.is_ended():
             self.pool.run(job.invocation.lose)
+
+    def group_commands(self) -> contextlib.AbstractContextManager[None]:
+        return self._sender.group()
 
     def lend_slot(self, session: Session, is_lent: bool) -> None:
         assert isinstance(session, Job)

@@ -1,11 +1,13 @@
 """The steps that a run has saved, and a cache that keeps them between the run's invocations."""
 
 import base64
+import contextlib
 import json
 import threading
 from typing import Any, TypeAlias
 
 from .._codec.decode import from_json
+from .._codec.deep_json import loads
 from .._codec.values import load_json, load_step
 
 StepId: TypeAlias = tuple[str, str]  # name and key
@@ -42,13 +44,14 @@ class Step:
         self._scalar = read_value(fields, "value") if text is None else None
         self._text = text
         if isinstance(self._scalar, dict | list):  # the task may modify its copy, and this one is cached
-            self._scalar, self._text = None, json.dumps(self._scalar)
+            with contextlib.suppress(RecursionError):  # a value that is too deep to encode is shared instead
+                self._scalar, self._text = None, json.dumps(self._scalar)
 
     def size(self) -> int:
         return STEP_OVERHEAD_BYTES + len(self._scalar if isinstance(self._scalar, str) else self._text or "")
 
     def value(self, annotation: Any, where: str) -> Any:
-        return from_json(self._scalar if self._text is None else json.loads(self._text), annotation, where)
+        return from_json(self._scalar if self._text is None else loads(self._text), annotation, where)
 
     def step_result(self, annotation: Any, where: str) -> Any:
         """Like `value`, but also detects a renamed field of a pydantic model."""

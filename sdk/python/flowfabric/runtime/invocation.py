@@ -66,6 +66,7 @@ class Invocation:
     is_ended = False  # suspended, finished or lost; no more commands are accepted
     is_suspended = False
     is_cancel_raised = False
+    drained: threading.Event | None = None  # exists once the function has failed while steps were executing
     delivered = 0  # the highest seq that the function has received
     reported = 0  # the highest seq that an event has reported
 
@@ -145,6 +146,7 @@ class Invocation:
         """The function has cancelled the operation. Later invocations must not start it again."""
         self._close(operation)
         self._withdraw(operation)
+        self._check_drained()
 
     def is_used(self, step_id: StepId) -> bool:
         return step_id in self._used
@@ -157,7 +159,16 @@ class Invocation:
         """Returns False if the result of the step's function is no longer wanted."""
         is_wanted = step in self._executing and not self.is_ended
         self._executing.discard(step)
+        self._check_drained()
         return is_wanted
+
+    def drain(self) -> threading.Event | None:
+        """The function has failed. If steps are executing, nothing more is started or delivered, and the returned event
+        is set once they have reported their outcomes.
+        """
+        if self._executing and not self.is_ended:
+            self.drained = threading.Event()
+        return self.drained
 
     def post(self, kind: str, fields: Fields, on_result: Callable[[Fields], None]) -> None:
         """Sends a command that does not involve a step."""
@@ -219,7 +230,7 @@ class Invocation:
 
     def advance(self) -> float | None:
         """Returns the seconds after which to call it again, even without `Driver.notify`. 0 means once settled."""
-        if self.is_ended:
+        if self.is_ended or self.drained:
             return None
         if self._withdrawals:
             self._send_withdrawals()
@@ -388,6 +399,8 @@ class Invocation:
             heapq.heappush(self._outcomes, (position, next(TIE_BREAKER), operation))
 
     def execute(self, operation: FunctionStep) -> None:
+        if self.drained:
+            return
         self._executing.add(operation)
         operation.is_started = operation.must_execute = True
         operation.started_after = self.delivered
@@ -478,7 +491,12 @@ class Invocation:
             for operation in list(self._waiting_on.get(step.id, ())):
                 operation.update(self, step.id, step)
 
+    def _check_drained(self) -> None:
+        if self.drained and (self.is_ended or not self._executing):
+            self.drained.set()
+
     def _notify(self) -> None:
+        self._check_drained()
         if driver := self.driver:
             driver.notify()
 

@@ -6,6 +6,7 @@ import time
 
 from .._embedded.location import Place
 from .._transport.client import Client, HungUp
+from .._transport.responses import is_too_large
 from ..errors import FlowFabricError
 from .commands import ENCODER
 from .history import Fields
@@ -19,7 +20,6 @@ INVALID_REQUEST = {
     "invalid_input",
     "payload_too_large",
     "http_400",
-    "http_413",
     "http_422",
     "invalid_policy_json",
     "lease_lost",
@@ -47,7 +47,7 @@ class Link:
                 response: Fields = client.request("POST", f"/v1/worker/{name}", data, waiting_ms=wait_ms)
                 return response
             except FlowFabricError as problem:
-                if problem.code in INVALID_REQUEST:
+                if problem.code in INVALID_REQUEST or is_too_large(problem):
                     raise
                 if time.monotonic() >= self._next_warning and not client.hung_up:
                     self._next_warning = time.monotonic() + WARN_EVERY_S

@@ -5,11 +5,12 @@ import logging
 import threading
 import time
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Protocol
 
 from .._transport.client import HungUp
 from .._transport.reconnect import backoff_delays
+from .._transport.responses import is_too_large
 from ..errors import FlowFabricError
 from .claims import Claim
 from .commands import ENCODER, Command, Emit
@@ -20,6 +21,7 @@ log = logging.getLogger("flowfabric")
 
 MAX_COMMANDS = 1000
 MAX_CHARACTERS = 1 << 20  # in a batch of more than one command
+LEASE_LOST = {"error": {"code": "lease_lost"}}
 
 
 class Owner(Protocol):
@@ -28,6 +30,7 @@ class Owner(Protocol):
 
     def drop_leases(self, leases: list[str]) -> None: ...
     def accept(self, claim: Claim, runs: list[Fields]) -> None: ...
+    def restart_claims(self) -> None: ...
 
 
 class Sender:
@@ -41,6 +44,7 @@ class Sender:
         self._changed = threading.Condition(self._lock)
         self._is_idle = False
         self._is_stopping = False
+        self._open_groups = 0
         self._thread = threading.Thread(target=self._send_all, name="flowfabric-sender", daemon=True)
 
     def start(self) -> None:
@@ -68,6 +72,18 @@ class Sender:
                 self._append(command)
             command.add(value)
 
+    @contextlib.contextmanager
+    def group(self) -> Iterator[None]:
+        """Delays sending until the block ends, so that its commands share a commit. The block must not wait."""
+        with self._lock:
+            self._open_groups += 1
+        try:
+            yield
+        finally:
+            with self._lock:
+                self._open_groups -= 1
+                self._changed.notify()
+
     def _append(self, command: Command) -> None:
         self._queue.append(command)
         if self._is_idle:
@@ -76,7 +92,7 @@ class Sender:
 
     def _take(self) -> list[Command]:
         with self._lock:
-            while not self._queue and not self._is_stopping:
+            while (not self._queue or self._open_groups) and not self._is_stopping:
                 self._is_idle = True
                 self._changed.wait()
             self._open_emits.clear()
@@ -93,7 +109,15 @@ class Sender:
         with contextlib.suppress(HungUp):
             while batch := self._take():
                 ending = [command.lease for command in batch if command.is_last]
-                self._send_until_answered(batch, self._owner.free_slots(ending) if ending else None)
+                try:
+                    self._send_until_answered(batch, self._owner.free_slots(ending) if ending else None)
+                except HungUp:
+                    raise
+                except Exception:
+                    log.exception("unexpected error while sending commands. Their runs resume when the leases expire.")
+                    for command in batch:
+                        deliver_result(command, LEASE_LOST)
+                    self._owner.restart_claims()
                 if ending:
                     self._owner.drop_leases(ending)
 
@@ -110,6 +134,10 @@ class Sender:
         try:
             response = self._link.request("commands", self._head + ",".join([one.text() for one in batch]) + tail)
         except FlowFabricError as problem:
+            first = batch[0]
+            if is_too_large(problem) and len(batch) == 1 and isinstance(first, Emit) and len(first.values) > 1:
+                middle = len(first.values) // 2
+                batch = [first.part(0, middle), first.part(middle, len(first.values))]
             if claim or len(batch) > 1:  # find the command that the server or a proxy rejects
                 if claim:
                     self._owner.accept(claim, [])
@@ -122,11 +150,15 @@ class Sender:
         for command, result in zip(batch, response["results"], strict=True):
             if "error" in result and result["error"].get("retryable"):
                 again.append(command)
-                continue
-            try:
-                command.on_result(result)
-            except Exception:
-                log.exception("unexpected error while handling the result of a command")
+            else:
+                deliver_result(command, result)
         if claim:
             self._owner.accept(claim, response.get("runs", []))
         return again
+
+
+def deliver_result(command: Command, result: Fields) -> None:
+    try:
+        command.on_result(result)
+    except Exception:
+        log.exception("unexpected error while handling the result of a command")

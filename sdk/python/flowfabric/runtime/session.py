@@ -1,6 +1,7 @@
 """Everything that belongs to one call of a task function: its state machine, its definition and its worker."""
 
 from collections.abc import Callable, Sequence
+from contextlib import AbstractContextManager
 from typing import Any, Protocol
 
 from .._definition.definition import Definition
@@ -16,11 +17,13 @@ class Services(Protocol):
     """The parts of the worker that task code uses."""
 
     client: Client
+    grace_s: float
     hooks: Hooks
     pool: Pool
     reports: Reports
     stragglers: Stragglers
 
+    def group_commands(self) -> AbstractContextManager[None]: ...
     def lend_slot(self, session: "Session", is_lent: bool) -> None: ...
 
 
@@ -60,7 +63,7 @@ class Session:
 
     def break_cycles(self) -> None:
         """Called when the function has returned. Leaving these to the garbage collector slows down short runs."""
-        if not self.running:
+        if not self.running and not self.invocation.drained:  # other branches still need the driver to end them
             self.task = self.invocation.driver = None
 
     def limits(self) -> list[str]:

@@ -69,10 +69,14 @@ class Watcher:
                     previous = current
                 self._wanted = {invocation for invocation in self._wanted if not invocation.is_ended}
                 wanted = list(self._wanted)[:MAX_RUNS]
-            if wanted:
-                self._poll(wanted)
-            else:
+            if not wanted:
                 self._has_work.wait(ROUND_S)
+                continue
+            try:
+                self._poll(wanted)
+            except Exception:
+                log.exception("unexpected error while watching for events. The worker will keep retrying.")
+                time.sleep(ROUND_S)
 
     def _poll(self, invocations: list[Invocation]) -> None:
         runs = {invocation: describe(invocation) for invocation in invocations}
