@@ -5,7 +5,7 @@ import type { FailedAttempt } from "./client/hooks.js";
 import { checkOptions, type Duration, encode, type Json, milliseconds, type Schema } from "./client/values.js";
 import { define, type Definition } from "./definition.js";
 import type { BatchOptions, LimitOptions, TaskOptions } from "./options.js";
-import { scopes } from "./runtime/invocation.js";
+import { scopes } from "./runtime/scope.js";
 import { Server } from "./server.js";
 import type { BatchTask, Task } from "./task.js";
 import { type Catalog, createWorker, type Worker, type WorkerOptions } from "./worker.js";

@@ -4,4 +4,5 @@ export { type BatchTask, type Child, currentStep, currentTask, type Inputs, type
 export type { Worker, WorkerOptions } from "./worker.js";
 export { TestApp } from "./testing.js";
 export * from "./client/index.js";
-export { BudgetExceeded, CancelRequested, NonRetryable, RetryAfter, StepFailed } from "./client/errors.js";
+export { BudgetExceeded, CancelRequested, StepFailed } from "./client/errors.js";
+export { NonRetryable, RetryAfter } from "./retries.js";

@@ -1,7 +1,6 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import http from "node:http";
-import https from "node:https";
 import type { Socket } from "node:net";
 import { createInterface } from "node:readline";
 import { text as readText } from "node:stream/consumers";
@@ -10,6 +9,7 @@ import { endpoint, PATIENCE_MS, type Reply, type Request, type Transport } from 
 import { BadValue, FlowFabricError } from "./client/errors.js";
 import { PLATFORM_PACKAGE, serverCommand } from "./platform.js";
 import { type Address, connectEmbedded, exchange } from "./socket.js";
+import { tlsAgent, tlsRoute } from "./tls.js";
 
 type JoinError = Record<"code" | "message" | "advice" | "retryable", string>;
 type Joined = Record<"name" | "socket" | "url" | "token", string> & { error?: JoinError };
@@ -20,10 +20,12 @@ const discarded = new FinalizationRegistry<Socket>((membership) => membership.de
 /** The ff-server at a URL, or the embedded server of any other store, which is joined on first use. */
 export class Server implements Transport {
   name = "the embedded server";
+  readonly caVariable = "FF_TLS_CA";
   readonly url?: string;
   /** Called when the embedded server has been joined, because its address may have changed. */
   readonly onJoin = new Set<(address: Address) => void>();
-  readonly #agent?: http.Agent;
+  readonly #remote?: Address;
+  #agent?: http.Agent;
   /** Only a socket with a request in flight keeps the process alive. */
   #idle: Socket[] = [];
   readonly #options: { cwd: string; env: NodeJS.ProcessEnv };
@@ -38,12 +40,13 @@ export class Server implements Transport {
     const { name, headers } = endpoint(store, token);
     const { protocol, hostname, port, path } = urlToHttpOptions(new URL(name));
     this.url = this.name = name;
-    this.#agent = new (protocol === "https:" ? https : http).Agent({ keepAlive: true });
-    this.#address = Promise.resolve({ protocol, hostname, port, path: path === "/" ? "" : String(path), headers });
+    this.#remote = { protocol, hostname, port, path: path === "/" ? "" : String(path), headers };
   }
 
   address(): Promise<Address> {
-    return (this.#address ??= this.#join());
+    return (this.#address ??= this.#remote
+      ? Promise.resolve(this.#remote).then((remote) => this.#route(remote))
+      : this.#join());
   }
 
   async send(request: Request): Promise<Reply> {
@@ -68,6 +71,13 @@ export class Server implements Transport {
   close(): void {
     for (const open of [this.#agent, this.#membership, ...this.#idle]) open?.destroy();
     if (!this.url) this.#address = undefined;
+  }
+
+  /** The settings are read on first use, because a build may import the app where its certificates don't exist. */
+  #route(remote: Address): Address {
+    const route = remote.protocol === "https:" ? tlsRoute(new URL(this.name)) : undefined;
+    this.#agent = route ? tlsAgent(route) : new http.Agent({ keepAlive: true });
+    return { ...remote, route };
   }
 
   /** `ff-server --join` starts the server if necessary, and keeps it running until its own standard input closes. */

@@ -5,9 +5,10 @@ import { createHmac, randomBytes } from "node:crypto";
 import type { RequestOptions } from "node:http";
 import { connect, type Socket } from "node:net";
 import { PATIENCE_MS, type Reply, type Request } from "./client/connection.js";
+import type { TlsRoute } from "./tls.js";
 
 /** Where requests go. It is plain data, so that the heartbeat thread can use it too. `path` is a prefix. */
-export type Address = RequestOptions & { path: string; localToken?: string };
+export type Address = RequestOptions & { path: string; localToken?: string; route?: TlsRoute };
 
 /**
  * On macOS and Windows the server listens on a loopback port. Any user can take that port after the server has exited,

@@ -6,10 +6,11 @@ import type { Duration, Json, Schema } from "./client/values.js";
 import { RETRY_OPTIONS } from "./definition.js";
 import type { ChildOptions, GroupOptions, SignalOptions, StartOptions } from "./options.js";
 import type { Step, StepOptions, WaitOptions } from "./options.js";
+import { endSuccessfully, rejectValue } from "./runtime/ending.js";
 import { type SavedStep, sha256, valueOf } from "./runtime/history.js";
-import { type Invocation, type Scope, scopes } from "./runtime/invocation.js";
-import { endSuccessfully, rejectValue, type Runs } from "./runtime/invoke.js";
+import type { Invocation, Runs } from "./runtime/invocation.js";
 import { type Operation, type Plan, TaskPromise } from "./runtime/operation.js";
+import { type Scope, scopes } from "./runtime/scope.js";
 import { planStep } from "./runtime/step-attempt.js";
 
 /** A child run that has started. */
@@ -34,7 +35,7 @@ const YES = ["yes", "y", "ok", "true", "approve", "approved"];
 const never = () => new Promise<never>(() => undefined);
 
 /** Returns the task whose handler or step is running, or undefined outside a handler. */
-export const currentTask = (): Task | undefined => scopes.getStore()?.task;
+export const currentTask = (): Task | undefined => scopes.getStore()?.task as Task | undefined;
 
 /** Returns the step whose function is running, or undefined outside a step. */
 export const currentStep = (): Step | undefined => scopes.getStore()?.step;

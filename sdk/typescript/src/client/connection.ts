@@ -1,6 +1,7 @@
 import { Batcher } from "./batcher.js";
-import { BadValue, DuplicateRun, FlowFabricError, ServerAway } from "./errors.js";
+import { BadValue, DuplicateRun, FlowFabricError, hasCode, ServerAway } from "./errors.js";
 import type { Hooks } from "./hooks.js";
+import { LongPolls, type Turn } from "./long-polls.js";
 
 export interface Request {
   path: string;
@@ -15,6 +16,8 @@ export interface Request {
   persist?: boolean;
   /** The body has results that would be lost. Give up only if the body is invalid, and not after a proxy's 404. */
   hasResults?: boolean;
+  /** Wraps each attempt, to limit the number of connections. */
+  turn?: Turn;
 }
 
 export type Chunks = AsyncIterable<Uint8Array>;
@@ -23,6 +26,8 @@ export type Reply = { status: number; retryAfter?: string | null; text: string; 
 export interface Transport {
   /** Names the server in messages, without credentials. */
   readonly name: string;
+  /** The environment variable that names additional certificate authorities. */
+  readonly caVariable: string;
   /** A `FlowFabricError` is permanent. After any other error, the request is sent again. */
   send(request: Request): Promise<Reply>;
 }
@@ -34,6 +39,13 @@ type Submission = { body: string; resolve(id: string): void; reject(error: unkno
 export const PATIENCE_MS = 30_000;
 const FAILURES_BEFORE_WARNING = 8;
 const TEMPORARY_CODES = ["no_memory", "retry_exhausted", "store_busy", "transport"];
+const UNTRUSTED_CODES = [
+  "DEPTH_ZERO_SELF_SIGNED_CERT",
+  "SELF_SIGNED_CERT_IN_CHAIN",
+  "UNABLE_TO_GET_ISSUER_CERT",
+  "UNABLE_TO_GET_ISSUER_CERT_LOCALLY",
+  "UNABLE_TO_VERIFY_LEAF_SIGNATURE",
+];
 const INVALID_BODY_STATUSES = [400, 413, 422];
 const ADVICE: Record<number, string> = {
   200: "check that the URL points to an ff-server",
@@ -46,6 +58,7 @@ const ADVICE: Record<number, string> = {
 export class Connection {
   /** Wraps each wait for another run. A worker uses it to lend the waiting run's slot. */
   whileWaiting = <T>(wait: () => Promise<T>): Promise<T> => wait();
+  readonly longPolls = new LongPolls();
   readonly #submissions = new Batcher<Submission>(queueMicrotask, (batch) => this.#submitBatch(batch));
 
   constructor(
@@ -63,13 +76,14 @@ export class Connection {
   }
 
   async call<T>(request: Request): Promise<T> {
+    const send = () => this.transport.send(request);
     let deadline: number | undefined;
     for (let failures = 0; ; failures++) {
       request.signal?.throwIfAborted();
       let cause: unknown;
       let delayMs = backoffMs(failures);
       try {
-        const { status, text, retryAfter, chunks } = await this.transport.send(request);
+        const { status, text, retryAfter, chunks } = await (request.turn ? request.turn(send) : send());
         const body: object | undefined = chunks ?? parse(text);
         if (status < 300 && body) return body as T;
         if (!isTemporary(status, body ?? {}, request)) throw toError(body ?? {}, status);
@@ -78,7 +92,9 @@ export class Connection {
       } catch (error) {
         request.signal?.throwIfAborted();
         if (error instanceof FlowFabricError) throw error;
-        cause = error;
+        const untrusted = certificateError(error, this.transport);
+        if (untrusted && !request.persist) throw untrusted;
+        cause = untrusted?.message ?? error;
       }
       const problem = `cannot reach ${this.transport.name} (${String(cause)})`;
       deadline ??= Date.now() + PATIENCE_MS;
@@ -96,10 +112,27 @@ export class Connection {
       const { runs } = await this.call<{ runs: Created[] }>({ path: "/v1/runs/batch", body });
       runs.forEach((run, at) => ("id" in run ? batch[at]?.resolve(run.id) : batch[at]?.reject(toError(run.error))));
     } catch (error) {
+      if (batch.length > 1 && hasCode(error, "payload_too_large")) {
+        // A proxy may have a lower body limit than the server.
+        for (const half of [batch.splice(0, batch.length >> 1), batch]) await this.#submitBatch(half);
+        return;
+      }
       if (error instanceof ServerAway) batch = batch.concat(this.#submissions.queue.splice(0));
       for (const submission of batch) submission.reject(error);
     }
   }
+}
+
+/** `fetch` reports the TLS error as the cause of its own. */
+function certificateError(error: unknown, { name, caVariable }: Transport): ServerAway | undefined {
+  const { cause, code = cause?.code } = (error ?? {}) as { code?: string; cause?: { code?: string } };
+  if (!UNTRUSTED_CODES.includes(code ?? "")) return undefined;
+  const advice = `set ${caVariable} to the PEM file of its certificate authority`;
+  return new ServerAway(`the TLS certificate of ${name} is not trusted (${code})`, {
+    code: "transport",
+    advice,
+    cause: error,
+  });
 }
 
 function isTemporary(status: number, { code, error }: ErrorBody, request: Request): boolean {
@@ -148,7 +181,7 @@ export function fetchTransport(url: string, token: string | undefined, fetcher: 
     if (stream && response.ok && response.body) return { status, text: "", chunks: chunksOf(response.body) };
     return { status, retryAfter: response.headers.get("retry-after"), text: await response.text() };
   }
-  return { name, send };
+  return { name, caVariable: "NODE_EXTRA_CA_CERTS", send };
 }
 
 /** Some browsers cannot iterate over a `ReadableStream`. */

@@ -1,5 +1,3 @@
-import { type Duration, encode, milliseconds } from "./values.js";
-
 /** A failure as the server stores it. `original` has neither a stack trace nor the `StepFailed`s that wrap it. */
 export type StoredError = { type?: string; message?: string; details?: unknown; original?: StoredError };
 
@@ -31,7 +29,7 @@ export class BadValue extends FlowFabricError {
   }
 }
 
-/** The server could not be reached for 30 seconds. The request may or may not have taken effect. */
+/** The server was unreachable for 30 seconds, or its certificate is not trusted. The request may have taken effect. */
 export class ServerAway extends FlowFabricError {}
 
 /** A wait, a step or a call of `run.result` exceeded its timeout. */
@@ -72,30 +70,9 @@ export class RunFailed extends Failure {
   readonly runId: string = "";
 }
 
-/** Throw it in a step or a handler to fail without further retries. `details` is JSON of up to 64 KiB. */
-export class NonRetryable extends FlowFabricError {
-  readonly details: unknown;
-
-  constructor(message: string, options: { details?: unknown; cause?: unknown } = {}) {
-    super(message, { code: "non_retryable", cause: options.cause });
-    encode(options.details, "details", 65_536);
-    this.details = options.details;
-  }
-}
-
-/** Throw it in a step or a handler to retry after `delay` instead of the backoff. It counts as an attempt. */
-export class RetryAfter extends FlowFabricError {
-  readonly delayMs: number;
-
-  constructor(delay: Duration, message = `retry after ${delay}${typeof delay === "number" ? "ms" : ""}`) {
-    super(message, { code: "retry_after" });
-    this.delayMs = milliseconds(delay, "delay", true);
-  }
-}
-
 // The names are listed, because a minifier renames classes.
 const CALLER_ERRORS = { FlowFabricError, BadValue, ServerAway, TimeoutError, DuplicateRun, RunFailed };
-const HANDLER_ERRORS = { CancelRequested, BudgetExceeded, StepFailed, NonRetryable, RetryAfter };
+const HANDLER_ERRORS = { CancelRequested, BudgetExceeded, StepFailed };
 for (const [name, kind] of Object.entries({ ...CALLER_ERRORS, ...HANDLER_ERRORS })) kind.prototype.name = name;
 
 export const hasCode = (error: unknown, code: string) => error instanceof FlowFabricError && error.code === code;

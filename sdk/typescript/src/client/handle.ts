@@ -1,5 +1,5 @@
 import type { Connection } from "./connection.js";
-import type { Activity } from "./hooks.js";
+import type { Activity } from "./activity.js";
 import { findRun, Run } from "./run.js";
 import { currentTraceparent } from "./tracing.js";
 import { submitInSql, type Transaction } from "./transaction.js";

@@ -29,10 +29,8 @@ export class Run<Result = unknown> {
     if (this.#origin.token) throw new BadValue("token", "a run token cannot read the result", "emit it instead");
     const deadline = Date.now() + (optionalMs(options.timeout, "timeout") ?? Infinity);
     return this.#connection.whileWaiting(async () => {
-      for (let isFirst = true; ; isFirst = false) {
-        const waitMs = Math.max(0, Math.min(isFirst ? FIRST_POLL_MS : POLL_MS, deadline - Date.now()));
-        const path = await this.#path("", { input: "false", wait: `${waitMs}ms` });
-        const run = await this.#connection.call<RunDescription & { result: Result }>({ path, waitMs, ...options });
+      for (let warnAt = Date.now() + FIRST_POLL_MS; ;) {
+        const run = await this.#poll(Math.min(warnAt, deadline, Date.now() + POLL_MS), options.signal);
         if ("result_base64" in run) throw new BadValue("result", "is binary", "read it from GET /v1/runs/{run}");
         if (run.status === "completed") return run.result;
         const ending = (ENDINGS as Record<string, string>)[run.status];
@@ -40,7 +38,9 @@ export class Run<Result = unknown> {
         if (ending) throw Object.assign(new RunFailed(error, { code: `run_${ending}` }), { runId: this.id });
         const problem = `run ${this.id} has not finished: ${run.why}`;
         if (Date.now() >= deadline) throw new TimeoutError(problem, { code: "timeout", field: "timeout" });
-        if (isFirst && run.status === "queued") await this.#warnIfUnclaimed(options.signal);
+        if (Date.now() < warnAt) continue;
+        warnAt = Infinity;
+        if (run.status === "queued") await this.#warnIfUnclaimed(options.signal);
       }
     });
   }
@@ -115,9 +115,17 @@ export class Run<Result = unknown> {
     }
   }
 
+  #poll(until: number, signal?: AbortSignal): Promise<RunDescription & { result: Result }> {
+    return this.#connection.longPolls.poll(Math.max(0, until - Date.now()), async (waitMs, turn) => {
+      const path = await this.#path("", { input: "false", wait: `${waitMs}ms` });
+      return this.#connection.call({ path, waitMs, signal, turn });
+    });
+  }
+
   /** A run that waits behind other runs is normal, so only the first run of a queue causes a warning. */
   async #warnIfUnclaimed(signal?: AbortSignal): Promise<void> {
-    const request = this.#connection.post<Record<string, string>>("/v1/ops/why", { execution_id: this.id }, { signal });
+    const options = { signal, turn: this.#connection.longPolls.turn };
+    const request = this.#connection.post<Record<string, string>>("/v1/ops/why", { execution_id: this.id }, options);
     const why = await request.catch(() => undefined);
     if (why?.reason !== "claimable") return;
     this.#connection.hooks.warn(`run ${this.id} has not started: ${why.sentence}. Start a worker with app.worker().`);

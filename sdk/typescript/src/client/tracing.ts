@@ -1,7 +1,7 @@
 // OpenTelemetry spans, without a dependency. Every 1.x version of its API shares one registration on globalThis.
 
 import type { ContextManager, Span, TracerProvider } from "@opentelemetry/api";
-import type { Activity } from "./hooks.js";
+import type { Activity } from "./activity.js";
 
 type Registration = { trace?: TracerProvider; context?: ContextManager };
 

@@ -1,6 +1,5 @@
 import type { Connection, Transport } from "./connection.js";
 import { BadValue } from "./errors.js";
-import type { TaskHandle } from "./handle.js";
 import { Run } from "./run.js";
 import { checkCount, checkText } from "./values.js";
 
@@ -11,7 +10,21 @@ export interface Transaction {
   totalCount?: never;
 }
 
-type Fields = ReturnType<TaskHandle["fields"]> & { key?: string; delay?: string };
+/** The fields of a submission that the SQL function takes. */
+interface Fields {
+  task: string;
+  queue?: string;
+  key?: string;
+  delay?: string;
+  priority?: number;
+  tags?: Record<string, string>;
+  limits?: readonly string[];
+  extra_limits?: readonly string[];
+  share?: string;
+  definition?: string;
+  trace?: string;
+}
+
 type Reply = { id: string; previous?: string; error?: string };
 type Store = { family?: string; database_id?: string; sql_schema?: string };
 

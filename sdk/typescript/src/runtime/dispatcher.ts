@@ -3,10 +3,10 @@ import type { Worker as Thread } from "node:worker_threads";
 import { pause } from "../client/connection.js";
 import type { Hooks } from "../client/hooks.js";
 import type { Definition } from "../definition.js";
-import { Invocation, RELEASE_DELAY_MS } from "./invocation.js";
-import { invoke, type Runs } from "./invoke.js";
+import { type Host, Invocation, RELEASE_DELAY_MS, type Runs } from "./invocation.js";
+import { invoke } from "./invoke.js";
 import { type Call, type ClaimedRun, WAIT_MS } from "./protocol.js";
-import { Sender } from "./sender.js";
+import { type Claim, Sender } from "./sender.js";
 import { Watcher } from "./watcher.js";
 
 const TICK_MS = 250;
@@ -14,10 +14,9 @@ const CLAIMS_AHEAD = 16; // announced in advance, so that most claims don't wake
 const RELEASE_WAIT_MS = 5000;
 
 export type Settings = { queues?: readonly string[]; slots: number; leaseMs: number; graceMs: number };
-export type Claim = { fields: object; accept(runs: ClaimedRun[], isCancelled?: boolean): void };
 
 /** Claims runs, gives them slots and starts their handlers. */
-export class Dispatcher {
+export class Dispatcher implements Host {
   /** By lease, until the server has the invocation's last command. */
   readonly held = new Map<string, Invocation>();
   /** Work for the whole worker runs in it, so that no handler inherits another run's context. */

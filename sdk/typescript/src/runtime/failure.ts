@@ -1,9 +1,10 @@
 // Turns what a handler or a step threw into the fields of a command, a log message and a call of the hooks.
 
 import { inspect } from "node:util";
-import { NonRetryable, RetryAfter, StepFailed } from "../client/errors.js";
+import { StepFailed } from "../client/errors.js";
 import type { FailedAttempt, Hooks } from "../client/hooks.js";
 import type { RetryOptions } from "../options.js";
+import { NonRetryable, RetryAfter } from "../retries.js";
 
 /** The fields that `fail_step` and `finish` have in common. */
 export function failureFields(error: unknown, noRetry: RetryOptions["noRetry"] = [], isFinal = false): object {

@@ -16,6 +16,20 @@ async function provenSocket({ hostname, port, localToken }, signal) {
   if (response.includes(createHmac("sha256", localToken).update(challenge).digest("hex"))) return () => socket;
   throw socket.destroy();
 }
+function tlsAgent({ authorities, tunnel }) {
+  const tls = require("node:tls");
+  const secureContext = authorities && tls.createSecureContext({ ca: authorities });
+  const agent = new (require("node:https").Agent)({ keepAlive: true, secureContext });
+  const openTunnel = (resolve) => {
+    const request = require("node:http").request({ ...tunnel, timeout: Math.min(tunnel.timeout, state.intervalMs) });
+    request.on("connect", (reply, raw) => resolve(reply.statusCode < 300 ? raw.setTimeout(0) : void raw.destroy()));
+    request.on("error", () => resolve()).on("timeout", () => request.destroy()).end();
+  };
+  if (tunnel) agent.createConnection = (options, done) => {
+    new Promise(openTunnel).then((socket) => tls.connect({ ...options, socket })).then((open) => done(null, open), done);
+  };
+  return agent;
+}
 async function beat() {
   const { address, worker, leases = [], claims, intervalMs } = state;
   try {
@@ -23,6 +37,7 @@ async function beat() {
     for (let at = 0; at === 0 || at < leases.length; at += ${MAX_LEASES}) {
       const signal = AbortSignal.timeout(intervalMs * 2);
       const options = { ...address, method: "POST", path: address.path + "/v1/worker/heartbeat", signal };
+      if (address.route) options.agent = state.agent ??= tlsAgent(address.route);
       if (address.localToken) options.createConnection = await provenSocket(address, signal);
       const body = JSON.stringify({ worker, leases: leases.slice(at, at + ${MAX_LEASES}), claims });
       const response = await new Promise((resolve, reject) => request(options, resolve).on("error", reject).end(body));

@@ -8,6 +8,8 @@ export interface SavedStep extends WireStep {
   key: string;
   /** The value is stored as text, so that a handler cannot modify it. */
   json?: string;
+  /** Replaces `json` for a value that is nested too deeply for `JSON.stringify`. */
+  deepValue?: unknown;
   /** This invocation is executing the step, or is waiting for the response to a command about it. */
   isBusy?: boolean;
 }
@@ -29,11 +31,11 @@ export class History {
   }
 
   /** Ignores old news, because responses and events can overtake each other. A step finishes only once. */
-  record(wire: WireStep, json = JSON.stringify(readValue(wire, "value")) as string | undefined): void {
+  record(wire: WireStep, json?: string): void {
     const { name, key, kind, state, seq = 0, attempts = 0, child, error } = wire;
     const step = this.step(name, key, kind);
     if (step.seq || (!seq && attempts < (step.attempts ?? 0))) return;
-    Object.assign(step, { state, seq, attempts, child, error, json });
+    Object.assign(step, { state, seq, attempts, child, error }, json === undefined ? storedValue(wire) : { json });
     if (seq > this.seen) this.#ahead.add(seq);
     this.markSeen();
   }
@@ -45,9 +47,18 @@ export class History {
   }
 }
 
+function storedValue(wire: WireStep): Pick<SavedStep, "json" | "deepValue"> {
+  const value = readValue(wire, "value");
+  try {
+    return { json: JSON.stringify(value) };
+  } catch {
+    return { deepValue: value };
+  }
+}
+
 /** Returns the result of a finished step, or throws its failure. */
-export function valueOf<T>({ name, state, json, error }: SavedStep, cause?: unknown): T {
-  if (state === "completed") return decode(json) as T;
+export function valueOf<T>({ name, state, json, deepValue, error }: SavedStep, cause?: unknown): T {
+  if (state === "completed") return (deepValue ?? decode(json)) as T;
   if (state === "failed") throw new StepFailed(error, { code: "step_failed", field: name, cause });
   const problem = state === "withdrawn" ? "was cancelled by an earlier invocation" : "timed out";
   throw new TimeoutError(`"${name}" ${problem}`, { code: "timeout", field: name });

@@ -9,27 +9,39 @@
 // 3. It starts new work. This comes after all deliveries, so a branch that lost a race never starts anything again.
 // 4. It suspends the run, if no step is executing and no response is outstanding.
 
-import { AsyncLocalStorage } from "node:async_hooks";
+import type { Outcome } from "../client/activity.js";
 import { BadValue, CancelRequested, FlowFabricError } from "../client/errors.js";
-import type { Outcome } from "../client/hooks.js";
+import type { Hooks } from "../client/hooks.js";
 import { withField } from "../client/values.js";
 import type { Definition } from "../definition.js";
-import type { Step } from "../options.js";
-import type { Task } from "../task.js";
-import type { Dispatcher } from "./dispatcher.js";
 import { History, type SavedStep, sha256, stepId } from "./history.js";
 import { Operation, type Plan } from "./operation.js";
-import type { ClaimedRun, CommandResult, StepPage, WireStep } from "./protocol.js";
+import type { Call, ClaimedRun, CommandResult, StepPage, WireStep } from "./protocol.js";
 
 const CANCEL_STEP = "cancel requested"; // saved as a failed step, so that retrying the run deletes it
 const MAX_SPARED = 100; // so that the list fits into the details of an error
 const MAX_STEPS = 10_000;
 const LINGER_MIN_STEPS = 50; // with a longer history, a run waits a few times the cost of a replay before it suspends
+export const MAX_TIMER_MS = 2 ** 31 - 1;
 export const RELEASE_DELAY_MS = 10_000;
 
-/** The code that is running: a handler, or one attempt of a step. Each counts its own events. */
-export type Scope = { task: Task; run: Invocation; step?: Step; emitted: number; isOver?: boolean; hasWarned?: true };
-export const scopes = new AsyncLocalStorage<Scope>();
+/** The runs for which a handler is called once. Only a batch has several. */
+export type Runs = [Invocation, ...Invocation[]];
+
+/** `ends` is the invocation whose lease the command ends. */
+export type Command = { body: string; ends?: Invocation; resolve(result: CommandResult): void };
+
+/** The worker, as an invocation sees it. */
+export interface Host {
+  readonly call: Call;
+  readonly hooks: Hooks;
+  readonly settings: { graceMs: number };
+  readonly sender: { add(command: Command): void };
+  readonly watcher: { watch(run: Invocation): void };
+  readonly stragglers: Map<string, Promise<unknown>>;
+  forget(run: Invocation): void;
+  lendSlot<T>(run: Invocation, wait: () => Promise<T>): Promise<T>;
+}
 
 export class Invocation {
   readonly history = new History();
@@ -54,11 +66,12 @@ export class Invocation {
   #barriers = 0; // requests that must be answered before new work starts
   #isAdvanceDue = false;
   #activeAt = 0;
+  #onDrained?: () => void;
 
   constructor(
     readonly claim: ClaimedRun,
     readonly definition: Definition,
-    readonly host: Dispatcher,
+    readonly host: Host,
   ) {
     this.cancelReason = claim.cancel_requested;
   }
@@ -93,6 +106,20 @@ export class Invocation {
   withdrawSignalWaits(): void {
     for (const operation of this.pending) if (operation.plan.kind === "signal") this.#withdraw(operation);
     this.#sendWithdrawals();
+  }
+
+  /**
+   * The handler has failed. If steps are executing, nothing more is started or delivered, and the returned promise
+   * resolves once they are saved or the grace period has passed.
+   */
+  drain(): Promise<void> | undefined {
+    if (![...this.pending].some(isAttempting)) return undefined;
+    const timer = setTimeout(() => this.#onDrained?.(), Math.min(this.host.settings.graceMs, MAX_TIMER_MS));
+    return new Promise<void>((resolve) => (this.#onDrained = resolve)).finally(() => clearTimeout(timer));
+  }
+
+  get isDraining(): boolean {
+    return this.#onDrained !== undefined;
   }
 
   unusedSteps(): object[] {
@@ -137,6 +164,7 @@ export class Invocation {
     this.outcome = outcome;
     for (const operation of this.pending) this.#close(operation);
     if (outcome === "interrupted") this.controller.abort();
+    this.#onDrained?.();
     this.onEnd?.();
   }
 
@@ -181,6 +209,7 @@ export class Invocation {
   }
 
   #advance(pending: Operation[]): void {
+    if (this.#onDrained) return pending.some(isAttempting) ? undefined : this.#onDrained();
     this.#sendWithdrawals();
     const unordered = pending.filter(({ plan, failure }) => plan.isUnordered && !failure);
     for (const operation of unordered) {

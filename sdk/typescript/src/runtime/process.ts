@@ -1,7 +1,7 @@
 // What all workers of a process share. It is kept on globalThis, so that it survives a hot reload of this module.
 
 import { describeError } from "./failure.js";
-import { scopes } from "./invocation.js";
+import { scopes } from "./scope.js";
 
 const STOP_SIGNALS = ["SIGTERM", "SIGINT"] as const;
 

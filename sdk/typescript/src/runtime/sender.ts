@@ -1,16 +1,22 @@
+import type { AsyncResource } from "node:async_hooks";
 import { Batcher } from "../client/batcher.js";
 import { backoffMs, pause } from "../client/connection.js";
 import { FlowFabricError } from "../client/errors.js";
-import type { Claim, Dispatcher } from "./dispatcher.js";
-import type { Invocation } from "./invocation.js";
-import type { ClaimedRun, CommandResult } from "./protocol.js";
+import type { Command, Invocation } from "./invocation.js";
+import type { Call, ClaimedRun, CommandResult } from "./protocol.js";
 
-/** `ends` is the invocation whose lease the command ends. */
-type Command = { body: string; ends?: Invocation; resolve(result: CommandResult): void };
+export type Claim = { fields: object; accept(runs: ClaimedRun[], isCancelled?: boolean): void };
+
+interface SenderHost {
+  readonly call: Call;
+  readonly context: AsyncResource;
+  freeSlots(runs: Invocation[]): Claim | undefined;
+  forget(run: Invocation): void;
+}
 
 /** Sends the commands of all runs. A batch waits for the runs that are ready to advance, so that they can join it. */
 export class Sender extends Batcher<Command> {
-  constructor(private readonly host: Dispatcher) {
+  constructor(private readonly host: SenderHost) {
     const defer = (flush: () => void) => host.context.runInAsyncScope(setImmediate, null, flush);
     super(defer, async (batch) => {
       const ending = batch.flatMap(({ ends }) => ends ?? []);

@@ -1,16 +1,15 @@
 import { AsyncResource } from "node:async_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
 import { BadValue, TimeoutError } from "../client/errors.js";
-import type { Activity } from "../client/hooks.js";
+import type { Activity } from "../client/activity.js";
 import { decode, encode, optionalMs } from "../client/values.js";
 import { retryFields } from "../definition.js";
 import type { Step, StepOptions } from "../options.js";
 import { failureFields, reportFailure } from "./failure.js";
 import { type SavedStep, sha256, stepId, valueOf } from "./history.js";
-import { type Scope, scopes } from "./invocation.js";
+import { MAX_TIMER_MS } from "./invocation.js";
 import type { Operation, Plan } from "./operation.js";
-
-const MAX_TIMER_MS = 2 ** 31 - 1;
+import { type Scope, scopes } from "./scope.js";
 
 /** Checks the options of `task.step`, and returns a plan whose `perform` makes one attempt. */
 export function planStep<T>({ task, run }: Scope, work: (step: Step) => unknown, options: StepOptions): Plan<T> {
@@ -29,7 +28,7 @@ export function planStep<T>({ task, run }: Scope, work: (step: Step) => unknown,
     const started_after = run.delivered;
     if (limits.length > 0 && !(await run.request("acquire", step, { limits, attempt })).acquired) return;
     if (stragglers.size > 0) await stragglers.get(task.id + stepId(step));
-    if (!run.pending.has(operation)) return;
+    if (!run.pending.has(operation) || run.isDraining) return;
 
     const began = performance.now();
     const record = () => ({ input, started_after, took_ms: Math.round(performance.now() - began) });

@@ -1,10 +1,17 @@
+import type { AsyncResource } from "node:async_hooks";
 import { pause } from "../client/connection.js";
-import type { Dispatcher } from "./dispatcher.js";
 import { stepId } from "./history.js";
 import type { Invocation } from "./invocation.js";
-import { MAX_LEASES, WAIT_MS, type WireStep } from "./protocol.js";
+import { type Call, MAX_LEASES, WAIT_MS, type WireStep } from "./protocol.js";
 
 type RunEvent = { type: "step" | "cancel" | "lost"; lease: string; step?: WireStep; reason?: string };
+
+interface WatcherHost {
+  readonly call: Call;
+  readonly context: AsyncResource;
+  readonly held: ReadonlyMap<string, Invocation>;
+  running(): Invocation[];
+}
 
 /** Keeps one request open for the news of all running invocations: finished waits, due retries and cancellations. */
 export class Watcher {
@@ -13,7 +20,7 @@ export class Watcher {
   request?: AbortController;
   #isRestartDue = false;
 
-  constructor(private readonly host: Dispatcher) {}
+  constructor(private readonly host: WatcherHost) {}
 
   /** Makes sure that the open request covers the invocation as it is now. */
   watch(run: Invocation): void {

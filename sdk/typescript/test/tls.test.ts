@@ -1,0 +1,77 @@
+// FF_TLS_CA, HTTPS_PROXY and NO_PROXY, with a TLS gateway and a forward proxy in this process.
+
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import http from "node:http";
+import { type AddressInfo, connect, type Server } from "node:net";
+import { join } from "node:path";
+import { type Duplex, pipeline } from "node:stream";
+import { test } from "node:test";
+import tls from "node:tls";
+import { App } from "flowfabric";
+import { temporaryFolder, until } from "./helpers.js";
+
+const CERTIFICATE = `req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -subj /CN=gateway
+  -addext subjectAltName=IP:127.0.0.1 -keyout key.pem -out ca.pem`.split(/\s+/);
+
+async function listen(server: Server): Promise<number> {
+  await once(server.listen(0, "127.0.0.1").unref(), "listening");
+  return (server.address() as AddressInfo).port;
+}
+
+const forward = (near: Duplex, port: number) => pipeline(near, connect(port, "127.0.0.1"), near, () => undefined);
+
+test("every connection of an app uses the certificate authority and the proxy", async (context) => {
+  const apps: App[] = [];
+  context.after(async () => {
+    for (const app of apps.reverse()) await app.close();
+  });
+  const folder = temporaryFolder(context);
+  apps.push(new App(join(folder, "app.db")));
+  const backend = new URL(await apps[0]!.consoleUrl());
+  execFileSync("openssl", CERTIFICATE, { cwd: folder, stdio: "ignore" });
+  const [key, cert] = ["key.pem", "ca.pem"].map((name) => readFileSync(join(folder, name)));
+
+  let [connections, tunnels, hasHeartbeat] = [0, 0, false];
+  const gateway = tls.createServer({ key, cert }, (near) => {
+    connections++;
+    forward(near, Number(backend.port));
+    near.on("data", (data: Buffer) => (hasHeartbeat ||= data.includes("/v1/worker/heartbeat")));
+  });
+  const port = await listen(gateway);
+  const proxy = http.createServer().on("connect", ({ url, headers }, near) => {
+    const isAllowed = url === `127.0.0.1:${port}` && headers["proxy-authorization"] === `Basic ${btoa("me:p@ss")}`;
+    if (!isAllowed) return near.on("error", () => undefined).end("HTTP/1.1 407 Denied\r\n\r\n");
+    tunnels++;
+    near.write("HTTP/1.1 200 OK\r\n\r\n");
+    return forward(near, port);
+  });
+  const proxyHost = `127.0.0.1:${await listen(proxy)}`;
+  const usual = { FF_TLS_CA: join(folder, "ca.pem"), HTTPS_PROXY: `http://me:p%40ss@${proxyHost}`, NO_PROXY: "" };
+
+  function open(settings: object): App {
+    Object.assign(process.env, { https_proxy: "", no_proxy: "" }, usual, settings);
+    [connections, tunnels] = [0, 0];
+    apps.push(new App(`https://127.0.0.1:${port}`, { token: backend.hash.replace("#token=", "") }));
+    return apps.at(-1)!;
+  }
+
+  await assert.rejects(open({ FF_TLS_CA: "" }).find("a"), { message: /is not trusted .* Set FF_TLS_CA/ });
+  assert.equal(tunnels, 1);
+  await assert.rejects(open({ FF_TLS_CA: join(folder, "key.pem") }).find("a"), { code: "config", field: "FF_TLS_CA" });
+
+  const direct = ["*", "other, 127.0.0.1", `127.0.0.1:${port}`, "127.0.0.0/8"].map((NO_PROXY) => ({ NO_PROXY }));
+  for (const settings of [...direct, { HTTPS_PROXY: proxyHost }, { HTTPS_PROXY: "" }]) {
+    await open(settings).find("a");
+    assert.deepEqual([connections, tunnels], [1, 0], JSON.stringify(settings));
+  }
+
+  const app = open({ NO_PROXY: "127.0.0.1:1,10.0.0.0/8,27.0.0.1" });
+  const greet = app.task("greet", () => "hello");
+  await app.worker();
+  assert.equal(await greet.run(), "hello");
+  await until(() => hasHeartbeat);
+  assert.ok(tunnels >= connections);
+});
