@@ -68,6 +68,13 @@ static struct pending_sum *find_sum(struct stats_table *table, struct ff_str tas
   return s;
 }
 
+/* Engines add to the same rows, so engines that became busy together must not all write at the same moment. */
+static int64_t next_write_at(struct engine *e) {
+  bool jitters = e->store->traits.shared && !e->options.manual;
+  int64_t jitter_ms = jitters ? (int64_t)(random_u64() % (WRITE_AFTER_MS / 2)) : 0;
+  return store_now(e) + WRITE_AFTER_MS - jitter_ms;
+}
+
 void stats_collect(struct engine *e, const struct overlay *overlay) {
   struct pending_stats *p = &e->stats;
   uint32_t count;
@@ -88,7 +95,7 @@ void stats_collect(struct engine *e, const struct overlay *overlay) {
     stats_sum_add_sample(&s->sum, sample);
   }
   pthread_mutex_unlock(&p->lock);
-  if (first) duty_due(e, &p->due_at, store_now(e) + WRITE_AFTER_MS);
+  if (first) duty_due(e, &p->due_at, next_write_at(e));
 }
 
 /* ---- writing ---- */
@@ -140,7 +147,7 @@ void stats_write(struct engine *e) {
     pthread_mutex_unlock(&p->lock);
     (void)finish_writing(e);
   }
-  if (p->writing) duty_due(e, &p->due_at, store_now(e) + WRITE_AFTER_MS);
+  if (p->writing) duty_due(e, &p->due_at, next_write_at(e));
   pthread_mutex_unlock(&p->write_lock);
 }
 

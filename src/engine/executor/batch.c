@@ -295,11 +295,12 @@ static void settle(struct batch *b, enum store_outcome outcome) {
 }
 
 /* A batch loses a race as a whole. Its last tries each call has by itself: a completion must not fail because claims
- * beside it lose theirs. */
+ * beside it lose theirs. Every engine adds statistics to the same rows, so that call is separated at once. */
 static void part_losers(struct batch *b) {
   for (struct call *c = b->calls.first; c; c = c->next)
     for (uint32_t i = 0; i < c->request_count; i++)
-      c->alone |= c->requests[i].tries >= (TRIES_MAX - 1) * RACE;
+      c->alone |= c->requests[i].tries >= (TRIES_MAX - 1) * RACE ||
+                  c->requests[i].op == OP_add_stats;
 }
 
 /* Whether a claim got nothing and may have stopped short of work that could run. What a grant's walk writes without

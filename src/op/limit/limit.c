@@ -127,7 +127,7 @@ enum ff_rc limit_opens(struct tx *tx, struct named_limit *l) {
 
 /* ---- counting ---- */
 
-/* If the store merges, the limit may have been loaded before the run was claimed. The counter then goes below zero here,
+/* If the store merges, the limit may have been loaded before the run was claimed. The counter then goes below zero,
  * so that the store still subtracts the slot. */
 static void count(const struct tx *tx, uint32_t *n, int change) {
   if (change > 0) ++*n;

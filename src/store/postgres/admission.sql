@@ -40,8 +40,8 @@ END $$;
 
 -- `nodes` lists children before their parents. `claims` is at least the number of runs that the transaction claims.
 -- Returns true if a limit has become due, and raises a serialization failure if a limit would be exceeded.
-CREATE OR REPLACE FUNCTION @schema@.merge_admission(locks int[], shares jsonb, nodes jsonb, limits jsonb, claims int8,
-                                                    now_ms int8) RETURNS bool
+CREATE OR REPLACE FUNCTION @schema@.merge_admission(lane_locks int[], limit_locks int[], shares jsonb, nodes jsonb,
+                                                    limits jsonb, claims int8, now_ms int8) RETURNS bool
 LANGUAGE plpgsql SET search_path = pg_catalog, @schema@, pg_temp AS $$
 DECLARE
   -- Rows are deleted and recreated all the time, so a version that counts from 1 could hide a change.
@@ -49,11 +49,20 @@ DECLARE
   share_base lane_share; share_ours lane_share;
   node_base queue; node_ours queue; node_stored queue; node queue;
   base named_limit; ours named_limit; stored named_limit; bounds named_limit;
-  seen record;
+  node_bases queue[]; our_nodes queue[]; seen record;
   deleted bool; part text; run_turn int8; child_turn int8; in_share bool; contended bool; hidden bool;
   became_due bool := false;
 BEGIN
-  PERFORM pg_advisory_xact_lock_shared(@tree_lock@), pg_advisory_xact_lock(@lock_class@, key) FROM unnest(locks) key;
+  -- Concurrent claims find the same empty nodes. Drop the deletions that others have done, before taking any lock.
+  IF nodes <> '[]' THEN
+    SELECT array_agg(jsonb_populate_record(NULL::queue, change -> 0)),
+           array_agg(jsonb_populate_record(NULL::queue, change -> 1)) INTO node_bases, our_nodes
+    FROM jsonb_array_elements(nodes) change
+    WHERE change -> 1 -> 'version' <> '0' OR (SELECT true FROM queue WHERE id = (change -> 1 ->> 'id')::uuid);
+  END IF;
+  IF our_nodes IS NOT NULL OR shares <> '[]' THEN
+    PERFORM pg_advisory_xact_lock_shared(@tree_lock@), pg_advisory_xact_lock(@lock_class@, key) FROM unnest(lane_locks) key;
+  END IF;
 
   -- Shares. Turns add up, but a jump to the current round counts once.
   FOR i IN 0..jsonb_array_length(shares) - 1 LOOP
@@ -73,11 +82,11 @@ BEGIN
   END LOOP;
 
   -- Nodes. The engine's changes apply only as far as the node's current contents allow.
-  FOR i IN 0..jsonb_array_length(nodes) - 1 LOOP
-    deleted := nodes -> i -> 1 -> 'version' = '0';
-    CONTINUE WHEN deleted AND NOT EXISTS (SELECT FROM queue WHERE id = (nodes -> i -> 1 ->> 'id')::uuid);
-    node_base := jsonb_populate_record(NULL::queue, nodes -> i -> 0);
-    node_ours := CASE WHEN deleted THEN node_base ELSE jsonb_populate_record(NULL::queue, nodes -> i -> 1) END;
+  FOR i IN 1..coalesce(cardinality(our_nodes), 0) LOOP
+    node_base := node_bases[i];
+    node_ours := our_nodes[i];
+    deleted := node_ours.version = 0;
+    IF deleted THEN node_ours := node_base; END IF;
     SELECT (SELECT q FROM queue q WHERE id = node_ours.id) AS node, run.priority AS run_priority,
            run.created_at AS run_created_at, child.* INTO seen
     FROM (SELECT) one
@@ -150,6 +159,9 @@ BEGIN
   END LOOP;
 
   -- Limits. Counters are increments, guarded by the limit's bounds.
+  IF limits = '[]' THEN RETURN false; END IF;
+  PERFORM pg_advisory_xact_lock_shared(@tree_lock@), pg_advisory_xact_lock(@lock_class@, -1 - key)
+  FROM unnest(limit_locks) key;
   FOR i IN 0..jsonb_array_length(limits) - 1 LOOP
     base := jsonb_populate_record(NULL::named_limit, limits -> i -> 0);
     ours := jsonb_populate_record(NULL::named_limit, limits -> i -> 1);

@@ -74,7 +74,8 @@ static const char reserve_template[] =
     "FOR NO KEY UPDATE SKIP LOCKED) t LIMIT $4::int8";
 
 static const char merge_template[] =
-    "SELECT @schema@.merge_admission($1::int4[],$2::jsonb,$3::jsonb,$4::jsonb,$5::int8,$6::int8)";
+    "SELECT @schema@.merge_admission($1::int4[],$2::int4[],$3::jsonb,$4::jsonb,$5::jsonb,"
+    "$6::int8,$7::int8)";
 
 void postgres_admission_sql(const char *schema, enum postgres_fixed_statement which,
                             struct buffer *out) {

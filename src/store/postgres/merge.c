@@ -74,10 +74,12 @@ static unsigned lock_of(const struct record_merge *m) {
 }
 
 /* In ascending order, so that transactions can't deadlock. */
-static struct postgres_param put_locks(const struct record_changes *changes, struct buffer *out) {
+static struct postgres_param put_locks(const struct record_changes *changes, bool of_limits,
+                                       struct buffer *out) {
   uint64_t locks = 0;
   for (uint32_t i = 0; i < changes->merge_count; i++)
-    locks |= UINT64_C(1) << lock_of(&changes->merges[i]);
+    if ((changes->merges[i].kind == RECORD_KIND_named_limit) == of_limits)
+      locks |= UINT64_C(1) << lock_of(&changes->merges[i]);
   buffer_clear(out);
   postgres_put_array(out, OID_INT4, (uint32_t)__builtin_popcountll(locks));
   for (; locks; locks &= locks - 1) {
@@ -94,7 +96,8 @@ uint32_t postgres_merge_add(struct postgres_session *c, const struct record_chan
   postgres_put_i64(numbers, record_changes_count_runs(changes));
   postgres_put_i64(numbers, changes->merged_at);
   struct postgres_param params[] = {
-      put_locks(changes, &c->out[0]),
+      put_locks(changes, false, &c->out[0]),
+      put_locks(changes, true, &c->out[5]),
       put_changes(RECORD_KIND_lane_share, changes->merges, count, &c->out[1]),
       put_changes(RECORD_KIND_queue, changes->merges, count, &c->out[2]),
       put_changes(RECORD_KIND_named_limit, changes->merges, count, &c->out[3]),

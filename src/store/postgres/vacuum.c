@@ -94,6 +94,8 @@ static int64_t vacuum(struct postgres_store *s, PGconn **conn) {
   /* No end of the table is given back: writers would wait for the lock which that takes. */
   buffer_append_c(&sql, "VACUUM (SKIP_LOCKED, INDEX_CLEANUP ON, TRUNCATE OFF, PARALLEL 0) ");
   postgres_table(&sql, s->target.schema, record_infos[RECORD_KIND_execution].name, "");
+  buffer_append_char(&sql, ','); /* the nodes of the admission tree come and go as fast as runs */
+  postgres_table(&sql, s->target.schema, record_infos[RECORD_KIND_queue].name, "");
   int64_t began_us = clock_monotonic_us();
   PGresult *r = run(&s->vacuum, *conn, sql.ptr, NULL);
   int64_t pause_ms = (clock_monotonic_us() - began_us) / 1000 * SHARE;

@@ -1,8 +1,8 @@
 /*
  * How an engine writes while other engines compete for the same runs or limits.
  *
- * An engine that is alone commits fastest with plain transactions (alone.c). After it loses a race, it reserves the runs
- * that it claims and merges its changes to the admission tree (contention.lua), until the contention has ended.
+ * An engine that is alone commits fastest with plain transactions (alone.c). After it loses a race, it reserves the
+ * runs that it claims and merges its changes to the admission tree (contention.lua), until the contention has ended.
  */
 #ifndef STORE_VALKEY_CONTENTION_H
 #define STORE_VALKEY_CONTENTION_H
