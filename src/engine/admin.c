@@ -4,6 +4,7 @@
  */
 #include "engine/impl.h"
 #include "store/calls.h"
+#include "store/format.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -154,6 +155,7 @@ enum ff_rc read_config_run(struct engine *e, const void *args, void *result,
        number(&arena, (uint64_t)e->store->traits.schema_generation)},
       {TEXT_LIT("schema_newest"),
        number(&arena, (uint64_t)e->store->traits.newest_generation)},
+      {TEXT_LIT("schema_raised"), store_is_raised(e->store) ? TEXT_LIT("yes") : TEXT_LIT("no")},
       {TEXT_LIT("store_version"), ff_text(e->store->traits.version)},
       {TEXT_LIT("version"), TEXT_LIT(PROGRAM_VERSION)}};
   struct ff_read_config_result view = {.config = {pairs, ARRAY_LEN(pairs)}};

@@ -16,7 +16,7 @@ struct listing {
 static void judge(void *user, const struct ff_program *found) {
   const struct listing *l = user;
   struct ff_program program = *found;
-  const struct store_format next = {RECORD_FORMAT, RECORD_OLDEST};
+  const struct store_format next = {RECORD_FORMAT, RECORD_FORMAT};
   enum store_fit fit = store_fit((struct store_format){program.format, 0}, next, true);
   program.stays = program.format && fit == STORE_FITS;
   l->each(l->user, &program);

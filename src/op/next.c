@@ -35,4 +35,21 @@ static enum ff_rc next_run(struct tx *tx, const void *args, const void *prep, vo
 
 const struct op_code op_code_count_next = {sizeof(struct exec_id), next_prepare,
                                            declare_prepared_execution, next_run};
+
+static enum ff_rc count_indexed(struct tx *tx, const void *args, const void *prep, void *result,
+                                struct ff_error *e) {
+  const struct ff_count_indexed_args *a = args;
+  struct ff_count_indexed_result *r = result;
+  struct execution from = {.lane_id = a->lane_id};
+  struct tx_scan scan;
+  (void)prep;
+  TRY(tx_require_format(tx, RECORD_FORMAT, "count_indexed", e));
+  TRY(tx_scan_open(tx, INDEX_execution_next, &from, false, 1000, &scan));
+  for (const void *record;; r->count++) {
+    TRY(tx_scan_next(&scan, &record));
+    if (!record) return FF_OK;
+  }
+}
+
+const struct op_code op_code_count_indexed = {.run = count_indexed};
 #endif

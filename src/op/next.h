@@ -19,5 +19,16 @@ struct ff_count_next_result {
 FF_OPERATION(count_next, .summary = "Counts in what the next format adds", .class = "write",
              .scopes = "work", .required = "execution_id");
 
+struct ff_count_indexed_args {
+  uint32_t size;
+  struct ff_str lane_id;
+};
+struct ff_count_indexed_result {
+  struct ff_memory *memory;
+  uint32_t count;
+};
+FF_OPERATION(count_indexed, .summary = "Counts the runs of a queue with the next format's index",
+             .class = "read", .scopes = "read", .required = "lane_id");
+
 #endif
 #endif

@@ -15,9 +15,8 @@ enum store_fit store_fit(struct store_format own, struct store_format stored, bo
   return STORE_WAITS;
 }
 
-struct store_format store_format_after(struct store_format own, struct store_format stored,
-                                       bool raise) {
-  if (raise || stored.format < own.oldest) return (struct store_format){own.format, own.format};
+struct store_format store_format_after(struct store_format own, struct store_format stored) {
+  if (stored.format < own.oldest) return (struct store_format){own.format, own.format};
   return (struct store_format){own.format, stored.oldest > own.oldest ? stored.oldest : own.oldest};
 }
 
@@ -26,12 +25,22 @@ static void note_oldest(void *user, const struct ff_program *program) {
   if (program->format < *oldest) *oldest = program->format;
 }
 
+enum ff_rc store_oldest_engine(struct store *store, int64_t *format, struct ff_error *e) {
+  *format = RECORD_FORMAT;
+  return store->vtable->programs(store, note_oldest, format, e);
+}
+
+bool store_is_raised(const struct store *store) {
+  int raised = store->traits.raised_format;
+  return !raised || raised >= RECORD_FORMAT;
+}
+
 bool store_can_upgrade_unasked(struct store *store, struct store_format own,
                                struct store_format stored) {
-  int64_t oldest = own.format;
+  int64_t oldest;
   struct ff_error ignored;
   if (stored.format < FIRST_ANNOUNCED_FORMAT) return false;
-  if (store->vtable->programs(store, note_oldest, &oldest, &ignored) != FF_OK) return false;
+  if (store_oldest_engine(store, &oldest, &ignored) != FF_OK) return false;
   return oldest >= own.oldest;
 }
 

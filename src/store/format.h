@@ -31,13 +31,17 @@ enum store_fit store_fit(struct store_format own, struct store_format stored, bo
 
 /* The numbers of a store after this program has changed its schema. A store that no older engine could be using, such
  * as a new one, is always raised. */
-struct store_format store_format_after(struct store_format own, struct store_format stored,
-                                       bool raise);
+struct store_format store_format_after(struct store_format own, struct store_format stored);
 
 /* Whether a store that STORE_WAITS can be upgraded without being asked, because no engine that would have to stop is
  * connected. Engines have announced their format since format 5, so older stores always wait. */
 struct store;
 bool store_can_upgrade_unasked(struct store *, struct store_format own, struct store_format stored);
+
+/* Whether every feature of this program may be used. */
+bool store_is_raised(const struct store *);
+/* The oldest format among the connected engines and this program. */
+enum ff_rc store_oldest_engine(struct store *, int64_t *format, struct ff_error *) MUST_USE;
 
 /* What a program says that cannot work on the store now; `shown` names that. */
 enum ff_rc store_fit_error(enum store_fit fit, const char *shown, struct store_format own,

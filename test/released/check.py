@@ -28,6 +28,7 @@ import urllib.request
 HERE = pathlib.Path(__file__).resolve().parent
 FF = os.environ["FF"]
 NEED_SCHEMA_UPGRADE = {"cd0cba5"}  # their servers don't announce themselves, so no store is upgraded unasked
+CAN_SHARE_STORE = {"fbc84f8a"}  # their servers work beside this version
 problems = []
 
 
@@ -242,6 +243,13 @@ def compare_after_first_write(was, url, env):
     compare(was, url, env)
 
 
+def compare_unraised(was, url, env):
+    """Everything works after the additive changes, without `ff schema upgrade`."""
+    if json.loads(ff("--url", url, "schema", "-o", "json", env=env))["config"]["schema_raised"] != "no":
+        problems.append("the format was raised without `ff schema upgrade`")
+    compare(was, url, env)
+
+
 def file(release, work):
     was, env = unpack(release / "store.tar.gz", work)
     compare(was, f"sqlite:{was}/store.db", env)
@@ -342,7 +350,12 @@ def ff_server(store_url, env, port=None):
 def served(server):
     def run(release, work):
         with server(release, work) as (url, was, env):
-            (compare_upgraded if release.name in NEED_SCHEMA_UPGRADE else compare_after_first_write)(was, url, env)
+            if release.name in NEED_SCHEMA_UPGRADE:
+                compare_upgraded(was, url, env)
+            elif release.name in CAN_SHARE_STORE:
+                compare_unraised(was, url, env)
+            else:
+                compare_after_first_write(was, url, env)
 
     return run
 

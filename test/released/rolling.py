@@ -4,7 +4,8 @@
 usage: rolling.py STORE NEXT     STORE: postgres or valkey; NEXT: a build with -DFF_TEST_NEXT=ON, which has a format of
                                  its own: fields, a table and an operation more (src/record/records.def)
 
-FF and FFSERVER name the programs that are replaced. FF_SOAK: ten upgrades, else one. Then the planned upgrade of what
+It upgrades from the previous release (tool/previous-release) to FF and FFSERVER, and from those to NEXT. Each upgrade
+is rolled back once before the format is raised. FF_SOAK repeats that ten times. Then the planned upgrade of what
 the first release has stored. Ends with 77 where a server is missing.
 """
 
@@ -175,44 +176,135 @@ def check_each(server: Server, load: Load) -> None:
         expect(f"ends of {execution}", ends, ["success"])
 
 
-def upgrade(url: str, work: pathlib.Path, new: pathlib.Path) -> None:
-    """Two servers, one after the other, and back again."""
-    old = os.environ["FFSERVER"], os.environ["FF_MODULE_DIR"]
-    later = str(new / "ff-server"), str(new)
-    first, second = servers = [Server(url, work / "first.log"), Server(url, work / "second.log")]
-    for server in servers:
-        server.start(*old)
+class Rollout:
+    """Two servers that move between the builds in the folders `old` and `new`."""
+
+    def __init__(self, url: str, work: pathlib.Path, old: pathlib.Path, new: pathlib.Path) -> None:
+        self.url, self.old, self.new = url, old, new
+        self.first, self.second = self.servers = [Server(url, work / "first.log"), Server(url, work / "second.log")]
+
+    def deploy(self, server: Server, build: pathlib.Path) -> None:
+        """Replaces one server and waits until it is ready, as a rolling deploy does."""
+        server.stop()
+        server.start(str(build / "ff-server"), str(build))
         check.until(server.ready)
-    kept = first.call("submit", lane_id="kept", execution_kind="k")["execution_id"]
-    load = Load(servers)
-    try:
-        time.sleep(0.5)
-        first.stop()
-        first.start(*later)
-        check.until(first.ready)
-        # What the newer one writes, the older one keeps when it writes the same row.
+
+    def ff(self, build: pathlib.Path, *args: str) -> tuple[int, str]:
+        """The exit code and all the output of a command."""
+        env = dict(os.environ, FF_DEV_MODE="1", FF_MODULE_DIR=str(build))
+        command = [str(build / "ff"), "--url", self.url, *args]
+        done = subprocess.run(command, capture_output=True, text=True, env=env, timeout=120, check=False)
+        return done.returncode, done.stdout + done.stderr
+
+    def expect_output(self, command: str, text: str) -> int:
+        """Runs a command of the new build, and returns its exit code."""
+        code, output = self.ff(self.new, *command.split())
+        assert text in output, f"ff {command}: {output}"
+        return code
+
+    def definitions(self) -> list[str]:
+        """The schema and the functions that the database has."""
+        server, _, name = re.split("[?=]", self.url)
+        if server.startswith("postgres"):
+            commands = [[check.program("pg_dump"), "--schema-only", "--schema", name, server]]
+        else:
+            cli = [check.program("valkey-cli"), "-h", "127.0.0.1", "-p", server.rpartition(":")[2]]
+            commands = [[*cli, "GET", f"{{{name}}}/schema"], [*cli, "FUNCTION", "LIST", "WITHCODE"]]
+        lines = "".join(subprocess.check_output(command, text=True) for command in commands).splitlines()
+        return sorted(line for line in lines if not line.startswith("\\"))  # pg_dump adds a random \restrict key
+
+    def roll_back_and_forward(self) -> None:
+        """An old server that restarts changes nothing, and prevents the raise."""
+        before = self.definitions()
+        self.deploy(self.first, self.old)
+        expect("the old schema upgrade", self.ff(self.old, "schema", "upgrade")[0], 0)
+        self.expect_output("doctor", "older engines are still connected")
+        self.expect_output("schema status", "must stop first")
+        expect("schema upgrade", self.expect_output("schema upgrade", "the format was not raised"), 5)
+        expect("changed definitions", set(self.definitions()) ^ set(before), set())
+        for server in self.servers:
+            self.deploy(server, self.new)
+
+    def raise_format(self) -> None:
+        """The running servers notice the raise, and the old build is locked out."""
+
+        def is_raised(server: Server) -> bool:
+            return server.call("read_config")["schema_raised"] == "yes"
+
+        check.until(lambda: "it is safe to run" in self.ff(self.new, "schema", "status")[1])
+        self.expect_output("doctor", "it is safe to run `ff schema upgrade`")
+        expect("raised early", any(map(is_raised, self.servers)), wanted=False)
+        expect("schema upgrade", self.expect_output("schema upgrade -o json", '"schema_raised":"yes"'), 0)
+        check.until(lambda: all(map(is_raised, self.servers)))
+        expect("the old build is locked out", "a newer version" in self.ff(self.old, "submit", "k")[1], wanted=True)
+
+
+@contextlib.contextmanager
+def half_upgraded(rollout: Rollout) -> Iterator[Load]:
+    """The first server is new and the second is old. Both are under load until the block calls Load.finish."""
+    with contextlib.ExitStack() as stack:
+        for server in rollout.servers:
+            stack.callback(server.stop)
+            rollout.deploy(server, rollout.old)
+        load = Load(rollout.servers)
+        stack.callback(load.finish)
+        check.until(lambda: len(load.ended) >= 10)
+        rollout.deploy(rollout.first, rollout.new)
+        yield load
+        check_each(rollout.second, load)
+        print(f"{len(load.submitted)} submitted, {len(load.ended)} ended, {load.retried} calls repeated")
+
+
+def from_previous(rollout: Rollout) -> None:
+    """One run's stream is written through both versions."""
+    with half_upgraded(rollout) as load:
+        new, old = rollout.servers
+        run = old.call("submit", lane_id="streamed", execution_kind="k")["execution_id"]
+        worker = {"worker_id": "w", "worker_instance_id": "s", "lane_ids": ["streamed"], "lease_ttl_ms": 600_000}
+        handle = new.call("claim_task", **worker)["task"]["handle"]
+        for position, server in enumerate([new, old, new]):
+            server.call("emit_events", handle=handle, position=position, values=[str(position)])
+        old.call("complete", handle=handle)
+        for server in rollout.servers:
+            events = server.call("read_run_stream", execution_id=run)["events"]
+            expect("the stream", [event["value"] for event in events], ["0", "1", "2"])
+        rollout.roll_back_and_forward()
+        rollout.raise_format()
+        load.finish()
+
+
+def to_next(rollout: Rollout) -> None:
+    """The old server preserves the new fields. The new index is complete when its feature becomes available."""
+    with half_upgraded(rollout) as load:
+        first, second = rollout.servers
+        kept = first.call("submit", lane_id="kept", execution_kind="k")["execution_id"]
         for n in range(1, 4):
             counted = {"column": n, "row": n, "note": f"counted {n}"}
             expect("count_next", first.call("count_next", execution_id=kept), counted)
             second.call("change_priority", execution_id=kept, new_priority=n)
-        expect("readyz of the older one", second.ready(), wanted=True)
-        second.stop()
-        second.start(*later)
-        check.until(second.ready)
-        time.sleep(0.5)
-        first.stop()
-        first.start(*old)  # and back
-        check.until(first.ready)
-        time.sleep(0.2)
+        expect("cancel", rollout.ff(rollout.old, "cancel", kept)[0], 0)  # makes its entry in the new index stale
+        rollout.roll_back_and_forward()
+        status, error = first.ask("POST", "/v1/ops/count_indexed", json.dumps({"lane_id": BUSY}))
+        expect("the gate", (status, error.get("code")), (409, "schema_upgrade_required"))
+        expect("its advice", "ff schema upgrade" in str(error), wanted=True)
+        rollout.raise_format()
         load.finish()
-        check_each(second, load)
-        counted = {"column": 4, "row": 4, "note": "counted 4"}
-        expect("count_next", second.call("count_next", execution_id=kept), counted)
-        print(f"{len(load.submitted)} submitted, {len(load.ended)} ended, {load.retried} calls repeated")
+        expect("the index exists", any("execution_next" in line for line in rollout.definitions()), wanted=True)
+        for lane, count in (("kept", 1), (BUSY, len(load.submitted))):
+            expect(f"indexed in {lane}", first.call("count_indexed", lane_id=lane), {"count": count})
+        expect("count_next", second.call("count_next", execution_id=kept), {"column": 4, "row": 4, "note": "counted 4"})
+
+
+def forced(rollout: Rollout) -> None:
+    """With --force, an old server that is still running rejects every call."""
+    try:
+        rollout.deploy(rollout.first, rollout.old)
+        for command in ("schema upgrade --force -o json", "schema upgrade -o json"):
+            expect(command, rollout.expect_output(command, '"schema_raised":"yes"'), 0)
+        _, error = rollout.first.ask("POST", "/v1/ops/submit", json.dumps({"lane_id": BUSY}))
+        expect("the old server", error.get("code"), "schema_too_new")
     finally:
-        load.submitting = load.working = False
-        for server in servers:
-            server.stop()
+        rollout.first.stop()
 
 
 def planned(url: str, was: pathlib.Path, env: dict[str, str], work: pathlib.Path, new: pathlib.Path) -> None:
@@ -247,13 +339,18 @@ def stores(kind: str, work: pathlib.Path) -> Iterator[tuple[str, str, pathlib.Pa
 def main() -> int:
     """All of it on one kind of store."""
     kind, new = sys.argv[1], pathlib.Path(sys.argv[2])
+    current = pathlib.Path(check.FF).parent
+    source = subprocess.check_output([check.HERE.parent.parent / "tool/previous-release"], text=True).strip()
+    previous = pathlib.Path(source, "build/release")
     with tempfile.TemporaryDirectory() as folder:
         work = pathlib.Path(folder)
         work.chmod(0o755)  # PostgreSQL's user comes through
         check.alone(folder)
         with stores(kind, work) as (url, another, was, env):
             for n in range(ROUNDS):
-                upgrade(f"{url}{another}r{n}", work, new)
+                from_previous(Rollout(f"{url}{another}p{n}", work, previous, current))
+                to_next(Rollout(f"{url}{another}n{n}", work, current, new))
+            forced(Rollout(f"{url}{another}forced", work, previous, current))
             planned(url, was, env, work, new)
         if check.problems:
             for log in sorted(work.glob("*.log")):

@@ -569,9 +569,9 @@ static void a_migration_waits_for_no_dump(void **state) {
   url_on(server.port[0], "dumped", "", url, sizeof url);
   url_on(server.port[0], "dumped", "&statement_timeout_ms=600", hasty, sizeof hasty);
   assert_fine(try_open(url));
-  sql("UPDATE dumped.meta SET fingerprint=0");
+  sql("UPDATE dumped.meta SET fingerprint=0;ALTER TABLE dumped.stream DROP truncated CASCADE");
   PGconn *dump = PQconnectdb(server.url);
-  PQclear(PQexec(dump, "BEGIN; SELECT 1 FROM dumped.meta"));
+  PQclear(PQexec(dump, "BEGIN; SELECT 1 FROM dumped.meta,dumped.stream"));
   assert_refused(try_open(hasty), FF_CODE_store_busy, "such as pg_dump");
   PQfinish(dump);
   assert_fine(try_open(url));

@@ -6,8 +6,13 @@
 
 #include <string.h>
 
+/* Engines of earlier formats cannot serve beside a later release. An upgrade has always stopped them. */
+enum { FIRST_ROLLING_FORMAT = 7 };
+
+enum { OPTION_CHECK, OPTION_FORCE };
 static const struct cli_option schema_options[] = {
     {"check", 0, NULL, "check compatibility without changing the store"},
+    {"force", 0, NULL, "upgrade even if older engines are connected"},
     {NULL, 0, NULL, NULL},
 };
 
@@ -35,8 +40,8 @@ static void print_pair(struct status *s, struct ff_pair pair) {
 /* An engine whose schema does not fit does not open: what can be read here fits. */
 static int show_formats(struct cli *cli) {
   static const char *const headings[] = {"SETTING", "VALUE"};
-  static const char *const names[] = {"schema_generation", "schema_newest", "store_version",
-                                      "version"};
+  static const char *const names[] = {"schema_generation", "schema_newest", "schema_raised",
+                                      "store_version", "version"};
   struct status s = {.cli = cli};
   struct ff_error error = {0};
   struct ff_read_config_args call = FF_ARGS(read_config);
@@ -51,6 +56,18 @@ static int show_formats(struct cli *cli) {
   else putchar('}');
   ff_clear(&found);
   return CLI_OK;
+}
+
+static bool is_raised(struct cli *cli) {
+  struct ff_read_config_args call = FF_ARGS(read_config);
+  struct ff_read_config_result found;
+  bool raised = false;
+  if (ff_read_config(cli->engine, &call, &found, NULL) != FF_OK) return false;
+  for (size_t i = 0; i < found.config.count; i++)
+    if (text_equal(found.config.items[i].key, ff_text("schema_raised")))
+      raised = text_equal(found.config.items[i].value, ff_text("yes"));
+  ff_clear(&found);
+  return raised;
 }
 
 /* ---- who works on a store that programs share, and what an upgrade means to them ---- */
@@ -84,7 +101,7 @@ static void add_program(void *user, const struct ff_program *p) {
   s->leave += !p->stays;
 }
 
-static int show_programs(struct cli *cli) {
+static int show_programs(struct cli *cli, bool opened) {
   static const char *const headings[] = {"VERSION", "FORMAT",      "ADDRESS",
                                          "NAME",    "CONNECTIONS", "ON UPGRADE"};
   struct ff_error error = {0};
@@ -97,10 +114,14 @@ static int show_programs(struct cli *cli) {
   else cli_table_fini(&s.table);
   if (rc != FF_OK) return cli_fail(cli, &error);
   if (!s.count) cli_note(cli, "ff: note: no programs are connected to this store");
-  else
+  if (opened && is_raised(cli)) return CLI_OK;
+  if (s.leave)
     cli_note(cli,
              "ff: note: %u of %u connected programs must stop before you run `ff schema upgrade`",
              s.leave, s.count);
+  else if (opened)
+    cli_note(cli, "ff: note: no older engine is connected, so it is safe to run `ff schema "
+                  "upgrade`; you can't roll back afterwards");
   return CLI_OK;
 }
 
@@ -111,7 +132,7 @@ static int show_schema(struct cli *cli, int opened, bool programs) {
   int code = opened == CLI_OK ? show_formats(cli) : opened;
   if (programs) {
     if (opened == CLI_OK) putchar(json ? ',' : '\n');
-    int listed = show_programs(cli);
+    int listed = show_programs(cli, opened == CLI_OK);
     if (code == CLI_OK) code = listed;
   }
   if (json && (opened == CLI_OK || programs)) puts("}");
@@ -130,12 +151,41 @@ static int bring_up_to_date(struct cli *cli) {
   return CLI_OK;
 }
 
+static void count_older(void *user, const struct ff_program *p) {
+  if (!p->stays && p->format >= FIRST_ROLLING_FORMAT) *(uint32_t *)user += p->connections;
+}
+
+/* While older engines are connected, this makes only the changes that they can work with. */
+static int upgrade_unless_shared(struct cli *cli) {
+  struct ff_error error = {0};
+  uint32_t older = 0;
+  cli_choose_store(cli, NULL, CLI_TO_WRITE);
+  if (cli_store_is_database(cli) &&
+      ff_programs(cli_timed_url(cli, cli->url), count_older, &older, &error) != FF_OK) {
+    if (error.code != FF_CODE_unavailable) return cli_fail(cli, &error);
+    cli_note(cli, "ff: note: upgrading without a check for older engines: %s", error.detail);
+  }
+  if (!older) return cli_open_upgrade(cli);
+  int code = cli_open(cli, CLI_WRITE);
+  if (code != CLI_OK || is_raised(cli)) return code;
+  error = (struct ff_error){.rc = FF_UNAVAILABLE, .code = FF_CODE_unavailable};
+  snprintf(error.detail, sizeof error.detail,
+           "the format was not raised, because older engines are still connected (connections: "
+           "%u); list them with `ff schema status` and upgrade them, or use --force to lock them "
+           "out",
+           older);
+  return cli_fail(cli, &error);
+}
+
 static int run_schema(struct cli *cli, int argc, char **argv) {
   struct cli_args args;
-  bool only_check = false, upgrades = false;
+  bool only_check = false, upgrades = false, force = false;
   int option;
   cli_args_init(&args, cli, argc, argv);
-  while ((option = cli_args_next(&args)) >= 0) only_check = true;
+  while ((option = cli_args_next(&args)) >= 0) {
+    if (option == OPTION_FORCE) force = true;
+    else only_check = true;
+  }
   if (option != CLI_ARGS_END) return cli_args_stop(option);
   if (args.word_count == 1 && strcmp(args.words[0], "status") == 0) only_check = true;
   else if (args.word_count == 1 && strcmp(args.words[0], "upgrade") == 0) upgrades = true;
@@ -144,7 +194,9 @@ static int run_schema(struct cli *cli, int argc, char **argv) {
                      args.words[args.word_count - 1]);
   if (upgrades && only_check)
     return cli_usage(cli, "schema upgrade cannot be combined with --check");
-  int code = upgrades     ? cli_open_upgrade(cli)
+  if (force && !upgrades) return cli_usage(cli, "--force applies only to schema upgrade");
+  int code = force        ? cli_open_upgrade(cli)
+             : upgrades   ? upgrade_unless_shared(cli)
              : only_check ? cli_open(cli, CLI_WATCH)
                           : cli_open(cli, CLI_WRITE);
   if (code == CLI_OK && !only_check) code = bring_up_to_date(cli);
@@ -154,7 +206,7 @@ static int run_schema(struct cli *cli, int argc, char **argv) {
 const struct cli_verb cli_verb_schema = {
     .name = "schema",
     .summary = "show or upgrade the schema of a store",
-    .usage = "schema [status|upgrade] [--check]",
+    .usage = "schema [status|upgrade] [--check] [--force]",
     .examples =
         "ff schema status --url postgres://db/jobs\n"
         "ff schema upgrade --url postgres://db/jobs",
@@ -168,9 +220,10 @@ const struct cli_verb cli_verb_schema = {
         "older store, it applies only the changes that are compatible with the previous\n"
         "version, as a server does when it starts.\n"
         "\n"
-        "`schema upgrade` applies the remaining changes too. Programs of the previous\n"
-        "version then stop working, and servers that were waiting for the upgrade\n"
-        "start.\n"
+        "`schema upgrade` builds new indexes and raises the format, which enables the\n"
+        "features that the previous version can't read. schema_raised shows whether\n"
+        "that has happened. Upgraded servers keep running, but you can't roll back\n"
+        "afterwards. The command fails while older engines are connected.\n"
         "\n"
         "Exits with 5 if this version of ff is incompatible with the schema. The error\n"
         "message explains what to do.",

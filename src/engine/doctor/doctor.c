@@ -9,6 +9,7 @@
 #include "op/claim/candidates.h"
 #include "op/limit/place.h"
 #include "store/calls.h"
+#include "store/format.h"
 
 #include "flowfabric/limit.h"
 #include "flowfabric/signal.h"
@@ -79,15 +80,23 @@ static enum ff_rc check_durability(struct doctor *d, struct ff_error *error) {
   return FF_OK;
 }
 
+static const char *upgrade_advice(struct store *store) {
+  int64_t oldest;
+  struct ff_error ignored;
+  if (store_is_raised(store)) return "";
+  if (store_oldest_engine(store, &oldest, &ignored) != FF_OK)
+    return " (not raised: run `ff schema upgrade` once you have stopped all older engines)";
+  if (oldest < RECORD_FORMAT)
+    return " (not raised: older engines are still connected; see `ff schema status`)";
+  return " (not raised: no older engine is connected, so it is safe to run `ff schema upgrade`)";
+}
+
 static enum ff_rc check_schema(struct doctor *d, struct ff_error *error) {
   const struct op_config *c = &d->e->config;
   TRY(settle_partitions(d->e, true, error));
   const struct store_traits *t = &d->e->store->traits;
   SAY(d, ok, "format %d%s; %u flow, %u budget and %u quota partitions, as configured",
-      t->schema_generation,
-      t->schema_generation < t->newest_generation
-          ? " (run `ff schema upgrade` before you start a newer version)"
-          : "",
+      t->schema_generation, upgrade_advice(d->e->store),
       c->flow_partitions, c->budget_partitions, c->quota_partitions);
   return FF_OK;
 }

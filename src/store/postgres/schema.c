@@ -1,13 +1,16 @@
 /*
  * The schema: DDL from the record tables, its format and fingerprint, and bringing an older one up to date.
  *
- * One program at a time migrates, under an advisory lock and in one transaction that waits for the
- * writers under way. store_fit says who may: what is only added leaves older programs at work, so nothing
- * that they use is taken away. Rows travel in types; those of a kind with new columns have a new name. Every
- * transaction reads the format and the fingerprint, and decides anew when they have changed.
+ * One program at a time migrates, under an advisory lock, and store_fit says whether it may. Older engines keep working
+ * during an additive change, so nothing that they use is removed. Rows travel in types, and a kind with new columns
+ * gets types with a new name. Every transaction reads the format and the fingerprint to notice a change.
+ *
+ * Engines lock tables in any order, so a migration that locked several would deadlock with them. An additive change
+ * therefore alters one table in each transaction, and its last transaction locks no table against engines.
  */
 #include "store/own_objects.h"
 #include "store/postgres/connection.h"
+#include "store/postgres/index_build.h"
 #include "store/postgres/preserve.h"
 
 #include <stdlib.h>
@@ -16,6 +19,10 @@
 #define STORAGE                                                                          \
   " WITH (autovacuum_vacuum_scale_factor=0.02,autovacuum_vacuum_threshold=2000,"         \
   "autovacuum_vacuum_insert_scale_factor=0.2,autovacuum_analyze_scale_factor=0.1)"
+
+/* Engines queue behind a migration that waits for a table, so it waits briefly and then lets them catch up. */
+#define BRIEF_LOCK_WAIT "SET LOCAL lock_timeout=250;"
+#define PAUSE_AFTER_LOCK_WAIT "SELECT pg_sleep(0.75)"
 
 /* ---- declarations ---- */
 
@@ -123,10 +130,12 @@ static void type_ddl(const char *schema, enum record_kind kind, const PGresult *
   }
 }
 
-static void index_ddl(const char *schema, enum index_id index, struct buffer *out) {
+void postgres_index_ddl(const char *schema, enum index_id index, bool concurrently,
+                        struct buffer *out) {
   const struct index_info *info = &index_infos[index];
   if (!index_is_kept(index)) return;
-  buffer_printf(out, "CREATE INDEX IF NOT EXISTS \"%s\" ON ", info->name);
+  buffer_printf(out, "CREATE INDEX %s \"%s\" ON ", concurrently ? "CONCURRENTLY" : "IF NOT EXISTS",
+                info->name);
   postgres_table(out, schema, record_infos[info->kind].name,
                  postgres_index_is_aside(index) ? "_fixed" : "");
   buffer_append_char(out, '(');
@@ -143,15 +152,19 @@ static void index_ddl(const char *schema, enum index_id index, struct buffer *ou
 }
 
 /* Everything a new schema gets: what stays, then what is derived. there: of one beside whose programs this one works,
- * which lacks some types at most. */
+ * whose existing tables get their indexes later (index_build.h). */
 static void schema_ddl(const char *schema, const PGresult *there, struct buffer *tables,
                        struct buffer *derived) {
   buffer_append_c(tables, "CREATE TABLE IF NOT EXISTS ");
   postgres_table(tables, schema, "meta", "");
-  buffer_append_c(tables, "(generation int8 NOT NULL,fingerprint int8 NOT NULL);\nALTER TABLE ");
-  postgres_table(tables, schema, "meta", "");
-  buffer_append_c(tables, " ADD COLUMN IF NOT EXISTS changes int8 NOT NULL DEFAULT 0;\n"
-                          "CREATE TABLE IF NOT EXISTS ");
+  buffer_append_c(tables, "(generation int8 NOT NULL,fingerprint int8 NOT NULL);\n");
+  if (!there) {
+    buffer_append_c(tables, "ALTER TABLE ");
+    postgres_table(tables, schema, "meta", "");
+    buffer_append_c(tables, " ADD COLUMN IF NOT EXISTS changes int8 NOT NULL DEFAULT 0,"
+                            "ADD COLUMN IF NOT EXISTS oldest int8;\n");
+  }
+  buffer_append_c(tables, "CREATE TABLE IF NOT EXISTS ");
   postgres_table(tables, schema, "event_mark", "");
   buffer_append_c(tables, "(trimmed int8 NOT NULL);\n");
   for (unsigned kind = 0; kind < RECORD_KIND_COUNT; kind++) {
@@ -161,7 +174,8 @@ static void schema_ddl(const char *schema, const PGresult *there, struct buffer 
   }
   aside_ddl(schema, tables);
   for (unsigned index = 0; index < INDEX_COUNT; index++)
-    index_ddl(schema, (enum index_id)index, derived);
+    if (!there || !is_there(there, 'r', record_infos[index_infos[index].kind].name))
+      postgres_index_ddl(schema, (enum index_id)index, false, derived);
   if (!there) postgres_fill_aside(schema, derived);
   postgres_horizon_ddl(schema, derived);
   postgres_admission_ddl(schema, derived);
@@ -336,9 +350,9 @@ static void aside_columns_sql(const char *schema, const PGresult *there, struct 
       add_column(schema, table, &info->fields[i], sql);
 }
 
-/* Columns that an older schema lacks. */
-static enum ff_rc columns_sql(struct postgres_store *s, PGconn *conn, struct buffer *sql,
-                              struct ff_error *e) {
+/* Columns that the existing tables lack. With `only`, it stops after one table and returns that table's name. */
+static enum ff_rc columns_sql(struct postgres_store *s, PGconn *conn, const char **only,
+                              struct buffer *sql, struct ff_error *e) {
   PGresult *r;
   enum ff_rc rc = query(s, conn,
                         "SELECT c.relname,a.attname FROM pg_attribute a JOIN pg_class c ON "
@@ -346,9 +360,11 @@ static enum ff_rc columns_sql(struct postgres_store *s, PGconn *conn, struct buf
                         "n.nspname=$1 AND c.relkind='r' AND a.attnum>0 AND NOT a.attisdropped",
                         s->target.schema, &r, e);
   if (rc) return rc;
-  for (unsigned kind = 0; kind < RECORD_KIND_COUNT; kind++) {
+  for (unsigned kind = 0; kind < RECORD_KIND_COUNT && !(only && sql->len); kind++) {
     const struct postgres_layout *l = postgres_layout((enum record_kind)kind);
     const char *table = record_infos[kind].name;
+    if (!has_column(r, table, record_infos[kind].fields[0].name)) continue;
+    if (only) *only = table;
     for (unsigned i = 0; i < l->hot_count; i++) {
       if (!has_column(r, table, l->hot[i]->name))
         add_column(s->target.schema, table, l->hot[i], sql);
@@ -358,7 +374,7 @@ static enum ff_rc columns_sql(struct postgres_store *s, PGconn *conn, struct buf
     postgres_table(sql, s->target.schema, table, "");
     buffer_append_c(sql, " ADD COLUMN \"cold\" text;\n");
   }
-  aside_columns_sql(s->target.schema, r, sql);
+  if (!only) aside_columns_sql(s->target.schema, r, sql);
   PQclear(r);
   return rc;
 }
@@ -374,20 +390,20 @@ static bool is_derived(char what, const char *name, const char *table) {
   unsigned kind, shape;
   if (what == 'v') return store_is_own_view(name);
   if (what == 'c') return type_is(name, &kind, &shape);
-  if (!store_is_own_index(name)) return false;
+  if (what != 'i' || !store_is_own_index(name)) return false;
   size_t n = strlen(record_infos[POSTGRES_ASIDE_KIND].name);
   return is_table(table) || (strncmp(table, record_infos[POSTGRES_ASIDE_KIND].name, n) == 0 &&
                              strcmp(table + n, "_fixed") == 0);
 }
 
-/* Views, types and indexes that are no keys, each with its table. */
+/* Tables, views, types and indexes that are no keys, each with its table. */
 static enum ff_rc stored_things(struct postgres_store *s, PGconn *conn, PGresult **out,
                                 struct ff_error *e) {
   return query(
       s, conn,
       "SELECT c.relkind,c.relname,coalesce(t.relname,'') FROM pg_class c JOIN pg_namespace n ON "
       "n.oid=c.relnamespace LEFT JOIN pg_index x ON x.indexrelid=c.oid LEFT JOIN pg_class t ON "
-      "t.oid=x.indrelid WHERE n.nspname=$1 AND c.relkind IN ('v','c','i') AND NOT EXISTS "
+      "t.oid=x.indrelid WHERE n.nspname=$1 AND c.relkind IN ('r','v','c','i') AND NOT EXISTS "
       "(SELECT 1 FROM pg_constraint k WHERE k.conindid=c.oid)",
       s->target.schema, out, e);
 }
@@ -408,17 +424,16 @@ static void drop_sql(const struct postgres_store *s, const PGresult *things, boo
   }
 }
 
+/* The row of meta is updated in place, because engines may be updating it too. */
 static void rows_sql(struct postgres_store *s, struct store_format format, struct buffer *sql) {
   const char *schema = s->target.schema;
-  buffer_append_c(sql, "ALTER TABLE ");
+  buffer_append_c(sql, "INSERT INTO ");
   postgres_table(sql, schema, "meta", "");
-  buffer_append_c(sql, " ADD COLUMN IF NOT EXISTS oldest int8;WITH old AS (DELETE FROM ");
+  buffer_append_c(sql, "(generation,fingerprint) SELECT 0,0 WHERE NOT EXISTS (SELECT 1 FROM ");
   postgres_table(sql, schema, "meta", "");
-  buffer_append_c(sql, " RETURNING changes) INSERT INTO ");
+  buffer_append_c(sql, ");UPDATE ");
   postgres_table(sql, schema, "meta", "");
-  buffer_printf(sql,
-                "(generation,oldest,fingerprint,changes) SELECT %d,%d,%lld,"
-                "1+coalesce(max(changes),0) FROM old;INSERT INTO ",
+  buffer_printf(sql, " SET generation=%d,oldest=%d,fingerprint=%lld,changes=changes+1;INSERT INTO ",
                 (int)format.format, (int)format.oldest, (long long)fingerprint_at(s, format));
   postgres_table(sql, schema, "event_mark", "");
   buffer_append_c(sql, " SELECT 0 WHERE NOT EXISTS (SELECT 1 FROM ");
@@ -463,16 +478,13 @@ static enum ff_rc create_schema(struct postgres_store *s, PGconn *conn, struct f
 
 /* The lock on meta waits for every transaction that has read it: all writers. The function `submit` reads
  * setting first, so with that lock no caller holds another table, and none is aborted by a deadlock. */
-static enum ff_rc lock_writers(struct postgres_store *s, PGconn *conn, bool with_submitters,
-                               struct ff_error *e) {
+static enum ff_rc lock_writers(struct postgres_store *s, PGconn *conn, struct ff_error *e) {
   struct buffer sql;
   buffer_init(&sql);
   buffer_append_c(&sql, "LOCK TABLE ");
   postgres_table(&sql, s->target.schema, "meta", "");
-  if (with_submitters) {
-    buffer_append_char(&sql, ',');
-    postgres_table(&sql, s->target.schema, "setting", "");
-  }
+  buffer_append_char(&sql, ',');
+  postgres_table(&sql, s->target.schema, "setting", "");
   enum ff_rc rc = postgres_run(s, conn, sql.ptr, "upgrade the schema", NULL, e);
   buffer_fini(&sql);
   return rc;
@@ -484,7 +496,9 @@ static enum ff_rc change(struct postgres_store *s, PGconn *conn, const struct st
   PGresult *things = NULL;
   int64_t format = stored->format.format;
   bool anew = format < RECORD_OLDEST;
-  TRY(format ? lock_writers(s, conn, anew, e) : create_schema(s, conn, e));
+  if (!format) TRY(create_schema(s, conn, e));
+  else if (anew) TRY(lock_writers(s, conn, e));
+  else TRY(postgres_run(s, conn, BRIEF_LOCK_WAIT, "upgrade the schema", NULL, e));
   TRY(query(s, conn, postgres_preserve_begin_sql, s->target.schema, &things, e));
   PQclear(things);
   TRY(stored_things(s, conn, &things, e));
@@ -493,13 +507,13 @@ static enum ff_rc change(struct postgres_store *s, PGconn *conn, const struct st
   buffer_init(&steps);
   schema_ddl(s->target.schema, anew ? NULL : things, &tables, &derived);
   enum ff_rc rc = postgres_run(s, conn, tables.ptr, "create the tables", NULL, e);
-  if (!rc) rc = columns_sql(s, conn, &steps, e);
+  if (!rc && anew) rc = columns_sql(s, conn, NULL, &steps, e);
   if (!rc) {
     drop_sql(s, things, anew, &steps);
     buffer_append_text(&steps, buffer_text(&derived));
     postgres_submit_ddl(s->target.schema, &steps);
     if (format) postgres_preserve_finish_sql(&steps);
-    rows_sql(s, store_format_after(own, stored->format, s->upgrades), &steps);
+    rows_sql(s, store_format_after(own, stored->format), &steps);
     rc = postgres_run(s, conn, steps.ptr, "upgrade the schema", NULL, e);
   }
   PQclear(things);
@@ -523,27 +537,79 @@ static enum ff_rc add_types(struct postgres_store *s, PGconn *conn, struct ff_er
   return rc;
 }
 
-static enum ff_rc bring_up(struct postgres_store *s, PGconn *conn, bool *applied,
+/* Adds the missing columns of one table. The weaker lock blocks no engine, so it can wait long enough for a VACUUM to
+ * finish, or for PostgreSQL to cancel an autovacuum. */
+static enum ff_rc widen_one_table(struct postgres_store *s, PGconn *conn, bool *widened,
+                                  struct ff_error *e) {
+  struct buffer columns, sql;
+  const char *table = NULL;
+  buffer_init(&columns);
+  buffer_init(&sql);
+  enum ff_rc rc = columns_sql(s, conn, &table, &columns, e);
+  *widened = !rc && columns.len;
+  if (*widened) {
+    buffer_append_c(&sql, "SAVEPOINT narrow;LOCK TABLE ");
+    postgres_table(&sql, s->target.schema, table, "");
+    buffer_printf(&sql, " IN SHARE UPDATE EXCLUSIVE MODE;" BRIEF_LOCK_WAIT "%s", columns.ptr);
+    rc = postgres_run(s, conn, sql.ptr, "upgrade the schema", NULL, e);
+    /* The pause holds the advisory lock, so engines that start together don't take turns at blocking the table. */
+    if (rc && e->code == FF_CODE_store_busy)
+      PQclear(PQexec(conn, "ROLLBACK TO narrow;" PAUSE_AFTER_LOCK_WAIT));
+  }
+  buffer_fini(&columns);
+  buffer_fini(&sql);
+  return rc;
+}
+
+static enum ff_rc raise_format(struct postgres_store *s, PGconn *conn, struct ff_error *e) {
+  struct buffer sql;
+  buffer_init(&sql);
+  rows_sql(s, (struct store_format){own.format, own.format}, &sql);
+  enum ff_rc rc = postgres_run(s, conn, sql.ptr, "raise the format", NULL, e);
+  buffer_fini(&sql);
+  return rc;
+}
+
+static bool failed_with(const struct ff_error *e, const char *sqlstate) {
+  const char *state = ff_error_context_get(e, "sqlstate");
+  return state && strcmp(state, sqlstate) == 0;
+}
+
+static enum ff_rc add_missing(struct postgres_store *s, PGconn *conn, const struct stored *stored,
+                              struct ff_error *e) {
+  bool widened;
+  enum ff_rc rc = widen_one_table(s, conn, &widened, e);
+  if (!rc && !widened) rc = change(s, conn, stored, e);
+  if (!rc || s->upgrades || !failed_with(e, "42501")) return rc;
+  rc = error_set(e, FF_CODE_unavailable,
+                 "%s: this role lacks the privileges for the schema upgrade to format %d; run `ff "
+                 "schema` as the owner of the tables",
+                 s->target.shown, RECORD_FORMAT);
+  error_context(e, "waits_for", "schema");
+  return rc;
+}
+
+/* Makes the next change. *done: none was left, and this program can work on the schema. */
+static enum ff_rc bring_up(struct postgres_store *s, PGconn *conn, bool raise, bool *done,
                            struct ff_error *e) {
   struct stored stored;
   TRY(schema_read(s, conn, &stored, e));
   enum store_fit fit = fit_of(s, &stored);
-  bool upgrades = s->upgrades && stored.format.format <= own.format &&
-                  stored.format.oldest < own.format;
+  int64_t format = stored.format.format;
+  bool upgrades = s->upgrades && format < own.format;
   if (fit == STORE_WAITS && !upgrades && !s->visitor)
     upgrades = store_can_upgrade_unasked(&s->base, own, stored.format);
   if (fit == STORE_BEYOND || (fit == STORE_WAITS && !upgrades)) return unfit(s, fit, &stored, e);
-  if (fit == STORE_FITS && !upgrades) {
-    if (stored.format.format > own.format) TRY(add_types(s, conn, e));
-  } else {
+  if (fit == STORE_ADDS && format) return add_missing(s, conn, &stored, e);
+  if (fit != STORE_FITS || upgrades) {
     enum ff_rc rc = change(s, conn, &stored, e);
     /* This role may not own the tables. The engine then waits for `ff schema upgrade`, which shows the cause. */
-    if (rc && fit == STORE_WAITS && !s->upgrades) return unfit(s, fit, &stored, e);
-    TRY(rc);
-    *applied = true;
-    TRY(schema_read(s, conn, &stored, e));
+    return rc && fit == STORE_WAITS && !s->upgrades ? unfit(s, fit, &stored, e) : rc;
   }
+  if (format > own.format) TRY(add_types(s, conn, e));
+  else if (raise && stored.format.oldest < own.format) return raise_format(s, conn, e);
   accept(s, &stored);
+  *done = true;
   return FF_OK;
 }
 
@@ -580,26 +646,47 @@ static void identify_rows(struct postgres_store *s, PGconn *conn) {
   buffer_fini(&sql);
 }
 
-enum ff_rc postgres_schema_migrate(struct postgres_store *s, PGconn *conn, bool *applied,
-                                   struct ff_error *e) {
-  *applied = false;
-  if (s->target.read_only) return postgres_schema_check(s, conn, e);
-  char begin[200];
-  /* Writers queue behind who waits for a table that a dump, say, holds for hours: it gives up before they do. */
+static enum ff_rc migrate_once(struct postgres_store *s, PGconn *conn, bool raise, bool *done,
+                               struct ff_error *e) {
+  char begin[256];
   snprintf(begin, sizeof begin,
            "BEGIN;" WITHOUT_STANDBY "SET LOCAL statement_timeout=0;"
            "SELECT pg_advisory_xact_lock(%lld);SET LOCAL lock_timeout=%lld",
            (long long)postgres_lock_key(s->target.schema, "migrate"),
            (long long)s->target.statement_timeout_ms / 2);
   enum ff_rc rc = postgres_run(s, conn, begin, "upgrade the schema", NULL, e);
-  if (!rc) rc = bring_up(s, conn, applied, e);
+  if (!rc) rc = bring_up(s, conn, raise, done, e);
   if (!rc) rc = postgres_run(s, conn, "COMMIT", "upgrade the schema", NULL, e);
-  if (rc) {
-    *applied = false;
-    PQclear(PQexec(conn, "ROLLBACK"));
-  } else {
-    identify_rows(s, conn);
-    *applied |= postgres_submit_upgrade(s, conn);
-  }
+  if (rc) PQclear(PQexec(conn, "ROLLBACK"));
   return rc;
+}
+
+/* A dump can hold a table for hours, so the retries end after half the statement timeout. */
+static enum ff_rc migrate_fully(struct postgres_store *s, PGconn *conn, bool raise, bool *applied,
+                                struct ff_error *e) {
+  int64_t deadline_us = clock_monotonic_us() + s->target.statement_timeout_ms / 2 * 1000;
+  for (;;) {
+    struct ff_error why;
+    bool done = false;
+    enum ff_rc rc = migrate_once(s, conn, raise, &done, &why);
+    if (!rc && done) return FF_OK;
+    *applied |= !rc;
+    bool locked = rc && failed_with(&why, "55P03");
+    if (!rc || (locked && clock_monotonic_us() < deadline_us)) continue;
+    if (locked) error_context(&why, "waits_for", "lock");
+    if (e) *e = why;
+    return rc;
+  }
+}
+
+enum ff_rc postgres_schema_migrate(struct postgres_store *s, PGconn *conn, bool *applied,
+                                   struct ff_error *e) {
+  *applied = false;
+  if (s->target.read_only) return postgres_schema_check(s, conn, e);
+  TRY(migrate_fully(s, conn, false, applied, e));
+  identify_rows(s, conn);
+  *applied |= postgres_submit_upgrade(s, conn);
+  if (!s->upgrades || s->base.traits.schema_generation != own.format) return FF_OK;
+  TRY(postgres_build_indexes(s, conn, applied, e));
+  return migrate_fully(s, conn, true, applied, e);
 }

@@ -1,8 +1,8 @@
 /*
  * Making an index from the rows there are, for a store that was written without it.
  *
- * Every change is an apply that compares the schema's mark: under the one given here nobody else
- * writes rows of that index (schema.c), and whoever else builds adds the same entries.
+ * Every change is an apply that compares the schema's mark. Under the mark given here, every engine that writes rows
+ * also maintains the index (schema.c).
  */
 #include "store/valkey/connection.h"
 
@@ -95,33 +95,55 @@ static enum ff_rc read_rows(struct build *b, const struct valkey_reply *members,
 }
 
 /* What does not parse gets no entry: who reads the row is told. */
-static void add_entry(struct build *b, struct ff_str row) {
+static struct ff_str entry_of(struct build *b, struct ff_str row) {
   enum record_kind kind = index_infos[b->index].kind;
+  const struct ff_str none = TEXT_LIT("");
   struct ff_error why;
   const void *record;
-  if (row.len < VALKEY_HEADER) return;
+  if (row.len < VALKEY_HEADER) return none;
   struct ff_str body = text_of(row.ptr + VALKEY_HEADER, row.len - VALKEY_HEADER);
-  if (valkey_row_decode(b->layouts, kind, 1, body, &b->arena, &record, &why)) return;
-  if (!index_matches(b->index, record)) return;
+  if (valkey_row_decode(b->layouts, kind, 1, body, &b->arena, &record, &why)) return none;
+  if (!index_matches(b->index, record)) return none;
   buffer_clear(&b->text);
   valkey_member(b->index, record, &b->text);
-  valkey_word(&b->entries, "0", 1);
-  valkey_word(&b->entries, b->text.ptr, b->text.len);
+  return text_of(arena_copy(&b->arena, b->text.ptr, b->text.len), b->text.len);
+}
+
+/* An engine may change a row between our read and our write. It adds the row's new entry itself, but ours is then
+ * stale. So each write is followed by another read, and is undone for the rows that no longer agree with it. */
+static enum ff_rc fill_page(struct build *b, const struct valkey_reply *members, bool *again,
+                            struct ff_error *e) {
+  struct ff_str *unsettled = ARENA_ARRAY(&b->arena, struct ff_str, members->count);
+  for (unsigned round = 0; !*again; round++) {
+    const struct valkey_reply *rows;
+    bool adds = round % 2 == 0;
+    TRY(read_rows(b, members, &rows, e));
+    for (uint32_t i = 0; i < members->count; i++) {
+      if (round && !unsettled[i].len) continue;
+      struct ff_str entry = entry_of(b, valkey_text(rows->items[i]));
+      if (!round) unsettled[i] = entry;
+      else if (text_equal(entry, unsettled[i]) != adds) unsettled[i].len = 0;
+      if (!unsettled[i].len) continue;
+      if (adds) valkey_word(&b->entries, "0", 1);
+      valkey_word(&b->entries, unsettled[i].ptr, unsettled[i].len);
+    }
+    if (!b->entries.count) break;
+    TRY(change(b, adds ? "ZADD" : "ZREM", again, e));
+  }
+  return FF_OK;
 }
 
 static enum ff_rc fill(struct build *b, bool *again, struct ff_error *e) {
-  const struct valkey_reply *members, *rows;
+  const struct valkey_reply *members;
   buffer_append_char(&b->from, '-');
   do {
     arena_reset(&b->arena);
     TRY(read_members(b, &members, e));
     if (!members->count) return FF_OK;
-    TRY(read_rows(b, members, &rows, e));
-    for (uint32_t i = 0; i < rows->count; i++) add_entry(b, valkey_text(rows->items[i]));
+    TRY(fill_page(b, members, again, e));
     buffer_clear(&b->from);
     buffer_append_char(&b->from, '(');
     buffer_append_text(&b->from, valkey_text(members->items[members->count - 1]));
-    if (b->entries.count) TRY(change(b, "ZADD", again, e));
   } while (!*again && members->count == PAGE);
   return FF_OK;
 }

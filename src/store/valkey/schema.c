@@ -5,6 +5,9 @@
  * Fields a newer program has are added at the ends of the lists, so that rows stay as they are, with the shape
  * of their values: who does not know them carries them along. Who finds another mark reads the text again, and
  * goes on if it may (store_fit). Indexes that are lacking are built from the rows.
+ *
+ * Older engines don't maintain a new index, so it is listed as pending while they may write. `ff schema upgrade` locks
+ * them out, rebuilds the index while newer engines keep writing, and only then enables the new format's features.
  */
 #include "store/valkey/connection.h"
 
@@ -92,7 +95,19 @@ static struct ff_str next_word(struct ff_str *line) {
 struct stored {
   struct store_format format; /* 0: nothing is stored */
   struct valkey_layouts layouts;
+  bool pending[INDEX_COUNT];
+  uint64_t usable;  /* if any index is pending, the format whose indexes are complete */
+  uint64_t attempt; /* counts the attempts to build them; a new one changes the mark, which ends the previous one */
 };
+
+static void append_stored(const struct stored *stored, struct buffer *out) {
+  append_schema(&stored->layouts, stored->format, out);
+  if (!stored->usable) return;
+  buffer_printf(out, "usable %llu\nattempt %llu\n", (unsigned long long)stored->usable,
+                (unsigned long long)stored->attempt);
+  for (unsigned i = 0; i < INDEX_COUNT; i++)
+    if (stored->pending[i]) buffer_printf(out, "pending %s\n", index_infos[i].name);
+}
 
 /* Of a schema whose format this program should know. */
 static enum ff_rc too_new(const struct valkey_store *s, struct ff_str what, struct ff_error *e) {
@@ -140,6 +155,10 @@ static enum ff_rc read_line(const struct valkey_store *s, struct ff_str line, st
   uint64_t number;
   bool format = text_equal_c(word, "generation");
   if (text_equal_c(word, "kind")) return read_kind(s, line, out, e);
+  if (text_equal_c(word, "usable") && parse_u64(line, &number)) out->usable = number;
+  if (text_equal_c(word, "attempt") && parse_u64(line, &number)) out->attempt = number;
+  for (unsigned i = 0; i < INDEX_COUNT && text_equal_c(word, "pending"); i++)
+    out->pending[i] |= text_equal_c(line, index_infos[i].name);
   if (!format && !text_equal_c(word, "oldest")) return FF_OK; /* an index: compared as a whole */
   if (!parse_u64(line, &number) || number == 0 || number > INT32_MAX)
     return error_set(e, FF_CODE_corruption, "%s: the schema under prefix {%s} cannot be parsed",
@@ -183,8 +202,10 @@ static enum ff_rc read_stored(struct valkey_store *s, struct valkey_wire *w, str
 /* Is it what this program would write, but for the numbers? */
 static enum store_fit fit_of(const struct stored *stored, struct ff_str text) {
   struct buffer same;
+  struct stored completed = *stored;
+  if (stored->format.format <= own.format) complete(&completed.layouts);
   buffer_init(&same);
-  append_schema(&stored->layouts, stored->format, &same);
+  append_stored(&completed, &same);
   enum store_fit fit = store_fit(own, stored->format, text_equal(buffer_text(&same), text));
   buffer_fini(&same);
   return fit;
@@ -205,7 +226,7 @@ static void adopt(struct valkey_store *s, const struct stored *stored, const cha
   new->older = s->schemas;
   s->schemas = new;
   s->base.traits.schema_generation = (int)stored->format.format;
-  s->base.traits.raised_format = (int)stored->format.oldest;
+  s->base.traits.raised_format = stored->usable ? (int)stored->usable : (int)stored->format.oldest;
   atomic_store(&s->schema, new);
 }
 
@@ -332,23 +353,64 @@ static enum ff_rc build_indexes(struct valkey_store *s, struct valkey_wire *w, s
   return rc;
 }
 
-static enum ff_rc change(struct valkey_store *s, struct valkey_wire *w, struct ff_str text,
-                         struct stored *stored, bool *applied, bool *again, struct ff_error *e) {
-  struct buffer new;
-  char old[17] = "", mark[17];
-  TRY(build_indexes(s, w, text, &stored->layouts, again, e));
-  if (*again) return FF_OK;
-  complete(&stored->layouts);
-  stored->format = store_format_after(own, stored->format, s->upgrades);
-  buffer_init(&new);
-  append_schema(&stored->layouts, stored->format, &new);
-  mark_of(buffer_text(&new), mark);
-  if (text.len) mark_of(text, old);
-  enum ff_rc rc = store_schema(s, w, old, buffer_text(&new), mark, applied, e);
-  *again = !rc && !*applied;
-  if (!rc && !*again) adopt(s, stored, mark);
-  buffer_fini(&new);
+/* Replaces the schema if it still has `mark`, and sets `mark` to that of the new one. */
+static enum ff_rc replace_schema(struct valkey_store *s, struct valkey_wire *w,
+                                 const struct stored *stored, char mark[17], bool *replaced,
+                                 struct ff_error *e) {
+  struct buffer text;
+  char old[17];
+  memcpy(old, mark, sizeof old);
+  buffer_init(&text);
+  append_stored(stored, &text);
+  mark_of(buffer_text(&text), mark);
+  enum ff_rc rc = store_schema(s, w, old, buffer_text(&text), mark, replaced, e);
+  buffer_fini(&text);
   return rc;
+}
+
+static enum ff_rc change(struct valkey_store *s, struct valkey_wire *w, struct ff_str text,
+                         struct stored *stored, bool *applied, struct ff_error *e) {
+  char mark[17] = "";
+  bool again = false, replaced = false;
+  stored->format = store_format_after(own, stored->format);
+  bool shared = stored->format.oldest < own.format;
+  if (!shared) TRY(build_indexes(s, w, text, &stored->layouts, &again, e));
+  if (again) return FF_OK;
+  for (unsigned i = 0; i < INDEX_COUNT && shared; i++) {
+    if (!lacks(text, (enum index_id)i)) continue;
+    stored->pending[i] = true;
+    if (!stored->usable) stored->usable = (uint64_t)stored->format.oldest;
+  }
+  complete(&stored->layouts);
+  if (text.len) mark_of(text, mark);
+  TRY(replace_schema(s, w, stored, mark, &replaced, e));
+  *applied |= replaced;
+  return FF_OK;
+}
+
+/* An interrupted build may leave wrong entries, so each attempt starts with empty indexes. */
+static enum ff_rc raise_format(struct valkey_store *s, struct valkey_wire *w, struct ff_str text,
+                               struct stored *stored, bool *applied, struct ff_error *e) {
+  char mark[17];
+  bool replaced = false, lost = false;
+  mark_of(text, mark);
+  stored->format.oldest = own.format;
+  stored->attempt++;
+  TRY(replace_schema(s, w, stored, mark, &replaced, e));
+  *applied |= replaced;
+  if (!replaced || !stored->usable) return FF_OK;
+  for (unsigned i = 0; i < INDEX_COUNT && !lost; i++) {
+    if (!stored->pending[i]) continue;
+    TRY(valkey_build(s, w, &stored->layouts, mark, (enum index_id)i, true, &lost, e));
+    if (!lost) TRY(valkey_build(s, w, &stored->layouts, mark, (enum index_id)i, false, &lost, e));
+  }
+  stored->usable = 0;
+  if (!lost) TRY(replace_schema(s, w, stored, mark, &replaced, e));
+  if (!lost && replaced) return FF_OK;
+  return error_set(e, FF_CODE_unavailable,
+                   "%s: another `ff schema upgrade` has taken over building the indexes; wait for "
+                   "it to finish",
+                   s->target.shown);
 }
 
 /* One step; *again when there is another, or another program was quicker. */
@@ -363,17 +425,21 @@ static enum ff_rc bring_up(struct valkey_store *s, struct valkey_wire *w, bool *
   enum ff_rc rc = read_stored(s, w, &arena, &text, e);
   if (!rc) rc = parse(s, text, &stored, e);
   if (!rc) fit = fit_of(&stored, text);
-  bool upgrades = s->upgrades && !rc && stored.format.format <= own.format &&
-                  stored.format.oldest < own.format;
+  bool upgrades = s->upgrades && !rc && stored.format.format < own.format;
   if (fit == STORE_WAITS && !upgrades && !s->visitor)
     upgrades = store_can_upgrade_unasked(&s->base, own, stored.format);
   if (rc) {
   } else if (fit == STORE_BEYOND || (fit == STORE_WAITS && !upgrades)) {
     rc = unfit(s, fit, stored.format, e);
-  } else if (fit == STORE_FITS && !upgrades) {
-    rc = judge(s, text, e);
+  } else if (fit != STORE_FITS || upgrades) {
+    rc = change(s, w, text, &stored, applied, e);
+    *again = true;
+  } else if (s->upgrades && stored.format.format == own.format &&
+             (stored.format.oldest < own.format || stored.usable)) {
+    rc = raise_format(s, w, text, &stored, applied, e);
+    *again = true;
   } else {
-    rc = change(s, w, text, &stored, applied, again, e);
+    rc = judge(s, text, e);
   }
   arena_fini(&arena);
   return rc;

@@ -1,0 +1,67 @@
+/*
+ * Building indexes with CREATE INDEX CONCURRENTLY: see index_build.h.
+ *
+ * Each statement stands alone and needs no session state, so it also works through a transaction pooler.
+ */
+#include "store/postgres/index_build.h"
+
+#define DOING "build an index"
+
+enum index_state { MISSING, VALID, BUILDING, ABANDONED };
+
+static const char list_indexes[] =
+    "SELECT c.relname,x.indisvalid,EXISTS(SELECT 1 FROM pg_stat_progress_create_index p WHERE "
+    "p.index_relid=c.oid AND p.datname=current_database()) FROM pg_index x JOIN pg_class c ON "
+    "c.oid=x.indexrelid JOIN pg_namespace n ON n.oid=c.relnamespace WHERE n.nspname=$1";
+
+static enum index_state state_of(const PGresult *indexes, enum index_id index) {
+  for (int row = 0; row < PQntuples(indexes); row++) {
+    if (strcmp(PQgetvalue(indexes, row, 0), index_infos[index].name) != 0) continue;
+    if (PQgetvalue(indexes, row, 1)[0] == 't') return VALID;
+    return PQgetvalue(indexes, row, 2)[0] == 't' ? BUILDING : ABANDONED;
+  }
+  return MISSING;
+}
+
+/* Uses a connection of its own, because it disables the timeouts. */
+static enum ff_rc build_index(struct postgres_store *s, enum index_id index, enum index_state state,
+                              struct ff_error *e) {
+  struct buffer sql;
+  PGconn *conn;
+  enum ff_rc rc = FF_OK;
+  if (state == BUILDING)
+    return error_set(e, FF_CODE_store_busy,
+                     "%s: another session is building the index %s; retry when it has finished",
+                     s->target.shown, index_infos[index].name);
+  TRY(postgres_connect(s, &conn, e));
+  buffer_init(&sql);
+  if (!postgres_link(conn)->pooled)
+    rc = postgres_run(s, conn, "SET statement_timeout=0;SET lock_timeout=0", DOING, NULL, e);
+  if (!rc && state == ABANDONED) {
+    buffer_append_c(&sql, "DROP INDEX CONCURRENTLY ");
+    postgres_table(&sql, s->target.schema, index_infos[index].name, "");
+    rc = postgres_run(s, conn, sql.ptr, DOING, NULL, e);
+    buffer_clear(&sql);
+  }
+  postgres_index_ddl(s->target.schema, index, true, &sql);
+  if (!rc) rc = postgres_run(s, conn, sql.ptr, DOING, NULL, e);
+  buffer_fini(&sql);
+  PQfinish(conn);
+  return rc;
+}
+
+enum ff_rc postgres_build_indexes(struct postgres_store *s, PGconn *conn, bool *applied,
+                                  struct ff_error *e) {
+  const char *params[] = {s->target.schema, NULL};
+  PGresult *indexes;
+  enum ff_rc rc = FF_OK;
+  TRY(postgres_query(s, conn, list_indexes, params, "list the indexes", &indexes, e));
+  for (enum index_id index = 0; index < INDEX_COUNT && !rc; index++) {
+    enum index_state state = state_of(indexes, index);
+    if (!index_is_kept(index) || state == VALID) continue;
+    rc = build_index(s, index, state, e);
+    *applied |= !rc;
+  }
+  PQclear(indexes);
+  return rc;
+}

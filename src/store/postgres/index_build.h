@@ -1,0 +1,19 @@
+/*
+ * Builds the missing indexes of existing tables while engines keep writing to them.
+ *
+ * `ff schema upgrade` does this before it raises the format, so an operation that checks tx_format finds them complete.
+ */
+#ifndef STORE_POSTGRES_INDEX_BUILD_H
+#define STORE_POSTGRES_INDEX_BUILD_H
+
+#include "store/postgres/connection.h"
+
+/* Call it outside a transaction. Sets *applied if it builds an index. */
+enum ff_rc postgres_build_indexes(struct postgres_store *s, PGconn *conn, bool *applied,
+                                  struct ff_error *e) MUST_USE;
+
+/* Appends the statement that creates an index (schema.c). */
+void postgres_index_ddl(const char *schema, enum index_id index, bool concurrently,
+                        struct buffer *out);
+
+#endif
