@@ -25,6 +25,8 @@ struct stream_call {
   struct ff_id run; /* empty while its key is being looked up */
   uint64_t after, ttl_ms;
   struct ff_str token; /* points into connection.target */
+  char digest[EVENT_DIGEST_LENGTH + 1]; /* of the event `after`, or empty */
+  bool sends_digests;
 };
 
 static enum variant variant_of(const struct connection *c) {
@@ -32,6 +34,11 @@ static enum variant variant_of(const struct connection *c) {
 }
 
 /* ---- errors ---- */
+
+static void begin_stream(struct connection *c) {
+  if (!c->stream->begun) answer_begin_stream(c, "text/event-stream");
+  c->stream->begun = true;
+}
 
 static void end_stream(struct connection *c) {
   events_close(c);
@@ -59,12 +66,15 @@ static void failed(struct connection *c, const struct ff_error *error) {
   rename_field(&e);
   if (e.code == FF_CODE_execution_not_found)
     (void)error_field(&e, e.code, "run", "run not found: no run has this ID or key");
+  /* An EventSource cannot read the body of an error response. */
+  if (e.code == FF_CODE_stream_diverged && c->stream && !c->request.head_only) begin_stream(c);
   if (!c->stream || !c->stream->begun) {
     events_close(c);
     answer_error_as(c, is_token_error(&e) ? 401 : wire_error_status(&e), &e);
     return;
   }
-  if (is_token_error(&e) || e.code == FF_CODE_execution_not_found) {
+  if (is_token_error(&e) || e.code == FF_CODE_execution_not_found ||
+      e.code == FF_CODE_stream_diverged) {
     buffer_append_c(&c->out, "event: failure\ndata: ");
     wire_error_write(&e, &c->out);
     buffer_append_c(&c->out, "\n\n");
@@ -85,6 +95,8 @@ static void read_page(struct connection *c) {
   args.execution_id = ff_text(s->run.text);
   args.after = variant_of(c) == READ_STATUS ? INT64_MAX : s->after;
   args.run_token = s->token;
+  args.verify = variant_of(c) == READ_STREAM;
+  args.digest = ff_text(s->digest);
   args.max_wait_ms = c->stream && c->stream->begun ? KEEP_ALIVE_MS : 0;
   call(c, "read_run_stream", &args);
 }
@@ -100,6 +112,17 @@ static void call_for_run(struct connection *c) {
 
 /* ---- requests ---- */
 
+/* A cursor is ID or ID-DIGEST. */
+static bool read_cursor(struct ff_str cursor, struct stream_call *s) {
+  const char *dash = memchr(cursor.ptr, '-', cursor.len);
+  struct ff_str id = text_of(cursor.ptr, dash ? (size_t)(dash - cursor.ptr) : cursor.len);
+  memset(s->digest, 0, sizeof s->digest);
+  if (cursor.len == id.len + 1 + EVENT_DIGEST_LENGTH)
+    memcpy(s->digest, cursor.ptr + id.len + 1, EVENT_DIGEST_LENGTH);
+  if (dash && strspn(s->digest, "0123456789abcdef") != EVENT_DIGEST_LENGTH) return false;
+  return parse_u64(id, &s->after);
+}
+
 static enum ff_rc read_query(struct connection *c, struct stream_call *s, struct ff_str *task,
                              struct ff_error *e) {
   struct ff_str query = {NULL, 0}, name, value;
@@ -114,12 +137,16 @@ static enum ff_rc read_query(struct connection *c, struct stream_call *s, struct
       if (!route_decode(value, true, &c->loop->arena, task))
         return error_field(e, FF_CODE_invalid_input, "task", "is not valid percent-encoded UTF-8");
     } else if (variant_of(c) == READ_STREAM && (resumes || text_equal_c(name, "after"))) {
-      if (value.len && !parse_u64(value, &s->after))
+      if (value.len && !read_cursor(value, s))
         return error_field(e, FF_CODE_invalid_input, resumes ? "Last-Event-ID" : "after",
-                           "must be the ID of an event, which is an integer");
+                           "must be the ID of an event, such as 12 or 12-5f3a09c1");
+    } else if (variant_of(c) == READ_STREAM && text_equal_c(name, "verify")) {
+      s->sends_digests = text_equal_c(value, "true");
+      if (!s->sends_digests && !text_equal_c(value, "false"))
+        return error_field(e, FF_CODE_invalid_input, "verify", "must be true or false");
     } else if (name.len && !resumes) { /* not shown, because it could be a misplaced token */
       return error_field(e, FF_CODE_invalid_input, "query", "unknown parameter; use %s",
-                         variant_of(c) == READ_STREAM   ? "after, token or task"
+                         variant_of(c) == READ_STREAM   ? "after, verify, token or task"
                          : variant_of(c) == READ_STATUS ? "token or task"
                                                         : "task");
     }
@@ -197,9 +224,11 @@ static void write_on_one_line(struct buffer *out, struct ff_str json) {
     at[i] = json.ptr[i] == '\n' || json.ptr[i] == '\r' ? ' ' : json.ptr[i];
 }
 
-static void write_event(struct buffer *out, const struct ff_stream_event *event) {
+static void write_event(struct buffer *out, const struct ff_stream_event *event,
+                        struct ff_str digest) {
   buffer_append_c(out, "id: ");
   buffer_append_u64(out, event->id);
+  if (digest.len) buffer_printf(out, "-" TEXT_FMT, TEXT_ARG(digest));
   buffer_append_c(out, "\ndata: {");
   write_number(out, "id", event->id);
   write_text(out, "step", event->step);
@@ -215,17 +244,21 @@ static void write_event(struct buffer *out, const struct ff_stream_event *event)
 
 static void send_page(struct connection *c, const struct ff_read_run_stream_result *r) {
   struct stream_call *s = c->endpoint_state;
-  if (!c->stream->begun) answer_begin_stream(c, "text/event-stream");
-  c->stream->begun = true;
+  begin_stream(c);
   if (c->request.head_only) {
     end_stream(c);
     return;
   }
-  for (size_t i = 0; i < r->events.count; i++) write_event(&c->out, &r->events.items[i]);
-  if (r->events.count) s->after = r->events.items[r->events.count - 1].id;
+  for (size_t i = 0; i < r->events.count; i++)
+    write_event(&c->out, &r->events.items[i], s->sends_digests ? r->digests.items[i] : TEXT_LIT(""));
+  if (r->events.count) {
+    size_t last = r->events.count - 1;
+    s->after = r->events.items[last].id;
+    snprintf(s->digest, sizeof s->digest, TEXT_FMT, TEXT_ARG(r->digests.items[last]));
+  }
   if (r->ended)
-    buffer_printf(&c->out, "event: end\ndata: {\"status\":\"%s\"}\n\n",
-                  ff_word(FF_WORD_run_status, r->status));
+    buffer_printf(&c->out, "event: end\ndata: {\"status\":\"%s\"%s}\n\n",
+                  ff_word(FF_WORD_run_status, r->status), r->truncated ? ",\"truncated\":true" : "");
   else if (!r->events.count) buffer_append_c(&c->out, ": keep-alive\n\n");
   c->state = CONNECTION_ANSWER;
   c->deadline_ms = c->loop->now_ms + c->loop->server->options.write_ms;

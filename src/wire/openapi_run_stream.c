@@ -16,11 +16,12 @@ void openapi_run_stream(struct buffer *out) {
       out, ",\"/v1/runs/{run}/stream\":{\"get\":{\"operationId\":\"stream_run\",\"summary\":"
            "\"Follow the stream of a run as server-sent events\",\"tags\":[\"streams\"],"
            "\"parameters\":[" RUN_PARAMETERS
-           "," PARAMETER("after", "query", "integer", "Start after the event with this ID.")
-           "," PARAMETER("Last-Event-ID", "header", "integer", "Takes precedence over `after`.")
+           "," PARAMETER("after", "query", "string", "Start after this ID or ID-DIGEST.")
+           "," PARAMETER("Last-Event-ID", "header", "string", "Takes precedence over `after`.")
+           "," PARAMETER("verify", "query", "boolean", "Send each `id` line as ID-DIGEST.")
            "," PARAMETER("token", "query", "string", "A run token, instead of the bearer token.")
            "],\"responses\":{\"200\":{\"description\":\"Events with the data {id, step, key, "
-           "value, reset, discard_from}, followed by the event `end` with the data {status}\","
+           "value, reset, discard_from}, followed by `end` with the data {status, truncated}\","
            "\"content\":{\"text/event-stream\":{\"schema\":{\"type\":\"string\"}}}}," FAILS "}}}");
   buffer_append_c(
       out,

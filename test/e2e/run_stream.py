@@ -70,12 +70,20 @@ def resuming(server: Server) -> None:
     assert values(EventReader(server, f"{path}?after=1", Last_Event_ID="2499").rest()) == [2500]
     assert EventReader(server, f"{path}?after=2500").rest() == [("end", {"status": "cancelled"})]
     assert server.request("HEAD", path).status == 200
+    cursor = server.request("GET", f"{path}?verify=true&after=2498").text.split()[1]
+    assert cursor.startswith("2499-")
+    assert values(EventReader(server, path, Last_Event_ID=cursor).rest()) == [2500]
+    for lost in ("2499-00000000", "2501"):
+        [(name, error)] = EventReader(server, path, Last_Event_ID=lost).rest()
+        assert (name, error["code"]) == ("failure", "stream_diverged")
 
 
 def invalid_requests(server: Server) -> None:
     run = Run(server)
     stream, token = f"{run.path}/stream", f"{run.path}/token"
-    assert server.request("GET", f"{stream}?after=x").problem == (400, "invalid_input", "after")
+    for cursor in ("x", "1-", "-00000000", "1-0000000g", "1-000000000"):
+        assert server.request("GET", f"{stream}?after={cursor}").problem == (400, "invalid_input", "after")
+    assert server.request("GET", f"{stream}?verify=1").problem == (400, "invalid_input", "verify")
     assert server.request("GET", f"{stream}?after={2**63}").problem == (400, "invalid_input", "after")
     assert server.request("GET", stream, Last_Event_ID="x").problem == (400, "invalid_input", "Last-Event-ID")
     assert server.request("GET", f"{stream}?afetr=1").problem == (400, "invalid_input", "query")
@@ -151,6 +159,9 @@ def limits(server: Server) -> None:
     assert run.try_emit("1") == (400, "retention_limit_exceeded", "values")
     run.complete()
     assert values(EventReader(server, f"{run.path}/stream?after={run.position - 1}").rest()) == [1]
+    ending = EventReader(server, f"{run.path}/stream?after={run.position}").rest()
+    assert ending == [("end", {"status": "completed", "truncated": True})]
+    assert "events are missing" in server.ff("stream", run.id, "--after", str(run.position)).stderr
 
     run = Run(server)
     while run.position < MAX_EVENTS - MAX_BATCH:

@@ -133,7 +133,7 @@ class StreamEvent:
         step: The name of the step that emitted the event, or `None` outside steps.
         key: That step's key, or an empty string.
         value: The emitted value as plain JSON. It is `None` for a reset.
-        reset: If true, the step is running again, so discard its earlier events.
+        reset: If true, the step or the run was retried, so discard the earlier events with this `step` and `key`.
         discard_from: For a reset, the `id` of the first event to discard. Otherwise 0.
     """
 

@@ -260,6 +260,8 @@ class Run(Generic[R]):
 
         Raises:
             ServerAway: The server was unavailable for 30 seconds.
+            FlowFabricError: The code is `stream_diverged` if a failover lost events that you already received, and
+                `retention_limit_exceeded` after the last event of a stream that became full.
         """
         position = stream_position(after)
         refuse_to_block(f"{self!r}.stream()", "async for event in run.astream()")

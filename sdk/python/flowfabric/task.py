@@ -119,7 +119,7 @@ class BaseTask:
 
         Outside a step, an event is identified by its position and appears once, however often the function is invoked.
         Concurrent branches must therefore emit inside steps. If a step that has emitted events runs again, readers
-        first get a reset event.
+        first get a reset event. They also get one if a retry of the run emits different events outside steps.
 
         Args:
             value: At most 64 KiB of JSON.

@@ -24,6 +24,7 @@ class Relay:
     def __init__(self, server_port: int) -> None:
         self.listener = socket.create_server(("127.0.0.1", 0))
         self.sent = b""
+        self.rewrite: Callable[[bytes], bytes] = lambda request: request
         self._sockets: list[socket.socket] = []
         threading.Thread(target=self._accept, args=(server_port,), daemon=True).start()
 
@@ -45,7 +46,7 @@ class Relay:
             while data := source.recv(4096):
                 if is_request:
                     self.sent += data
-                target.sendall(data)
+                target.sendall(self.rewrite(data) if is_request else data)
             target.shutdown(socket.SHUT_WR)
 
 
@@ -102,8 +103,27 @@ def test_reading_resumes_after_a_lost_connection(writer: Writer, next_event: Cal
     writer.command("emit", values=[{"done": True}])
     writer.command("finish", value=None)
     assert (next_event(), next_event()) == (StreamEvent(4, None, "", {"done": True}, False, 0), None)
-    assert b"/stream?after=1 " in writer.relay.sent
+    assert b"/stream?verify=true&after=1-" in writer.relay.sent
     assert not writer.app.client._busy
+
+
+def test_a_server_without_verify(writer: Writer, next_event: Callable[[], StreamEvent | None]) -> None:
+    writer.command("emit", values=["a"])
+    assert next_event() == StreamEvent(1, None, "", "a", False, 0)
+    writer.relay.rewrite = lambda request: request.replace(b"verify=", b"unknown=")
+    writer.relay.cut()
+    writer.command("emit", values=["b"], position=1)
+    assert next_event() == StreamEvent(2, None, "", "b", False, 0)
+    writer.run.cancel()
+    assert next_event() is None
+    assert b"/stream?after=1 " in writer.relay.sent
+
+
+def test_missing_events_are_an_error(writer: Writer) -> None:
+    with pytest.raises(FlowFabricError, match="stream_diverged"):
+        next(writer.run.stream(after=1))
+    with pytest.raises(FlowFabricError, match="reached its size limit"):
+        list(StreamCursor("1.2", 0).parse(b'event: end\ndata: {"status":"completed","truncated":true}\n\n'))
 
 
 def test_after_and_leaving_early(writer: Writer) -> None:
@@ -114,7 +134,7 @@ def test_after_and_leaving_early(writer: Writer) -> None:
 
     async def give_up() -> None:
         reading = asyncio.ensure_future(anext(writer.run.astream(after=3)))
-        while b"/stream?after=3 " not in writer.relay.sent:
+        while b"&after=3 " not in writer.relay.sent:
             await asyncio.sleep(0.01)
         reading.cancel()
         await asyncio.wait([reading])

@@ -20,7 +20,8 @@ struct reader {
   struct cli *cli;
   const char *execution_id;
   uint64_t after;
-  bool follow;
+  char digest[32]; /* of that event, or empty */
+  bool follow, verify;
   int64_t until; /* monotonic ms */
   size_t printed;
 };
@@ -62,13 +63,23 @@ static int print_events(struct reader *r) {
     int64_t left_ms = r->until - cli_monotonic_ms();
     args.execution_id = ff_text(r->execution_id);
     args.after = r->after;
+    args.verify = r->verify;
+    if (r->verify && r->digest[0]) args.digest = ff_text(r->digest);
     if (r->follow && left_ms > 0)
       args.max_wait_ms = left_ms < SLICE_MS ? (uint64_t)left_ms : SLICE_MS;
     if (ff_read_run_stream(r->cli->engine, &args, &page, &error) != FF_OK) {
+      if (r->verify && error.code == FF_CODE_invalid_input) { /* from an older server */
+        r->verify = false;
+        continue;
+      }
       if (r->follow && cli_outlast(r->cli, r->until, &error)) continue;
       return cli_fail_about(r->cli, r->execution_id, &error);
     }
     for (size_t i = 0; i < page.events.count; i++) print_event(r, &page.events.items[i]);
+    if (page.digests.count)
+      (void)cli_line(page.digests.items[page.digests.count - 1], r->digest, sizeof r->digest);
+    if (page.truncated)
+      cli_note(r->cli, "ff: note: events are missing, because the stream reached its size limit");
     bool ended = page.ended, empty = !page.events.count;
     bool completed = page.status == FF_run_status_completed;
     ff_clear(&page);
@@ -86,7 +97,7 @@ static int run_stream(struct cli *cli, int argc, char **argv) {
   int64_t after = 0;
   cli_args_init(&args, cli, argc, argv);
   while ((option = cli_args_next(&args)) >= 0) {
-    if (option == FOLLOW) r.follow = true;
+    if (option == FOLLOW) r.follow = r.verify = true;
     if (option == AFTER && !cli_parse_number(args.value, 0, INT64_MAX, &after))
       return cli_usage(cli, "--after expects an event ID such as 12, got '%s'", args.value);
   }

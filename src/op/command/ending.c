@@ -3,6 +3,7 @@
  */
 #include "op/command/command.h"
 #include "op/command/mailbox.h"
+#include "op/stream/run_stream.h"
 #include "op/task/task.h"
 
 enum { MESSAGE_MAX_BYTES = 65536 };
@@ -90,6 +91,7 @@ static enum ff_rc finish_run(struct command_call *c) {
     if (is_first && a->has_retry_after_ms && !a->final) TRY(keep_batch_size(c));
   } else {
     TRY(command_run_delegate(c, NULL, &ignored));
+    if (is_first && !text_present(a->cancelled)) TRY(run_stream_task_returned(c->tx, x));
   }
   return is_first ? mark_unused(c, x) : FF_OK;
 }

@@ -7,6 +7,7 @@
 #include "base/time/zone.h"
 #include "op/command/history.h"
 #include "op/limit/queue.h"
+#include "op/stream/run_stream.h"
 #include "op/task/task.h"
 
 #include <stdio.h>
@@ -91,6 +92,7 @@ static enum ff_rc view_one(struct tx *tx, const struct execution *read, const st
   const struct execution *x = NULL;
   int64_t scheduled_at = scheduled_for(task->tags);
   TRY(tx_get_execution(tx, read, &x));
+  x = run_stream_begin_attempt(tx, x);
   *out =
       (struct ff_invocation){.task = *task,
                              .key = x->idempotency_key,
@@ -99,7 +101,7 @@ static enum ff_rc view_one(struct tx *tx, const struct execution *read, const st
                              .trace = x->trace,
                              .scheduled_for = scheduled_at ? tx_from_clock(tx, scheduled_at) : 0,
                              .batch = x->batch_number,
-                             .emitted = x->emitted,
+                             .emitted = x->emitted - x->emits_unconfirmed,
                              .limits = place_limits(x->place, tx_arena(tx)),
                              .retried = x->replay_count,
                              .cancel_requested = x->cancel_asked,

@@ -48,7 +48,7 @@ static enum ff_rc drop_result(struct tx *tx, struct execution *x) {
   const struct result *stored = NULL;
   if (x->result_external)
     TRY(tx_get_result(tx, EXECUTION_KEY(result, execution_id_of(x)), &stored));
-  step_log_result(tx, x, stored ? stored->data : x->result);
+  TRY(step_log_result(tx, x, stored ? stored->data : x->result));
   if (stored) tx_delete_result(tx, stored);
   x->result_external = 0;
   x->result = (struct ff_bytes){0};

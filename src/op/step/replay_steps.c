@@ -5,6 +5,7 @@
 #include "op/step/child.h"
 #include "op/step/retry_plan.h"
 #include "op/step/step_log.h"
+#include "op/stream/run_stream.h"
 
 enum { OPEN_CHILDREN_MAX = 1000 }; /* that one commit cancels */
 
@@ -85,6 +86,7 @@ enum ff_rc steps_begin_anew(struct tx *tx, struct execution *x, struct ff_error 
     TRY(step_log_delete(tx, x));
     x->step_log_bytes = 0;
   }
+  TRY(run_stream_task_returned(tx, x));
   x->generation++;
   x->step_count = 0;
   x->step_bytes = x->steps_saved = x->emitted = 0;
@@ -124,5 +126,6 @@ enum ff_rc replay_steps(struct tx *tx, struct execution *x,
   if (!a->fresh) return carry_out(tx, x, &plan);
   TRY(step_drop_mail(tx, x,
                      (struct ff_str){NULL, 0})); /* left-over answers were for other questions */
+  TRY(run_stream_reset_generation(tx, x));
   return steps_begin_anew(tx, x, e);
 }

@@ -17,17 +17,22 @@ enum {
 
 READ_TAKES_ID(list_step_attempts);
 
-/* NULL if the log is full. An entry's position is the size of the log before it, so it needs no read to be unique. */
-static struct step_log *append(struct tx *tx, struct execution *x, const struct step *s,
-                               size_t bytes) {
+/* An entry's position is the size of the log before it, so it needs no read to be unique. */
+static struct step_log *insert(struct tx *tx, struct execution *x, const struct step *s,
+                               size_t growth) {
   struct step_log key = {.partition = s->partition,
                          .execution_id = s->execution_id,
                          .name = s->name,
                          .step_key = s->step_key,
                          .position = x->step_log_bytes};
-  if (x->step_log_bytes >= LOG_MAX_BYTES) return NULL;
-  x->step_log_bytes += (uint32_t)(ENTRY_OVERHEAD_BYTES + bytes);
+  x->step_log_bytes += (uint32_t)growth;
   return tx_insert_new_step_log(tx, &key);
+}
+
+/* NULL if the log is full. */
+static struct step_log *append(struct tx *tx, struct execution *x, const struct step *s,
+                               size_t bytes) {
+  return x->step_log_bytes < LOG_MAX_BYTES ? insert(tx, x, s, ENTRY_OVERHEAD_BYTES + bytes) : NULL;
 }
 
 void step_log_input(struct tx *tx, struct execution *x, const struct step *s,
@@ -67,11 +72,34 @@ void step_log_superseded(struct tx *tx, struct execution *x, const struct step *
   entry->result_size = s->result_size;
 }
 
+/* Deletes the run's oldest results until they have freed `bytes` or none is left. */
+static enum ff_rc evict_results(struct tx *tx, const struct execution *x, size_t bytes) {
+  struct step_log from = {.partition = x->partition,
+                          .execution_id = x->id,
+                          .name = TEXT_LIT(""),
+                          .step_key = TEXT_LIT("")};
+  struct tx_scan scan;
+  TRY(tx_scan_open(tx, INDEX_step_log_by_step, &from, false, 1, &scan));
+  for (size_t freed = 0; freed < ENTRY_OVERHEAD_BYTES + bytes;) {
+    const void *record = NULL;
+    TRY(tx_scan_next(&scan, &record));
+    const struct step_log *entry = record;
+    if (!entry) break;
+    freed += ENTRY_OVERHEAD_BYTES + entry->data.len;
+    tx_delete_step_log(tx, entry);
+  }
+  return FF_OK;
+}
+
 /* No step has an empty name, so that name stands for the run. */
-void step_log_result(struct tx *tx, struct execution *x, struct ff_bytes result) {
+enum ff_rc step_log_result(struct tx *tx, struct execution *x, struct ff_bytes result) {
   struct step run = step_key_of(x, TEXT_LIT(""), TEXT_LIT(""));
-  struct step_log *entry = result.len ? append(tx, x, &run, result.len) : NULL;
-  if (!entry) return;
+  if (!result.len) return FF_OK;
+  struct step_log *entry = append(tx, x, &run, result.len);
+  if (!entry) {
+    TRY(evict_results(tx, x, result.len));
+    entry = insert(tx, x, &run, 1); /* the log has not grown, but the next position must differ */
+  }
   entry->state = FF_history_state_completed;
   entry->superseded = 1;
   entry->attempt = x->attempt_index;
@@ -80,6 +108,7 @@ void step_log_result(struct tx *tx, struct execution *x, struct ff_bytes result)
   entry->data = result;
   entry->result_encoding = x->result_encoding;
   entry->result_size = result.len;
+  return FF_OK;
 }
 
 enum ff_rc step_log_delete(struct tx *tx, const struct execution *x) {

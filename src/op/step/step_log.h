@@ -14,8 +14,8 @@ void step_log_input(struct tx *, struct execution *, const struct step *, struct
 void step_log_failure(struct tx *, struct execution *, const struct step *, uint64_t took_ms);
 /* A retry of the run is about to delete the step. */
 void step_log_superseded(struct tx *, struct execution *, const struct step *);
-/* A rerun is about to clear the run's own result. */
-void step_log_result(struct tx *, struct execution *, struct ff_bytes result);
+/* A rerun is about to clear the run's own result. In a full log, it replaces the oldest results. */
+enum ff_rc step_log_result(struct tx *, struct execution *, struct ff_bytes result) MUST_USE;
 enum ff_rc step_log_delete(struct tx *, const struct execution *) MUST_USE;
 
 #endif

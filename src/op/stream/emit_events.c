@@ -6,16 +6,12 @@
  */
 #include "base/json/json_scan.h"
 #include "op/step/step.h"
-#include "op/stream/run_stream.h"
+#include "op/stream/unconfirmed.h"
 
 #define FRAME_TARGET_BYTES 32768 /* a frame ends with the event that reaches this size */
+#define OUTPUTS_AT_ONCE 1000
 
 /* ---- appending ---- */
-
-static struct stream stream_key(struct exec_id run) {
-  return (struct stream){
-      .partition = run.partition, .execution_id = run.uuid, .attempt_index = RUN_STREAM_ATTEMPT};
-}
 
 static struct step_output output_key(struct exec_id run, struct ff_str name, struct ff_str key) {
   return (struct step_output){.partition = run.partition,
@@ -25,7 +21,7 @@ static struct step_output output_key(struct exec_id run, struct ff_str name, str
 }
 
 static enum ff_rc open_stream(struct tx *tx, const struct execution *x, struct stream **out) {
-  struct stream key = stream_key(execution_id_of(x));
+  struct stream key = run_stream_key(execution_id_of(x));
   const struct stream *stored = NULL;
   TRY(tx_get_stream(tx, &key, &stored));
   *out = stored ? tx_edit_stream(tx, stored) : tx_insert_stream(tx, &key);
@@ -55,6 +51,14 @@ static void append_reset(struct tx *tx, struct stream *s, const struct step_outp
   append_frame(tx, s, output->name, output->step_key, 1)->seq = output->first_id;
 }
 
+static void reset_unconfirmed(struct tx *tx, struct execution *x, struct stream *s,
+                              uint64_t first_id) {
+  append_reset(tx, s, &(struct step_output){.first_id = first_id});
+  s->outside_reset_id = s->last_n;
+  x->emitted -= x->emits_unconfirmed;
+  x->emits_unconfirmed = 0;
+}
+
 static void append_values(struct tx *tx, struct stream *s, const struct ff_emit_events_args *a,
                           struct ff_strs values) {
   for (size_t first = 0, end = 0; first < values.count; first = end) {
@@ -73,12 +77,16 @@ static void append_values(struct tx *tx, struct stream *s, const struct ff_emit_
   }
 }
 
-static enum ff_rc check_capacity(const struct stream *s, struct ff_strs values,
-                                 struct ff_error *e) {
+/* A rejected call still commits the flag that tells readers about the loss. */
+static enum ff_rc check_capacity(struct tx *tx, const struct execution *x, struct stream *s,
+                                 struct ff_strs values, struct ff_error *e) {
   uint64_t bytes = s->total_bytes, events = s->frame_count + values.count;
   for (size_t i = 0; i < values.count; i++) bytes += values.items[i].len;
   bool too_many = events > FF_RUN_STREAM_MAX_EVENTS;
   if (!too_many && bytes <= FF_RUN_STREAM_MAX_BYTES) return FF_OK;
+  s->truncated = true;
+  if (!x->has_stream) tx_edit_execution(tx, x)->has_stream = true;
+  tx_commit_on_error(tx);
   return error_field(e, FF_CODE_retention_limit_exceeded, "values",
                      "the stream would have %llu %s, which exceeds the limit of %u; continue in "
                      "a new run",
@@ -135,7 +143,7 @@ static enum ff_rc prepare(const struct op_config *config, const void *args, void
 static void declare(struct declare *d, const void *args, const void *prep) {
   const struct ff_emit_events_args *a = args;
   const struct handle_body *handle = prep;
-  struct stream stream = stream_key(handle->execution);
+  struct stream stream = run_stream_key(handle->execution);
   struct step_output output = output_key(handle->execution, a->name, a->key);
   declare_prepared_execution(d, args, prep);
   declare_get(d, RECORD_KIND_stream, &stream);
@@ -146,12 +154,23 @@ static enum ff_rc emit_outside_step(struct tx *tx, const struct execution *read,
                                     const struct ff_emit_events_args *a, struct ff_strs *values,
                                     struct ff_error *e) {
   struct stream *s;
+  read = run_stream_begin_attempt(tx, read);
+  if (read->emits_unconfirmed && a->position <= read->emitted) {
+    struct execution *x = tx_edit_execution(tx, read);
+    uint64_t differing_id;
+    TRY(open_stream(tx, x, &s));
+    TRY(unconfirmed_compare(tx, x, s, a->position, a->values, &differing_id));
+    if (differing_id) reset_unconfirmed(tx, x, s, differing_id);
+    read = x;
+  }
   TRY(new_values(a, read->emitted, values, e));
   if (!values->count) return FF_OK;
   TRY(open_stream(tx, read, &s));
-  TRY(check_capacity(s, *values, e));
+  TRY(check_capacity(tx, read, s, *values, e));
   struct execution *x = tx_edit_execution(tx, read);
+  if (!x->emitted) s->outside_first_id = s->last_n + 1;
   x->has_stream = true;
+  x->emit_attempt = x->attempt_index;
   x->emitted += values->count;
   append_values(tx, s, a, *values);
   return FF_OK;
@@ -188,7 +207,7 @@ static enum ff_rc emit_in_step(struct tx *tx, const struct execution *x,
   TRY(new_values(a, same_call ? stored->emitted : 0, values, e));
   if (!values->count) return FF_OK;
   TRY(open_stream(tx, x, &s));
-  TRY(check_capacity(s, *values, e));
+  TRY(check_capacity(tx, x, s, *values, e));
   if (same_step && !same_call) append_reset(tx, s, stored);
   struct step_output *output =
       stored ? tx_edit_step_output(tx, stored) : tx_insert_step_output(tx, &key);
@@ -234,4 +253,35 @@ enum ff_rc run_stream_step_finished(struct tx *tx, const struct execution *x,
   append_reset(tx, s, output);
   tx_delete_step_output(tx, output);
   return FF_OK;
+}
+
+/* ---- when the task function returns or the run restarts ---- */
+
+enum ff_rc run_stream_task_returned(struct tx *tx, const struct execution *read) {
+  struct stream *s;
+  uint64_t first_id;
+  if (!read->emits_unconfirmed) return FF_OK;
+  struct execution *x = tx_edit_execution(tx, read);
+  TRY(open_stream(tx, x, &s));
+  TRY(unconfirmed_first_id(tx, x, s, &first_id));
+  if (first_id) reset_unconfirmed(tx, x, s, first_id);
+  x->emits_unconfirmed = 0;
+  return FF_OK;
+}
+
+enum ff_rc run_stream_reset_generation(struct tx *tx, struct execution *x) {
+  struct step_output from = {.partition = x->partition, .execution_id = x->id};
+  struct tx_scan scan;
+  struct stream *s;
+  x->emits_unconfirmed = (uint32_t)x->emitted;
+  TRY(run_stream_task_returned(tx, x));
+  if (!x->has_step_output) return FF_OK;
+  TRY(open_stream(tx, x, &s));
+  TRY(tx_scan_open(tx, INDEX_step_output_by_execution, &from, false, OUTPUTS_AT_ONCE, &scan));
+  for (const void *record;;) {
+    TRY(tx_scan_next(&scan, &record));
+    const struct step_output *output = record;
+    if (!output) return FF_OK;
+    if (output->generation == x->generation) append_reset(tx, s, output);
+  }
 }

@@ -7,6 +7,7 @@
 #include "op/run/status.h"
 #include "op/signal/keystore.h"
 #include "op/stream/run_stream.h"
+#include "op/overlay_impl.h"
 
 #define LIMIT_DEFAULT 1000
 #define LIMIT_MAX 10000
@@ -16,6 +17,8 @@
 struct page {
   struct ff_stream_event *items;
   size_t count, capacity, limit, bytes;
+  VEC(struct ff_str) digests;
+  bool truncated;
 };
 
 static enum ff_rc prepare(const struct op_config *config, const void *args, void *prep,
@@ -31,14 +34,9 @@ static enum ff_rc prepare(const struct op_config *config, const void *args, void
   return exec_id_parse(a->execution_id, "execution_id", config->flow_partitions, prep, e);
 }
 
-static struct stream stream_key(struct exec_id id) {
-  return (struct stream){
-      .partition = id.partition, .execution_id = id.uuid, .attempt_index = RUN_STREAM_ATTEMPT};
-}
-
 static void declare(struct declare *d, const void *args, const void *prep) {
   const struct ff_read_run_stream_args *a = args;
-  struct stream key = stream_key(*(const struct exec_id *)prep);
+  struct stream key = run_stream_key(*(const struct exec_id *)prep);
   declare_prepared_execution(d, args, prep);
   declare_get(d, RECORD_KIND_stream, &key);
   if (text_present(a->run_token)) keystore_declare(d);
@@ -69,35 +67,66 @@ static bool add_frame(struct tx *tx, struct page *page, const struct frame *f, u
     add_event(tx, page, event);
     return true;
   }
-  const char *at = f->payload.ptr, *end = at + f->payload.len;
-  for (; !is_full(page); event.id++) {
-    const char *separator = memchr(at, EVENT_SEPARATOR, (size_t)(end - at));
-    event.value = text_of(at, (size_t)((separator ? separator : end) - at));
+  struct ff_str rest = text_of(f->payload.ptr, f->payload.len);
+  for (; rest.len && !is_full(page); event.id++) {
+    event.value = run_stream_next_value(&rest);
     if (event.id > after) add_event(tx, page, event);
-    if (!separator) return true;
-    at = separator + 1;
   }
-  return false;
+  return !rest.len;
 }
 
-static enum ff_rc read_page(struct tx *tx, const struct execution *x, uint64_t after,
-                            struct page *page, bool *at_end) {
+/* The events of a frame share a digest. A failover loses only the end of a stream, so if a frame is
+ * unchanged, all earlier frames are too. The time distinguishes frames with equal values. */
+static struct ff_str digest_of(struct tx *tx, const struct frame *f) {
+  uint64_t values = f->payload.len ? hash_fnv1a64(f->payload.ptr, f->payload.len) : 0;
+  uint64_t hash = hash_mix64(hash_mix64(values ^ f->seq) ^ (uint64_t)f->appended_at);
+  return arena_printf(tx_arena(tx), "%0*x", EVENT_DIGEST_LENGTH, (uint32_t)hash);
+}
+
+static bool checks_position(const struct ff_read_run_stream_args *a) {
+  return a->after && (a->verify || a->digest.len);
+}
+
+static enum ff_rc diverged(const struct ff_read_run_stream_args *a, struct ff_error *e) {
+  return error_field(e, FF_CODE_stream_diverged, "after",
+                     "event %llu is missing or was replaced, which can happen after a failover or "
+                     "a restore; discard the events and read the stream from its start",
+                     (unsigned long long)a->after);
+}
+
+static enum ff_rc read_page(struct tx *tx, const struct execution *x,
+                            const struct ff_read_run_stream_args *a, struct page *page,
+                            bool *at_end, struct ff_error *e) {
+  bool checks = checks_position(a);
   struct frame from = {.partition = x->partition,
                        .execution_id = x->id,
                        .attempt_index = RUN_STREAM_ATTEMPT,
-                       .n = after};
-  struct stream key = stream_key(execution_id_of(x));
+                       .n = checks ? a->after - 1 : a->after};
+  struct stream key = run_stream_key(execution_id_of(x));
   const struct stream *stream = NULL;
   struct tx_scan scan;
   TRY(tx_get_stream(tx, &key, &stream));
-  if (stream && stream->last_n <= after) return FF_OK;
+  page->truncated = stream && stream->truncated;
+  if (stream && stream->last_n < a->after) return checks ? diverged(a, e) : FF_OK;
+  /* An idle reader costs no scan. Its digest is compared before it gets an event or the end. */
+  bool ends_unchecked = a->digest.len && x->lifecycle_phase == FF_lifecycle_phase_terminal;
+  if (stream && stream->last_n == a->after && !ends_unchecked) return FF_OK;
   TRY(tx_scan_open(tx, INDEX_frame_by_stream, &from, true, FIRST_FRAMES, &scan));
-  for (;;) {
+  for (bool added = true; added; checks = false) {
     const void *record = NULL;
     TRY(tx_scan_next(&scan, &record));
-    *at_end = !record;
-    if (!record || is_full(page) || !add_frame(tx, page, record, after)) return FF_OK;
+    const struct frame *f = record;
+    *at_end = !f;
+    if (checks && (!f || (a->digest.len && !text_equal(a->digest, digest_of(tx, f)))))
+      return diverged(a, e);
+    if (!f || is_full(page)) break;
+    if (f->n == a->after) continue;
+    added = add_frame(tx, page, f, a->after);
+    if (!a->verify) continue;
+    struct ff_str digest = digest_of(tx, f);
+    while (page->digests.count < page->count) VEC_PUSH(tx_arena(tx), page->digests, digest);
   }
+  return FF_OK;
 }
 
 static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *result,
@@ -110,9 +139,12 @@ static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *r
   bool at_end = true;
   if (text_present(a->run_token)) TRY(run_token_verify(tx, a->run_token, *id, e));
   TRY(execution_load(tx, *id, &x, e));
-  if (x->has_stream) TRY(read_page(tx, x, a->after, &page, &at_end));
+  if (x->has_stream) TRY(read_page(tx, x, a, &page, &at_end, e));
+  else if (checks_position(a)) return diverged(a, e);
+  r->digests = (struct ff_strs){page.digests.items, page.digests.count};
   r->events = (struct ff_stream_events){page.items, page.count};
   r->ended = at_end && x->lifecycle_phase == FF_lifecycle_phase_terminal;
+  r->truncated = r->ended && page.truncated;
   return run_status(tx, x, &r->status);
 }
 

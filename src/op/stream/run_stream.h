@@ -10,7 +10,8 @@
  *   correlation_id  the step's key
  *   payload         the JSON values with EVENT_SEPARATOR between them; absent in a reset
  *
- * In the stream record, last_n is the last ID and `retained` counts the frames.
+ * In the stream record, last_n is the last ID and `retained` counts the frames. `truncated` is set
+ * when events were rejected because the stream was full.
  */
 #ifndef OP_STREAM_RUN_STREAM_H
 #define OP_STREAM_RUN_STREAM_H
@@ -19,6 +20,29 @@
 
 #define RUN_STREAM_ATTEMPT UINT32_MAX
 #define EVENT_SEPARATOR '\x1e' /* cannot occur in valid JSON */
+#define EVENT_DIGEST_LENGTH 8
+
+static inline struct stream run_stream_key(struct exec_id run) {
+  return (struct stream){
+      .partition = run.partition, .execution_id = run.uuid, .attempt_index = RUN_STREAM_ATTEMPT};
+}
+
+/* Removes the first value from the rest of a frame's payload, and returns it. */
+static inline struct ff_str run_stream_next_value(struct ff_str *rest) {
+  const char *separator = memchr(rest->ptr, EVENT_SEPARATOR, rest->len);
+  struct ff_str value = text_of(rest->ptr, separator ? (size_t)(separator - rest->ptr) : rest->len);
+  size_t used = value.len + (separator != NULL);
+  *rest = text_of(rest->ptr + used, rest->len - used);
+  return value;
+}
+
+/* On the first call in an attempt, marks the events from outside steps as unconfirmed
+ * (unconfirmed.h). Returns the run, which it may have staged. */
+const struct execution *run_stream_begin_attempt(struct tx *, const struct execution *);
+/* Resets the events from outside steps that the current attempt has not repeated. */
+enum ff_rc run_stream_task_returned(struct tx *, const struct execution *) MUST_USE;
+/* Resets all events of the current generation, before a retry that keeps no steps. */
+enum ff_rc run_stream_reset_generation(struct tx *, struct execution *) MUST_USE;
 
 /* Call this when a step has just finished. It appends a reset event if the step's latest events are
  * not those of the call whose outcome was saved. It reads nothing unless a step has emitted events. */

@@ -12,7 +12,6 @@ let lastEventId = 0;
 let isFollowing = false;
 
 function applyEvent(event) {
-  lastEventId = event.id;
   if (event.reset) {
     events = events.filter((old) => old.step !== event.step || old.key !== event.key || old.id < event.discard_from);
     return;
@@ -24,17 +23,21 @@ function applyEvent(event) {
 /** Resolves to true if the run has finished, and to false if the stream needs a new token. */
 function readStream(url) {
   return new Promise((resolve) => {
-    const source = new EventSource(`${url}&after=${lastEventId}`);
+    const source = new EventSource(`${url}&verify=true&after=${lastEventId}`);
     const close = (hasFinished) => {
       source.close();
       resolve(hasFinished);
     };
-    source.onmessage = ({ data }) => {
-      applyEvent(JSON.parse(data));
+    source.onmessage = (message) => {
+      lastEventId = message.lastEventId;
+      applyEvent(JSON.parse(message.data));
       render();
     };
     source.addEventListener('end', () => close(true));
-    source.addEventListener('failure', () => close(false));
+    source.addEventListener('failure', ({ data }) => {
+      if (JSON.parse(data).code === 'stream_diverged') [events, lastEventId] = [[], 0];
+      close(false);
+    });
     // After a network error, EventSource reconnects and resumes by itself. After an HTTP error, it stays closed.
     source.onerror = () => source.readyState === EventSource.CLOSED && close(false);
   });

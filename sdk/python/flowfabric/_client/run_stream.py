@@ -12,6 +12,7 @@ from .._transport.client import Client
 from .._transport.connection import Request, complete
 from .._transport.reconnect import backoff_delays
 from .._transport.responses import error_of
+from ..errors import FlowFabricError
 
 if TYPE_CHECKING:
     from ..descriptions import StreamEvent
@@ -23,13 +24,22 @@ class StreamCursor:
     def __init__(self, run_id: str, after: int) -> None:
         self.has_ended = False
         self._run_id = run_id
-        self._after = after
+        self._after = str(after)  # later ID-DIGEST, with which the server detects events that a failover lost
+        self._verifies = True
         self._unparsed = b""
         self._delays = backoff_delays()
 
     def next_request(self) -> Request:
         self._unparsed = b""  # the start of an event that the server sends again
-        return Request("GET", f"/v1/runs/{self._run_id}/stream?after={self._after}", is_stream=True)
+        query = f"verify=true&after={self._after}" if self._verifies else f"after={self._after.partition('-')[0]}"
+        return Request("GET", f"/v1/runs/{self._run_id}/stream?{query}", is_stream=True)
+
+    def fallback_request(self, error: FlowFabricError) -> Request:
+        """Return the request for an older server, which rejects `verify`. Raise any other error."""
+        if (error.code, error.field) != ("invalid_input", "query"):
+            raise error
+        self._verifies = False
+        return self.next_request()
 
     def next_delay_s(self) -> float:
         return next(self._delays)
@@ -44,17 +54,27 @@ class StreamCursor:
             data = b"\n".join(value for name, _, value in lines if name == b"data")
             if kind == b"end":
                 self.has_ended = True
+                if json.loads(data).get("truncated"):
+                    raise FlowFabricError(
+                        f"events are missing, because the stream of run {self._run_id} reached its size limit",
+                        code="retention_limit_exceeded",
+                        advice="emit less, or split the work into several runs",
+                    )
             elif kind == b"failure":
                 raise error_of(json.loads(data), 400)
             elif kind == b"message" and data:
                 event = read_event(json.loads(data))
-                self._after, self._delays = event.id, backoff_delays()
+                self._after = next((value.strip().decode() for name, _, value in lines if name == b"id"), str(event.id))
+                self._delays = backoff_delays()
                 yield event
 
 
 def read_stream(client: Client, cursor: StreamCursor) -> Generator[StreamEvent, None, None]:
     while True:
-        connection = client.send(cursor.next_request()).connection
+        try:
+            connection = client.send(cursor.next_request()).connection
+        except FlowFabricError as error:
+            connection = client.send(cursor.fallback_request(error)).connection
         try:
             with contextlib.suppress(OSError):
                 while not cursor.has_ended and (part := complete(connection.read_part())):
@@ -72,7 +92,10 @@ async def aread_stream(client: Client, cursor: StreamCursor) -> AsyncGenerator[S
     from .._transport.async_io import acomplete
 
     while True:
-        connection = (await client.asend(cursor.next_request())).connection
+        try:
+            connection = (await client.asend(cursor.next_request())).connection
+        except FlowFabricError as error:
+            connection = (await client.asend(cursor.fallback_request(error))).connection
         try:
             with contextlib.suppress(OSError):
                 while not cursor.has_ended and (

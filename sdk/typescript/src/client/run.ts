@@ -100,15 +100,24 @@ export class Run<Result = unknown> {
 
   /** Yields the run's events after the ID `after` until the run finishes. It reconnects without losing events. */
   async *stream<T = unknown>(options: { after?: number; signal?: AbortSignal } = {}): AsyncGenerator<StreamEvent<T>> {
-    let after = options.after ?? 0;
+    const open = async (query: Record<string, string>) =>
+      this.#connection.call<Chunks>({ path: await this.#path("/stream", query), stream: true, signal: options.signal });
+    let after = String(options.after ?? 0); // later ID-DIGEST, with which the server detects lost events
     for (let failures = 0; ; failures++) {
-      const path = await this.#path("/stream", { after: String(after) });
-      const chunks = await this.#connection.call<Chunks>({ path, stream: true, signal: options.signal });
-      for await (const { type, data } of serverSentEvents(chunks)) {
+      const chunks = await open({ verify: "true", after }).catch((error: unknown) => {
+        const isOlderServer = error instanceof FlowFabricError && error.field === "query";
+        if (!isOlderServer) throw error;
+        return open({ after: String(parseInt(after)) });
+      });
+      for await (const { id, type, data } of serverSentEvents(chunks)) {
+        if (type === "end" && "truncated" in data) {
+          const problem = "events are missing, because the stream reached its size limit";
+          throw new FlowFabricError(problem, { code: "retention_limit_exceeded" });
+        }
         if (type === "end") return;
         if (type === "failure") throw toError(data);
         const event = fromWire(data) as StreamEvent<T>;
-        [after, failures] = [event.id, 0];
+        [after, failures] = [id ?? String(event.id), 0];
         yield event;
       }
       await pause(backoffMs(failures), options.signal);
@@ -173,8 +182,8 @@ async function* serverSentEvents(chunks: Chunks) {
       const blocks = (unread + decoder.decode(chunk, { stream: true })).split("\n\n");
       unread = blocks.pop() ?? "";
       for (const block of blocks) {
-        const [, type, data] = /(?:^|\n)(?:event: (\w+)\n)?data: ([^\n]+)/.exec(block) ?? [];
-        if (data) yield { type, data: JSON.parse(data) as object };
+        const [, id, type, data] = /(?:^|\n)(?:id: (\S+)\n)?(?:event: (\w+)\n)?data: ([^\n]+)/.exec(block) ?? [];
+        if (data) yield { id, type, data: JSON.parse(data) as object };
       }
     }
   } catch (error) {
