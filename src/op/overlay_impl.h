@@ -5,6 +5,7 @@
 #define OP_OVERLAY_IMPL_H
 
 #include "op/overlay.h"
+#include "op/vec.h"
 
 enum staged_how { STAGED_NONE, STAGED_EDIT, STAGED_INSERT, STAGED_DELETE };
 
@@ -57,24 +58,6 @@ struct range {
 
 /* A batch of a thousand completions has a range of edges for each. */
 #define RANGE_BUCKETS 128
-
-#define VEC(type)             \
-  struct {                    \
-    type *items;              \
-    uint32_t count, capacity; \
-  }
-/* Grows in the arena: old space is left behind until the batch ends. */
-#define VEC_PUSH(arena, vec, value)                                                    \
-  do {                                                                                 \
-    if ((vec).count == (vec).capacity) {                                               \
-      uint32_t capacity_ = (vec).capacity ? (vec).capacity * 2 : 16;                   \
-      void *grown_ = arena_alloc((arena), capacity_ * sizeof *(vec).items);            \
-      if ((vec).count) memcpy(grown_, (vec).items, (vec).count * sizeof *(vec).items); \
-      (vec).items = grown_;                                                            \
-      (vec).capacity = capacity_;                                                      \
-    }                                                                                  \
-    (vec).items[(vec).count++] = (value);                                              \
-  } while (0)
 
 struct overlay {
   struct arena *arena;

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import json
 import os
 import resource
@@ -20,8 +21,11 @@ class Run:
         self.server, self.position = server, 0
         self.id = server.submit("chat", queue="chat", input={"secret": "input"}, key=key)
         self.path = f"/v1/runs/{self.id}"
+        self.claim()
+
+    def claim(self) -> None:
         worker = {"worker_id": "w", "worker_instance_id": "w-1", "lease_ttl_ms": 3_600_000}
-        self.handle = server.operation("claim", lane_id="chat", **worker)["Claimed"]["handle"]
+        self.handle = self.server.operation("claim", lane_id="chat", **worker)["Claimed"]["handle"]
 
     def try_emit(self, *values: str) -> tuple[int, str | None, str | None]:
         body = {"handle": self.handle, "values": values, "position": self.position}
@@ -174,6 +178,17 @@ def limits(server: Server) -> None:
     assert values(EventReader(server, f"{run.path}/stream?after={MAX_EVENTS - 2}").rest()) == [1, 2]
 
 
+def reruns_with_a_full_log(server: Server) -> None:
+    """The run's other bounded record, its earlier results, loses the oldest entry instead of the newest."""
+    run = Run(server)
+    for edition in (b"a" * (16 << 20), b"b" * (16 << 20), b"c"):
+        server.operation("complete", handle=run.handle, result_payload=base64.b64encode(edition).decode())
+        server.operation("replay_execution", execution_id=run.id)
+        run.claim()
+    attempts = server.operation("list_step_attempts", execution_id=run.id)["attempts"]
+    assert [base64.b64decode(attempt["result"])[:1] for attempt in attempts] == [b"b", b"c"]
+
+
 def many_readers(server: Server) -> None:
     count = 1000 if os.environ.get("FF_SOAK") else 100
     _, most_files = resource.getrlimit(resource.RLIMIT_NOFILE)
@@ -223,4 +238,4 @@ def server_killed(server: Server) -> None:
 if __name__ == "__main__":
     with serving(FF_CORS_ORIGINS=ORIGIN, FF_LOG="debug") as started:
         cases = [many_readers, live_events, resuming, invalid_requests, command_line, server_killed, tokens, limits]
-        run_cases(started, cases)
+        run_cases(started, [*cases, reruns_with_a_full_log])

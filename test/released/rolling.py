@@ -135,7 +135,7 @@ class Load:
                 return
             made = self.call(number, "submit", lane_id=BUSY, execution_kind="k", idempotency_key=f"{number}-{n}")
             self.submitted.append(made["execution_id"])
-            time.sleep(0.01)
+            time.sleep(0.05)
 
     def work(self, number: int) -> None:
         """Until nothing is left."""
@@ -350,7 +350,7 @@ def main() -> int:
             for n in range(ROUNDS):
                 from_previous(Rollout(f"{url}{another}p{n}", work, previous, current))
                 to_next(Rollout(f"{url}{another}n{n}", work, current, new))
-            forced(Rollout(f"{url}{another}forced", work, previous, current))
+            forced(Rollout(f"{url}{another}forced", work, current, new))
             planned(url, was, env, work, new)
         if check.problems:
             for log in sorted(work.glob("*.log")):

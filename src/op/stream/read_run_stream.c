@@ -7,7 +7,7 @@
 #include "op/run/status.h"
 #include "op/signal/keystore.h"
 #include "op/stream/run_stream.h"
-#include "op/overlay_impl.h"
+#include "op/vec.h"
 
 #define LIMIT_DEFAULT 1000
 #define LIMIT_MAX 10000

@@ -3,7 +3,7 @@
  */
 #include "op/stream/unconfirmed.h"
 
-#include "op/overlay_impl.h"
+#include "op/vec.h"
 
 /* These bound the work of one transaction. */
 enum { SEARCH_MAX_EVENTS = 20000, SEARCH_MAX_BYTES = 8 << 20, FIRST_FRAMES = 64 };

@@ -91,6 +91,8 @@ bool postgres_guess(struct postgres_session *c, struct arena *arena, struct reco
   for (uint32_t i = 0; i < get_count && all; i++)
     all = known[i] || guess_global(c, arena, &gets[i]);
   for (uint32_t i = 0; i < scan_count && all; i++) all = guess_range(c, &scans[i]);
+  /* Only a load notices a new schema, so a batch that reads nothing must load after a failed proof. */
+  all &= get_count || scan_count || atomic_load(&c->store->changes) >= 0;
   if (all && guess_clock(c, now)) return c->guessed = true;
   if (first) c->guessed_range = NULL, c->guessed_changes = -1;
   return false;
@@ -258,7 +260,8 @@ void postgres_learn_applied(struct postgres_session *c, const struct store_group
   for (uint32_t i = 0; i < c->guess_count && !applied; i++)
     recall_forget_execution(r, guess_at(c, i)->key);
   if (c->guessed_range && !applied) recall_forget_range(r, c->guessed_range);
-  bool changed = c->guessed_changes >= 0 && !applied;
+  bool only_clock = c->guessed && !c->guess_count && !c->guessed_range;
+  bool changed = (c->guessed_changes >= 0 || only_clock) && !applied;
   for (uint32_t i = 0; i < g->changes.write_count; i++)
     changed |= recall_is_global(g->changes.writes[i].record_kind);
   if (changed) atomic_store(&c->store->changes, -1);

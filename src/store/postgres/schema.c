@@ -424,10 +424,13 @@ static void drop_sql(const struct postgres_store *s, const PGresult *things, boo
   }
 }
 
-/* The row of meta is updated in place, because engines may be updating it too. */
+/* The row of meta is updated in place, because engines may be updating it too. The hint makes engines read it at once,
+ * which those of format 7 need before a write without reads can succeed. */
 static void rows_sql(struct postgres_store *s, struct store_format format, struct buffer *sql) {
   const char *schema = s->target.schema;
-  buffer_append_c(sql, "INSERT INTO ");
+  char channel[32];
+  hints_channel(schema, channel);
+  buffer_printf(sql, "SELECT pg_notify('%s','0 " HINTS_SUBMITTED "');INSERT INTO ", channel);
   postgres_table(sql, schema, "meta", "");
   buffer_append_c(sql, "(generation,fingerprint) SELECT 0,0 WHERE NOT EXISTS (SELECT 1 FROM ");
   postgres_table(sql, schema, "meta", "");
