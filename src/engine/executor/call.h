@@ -90,6 +90,7 @@ struct call {
   /* while it waits */
   int64_t deadline; /* engine time; 0 = the call never waits */
   struct exec_id watched;
+  struct call *next_by_user, **link_by_user; /* in waiters.by_user */
   struct feed_wait *feed; /* of subscriptions */
   struct run_watch *run_watch; /* of watch_runs, with the number of its runs */
   uint32_t watched_runs;

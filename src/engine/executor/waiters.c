@@ -172,6 +172,10 @@ bool watched_id_of(enum record_kind kind, const void *key, struct exec_id *id) {
   return true;
 }
 
+static struct call **user_bucket(struct engine *e, const void *user) {
+  return &e->waiters.by_user[hash_mix64((uintptr_t)user) % WATCH_BUCKETS];
+}
+
 void watch_add(struct engine *e, struct call *call) {
   call->state = CALL_WAITING;
   call->is_outdated = false;
@@ -179,6 +183,11 @@ void watch_add(struct engine *e, struct call *call) {
   call->hints_before = e->service.hint_count;
   list_push(watch_bucket(e, call->watched), call);
   e->waiters.watch_count++;
+  if (call->blocking) return;
+  call->link_by_user = user_bucket(e, call->user);
+  call->next_by_user = *call->link_by_user;
+  if (call->next_by_user) call->next_by_user->link_by_user = &call->next_by_user;
+  *call->link_by_user = call;
 }
 
 void watch_sleep(struct engine *e, struct call *call) {
@@ -213,6 +222,9 @@ void watch_wake(struct engine *e, struct call *c) {
 void watch_remove(struct engine *e, struct call *call) {
   list_remove(watch_bucket(e, call->watched), call);
   e->waiters.watch_count--;
+  if (call->blocking) return;
+  *call->link_by_user = call->next_by_user;
+  if (call->next_by_user) call->next_by_user->link_by_user = call->link_by_user;
 }
 
 /* A stream may end with a change of the state; a state does not change with a frame. */
@@ -264,13 +276,13 @@ void watches_drop(struct engine *e, void (*drop)(struct call_list *)) {
 /* ---- both ---- */
 
 /* Ends the wait of an asynchronous call. If its result is outdated, it looks once more. */
-static void time_out(struct engine *e, struct call_list *list, struct call *c) {
+static void time_out(struct engine *e, struct call *c) {
   if (c->is_looking) {
     c->deadline = 0;
     return;
   }
-  if (list == &e->waiters.claims) list_remove(list, c);
-  else watch_remove(e, c);
+  if (op_watches(c->op)) watch_remove(e, c);
+  else list_remove(&e->waiters.claims, c);
   if (!c->is_outdated) {
     call_answered(e, c);
     return;
@@ -284,7 +296,7 @@ static void expire_list(struct engine *e, struct call_list *list, int64_t now) {
   for (struct call *c = list->first, *next; c; c = next) {
     next = c->next;
     if (c->blocking || c->deadline > now) continue; /* a sleeping caller watches its own clock */
-    time_out(e, list, c);
+    time_out(e, c);
   }
 }
 
@@ -308,18 +320,19 @@ void waiters_expire(struct engine *e, int64_t now) {
   }
 }
 
-static bool end_in(struct engine *e, struct call_list *list, const void *user) {
-  struct call *c = list->first;
-  while (c && (c->blocking || c->user != user)) c = c->next;
-  if (c) time_out(e, list, c);
-  return c != NULL;
+static struct call *find_by_user(struct engine *e, const void *user) {
+  for (struct call *c = e->waiters.claims.first; c; c = c->next)
+    if (!c->blocking && c->user == user) return c;
+  for (struct call *c = *user_bucket(e, user); c; c = c->next_by_user)
+    if (c->user == user) return c;
+  return NULL;
 }
 
 bool engine_end_wait(struct engine *e, const void *user) {
   pthread_mutex_lock(&e->lock);
-  bool found = end_in(e, &e->waiters.claims, user);
-  for (uint32_t i = 0; i < WATCH_BUCKETS && e->waiters.watch_count && !found; i++)
-    found = end_in(e, &e->waiters.watches[i], user);
+  struct call *call = find_by_user(e, user);
+  bool found = call != NULL;
+  if (found) time_out(e, call);
   if (!found && e->clock) test_clock_abandoned(e, user);
   pthread_mutex_unlock(&e->lock);
   return found;

@@ -18,6 +18,7 @@
 struct waiters {
   struct call_list claims;                 /* the one that has waited longest is first */
   struct call_list watches[WATCH_BUCKETS]; /* by what they watch */
+  struct call *by_user[WATCH_BUCKETS];     /* the asynchronous ones again, for engine_end_wait */
   _Atomic uint32_t watch_count;
   /* No asynchronous watch times out earlier, in each bucket and overall. With these, a round of the service thread
    * doesn't visit every watch. */
