@@ -77,7 +77,7 @@ static struct ff_str explain(struct arena *arena, const struct execution *x,
   if (p->rank == RANK_RETRY)
     return arena_printf(arena, "waiting to retry after attempt %u failed", s->tries);
   if (p->rank == RANK_LIMIT)
-    return arena_printf(arena, THROTTLED_BY_LIMIT TEXT_FMT, TEXT_ARG(s->throttled_by));
+    return arena_printf(arena, "throttled by limit " TEXT_FMT, TEXT_ARG(s->throttled_by));
   return TEXT_LIT("sleeping");
 }
 

@@ -380,18 +380,13 @@ static enum ff_rc why_in_step(struct inquiry *q) {
   b->detail = x->blocking_detail;
   SAY(q, delayed, at, "%.*s (step \"%.*s\")%s%.*s", TEXT(x->blocking_detail), TEXT(x->awaited_step),
       at ? "; resumes" : "", TEXT(when));
-  if (x->wait_status == FF_run_status_throttled) q->r->reason = FF_why_reason_limit;
+  if (run_stored_status(x) == FF_run_status_throttled) q->r->reason = FF_why_reason_limit;
   return FF_OK;
 }
 
 /* A deadline waits for no delay (L-117). */
 static enum ff_rc why_not_yet(struct inquiry *q) {
   const struct execution *x = q->x;
-  if (text_nonempty(x->awaited_signal)) return why_asked(q);
-  if (x->awaited_children) {
-    SAY(q, delayed, 0, "%.*s", TEXT(x->blocking_detail));
-    return FF_OK;
-  }
   bool ends = x->execution_deadline_at && x->execution_deadline_at <= x->delay_until;
   if (x->awaits_open_steps && !ends) return why_in_step(q);
   int64_t at = ends ? x->execution_deadline_at : x->delay_until;
@@ -568,21 +563,29 @@ static enum ff_rc why_task(struct inquiry *q) {
   return FF_OK;
 }
 
-static enum ff_rc judge(struct inquiry *q) {
+/* A run waits for a signal or for children either in a step, or through the low-level API. */
+static enum ff_rc why_waiting(struct inquiry *q, enum ff_run_status status) {
+  if (q->x->lifecycle_phase == FF_lifecycle_phase_suspended) return why_suspended(q);
+  if (execution_is_ready(q->x)) return q->x->place.len ? why_in_turn(q) : why_eligible(q);
+  if (q->x->eligibility_state != FF_eligibility_state_not_eligible_until_time)
+    return why_blocked(q);
+  switch (status) {
+    case FF_run_status_awaiting_approval:
+    case FF_run_status_awaiting_signal: return why_asked(q);
+    case FF_run_status_awaiting_children:
+      SAY(q, delayed, 0, "%.*s", TEXT(q->x->blocking_detail));
+      return FF_OK;
+    default: return why_not_yet(q);
+  }
+}
+
+/* The status says what the run waits for (op/run/status.c). This file only adds the details. */
+static enum ff_rc explain_status(struct inquiry *q) {
+  enum ff_run_status status = run_stored_status(q->x);
+  if (q->x->lifecycle_phase == FF_lifecycle_phase_terminal) return why_ended(q);
+  if (status == FF_run_status_running) return why_active(q);
   TRY(why_task(q));
-  if (q->r->reason) return FF_OK;
-  switch ((enum ff_lifecycle_phase)q->x->lifecycle_phase) {
-    case FF_lifecycle_phase_terminal: return why_ended(q);
-    case FF_lifecycle_phase_active: return why_active(q);
-    case FF_lifecycle_phase_suspended: return why_suspended(q);
-    default: break;
-  }
-  switch ((enum ff_eligibility_state)q->x->eligibility_state) {
-    case FF_eligibility_state_eligible_now: return why_eligible(q);
-    case FF_eligibility_state_eligible_in_turn: return why_in_turn(q);
-    case FF_eligibility_state_not_eligible_until_time: return why_not_yet(q);
-    default: return why_blocked(q);
-  }
+  return q->r->reason ? FF_OK : why_waiting(q, status);
 }
 
 /* A signal or an answer with a misspelled name is stored without an error, and the run keeps
@@ -624,7 +627,7 @@ static enum ff_rc why_run(struct tx *tx, const void *args, const void *prep, voi
   r->public_state = (uint8_t)execution_public_state(q.x);
   r->lane_id = q.x->lane_id;
   r->lane_state = lane ? lane->lane_state : FF_lane_state_active;
-  TRY(judge(&q));
+  TRY(explain_status(&q));
   if (q.x->signals_set_aside && q.x->lifecycle_phase != FF_lifecycle_phase_terminal)
     r->sentence = arena_printf(tx_arena(tx),
                                "%.*s; %u invalid signal%s set aside (see the steps named "

@@ -76,13 +76,17 @@ bool cause_applies(const struct execution *x) {
 }
 
 enum ff_rc run_throttled_by(struct tx *tx, const struct execution *x, struct ff_str *limit) {
-  struct ff_str prefix = TEXT_LIT(THROTTLED_BY_LIMIT), detail = x->blocking_detail;
+  if (x->wait_status == FF_run_status_throttled && text_nonempty(x->awaited_step)) {
+    struct step key =
+        step_key_of(x, x->awaited_step, x->awaited_key.len ? x->awaited_key : TEXT_LIT(""));
+    const struct step *throttled = NULL;
+    enum ff_rc rc = tx_get_step(tx, &key, &throttled);
+    *limit = throttled ? throttled->throttled_by : (struct ff_str){0};
+    return rc == FF_MISS ? rc : FF_OK;
+  }
   struct queue_refusal refusal;
   enum ff_rc rc = queue_refusal(tx, x, &refusal);
   *limit = refusal.name;
-  if (x->wait_status == FF_run_status_throttled && detail.len > prefix.len &&
-      !memcmp(detail.ptr, prefix.ptr, prefix.len))
-    *limit = text_of(detail.ptr + prefix.len, detail.len - prefix.len);
   return rc;
 }
 

@@ -9,8 +9,6 @@
 
 #include "op/step/step.h"
 
-#define THROTTLED_BY_LIMIT "throttled by limit " /* starts the blocking_detail of a run whose step is throttled */
-
 /* The first line of an error message, up to 300 bytes. */
 struct ff_str error_summary(struct ff_str message);
 

@@ -202,6 +202,9 @@ static void let_go(struct tx *tx, struct execution *x, const struct step *s,
   x->awaited_children = a->news ? a->children : 0;
   if (!uuid_is_nil(s->child_id)) x->awaited_children = 1; /* a child was started under that name */
   if (is_sleep(s)) return;
+  if (text_nonempty(s->signal))
+    x->wait_status =
+        s->question.len ? FF_run_status_awaiting_approval : FF_run_status_awaiting_signal;
   x->blocking_detail =
       text_nonempty(s->question)
           ? arena_printf(tx_arena(tx), "waiting for an answer: " TEXT_FMT, TEXT_ARG(s->question))
