@@ -58,7 +58,7 @@ static void write_text(const struct overview *o, bool ages, struct buffer *out) 
   struct buffer lanes, without;
   buffer_init(&lanes);
   buffer_init(&without);
-  lanes_write(&o->curves, &p->served, ages, &lanes, &without);
+  lanes_write(&o->curves, p, ages, &lanes, &without);
   buffer_append_c(out, "{\"attention\":{");
   put_list(out, "failed", &p->failed);
   buffer_append_char(out, ',');
@@ -73,7 +73,7 @@ static void write_text(const struct overview *o, bool ages, struct buffer *out) 
   put_list(out, "schedules", &p->schedules);
   buffer_append_c(out, "},");
   put_list(out, "lanes", &lanes);
-  incidents_write(p, &o->curves, ages, out);
+  incidents_write(p, ages, out);
   buffer_append_char(out, ',');
   put_list(out, "newest", &p->newest);
   buffer_append_char(out, '}');

@@ -26,14 +26,10 @@ struct lane_curves {
 void curves_begin(struct lane_curves *, int64_t now_ms);
 void curves_go_on(struct lane_curves *, int64_t now_ms);
 
-/* Lanes with a live worker. */
-struct served_lanes {
-  bool names[METRIC_NAMES];
-};
-bool lane_has_worker(const struct lane_curves *, const struct served_lanes *, struct ff_str name);
+struct overview_parts;
 /* Appends the lists `lanes` and, to the other buffer, `lanes_without_worker`, without brackets. ages: with how long the
  * oldest has waited, which is another number at every look. */
-void lanes_write(const struct lane_curves *, const struct served_lanes *, bool ages,
+void lanes_write(const struct lane_curves *, const struct overview_parts *, bool ages,
                  struct buffer *lanes, struct buffer *without);
 
 /* ---- overview_read.c ---- */
@@ -45,7 +41,6 @@ struct overview_parts {
   struct buffer failed, approvals, full, schedules, newest; /* lists without brackets */
   uint32_t approvals_count;                                 /* `approvals` has the first of them */
   bool more_failed, more_approvals;                         /* than were counted */
-  struct served_lanes served;
   struct skipped_schedule *skipped;
   size_t skipped_count;
   struct incident_sources *incidents; /* NULL until they were read */
@@ -66,7 +61,9 @@ bool parts_call(struct overview_parts *, const char *op, const void *args, void 
 bool incidents_read(struct overview_parts *, int64_t now_ms) MUST_USE;
 void incidents_fini(struct overview_parts *);
 /* Appends the fields `incidents` and `backlog`. */
-void incidents_write(const struct overview_parts *, const struct lane_curves *, bool ages,
-                     struct buffer *);
+void incidents_write(const struct overview_parts *, bool ages, struct buffer *);
+/* running, oldest_ms: the queue's figures from the metrics. */
+bool incidents_queue_lacks_worker(const struct overview_parts *, struct ff_str queue,
+                                  uint64_t running, uint64_t oldest_ms);
 
 #endif

@@ -3,6 +3,7 @@
  * queue. Both come from count_runs, so they cost the same however many runs the store has.
  */
 #include "flowfabric/flowfabric.h"
+#include "op/worker/coverage.h"
 #include "server/overview.h"
 #include "wire/json_writer.h"
 
@@ -26,6 +27,7 @@ struct incident_sources {
   struct ff_count_runs_result failed, unfinished;
   struct ff_list_tasks_result tasks;
   struct ff_list_lanes_result lanes;
+  struct ff_list_workers_result workers;
   int64_t now_ms; /* by the store's clock */
 };
 
@@ -37,6 +39,7 @@ static void clear_sources(struct incident_sources *s) {
   ff_clear(&s->unfinished);
   ff_clear(&s->tasks);
   ff_clear(&s->lanes);
+  ff_clear(&s->workers);
   free(s);
 }
 
@@ -46,19 +49,21 @@ static bool read_sources(struct overview_parts *p, struct incident_sources *s) {
   struct ff_count_runs_args failed = FF_ARGS(count_runs), unfinished = FF_ARGS(count_runs);
   struct ff_list_tasks_args tasks = FF_ARGS(list_tasks);
   struct ff_list_lanes_args lanes = FF_ARGS(list_lanes);
+  struct ff_list_workers_args workers = FF_ARGS(list_workers);
   if (!parts_call(p, "server_time_ms", &time, &now)) return false;
   s->now_ms = now.now_ms;
   ff_clear(&now);
   failed.filter.status = TEXT_LIT("failed,timed_out");
   failed.filter.ended_from = s->now_ms > SPAN_MS ? s->now_ms - SPAN_MS : 1;
-  tasks.limit = lanes.limit = PAGE;
+  tasks.limit = lanes.limit = workers.limit = PAGE;
   failed.filter.limit = FAILED_COUNTED;
   unfinished.filter.limit = UNFINISHED_COUNTED;
   unfinished.filter.status = TEXT_LIT(UNFINISHED);
   return parts_call(p, "count_runs", &failed, &s->failed) &&
          parts_call(p, "count_runs", &unfinished, &s->unfinished) &&
          parts_call(p, "list_tasks", &tasks, &s->tasks) &&
-         parts_call(p, "list_lanes", &lanes, &s->lanes);
+         parts_call(p, "list_lanes", &lanes, &s->lanes) &&
+         parts_call(p, "list_workers", &workers, &s->workers);
 }
 
 bool incidents_read(struct overview_parts *p, int64_t now_ms) {
@@ -164,27 +169,29 @@ static void write_paused(struct buffer *out, const struct incident_sources *s, s
   buffer_append_char(out, '}');
 }
 
-/* Workers that predate task registration are known only by their queues, or by what they are running. */
-static bool has_worker(const struct overview_parts *p, const struct lane_curves *curves,
-                       const struct ff_run_group *g) {
-  const struct incident_sources *s = p->incidents;
-  struct ff_run_groups groups = s->unfinished.groups;
-  for (size_t i = 0; i < s->tasks.tasks.count; i++)
-    if (text_equal(s->tasks.tasks.items[i].current.name, g->task))
-      return s->tasks.tasks.items[i].deployments.count ||
-             sum_of(groups, FF_run_status_running, g, BY_TASK).count;
-  return lane_has_worker(curves, &p->served, g->queue) ||
-         sum_of(groups, FF_run_status_running, g, BY_QUEUE).count;
+static struct coverage coverage_of(const struct incident_sources *s) {
+  return (struct coverage){&s->workers, s->unfinished.groups, s->now_ms - UNSERVED_MS};
 }
 
-static void write_unserved(const struct overview_parts *p, const struct lane_curves *curves,
-                           bool ages, struct buffer *out) {
+bool incidents_queue_lacks_worker(const struct overview_parts *p, struct ff_str queue,
+                                  uint64_t running, uint64_t oldest_ms) {
+  const struct incident_sources *s = p->incidents;
+  if (!s) return false;
+  struct coverage coverage = coverage_of(s);
+  struct ff_run_group uncounted = {
+      .status = FF_run_status_queued, .queue = queue, .oldest_at = s->now_ms - (int64_t)oldest_ms};
+  /* A large backlog can crowd a queue out of the count. */
+  return queue_lacks_worker(&coverage, queue) ||
+         (s->unfinished.more.count && !running && group_lacks_worker(&coverage, &uncounted));
+}
+
+static void write_unserved(const struct overview_parts *p, bool ages, struct buffer *out) {
+  struct coverage coverage = coverage_of(p->incidents);
   struct ff_run_groups groups = p->incidents->unfinished.groups;
   for (size_t i = 0, written = 0; i < groups.count && written < GROUPS_MAX; i++) {
     const struct ff_run_group *g = &groups.items[i];
     int64_t oldest_ms = p->incidents->now_ms - g->oldest_at;
-    if (g->status != FF_run_status_queued || oldest_ms < UNSERVED_MS || has_worker(p, curves, g))
-      continue;
+    if (!group_lacks_worker(&coverage, g)) continue;
     begin_incident(out, "no_worker", g, BY_TASK | BY_QUEUE);
     if (ages) write_number(out, "oldest_ms", (uint64_t)oldest_ms);
     buffer_append_char(out, '}');
@@ -215,8 +222,7 @@ static void write_backlog(struct buffer *out, struct ff_run_groups groups, unsig
   buffer_append_char(out, ']');
 }
 
-void incidents_write(const struct overview_parts *p, const struct lane_curves *curves, bool ages,
-                     struct buffer *out) {
+void incidents_write(const struct overview_parts *p, bool ages, struct buffer *out) {
   const struct incident_sources *s = p->incidents;
   if (!s) return;
   write_open(out, "incidents", '[');
@@ -232,7 +238,7 @@ void incidents_write(const struct overview_parts *p, const struct lane_curves *c
     if (lane->state == FF_lane_state_paused || lane->state == FF_lane_state_disabled)
       write_paused(out, s, lane->lane_id, BY_QUEUE);
   }
-  write_unserved(p, curves, ages, out);
+  write_unserved(p, ages, out);
   buffer_append_char(out, ']');
   write_open(out, "backlog", '{');
   write_backlog(out, s->unfinished.groups, BY_TASK);

@@ -5,7 +5,6 @@
 #include "server/overview.h"
 
 #define MINUTE_MS 60000
-#define UNSERVED_MS 5000 /* younger work may just be on its way to a worker */
 
 /* ---- curves ---- */
 
@@ -104,17 +103,6 @@ static void write_unserved(const struct lane_look *l, bool ages, struct buffer *
                 (unsigned long long)(ages ? l->oldest_ms : 0));
 }
 
-/* Workers need not be registered: who has done something a moment ago is one. */
-static bool is_served(const struct lane_curves *c, const struct served_lanes *served, unsigned lane,
-                      const struct lane_look *l) {
-  return served->names[lane] || l->running || ended_in(c, lane, 0) || ended_in(c, lane, 1);
-}
-
-bool lane_has_worker(const struct lane_curves *c, const struct served_lanes *served,
-                     struct ff_str name) {
-  return is_served(c, served, metric_name_known(METRIC_LABEL_lane, name), &(struct lane_look){0});
-}
-
 /* By name, so that a lane stays where it is. */
 static unsigned order_lanes(unsigned lanes[METRIC_NAMES]) {
   unsigned count = 0;
@@ -130,13 +118,13 @@ static unsigned order_lanes(unsigned lanes[METRIC_NAMES]) {
   return count;
 }
 
-void lanes_write(const struct lane_curves *c, const struct served_lanes *served, bool ages,
+void lanes_write(const struct lane_curves *c, const struct overview_parts *parts, bool ages,
                  struct buffer *lanes, struct buffer *without) {
   unsigned order[METRIC_NAMES], count = order_lanes(order);
   for (unsigned i = 0; i < count; i++) {
     struct lane_look l = look_at(order[i], metric_name_text(METRIC_LABEL_lane, order[i]));
     write_lane(c, order[i], &l, ages, lanes);
-    if (l.waiting && l.oldest_ms >= UNSERVED_MS && !is_served(c, served, order[i], &l))
+    if (l.waiting && incidents_queue_lacks_worker(parts, l.name, l.running, l.oldest_ms))
       write_unserved(&l, ages, without);
   }
 }

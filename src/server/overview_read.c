@@ -455,22 +455,6 @@ static bool read_schedules(struct overview_parts *p) {
   return fine;
 }
 
-/* ---- workers ---- */
-
-static bool read_workers(struct overview_parts *p) {
-  struct ff_list_workers_args args = FF_ARGS(list_workers);
-  struct ff_list_workers_result page;
-  args.limit = DEFINED;
-  if (!call(p, "list_workers", &args, &page)) return false;
-  memset(&p->served, 0, sizeof p->served);
-  for (size_t i = 0; i < page.workers.count; i++)
-    for (size_t k = 0; k < page.workers.items[i].lanes.count; k++)
-      p->served.names[metric_name_known(METRIC_LABEL_lane, page.workers.items[i].lanes.items[k])] =
-          true;
-  ff_clear(&page);
-  return true;
-}
-
 /* ---- together ---- */
 
 /* The engine looks at what it counts for the metrics, when that is old. */
@@ -500,7 +484,7 @@ bool parts_read(struct overview_parts *p, int64_t now_ms, bool with_failed) {
   if (with_failed && !read_failed(p, now_ms)) return false;
   if (!refresh_counts(p) || !read_newest(p) || !incidents_read(p, now_ms)) return false;
   if (p->known && now_ms < p->rare_at) return true;
-  if (!read_approvals(p) || !read_full(p) || !read_schedules(p) || !read_workers(p)) return false;
+  if (!read_approvals(p) || !read_full(p) || !read_schedules(p)) return false;
   p->rare_at = now_ms + RARELY_MS;
   p->known = true;
   return true;

@@ -8,6 +8,7 @@
 #include "engine/doctor/zone_check.h"
 #include "op/claim/candidates.h"
 #include "op/limit/place.h"
+#include "op/worker/coverage.h"
 #include "store/calls.h"
 #include "store/format.h"
 
@@ -285,71 +286,44 @@ static enum ff_rc check_lanes(struct doctor *d, struct ff_error *error) {
   return FF_OK;
 }
 
-static bool is_served(const struct ff_workers *workers, struct ff_str lane) {
-  for (size_t i = 0; i < workers->count; i++)
-    for (size_t k = 0; k < workers->items[i].lanes.count; k++)
-      if (text_equal(workers->items[i].lanes.items[k], lane)) return true;
-  return false;
+/* An absent queue counts the runs of all queues. */
+static enum ff_rc count_active_runs(struct doctor *d, struct ff_str queue, struct arena *arena,
+                                    struct ff_count_runs_result *out, struct ff_error *error) {
+  struct ff_count_runs_args args = {
+      .size = sizeof args, .filter = {.lane_id = queue, .status = TEXT_LIT("queued,running")}};
+  return read_step(d->e, OP_count_runs, &args, out, arena, error);
 }
 
-/* What a lane offers first, if it has any. */
-static enum ff_rc first_waiting(struct doctor *d, struct ff_str lane, struct ff_execution *out,
-                                bool *any, struct ff_error *error) {
-  struct ff_scan_eligible_executions_args scan = {.size = sizeof scan, .lane_id = lane, .limit = 1};
-  struct ff_scan_eligible_executions_result found;
-  struct ff_describe_execution_args describe = {.size = sizeof describe};
-  struct ff_describe_execution_result first;
-  *any = false;
-  TRY(read_step(d->e, OP_scan_eligible_executions, &scan, &found, d->arena, error));
-  if (!found.executions.count) return FF_OK;
-  describe.execution_id = ff_text(found.executions.items[0].execution_id.text);
-  TRY(read_step(d->e, OP_describe_execution, &describe, &first, d->arena, error));
-  *any = first.outcome == FF_outcome_ok;
-  *out = first.execution;
-  return FF_OK;
-}
-
-/* Workers need not register: some of what was offered before it may be in their hands. */
-static enum ff_rc is_worked_on(struct doctor *d, const struct ff_execution *first, bool *out,
-                               struct ff_error *error) {
-  struct sample_executions_args args = {.query = {.size = sizeof args.query,
-                                                  .lane_id = first->lane_id,
-                                                  .public_state = TEXT_LIT("active"),
-                                                  .created_to = first->created_at + 1,
-                                                  .limit = 1,
-                                                  .newest_first = true}};
-  struct sample_executions_result found;
-  TRY(read_step(d->e, OP_sample_executions, &args, &found, d->arena, error));
-  *out = found.found.executions.count > 0;
-  return FF_OK;
-}
-
-/* Has work of the lane waited for long, with nobody there to take it? */
-static enum ff_rc is_deserted(struct doctor *d, const struct ff_workers *workers,
-                              const struct ff_lane *lane, bool *out, struct ff_error *error) {
-  struct ff_execution first;
-  bool any, worked_on;
-  *out = false;
-  if (!lane_state_gives_work((enum ff_lane_state)lane->state) || is_served(workers, lane->lane_id))
-    return FF_OK;
-  TRY(first_waiting(d, lane->lane_id, &first, &any, error));
-  if (!any || first.last_transition_at > d->overdue.now - LATE_MS) return FF_OK;
-  TRY(is_worked_on(d, &first, &worked_on, error));
-  *out = !worked_on;
-  return FF_OK;
+/* A large backlog can crowd a queue out of the count of all runs, so this counts the queue by itself. */
+static enum ff_rc recount_queue(struct doctor *d, struct coverage coverage, struct ff_str queue,
+                                bool *lacks_worker, struct ff_error *error) {
+  struct ff_run_group any_run = {.status = FF_run_status_queued, .queue = queue};
+  struct ff_count_runs_result runs = {0};
+  struct arena arena;
+  if (!group_lacks_worker(&coverage, &any_run)) return FF_OK;
+  arena_init(&arena);
+  enum ff_rc rc = count_active_runs(d, queue, &arena, &runs, error);
+  coverage.groups = runs.groups;
+  *lacks_worker = rc == FF_OK && queue_lacks_worker(&coverage, queue);
+  arena_fini(&arena);
+  service_give_way(d->e);
+  return rc;
 }
 
 static enum ff_rc check_workers(struct doctor *d, struct ff_error *error) {
   struct ff_list_workers_args args = {.size = sizeof args, .limit = WORKERS_MAX};
   struct ff_list_workers_result found;
+  struct ff_count_runs_result runs;
   struct ff_str first = {0};
   uint32_t deserted = 0;
   TRY(read_step(d->e, OP_list_workers, &args, &found, d->arena, error));
+  TRY(count_active_runs(d, (struct ff_str){0}, d->arena, &runs, error));
+  struct coverage coverage = {&found, runs.groups, d->overdue.now - LATE_MS};
   for (size_t i = 0; i < d->lanes.count && i < PAGE; i++) {
-    bool is;
-    TRY(is_deserted(d, &found.workers, &d->lanes.items[i], &is, error));
-    if (is && !deserted++) first = d->lanes.items[i].lane_id;
-    service_give_way(d->e);
+    struct ff_str queue = d->lanes.items[i].lane_id;
+    bool lacks_worker = queue_lacks_worker(&coverage, queue);
+    if (runs.more.count) TRY(recount_queue(d, coverage, queue, &lacks_worker, error));
+    if (lacks_worker && !deserted++) first = queue;
   }
   if (deserted)
     SAY(d, warn,
