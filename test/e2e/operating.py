@@ -207,6 +207,14 @@ def full_step_log(server: Server) -> None:
     apply(worker, lease, {"type": "finish"})
 
 
+def search_finds_a_retrying_step(server: Server) -> None:
+    worker = Worker(server, retries=3, backoff=SLOW)
+    lease = worker.start(key="gateway-call")
+    wait_for(lambda: keys(server, q=worker.name, task=worker.name))  # indexed before it fails
+    apply(worker, lease, fail("charge", "UpstreamOutage"), {"type": "suspend"})
+    wait_for(lambda: keys(server, q="UpstreamOutage") == ["gateway-call"])
+
+
 def search_and_prefixes(server: Server) -> None:
     ids = {}
     for key in ("parcel-100", "parcel-1007", "parcel-1008", "parcel-200"):
@@ -256,6 +264,7 @@ def incidents(server: Server) -> None:
     server.ok("POST", f"/v1/tasks/{paused.name}/pause")
     server.submit(paused.name)
     server.submit("resize", queue="images")
+    server.submit(crm.name, queue="renamed")  # its worker polls another queue
     advance(server, 6000)
     tasks = {crm.name, hook.name, held.name, paused.name, "resize", None}
 
@@ -265,6 +274,7 @@ def incidents(server: Server) -> None:
 
     expected = {("failed", "KeyError", 2), ("failed", "ConnectionError", 1), ("retrying", "HTTPError", 1)}
     expected |= {("throttled", "tenant:acme", 1), ("paused", paused.name, 1), ("no_worker", "resize", 1)}
+    expected.add(("no_worker", crm.name, 1))
     wait_for(lambda: listed() == expected)
     overview = get(server, "overview")
     assert {"task": held.name, "counts": {"throttled": 1, "running": 1}} in overview["backlog"]["tasks"]
@@ -478,5 +488,6 @@ if __name__ == "__main__":
     with serving("memory:", FF_DEV_MODE="1", FF_TEST_CLOCK="1", FF_BASE_PATH="/ff/") as started:
         runs = [skipping_failures, causes, retry_preview, blocked_child, retry_now, step_attempts, full_step_log]
         runs += [earlier_results, search_and_prefixes, approvals, flow_approvals, races]
+        runs += [search_finds_a_retrying_step]
         runs += [roles, base_path, incidents, counts, repeated_approval, original_errors, unread_claims]
         run_cases(started, [*runs, store_clock_behind, behind_a_backlog, overflowing_statistics])

@@ -7,6 +7,7 @@
  * is looked up.
  */
 #include "engine/search/search.h"
+#include "op/run/cause.h"
 #include "store/calls.h"
 #include "store/log_cursor.h"
 
@@ -92,6 +93,10 @@ static void write_doc(const struct search_follower *f, const struct execution *x
   words_mark(WORDS_ID_TAIL,
              text_of((const char *)x->id.b + sizeof x->id.b - ID_TAIL_BYTES, ID_TAIL_BYTES), out);
   for (size_t i = 0; i < ARRAY_LEN(texts); i++) words_fold(texts[i], out);
+  if (cause_applies(x)) {
+    words_fold(x->cause_type, out);
+    words_fold(x->cause_message, out);
+  }
   for (size_t i = 0; i < tags.count; i++) {
     words_fold(tags.items[i].key, out);
     words_fold(tags.items[i].value, out);
@@ -171,6 +176,7 @@ struct page {
 /* An attempt that failed or ran out of time leaves its error, though the execution goes on. */
 static bool tells_retry(const struct event *event) {
   return text_equal_c(event->reason, "failed_retry_scheduled") ||
+         text_equal_c(event->reason, "worker_delay") || /* for example, until a step is retried */
          text_equal_c(event->reason, "expired:attempt_timeout");
 }
 
