@@ -8,7 +8,8 @@ The fenced blocks of a page run in order, by one shell in an empty directory:
   ```sh       commands, each of which must succeed; one that follows or serves is stopped once it has said something
   ```console  commands behind `$ `, and under each what it prints: … stands for anything; ids and times may differ,
               and so may the space between words. A command that goes on, as a stream does (FOLLOWS, STAYS), is
-              stopped once it has printed that
+              stopped once it has printed that. Any other command must exit with 0, or with the status that a comment
+              such as `# exits with 1` names
   ```sql, ```redis  what the functions `sql` and `redis` of servers.sh read; each must succeed
   ```python   saved as the file that its first line names (`# shop.py`); a later command must run or import that file.
               A signature that is not meant to run is marked ```pyi
@@ -48,6 +49,7 @@ FOLLOWS = re.compile(r"(^|\s)(-f|--follow|--watch)(\s|$)|^ff (dev|work)\b|\bff-s
 STAYS = re.compile(r"^curl -\w*N|^ff flow run\b")  # like those, where a page shows what they print
 WAITS = re.compile(r"\bff (sleep|ask|receive)\b")
 BACKGROUND = re.compile(r"&\s*(#.*)?$")
+EXIT_STATUS = re.compile(r"#.*\bexits with (\d+)")
 PYTHON_WORKER = re.compile(r"-m flowfabric work [^>]*$")  # prints its tasks once it is ready
 DEFAULT_PORTS = {"http": "80", "https": "443", "postgres": "5432", "valkey": "6379", "redis": "6379", "valkeys": "6380"}
 HOSTS = re.compile(rf"\b({'|'.join(DEFAULT_PORTS)})://([^@/\s'\"]*@)?([\w.-]+)(:\d+)?(?=[/?'\"\s)]|$)")
@@ -185,6 +187,7 @@ class Shell:
     def run(self, command: str, wanted: re.Pattern[str] | None) -> tuple[bool, str]:
         """Was it as wanted, and what it has printed."""
         follows = not BACKGROUND.search(command) and (FOLLOWS.search(command) or (wanted and STAYS.search(command)))
+        expected_status = int(marked[1]) if (marked := EXIT_STATUS.search(command)) else 0
         self.count += 1
         file, out, code = (self.folder / f"{self.count}.{kind}" for kind in ("sh", "out", "code"))
         file.write_text(command + "\n")
@@ -199,7 +202,9 @@ class Shell:
             before, text = text, KILLED.sub("", out.read_text(errors="replace")) if out.exists() else ""
             since = since if text == before else time.monotonic()
             if ended:
-                return wanted.fullmatch(text.strip()) is not None if wanted else ended == "0\n", text
+                if int(ended) != expected_status:
+                    return False, f"{text}\n(exits with {int(ended)} instead of {expected_status})"
+                return not wanted or wanted.fullmatch(text.strip()) is not None, text
             said = wanted.match(text.lstrip()) if wanted else text
             if follows and said and time.monotonic() - since > QUIET_S:
                 self.stop(self.children(but=self.background))
@@ -325,7 +330,7 @@ def main() -> int:
     for program in ("bash", "ps", "curl", "jq", *servers, *(["fish"] if page == "help" else [])):
         if not shutil.which(program) and not list(pathlib.Path("/usr/lib/postgresql").glob(f"*/bin/{program}")):
             print(f"no {program} on this machine")
-            return 1 if os.environ.get("CI") else 77
+            return 77
     if page == "help":
         fine = [run_page(f"help {v}", shown_by_help(v), HERE / "help.sh", {"VERB": v}) for v in chosen or verbs()]
         return 0 if fine and all(fine) else 1

@@ -9,9 +9,14 @@ import tempfile
 HERE = pathlib.Path(__file__).resolve().parent
 PROGRAM = "```python\n# hello.py\nprint('hello')\n```\n"
 RUN = "```console\n$ python hello.py\nhello\n```\n"
+FAILING_PROGRAM = PROGRAM.replace("')\n", "')\nraise SystemExit(3)\n")
+FAILING_RUN = RUN.replace(".py", ".py  # exits with 3")
 
 # The checker, the page, and the error that the checker must report (None if the page is correct).
 CASES = [
+    ("examples.py", FAILING_PROGRAM + RUN, "exits with 3 instead of 0"),
+    ("examples.py", FAILING_PROGRAM + FAILING_RUN, None),
+    ("examples.py", PROGRAM + FAILING_RUN, "exits with 0 instead of 3"),
     ("examples.py", PROGRAM + RUN + PROGRAM + RUN, None),
     ("examples.py", PROGRAM + RUN.replace("\nhello\n", "\ngoodbye\n"), "--- prints:\nhello"),
     ("examples.py", PROGRAM + "```sh\ncat hello.py\n```\n", "sample:2: no command on the page runs"),
@@ -36,7 +41,7 @@ def main() -> int:
             else:
                 print(f"{checker}: expected {error or 'success'} for:\n{text}--- got:\n{done.stdout}{done.stderr}")
     print(f"{passed} of {len(CASES)} cases passed")
-    return 0 if passed == len(CASES) == 9 else 1
+    return 0 if passed == len(CASES) else 1
 
 
 if __name__ == "__main__":
