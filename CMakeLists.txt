@@ -119,6 +119,7 @@ endif()
 
 include(cmake/console.cmake)
 include(cmake/operations.cmake)
+include(cmake/quick_sanitizers.cmake)
 
 # ---- layers, inner first ----
 set(layers base record op wire store engine client api worker server open)
@@ -287,6 +288,9 @@ if(FF_STATIC) # `ff ff-server …`: both carry the same libraries, which are mos
   include(cmake/static_stores.cmake)
 endif()
 
+ff_hot(ff_base ff_record ff_store)
+ff_cold(ff_api ff_client ff_worker ff_open ff_cli_parts ff_server_parts)
+
 if(FF_LTO AND NOT FF_LTO_PROGRAMS)
   foreach(program ff ff-server)
     target_link_libraries(${program} PRIVATE -fno-lto) # behind what ff_options says
@@ -319,6 +323,7 @@ function(ff_programs folder)
     target_link_libraries(${name} PRIVATE ${ARGN} flowfabric_static ff_options)
     list(APPEND names ${name})
   endforeach()
+  ff_cold(${names})
   set(programs ${names} PARENT_SCOPE)
 endfunction()
 

@@ -23,6 +23,10 @@ endif()
 include_directories(${CMAKE_SOURCE_DIR})
 add_custom_target(tests)
 add_custom_target(threads) # what has the label `threads`: all that ./dev tsan builds
+add_custom_target(tests-unsanitized) # the test programs that CI runs in the release build
+add_executable(cpu_time harness/cpu_time.c)
+add_dependencies(modules cpu_time) # every test needs both
+add_dependencies(ff_test cpu_time)
 add_dependencies(tests modules)
 add_dependencies(threads modules)
 
@@ -30,6 +34,7 @@ set(environment
   "SOURCE_DIR=${CMAKE_SOURCE_DIR}"
   "FF_MODULE_DIR=${CMAKE_BINARY_DIR}"
   "ASAN_OPTIONS=detect_leaks=1:strict_string_checks=1:detect_stack_use_after_return=1:quarantine_size_mb=32"
+  "PYTEST_ADDOPTS=-rfEs"
   "UBSAN_OPTIONS=print_stacktrace=1"
   "TSAN_OPTIONS=halt_on_error=1:second_deadlock_stack=1")
 if(TARGET ff)
@@ -52,13 +57,15 @@ endfunction()
 read_test_list(quick_tests quick.txt "^[^#!]")
 read_test_list(not_quick_tests quick.txt "^!")
 read_test_list(slow_tests slow.txt "^[^#]")
+read_test_list(soak_tests soak.txt "^[^#]")
 read_test_list(unsanitized_tests unsanitized.txt "^[^#]")
 read_test_list(portable_tests portable.txt "^[^#]")
 read_test_list(linux_only_tests linux_only.txt "^[^#]")
 
 # A fresh clone has no recorded durations. These start first, in this order, so that short tests fill up the end.
 set(long_tests
-  sdk/rust sdk/python console/pages integrations/django integrations/pydantic_ai integrations/agent_frameworks
+  sdk/rust sdk/python/t-z sdk/python/l-s sdk/python/d-k sdk/python/a-c sdk/python/package
+  console/pages integrations/django integrations/pydantic_ai integrations/agent_frameworks
   typescript/tests typescript/programs typescript/scenarios typescript/docs typescript/package integrations/mcp unit/test_bad_rows
   docs/help store/test_transfer clients docs/benchmarks script/on_servers_0 store/conformance
   script/on_servers_1 e2e/canary crash/engines store/test_power_loss sdk/conformance e2e/terminal e2e/hosted_stores
@@ -70,13 +77,18 @@ set(long_tests
   e2e/timeouts fuzz/fuzz_values fuzz/fuzz_http fuzz/fuzz_valkey unit/test_apart crash/cluster console/built)
 
 # ff_test(NAME LABELS TIMEOUT_S COMMAND …): each test has a folder of its own to run in.
-function(ff_test name labels timeout_s)
+function(ff_test name labels timeout_s program)
+  if(TARGET ${program})
+    set(program $<TARGET_FILE:${program}>)
+  endif()
   list(FIND long_tests ${name} rank)
   set(cost 0)
   if(rank GREATER -1)
     math(EXPR cost "1000 - ${rank}")
   endif()
-  if(name MATCHES "${slow_tests}")
+  if(name MATCHES "${soak_tests}")
+    list(APPEND labels soak)
+  elseif(name MATCHES "${slow_tests}")
     list(APPEND labels slow)
   endif()
   if(name MATCHES "${unsanitized_tests}")
@@ -98,14 +110,12 @@ function(ff_test name labels timeout_s)
     set(environment ${environment} FF_OS_BACKEND=)
   endif()
   file(MAKE_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/work/${name})
-  add_test(NAME ${name} COMMAND ${ARGN} WORKING_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/work/${name})
+  add_test(NAME ${name} COMMAND cpu_time ${program} ${ARGN} WORKING_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/work/${name})
   set_tests_properties(${name} PROPERTIES LABELS "${labels}" TIMEOUT ${timeout_s} COST ${cost} ENVIRONMENT "${environment}"
-    SKIP_RETURN_CODE 77) # test/lib/servers.h: a server is not installed
+    SKIP_RETURN_CODE 77) # CI accepts only the skips in skips.txt
   if(FF_PURITY AND NOT FF_SOAK AND name MATCHES "${portable_tests}")
     set_property(DIRECTORY APPEND PROPERTY portable_twins ${name})
-    file(MAKE_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/work/portable/${name})
-    add_test(NAME portable/${name} COMMAND ${ARGN} WORKING_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/work/portable/${name})
-    set_tests_properties(portable/${name} PROPERTIES LABELS "portable;slow" TIMEOUT ${timeout_s} SKIP_RETURN_CODE 77)
+    ff_test(portable/${name} "portable;slow" ${timeout_s} ${program} ${ARGN})
   endif()
 endfunction()
 
@@ -124,6 +134,10 @@ function(ff_test_folder folder timeout_s)
     if(tiers)
       list(APPEND labels long)
     endif()
+    file(STRINGS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/${name}.c stops_timers REGEX "test/lib/timers.h")
+    if(stops_timers)
+      target_link_options(${name} PRIVATE -Wl,--wrap=engine_now,--wrap=park_wait)
+    endif()
     ff_test(${folder}/${name} "${labels}" ${timeout_s} ${name})
     add_dependencies(tests ${name})
   endforeach()
@@ -139,6 +153,7 @@ if(NOT FF_FUZZ)
     target_sources(test_hints_fork PRIVATE ${CMAKE_SOURCE_DIR}/src/store/hints.c) # a part of the modules
   endif()
   ff_test_folder(sim 1800)
+  add_dependencies(tests-unsanitized tests-sim)
   if(TARGET test_fork) # in the release build, too: under AddressSanitizer a child that hangs is passed over
     add_dependencies(tests-sim test_fork)
     set_property(TEST unit/test_fork APPEND PROPERTY LABELS sim)
@@ -169,6 +184,7 @@ if(NOT FF_FUZZ)
   ff_programs(script ${test_libraries} PkgConfig::CMOCKA)
   if(TARGET run_scripts)
     add_dependencies(tests run_scripts)
+    add_dependencies(tests-unsanitized run_scripts) # for docs/test
     foreach(module tls postgres valkey) # loaded while it runs, not linked
       if(TARGET ff_module_${module})
         add_dependencies(run_scripts ff_module_${module})
@@ -212,7 +228,7 @@ if(NOT FF_FUZZ)
       endif()
     endforeach()
     set_property(TEST e2e/step_kills APPEND PROPERTY LABELS crash) # it has a long tier
-    set_property(TEST e2e/little_memory APPEND PROPERTY LABELS sim) # in the release build, too
+    set_property(TEST e2e/little_memory APPEND PROPERTY LABELS long)
     # installing writes files with the prefix into the build
     set_tests_properties(e2e/install e2e/packages PROPERTIES RESOURCE_LOCK install)
   endif()
@@ -250,8 +266,26 @@ endif()
 
 # ---- the Python package, and the scenarios for those of any language, on the server of this build ----
 if(TARGET ff)
-  ff_test(sdk/python e2e 1800 python3 -m pytest -q -p no:cacheprovider -o faulthandler_timeout=300
-    ${CMAKE_SOURCE_DIR}/sdk/python/tests)
+  file(GLOB files CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/sdk/python/tests/test_*.py)
+  foreach(file ${files})
+    file(STRINGS ${file} needs_libraries REGEX "^([a-z0-9_]+ = )?pytest.importorskip")
+    if(needs_libraries) # sdk/python_libraries runs it
+      list(REMOVE_ITEM files ${file})
+    endif()
+  endforeach()
+  # A part is one file, or the remaining files whose subjects start with these letters.
+  set(python_tests large_values package step_limits a-c d-k l-s t-z)
+  foreach(part ${python_tests})
+    string(REGEX REPLACE "^(.-.)$" "[\\1][^/]*" subject ${part})
+    set(chosen ${files})
+    list(FILTER chosen INCLUDE REGEX "/test_${subject}\\.py$")
+    list(REMOVE_ITEM files ${chosen})
+    ff_test(sdk/python/${part} e2e 1800 python3 -m pytest -q -p no:cacheprovider -o faulthandler_timeout=300 ${chosen})
+  endforeach()
+  if(files)
+    message(FATAL_ERROR "No part of sdk/python runs ${files}. Start the subject with a lower-case letter.")
+  endif()
+  list(TRANSFORM python_tests PREPEND sdk/python/)
   ff_test(examples/go_worker e2e 1800 ${CMAKE_CURRENT_SOURCE_DIR}/go_worker.sh)
   ff_test(sdk/python_libraries e2e 900 python3 ${CMAKE_SOURCE_DIR}/sdk/python/tests/libraries.py)
   ff_test(sdk/conformance e2e 600 python3 ${CMAKE_SOURCE_DIR}/sdk/conformance/run.py
@@ -269,7 +303,7 @@ if(TARGET ff)
   set(program_driver python3 ${CMAKE_SOURCE_DIR}/sdk/conformance/program_driver.py)
   ff_test(sdk/random_programs "e2e;long" 1200 python3 ${CMAKE_SOURCE_DIR}/sdk/conformance/random_programs.py
     --count ${random_programs} --cancels-oldest ${program_driver} -- ${program_driver})
-  set_property(TEST sdk/random_programs sdk/python sdk/python_libraries sdk/conformance APPEND PROPERTY ENVIRONMENT
+  set_property(TEST sdk/random_programs ${python_tests} sdk/python_libraries sdk/conformance APPEND PROPERTY ENVIRONMENT
     "PYTHONPATH=${CMAKE_SOURCE_DIR}/sdk/python" "PYTHONDONTWRITEBYTECODE=1" "FLOWFABRIC_SERVER=$<TARGET_FILE:ff-server>")
 endif()
 
@@ -278,8 +312,10 @@ if(TARGET ff)
   file(GLOB integrations CONFIGURE_DEPENDS integrations/test_*.py)
   foreach(file ${integrations})
     string(REGEX REPLACE ".*/test_(.*)\\.py" "integrations/\\1" name ${file})
-    ff_test(${name} e2e 1800 python3 -B -m pytest -q -p no:cacheprovider ${file})
+    ff_test(${name} e2e 1800 python3 -B -m pytest -q -p no:cacheprovider -k "not wagtail" ${file})
   endforeach()
+  ff_test(integrations/wagtail e2e 1800 python3 -B -m pytest -q -p no:cacheprovider -k wagtail
+    ${CMAKE_CURRENT_SOURCE_DIR}/integrations/test_django.py)
 endif()
 
 # ---- values just below, at and just above each limit, through every client ----
@@ -323,7 +359,7 @@ if(TARGET ff)
   ff_test(typescript/programs "e2e;long" 1800 ${typescript} programs --count ${random_programs})
 endif()
 
-# ---- the Rust crate, built with what the other tests leave of the processors; a machine without cargo skips it ----
+# ---- the Rust crate ----
 if(TARGET ff)
   ff_test(sdk/rust "e2e;long" 3600 ${CMAKE_SOURCE_DIR}/tool/check-rust test)
 endif()

@@ -14,7 +14,7 @@ jobs:
       options: --privileged # the test of the systemd service needs its own namespaces
     timeout-minutes: 180
     steps:
-      - run: apt-get update && apt-get install -y --no-install-recommends git ca-certificates bzip2
+      - run: apt-get update && apt-get install -y --no-install-recommends git ca-certificates bzip2 systemd
       - uses: actions/checkout@v4
       - uses: mamba-org/setup-micromamba@v2 # downloads Python and Node for the tests under Wine
         with:

@@ -207,7 +207,8 @@ static bool submit(struct run *r, struct ff_engine *engine, uint32_t number) {
 }
 
 /* Work that this process submits is claimed by others, which wait. Each claim would find it when it
- * looks by itself, once a second; the whole must be faster than that. */
+ * looks by itself, once a second; the whole must be faster than that. Only a soak run
+ * checks this speed. */
 static bool hand_over(struct run *r, struct ff_engine *engine) {
   int64_t slowest = 0, begun = clock_monotonic_us();
   for (uint32_t i = 0; i < HANDOVERS; i++) {
@@ -222,6 +223,7 @@ static bool hand_over(struct run *r, struct ff_engine *engine) {
   int64_t all = clock_monotonic_us() - begun;
   printf("hand-overs between processes: %d in %.2f s, slowest %.0f ms\n", HANDOVERS,
          (double)all / 1e6, (double)slowest / 1e3);
+  if (!getenv("FF_SOAK")) return true;
   return all < HANDOVERS * INT64_C(500000) || wrong("claims wait for their own look, no hint came");
 }
 

@@ -35,9 +35,8 @@ for pause in $pauses; do
   until_true 60 gone || fail "commands outlived their runner: $(ps -fp $(orphans))"
 done
 
-before=$(date +%s)
+# If interrupted lines waited for their leases to expire, the test would time out.
 expect 0 run jobs.txt -j 4 --lease 1h -o json
-[ $(($(date +%s) - before)) -le 300 ] || fail 'interrupted lines were not taken over at once'
 equal "$(json out '["completed"]')" "$total"
 equal "$(json out '["failed"]')" 0
 

@@ -59,10 +59,7 @@ until_true 60 there up2.0 || fail 'the command did not start'
 kill -9 $runner
 wait $runner 2>/dev/null
 ids=
-before=$(date +%s%N)
 expect 0 run over.txt --lease 1h
-took=$((($(date +%s%N) - before) / 1000000))
-[ $took -lt 60000 ] || fail "taking over took $took ms"
 equal "$(attempts over.txt)" 'completed 2 1' 'a line taken over'
 
 # a paused lane waits, says so, and goes on from there

@@ -43,7 +43,7 @@ equal "$(state jobs.txt | head -n 1 | cut -d' ' -f3,4)" '1 0' 'attempts and retr
 
 # a command that ignores TERM is killed after 5 s, at once by the second signal
 cat >stubborn.txt <<'JOBS'
-trap '' TERM; touch up3; while :; do sleep 0.1; done
+trap '' TERM; touch up3; while :; do echo >>rounds; sleep 0.1; done
 JOBS
 start stubborn.txt
 until_true 60 there up3 || fail 'the command did not start'
@@ -51,12 +51,11 @@ kill -INT $runner
 until_true 60 grep -q stopping run.err || fail 'the signal is not heard' # two that come at once are one
 sleep 0.3
 kill -0 $runner 2>/dev/null || fail 'the runner did not wait for the command'
-before=$(date +%s%N)
 kill -INT $runner
+: >rounds # the rest of the grace period would allow about 45 more
 wait $runner
 equal $? 130 'the exit code after two signals'
-took=$((($(date +%s%N) - before) / 1000000))
-[ $took -lt 4000 ] || fail "the second signal took $took ms"
+[ "$(lines rounds)" -lt 35 ] || fail "the command looped $(lines rounds) times after the second signal"
 gone() { ! pgrep -f 'touch up3' >/dev/null; }
 until_true 60 gone || fail 'the command is still there'
 

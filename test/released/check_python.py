@@ -9,6 +9,7 @@ usage: check_python.py RELEASE KIND
                the current server and SDK finish the runs that the release left unfinished (in_flight.py)
 """
 
+import compileall
 import contextlib
 import json
 import os
@@ -26,6 +27,7 @@ CURRENT_SDK = check.HERE.parent.parent / "sdk/python"
 def released_sdk(release, work):
     with tarfile.open(release / "python.tar.gz") as archive:
         archive.extractall(work)
+    compileall.compile_dir(work / "sdk/python/flowfabric", quiet=1)  # once instead of in every process
     return work / "sdk/python"
 
 

@@ -13,7 +13,6 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define HANGS_US (30 * INT64_C(1000000))
 #define SOAK_ROUNDS 400u
 
 struct cuts {
@@ -25,7 +24,6 @@ struct cuts {
   enum cut_kind kind;
   uint32_t request; /* to be cut; 0 = none */
   uint32_t serial;  /* each round has rows and places of its own */
-  int64_t since_us;
   bool fired;        /* in the last call */
   uint32_t requests; /* of the last call */
   uint32_t applied, unknown_there, unknown_absent;
@@ -35,21 +33,18 @@ struct cuts {
 
 static void begin(struct cuts *c) {
   error = (struct ff_error){0};
-  c->since_us = clock_monotonic_us();
   cut_proxy_arm(c->proxy, c->kind, c->request);
 }
 
 /* True: it succeeded. Else it says that a connection was lost, and one was. */
 static bool end(struct cuts *c, enum ff_rc rc) {
   static const char *const kinds[CUT_KINDS] = {"before", "behind", "in the answer to"};
-  int64_t took_us = clock_monotonic_us() - c->since_us;
   c->requests = cut_proxy_requests(c->proxy);
   c->fired = cut_proxy_fired(c->proxy);
   cut_proxy_arm(c->proxy, c->kind, 0);
-  if (took_us > HANGS_US || (rc && (!c->fired || error.code != FF_CODE_transport)))
-    fail_msg("%s, cut %s request %u: %s %s after %lld ms", c->what, kinds[c->kind], c->request,
-             rc ? ff_code_name(error.code) : "success", rc ? error.detail : "",
-             (long long)took_us / 1000);
+  if (rc && (!c->fired || error.code != FF_CODE_transport))
+    fail_msg("%s, cut %s request %u: %s %s", c->what, kinds[c->kind], c->request,
+             ff_code_name(error.code), error.detail);
   assert_null(strstr(error.detail, server.password));
   return rc == FF_OK;
 }

@@ -334,7 +334,7 @@ static void guesses_are_locked_in_one_order(void **state) {
   struct crossing a = {0}, b;
   pthread_t threads[2];
   char url[256];
-  open_on(&p, server.port[0], "crosswise", "&options=-c%20deadlock_timeout%3D20s");
+  open_on(&p, server.port[0], "crosswise", "&options=-c%20deadlock_timeout%3D1h");
   store_session_close(p.writer);
   assert_fine(store_session_open(p.store, STORE_RECALLER, &p.writer, &error));
   assert_fine(store_session_open(p.store, STORE_RECALLER, &second, &error));
@@ -373,13 +373,10 @@ static void guesses_are_locked_in_one_order(void **state) {
   pthread_create(&threads[1], NULL, cross, &a);
   usleep(200000);
   PQfinish(third);
-  int64_t since = clock_monotonic_us();
   for (size_t i = 0; i < 2; i++) pthread_join(threads[i], NULL);
-  int64_t took = clock_monotonic_us() - since;
   assert_int_equal(a.rc, FF_OK);
   assert_int_equal(b.rc, FF_OK);
   assert_int_equal((a.group.outcome == STORE_APPLIED) + (b.group.outcome == STORE_APPLIED), 1);
-  if (took > 15000000) fail_msg("%lld ms for two small transactions", (long long)took / 1000);
   store_session_close(second);
   place_close(&p);
 }

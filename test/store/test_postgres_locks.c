@@ -1,6 +1,6 @@
 /*
  * Writers on PostgreSQL that need the same budgets, quotas and executions: they wait for one another in one
- * order. The server would need 20 s here to find that two wait crosswise.
+ * order. Deadlock detection is set to an hour, so a deadlock makes the test time out.
  */
 #include "test/store/faults.h"
 #include "test/store/postgres_tools.h"
@@ -9,13 +9,11 @@
 
 #include "flowfabric/flowfabric.h"
 
-#define QUICK_MS 15000
-
 static const char *url_on(const char *schema) {
   static char url[256];
   snprintf(url, sizeof url,
            "postgres://ff:%s@127.0.0.1:%u/postgres?sslmode=disable&schema=%s"
-           "&options=-c%%20deadlock_timeout%%3D20s",
+           "&statement_timeout_ms=3600000&options=-c%%20deadlock_timeout%%3D1h",
            server.password, server.port[0], schema);
   return url;
 }
@@ -91,7 +89,6 @@ static void budgets_wanted_crosswise(void **state) {
   writer_open(&b, p.store);
   make(&a, RECORD_KIND_budget, budget(1, 1));
   make(&a, RECORD_KIND_budget, budget(2, 1));
-  int64_t since = clock_monotonic_us();
   assert_fine(want(&a, RECORD_KIND_budget, budget(2, 1)));
   assert_fine(want(&b, RECORD_KIND_budget, budget(1, 1)));
   b.records[0] = budget(2, 1);
@@ -101,7 +98,6 @@ static void budgets_wanted_crosswise(void **state) {
   assert_fine(want(&a, RECORD_KIND_budget, budget(1, 1)));
   assert_fine(put(&a, RECORD_UPDATE, RECORD_KIND_budget, budget(2, 2)));
   pthread_join(b.thread, NULL);
-  assert_true(clock_monotonic_us() - since < QUICK_MS * 1000);
   assert_int_equal(b.outcome, STORE_APPLIED);
   assert_int_equal(a.outcome, STORE_APPLIED);
   writer_close(&a);
@@ -130,7 +126,6 @@ static void an_execution_known_to_one_of_two(void **state) {
   writer_open(&b, q.store);
   make(&a, RECORD_KIND_budget, budget(1, 1));
   make(&a, RECORD_KIND_execution, leased(1, 1));
-  int64_t since = clock_monotonic_us();
   assert_fine(want(&a, RECORD_KIND_execution, leased(1, 1)));
   assert_fine(want(&a, RECORD_KIND_budget, budget(1, 1)));
   b.records[0] = leased(1, 1);
@@ -140,7 +135,6 @@ static void an_execution_known_to_one_of_two(void **state) {
   usleep(100000);
   assert_fine(put(&a, RECORD_UPDATE, RECORD_KIND_execution, leased(1, 2)));
   pthread_join(b.thread, NULL);
-  assert_true(clock_monotonic_us() - since < QUICK_MS * 1000);
   assert_int_equal(a.outcome, STORE_APPLIED);
   assert_int_equal(b.outcome, STORE_APPLIED);
   writer_close(&a);
@@ -197,7 +191,6 @@ enum { WORKERS = 24, ROUNDS = 12 };
 
 static struct ff_engine *engine;
 static bool limits;            /* their work names limits, no budget and no quota */
-static _Atomic uint32_t stuck; /* rounds that took as long as a wait crosswise; all together may */
 static const char *const budgets[] = {"11111111-1111-4111-8111-000000000001",
                                       "11111111-1111-4111-8111-000000000002"};
 static const char *const quotas[] = {"22222222-2222-4222-8222-000000000001",
@@ -239,9 +232,7 @@ static bool work(uint32_t dice, struct ff_error *e) {
 static void *worker(void *user) {
   struct ff_error *e = user;
   for (uint32_t i = 0; i < ROUNDS; i++) {
-    int64_t since = clock_monotonic_us();
     if (!work((uint32_t)random_u64(), e)) return e;
-    if (clock_monotonic_us() - since >= QUICK_MS * 1000) stuck++;
   }
   return NULL;
 }
@@ -263,13 +254,11 @@ static void all_work(void) {
   struct ff_error errors[WORKERS];
   pthread_t threads[WORKERS];
   void *failed;
-  stuck = 0;
   for (size_t i = 0; i < WORKERS; i++) pthread_create(&threads[i], NULL, worker, &errors[i]);
   for (size_t i = 0; i < WORKERS; i++) {
     pthread_join(threads[i], &failed);
     if (failed) fail_msg("%s: %s", ff_code_name(errors[i].code), errors[i].detail);
   }
-  assert_int_equal(stuck, 0);
 }
 
 static void workers_share_budgets_and_quotas(void **state) {

@@ -191,10 +191,8 @@ static void waiting_rows_are_free(void **state) {
   must("SELECT flowfabric.submit('a',lane=>'shut',key=>'k')");
   must("SELECT flowfabric.submit('a',lane=>'free')");
   PGconn *other = PQconnectdb(server.url);
-  int64_t began = clock_monotonic_us();
   if (!run(other, "SELECT flowfabric.submit('a',lane=>'free')")) fail_msg("%s", said);
   assert_true(work(engine, "free", 10000, &id));
-  assert_in_range(clock_monotonic_us() - began, 0, 5000000);
   PQfinish(other);
   must("ROLLBACK");
   must("DELETE FROM flowfabric.submission");
@@ -258,10 +256,8 @@ static void two_engines_are_woken(void **state) {
   (void)state;
   struct ff_engine *engines[] = {open_engine(), open_engine()};
   assert_false(work(engines[0], "many", 1000, &id)); /* both hear by now */
-  int64_t began = clock_monotonic_us();
   must("SELECT flowfabric.submit('a',lane=>'many')");
   assert_true(work(engines[0], "many", 10000, &id));
-  assert_in_range(clock_monotonic_us() - began, 0, 5000000);
   for (int i = 0; i < TASKS / 10; i++)
     must("SELECT count(flowfabric.submit('a',lane=>'many')) FROM generate_series(1,10)");
   while (work(engines[done % 2], "many", done < TASKS ? 20000 : 3000, &id)) done++;

@@ -28,7 +28,7 @@ enum { JOBS_MAX = 64, LEASE_MS = 2000, POISONED = 3 };
 /* Shared with the workers. */
 static struct {
   _Atomic uint32_t begun[JOBS_MAX], ended[JOBS_MAX];
-  _Atomic uint32_t all;
+  _Atomic uint32_t all, running, crowded; /* crowded: four repeated runs overlapped */
 } *seen;
 
 static struct ff_id ids[JOBS_MAX];
@@ -66,7 +66,9 @@ static int handle(struct ff_job *job, void *user) {
   if (ff_job_task(job)->attempt_index == 0)
     for (seen->all++; i != poison || (int)seen->all < jobs;) sleep_ms(5);
   if (i == poison) _exit(POISONED);
+  if (++seen->running >= 4) seen->crowded = true;
   sleep_ms(work_ms);
+  seen->running--;
   ff_job_on_end(job, note_end, &seen->ended[i]);
   return 0;
 }
@@ -166,7 +168,6 @@ static void long_neighbours_die_once_too(void **state) {
   live_with_a_poison(5, 2500);
 }
 
-/* One after the other they would take a minute. */
 static void tasks_apart_do_not_queue_up(void **state) {
   (void)state;
   apart = true;
@@ -175,9 +176,8 @@ static void tasks_apart_do_not_queue_up(void **state) {
   while (seen->all < JOBS_MAX) sleep_ms(5);
   kill(worker, SIGKILL);
   assert_int_equal(status_of(worker), 100 + SIGKILL);
-  int64_t since_us = clock_monotonic_us();
   assert_int_equal(status_of(start_worker()), 0);
-  assert_in_range(clock_monotonic_us() - since_us, 1, 32 * 1000000);
+  assert_true(seen->crowded);
   check_states();
   apart = false;
 }

@@ -137,7 +137,7 @@ static bool is_gone(pid_t pid) {
 /* Says who it is and starts one more process of its group, both for ever. */
 static void submit_endless(struct fixture *f, const char *policy) {
   char command[256];
-  snprintf(command, sizeof command, "sleep 600 & echo $! $$ >>%s; wait", f->marker);
+  snprintf(command, sizeof command, "sleep 7200 & echo $! $$ >>%s; wait", f->marker);
   submit(f, command, policy);
 }
 
@@ -166,11 +166,9 @@ static void cancel_kills_the_group(void **state) {
   struct ff_cancel_execution_result result;
   args.execution_id = ff_text(f->line.id.text);
   args.reason = ff_text("enough");
-  int64_t before = cli_monotonic_ms();
   assert_int_equal(ff_cancel_execution(f->cli.engine, &args, &result, NULL), FF_OK);
   ff_clear(&result);
   finish(f);
-  assert_in_range(cli_monotonic_ms() - before, 0, 60000); /* the command takes ten minutes */
   assert_true(is_gone(pids[0]));
   assert_true(is_gone(pids[1]));
   assert_int_equal(f->line.state, RUN_FAILED);

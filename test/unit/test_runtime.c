@@ -367,12 +367,10 @@ static void a_lost_lease_is_heard_of(void **state) {
   cancelled_at_work(1500);
 }
 
-/* The lease would be renewed in two minutes. */
+/* The lease would be renewed only after the test has timed out. */
 static void a_cancel_is_heard_of_soon(void **state) {
   (void)state;
-  int64_t since_us = clock_monotonic_us();
-  cancelled_at_work(360000);
-  assert_true(clock_monotonic_us() - since_us < 60000000);
+  cancelled_at_work(6 * 3600000);
 }
 
 /* Q-8: a handler that does not end in time hears of it; what it then returns still counts while the

@@ -223,15 +223,14 @@ static void slow_handshakes(void **state) {
   static const char hello[] = "\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03";
   struct server_options o = SERVER_OPTIONS_INIT;
   o.head_ms = 1000;
+  o.body_ms = o.write_ms = o.idle_ms = 3600000; /* no other timeout closes the connections */
   serve_as("server", o);
   int silent = wire_connect(world.port), half = wire_connect(world.port);
   wire_send(half, hello, sizeof hello - 1);
   struct channel honest = greet();
   assert_healthy(&honest);
-  int64_t since = clock_monotonic_us();
   assert_true(wire_is_closed(silent));
   assert_true(wire_is_closed(half));
-  assert_in_range(clock_monotonic_us() - since, 0, 5000000);
   wire_close(silent);
   wire_close(half);
   channel_close(&honest);

@@ -14,6 +14,7 @@
 #include "base/error.h"
 #include "base/park.h"
 #include "engine/engine.h"
+#include "test/lib/timers.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
@@ -193,9 +194,8 @@ static void nothing(void *user, enum ff_rc rc, void *result, const struct ff_err
   (void)user, (void)rc, (void)result, (void)error;
 }
 
-/* One writer is held in its commit of new work; a claim comes, finds nothing by the other one and waits.
- * Answers how long it has waited behind that commit. */
-static int64_t claim_across(struct scene *s) {
+/* One writer is held in its commit of new work; a claim comes, finds nothing by the other one and waits. */
+static void claim_across(struct scene *s) {
   pthread_t thread;
   atomic_store(&s->answers, 0);
   atomic_store(&s->applying, false);
@@ -206,24 +206,19 @@ static int64_t claim_across(struct scene *s) {
   assert_int_equal(atomic_load(&s->answers), 0);
   atomic_store(&s->held, false);
   pthread_join(thread, NULL);
-  int64_t began_us = clock_monotonic_us();
   while (!atomic_load(&s->answers)) rest();
   assert_int_equal(atomic_load(&s->rc), FF_OK);
-  return clock_monotonic_us() - began_us;
 }
 
-/* The poll of every second finds what was missed: behind the first round it comes a second later. */
+/* The timers are stopped, because the next poll would find a run that was missed. */
 static void work_of_another_writer_is_not_missed(void **state) {
   (void)state;
   struct scene s;
-  int64_t least_us = INT64_MAX;
   scene_open(&s, 2);
   claim(&s, TEXT_LIT("another"), nothing);
-  for (int round = 0; round < 5; round++) {
-    int64_t us = claim_across(&s);
-    if (round && us < least_us) least_us = us;
-  }
-  assert_true(least_us < 500000);
+  timers_stop();
+  for (int round = 0; round < 5; round++) claim_across(&s);
+  timers_resume();
   engine_close(s.engine);
 }
 

@@ -12,6 +12,7 @@ from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 SKIPPED = 77
+ORDER = {"test_values": -1, "test_sentry": 1, "test_tracing": 2}  # the last two patch the process
 
 python = "venv/bin/python"
 if not Path("venv/bin/pip").exists():
@@ -20,6 +21,6 @@ pip = [python, "-m", "pip", "install", "--quiet", "--disable-pip-version-check"]
 if subprocess.run([*pip, "-r", str(HERE / "libraries.txt")], check=False).returncode:
     print("the packages of libraries.txt cannot be installed here")
     sys.exit(1 if os.environ.get("CI") == "true" else SKIPPED)
-tests = [str(HERE / name) for name in ("test_values.py", "test_fastapi.py", "test_guides.py", "test_transactions.py")]
-tests += [str(HERE / name) for name in ("test_sentry.py", "test_tracing.py")]  # last, as they patch the process
-os.execv(python, [python, "-m", "pytest", "-q", "-rs", "-p", "no:cacheprovider", *tests])
+files = [file for file in sorted(HERE.glob("test_*.py")) if "importorskip(" in file.read_text()]
+files.sort(key=lambda file: ORDER.get(file.stem, 0))
+os.execv(python, [python, "-m", "pytest", "-q", "-rfEs", "-p", "no:cacheprovider", *files])

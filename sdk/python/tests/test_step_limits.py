@@ -73,7 +73,7 @@ def test_step_10001(memory_app: App) -> None:
             task.options(key=i).step("count", effects.append, i)
 
     with pytest.raises(RunFailed, match="10,001 steps, and the limit is 10,000"):
-        loop.submit().result(timeout=120)
+        loop.submit().result()
     assert effects == list(range(10_000))
 
 

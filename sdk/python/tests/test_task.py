@@ -14,6 +14,7 @@ from typing import Any
 import pytest
 from flowfabric import App, CancelAsked, FlowFabricError, RunCancelled, RunExpired, RunFailed, StepFailed, Task, TestApp
 from flowfabric._codec.values import dump
+from flowfabric.runtime.link import Link
 from flowfabric.runtime.reload import load as load_app
 
 app = App("never-opened.db")
@@ -380,17 +381,24 @@ def test_another_exception_for_the_unwinding_is_told(test_app: TestApp, caplog: 
         time.sleep(0.01)
 
 
-def test_a_task_that_is_defined_while_a_worker_runs() -> None:
+def test_a_task_that_is_defined_while_a_worker_runs(monkeypatch: pytest.MonkeyPatch) -> None:
+    request = Link.request
+
+    def claim_without_timeout(link: Link, name: str, fields: Any, *args: Any, **options: Any) -> Any:
+        while True:
+            response = request(link, name, fields, *args, **options)
+            if name != "claim" or not fields.get("wait_ms") or response.get("runs"):
+                return response
+
+    monkeypatch.setattr(Link, "request", claim_without_timeout)
     greet.run("Ann")
-    time.sleep(0.1)  # its next claim waits, for 20 s
-    began = time.monotonic()
+    time.sleep(0.1)  # the next claim waits until it is interrupted
 
     @app.task()
     def late(task: Task) -> str:
         return "in time"
 
     assert late.run() == "in time"
-    assert time.monotonic() - began < 10
 
 
 CELLS = """

@@ -96,7 +96,6 @@ async fn waits_may_be_as_long_as_callers_like() -> Tried {
 }
 
 #[tokio::test]
-#[ignore = "takes half a minute"]
 async fn a_claim_waits_on_when_its_first_call_has_ended() -> Tried {
     let (_folder, _server, engine) = serve("long-wait").await?;
     let lane = LaneId::new("default");

@@ -5,7 +5,6 @@ use std::net::{TcpListener, TcpStream};
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::sync::mpsc;
-use std::time::{Duration, Instant};
 
 use ff_core::engine_backend::EngineBackend;
 use ff_core::state::PublicState;
@@ -151,15 +150,14 @@ async fn https_is_spoken_with_whom_an_authority_vouches_for() -> Tried {
         checked += 1;
     }
     assert_eq!(checked, 3);
-    let program = |authority: &str| with_proxy(authority, "", "");
-    let trusted = program("own.pem")?;
+    let trusted = with_proxy("own.pem", "", "")?;
     let said = String::from_utf8_lossy(&trusted.stdout).into_owned();
     assert!(trusted.status.success() && said.contains("1 passed"), "{said}");
-    let began = Instant::now();
-    let foreign = program("other.pem")?;
+    let (proxy, connections) = start_proxy(Some(url.replace("https://", "")))?;
+    let foreign = with_proxy("other.pem", &proxy, "")?;
     let said = String::from_utf8_lossy(&foreign.stdout).into_owned();
     assert!(!foreign.status.success() && said.contains("InvalidCertificate"), "{said}");
-    assert!(began.elapsed() < Duration::from_secs(20), "it was asked again for {:?}", began.elapsed());
+    assert_eq!(connections.try_iter().count(), 1, "an invalid certificate must not be retried");
     Ok(())
 }
 

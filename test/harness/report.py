@@ -1,0 +1,123 @@
+#!/usr/bin/env python3
+"""Summarizes the results that `run` has saved: CPU times, skips, failures and totals."""
+
+import argparse
+import re
+import sys
+from collections import defaultdict
+from dataclasses import dataclass
+from pathlib import Path
+from xml.etree import ElementTree
+
+SKIPS = Path(__file__).resolve().parent.parent / "skips.txt"
+SKIP_LINE = re.compile(
+    r"\[  SKIPPED \] \D"  # cmocka
+    r"|SKIPPED \[\d+\] "  # pytest -rs
+    r"|(\N{INFORMATION SOURCE}|#) (skipped|todo) [1-9]"  # node --test
+    r"|test result: .*; [1-9]\d* ignored;"  # cargo test
+    r"|SKIP: "  # other tests that leave out a part
+)
+CPU_TIME = re.compile(r"\nCPU time: ([\d.]+) s\n")  # from cpu_time.c
+FAILURE_LINES = 50
+
+
+@dataclass
+class Test:
+    build: str
+    name: str
+    status: str  # passed, failed or skipped
+    output: str
+    cpu_s: float = 0
+    wall_s: float = 0
+
+    def __str__(self) -> str:
+        return f"{self.name} ({self.build})"
+
+    def skips(self) -> list[str]:
+        lines = self.output.strip().splitlines()
+        if self.status == "skipped":
+            return lines[-1:] or ["no reason given"]
+        return sorted({line for line in lines if SKIP_LINE.match(line)})
+
+
+def read_test(build: str, case: ElementTree.Element) -> Test:
+    output = case.findtext("system-out", "")
+    status = "passed" if case.get("status") == "run" else "failed"
+    if case.find("skipped[@message='SKIP_RETURN_CODE=77']") is not None:
+        status = "skipped"
+    cpu_s = float(found[-1]) if (found := CPU_TIME.findall(output)) else 0
+    return Test(build, case.get("name", ""), status, CPU_TIME.sub("", output), cpu_s, float(case.get("time", 0)))
+
+
+def read_results(build: Path) -> list[Test]:
+    try:
+        cases = ElementTree.parse(build / "results.xml").findall("testcase")
+    except (OSError, ElementTree.ParseError) as error:
+        return [Test(build.name, "all tests", "failed", f"There are no results: {error}")]
+    return [read_test(build.name, case) for case in cases] or [Test(build.name, "all tests", "failed", "No test ran.")]
+
+
+def fail_unlisted_skips(tests: list[Test]) -> None:
+    listed = [line.split(maxsplit=1) for line in SKIPS.read_text().splitlines() if line and not line.startswith("#")]
+    for test in tests:
+        for skip in test.skips():
+            if not any(re.fullmatch(name, test.name) and re.search(reason, skip) for name, reason in listed):
+                test.status = "failed"
+                test.output += f"\nThis skip is not listed in test/skips.txt: {skip}"
+
+
+def print_times(tests: list[Test], count: int) -> None:
+    groups: dict[str, float] = defaultdict(float)
+    for test in tests:
+        groups[f"{test.name.split('/')[0]} ({test.build})"] += test.cpu_s
+    print("\n   CPU s  wall s  test")
+    for test in sorted(tests, key=lambda test: -test.cpu_s)[:count]:
+        print(f"{test.cpu_s:8.1f}{test.wall_s:8.1f}  {test}")
+    print("\n   CPU s  directory")
+    for group, cpu_s in sorted(groups.items(), key=lambda item: -item[1])[:count]:
+        print(f"{cpu_s:8.1f}  {group}")
+    print(f"{sum(groups.values()):8.1f}  total")
+
+
+def print_failures(tests: list[Test]) -> None:
+    for test in tests:
+        if test.status == "failed":
+            output = test.output.partition("Shadow bytes around")[0]  # the rest of a sanitizer's report is a memory map
+            print(f"\n---- {test}", *output.strip().splitlines()[-FAILURE_LINES:], sep="\n")
+
+
+def print_phases(log: Path) -> list[str]:
+    """Each line of the log has an exit status, CPU seconds, elapsed seconds and a name. Returns the failed phases."""
+    phases = [line.split(maxsplit=3) for line in log.read_text().splitlines()]
+    print("\n   CPU s  wall s  result  phase")
+    for status, cpu_s, wall_s, name in phases:
+        print(f"{cpu_s:>8}{wall_s:>8}  {'ok' if status == '0' else 'FAILED':6}  {name}")
+    return [name for status, _, _, name in phases if status != "0"]
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("builds", nargs="+", type=Path, metavar="BUILD")
+    parser.add_argument("--times", type=int, default=0, metavar="N", help="list the N tests with the most CPU time")
+    parser.add_argument("--strict", action="store_true", help="fail on skips that test/skips.txt does not list")
+    parser.add_argument("--phases", type=Path, metavar="LOG", help="include the phases that `./dev ci` has logged")
+    options = parser.parse_args()
+
+    tests = [test for build in options.builds for test in read_results(build)]
+    if options.strict:
+        fail_unlisted_skips(tests)
+    if options.times:
+        print_times(tests, options.times)
+    print_failures(tests)
+    failed = [str(test) for test in tests if test.status == "failed"]
+    if options.phases:
+        already_counted = {f"test {test.build}" for test in tests if test.status == "failed"}
+        failed += [phase for phase in print_phases(options.phases) if phase not in already_counted]
+    skipped = [f"{test}: {skip}" for test in tests if test.status != "failed" for skip in test.skips()]
+    print("", *(f"skipped: {skip}" for skip in skipped), *(f"FAILED: {name}" for name in failed), sep="\n")
+    print(f"{sum(test.status == 'passed' for test in tests)} passed, {len(failed)} failed, {len(skipped)} skipped")
+    return 1 if failed else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
