@@ -9,7 +9,6 @@ from typing import Any, Generic, Literal, ParamSpec, Protocol, TypeVar
 from ._client.finding import find_run_id
 from ._client.observed_submission import ObservedSubmission
 from ._client.submission import submit_calls
-from ._client.transaction_adapters import adapt
 from ._codec.encode import to_json
 from ._codec.signature import Signature
 from ._codec.values import json_text
@@ -104,6 +103,8 @@ class Submitter(Generic[P, R]):
         """
         check_option_types(key, priority, tags, on_conflict)
         if transaction is not None:
+            from ._client.transaction_adapters import adapt  # many programs never need it
+
             adapt(transaction)
         check_limits(limits)
         check_limits(extra_limits, "extra_limits")

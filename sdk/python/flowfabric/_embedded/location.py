@@ -6,7 +6,6 @@ import sys
 from typing import Protocol
 
 from .._transport.connection import Connection
-from .._transport.dialer import Dialer
 from .._transport.urls import parse_url
 from ..errors import FlowFabricError
 
@@ -42,6 +41,8 @@ class Url:
     def __init__(self, url: str, token: str | None = None) -> None:
         parsed = parse_url(url)
         self.name = str(parsed)
+        from .._transport.dialer import Dialer  # an embedded server does not need it
+
         self._dialer = Dialer(parsed)
         self._url = url
         self._token = (token or os.environ.get("FF_API_TOKEN") or "").strip()
