@@ -174,7 +174,8 @@ class Run(Generic[R]):
     def approve(self, name: str, *, by: str | None = None, comment: str | None = None) -> None:
         """Answer an approval with yes, so that `Task.approval` returns `True`.
 
-        If no open approval has this name, the answer is stored until the run asks, and a warning is logged.
+        If no open approval has this name, the answer is stored until the run asks. A warning is logged if the run
+        is waiting for another approval.
 
         Args:
             name: The name that the task passes to `Task.approval`.
@@ -194,7 +195,8 @@ class Run(Generic[R]):
     def reject(self, name: str, *, by: str | None = None, comment: str | None = None) -> None:
         """Answer an approval with no, so that `Task.approval` returns `False`.
 
-        If no open approval has this name, the answer is stored until the run asks, and a warning is logged.
+        If no open approval has this name, the answer is stored until the run asks. A warning is logged if the run
+        is waiting for another approval.
 
         Args:
             name: The name that the task passes to `Task.approval`.
@@ -439,8 +441,14 @@ class Run(Generic[R]):
             comment=comment or None,
             idempotency_key=key or uuid.uuid4().hex,
         )
-        if is_answer and sent.outcome == "Accepted":
+        if is_answer and sent.outcome == "Accepted" and (yield from self._awaits_approval()):
             log.warning("run %s has no open approval named %r. The answer is stored until the run asks.", self.id, name)
+
+    def _awaits_approval(self) -> Exchange[bool]:
+        try:
+            return (yield from self._describe()).status == "awaiting_approval"
+        except FlowFabricError:  # the token may lack the read scope
+            return False
 
     def _cancel(self, reason: object, ask: bool) -> Exchange[None]:
         if not isinstance(reason, str | None):

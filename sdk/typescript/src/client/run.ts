@@ -142,8 +142,11 @@ export class Run<Result = unknown> {
 
   async #answer(name: string, fields: object): Promise<void> {
     const reply = await this.#act<{ early_answer?: boolean }>("/approve", { name, ...fields });
+    if (!reply.early_answer) return;
+    const run = await this.describe().catch(() => undefined); // the token may lack the read scope
+    if (run?.status !== "awaiting_approval") return;
     const problem = `run ${this.id} has no open approval named "${name}"`;
-    if (reply.early_answer) this.#connection.hooks.warn(`${problem}. The answer is stored until the run asks.`);
+    this.#connection.hooks.warn(`${problem}. The answer is stored until the run asks.`);
   }
 
   /** The request ID makes the request safe to send again. */
