@@ -8,12 +8,7 @@
 #include <ctype.h>
 #include <stdlib.h>
 
-/* Parameters that only configure another client library or its pool. */
-static const char postgres_ignored[] =
-    "async_fallback command_timeout prepare_threshold prepareThreshold "
-    "prepared_statement_cache_size statement_cache_size max_cached_statement_lifetime "
-    "conn_max_age conn_health_checks disable_server_side_cursors atomic_requests "
-    "pgbouncer connection_limit pool_timeout supa";
+/* Parameters that only configure another client library. The PostgreSQL store drops such parameters itself. */
 static const char valkey_ignored[] =
     "decode_responses encoding protocol client_name max_connections health_check_interval "
     "socket_timeout socket_connect_timeout socket_keepalive retry_on_timeout family "
@@ -34,10 +29,6 @@ static size_t index_of(struct ff_str t, char c) {
 }
 
 static bool contains(struct ff_str t, char c) { return index_of(t, c) < t.len; }
-
-static bool ends_with(struct ff_str t, const char *end) {
-  return t.len >= strlen(end) && text_equal_c(from(t, t.len - strlen(end)), end);
-}
 
 static bool is_listed(struct ff_str word, const char *words) {
   for (size_t len; *words; words += len + (words[len] == ' '))
@@ -139,22 +130,6 @@ static void take_credentials(struct ff_str *rest, struct buffer *out) {
 
 /* ---- translating ---- */
 
-/* These hosts pool by transaction, and the server needs whole sessions. Both services have an address for that. */
-static struct ff_str without_pooler(struct ff_str hosts, struct arena *arena) {
-  static const char pooler[] = "-pooler.", neon[] = ".neon.tech";
-  if (ends_with(hosts, ".supabase.com:6543") || ends_with(hosts, ".supabase.co:6543"))
-    return arena_printf(arena, "%.*s5432", (int)hosts.len - 4, hosts.ptr);
-  for (size_t at = 0; at + strlen(pooler) < hosts.len; at++) {
-    if (memcmp(hosts.ptr + at, pooler, strlen(pooler)) != 0) continue;
-    struct ff_str rest = from(hosts, at + strlen(pooler));
-    struct ff_str domain = text_of(rest.ptr, skip_word(rest, 0, ".-"));
-    bool is_last = !contains(rest, ',') && domain.len == index_of(rest, ':');
-    if (is_last && domain.len > strlen(neon) && ends_with(domain, neon))
-      return arena_printf(arena, "%.*s." TEXT_FMT, (int)at, hosts.ptr, TEXT_ARG(rest));
-  }
-  return hosts;
-}
-
 static void append_postgres_parameter(struct buffer *out, struct ff_str key, struct ff_str value,
                                       struct ff_str lower) {
   if (text_equal_c(key, "ssl")) { /* asyncpg and JDBC */
@@ -184,7 +159,7 @@ static void translate_query(struct address *address, bool is_postgres, struct ar
   struct ff_str pair, key, value;
   bool has_db = false;
   while (url_parameter(&address->query, &pair, &key, &value)) {
-    if (!key.len || is_listed(key, is_postgres ? postgres_ignored : valkey_ignored)) continue;
+    if (!key.len || (!is_postgres && is_listed(key, valkey_ignored))) continue;
     if (!is_postgres && text_equal_c(key, "db")) {
       if (!has_db) address->path = arena_printf(arena, "/" TEXT_FMT, TEXT_ARG(value));
       has_db = true;
@@ -211,7 +186,6 @@ enum database_url_outcome database_url_parse(struct ff_str url, struct arena *ar
   bool is_valid = parse_address(url, &address) && !contains(address.path, '@');
   if (is_valid) {
     bool is_postgres = out->scheme[0] == 'p';
-    if (is_postgres) address.hosts = without_pooler(address.hosts, arena);
     translate_query(&address, is_postgres, arena, &query);
     struct ff_str place =
         arena_printf(arena, TEXT_FMT TEXT_FMT, TEXT_ARG(address.hosts), TEXT_ARG(address.path));

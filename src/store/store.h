@@ -44,7 +44,7 @@ struct store_traits {
   const char *remedy;  /* what an operator does to make it durable when it is not; NULL = nothing helps */
   char version[64];    /* of the software behind it */
   /* PostgreSQL only: lets an SDK tell whether the application's connection is to this database. */
-  char database_id[40];   /* OID@SYSTEM_IDENTIFIER, or OID if the role may not read the latter */
+  const char *_Atomic database_id; /* OID@SYSTEM_IDENTIFIER, or OID if the role may not read the latter */
   const char *sql_schema;
   _Atomic int schema_generation; /* the format that an opened store has; 0: no schema (memory) */
   int newest_generation; /* the one this program would give it */
@@ -96,6 +96,7 @@ struct store_use {
   const char *waits;    /* why no commit ends for now, or NULL */
   char eviction[32];    /* the policy by which the server may delete our records, or "" */
   const char *risk;     /* what it may lose as it is set up, or NULL */
+  char slowdown[256];   /* what is making it slower, or "" */
 };
 
 /* What a store knows about the cause of one of its errors. */

@@ -58,6 +58,11 @@ enum ff_rc valkey_wire_open(const struct valkey_target *t, const struct valkey_n
   return FF_OK;
 }
 
+void valkey_wire_watch(struct valkey_wire *w, const struct valkey_watchdog *watchdog) {
+  (void)w;
+  (void)watchdog;
+}
+
 void valkey_wire_close(struct valkey_wire *w) {
   if (!w) return;
   valkey_reader_free(w->reader);

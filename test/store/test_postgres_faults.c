@@ -2,7 +2,7 @@
  * PostgreSQL when things break: connections cut at every request, a killed and restarted server, a
  * stopped process, rivals, messages for what is set up wrongly, plans beside dead rows.
  */
-#include "test/store/faults.h"
+#include "test/store/lost_connections.h"
 #include "test/store/postgres_tools.h"
 
 #include <libpq-fe.h>
@@ -12,11 +12,6 @@
 #include <unistd.h>
 
 /* ---- helpers ---- */
-
-static void url_on(uint16_t port, const char *schema, const char *more, char *out, size_t size) {
-  snprintf(out, size, "postgres://ff:%s@127.0.0.1:%u/postgres?sslmode=disable&schema=%s%s",
-           server.password, port, schema, more);
-}
 
 static void open_on(struct place *p, uint16_t port, const char *schema, const char *more) {
   char url[256];
@@ -32,55 +27,7 @@ static void prepare(const char *schema, uint32_t row) {
   place_close(&p);
 }
 
-/* ---- lost connections ---- */
-
-static void cuts_at_every_request(void **state) {
-  (void)state;
-  char direct[256], through[256];
-  uint16_t port;
-  struct cut_proxy *proxy = cut_proxy_start(server.port[0], &port);
-  assert_non_null(proxy);
-  url_on(server.port[0], "cuts", "", direct, sizeof direct);
-  url_on(port, "cuts", "", through, sizeof through);
-  check_cuts(direct, through, proxy);
-  cut_proxy_stop(proxy);
-}
-
-static void readers_survive_lost_connections(void **state) {
-  (void)state;
-  char url[256];
-  uint16_t port;
-  struct cut_proxy *proxy = cut_proxy_start(server.port[0], &port);
-  url_on(port, "readers", "", url, sizeof url);
-  check_lost_readers(url, proxy);
-  cut_proxy_stop(proxy);
-}
-
-static void a_restarted_server_is_found_again(void **state) {
-  (void)state;
-  char url[256];
-  url_on(server.port[0], "restart", "", url, sizeof url);
-  check_restart(url);
-}
-
-static void hints_reach_other_processes(void **state) {
-  (void)state;
-  char url[256];
-  url_on(server.port[0], "hints", "", url, sizeof url);
-  check_hints(url);
-}
-
-static void subscribers_outlive_their_connections(void **state) {
-  (void)state;
-  char direct[256], through[256];
-  uint16_t port;
-  struct cut_proxy *proxy = cut_proxy_start(server.port[0], &port);
-  url_on(server.port[0], "subscribers", "", direct, sizeof direct);
-  url_on(port, "subscribers", "", through, sizeof through);
-  check_subscriber(direct, through, proxy);
-  check_deafness(through, proxy);
-  cut_proxy_stop(proxy);
-}
+/* ---- stopped processes ---- */
 
 /* A stopped process holds nothing for longer than it is allowed, and its late write is refused. */
 static void a_stopped_writer_is_thrown_out(void **state) {

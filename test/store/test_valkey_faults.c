@@ -3,16 +3,11 @@
  * server, functions that are gone, lost writes, messages for what is set up wrongly.
  */
 #include "flowfabric/flowfabric.h"
-#include "test/store/faults.h"
+#include "test/store/lost_connections.h"
 
 #include <hiredis/hiredis.h>
 #include <stdlib.h>
 #include <unistd.h>
-
-static void url_on(uint16_t port, const char *prefix, const char *more, char *out, size_t size) {
-  snprintf(out, size, "valkey://default:%s@127.0.0.1:%u?prefix=%s%s", server.password, port, prefix,
-           more);
-}
 
 static redisContext *dial(void) {
   redisContext *c = redisConnect("127.0.0.1", server.port[0]);
@@ -38,56 +33,6 @@ static void run(const char *command) {
   if (!r || r->type == REDIS_REPLY_ERROR) fail_msg("%s: %s", command, r ? r->str : c->errstr);
   freeReplyObject(r);
   redisFree(c);
-}
-
-/* ---- lost connections ---- */
-
-static void cuts_at_every_request(void **state) {
-  (void)state;
-  char direct[256], through[256];
-  uint16_t port;
-  struct cut_proxy *proxy = cut_proxy_start(server.port[0], &port);
-  assert_non_null(proxy);
-  url_on(server.port[0], "cuts", "", direct, sizeof direct);
-  url_on(port, "cuts", "", through, sizeof through);
-  check_cuts(direct, through, proxy);
-  cut_proxy_stop(proxy);
-}
-
-static void readers_survive_lost_connections(void **state) {
-  (void)state;
-  char url[256];
-  uint16_t port;
-  struct cut_proxy *proxy = cut_proxy_start(server.port[0], &port);
-  url_on(port, "readers", "", url, sizeof url);
-  check_lost_readers(url, proxy);
-  cut_proxy_stop(proxy);
-}
-
-static void a_restarted_server_is_found_again(void **state) {
-  (void)state;
-  char url[256];
-  url_on(server.port[0], "restart", "", url, sizeof url);
-  check_restart(url);
-}
-
-static void hints_reach_other_processes(void **state) {
-  (void)state;
-  char url[256];
-  url_on(server.port[0], "hints", "", url, sizeof url);
-  check_hints(url);
-}
-
-static void subscribers_outlive_their_connections(void **state) {
-  (void)state;
-  char direct[256], through[256];
-  uint16_t port;
-  struct cut_proxy *proxy = cut_proxy_start(server.port[0], &port);
-  url_on(server.port[0], "subscribers", "", direct, sizeof direct);
-  url_on(port, "subscribers", "", through, sizeof through);
-  check_subscriber(direct, through, proxy);
-  check_deafness(through, proxy);
-  cut_proxy_stop(proxy);
 }
 
 /* ---- what the server loses ---- */

@@ -13,9 +13,9 @@ from flowfabric._embedded.database_urls import parse_database_url
 TRANSLATIONS = [
     ("postgresql+psycopg://u:p@db/shop", "postgres://u:p@db/shop"),
     ("postgresql+psycopg2://u:p@/shop?host=/run/postgresql", "postgres://u:p@/shop?host=/run/postgresql"),
-    ("postgresql+asyncpg://u:p@db/shop?ssl=true&statement_cache_size=0", "postgres://u:p@db/shop?sslmode=require"),
+    ("postgresql+asyncpg://u:p@db/shop?ssl=true", "postgres://u:p@db/shop?sslmode=require"),
     ("postgresql+asyncpg://u@db/shop?ssl=verify-full", "postgres://u@db/shop?sslmode=verify-full"),
-    ("postgis://u:p@db:5433/shop?conn_max_age=60&schema=jobs\n", "postgres://u:p@db:5433/shop?schema=jobs"),
+    ("postgis://u:p@db:5433/shop?schema=jobs\n", "postgres://u:p@db:5433/shop?schema=jobs"),
     ("postgres://u:p%40ss@[::1]:1,db2/shop", "postgres://u:p%40ss@[::1]:1,db2/shop"),
     ("postgres://u:p@s/s?w#d%@db/shop", "postgres://u:p%40s%2Fs%3Fw%23d%25@db/shop"),
     ("postgres://me@corp:p@db/shop", "postgres://me%40corp:p@db/shop"),
@@ -25,11 +25,11 @@ TRANSLATIONS = [
     ("jdbc:postgresql://db/shop?user=u&password=p", "postgres://db/shop?user=u&password=p"),
     (
         "postgresql://u:p@ep-a-1-pooler.eu-west-2.aws.neon.tech/neondb?sslmode=require&channel_binding=require",
-        "postgres://u:p@ep-a-1.eu-west-2.aws.neon.tech/neondb?sslmode=require&channel_binding=require",
+        "postgres://u:p@ep-a-1-pooler.eu-west-2.aws.neon.tech/neondb?sslmode=require&channel_binding=require",
     ),
     (
         "postgresql://postgres.ref:p@aws-0-eu-west-2.pooler.supabase.com:6543/postgres?pgbouncer=true",
-        "postgres://postgres.ref:p@aws-0-eu-west-2.pooler.supabase.com:5432/postgres",
+        "postgres://postgres.ref:p@aws-0-eu-west-2.pooler.supabase.com:6543/postgres?pgbouncer=true",
     ),
     ("postgres://u@my-pooler.example:6543/shop", "postgres://u@my-pooler.example:6543/shop"),
     ("redis://cache", "valkey://cache"),

@@ -66,7 +66,7 @@ static struct span find_password(const char *authority, const char *end) {
 
 /* The length of `password=` or the like at p, with any blanks around the equals sign; 0 if there is none. */
 static size_t secret_name_length(const char *p) {
-  static const char *const names[] = {"password", "passwd", "pwd"};
+  static const char *const names[] = {"password", "passwd", "pwd", "listen_url"};
   for (size_t i = 0; i < ARRAY_LEN(names); i++) {
     if (!starts_with(p, names[i])) continue;
     size_t len = strlen(names[i]);
@@ -88,7 +88,7 @@ static void remove_bytes(char *at, size_t len) { memmove(at, at + len, strlen(at
 
 static void strip_settings(char *text) {
   for (char *p = strchr(text, '=') ? text : NULL; p && *p; p++) {
-    size_t name = (*p | 0x20) == 'p' ? secret_name_length(p) : 0;
+    size_t name = (*p | 0x20) == 'p' || *p == 'l' ? secret_name_length(p) : 0;
     if (name) remove_bytes(p + name, value_length(p + name));
   }
 }
@@ -105,7 +105,7 @@ void password_strip_message(char *message) {
 }
 
 static bool is_secret_parameter(const char *name) {
-  static const char *const words[] = {"pass", "pwd", "secret", "token"};
+  static const char *const words[] = {"pass", "pwd", "secret", "token", "listen_url"};
   size_t len = strcspn(name, "=&");
   for (size_t at = 0; at < len && !starts_with(name, "passfile="); at++)
     for (size_t i = 0; i < ARRAY_LEN(words); i++)

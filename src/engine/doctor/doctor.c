@@ -68,6 +68,7 @@ static enum ff_rc check_store(struct doctor *d, struct ff_error *error) {
   else if (use.refuses || use.waits) SAY(d, warn, "responds in %lld ms, but accepts no writes: %s",
                                          took_ms, use.refuses ? use.refuses : use.waits);
   else if (use.risk) SAY(d, warn, "responds in %lld ms, but %s", took_ms, use.risk);
+  else if (use.slowdown[0]) SAY(d, warn, "responds in %lld ms, but %s", took_ms, use.slowdown);
   else SAY(d, ok, "responds in %lld ms", took_ms);
   return FF_OK;
 }

@@ -5,6 +5,7 @@
  * serves the migration and then the first session.
  */
 #include "store/module.h"
+#include "store/network_store.h"
 #include "store/postgres/postgres.h"
 
 #include <stdlib.h>
@@ -75,6 +76,7 @@ static void close_store(struct store *store) {
   postgres_guard_close(s);
   pthread_mutex_destroy(&s->presence.lock);
   pthread_mutex_destroy(&s->clusters_lock);
+  arena_fini(&s->database_ids);
   pthread_mutex_destroy(&s->spare_lock);
   pthread_mutex_destroy(&s->wrote_lock);
   pthread_mutex_destroy(&s->turn_lock);
@@ -110,18 +112,11 @@ static enum ff_rc open_store(struct ff_str url, const struct store_options *opti
   enum ff_rc rc = postgres_target_parse(url, &target, e);
   if (rc) return rc;
   struct postgres_store *s = heap_zalloc(sizeof *s);
-  s->base.vtable = &vtable;
-  s->base.traits = (struct store_traits){.backend = FF_backend_postgres,
-                                         .writers = target.writers,
-                                         .shared = true,
-                                         .remote = true,
-                                         .newest_generation = RECORD_FORMAT,
-                                         .recalls = true};
+  network_store_init(&s->base, &vtable, FF_backend_postgres, target.writers, options);
   s->base.traits.merges = true;
   s->target = target;
   s->clock_ms = options->clock_ms;
   s->clock_user = options->clock_user;
-  store_time_open(&s->base.time, options);
   s->dev_mode = options->dev_mode;
   s->visitor = options->visitor;
   s->upgrades = options->upgrades;
@@ -131,6 +126,8 @@ static enum ff_rc open_store(struct ff_str url, const struct store_options *opti
   atomic_store(&s->pooled, target.pooled);
   pthread_mutex_init(&s->presence.lock, NULL);
   pthread_mutex_init(&s->clusters_lock, NULL);
+  arena_init(&s->database_ids);
+  s->base.traits.sql_schema = s->target.schema;
   pthread_mutex_init(&s->spare_lock, NULL);
   pthread_mutex_init(&s->wrote_lock, NULL);
   pthread_mutex_init(&s->turn_lock, NULL);

@@ -106,8 +106,7 @@ static enum ff_rc adopt_server(struct postgres_store *s, struct postgres_link *l
   return link->timeline < newest ? refuse(s, link->timeline, newest, e) : FF_OK;
 }
 
-enum ff_rc postgres_connect(struct postgres_store *s, PGconn **out, struct ff_error *e) {
-  TRY(postgres_connect_with(s, NULL, out, e));
+static enum ff_rc choose_primary(struct postgres_store *s, PGconn **out, struct ff_error *e) {
   const struct postgres_link *link = postgres_link(*out);
   if (s->target.read_only || !link->timeline) return FF_OK;
   pthread_mutex_lock(&s->clusters_lock);
@@ -116,11 +115,32 @@ enum ff_rc postgres_connect(struct postgres_store *s, PGconn **out, struct ff_er
   bool looked = clock_monotonic_us() - atomic_load(&s->hosts_looked_us) < LOOKED_US;
   if (!looked || link->timeline != current.timeline || link->system != current.system)
     look_elsewhere(s, out, current.system);
-  enum ff_rc rc = adopt_server(s, postgres_link(*out), e);
-  if (!rc) return FF_OK;
-  PQfinish(*out);
-  *out = NULL;
-  return rc;
+  return adopt_server(s, postgres_link(*out), e);
+}
+
+/* The SDKs compare this with the application's connection before they submit in its transaction. */
+static void publish_database_id(struct postgres_store *s, const struct postgres_link *link) {
+  char id[40];
+  int length = snprintf(id, sizeof id, "%u", link->database);
+  if (link->system)
+    snprintf(id + length, sizeof id - (size_t)length, "@%lld", (long long)link->system);
+  pthread_mutex_lock(&s->clusters_lock);
+  const char *known = s->base.traits.database_id;
+  if (!known || strcmp(known, id) != 0)
+    s->base.traits.database_id = arena_printf(&s->database_ids, "%s", id).ptr;
+  pthread_mutex_unlock(&s->clusters_lock);
+}
+
+enum ff_rc postgres_connect(struct postgres_store *s, PGconn **out, struct ff_error *e) {
+  TRY(postgres_connect_with(s, NULL, out, e));
+  enum ff_rc rc = choose_primary(s, out, e);
+  if (rc) {
+    PQfinish(*out);
+    *out = NULL;
+    return rc;
+  }
+  publish_database_id(s, postgres_link(*out));
+  return FF_OK;
 }
 
 void postgres_retire_connections(struct postgres_store *s, const PGconn *conn) {

@@ -224,7 +224,7 @@ static enum ff_rc schema_read(struct postgres_store *s, PGconn *conn, struct sto
   buffer_printf(&sql, "SELECT generation,%s,fingerprint FROM ",
                 columns == 2 ? "oldest" : "generation");
   postgres_table(&sql, s->target.schema, "meta", "");
-  rc = postgres_run(s, conn, sql.ptr, "read the schema", &r, e);
+  rc = postgres_query(s, conn, sql.ptr, NULL, "read the schema", &r, e);
   buffer_fini(&sql);
   if (rc) return rc;
   int64_t print = 0;
@@ -444,6 +444,17 @@ static void rows_sql(struct postgres_store *s, struct store_format format, struc
   buffer_append_c(sql, ")");
 }
 
+/* In Prisma's URLs, `schema` names the application's schema. The SDKs relay this warning by the table's name. */
+static void warn_about_prisma(const struct postgres_store *s) {
+  char text[400];
+  snprintf(text, sizeof text,
+           "creating the store in schema %s, next to _prisma_migrations; Prisma Migrate will "
+           "report its tables as drift and offer to drop them, so remove the schema parameter "
+           "from FlowFabric's URL",
+           s->target.schema);
+  if (s->warn) s->warn(s->warn_user, text);
+}
+
 /* A schema without ours may be one of another program: its tables are not made into ours. */
 static enum ff_rc refuse_strangers(struct postgres_store *s, PGconn *conn, struct ff_error *e) {
   PGresult *r;
@@ -458,6 +469,8 @@ static enum ff_rc refuse_strangers(struct postgres_store *s, PGconn *conn, struc
                        "%s: schema %s already has a table %s that belongs to another application; "
                        "choose another schema with schema=NAME in the URL",
                        s->target.shown, s->target.schema, PQgetvalue(r, i, 0));
+  for (int i = 0; i < PQntuples(r) && !rc; i++)
+    if (strcmp(PQgetvalue(r, i, 0), "_prisma_migrations") == 0) warn_about_prisma(s);
   PQclear(r);
   return rc;
 }

@@ -5,6 +5,16 @@
 
 #include <stdlib.h>
 
+/* Neon turns fsync off, because a commit waits until its storage service has synced the WAL. */
+#define IS_NEON "coalesce(current_setting('neon.timeline_id',true),'')<>''"
+/* The setting with which a crash can lose commits, or NULL. */
+#define UNSAFE_SETTING                                                                \
+  "CASE WHEN current_setting('fsync')='off' AND NOT " IS_NEON " THEN 'fsync=off' "    \
+  "WHEN current_setting('synchronous_commit')='off' THEN 'synchronous_commit=off' "   \
+  "WHEN " IS_NEON " THEN CASE current_setting('synchronous_commit') WHEN 'local' "    \
+  "THEN 'synchronous_commit=local' END "                                              \
+  "WHEN current_setting('full_page_writes')='off' THEN 'full_page_writes=off' END"
+
 static enum ff_rc demand_consent(struct postgres_store *s, const char *what, struct ff_error *e) {
   const char *environment = getenv("FF_DEV_MODE");
   if (s->dev_mode || (environment && strcmp(environment, "1") == 0)) return FF_OK;
@@ -17,28 +27,13 @@ static enum ff_rc demand_consent(struct postgres_store *s, const char *what, str
 static enum ff_rc look_at_durability(struct postgres_store *s, const PGresult *r,
                                      struct ff_error *e) {
   struct store_traits *t = &s->base.traits;
-  const char *commit = PQgetvalue(r, 0, 0), *sync = PQgetvalue(r, 0, 1);
-  const char *pages = PQgetvalue(r, 0, 2);
-  const char *missing = strcmp(sync, "on") != 0      ? "fsync=off"
-                        : strcmp(commit, "off") == 0 ? "synchronous_commit=off"
-                        : strcmp(pages, "on") != 0   ? "full_page_writes=off"
-                                                     : NULL;
+  const char *missing = PQgetisnull(r, 0, 0) ? NULL : PQgetvalue(r, 0, 0);
+  bool is_neon = *PQgetvalue(r, 0, 1) == 't';
   t->durable = !missing;
   t->remedy = "set fsync, full_page_writes and synchronous_commit to on";
   if (missing) snprintf(t->durability, sizeof t->durability, "none (%s)", missing);
-  else snprintf(t->durability, sizeof t->durability, "fsync"); /* on this server, at the least */
+  else snprintf(t->durability, sizeof t->durability, "fsync%s", is_neon ? " (Neon storage)" : "");
   return missing ? demand_consent(s, missing, e) : FF_OK;
-}
-
-/* The Python SDK asks the application's connection the same (transactions.py). */
-static void identify_database(struct postgres_store *s, PGconn *conn, const char *oid) {
-  struct store_traits *t = &s->base.traits;
-  PGresult *r = PQexec(conn, "SELECT '@'||system_identifier FROM pg_control_system()");
-  bool is_known = PQresultStatus(r) == PGRES_TUPLES_OK && PQntuples(r) == 1;
-  snprintf(t->database_id, sizeof t->database_id, "%.10s%.24s", oid,
-           is_known ? PQgetvalue(r, 0, 0) : "");
-  t->sql_schema = s->target.schema;
-  PQclear(r);
 }
 
 enum ff_rc postgres_look(struct postgres_store *s, PGconn *conn, struct ff_error *e) {
@@ -50,15 +45,10 @@ enum ff_rc postgres_look(struct postgres_store *s, PGconn *conn, struct ff_error
   snprintf(s->base.traits.version, sizeof s->base.traits.version, "PostgreSQL %.40s",
            PQparameterStatus(conn, "server_version"));
   PGresult *r;
-  enum ff_rc rc =
-      postgres_run(s, conn,
-                   "SELECT current_setting('synchronous_commit'),current_setting('fsync'),"
-                   "current_setting('full_page_writes'),pg_is_in_recovery(),"
-                   "(SELECT oid FROM pg_database WHERE datname=current_database())",
-                   "query the server's status", &r, e);
+  enum ff_rc rc = postgres_query(s, conn, "SELECT " UNSAFE_SETTING "," IS_NEON, NULL,
+                                 "query the server's status", &r, e);
   if (rc) return rc;
-  identify_database(s, conn, PQgetvalue(r, 0, 4));
-  if (PQgetvalue(r, 0, 3)[0] == 't' && !s->target.read_only)
+  if (postgres_link(conn)->standby && !s->target.read_only)
     rc = error_set(e, FF_CODE_store_read_only,
                    "%s: the server is a read-only replica; connect to the primary "
                    "(target_session_attrs=read-write), or read with mode=ro",
@@ -66,6 +56,30 @@ enum ff_rc postgres_look(struct postgres_store *s, PGconn *conn, struct ff_error
   if (!rc) rc = look_at_durability(s, r, e);
   PQclear(r);
   return rc;
+}
+
+/* Claims read past every row that vacuum may not remove yet. The start of a transaction is hidden from other roles, and
+ * a slot has none, so those are measured by the number of transactions since. */
+static void find_vacuum_blocker(PGconn *conn, struct store_use *out) {
+  PGresult *r = postgres_exec(
+      conn,
+      "SELECT what||coalesce(', open for '||extract(epoch FROM now()-since)::int8||' s,','') FROM ("
+      "SELECT format('the transaction of process %s (%s)',pid,usename),xact_start,"
+      "greatest(age(backend_xmin),age(backend_xid)),"
+      "CASE WHEN datid IS NULL THEN 100000 ELSE 10000 END FROM pg_stat_activity "
+      "WHERE (datname=current_database() OR datid IS NULL OR backend_xid IS NOT NULL) AND "
+      "usename IS NOT NULL AND pid NOT IN (SELECT pid FROM pg_stat_progress_vacuum) UNION ALL "
+      "SELECT format('the prepared transaction %L',gid),prepared,age(transaction),0 "
+      "FROM pg_prepared_xacts UNION ALL "
+      "SELECT 'the replication slot '||slot_name,NULL,age(xmin),100000 FROM pg_replication_slots"
+      ") t(what,since,behind,allowed) WHERE behind>0 AND "
+      "coalesce(since<now()-interval '30 s',behind>allowed) ORDER BY behind DESC LIMIT 1",
+      NULL, POSTGRES_BRIEF_MS);
+  if (PQntuples(r))
+    snprintf(out->slowdown, sizeof out->slowdown,
+             "%.160s keeps vacuum from removing old rows; claims get slower until it ends",
+             PQgetvalue(r, 0, 0));
+  PQclear(r);
 }
 
 /* What the server would let us do: mode=ro, which is our own setting, says nothing of it. Who is no member of
@@ -76,7 +90,7 @@ enum ff_rc postgres_room(struct store *store, struct store_use *out, struct ff_e
   PGresult *r;
   *out = (struct store_use){0};
   TRY(postgres_connect(s, &conn, e));
-  enum ff_rc rc = postgres_run(
+  enum ff_rc rc = postgres_query(
       s, conn,
       "SELECT pg_is_in_recovery(),(SELECT reset_val FROM pg_settings WHERE "
       "name='default_transaction_read_only'),EXISTS(SELECT 1 FROM pg_stat_activity WHERE "
@@ -84,9 +98,7 @@ enum ff_rc postgres_room(struct store *store, struct store_use *out, struct ff_e
       "current_setting('synchronous_standby_names')<>'' AND "
       "current_setting('synchronous_commit') NOT IN ('off','local') AND NOT EXISTS(SELECT 1 FROM "
       "pg_stat_replication WHERE coalesce(sync_state,'sync') IN ('sync','quorum')),"
-      "pg_database_size(current_database()),"
-      "'off' IN (current_setting('fsync'),current_setting('synchronous_commit'),"
-      "current_setting('full_page_writes'))",
+      "pg_database_size(current_database())," UNSAFE_SETTING " IS NOT NULL", NULL,
       "query the server's status", &r, e);
   if (!rc && PQgetvalue(r, 0, 0)[0] == 't') out->refuses = "the server is a replica";
   else if (!rc && strcmp(PQgetvalue(r, 0, 1), "on") == 0)
@@ -101,6 +113,7 @@ enum ff_rc postgres_room(struct store *store, struct store_use *out, struct ff_e
         "full_page_writes has been turned off; set all three to on";
   if (!rc && !parse_u64(ff_text(PQgetvalue(r, 0, 3)), &out->used)) out->used = 0;
   if (!rc) PQclear(r);
+  if (!rc) find_vacuum_blocker(conn, out);
   PQfinish(conn);
   return rc;
 }

@@ -38,6 +38,7 @@ struct postgres_link {
   int64_t pid;        /* of the backend, unless it is pooled */
   char tag[32];       /* the application_name of its pooled transactions */
   int64_t system;     /* the cluster's system_identifier; 0 if the role may not read it */
+  Oid database;
   int64_t started_us; /* the server's start time, which identifies the server */
   uint32_t timeline;  /* 0 on a standby, or if the role may not read it */
   uint32_t history, epoch; /* the store's, when it connected */
@@ -97,6 +98,7 @@ struct postgres_store {
   struct postgres_presence presence;
   pthread_mutex_t clusters_lock;
   struct postgres_cluster clusters[4]; /* the current one first (primary.c) */
+  struct arena database_ids; /* clusters_lock; another thread may still read an earlier one */
   _Atomic uint32_t history;     /* incremented by each failover, and when the cluster is replaced */
   _Atomic uint32_t epoch;       /* incremented to replace all connections */
   _Atomic uint32_t lost_before; /* the history before which losses were last told of */

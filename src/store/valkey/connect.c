@@ -3,6 +3,8 @@
  */
 #include "store/valkey/connection.h"
 
+#define PROBE_MS 2000
+
 /* A server that cannot write its files says so to a PING, and still reads. */
 static bool only_disk_full(const struct valkey_reply *const *replies, uint32_t ping) {
   for (uint32_t i = 0; i < ping; i++)
@@ -10,9 +12,9 @@ static bool only_disk_full(const struct valkey_reply *const *replies, uint32_t p
   return replies[ping] && valkey_error_is(replies[ping], "MISCONF");
 }
 
-enum ff_rc valkey_connect_to(struct valkey_store *s, const struct valkey_node *node,
-                             struct valkey_wire **out, struct ff_error *e) {
-  const struct valkey_target *t = &s->target;
+static enum ff_rc log_in(struct valkey_store *s, const struct valkey_target *t,
+                         const struct valkey_node *node, struct valkey_wire **out,
+                         struct ff_error *e) {
   struct buffer request;
   struct arena arena;
   const struct valkey_reply *replies[3] = {NULL};
@@ -46,4 +48,45 @@ enum ff_rc valkey_connect_to(struct valkey_store *s, const struct valkey_node *n
   valkey_wire_close(*out);
   *out = NULL;
   return rc;
+}
+
+/* A write that is held up by whatever can hold up ours: CLIENT PAUSE, or the wait for a replica or the disk. */
+static bool completes_write(struct valkey_store *s, struct valkey_wire *w) {
+  const struct valkey_target *t = &s->target;
+  const struct valkey_reply *replies[2];
+  struct buffer request;
+  struct arena arena;
+  struct ff_error ignored;
+  char replicas[12];
+  snprintf(replicas, sizeof replicas, "%u", t->wait_replicas);
+  buffer_init(&request);
+  arena_init(&arena);
+  valkey_command(&request, "SET", s->names.fixed[VALKEY_WAITS].ptr, "", "PX", "1000", NULL);
+  if (t->wait_aof) valkey_command(&request, "WAITAOF", "1", "0", "0", NULL);
+  else if (t->wait_replicas) valkey_command(&request, "WAIT", replicas, "0", NULL);
+  uint32_t count = t->wait_aof || t->wait_replicas ? 2 : 1;
+  enum ff_rc rc = valkey_ask(s, w, &request, &arena, replies, count, "probe", &ignored);
+  buffer_fini(&request);
+  arena_fini(&arena);
+  return rc == FF_OK;
+}
+
+/* The server runs commands in order. If it serves a new connection, it has had time for the older ones. */
+static bool is_responsive(void *store, const struct valkey_node *node) {
+  struct valkey_store *s = store;
+  struct valkey_target brief = s->target;
+  struct valkey_wire *w;
+  struct ff_error ignored;
+  brief.timeout_ms = PROBE_MS;
+  if (log_in(s, &brief, node, &w, &ignored) != FF_OK) return false;
+  bool responds = brief.read_only || completes_write(s, w);
+  valkey_wire_close(w);
+  return responds;
+}
+
+enum ff_rc valkey_connect_to(struct valkey_store *s, const struct valkey_node *node,
+                             struct valkey_wire **out, struct ff_error *e) {
+  TRY(log_in(s, &s->target, node, out, e));
+  valkey_wire_watch(*out, &(struct valkey_watchdog){is_responsive, s, *node, &s->demotions});
+  return FF_OK;
 }

@@ -7,10 +7,15 @@
 
 #include <stdlib.h>
 
+#define PING_US 5000000
+
 struct link {
   struct valkey_store *store;
   struct valkey_wire *hears, *tells;
   struct arena arena; /* of the message under way */
+  uint32_t demotions; /* the store's when it connected */
+  int64_t ping_at_us; /* monotonic */
+  bool awaits_pong;
 };
 
 static void disconnect(void *connection) {
@@ -36,6 +41,8 @@ static void *connect_hints(struct store *store, const char *channel) {
   const struct valkey_reply *r;
   struct ff_error ignored;
   l->store = s;
+  l->demotions = atomic_load(&s->demotions);
+  l->ping_at_us = clock_monotonic_us() + PING_US;
   arena_init(&l->arena);
   buffer_init(&request);
   put(s, &request, "SUBSCRIBE", channel, NULL);
@@ -54,6 +61,7 @@ static bool tell(void *connection, const char *channel, const char *payload) {
   struct arena arena;
   const struct valkey_reply *r;
   struct ff_error ignored;
+  if (l->demotions != atomic_load(&l->store->demotions)) return false;
   if (!l->tells && valkey_connect(l->store, &l->tells, &ignored) != FF_OK) return false;
   buffer_init(&request);
   arena_init(&arena);
@@ -64,12 +72,23 @@ static bool tell(void *connection, const char *channel, const char *payload) {
   return ok;
 }
 
+/* A subscriber would not notice that its connection has gone silent, or stayed with an old primary. */
+static bool ping_if_due(struct link *l) {
+  static const char ping[] = "*1\r\n$4\r\nPING\r\n";
+  if (clock_monotonic_us() < l->ping_at_us) return true;
+  if (l->awaits_pong || l->demotions != atomic_load(&l->store->demotions)) return false;
+  l->awaits_pong = true;
+  l->ping_at_us = clock_monotonic_us() + PING_US;
+  return valkey_wire_send(l->hears, ping, strlen(ping));
+}
+
 static bool receive(void *connection, void (*take)(void *user, const char *payload), void *user) {
   struct link *l = connection;
   for (;;) {
     const struct valkey_reply *r;
     if (!valkey_wire_poll(l->hears, &l->arena, &r)) return false;
-    if (!r) return true;
+    if (!r) return ping_if_due(l);
+    l->awaits_pong = false;
     const struct valkey_reply *what = valkey_item(r, 0), *payload = valkey_item(r, 2);
     /* The slot has moved away: who serves it now is to be asked. */
     if (valkey_is(what, VALKEY_STRING, 0) && text_equal_c(what->text, "sunsubscribe")) return false;
@@ -84,7 +103,10 @@ static int socket_of(void *connection) {
   return valkey_wire_socket(((struct link *)connection)->hears);
 }
 
-const struct hints_link valkey_hints_link = {connect_hints, tell, receive, socket_of, disconnect};
+static int64_t due_us(void *connection) { return ((struct link *)connection)->ping_at_us; }
+
+const struct hints_link valkey_hints_link = {connect_hints, tell,       receive,
+                                             socket_of,     disconnect, due_us};
 
 enum ff_rc valkey_listen(struct store *store, store_hint_fn fn, void *user, struct ff_error *e) {
   (void)e;

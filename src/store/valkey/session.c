@@ -177,6 +177,12 @@ static bool is_of_a_move(const struct valkey_reply *r) {
   return valkey_error_is(r, "ASK") || valkey_error_is(r, "TRYAGAIN");
 }
 
+/* After a failover, the host may already lead to the new primary. */
+static enum ff_rc leave_replica(struct valkey_session *c, struct ff_error *e) {
+  atomic_fetch_add(&c->store->demotions, 1);
+  return valkey_session_ready(c, e);
+}
+
 #define MENDS_MAX 40
 enum ff_rc valkey_session_call(struct valkey_session *c, struct arena *arena,
                                const struct valkey_reply **replies, uint32_t count, bool *sent,
@@ -184,10 +190,10 @@ enum ff_rc valkey_session_call(struct valkey_session *c, struct arena *arena,
   uint32_t may_fail = c->link.alone.may_fail;
   c->link.alone.may_fail = 0;
   for (int i = 0; i < MENDS_MAX; i++) {
-    bool again = false;
     *sent = true;
     *lost = !valkey_session_exchange(c, arena, replies, count);
-    enum ff_rc rc = FF_OK;
+    bool again = i == 0 && !*lost && c->writer && valkey_error_is(replies[0], "READONLY");
+    enum ff_rc rc = again ? leave_replica(c, e) : FF_OK;
     for (uint32_t k = 0; !*lost && k < count && !rc && !again; k++)
       if (replies[k]->type == VALKEY_ERROR && !(k < may_fail && is_of_a_move(replies[k])))
         rc = mend(c, replies[k], &again, e);

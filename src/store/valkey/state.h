@@ -101,7 +101,7 @@ struct valkey_store {
   void (*warn)(void *user, const char *text);
   void *warn_user;
   struct valkey_library library;
-  _Atomic uint32_t demotions;  /* times that the server was found to be a replica by now */
+  _Atomic uint32_t demotions;  /* replaces all connections: the server became a replica, or one went silent */
   _Atomic uint64_t last_event; /* the highest id this process has seen acknowledged */
   pthread_mutex_t schema_lock; /* who changes the following */
   const struct valkey_schema *_Atomic schema;

@@ -4,6 +4,7 @@
  * Opening connects once and looks at what the server is before anything is promised.
  */
 #include "store/module.h"
+#include "store/network_store.h"
 #include "store/valkey/valkey.h"
 
 #include <stdlib.h>
@@ -118,17 +119,10 @@ static enum ff_rc open_store(struct ff_str url, const struct store_options *opti
   enum ff_rc rc = valkey_target_parse(url, &target, e);
   if (rc) return rc;
   struct valkey_store *s = heap_zalloc(sizeof *s);
-  s->base.vtable = &vtable;
-  s->base.traits = (struct store_traits){.backend = FF_backend_valkey,
-                                         .writers = target.writers,
-                                         .recalls = true,
-                                         .shared = true,
-                                         .remote = true,
-                                         .newest_generation = RECORD_FORMAT};
+  network_store_init(&s->base, &vtable, FF_backend_valkey, target.writers, options);
   s->target = target;
   s->clock_ms = options->clock_ms;
   s->clock_user = options->clock_user;
-  store_time_open(&s->base.time, options);
   s->visitor = options->visitor;
   s->upgrades = options->upgrades;
   atomic_store(&s->schema, &none);
@@ -141,6 +135,9 @@ static enum ff_rc open_store(struct ff_str url, const struct store_options *opti
   valkey_names_init(&s->names, s->target.prefix);
   valkey_marks_init(s);
   s->hints = hints_new(&s->base, &valkey_hints_link, s->target.shown, s->target.prefix);
+  if (!target.tls && (target.ca_file[0] || target.cert_file[0]))
+    valkey_warn(s, "the URL names a certificate, but the connection is not encrypted or verified; "
+                   "use valkeys:// or add tls=1");
   rc = look(s, e);
   if (rc) close_store(&s->base);
   else *out = &s->base;

@@ -19,6 +19,10 @@
 #include <unistd.h>
 
 #define CONNECT_MS 10000
+#define QUIET_S 3              /* before a probe */
+#define IN_FLIGHT_MS 1000      /* for a reply that was sent just before the probe's */
+#define UPLOAD_US_PER_BYTE 16  /* a large request may still be in the buffers of a slow network */
+#define LARGE_REQUEST 65536
 
 struct valkey_wire {
   struct channel channel;
@@ -27,6 +31,8 @@ struct valkey_wire {
   atomic_flag told;   /* one thread may send while another receives: the first problem counts */
   atomic_bool lost;   /* from then on `problem` stays as it is */
   char problem[400];
+  struct valkey_watchdog watchdog;
+  _Atomic int64_t uploaded_us; /* monotonic: when the last large request has surely arrived */
 };
 
 static bool fail(struct valkey_wire *w, const char *what, const char *why) {
@@ -183,6 +189,8 @@ static bool lost(struct valkey_wire *w, const char *what, long n) {
 bool valkey_wire_send(struct valkey_wire *w, const void *ptr, size_t len) {
   const char *at = ptr;
   if (w->lost) return false;
+  if (len > LARGE_REQUEST)
+    w->uploaded_us = clock_monotonic_us() + (int64_t)len * UPLOAD_US_PER_BYTE;
   while (len) {
     long n = channel_write(&w->channel, at, len);
     if (n <= 0) return lost(w, "send failed", n);
@@ -192,9 +200,29 @@ bool valkey_wire_send(struct valkey_wire *w, const void *ptr, size_t len) {
   return true;
 }
 
+void valkey_wire_watch(struct valkey_wire *w, const struct valkey_watchdog *watchdog) {
+  struct timeval quiet = {QUIET_S, 0};
+  if (w->timeout_us < 3 * QUIET_S * 1000000) return; /* the timeout is as quick */
+  w->watchdog = *watchdog;
+  setsockopt(w->channel.fd, SOL_SOCKET, SO_RCVTIMEO, &quiet, sizeof quiet);
+}
+
+/* A proxy that has lost its backend still acknowledges packets, so TCP timeouts don't fire. */
+static bool survives_probe(struct valkey_wire *w) {
+  const struct valkey_watchdog *dog = &w->watchdog;
+  struct pollfd ready = {w->channel.fd, POLLIN, 0};
+  if (clock_monotonic_us() < w->uploaded_us || !dog->probe(dog->user, &dog->node) ||
+      poll(&ready, 1, IN_FLIGHT_MS) != 0)
+    return true;
+  atomic_fetch_add(dog->retirements, 1);
+  valkey_wire_break(w, "the server responds only to new connections");
+  return false;
+}
+
 static bool receive_some(struct valkey_wire *w) {
   char bytes[65536];
   long n = channel_read(&w->channel, bytes, sizeof bytes);
+  if (n <= 0 && n != IO_END && n != IO_BROKEN && w->watchdog.probe) return survives_probe(w);
   if (n <= 0) return lost(w, "receive failed", n);
   return valkey_reader_feed(w->reader, bytes, (size_t)n) ||
          fail(w, "receive failed", "out of memory");

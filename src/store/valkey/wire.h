@@ -67,6 +67,15 @@ struct valkey_wire;
 /* TCP, TLS, nothing said yet. */
 enum ff_rc valkey_wire_open(const struct valkey_target *t, const struct valkey_node *node,
                             struct valkey_wire **out, struct ff_error *e) MUST_USE;
+/* While a reply is overdue, calls `probe` every few seconds. If that finds the server responsive and the reply still
+ * doesn't come, the connection is lost and *retirements is incremented. */
+struct valkey_watchdog {
+  bool (*probe)(void *user, const struct valkey_node *node);
+  void *user;
+  struct valkey_node node;
+  _Atomic uint32_t *retirements;
+};
+void valkey_wire_watch(struct valkey_wire *w, const struct valkey_watchdog *watchdog);
 void valkey_wire_close(struct valkey_wire *w); /* NULL is fine */
 /* False: the connection is lost; `problem` says why. */
 bool valkey_wire_send(struct valkey_wire *w, const void *ptr, size_t len) MUST_USE;

@@ -10,23 +10,11 @@ SCHEME = re.compile(r"(?:jdbc:)?(postgres|postgresql|pgsql|postgis|valkeys?|redi
 HOST = r"(?:\[[\w:.%]+\]|[\w.%-]*)(?::\d+)?"
 ADDRESS = re.compile(rf"({HOST}(?:,{HOST})*)(/[^?]*)?(?:\?(.*))?", re.DOTALL)
 
-# These hosts pool by transaction, and the server needs whole sessions. Both services have a matching address for that.
-NEON_POOLER = re.compile(r"-pooler(?=\.[\w.-]+\.neon\.tech(?::\d+)?$)")
-SUPABASE_POOLER = re.compile(r"(?:(?<=\.supabase\.com)|(?<=\.supabase\.co)):6543$")
-
-# Parameters that only configure another client library or its pool.
-IGNORED = {
-    "postgres": {
-        *("async_fallback", "command_timeout", "prepare_threshold", "prepareThreshold"),
-        *("prepared_statement_cache_size", "statement_cache_size", "max_cached_statement_lifetime"),
-        *("conn_max_age", "conn_health_checks", "disable_server_side_cursors", "atomic_requests"),
-        *("pgbouncer", "connection_limit", "pool_timeout", "supa"),
-    },
-    "valkey": {
-        *("decode_responses", "encoding", "protocol", "client_name", "max_connections", "health_check_interval"),
-        *("socket_timeout", "socket_connect_timeout", "socket_keepalive", "retry_on_timeout", "family"),
-        "ssl_check_hostname",
-    },
+# Parameters that only configure another client library. The PostgreSQL store drops such parameters itself.
+VALKEY_IGNORED = {
+    *("decode_responses", "encoding", "protocol", "client_name", "max_connections", "health_check_interval"),
+    *("socket_timeout", "socket_connect_timeout", "socket_keepalive", "retry_on_timeout", "family"),
+    "ssl_check_hostname",
 }
 RENAMED = {"ssl_ca_certs": "tls_ca", "ssl_certfile": "tls_cert", "ssl_keyfile": "tls_key"}
 SSL_MODES = {"true": "require", "1": "require", "false": "disable", "0": "disable"}
@@ -62,11 +50,11 @@ def parse_database_url(url: str) -> DatabaseUrl:
         )
     hosts, path = parts[1], parts[2] or ""
     pairs = (pair.partition("=") for pair in (parts[3] or "").split("&"))
-    parameters = [(key, value) for key, _, value in pairs if key and key not in IGNORED[family]]
+    parameters = [(key, value) for key, _, value in pairs if key]
     if family == "postgres":
-        hosts = SUPABASE_POOLER.sub(":5432", NEON_POOLER.sub("", hosts, count=1))
         parameters = [translate_postgres_parameter(key, value) for key, value in parameters]
     else:
+        parameters = [(key, value) for key, value in parameters if key not in VALKEY_IGNORED]
         path = next((f"/{value}" for key, value in parameters if key == "db"), path)
         parameters = [translate_valkey_parameter(key, value) for key, value in parameters if key != "db"]
     query = "&".join(f"{key}={value}" for key, value in parameters)
