@@ -7,7 +7,6 @@ import contextlib
 import functools
 import itertools
 import json
-import os
 import signal
 import subprocess
 import threading
@@ -15,8 +14,6 @@ import time
 from typing import TYPE_CHECKING, Any
 
 from private_servers import (
-    UNPRIVILEGED,
-    Daemon,
     Postgres,
     Valkey,
     ff,
@@ -24,10 +21,11 @@ from private_servers import (
     free_port,
     members,
     paused,
-    program,
+    pgbouncer,
     run_cases,
     running,
     serving,
+    store_finding,
     until,
 )
 
@@ -139,13 +137,6 @@ def tls_cluster_of_addresses(work: pathlib.Path) -> None:
     assert checked == 4
 
 
-def store_finding(server: Server) -> str:
-    """The line of `ff doctor` about the store."""
-    report = json.loads(ff("--url", f"http://127.0.0.1:{server.port}", "-o", "json", "doctor").stdout)
-    checks = report["checks"] if isinstance(report, dict) else report
-    return next(f"{check['status']}: {check['detail']}" for check in checks if check["name"] == "store")
-
-
 def doctor_sees_changed_settings(work: pathlib.Path) -> None:
     """Settings that a store would not open with are reported when they change under a running server."""
     valkey, postgres = Valkey(work), Postgres(work)
@@ -161,20 +152,6 @@ def doctor_sees_changed_settings(work: pathlib.Path) -> None:
         assert store_finding(server).startswith("ok")
         postgres.sql("ALTER ROLE app SET synchronous_commit = off")
         assert "has been turned off" in store_finding(server)
-
-
-def pgbouncer(work: pathlib.Path, postgres: Postgres, settings: str) -> Daemon:
-    """A pooler in front of the server."""
-    pooler = Daemon()
-    (work / "users").write_text('"app" ""\n')
-    (work / "pooler.ini").write_text(
-        f"[databases]\npostgres = host=127.0.0.1 port={postgres.port}\n[pgbouncer]\nlisten_addr = 127.0.0.1\n"
-        f"listen_port = {pooler.port}\nunix_socket_dir =\nauth_type = trust\nauth_file = {work}/users\n{settings}\n"
-    )
-    path = "/usr/sbin/pgbouncer"
-    pooler.command = [path if os.path.exists(path) else program("pgbouncer"), f"{work}/pooler.ini"]
-    pooler.options = UNPRIVILEGED
-    return pooler
 
 
 def transaction_poolers(work: pathlib.Path) -> None:

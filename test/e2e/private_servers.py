@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import json
 import os
 import pathlib
 import pwd
@@ -125,6 +126,27 @@ class Valkey(Daemon):
     def disconnect_clients(self) -> None:
         """As a firewall or an idle timeout does."""
         assert self.ask("CLIENT KILL TYPE normal").startswith(":")
+
+
+def pgbouncer(work: pathlib.Path, postgres: Postgres, settings: str) -> Daemon:
+    """A pooler in front of the server."""
+    pooler = Daemon()
+    (work / "users").write_text('"app" ""\n')
+    (work / "pooler.ini").write_text(
+        f"[databases]\npostgres = host=127.0.0.1 port={postgres.port}\n[pgbouncer]\nlisten_addr = 127.0.0.1\n"
+        f"listen_port = {pooler.port}\nunix_socket_dir =\nauth_type = trust\nauth_file = {work}/users\n{settings}\n"
+    )
+    path = "/usr/sbin/pgbouncer"
+    pooler.command = [path if os.path.exists(path) else program("pgbouncer"), f"{work}/pooler.ini"]
+    pooler.options = UNPRIVILEGED
+    return pooler
+
+
+def store_finding(server: Server) -> str:
+    """The line of `ff doctor` about the store."""
+    report = json.loads(ff("--url", f"http://127.0.0.1:{server.port}", "-o", "json", "doctor").stdout)
+    checks = report["checks"] if isinstance(report, dict) else report
+    return next(f"{check['status']}: {check['detail']}" for check in checks if check["name"] == "store")
 
 
 @contextlib.contextmanager

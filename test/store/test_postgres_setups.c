@@ -192,6 +192,17 @@ static void poolers(void **state) {
   assert_fine(work(engine));
   ff_close(engine);
   server_stop(&pooler);
+  if (!server_start_pooler(&pooler, &server, "transaction")) fail_msg("%s", pooler.reason);
+  struct place p;
+  place_open(&p, url_at(pooler.port[0], "schema=pooled&sslmode=disable"), NULL);
+  assert_fine(store_listen(p.store, hear, &p, &error));
+  for (uint32_t i = 1; i <= 5; i++) { /* polling finds commits that send no notification */
+    uint32_t before = heard_anything;
+    insert_one(&p, i);
+    await_any(before);
+  }
+  place_close(&p);
+  server_stop(&pooler);
   if (!server_start_pooler(&pooler, &server, "statement")) fail_msg("%s", pooler.reason);
   assert_refused(try_open(url_at(pooler.port[0], "schema=pooled&sslmode=disable")), FF_CODE_config,
                  "pool_mode=transaction");

@@ -35,6 +35,7 @@ export class App extends Client {
   constructor(store: string, options: AppOptions = {}) {
     checkOptions(options, ["name", "token", "logger"]);
     super(new Server(store, options.token ?? process.env.FF_API_TOKEN), options);
+    (this.connection.transport as Server).onWarning = (message) => this.connection.hooks.warn(message);
     this.#catalog = { app: options.name, tasks: new Map(), limits: new Map() };
     this.connection.whileWaiting = (wait) => {
       const run = scopes.getStore()?.run;

@@ -12,7 +12,10 @@ import { type Address, connectEmbedded, exchange } from "./socket.js";
 import { tlsAgent, tlsRoute } from "./tls.js";
 
 type JoinError = Record<"code" | "message" | "advice" | "retryable", string>;
-type Joined = Record<"name" | "socket" | "url" | "token", string> & { error?: JoinError };
+type Joined = Record<"name" | "socket" | "url" | "token", string> & { error?: JoinError; warning?: string };
+
+const REUSED_PATIENCE_MS = 10_000;
+const SLOW_UPLOAD_BYTES_PER_MS = 64;
 
 // A hot reload discards an app without closing it, which would leave its `ff-server --join` process running.
 const discarded = new FinalizationRegistry<Socket>((membership) => membership.destroy());
@@ -22,6 +25,7 @@ export class Server implements Transport {
   name = "the embedded server";
   readonly caVariable = "FF_TLS_CA";
   readonly url?: string;
+  onWarning?: (message: string) => void;
   /** Called when the embedded server has been joined, because its address may have changed. */
   readonly onJoin = new Set<(address: Address) => void>();
   readonly #remote?: Address;
@@ -89,7 +93,8 @@ export class Server implements Transport {
     const unusable = (problem: string) => new BadValue("store", `${program} ${problem}`, install, "config");
     await once(child, "spawn").catch((error: Error) => Promise.reject(unusable(`failed: ${error.message}`)));
     for await (const line of createInterface(child.stdout)) {
-      const { name, socket, url, token, error } = JSON.parse(line) as Joined;
+      const { name, socket, url, token, error, warning } = JSON.parse(line) as Joined;
+      if (warning) this.onWarning?.(warning);
       if (error?.retryable) throw new Error(error.message);
       if (error) throw new FlowFabricError(error.message, { ...error, field: "store" });
       for (const handle of [child, child.stdin as Socket, child.stdout as Socket]) handle.unref();
@@ -112,16 +117,24 @@ function loopbackAddress(url: string, localToken: string): Address {
 }
 
 /** `node:http` costs less than `fetch`, and its idle sockets keep no process alive. */
-function sendWithHttp(address: Address, { path, body, signal, stream, waitMs = 0 }: Request): Promise<Reply> {
+function sendWithHttp(address: Address, { path, body, signal, stream, isRetry, waitMs = 0 }: Request): Promise<Reply> {
   const timeout = waitMs + PATIENCE_MS;
   const options = { ...address, path: address.path + path, method: body === undefined ? "GET" : "POST", signal };
   return new Promise((resolve, reject) => {
     const request = http.request({ ...options, timeout }, (response) => {
+      request.setTimeout(timeout);
       const status = response.on("error", reject).statusCode ?? 0;
       if (stream && status === 200) return resolve({ status, text: "", chunks: response });
       readText(response).then((text) => resolve({ status, text, retryAfter: response.headers["retry-after"] }), reject);
     });
-    request.on("error", reject).setTimeout(timeout, () => request.destroy(new Error("the request timed out")));
+    // A proxy or firewall may have dropped the pooled sockets silently, and each of them would cost a timeout.
+    const reusedTimeout = waitMs + REUSED_PATIENCE_MS + Math.floor((body?.length ?? 0) / SLOW_UPLOAD_BYTES_PER_MS);
+    const isSuspect = request.reusedSocket && !isRetry;
+    request.on("error", reject).setTimeout(isSuspect ? Math.min(timeout, reusedTimeout) : timeout, () => {
+      const idle = address.agent instanceof http.Agent ? Object.values(address.agent.freeSockets).flat() : [];
+      for (const socket of idle) socket?.destroy();
+      request.destroy(new Error("the request timed out"));
+    });
     request.setHeader("content-type", "application/json").end(body);
   });
 }

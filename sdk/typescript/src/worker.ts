@@ -56,8 +56,9 @@ export function createWorker(connection: Connection, { app, tasks, limits }: Cat
   const call: Call = (route, fields, signal = closed.signal, commands) => {
     const worker = route === "steps" ? undefined : id;
     const body = withField(JSON.stringify({ worker, ...fields }), "commands", commands);
+    const waitMs = "wait_ms" in fields ? WAIT_MS : 0;
     const hasResults = route === "commands";
-    return connection.call({ path: `/v1/worker/${route}`, body, signal, waitMs: WAIT_MS, persist: true, hasResults });
+    return connection.call({ path: `/v1/worker/${route}`, body, signal, waitMs, persist: true, hasResults });
   };
   const heartbeat = startHeartbeat(id, leaseMs);
   heartbeat.on("error", (error) => hooks.warn(`the heartbeat thread has failed: ${String(error)}`));

@@ -166,6 +166,22 @@ struct join_failure join_lock_failure(struct arena *arena, const struct join_tar
                  : "make sure that its directory exists and is writable by this user");
 }
 
+static char *read_log(struct arena *arena, const char *path) {
+  char *text = arena_zalloc(arena, LOG_MAX_BYTES + 1);
+  FILE *log = fopen(path, "rb");
+  size_t len = log ? fread(text, 1, LOG_MAX_BYTES, log) : 0;
+  if (log) fclose(log);
+  text[len] = '\0';
+  return text;
+}
+
+const char *join_warning(struct arena *arena, const struct join_target *t) {
+  if (t->kind != JOIN_DATABASE) return NULL;
+  char *warning = strstr(read_log(arena, t->log), "creating the store in schema ");
+  if (warning) warning[strcspn(warning, "\n")] = '\0';
+  return warning;
+}
+
 /* What a server has logged before it exited. See users_report_open_error. */
 struct start_log {
   const char *message; /* the last line */
@@ -174,10 +190,8 @@ struct start_log {
 };
 
 static struct start_log read_start_log(struct arena *arena, const char *path) {
-  char *text = arena_zalloc(arena, LOG_MAX_BYTES + 1);
-  FILE *log = fopen(path, "rb");
-  size_t len = log ? fread(text, 1, LOG_MAX_BYTES, log) : 0;
-  if (log) fclose(log);
+  char *text = read_log(arena, path);
+  size_t len = strlen(text);
   while (len && isspace((unsigned char)text[len - 1])) text[--len] = '\0';
   const char *line = strrchr(text, '\n') ? strrchr(text, '\n') + 1 : text;
   if (strncmp(line, "ff-server: ", 11) == 0) line += 11;

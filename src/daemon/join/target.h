@@ -26,5 +26,7 @@ bool join_target_find(struct arena *, const char *store, struct join_target *,
 struct join_failure join_lock_failure(struct arena *, const struct join_target *);
 /* For a server that exited during startup, as its log describes. */
 struct join_failure join_start_failure(struct arena *, const struct join_target *);
+/* A warning in the log of a running server that the SDK should show, or NULL. */
+const char *join_warning(struct arena *, const struct join_target *);
 
 #endif

@@ -48,6 +48,17 @@ static void send_prologue_statement(struct postgres_session *c, const char *sql)
     c->pipe.lost = true;
 }
 
+/* A pool keeps the backends that started while the database or role was read-only, so reconnecting doesn't help. This
+ * makes the transaction read-only only if that setting still exists, or if it has another source. */
+static const char reapply_read_only[] =
+    ",CASE WHEN current_setting('default_transaction_read_only')='off' THEN NULL WHEN "
+    "(SELECT source FROM pg_settings WHERE name='default_transaction_read_only') NOT IN "
+    "('database','user','database user') OR EXISTS(SELECT FROM pg_db_role_setting,"
+    "unnest(setconfig) item WHERE item~*'^default_transaction_read_only=(on|[ty1])' AND "
+    "setdatabase IN (0,(SELECT oid FROM pg_database WHERE datname=current_database())) AND "
+    "(setrole=0 OR pg_get_userbyid(setrole)=session_user)) "
+    "THEN set_config('transaction_read_only','on',true) END";
+
 /* Applies our settings, and divides by zero unless what the session checked when it connected is still true: it has the
  * same server, and the store is not being copied and has not moved. The marks are read after the lock is taken. */
 static void send_prologue(struct postgres_session *c) {
@@ -55,6 +66,10 @@ static void send_prologue(struct postgres_session *c) {
   struct buffer sql;
   buffer_init(&sql);
   postgres_settings_sql(s, c->conn, &sql);
+  if (c->writer && atomic_load(&s->was_read_only)) {
+    send_prologue_statement(c, "SET transaction_read_only=off");
+    buffer_append_c(&sql, reapply_read_only);
+  }
   if (!s->target.read_only)
     buffer_printf(&sql, ",1/(" POSTGRES_STARTED_US "=%lld)::int4",
                   (long long)postgres_link(c->conn)->started_us);
@@ -222,12 +237,14 @@ static bool is_outdated(const PGresult *r) {
 /* Such a failure is reported as a lost connection, so that the caller reconnects and retries. Connecting then returns
  * the precise error, if there still is one. */
 static bool needs_new_connection(struct postgres_session *c, const struct postgres_entry *failed) {
-  if (failed->prologue && postgres_is_conflict(failed->result)) {
+  bool is_standby = postgres_state_is(failed->result, "0A000"); /* rejects read-write mode */
+  if (failed->prologue && (is_standby || postgres_is_conflict(failed->result))) {
     postgres_retire_connections(c->store, c->conn);
     return true;
   }
   /* A backend that started while the database was read-only stays read-only. */
-  if (postgres_state_is(failed->result, "25006")) return c->writer && !c->reconnected;
+  if (postgres_state_is(failed->result, "25006") && c->writer)
+    return !atomic_exchange(&c->store->was_read_only, true) || !c->reconnected;
   return is_outdated(failed->result);
 }
 

@@ -444,7 +444,7 @@ static void rows_sql(struct postgres_store *s, struct store_format format, struc
   buffer_append_c(sql, ")");
 }
 
-/* In Prisma's URLs, `schema` names the application's schema. The SDKs relay this warning by the table's name. */
+/* In Prisma's URLs, `schema` names the application's schema. The SDKs recognize this warning by its first words. */
 static void warn_about_prisma(const struct postgres_store *s) {
   char text[400];
   snprintf(text, sizeof text,

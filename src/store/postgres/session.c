@@ -145,8 +145,7 @@ void postgres_session_failed(struct postgres_session *c, const PGresult *r) {
   c->frozen |= postgres_state_is(r, "25006");
 }
 
-/* Who has been let in when only reading was allowed stays so: the next connection may write again. Disconnecting
- * inside the transaction makes a pooler discard that backend too. */
+/* Who has been let in when only reading was allowed stays so: the next connection may write again. */
 static void thaw(struct postgres_session *c) {
   postgres_session_drop(c);
   c->retry_at_us = clock_monotonic_us() + FROZEN_PAUSE_MS * 1000;
@@ -155,7 +154,6 @@ static void thaw(struct postgres_session *c) {
 void postgres_rollback(struct postgres_session *c) {
   if (!c->in_transaction) return;
   c->in_transaction = false;
-  if (c->frozen) thaw(c);
   if (!c->conn) return;
   postgres_pipe_begin(c);
   (void)postgres_pipe_add(c, POSTGRES_ST_FIXED(POSTGRES_ROLLBACK), NULL, 0);
@@ -163,5 +161,6 @@ void postgres_rollback(struct postgres_session *c) {
   postgres_pipe_clear(c);
   if (!ok) postgres_session_drop(c);
   else if (c->blocked) postgres_free_locks(c);
+  if (c->frozen) thaw(c);
   c->blocked = false;
 }

@@ -95,6 +95,7 @@ struct postgres_store {
   struct postgres_session *applying; /* those that rest on guesses of executions */
   struct postgres_vacuum vacuum;
   atomic_bool pooled; /* a pooler in transaction mode was found, or the URL says so */
+  atomic_bool was_read_only; /* a write has been rejected for that reason */
   struct postgres_presence presence;
   pthread_mutex_t clusters_lock;
   struct postgres_cluster clusters[4]; /* the current one first (primary.c) */

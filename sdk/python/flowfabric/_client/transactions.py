@@ -72,6 +72,7 @@ def find_store_schema(client: Client, transaction: Transaction) -> Exchange[str 
     """
     if not (yield transaction.effect(transaction.is_postgres)):
         return None
+    was_cached = client.capabilities is not None
     if client.capabilities is None:
         client.capabilities = (yield from call_operation("capabilities")).body
     store = client.capabilities
@@ -82,11 +83,15 @@ def find_store_schema(client: Client, transaction: Transaction) -> Exchange[str 
         raise old_server_error()
     schema: str = store["sql_schema"]
     oid, _, system = store["database_id"].partition("@")
-    if (yield transaction.effect(transaction.query, f"SELECT ({HAS_SCHEMA})", {"schema": schema})) != oid:
+    found = yield transaction.effect(transaction.query, f"SELECT ({HAS_SCHEMA})", {"schema": schema})
+    if found == oid and system:
+        found = yield transaction.effect(transaction.query, DATABASE_ID, {})
+    if found == store["database_id"]:
+        return schema
+    if found is None or not was_cached:
         return None
-    if system and (yield transaction.effect(transaction.query, DATABASE_ID, {})) != store["database_id"]:
-        return None
-    return schema
+    client.capabilities = None  # the store may have been restored into another cluster
+    return (yield from find_store_schema(client, transaction))
 
 
 def check_tags(tags: Mapping[str, str]) -> None:

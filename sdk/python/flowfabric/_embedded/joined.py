@@ -1,6 +1,7 @@
 """The embedded server on macOS and Windows. A process `ff-server --join` starts it and holds the locks."""
 
 import json
+import logging
 import os
 import subprocess
 import threading
@@ -81,6 +82,8 @@ def terms_of(line: bytes, complaint: bytes) -> dict[str, str]:
         raise InUse(error["message"], error["advice"])
     if error:
         raise FlowFabricError(error["message"], code=error["code"], field="store", advice=error["advice"])
+    if "warning" in joined:
+        logging.getLogger("flowfabric").warning(joined["warning"])
     if "socket" in joined:
         return {"file": joined["socket"].removesuffix(".sock")}
     return {"address_file": joined["address_file"]}

@@ -5,7 +5,7 @@ import threading
 import time
 from typing import Any, NamedTuple, NoReturn, TypeVar
 
-from .._embedded.location import InUse, Place
+from .._embedded.location import InUse, Place, Url
 from .._util.forks import begin_anew_in_children
 from ..errors import BadValue, FlowFabricError, ServerAway
 from .connection import Connection, Request, Response, complete
@@ -20,6 +20,8 @@ from .responses import read_answer as read_answer
 T = TypeVar("T")
 
 ANSWER_S = 60.0  # how long a response may take, besides the time that the request asks the server to wait
+REUSED_ANSWER_S = 10.0  # the same on a pooled connection, which a proxy or firewall may have dropped silently
+SLOW_UPLOAD_BYTES_PER_S = 64_000
 MAX_IDLE_CONNECTIONS = 128
 NO_TURN = contextlib.nullcontext()
 
@@ -126,7 +128,7 @@ class Client:
         while True:
             try:
                 with waiter.turn() if waiter else NO_TURN:
-                    response = self._exchange(request)
+                    response = self._exchange(request, is_retry=patience is not None)
             except OSError as problem:
                 outcome = self._outage_of(problem)
             else:
@@ -145,7 +147,7 @@ class Client:
         while True:
             try:
                 async with waiter.aturn() if waiter else NO_TURN:
-                    response = await self._aexchange(request)
+                    response = await self._aexchange(request, is_retry=patience is not None)
             except OSError as problem:
                 outcome = self._outage_of(problem)
             else:
@@ -196,18 +198,20 @@ class Client:
         connection.is_over = True
         self._release(connection)
 
-    def _exchange(self, request: Request) -> Response | Stream:
+    def _exchange(self, request: Request, is_retry: bool) -> Response | Stream:
         timeout_s = request.waiting_ms / 1000 + self.timeout_s
         connection = self._take(timeout_s)
         try:
-            connection.set_timeout(timeout_s)
+            connection.set_timeout(self._response_timeout_s(connection, request, is_retry))
             response = complete(connection.exchange(request))
+            if request.is_stream:
+                connection.set_timeout(timeout_s)
         except BaseException:
             self.discard(connection)
             raise
         return self._finish(connection, request, response)
 
-    async def _aexchange(self, request: Request) -> Response | Stream:
+    async def _aexchange(self, request: Request, is_retry: bool) -> Response | Stream:
         from .async_io import acomplete, opener
 
         timeout_s = request.waiting_ms / 1000 + self.timeout_s
@@ -215,11 +219,19 @@ class Client:
         if connection is None:
             connection = await opener.open(lambda: self._take(timeout_s), self._release, self.timeout_s)
         try:
-            response = await acomplete(connection, connection.exchange(request), timeout_s)
+            response_timeout_s = self._response_timeout_s(connection, request, is_retry)
+            response = await acomplete(connection, connection.exchange(request), response_timeout_s)
         except BaseException:
             self.discard(connection)
             raise
         return self._finish(connection, request, response)
+
+    def _response_timeout_s(self, connection: Connection, request: Request, is_retry: bool) -> float:
+        """After the shorter timeout, the idle connections are closed and the request is sent again."""
+        timeout_s = self.timeout_s
+        if connection.is_reused and not is_retry and isinstance(self.place, Url):
+            timeout_s = min(timeout_s, REUSED_ANSWER_S + len(request.body) // SLOW_UPLOAD_BYTES_PER_S)
+        return request.waiting_ms / 1000 + timeout_s
 
     def _finish(self, connection: Connection, request: Request, response: Response) -> Response | Stream:
         if request.is_stream and response.status == 200:
@@ -240,6 +252,7 @@ class Client:
             if not self._idle or self.hung_up:
                 return None
             connection = self._idle.pop()
+            connection.is_reused = True
             self._busy.add(connection)
             return connection
 

@@ -62,6 +62,7 @@ class Connection:
         lines = "".join(f"{name}: {value}\r\n" for name, value in (headers or {}).items())
         self._head = f" HTTP/1.1\r\nHost: {host}\r\nContent-Type: application/json\r\n{lines}Content-Length: "
         self.is_over = False
+        self.is_reused = False
 
     def call(self, operation: str, body: bytes, timeout_s: float) -> Response:
         self.set_timeout(timeout_s)

@@ -12,6 +12,8 @@ export interface Request {
   waitMs?: number;
   /** Return the body of a successful response as chunks, instead of parsing it. */
   stream?: boolean;
+  /** An earlier attempt failed. */
+  isRetry?: boolean;
   /** Repeat the request for as long as it takes, as a worker must. */
   persist?: boolean;
   /** The body has results that would be lost. Give up only if the body is invalid, and not after a proxy's 404. */
@@ -103,6 +105,7 @@ export class Connection {
       }
       if (request.persist && failures === FAILURES_BEFORE_WARNING) this.hooks.warn(`${problem}. Retrying.`);
       await pause(delayMs, request.signal);
+      request = { ...request, isRetry: true };
     }
   }
 
@@ -170,25 +173,38 @@ export function endpoint(url: string, token = ""): { name: string; headers: Reco
 export function fetchTransport(url: string, token: string | undefined, fetcher: typeof fetch | undefined): Transport {
   const { name, headers } = endpoint(url, token);
   async function send({ path, body, signal, stream, waitMs = 0 }: Request): Promise<Reply> {
-    const timeout = stream ? [] : [AbortSignal.timeout(waitMs + PATIENCE_MS)];
-    const response = await (fetcher ?? fetch)(name + path, {
+    const silence = new AbortController();
+    const timeout = stream ? silence.signal : AbortSignal.timeout(waitMs + PATIENCE_MS);
+    const sent = (fetcher ?? fetch)(name + path, {
       method: body === undefined ? "GET" : "POST",
       headers: body === undefined ? headers : { ...headers, "content-type": "application/json" },
       body,
-      signal: AbortSignal.any(signal ? [signal, ...timeout] : timeout),
+      signal: AbortSignal.any(signal ? [signal, timeout] : [timeout]),
     });
+    const response = await (stream ? abortIfSilent(sent, silence) : sent);
     const { status } = response;
-    if (stream && response.ok && response.body) return { status, text: "", chunks: chunksOf(response.body) };
+    if (stream && response.ok && response.body) return { status, text: "", chunks: chunksOf(response.body, silence) };
     return { status, retryAfter: response.headers.get("retry-after"), text: await response.text() };
   }
   return { name, caVariable: "NODE_EXTRA_CA_CERTS", send };
 }
 
-/** Some browsers cannot iterate over a `ReadableStream`. */
-async function* chunksOf(body: ReadableStream<Uint8Array>): AsyncGenerator<Uint8Array> {
-  const reader = body.getReader();
+/** The server sends keep-alive comments on an idle stream, so a long silence means that the connection is dead. */
+async function abortIfSilent<T>(pending: Promise<T>, silence: AbortController): Promise<T> {
+  const timer = setTimeout(() => silence.abort(new Error("the stream timed out")), PATIENCE_MS);
   try {
-    for (let part = await reader.read(); !part.done; part = await reader.read()) yield part.value;
+    return await pending;
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+/** Some browsers cannot iterate over a `ReadableStream`. */
+async function* chunksOf(body: ReadableStream<Uint8Array>, silence: AbortController): AsyncGenerator<Uint8Array> {
+  const reader = body.getReader();
+  const read = () => abortIfSilent(reader.read(), silence);
+  try {
+    for (let part = await read(); !part.done; part = await read()) yield part.value;
   } finally {
     await reader.cancel();
   }

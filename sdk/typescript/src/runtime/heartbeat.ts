@@ -35,7 +35,7 @@ async function beat() {
   try {
     const { request } = require(address.protocol === "https:" ? "node:https" : "node:http");
     for (let at = 0; at === 0 || at < leases.length; at += ${MAX_LEASES}) {
-      const signal = AbortSignal.timeout(intervalMs * 2);
+      const signal = AbortSignal.timeout(Math.max(intervalMs, 2000)); // leaves time to retry within the lease
       const options = { ...address, method: "POST", path: address.path + "/v1/worker/heartbeat", signal };
       if (address.route) options.agent = state.agent ??= tlsAgent(address.route);
       if (address.localToken) options.createConnection = await provenSocket(address, signal);
