@@ -1,0 +1,29 @@
+"""A proxy or firewall can drop a pooled connection without closing it."""
+
+import asyncio
+import socketserver
+import threading
+
+import pytest
+from flowfabric._embedded.location import Url
+from flowfabric._transport.client import Client
+from flowfabric._transport.connection import Request
+
+
+class RespondsOnce(socketserver.StreamRequestHandler):
+    def handle(self) -> None:
+        self.rfile.readline()
+        self.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}")
+        self.rfile.read()
+
+
+def test_a_request_on_a_silent_connection_is_sent_again(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("flowfabric._transport.client.REUSED_ANSWER_S", 0.05)
+    with socketserver.ThreadingTCPServer(("127.0.0.1", 0), RespondsOnce) as server:
+        threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
+        client, request = Client(Url(f"http://127.0.0.1:{server.server_address[1]}")), Request("GET", "/v1/runs")
+        try:
+            assert [client.send(request), client.send(request), asyncio.run(client.asend(request))] == [{}] * 3
+        finally:
+            client.close()
+            server.shutdown()
