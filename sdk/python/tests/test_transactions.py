@@ -233,6 +233,22 @@ def test_a_connection_with_raw_cursors(url: str, shops: dict[str, Shop]) -> None
     assert run.result(60) == "raw"
 
 
+def test_a_restored_store_is_recognized(url: str, shops: dict[str, Shop]) -> None:
+    client = shops["own"].mail.submit("before")._client
+    client.capabilities = {**client.call("capabilities").body, "database_id": "1@1"}
+    with psycopg.connect(url) as connection:
+        run = shops["own"].mail.options(transaction=connection).submit("restored")
+        assert run.id  # known before the commit only if the run was submitted in SQL
+    assert run.result(60) == "restored"
+
+
+def test_a_store_in_prismas_schema_causes_a_warning(url: str, caplog: pytest.LogCaptureFixture) -> None:
+    with psycopg.connect(url) as connection:
+        connection.execute("CREATE SCHEMA prisma; CREATE TABLE prisma._prisma_migrations ()")
+    assert not list(App(f"{url}?schema=prisma&pgbouncer=true&socket_timeout=5").runs())
+    assert "Prisma Migrate" in caplog.text
+
+
 def test_async_psycopg(url: str, shops: dict[str, Shop]) -> None:
     async def main() -> str:
         async with await psycopg.AsyncConnection.connect(url, cursor_factory=psycopg.AsyncRawCursor) as connection:

@@ -1,7 +1,7 @@
 /*
  * Hints (hints.h) by NOTIFY.
  *
- * LISTEN does not work through a pooler in transaction mode. Unless `listen_url` provides a direct connection, the store
+ * LISTEN does not work through a pooler in transaction mode. Unless `listen_url` gives a direct connection, the store
  * then polls the server's snapshot, which changes with every commit. That needs nothing from the writers, which may be
  * older engines or SQL clients. Other applications cause spurious hints, so only our own events speed the polling up.
  */

@@ -1,5 +1,6 @@
 """Submits runs as part of the application's database transaction, or else right after its commit."""
 
+import contextlib
 import json
 import logging
 import re
@@ -12,7 +13,7 @@ from .._transport.client import Client
 from .._transport.exchange import Exchange, call_operation
 from .._transport.responses import old_server_error
 from ..call import Call
-from ..errors import BadValue, FlowFabricError
+from ..errors import BadValue, FlowFabricError, ServerAway
 from ..run import Run, plain_id
 from .transaction_adapters import Transaction, adapt
 
@@ -26,7 +27,7 @@ MAX_TAG_VALUE_BYTES = 4096
 MAX_TAGS_BYTES = 16 << 10
 SHARE = re.compile(rb"[^\x00-\x20\x7f]{1,128}")
 
-# As in src/store/postgres/server.c.
+# As in src/store/postgres/login.c.
 DATABASE_OID = "SELECT CAST(oid AS text) FROM pg_database WHERE datname = current_database()"
 DATABASE_ID = f"SELECT ({DATABASE_OID}) || '@' || system_identifier FROM pg_control_system()"
 HAS_SCHEMA = f"{DATABASE_OID} AND EXISTS (SELECT 1 FROM pg_namespace WHERE nspname = CAST(%(schema)s AS text))"
@@ -90,8 +91,9 @@ def find_store_schema(client: Client, transaction: Transaction) -> Exchange[str 
         return schema
     if found is None or not was_cached:
         return None
-    client.capabilities = None  # the store may have been restored into another cluster
-    return (yield from find_store_schema(client, transaction))
+    with contextlib.suppress(ServerAway):  # the store may have been restored into another cluster
+        client.capabilities = (yield from call_operation("capabilities")).body
+    return None if client.capabilities == store else (yield from find_store_schema(client, transaction))
 
 
 def check_tags(tags: Mapping[str, str]) -> None:
