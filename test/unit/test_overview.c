@@ -103,7 +103,7 @@ static void counts_all_failures(void **state) {
 /* What has waited for 150 s had waited for 90 s a minute before. */
 static void ages_reach_back(void **state) {
   static struct lane_curves curves;
-  static const struct served_lanes served;
+  static const struct overview_parts parts;
   struct buffer lanes, without;
   (void)state;
   unsigned lane = metric_name(METRIC_LABEL_lane, TEXT_LIT("slow"));
@@ -112,7 +112,7 @@ static void ages_reach_back(void **state) {
   curves_begin(&curves, 0);
   metric_add(METRIC_wait_to_claim, lane, 0, 150000000);
   curves_go_on(&curves, 60000);
-  lanes_write(&curves, &served, true, &lanes, &without);
+  lanes_write(&curves, &parts, true, &lanes, &without);
   buffer_append_char(&lanes, '\0');
   assert_non_null(strstr(lanes.ptr, ",0,30000,90000,150000,0]"));
   buffer_fini(&lanes);

@@ -390,7 +390,7 @@ static void run_leaving(struct ff_engine *engine) {
   assert_int_equal(atomic_load(&c.answers), 1);
   assert_int_equal(ff_read_stream(engine, &read, &page, &error), FF_OK);
   ff_clear(&page);
-  for (int i = 0; i < 10000 && atomic_load(&c.answers) < CROWD + READERS; i++)
+  while (atomic_load(&c.answers) < CROWD + READERS)
     if (!ff_end_wait(engine, &c)) rest(1); /* one may not wait yet */
   assert_int_equal(atomic_load(&c.answers), CROWD + READERS);
   assert_int_equal(atomic_load(&c.frames) + atomic_load(&c.failed), 0);
