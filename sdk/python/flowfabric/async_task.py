@@ -10,6 +10,7 @@ from .call import Call
 from .duration import Duration
 from .errors import StepFailed, TaskEnded
 from .runtime.branches import Branches
+from .runtime.signal_branch import signal_waits
 from .runtime.task_calls import Pending, Withdrawn
 from .task import BaseTask, Task
 
@@ -101,7 +102,10 @@ class AsyncTask(BaseTask):
             TimeoutError: No signal arrived within `timeout`. Use this option instead of `asyncio.wait_for`, whose timer
                 is lost when the run is suspended.
         """
-        return await self._wait(self._calls.signal(self._options.key, name, kind, timeout))
+        pending = self._calls.signal(self._options.key, name, kind, timeout)
+        value = await self._wait(pending)
+        self._branches.note_signal(pending.operation)
+        return value
 
     @overload
     async def signals(self, name: str, /) -> list[Any]: ...
@@ -202,3 +206,6 @@ class AsyncTask(BaseTask):
             post()
         except TaskEnded:
             raise asyncio.CancelledError from None
+
+
+signal_waits.add(AsyncTask.signal.__code__)

@@ -218,7 +218,8 @@ export class Task {
 
   #waitForSignal<T>(name: string, options: SignalOptions, question: string | undefined, read: Read<T>): Promise<T> {
     const fields = () => ({ signal: name, question, duration_ms: optionalMs(options.timeout, "timeout", true) });
-    return this.#open(name, options, ["timeout", "schema"], () => this.#command("signal", "wait", fields, read));
+    const plan = { ...this.#command("signal", "wait", fields, read), returnsUnread: question === undefined };
+    return this.#open(name, options, ["timeout", "schema"], () => plan);
   }
 
   #child<T>(fields: object, input: unknown, read: Read<T>): Plan<T> {

@@ -150,8 +150,9 @@ test("signals, approvals and their timeouts", async () => {
   const [approval] = (await run.describe()).approvals ?? [];
   assert.deepEqual([approval?.question, approval?.askedAt], ["Ship it?", await clock.now()]);
   await assert.rejects(run.result({ timeout: 1 }), TimeoutError);
-  await run.approve("ship", { by: "ann" });
   await run.reject("gift");
+  await run.approve("ship", { by: "ann" });
+  assert.match(warnings.pop() ?? "", /no open approval named "gift"/);
   await reaches(run, "awaiting_signal");
   await clock.advance("1h");
   assert.deepEqual(await run.result(), [{ cents: 5 }, true, false, ["a", "b"], true]);
@@ -304,6 +305,26 @@ test("signal with start and continue as new", async () => {
   const run = await send("hello");
   for (const text of ["again", "bye"]) assert.equal((await send(text)).id, run.id);
   assert.deepEqual(await run.result(), ["hello", "again"]);
+});
+
+test("a signal that only the loser of a race received is carried over", async () => {
+  const racer = app.task("racer", async (task, use: string): Promise<unknown> => {
+    if (!use) return task.signals("message");
+    const message = task.signal("message");
+    await Promise.race([message, task.sleep("idle", "1m").then(() => "idle")]);
+    await task.signal("next");
+    if (use === "await") assert.equal(await message, 1);
+    if (use === "all") assert.deepEqual(await Promise.all([message]), [1]);
+    if (use === "race") assert.equal(await Promise.race([message]), 1);
+    return task.continueAsNew("");
+  });
+  for (const use of ["none", "await", "all", "race"]) {
+    const run = await racer.submit(use);
+    await clock.advance("1m");
+    for (const value of [1, 2]) await run.signal("message", value);
+    await run.signal("next");
+    assert.deepEqual(await run.result(), use === "none" ? [1, 2] : [2], use);
+  }
 });
 
 test("a batch has one outcome for each item", async () => {

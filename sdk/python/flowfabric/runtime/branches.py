@@ -23,6 +23,7 @@ from .event_loop import EventLoop, observer
 from .operations import Operation
 from .pool import django_cleanup
 from .session import Session
+from .signal_branch import SignalBranch
 from .step_attempt import StepAttempt, StepCall
 
 log = logging.getLogger("flowfabric")
@@ -43,6 +44,7 @@ class Branches:
         self._root: asyncio.Task[None] | None = None
         self._branches: set[asyncio.Task[Any]] = set()
         self._waiting: dict[asyncio.Future[None], asyncio.Task[Any] | None] = {}  # each operation's future and branch
+        self._signals: dict[Operation, SignalBranch] = {}  # waits that have received their signals
         self._timeouts: list[asyncio.TimerHandle] = []
         self._callbacks = 0  # how many the function has scheduled so far
         self._is_checking = False
@@ -94,6 +96,13 @@ class Branches:
             raise
         finally:
             del self._waiting[outcome]
+
+    def note_signal(self, wait: Operation | None) -> None:
+        branch = asyncio.current_task()
+        callbacks = getattr(branch, "_callbacks", None) or ()
+        is_watched = any(callback != self._branches.discard for callback, _ in callbacks)
+        if wait and isinstance(branch, SignalBranch) and not is_watched:
+            self._signals[wait] = branch
 
     # ---- telling when the function has settled ----
 
@@ -185,6 +194,7 @@ class Branches:
         if self._root:
             self._branches.discard(self._root)
         self._root = None
+        self._invocation.unread_signals = [wait for wait, branch in self._signals.items() if not branch.is_read]
         self.is_finished = not (self._branches or self._waiting or self._timer)
 
     def _warn_once(self, message: str) -> None:

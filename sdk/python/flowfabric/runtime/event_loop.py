@@ -15,8 +15,9 @@ from typing import Any, Protocol
 from ..context import running_step
 from ..errors import FlowFabricError
 from .loop import at_work
+from .signal_branch import SignalBranch, is_signal_wait
 
-HOOKED = ("call_soon", "call_later", "call_at")
+HOOKED = ("call_soon", "call_later", "call_at", "create_task")
 TIMEOUT_CALLBACKS = {"_release_waiter", "_on_timeout", "_timeout"}  # of wait_for, asyncio.timeout and AnyIO
 STOP_S = 0.1  # lets cancelled tasks unwind
 
@@ -36,7 +37,8 @@ class Hook:
         self.users = 0
         self.call_soon = loop.call_soon
         self._replaced = {name: vars(loop)[name] for name in HOOKED if name in vars(loop)}
-        hooks = self._call_soon, observe_timeouts(loop.call_later), observe_timeouts(loop.call_at)
+        timers = observe_timeouts(loop.call_later), observe_timeouts(loop.call_at)
+        hooks = self._call_soon, *timers, observe_signal_waits(loop)
         vars(loop).update(zip(HOOKED, hooks, strict=True))
 
     def remove(self, loop: asyncio.AbstractEventLoop) -> None:
@@ -71,6 +73,15 @@ def observe_timeouts(schedule: Callable[..., asyncio.TimerHandle]) -> Callable[.
         if owner and running_step.get() is None and getattr(callback, "__name__", "") in TIMEOUT_CALLBACKS:
             owner.note_timeout(timer)
         return timer
+
+    return observed
+
+
+def observe_signal_waits(loop: asyncio.AbstractEventLoop) -> Callable[..., "asyncio.Task[Any]"]:
+    create_task = loop.create_task
+
+    def observed(coro: Any, **options: Any) -> "asyncio.Task[Any]":
+        return SignalBranch(coro, loop=loop, **options) if is_signal_wait(coro) else create_task(coro, **options)
 
     return observed
 

@@ -67,6 +67,7 @@ class Invocation:
     is_suspended = False
     is_cancel_raised = False
     drained: threading.Event | None = None  # exists once the function has failed while steps were executing
+    unread_signals: Collection[Operation] = ()  # waits that were delivered to a branch whose result was never read
     delivered = 0  # the highest seq that the function has received
     reported = 0  # the highest seq that an event has reported
 
@@ -211,10 +212,12 @@ class Invocation:
         self._notify()
 
     def withdraw_all(self) -> None:
-        """The function has returned, so signals that its open waits have taken go back to the mailbox."""
+        """The function has returned, so signals that it has not read go back to the mailbox."""
         for operation in list(self._pending):
             if operation.kind == "signal":
                 self.abandon(operation)
+        for operation in self.unread_signals:
+            self._withdraw(operation)
         self._send_withdrawals()
 
     def unused_steps(self) -> list[Fields]:

@@ -61,6 +61,7 @@ export class Invocation {
   isLoaded = false;
 
   readonly #uses = new Map<SavedStep, number>();
+  readonly #signalWaits: Operation[] = [];
   #withdrawals: SavedStep[] = [];
   #outstanding = 0; // attempts and requests in progress
   #barriers = 0; // requests that must be answered before new work starts
@@ -90,6 +91,7 @@ export class Invocation {
     const position = this.cancelReason && this.history.steps.get(stepId(cancelStep(operation)))?.seq;
     if (position) operation.failure = { error: cancelRequested(this), position };
     this.pending.add(operation);
+    if (plan.returnsUnread) this.#signalWaits.push(operation);
     this.notify();
     return operation;
   }
@@ -102,9 +104,12 @@ export class Invocation {
     this.#settle(operation);
   }
 
-  /** The handler has returned, so signals that its open waits have taken go back to the mailbox. */
+  /** The handler has returned, so signals that it has not read go back to the mailbox. */
   withdrawSignalWaits(): void {
     for (const operation of this.pending) if (operation.plan.kind === "signal") this.#withdraw(operation);
+    for (const wait of this.#signalWaits) {
+      if (!wait.isRead && !wait.failure && !this.pending.has(wait)) this.#withdraw(wait);
+    }
     this.#sendWithdrawals();
   }
 

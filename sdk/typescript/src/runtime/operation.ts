@@ -18,6 +18,8 @@ export interface Plan<T = unknown> {
   isUnordered?: boolean;
   /** Other operations may use the same step, so this one never withdraws it. */
   isShared?: boolean;
+  /** The outcome is a signal, which goes back to the mailbox if the handler never reads it. */
+  returnsUnread?: boolean;
 }
 
 /** A plan in progress, and its promise. It notices when it is awaited, and never causes an unhandled rejection. */
@@ -28,6 +30,8 @@ export class Operation<T = unknown> {
   /** Counts the earlier operations on the same step. */
   ordinal = 0;
   isAwaited = false;
+  /** For a wait for a signal: the handler has received the value, or will receive it. */
+  isRead = false;
   /** Aborts the attempt that is executing. */
   abort?: () => void;
   /** Called once the operation has been delivered or abandoned, or its invocation has ended. */
@@ -43,7 +47,7 @@ export class Operation<T = unknown> {
     readonly owner: { notify(): void; abandon(operation: Operation, reason: unknown): void },
   ) {
     this.#unfinished = steps;
-    this.promise = new TaskPromise<T>((resolve, reject) => {
+    this.promise = new (plan.returnsUnread ? SignalPromise : TaskPromise)<T>((resolve, reject) => {
       this.settle = () => {
         try {
           if (!this.failure) return resolve(plan.read(steps[0], steps));
@@ -114,3 +118,41 @@ export class TaskPromise<T> extends Promise<T> {
     return super.then(onValue, onError);
   }
 }
+
+/**
+ * Notices whether the handler receives the signal. The loser of a `Promise.race` stays open, so it can take a signal that
+ * the race then discards. Every other use of the promise counts as reading it.
+ */
+class SignalPromise<T> extends TaskPromise<T> {
+  #isEnteringRace = false;
+
+  // A race wraps a promise unless its constructor is Promise, and `then` could not tell that wrapper from an `await`.
+  static {
+    Object.defineProperty(this.prototype, "constructor", {
+      get(this: object) {
+        if (!(#isEnteringRace in this)) return SignalPromise;
+        this.#isEnteringRace = CALLED_BY_RACE.test(new Error().stack ?? "");
+        return this.#isEnteringRace ? Promise : SignalPromise;
+      },
+    });
+  }
+
+  override then<A = T, B = never>(
+    onValue?: ((value: T) => A | PromiseLike<A>) | null,
+    onError?: ((reason: unknown) => B | PromiseLike<B>) | null,
+  ): Promise<A | B> {
+    const markRead = () => this.operation && (this.operation.isRead = true);
+    if (!this.#isEnteringRace) {
+      markRead();
+      return super.then(onValue, onError);
+    }
+    this.#isEnteringRace = false;
+    // The same wrapper keeps the timing that decides the winner. A race that has settled ignores the thenable.
+    const wrapper = Promise.resolve({ then: super.then.bind(this) } as PromiseLike<T>);
+    const probe = (value: T) => ({ then: (resolve: (value: T) => void) => (markRead(), resolve(value)) });
+    return wrapper.then((value) => onValue!(probe(value) as T), onError);
+  }
+}
+
+/** The getter's frame, perhaps that of `Promise.resolve`, and then the built-in. On other stacks, a signal counts as read. */
+const CALLED_BY_RACE = /^.*\n.*\n(?:.*resolve \(<anonymous>\)\n)?.*\.(?:race|any) \(<anonymous>\)/;
