@@ -9,6 +9,7 @@
 #include "engine/composite/commands.h"
 #include "engine/composite/signal_run.h"
 #include "engine/impl.h"
+#include "op/run/order.h"
 #include "op/claim/admission.h"
 
 #define MANY_MAX 1000
@@ -72,6 +73,12 @@ static struct request *refuse_create(struct engine *e, struct call *call, enum o
   return r;
 }
 
+static void order_submissions(struct engine *e, struct call *call, size_t count) {
+  struct submit_order order = {.newest_run = e->newest_run, .call_size = (uint16_t)count};
+  for (struct request *r = call->requests; r < call->requests + call->request_count; r++)
+    if (r->op == OP_submit && !r->refused) submit_order_add(&order, r->prep);
+}
+
 static enum ff_rc build_create(struct engine *e, struct call *call, struct ff_error *error) {
   struct ff_str lane = op_create_lane(call->op, call->args);
   bool known = lane_known(e, lane);
@@ -83,6 +90,7 @@ static enum ff_rc build_create(struct engine *e, struct call *call, struct ff_er
   }
   if (!known) TRY(add_registration(e, call, call->op, call->args, error));
   struct request *r = call_request(e, call, call->op, call->args);
+  order_submissions(e, call, 1);
   if (call->request_count > 1) r->needs = &call->requests[0];
   if (r->refused && error) *error = r->error;
   return r->rc;
@@ -282,6 +290,7 @@ static enum ff_rc build_submit_many(struct engine *e, struct call *call, struct 
   struct creates creates = {.call = call};
   for (size_t i = 0; i < items->count; i++)
     (void)add_item(e, &creates, OP_submit, &items->items[i]);
+  order_submissions(e, call, items->count);
   return FF_OK;
 }
 

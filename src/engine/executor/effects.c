@@ -2,6 +2,7 @@
  * Collects what a batch changes, and tells those whom it concerns (effects.h). Never holds a lock during a store call.
  */
 #include "engine/impl.h"
+#include "op/run/order.h"
 #include "op/query/feed.h"
 
 /* ---- while the batch runs ---- */
@@ -40,11 +41,17 @@ static void offer(struct batch *b, const struct execution *work, bool more) {
   b->effects.ready = ready;
 }
 
+static void note_created(struct engine *e, const struct execution *x) {
+  int64_t position = order_position(x->created_at, x->partition), newest = e->newest_run;
+  while (newest < position && !atomic_compare_exchange_weak(&e->newest_run, &newest, position)) {}
+}
+
 static void changed(void *user, const struct execution *before, const struct execution *after) {
   struct batch *b = user;
   struct engine *e = b->engine;
   if (e->clock) test_clock_changed(e, before, after);
   if (!after) return;
+  if (!before) note_created(e, after);
   falls_due(b, after->next_due_at);
   b->effects.blocked |= after->eligibility_state == FF_eligibility_state_blocked_by_route ||
                         !uuid_is_nil(after->blocked_on);

@@ -12,8 +12,16 @@ struct candidate_head {
   uint32_t passed;              /* skipped because of a live grant or a cancelled flow */
   uint32_t cancelling;          /* of the skipped runs, members of a cancelled flow */
   bool ended;
+  /* Runs that were read from the scan and sorted (op/run/order.h). They come before the rest of the scan. */
+  const struct execution **tied;
+  uint32_t tied_count;
 };
 
+/* The next run in claim order, or NULL at the end. */
+enum ff_rc candidate_head_read(struct tx *, struct candidate_head *,
+                               const struct execution **) MUST_USE;
+/* Like tx_scan_next_unseen, for prefetching. */
+const struct execution *candidate_head_foresee(struct candidate_head *, enum tx_foresight);
 /* Makes head->next the first one that may be taken, or ends the head. */
 enum ff_rc candidate_head_fill(struct tx *, struct candidate_head *) MUST_USE;
 

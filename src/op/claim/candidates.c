@@ -199,9 +199,8 @@ static bool refused(struct tx *tx, const struct execution *x) {
 enum ff_rc candidate_head_fill(struct tx *tx, struct candidate_head *head) {
   int64_t now = tx_now(tx);
   while (!head->next && !head->ended) {
-    const void *record = NULL;
-    TRY(tx_scan_next(&head->scan, &record));
-    const struct execution *x = record;
+    const struct execution *x = NULL;
+    TRY(candidate_head_read(tx, head, &x));
     bool granted = x && x->grant_expires_at > now;
     if (!x)
       head->ended = true;
@@ -234,7 +233,8 @@ static void candidates_expand(struct candidates *c) {
 bool candidate_runs_before(const struct execution *a, const struct execution *b) {
   if (a->priority != b->priority) return a->priority > b->priority;
   if (a->created_at != b->created_at) return a->created_at < b->created_at;
-  if (a->partition != b->partition) return a->partition < b->partition;
+  if (a->partition != b->partition && !a->tied_runs && !b->tied_runs)
+    return a->partition < b->partition;
   return uuid_compare(a->id, b->id) < 0;
 }
 
@@ -293,7 +293,7 @@ void candidates_prefetch(struct candidates *c, bool tasks) {
     for (uint32_t seen = 0, large = 0; seen < PREFETCH_MAX && large < PREFETCH_LARGE; seen++) {
       if (x && x->grant_expires_at <= now) (void)!candidate_load(c->tx, x, tasks);
       large += x && tasks && execution_has_payload_record(x);
-      x = tx_scan_next_unseen(&head->scan, TX_FORESEE_CLAIM);
+      x = candidate_head_foresee(head, TX_FORESEE_CLAIM);
       if (!x) break;
     }
   }
@@ -312,15 +312,15 @@ static void want_more(struct candidates *c, bool rows) {
   int64_t now = tx_now(c->tx);
   for (uint32_t i = 0; i < c->count; i++) {
     struct candidate_head *head = &c->heads[i];
-    struct tx_scan ahead = head->scan;
+    struct candidate_head ahead = *head;
     const struct execution *x = head->next;
     for (uint32_t seen = 0; seen < PREFETCH_MAX; seen++) {
       if (x && x->grant_expires_at <= now) admission_want(&c->admission, x);
       if (x) task_claim_prefetch(c->tx, x);
-      x = tx_scan_next_unseen(&ahead, TX_FORESEE_ADMISSION);
+      x = candidate_head_foresee(&ahead, TX_FORESEE_ADMISSION);
       if (!x) break;
     }
-    if (rows && !head->ended) tx_scan_want(&ahead, HELD_BACK_MAX);
+    if (rows && !head->ended) tx_scan_want(&ahead.scan, HELD_BACK_MAX);
   }
 }
 

@@ -60,8 +60,9 @@ static int64_t debounce_limit(const struct submit *s, const struct execution *x)
 enum ff_rc submit_create(const struct submit *s, struct uuid id, struct execution **out) {
   struct key_entry entry;
   TRY(submit_insert(s, id, out));
-  if (!submit_has_key_options(s->args)) return FF_OK;
   struct execution *x = *out;
+  x->tied_runs = submit_order_ties(&s->prep->order, x, s->prep->create.key_by_kind);
+  if (!submit_has_key_options(s->args)) return FF_OK;
   x->key_mark = key_mark(s->prep->key.key);
   x->unique_until = s->prep->unique_until;
   x->debounce_count = s->args->debounce_ms != 0;

@@ -7,6 +7,7 @@
 
 #include "op/execution/submission.h"
 #include "op/flow/flow.h"
+#include "op/run/order.h"
 
 /* How a repeat of a request id is recognized (RN-20). */
 enum request_memory {
@@ -21,6 +22,7 @@ struct submit_prep {
   struct key_name key;   /* key.key is empty without a key */
   struct key_name other; /* the name that the key has with the other key_by_kind */
   struct submission_ids from_sql;
+  struct submit_order order;
   uint8_t unique_until; /* as given, or as debounce or a signal implies */
   uint8_t request_memory;
   struct uuid requested_id; /* the request id, if it is a version 7 UUID: a new run gets it as its id */
