@@ -141,7 +141,7 @@ class Submitter(Generic[P, R]):
         return (await self._asubmit([self._call(args, kwargs)]))[0]
 
     def submit_many(self, calls: Iterable[Call[R]]) -> list[Run[R]]:
-        """Submit any number of runs, in batches of up to 1,000, and return them in order.
+        """Submit any number of runs, in batches of up to 1,000 (100 with keys), and return them in order.
 
         Each call has its own options, as in `order.submit_many(order.options(key=n).call(n) for n in names)`. Only
         `transaction` is taken from the task that you call `submit_many` on.

@@ -19,6 +19,7 @@ from ..run import Run
 R = TypeVar("R")
 
 BATCH_RUNS = 1000
+KEYED_BATCH_RUNS = 100  # each claim reads the rest of such a batch to keep it in order
 BATCH_BYTES = 4 << 20
 UUID_VARIANT = dict(zip("0123456789abcdef", "89ab" * 4, strict=True))  # the two high bits are 10
 RELEASED_FIELDS = {"queue": "lane", "input": "input_payload"}  # programs may check the `field` of an error
@@ -55,7 +56,8 @@ def check_options(call: Call[Any], transaction: Any) -> None:
 def send_calls(calls: list[Call[Any]]) -> Exchange[list[str]]:
     """Returns the IDs of the runs."""
     run_ids: list[str] = []
-    for batch in batches(request_bodies(calls)):
+    has_keys = any(call.options.key is not None for call in calls)
+    for batch in batches(request_bodies(calls), KEYED_BATCH_RUNS if has_keys else BATCH_RUNS):
         try:
             yield from send_batch(batch, run_ids)
         except FlowFabricError as problem:
@@ -86,11 +88,11 @@ def send_batch(batch: list[bytes], run_ids: list[str]) -> Exchange[None]:
     yield from send_batch(batch[len(batch) // 2 :], run_ids)
 
 
-def batches(bodies: Iterable[bytes]) -> Iterator[list[bytes]]:
+def batches(bodies: Iterable[bytes], max_runs: int) -> Iterator[list[bytes]]:
     batch: list[bytes] = []
     size = 0
     for body in bodies:
-        if batch and (len(batch) == BATCH_RUNS or size + len(body) > BATCH_BYTES):
+        if batch and (len(batch) == max_runs or size + len(body) > BATCH_BYTES):
             yield batch
             batch, size = [], 0
         batch.append(body)

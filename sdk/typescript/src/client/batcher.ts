@@ -1,8 +1,9 @@
 const MAX_ITEMS = 1000;
+const MAX_KEYED_ITEMS = 100; // each claim reads the rest of a batch of runs with keys, to keep it in order
 const MAX_CHARACTERS = 2 << 20;
 
 /** Sends items in order, one request at a time. The items that arrive in the meantime share the next commit. */
-export class Batcher<Item extends { body: string }> {
+export class Batcher<Item extends { body: string; hasKey?: boolean }> {
   /** The items that have not been sent yet. */
   readonly queue: Item[] = [];
   isBusy = false;
@@ -26,7 +27,8 @@ export class Batcher<Item extends { body: string }> {
 
   #takeBatch(): Item[] {
     let size = 0;
-    const end = this.queue.findIndex(({ body }, index) => (size += body.length) > MAX_CHARACTERS || index >= MAX_ITEMS);
-    return this.queue.splice(0, end < 0 ? MAX_ITEMS : Math.max(end, 1));
+    const most = this.queue.slice(0, MAX_ITEMS).some(({ hasKey }) => hasKey) ? MAX_KEYED_ITEMS : MAX_ITEMS;
+    const end = this.queue.findIndex(({ body }, index) => (size += body.length) > MAX_CHARACTERS || index >= most);
+    return this.queue.splice(0, end < 0 ? most : Math.max(end, 1));
   }
 }

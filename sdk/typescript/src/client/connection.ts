@@ -36,7 +36,7 @@ export interface Transport {
 
 export type ErrorBody = { error?: string; code?: string; detail?: string; context?: Record<string, string> };
 type Created = { id: string } | { error: ErrorBody };
-type Submission = { body: string; resolve(id: string): void; reject(error: unknown): void };
+type Submission = { body: string; hasKey: boolean; resolve(id: string): void; reject(error: unknown): void };
 
 export const PATIENCE_MS = 30_000;
 const FAILURES_BEFORE_WARNING = 8;
@@ -69,8 +69,8 @@ export class Connection {
   ) {}
 
   /** Resolves with the run's ID. Submissions that share a batch succeed or fail on their own. */
-  submit(body: string): Promise<string> {
-    return new Promise((resolve, reject) => this.#submissions.add({ body, resolve, reject }));
+  submit(body: string, hasKey: boolean): Promise<string> {
+    return new Promise((resolve, reject) => this.#submissions.add({ body, hasKey, resolve, reject }));
   }
 
   post<T>(path: string, fields: object, options?: Partial<Request>): Promise<T> {

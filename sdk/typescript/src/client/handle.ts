@@ -116,7 +116,7 @@ export class TaskHandle<in Input = unknown, out Result = unknown> {
       if (this.#definition.schema) await validate(this.#definition.schema, decode(input), "input");
       if (transaction) return submitInSql<Result>(this.#connection, transaction, fields, input);
       const body = withField(withField(JSON.stringify(fields), "signal", signal), "input", input);
-      return new Run<Result>(this.#connection, await this.#connection.submit(body));
+      return new Run<Result>(this.#connection, await this.#connection.submit(body, options.key !== undefined));
     });
   }
 }
