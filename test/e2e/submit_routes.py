@@ -12,8 +12,7 @@ import sys
 import uuid
 from typing import TYPE_CHECKING, Any
 
-SOURCE = pathlib.Path(os.environ["SOURCE_DIR"])
-sys.path.insert(0, str(SOURCE / "sdk" / "python"))
+sys.path.insert(0, os.path.join(os.environ["SOURCE_DIR"], "sdk", "python"))
 
 from flowfabric import App, FlowFabricError
 from flowfabric._client.transactions import check_call
@@ -131,7 +130,7 @@ def check_boundaries(routes: Routes) -> None:
 
 def list_policies() -> list[Fields]:
     """Every field of a policy and every object around it, with values of every type."""
-    table = (SOURCE / "src" / "base" / "policy_fields.def").read_text()
+    table = pathlib.Path(os.environ["SOURCE_DIR"], "src", "base", "policy_fields.def").read_text()
     paths = set(re.findall(r'^(?:FIELD|LIST)\("(.+)"', table, re.MULTILINE))
     paths |= {path.rsplit(".", depth)[0] for path in paths for depth in (1, 2)}
     ids = [str(uuid.UUID(int=n + 1)) for n in range(65)]

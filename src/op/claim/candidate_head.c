@@ -17,7 +17,8 @@ static enum ff_rc count_tied(struct tx_scan scan, const struct execution *first,
   for (*count = 0; *count < TIED_MAX; ++*count) {
     const void *record = NULL;
     enum ff_rc rc = tx_scan_next(&scan, &record);
-    if (rc == FF_MISS && *count < first->tied_runs) tx_scan_want(&scan, first->tied_runs - *count + 1);
+    if (rc == FF_MISS && *count < first->tied_runs)
+      tx_scan_want(&scan, first->tied_runs - *count + 1);
     const struct execution *x = record;
     if (!x || x->created_at != first->created_at || x->priority != first->priority) return rc;
   }

@@ -102,8 +102,7 @@ static uint32_t list_key_names(const struct op_config *config, const struct pars
 
 /* Whether the entry stands for a run of this kind. A purged run counts as one of this kind. */
 static enum ff_rc is_held(struct tx *tx, const struct parsed_submission *s,
-                                   const struct key_name *name, const struct key_entry *entry,
-                                   bool *held) {
+                          const struct key_name *name, const struct key_entry *entry, bool *held) {
   const struct execution *x = NULL;
   *held = false;
   if (!entry->record) return FF_OK;

@@ -14,7 +14,8 @@ void submit_order_add(struct submit_order *order, void *submit_prep) {
 }
 
 /* Runs without keys are in different partitions only if they are in different queues or flows. */
-uint16_t submit_order_ties(const struct submit_order *order, const struct execution *x, bool has_key) {
+uint16_t submit_order_ties(const struct submit_order *order, const struct execution *x,
+                           bool has_key) {
   if (!has_key) return x->partition < order->highest_keyed ? order->call_size : 0;
   bool overtakes = x->partition < order->highest ||
                    order_position(x->created_at, x->partition) < order->newest_run;

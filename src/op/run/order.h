@@ -1,8 +1,8 @@
 /*
  * Keeps runs that are created in the same millisecond in the order of submission (LN-4).
  *
- * The indexes break such ties by partition, and a key decides the partition of its run. So a run is marked if an earlier
- * run of its millisecond may be in a higher partition: execution.tied_runs is then about the number of runs in the tie.
+ * The indexes break such ties by partition, and a key decides the partition of its run. So a run is marked if an
+ * earlier run of its millisecond may be in a higher partition. execution.tied_runs then estimates the size of the tie.
  * A claim that meets a marked run reads the whole tie and sorts it by ID. Other claims read nothing extra.
  */
 #ifndef OP_RUN_ORDER_H

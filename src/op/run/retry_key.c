@@ -12,7 +12,8 @@ struct run_key {
   struct key_entry entry;
 };
 
-static enum ff_rc load_key(struct tx *tx, const struct execution *x, struct run_key *key, struct ff_error *e) {
+static enum ff_rc load_key(struct tx *tx, const struct execution *x, struct run_key *key,
+                           struct ff_error *e) {
   struct policy_facts policy;
   *key = (struct run_key){.until = x->debounce_count ? FF_unique_until_started : x->unique_until};
   if (!x->idempotency_key.len || x->partition != key_partition(x->idempotency_key, tx_config(tx)))

@@ -9,7 +9,9 @@
 
 #include <stdlib.h>
 
-enum { DEFINITIONS_KEPT = 8 }; /* and older ones that are in use; few, because claims write this record */
+enum {
+  DEFINITIONS_KEPT = 8
+}; /* and older ones that are in use; few, because claims write this record */
 
 static struct ff_str encode_bounds(struct arena *arena, int64_t running, int64_t open,
                                    struct ff_str per) {

@@ -189,7 +189,7 @@ static enum ff_rc store_definition(struct registration *r, const struct task_def
 
 /* For a worker that may not change limits. Those of other workers follow deploys (limits.h). */
 static enum ff_rc create_limit(struct registration *r, const struct limit_call *call,
-                              struct ff_error *e) {
+                               struct ff_error *e) {
   struct ff_set_limit_result ignored = {0};
   const struct named_limit *stored;
   TRY(tx_get_named_limit(r->tx, &(struct named_limit){.name = call->args.limit}, &stored));
@@ -298,7 +298,8 @@ static enum ff_rc register_run(struct tx *tx, const void *args, const void *prep
     tx_note(create_limit(&r, &r.prep->limits[i], e), &worst);
   TRY(worst);
   r.result->neighbors = list_neighbors(tx_arena(tx), &d.roster, a->machine);
-  for (size_t i = 0; i < a->tasks.count; i++) report_name_clash(&r, &d.roster, a->tasks.items[i].name);
+  for (size_t i = 0; i < a->tasks.count; i++)
+    report_name_clash(&r, &d.roster, a->tasks.items[i].name);
   d.after = store_worker(&r, d.before);
   roster_add(tx_arena(tx), &d.roster, d.after);
   TRY(deploy_settle(&d));

@@ -6,7 +6,7 @@
  * the privileges of its owner, so callers need none on the tables. It has a revision of its own and is replaced without
  * a change of format, because engines of every revision understand the rows of every other.
  *
- * An SDK puts `"reply":"json"` in the policy, which earlier revisions ignore. The function may then return a JSON object
+ * An SDK puts `"reply":"json"` in the policy, which earlier revisions ignore. The result may then be a JSON object
  * instead of an ID: {"error"} for an invalid argument, because raising it would abort the caller's transaction, or
  * {"id", "previous"} if a lookup of the key still finds a previous run.
  */
@@ -28,7 +28,8 @@ static const char declarations[] =
     "namespace text DEFAULT 'default') RETURNS text LANGUAGE plpgsql SECURITY DEFINER "
     "SET search_path=pg_catalog,pg_temp AS $submit$\n"
     "#variable_conflict use_variable\n"
-    "-- revision " REVISION "\n"
+    "-- revision " REVISION
+    "\n"
     "DECLARE\n"
     "  at int8:=floor(extract(epoch FROM clock_timestamp())*1000);\n"
     "  namespaces text[]:=CASE WHEN coalesce(namespace,'') IN ('','default') "
@@ -80,7 +81,7 @@ static const char choose_id[] =
 /* Returns the run that holds the key, by the rule of key_holds. The partitions of the key and of the
  * lane are their CRC-16 (partition_of_lane). The lookup takes no locks: the engine checks the key again.
  *
- * The key's own ID may belong to a run that has lost the key. The next run then gets an ID derived from the key's record
+ * The key's own ID may belong to a run that has lost the key. The next run's ID then derives from the key's record
  * (successor_id), on which concurrent transactions still agree. */
 static const char find_holder[] =
     "  IF octet_length(key) BETWEEN 1 AND 256 AND NOT EXISTS (SELECT 1 FROM @schema.execution x "
@@ -121,7 +122,8 @@ static const char find_holder[] =
     "      previous:='{fp:'||places[1]||'}:'||latest.execution_id;\n"
     "      IF EXISTS (SELECT 1 FROM @schema.execution x WHERE x.partition=places[1] AND "
     "x.id=key_id) THEN\n"
-    "        key_id:=md5(jsonb_build_array(latest.execution_id,latest.expires_at::text)::text)::uuid;\n"
+    "        "
+    "key_id:=md5(jsonb_build_array(latest.execution_id,latest.expires_at::text)::text)::uuid;\n"
     "      END IF;\n"
     "    END IF;\n";
 static_assert(FF_lifecycle_phase_terminal == 4 && FF_unique_until_started == 1 &&

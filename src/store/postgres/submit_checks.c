@@ -91,7 +91,8 @@ static const struct policy_check policy_checks[] = {
           "(SELECT count(DISTINCT i)<=" N(CAPABILITY_TOKENS_MAX) " AND octet_length(coalesce("
           "string_agg(DISTINCT i,','),''))<=" N(CAPABILITY_LIST_MAX_BYTES)
           " FROM jsonb_array_elements_text(v) i)",
-          "at most " N(CAPABILITY_TOKENS_MAX) " names of " N(CAPABILITY_LIST_MAX_BYTES) " bytes in all")
+          "at most " N(CAPABILITY_TOKENS_MAX) " names of " N(CAPABILITY_LIST_MAX_BYTES)
+          " bytes in all")
     FIELD("submit_options", OBJECT)
     CHECK("submit_options.definition", STRING_UP_TO(DEFINITION_MAX_BYTES))
     CHECK("submit_options.trace", STRING_UP_TO(TRACE_MAX_BYTES))
@@ -102,7 +103,8 @@ static const struct policy_check policy_checks[] = {
 /* ---- the other arguments ---- */
 
 #define REJECT_IF(condition, message) \
-  "    IF " condition " THEN\n      invalid:=format(" message ");\n      EXIT checks;\n    END IF;\n"
+  "    IF " condition " THEN\n      invalid:=format(" message ");\n" \
+  "      EXIT checks;\n    END IF;\n"
 
 static const char argument_checks[] =
     "  <<checks>> DECLARE\n    v jsonb;\n    t text;\n    items jsonb;\n    tag text;\n"
@@ -117,8 +119,8 @@ static const char argument_checks[] =
               "'namespace: must be at most " N(NAME_MAX_BYTES) " bytes long, got %s',"
               "octet_length(namespace)")
     REJECT_IF("octet_length(payload)>" N(PAYLOAD_MAX_BYTES),
-              "'payload: must be at most " N(PAYLOAD_MAX_BYTES) " bytes long, got %s; store the data "
-              "in your own table and submit a reference to it',octet_length(payload)")
+              "'payload: must be at most " N(PAYLOAD_MAX_BYTES) " bytes long, got %s; store the "
+              "data in your own table and submit a reference to it',octet_length(payload)")
     REJECT_IF("jsonb_typeof(policy)<>'object'",
               "'policy: must be a JSON object, not %s',jsonb_typeof(policy)")
     REJECT_IF("octet_length((policy-'submit_options')::text)>" N(RUN_POLICY_MAX_BYTES),
@@ -133,8 +135,8 @@ static const char argument_checks[] =
               "'tags: a key must be at most " N(NAME_MAX_BYTES) " bytes long, got %s',"
               "octet_length(tag)")
     REJECT_IF("octet_length(t)>" N(TAG_VALUE_MAX_BYTES),
-              "'tags: the value of %L must be at most " N(TAG_VALUE_MAX_BYTES) " bytes long, got %s',"
-              "tag,octet_length(t)")
+              "'tags: the value of %L must be at most " N(TAG_VALUE_MAX_BYTES)
+              " bytes long, got %s',tag,octet_length(t)")
     "      total:=total+octet_length(tag)+octet_length(t);\n"
     "    END LOOP;\n"
     REJECT_IF("total>" N(TAGS_MAX_BYTES),
@@ -146,7 +148,8 @@ static const char argument_checks[] =
  * counted (place_limits). */
 static const char limit_count_check[] =
     "    EXIT checks WHEN policy#>>'{submit_options,extra_limits}' IS NULL;\n"
-    "    items:=coalesce(nullif(policy->'limits','null'),(SELECT to_jsonb(string_to_array(r.place,' ')) "
+    "    items:=coalesce(nullif(policy->'limits','null'),"
+    "(SELECT to_jsonb(string_to_array(r.place,' ')) "
     "FROM @schema.registered_task r WHERE r.name=kind),'[]');\n"
     "    WITH own AS (SELECT i FROM jsonb_array_elements_text(items) i WHERE left(i,1)<>'/') "
     "SELECT count(*) INTO total FROM (SELECT a.i FROM own a WHERE NOT EXISTS (SELECT 1 FROM own b "
@@ -171,8 +174,8 @@ static void append_policy_check(const struct policy_check *check, struct buffer 
                 "        CONTINUE WHEN %s(%s);\n"
                 "        invalid:='%s: expected %s, got '||left(v::text,200);\n"
                 "        EXIT checks;\n      END LOOP;\n    END IF;\n",
-                mode, check->values, mode, check->values, of_items ? "" : "t IS NULL OR ", check->condition,
-                check->field, check->expected);
+                mode, check->values, mode, check->values, of_items ? "" : "t IS NULL OR ",
+                check->condition, check->field, check->expected);
 }
 
 void postgres_submit_checks(struct buffer *out) {
