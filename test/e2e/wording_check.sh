@@ -1,5 +1,5 @@
 #!/bin/sh
-# tool/check-wording finds retired wording in pages, help and messages, and ignores code and comments.
+# tool/check-wording finds retired wording in pages, help, messages and docstrings, but not in code or other comments.
 . "${SOURCE_DIR:?}/test/e2e/lib.inc"
 cat >page.md <<'END'
 The `ff verb` example is code.
@@ -12,10 +12,19 @@ cat >help.c <<'END'
 const char *help = "the run fails for "
                    "good";
 END
-printf '"""A docstring for nobody."""\nraise ValueError("the server is away")\n' >errors.py
-"$SOURCE_DIR/tool/check-wording" page.md help.c errors.py 2>err && fail 'retired wording was accepted'
+printf '"""The run has\n    ended."""\nraise ValueError("the server is away")\n' >errors.py
+cat >run.ts <<'END'
+// A comment for nobody.
+/** The `verb` fails for
+ * good. */
+END
+printf '// A comment for nobody.\n/// The run is under\n/// way.\n' >run.rs
+"$SOURCE_DIR/tool/check-wording" page.md help.c errors.py run.ts run.rs 2>err && fail 'retired wording was accepted'
 equal "$(cut -d' ' -f1-3 err)" 'page.md:3: "goes on"
 help.c:2: "for good"
-errors.py:2: "is away"'
+errors.py:1: "has ended"
+errors.py:3: "is away"
+run.ts:2: "for good"
+run.rs:2: "under way"'
 echo 'The run resumes where it left off.' >good.md
 "$SOURCE_DIR/tool/check-wording" good.md >out || fail 'good wording was rejected'

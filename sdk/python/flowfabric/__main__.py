@@ -143,7 +143,7 @@ def begin_again() -> NoReturn:
 
 
 def say(line: str) -> None:
-    """In one piece: print writes the end of a line by itself, and other processes write in between."""
+    """Uses one write, because print writes the newline separately and other processes can write in between."""
     sys.stderr.write(f"flowfabric: {line}\n")
 
 

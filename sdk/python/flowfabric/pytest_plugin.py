@@ -1,4 +1,4 @@
-"""For pytest, which finds it by itself: the fixture flowfabric_app."""
+"""Provides the fixture flowfabric_app. pytest loads this plugin automatically."""
 
 from collections.abc import Iterator
 
@@ -9,6 +9,6 @@ from .testing import TestApp
 
 @pytest.fixture
 def flowfabric_app() -> Iterator[TestApp]:
-    """An engine in memory, of this test alone, on which every App of the process works meanwhile."""
+    """An in-memory engine for one test. Every App in the process uses this engine during the test."""
     with TestApp() as test:
         yield test

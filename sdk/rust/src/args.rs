@@ -1,4 +1,4 @@
-//! Arguments as the server wants them.
+//! Encodes arguments in the server's format.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -8,7 +8,7 @@ use ff_core::partition::{Partition, PartitionKey};
 use serde::Serialize;
 use serde_json::{Value, json};
 
-/// What `serde` makes of the arguments, and what has another name or form on the server.
+/// The arguments as `serde` serializes them, plus the fields that have another name or format on the server.
 pub(crate) fn with(args: impl Serialize, other: Value) -> Value {
     let mut all = json!(args);
     for (name, value) in other.as_object().into_iter().flatten() {
@@ -17,12 +17,12 @@ pub(crate) fn with(args: impl Serialize, other: Value) -> Value {
     all
 }
 
-/// Octets as base64: as an array of numbers they would take four times the room.
+/// Encodes bytes as base64, which is much smaller than an array of numbers.
 pub(crate) fn bytes(of: &[u8]) -> Value {
     json!(STANDARD.encode(of))
 }
 
-/// JSON inside a text.
+/// Encodes a value as a string that contains JSON.
 pub(crate) fn text(value: &impl Serialize) -> Value {
     json!(json!(value).to_string())
 }

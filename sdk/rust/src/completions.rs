@@ -1,4 +1,4 @@
-//! Ends of executions, for as long as somebody listens.
+//! Streams completion events for as long as there is a subscriber.
 
 use std::pin::Pin;
 use std::time::Duration;
@@ -17,7 +17,7 @@ use crate::decode::{get, maybe};
 use crate::events;
 use crate::http::Http;
 
-/// Between tries to reach a server that is away.
+/// The delay between attempts to contact an unreachable server.
 const PAUSE: Duration = Duration::from_secs(1);
 
 type Ends = Pin<Box<dyn Stream<Item = Result<CompletionPayload, EngineError>> + Send>>;

@@ -1,7 +1,7 @@
-//! Answers of the server as the types of `ff_core`.
+//! Converts server responses to the types of `ff_core`.
 //!
-//! The generic route says "absent" with 0, "none" or a missing member, and octets as base64 text; the trait's types say
-//! `None`, an empty text and arrays. That is all that happens here.
+//! The generic route represents an absent value as 0, "none" or a missing field, and bytes as base64. The trait's types
+//! use `None`, empty strings and arrays instead.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -21,13 +21,13 @@ use crate::error::unreadable;
 
 type Result<T> = std::result::Result<T, EngineError>;
 
-/// A member that the trait has no `Option` for. The server leaves out any text that is empty.
+/// A field that is not an `Option` in the trait. The server omits empty strings.
 pub(crate) fn get<T: DeserializeOwned>(from: &Value, name: &str) -> Result<T> {
     let value = from.get(name).cloned().unwrap_or_else(|| json!(""));
     serde_json::from_value(value).map_err(|e| unreadable(&format!("{name}: {e}")))
 }
 
-/// A member that is absent, null or "" when there is nothing to say.
+/// An optional field, which is absent, null or "" if it has no value.
 pub(crate) fn maybe<T: DeserializeOwned>(from: &Value, name: &str) -> Result<Option<T>> {
     match &from[name] {
         Value::Null => Ok(None),
@@ -36,12 +36,12 @@ pub(crate) fn maybe<T: DeserializeOwned>(from: &Value, name: &str) -> Result<Opt
     }
 }
 
-/// One of the server's words, "none" when there is nothing to say.
+/// An enumerated value, which is "none" if unset.
 pub(crate) fn word(from: &Value, name: &str) -> Result<Option<String>> {
     Ok(maybe(from, name)?.filter(|word| word != "none"))
 }
 
-/// A record that `serde` reads as a whole, with those of its texts that were left out.
+/// A record that `serde` deserializes as a whole, after its omitted strings are restored.
 fn record<T: DeserializeOwned>(mut from: Value, texts: &[&str]) -> Result<T> {
     for name in texts {
         from[name] = get(&from, name)?;
@@ -49,7 +49,7 @@ fn record<T: DeserializeOwned>(mut from: Value, texts: &[&str]) -> Result<T> {
     serde_json::from_value(from).map_err(|e| unreadable(&e))
 }
 
-/// A time that is 0 when there is none.
+/// A timestamp, which is 0 if unset.
 pub(crate) fn time(from: &Value, name: &str) -> Option<TimestampMs> {
     from[name].as_i64().filter(|ms| *ms != 0).map(TimestampMs)
 }
@@ -63,13 +63,13 @@ pub(crate) fn list<T>(from: &Value, name: &str, item: impl Fn(&Value) -> Result<
     from[name].as_array().into_iter().flatten().map(item).collect()
 }
 
-/// The trait has no word for handles of a store in memory: they pass for those of a file, until `args::handle`.
+/// The trait has no tag for in-memory stores, so their handles use the tag of a file store until `args::handle`.
 pub(crate) fn handle(from: &Value) -> Result<Handle> {
     let backend = if from["backend"] == "Memory" { BackendTag::Sqlite } else { get(from, "backend")? };
     Ok(Handle::new(backend, get(from, "kind")?, HandleOpaque::new(octets(from, "opaque")?.into())))
 }
 
-/// The answer of a claim with its handle as serde would have written it.
+/// A claim response, with its handle in the format that `serde` expects.
 pub(crate) fn claimed<T: DeserializeOwned>(from: &Value) -> Result<T> {
     let mut claimed = from.clone();
     claimed["handle"] = json!(handle(&claimed["handle"])?);
@@ -131,7 +131,7 @@ pub(crate) fn context(from: &Value) -> Result<ExecutionContext> {
 
 // ---- streams and signals ----
 
-/// A frame's members are texts of one map in the trait's type.
+/// The trait's type stores a frame's fields as strings in one map.
 pub(crate) fn frame(from: &Value) -> Result<StreamFrame> {
     let mut fields = BTreeMap::new();
     for (name, value) in from.as_object().into_iter().flatten() {
@@ -264,7 +264,7 @@ pub(crate) fn edge(from: &Value) -> Result<EdgeSnapshot> {
     ))
 }
 
-/// The edge that an error names, without what `describe_edge` knows besides.
+/// The edge that an error names, without the additional fields of `describe_edge`.
 pub(crate) fn named_edge(from: &Value) -> Result<EdgeSnapshot> {
     Ok(EdgeSnapshot::new(
         get(from, "edge_id")?,
@@ -280,7 +280,7 @@ pub(crate) fn named_edge(from: &Value) -> Result<EdgeSnapshot> {
     ))
 }
 
-/// Ids that the server lists as records and the trait as texts.
+/// IDs that the server lists as records and the trait lists as strings.
 pub(crate) fn members(from: &Value, name: &str) -> Result<Vec<String>> {
     list(from, name, |m| get(m, "execution_id"))
 }
@@ -314,7 +314,7 @@ pub(crate) fn budget(from: &Value) -> Result<BudgetStatus> {
     })
 }
 
-/// What charging a budget has come to.
+/// The outcome of charging a budget.
 pub(crate) fn usage(outcome: &str, from: &Value) -> Result<ReportUsageResult> {
     Ok(match outcome {
         "SoftBreach" => ReportUsageResult::SoftBreach {

@@ -1,4 +1,4 @@
-//! One operation, one request; made again while the server is away or full.
+//! Sends each operation as one request, and retries while the server is unreachable or overloaded.
 
 use std::error::Error;
 use std::sync::Arc;
@@ -15,9 +15,9 @@ use crate::error::{self, transport};
 use crate::repeat::{self, Failure};
 use crate::server::FileServer;
 
-/// How long a call may take beside the time it asked to wait.
+/// The timeout of a call, in addition to the wait that the call requested.
 const ANSWER: Duration = Duration::from_secs(30);
-/// How long a server may be away.
+/// How long to keep retrying an unreachable server.
 const PATIENCE: Duration = Duration::from_secs(30);
 
 #[derive(Clone)]
@@ -28,7 +28,7 @@ pub(crate) struct Http {
     server: Option<Arc<FileServer>>,
 }
 
-/// Why there is no answer yet.
+/// Why a call has no response yet.
 struct Trouble {
     error: EngineError,
     failure: Failure,
@@ -120,7 +120,7 @@ impl Http {
     }
 }
 
-/// Asking again changes nothing about that.
+/// Retrying cannot fix this error.
 fn shows_no_good_certificate(e: &reqwest::Error) -> bool {
     std::iter::successors(e.source(), |&cause| cause.source()).any(|cause| cause.to_string().contains("certificate"))
 }
@@ -146,7 +146,7 @@ impl Answer {
         self.outcome == outcome
     }
 
-    /// As it came.
+    /// The unmodified response.
     pub fn whole(self) -> Value {
         match self.body {
             Value::Null if !self.outcome.is_empty() => Value::String(self.outcome),
@@ -160,7 +160,7 @@ impl Answer {
     }
 }
 
-/// Outcomes are `PascalCase`, members `snake_case`.
+/// Outcomes are `PascalCase`, and fields are `snake_case`.
 fn is_outcome(key: Option<&String>) -> bool {
     key.is_some_and(|k| k.starts_with(|c: char| c.is_ascii_uppercase()))
 }

@@ -1,6 +1,6 @@
-//! The server of a file: joined when it runs, started when it does not, ended with its last user.
+//! Connects to the server of a file, and starts the server if necessary. The server exits with its last client.
 //!
-//! All who use the file, in any language, hold a shared lock on `<file>.users` and talk through `<file>.sock`.
+//! Every client of the file, in any language, holds a shared lock on `<file>.users` and connects to `<file>.sock`.
 
 use std::ffi::OsString;
 use std::fs::{File, OpenOptions};
@@ -30,7 +30,7 @@ const OTHERS: [&str; 9] = [
     "FF_TLS_CA",
 ];
 
-/// Variables for the application's own telemetry and service manager. The server must not speak in its name.
+/// Variables for the application's own telemetry and service manager, which the server must not inherit.
 const APPLICATION_PREFIXES: [&str; 5] = ["OTEL_", "NOTIFY_SOCKET", "WATCHDOG_", "LISTEN_", "JOURNAL_STREAM"];
 
 pub(crate) struct FileServer {
@@ -40,7 +40,7 @@ pub(crate) struct FileServer {
 }
 
 impl FileServer {
-    /// Waits while a server without users is ending.
+    /// Waits while a server without clients is shutting down.
     pub async fn use_file(path: &Path) -> Result<Arc<Self>, EngineError> {
         let text = path.to_string_lossy();
         if text.split_once("://").is_some_and(|(scheme, _)| !scheme.contains('/')) {
@@ -59,13 +59,13 @@ impl FileServer {
         .await
     }
 
-    /// An address has room for 107 octets of path: this one is short in any folder.
+    /// A socket path is limited to 107 bytes. This path is short regardless of the file's directory.
     pub fn socket(&self) -> PathBuf {
         let name = beside(&self.file, ".sock");
         Path::new("/proc/self/fd").join(self.folder.as_raw_fd().to_string()).join(name.file_name().unwrap_or_default())
     }
 
-    /// Sees to it that somebody serves the file. False: its last owner is still ending.
+    /// Ensures that a server is running for the file. Returns false if the previous server is still shutting down.
     pub async fn start(self: &Arc<Self>) -> Result<bool, EngineError> {
         let this = self.clone();
         blocking(move || {
@@ -121,7 +121,7 @@ async fn blocking<T: Send + 'static>(
     tokio::task::spawn_blocking(work).await.map_err(transport)?
 }
 
-/// A `?` would begin parameters: only the form `file:` can say one.
+/// A `?` would start the URL's parameters, so only the `file:` form can express a path that contains one.
 fn store_url(file: &Path) -> OsString {
     let name = file.as_os_str().as_bytes();
     if !name.contains(&b'?') {

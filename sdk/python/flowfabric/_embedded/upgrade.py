@@ -1,6 +1,6 @@
-"""The server that an older package has started for a file makes room for the one of this package.
+"""Stops the server that an older SDK started for a file, so that this SDK can start its own.
 
-Its users notice nothing: their next calls reach the new one, which knows all that the old one knew.
+Existing clients keep working, because their next calls reach the new server, which is backward compatible.
 """
 
 import json
@@ -18,7 +18,7 @@ ANSWER_S = 10.0
 
 
 def makes_room(connection: Connection) -> bool:
-    """True: it is ending. Servers that nobody's package has started stay."""
+    """Stops an older server and returns True. A server that no SDK started is left running."""
     version = str(json.loads(connection.call("capabilities", b"{}", ANSWER_S).body).get("version", ""))
     server = struct.unpack("3i", connection.peer().getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))[0]
     if number_of(version) >= number_of(VERSION) or not is_kept(server):

@@ -1,4 +1,4 @@
-"""Lets async code wait for what blocks."""
+"""Lets async code await a blocking function."""
 
 import asyncio
 import contextlib
@@ -11,7 +11,7 @@ R = TypeVar("R")
 
 
 async def in_thread(function: Callable[[], R]) -> R:
-    """On a thread of its own, so that nobody has to wait for others that wait."""
+    """Runs the function on a new thread, so that it never queues behind other blocking calls."""
     loop = asyncio.get_running_loop()
     context = contextvars.copy_context()
     done: asyncio.Future[tuple[list[R], BaseException | None]] = loop.create_future()

@@ -1,7 +1,7 @@
 """The state machine of one call of a task function. Sync and async tasks share it, and it does no I/O of its own.
 
 The function opens operations and waits for them. Whenever the function has settled, which means that it cannot continue
-by itself, its driver calls `advance`. That method does the first of these things that applies:
+without an outcome, its driver calls `advance`. That method does the first of these things that applies:
 
 1. It delivers one outcome: the one with the lowest seq. The function then runs until it has settled again. Every
    invocation of a run therefore sees the same outcomes in the same order, and a race always has the same winner.

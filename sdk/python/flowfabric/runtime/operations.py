@@ -188,7 +188,7 @@ class FunctionStep(Operation):
         machine.request("save_step", self.id, fields, saved, value)
 
     def fail(self, machine: Machine, fields: Fields, on_recorded: Callable[[bool], None] | None = None) -> None:
-        """`on_recorded` is told whether the failure is permanent."""
+        """The argument of `on_recorded` indicates whether the failure is permanent."""
 
         def failed(result: Fields) -> None:
             self.is_interruptible = True

@@ -48,7 +48,7 @@ export class Invocation {
   /** The operations whose promises have not settled. */
   readonly pending = new Set<Operation>();
   cancelReason?: string;
-  /** Set when the invocation has ended. From then on its promises never settle. */
+  /** Set when the invocation has finished. From then on its promises never settle. */
   outcome?: Outcome;
   /** What the handler threw, if the outcome is a failure. */
   failure: unknown;

@@ -34,7 +34,7 @@ export class Operation<T = unknown> {
   isRead = false;
   /** Aborts the attempt that is executing. */
   abort?: () => void;
-  /** Called once the operation has been delivered or abandoned, or its invocation has ended. */
+  /** Called once the operation has been delivered or abandoned, or its invocation has finished. */
   onClose?: () => void;
   settle!: () => void;
   #unfinished: SavedStep[];
