@@ -181,6 +181,7 @@ static const struct rule rules[] = {
     {"emit_events.attempt", ANY, 0, NULL, 0},
     {"read_run_stream.after", AT_MOST, INT64_MAX, NULL, 0},
     {"read_run_stream.digest", ANY, 0, NULL, 0},
+    {"read_run_stream.verify", ANY, 0, NULL, 0},
     {"read_run_stream.limit", AT_MOST, 10000, NULL, 0},
     {"read_run_stream.max_wait_ms", AT_MOST, 30000, NULL, 0},
     {"run_token", ANY, 0, NULL, 0}, /* run_token.ff */
