@@ -94,7 +94,7 @@ impl Http {
         };
         let response = match self.routes.send(request).await {
             Ok(response) => response,
-            Err(e) if shows_no_good_certificate(&e) => return Err(transport(e)),
+            Err(e) if is_certificate_error(&e) => return Err(transport(e)),
             Err(e) if e.is_connect() => return Ok(Err(Trouble::new(transport(e), Failure::NotConnected))),
             Err(e) => return Ok(Err(Trouble::new(transport(e), Failure::OutcomeUnknown))),
         };
@@ -120,9 +120,16 @@ impl Http {
     }
 }
 
-/// Retrying cannot fix this error.
-fn shows_no_good_certificate(e: &reqwest::Error) -> bool {
-    std::iter::successors(e.source(), |&cause| cause.source()).any(|cause| cause.to_string().contains("certificate"))
+/// A retry cannot fix an invalid certificate.
+fn is_certificate_error(e: &reqwest::Error) -> bool {
+    // The `source` of an I/O error skips the error that it wraps.
+    let causes = std::iter::successors(e.source(), |&cause| match cause.downcast_ref::<std::io::Error>() {
+        Some(wrapper) => wrapper.get_ref().map(|inner| inner as &(dyn std::error::Error + 'static)),
+        None => cause.source(),
+    });
+    causes
+        .filter_map(|cause| cause.downcast_ref::<rustls::Error>())
+        .any(|tls| matches!(tls, rustls::Error::InvalidCertificate(_) | rustls::Error::NoCertificatesPresented))
 }
 
 /// `{"Outcome":{…}}`, `"Outcome"`, or the plain object of an operation that has only one.

@@ -111,8 +111,16 @@ impl FileServer {
         }
         let log = std::fs::read_to_string(log).unwrap_or_default();
         let why = log.lines().last().unwrap_or("ff-server did not start");
-        if why.contains("store_busy") { Ok(false) } else { Err(transport(Error::other(why.to_owned()))) }
+        if is_store_busy(&log) { Ok(false) } else { Err(transport(Error::other(why.to_owned()))) }
     }
+}
+
+/// A server that cannot open its store logs the error code as JSON. An older server logs only a message.
+fn is_store_busy(log: &str) -> bool {
+    let mut reports = log.lines().filter_map(|line| serde_json::from_str::<serde_json::Value>(line).ok());
+    reports
+        .find_map(|report| report["open_error"].as_str().map(|code| code == "store_busy"))
+        .unwrap_or_else(|| log.lines().last().is_some_and(|message| message.contains("store_busy")))
 }
 
 async fn blocking<T: Send + 'static>(
@@ -158,4 +166,16 @@ fn find_server() -> Result<PathBuf, EngineError> {
             "cannot find ff-server next to this program or in PATH; install FlowFabric or set FF_SERVER to its path",
         ))
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::is_store_busy;
+
+    #[test]
+    fn the_error_code_overrides_the_message() {
+        assert!(is_store_busy("{\"open_error\":\"store_busy\"}\nff-server: the file is in use"));
+        assert!(!is_store_busy("{\"open_error\":\"config\"}\nff-server: cannot open store_busy.db"));
+        assert!(is_store_busy("ff-server: store_busy: the file is in use"));
+    }
 }
