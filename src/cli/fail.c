@@ -80,7 +80,7 @@ static const char *hint_of(const struct cli *cli, const struct ff_error *error) 
 static void print_clean(const char *text) {
   char *copy = cli_clean_copy(text);
   password_strip_message(copy);
-  if (cli_for_people()) cli_plain_ids(copy);
+  cli_message_ids(copy);
   for (const char *at = copy; *at;) {
     size_t run = strspn(at, HEX_DIGITS);
     size_t step = run ? run : 1;
@@ -211,7 +211,7 @@ int cli_error(int code, const char *format, ...) {
 __attribute__((format(printf, 1, 0))) static void say(const char *format, va_list values) {
   char *text = cli_formatted(format, values);
   fflush(stdout);
-  fprintf(stderr, "%s\n", text);
+  fprintf(stderr, "%s\n", cli_message_ids(text));
   free(text);
 }
 
@@ -236,7 +236,7 @@ int cli_confirm(const struct cli *cli, const char *format, ...) {
   char *question = cli_formatted(format, values);
   va_end(values);
   bool asks = isatty(STDIN_FILENO);
-  if (asks) fprintf(stderr, "%s? [y/N] ", question);
+  if (asks) fprintf(stderr, "%s? [y/N] ", cli_message_ids(question));
   else
     cli_usage(cli, "pass --yes to %s (standard input is not a terminal, so ff cannot ask)",
               question);

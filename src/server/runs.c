@@ -424,7 +424,7 @@ void runs_answered(struct connection *c, const struct exchange *x) {
     case WAITING: describe(c); break;
     case DESCRIBING: described(c, result); break;
     case EXPLAINING:
-      write_text(&c->run->body, "why", ((const struct ff_why_result *)result)->sentence);
+      run_write_why(&c->run->body, result);
       end(c);
       break;
   }

@@ -214,6 +214,8 @@ void openapi_runs_schemas(struct wanted *w, struct buffer *out) {
   openapi_word(w, FF_WORD_public_state, out);
   put_details(w, out);
   buffer_append_c(out, ",\"task\":" TEXT ",\"queue\":" TEXT);
+  buffer_append_c(out, ",\"unread_signals\":{\"type\":\"object\",\"properties\":{\"name\":" TEXT
+                       ",\"count\":{\"type\":\"integer\"}}}");
   buffer_append_c(out, ",\"kind\":" TEXT ",\"input\":{},\"text\":" TEXT ",\"input_base64\":" OCTETS
                        ",\"result\":{},\"result_base64\":" OCTETS ",\"reason\":" TEXT
                        ",\"why\":" TEXT "},\"required\":[\"id\",\"state\"]}"

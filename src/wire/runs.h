@@ -98,6 +98,7 @@ void run_write_id(struct buffer *, const char *name, struct ff_str execution_id)
  * bound. */
 void run_write_cause(struct buffer *, const struct ff_run_details *);
 void run_write_context(struct buffer *, const struct ff_describe_run_result *);
+void run_write_why(struct buffer *, const struct ff_why_result *);
 void run_write_counts(struct buffer *, const struct ff_count_runs_result *, bool all_partial);
 void run_write_preview(struct buffer *, const struct ff_preview_retry_result *);
 void run_write_attempts(struct buffer *, const struct ff_list_step_attempts_result *);

@@ -146,6 +146,18 @@ void run_write_cause(struct buffer *out, const struct ff_run_details *details) {
   buffer_append_char(out, '}');
 }
 
+void run_write_why(struct buffer *out, const struct ff_why_result *r) {
+  write_text(out, "why", r->sentence);
+  for (size_t i = 0; i < r->blockers.count; i++) {
+    const struct ff_blocker *blocker = &r->blockers.items[i];
+    if (!text_equal_c(blocker->kind, "unread_signal")) continue;
+    write_open(out, "unread_signals", '{');
+    write_text(out, "name", blocker->id);
+    write_number(out, "count", blocker->current);
+    buffer_append_char(out, '}');
+  }
+}
+
 void run_write_context(struct buffer *out, const struct ff_describe_run_result *r) {
   write_time(out, "retained_until", r->details.retained_until);
   write_text(out, "share", r->details.share);

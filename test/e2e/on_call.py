@@ -15,13 +15,14 @@ import termios
 import tty
 import unicodedata
 from typing import Any
+from uuid import uuid4
 
 from http_api import ALL_SCOPES, Server, run_cases, serving, wait_for
 from operating import AT_ONCE, SLOW, apply, error, fail, failed_family, get, give_up, save, suspend_for_approval
 from worker_protocol import HOUR_MS, Worker
 
 
-def on_terminal(server: Server, *arguments: str, columns: int = 200, **environment: str) -> str:
+def on_terminal(server: Server, *arguments: str, columns: int = 200, status: int = 0, **environment: str) -> str:
     reader, writer = pty.openpty()
     tty.setraw(writer)
     fcntl.ioctl(writer, termios.TIOCSWINSZ, struct.pack("HHHH", 24, columns, 0, 0))
@@ -35,7 +36,7 @@ def on_terminal(server: Server, *arguments: str, columns: int = 200, **environme
             while chunk := os.read(reader, 65536):
                 received += chunk
     os.close(reader)
-    assert ff.returncode == 0, arguments
+    assert ff.returncode == status, (arguments, received)
     return received.decode()
 
 
@@ -245,6 +246,9 @@ def named_approval(server: Server) -> None:
     assert get(server, "runs/typo")["why"].endswith('; unread signal "sned"')
     server.ok("POST", "/v1/runs/typo/approve", {"name": "snd"})
     assert '; unread signal "snd" and 1 more' in on_pipe(server, "why", "typo")
+    assert get(server, "runs/typo")["unread_signals"] == {"name": "snd", "count": 2}
+    assert "unread_signals" not in get(server, "runs/tools")
+    assert "unread_signal" not in on_pipe(server, "why", "typo")
     piped = server.ff("send", "typo", "later")
     assert (piped.returncode, piped.stdout, piped.stderr) == (0, "accepted\n", "")
 
@@ -368,8 +372,82 @@ def queue_of_the_task(server: Server) -> None:
         shown = on_terminal(server, *command)
         assert ("paused" in shown.split(), "default" in shown, "paused_by_policy" in shown) == (True, False, False)
     top = rows(on_terminal(server, "top", "--once", "--timeout", "2m"))
-    assert top[2][:7] == ["QUEUE", "QUEUED", "RUNNING", "RETRYING", "THROTTLED", "PAUSED", "WAITING"]
-    assert [worker.name, "0", "0", "0", "0", "1", "0", "-", "active"] in top
+    assert top[2] == ["QUEUE", "QUEUED", "RUNNING", "DONE/S", "STATE", "WAITING"]
+    assert [worker.name, "0", "0", "-", "active", "1 paused"] in top
+
+
+def one_status(server: Server) -> None:
+    """These runs all have the low-level state `delayed`."""
+    worker = Worker(server, retries=3, backoff=SLOW)
+    causes: dict[str, dict[str, Any]] = {
+        "sleeping": {"type": "wait", "name": "trial", "duration_ms": HOUR_MS},
+        "retrying": fail("post"),
+        "awaiting_approval": {"type": "wait", "name": "ship", "signal": "ship", "question": "OK?"},
+    }
+    for status, command in causes.items():
+        apply(worker, worker.start(key=status), command, {"type": "suspend"})
+        run_id = get(server, f"runs/{status}")["id"]
+        assert on_terminal(server, "state", status) == f"{status}\n"
+        assert f"{run_id} is {status}" in on_terminal(server, "result", status, status=3)
+        assert f"{run_id} is {status}; use" in on_terminal(server, "signal", status, "other", status=1)
+        assert f"{run_id} is still {status}" in on_terminal(server, "wait", status, "--timeout=0", status=5)
+        assert [run_id, status] in rows(on_terminal(server, "cancel", "--task", worker.name, "--dry-run"))
+    assert on_pipe(server, "state", "sleeping") == "delayed\n"
+    assert re.search(r"\{fp:\S+ is delayed, not suspended;", server.ff("signal", "sleeping", "other").stderr)
+    top = ("top", "--once", "--timeout", "2m")
+    waiting = "1 retrying, 1 awaiting_approval, 1 sleeping"
+    assert [worker.name, "0", "0", "-", "active", waiting] in rows(on_terminal(server, *top))
+    assert rows(on_pipe(server, *top))[2][:5] == ["QUEUE", "WAITING", "RUNNING", "DELAYED", "BLOCKED"]
+
+
+def flow_statuses(server: Server) -> None:
+    flow = str(uuid4())
+    members = [{"name": n, "lane_id": "etl", "execution_kind": n, "tags": {"flow.step": n}} for n in ("dump", "load")]
+    graph: dict[str, Any] = {"members": members, "edges": [{"upstream": "dump", "downstream": "load"}]}
+    server.operation("create_flow_graph", flow_id=flow, flow_kind="etl", namespace="etl", creator_identity="t", **graph)
+    on_pipe(server, "queues", "pause", "etl")
+    shown = rows(on_terminal(server, "flow", "show", flow))[1:]
+    assert [row[1] for row in shown] == ["STATUS", "paused", "awaiting_dependencies"]
+    piped = rows(on_pipe(server, "flow", "show", flow))[1:]
+    assert [row[1] for row in piped] == ["STATE", "waiting", "waiting_children"]
+    dump, load = (get(server, "runs", task=task)["runs"][0]["id"] for task in ("dump", "load"))
+    why = rows(on_terminal(server, "why", load))
+    assert ["status", "awaiting_dependencies"] in why
+    assert ["dependency", f"{dump} paused"] in why
+
+
+def first_line_of_error(server: Server) -> None:
+    worker = Worker(server)
+    apply(worker, worker.start(key="traceback"), give_up("post"))
+    run_id = get(server, "runs/traceback")["id"]
+    for options in ((), ("--json",)):  # standard error is for people even if standard output is not
+        shown = on_terminal(server, "result", "traceback", *options, status=3)
+        assert [text in shown for text in (run_id, "KeyError", "shop.py")] == [True, True, False]
+    assert "shop.py" in server.ff("result", "traceback").stderr
+    assert server.ff("input", f"0.{uuid4()}").returncode == 3
+
+
+def backlog(server: Server) -> None:
+    oldest, _ = (server.submit("stuck") for _ in range(2))
+    shown = on_terminal(server, "stats", "stuck")
+    assert ["backlog", "2 queued"] in rows(shown)
+    assert f"{oldest}, created " in shown
+    assert "backlog" not in on_pipe(server, "stats", "stuck")
+
+
+def step_time(server: Server) -> None:
+    worker = Worker(server, retries=3, backoff=AT_ONCE)
+    apply(worker, worker.start(key="timed"), save("quick", took_ms=12), fail("post", took_ms=250), save("post"))
+    quick, post = (row[5] for row in rows(on_terminal(server, "steps", "timed"))[1:])
+    assert quick == "12ms"
+    assert re.fullmatch(r"≥250ms \+ ≤\w\S* backoff", post), post
+    assert rows(on_pipe(server, "steps", "timed"))[1][5] == "0.0s"
+
+    worker = Worker(server, retries=3, backoff=SLOW)
+    apply(worker, worker.start(key="resumed"), fail("post", took_ms=2 * HOUR_MS), {"type": "suspend"})
+    on_pipe(server, "retry", "--now", "resumed")
+    apply(worker, worker.claim()["lease"], save("post"))
+    assert re.fullmatch(r"2h\d\dm \+ \d[^h]* backoff", rows(on_terminal(server, "steps", "resumed"))[1][5])
 
 
 def limits(server: Server) -> None:
@@ -392,4 +470,5 @@ def limits(server: Server) -> None:
 if __name__ == "__main__":
     with serving() as started:
         cases = [tables, ids, retry, backoff_and_logs, signals, named_approval, history, queue_of_the_task, limits]
+        cases += [one_status, flow_statuses, first_line_of_error, backlog, step_time]
         run_cases(started, [*cases, failed_child, hints, answers, flow_history, waits, cleared_backoff, workers, rerun])

@@ -7,6 +7,7 @@
 #include "change_options.h"
 #include "family.h"
 #include "cli/output/out.h"
+#include "cli/output/status.h"
 #include "cli/output/run_view.h"
 #include "cli/inspect/select.h"
 #include "cli/output/style.h"
@@ -93,7 +94,8 @@ static enum ff_rc apply_cancel(struct change *change, size_t index, struct ff_er
   args.ask = change->ask;
   enum ff_rc rc = ff_cancel_execution(change->cli->engine, &args, &result, error);
   if (rc != FF_OK) return rc;
-  print_changed(change, "cancel_execution", index, cli_state_word(result.public_state), &result);
+  print_changed(change, "cancel_execution", index,
+                cli_output_status(change->cli, change->ids[index], result.public_state), &result);
   ff_clear(&result);
   return rc;
 }
@@ -147,7 +149,8 @@ static enum ff_rc apply_replay(struct change *change, size_t index, struct ff_er
   if (change->dry_run) return preview(change, index, &args, error);
   rc = ff_replay_execution(change->cli->engine, &args, &result, error);
   if (rc != FF_OK) return rc;
-  print_changed(change, "replay_execution", index, cli_state_word(result.public_state), &result);
+  print_changed(change, "replay_execution", index,
+                cli_output_status(change->cli, change->ids[index], result.public_state), &result);
   ff_clear(&result);
   return rc;
 }
@@ -263,7 +266,8 @@ static void add_id(struct change *change, const char *id) {
 static void show_chosen(struct change *change, const struct ff_execution *e) {
   if (change->cli->format == CLI_TABLE)
     printf("%s  %s\n", cli_id(e->execution_id.text, (char[FF_ID_MAX]){0}),
-           cli_state_word(e->public_state));
+           cli_for_people() ? cli_status_word(e, change->selection.details)
+                            : ff_word(FF_WORD_public_state, e->public_state));
   else cli_list_item(list_of(change), cli_described("query_executions", "executions"), e);
 }
 
@@ -430,6 +434,7 @@ static int confirm_found(struct change *change) {
 static int change_open(struct change *change) {
   bool filter = change->selection.given;
   if (filter) {
+    change->selection.args.with_details |= change->dry_run && cli_for_people();
     int code = cli_select(change->cli, &change->selection, INT64_MAX, collect, change, NULL);
     if (code == CLI_OK) code = confirm_found(change);
     if (code != CLI_OK) return code;

@@ -5,6 +5,7 @@
 #include "cli/flow/build.h"
 #include "cli/operation.h"
 #include "cli/output/out.h"
+#include "cli/output/style.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -148,7 +149,8 @@ static int set_policy(struct cli *cli, const char *down, const char *word, const
   if (cli->format != CLI_TABLE) {
     cli_print_json("set_edge_group_policy", &result);
   } else {
-    printf("%s  %s%s\n", down, word, result.outcome == FF_outcome_already_set ? " already" : "");
+    printf("%s  %s%s\n", cli_id(down, (char[FF_ID_MAX]){0}), word,
+           result.outcome == FF_outcome_already_set ? " already" : "");
   }
   ff_clear(&result);
   return CLI_OK;

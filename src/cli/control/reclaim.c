@@ -4,6 +4,7 @@
 #include "cli/args.h"
 #include "cli/operation.h"
 #include "cli/output/out.h"
+#include "cli/output/style.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -21,7 +22,8 @@ static const struct cli_option options[] = {
 
 static void show(const struct cli *cli, const char *id,
                  const struct ff_issue_reclaim_grant_result *r) {
-  char detail[300], until[32];
+  char detail[300], until[32], shown[FF_ID_MAX];
+  id = cli_id(id, shown);
   if (cli->format != CLI_TABLE) {
     cli_print_json("issue_reclaim_grant", r);
   } else if (r->outcome == FF_outcome_granted) {

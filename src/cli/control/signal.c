@@ -10,6 +10,7 @@
 #include "cli/output/children.h"
 #include "cli/operation.h"
 #include "cli/output/out.h"
+#include "cli/output/status.h"
 #include "question.h"
 #include "cli/output/run_details.h"
 #include "cli/output/style.h"
@@ -50,19 +51,19 @@ static int find_heard(struct cli *cli, const char *id, struct target *target) {
     ff_clear(&page);
   }
   if (target->waitpoint[0]) return CLI_OK;
-  const char *state = ff_word(FF_WORD_public_state, target->state);
+  const char *state = cli_message_status(cli, id, target->state);
+  const char *contrast = cli_messages_for_people() ? "" : ", not suspended";
   if (target->state >= FF_public_state_completed)
-    return cli_error(CLI_REFUSED, "%s is %s, not suspended, and no longer accepts signals", id,
-                     state);
+    return cli_error(CLI_REFUSED, "%s is %s%s, and no longer accepts signals", id, state, contrast);
   if (target->by)
     return cli_error(CLI_REFUSED,
-                     "%s is %s, not suspended, and has no pending approval; use `ff why RUN` to "
+                     "%s is %s%s, and has no pending approval; use `ff why RUN` to "
                      "see what it is waiting for, or `ff send RUN NAME yes` to answer in advance",
-                     id, state);
+                     id, state, contrast);
   return cli_error(CLI_REFUSED,
-                   "%s is %s, not suspended; use `ff send` to signal a waiting step, or choose a "
+                   "%s is %s%s; use `ff send` to signal a waiting step, or choose a "
                    "waitpoint with --waitpoint (`ff token RUN` lists them)",
-                   id, state);
+                   id, state, contrast);
 }
 
 static int find_target(struct cli *cli, const char *id, const char *waitpoint,

@@ -263,7 +263,8 @@ static int cancel_flow(struct cli *cli, const char *id, const struct wishes *w) 
            ff_word(FF_WORD_flow_cancel_policy, result.cancellation_policy));
     for (size_t i = 0; i < result.failed_member_execution_ids.count; i++)
       printf("%s  cannot be cancelled: its record is corrupt\n",
-             result.failed_member_execution_ids.items[i].execution_id.text);
+             cli_id(result.failed_member_execution_ids.items[i].execution_id.text,
+                    (char[FF_ID_MAX]){0}));
   }
   ff_clear(&result);
   return CLI_OK;

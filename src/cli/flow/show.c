@@ -8,6 +8,7 @@
 
 #include "cli/args.h"
 #include "cli/output/out.h"
+#include "cli/output/status.h"
 #include "cli/output/style.h"
 #include "cli/inspect/watch.h"
 
@@ -17,6 +18,7 @@
 #include <unistd.h>
 
 enum { SPARSE = 8 }; /* members among so many others are read one by one */
+enum { STATUS_READS_MAX = 200 };
 enum { WATCH_MS = 500, LEVEL_MAX = 40, NOT_BEGUN = FF_public_state_COUNT };
 
 /* A step as it is shown: what its members have in common. */
@@ -26,6 +28,7 @@ struct row {
   struct ff_str kind;        /* of a member without a name */
   size_t members, ended, active, failed;
   uint8_t state;        /* enum ff_public_state, or NOT_BEGUN */
+  const char *status;   /* set only for people */
   int64_t started, completed;
   struct ff_id id;      /* of the member that says most: one that failed, asks, or runs */
   char detail[320];
@@ -161,6 +164,7 @@ static void add_member(struct graph *g, const struct ff_execution *e, size_t pla
   if (row->members > 1 && weight(e->public_state) <= weight(row->state)) return;
   row->state = e->public_state;
   row->id = e->execution_id;
+  if (cli_for_people()) row->status = cli_status_word(e, NULL);
   explain(g, row, e);
 }
 
@@ -233,9 +237,9 @@ static void arrange(struct graph *g) {
 /* ---- printing ---- */
 
 static const char *state_text(const struct row *row, char out[80]) {
-  const char *word = row->state == NOT_BEGUN
-                         ? "-"
-                         : ff_word(FF_WORD_public_state, row->state);
+  const char *word = row->state == NOT_BEGUN ? "-"
+                     : row->status           ? row->status
+                                             : ff_word(FF_WORD_public_state, row->state);
   if (row->members < 2 || row->state == NOT_BEGUN) return word;
   if (row->ended == row->members) snprintf(out, 80, "%s", word);
   else snprintf(out, 80, "%s, %zu of %zu finished", word, row->ended, row->members);
@@ -243,7 +247,7 @@ static const char *state_text(const struct row *row, char out[80]) {
 }
 
 static void print_table(const struct graph *g) {
-  static const char *const headings[] = {"STEP", "STATE", "TIME", "DETAIL"};
+  const char *const headings[] = {"STEP", cli_for_people() ? "STATUS" : "STATE", "TIME", "DETAIL"};
   struct cli_table table;
   int64_t now = cli_now_ms();
   cli_table_init(&table, headings, CLI_COUNT(headings));
@@ -487,6 +491,17 @@ static void name_store(const struct cli *cli, char *out, size_t size) {
   if (strlen(word) + 8 < size) snprintf(out, size, " --url %.230s", word);
 }
 
+/* Pages of members have only states, so each waiting step costs one more read. */
+static void read_statuses(struct cli *cli, struct graph *g) {
+  for (size_t i = 0, reads = 0; i < g->count && reads < STATUS_READS_MAX; i++) {
+    struct row *row = &g->rows[i];
+    if (row->state == FF_public_state_waiting_children || !cli_state_is_ambiguous(row->state))
+      continue;
+    row->status = cli_output_status(cli, row->id.text, row->state);
+    reads++;
+  }
+}
+
 /* One look; *over when nothing will change any more. until: how long to wait for a store that is away, 0 = not. */
 static int show_once(struct cli *cli, const char *flow_id, bool redraw, int64_t until,
                      bool *over) {
@@ -507,6 +522,7 @@ static int show_once(struct cli *cli, const char *flow_id, bool redraw, int64_t 
   if (code == CLI_OK && cli->format != CLI_TABLE) {
     print_data(cli, &g, flow_id, state);
   } else if (code == CLI_OK) {
+    if (cli_for_people()) read_statuses(cli, &g);
     if (redraw) fputs("\033[H\033[J", stdout);
     printf("%s  %s  %s\n", flow_id, cli_line(found.flow.flow_kind, name, sizeof(name)), state);
     print_table(&g);

@@ -3,6 +3,7 @@
  */
 #include "cli/args.h"
 #include "cli/output/out.h"
+#include "cli/output/style.h"
 #include "select.h"
 
 #include <string.h>
@@ -141,7 +142,7 @@ static int claim_test(struct test *t) {
   int code = look(t);
   const char *id = t->offered.text, *quote = *id ? "\"" : "";
   if (!table) printf("],\"offered\":%s%s%s}\n", quote, *id ? id : "null", quote);
-  else if (*id) printf("%s  would be offered\n", id);
+  else if (*id) printf("%s  would be offered\n", cli_id(id, (char[FF_ID_MAX]){0}));
   else if (code == CLI_OK && t->refused) cli_table_print(&t->table, stdout);
   else if (code == CLI_OK) puts("no runs are waiting in this queue");
   cli_table_fini(&t->table);

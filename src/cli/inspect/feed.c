@@ -8,6 +8,7 @@
 
 #include "cli/args.h"
 #include "cli/output/out.h"
+#include "cli/output/style.h"
 #include "watch.h"
 
 #include <stdlib.h>
@@ -57,6 +58,8 @@ static void row_of_completion(const void *item, struct row *row) {
   const struct ff_completion_event *e = item;
   row->at = e->at;
   row->what = ff_word(FF_WORD_terminal_outcome, e->outcome);
+  if (cli_for_people() && e->outcome == FF_terminal_outcome_success) row->what = "completed";
+  if (cli_for_people() && e->outcome == FF_terminal_outcome_expired) row->what = "timed_out";
   row->execution = e->execution_id;
 }
 
@@ -157,7 +160,7 @@ static void show_item(struct show *s, const void *item) {
   s->family->row(item, &row);
   cli_time_text(row.at, at);
   if (s->feed->follow) {
-    printf("%s  %-9s  %s", at, row.what, row.execution.text);
+    printf("%s  %-9s  %s", at, row.what, cli_id(row.execution.text, (char[FF_ID_MAX]){0}));
     if (row.who[0]) printf("  %s", row.who);
     if (row.why[0]) printf("  %s", row.why);
     putchar('\n');

@@ -82,16 +82,21 @@ static void take_id_ending(struct cli *cli, const char **id) {
   ff_clear(&found);
 }
 
+static void print_candidate(struct ff_str id) {
+  char shown[FF_ID_MAX];
+  cli_str(id, shown, sizeof shown);
+  fprintf(stderr, "    %s\n", cli_message_ids(shown));
+}
+
 /* Leaves *id as it is if no run matches. */
 static int take_prefix(struct cli *cli, const char **id) {
   struct ff_query_executions_result found;
-  char shown[FF_ID_MAX];
   int code = CLI_OK;
   if (cli_find_by_prefix(cli->engine, cli->namespace_, *id, &found) != FF_OK) return CLI_OK;
   if (found.executions.count > 1) {
     code = cli_error(CLI_USAGE, "more than one run has an ID that starts with '%s', such as:", *id);
     for (size_t i = 0; i < found.executions.count; i++)
-      fprintf(stderr, "    %s\n", cli_id(found.executions.items[i].execution_id.text, shown));
+      print_candidate(ff_text(found.executions.items[i].execution_id.text));
   } else if (found.executions.count) {
     *id = keep(ff_text(found.executions.items[0].execution_id.text));
   } else {
@@ -114,8 +119,7 @@ static int take_key(struct cli *cli, const char **id, bool alone) {
   if (found.execution_ids.count > 1) {
     code = cli_error(CLI_USAGE, "more than one run has the key '%s'; use one of these IDs:", *id);
     for (size_t i = 0; i < found.execution_ids.count; i++)
-      fprintf(stderr, "    %.*s\n", (int)found.execution_ids.items[i].len,
-              found.execution_ids.items[i].ptr);
+      print_candidate(found.execution_ids.items[i]);
   } else if (found.execution_ids.count) {
     *id = keep(found.execution_ids.items[0]);
   } else {

@@ -4,6 +4,7 @@
 #include "cli/args.h"
 #include "cli/operation.h"
 #include "cli/output/out.h"
+#include "cli/output/status.h"
 #include "cli/output/run_details.h"
 #include "cli/output/run_view.h"
 #include "select.h"
@@ -45,7 +46,8 @@ static const char *detail_of(const struct ff_execution *e, char *out, size_t siz
   bool cancelled = e->public_state == FF_public_state_cancelled && e->cancellation_reason.len;
   if (cancelled || !e->failure_reason.len) return cli_line(e->cancellation_reason, out, size);
   int used = ended ? 0 : snprintf(out, size, "last attempt failed: ");
-  cli_line(e->failure_reason, out + used, size - (size_t)used);
+  (cli_for_people() ? cli_first_line : cli_line)(e->failure_reason, out + used,
+                                                 size - (size_t)used);
   return out;
 }
 
@@ -59,8 +61,9 @@ static void add_row(const struct listing *listing, struct cli_table *table,
   const char *detail = detail_of(e, why, sizeof(why));
   const struct ff_run_details *details = listing->shows_status ? listing->selection->details : NULL;
   const char *cells[] = {e->execution_id.text,
-                         details ? ff_word(FF_WORD_run_status, details->status)
-                                 : ff_word(FF_WORD_public_state, e->public_state),
+                         cli_for_people() ? cli_status_word(e, details)
+                         : details        ? ff_word(FF_WORD_run_status, details->status)
+                                          : ff_word(FF_WORD_public_state, e->public_state),
                          cli_line(details ? details->queue : e->lane_id, lane, sizeof(lane)),
                          cli_line(e->execution_kind, kind, sizeof(kind)),
                          attempts,

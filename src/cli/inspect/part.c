@@ -4,6 +4,7 @@
 #include "cli/args.h"
 #include "cli/operation.h"
 #include "cli/output/out.h"
+#include "cli/output/status.h"
 #include "cli/output/terminal.h"
 
 #include <string.h>
@@ -22,7 +23,7 @@ static int run_state(struct cli *cli, int argc, char **argv) {
     return cli_fail_about(cli, id, &error);
   const char *quote = cli->format == CLI_TABLE ? "" : "\"";
   if (found.outcome == FF_outcome_none) code = cli_missing(cli, id);
-  else printf("%s%s%s\n", quote, ff_word(FF_WORD_public_state, found.public_state), quote);
+  else printf("%s%s%s\n", quote, cli_output_status(cli, id, found.public_state), quote);
   ff_clear(&found);
   return code;
 }
@@ -32,6 +33,8 @@ const struct cli_verb cli_verb_state = {
     .summary = "print the state of a run as one word",
     .usage = "state RUN",
     .examples = "[ \"$(ff state RUN)\" = completed ]",
+    .notes = "A terminal shows the run's status, such as running. A pipe or a script gets the\n"
+             "low-level state, such as active.",
     .run = run_state,
     .watches = true,
 };
@@ -39,6 +42,16 @@ const struct cli_verb cli_verb_state = {
 /* ---- input ---- */
 
 static const struct cli_option input_options[] = {CLI_RAW_OPTION, {NULL, 0, NULL, NULL}};
+
+/* read_execution_context has one error code for a missing run and for a malformed ID. */
+static bool is_missing(struct cli *cli, const char *id) {
+  struct ff_read_execution_state_args call = {sizeof call, ff_text(id)};
+  struct ff_read_execution_state_result found;
+  if (ff_read_execution_state(cli->engine, &call, &found, NULL) != FF_OK) return false;
+  bool missing = found.outcome == FF_outcome_none;
+  ff_clear(&found);
+  return missing;
+}
 
 static int run_input(struct cli *cli, int argc, char **argv) {
   struct ff_error error = {0};
@@ -56,7 +69,7 @@ static int run_input(struct cli *cli, int argc, char **argv) {
   if (code != CLI_OK) return code;
   call.execution_id = ff_text(id);
   if (ff_read_execution_context(cli->engine, &call, &found, &error) != FF_OK) {
-    bool missing = strstr(error.detail, "execution not found") != NULL; /* it has no outcome for that */
+    bool missing = error.code == FF_CODE_invalid_input && is_missing(cli, id);
     return missing ? cli_missing(cli, id) : cli_fail_about(cli, id, &error);
   }
   if (cli->format == CLI_TABLE) {

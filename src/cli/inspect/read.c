@@ -4,6 +4,7 @@
 #include "cli/args.h"
 #include "cli/operation.h"
 #include "cli/output/out.h"
+#include "cli/output/status.h"
 #include "cli/output/run_details.h"
 #include "cli/output/run_view.h"
 #include "cli/output/style.h"
@@ -172,8 +173,9 @@ static void show_failed_attempt(const struct ff_blocker *b) {
   cli_show(stdout, "error", cli_first_line(b->detail, text, sizeof(text)));
 }
 
-static void show_blocker(const struct ff_blocker *b) {
+static void show_blocker(struct cli *cli, const struct ff_blocker *b) {
   char id[160], detail[1024], until[32] = "", count[48] = "", line[1400];
+  if (text_equal(b->kind, ff_text("unread_signal"))) return; /* the sentence names it */
   if (b->limit && text_equal(b->kind, ff_text("attempt"))) {
     show_failed_attempt(b);
     return;
@@ -182,6 +184,9 @@ static void show_blocker(const struct ff_blocker *b) {
   else if (b->current) snprintf(count, sizeof(count), " %" PRIu64, b->current);
   cli_line(b->id, id, sizeof(id));
   cli_line(b->detail, detail, sizeof(detail));
+  int state = ff_word_parse(FF_WORD_public_state, b->detail);
+  if (state >= 0 && text_equal(b->kind, ff_text("dependency")))
+    snprintf(detail, sizeof(detail), "%s", cli_output_status(cli, id, (uint8_t)state));
   if (b->until) cli_time_text(b->until, until);
   snprintf(line, sizeof(line), "%s%s%s%s%s%s", id, b->id.len && b->detail.len ? " " : "", detail,
            count, b->until ? " until " : "", until);
@@ -200,7 +205,7 @@ static void show_why(struct cli *cli, const char *id, const struct ff_why_result
     cli_show(stdout, "reason", ff_word(FF_WORD_why_reason, found->reason));
   }
   cli_show_time("until", found->until);
-  for (size_t i = 0; i < found->blockers.count; i++) show_blocker(&found->blockers.items[i]);
+  for (size_t i = 0; i < found->blockers.count; i++) show_blocker(cli, &found->blockers.items[i]);
 }
 
 static int run_why(struct cli *cli, int argc, char **argv) {

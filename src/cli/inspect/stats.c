@@ -4,6 +4,7 @@
 #include "cli/args.h"
 #include "cli/operation.h"
 #include "cli/output/out.h"
+#include "cli/output/style.h"
 
 #include <inttypes.h>
 
@@ -64,6 +65,36 @@ static void print_table(const struct ff_read_stats_result *stats, bool over_time
   cli_table_print(&table, stdout);
 }
 
+static void show_oldest_run(struct cli *cli, struct ff_query_executions_args filter) {
+  struct ff_query_executions_result page;
+  char age[32], line[FF_ID_MAX + 64];
+  filter.limit = 1;
+  if (ff_query_executions(cli->engine, &filter, &page, NULL) != FF_OK) return;
+  if (page.executions.count) {
+    const struct ff_execution *run = page.executions.items;
+    snprintf(line, sizeof line, "%s, created %s ago", run->execution_id.text,
+             cli_span_text(cli_now_ms() - run->created_at, age));
+    cli_show(stdout, "oldest", line);
+  }
+  ff_clear(&page);
+}
+
+/* The queue delay covers only runs that have started, so it looks healthy while a queue is stuck. */
+static void show_backlog(struct cli *cli, struct ff_str task) {
+  struct ff_count_runs_args call = FF_ARGS(count_runs);
+  struct ff_count_runs_result counted;
+  uint64_t queued = 0;
+  char line[48];
+  call.filter = *FF_WITH(query_executions, .status = ff_text("queued"), .execution_kind = task);
+  if (ff_count_runs(cli->engine, &call, &counted, NULL) != FF_OK) return; /* an older server */
+  for (size_t i = 0; i < counted.groups.count; i++) queued += counted.groups.items[i].count;
+  snprintf(line, sizeof line, "%" PRIu64 "%s queued", queued, counted.more.count ? "+" : "");
+  ff_clear(&counted);
+  putchar('\n');
+  cli_show(stdout, "backlog", line);
+  if (queued) show_oldest_run(cli, call.filter);
+}
+
 static int show_stats(struct cli *cli, const struct ff_read_stats_args *call) {
   struct ff_read_stats_result stats;
   struct ff_error error = {0};
@@ -77,6 +108,7 @@ static int show_stats(struct cli *cli, const struct ff_read_stats_args *call) {
   } else {
     print_table(&stats, call->task.ptr != NULL);
   }
+  if (cli_for_people()) show_backlog(cli, call->task);
   ff_clear(&stats);
   return CLI_OK;
 }
@@ -110,6 +142,7 @@ const struct cli_verb cli_verb_stats = {
         "FAILED includes runs that timed out. RETRIES counts failed attempts of runs\n"
         "and steps that were retried. P50 and P95 are the duration of a run's last\n"
         "attempt, including its waits. QUEUE P95 is the delay before the first attempt.\n"
+        "It omits runs that are still queued, so a terminal also shows the backlog.\n"
         "\n"
         "Statistics cover all servers, are stored for 30 days and can lag by 5 seconds.",
     .options = options,

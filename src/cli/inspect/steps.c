@@ -3,6 +3,7 @@
  */
 #include "cli/args.h"
 #include "cli/output/out.h"
+#include "cli/output/step_time.h"
 #include "cli/output/style.h"
 
 #include <inttypes.h>
@@ -50,10 +51,12 @@ static const char *outcome_text(const struct ff_step *s, char *out, size_t out_s
   return out;
 }
 
-static void add_step(struct cli_table *table, const struct ff_step *s) {
-  char name[160], key[300], tries[16], at[32], took[32] = "", result[800], state[32];
+static void add_step(struct cli_table *table, struct cli_step_times *times,
+                     const struct ff_step *s) {
+  char name[160], key[300], tries[16], at[32], took[96] = "", result[800], state[32];
   snprintf(state, sizeof state, "%s%s", state_of(s), s->unused ? ", unused" : "");
   if (s->ended_at && s->began_at) cli_span_text(s->ended_at - s->began_at, took);
+  if (cli_for_people()) cli_step_time_text(times, s, took, sizeof took);
   snprintf(tries, sizeof tries, "%" PRIu32, s->tries);
   const char *cells[] = {cli_line(s->name, name, sizeof name),
                          s->key.len ? cli_line(s->key, key, sizeof key) : NULL,
@@ -72,7 +75,9 @@ static int compare(const void *a, const void *b) {
   return (left > right) - (left < right);
 }
 
-static void print_steps(struct cli *cli, const struct ff_step **steps, size_t count) {
+static void print_steps(struct cli *cli, const char *id, const struct ff_step **steps,
+                        size_t count) {
+  struct cli_step_times times = {.cli = cli, .run_id = id};
   const char *const headings[] = {"STEP",     "KEY",  cli_for_people() ? "STATUS" : "STATE",
                                   "ATTEMPTS", "TIME", "DURATION",
                                   "RESULT"};
@@ -83,10 +88,11 @@ static void print_steps(struct cli *cli, const struct ff_step **steps, size_t co
   if (as_table) cli_table_init(&table, headings, CLI_COUNT(headings));
   else cli_list_begin(&list, cli);
   for (size_t i = 0; i < count; i++)
-    if (as_table) add_step(&table, steps[i]);
+    if (as_table) add_step(&table, &times, steps[i]);
     else cli_list_item(&list, cli_described("list_steps", "steps"), steps[i]);
   if (as_table) cli_table_print(&table, stdout);
   else cli_list_end(&list);
+  cli_step_times_fini(&times);
 }
 
 /* All of them: an execution has 10,000 at most. */
@@ -114,7 +120,7 @@ static int list_steps(struct cli *cli, const char *id) {
     call.after_name = steps[count - 1]->name;
     call.after_key = steps[count - 1]->key;
   }
-  if (code == CLI_OK) print_steps(cli, steps, count);
+  if (code == CLI_OK) print_steps(cli, id, steps, count);
   for (size_t i = 0; i < page_count; i++) ff_clear(&pages[i]);
   free(pages);
   free(steps);

@@ -8,6 +8,7 @@
 
 #include "cli/args.h"
 #include "cli/output/out.h"
+#include "cli/output/status.h"
 #include "cli/output/style.h"
 #include "cli/output/terminal.h"
 
@@ -129,7 +130,7 @@ int cli_watch(struct cli *cli, const char *execution_id,
     left = until - cli_monotonic_ms();
     if (left <= 0) {
       cli_error(CLI_UNREACHABLE, "timeout: %s is still %s", execution_id,
-                ff_word(FF_WORD_public_state, execution->execution.public_state));
+                cli_message_status(cli, execution_id, execution->execution.public_state));
       ff_clear(execution);
       return CLI_UNREACHABLE;
     }
@@ -156,6 +157,10 @@ static void print_payload_json(const char *execution_id,
   fputs("}\n", stdout);
 }
 
+static const char *failure_text(const struct ff_execution *e, char *out, size_t out_size) {
+  return (cli_messages_for_people() ? cli_first_line : cli_line)(e->failure_reason, out, out_size);
+}
+
 /* Why there is no result. */
 static int no_result(struct cli *cli, const char *execution_id) {
   struct ff_error error = {0};
@@ -168,14 +173,14 @@ static int no_result(struct cli *cli, const char *execution_id) {
   if (found.outcome == FF_outcome_none) {
     cli_missing(cli, execution_id);
   } else {
-    const char *state = ff_word(FF_WORD_public_state, found.execution.public_state);
+    const char *state = cli_message_status(cli, execution_id, found.execution.public_state);
     bool completed = found.execution.public_state == FF_public_state_completed;
     cli_error(code, "no result: %s is %s%s", execution_id, state,
               completed ? " but returned no result" : "");
     char reason[512];
     if (found.execution.failure_reason.len)
       cli_error(code, "failure reason: %s",
-                cli_line(found.execution.failure_reason, reason, sizeof(reason)));
+                failure_text(&found.execution, reason, sizeof(reason)));
   }
   ff_clear(&found);
   return code;
@@ -215,10 +220,10 @@ int cli_watch_result(struct cli *cli, const char *execution_id) {
   bool completed = found.execution.public_state == FF_public_state_completed;
   if (!completed) {
     char reason[512];
-    cli_line(found.execution.failure_reason, reason, sizeof(reason));
+    failure_text(&found.execution, reason, sizeof(reason));
     cli_error(CLI_NOT_COMPLETED, "%s finished as %s%s%s", execution_id,
-              ff_word(FF_WORD_public_state, found.execution.public_state), reason[0] ? ": " : "",
-              reason);
+              cli_message_status(cli, execution_id, found.execution.public_state),
+              reason[0] ? ": " : "", reason);
   }
   ff_clear(&found);
   if (!completed) return CLI_NOT_COMPLETED;
@@ -240,7 +245,7 @@ static int wait_one(struct cli *cli, const char *execution_id) {
   if (code != CLI_OK) return code;
   if (cli->format == CLI_TABLE) {
     printf("%s  %s\n", cli_id(execution_id, (char[FF_ID_MAX]){0}),
-           cli_state_word(found.execution.public_state));
+           cli_output_status(cli, execution_id, found.execution.public_state));
   } else {
     cli_json_struct(stdout, cli_described("describe_execution", "execution"), &found.execution);
     putchar('\n');

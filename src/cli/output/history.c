@@ -287,8 +287,7 @@ static int64_t read_running_ms(struct cli *cli, const struct ff_execution *x, in
 static void append_time(char line[TEXT_BYTES], int64_t ms, const char *label) {
   size_t used = strlen(line);
   char text[32];
-  if (ms < 1000) snprintf(text, sizeof text, "%" PRId64 "ms", ms < 0 ? 0 : ms);
-  else cli_span_text(ms, text);
+  cli_span_text(ms, text);
   snprintf(line + used, TEXT_BYTES - used, "%s%s %s", used ? ", " : "", text, label);
 }
 

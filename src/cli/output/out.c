@@ -97,7 +97,9 @@ const char *cli_detail(struct ff_str detail, char *out, size_t out_size) {
 const char *cli_span_text(int64_t ms, char out[32]) {
   long long seconds = (ms + 500) / 1000;
   if (ms < 0) ms = seconds = 0;
-  if (ms < 10000) snprintf(out, 32, "%lld.%llds", (long long)ms / 1000, (long long)ms % 1000 / 100);
+  if (ms < 1000 && cli_for_people()) snprintf(out, 32, "%lldms", (long long)ms);
+  else if (ms < 10000)
+    snprintf(out, 32, "%lld.%llds", (long long)ms / 1000, (long long)ms % 1000 / 100);
   else if (seconds < 60) snprintf(out, 32, "%llds", seconds);
   else if (seconds < 3600) snprintf(out, 32, "%lldm%02llds", seconds / 60, seconds % 60);
   else snprintf(out, 32, "%lldh%02lldm", seconds / 3600, seconds % 3600 / 60);

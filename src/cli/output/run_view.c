@@ -7,6 +7,7 @@
 #include "children.h"
 #include "history.h"
 #include "run_details.h"
+#include "status.h"
 #include "style.h"
 
 #include <inttypes.h>
@@ -14,11 +15,6 @@
 #include <string.h>
 
 enum { LINE_MAX_BYTES = 2048, VALUE_SHOWN_BYTES = 200, NAME_WIDTH = 18 };
-
-static const char *status_of(const struct ff_execution *x, const struct ff_run_details *details) {
-  return details->status ? ff_word(FF_WORD_run_status, details->status)
-                         : cli_state_word(x->public_state);
-}
 
 /* A step has its own attempts, and a permanent failure leaves the run's other attempts unused. */
 static const char *attempt_text(const struct ff_execution *x, const struct ff_run_details *details,
@@ -87,7 +83,7 @@ void cli_run_table_add(const struct cli *cli, struct cli_table *table, const str
   const char *cells[] = {
       cli_run_label(cli, x->execution_id.text, details->key, details->parent.text, key, sizeof key),
       cli_line(task_of(x), task, sizeof task),
-      status_of(x, details),
+      cli_status_word(x, details),
       x->execution_id.text,
       cli->wide ? cli_time_text(x->created_at, time) : age_text(x->created_at, time),
       cli->wide ? cli_line(details->queue.len ? details->queue : x->lane_id, queue, sizeof queue)
@@ -224,7 +220,7 @@ void cli_show_run(struct cli *cli, const struct ff_describe_run_result *run) {
   char attempt[64], message[400], progress[420];
   show_str("key", run->details.key);
   show_str("task", x->execution_kind);
-  cli_show(stdout, "status", status_of(x, &run->details));
+  cli_show(stdout, "status", cli_status_word(x, &run->details));
   show_why(cli, x);
   bool child_failed = show_cause(cli, run);
   cli_show(stdout, "run", x->execution_id.text);
@@ -270,7 +266,7 @@ bool cli_show_status(struct cli *cli, const char *id) {
   struct ff_describe_run_result run;
   args.execution_id = ff_text(id);
   if (ff_describe_run(cli->engine, &args, &run, NULL) != FF_OK) return false;
-  cli_show(stdout, "status", status_of(&run.execution, &run.details));
+  cli_show(stdout, "status", cli_status_word(&run.execution, &run.details));
   ff_clear(&run);
   return true;
 }

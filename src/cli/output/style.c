@@ -13,16 +13,19 @@
 enum { UUID_LEN = 36 };
 
 static const struct cli *current;
-static bool is_terminal;
+static bool is_terminal, is_stderr_terminal;
 
 void cli_style_begin(const struct cli *cli) {
   current = cli;
   is_terminal = isatty(STDOUT_FILENO);
+  is_stderr_terminal = isatty(STDERR_FILENO);
 }
 
 bool cli_for_people(void) {
   return current && current->format == CLI_TABLE && (current->wide || is_terminal);
 }
+
+bool cli_messages_for_people(void) { return is_stderr_terminal || cli_for_people(); }
 
 size_t cli_table_width(FILE *out) {
   int fd = fileno(out);
@@ -49,18 +52,7 @@ const char *cli_id(const char *id, char out[FF_ID_MAX]) {
   return cli_plain_ids(out);
 }
 
-const char *cli_state_word(uint8_t public_state) {
-  static const char *const statuses[FF_public_state_COUNT] = {
-      [FF_public_state_waiting] = "queued",
-      [FF_public_state_resumable] = "queued",
-      [FF_public_state_rate_limited] = "throttled",
-      [FF_public_state_waiting_children] = "awaiting_children",
-      [FF_public_state_active] = "running",
-      [FF_public_state_expired] = "timed_out"};
-  bool has_status = cli_for_people() && public_state < FF_public_state_COUNT;
-  return has_status && statuses[public_state] ? statuses[public_state]
-                                              : ff_word(FF_WORD_public_state, public_state);
-}
+char *cli_message_ids(char *text) { return cli_messages_for_people() ? cli_plain_ids(text) : text; }
 
 const char *cli_first_line(struct ff_str text, char *out, size_t out_size) {
   const char *end = text.len ? memchr(text.ptr, '\n', text.len) : NULL;

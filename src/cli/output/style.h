@@ -10,6 +10,8 @@
 /* The options of this invocation, which may still change. */
 void cli_style_begin(const struct cli *);
 bool cli_for_people(void);
+/* The same for standard error, which can be a terminal while standard output is redirected. */
+bool cli_messages_for_people(void);
 /* The columns that a table may use; 0 = any number. */
 size_t cli_table_width(FILE *out);
 
@@ -17,8 +19,8 @@ size_t cli_table_width(FILE *out);
 char *cli_plain_ids(char *text);
 /* A run ID in the form for standard output. */
 const char *cli_id(const char *id, char out[FF_ID_MAX]);
-/* The word for a state on standard output: for people, the nearest status. */
-const char *cli_state_word(uint8_t public_state);
+/* Rewrites the run IDs in a message to the form for standard error. */
+char *cli_message_ids(char *text);
 /* The first line of a text, cleaned and cut to the buffer. */
 const char *cli_first_line(struct ff_str text, char *out, size_t out_size);
 

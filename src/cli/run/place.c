@@ -5,6 +5,7 @@
 
 #include "cli/args.h"
 #include "cli/output/out.h"
+#include "cli/output/style.h"
 #include "origin.h"
 #include "pointer.h"
 #include "cli/connect/store.h"
@@ -194,7 +195,7 @@ void run_place_note(struct run *run) {
     fprintf(stderr,
             "ff: note: this store has no runs for the file's path, so every command will run, "
             "although the first one already ran from another path (see ff get %s)\n",
-            e->execution_id.text);
+            cli_id(e->execution_id.text, (char[FF_ID_MAX]){0}));
     break;
   }
   ff_clear(&found);

@@ -5,6 +5,7 @@
  */
 #include "cli/flow/file.h"
 #include "base/os/terminal.h"
+#include "cli/output/style.h"
 #include "run.h"
 
 #include <inttypes.h>
@@ -91,6 +92,7 @@ void run_show_event(struct run *run, const struct run_line *line, const char *fo
   va_start(values, format);
   vsnprintf(text, sizeof(text), format, values);
   va_end(values);
+  cli_message_ids(text);
   char step[256], *file = cli_clean_copy(run->file.name);
   pthread_mutex_lock(&screen);
   if (run->shown) fputs("\r\033[K", stderr);

@@ -180,7 +180,7 @@ static int finish(const struct step *step, const struct task_message *answer, bo
   const char *why = task_message_text(answer, "why");
   if (before) show(answer->bytes, answer->size);
   else if (!step->shows && step->size <= TASK_BYTES_MAX) show(step->output, step->size);
-  if (code && (before || strncmp(why, "exit ", 5) != 0))
+  if (code && !task_message_number(answer, "command_failed"))
     cli_note(step->cli, "ff: step '%s' failed permanently: %s", step->name, why);
   return code;
 }

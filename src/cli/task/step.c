@@ -335,5 +335,7 @@ void task_step_end(struct task_call *call, const struct task_message *asked,
              error.detail);
     rc = fail(call, &failure, answer, &error);
   }
+  /* The command has reported its own failure, so `ff step` need not print the reason. */
+  if (rc == FF_OK && code && !failure.final) task_message_add_number(answer, "command_failed", 1);
   if (rc != FF_OK) hear_refusal(call, &error, answer);
 }

@@ -3,6 +3,7 @@
  */
 #include "cli/args.h"
 #include "cli/output/out.h"
+#include "cli/output/status.h"
 #include "cli/output/style.h"
 #include "top.h"
 
@@ -53,28 +54,44 @@ static void print_rest(size_t shown, size_t count, const char *what) {
   if (shown < count) printf("… and %zu more %s\n", count - shown, what);
 }
 
-static void add_lane(const struct top *top, const struct top_lane *lane, struct cli_table *table) {
-  const size_t states[] = {lane->counts.waiting, lane->counts.running, lane->counts.delayed,
-                           lane->counts.blocked};
-  const size_t *counts = cli_for_people() ? lane->counts.statuses : states;
-  size_t columns = cli_for_people() ? TOP_STATUSES : CLI_COUNT(states);
-  char numbers[TOP_STATUSES][24], rate[24];
-  const char *cells[TOP_STATUSES + 3] = {lane->name};
-  for (size_t k = 0; k < columns; k++) {
-    snprintf(numbers[k], sizeof numbers[k], "%zu", counts[k]);
-    cells[1 + k] = numbers[k];
+/* "2 retrying, 1 sleeping". The statuses that need attention come first, because a narrow terminal cuts the end. */
+static const char *list_waits(const struct top_counts *counts, char *out, size_t out_size) {
+  static const uint8_t order[] = {FF_run_status_retrying,          FF_run_status_awaiting_approval,
+                                  FF_run_status_throttled,         FF_run_status_paused,
+                                  FF_run_status_awaiting_signal,   TOP_DEPENDENCIES,
+                                  FF_run_status_awaiting_children, FF_run_status_sleeping,
+                                  FF_run_status_scheduled,         FF_run_status_none};
+  out[0] = '\0';
+  for (size_t i = 0; i < CLI_COUNT(order); i++) {
+    size_t count = counts->statuses[order[i]], used = strlen(out);
+    const char *word = order[i] == TOP_DEPENDENCIES ? CLI_AWAITING_DEPENDENCIES
+                       : order[i]                   ? ff_word(FF_WORD_run_status, order[i])
+                                                    : "other";
+    if (count) snprintf(out + used, out_size - used, "%s%zu %s", used ? ", " : "", count, word);
   }
-  snprintf(rate, sizeof rate, "%.1f", rate_of(top, lane->ended));
-  cells[1 + columns] = has_rates(top) ? rate : NULL;
-  cells[2 + columns] = ff_word(FF_WORD_lane_state, lane->state);
-  cli_table_add(table, cells);
+  return out;
+}
+
+static void add_lane(const struct top *top, const struct top_lane *lane, struct cli_table *table) {
+  const struct top_counts *c = &lane->counts;
+  const size_t counts[] = {cli_for_people() ? c->statuses[FF_run_status_queued] : c->waiting,
+                           c->running, c->delayed, c->blocked};
+  char numbers[CLI_COUNT(counts)][24], rate[24] = "", waits[400];
+  for (size_t k = 0; k < CLI_COUNT(counts); k++)
+    snprintf(numbers[k], sizeof numbers[k], "%zu", counts[k]);
+  if (has_rates(top)) snprintf(rate, sizeof rate, "%.1f", rate_of(top, lane->ended));
+  const char *state = ff_word(FF_WORD_lane_state, lane->state);
+  const char *states[] = {lane->name, numbers[0], numbers[1], numbers[2], numbers[3], rate, state};
+  const char *statuses[] = {lane->name, numbers[0], numbers[1],
+                            rate,       state,      list_waits(c, waits, sizeof waits)};
+  cli_table_add(table, cli_for_people() ? statuses : states);
 }
 
 static void show_lanes(const struct top *top, size_t most) {
   static const char *const states[] = {"QUEUE",   "WAITING", "RUNNING", "DELAYED",
                                        "BLOCKED", "DONE/S",  "STATE"};
-  static const char *const statuses[] = {"QUEUE",  "QUEUED",  "RUNNING", "RETRYING", "THROTTLED",
-                                         "PAUSED", "WAITING", "DONE/S",  "STATE"};
+  static const char *const statuses[] = {"QUEUE",  "QUEUED", "RUNNING",
+                                         "DONE/S", "STATE",  "WAITING"};
   struct cli_table table;
   size_t i = 0;
   if (cli_for_people()) cli_table_init(&table, statuses, CLI_COUNT(statuses));
@@ -137,10 +154,10 @@ static void show_heading(const struct top *top, bool once) {
   }
   printf("%s  %s  %zu %s, %zu running", cli_time_text(top->at, at),
          cli_url_shown(top->cli, url, sizeof url),
-         cli_for_people() ? all.statuses[TOP_QUEUED] : all.waiting,
+         cli_for_people() ? all.statuses[FF_run_status_queued] : all.waiting,
          cli_for_people() ? "queued" : "waiting", all.running);
-  if (cli_for_people() && all.statuses[TOP_PAUSED])
-    printf(", %zu paused", all.statuses[TOP_PAUSED]);
+  if (cli_for_people() && all.statuses[FF_run_status_paused])
+    printf(", %zu paused", all.statuses[FF_run_status_paused]);
   if (has_rates(top)) printf(", %.1f done/s", rate_of(top, ended));
   putchar('\n');
   if (!top->counted_at && once)

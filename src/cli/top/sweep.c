@@ -7,6 +7,7 @@
  */
 #include "cli/args.h"
 #include "cli/output/out.h"
+#include "cli/output/status.h"
 #include "cli/output/style.h"
 #include "top.h"
 
@@ -24,17 +25,11 @@ static const struct ff_run_details *details_at(const struct ff_query_executions_
   return i < page->details.count ? &page->details.items[i] : &none;
 }
 
-static size_t column_of(const struct ff_execution *e, const struct ff_run_details *details) {
-  if (e->public_state == FF_public_state_active) return TOP_RUNNING;
-  switch (details->status) {
-  case FF_run_status_none:
-    return e->public_state == FF_public_state_waiting ? TOP_QUEUED : TOP_WAITING;
-  case FF_run_status_queued: return TOP_QUEUED;
-  case FF_run_status_retrying: return TOP_RETRYING;
-  case FF_run_status_throttled: return TOP_THROTTLED;
-  case FF_run_status_paused: return TOP_PAUSED;
-  default: return TOP_WAITING;
-  }
+static size_t status_of(const struct ff_execution *e, const struct ff_run_details *details) {
+  const char *word = cli_status_word(e, details);
+  if (strcmp(word, CLI_AWAITING_DEPENDENCIES) == 0) return TOP_DEPENDENCIES;
+  int status = ff_word_parse(FF_WORD_run_status, ff_text(word));
+  return status < 0 ? FF_run_status_none : (size_t)status;
 }
 
 /* Kept in order; one that is known already is not kept twice. */
@@ -62,7 +57,7 @@ static void count(struct top *top, const struct ff_execution *e,
     return;
   }
   struct top_counts *lane = &top_lane(top, details->queue.len ? details->queue : e->lane_id)->next;
-  lane->statuses[column_of(e, details)]++;
+  lane->statuses[status_of(e, details)]++;
   switch (e->public_state) {
   case FF_public_state_waiting:
   case FF_public_state_resumable: lane->waiting++; break;

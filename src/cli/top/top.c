@@ -123,7 +123,7 @@ const struct cli_verb cli_verb_top = {
     .notes = "The display refreshes every second. Counting a very large store takes several\n"
              "refreshes, and a line at the top then shows the age of the counts.\n"
              "\n"
-             "WAITING counts runs that are scheduled, sleeping or awaiting something. A pipe\n"
+             "WAITING counts the other unfinished runs by status, such as retrying. A pipe\n"
              "gets low-level states instead: WAITING for a worker, DELAYED, and BLOCKED, which\n"
              "means suspended or waiting for children or dependencies.\n"
              "\n"

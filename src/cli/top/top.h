@@ -8,9 +8,8 @@
 
 enum { TOP_FAILURES = 10 };
 
-/* People see statuses. WAITING is every other status of an unfinished run. */
-enum { TOP_QUEUED, TOP_RUNNING, TOP_RETRYING, TOP_THROTTLED, TOP_PAUSED, TOP_WAITING,
-       TOP_STATUSES };
+/* People see statuses: those of enum ff_run_status, and one that the API counts as awaiting_children. */
+enum { TOP_DEPENDENCIES = FF_run_status_COUNT, TOP_STATUSES };
 
 struct top_counts {
   size_t waiting, running, delayed, blocked;

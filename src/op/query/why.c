@@ -589,7 +589,7 @@ static enum ff_rc explain_status(struct inquiry *q) {
 }
 
 /* A signal or an answer with a misspelled name is stored without an error, and the run keeps
- * waiting. The console reads this clause at the end of the sentence. */
+ * waiting. */
 static enum ff_rc mention_unread_signal(struct inquiry *q) {
   const struct execution *x = q->x;
   enum ff_run_status status = run_stored_status(x);
@@ -605,6 +605,9 @@ static enum ff_rc mention_unread_signal(struct inquiry *q) {
     const struct mail *signal = record;
     if (!signal) break;
     if (!signal->seq) continue; /* only marks a question that is over */
+    struct ff_blocker *b = blocker(q, "unread_signal");
+    b->id = signal->name;
+    b->current = x->mail_count;
     struct ff_str others =
         x->mail_count > 1 ? arena_printf(arena, " and %u more", x->mail_count - 1) : TEXT_LIT("");
     q->r->sentence = arena_printf(arena, "%.*s; unread signal \"%.*s\"%.*s", TEXT(q->r->sentence),

@@ -1,0 +1,23 @@
+/*
+ * The word for a run's status. People get the console's word, and pipes get the low-level state.
+ */
+#ifndef CLI_OUTPUT_STATUS_H
+#define CLI_OUTPUT_STATUS_H
+
+#include "cli/cli.h"
+
+/* The word for people. `details` is NULL or zero if the server predates statuses. */
+const char *cli_status_word(const struct ff_execution *, const struct ff_run_details *details);
+/* The most likely status of a run in this state, or the state if no status is likely. */
+const char *cli_nearest_status(uint8_t public_state);
+/* Whether runs in this state can have different statuses. */
+bool cli_state_is_ambiguous(uint8_t public_state);
+
+/* The word for standard output and for standard error. For people, these read the run if its state is ambiguous. */
+const char *cli_output_status(struct cli *, const char *id, uint8_t public_state);
+const char *cli_message_status(struct cli *, const char *id, uint8_t public_state);
+
+/* A run of a flow that waits for earlier runs. The API reports it as awaiting_children. */
+#define CLI_AWAITING_DEPENDENCIES "awaiting_dependencies"
+
+#endif
