@@ -43,6 +43,7 @@ export interface Run extends RunName {
 
 export interface RunDetails extends Run {
   why?: string;
+  unread_signals?: { name: string; count: number };
   ancestors?: RunName[];
   retained_until?: number;
   limits?: string[];

@@ -7,6 +7,7 @@ import type { Latency, Stats, Totals } from '../api/types';
 import { formatTimeRange } from '../lib/filter';
 import { count, duration, HOUR, percent, plural } from '../lib/format';
 import { link, route, runsLink } from '../lib/route';
+import { BacklogTile } from './backlog';
 import { Tabs } from './layout';
 import { formatTime } from './time';
 
@@ -41,7 +42,7 @@ export const finishedIn = (totals: Totals) => totals.completed + failuresIn(tota
 export const percentile = (latency: Latency | undefined, name: 'p50_ms' | 'p95_ms') =>
   latency?.count ? duration(latency[name]) : '–';
 
-export function StatTiles({ total }: { total: Totals }) {
+export function StatTiles({ total, task }: { total: Totals; task?: string }) {
   const failed = failuresIn(total);
   const median = (latency?: Latency) => (latency?.count ? `p50 ${duration(latency.p50_ms)}` : '');
   const tiles = [
@@ -61,6 +62,7 @@ export function StatTiles({ total }: { total: Totals }) {
           </dd>
         </div>
       ))}
+      <BacklogTile task={task} />
     </dl>
   );
 }

@@ -255,3 +255,20 @@ test('a blocked step of a flow has the same status on every page', async ({ ui, 
   await ui.shows('Awaiting dependencies');
   assert.doesNotMatch(await page.getByRole('main').innerText(), /child/i);
 });
+
+test('the backlog tile counts queued runs and links to the oldest', async ({ ui, server }) => {
+  for (const key of ['stuck-1', 'stuck-2']) await server.submit('stuck', { key });
+  await ui.open('tasks/stuck');
+  // The count is a lower bound if earlier cases have left a large backlog.
+  await ui.shows(/^(2|[12]\+) oldest \d/, ui.card('Throughput'));
+  await ui.click(ui.link(/^oldest /, ui.card('Throughput')));
+  await ui.heading('stuck-1');
+});
+
+test('a step of a flow has the same status as its run', async ({ ui, server }) => {
+  const flow = await server.createFlow('napping');
+  const send = await server.claim('napping');
+  await send({ type: 'wait', name: 'nap', duration_ms: 3_600_000 }, suspend());
+  await ui.open(`flows/${flow}`);
+  await ui.shows('Sleeping', ui.row('extract'));
+});

@@ -319,3 +319,24 @@ test('a run shows its cost, its unused steps and a sleep beyond all calendars', 
   await ui.shows(/^Created\s*\w+ \d+, \d\d:\d\d:\d\d$/);
   await ui.page.getByLabel('Time format').selectOption('relative');
 });
+
+test('a retried step shows its running time apart from its backoff', async ({ ui, server }) => {
+  const failure = { ...failStep('post'), final: false, retries: 3, retry_after_ms: 3_600_000, took_ms: 36_000_000 };
+  const { id } = await server.work('flaky_hook', {}, failure, suspend());
+  await ui.open(`runs/${id}?step=post`);
+  await ui.shows(/^10 h running · \d[^h]* backoff$/, ui.card('Step post'));
+  await server.call('retry_now', { execution_id: id });
+  const send = await server.claim('flaky_hook');
+  await send(save('post'), complete());
+  await ui.shows('2 attempts', ui.card('Timeline'));
+  await ui.shows(/^10 h running · \d[^h]* backoff$/, ui.card('Timeline'));
+});
+
+test('a long line of a traceback scrolls instead of wrapping', async ({ ui, page, server }) => {
+  const code = `total = ${'price + '.repeat(40)}order['tax']`;
+  const { id } = await server.work('long_line', {}, fail(`KeyError: 'tax'\n${code}\n${'^^^^^'.padStart(code.length)}`));
+  await ui.open(`runs/${id}`);
+  const overflows = (element) => element.scrollWidth > element.clientWidth;
+  assert.equal(await page.getByRole('group', { name: 'Full error' }).locator('pre').evaluate(overflows), true);
+  assert.equal(await page.locator('html').evaluate(overflows), false);
+});

@@ -1,7 +1,8 @@
 // One flow: the graph of its steps, its critical path, and its pending approvals.
 import { call, get } from '../../api/http';
 import { useQuery } from '../../api/live';
-import { describeRun, retryRun } from '../../api/runs';
+import { retryRun } from '../../api/runs';
+import type { Execution } from '../../api/types';
 import { serverNow } from '../../lib/clock';
 import { duration, firstLine, plainId, plural, taskName } from '../../lib/format';
 import { link, route, runLink } from '../../lib/route';
@@ -32,8 +33,13 @@ const nameOf = (member: Member) => taskName({ task: member.execution_kind, tags:
 function statusOf(member: Member): string {
   if (awaitsFlowApproval(member)) return 'awaiting_approval';
   if (member.public_state === 'waiting_children') return 'awaiting_dependencies';
-  if (member.blocking_reason === 'waiting_for_retry_backoff') return 'retrying';
-  return STATUSES_OF_STATE[member.public_state]?.[0] ?? member.public_state;
+  return member.status ?? STATUSES_OF_STATE[member.public_state]?.[0] ?? member.public_state;
+}
+
+async function addDetails(member: Member, abort: AbortSignal) {
+  type Described = { execution: Execution; details: { status: string } } | null;
+  const run = await call<Described>('describe_run', { execution_id: member.execution_id }, abort);
+  Object.assign(member, run?.execution, { status: run?.details.status });
 }
 
 async function loadFlowData(id: string, abort: AbortSignal): Promise<FlowData> {
@@ -41,14 +47,10 @@ async function loadFlowData(id: string, abort: AbortSignal): Promise<FlowData> {
   if (!flow) throw new Error(`No flow has the ID “${id}”. Choose one from the list of flows.`);
   const graph = await get<Pick<FlowData, 'members' | 'edges'>>(`v1/flows/${id}/graph`, abort);
   // The graph doesn't say why a step is waiting or has failed.
-  const unexplained = graph.members.filter(({ public_state }) =>
-    ['suspended', 'delayed', 'failed'].includes(public_state),
+  const unexplained = ['suspended', 'failed', 'delayed', 'rate_limited', 'waiting'].flatMap((state) =>
+    graph.members.filter(({ public_state }) => public_state === state),
   );
-  await Promise.all(
-    unexplained
-      .slice(0, STEPS_LISTED)
-      .map(async (member) => Object.assign(member, await describeRun(member.execution_id, abort))),
-  );
+  await Promise.all(unexplained.slice(0, STEPS_LISTED).map((member) => addDetails(member, abort)));
   const asking = graph.members.slice(0, STEPS_LISTED).filter(awaitsFlowApproval);
   const approvals = await Promise.all(
     asking.map((member) => loadFlowApproval({ id: plainId(member.execution_id), task: nameOf(member) }, abort)),

@@ -18,6 +18,7 @@ import type { RunData } from './data';
 import { TracedError } from './error';
 import { LogView, type LogLine } from './logs';
 import { RetryDialog } from './retry';
+import { StepTime, wasRetried } from './step-time';
 import { attemptStatus, stepStatus } from './timeline';
 
 /** Log lines reach the server shortly after they are written. */
@@ -141,7 +142,8 @@ async function loadStep(runId: string, step: Step, abort: AbortSignal) {
 
 const DUE_LABELS: Record<string, string> = { sleep: 'Wakes', signal: 'Times out', step: 'Next attempt', child: 'Due' };
 
-export function StepInspector({ data: { run }, step, logs }: { data: RunData; step: Step; logs: LogLine[] }) {
+export function StepInspector({ data, step, logs }: { data: RunData; step: Step; logs: LogLine[] }) {
+  const { run } = data;
   const details = useQuery(
     `${step.status} ${step.attempts} ${step.finished_at}`,
     (abort) => loadStep(run.id, step, abort),
@@ -173,7 +175,14 @@ export function StepInspector({ data: { run }, step, logs }: { data: RunData; st
         facts={[
           ['Status', <StatusBadge status={stepStatus(step)} />],
           ['Started', step.started_at && formatTime(step.started_at, 'dayAndSecond')],
-          ['Duration', <Elapsed from={step.started_at} to={finished_at ?? run.finished_at} />],
+          [
+            'Duration',
+            wasRetried(step) ? (
+              <StepTime data={data} step={step} />
+            ) : (
+              <Elapsed from={step.started_at} to={finished_at ?? run.finished_at} />
+            ),
+          ],
           [DUE_LABELS[step.kind], !finished_at && step.due_at && <Time at={step.due_at} />],
           ['Signal', !step.question && step.signal],
           ['Question', step.question],

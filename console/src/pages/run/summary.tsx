@@ -44,9 +44,10 @@ function describeCompletion(data: RunData): string {
   return `Completed in ${duration(total)}${wasIdle ? ` (${describeRunning(spent)})` : ''}`;
 }
 
-/** An answer or a signal with a misspelled name is stored without an error. The server's explanation names it. */
+/** An answer or a signal with a misspelled name is stored without an error. */
 function UnreadSignal({ run }: { run: RunDetails }) {
-  const [, name, others] = /; unread signal "(.*)"( and \d+ more)?$/s.exec(run.why ?? '') ?? [];
+  const { name, count: unread = 0 } = run.unread_signals ?? {};
+  const others = unread > 1 && ` and ${count(unread - 1)} more`;
   return name ? (
     <p class="warning">
       The run received “{name}”{others}, but no step is waiting for that name. It may be misspelled, or meant for a

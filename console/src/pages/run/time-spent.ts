@@ -53,7 +53,7 @@ export function timeSpent({ run, events, attempts, steps }: RunData, now: number
   };
 }
 
-export const describeRunning = ({ running, isExact }: TimeSpent) =>
+export const describeRunning = ({ running, isExact }: Pick<TimeSpent, 'running' | 'isExact'>) =>
   `${isExact ? '' : 'at least '}${duration(running)} running`;
 
 export function describeTimeSpent(data: RunData, now: number): string {

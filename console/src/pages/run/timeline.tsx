@@ -1,14 +1,15 @@
 // The waterfall of a run's steps. Many steps with one name, such as a fan-out, fold into one row with failures first.
-import type { ComponentChildren } from 'preact';
+import { Fragment, type ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Attempt, Step } from '../../api/types';
 import { serverNow } from '../../lib/clock';
 import { count, duration, stepName, taskName } from '../../lib/format';
 import { runLink } from '../../lib/route';
-import { appearanceOf, isFailure, summarizeCounts, urgency } from '../../lib/status';
+import { appearanceOf, displayStatus, isFailure, summarizeCounts, urgency } from '../../lib/status';
 import { Card, Note } from '../../ui/layout';
 import { StatusIcon } from '../../ui/status';
 import { MAX_STEPS, type RunData } from './data';
+import { StepTime, wasRetried } from './step-time';
 import { countByStatus } from './summary';
 import { timeScale, type Span } from './time-scale';
 
@@ -16,6 +17,8 @@ const FOLD_ABOVE = 6;
 const FAILURES_SHOWN = 5;
 const STEPS_PER_CLICK = 50;
 const ATTEMPTS_SHOWN = 10;
+/** The running time of a retried step costs a request. */
+const STEPS_TIMED = 20;
 
 const ATTEMPT_STATUSES: Record<string, string> = {
   started: 'running',
@@ -172,6 +175,8 @@ export function Timeline({ data, selected }: { data: RunData; selected: Step | u
     .concat(current ?? []);
   const { position, shortened } = timeScale(whole, steps.length ? working : attempts.map(spanOfAttempt));
   const scale = { position, spanOf };
+  const groups = groupSteps(steps);
+  const timed = groups.filter((group) => group.length === 1 && wasRetried(group[0])).slice(0, STEPS_TIMED);
   const queued = { from: run.created_at, to: attempts[0]?.started_at || end };
   return (
     <Card title="Timeline" tools={shortened && <span class="muted">Long waits are shortened</span>}>
@@ -179,7 +184,7 @@ export function Timeline({ data, selected }: { data: RunData; selected: Step | u
         <Row
           scale={scale}
           span={whole}
-          status={run.status}
+          status={displayStatus(run)}
           name={taskName(run) || 'Run'}
           title="Show the run's input and result"
           href={runLink(run.id, { view: 'run' })}
@@ -200,10 +205,19 @@ export function Timeline({ data, selected }: { data: RunData; selected: Step | u
                 depth={1}
               />
             ))}
-        {groupSteps(steps).map((group) => {
+        {groups.map((group) => {
           const Rows = group.length > 1 ? StepGroup : StepRows;
           const key = group.length > 1 ? group[0].name : `${group[0].name}\n${group[0].key}`;
-          return <Rows key={key} runId={run.id} steps={group} scale={scale} selected={selected} />;
+          return (
+            <Fragment key={key}>
+              <Rows runId={run.id} steps={group} scale={scale} selected={selected} />
+              {timed.includes(group) && (
+                <li class="group-summary">
+                  <StepTime data={data} step={group[0]} />
+                </li>
+              )}
+            </Fragment>
+          );
         })}
         {current && <Row scale={scale} span={current} status="running" name="In progress" depth={1} />}
       </ol>

@@ -100,7 +100,7 @@ function Children({ parent }: { parent: string }) {
         <ul class="children" aria-label="Child runs">
           {runs.map((run) => (
             <li key={run.id}>
-              <StatusIcon status={run.status} />
+              <StatusIcon status={displayStatus(run)} />
               <a href={runLink(run.id)}>{nameOf(run)}</a>
               {stepOf.get(run.id)?.name !== run.task && <span class="truncate name">{taskName(run)}</span>}
               <span class="truncate muted">

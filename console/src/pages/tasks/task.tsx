@@ -49,7 +49,7 @@ export function TaskPage() {
         <Loaded query={stats}>
           {(loaded) => (
             <>
-              <StatTiles total={loaded.total} />
+              <StatTiles total={loaded.total} task={name} />
               <ThroughputChart stats={loaded} task={name} />
             </>
           )}
