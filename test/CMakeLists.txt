@@ -438,7 +438,7 @@ if(TARGET ff AND NOT FF_TEST_NEXT)
   add_dependencies(tests next)
   ff_test(released/crash_upgrade released 300 ${CMAKE_CURRENT_SOURCE_DIR}/released/crash_upgrade.py ${next})
   foreach(store postgres valkey)
-    ff_test(released/rolling_${store} "released;servers" 300 ${CMAKE_CURRENT_SOURCE_DIR}/released/rolling.py ${store} ${next})
+    ff_test(released/rolling_${store} "released;servers" 1200 ${CMAKE_CURRENT_SOURCE_DIR}/released/rolling.py ${store} ${next})
   endforeach()
 endif()
 

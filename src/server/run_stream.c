@@ -24,7 +24,7 @@ enum variant { READ_STREAM, READ_STATUS, CREATE_TOKEN };
 struct stream_call {
   struct ff_id run; /* empty while its key is being looked up */
   uint64_t after, ttl_ms;
-  struct ff_str token; /* points into connection.target */
+  struct ff_str token;                  /* points into connection.target */
   char digest[EVENT_DIGEST_LENGTH + 1]; /* of the event `after`, or empty */
   bool sends_digests;
 };
@@ -250,7 +250,8 @@ static void send_page(struct connection *c, const struct ff_read_run_stream_resu
     return;
   }
   for (size_t i = 0; i < r->events.count; i++)
-    write_event(&c->out, &r->events.items[i], s->sends_digests ? r->digests.items[i] : TEXT_LIT(""));
+    write_event(&c->out, &r->events.items[i],
+                s->sends_digests ? r->digests.items[i] : TEXT_LIT(""));
   if (r->events.count) {
     size_t last = r->events.count - 1;
     s->after = r->events.items[last].id;
@@ -258,7 +259,8 @@ static void send_page(struct connection *c, const struct ff_read_run_stream_resu
   }
   if (r->ended)
     buffer_printf(&c->out, "event: end\ndata: {\"status\":\"%s\"%s}\n\n",
-                  ff_word(FF_WORD_run_status, r->status), r->truncated ? ",\"truncated\":true" : "");
+                  ff_word(FF_WORD_run_status, r->status),
+                  r->truncated ? ",\"truncated\":true" : "");
   else if (!r->events.count) buffer_append_c(&c->out, ": keep-alive\n\n");
   c->state = CONNECTION_ANSWER;
   c->deadline_ms = c->loop->now_ms + c->loop->server->options.write_ms;

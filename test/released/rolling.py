@@ -351,7 +351,7 @@ def main() -> int:
                 from_previous(Rollout(f"{url}{another}p{n}", work, previous, current))
                 to_next(Rollout(f"{url}{another}n{n}", work, current, new))
             forced(Rollout(f"{url}{another}forced", work, current, new))
-            planned(url, was, env, work, new)
+            planned(url, was, env, work, current)
         if check.problems:
             for log in sorted(work.glob("*.log")):
                 print(f"--- {log.name}", log.read_text()[-3000:], sep="\n")

@@ -14,6 +14,27 @@ static const char list_indexes[] =
     "p.index_relid=c.oid AND p.datname=current_database()) FROM pg_index x JOIN pg_class c ON "
     "c.oid=x.indexrelid JOIN pg_namespace n ON n.oid=c.relnamespace WHERE n.nspname=$1";
 
+void postgres_index_ddl(const char *schema, enum index_id index, bool concurrently,
+                        struct buffer *out) {
+  const struct index_info *info = &index_infos[index];
+  if (!index_is_kept(index)) return;
+  buffer_printf(out, "CREATE INDEX %s \"%s\" ON ", concurrently ? "CONCURRENTLY" : "IF NOT EXISTS",
+                info->name);
+  postgres_table(out, schema, record_infos[info->kind].name,
+                 postgres_index_is_aside(index) ? "_fixed" : "");
+  buffer_append_char(out, '(');
+  for (unsigned i = 0; i < info->part_count; i++)
+    buffer_printf(out, "%s\"%s\"%s", i ? "," : "", info->parts[i].field->name,
+                  info->parts[i].descending ? " DESC" : "");
+  buffer_append_c(out, ")" INDEX_STORAGE);
+  if (info->when == INDEX_SET)
+    buffer_printf(out, " WHERE \"%s\" IS NOT NULL", info->when_field->name);
+  if (info->when == INDEX_EQ || info->when == INDEX_ABOVE)
+    buffer_printf(out, " WHERE \"%s\"%c%u", info->when_field->name,
+                  info->when == INDEX_EQ ? '=' : '>', info->when_value);
+  buffer_append_c(out, ";\n");
+}
+
 static enum index_state state_of(const PGresult *indexes, enum index_id index) {
   for (int row = 0; row < PQntuples(indexes); row++) {
     if (strcmp(PQgetvalue(indexes, row, 0), index_infos[index].name) != 0) continue;

@@ -8,11 +8,14 @@
 
 #include "store/postgres/connection.h"
 
+/* Equal entries are only dead versions of one row, so deduplicating them would be wasted work. */
+#define INDEX_STORAGE " WITH (deduplicate_items=off)"
+
 /* Call it outside a transaction. Sets *applied if it builds an index. */
 enum ff_rc postgres_build_indexes(struct postgres_store *s, PGconn *conn, bool *applied,
                                   struct ff_error *e) MUST_USE;
 
-/* Appends the statement that creates an index (schema.c). */
+/* Appends the statement that creates an index. */
 void postgres_index_ddl(const char *schema, enum index_id index, bool concurrently,
                         struct buffer *out);
 

@@ -64,9 +64,6 @@ static unsigned column_rank(const struct field *f) {
 }
 #define COLUMN_RANKS 6
 
-/* Every key is one row's: entries that are alike are versions of it, which the next clearing takes. */
-#define INDEX_STORAGE " WITH (deduplicate_items=off)"
-
 static void table_ddl(const char *schema, enum record_kind kind, struct buffer *out) {
   const struct record_info *info = &record_infos[kind];
   const struct postgres_layout *l = postgres_layout(kind);
@@ -128,27 +125,6 @@ static void type_ddl(const char *schema, enum record_kind kind, const PGresult *
     if (postgres_shape_changes(shape)) buffer_append_c(out, ",\"base_version\" int8");
     buffer_append_c(out, ");\n");
   }
-}
-
-void postgres_index_ddl(const char *schema, enum index_id index, bool concurrently,
-                        struct buffer *out) {
-  const struct index_info *info = &index_infos[index];
-  if (!index_is_kept(index)) return;
-  buffer_printf(out, "CREATE INDEX %s \"%s\" ON ", concurrently ? "CONCURRENTLY" : "IF NOT EXISTS",
-                info->name);
-  postgres_table(out, schema, record_infos[info->kind].name,
-                 postgres_index_is_aside(index) ? "_fixed" : "");
-  buffer_append_char(out, '(');
-  for (unsigned i = 0; i < info->part_count; i++)
-    buffer_printf(out, "%s\"%s\"%s", i ? "," : "", info->parts[i].field->name,
-                  info->parts[i].descending ? " DESC" : "");
-  buffer_append_c(out, ")" INDEX_STORAGE);
-  if (info->when == INDEX_SET)
-    buffer_printf(out, " WHERE \"%s\" IS NOT NULL", info->when_field->name);
-  if (info->when == INDEX_EQ || info->when == INDEX_ABOVE)
-    buffer_printf(out, " WHERE \"%s\"%c%u", info->when_field->name,
-                  info->when == INDEX_EQ ? '=' : '>', info->when_value);
-  buffer_append_c(out, ";\n");
 }
 
 /* Everything a new schema gets: what stays, then what is derived. there: of one beside whose programs this one works,

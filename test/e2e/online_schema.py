@@ -1,0 +1,76 @@
+"""Schema changes on PostgreSQL don't block writers, whether `ff` connects directly or through a transaction pooler."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import subprocess
+from typing import TYPE_CHECKING
+
+from private_servers import Postgres, ff, ff_output, pgbouncer, program, run_cases, running, until
+
+if TYPE_CHECKING:
+    import pathlib
+    from collections.abc import Iterator
+
+IS_VALID = "SELECT indisvalid FROM pg_index WHERE indexrelid = to_regclass('flowfabric.execution_due')"
+MAKE_OLDER = """
+UPDATE flowfabric.meta SET generation = 7, oldest = 7, fingerprint = 0;
+ALTER TABLE flowfabric.stream DROP truncated CASCADE;
+DROP INDEX flowfabric.execution_due;
+"""
+
+
+@contextlib.contextmanager
+def writing_to(postgres: Postgres, tables: str) -> Iterator[None]:
+    """Holds the locks of a writer's open transaction."""
+    command = [program("psql"), "-XAtq", "-v", "ON_ERROR_STOP=1", postgres.url]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as psql:
+        assert psql.stdout
+        lock = f"SET search_path = flowfabric; BEGIN; LOCK {tables} IN ROW EXCLUSIVE MODE;\n\\echo locked"
+        print(lock, file=psql.stdin, flush=True)
+        assert psql.stdout.readline() == "locked\n"
+        yield
+
+
+def add_columns(postgres: Postgres, url: str) -> None:
+    """Writers pass a migration that waits for its table, and the other tables are never locked."""
+    with writing_to(postgres, "meta, setting, event"):
+        with writing_to(postgres, "stream"):
+            migration = subprocess.Popen([os.environ["FF"], "--url", f"{url}?statement_timeout_ms=600000", "schema"])
+            until(lambda: postgres.sql("SELECT 1 FROM pg_stat_activity WHERE wait_event = 'PgSleep'"))
+            postgres.sql("DELETE FROM flowfabric.stream")
+        assert migration.wait(120) == 0
+    assert postgres.sql("SELECT generation > oldest FROM flowfabric.meta") == "t"
+
+
+def build_index(postgres: Postgres, url: str) -> None:
+    """Runs are submitted during a build. An interrupted build raises nothing, and the next one replaces its index."""
+    with writing_to(postgres, "execution"):
+        upgrade = subprocess.Popen([os.environ["FF"], "--url", url, "schema", "upgrade"])
+        until(lambda: postgres.sql(IS_VALID) == "f")
+        ff_output("--url", url, "submit", "mail")
+        assert "another session is building" in ff("--url", url, "schema", "upgrade").stderr
+        postgres.sql("SELECT pg_cancel_backend(pid) FROM pg_stat_progress_create_index")
+        assert upgrade.wait(120) != 0
+    assert postgres.sql("SELECT oldest FROM flowfabric.meta") == "7"
+    assert '"schema_raised":"yes"' in ff_output("--url", url, "schema", "upgrade", "-o", "json")
+    assert postgres.sql(IS_VALID) == "t"
+
+
+def direct_and_pooled(work: pathlib.Path) -> None:
+    """A new store starts raised. A role that doesn't own an older store is told what to run."""
+    postgres = Postgres(work)
+    pooler = pgbouncer(work, postgres, "pool_mode = transaction")
+    with running(postgres), running(pooler):
+        assert '"schema_raised":"yes"' in ff_output("--url", postgres.url, "schema", "-o", "json")
+        postgres.sql("CREATE ROLE engine LOGIN IN ROLE pg_read_all_data, pg_write_all_data")
+        for url in (postgres.url, f"postgres://app@127.0.0.1:{pooler.port}/postgres"):
+            postgres.sql(MAKE_OLDER)
+            assert "`ff schema` as the owner" in ff("--url", postgres.url.replace("app@", "engine@"), "schema").stderr
+            add_columns(postgres, url)
+            build_index(postgres, url)
+
+
+if __name__ == "__main__":
+    run_cases([direct_and_pooled])
