@@ -14,11 +14,16 @@
 static const struct {
   const char *name, *value;
 } settings[] = {
-    {"search_path", "pg_catalog"}, {"plan_cache_mode", "force_generic_plan"},
-    {"jit", "off"},                {"enable_seqscan", "off"},
-    {"enable_hashjoin", "off"},    {"enable_mergejoin", "off"},
-    {"enable_bitmapscan", "off"},  {"enable_sort", "off"},
-    {"enable_memoize", "off"},     {"max_parallel_workers_per_gather", "0"},
+    {"search_path", "pg_catalog"},
+    {"plan_cache_mode", "force_generic_plan"},
+    {"jit", "off"},
+    {"enable_seqscan", "off"},
+    {"enable_hashjoin", "off"},
+    {"enable_mergejoin", "off"},
+    {"enable_bitmapscan", "off"},
+    {"enable_sort", "off"},
+    {"enable_memoize", "off"},
+    {"max_parallel_workers_per_gather", "0"},
 };
 
 /* A shorter timeout of the server, the database or the role still applies. */

@@ -243,7 +243,8 @@ enum ff_rc postgres_programs(struct store *store,
                 "USING(pid) LEFT JOIN pg_locks p ON p.pid=l.pid AND p.locktype='advisory' AND "
                 "p.objsubid=2 AND p.classid=%d WHERE l.locktype='advisory' AND l.objsubid=1 AND "
                 "l.classid=%u AND l.objid=%u AND l.mode='ShareLock' AND l.granted AND "
-                "a.application_name NOT LIKE '" POSTGRES_TAG_PREFIX "%%' AND "
+                "a.application_name NOT LIKE '" POSTGRES_TAG_PREFIX
+                "%%' AND "
                 "a.datname=current_database() GROUP BY 1,2,3 ORDER BY 3,1,2",
                 class_of(s->target.schema), (unsigned)(engines >> 32), (unsigned)engines);
   enum ff_rc rc = postgres_query(s, conn, sql.ptr, NULL, "list the connected programs", &r, e);

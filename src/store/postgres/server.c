@@ -98,8 +98,8 @@ enum ff_rc postgres_room(struct store *store, struct store_use *out, struct ff_e
       "current_setting('synchronous_standby_names')<>'' AND "
       "current_setting('synchronous_commit') NOT IN ('off','local') AND NOT EXISTS(SELECT 1 FROM "
       "pg_stat_replication WHERE coalesce(sync_state,'sync') IN ('sync','quorum')),"
-      "pg_database_size(current_database())," UNSAFE_SETTING " IS NOT NULL", NULL,
-      "query the server's status", &r, e);
+      "pg_database_size(current_database())," UNSAFE_SETTING " IS NOT NULL",
+      NULL, "query the server's status", &r, e);
   if (!rc && PQgetvalue(r, 0, 0)[0] == 't') out->refuses = "the server is a replica";
   else if (!rc && strcmp(PQgetvalue(r, 0, 1), "on") == 0)
     out->refuses = "default_transaction_read_only is on";

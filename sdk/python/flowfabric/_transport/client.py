@@ -128,7 +128,7 @@ class Client:
         while True:
             try:
                 with waiter.turn() if waiter else NO_TURN:
-                    response = self._exchange(request, is_retry=patience is not None)
+                    response = self._exchange(request)
             except OSError as problem:
                 outcome = self._outage_of(problem)
             else:
@@ -138,6 +138,7 @@ class Client:
             if self.hung_up:
                 raise HungUp
             patience = patience or Patience(started, request, self.patience_s)
+            request = request._replace(is_retry=True)
             self._hanging_up.wait(patience.next_delay_s(outcome))
 
     async def asend(self, request: Request, waiter: Waiter | None = None) -> Any:
@@ -147,7 +148,7 @@ class Client:
         while True:
             try:
                 async with waiter.aturn() if waiter else NO_TURN:
-                    response = await self._aexchange(request, is_retry=patience is not None)
+                    response = await self._aexchange(request)
             except OSError as problem:
                 outcome = self._outage_of(problem)
             else:
@@ -157,6 +158,7 @@ class Client:
             if self.hung_up:
                 raise HungUp
             patience = patience or Patience(started, request, self.patience_s)
+            request = request._replace(is_retry=True)
             await asyncio.sleep(patience.next_delay_s(outcome))
 
     def _outage_of(self, problem: OSError) -> Outage:
@@ -198,11 +200,11 @@ class Client:
         connection.is_over = True
         self._release(connection)
 
-    def _exchange(self, request: Request, is_retry: bool) -> Response | Stream:
+    def _exchange(self, request: Request) -> Response | Stream:
         timeout_s = request.waiting_ms / 1000 + self.timeout_s
         connection = self._take(timeout_s)
         try:
-            connection.set_timeout(self._response_timeout_s(connection, request, is_retry))
+            connection.set_timeout(self._response_timeout_s(connection, request))
             response = complete(connection.exchange(request))
             if request.is_stream:
                 connection.set_timeout(timeout_s)
@@ -211,7 +213,7 @@ class Client:
             raise
         return self._finish(connection, request, response)
 
-    async def _aexchange(self, request: Request, is_retry: bool) -> Response | Stream:
+    async def _aexchange(self, request: Request) -> Response | Stream:
         from .async_io import acomplete, opener
 
         timeout_s = request.waiting_ms / 1000 + self.timeout_s
@@ -219,17 +221,17 @@ class Client:
         if connection is None:
             connection = await opener.open(lambda: self._take(timeout_s), self._release, self.timeout_s)
         try:
-            response_timeout_s = self._response_timeout_s(connection, request, is_retry)
+            response_timeout_s = self._response_timeout_s(connection, request)
             response = await acomplete(connection, connection.exchange(request), response_timeout_s)
         except BaseException:
             self.discard(connection)
             raise
         return self._finish(connection, request, response)
 
-    def _response_timeout_s(self, connection: Connection, request: Request, is_retry: bool) -> float:
+    def _response_timeout_s(self, connection: Connection, request: Request) -> float:
         """After the shorter timeout, the idle connections are closed and the request is sent again."""
         timeout_s = self.timeout_s
-        if connection.is_reused and not is_retry and isinstance(self.place, Url):
+        if connection.is_reused and not request.is_retry and isinstance(self.place, Url):
             timeout_s = min(timeout_s, REUSED_ANSWER_S + len(request.body) // SLOW_UPLOAD_BYTES_PER_S)
         return request.waiting_ms / 1000 + timeout_s
 

@@ -21,6 +21,7 @@ class Request(NamedTuple):
     body: bytes = b""
     waiting_ms: int = 0  # how long the server may wait before it responds
     is_stream: bool = False  # the body of a successful response is left for Connection.read_part
+    is_retry: bool = False  # an earlier attempt failed
 
 
 class Response(NamedTuple):
