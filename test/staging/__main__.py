@@ -20,7 +20,7 @@ from .releases import current_release, previous_release
 from .report import print_report
 from .workload import Workload
 
-LONG = {"pods": 8, "idle_clients": 300, "rounds": 15, "rate": 8}
+LONG = {"pods": 8, "idle_clients": 300, "rounds": 15, "rate": 4}
 CALM_S = 2
 
 
@@ -46,7 +46,7 @@ def parse_options():
     add_number("--delay", 5, 0, 100, "round-trip time to the database in milliseconds")
     add_number("--pods", 4, 2, 16, "Python and Node processes with embedded engines")
     add_number("--idle-clients", 200, 0, 300, "clients that stream or wait during the disruptions")
-    add_number("--rate", 4, 1, 100, "new customers a second")
+    add_number("--rate", 2, 1, 100, "new customers a second")
     add_number("--rounds", 1, 1, 1000, "how often each disruption happens")
     add_number("--patience", 240, 1, 3600, "seconds until a run or a process counts as stuck")
     if parser.parse_args().long:

@@ -89,9 +89,10 @@ class Customer:
 
     def read_stream(self):
         """Follows the stream to its end like an EventSource, and returns the values that remain after resets."""
+        path = f"{self._path}/stream?verify=true" if self.workload.is_upgraded else f"{self._path}/stream"
         cursor, began = None, time.monotonic()
         while True:
-            for message in self._receive_messages(cursor):
+            for message in self._receive_messages(path, cursor):
                 if message.get("event") == "end":
                     return [event["value"] for event in self.events]
                 if message.get("event") == "failure":
@@ -110,12 +111,10 @@ class Customer:
             [old for old in self.events if not is_discarded(old)] if "reset" in event else [*self.events, event]
         )
 
-    def _receive_messages(self, cursor):
+    def _receive_messages(self, path, cursor):
         """Yields the server-sent events of one connection. A permanent HTTP error becomes a `failure` event."""
         with contextlib.closing(Client(self.port)) as client, contextlib.suppress(OSError, http.client.HTTPException):
-            client.connection.request(
-                "GET", f"{self._path}/stream", headers={"Last-Event-ID": cursor} if cursor else {}
-            )
+            client.connection.request("GET", path, headers={"Last-Event-ID": cursor} if cursor else {})
             response, message = client.connection.getresponse(), {}
             if response.status != 200:
                 error = RequestFailed(self._path, response.status, response.read().decode())

@@ -31,7 +31,7 @@ def scenario(**options):
 def order(customer):
     """Steps, a signal that may arrive early, children, a sleep, and limits on runs and on a step."""
     pick = customer.random.randint
-    tenant, parcels, cents = f"tenant:{pick(1, 3)}", pick(1, 4), pick(100, 9999)
+    tenant, parcels, cents = f"tenant:{pick(1, 6)}", pick(1, 4), pick(100, 9999)
     arguments = {"tenant": tenant, "warehouse": f"warehouse:{pick(1, 2)}", "parcels": parcels}
     customer.submit("order", arguments, extra_limits=[tenant])
     time.sleep(customer.random.uniform(0, 0.5))

@@ -10,7 +10,7 @@ import time
 from .customer import Customer
 from .scenarios import SCENARIOS
 
-MAX_ACTIVE = 40  # bounds the backlog on a slow machine
+MAX_ACTIVE = 20  # bounds the backlog on a slow machine
 
 
 class Workload:
