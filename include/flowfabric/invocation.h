@@ -116,7 +116,7 @@ struct ff_command {
   /* wait and take_signals */
   struct ff_str signal, question;
   bool has_duration_ms;
-  int64_t duration_ms FF_DURATION; /* 0 or less is over at once */
+  int64_t duration_ms FF_DURATION; /* a wait of 0 or less ends immediately */
   int64_t until;                   /* 0 = absent */
 
   /* start_child. acquire also uses `limits`, and continue_as_new uses `definition`. */

@@ -11,7 +11,7 @@
 extern "C" {
 #endif
 
-/* The answer to a claim of one known execution. */
+/* The result of claiming a specific run. */
 struct ff_claimed {
   struct ff_id execution_id FF_ALWAYS, lease_id FF_ALWAYS;
   uint64_t lease_epoch;
@@ -23,21 +23,23 @@ struct ff_claimed {
 };
 
 /*
- * Consumes a claim grant (L-73 … L-79). Repeating a won claim with the same ids while its
- * lease lives answers the same. Errors: execution_not_found, execution_not_leaseable,
- * lease_conflict, active_attempt_exists, use_claim_resumed_execution, invalid_input
- * (`lane_mismatch`, nil lease_id or attempt_id), invalid_claim_grant, claim_grant_expired.
+ * Consumes a claim grant (L-73 … L-79). Repeating a successful claim with the same IDs returns the same result while
+ * the lease is valid.
+ *
+ * Errors: execution_not_found, execution_not_leaseable, lease_conflict, active_attempt_exists,
+ * use_claim_resumed_execution, invalid_input (`lane_mismatch`, or a nil lease_id or attempt_id), invalid_claim_grant,
+ * claim_grant_expired.
  */
 struct ff_claim_execution_args {
   uint32_t size;
   struct ff_str execution_id, worker_id, worker_instance_id, lane_id;
-  struct ff_str lease_id; /* a uuid of the caller's */
+  struct ff_str lease_id; /* a UUID that the caller generates */
   uint64_t lease_ttl_ms;
-  struct ff_str attempt_id;        /* a uuid of the caller's */
+  struct ff_str attempt_id;        /* a UUID that the caller generates */
   uint32_t expected_attempt_index; /* advisory, ignored */
   struct ff_str attempt_policy_json FF_JSON;
-  uint64_t attempt_timeout_ms;   /* 0 = the policy's */
-  int64_t execution_deadline_at; /* > 0 replaces the deadline */
+  uint64_t attempt_timeout_ms;   /* 0 = use the policy's timeout */
+  int64_t execution_deadline_at; /* a positive value replaces the deadline */
 };
 struct ff_claim_execution_result {
   struct ff_memory *memory;
@@ -54,14 +56,17 @@ FF_OPERATION(claim_execution, .summary = "Claims a specific run using a claim gr
                  "lease_id lease_ttl_ms attempt_id",
              .outcomes = "claimed", .compatibility = "grants");
 
-/* Continues an interrupted attempt under a claim grant (G-1 … G-12). Errors as
- * claim_execution and not_a_resumed_execution. */
+/*
+ * Continues an interrupted attempt under a claim grant (G-1 … G-12).
+ *
+ * Errors: the same as claim_execution; not_a_resumed_execution.
+ */
 struct ff_claim_resumed_execution_args {
   uint32_t size;
   struct ff_str execution_id, worker_id, worker_instance_id, lane_id, lease_id;
   uint64_t lease_ttl_ms;
   uint32_t current_attempt_index;        /* advisory, ignored */
-  uint64_t remaining_attempt_timeout_ms; /* 0 = what was left when it paused */
+  uint64_t remaining_attempt_timeout_ms; /* 0 = the time that remained when the attempt paused */
 };
 struct ff_claim_resumed_execution_result {
   struct ff_memory *memory;
@@ -77,9 +82,13 @@ FF_OPERATION(claim_resumed_execution,
              .required = "execution_id worker_id worker_instance_id lane_id lease_id lease_ttl_ms",
              .outcomes = "claimed", .compatibility = "grants");
 
-/* claim_resumed_execution with a minted lease id (L-88): outcome claimed, or none when the
- * target is not resumable any more. Errors: invalid_claim_grant, claim_grant_expired,
- * invalid_input. */
+/*
+ * Works like claim_resumed_execution, but generates the lease ID (L-88).
+ *
+ * Outcomes: claimed; none (the run can no longer be resumed).
+ *
+ * Errors: invalid_claim_grant, claim_grant_expired, invalid_input.
+ */
 struct ff_claim_from_resume_grant_args {
   uint32_t size;
   struct ff_str execution_id, lane_id, grant_key, worker_id, worker_instance_id;
@@ -89,7 +98,7 @@ struct ff_claim_from_resume_grant_result {
   struct ff_memory *memory;
   uint8_t outcome;
   struct ff_handle handle FF_ALWAYS;
-  struct ff_claimed claimed FF_ALWAYS; /* what the handle is of */
+  struct ff_claimed claimed FF_ALWAYS; /* the lease and attempt that the handle identifies */
 };
 FF_OPERATION(claim_from_resume_grant,
              .summary = "Resumes an interrupted attempt and generates the lease ID",
@@ -97,8 +106,10 @@ FF_OPERATION(claim_from_resume_grant,
              .required = "execution_id worker_id worker_instance_id lane_id lease_ttl_ms",
              .outcomes = "claimed", .empty_outcomes = "none", .compatibility = "grants");
 
-/* The older shape: reclaims when the stored grant is a reclaim grant, else as
- * claim_from_resume_grant (L-89, L-90). */
+/*
+ * An older call that accepts either type of grant (L-89, L-90). If the stored grant is a reclaim grant, the call
+ * reclaims the run. Otherwise, it works like claim_from_resume_grant.
+ */
 struct ff_claim_from_reclaim_args {
   uint32_t size;
   struct ff_str execution_id, lane_id, grant_key, worker_id, worker_instance_id;
@@ -115,9 +126,14 @@ FF_OPERATION(claim_from_reclaim,
              .required = "execution_id worker_id worker_instance_id lane_id lease_ttl_ms",
              .outcomes = "claimed", .empty_outcomes = "none", .compatibility = "grants");
 
-/* The operator's claim of one eligible execution, no admission (L-92, L-93). outcome claimed.
- * Errors: execution_not_found, execution_not_eligible, lease_conflict, active_attempt_exists,
- * grant_already_exists, execution_not_in_eligible_set. */
+/*
+ * Lets an operator claim an eligible run without admission checks (L-92, L-93).
+ *
+ * Outcome: claimed.
+ *
+ * Errors: execution_not_found, execution_not_eligible, lease_conflict, active_attempt_exists, grant_already_exists,
+ * execution_not_in_eligible_set.
+ */
 struct ff_issue_grant_and_claim_args {
   uint32_t size;
   struct ff_str execution_id, lane_id;
@@ -136,7 +152,11 @@ FF_OPERATION(issue_grant_and_claim, .summary = "Claims a specific run as an oper
              .required = "execution_id lane_id lease_duration_ms", .outcomes = "claimed",
              .compatibility = "grants");
 
-/* renew by fence (L-35). Errors also invalid_input `fence_required`, `partial_fence_triple`. */
+/*
+ * Works like renew, but takes a fence instead of a handle (L-35).
+ *
+ * Errors: the same as renew; invalid_input (`fence_required` or `partial_fence_triple`).
+ */
 struct ff_renew_lease_args {
   uint32_t size;
   struct ff_str execution_id;
@@ -155,8 +175,10 @@ FF_OPERATION(renew_lease, .summary = "Extends a lease, identified by its fence",
              .scopes = "work", .required = "execution_id lease_ttl_ms fence", .outcomes = "renewed",
              .compatibility = "fences");
 
-/* complete by fence, or without one by source `operator_override` (L-34). source absent =
- * lease_holder. */
+/*
+ * Works like complete, but takes a fence instead of a handle. To complete a run without a fence, set `source` to
+ * `operator_override` (L-34). The default source is `lease_holder`.
+ */
 struct ff_complete_execution_args {
   uint32_t size;
   struct ff_str execution_id;
@@ -176,8 +198,10 @@ FF_OPERATION(complete_execution, .summary = "Completes a run using its fence, or
              .class = "write", .scopes = "work admin", .audit = "override",
              .required = "execution_id", .outcomes = "completed", .compatibility = "fences");
 
-/* fail by fence with an explicit retry policy (L-110, L-111): retry_policy_json is the
- * retry_policy of doc/reference/policies.md, empty = no retries. */
+/*
+ * Works like fail, but takes a fence and an explicit retry policy (L-110, L-111). retry_policy_json has the format of
+ * retry_policy in doc/reference/policies.md. If it is empty, the run is not retried.
+ */
 struct ff_fail_execution_args {
   uint32_t size;
   struct ff_str execution_id;
@@ -198,17 +222,21 @@ FF_OPERATION(fail_execution, .summary = "Fails an attempt using its fence and a 
              .required = "execution_id", .outcomes = "retry_scheduled terminal_failed",
              .compatibility = "fences");
 
-/* Grants a worker the right to reclaim a lost lease. outcome: granted, not_reclaimable
- * (detail), reclaim_cap_exceeded (reclaim_count; the execution has failed). Errors:
- * execution_not_found, grant_already_exists, invalid_capabilities. */
+/*
+ * Grants a worker the right to reclaim a run that has lost its lease.
+ *
+ * Outcomes: granted; not_reclaimable (see `detail`); reclaim_cap_exceeded (the run has failed; see reclaim_count).
+ *
+ * Errors: execution_not_found, grant_already_exists, invalid_capabilities.
+ */
 struct ff_issue_reclaim_grant_args {
   uint32_t size;
   struct ff_str execution_id, worker_id, worker_instance_id, lane_id, capability_hash;
-  uint64_t grant_ttl_ms; /* 1..60,000 */
+  uint64_t grant_ttl_ms; /* 1 to 60,000 */
   struct ff_str route_snapshot_json FF_JSON, admission_summary;
   struct ff_strs worker_capabilities;
   bool has_max_reclaim_count;
-  uint32_t max_reclaim_count; /* of work without a policy; 5 unless given */
+  uint32_t max_reclaim_count; /* applies to runs without a policy; the default is 5 */
 };
 struct ff_issue_reclaim_grant_result {
   struct ff_memory *memory;
@@ -224,16 +252,20 @@ FF_OPERATION(issue_reclaim_grant,
              .required = "execution_id lane_id worker_id worker_instance_id grant_ttl_ms",
              .outcomes = "granted not_reclaimable reclaim_cap_exceeded", .compatibility = "grants");
 
-/* Takes over a lost lease under a reclaim grant with a new attempt. outcome: claimed,
- * not_reclaimable (detail), reclaim_cap_exceeded (reclaim_count), grant_not_found. Errors:
- * execution_not_found, invalid_input. */
+/*
+ * Uses a reclaim grant to take over a run that has lost its lease, and starts a new attempt.
+ *
+ * Outcomes: claimed; not_reclaimable (see `detail`); reclaim_cap_exceeded (see reclaim_count); grant_not_found.
+ *
+ * Errors: execution_not_found, invalid_input.
+ */
 struct ff_reclaim_execution_args {
   uint32_t size;
   struct ff_str execution_id, worker_id, worker_instance_id, lane_id, capability_hash, lease_id;
   uint64_t lease_ttl_ms;
   struct ff_str attempt_id, attempt_policy_json FF_JSON;
   bool has_max_reclaim_count;
-  uint32_t max_reclaim_count;           /* of work without a policy; 5 unless given */
+  uint32_t max_reclaim_count;           /* applies to runs without a policy; the default is 5 */
   struct ff_str old_worker_instance_id; /* advisory */
   uint32_t current_attempt_index;       /* advisory */
 };

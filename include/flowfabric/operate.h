@@ -16,9 +16,9 @@ struct ff_run_group {
   uint8_t status FF_ENUM(run_status);
   struct ff_str task, queue, error_type, throttled_by;
   uint32_t count;
-  uint32_t children;            /* how many of them have a parent */
+  uint32_t children;            /* number of these runs that have a parent */
   bool more;                    /* `count` is a lower bound */
-  int64_t oldest_at, latest_at; /* the earliest and the latest time at which one of them got this status */
+  int64_t oldest_at, latest_at; /* the earliest and latest times at which these runs entered the status */
   struct ff_str message;        /* the first line of the latest error, up to 300 bytes */
 };
 struct ff_run_groups {
@@ -49,7 +49,7 @@ FF_OPERATION(count_runs, .summary = "Counts runs by status, task, queue and erro
 struct ff_planned_step {
   struct ff_str name, key;
   struct ff_str status; /* of a repeated step: completed, failed, retrying, timed_out or withdrawn */
-  uint32_t count;       /* of kept steps */
+  uint32_t count;       /* in kept_steps, the number of steps with this name */
 };
 struct ff_planned_steps {
   const struct ff_planned_step *items;
@@ -118,9 +118,9 @@ FF_OPERATION(retry_now, .summary = "Ends the backoff of a run that is retrying",
 struct ff_step_attempt {
   uint32_t attempt;                      /* from 0 */
   uint8_t status FF_ENUM(history_state); /* completed, failed or timed_out */
-  bool superseded;                       /* it was the step's outcome until a retry of the run cleared the step */
+  bool superseded;                       /* this was the step's outcome until a retry of the run cleared the step */
   int64_t started_at, finished_at;
-  struct ff_str error_type, error_message; /* the message is cut to 4 KiB */
+  struct ff_str error_type, error_message; /* the message is truncated to 4 KiB */
   struct ff_bytes result;                  /* absent if a step's result exceeds 64 KiB */
   struct ff_str result_encoding;
   uint64_t result_size;

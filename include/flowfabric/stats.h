@@ -1,9 +1,9 @@
 /*
  * Statistics for each task: how many runs started and finished, how long they waited and how long they took.
  *
- * Every engine adds what it has committed to the store within about five seconds, and when it closes. The statistics
- * therefore cover all servers, survive restarts and outlive the runs. A process that is killed loses what it had not
- * added yet.
+ * Every engine flushes its counts to the store within about five seconds, and when it closes. The statistics
+ * therefore cover all servers, survive restarts and outlive the runs. A process that is killed loses the counts that
+ * it had not flushed yet.
  */
 #ifndef FLOWFABRIC_STATS_H
 #define FLOWFABRIC_STATS_H

@@ -384,7 +384,7 @@ struct ff_list_steps_args {
   uint32_t limit;                      /* 0 = 100; at most 1,000 */
   struct ff_str omit;                  /* `results` returns only the size of each result, except answers */
 };
-/* What only the worker protocol stores about a step (invocation.h). */
+/* Step details that only the worker protocol stores (invocation.h). */
 struct ff_step_detail {
   uint8_t state FF_ENUM(history_state);
   struct ff_str error_details FF_JSON; /* JSON */

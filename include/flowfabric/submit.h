@@ -10,9 +10,12 @@
 extern "C" {
 #endif
 
-/* create_execution with an id minted for the lane, or for a flow (U-10). The execution id is in the
- * result. Same outcomes and errors; with join also flow_not_found, flow_already_terminal; with on_conflict
- * reject also duplicate_run, whose context has run_id. */
+/*
+ * Works like create_execution, but generates and returns a run ID in the partition of the queue or flow (U-10).
+ *
+ * Outcomes and errors: the same as create_execution. With `join`, the call can also fail with flow_not_found or
+ * flow_already_terminal. If on_conflict is `reject`, it can fail with duplicate_run, whose context includes run_id.
+ */
 struct ff_submit_args {
   uint32_t size;
   struct ff_str namespace_, lane_id, execution_kind;
@@ -23,24 +26,25 @@ struct ff_submit_args {
   struct ff_pairs tags;
   struct ff_str policy FF_POLICY;
   int64_t delay_until, deadline_at;
-  struct ff_str flow_id; /* the id is made for this flow, so that it can be added to it; absent = for the lane */
-  bool join; /* it is a member of that flow from the beginning: no worker has it before */
-  /* Lengths from now, instead of delay_until and deadline_at; those are dates, and follow a clock that is set. */
+  struct ff_str flow_id; /* generate an ID that can join this flow; absent = use the queue's partition */
+  bool join; /* add the run to that flow before any worker can claim the run */
+  /* Durations from now. They are alternatives to delay_until and deadline_at, which are points in time and are
+   * affected by clock changes. */
   uint64_t delay_ms, deadline_ms;
-  bool key_by_kind;   /* idempotency_key names one of its kind, whatever its lane; not for members of flows */
-  bool offer_by_kind; /* without a lane_id it waits in "default", and for those who claim its kind as well */
-  struct ff_strs limits; /* at most 4 names, instead of those of the policy (limit.h) */
-  struct ff_str share;   /* whose turn it takes in its lane; absent = that of the policy */
-  struct ff_strs extra_limits; /* in addition to its own limits or its task's, at most 4 in all */
+  bool key_by_kind;   /* scope idempotency_key to the task, across all queues; not for members of flows */
+  bool offer_by_kind; /* without a lane_id, queue the run in "default" and also let workers claim it by task */
+  struct ff_strs limits; /* at most 4 names, which replace the policy's limits (limit.h) */
+  struct ff_str share;   /* the run's share for fair scheduling; absent = the policy's share */
+  struct ff_strs extra_limits; /* added to the run's or task's limits; at most 4 in total */
   struct ff_str definition;    /* the hash of the task definition that the submitter has (task.h) */
   struct ff_str trace;         /* the submitter's W3C traceparent, at most 256 bytes */
-  /* Makes the call safe to repeat, with or without a key: the same id returns the same run as a duplicate. Up to 128
-   * bytes. A version 7 UUID is the cheapest, because it becomes the id of the new run. */
+  /* Makes the call idempotent, with or without a key. Repeating a request ID returns the same run as a duplicate. Up
+   * to 128 bytes. A version 7 UUID is the most efficient, because it becomes the ID of the new run. */
   struct ff_str request_id;
   bool with_status; /* also return `status`, and the public_state of a duplicate */
   /* The remaining options need an idempotency_key, and imply key_by_kind. */
   uint8_t on_conflict;  /* enum ff_on_conflict: what to do if another run holds the key */
-  uint8_t unique_until; /* enum ff_unique_until: when a run releases the key; none = by its policy */
+  uint8_t unique_until; /* enum ff_unique_until: when a run releases the key; none = use the run's policy */
   uint64_t unique_ms;   /* how long after its submission a run releases the key; implies `elapsed` */
   /* Delays the run. Until it starts, each submission replaces its input and options and restarts the delay, up to
    * debounce_max_ms (0 = no limit) after the first. */
@@ -55,7 +59,7 @@ struct ff_submit_result {
   uint8_t outcome;
   struct ff_id execution_id FF_ALWAYS;
   uint8_t public_state;
-  uint8_t status FF_ENUM(run_status); /* none without with_status, or if the run was deleted */
+  uint8_t status FF_ENUM(run_status); /* `none` if with_status is not set or the run was deleted */
 };
 FF_OPERATION(submit, .summary = "Creates a run and generates its ID", .class = "composite",
              .scopes = "submit", .outcomes = "created duplicate");

@@ -2,10 +2,10 @@
  * Task definitions and the workers that register them. See doc/reference/tasks.md.
  *
  * A worker registers its tasks when it starts. The engine then applies a task's current definition to every run of the
- * task, however the run was submitted. Settings that the run brings itself take precedence.
+ * task, however the run was submitted. Settings in the submission take precedence.
  *
  * A task can have several definitions during a deploy. The current one is the most recently introduced definition that
- * has a live worker. If none has, the current definition stays.
+ * has a live worker. If none has a live worker, the current definition doesn't change.
  */
 #ifndef FLOWFABRIC_TASK_H
 #define FLOWFABRIC_TASK_H
@@ -130,7 +130,7 @@ struct ff_renew_worker_args {
 struct ff_renew_worker_result {
   struct ff_memory *memory;
   uint8_t outcome;
-  struct ff_lost_leases lost; /* leases that the worker does not hold any more */
+  struct ff_lost_leases lost; /* leases that the worker no longer holds */
 };
 FF_OPERATION(renew_worker, .summary = "Keeps a worker live and extends its leases",
              .class = "write", .runs_in = "engine", .scopes = "work",
@@ -140,7 +140,7 @@ FF_OPERATION(renew_worker, .summary = "Keeps a worker live and extends its lease
  * Removes a worker from the registry. With `crashed`, also returns the worker's runs to their queues without waiting
  * for their leases to expire. This counts as a lost worker for each run, and does not use a retry.
  *
- * Outcomes: marked; not_registered (the runs of a crashed worker are returned all the same).
+ * Outcomes: marked; not_registered (the runs of a crashed worker are still requeued).
  *
  * Errors: invalid_input.
  */

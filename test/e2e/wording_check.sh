@@ -19,12 +19,16 @@ cat >run.ts <<'END'
  * good. */
 END
 printf '// A comment for nobody.\n/// The run is under\n/// way.\n' >run.rs
-"$SOURCE_DIR/tool/check-wording" page.md help.c errors.py run.ts run.rs 2>err && fail 'retired wording was accepted'
+mkdir -p flowfabric
+echo '/* The run goes on. */' >flowfabric/step.h
+"$SOURCE_DIR/tool/check-wording" page.md help.c errors.py run.ts run.rs flowfabric/step.h 2>err &&
+  fail 'retired wording was accepted'
 equal "$(cut -d' ' -f1-3 err)" 'page.md:3: "goes on"
 help.c:2: "for good"
 errors.py:1: "has ended"
 errors.py:3: "is away"
 run.ts:2: "for good"
-run.rs:2: "under way"'
+run.rs:2: "under way"
+flowfabric/step.h:1: "goes on"'
 echo 'The run resumes where it left off.' >good.md
 "$SOURCE_DIR/tool/check-wording" good.md >out || fail 'good wording was rejected'
