@@ -166,7 +166,7 @@ static const struct vector_step steps[] = {
      OUTCOME(cancelled) | OUTCOME(expired) | OUTCOME(skipped), 0},
     {"SV-30", WAITING(ELIGIBLE(not_eligible_until_time), ATTEMPT_WAITING),
      WAITING(READY, ATTEMPT_WAITING), 0, 0, STEP_KEEP_ATTEMPT},
-    {"RN-15", WAITING(READY, ATTEMPT_PENDING),
+    {"RN-15", WAITING(READY | ELIGIBLE(blocked_by_lane_state), ATTEMPT_PENDING),
      WAITING(ELIGIBLE(not_eligible_until_time), ATTEMPT_PENDING), BLOCKED(waiting_for_delay), 0,
      STEP_KEEP_ATTEMPT},
     {"SV-31", WAITING(ANY_ELIGIBLE, ATTEMPT_WAITING),

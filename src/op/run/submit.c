@@ -92,10 +92,13 @@ static enum ff_rc replace_input(struct tx *tx, struct execution *x,
   return FF_OK;
 }
 
-/* A run that is blocked, or reserved for a worker, stays where it is. */
+/* A run that is blocked, or reserved for a worker, stays where it is. If its task was holding the run,
+ * a claim checks the reason again after the delay. */
 static void restart_delay(struct tx *tx, struct execution *x, int64_t until) {
   bool delayed = x->eligibility_state == FF_eligibility_state_not_eligible_until_time;
-  if (!delayed && (!execution_is_ready(x) || x->grant_expires_at)) return;
+  bool leaves_hold = x->task_hold && until > tx_now(tx);
+  if (!delayed && !leaves_hold && (!execution_is_ready(x) || x->grant_expires_at)) return;
+  if (leaves_hold) x->task_hold = FF_task_hold_none;
   if (until <= tx_now(tx)) {
     execution_wake(tx, x);
     return;
