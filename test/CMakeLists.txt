@@ -360,6 +360,19 @@ if(TARGET ff)
   ff_test(typescript/programs "e2e;long" 1800 ${typescript} programs --count ${random_programs})
 endif()
 
+# ---- random histories through every route, checked against a model of the documentation ----
+if(TARGET ff)
+  add_executable(model_server model/model_server.c ../src/daemon/main.c ../src/daemon/await.c)
+  target_link_libraries(model_server PRIVATE ff_server_parts ff_tls ff_program ff_options -fno-lto -Wl,--wrap=store_open)
+  add_dependencies(tests model_server)
+  add_dependencies(tests-unsanitized model_server)
+  set(histories postgres=16 valkey=10 sqlite=14)
+  if(FF_SOAK)
+    set(histories postgres=3000 valkey=3000 sqlite=4000)
+  endif()
+  ff_test(model "e2e;long" 1800 ${CMAKE_CURRENT_SOURCE_DIR}/model/run.sh ${CMAKE_BINARY_DIR} ${histories} --pairs)
+endif()
+
 # ---- the Rust crate ----
 if(TARGET ff)
   ff_test(sdk/rust "e2e;long" 3600 ${CMAKE_SOURCE_DIR}/tool/check-rust test)

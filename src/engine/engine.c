@@ -292,7 +292,7 @@ static enum ff_rc engine_boot(struct engine *e, struct ff_str url, struct ff_err
                              .warn_user = e};
   TRY(store_open(url, &so, &e->store, error));
   if (e->clock) e->store->traits.shared = false; /* others would not have the clock */
-  e->is_remote = e->store->traits.remote && !e->options.manual;
+  e->is_remote = e->store->traits.remote && !e->options.manual && !e->clock;
   TRY(config_make(e, error));
   TRY(e->store->vtable->migrate(e->store, &applied, error));
   TRY(settle_partitions(e, reads_only, error));

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Tests the TypeScript SDK in a copy that all parts share. FF and FFSERVER name the programs.
-# usage: run.sh FOLDER lint|tests|loopback|scenarios|programs|package|docs|release [ARGS]
+# usage: run.sh FOLDER build|lint|tests|loopback|scenarios|programs|package|docs|release [ARGS]
 set -eu
 SOURCE_DIR=$(cd "$(dirname "$0")/../.." && pwd)
 source=$SOURCE_DIR/sdk/typescript conformance=$SOURCE_DIR/sdk/conformance part=$2
@@ -27,6 +27,7 @@ shift 2
 ) 9>.lock
 
 case $part in
+  build) ;;
   lint)
     node_modules/.bin/eslint .
     node_modules/.bin/prettier --check .

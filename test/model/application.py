@@ -1,0 +1,80 @@
+"""The application under test, in two versions. Its tasks interpret small programs and keep a journal."""
+
+import itertools
+from typing import Any
+
+from flowfabric import App, NonRetryable, StepFailed, Task, current_task
+from model import BATCH_SIZE, VERSIONS
+
+CHILD_PROGRAMS = (["fail"], ["sleep"], ["receive"])  # by position in the parent
+
+
+class Application:
+    def __init__(self, url: str, prefix: str) -> None:
+        self.prefix = prefix  # of every name, so that histories can share a server
+        self.journal: list[tuple[Any, ...]] = []  # (event, run ID, *details), for the methods Model.on_EVENT
+        self.failed_steps: set[tuple[str, str]] = set()
+        self.values = itertools.count()
+        self.apps = {number: App(url, name=prefix + "app") for number in VERSIONS}
+        self.tasks = {number: self.define_tasks(number) for number in VERSIONS}
+
+    def define_tasks(self, number: int) -> dict[str, Any]:
+        app, version = self.apps[number], VERSIONS[number]
+        app.limit(self.prefix + "limit", open=version.max_open)
+        queue, retention = self.prefix + version.queue, f"{version.retention_hours}h"
+        settings = {"queue": queue, "retention": retention, "retries": 2, "backoff": ["1h"]}
+
+        @app.task(name=self.prefix + "job", **settings)
+        def job(task: Task, label: int, program: list[str], start: int = 0) -> dict[str, Any]:
+            return self.run_program(task, job, label, program, start)
+
+        @app.task(name=self.prefix + "batch", batch=BATCH_SIZE, batch_wait="1h", **settings)
+        def batch(task: Task, items: list[dict[str, Any]]) -> list[dict[str, Any]]:
+            self.journal.append(("batch", task.id, [item["label"] for item in items]))
+            for item in items:
+                if item["program"]:  # a poison item
+                    raise (NonRetryable if "fail" in item["program"] else RuntimeError)("poison item")
+            return [{"label": item["label"], "steps": {}, "emitted": []} for item in items]
+
+        return {"job": job, "batch": batch}
+
+    def run_step(self, run_id: str, name: str, instruction: str) -> int:
+        """Emits and returns a new value. `flaky` and `fail` raise the first time, and only `flaky` is retried."""
+        value = next(self.values)
+        current_task().emit(value)
+        if instruction != "step" and (run_id, name) not in self.failed_steps:
+            self.failed_steps.add((run_id, name))
+            raise (NonRetryable if instruction == "fail" else RuntimeError)("first attempt")
+        self.journal.append(("step", run_id, name))
+        return value
+
+    def run_program(self, task: Task, job: Any, label: int, program: list[str], start: int) -> dict[str, Any]:
+        """The result lists what the final invocation emitted, and the values of its steps."""
+        self.journal.append(("invoke", task.id, label, start))
+        steps, emitted = {}, []
+        for position, instruction in list(enumerate(program))[start:]:
+            name = f"{instruction}-{position}"
+            try:
+                match instruction:
+                    case "sleep":
+                        task.sleep(name, "2h")
+                    case "receive":
+                        value = task.options(key=position).signal("message", int)
+                        self.journal.append(("receive", task.id, name, value))
+                    case "child":
+                        child = task.start(name, job.call(label, CHILD_PROGRAMS[position % 3]))
+                        self.journal.append(("child", task.id, name, child.id))
+                        child.result()
+                    case "continue":
+                        self.journal.append(("continue", task.id, position + 1))
+                        task.continue_as_new(label, program, position + 1)
+                    case _:
+                        steps[name] = task.step(name, self.run_step, task.id, name, instruction)
+            except StepFailed:
+                task.emit(f"{name} failed")
+                self.journal.append(("fail", task.id, name))
+                raise
+            emitted.append(f"{name} returned {steps.get(name)}")
+            task.emit(emitted[-1])
+        self.journal.append(("complete", task.id))
+        return {"label": label, "steps": steps, "emitted": emitted}

@@ -1,0 +1,26 @@
+// Performs calls with the TypeScript SDK for routes.py: one JSON request and one JSON response per line.
+// usage: node client.cjs SDK_FOLDER URL
+const { createInterface } = require("node:readline");
+const { Client } = require(`${process.argv[2]}/dist/cjs/client/index.js`);
+
+const client = new Client(process.argv[3]);
+const calls = {
+  submit: (task, runs) => client.remote(task).submitMany(runs),
+  signalWithStart: async (task, [{ input, options }]) => [
+    await client.remote(task).signalWithStart("message", input.label, { ...options, input }),
+  ],
+  signal: (id, value) => client.run(id).signal("message", value),
+  cancel: (id) => client.run(id).cancel(),
+  retry: (id, fresh) => client.run(id).retry({ fresh }),
+};
+
+createInterface({ input: process.stdin }).on("line", async (line) => {
+  const [name, ...args] = JSON.parse(line);
+  try {
+    const runs = (await calls[name](...args)) ?? [];
+    console.log(JSON.stringify({ ids: runs.map((run) => run.id) }));
+  } catch (error) {
+    if (!error.code) throw error;
+    console.log(JSON.stringify({ error: `${error.code} ${error.runId ?? ""} ${error.message}` }));
+  }
+});

@@ -1,0 +1,170 @@
+"""The actions of a history, and how a seed chooses them.
+
+An action stays meaningful when others are removed, which makes histories easy to shrink. For example, it names its
+target by a position among the runs that it could apply to, and does nothing if there are none.
+"""
+
+import dataclasses
+import random
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+CLIENT_ROUTES = ("python", "typescript", "http", "ff")
+SQL_ROUTES = ("transaction", "sql")
+INSTRUCTIONS = ("step", "flaky", "fail", "sleep", "receive", "child", "continue")  # see application.py
+INVALID_OPTIONS = {
+    "share": "two words",
+    "limits": ["two words"],
+    "tags": {"k" * 257: "v"},
+    "queue": "q" * 65,
+}
+Program = tuple[str, ...]
+
+
+@dataclass(frozen=True)
+class Action:
+    def options(self) -> Iterator[dataclasses.Field]:
+        """The fields that differ from their defaults."""
+        return (field for field in dataclasses.fields(self) if getattr(self, field.name) != field.default)
+
+    def __str__(self) -> str:
+        options = ", ".join(f"{field.name}={getattr(self, field.name)!r}" for field in self.options())
+        return f"{type(self).__name__}({options})"
+
+
+@dataclass(frozen=True)
+class Submit(Action):
+    """Submits one run for each program, in one call if the route can. Durations are in hours."""
+
+    programs: tuple[Program, ...] = ((),)
+    route: str = "http"
+    task: str = "job"
+    version: int = 1  # of the code that submits, for the Python routes
+    key: int | None = None  # of the first run; the others count up from it
+    on_conflict: str | None = None
+    unique_until: str | int | None = None
+    debounce: int | None = None
+    max_wait: int | None = None
+    delay: int | None = None
+    signal: bool = False
+    queue: str | None = None
+    limited: bool = False
+    invalid: str | None = None
+    rollback: bool = False
+
+    def is_consistent(self) -> bool:
+        """Shrinking can remove an option that another one needs."""
+        needs_key = self.on_conflict or self.unique_until or self.debounce or self.signal
+        return not (needs_key and self.key is None) and not (self.max_wait and not self.debounce)
+
+
+@dataclass(frozen=True)
+class Signal(Action):
+    target: int = 0
+    route: str = "http"
+
+
+@dataclass(frozen=True)
+class Cancel(Action):
+    target: int = 0
+    route: str = "http"
+
+
+@dataclass(frozen=True)
+class Retry(Action):
+    target: int = 0
+    route: str = "http"
+    completed: bool = False  # a rerun
+    fresh: bool = False
+
+
+@dataclass(frozen=True)
+class BulkRetry(Action):
+    task: str = "job"
+
+
+@dataclass(frozen=True)
+class TogglePause(Action):
+    name: str = "job"  # of a task or a queue
+
+
+@dataclass(frozen=True)
+class ToggleWorker(Action):
+    version: int = 1
+
+
+@dataclass(frozen=True)
+class ToggleSchedule(Action):
+    program: Program = ()
+
+
+@dataclass(frozen=True)
+class Advance(Action):
+    hours: int = 1
+
+
+class Generator:
+    def __init__(self, seed: int, routes: Sequence[str]) -> None:
+        self.random = random.Random(seed)
+        self.routes = routes
+
+    def sometimes(self, probability: float, *choices: Any) -> Any:
+        return self.random.choice(choices) if self.random.random() < probability else None
+
+    def chance(self, probability: float) -> bool:
+        return self.random.random() < probability
+
+    def program(self, task: str = "job") -> Program:
+        if task == "batch":
+            return self.sometimes(0.3, ("flaky",), ("fail",)) or ()
+        return tuple(self.random.choices(INSTRUCTIONS, (2, 1, 2, 2, 3, 1, 2), k=self.random.randrange(4)))
+
+    def key_options(self) -> dict[str, Any]:
+        until = self.sometimes(0.5, "started", "finished", "finished", 2)
+        conflict = {"unique_until": until, "on_conflict": self.sometimes(0.7, "replace", "reject")}
+        debounce = {"debounce": 2, "max_wait": self.sometimes(0.5, 3)}
+        return self.random.choice([{}, conflict, conflict, conflict, debounce, {"signal": True}, {"signal": True}])
+
+    def submit(self) -> Submit:
+        route, task = self.random.choice(self.routes), self.sometimes(0.15, "batch") or "job"
+        key = self.sometimes(0.8, 0, 0, 1)
+        options = self.key_options() if key is not None and route in CLIENT_ROUTES else {}
+        if "signal" in options and (route == "ff" or task == "batch"):
+            options = {}
+        if not {"debounce", "signal"} & set(options):
+            options["delay"] = self.sometimes(0.15, 1, 3)
+        is_many = route != "ff" and "signal" not in options and options.get("on_conflict") != "reject"
+        count = 3 if is_many and self.chance(0.6 if task == "batch" else 0.15) else 1
+        return Submit(
+            programs=tuple(self.program(task) for _ in range(count)),
+            route=route,
+            task=task,
+            version=self.random.choice((1, 2)),
+            key=key,
+            queue=self.sometimes(0.2, "old", "new"),
+            limited=self.chance(0.25),
+            invalid=self.sometimes(0.07, *INVALID_OPTIONS),
+            rollback=route in SQL_ROUTES and self.chance(0.2),
+            **options,
+        )
+
+    def history(self, length: int) -> list[Action]:
+        choice = self.random.choice
+
+        def target() -> tuple[int, str]:
+            return self.random.randrange(6), choice(CLIENT_ROUTES)
+
+        kinds: list[tuple[float, Callable[[], Action]]] = [
+            (13, self.submit),
+            (3, lambda: Signal(*target())),
+            (2, lambda: Cancel(*target())),
+            (4, lambda: Retry(*target(), completed=self.chance(0.4), fresh=self.chance(0.4))),
+            (1.5, lambda: BulkRetry(choice(("job", "job", "job", "batch")))),
+            (1.5, lambda: TogglePause(choice(("job", "batch", "old", "new")))),
+            (3, lambda: ToggleWorker(choice((1, 2)))),
+            (1, lambda: ToggleSchedule(self.program())),
+            (4, lambda: Advance(choice((1, 1, 2, 7, 13, 25)))),
+        ]
+        weights, makers = zip(*kinds, strict=True)
+        return [make() for make in self.random.choices(makers, weights, k=length)]

@@ -1,0 +1,464 @@
+"""What the documentation promises. This file does no I/O, and shares no code with the engine or the SDKs.
+
+The model predicts the response to each action. It doesn't predict which worker takes which run. Instead, it follows the
+journal of the tasks, and then requires a documented reason for the status of every run.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple
+
+from history import SQL_ROUTES, Program, Submit
+
+HOUR = 3_600_000
+KEY_WINDOW = 24 * HOUR
+SCHEDULE_PERIOD = 12 * HOUR
+BATCH_SIZE = 3
+FINISHED = ("completed", "failed", "cancelled", "timed_out")
+Listing = dict[str, dict[str, Any]]  # the runs of GET /v1/runs by ID, without the prefix of their names
+
+
+class Version(NamedTuple):
+    queue: str
+    retention_hours: int
+    max_open: int
+
+
+VERSIONS = {1: Version("old", 6, 2), 2: Version("new", 12, 1)}
+
+PROMISES = {
+    "validation": "Every route accepts and rejects the same submissions (reference/limits.md).",
+    "key": "A submission creates a run unless another run holds its key (guides/unique-runs.md).",
+    "one-holder": "A key never has two live holders (guides/unique-runs.md).",
+    "not-lost": "An accepted run is stored until its retention ends (reference/guarantees.md).",
+    "no-phantom": "Every run has a submission, a parent or a schedule (guides/transactions.md).",
+    "progress": "A run waits only for a documented reason (reference/glossary.md).",
+    "outcome": "A run finishes as its own code or an operator decides (reference/guarantees.md).",
+    "stays-finished": "A finished run stays finished unless it is retried (reference/guarantees.md).",
+    "last-input": "A run has the input and options of its last submission (guides/unique-runs.md).",
+    "held": "A delayed, paused or throttled run doesn't start (reference/tasks.md).",
+    "order": "Runs that are submitted together start in order (rules/claim.md).",
+    "saved-step": "A saved step or child is not repeated (reference/guarantees.md).",
+    "signals": "Acknowledged signals are read once and in order (guides/waiting.md).",
+    "stream": "A reader ends with what the final attempt emitted (guides/streaming.md).",
+    "definition": "Settings follow the current definition (reference/tasks.md).",
+    "operator": "A valid signal, cancellation or retry succeeds (reference/http.md).",
+}
+
+
+class Violation(Exception):
+    def __init__(self, promise: str, detail: str) -> None:
+        super().__init__(f"{PROMISES[promise]}\n  {detail}")
+        self.promise = promise
+
+
+def require(condition: object, promise: str, detail: str) -> None:
+    if not condition:
+        raise Violation(promise, detail)
+
+
+class Request(NamedTuple):
+    """One run of a Submit. The label is unique, and is sent as the input, a tag and the value of the signal."""
+
+    action: Submit
+    label: int
+    program: Program
+    key: str | None = None
+    queue: str | None = None
+    inherits_queue: bool = False  # from the definition that the submitter has
+
+
+class Response(NamedTuple):
+    run_id: str | None = None
+    error: str | None = None
+
+
+class Message(NamedTuple):
+    value: int
+    start: Request | None = None  # of a signal with start
+
+
+@dataclass(eq=False)
+class Run:
+    request: Request
+    created_at: int
+    due_at: int
+    definitions: set[int]  # the versions whose settings it may have
+    id: str = ""
+    until: str | int | None = None  # the unique_until of its first submission
+    max_wait: int | None = None
+    parent: Run | None = None
+    outcome: str | None = None
+    finished_at: int = 0
+    start: int = 0  # the position in the program from which it last continued as new
+    saved: dict[str, Any] = field(default_factory=dict)
+    unread: list[Message] = field(default_factory=list)
+    has_started: bool = False
+    hands_over: bool = True  # its unread signals with start; false while the one that started it is unread
+    has_regained_key: bool = False  # from a newer run, through a retry
+    is_open: bool = False  # invoked since it was created or retried
+    is_replaced: bool = False
+    is_retried: bool = False
+    resumes_with_parent: bool = False
+    is_deleted: bool = False
+    is_verified: bool = False  # its result and stream were checked since it last finished
+
+    @property
+    def task(self) -> str:
+        return self.request.action.task
+
+    def needs_key(self) -> bool:
+        """Whether the run would hold its key if it were unfinished."""
+        until = unique_until(self.request.action)
+        return bool(self.request.key) and (until in (None, "finished") or (until == "started" and not self.has_started))
+
+    def __str__(self) -> str:
+        return f"the {'child' if self.parent else 'run'} with label {self.request.label}"
+
+
+class Model:
+    def __init__(self, now: int) -> None:
+        self.now = now
+        self.runs: list[Run] = []
+        self.newest: dict[tuple[str, str | None], Run] = {}  # by task and key
+        self.from_sql: dict[tuple[str, str | None], list[tuple[Run, str | None]]] = {}  # with their first queues
+        self.workers: set[int] = set()
+        self.registered: set[int] = set()
+        self.version = 1
+        self.paused: set[str] = set()
+        self.schedule: Request | None = None
+        self.schedule_at = 0
+        self.listing: Listing = {}
+        self.features: set[str] = set()  # that have taken effect
+
+    def find(self, run_id: str | None) -> Run | None:
+        return next((run for run in self.stored() if run.id == run_id), None)
+
+    def stored(self) -> list[Run]:
+        return [run for run in self.runs if not run.is_deleted]
+
+    def unfinished(self) -> list[Run]:
+        return [run for run in self.runs if not run.outcome]
+
+    def queue_of(self, run: Run) -> str:
+        return run.request.queue or VERSIONS[self.version].queue
+
+    # ---- submissions ----
+
+    def holder(self, request: Request) -> Run | None:
+        run = self.newest.get((request.action.task, request.key))
+        if not run:
+            return None
+        match unique_until(request.action) or run.until:
+            case "started":
+                holds = not run.has_started and not run.outcome
+            case "finished":
+                holds = not run.outcome
+            case int(hours):
+                holds = self.now < run.created_at + hours * HOUR
+            case _:
+                holds = not run.outcome or self.now < run.created_at + KEY_WINDOW
+        return run if holds else None
+
+    def is_unspecified(self, request: Request) -> bool:
+        """Whether the model can't tell if the key is held. Histories skip such a submission."""
+        run = self.newest.get((request.action.task, request.key))
+        has_window = unique_until(request.action) not in ("started", "finished")
+        if run and run.has_regained_key and (run.outcome or not run.needs_key()) and has_window:
+            return True  # the docs don't say whose window applies
+        return self.has_sql_twin(request)
+
+    def has_sql_twin(self, request: Request) -> bool:
+        """Whether the exceptions for a key that SQL has used before apply (reference/stores.md)."""
+        holder = self.holder(request)
+        twins = self.from_sql.get((request.action.task, request.key), []) if request.action.route in SQL_ROUTES else []
+        return any(
+            run.is_deleted or queue != request.queue if run is holder else not run.is_deleted for run, queue in twins
+        )
+
+    def create(self, request: Request, run_id: str = "") -> Run:
+        action = request.action
+        run = Run(request, self.now, self.now + (action.delay or action.debounce or 0) * HOUR, {self.version}, run_id)
+        run.until, run.max_wait, run.hands_over = unique_until(action), action.max_wait, not action.signal
+        self.runs.append(run)
+        if request.key:
+            self.newest[action.task, request.key] = run
+            if action.route in SQL_ROUTES:
+                self.from_sql.setdefault((action.task, request.key), []).append((run, request.queue))
+        return run
+
+    def submit(self, request: Request, response: Response) -> None:
+        action, run = request.action, self.holder(request)
+        if action.invalid:
+            self.features.add("invalid")
+            require(response.error, "validation", f"{action.route} accepted an invalid `{action.invalid}`")
+            return
+        if run and action.on_conflict == "reject":
+            self.features.add("reject")
+            require(response.error and run.id in response.error, "one-holder", f"{run} has the key, got {response}")
+            return
+        require(not response.error, "validation", f"{action.route} rejected a valid submission: {response.error}")
+        if action.rollback and action.route in SQL_ROUTES:
+            self.features.add("rollback")
+            return
+        if run and action.on_conflict != "replace":
+            self.features.add("duplicate")
+            require(response.run_id == run.id, "one-holder", f"{run} has the key, but got another run")
+            if action.debounce:
+                run.max_wait = action.max_wait or run.max_wait
+                latest = run.created_at + run.max_wait * HOUR if run.max_wait else float("inf")
+                run.request, run.due_at = request, min(self.now + action.debounce * HOUR, latest)
+                run.definitions.add(self.version)
+        else:
+            require(not self.find(response.run_id), "key", f"expected a new run, got {self.find(response.run_id)}")
+            if action.on_conflict == "replace" and (previous := self.newest.get((action.task, request.key))):
+                previous.is_replaced = True
+            if run and not run.outcome:
+                self.features.add("replace")
+                self.finish(run, "cancelled")
+            run = self.create(request, response.run_id)
+        if action.signal:
+            run.unread.append(Message(request.label, request))
+        used = {"unique_until": action.unique_until, "debounce": action.debounce, "delay": action.delay}
+        used |= {"signal_with_start": action.signal, "submit_many": len(action.programs) > 1, action.route: True}
+        self.features.update(name for name, value in used.items() if value)
+
+    # ---- operators, deploys and time ----
+
+    def finish(self, run: Run, outcome: str) -> None:
+        run.outcome, run.finished_at, run.is_open, run.is_verified = outcome, self.now, False, False
+        for child in self.unfinished():
+            if child.parent is run:
+                self.finish(child, "cancelled")
+
+    def rival(self, run: Run) -> Run | None:
+        """The live holder of the key that a retry of the run would need."""
+        holder = self.newest[run.task, run.request.key] if run.needs_key() else run
+        has_released = holder.outcome or (unique_until(run.request.action) == "started" and holder.has_started)
+        return None if has_released else holder
+
+    def retry(self, run: Run, fresh: bool = False) -> None:
+        require(not self.rival(run), "one-holder", f"{run} was retried while {self.rival(run)} has its key")
+        if run.needs_key():
+            run.has_regained_key |= self.newest[run.task, run.request.key] is not run
+            self.newest[run.task, run.request.key] = run
+        run.outcome, run.due_at, run.is_retried, run.is_replaced = None, self.now, True, False
+        if fresh:
+            run.saved, run.unread, run.hands_over = {}, [], True
+        run.resumes_with_parent = False
+        for child in self.runs:
+            if child.parent is run:
+                child.resumes_with_parent = child in run.saved.values() and child.outcome != "completed"
+
+    def retry_all(self, task: str, listing: Listing) -> None:
+        """If several selected runs need the same key, any of them may get it."""
+        runs = [run for run in self.stored() if run.task == task and not run.parent and not run.is_replaced]
+        runs = [run for run in runs if run.outcome in ("failed", "cancelled")]
+        for run in runs:
+            if listing[run.id]["status"] not in FINISHED:
+                self.features.add("bulk_retry")
+                self.retry(run)
+        for run in runs:
+            require(not run.outcome or self.rival(run), "operator", f"a bulk retry skipped {run}")
+
+    def toggle_worker(self, version: int) -> None:
+        self.workers ^= {version}
+        self.registered.add(version)
+        self.version = max(self.workers, default=self.version)
+        if len(self.workers) > 1:
+            self.features.add("deploy")
+
+    def check_limit(self, max_open: int) -> None:
+        expected = VERSIONS[self.version].max_open
+        require(max_open == expected, "definition", f"the limit is {max_open}, but the current version has {expected}")
+
+    def next_due_time(self, until: int) -> int:
+        times = [until, self.schedule_at if self.schedule else until]
+        times += [seen.get("resumes_at", until) for seen in self.listing.values()]
+        return min(time for time in times if time > self.now)
+
+    def set_time(self, now: int) -> None:
+        self.now = now
+        if self.schedule and now == self.schedule_at:
+            self.features.add("schedule")
+            self.schedule_at += SCHEDULE_PERIOD
+            self.create(self.schedule)
+
+    # ---- the journal of the tasks ----
+
+    def identify(self, run_id: str) -> Run:
+        """Also matches the runs that the server creates itself with those that the model expects."""
+        if run := self.find(run_id):
+            return run
+        seen = self.listing.get(run_id, {})
+        if parent := self.find(seen.get("parent")):
+            run = self.create(Request(Submit(), parent.request.label, ()))
+            run.parent = parent
+        else:
+            run = next((run for run in self.runs if not run.id and run.request.key == seen.get("key")), None)
+        require(run, "no-phantom", f"unexpected run {seen}")
+        run.id = run_id
+        return run
+
+    def on_invoke(self, run: Run, label: int, start: int) -> None:
+        if run.resumes_with_parent:
+            self.retry(run)  # another worker can invoke a resumed child before its parent has reported it
+        require(not run.outcome, "stays-finished", f"{run} was invoked although it is {run.outcome}")
+        require((label, start) == (run.request.label, run.start), "last-input", f"{run} got {label=}, {start=}")
+        require(self.now >= run.due_at, "held", f"{run} started {run.due_at - self.now} ms early")
+        is_paused = run.task in self.paused or (not run.parent and self.queue_of(run) in self.paused)
+        require(not is_paused, "held", f"{run} started while paused")
+        if run.request.action.limited and run.task == "job" and not run.is_open:
+            self.features.add("limit")
+            require(not self.is_limit_full("job"), "held", f"{run} started although its limit is full")
+        if len(self.workers) == 1 and run.task == "job" and self.is_in_line(run):
+            for earlier in filter(self.is_in_line, self.runs[: self.runs.index(run)]):
+                require(earlier.request.action is not run.request.action, "order", f"{run} overtook {earlier}")
+        run.has_started = run.is_open = True
+
+    def is_in_line(self, run: Run) -> bool:
+        action = run.request.action
+        is_held = action.delay or action.debounce or action.limited or action.route in SQL_ROUTES
+        return len(action.programs) > 1 and not (is_held or run.has_started or run.outcome or run.is_retried)
+
+    def is_limit_full(self, *tasks: str) -> bool:
+        holders = [run for run in self.runs if run.is_open and run.request.action.limited and run.task in tasks]
+        return len(holders) >= VERSIONS[self.version].max_open
+
+    def on_batch(self, _first: Run, labels: list[int]) -> None:
+        self.features.add("batch")
+        runs = [run for run in self.runs if run.request.label in labels]
+        require(len(runs) == len(labels) <= BATCH_SIZE, "last-input", f"a batch has the items {labels}")
+        for run in runs:
+            self.on_invoke(run, run.request.label, 0)
+            if not any(other.request.program for other in runs):
+                self.finish(run, "completed")
+
+    def on_step(self, run: Run, name: str) -> None:
+        require(name not in run.saved, "saved-step", f"{run} repeated {name}")
+        run.saved[name] = True
+
+    def on_receive(self, run: Run, name: str, value: int) -> None:
+        if name not in run.saved:
+            self.features.add("signal")
+            require(run.unread, "signals", f"{run} read the signal {value}, but has no unread signals")
+            message = run.unread.pop(0)
+            run.saved[name] = message.value
+            run.hands_over |= bool(message.start)
+        require(value == run.saved[name], "signals", f"{run} read the signal {value} instead of {run.saved[name]}")
+
+    def on_child(self, run: Run, name: str, child_id: str) -> None:
+        self.features.add("child")
+        child = self.identify(child_id)
+        require(run.saved.setdefault(name, child) is child, "saved-step", f"{run} started {name} twice")
+        if child.resumes_with_parent:
+            self.retry(child)
+
+    def on_continue(self, run: Run, start: int) -> None:
+        self.features.add("continue_as_new")
+        run.start, run.saved, run.definitions = start, {}, {self.version}
+        if run.request.inherits_queue and run.request.action.version not in self.registered:
+            run.request = run.request._replace(inherits_queue=False)  # the server can't tell what was overridden
+        if run.request.inherits_queue:
+            run.request = run.request._replace(queue=VERSIONS[self.version].queue)
+
+    def on_fail(self, run: Run, name: str) -> None:
+        child = run.saved.get(name)
+        is_expected = child.outcome in ("failed", "cancelled") if child else name.startswith("fail")
+        require(is_expected, "outcome", f"{name} of {run} failed")
+        self.finish(run, "failed")
+
+    def on_complete(self, run: Run) -> None:
+        self.finish(run, "completed")
+        messages = [message for message in run.unread if message.start]
+        if messages and run.hands_over:
+            latest = messages[-1].start
+            run.unread = [message for message in run.unread if not message.start]
+            (self.holder(latest) or self.create(latest)).unread += messages
+
+    # ---- the state in which the workers have nothing to do ----
+
+    def observe(self, listing: Listing, journal: list[tuple[Any, ...]]) -> None:
+        self.listing = listing
+        for event, run_id, *details in journal:
+            getattr(self, f"on_{event}")(self.identify(run_id), *details)
+        for run in map(self.identify, listing):
+            if run.task == "batch" and run.request.program and run.is_open and listing[run.id]["status"] == "failed":
+                self.finish(run, "failed")  # how many attempts a poison item gets depends on its batches
+        for run in self.stored():
+            if run.id in listing:
+                self.check_status(run, listing[run.id])
+                self.check_options(run, listing[run.id])
+            else:
+                self.check_deletion(run)
+
+    def check_deletion(self, run: Run) -> None:
+        require(run.id or not run.unread, "signals", f"no run received the signals {[one.value for one in run.unread]}")
+        retention = min(VERSIONS[version].retention_hours for version in run.definitions) * HOUR
+        require(run.outcome and self.now >= run.finished_at + retention, "not-lost", f"{run} does not exist")
+        is_needed = run.parent and run.parent.id in self.listing and run in run.parent.saved.values()
+        require(not is_needed, "not-lost", f"{run} was deleted before its parent")
+        run.is_deleted = True
+        self.features.add("retention")
+
+    def check_status(self, run: Run, seen: dict[str, Any]) -> None:
+        status = seen["status"]
+        if run.outcome or status in FINISHED:
+            promise = "outcome" if status in FINISHED else "stays-finished"
+            require(status == run.outcome, promise, f"{run} should be {run.outcome or 'unfinished'}: {seen}")
+            return
+        has_timer = self.now < seen.get("resumes_at", 0) <= self.now + 2 * HOUR
+        reasons = {
+            "scheduled": seen.get("resumes_at") == max(run.due_at, self.now + 1),
+            "queued": not self.workers or (run.task == "batch" and has_timer),
+            "paused": self.paused & {run.task, seen["queue"] if run.parent else self.queue_of(run)},
+            "throttled": run.request.action.limited and self.is_limit_full("job", "batch"),
+            "sleeping": has_timer,
+            "retrying": has_timer,
+            "awaiting_signal": not run.unread,
+            "awaiting_children": any(child.parent is run for child in self.unfinished()),
+        }
+        promise = "signals" if status == "awaiting_signal" else "progress"
+        require(reasons.get(status), promise, f"{run} has no reason to be {status} at {self.now}: {seen}")
+        if status == "paused":
+            self.features.add("pause")
+
+    def check_options(self, run: Run, seen: dict[str, Any]) -> None:
+        request = run.request
+        if not run.parent:
+            require(seen.get("tags", {}).get("app.label") == str(request.label), "last-input", f"{run} is {seen}")
+        if queue := request.queue:
+            require(seen["queue"] == queue, "last-input", f"{run} is in the queue {seen['queue']} instead of {queue}")
+
+    def check_completed(self, run: Run, seen: dict[str, Any], events: list[Any]) -> None:
+        result = seen["result"]
+        require(result["label"] == run.request.label, "outcome", f"{run} has the result {result}")
+        hours = (seen["retained_until"] - seen["finished_at"]) / HOUR
+        allowed = [VERSIONS[version].retention_hours for version in run.definitions]
+        require(hours in allowed, "definition", f"{run} is retained for {hours} hours instead of {allowed}")
+        require([event.id for event in events] == list(range(1, len(events) + 1)), "stream", f"{run} has {events}")
+        shown = apply_resets(events)
+        for name, value in result["steps"].items():
+            self.features.add("stream")
+            values = [event.value for event in shown if event.step == name]
+            require(values == [value], "stream", f"{name} of {run} emitted {value}, but a reader has {values}")
+        values = [event.value for event in shown if not event.step]
+        earlier = sum(instruction != "continue" for instruction in run.request.program[: run.start])
+        is_exact = len(values) >= earlier and values[earlier:] == result["emitted"]
+        require(is_exact, "stream", f"{run} last emitted {result['emitted']}, but a reader has {values}")
+        run.is_verified = True
+
+
+def unique_until(action: Submit) -> str | int | None:
+    return "started" if action.debounce else "finished" if action.signal else action.unique_until
+
+
+def apply_resets(events: list[Any]) -> list[Any]:
+    shown = []
+    for event in events:
+        if event.reset:
+            shown = [old for old in shown if old.step != event.step or old.id < event.discard_from]
+        else:
+            shown.append(event)
+    return shown

@@ -1,0 +1,230 @@
+"""Plays one history: performs each action, waits for the workers, and has the model check the result."""
+
+import contextlib
+import functools
+import itertools
+import json
+from collections.abc import Iterator
+
+import history
+from application import Application
+from deployment import Deployment, Rejected, poll
+from model import FINISHED, HOUR, SCHEDULE_PERIOD, VERSIONS, Listing, Message, Model, Request, Response, Run, Violation
+from routes import ROUTES, input_of, plain_ids
+
+HEARTBEAT = 12 * HOUR
+
+
+def choose(runs: list[Run], position: int) -> Run | None:
+    """Counts from the newest submission. The order in which workers happened to start children has no influence."""
+    return sorted(runs, key=lambda run: -run.request.label)[position % len(runs)] if runs else None
+
+
+@contextlib.contextmanager
+def must_succeed(run: Run) -> Iterator[None]:
+    try:
+        yield
+    except Rejected as error:
+        raise Violation("operator", f"{run}: {error}") from error
+
+
+class Player:
+    def __init__(self, deployment: Deployment, timeout_s: float) -> None:
+        deployment.set_time(deployment.now - deployment.now % (24 * HOUR) + 24 * HOUR)
+        self.deployment, self.timeout_s = deployment, timeout_s
+        self.prefix = next(deployment.prefixes)
+        self.started_at = self.heartbeat_at = deployment.now
+        self.application = Application(deployment.url, self.prefix)
+        self.routes = {name: route(deployment, self.application) for name, route in ROUTES.items()}
+        self.model = Model(deployment.now)
+        self.labels = itertools.count(1)
+        self.workers = {}
+        self.played: list[history.Action] = []
+
+    def play(self, actions: list[history.Action]) -> None:
+        try:
+            self.perform(history.ToggleWorker(1))
+            for action in actions:
+                self.played.append(action)
+                self.step(action)
+            for action in self.ending():
+                self.step(action)
+        finally:
+            self.clean_up()
+
+    def step(self, action: history.Action) -> None:
+        self.perform(action)
+        self.settle()
+
+    def ending(self) -> Iterator[history.Action]:
+        """Removes every obstacle, after which all runs must finish."""
+        model, features = self.model, set(self.model.features)
+        yield from [history.ToggleSchedule()] if model.schedule else []
+        yield from [] if model.workers else [history.ToggleWorker(model.version)]
+        yield from map(history.TogglePause, sorted(model.paused))
+        for _ in range(200):
+            if not model.unfinished():
+                model.features = features
+                return
+            waiting = [run for run in model.unfinished() if model.listing[run.id]["status"] == "awaiting_signal"]
+            for run in waiting:
+                self.send_signal(run, "http")
+            self.settle()
+            yield from [] if waiting else [history.Advance(3)]
+        raise Violation("progress", f"{model.unfinished()[0]} never finishes")
+
+    def clean_up(self) -> None:
+        for worker in self.workers.values():
+            worker.__exit__()
+        if self.model.schedule:
+            self.perform(history.ToggleSchedule())
+        for run_id, seen in self.list_runs().items():
+            if seen["status"] not in FINISHED and "parent" not in seen:
+                self.routes["http"].cancel(run_id)
+        for app in self.application.apps.values():
+            app.client.close()
+
+    # ---- observing ----
+
+    def list_runs(self) -> Listing:
+        page = self.deployment.request(f"/v1/runs?created_from={self.started_at}&order=oldest&limit=1000")
+        assert "next" not in page
+        for run in page["runs"]:
+            run["queue"] = run["queue"].removeprefix(self.prefix)
+        return {run["id"]: run for run in page["runs"]}
+
+    def settle(self) -> None:
+        """Waits until no run is running or ready for a worker. After a timeout, the model reports the run."""
+        journal, model = self.application.journal, self.model
+        busy = ("running", "queued") if self.workers else ("running",)
+        previous = model.listing, 0
+        for _ in poll(self.timeout_s):
+            listing = self.list_runs()
+            if any(run["status"] in busy and run.get("resumes_at", 0) <= model.now for run in listing.values()):
+                continue
+            if previous == (previous := (listing, len(journal))):  # a list need not be a snapshot
+                break
+            self.deployment.set_time(model.now)
+        model.observe(listing, journal)
+        journal.clear()
+        for run in model.stored():
+            if run.outcome == "completed" and not run.is_verified:
+                has_events = run.request.program or run.parent
+                events = list(self.application.apps[1].find(run.id).stream()) if has_events else []
+                model.check_completed(run, self.deployment.request(f"/v1/runs/{run.id}"), events)
+
+    def advance(self, duration: int) -> None:
+        """Stops at each due time, so that the clock never moves while a task is running."""
+        until = self.model.now + duration
+        while self.model.now < until:
+            self.deployment.set_time(self.model.next_due_time(min(until, self.heartbeat_at + HEARTBEAT)))
+            self.model.set_time(self.deployment.now)
+            self.settle()
+            if self.model.now == self.heartbeat_at + HEARTBEAT:  # the workers' own heartbeats follow real time
+                self.heartbeat_at = self.model.now
+                workers = self.deployment.call("list_workers", limit=10)["workers"] if self.workers else []
+                assert len(workers) == len(self.workers), workers
+                for worker in workers:
+                    self.deployment.call("heartbeat_worker", worker_instance_id=worker["worker_instance_id"])
+
+    # ---- actions ----
+
+    @functools.singledispatchmethod
+    def perform(self, action: history.Action) -> None:
+        raise NotImplementedError(action)
+
+    @perform.register
+    def _(self, action: history.Submit) -> None:
+        own_queue = VERSIONS[action.version].queue if action.route in ("python", "transaction") else None
+        queue = action.queue or own_queue
+        inherits = queue == own_queue and bool(queue)
+        keys = (None if action.key is None else f"key-{action.key + index}" for index in itertools.count())
+        requests = [Request(action, next(self.labels), one, next(keys), queue, inherits) for one in action.programs]
+        if not action.is_consistent() or any(map(self.model.is_unspecified, requests)):
+            return
+        try:
+            run_ids = self.routes[action.route].submit(self.prefix + action.task, requests)
+            responses = [Response(plain_ids(run_id)) for run_id in run_ids]
+        except Rejected as error:
+            responses = [Response(error=plain_ids(str(error)))] * len(requests)
+        for request, response in zip(requests, responses, strict=True):
+            self.model.submit(request, response)
+
+    def send_signal(self, run: Run, route: str) -> None:
+        run.unread.append(Message(next(self.labels)))
+        with must_succeed(run):
+            self.routes[route].signal(run.id, run.unread[-1].value)
+
+    @perform.register
+    def _(self, action: history.Signal) -> None:
+        if run := choose([run for run in self.model.unfinished() if run.task == "job"], action.target):
+            self.send_signal(run, action.route)
+
+    @perform.register
+    def _(self, action: history.Cancel) -> None:
+        if run := choose(self.model.unfinished(), action.target):
+            with must_succeed(run):
+                self.routes[action.route].cancel(run.id)
+            self.model.finish(run, "cancelled")
+            self.model.features.add("cancel")
+
+    @perform.register
+    def _(self, action: history.Retry) -> None:
+        outcomes = ("completed",) if action.completed else ("failed", "cancelled")
+        run = choose([run for run in self.model.stored() if run.outcome in outcomes and not run.parent], action.target)
+        if run:
+            with contextlib.suppress(Rejected) if self.model.rival(run) else must_succeed(run):
+                self.routes[action.route].retry(run.id, action.fresh)
+                self.model.retry(run, action.fresh)
+                self.model.features.add("fresh" if action.fresh else "rerun" if action.completed else "retry")
+
+    @perform.register
+    def _(self, action: history.BulkRetry) -> None:
+        """Pauses the task meanwhile, because the command would otherwise race with the runs that it restarts."""
+        pauses = [] if action.task in self.model.paused else [history.TogglePause(action.task)]
+        for pause in pauses:
+            self.perform(pause)
+        with contextlib.suppress(Rejected):  # the model checks which runs were retried
+            self.deployment.ff("retry", "--task", self.prefix + action.task, "--parent", "none", "--yes")
+        self.model.retry_all(action.task, self.list_runs())
+        for pause in pauses:
+            self.perform(pause)
+
+    @perform.register
+    def _(self, action: history.TogglePause) -> None:
+        self.model.paused ^= {action.name}
+        name, is_paused = self.prefix + action.name, action.name in self.model.paused
+        if action.name in ("job", "batch"):
+            self.deployment.request(f"/v1/tasks/{name}/{'pause' if is_paused else 'resume'}", {})
+        else:
+            self.deployment.call("register_lane", lane_id=name)
+            self.deployment.call("set_lane_state", lane_id=name, state="paused" if is_paused else "active")
+
+    @perform.register
+    def _(self, action: history.ToggleWorker) -> None:
+        if worker := self.workers.pop(action.version, None):
+            worker.__exit__()
+        else:
+            queues = [self.prefix + version.queue for version in VERSIONS.values()]
+            worker = self.application.apps[action.version].worker(queues=queues, threads=1, lease="24h")
+            self.workers[action.version] = worker.__enter__()
+        self.model.toggle_worker(action.version)
+        [limit] = self.deployment.call("list_limits", cursor=self.prefix, limit=1)["limits"]
+        self.model.check_limit(limit["max_open"])
+
+    @perform.register
+    def _(self, action: history.ToggleSchedule) -> None:
+        name, model = self.prefix + "schedule", self.model
+        if model.schedule:
+            self.deployment.call("delete_schedule", name=name)
+            model.schedule = None
+            return
+        model.schedule = Request(history.Submit(), next(self.labels), action.program)
+        model.schedule_at = model.now - model.now % SCHEDULE_PERIOD + SCHEDULE_PERIOD
+        flags = [f"--payload={json.dumps(input_of(model.schedule))}", f"--tag=app.label={model.schedule.label}"]
+        times = f"0 */{SCHEDULE_PERIOD // HOUR} * * *"
+        self.deployment.ff("schedule", "put", name, times, self.prefix + "job", "--overlap=allow", *flags)
+
+    @perform.register
+    def _(self, action: history.Advance) -> None:
+        self.advance(action.hours * HOUR)

@@ -1,0 +1,189 @@
+"""The same requests through each public route. `submit` returns run IDs, and every error is raised as Rejected."""
+
+import contextlib
+import json
+import re
+from collections.abc import Iterator
+from typing import Any
+
+from application import Application
+from deployment import TIMEOUT_S, Deployment, Rejected, poll
+from flowfabric import FlowFabricError
+from history import INVALID_OPTIONS
+from model import Request
+
+
+def plain_ids(text: str) -> str:
+    return re.sub(r"\{fp:(\d+)\}:", r"\1.", text)
+
+
+def input_of(request: Request) -> dict[str, Any]:
+    return {"label": request.label, "program": list(request.program)}
+
+
+@contextlib.contextmanager
+def rejecting(error_class: type[Exception]) -> Iterator[None]:
+    try:
+        yield
+    except error_class as error:
+        raise Rejected(f"{getattr(error, 'code', '')} {getattr(error, 'run_id', '')} {error}") from error
+
+
+class Route:
+    def __init__(self, deployment: Deployment, application: Application) -> None:
+        self.deployment, self.application, self.prefix = deployment, application, application.prefix
+
+    def options(self, request: Request) -> dict[str, Any]:
+        """With the names of the HTTP API."""
+        action = request.action
+        options = {"key": request.key, "tags": {"app.label": str(request.label)}}
+        options["queue"] = action.queue and self.prefix + action.queue
+        options["limits"] = action.limited and [self.prefix + "limit"]
+        for name in ("on_conflict", "unique_until", "debounce", "max_wait", "delay"):
+            value = getattr(action, name)
+            options[name] = f"{value}h" if isinstance(value, int) else value
+        if action.invalid:
+            options[action.invalid] = INVALID_OPTIONS[action.invalid]
+        return {name: value for name, value in options.items() if value}
+
+
+class Http(Route):
+    def submit(self, task: str, requests: list[Request]) -> list[str]:
+        bodies = [{"task": task, "input": input_of(one), **self.options(one)} for one in requests]
+        if requests[0].action.signal:
+            bodies[0]["signal"] = {"name": "message", "value": requests[0].label}
+        if len(bodies) == 1:
+            return [self.deployment.request("/v1/runs", bodies[0])["id"]]
+        runs = self.deployment.request("/v1/runs/batch", {"runs": bodies})["runs"]
+        if any("id" not in run for run in runs):
+            raise Rejected(json.dumps(runs))
+        return [run["id"] for run in runs]
+
+    def signal(self, run_id: str, value: int) -> None:
+        self.deployment.request(f"/v1/runs/{run_id}/signals/message", value)
+
+    def cancel(self, run_id: str) -> None:
+        self.deployment.request(f"/v1/runs/{run_id}/cancel", {})
+
+    def retry(self, run_id: str, fresh: bool) -> None:
+        self.deployment.request(f"/v1/runs/{run_id}/retry", {"fresh": fresh})
+
+
+class CommandLine(Route):
+    def submit(self, task: str, requests: list[Request]) -> list[str]:
+        [request] = requests
+        options = self.options(request)
+        flags = [f"--tag={name}={value}" for name, value in options.pop("tags").items()]
+        flags += [f"--limit={name}" for name in options.pop("limits", ())]
+        if options.pop("delay", None):  # ff would count a duration from the real time
+            flags.append(f"--delay=@{self.deployment.now + request.action.delay * 3_600_000}")
+        flags += [f"--{name.replace('_', '-')}={value}" for name, value in options.items()]
+        return [self.deployment.ff("submit", task, json.dumps(input_of(request)), *flags)]
+
+    def signal(self, run_id: str, value: int) -> None:
+        self.deployment.ff("send", run_id, "message", str(value))
+
+    def cancel(self, run_id: str) -> None:
+        self.deployment.ff("cancel", run_id)
+
+    def retry(self, run_id: str, fresh: bool) -> None:
+        self.deployment.ff("retry", run_id, *(["--fresh"] if fresh else []))
+
+
+class Python(Route):
+    @rejecting(FlowFabricError)
+    def submit(self, _task: str, requests: list[Request], transaction: object = None) -> list[str]:
+        first, action = requests[0], requests[0].action
+        task = self.application.tasks[action.version][action.task]
+
+        def arguments(request: Request) -> list[Any]:
+            return [input_of(request)] if action.task == "batch" else list(input_of(request).values())
+
+        if len(requests) > 1:
+            calls = [task.options(**self.options(one)).call(*arguments(one)) for one in requests]
+            return [run.id for run in task.options(transaction=transaction).submit_many(calls)]
+        task = task.options(transaction=transaction, **self.options(first))
+        if action.signal:
+            return [task.signal_with_start("message", first.label, call=task.call(*arguments(first))).id]
+        return [task.submit(*arguments(first)).id]
+
+    @rejecting(FlowFabricError)
+    def signal(self, run_id: str, value: int) -> None:
+        self.application.apps[1].find(run_id).signal("message", value)
+
+    @rejecting(FlowFabricError)
+    def cancel(self, run_id: str) -> None:
+        self.application.apps[1].find(run_id).cancel()
+
+    @rejecting(FlowFabricError)
+    def retry(self, run_id: str, fresh: bool) -> None:
+        self.application.apps[1].find(run_id).retry(fresh=fresh)
+
+
+class TypeScript(Route):
+    def call(self, *request: Any) -> list[str]:
+        print(json.dumps(request), file=self.deployment.node.stdin, flush=True)
+        response = json.loads(self.deployment.node.stdout.readline())
+        if "error" in response:
+            raise Rejected(response["error"])
+        return response["ids"]
+
+    def options(self, request: Request) -> dict[str, Any]:
+        options = super().options(request)
+        return {re.sub("_(.)", lambda match: match[1].upper(), name): value for name, value in options.items()}
+
+    def submit(self, task: str, requests: list[Request]) -> list[str]:
+        runs = [{"input": input_of(one), "options": self.options(one)} for one in requests]
+        return self.call("signalWithStart" if requests[0].action.signal else "submit", task, runs)
+
+    def signal(self, run_id: str, value: int) -> None:
+        self.call("signal", run_id, value)
+
+    def cancel(self, run_id: str) -> None:
+        self.call("cancel", run_id)
+
+    def retry(self, run_id: str, fresh: bool) -> None:
+        self.call("retry", run_id, fresh)
+
+
+class Transaction(Route):
+    """The Python SDK, in a transaction on the store's database."""
+
+    def submit(self, task: str, requests: list[Request]) -> list[str]:
+        database = self.deployment.database
+        with database.transaction(force_rollback=requests[0].action.rollback):
+            database.execute(f"SET LOCAL model.now = {self.deployment.now}")
+            run_ids = self.insert(task, requests)
+        for _ in poll(TIMEOUT_S):
+            if not database.execute("SELECT 1 FROM flowfabric.submission WHERE due_at IS NOT NULL").fetchone():
+                break
+        return run_ids
+
+    def insert(self, task: str, requests: list[Request]) -> list[str]:
+        return Python(self.deployment, self.application).submit(task, requests, self.deployment.database)
+
+
+class Sql(Transaction):
+    STATEMENT = """SELECT flowfabric.submit(%(task)s, %(input)s, lane => %(queue)s, delay => %(delay)s::interval,
+        key => %(key)s, tags => %(tags)s::jsonb, policy => %(policy)s::jsonb)"""
+
+    def insert(self, task: str, requests: list[Request]) -> list[str]:
+        database, run_ids = self.deployment.database, []
+        for request in requests:
+            options = {"task": task, "queue": "default", "delay": None, "key": None} | self.options(request)
+            policy = {name: options[name] for name in ("limits", "share") if name in options}
+            for name, value in {"input": input_of(request), "tags": options["tags"], "policy": policy}.items():
+                options[name] = json.dumps(value)
+            with rejecting(database.DataError):
+                run_ids += database.execute(self.STATEMENT, options).fetchone()
+        return run_ids
+
+
+ROUTES = {
+    "python": Python,
+    "typescript": TypeScript,
+    "http": Http,
+    "ff": CommandLine,
+    "transaction": Transaction,
+    "sql": Sql,
+}

@@ -1,0 +1,22 @@
+#!/bin/sh
+# Builds the TypeScript SDK, installs psycopg, and runs explore.py on the programs of a build.
+# usage: run.sh BUILD STORE=HISTORIES… [OPTIONS]
+set -eu
+source=$(cd "$(dirname "$0")/../.." && pwd)
+build=$(cd "${1:?usage: run.sh BUILD STORE=HISTORIES... [OPTIONS]}" && pwd)
+shift
+PATH=$("$source/tool/node-path"):$PATH
+export FF="$build/ff" FFSERVER="$build/ff-server" FF_MODULE_DIR="$build"
+"$source/test/typescript/run.sh" "$build/typescript" build
+
+mkdir -p "$build/test/work/model"
+cd "$build/test/work/model"
+psycopg=$(grep '^psycopg\[' "$source/sdk/python/tests/libraries.txt")
+if [ ! -e "venv/$psycopg" ]; then
+  python3 -m venv --clear venv
+  venv/bin/pip install --quiet --disable-pip-version-check "$psycopg"
+  touch "venv/$psycopg"
+fi
+export PYTHONPATH="$source/sdk/python:$source/test/e2e"
+exec venv/bin/python -B "$source/test/model/explore.py" --server "$build/test/model_server" \
+  --typescript-sdk "$build/typescript" "$@"
