@@ -230,6 +230,7 @@ def waiting(setup: Setup, delay_ms: float) -> Figures:
     with setup.engines(1) as (proxy, [port]):
         run_ids = start_quiet_runs(port, max(counts))
         Worker(port).submit()
+        measure_submit_ms(port, setup.scaled(40))  # a cold baseline would make the ratios look better
         measure = functools.partial(measure_with_waiters, setup, proxy, port, delay_ms)
         figures: Figures = {"none": measure([]), **{name: {} for name in WAITS}}
         for count in counts:
