@@ -76,12 +76,11 @@ def time_calls(worker: Worker, proxy: Proxy, delay_ms: float) -> dict[str, float
     @contextlib.contextmanager
     def timing(name: str) -> Iterator[None]:
         time.sleep(random.random() * delay_ms / 1000)
-        proxy.set_delay(delay_ms)
         started = time.monotonic()
         yield
         elapsed_ms[name] = (time.monotonic() - started) * 1000
-        proxy.set_delay(0)
 
+    proxy.set_delay(delay_ms)
     with timing("submit"):
         run_id = worker.submit()
     with timing("claim"):

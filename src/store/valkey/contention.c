@@ -4,6 +4,7 @@
 #include "store/valkey/contention.h"
 
 enum { CONTENTION_LASTS_US = 5000000 };
+enum { SMALL_FETCH_ROWS = 64, SLOW_FETCH_US = 1500, SLOW_FETCHES_IF_DISTANT = 8 };
 #define EXACT_IN_LUA (INT64_C(1) << 51)
 
 static void note_contention(struct valkey_store *s) {
@@ -261,16 +262,25 @@ static void release_reservations(struct valkey_session *c) {
   if (!valkey_session_exchange(c, &c->scratch, &ignored, 1)) valkey_session_drop(c);
 }
 
-static bool changes_runs_or_limits(const struct record_changes *changes) {
+void valkey_note_fetch_time(struct valkey_store *s, uint32_t rows, int64_t took_us) {
+  /* With an injected clock, the engine's behavior must not depend on real time. */
+  if (took_us < SLOW_FETCH_US || s->clock_ms) s->slow_fetches = 0;
+  else if (rows <= SMALL_FETCH_ROWS && s->slow_fetches < SLOW_FETCHES_IF_DISTANT) s->slow_fetches++;
+}
+
+static bool changes_tree(const struct record_changes *changes) {
   for (uint32_t i = 0; i < changes->write_count; i++)
     if (record_is_of_admission(changes->writes[i].record_kind)) return true;
-  return changes->merge_count || record_changes_count_runs(changes);
+  return changes->merge_count > 0;
 }
 
 void valkey_contention_end_batch(struct valkey_session *c, const struct store_group *g) {
   struct valkey_store *s = c->store;
   if (c->reserved) release_reservations(c);
-  if (c->lost_race && changes_runs_or_limits(&g->changes)) note_contention(s);
+  bool is_distant = s->slow_fetches >= SLOW_FETCHES_IF_DISTANT;
+  if (((c->lost_race || is_distant) && changes_tree(&g->changes)) ||
+      (c->lost_race && record_changes_count_runs(&g->changes)))
+    note_contention(s);
   c->lost_race = false;
   s->base.traits.merges = !s->cannot_merge && clock_monotonic_us() < s->contended_until_us;
 }

@@ -3,6 +3,7 @@
  *
  * An engine that is alone commits fastest with plain transactions (alone.c). After it loses a race, it reserves the
  * runs that it claims and merges its changes to the admission tree (contention.lua), until the contention has ended.
+ * An engine that is far from the server always merges, because a claim of limited runs then needs fewer round trips.
  */
 #ifndef STORE_VALKEY_CONTENTION_H
 #define STORE_VALKEY_CONTENTION_H
@@ -28,6 +29,8 @@ bool valkey_merges_fit(struct valkey_store *, const struct record_changes *);
 /* Appends the arguments that apply_merged takes after those of apply. */
 void valkey_merges_put(struct valkey_session *, const struct record_changes *);
 void valkey_merges_read(struct valkey_session *, struct store_group *, const struct valkey_reply *);
+/* Records how long a fetch of so many rows took, to detect a distant server. */
+void valkey_note_fetch_time(struct valkey_store *, uint32_t rows, int64_t took_us);
 /* Releases any remaining reservations, and decides how the next batch writes. */
 void valkey_contention_end_batch(struct valkey_session *, const struct store_group *);
 

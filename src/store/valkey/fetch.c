@@ -478,9 +478,13 @@ enum ff_rc valkey_fetch(struct store_session *session, struct arena *arena, stru
   f.replies = c->writer ? &c->replies : &c->scratch;
   count_kinds(&f);
   bool lost;
+  int64_t began_us = clock_monotonic_us();
   enum ff_rc rc = run_once(&f, now, &lost, e);
   if (lost) rc = run_once(&f, now, &lost, e); /* the connection had gone */
   while (!rc && (f.again || widen(&f))) rc = run_once(&f, now, &lost, e);
+  uint32_t rows = get_count + scan_count;
+  for (uint32_t i = 0; i < scan_count && !rc; i++) rows += scans[i].count;
+  valkey_note_fetch_time(c->store, rows, clock_monotonic_us() - began_us);
   if (rc && c->contends) c->store->contended_until_us = 0; /* a full server rejects reservations */
   if (!rc && !c->contends) valkey_recall_loaded(c, gets, get_count, scans, scan_count);
   return rc;

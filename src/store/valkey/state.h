@@ -117,6 +117,7 @@ struct valkey_store {
   struct valkey_line line;
   _Atomic int64_t contended_until_us; /* monotonic (contention.h) */
   atomic_bool cannot_merge;
+  _Atomic uint32_t slow_fetches; /* consecutive small fetches that took as long as a network does */
 };
 
 struct valkey_session {
