@@ -244,7 +244,7 @@ static bool waits(const struct execution *x) {
 
 enum ff_rc queue_follow(struct tx *tx, const struct execution *before, struct execution *after) {
   /* A run that continues as new can get other limits. */
-  bool moves = after && execution_is_open(before) && !text_equal(before->place, after->place);
+  bool moves = after && execution_is_open(before) && !queue_same_limits(before, after);
   enum ff_rc counted = count(tx, moves ? NULL : before, after);
   if (moves) tx_note(count(tx, before, NULL), &counted);
   if (!after || !after->place.len || !execution_is_ready(after)) {

@@ -79,6 +79,9 @@ enum ff_rc queues_prune(struct tx *, struct ff_str lane_id, struct ff_str requir
 /* Does it take a place among those that run? Among those that have begun and not ended? */
 bool execution_runs(const struct execution *);
 bool execution_is_open(const struct execution *);
+static inline bool queue_same_limits(const struct execution *a, const struct execution *b) {
+  return text_equal(a->place, b->place);
+}
 /* The queue in which an execution waits and those around it, as new rows that no claim has looked into; how many. */
 uint32_t queue_rows(struct arena *, const struct execution *, struct queue rows[PLACE_PARTS_MAX]);
 
