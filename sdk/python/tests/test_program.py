@@ -251,7 +251,8 @@ def test_what_ff_server_refuses(tmp_path: Path, monkeypatch: pytest.MonkeyPatch,
     @app.task()
     def order(task: Task) -> None: ...
 
-    for call in (order.submit, app.worker().__enter__):
+    worker_waits = said.startswith("store_full")  # for disk space to be freed
+    for call in (order.submit,) if worker_waits else (order.submit, app.worker().__enter__):
         with pytest.raises(FlowFabricError, match=re.escape(told.format(tmp_path / "shop.db"))):
             call()
 
