@@ -243,6 +243,7 @@ struct command_body {
   X(after, READ_U64, AT(command.after))                                                    \
   X(children, READ_U32, AT(command.children))                                              \
   X(cancel_seen, READ_BOOL, AT(command.cancel_seen))                                       \
+  X(known_steps, READ_U64, AT(command.position))                                           \
   X(cancelled, READ_TEXT, AT(command.cancelled))                                           \
   X(unused, READ_OBJECTS, AT(command.unused), .max = FF_STEPS_MAX, .of = &step_name_object) \
   X(delay_ms, READ_U64, AT(command.delay_ms))
@@ -278,7 +279,7 @@ static const struct {
     [FF_command_type_log] = {0, F(text) | F(id)},
     [FF_command_type_emit] = {0, F(values) | F(position) | F(name) | F(key) | F(attempt)},
     [FF_command_type_progress] = {0, F(percent) | F(message)},
-    [FF_command_type_suspend] = {0, F(after) | F(children) | F(cancel_seen)},
+    [FF_command_type_suspend] = {0, F(after) | F(children) | F(cancel_seen) | F(known_steps)},
     [FF_command_type_finish] = {0, F(value) | F(error) | F(cancelled) | F(final) |
                                        F(retry_after_ms) | F(unused)},
     [FF_command_type_continue_as_new] = {0, F(input) | F(definition)},

@@ -204,7 +204,8 @@ export class Task {
   #report(runs: Invocation[], type: string, fields: object, events?: string): void {
     const scope = this.#currentScope();
     for (const run of runs.filter(({ outcome }) => !outcome)) {
-      void run.post(type, fields, events).then(({ error }) => {
+      const sent = events ? run.emits.send(scope, fields, events) : run.post(type, fields);
+      void sent.then(({ error }) => {
         if (error && !scope.hasWarned) run.host.hooks.warn(`${type} failed in run ${run.claim.run}: ${error.message}`);
         if (error) scope.hasWarned = true;
       });

@@ -103,6 +103,12 @@ static void await_steps(struct command_call *c, const struct suspension_plan *p)
   x->awaited_signal = p->shown->signal;
 }
 
+/* A database failover can lose acknowledged commands while the lease survives. `position` holds `known_steps`. */
+static bool has_lost_steps(const struct command_call *c) {
+  uint64_t known = c->args->position;
+  return known && (known > c->x->step_count || c->args->after > c->x->steps_saved);
+}
+
 static enum ff_rc run(struct command_call *c) {
   struct suspension_plan p = {.has_news = false};
   TRY(command_begin(c));
@@ -110,6 +116,10 @@ static enum ff_rc run(struct command_call *c) {
   enum ff_rc worst = check_finished(c, &p);
   tx_note(check_open(c, &p), &worst);
   TRY(worst);
+  if (has_lost_steps(c)) {
+    x->history_revision++; /* invalidates cached histories */
+    p.has_news = true;
+  }
   p.has_news |= text_nonempty(x->cancel_asked) && !c->args->cancel_seen;
   /* More children than are open can never finish. Then only the other steps wake the run, if it has any. */
   if (p.children > x->open_children) p.children = p.shown ? 0 : x->open_children;

@@ -1,6 +1,7 @@
 """The commands that an invocation sends. Values are JSON text already, and are not encoded a second time."""
 
 import json
+from collections import deque
 from collections.abc import Callable
 from json.encoder import encode_basestring
 from typing import Any
@@ -10,6 +11,7 @@ from .history import Fields
 
 MAX_EVENTS = 1000  # in one command
 MAX_EVENTS_BYTES = 1 << 19  # well below nginx's default body limit
+MAX_RECENT_BYTES = 1 << 18
 
 ENCODER = json.JSONEncoder(separators=(",", ":"), allow_nan=False)
 
@@ -55,6 +57,10 @@ class Emit(Command):
         self.source = source
         self.values: list[str] = []
 
+    @property
+    def position(self) -> int:
+        return int(self._fields["position"])
+
     def has_capacity(self) -> bool:
         return len(self.values) < MAX_EVENTS and self.size < MAX_EVENTS_BYTES
 
@@ -63,7 +69,7 @@ class Emit(Command):
         self.size += len(value)
 
     def part(self, start: int, end: int) -> "Emit":
-        fields = {**self._fields, "position": self._fields["position"] + start}
+        fields = {**self._fields, "position": self.position + start}
         part = Emit(self.lease, self.on_result, fields, self.source)
         for value in self.values[start:end]:
             part.add(value)
@@ -71,6 +77,29 @@ class Emit(Command):
 
     def text(self) -> str:
         return f'{self._text},"values":[{",".join(self.values)}]}}'
+
+
+class RecentEmits:
+    """An invocation's latest emit commands, which it sends again if a database failover loses some of them."""
+
+    def __init__(self) -> None:
+        self._commands: deque[Emit] = deque()
+        self._size = 0  # excludes the last command, which can still grow
+        self._resent: list[Emit] = []  # the last copy for each gap
+
+    def add(self, command: Emit) -> None:
+        self._size += self._commands[-1].size if self._commands else 0
+        self._commands.append(command)
+        while self._size > MAX_RECENT_BYTES:
+            self._size -= self._commands.popleft().size
+
+    def copy_for_gap(self, source: object, position: int) -> list[Emit]:
+        """Returns nothing if the command at `position` has already been sent again."""
+        if any(last.source is source and last.position >= position for last in self._resent):
+            return []
+        copies = [one.part(0, len(one.values)) for one in self._commands if one.source is source]
+        self._resent += copies[-1:]
+        return copies
 
 
 def error_of(result: Fields) -> FlowFabricError:

@@ -25,7 +25,7 @@ from .._definition.step_limits import MAX_STEPS, check_name_and_key, check_step_
 from .._telemetry.log_context import log_fields
 from ..context import StepInfo
 from ..errors import CancelAsked, FlowFabricError
-from .commands import Command, Emit, error_of
+from .commands import Command, Emit, RecentEmits, error_of
 from .history import Fields, History, Step, StepId
 from .operations import FunctionStep, Operation
 
@@ -76,6 +76,7 @@ class Invocation:
     _new_steps = 0  # opened, and not in the history yet
     _linger_until: float | None = None
     _emitted = 0
+    _recent_emits: RecentEmits | None = None
     _has_warned_of_events = False
 
     def __init__(self, claim: Fields, host: Host) -> None:
@@ -193,7 +194,14 @@ class Invocation:
 
         def new_command() -> Emit:
             fields: Fields = {"name": step.name, "key": step.key, "attempt": step.attempt} if step else {}
-            return Emit(self.lease, self._check_events, {**fields, "position": position}, step)
+            recent = self._recent_emits = self._recent_emits or RecentEmits()
+            command = Emit(self.lease, check_gap, {**fields, "position": position}, step)
+            recent.add(command)
+            return command
+
+        def check_gap(result: Fields) -> None:
+            if result.get("error", {}).get("field") != "position" or not self._resend_events(step, position):
+                self._check_events(result)
 
         self._host.send_event(self.lease, step, value, new_command)
 
@@ -330,7 +338,14 @@ class Invocation:
             return delay_s
         self.is_suspended = True
         fields = {"after": self.history.seen, "children": children, "cancel_seen": self.cancel_reason is not None}
-        self.end("suspend", fields)
+
+        def check_suspension(result: Fields) -> None:
+            if result.get("error", {}).get("field") == "known_steps":  # an older server
+                self._host.send(Command("suspend", self.lease, self.check_ending, fields))
+            else:
+                self.check_ending(result)
+
+        self.end("suspend", {**fields, "known_steps": len(self.history.steps)}, None, check_suspension)
         return None
 
     def _linger_s(self) -> float:
@@ -466,6 +481,17 @@ class Invocation:
             log.error(message, self.run_id, error_of(result), extra=log_fields(self.claim))
             self._host.send(Command("release", self.lease, lambda _result: None, {"delay_ms": 10_000}))
 
+    def _resend_events(self, step: StepInfo | None, position: int) -> bool:
+        """Fills the gap that a database failover left before `position`. Returns False if it is too late."""
+        with self.lock:
+            is_over = step and all(operation.id != (step.name, step.key) for operation in self._executing)
+            if is_over or self.is_ended or self._has_warned_of_events or not self._recent_emits:
+                return False
+            for command in self._recent_emits.copy_for_gap(step, position):
+                command.on_result = self._check_events
+                self._host.send(command)
+            return True
+
     def _check_events(self, result: Fields) -> None:
         with self.lock:
             self._note(result)
@@ -499,6 +525,8 @@ class Invocation:
             self.drained.set()
 
     def _notify(self) -> None:
+        if self.is_ended:
+            self._recent_emits = None  # their callbacks refer to this invocation
         self._check_drained()
         if driver := self.driver:
             driver.notify()

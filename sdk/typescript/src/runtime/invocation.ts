@@ -17,6 +17,7 @@ import type { Definition } from "../definition.js";
 import { History, type SavedStep, sha256, stepId } from "./history.js";
 import { Operation, type Plan } from "./operation.js";
 import type { Call, ClaimedRun, CommandResult, StepPage, WireStep } from "./protocol.js";
+import { RecentEmits } from "./recent-emits.js";
 
 const CANCEL_STEP = "cancel requested"; // saved as a failed step, so that retrying the run deletes it
 const MAX_SPARED = 100; // so that the list fits into the details of an error
@@ -45,6 +46,7 @@ export interface Host {
 
 export class Invocation {
   readonly history = new History();
+  readonly emits = new RecentEmits(this);
   /** The operations whose promises have not settled. */
   readonly pending = new Set<Operation>();
   cancelReason?: string;
@@ -159,7 +161,9 @@ export class Invocation {
   /** Sends the command that ends the lease. If the server rejects it, the run must not stay leased. */
   async end(outcome: Outcome, type: string, fields: object): Promise<CommandResult> {
     this.stop(outcome);
-    const result = await this.post(type, fields);
+    let result = await this.post(type, fields);
+    const isOlderServer = result.error?.field === "known_steps";
+    if (isOlderServer) result = await this.post(type, { ...fields, known_steps: undefined });
     if (!result.error || type === "release") return result;
     this.host.hooks.warn(`run ${this.claim.run} will run again, because ${type} failed: ${result.error.message}`);
     return this.post("release", { delay_ms: RELEASE_DELAY_MS });
@@ -295,7 +299,9 @@ export class Invocation {
       return this.host.watcher.watch(this);
     }
     const children = Math.min(MAX_STEPS, ...needed);
-    void this.end("suspended", "suspend", { after: this.history.seen, children, cancel_seen: !!this.cancelReason });
+    const known = [...this.history.steps.values()].filter(({ state }) => state !== "absent");
+    const fields = { after: this.history.seen, children, cancel_seen: !!this.cancelReason, known_steps: known.length };
+    void this.end("suspended", "suspend", fields);
   }
 
   #isNewStep(name: string, key: string, plan: Plan): boolean {

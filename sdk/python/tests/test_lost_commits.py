@@ -1,0 +1,63 @@
+"""A failover to an asynchronous replica loses an acknowledged command, and the lease survives."""
+
+import asyncio
+import threading
+
+import pytest
+from flowfabric import AsyncTask, Task, TestApp
+from flowfabric.runtime.sender import Sender
+
+
+def lose_command(monkeypatch: pytest.MonkeyPatch, text: str, result: dict) -> threading.Event:
+    """Acknowledges the first command that contains `text` without sending it."""
+    lost, send = threading.Event(), Sender._send
+
+    def send_others(sender, batch, claim):
+        command = next((one for one in batch if text in one.text()), None)
+        if command and not lost.is_set():
+            batch.remove(command)
+            command.on_result(result)
+            lost.set()
+        return send(sender, batch, claim) if batch else []
+
+    monkeypatch.setattr(Sender, "_send", send_others)
+    return lost
+
+
+def test_a_lost_wait_is_opened_again(monkeypatch: pytest.MonkeyPatch) -> None:
+    lost = lose_command(monkeypatch, '"name":"paid"', {"step": {"name": "paid", "kind": "signal", "state": "waiting"}})
+    with TestApp() as app:
+
+        @app.task
+        async def order(task: AsyncTask) -> str:
+            waits = [asyncio.ensure_future(task.signal(name, str)) for name in ("paid", "withdrawn")]
+            done, _ = await asyncio.wait(waits, return_when=asyncio.FIRST_COMPLETED)
+            return done.pop().result()
+
+        run = order.submit()
+        run.signal("paid", "card")
+        assert run.result(timeout=60) == "card"
+        assert lost.is_set()
+
+
+def test_lost_events_are_sent_again(monkeypatch: pytest.MonkeyPatch) -> None:
+    lost, received = lose_command(monkeypatch, '"type":"emit"', {}), threading.Event()
+    with TestApp() as app:
+
+        @app.task
+        def answer(task: Task) -> None:
+            def write() -> None:
+                task.emit("one")
+                lost.wait(60)
+                task.emit("two")
+                received.wait(60)
+                task.emit("three")
+
+            task.step("write", write)
+
+        events = []
+        for event in answer.submit().stream():
+            events.append(event.value)
+            received.set()
+        assert events == ["one", "two", "three"]
+        assert lost.is_set()
