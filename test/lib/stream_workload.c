@@ -19,6 +19,7 @@ struct streamer {
   struct ff_handle handle; /* len 0 = it holds no run */
   uint32_t generation, step, attempt;
   uint32_t call, emitted; /* call 0 = outside a step */
+  bool must_replay;       /* every step is saved, but the events between them are unconfirmed */
 };
 
 struct shown {
@@ -85,7 +86,8 @@ static uint64_t number_in(const void *digits, size_t len) {
 /* Sends all events of the call again from a random position, as after a lost response. */
 static void fill_emit(struct stream_workload *w, struct streamer *from) {
   uint32_t base = from->call ? 10 * from->call : 10 * from->generation;
-  uint32_t count = from->call ? ++from->emitted : from->step + 1, first = roll(w, count);
+  uint32_t outside = from->step < STEPS ? from->step + 1 : STEPS;
+  uint32_t count = from->call ? ++from->emitted : outside, first = roll(w, count);
   struct ff_str *values = ARENA_ARRAY(&w->arena, struct ff_str, count);
   for (uint32_t i = first; i < count; i++) values[i] = arena_printf(&w->arena, "%u", base + i);
   w->command.type = FF_command_type_emit;
@@ -98,7 +100,7 @@ static void fill_command(struct stream_workload *w, struct streamer *from) {
   uint32_t choice = roll(w, 10);
   *c = (struct ff_command){.handle = from->handle, .attempt = from->attempt};
   if (from->call) c->name = TEXT_LIT("say"), c->key = ff_text(step_keys[from->step]);
-  if (from->step == STEPS) {
+  if (from->step == STEPS && !from->must_replay) {
     bool again = from->generation + 1 < GENERATIONS;
     c->type = again ? FF_command_type_continue_as_new : FF_command_type_finish;
     if (again) c->value = number_bytes(w, from->generation + 1);
@@ -157,12 +159,13 @@ static void resume(struct stream_workload *w, const struct ff_invocation *run) {
     if (run->history.steps.items[i].seq) w->worker.step++;
     else w->worker.attempt = run->history.steps.items[i].attempts;
   }
+  w->worker.must_replay = w->worker.step == STEPS && run->emitted < STEPS;
 }
 
 static void command_applied(struct stream_workload *w, const struct ff_command_slot *r) {
   struct streamer *worker = &w->worker;
   uint8_t type = w->command.type;
-  bool ends = type == FF_command_type_release || worker->step == STEPS;
+  bool ends = type == FF_command_type_release || (worker->step == STEPS && !worker->must_replay);
   if (w->from_zombie) {
     EXPECT(w, r->lease_lost, "a command of a killed worker was accepted");
     return;
@@ -171,6 +174,8 @@ static void command_applied(struct stream_workload *w, const struct ff_command_s
          ff_code_name(r->error.code), r->error.detail);
   if (ends) {
     worker->handle.len = 0;
+  } else if (worker->must_replay) {
+    worker->must_replay = false;
   } else if (type == FF_command_type_save_step) {
     w->saved[worker->generation][worker->step++] = 10 * worker->call + worker->emitted;
     worker->call = worker->attempt = 0;
