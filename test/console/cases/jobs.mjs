@@ -77,7 +77,7 @@ job("see a step's output, timing, input and logs", async ({ ui }) => {
   await ui.click(ui.link(/charge-card/));
   assert.equal(await ui.value('Output'), '{"charge_id": "ch_4200", "cents": 4200}');
   assert.match(await ui.value('Step input'), /"acme".*4200/s);
-  await ui.shows(/^\d+ ms$|^[\d.]+ s$/, ui.card('Step charge-card'));
+  await ui.shows(/\d m?s running · .*\d m?s backoff$/, ui.card('Step charge-card'));
   await ui.shows('charged acme', ui.page.getByRole('group', { name: 'Step logs' }));
 });
 
