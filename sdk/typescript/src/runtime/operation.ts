@@ -128,7 +128,7 @@ class SignalPromise<T> extends TaskPromise<T> {
 
   // A race wraps a promise unless its constructor is Promise, and `then` could not tell that wrapper from an `await`.
   static {
-    Object.defineProperty(this.prototype, "constructor", {
+    void Object.defineProperty(this.prototype, "constructor", {
       get(this: object) {
         if (!(#isEnteringRace in this)) return SignalPromise;
         this.#isEnteringRace = CALLED_BY_RACE.test(new Error().stack ?? "");
