@@ -66,7 +66,8 @@ enum ff_rc store_fit_error(enum store_fit fit, const char *shown, struct store_f
   } else {
     rc = error_set(e, FF_CODE_unavailable,
                    "%s: the store has format %lld, but this version reads format %lld; start a "
-                   "server of this version or run `ff schema` to upgrade it",
+                   "server of this version or run `ff schema` to upgrade it (older servers keep "
+                   "working)",
                    shown, (long long)stored.format, (long long)own.format);
   }
   error_context(e, "stored", "%lld", (long long)stored.format);

@@ -330,7 +330,7 @@ static enum ff_rc check_workers(struct doctor *d, struct ff_error *error) {
     SAY(d, warn,
         "queues whose runs have waited more than a minute without a worker: %u, for example "
         TEXT_FMT, deserted, TEXT_ARG(first));
-  else SAY(d, ok, "%zu registered; no queue is missing a worker", found.workers.count);
+  else SAY(d, ok, "%zu registered; no queue has waited a minute for one", found.workers.count);
   return FF_OK;
 }
 
