@@ -93,7 +93,8 @@ def every_run_starts_once_within_its_limits(database, servers):
         limits = dice.sample(["api", f"user:{dice.randrange(4)}", f"team:{dice.randrange(30)}"], dice.randint(1, 3))
         share = dice.choice([{}, {"share": f"s{dice.randrange(4)}"}])
         policy = {"limits": limits, **share}
-        server.call("submit", lane_id="mixed", execution_kind=",".join(limits), priority=dice.randrange(2), policy=policy)
+        kind = ",".join(limits)
+        server.call("submit", lane_id="mixed", execution_kind=kind, priority=dice.randrange(2), policy=policy)
 
     def client(server, dice):
         submitted = idle = 0
@@ -117,7 +118,8 @@ def every_run_starts_once_within_its_limits(database, servers):
     run_clients(database, servers, client)
     assert len(set(started)) == len(started)
     limits = servers[0].call("list_limits", limit=1000)["limits"]
-    assert not [limit for limit in limits if limit["limit"].partition(":")[0] in bounds and limit["running"] + limit["open"]]
+    used = [limit for limit in limits if limit["limit"].partition(":")[0] in bounds]
+    assert not [limit for limit in used if limit["running"] + limit["open"]]
 
 
 def a_rate_admits_exactly_its_count(database, servers):

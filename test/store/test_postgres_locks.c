@@ -190,7 +190,7 @@ static void who_found_nothing_to_claim_waits_anew(void **state) {
 enum { WORKERS = 24, ROUNDS = 12 };
 
 static struct ff_engine *engine;
-static bool limits;            /* their work names limits, no budget and no quota */
+static bool limits; /* their work names limits, no budget and no quota */
 static const char *const budgets[] = {"11111111-1111-4111-8111-000000000001",
                                       "11111111-1111-4111-8111-000000000002"};
 static const char *const quotas[] = {"22222222-2222-4222-8222-000000000001",

@@ -120,8 +120,9 @@ static int show_programs(struct cli *cli, bool opened) {
              "ff: note: %u of %u connected programs must stop before you run `ff schema upgrade`",
              s.leave, s.count);
   else if (opened)
-    cli_note(cli, "ff: note: no older engine is connected, so it is safe to run `ff schema "
-                  "upgrade`; you can't roll back afterwards");
+    cli_note(cli,
+             "ff: note: no older engine is connected, so it is safe to run `ff schema "
+             "upgrade`; you can't roll back afterwards");
   return CLI_OK;
 }
 

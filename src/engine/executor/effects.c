@@ -43,7 +43,8 @@ static void offer(struct batch *b, const struct execution *work, bool more) {
 
 static void note_created(struct engine *e, const struct execution *x) {
   int64_t position = order_position(x->created_at, x->partition), newest = e->newest_run;
-  while (newest < position && !atomic_compare_exchange_weak(&e->newest_run, &newest, position)) {}
+  while (newest < position && !atomic_compare_exchange_weak(&e->newest_run, &newest, position)) {
+  }
 }
 
 static void changed(void *user, const struct execution *before, const struct execution *after) {
