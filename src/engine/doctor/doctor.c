@@ -287,12 +287,22 @@ static enum ff_rc check_lanes(struct doctor *d, struct ff_error *error) {
   return FF_OK;
 }
 
+enum { SAMPLED_RUNS = 100 }; /* runs without a worker collect at the head of their queue */
+
 /* An absent queue counts the runs of all queues. */
 static enum ff_rc count_active_runs(struct doctor *d, struct ff_str queue, struct arena *arena,
                                     struct ff_count_runs_result *out, struct ff_error *error) {
   struct ff_count_runs_args args = {
-      .size = sizeof args, .filter = {.lane_id = queue, .status = TEXT_LIT("queued,running")}};
+      .size = sizeof args,
+      .filter = {.lane_id = queue, .status = TEXT_LIT("queued,running"), .limit = SAMPLED_RUNS}};
   return read_step(d->e, OP_count_runs, &args, out, arena, error);
+}
+
+static bool has_queued_runs(struct ff_run_groups groups, struct ff_str queue) {
+  for (size_t i = 0; i < groups.count; i++)
+    if (groups.items[i].status == FF_run_status_queued && text_equal(groups.items[i].queue, queue))
+      return true;
+  return false;
 }
 
 /* A large backlog can crowd a queue out of the count of all runs, so this counts the queue by itself. */
@@ -323,7 +333,8 @@ static enum ff_rc check_workers(struct doctor *d, struct ff_error *error) {
   for (size_t i = 0; i < d->lanes.count && i < PAGE; i++) {
     struct ff_str queue = d->lanes.items[i].lane_id;
     bool lacks_worker = queue_lacks_worker(&coverage, queue);
-    if (runs.more.count) TRY(recount_queue(d, coverage, queue, &lacks_worker, error));
+    if (runs.more.count && (lacks_worker || !has_queued_runs(runs.groups, queue)))
+      TRY(recount_queue(d, coverage, queue, &lacks_worker, error));
     if (lacks_worker && !deserted++) first = queue;
   }
   if (deserted)
