@@ -155,15 +155,17 @@ static void refused_ones_say_why(void **state) {
   struct ff_engine *engine = open_engine();
   struct ff_id id;
   (void)state;
-  must("SELECT flowfabric.submit('a',lane=>'odd',key=>'odd',"
-       "policy=>'{\"submit_options\":{\"color\":1}}')");
+  /* The function rejects this policy, but that of an older release stored it. */
+  must("SELECT flowfabric.submit('a',lane=>'odd',key=>'odd');"
+       "UPDATE flowfabric.submission SET arguments=arguments::jsonb||"
+       "jsonb_build_object('policy','{\"priority\":\"high\"}')");
   assert_false(work(engine, "odd", 1500, &id));
   for (int i = 0; i < 200; i++) { /* a slow machine */
     must("SELECT problem FROM flowfabric.v_submission WHERE due_at IS NULL");
     if (said[0]) break;
     usleep(100000);
   }
-  if (!strstr(said, "color")) fail_msg("%s", said);
+  if (!strstr(said, "invalid_policy_json")) fail_msg("%s", said);
   must("SELECT flowfabric.submit('a',lane=>'odd',key=>'odd')");
   assert_true(work(engine, "odd", 10000, &id));
   must("SELECT count(*) FROM flowfabric.submission");
