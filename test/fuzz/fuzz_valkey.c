@@ -44,6 +44,7 @@ static struct {
   struct buffer answers;
   size_t at, piece;
   uint32_t opens; /* how many connections there are to be had */
+  bool echoes_schema;
 } far;
 
 enum ff_rc valkey_wire_open(const struct valkey_target *t, const struct valkey_node *node,
@@ -69,8 +70,23 @@ void valkey_wire_close(struct valkey_wire *w) {
   free(w);
 }
 
+/* A migration reads back the schema that it has written. */
+static void echo_schema(const char *request, size_t len) {
+  static const char start[] = "\ngeneration ";
+  for (size_t i = 0; i + strlen(start) <= len; i++) {
+    if (memcmp(request + i, start, strlen(start)) != 0) continue;
+    const char *schema = request + i + 1, *end = memchr(schema, '\r', len - i - 1);
+    INVARIANT(end);
+    int size = (int)(end - schema);
+    buffer_printf(&far.answers, "$%d\r\n%.*s\r\n", size, size, schema);
+    far.echoes_schema = false;
+    return;
+  }
+}
+
 bool valkey_wire_send(struct valkey_wire *w, const void *ptr, size_t len) {
   INVARIANT(len && *(const char *)ptr == '*');
+  if (far.echoes_schema) echo_schema(ptr, len);
   return !w->lost;
 }
 
@@ -284,6 +300,7 @@ static void make_schema(struct valkey_store *s) {
   if (!schema.mark[0]) {
     struct valkey_wire *w = NULL;
     bool applied;
+    far.echoes_schema = true;
     far.opens = 1;
     PUT("$-1\r\n:1\r\n");
     INVARIANT(valkey_wire_open(NULL, NULL, &w, NULL) == FF_OK);
