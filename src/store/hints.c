@@ -3,15 +3,13 @@
  */
 #include "store/hints.h"
 
-#include "base/descriptor.h"
+#include "base/os/socket.h"
+#include "base/os/wakeup.h"
 #include "base/thread.h"
 
 #include <errno.h>
-#include <poll.h>
 #include <pthread.h>
 #include <stdlib.h>
-#include <sys/eventfd.h>
-#include <unistd.h>
 
 #define NOTED_MAX 16
 #define QUIET_US 10000    /* between two messages */
@@ -40,7 +38,7 @@ struct hints {
   char *place;
   char channel[32];
   pthread_t thread;
-  int wake; /* eventfd */
+  int wake; /* os_wakeup_open */
   pthread_mutex_t lock;
   bool stop;                     /* lock */
   struct noted noted[NOTED_MAX]; /* lock */
@@ -102,12 +100,6 @@ static void note(struct hints *h, const struct store_hint *hint) {
   else h->noted[NOTED_MAX - 1] = (struct noted){0}; /* too many to name: something changed */
 }
 
-static void wake(struct hints *h) {
-  uint64_t one = 1;
-  ssize_t n = write(h->wake, &one, sizeof one);
-  (void)n; /* full means awake */
-}
-
 static void hear(struct hints *h, const struct store_hint *hint) {
   pthread_mutex_lock(&registry_lock);
   for (struct listener *l = h->listeners; l; l = l->next) l->fn(l->user, hint);
@@ -167,10 +159,8 @@ static void rest(struct hints *h, int64_t until_us) {
   if (due_us < until_us) until_us = due_us;
   int64_t left = until_us - clock_monotonic_us();
   int timeout = until_us == INT64_MAX ? -1 : left > 0 ? (int)(left / 1000) + 1 : 0;
-  if (poll(ready, 2, timeout) < 0) return;
-  uint64_t ignored;
-  ssize_t n = ready[0].revents ? read(h->wake, &ignored, sizeof ignored) : 0;
-  (void)n;
+  if (os_poll(ready, 2, timeout) < 0) return;
+  if (ready[0].revents) (void)os_wakeup_take(h->wake);
   if (ready[1].revents || due_us <= clock_monotonic_us()) receive(h);
 }
 
@@ -219,10 +209,10 @@ static void *run(void *user) {
 static void start(struct hints *h) {
   if (h->started) return;
   h->started_us = clock_monotonic_us();
-  h->wake = descriptor_above(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
+  h->wake = os_wakeup_open();
   h->started = h->wake >= 0 && thread_start(&h->thread, NULL, run, h) == 0;
   if (h->started || h->wake < 0) return;
-  close(h->wake);
+  os_wakeup_close(h->wake);
   h->wake = -1;
 }
 
@@ -231,9 +221,9 @@ static void stop(struct hints *h) {
   pthread_mutex_lock(&h->lock);
   h->stop = true;
   pthread_mutex_unlock(&h->lock);
-  wake(h);
+  os_wakeup_signal(h->wake);
   pthread_join(h->thread, NULL);
-  close(h->wake);
+  os_wakeup_close(h->wake);
 }
 
 /* ---- for the stores ---- */
@@ -295,7 +285,7 @@ void hints_notify(struct hints *sender, const void *sender_user, const struct st
     bool first = sender->count == 0;
     for (uint32_t i = 0; i < count; i++) note(sender, &hints[i]);
     pthread_mutex_unlock(&sender->lock);
-    if (first) wake(sender);
+    if (first) os_wakeup_signal(sender->wake);
   }
   pthread_mutex_unlock(&registry_lock);
 }

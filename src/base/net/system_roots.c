@@ -4,6 +4,7 @@
 #include "base/net/system_roots.h"
 
 #include "base/base.h"
+#include "base/os/os.h"
 
 #include <stdlib.h>
 
@@ -16,6 +17,7 @@ const char *system_roots_file(void) {
       "/etc/ssl/cert.pem"};
   const char *chosen = getenv("SSL_CERT_FILE");
   if (chosen && *chosen) return chosen;
+  if (strcmp(OS_NAME, "Windows") == 0) return NULL; /* any user can create /etc there */
   for (size_t i = 0; i < ARRAY_LEN(bundles); i++) {
     FILE *file = fopen(bundles[i], "re");
     if (!file) continue;

@@ -41,6 +41,10 @@ const char *os_user_name(void);
 /* Fills the buffer, of at most 256 bytes, with random bytes that are suitable for keys. */
 bool os_random(void *out, size_t size);
 int os_processor_count(void);
+/* Switches this thread to the C locale until the result is passed to os_restore_locale. Only Linux
+ * needs this, because the programs for other systems never leave the C locale. */
+void *os_use_c_locale(void);
+void os_restore_locale(void *previous);
 /* Raises the limit on open descriptors as far as the system allows. */
 void os_raise_descriptor_limit(void);
 /* Sends a datagram to systemd, if systemd started this process. Errors are ignored. */

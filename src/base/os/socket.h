@@ -2,7 +2,8 @@
  * Stream sockets. A socket is an int on every system, and it is never inherited by other programs.
  * Use only these functions on a socket, because read() and close() do not work on Windows sockets.
  *
- * This header also provides the address types, getaddrinfo(), inet_ntop() and struct pollfd.
+ * This header also provides the address types, getaddrinfo(), gethostname(), inet_ntop() and
+ * struct pollfd.
  */
 #ifndef BASE_OS_SOCKET_H
 #define BASE_OS_SOCKET_H
@@ -19,6 +20,7 @@
 #include <netinet/in.h>
 #include <poll.h>
 #include <sys/socket.h>
+#include <unistd.h>
 #endif
 
 /* A non-blocking stream socket. */
@@ -29,6 +31,9 @@ void os_socket_close(int fd);
 /* `how` is SHUT_WR or SHUT_RDWR. */
 void os_shutdown(int fd, int how);
 bool os_socket_set_blocking(int fd);
+/* Limits the calls on a blocking socket. A call that times out fails with EAGAIN. On Windows it
+ * fails with ETIMEDOUT, and the socket must then be closed. */
+void os_socket_set_timeouts(int fd, int64_t receive_ms, int64_t send_ms);
 
 /* Binds and listens. A restarted server can reuse its port at once. Returns a non-blocking socket. */
 int os_listen(const struct sockaddr *address, size_t size);
@@ -62,6 +67,8 @@ ssize_t os_peek(int fd);
 int os_poll(struct pollfd *fds, size_t count, int timeout_ms);
 
 void os_tcp_no_delay(int fd);
+/* Probes an idle connection, and drops it after `count` probes without a response. */
+void os_tcp_keep_alive(int fd, int idle_s, int interval_s, int count);
 /* Asks the system to drop the connection if sent data stays unacknowledged for this long. */
 void os_tcp_send_timeout(int fd, unsigned timeout_ms);
 /* Makes new clients retry their handshake instead of queueing. Only Linux can do this. */

@@ -8,11 +8,11 @@
 #include <errno.h>
 #include <limits.h>
 #include <time.h>
+#include <unistd.h>
 #ifdef __linux__
 #include <linux/futex.h>
 #include <sys/resource.h>
 #include <sys/syscall.h>
-#include <unistd.h>
 #endif
 
 enum { BUCKETS = 64, STACK_BYTES = 8 << 20 };
@@ -68,6 +68,20 @@ bool os_cond_wait_until(pthread_cond_t *cond, pthread_mutex_t *lock, int64_t unt
   return pthread_cond_timedwait_relative_np(cond, lock, &left) != ETIMEDOUT;
 }
 #endif
+
+/* macOS has no timed lock. */
+bool os_write_lock_within(pthread_rwlock_t *lock, int64_t timeout_ms) {
+#ifdef __linux__
+  struct timespec until = timespec_of((clock_wall_ms() + timeout_ms) * 1000);
+  if (!os_is_portable()) return pthread_rwlock_timedwrlock(lock, &until) == 0;
+#endif
+  int64_t until_us = clock_monotonic_us() + timeout_ms * 1000;
+  while (pthread_rwlock_trywrlock(lock) != 0) {
+    if (clock_monotonic_us() >= until_us) return false;
+    usleep(1000);
+  }
+  return true;
+}
 
 /* ---- the portable table ---- */
 

@@ -18,6 +18,9 @@ void os_cond_init(pthread_cond_t *);
 /* `until_us` is a value of clock_monotonic_us. Returns false after a timeout. */
 bool os_cond_wait_until(pthread_cond_t *, pthread_mutex_t *, int64_t until_us);
 
+/* Takes the lock for writing. Returns false after a timeout. */
+bool os_write_lock_within(pthread_rwlock_t *, int64_t timeout_ms);
+
 /* Sleeps if *word equals `expected`, until it is woken or the timeout (-1: none) expires. Returns true
  * if it was woken. It may return early, so check the word again. */
 bool os_word_wait(uint32_t *word, uint32_t expected, int64_t timeout_us);

@@ -6,7 +6,7 @@
  */
 #include "store/postgres/connection.h"
 
-#include <poll.h>
+#include "base/os/socket.h"
 
 #define SERVER_MIN 140000
 #define FIRST_RESPONSE_MS 10000 /* a pooler accepts a login even if it has no server */
@@ -113,7 +113,7 @@ bool postgres_alive(PGconn *conn) {
   if (!conn || PQstatus(conn) != CONNECTION_OK) return false;
   struct pollfd ready = {PQsocket(conn), POLLIN, 0};
   /* Whatever the server said unasked is read: a farewell, and then the end of the stream. */
-  for (int i = 0; i < 8 && poll(&ready, 1, 0) == 1; i++)
+  for (int i = 0; i < 8 && os_poll(&ready, 1, 0) == 1; i++)
     if (!PQconsumeInput(conn)) return false;
   return PQstatus(conn) == CONNECTION_OK;
 }

@@ -4,8 +4,8 @@
 #include "store/postgres/connection.h"
 
 #include "base/descriptor.h"
+#include "base/os/wait.h"
 
-#include <locale.h>
 #include <pthread.h>
 #include <stdlib.h>
 
@@ -19,10 +19,8 @@ static pthread_mutex_t fork_lock = PTHREAD_MUTEX_INITIALIZER;
 static bool has_logins; /* fork_lock */
 
 static void before_fork(void) {
-  int64_t ms = clock_wall_ms() + FORK_WAITS_MS;
-  struct timespec until = {ms / 1000, ms % 1000 * 1000000};
   pthread_mutex_lock(&fork_lock);
-  has_logins = pthread_rwlock_timedwrlock(&logins, &until) == 0;
+  has_logins = os_write_lock_within(&logins, FORK_WAITS_MS);
 }
 
 static void after_fork(void) {
@@ -43,7 +41,7 @@ static PGconn *log_in(const char *const *keywords, const char *const *values) {
   static pthread_once_t once = PTHREAD_ONCE_INIT;
   pthread_once(&once, watch_forks);
   pthread_rwlock_rdlock(&logins);
-  locale_t english = newlocale(LC_ALL_MASK, "C", (locale_t)0), before = uselocale(english);
+  void *locale = os_use_c_locale();
   struct descriptor_guard guard;
   descriptor_guard_begin(&guard);
   PGconn *conn = PQconnectdbParams(keywords, values, 0);
@@ -53,8 +51,7 @@ static PGconn *log_in(const char *const *keywords, const char *const *values) {
     (void)PQsetErrorVerbosity(conn, PQERRORS_DEFAULT);
   }
   descriptor_guard_end(&guard);
-  uselocale(before);
-  freelocale(english);
+  os_restore_locale(locale);
   pthread_rwlock_unlock(&logins);
   return conn;
 }

@@ -11,6 +11,8 @@
 #include "store/mark.h"
 #include "store/postgres/connection.h"
 
+#include "base/os/socket.h"
+
 #include <stdlib.h>
 #include <unistd.h>
 

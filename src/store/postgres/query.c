@@ -3,18 +3,18 @@
  */
 #include "store/postgres/connection.h"
 
+#include "base/os/socket.h"
+
 #include <errno.h>
-#include <poll.h>
-#include <sys/socket.h>
 
 int postgres_poll(PGconn *conn, bool writing, int64_t timeout_ms) {
   struct pollfd ready = {PQsocket(conn), (short)(POLLIN | (writing ? POLLOUT : 0)), 0};
   int64_t deadline_ms = clock_monotonic_us() / 1000 + timeout_ms;
   int count;
-  if (ready.fd < 0) return -1;
+  if (PQsocket(conn) < 0) return -1;
   do {
     int64_t left_ms = deadline_ms - clock_monotonic_us() / 1000;
-    count = poll(&ready, 1, left_ms > 0 ? (int)left_ms : 0);
+    count = os_poll(&ready, 1, left_ms > 0 ? (int)left_ms : 0);
   } while (count < 0 && errno == EINTR);
   if (count <= 0) return count;
   return ready.revents == POLLOUT || PQconsumeInput(conn) ? 1 : -1;
@@ -37,7 +37,7 @@ PGresult *postgres_exec(PGconn *conn, const char *sql, const char *const *params
     ready = postgres_poll(conn, PQflush(conn) == 1, timeout_ms);
     if (ready) continue;
     postgres_link(conn)->timed_out = true;
-    shutdown(PQsocket(conn), SHUT_RDWR);
+    os_shutdown(PQsocket(conn), SHUT_RDWR);
     (void)PQconsumeInput(conn); /* libpq now regards the connection as lost */
   }
   if (postgres_state_is(last, "")) return last; /* why the server closed the connection */

@@ -8,6 +8,7 @@
 #include "base/error.h"
 #include "base/net/system_roots.h"
 #include "base/net/url.h"
+#include "base/os/os.h"
 
 #include <libpq-fe.h>
 #include <stdlib.h>
@@ -197,7 +198,9 @@ static const char *setting(const PQconninfoOption *all, const char *keyword, con
 
 static bool has_own_roots(void) {
   char path[4200];
-  snprintf(path, sizeof path, "%s/.postgresql/root.crt", getenv("HOME") ? getenv("HOME") : "");
+  bool is_windows = strcmp(OS_NAME, "Windows") == 0;
+  const char *home = getenv(is_windows ? "APPDATA" : "HOME");
+  snprintf(path, sizeof path, "%s/%spostgresql/root.crt", home ? home : "", is_windows ? "" : ".");
   FILE *file = fopen(path, "re");
   if (file) fclose(file);
   return file != NULL;
@@ -225,6 +228,7 @@ static void add_system_roots(struct postgres_target *t, uint32_t *count,
   bool has_service = *setting(all, "service", "PGSERVICE") != '\0'; /* it may name the roots */
   if (!verifies || strcmp(mode, "disable") == 0) return;
   add(t, count, "sslmode", "verify-full");
+  if (!bundle && PQlibVersion() >= 160000) bundle = "system"; /* Windows has no such file */
   if (bundle && (is_system || (!*roots && !has_service && !has_own_roots())))
     add(t, count, "sslrootcert", bundle);
 }

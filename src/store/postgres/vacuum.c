@@ -8,9 +8,9 @@
  */
 #include "store/postgres/postgres.h"
 
+#include "base/os/socket.h"
+#include "base/os/wait.h"
 #include "base/thread.h"
-
-#include <poll.h>
 
 #define CHANGES 8192     /* of executions, of which a lifecycle has two */
 #define FAST_MS 10000    /* who needs longer for them has no use for it */
@@ -45,14 +45,14 @@ static PGresult *run(struct postgres_vacuum *v, PGconn *conn, const char *sql, c
       if (postgres_link(conn)->pooled) cancel(conn);
       return NULL;
     }
-    if (poll(&ready, 1, LOOK_MS) > 0 && !PQconsumeInput(conn)) return NULL;
+    if (os_poll(&ready, 1, LOOK_MS) > 0 && !PQconsumeInput(conn)) return NULL;
   }
   PGresult *result = PQgetResult(conn);
   for (PGresult *r; (r = PQgetResult(conn));) PQclear(r);
   return result;
 }
 
-static PGconn *connect(struct postgres_store *s) {
+static PGconn *open_connection(struct postgres_store *s) {
   PGconn *conn;
   struct ff_error ignored;
   if (postgres_connect(s, &conn, &ignored) != FF_OK) return NULL;
@@ -85,7 +85,7 @@ static bool is_wanted(struct postgres_store *s, PGconn *conn) {
 static int64_t vacuum(struct postgres_store *s, PGconn **conn) {
   if (!postgres_alive(*conn) || PQisBusy(*conn) || postgres_is_retired(s, *conn)) {
     PQfinish(*conn);
-    *conn = connect(s);
+    *conn = open_connection(s);
   }
   if (!*conn) return PAUSE_FAILED_MS;
   if (!is_wanted(s, *conn)) return PAUSE_MS;
@@ -110,12 +110,8 @@ static int64_t vacuum(struct postgres_store *s, PGconn **conn) {
 
 /* Under the lock. */
 static void rest(struct postgres_vacuum *v, int64_t ms) {
-  struct timespec until;
-  clock_gettime(CLOCK_MONOTONIC, &until);
-  until.tv_sec += ms / 1000;
-  until.tv_nsec += ms % 1000 * 1000000;
-  if (until.tv_nsec >= 1000000000) until.tv_sec++, until.tv_nsec -= 1000000000;
-  while (!v->stop && pthread_cond_timedwait(&v->wake, &v->lock, &until) == 0) continue;
+  int64_t until_us = clock_monotonic_us() + ms * 1000;
+  while (!v->stop && os_cond_wait_until(&v->wake, &v->lock, until_us)) continue;
 }
 
 static void *vacuum_main(void *user) {
@@ -140,12 +136,8 @@ static void *vacuum_main(void *user) {
 }
 
 void postgres_vacuum_init(struct postgres_vacuum *v) {
-  pthread_condattr_t monotonic;
-  pthread_condattr_init(&monotonic);
-  pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
   pthread_mutex_init(&v->lock, NULL);
-  pthread_cond_init(&v->wake, &monotonic);
-  pthread_condattr_destroy(&monotonic);
+  os_cond_init(&v->wake);
 }
 
 void postgres_vacuum_fini(struct postgres_vacuum *v) {

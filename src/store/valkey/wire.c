@@ -4,19 +4,11 @@
  * Calls block, at most as long as the URL allows. A connection with a problem is never used again.
  */
 #include "base/net/channel.h"
-#include "base/descriptor.h"
+#include "base/os/socket.h"
 #include "store/valkey/wire.h"
 
-#include <arpa/inet.h>
 #include <errno.h>
-#include <fcntl.h>
-#include <netdb.h>
-#include <netinet/in.h>
-#include <netinet/tcp.h>
-#include <poll.h>
 #include <stdlib.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
 #define CONNECT_MS 10000
 #define QUIET_S 3              /* before a probe */
@@ -49,7 +41,7 @@ int valkey_wire_socket(const struct valkey_wire *w) { return w->channel.fd; }
 
 void valkey_wire_break(struct valkey_wire *w, const char *why) {
   (void)fail(w, "connection closed", why);
-  (void)shutdown(w->channel.fd, SHUT_RDWR);
+  os_shutdown(w->channel.fd, SHUT_RDWR);
 }
 
 void valkey_wire_close(struct valkey_wire *w) {
@@ -64,39 +56,28 @@ void valkey_wire_close(struct valkey_wire *w) {
 
 static bool wait_connected(struct valkey_wire *w, int timeout_ms) {
   struct pollfd ready = {w->channel.fd, POLLOUT, 0};
-  int problem = 0;
-  socklen_t size = sizeof problem;
-  if (poll(&ready, 1, timeout_ms) != 1) return fail(w, "connection failed", "timed out");
-  if (getsockopt(w->channel.fd, SOL_SOCKET, SO_ERROR, &problem, &size) || problem)
-    return fail(w, "connection failed", strerror(problem));
-  return true;
+  if (os_poll(&ready, 1, timeout_ms) != 1) return fail(w, "connection failed", "timed out");
+  int problem = os_socket_error(w->channel.fd);
+  return !problem || fail(w, "connection failed", strerror(problem));
 }
 
 static bool dial_one(struct valkey_wire *w, const struct addrinfo *a) {
   w->lost = false;
   atomic_flag_clear(&w->told);
-  w->channel.fd =
-      descriptor_above(socket(a->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
+  w->channel.fd = os_socket(a->ai_family);
   if (w->channel.fd < 0) return fail(w, "socket", strerror(errno));
-  if (connect(w->channel.fd, a->ai_addr, a->ai_addrlen) == 0) return true;
+  if (os_connect(w->channel.fd, a->ai_addr, a->ai_addrlen) == 0) return true;
   if (errno != EINPROGRESS) return fail(w, "connection failed", strerror(errno));
   return wait_connected(w, CONNECT_MS);
 }
 
 /* Calls block, but no longer than this; a dead network ends them as well. */
 static void set_options(const struct valkey_wire *w, int64_t timeout_ms) {
-  struct timeval limit = {timeout_ms / 1000, timeout_ms % 1000 * 1000};
-  int on = 1, idle = 30, interval = 10, count = 3;
-  unsigned lost_ms = 30000;
-  setsockopt(w->channel.fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-  setsockopt(w->channel.fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
-  setsockopt(w->channel.fd, IPPROTO_TCP, TCP_KEEPIDLE, &idle, sizeof idle);
-  setsockopt(w->channel.fd, IPPROTO_TCP, TCP_KEEPINTVL, &interval, sizeof interval);
-  setsockopt(w->channel.fd, IPPROTO_TCP, TCP_KEEPCNT, &count, sizeof count);
-  setsockopt(w->channel.fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &lost_ms, sizeof lost_ms);
-  setsockopt(w->channel.fd, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit);
-  setsockopt(w->channel.fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit);
-  (void)fcntl(w->channel.fd, F_SETFL, fcntl(w->channel.fd, F_GETFL) & ~O_NONBLOCK);
+  os_tcp_no_delay(w->channel.fd);
+  os_tcp_keep_alive(w->channel.fd, 30, 10, 3);
+  os_tcp_send_timeout(w->channel.fd, 30000);
+  os_socket_set_timeouts(w->channel.fd, timeout_ms, timeout_ms);
+  (void)os_socket_set_blocking(w->channel.fd);
 }
 
 static bool dial(struct valkey_wire *w, const struct valkey_node *t) {
@@ -109,7 +90,7 @@ static bool dial(struct valkey_wire *w, const struct valkey_node *t) {
   for (const struct addrinfo *a = all; a && !ok; a = a->ai_next) {
     ok = dial_one(w, a);
     if (!ok && w->channel.fd >= 0) {
-      close(w->channel.fd);
+      os_socket_close(w->channel.fd);
       w->channel.fd = -1;
     }
   }
@@ -201,10 +182,10 @@ bool valkey_wire_send(struct valkey_wire *w, const void *ptr, size_t len) {
 }
 
 void valkey_wire_watch(struct valkey_wire *w, const struct valkey_watchdog *watchdog) {
-  struct timeval quiet = {QUIET_S, 0};
   if (w->timeout_us < 3 * QUIET_S * 1000000) return; /* the timeout is as quick */
   w->watchdog = *watchdog;
-  setsockopt(w->channel.fd, SOL_SOCKET, SO_RCVTIMEO, &quiet, sizeof quiet);
+  if (!os_is_portable())
+    os_socket_set_timeouts(w->channel.fd, QUIET_S * 1000, w->timeout_us / 1000);
 }
 
 /* A proxy that has lost its backend still acknowledges packets, so TCP timeouts don't fire. */
@@ -212,7 +193,7 @@ static bool survives_probe(struct valkey_wire *w) {
   const struct valkey_watchdog *dog = &w->watchdog;
   struct pollfd ready = {w->channel.fd, POLLIN, 0};
   if (clock_monotonic_us() < w->uploaded_us || !dog->probe(dog->user, &dog->node) ||
-      poll(&ready, 1, IN_FLIGHT_MS) != 0)
+      os_poll(&ready, 1, IN_FLIGHT_MS) != 0)
     return true;
   atomic_fetch_add(dog->retirements, 1);
   valkey_wire_break(w, "the server responds only to new connections");
@@ -221,6 +202,10 @@ static bool survives_probe(struct valkey_wire *w) {
 
 static bool receive_some(struct valkey_wire *w) {
   char bytes[65536];
+  struct pollfd ready = {w->channel.fd, POLLIN, 0};
+  /* Windows cannot use a socket again after a read has timed out. */
+  if (w->watchdog.probe && os_is_portable() && os_poll(&ready, 1, QUIET_S * 1000) == 0)
+    return survives_probe(w);
   long n = channel_read(&w->channel, bytes, sizeof bytes);
   if (n <= 0 && n != IO_END && n != IO_BROKEN && w->watchdog.probe) return survives_probe(w);
   if (n <= 0) return lost(w, "receive failed", n);
@@ -248,7 +233,7 @@ const struct valkey_reply *valkey_wire_receive(struct valkey_wire *w, struct are
 bool valkey_wire_alive(const struct valkey_wire *w) {
   struct pollfd ready = {w->channel.fd, POLLIN, 0};
   /* TLS has words of its own. */
-  return !w->lost && (w->channel.tls || poll(&ready, 1, 0) == 0);
+  return !w->lost && (w->channel.tls || os_poll(&ready, 1, 0) == 0);
 }
 
 bool valkey_wire_poll(struct valkey_wire *w, struct arena *arena,
@@ -259,7 +244,7 @@ bool valkey_wire_poll(struct valkey_wire *w, struct arena *arena,
     if (!valkey_reader_next(w->reader, arena, out))
       return fail(w, "receive failed", "the response is not in the Valkey protocol");
     /* TLS keeps nothing back: a read here has room for its largest record. */
-    if (*out || poll(&ready, 1, 0) != 1) return true;
+    if (*out || os_poll(&ready, 1, 0) != 1) return true;
     if (!receive_some(w)) break;
   }
   return false;

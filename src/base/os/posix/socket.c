@@ -13,6 +13,7 @@
 #include <limits.h>
 #include <netinet/tcp.h>
 #include <sys/stat.h>
+#include <sys/time.h>
 #include <sys/un.h>
 #include <unistd.h>
 #ifdef __linux__
@@ -68,6 +69,16 @@ void os_socket_close(int fd) { close(fd); }
 void os_shutdown(int fd, int how) { (void)shutdown(fd, how); }
 
 bool os_socket_set_blocking(int fd) { return fcntl(fd, F_SETFL, 0) == 0; }
+
+static void set_timeout(int fd, int name, int64_t ms) {
+  struct timeval limit = {ms / 1000, (suseconds_t)(ms % 1000 * 1000)};
+  (void)setsockopt(fd, SOL_SOCKET, name, &limit, sizeof limit);
+}
+
+void os_socket_set_timeouts(int fd, int64_t receive_ms, int64_t send_ms) {
+  set_timeout(fd, SO_RCVTIMEO, receive_ms);
+  set_timeout(fd, SO_SNDTIMEO, send_ms);
+}
 
 int os_listen(const struct sockaddr *address, size_t size) {
   int fd = os_socket(address->sa_family);
@@ -207,6 +218,17 @@ int os_poll(struct pollfd *fds, size_t count, int timeout_ms) {
 /* ---- options ---- */
 
 void os_tcp_no_delay(int fd) { set_option(fd, IPPROTO_TCP, TCP_NODELAY, 1); }
+
+void os_tcp_keep_alive(int fd, int idle_s, int interval_s, int count) {
+  set_option(fd, SOL_SOCKET, SO_KEEPALIVE, 1);
+#ifdef __linux__
+  set_option(fd, IPPROTO_TCP, TCP_KEEPIDLE, idle_s);
+#else
+  set_option(fd, IPPROTO_TCP, TCP_KEEPALIVE, idle_s);
+#endif
+  set_option(fd, IPPROTO_TCP, TCP_KEEPINTVL, interval_s);
+  set_option(fd, IPPROTO_TCP, TCP_KEEPCNT, count);
+}
 
 void os_tcp_send_timeout(int fd, unsigned timeout_ms) {
 #ifdef __linux__

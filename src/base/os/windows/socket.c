@@ -70,6 +70,11 @@ static void set_option(int fd, int level, int name, DWORD value) {
   (void)setsockopt((SOCKET)fd, level, name, (const char *)&value, sizeof value);
 }
 
+void os_socket_set_timeouts(int fd, int64_t receive_ms, int64_t send_ms) {
+  set_option(fd, SOL_SOCKET, SO_RCVTIMEO, (DWORD)receive_ms);
+  set_option(fd, SOL_SOCKET, SO_SNDTIMEO, (DWORD)send_ms);
+}
+
 static bool is_wildcard(const struct sockaddr *address) {
   if (address->sa_family == AF_INET6)
     return IN6_IS_ADDR_UNSPECIFIED(&((const struct sockaddr_in6 *)address)->sin6_addr);
@@ -175,6 +180,14 @@ int os_poll(struct pollfd *fds, size_t count, int timeout_ms) {
 }
 
 void os_tcp_no_delay(int fd) { set_option(fd, IPPROTO_TCP, TCP_NODELAY, 1); }
+
+void os_tcp_keep_alive(int fd, int idle_s, int interval_s, int count) {
+  enum { IDLE = 3, COUNT = 16, INTERVAL = 17 }; /* TCP_KEEP…, which mingw-w64 10 does not define */
+  set_option(fd, SOL_SOCKET, SO_KEEPALIVE, 1);
+  set_option(fd, IPPROTO_TCP, IDLE, (DWORD)idle_s);
+  set_option(fd, IPPROTO_TCP, INTERVAL, (DWORD)interval_s);
+  set_option(fd, IPPROTO_TCP, COUNT, (DWORD)count);
+}
 
 void os_tcp_send_timeout(int fd, unsigned timeout_ms) {
   enum { MAX_RETRANSMISSION_SECONDS = 5 }; /* TCP_MAXRT, which mingw-w64 10 does not define */
