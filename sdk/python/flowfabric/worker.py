@@ -176,7 +176,10 @@ class Worker:
         version = self._tasks.version
         slots = sum(one.capacity for one in {self._slots[task.is_async] for task in list(self._tasks.values())})
         leases = self._leases
-        register(request, leases.worker_id, leases.lease_ms, slots, self._tasks, self._queues, self._asks_once.place)
+        place = self._asks_once.place
+        features = register(request, leases.worker_id, leases.lease_ms, slots, self._tasks, self._queues, place)
+        self._dispatcher.features = features
+        leases.running_steps.set_reported("step_lifecycle" in features)
         self._registered_version = version
 
     def _register_again(self) -> None:

@@ -18,6 +18,7 @@ import flowfabric
 import pytest
 from conftest import Start, processes
 from flowfabric import App, AsyncTask, FlowFabricError, RunCancelled, Task
+from flowfabric.runtime.running_steps import RunningSteps
 
 SHOP = """
 import os, time
@@ -259,6 +260,9 @@ def test_a_renewer_that_begins_after_the_end_of_its_worker() -> None:
     program = Path(flowfabric.__file__).with_name("runtime") / "renewer.py"
     gone = subprocess.Popen(["true"])
     gone.wait()
-    terms = {"pid": gone.pid, "worker": "w", "place": {"file": "none"}, "lease_ms": 3000, "file": 0}
+    steps = RunningSteps()
+    terms = {"pid": gone.pid, "worker": "w", "place": {"file": "none"}, "lease_ms": 3000, "steps": steps.source}
     for said in (json.dumps(terms) + "\n", ""):
-        subprocess.run([sys.executable, "-I", "-S", program], input=said, text=True, check=True, timeout=60)
+        command = [sys.executable, "-I", "-S", program]
+        subprocess.run(command, input=said, text=True, check=True, timeout=60, pass_fds=[int(steps.source)])
+    steps.close()

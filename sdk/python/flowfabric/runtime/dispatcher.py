@@ -15,21 +15,17 @@ from .._transport.client import Client, HungUp
 from ..errors import FlowFabricError
 from .attempt import Attempt, release
 from .claims import Claim, Slots, Source, plan_sources
-from .history import Fields, HistoryCache, Step
+from .history import Fields
+from .host import BaseHost
 from .invocation import Invocation
 from .leases import Leases
 from .link import Link
-from .pool import Pool
-from .reports import Reports
 from .sender import Sender
 from .session import Session
-from .stragglers import Straggler, Stragglers
-from .watcher import Watcher
+from .stragglers import Straggler
 
 if TYPE_CHECKING:
     import asyncio
-
-    from .event_loop import EventLoop
 
 log = logging.getLogger("flowfabric")
 
@@ -48,7 +44,7 @@ class Job(Session):
     has_slot = False
 
 
-class Dispatcher:
+class Dispatcher(BaseHost):
     def __init__(
         self,
         client: Client,
@@ -58,22 +54,12 @@ class Dispatcher:
         grace_s: float,
         loop: "asyncio.AbstractEventLoop | None",
     ) -> None:
-        self.client = client
-        self.hooks = tasks.hooks
-        self.pool = Pool()
-        self.reports = Reports(tasks.hooks, self.pool, self._event_loop)
-        self.stragglers = Stragglers(grace_s)
-        self.grace_s = grace_s
+        super().__init__(client, tasks.hooks, leases.worker_id, leases.running_steps, grace_s, loop)
         self._tasks = tasks
         self._queues: Collection[str] = ()
         self._leases = leases
         self._slots = slots  # keyed by is_async
-        self._given_loop = loop
-        self._loop: EventLoop | None = None
-        self._link = Link(client.place)
         self._sender = Sender(self._link, leases.worker_id, self)
-        self._watcher = Watcher(Link(client.place), leases.worker_id, self._list_invocations)
-        self._cache = HistoryCache()
         self._lock = threading.Lock()
         self._has_capacity = threading.Condition(self._lock)
         self._has_fewer_runs = threading.Condition(self._lock)
@@ -85,7 +71,6 @@ class Dispatcher:
         self._is_stopping = False
         self.send = self._sender.send
         self.send_event = self._sender.send_event
-        self.watch = self._watcher.watch
 
     # ---- starting and stopping ----
 
@@ -364,52 +349,10 @@ class Dispatcher:
         wait_for(lambda: all(other is job or other in self._queued for _, other in self._held.values()))
         self.pool.run(end_isolation)
 
-    def _load_history(self, invocation: Invocation) -> None:
-        sent = invocation.claim["history"]
-        cached = self._cache.take(invocation.run_id, sent.get("id", ""))
-        if sent.get("complete"):
-            steps = [Step(fields) for fields in sent.pop("steps", ())]
-        else:
-            invocation.history = cached or invocation.history
-            steps = self._read_steps(invocation)
-        history = invocation.history
-        with invocation.lock:
-            history.id = sent.get("id", "")
-            for step in steps:
-                history.record(step)
-            history.mark_seen(max([sent.get("last", 0), *(step.seq for step in steps)]))
-            invocation.is_loading = False
-
-    def _read_steps(self, invocation: Invocation) -> list[Step]:
-        """Returns the steps after those that the invocation has seen. If they cannot be read, the invocation ends."""
-        steps: list[Step] = []
-        fields = {"run": invocation.run_id, "lease": invocation.lease, "after": invocation.history.seen}
-        try:
-            while True:
-                page = self._link.request("steps", fields)
-                steps += map(Step, page.get("steps", ()))
-                if not page.get("more"):
-                    return steps
-                fields["after"] = steps[-1].seq
-        except (HungUp, FlowFabricError):
-            release([invocation], UNKNOWN_TASK_DELAY_MS)
-            return []
-
-    def _event_loop(self) -> "EventLoop":
-        if self._loop is None:
-            from .event_loop import EventLoop  # imports asyncio, which is slow
-
-            with self._lock:
-                self._loop = self._loop or EventLoop(self._given_loop)
-        return self._loop
-
     def _list_invocations(self) -> list[Invocation]:
         return [invocation for invocation in list(self._by_run.values()) if not invocation.is_loading]
 
     # ---- calls from invocations and task code ----
-
-    def refresh(self, invocation: Invocation) -> None:
-        self.pool.run(lambda: invocation.receive_steps(self._read_steps(invocation), is_refresh=True))
 
     def may_linger(self) -> bool:
         """A test clock waits for leased runs, and queued runs may need the slot."""

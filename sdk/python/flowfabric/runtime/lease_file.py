@@ -17,6 +17,15 @@ END = HEAD.pack(0, 0)
 READ_ATTEMPTS = 100
 
 
+def open_anonymous_file(name: str) -> int:
+    if hasattr(os, "memfd_create"):
+        return os.memfd_create(name)
+    import tempfile
+
+    with tempfile.TemporaryFile() as file:
+        return os.dup(file.fileno())
+
+
 class LeaseFile:
     def __init__(self) -> None:
         self.path = ""  # only on Windows, where the renewer cannot inherit a descriptor
@@ -25,13 +34,8 @@ class LeaseFile:
 
             self.path = os.path.join(tempfile.gettempdir(), f"flowfabric-leases-{os.urandom(16).hex()}")
             self.descriptor = os.open(self.path, os.O_RDWR | os.O_CREAT | os.O_EXCL | os.O_BINARY | os.O_TEMPORARY)
-        elif hasattr(os, "memfd_create"):
-            self.descriptor = os.memfd_create("flowfabric-leases")
         else:
-            import tempfile
-
-            with tempfile.TemporaryFile() as file:
-                self.descriptor = os.dup(file.fileno())
+            self.descriptor = open_anonymous_file("flowfabric-leases")
         self.count = 0
         self._end = 0
 

@@ -16,6 +16,7 @@ from .._embedded.location import Place
 from .._embedded.programs import NO_TERMINAL
 from .lease_file import LeaseFile
 from .renewer import Renewer
+from .running_steps import RunningSteps
 
 log = logging.getLogger("flowfabric")
 
@@ -29,6 +30,7 @@ class Leases:
     def __init__(self, place: Place, worker_id: str, lease_ms: int, register_again: Callable[[], None]) -> None:
         self.worker_id = worker_id
         self.lease_ms = lease_ms
+        self.running_steps = RunningSteps()
         self._place = place
         self._register_again = register_again
         self._python = find_interpreter() if RENEWER.is_file() else None
@@ -57,6 +59,7 @@ class Leases:
         with self._lock:
             if self._file:
                 self._file.close()
+                self.running_steps.close()
             self._file = None
 
     def update(self, held: Collection[str], added: Collection[str] = (), dropped: Collection[str] = ()) -> None:
@@ -79,6 +82,7 @@ class Leases:
             "place": self._place.terms(),
             "lease_ms": self.lease_ms,
             "file": self._file.path or self._file.descriptor,
+            "steps": self.running_steps.source,
         }
 
     def _start_process(self) -> None:
@@ -93,7 +97,7 @@ class Leases:
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,
                 text=True,
-                pass_fds=[terms["file"]] if isinstance(terms["file"], int) else [],
+                pass_fds=[] if sys.platform == "win32" else [terms["file"], terms["steps"]],
                 **NO_TERMINAL,
             )
             assert self._process.stdin

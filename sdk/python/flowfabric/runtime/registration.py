@@ -64,7 +64,8 @@ def register(
     tasks: Tasks,
     queues: Collection[str],
     place: Place,
-) -> None:
+) -> Collection[str]:
+    """Returns the features of the server."""
     by_pid_only = uses_join() and not isinstance(place, Url)  # macOS and Windows have no /proc
     fields = {
         "protocol": PROTOCOL,
@@ -84,7 +85,7 @@ def register(
     response = request("register", {name: value for name, value in fields.items() if value})
     for warning in response.get("warnings", ()):
         log.warning("%s", warning)
-    if by_pid_only:  # the embedded server checks the neighbors, and is_dead works only on Linux
-        return
-    for neighbor in filter(is_dead, response.get("neighbors", ())):
-        request("leave", {"worker": neighbor["worker"], "crashed": True})
+    if not by_pid_only:  # otherwise the embedded server checks the neighbors, and is_dead works only on Linux
+        for neighbor in filter(is_dead, response.get("neighbors", ())):
+            request("leave", {"worker": neighbor["worker"], "crashed": True})
+    return frozenset(response.get("features", ()))

@@ -1,7 +1,7 @@
 """A small process that sends a worker's heartbeats, whatever its tasks do, and reports the worker's death at once.
 
-It reads one line of JSON that describes the worker and its list of leases (lease_file.py). It prints a line whenever
-the server asks the worker to register again.
+It reads one line of JSON that describes the worker, its list of leases (lease_file.py) and its table of running steps
+(running_steps.py). It prints a line whenever the worker must register again.
 """
 
 import contextlib
@@ -20,11 +20,15 @@ if __name__ == "__main__":  # skips everything that the package imports
     package.__path__ = [str(Path(__file__).parents[1])]
     sys.modules["flowfabric"] = package
 
+from flowfabric._transport.responses import is_outage
 from flowfabric.errors import FlowFabricError
 from flowfabric.runtime.lease_file import read_leases
+from flowfabric.runtime.running_steps import REPORTS_STEPS, Start, map_table, read_starts
 
 RETRY_S = 0.1  # after a failed heartbeat
-CHECK_S = 0.5  # for the death of a worker whose forks keep the pipe open
+CHECK_S = 0.25  # for running steps, and for the death of a worker whose forks keep the pipe open
+LONG_STEP_S = 1.0  # a shorter step is not worth a write
+EARLY_HEARTBEAT_S = 1.0  # the least time between two heartbeats that report steps early
 MIN_TIMEOUT_S = 2.0
 MAX_LEASES = 10_000  # in one heartbeat
 
@@ -40,34 +44,56 @@ class Renewer:
         timeout_s = max(self._interval_s, MIN_TIMEOUT_S)
         self._client = Client(place_from(terms["place"]), patience_s=0, timeout_s=timeout_s)
         self._register_again = register_again
+        self._table = map_table(terms["steps"])
+        self._reported: set[Start] = set()
 
     def renew(self, sleep_while_needed: Callable[[float], bool]) -> None:
-        delay_s = 0.0  # starting this process may already have used up part of a lease
-        while sleep_while_needed(delay_s):
-            started = time.monotonic()
-            try:
-                self._send_heartbeat()
-                delay_s = max(0, started + self._interval_s - time.monotonic())
-            except FlowFabricError:
-                delay_s = RETRY_S
+        due = 0.0  # starting this process may already have used up part of a lease
+        earliest = 0.0
+        while sleep_while_needed(min(max(0, due - time.monotonic()), CHECK_S)):
+            now = time.monotonic()
+            steps = self._running_steps()
+            self._reported.intersection_update(steps)
+            unreported = [step for step in steps if now - step.began >= LONG_STEP_S and step not in self._reported]
+            if now >= due or (unreported and now >= earliest):
+                earliest = now + EARLY_HEARTBEAT_S
+                try:
+                    self._send_heartbeat(unreported)
+                    self._reported.update(unreported)
+                    due = now + self._interval_s
+                except FlowFabricError:
+                    due = time.monotonic() + RETRY_S
         self._client.close()
 
     def report_crash(self) -> None:
         with contextlib.suppress(FlowFabricError):  # then the leases expire
-            self._request("leave", crashed=True)
+            self._request("leave", self._running_steps(), crashed=True)
 
-    def _send_heartbeat(self) -> None:
+    def _running_steps(self) -> list[Start]:
+        return [start for start in read_starts(self._table) if start.name] if self._table[REPORTS_STEPS] else []
+
+    def _send_heartbeat(self, steps: list[Start]) -> None:
         try:
             leases = read_leases(self._terms["file"])
         except OSError:  # Windows deletes the file when the worker exits
             return
         for first in range(0, max(1, len(leases)), MAX_LEASES):
-            part = leases[first : first + MAX_LEASES]
-            if self._request("heartbeat", lease_ms=self._terms["lease_ms"], leases=part).get("register"):
+            fields = {"lease_ms": self._terms["lease_ms"], "leases": leases[first : first + MAX_LEASES]}
+            if self._request("heartbeat", [] if first else steps, **fields).get("register"):
                 self._register_again()
 
-    def _request(self, name: str, **fields: Any) -> Any:
-        body = json.dumps({"worker": self._terms["worker"], **fields}).encode()
+    def _request(self, name: str, steps: list[Start], **fields: Any) -> Any:
+        fields["worker"] = self._terms["worker"]
+        running = {"running": [step.fields() for step in steps]} if steps else {}
+        try:
+            return self._post(name, fields | running)
+        except FlowFabricError as problem:
+            if not running or is_outage(problem):
+                raise
+        return self._post(name, fields)  # a proxy may limit the size, and the leases matter more
+
+    def _post(self, name: str, fields: dict[str, Any]) -> Any:
+        body = json.dumps(fields).encode()
         return self._client.request("POST", f"/v1/worker/{name}", body)
 
 
@@ -92,14 +118,7 @@ def main() -> None:
     terms = json.loads(line)
 
     def sleep_while_worker_lives(seconds: float) -> bool:
-        deadline = time.monotonic() + seconds
-        while os.getppid() == terms["pid"]:
-            remaining_s = deadline - time.monotonic()
-            if select.select([sys.stdin], [], [], min(max(0, remaining_s), CHECK_S))[0]:
-                break  # the pipe has closed
-            if remaining_s <= CHECK_S:
-                return True
-        return False
+        return os.getppid() == terms["pid"] and not select.select([sys.stdin], [], [], seconds)[0]
 
     def register_again() -> None:
         with contextlib.suppress(BrokenPipeError):

@@ -13,6 +13,11 @@ from .reports import Reports
 from .stragglers import Stragglers
 
 
+class StepTracker(Protocol):
+    def add(self, lease: str, name: str, key: str, attempt: int, started_after: int, timeout_ms: int | None) -> int: ...
+    def remove(self, entry: int) -> None: ...
+
+
 class Services(Protocol):
     """The parts of the worker that task code uses."""
 
@@ -21,6 +26,7 @@ class Services(Protocol):
     hooks: Hooks
     pool: Pool
     reports: Reports
+    running_steps: StepTracker
     stragglers: Stragglers
 
     def group_commands(self) -> AbstractContextManager[None]: ...

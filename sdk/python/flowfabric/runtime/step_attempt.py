@@ -44,11 +44,18 @@ class StepAttempt:
         if session.definition.record_inputs and operation.attempt == 0:
             operation.recorded = {"input": step_input(call.function, call.args, call.kwargs)}
         self._began = time.monotonic()
+        self._entries: list[int] = []  # at most one
 
     def __enter__(self) -> None:
         self._began = time.monotonic()
-        self._session.running.add(self)
-        self._token = running_step.set(self.info)
+        session, info, call = self._session, self.info, self._call
+        invocation, started_after = session.invocation, call.operation.started_after
+        session.running.add(self)
+        invocation.started[info] = started_after, self._began
+        tracker = session.services.running_steps
+        entry = tracker.add(invocation.lease, info.name, info.key, info.attempt, started_after, call.timeout_ms)
+        self._entries.append(entry)
+        self._token = running_step.set(info)
         if is_observed(self._session):
             self._observation = Observation(self._session, self.info)
 
@@ -60,6 +67,8 @@ class StepAttempt:
                 failure = self._timeout or problem
                 self._observation.end("completed" if failure is None else "failed", failure)
         running_step.reset(self._token)
+        self._session.invocation.started.pop(self.info, None)
+        self._remove_entry()
         self._session.running.discard(self)
 
     def pauses(self) -> Iterator[float]:
@@ -105,6 +114,7 @@ class StepAttempt:
     def time_out(self) -> None:
         seconds = (self._call.timeout_ms or 0) / 1000
         self._timeout = TimeoutError(f"step {self.info.name!r} exceeded its timeout of {seconds:g} s")
+        self._session.invocation.started.pop(self.info, None)
         self.abandon()
         self.fail(self._timeout)
 
@@ -112,12 +122,21 @@ class StepAttempt:
         """The function may still be running. Its result and its further events are dropped."""
         session = self._session
         self.info._is_abandoned = True
+        self._remove_entry()
         if self in session.running:
             limits = [*self.limits, *session.limits()]
             straggler = Straggler(
                 session.invocation.run_id, self._call.operation.id, limits, lambda: self in session.running
             )
             session.services.stragglers.add(straggler)
+
+    def _remove_entry(self) -> None:
+        """Two threads may call this at once, when a timeout races with the function's return."""
+        try:
+            entry = self._entries.pop()
+        except IndexError:
+            return
+        self._session.services.running_steps.remove(entry)
 
     def _claim_report(self) -> bool:
         """A timeout can race with the function's return, and only the first of the two is reported."""
