@@ -247,6 +247,7 @@ export class Task {
       const advice = "Outside steps, await only promises from `task`.";
       run.host.hooks.warn(`run ${this.id} reached "${name}" after it was suspended. ${advice}`);
     }
+    run.onHandlerStopped?.();
     if (run.outcome) return never();
     try {
       const { signal, cleanup = false } = options;

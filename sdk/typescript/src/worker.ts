@@ -8,7 +8,7 @@ import { processIdentity } from "./platform.js";
 import { Dispatcher } from "./runtime/dispatcher.js";
 import { startHeartbeat } from "./runtime/heartbeat.js";
 import { joinProcess } from "./runtime/process.js";
-import { type Call, WAIT_MS } from "./runtime/protocol.js";
+import { type Call, type Registration, WAIT_MS } from "./runtime/protocol.js";
 import type { Server } from "./server.js";
 
 const VERSION = "0.2.0";
@@ -71,11 +71,13 @@ export function createWorker(connection: Connection, { app, tasks, limits }: Cat
     const origin = { host: hostname(), pid: process.pid, ...processIdentity(!server.url) };
     const catalog = { queues, tasks: [...tasks.values()].map((task) => task.fields), limits: [...limits.values()] };
     const fields = { protocol: 1, app, sdk: `typescript/${VERSION}`, ...origin, ...catalog, slots, lease_ms: leaseMs };
-    const { warnings } = await call<{ warnings?: string[] }>("register", fields).catch((error: FlowFabricError) => {
+    const { warnings, features = [] } = await call<Registration>("register", fields).catch((error: FlowFabricError) => {
       const [, index, option] = /^tasks\[(\d+)\]\.(.+)/.exec(error.field) ?? [];
       const task = catalog.tasks[Number(index)];
       throw task ? new FlowFabricError(`${option} of task "${task.name}": ${error.message}`, error) : error;
     });
+    dispatcher.features = new Set(features);
+    heartbeat.postMessage({ features });
     for (const warning of warnings ?? []) hooks.warn(warning);
     if (leaveProcess) dispatcher.restartClaim();
   }

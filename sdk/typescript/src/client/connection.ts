@@ -2,6 +2,7 @@ import { Batcher } from "./batcher.js";
 import { BadValue, DuplicateRun, FlowFabricError, hasCode, ServerAway } from "./errors.js";
 import type { Hooks } from "./hooks.js";
 import { LongPolls, type Turn } from "./long-polls.js";
+import { clearTimeout, realTimer, setTimeout } from "./timers.js";
 
 export interface Request {
   path: string;
@@ -61,7 +62,7 @@ export class Connection {
   /** Wraps each wait for another run. A worker uses it to lend the waiting run's slot. */
   whileWaiting = <T>(wait: () => Promise<T>): Promise<T> => wait();
   readonly longPolls = new LongPolls();
-  readonly #submissions = new Batcher<Submission>(queueMicrotask, (batch) => this.#submitBatch(batch));
+  readonly #submissions = new Batcher<Submission>(realTimer("queueMicrotask"), (batch) => this.#submitBatch(batch));
 
   constructor(
     public transport: Transport,

@@ -3,10 +3,14 @@ import type { Worker as Thread } from "node:worker_threads";
 import { pause } from "../client/connection.js";
 import type { Hooks } from "../client/hooks.js";
 import type { Definition } from "../definition.js";
+import { HistoryCache } from "./history.js";
 import { type Host, Invocation, RELEASE_DELAY_MS, type Runs } from "./invocation.js";
 import { invoke } from "./invoke.js";
 import { type Call, type ClaimedRun, WAIT_MS } from "./protocol.js";
+import { RunningSteps } from "./running-steps.js";
 import { type Claim, Sender } from "./sender.js";
+import { Stragglers } from "./stragglers.js";
+import { clearInterval, now, setImmediate, setInterval } from "./timers.js";
 import { Watcher } from "./watcher.js";
 
 const TICK_MS = 250;
@@ -23,8 +27,10 @@ export class Dispatcher implements Host {
   readonly context = new AsyncResource("flowfabric.worker");
   readonly sender = new Sender(this);
   readonly watcher = new Watcher(this);
-  /** Step functions that are still running although their attempt is over, by run and step. */
-  readonly stragglers = new Map<string, Promise<unknown>>();
+  readonly histories = new HistoryCache();
+  readonly runningSteps = new RunningSteps((page) => this.heartbeat.postMessage({ page }));
+  readonly stragglers = new Stragglers();
+  features: ReadonlySet<string> = new Set();
   /** The first run of a batch holds the slot. */
   readonly #slots = new Set<Invocation>();
   /** For each claim in flight, the slots that it may fill. */
@@ -159,13 +165,11 @@ export class Dispatcher implements Host {
 
   async #start(runs: Runs): Promise<void> {
     const [run] = runs;
-    const { history, alone_ms } = run.claim;
+    const { alone_ms } = run.claim;
     this.#slots.add(run);
     while (this.#isolation) await this.#isolation;
     if (alone_ms !== undefined) await this.#isolate(run, alone_ms);
-    for (const step of history?.steps ?? []) run.history.record(step);
-    if (history && !history.complete) await run.refresh();
-    run.history.markSeen(history?.last);
+    await run.load();
     for (const each of runs) each.isLoaded = true;
     invoke(runs);
   }
@@ -184,6 +188,6 @@ export class Dispatcher implements Host {
 
 /** Polls, because it is used only at shutdown and after a crash. */
 async function until(condition: () => boolean, atMostMs: number): Promise<void> {
-  const deadline = performance.now() + atMostMs;
-  while (!condition() && performance.now() < deadline) await pause(5);
+  const deadline = now() + atMostMs;
+  while (!condition() && now() < deadline) await pause(5);
 }

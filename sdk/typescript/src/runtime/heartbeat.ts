@@ -1,11 +1,17 @@
 import { Worker as Thread } from "node:worker_threads";
 import { MAX_LEASES } from "./protocol.js";
+import { RUNNING_STEPS_READER } from "./running-steps.js";
+
+// A step that has run this long brings the next heartbeat forward, and so does at most one step in this time.
+const LONG_STEP_MS = 1000;
 
 // The thread's code is a string, so that it still works after a bundler has moved or rewritten this file.
 const THREAD = `
 const { parentPort, workerData: state } = require("node:worker_threads");
 const { json } = require("node:stream/consumers");
-parentPort.on("message", (update) => Object.assign(state, update));
+const pages = [];
+parentPort.on("message", (update) => (update.page ? pages.push(update.page) : Object.assign(state, update)));
+${RUNNING_STEPS_READER}
 async function provenSocket({ hostname, port, localToken }, signal) {
   const { createHmac, randomBytes } = require("node:crypto");
   const challenge = randomBytes(16).toString("hex");
@@ -30,7 +36,28 @@ function tlsAgent({ authorities, tunnel }) {
   };
   return agent;
 }
+let reported = new Set();
+let beganAt = 0;
+let timer;
+const idOf = ({ lease, name, key, attempt }) => [lease, name, key, attempt].join("\\0");
+function unreportedSteps() {
+  const steps = state.features?.includes("step_lifecycle") ? runningSteps(pages) : [];
+  reported = new Set(steps.map(idOf).filter((id) => reported.has(id)));
+  return steps.filter((step) => !reported.has(idOf(step))).slice(0, 5000);
+}
+function running(steps = unreportedSteps()) {
+  return steps.length > 0 ? steps.map(runningEntry) : undefined;
+}
+function beatIn(ms) {
+  timer = setTimeout(beat, ms);
+}
+setInterval(() => {
+  const isLong = (since) => clock() - since >= ${LONG_STEP_MS};
+  if (timer && isLong(beganAt) && unreportedSteps().some(({ startedAt }) => isLong(startedAt))) beat();
+}, 200);
 async function beat() {
+  timer = clearTimeout(timer);
+  beganAt = clock();
   const { address, worker, leases = [], claims, intervalMs } = state;
   try {
     const { request } = require(address.protocol === "https:" ? "node:https" : "node:http");
@@ -39,17 +66,20 @@ async function beat() {
       const options = { ...address, method: "POST", path: address.path + "/v1/worker/heartbeat", signal };
       if (address.route) options.agent = state.agent ??= tlsAgent(address.route);
       if (address.localToken) options.createConnection = await provenSocket(address, signal);
-      const body = JSON.stringify({ worker, leases: leases.slice(at, at + ${MAX_LEASES}), claims });
+      const steps = unreportedSteps();
+      const body = JSON.stringify({ worker, leases: leases.slice(at, at + ${MAX_LEASES}), claims, running: running(steps) });
       const response = await new Promise((resolve, reject) => request(options, resolve).on("error", reject).end(body));
       if ((await json(response)).register) parentPort.postMessage("register");
-      if (response.statusCode !== 200) return setTimeout(beat, 250);
+      if (response.statusCode === 422) state.features = []; // an older server has replaced the one that listed them
+      if (response.statusCode !== 200) return beatIn(250);
+      for (const step of steps) reported.add(idOf(step));
     }
-    setTimeout(beat, intervalMs);
+    beatIn(intervalMs);
   } catch {
-    setTimeout(beat, 250);
+    beatIn(250);
   }
 }
-setTimeout(beat, state.intervalMs / 2);
+beatIn(state.intervalMs / 2);
 `;
 
 /**

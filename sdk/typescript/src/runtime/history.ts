@@ -14,6 +14,10 @@ export interface SavedStep extends WireStep {
   isBusy?: boolean;
 }
 
+const STEP_OVERHEAD = 200;
+const MIN_CACHED_SIZE = 16 << 10; // a claim includes a smaller history anyway
+const MAX_CACHE_SIZE = 16 << 20;
+
 export const stepId = ({ name, key = "" }: { name: string; key?: string }) => `${name}\0${key}`;
 export const sha256 = (text: string) => createHash("sha256").update(text).digest("hex");
 
@@ -21,7 +25,12 @@ export class History {
   readonly steps = new Map<string, SavedStep>();
   /** Every finished step up to this seq is known. */
   seen = 0;
+  /** Roughly the memory that the finished steps take. */
+  size = 0;
   readonly #ahead = new Set<number>();
+
+  /** The server changes the `id` whenever it changes or deletes a finished step. */
+  constructor(readonly id?: string) {}
 
   /** Always returns the same object for a step, so operations see its updates. */
   step(name: string, key = "", kind = "step"): SavedStep {
@@ -36,6 +45,7 @@ export class History {
     const step = this.step(name, key, kind);
     if (step.seq || (!seq && attempts < (step.attempts ?? 0))) return;
     Object.assign(step, { state, seq, attempts, child, error }, json === undefined ? storedValue(wire) : { json });
+    if (seq) this.size += STEP_OVERHEAD + (step.json?.length ?? 0) + (error?.message?.length ?? 0);
     if (seq > this.seen) this.#ahead.add(seq);
     this.markSeen();
   }
@@ -44,6 +54,36 @@ export class History {
   markSeen(seq = 0): void {
     this.seen = Math.max(this.seen, seq);
     while (this.#ahead.delete(this.seen + 1)) this.seen++;
+  }
+}
+
+/** The long histories of recently suspended runs, so that resuming a run transfers only its new steps. */
+export class HistoryCache {
+  readonly #histories = new Map<string, History>();
+  #size = 0;
+
+  /** Stores a copy, because the invocation may still receive responses. */
+  put(runId: string, history: History): void {
+    if (!history.id || history.size < MIN_CACHED_SIZE) return;
+    const steps = [...history.steps.values()].filter(({ seq }) => seq && seq <= history.seen);
+    if (steps.some(({ deepValue }) => deepValue)) return; // the handler may have modified it
+    const copy = Object.assign(new History(history.id), { seen: history.seen, size: history.size });
+    for (const step of steps) copy.steps.set(stepId(step), { ...step, isBusy: false });
+    this.take(runId);
+    this.#histories.set(runId, copy);
+    this.#size += copy.size;
+    for (const oldest of this.#histories.keys()) {
+      if (this.#size <= MAX_CACHE_SIZE) break;
+      this.take(oldest);
+    }
+  }
+
+  /** Removes the run's history, and returns it if it is still valid. */
+  take(runId: string, historyId?: string): History | undefined {
+    const history = this.#histories.get(runId);
+    this.#histories.delete(runId);
+    this.#size -= history?.size ?? 0;
+    return history?.id === historyId ? history : undefined;
   }
 }
 

@@ -14,16 +14,19 @@ import { BadValue, CancelRequested, FlowFabricError } from "../client/errors.js"
 import type { Hooks } from "../client/hooks.js";
 import { withField } from "../client/values.js";
 import type { Definition } from "../definition.js";
-import { History, type SavedStep, sha256, stepId } from "./history.js";
+import { History, type HistoryCache, type SavedStep, sha256, stepId } from "./history.js";
 import { Operation, type Plan } from "./operation.js";
 import type { Call, ClaimedRun, CommandResult, StepPage, WireStep } from "./protocol.js";
 import { RecentEmits } from "./recent-emits.js";
+import type { StepTracker } from "./running-steps.js";
+import type { Stragglers } from "./stragglers.js";
+import { clearTimeout, MAX_TIMER_MS, now, setImmediate, setTimeout } from "./timers.js";
 
 const CANCEL_STEP = "cancel requested"; // saved as a failed step, so that retrying the run deletes it
 const MAX_SPARED = 100; // so that the list fits into the details of an error
 const MAX_STEPS = 10_000;
 const LINGER_MIN_STEPS = 50; // with a longer history, a run waits a few times the cost of a replay before it suspends
-export const MAX_TIMER_MS = 2 ** 31 - 1;
+const MIN_HOLD_BACK_MS = 100;
 export const RELEASE_DELAY_MS = 10_000;
 
 /** The runs for which a handler is called once. Only a batch has several. */
@@ -39,13 +42,17 @@ export interface Host {
   readonly settings: { graceMs: number };
   readonly sender: { add(command: Command): void };
   readonly watcher: { watch(run: Invocation): void };
-  readonly stragglers: Map<string, Promise<unknown>>;
+  /** What the server supports beyond the first version of the protocol. */
+  readonly features: ReadonlySet<string>;
+  readonly histories: HistoryCache;
+  readonly runningSteps: StepTracker;
+  readonly stragglers: Stragglers;
   forget(run: Invocation): void;
   lendSlot<T>(run: Invocation, wait: () => Promise<T>): Promise<T>;
 }
 
 export class Invocation {
-  readonly history = new History();
+  history = new History();
   readonly emits = new RecentEmits(this);
   /** The operations whose promises have not settled. */
   readonly pending = new Set<Operation>();
@@ -61,6 +68,10 @@ export class Invocation {
   /** The highest seq that an event has reported. */
   reported = 0;
   isLoaded = false;
+  /** The handler has been called, and has neither returned nor thrown. */
+  isInHandler = false;
+  /** Call it when the handler of a finished invocation can do no more. */
+  onHandlerStopped?: () => void;
 
   readonly #uses = new Map<SavedStep, number>();
   readonly #signalWaits: Operation[] = [];
@@ -77,6 +88,30 @@ export class Invocation {
     readonly host: Host,
   ) {
     this.cancelReason = claim.cancel_requested;
+  }
+
+  /** Reads the run's saved steps, and waits for functions that still use its limits. This may end the invocation. */
+  async load(): Promise<void> {
+    const { run, history, limits } = this.claim;
+    if (limits) await this.waitForStragglers(run, limits);
+    if (!history || this.outcome) return;
+    const cached = this.host.histories.take(run, history.id);
+    this.history = (history.complete ? undefined : cached) ?? new History(history.id);
+    for (const step of history.steps ?? []) this.history.record(step);
+    if (!history.complete) await this.refresh();
+    this.history.markSeen(history.last);
+  }
+
+  /**
+   * Returns a promise if abandoned functions still hold something that `waiter` wants. Waiting here would use up the
+   * run's timeout, so a run that has one waits in its queue, unless another of its steps is executing.
+   */
+  waitForStragglers(waiter: string, wanted: readonly string[]): Promise<unknown> | undefined {
+    const blocking = this.host.stragglers.size > 0 ? this.host.stragglers.blocking(waiter, wanted) : undefined;
+    if (!blocking || this.definition.options.timeout === undefined || this.definition.isBatch) return blocking?.over;
+    if ([...this.pending].filter(isAttempting).length > 1) return blocking.over;
+    this.release(Math.ceil(Math.max(MIN_HOLD_BACK_MS, blocking.ageMs / 4)));
+    return Promise.resolve();
   }
 
   /** Throws, before anything has had an effect, if one of the steps could not be saved. */
@@ -170,6 +205,7 @@ export class Invocation {
   }
 
   stop(outcome: Outcome): void {
+    if (!this.outcome && outcome === "interrupted") this.#noteStragglingHandler();
     this.outcome = outcome;
     for (const operation of this.pending) this.#close(operation);
     if (outcome === "interrupted") this.controller.abort();
@@ -217,6 +253,17 @@ export class Invocation {
     });
   }
 
+  /** A handler that awaits no operation is doing other work, and stops only when it returns or opens an operation. */
+  #noteStragglingHandler(): void {
+    if (!this.isInHandler || [...this.pending].some(({ isAwaited }) => isAwaited)) return;
+    const { hooks, settings, stragglers } = this.host;
+    const stopped = new Promise<void>((resolve) => (this.onHandlerStopped = resolve));
+    stragglers.add(this.claim.limits ?? [], stopped, settings.graceMs, () => {
+      const problem = `the handler of run ${this.claim.run} is still running after its attempt ended`;
+      hooks.warn(`${problem}, and now overlaps with other work. Pass task.abortSignal to what it awaits.`);
+    });
+  }
+
   #advance(pending: Operation[]): void {
     if (this.#onDrained) return pending.some(isAttempting) ? undefined : this.#onDrained();
     this.#sendWithdrawals();
@@ -247,7 +294,7 @@ export class Invocation {
   #track(work: Promise<unknown>, onSettled: () => void): void {
     const finish = () => {
       this.#outstanding--;
-      this.#activeAt = performance.now();
+      this.#activeAt = now();
       onSettled();
       this.notify();
     };
@@ -293,7 +340,7 @@ export class Invocation {
     if (!pending.some(({ isAwaited }) => isAwaited)) return; // the handler is busy with something else
     const needed = pending.filter(({ plan }) => plan.kind === "child").map(({ needed }) => needed);
     const count = this.history.steps.size;
-    const lingerMs = count < LINGER_MIN_STEPS ? 0 : this.#activeAt + count / 10 - performance.now();
+    const lingerMs = count < LINGER_MIN_STEPS ? 0 : this.#activeAt + count / 10 - now();
     if (lingerMs > 0 && (needed.length === 0 || needed.includes(1))) {
       setTimeout(() => this.notify(), lingerMs);
       return this.host.watcher.watch(this);
@@ -301,6 +348,7 @@ export class Invocation {
     const children = Math.min(MAX_STEPS, ...needed);
     const known = [...this.history.steps.values()].filter(({ state }) => state !== "absent");
     const fields = { after: this.history.seen, children, cancel_seen: !!this.cancelReason, known_steps: known.length };
+    this.host.histories.put(this.claim.run, this.history);
     void this.end("suspended", "suspend", fields);
   }
 
@@ -327,7 +375,7 @@ export class Invocation {
 
   #settle(operation: Operation): void {
     this.#close(operation);
-    this.#activeAt = performance.now();
+    this.#activeAt = now();
     operation.settle();
     this.notify();
   }

@@ -13,6 +13,7 @@ const LONG_WAIT_MS = 300_000;
 /** The middleware sees the invocation end even if the handler never returns. */
 export function invoke(runs: Runs): void {
   const { hooks } = runs[0].host;
+  if (runs.every(({ outcome }) => outcome)) return;
   if (!hooks.isObserving) return void callHandler(runs);
   const { run, task, attempt = 0, tags = {} } = runs[0].claim;
   const traces = [...new Set(runs.flatMap(({ claim }) => claim.trace ?? []))];
@@ -47,8 +48,16 @@ async function callHandler(all: Runs): Promise<void> {
   const runs = all.filter(({ outcome }) => !outcome);
   if (runs.length === 0) return;
   const items = runs.map((run) => inputs.get(run));
+  const [first] = runs as Runs;
   try {
-    const result = await new Task(runs as Runs).call(handler, isBatch ? items : items[0]);
+    let result;
+    try {
+      first.isInHandler = true;
+      result = await new Task(runs as Runs).call(handler, isBatch ? items : items[0]);
+    } finally {
+      first.isInHandler = false;
+      first.onHandlerStopped?.();
+    }
     const results = isBatch ? (result ?? Array(runs.length)) : [result];
     if (!Array.isArray(results) || results.length !== runs.length) {
       throw new BadValue("result", `the batch has ${runs.length} items`, "return nothing, or one value for each item");

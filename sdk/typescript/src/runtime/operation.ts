@@ -1,5 +1,6 @@
 import { markHandled } from "../client/hooks.js";
 import type { SavedStep } from "./history.js";
+import type { RunningStep } from "./running-steps.js";
 
 /** Describes something that a handler can wait for: a step, a wait, a charge or a group of children. */
 export interface Plan<T = unknown> {
@@ -32,6 +33,8 @@ export class Operation<T = unknown> {
   isAwaited = false;
   /** For a wait for a signal: the handler has received the value, or will receive it. */
   isRead = false;
+  /** The attempt whose function is executing. */
+  running?: RunningStep;
   /** Aborts the attempt that is executing. */
   abort?: () => void;
   /** Called once the operation has been delivered or abandoned, or its invocation has finished. */

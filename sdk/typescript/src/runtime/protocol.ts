@@ -6,6 +6,8 @@ type StepFields = Pick<StepDescription, "name" | "key" | "seq" | "attempts" | "c
 export type WireStep = StepFields & { kind?: string; state: string };
 export type StepPage = { last?: number; steps?: WireStep[]; more?: boolean };
 
+export type Registration = { warnings?: string[]; features?: string[] };
+
 export interface ClaimedRun extends Pick<RunDescription, "task" | "key" | "tags" | "attempt" | "parent"> {
   run: string;
   lease: string;
@@ -17,7 +19,8 @@ export interface ClaimedRun extends Pick<RunDescription, "task" | "key" | "tags"
   idempotency_prefix?: string;
   cancel_requested?: string;
   alone_ms?: number;
-  history?: StepPage & { complete?: boolean };
+  limits?: string[];
+  history?: StepPage & { id?: string; complete?: boolean };
 }
 
 export interface CommandResult {

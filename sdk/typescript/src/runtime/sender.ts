@@ -4,6 +4,7 @@ import { backoffMs, pause } from "../client/connection.js";
 import { FlowFabricError } from "../client/errors.js";
 import type { Command, Invocation } from "./invocation.js";
 import type { Call, ClaimedRun, CommandResult } from "./protocol.js";
+import { setImmediate } from "./timers.js";
 
 export type Claim = { fields: object; accept(runs: ClaimedRun[], isCancelled?: boolean): void };
 

@@ -1,5 +1,4 @@
 import { AsyncResource } from "node:async_hooks";
-import { setTimeout as sleep } from "node:timers/promises";
 import { BadValue, TimeoutError } from "../client/errors.js";
 import type { Activity } from "../client/activity.js";
 import { decode, encode, optionalMs } from "../client/values.js";
@@ -7,14 +6,15 @@ import { retryFields } from "../definition.js";
 import type { Step, StepOptions } from "../options.js";
 import { failureFields, reportFailure } from "./failure.js";
 import { type SavedStep, sha256, stepId, valueOf } from "./history.js";
-import { MAX_TIMER_MS } from "./invocation.js";
 import type { Operation, Plan } from "./operation.js";
+import { clock } from "./running-steps.js";
 import { type Scope, scopes } from "./scope.js";
+import { clearTimeout, MAX_TIMER_MS, now, setTimeout } from "./timers.js";
 
 /** Checks the options of `task.step`, and returns a plan whose `perform` makes one attempt. */
 export function planStep<T>({ task, run }: Scope, work: (step: Step) => unknown, options: StepOptions): Plan<T> {
   if (typeof work !== "function") throw new BadValue("work", "a step needs a function", "pass () => work()");
-  const { hooks, stragglers, settings } = run.host;
+  const { hooks, stragglers, runningSteps, settings } = run.host;
   const { noRetry = run.definition.options.noRetry, limits = [] } = options;
   const timeoutMs = optionalMs(options.timeout, "timeout");
   const input = decode(encode(options.input, "input", 65_536));
@@ -27,17 +27,19 @@ export function planStep<T>({ task, run }: Scope, work: (step: Step) => unknown,
     const { name, key, attempts: attempt = 0 } = step;
     const started_after = run.delivered;
     if (limits.length > 0 && !(await run.request("acquire", step, { limits, attempt })).acquired) return;
-    if (stragglers.size > 0) await stragglers.get(task.id + stepId(step));
+    const id = task.id + stepId(step);
+    const stragglersOver = run.waitForStragglers(id, [id, ...limits]);
+    if (stragglersOver) await stragglersOver;
     if (!run.pending.has(operation) || run.isDraining) return;
 
-    const began = performance.now();
-    const record = () => ({ input, started_after, took_ms: Math.round(performance.now() - began) });
+    const began = now();
+    const record = () => ({ input, started_after, took_ms: Math.round(now() - began) });
     const about = { task: run.claim.task, runId: task.id, step: name, attempt };
     const activity: Activity = { kind: "step", stepKey: key, tags: task.tags, ...about };
     let hasReturned = false; // the function's effect has happened, so a failure after that must not repeat it
     try {
       const json = await hooks.observe(activity, async () => {
-        const value = await callFunction(operation, activity);
+        const value = await callFunction(operation, activity, started_after);
         hasReturned = true;
         return encode(value, name);
       });
@@ -52,7 +54,7 @@ export function planStep<T>({ task, run }: Scope, work: (step: Step) => unknown,
   }
 
   /** Settles as soon as the attempt is over, even if the function keeps running. */
-  function callFunction(operation: Operation, activity: Activity): Promise<unknown> {
+  function callFunction(operation: Operation, activity: Activity, startedAfter: number): Promise<unknown> {
     const { name, key } = operation.steps[0];
     const controller = new AbortController();
     const step = {
@@ -68,6 +70,9 @@ export function planStep<T>({ task, run }: Scope, work: (step: Step) => unknown,
     };
     const scope: Scope = { task, run, step, emitted: 0 };
     let timer: NodeJS.Timeout | undefined;
+    const { lease } = run.claim;
+    operation.running = { lease, name, key, attempt: step.attempt, startedAfter, startedAt: clock(), timeoutMs };
+    const clearNote = runningSteps.add(operation.running);
     return new Promise((resolve, reject) => {
       const abandon = (timeout?: Error) => {
         scope.isOver = true;
@@ -75,7 +80,7 @@ export function planStep<T>({ task, run }: Scope, work: (step: Step) => unknown,
         else activity.outcome = "interrupted";
         resolve(undefined);
         controller.abort(timeout);
-        queueMicrotask(() => holdBackRetry(task.id + stepId(step), running));
+        void Promise.resolve().then(() => holdBackRetry(step, running));
       };
       const problem = `step "${name}" exceeded its timeout of ${timeoutMs} ms`;
       const timeOut = () => abandon(new TimeoutError(problem, { code: "timeout", field: name }));
@@ -85,15 +90,19 @@ export function planStep<T>({ task, run }: Scope, work: (step: Step) => unknown,
       running.then(resolve, reject);
     }).finally(() => {
       clearTimeout(timer);
+      clearNote();
       scope.isOver = true;
-      operation.abort = undefined;
+      operation.abort = operation.running = undefined;
     });
   }
 
-  /** JavaScript cannot interrupt a function, so the next attempt waits for it, for at most the grace period. */
-  function holdBackRetry(id: string, running: Promise<unknown>): void {
-    const forget = () => stragglers.delete(id);
-    stragglers.set(id, Promise.race([running, sleep(settings.graceMs, null, { ref: false })]).then(forget, forget));
+  /** JavaScript cannot interrupt a function, so its retry and the next holder of each limit wait for it. */
+  function holdBackRetry(step: Step, running: Promise<unknown>): void {
+    const holds = [task.id + stepId(step), ...limits, ...(run.claim.limits ?? [])];
+    stragglers.add(holds, running, settings.graceMs, () => {
+      const problem = `step "${step.name}" of run ${task.id} is still running after its attempt ended`;
+      hooks.warn(`${problem}, and now overlaps with other work. Pass the step's signal to what it awaits.`);
+    });
   }
 
   return {

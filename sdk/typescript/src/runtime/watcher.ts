@@ -3,6 +3,7 @@ import { pause } from "../client/connection.js";
 import { stepId } from "./history.js";
 import type { Invocation } from "./invocation.js";
 import { type Call, MAX_LEASES, WAIT_MS, type WireStep } from "./protocol.js";
+import { setImmediate } from "./timers.js";
 
 type RunEvent = { type: "step" | "cancel" | "lost"; lease: string; step?: WireStep; reason?: string };
 
