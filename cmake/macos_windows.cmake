@@ -1,6 +1,6 @@
-# The build for macOS and Windows: the programs ff and ff-server, with SQLite, OpenSSL and libyaml linked in. There is no
+# The build for macOS and Windows: the programs ff and ff-server, with all stores and libraries linked in. There is no
 # library to install, and there are no modules. tool/cross provides the two paths below.
-set(FF_SOURCES "" CACHE PATH "the directory with the sources in sqlite/ and yaml/ (tool/fetch-sources)")
+set(FF_SOURCES "" CACHE PATH "the directory with the libraries' sources (tool/fetch-sources)")
 set(FF_OPENSSL "" CACHE PATH "the directory with OpenSSL's include/ and its static libraries")
 if(NOT FF_SOURCES OR NOT FF_OPENSSL)
   message(FATAL_ERROR "Set FF_SOURCES and FF_OPENSSL, or build with tool/cross. See doc/internals/operating-systems.md.")
@@ -33,7 +33,7 @@ target_compile_options(ff_options INTERFACE -Wall -Wextra -Wno-missing-field-ini
   -Werror=incompatible-pointer-types -Werror=int-conversion)
 
 file(GLOB_RECURSE sources CONFIGURE_DEPENDS src/*.c)
-list(FILTER sources EXCLUDE REGEX "/src/store/(postgres/|valkey/|linked/|hints\\.|recall\\.)|/src/base/module\\.c")
+list(FILTER sources EXCLUDE REGEX "/src/store/(postgres/|valkey/|linked/)|/src/base/module\\.c")
 if(WIN32)
   enable_language(RC)
   list(FILTER sources EXCLUDE REGEX "/os/posix/")
@@ -76,10 +76,13 @@ add_library(ff_parts OBJECT ${sources} ${commit})
 add_dependencies(ff_parts commit)
 target_link_libraries(ff_parts PRIVATE ff_options)
 
+include(cmake/macos_windows_stores.cmake)
+
 add_executable(ff ${cli_sources})
 add_executable(ff-server ${server_sources})
 target_link_libraries(ff PRIVATE ff_yaml)
 foreach(program ff ff-server)
   target_sources(${program} PRIVATE ${platform_sources})
-  target_link_libraries(${program} PRIVATE ff_parts ff_sqlite ff_options ${FF_LIBSSL} ${FF_LIBCRYPTO} ${platform_libraries})
+  target_link_libraries(${program} PRIVATE ff_parts ff_sqlite ff_postgres ff_valkey ff_options
+    ${FF_LIBSSL} ${FF_LIBCRYPTO} ${platform_libraries})
 endforeach()

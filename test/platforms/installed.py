@@ -5,6 +5,7 @@ usage: installed.py FOLDER [CHECK…]
 
 FOLDER has the directories `wheels`, `npm` and `node-tests`, as `./dev package` leaves them in build/. The packages are
 installed in FOLDER/installed. If FF_PROGRAMS names a directory, its `ff` and `ff-server` replace the packaged ones.
+If FF_DATABASE_URLS has URLs of empty PostgreSQL or Valkey stores, separated by spaces, both SDKs also use those stores.
 """
 
 import json
@@ -182,13 +183,29 @@ def python_worker(folder: Path) -> None:
         print((folder / "log").read_text(encoding="utf-8", errors="replace"), end="")
 
 
-def databases_are_rejected(folder: Path) -> None:
-    if sys.platform == "linux":
-        return
-    code = "import flowfabric; list(flowfabric.App('postgres:///shop?host=/missing').runs())"
-    error = run(folder, PYTHON, "-c", code, succeeds=False).splitlines()[-1]
-    assert "Linux" in error, error
-    assert "not ready" not in error, error
+def stores_are_linked(folder: Path) -> None:
+    """Only a store's own code knows its parameters, so this needs no database."""
+    for kind in ("postgres", "valkey"):
+        code = f"import flowfabric; list(flowfabric.App('{kind}://127.0.0.1:1?misspelled=1').runs())"
+        error = run(folder, PYTHON, "-c", code, succeeds=False).splitlines()[-1]
+        assert f"{kind}: unknown parameter `misspelled`" in error, error
+
+
+def resume_on_databases(folder: Path, *program: str | Path) -> None:
+    """The program crashes after its first step, and the next one doesn't repeat that step."""
+    urls = os.environ["FF_DATABASE_URLS"].split()
+    assert urls, "FF_DATABASE_URLS is empty"
+    for url in urls:
+        assert (output := run(folder, *program, url, "crash", succeeds=False)).startswith("charged\n"), output
+        assert (output := run(folder, *program, url, "finish")) == "shipped\n", output
+
+
+def python_databases(folder: Path) -> None:
+    resume_on_databases(folder, PYTHON, Path(__file__).with_name("resume.py"))
+
+
+def typescript_databases(folder: Path) -> None:
+    resume_on_databases(folder, NODE, shutil.copy(Path(__file__).with_name("resume.mjs"), folder))
 
 
 def typescript_readme(folder: Path) -> None:
@@ -229,8 +246,10 @@ def random_programs(folder: Path) -> None:
 
 
 CHECKS = [install_wheel, install_npm, self_test, python_readme, python_kill, python_test_app, python_worker]
-CHECKS += [databases_are_rejected, typescript_readme, typescript_kill]
+CHECKS += [stores_are_linked, typescript_readme, typescript_kill]
 CHECKS += [python_driver_is_a_direct_child, python_scenarios, typescript_scenarios, random_programs]
+if "FF_DATABASE_URLS" in os.environ:
+    CHECKS += [python_databases, typescript_databases]
 
 
 def main() -> None:

@@ -105,9 +105,4 @@ windows 0 help
 hasnt out 'ff run jobs.txt'
 windows 5 --url sqlite:missing.db list
 hasnt err 'ff run'
-for url in postgres://127.0.0.1/app valkey://127.0.0.1; do
-  timeout 300 wine "$programs/ff-server.exe" --listen 127.0.0.1:0 --store-url $url >out 2>err </dev/null
-  equal $? 2 "the exit code for $url"
-  has err 'is not available on Windows'
-done
 echo 'windows programs: ok'

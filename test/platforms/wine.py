@@ -74,22 +74,27 @@ def print_lines(lines: Iterable[bytes]) -> None:
         print(line.decode(errors="replace").rstrip(), flush=True)
 
 
+def run_installed(checks: list[str], **settings: str) -> None:
+    command = ["wine", str(RUNTIMES / "python.exe"), windows_path(HERE / "installed.py"), windows_path(BUILD)]
+    pipes = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
+    # Windows Python cannot use a Linux terminal.
+    process = subprocess.Popen([*command, *checks], env={**os.environ, **settings}, **pipes)
+    relay = threading.Thread(target=print_lines, args=(process.stdout,), daemon=True)
+    relay.start()
+    try:
+        process.wait(DEADLINE_S)
+    finally:
+        process.kill()
+        relay.join(30)  # Wine's own services also hold the pipe, until a few seconds after the last program
+    if process.returncode:
+        sys.exit(process.returncode)
+
+
 def main(names: list[str]) -> None:
     prepare()
     checks = [name for name in names if name != "moving"]
     if checks or not names:
-        command = ["wine", str(RUNTIMES / "python.exe"), windows_path(HERE / "installed.py"), windows_path(BUILD)]
-        pipes = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
-        process = subprocess.Popen([*command, *checks], **pipes)  # Windows Python cannot use a Linux terminal
-        relay = threading.Thread(target=print_lines, args=(process.stdout,), daemon=True)
-        relay.start()
-        try:
-            process.wait(DEADLINE_S)
-        finally:
-            process.kill()
-            relay.join(30)  # Wine's own services also hold the pipe, until a few seconds after the last program
-        if process.returncode:
-            sys.exit(process.returncode)
+        run_installed(checks)
     if "moving" in names or not names:
         move_stores()
 

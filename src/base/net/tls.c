@@ -170,6 +170,13 @@ static void trust_system_roots(SSL_CTX *ssl) {
   os_each_trusted_root(trust_root, ssl);
   SSL_CTX_set_cert_verify_callback(ssl, verify_with_windows_root, ssl);
 }
+
+/* libpq calls this for sslrootcert=system (tool/cross-sources/libpq/pg_config.h). */
+int tls_trust_windows_roots(SSL_CTX *ssl) {
+  SSL_CTX_set_verify(ssl, SSL_VERIFY_PEER, NULL);
+  trust_system_roots(ssl);
+  return 1;
+}
 #else
 /* If OpenSSL's own directory is missing, the program was linked statically on another distribution. */
 static void trust_system_roots(SSL_CTX *ssl) {

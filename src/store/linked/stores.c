@@ -1,6 +1,6 @@
 /*
- * The stores of the static `ff`, which cannot load modules. They are linked into the program and registered here.
- * cmake/static_stores.cmake gives each store's table a name of its own.
+ * The static `ff` and the programs for macOS and Windows cannot load modules, so their stores are registered here.
+ * The build gives each store's table a name of its own.
  */
 #include "base/module.h"
 #include "store/module.h"

@@ -92,7 +92,7 @@ static void *connect_hints(struct store *store, const char *channel) {
 }
 
 /* A notification is a commit of its own, and may be lost: it waits for no disk. */
-static bool tell(void *connection, const char *channel, const char *payload) {
+static bool publish(void *connection, const char *channel, const char *payload) {
   struct listening *l = connection;
   return !postgres_is_retired(l->store, l->conn) &&
          succeeds(l->conn, "SELECT pg_notify($1,$2),set_config('synchronous_commit','off',true)",
@@ -153,7 +153,7 @@ static int socket_of(void *connection) {
 
 static int64_t due_us(void *connection) { return ((struct listening *)connection)->due_us; }
 
-const struct hints_link postgres_hints_link = {connect_hints, tell,       receive,
+const struct hints_link postgres_hints_link = {connect_hints, publish,    receive,
                                                socket_of,     disconnect, due_us};
 
 enum ff_rc postgres_listen(struct store *store, store_hint_fn fn, void *user, struct ff_error *e) {

@@ -215,8 +215,8 @@ enum ff_rc postgres_others(struct store *store, bool *any, struct ff_error *e) {
 
 /* ---- which programs ---- */
 
-static void tell(PGresult *r, int row, void (*each)(void *user, const struct ff_program *),
-                 void *user) {
+static void report_engine(PGresult *r, int row,
+                          void (*each)(void *user, const struct ff_program *), void *user) {
   char version[16] = "";
   unsigned long said = strtoul(PQgetvalue(r, row, 2), NULL, 10);
   if (said)
@@ -251,10 +251,10 @@ enum ff_rc postgres_programs(struct store *store,
                 class_of(s->target.schema), (unsigned)(engines >> 32), (unsigned)engines);
   enum ff_rc rc = postgres_query(s, conn, sql.ptr, NULL, "list the connected programs", &r, e);
   buffer_fini(&sql);
-  for (int row = 0; !rc && row < PQntuples(r); row++) tell(r, row, each, user);
+  for (int row = 0; !rc && row < PQntuples(r); row++) report_engine(r, row, each, user);
   PQclear(r);
   if (!rc) rc = read_rows(s, conn, &r, e);
-  for (int row = 0; !rc && row < PQntuples(r); row++) tell(r, row, each, user);
+  for (int row = 0; !rc && row < PQntuples(r); row++) report_engine(r, row, each, user);
   if (!rc) PQclear(r);
   PQfinish(conn);
   return rc;

@@ -55,7 +55,7 @@ static void *connect_hints(struct store *store, const char *channel) {
   return NULL;
 }
 
-static bool tell(void *connection, const char *channel, const char *payload) {
+static bool publish(void *connection, const char *channel, const char *payload) {
   struct link *l = connection;
   struct buffer request;
   struct arena arena;
@@ -105,7 +105,7 @@ static int socket_of(void *connection) {
 
 static int64_t due_us(void *connection) { return ((struct link *)connection)->ping_at_us; }
 
-const struct hints_link valkey_hints_link = {connect_hints, tell,       receive,
+const struct hints_link valkey_hints_link = {connect_hints, publish,    receive,
                                              socket_of,     disconnect, due_us};
 
 enum ff_rc valkey_listen(struct store *store, store_hint_fn fn, void *user, struct ff_error *e) {

@@ -178,8 +178,8 @@ enum ff_rc valkey_others(struct store *store, bool *any, struct ff_error *e) {
 
 /* One line of the list, with a blank or its end behind each word. An older program says nothing behind its token, which
  * has 16 digits. */
-static void tell(const char *line, const char *said,
-                 void (*each)(void *user, const struct ff_program *), void *user) {
+static void report_engine(const char *line, const char *said,
+                          void (*each)(void *user, const struct ff_program *), void *user) {
   char version[16] = "", address[80] = "";
   unsigned format = 0;
   (void)sscanf(said + 16, "_%15[^_ ]_%3u", version, &format);
@@ -219,7 +219,7 @@ enum ff_rc valkey_programs(struct store *store,
   for (const char *line = rc ? NULL : reply->text.ptr; line; line = strchr(line, '\n')) {
     if (*line == '\n') line++;
     const char *end = strchr(line, '\n'), *found = strstr(line, wanted);
-    if (found && (!end || found < end)) tell(line, found + strlen(wanted), each, user);
+    if (found && (!end || found < end)) report_engine(line, found + strlen(wanted), each, user);
   }
   buffer_fini(&request);
   arena_fini(&arena);

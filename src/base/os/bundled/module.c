@@ -1,19 +1,27 @@
 /*
- * Replaces base/module.c on macOS and Windows, where TLS is linked in and the stores that are modules
- * are not supported.
+ * Replaces base/module.c on macOS and Windows, where every module is linked into the program.
  */
 #include "base/module.h"
 
-#include "base/os/os.h"
+/* Written only before main(), so it needs no lock. */
+static struct linked {
+  struct linked *next;
+  const char *name;
+  const void *table;
+} *all;
+
+void module_register(const char *module, const void *table) {
+  struct linked *entry = heap_alloc(sizeof *entry);
+  *entry = (struct linked){all, module, table};
+  all = entry;
+}
 
 enum ff_rc module_load(const struct module_name *name, uint64_t fingerprint, const void **table,
                        struct ff_error *e) {
-  (void)fingerprint, (void)table;
-  enum ff_rc rc = error_set(e, FF_CODE_unavailable,
-                            "%s is not available on " OS_NAME
-                            "; use a SQLite file, or run "
-                            "ff-server on Linux and connect to its http:// or https:// URL",
-                            name->product);
-  error_context(e, "module", "%s", name->module);
-  return rc;
+  (void)fingerprint, (void)e;
+  const struct linked *entry = all;
+  while (entry && strcmp(entry->name, name->module) != 0) entry = entry->next;
+  INVARIANT(entry);
+  *table = entry->table;
+  return FF_OK;
 }
