@@ -1,10 +1,20 @@
 import type { App } from "./app.js";
+import type { Client } from "./client/client.js";
+import type { Transport } from "./client/connection.js";
 import { checkCount, type Duration, milliseconds } from "./client/values.js";
 import { Server } from "./server.js";
 import type { Worker, WorkerOptions } from "./worker.js";
 
 const RETENTION_MS = String(100 * 366 * 86_400_000);
 const HANDLER_WAIT_MS = 30_000;
+
+/** Options of `TestApp.start`. */
+export interface TestAppOptions extends WorkerOptions {
+  /** The initial time of the test clock. */
+  now?: Date;
+  /** Other clients and apps that use the test's store too, such as the client of your web handlers. */
+  clients?: readonly Client[];
+}
 
 /** An in-memory store with a worker, and a clock that your test controls. */
 export class TestApp {
@@ -13,17 +23,19 @@ export class TestApp {
   private constructor(
     private readonly app: App,
     private readonly server: Server,
-    private readonly original = app.connection.transport,
+    private readonly originals: Map<Client, Transport>,
   ) {}
 
-  /** Makes the app use a new store until `close`, and starts a worker. `now` is the initial time. */
-  static async start(app: App, { now, ...options }: WorkerOptions & { now?: Date } = {}): Promise<TestApp> {
+  /** Makes the app use a new store until `close`, and starts a worker. */
+  static async start(app: App, options: TestAppOptions = {}): Promise<TestApp> {
+    const { now, clients = [], ...workerOptions } = options;
     const clock = String(checkCount(now?.getTime() ?? 1, "now", 1, Number.MAX_SAFE_INTEGER));
     const settings = { FF_TEST_CLOCK: clock, FF_DEV_MODE: "1", FF_RETENTION_MS: RETENTION_MS };
-    const test = new TestApp(app, new Server("memory:", undefined, settings));
-    app.connection.transport = test.server;
+    const originals = new Map([app, ...clients].map((client) => [client, client.connection.transport]));
+    const test = new TestApp(app, new Server("memory:", undefined, settings), originals);
+    for (const client of originals.keys()) client.connection.transport = test.server;
     const fail = (error: unknown) => test.close().then(() => Promise.reject(error));
-    test.#worker = await app.worker({ handleSignals: false, ...options }).catch(fail);
+    test.#worker = await app.worker({ handleSignals: false, ...workerOptions }).catch(fail);
     return test;
   }
 
@@ -45,6 +57,8 @@ export class TestApp {
   async close(): Promise<void> {
     await this.#worker?.stop({ grace: 0 });
     this.server.close();
-    if (this.app.connection.transport === this.server) this.app.connection.transport = this.original;
+    for (const [{ connection }, original] of this.originals) {
+      if (connection.transport === this.server) connection.transport = original;
+    }
   }
 }

@@ -42,7 +42,8 @@ test("the agent waits for approval without calling the model again", async (cont
   await startStore(context, agent.app);
   const run = await agent.agent.submit("Please refund order 7.");
   await reaches(run, "awaiting_approval");
-  assert.equal((await run.describe()).approvals?.[0]?.question, "Refund order 7?");
-  await run.approve("allow");
-  assert.deepEqual([await run.result(), agent.usage.modelCalls], ["The refund was sent.", 2]);
+  const [approval] = (await run.describe()).approvals ?? [];
+  assert.equal(approval?.question, "Refund order 7?");
+  await run.approve(approval.name);
+  assert.deepEqual([await run.result(), agent.model.doGenerateCalls.length], ["The refund was sent.", 2]);
 });

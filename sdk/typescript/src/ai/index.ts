@@ -1,0 +1,207 @@
+// The entry point `flowfabric/ai`. It recognizes models and tools by their shape, and never imports the AI SDK.
+
+import { BadValue, StepFailed, TimeoutError } from "../client/errors.js";
+import { checkOptions, checkText, type Duration, optionalMs } from "../client/values.js";
+import type { StepOptions } from "../options.js";
+import { sha256 } from "../runtime/history.js";
+import type { Task } from "../task.js";
+import { type CallOptions, collect, countTokens, fromSaved, type Model, type Response } from "./model.js";
+import { streamParts, toSaved, toStepError } from "./model.js";
+
+/** How the steps of model calls or tool calls are retried and limited. */
+export type CallStepOptions = Pick<StepOptions, "retries" | "backoff" | "noRetry" | "timeout" | "limits">;
+
+/** Returns the question to ask before a tool is called with this input, or false if the call needs no approval. */
+export type ApprovalRule<Tool> = (
+  input: Tool extends { execute?: (input: infer Input, options: never) => unknown } ? Input : never,
+) => string | false | PromiseLike<string | false>;
+
+/** Options of `durable`. */
+export interface DurableOptions<LanguageModel, Tools> {
+  /** A language model of the AI SDK. */
+  model: LanguageModel;
+  tools?: Tools;
+  /** The prefix of the step names. Defaults to `agent`. */
+  name?: string;
+  /** Tells conversations with the same name apart. Defaults to the order of the calls of `durable`. */
+  key?: string | number;
+  /** Makes `generateText` stream the model's text to the run's stream. `streamText` always does. */
+  stream?: boolean;
+  /** The tools that wait for a person's approval. Tools with `needsApproval` also do. */
+  approvals?: { [Name in keyof NoInfer<Tools>]?: ApprovalRule<NoInfer<Tools>[Name]> };
+  /** How long to wait for an approval before the tool call is denied. Defaults to no limit. */
+  approvalTimeout?: Duration;
+  /** `retries` defaults to 3. */
+  modelOptions?: CallStepOptions;
+  /** Defaults to the task's options. */
+  toolOptions?: CallStepOptions;
+}
+
+type ToolCall = CallOptions & { toolCallId: string };
+type Tool = {
+  execute?(input: unknown, call: ToolCall): unknown;
+  needsApproval?: boolean | ((input: unknown, call: ToolCall) => boolean | PromiseLike<boolean>);
+};
+type Options = DurableOptions<Model, Record<string, Tool>>;
+type Steps = Pick<Task, "step" | "approval" | "charge"> & { emit(text: never): void };
+
+const OPTIONS = "model tools name key stream approvals approvalTimeout modelOptions toolOptions".split(" ");
+const STEP_OPTIONS = ["retries", "backoff", "noRetry", "timeout", "limits"];
+const EVENT_TEXT = /.{1,10000}/gsu; // fits into an event even if every character is escaped
+
+/** How many conversations with each name an invocation has started. */
+const started = new WeakMap<object, Map<string, number>>();
+
+/**
+ * Returns a model and tools for one conversation, whose calls are steps of `task`. Spread the result into the options
+ * of `generateText`, `streamText` or `ToolLoopAgent`.
+ */
+export function durable<LanguageModel extends { doGenerate: unknown }, Tools extends object = Record<never, never>>(
+  task: Steps,
+  options: DurableOptions<LanguageModel, Tools>,
+): { model: NoInfer<LanguageModel>; tools: NoInfer<Tools> } {
+  const conversation = new Conversation(task, options as unknown as Options);
+  return { model: conversation.model() as LanguageModel, tools: conversation.tools() as Tools };
+}
+
+class Conversation {
+  readonly #name: string;
+  readonly #key: string;
+  #turn = 0;
+  #isModelBusy = false;
+  /** How often each tool call ID has occurred in this turn. Some providers give all calls the same ID. */
+  readonly #callIds = new Map<string, number>();
+  /** The AI SDK passes every error of a tool to the model, so one that must end the run waits for the next turn. */
+  #fatal?: { error: unknown };
+
+  constructor(
+    private readonly task: Steps,
+    private readonly options: Options,
+  ) {
+    checkDurableOptions(options);
+    this.#name = options.name ?? "agent";
+    const counts = started.get(task) ?? new Map<string, number>();
+    if (options.key === undefined) started.set(task, counts.set(this.#name, (counts.get(this.#name) ?? 0) + 1));
+    this.#key = options.key === undefined ? String(counts.get(this.#name)) : `[${options.key}]`;
+  }
+
+  model(): unknown {
+    const { model, stream = false } = this.options;
+    const { specificationVersion, provider, modelId, supportedUrls } = model as unknown as Record<string, unknown>;
+    const doGenerate = (call: CallOptions) => this.#callModel(call, stream);
+    // A stream that fails makes the promises of `streamText` reject. A rejection here would only be logged.
+    const doStream = (call: CallOptions) => {
+      const start = async (controller: ReadableStreamDefaultController) => {
+        for (const part of streamParts(await this.#callModel(call, true))) controller.enqueue(part);
+        controller.close();
+      };
+      return Promise.resolve({ stream: new ReadableStream({ start }) });
+    };
+    return { specificationVersion, provider, modelId, supportedUrls, doGenerate, doStream };
+  }
+
+  tools(): Record<string, Tool> {
+    const wrap = (name: string, tool: Tool): Tool => {
+      const execute = (input: unknown, call: ToolCall) =>
+        this.#callTool(name, tool, input, call).catch((error: unknown) => {
+          if (!(error instanceof StepFailed || error instanceof Denied)) this.#fatal ??= { error };
+          throw error;
+        });
+      return tool.execute ? { ...tool, needsApproval: undefined, execute } : tool;
+    };
+    return Object.fromEntries(Object.entries(this.options.tools ?? {}).map(([name, tool]) => [name, wrap(name, tool)]));
+  }
+
+  async #callModel(call: CallOptions, isStreamed: boolean): Promise<Response> {
+    if (this.#fatal) throw this.#fatal.error;
+    if (this.#isModelBusy) {
+      throw new BadValue("model", "two conversations are using it at once", "call durable() for each conversation");
+    }
+    const { model, modelOptions } = this.options;
+    const [name, key] = [`${this.#name}.model`, `${this.#key}.${++this.#turn}`];
+    const emit = (text: string) => text.match(EVENT_TEXT)?.forEach((piece) => this.task.emit(piece as never));
+    const work = async ({ signal: abortSignal }: { signal: AbortSignal }): Promise<unknown> => {
+      try {
+        if (!isStreamed) return toSaved(await model.doGenerate({ ...call, abortSignal }));
+        return toSaved(await collect((await model.doStream({ ...call, abortSignal })).stream, emit));
+      } catch (error) {
+        throw toStepError(error);
+      }
+    };
+    this.#callIds.clear();
+    this.#isModelBusy = true;
+    try {
+      const stepOptions = { retries: 3, ...modelOptions, key, signal: call.abortSignal };
+      const saved = (await this.task.step(name, work, stepOptions)) as Response;
+      await this.task.charge("tokens", countTokens(saved), { key: `${this.#name}:${key}` });
+      return fromSaved(saved);
+    } finally {
+      this.#isModelBusy = false;
+    }
+  }
+
+  async #callTool(name: string, tool: Tool, input: unknown, call: ToolCall): Promise<unknown> {
+    const occurrence = (this.#callIds.get(call.toolCallId) ?? 0) + 1;
+    this.#callIds.set(call.toolCallId, occurrence);
+    const id = shorten(occurrence > 1 ? `${call.toolCallId}#${occurrence}` : call.toolCallId, 64);
+    const key = `${this.#key}.${this.#turn}.${id}`;
+    const stepOptions = { ...this.options.toolOptions, key, signal: call.abortSignal };
+    const stepName = (kind: string) => shorten(`${this.#name}.${kind}.${name}`, 128);
+
+    // The rule may read data that changes, so its decision is saved.
+    const rule = this.#approvalRule(name, tool, call);
+    const question =
+      rule && (await this.task.step(stepName("check"), () => rule(input), { ...stepOptions, limits: [] }));
+    if (question) await this.#requireApproval(shorten(`${this.#name}.${name}:${key}`, 128), question, call);
+
+    const work = ({ signal }: { signal: AbortSignal }) =>
+      lastValue(tool.execute!(input, { ...call, abortSignal: signal }));
+    return this.task.step(stepName("tool"), work, stepOptions);
+  }
+
+  #approvalRule(name: string, { needsApproval }: Tool, call: ToolCall): ApprovalRule<Tool> | undefined {
+    const { approvals = {} } = this.options;
+    if (Object.hasOwn(approvals, name) && approvals[name]) return approvals[name];
+    if (!needsApproval) return undefined;
+    return async (input) =>
+      (needsApproval === true || (await needsApproval(input, call))) && `Call ${name} with ${JSON.stringify(input)}?`;
+  }
+
+  /** Each call has an approval name of its own, so that an answer can never apply to another call. */
+  async #requireApproval(name: string, question: string, { abortSignal: signal }: ToolCall): Promise<void> {
+    const options = { timeout: this.options.approvalTimeout, signal };
+    const isApproved = await this.task.approval(name, question, options).catch((error: unknown) => {
+      throw error instanceof TimeoutError ? new Denied("The tool call was not approved in time.") : error;
+    });
+    if (!isApproved) throw new Denied("The tool call was denied.");
+  }
+}
+
+class Denied extends Error {}
+
+function checkDurableOptions(options: Options): void {
+  checkOptions(options, OPTIONS);
+  const { model, tools = {}, approvals = {}, name = "agent", key = "" } = options;
+  if (typeof model?.doGenerate !== "function") {
+    const problem = `${typeof model === "string" ? JSON.stringify(model) : "the value"} is not a model object`;
+    throw new BadValue("model", problem, 'pass a provider\'s model, such as gateway("openai/gpt-5")');
+  }
+  checkText(name, "name", 1, 64);
+  checkText(String(key), "key", 0, 128);
+  optionalMs(options.approvalTimeout, "approvalTimeout");
+  checkOptions(options.modelOptions ?? {}, STEP_OPTIONS);
+  checkOptions(options.toolOptions ?? {}, STEP_OPTIONS);
+  for (const tool of Object.keys(approvals).filter((tool) => !tools[tool]?.execute)) {
+    throw new BadValue(`approvals.${tool}`, "there is no such tool with an execute function", "correct the name");
+  }
+}
+
+const shorten = (text: string, maxBytes: number) => (Buffer.byteLength(text) > maxBytes ? sha256(text) : text);
+
+/** A tool may be a generator of preliminary results, whose last value is final. */
+async function lastValue(result: unknown): Promise<unknown> {
+  if (typeof result !== "object" || result === null || !(Symbol.asyncIterator in result)) return result;
+  let last: unknown;
+  for await (last of result as AsyncIterable<unknown>);
+  return last;
+}

@@ -1,0 +1,243 @@
+// Runs `flowfabric/ai` against each supported version of the AI SDK, with a scripted model.
+
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { describe, test, type TestContext } from "node:test";
+import type * as AiSdk from "ai";
+import { App, currentStep, type Run, StepFailed, type Task, type TaskOptions, TestApp } from "flowfabric";
+import { durable } from "flowfabric/ai";
+import { z } from "zod";
+import { collect, gate, reaches, startNode, temporaryFolder, until } from "./helpers.js";
+import { calls, says, scriptedModel } from "./scripted-model.js";
+
+const inputSchema = z.object({ order: z.number() });
+const prompt = "Refund my order.";
+
+async function submit<Result>(context: TestContext, handler: (task: Task) => Promise<Result>, options?: TaskOptions) {
+  const app = new App("unused.db", { logger: { warn() {} } });
+  const task = app.task("support", options ?? {}, handler);
+  const store = await TestApp.start(app);
+  context.after(() => store.close());
+  return { store, run: await task.submit() };
+}
+
+async function openApprovals(run: Run, count: number): Promise<Record<string, string>> {
+  await until(async () => (await run.describe()).approvals?.length === count);
+  await reaches(run, "awaiting_approval");
+  return Object.fromEntries((await run.describe()).approvals!.map(({ question, name }) => [question, name]));
+}
+
+const events = async (run: Run) => (await collect(run.stream())).map((event) => (event.reset ? "RESET" : event.value));
+
+for (const [name, version] of Object.entries({ ai6: "v3", ai: "v4" })) {
+  const ai = (await import(name)) as typeof AiSdk;
+  const stopWhen = ai.stepCountIs(10);
+  const apiError = (statusCode: number, responseHeaders = {}) =>
+    new ai.APICallError({
+      message: `status ${statusCode}`,
+      url: "",
+      requestBodyValues: {},
+      statusCode,
+      responseHeaders,
+    });
+
+  describe(name, () => {
+    for (const method of ["generateText", "streamText"] as const) {
+      test(`${method} asks for each approval, and repeats no call when it resumes`, async (context) => {
+        const refunds = [7, 8, 9].map((order) => calls("refund", { order })); // all have the same ID
+        const model = scriptedModel(version, [[...says("One ", "moment. "), ...refunds], says("All ", "done.")]);
+        const refunded: number[] = [];
+        const refund = ai.tool({ inputSchema, execute: ({ order }) => (refunded.push(order), `sent ${order}`) });
+        let invocations = 0;
+        const { run } = await submit(context, async (task) => {
+          const agent = durable(task, {
+            model,
+            tools: { refund },
+            stream: method === "generateText",
+            approvals: { refund: ({ order }) => order !== 9 && `Refund ${order}?` },
+          });
+          const options = { ...agent, prompt, stopWhen, system: `Invocation ${++invocations}` };
+          const result = method === "streamText" ? ai.streamText(options) : await ai.generateText(options);
+          return [await result.text, (await result.response).timestamp.getFullYear(), await task.charge("tokens", 0)];
+        });
+        const open = await openApprovals(run, 2);
+        assert.deepEqual(refunded, [9]);
+        await run.approve(open["Refund 8?"]!);
+        await openApprovals(run, 1);
+        await run.reject(open["Refund 7?"]!);
+
+        assert.deepEqual(await run.result(), ["All done.", 2030, 200]);
+        assert.deepEqual([refunded, model.prompts.length, invocations > 1], [[9, 8], 2, true]);
+        assert.match(model.toolResults().sort().join("|"), /^(Error: )?The tool call was denied\.\|sent 8\|sent 9$/);
+        assert.deepEqual(await events(run), ["One ", "moment. ", "All ", "done."]);
+      });
+
+      test(`${method} fails the run if the provider rejects a later call`, async (context) => {
+        const model = scriptedModel(version, [[...says("Wait."), calls("find", { order: 1 })], apiError(401)]);
+        const { run } = await submit(context, async (task) => {
+          const tools = { find: ai.tool({ inputSchema, execute: () => "found" }) };
+          const options = { ...durable(task, { model, tools }), prompt, stopWhen };
+          return method === "streamText" ? ai.streamText(options).text : (await ai.generateText(options)).text;
+        });
+        await assert.rejects(run.result(), {
+          message: /status 401/,
+          details: { name: "AI_APICallError", statusCode: 401 },
+        });
+        assert.equal(model.prompts.length, 2);
+      });
+    }
+
+    test("a streamed response reaches the AI SDK as an unstreamed one would", async (context) => {
+      const signature = { vendor: { signature: "abc" } };
+      const bytes = Buffer.from([1, 2, 3]);
+      const script = [
+        { type: "reasoning-start", id: "0" },
+        { type: "reasoning-delta", id: "0", delta: "Hmm." },
+        { type: "reasoning-delta", id: "0", delta: "", providerMetadata: signature },
+        { type: "reasoning-end", id: "0", providerMetadata: undefined },
+        { type: "file", mediaType: "image/png", data: version === "v4" ? { type: "data", data: bytes } : bytes },
+        ...says("\u0001".repeat(25_000)),
+      ];
+      const { run } = await submit(context, async (task) => {
+        const agent = durable(task, { model: scriptedModel(version, [script]), stream: true });
+        const { reasoning, files, text } = await ai.generateText({ ...agent, prompt });
+        return [JSON.stringify(reasoning), files[0]?.base64, text.length];
+      });
+      const reasoning = JSON.stringify([{ type: "reasoning", text: "Hmm.", providerMetadata: signature }]);
+      assert.deepEqual(await run.result(), [reasoning, "AQID", 25_000]);
+      assert.equal((await events(run)).join(""), "\u0001".repeat(25_000));
+    });
+  });
+
+  if (name !== "ai") continue;
+
+  test("a worker that is killed in mid-answer repeats only that model call", async (context) => {
+    const store = join(temporaryFolder(context), "agent.db");
+    const program = (ending: string) => `
+      import { generateText, stepCountIs, tool } from "ai";
+      import { durable } from "flowfabric/ai";
+      import { z } from "zod";
+      import { calls, says, scriptedModel } from ${JSON.stringify(new URL("scripted-model.js", import.meta.url))};
+      const model = scriptedModel("v4", ${ending});
+      const tools = { find: tool({ inputSchema: z.object({}), execute: () => (console.log("find"), "found") }) };
+      app.task("support", async (task) => {
+        const agent = durable(task, { model, tools, stream: true });
+        return [(await generateText({ ...agent, prompt: "Hi", stopWhen: stepCountIs(5) })).text, model.toolResults()];
+      });
+      await app.worker();`;
+    const app = new App(store);
+    context.after(() => app.close());
+    const run = await app.remote("support").submit(undefined);
+    const first = startNode(
+      context,
+      store,
+      program(`[[calls("find", {})], [...says("It is "), new Promise(() => {})]]`),
+    );
+    for await (const event of run.stream()) if (!event.reset) break;
+    await first.prints("find");
+    first.child.kill("SIGKILL");
+    const second = startNode(context, store, program(`[says("It has ", "shipped.")]`));
+    assert.deepEqual(await run.result(), ["It has shipped.", ["found"]]);
+    assert.deepEqual([await events(run), second.lines], [["It is ", "RESET", "It has ", "shipped."], []]);
+  });
+
+  test("a model call waits as long as the provider asks, and is retried if its stream breaks", async (context) => {
+    const broken = [...says("Hel"), { type: "error", error: apiError(200) }];
+    const model = scriptedModel(version, [apiError(429, { "retry-after": "600" }), broken, says("Hello")]);
+    const { run, store } = await submit(context, async (task) => {
+      return (await ai.generateText({ ...durable(task, { model, stream: true }), prompt })).text;
+    });
+    await store.advance("9m");
+    assert.equal(model.prompts.length, 1);
+    await store.advance("5m");
+    assert.deepEqual([await run.result(), await events(run)], ["Hello", ["Hel", "RESET", "Hello"]]);
+  });
+
+  test("a ToolLoopAgent gets failures, generators' results and approvals that time out", async (context) => {
+    const model = scriptedModel(version, [
+      ["broken", "slow", "refund"].map((tool) => calls(tool, { order: 1 }, tool)),
+      [],
+    ]);
+    const keys: unknown[] = [];
+    const tools = {
+      broken: ai.tool({
+        inputSchema,
+        execute: (): string => (keys.push(currentStep()?.idempotencyKey), assert.fail("out of stock")),
+      }),
+      slow: ai.tool({
+        inputSchema,
+        async *execute() {
+          yield* ["loading", "loaded"];
+        },
+      }),
+      refund: ai.tool({ inputSchema, needsApproval: true, execute: () => "sent" }),
+    };
+    const { run, store } = await submit(context, async (task) => {
+      const options = { model, tools, approvalTimeout: "1d", toolOptions: { retries: 1, backoff: [0] } } as const;
+      await new ai.ToolLoopAgent(durable(task, options)).generate({ prompt });
+    });
+    assert.deepEqual(await openApprovals(run, 1), { 'Call refund with {"order":1}?': "agent.refund:1.1.refund" });
+    await store.advance("1d");
+    await run.result();
+    const results = model.toolResults().join("|");
+    assert.match(results, /^[\w: ]*out of stock\|loaded\|[\w: ]*The tool call was not approved in time\.$/);
+    assert.deepEqual([keys.length, new Set(keys).size], [2, 1]);
+  });
+
+  test("concurrent conversations keep their own responses", async (context) => {
+    const fastIsDone = gate();
+    const models = [
+      scriptedModel(version, [[fastIsDone.opened, ...says("slow")]]),
+      scriptedModel(version, [says("fast")]),
+    ];
+    const { run, store } = await submit(context, async (task) => {
+      const answers = models.map(async (model) => {
+        const { text } = await ai.generateText({ ...durable(task, { model }), prompt });
+        fastIsDone.open();
+        return text;
+      });
+      await Promise.all([...answers, task.sleep("pause", "1h")]);
+      return Promise.all(answers);
+    });
+    await store.advance("1h");
+    assert.deepEqual(await run.result(), ["slow", "fast"]);
+  });
+
+  test("the budget stops a conversation, and a cancellation ends one that waits for approval", async (context) => {
+    const tools = {
+      refund: ai.tool({ inputSchema, needsApproval: (input) => input.order > 1, execute: () => "sent" }),
+    };
+    const converse = (order: number) => {
+      const model = scriptedModel(version, Array(5).fill([calls("refund", { order })]));
+      const handler = (task: Task) =>
+        ai.generateText({ ...durable(task, { model, tools }), prompt, stopWhen }).then(() => 0);
+      return submit(context, handler, { budget: { tokens: 250 } });
+    };
+    await assert.rejects((await converse(1)).run.result(), /has used 300 tokens/);
+    const { run } = await converse(2);
+    await openApprovals(run, 1);
+    await run.cancel("no longer needed", { ask: true });
+    await assert.rejects(run.result(), { code: "run_cancelled" });
+  });
+
+  test("mistakes are rejected with the name of the option", async (context) => {
+    const { run } = await submit(context, async (task) => {
+      const model = scriptedModel(version, [says("one"), apiError(400)]);
+      // @ts-expect-error A model ID is not a model.
+      assert.throws(() => durable(task, { model: "openai/gpt-5" }), { field: "model" });
+      // @ts-expect-error The option doesn't exist.
+      assert.throws(() => durable(task, { model, streaming: true }), { field: "streaming" });
+      const tools = { refund: ai.tool({ inputSchema, execute: () => "sent" }) };
+      // @ts-expect-error A misspelled tool would otherwise run without approval.
+      assert.throws(() => durable(task, { model, tools, approvals: { refnd: () => "?" } }), {
+        field: "approvals.refnd",
+      });
+      const shared = { ...durable(task, { model }), prompt };
+      const first = ai.generateText(shared);
+      await assert.rejects(ai.generateText(shared), /call durable\(\) for each conversation/i);
+      await first;
+      await assert.rejects(ai.generateText(shared), StepFailed);
+    });
+    await run.result();
+  });
+}
