@@ -322,6 +322,8 @@ class Dispatcher(BaseHost):
         if "alone_ms" in invocation.claim:
             self._isolate(job, invocation.claim["alone_ms"] / 1000)
         if self.stragglers.current:
+            if self._release_held_back_retry(job):
+                return
             for run in job.runs:
                 for seconds in self.stragglers.pauses(run.run_id, None, job.limits(), job.is_ended):
                     time.sleep(seconds)
@@ -331,6 +333,15 @@ class Dispatcher(BaseHost):
             Attempt(job).start_on(self._event_loop())
         else:
             Attempt(job).run()
+
+    def _release_held_back_retry(self, job: Job) -> bool:
+        """Waiting on this worker would use up the attempt's timeout, which pauses while the run is released."""
+        if not job.definition.timeout_ms or self.client.clock_stands:
+            return False
+        delay_ms = max(self.stragglers.retry_delay_ms(run.run_id) for run in job.runs)
+        if delay_ms:
+            release(job.runs, delay_ms)
+        return bool(delay_ms)
 
     def _isolate(self, job: Job, at_most_s: float) -> None:
         """If the run crashes this worker too, it must take no other runs with it."""

@@ -123,12 +123,13 @@ class StepAttempt:
         session = self._session
         self.info._is_abandoned = True
         self._remove_entry()
-        if self in session.running:
+        if self._is_running():
             limits = [*self.limits, *session.limits()]
-            straggler = Straggler(
-                session.invocation.run_id, self._call.operation.id, limits, lambda: self in session.running
-            )
+            straggler = Straggler(session.invocation.run_id, self._call.operation.id, limits, self._is_running)
             session.services.stragglers.add(straggler)
+
+    def _is_running(self) -> bool:
+        return self in self._session.running or bool(self.info._threads)
 
     def _remove_entry(self) -> None:
         """Two threads may call this at once, when a timeout races with the function's return."""

@@ -14,6 +14,7 @@ from .history import StepId
 log = logging.getLogger("flowfabric")
 
 POLL_S = 0.02
+MIN_DELAY_S = 0.1
 WARN_S = 60.0  # for this long after the grace period, work that overlaps with the function still causes a warning
 
 
@@ -70,6 +71,15 @@ class Stragglers:
                     self._grace_s,
                     run_id,
                 )
+
+    def retry_delay_ms(self, run_id: str) -> int:
+        """For how long to release a run whose earlier attempt is still running, or 0.
+
+        The delays double, because each claim uses a little of the run's timeout.
+        """
+        earlier = [one for one in self.current if one.run_id == run_id and one.is_running()]
+        age_s = min((one.age_s() for one in earlier if one.step_id is None), default=self._grace_s)
+        return round(1000 * max(MIN_DELAY_S, min(age_s, self._grace_s - age_s))) if age_s < self._grace_s else 0
 
     def _is_remembered(self, straggler: Straggler) -> bool:
         return straggler.is_running() and straggler.age_s() < self._grace_s + WARN_S
