@@ -89,7 +89,7 @@ export class App extends Client {
     this.#workers.add(worker);
     void worker.stopped.then(() => this.#workers.delete(worker));
     await worker.start().catch((error: unknown) => worker.stop().then(() => Promise.reject(error)));
-    return worker;
+    return worker.handle;
   }
 
   /** Returns the URL of the web console. For an embedded server it contains a token, so keep it secret. */
@@ -102,6 +102,11 @@ export class App extends Client {
   async close(): Promise<void> {
     await Promise.all([...this.#workers].map((worker) => worker.stop()));
     (this.connection.transport as Server).close();
+  }
+
+  /** Calls `close`, for `await using`. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
   }
 
   /** While a worker is running, a second definition comes from a hot reload and replaces the first. */

@@ -36,7 +36,11 @@ export class Server implements Transport {
   #address?: Promise<Address>;
   #membership?: Socket;
 
-  constructor(store: string, token?: string, settings: NodeJS.ProcessEnv = {}) {
+  constructor(
+    readonly store: string,
+    token?: string,
+    settings: NodeJS.ProcessEnv = {},
+  ) {
     if (typeof store !== "string" || !store) throw new BadValue("store", "it is missing", "pass a file name or a URL");
     // The store is not an argument, because every user can read those and it may have a password.
     this.#options = { cwd: process.cwd(), env: { ...settings, FF_STORE_URL: store } };

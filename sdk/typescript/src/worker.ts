@@ -1,3 +1,5 @@
+/// <reference lib="esnext.disposable" preserve="true" />
+
 import { setMaxListeners } from "node:events";
 import { hostname } from "node:os";
 import type { Connection } from "./client/connection.js";
@@ -5,13 +7,16 @@ import { FlowFabricError } from "./client/errors.js";
 import { checkCount, checkOptions, type Duration, milliseconds, withField } from "./client/values.js";
 import type { Definition } from "./definition.js";
 import { processIdentity } from "./platform.js";
-import { Dispatcher } from "./runtime/dispatcher.js";
+import { Dispatcher, type Settings } from "./runtime/dispatcher.js";
 import { startHeartbeat } from "./runtime/heartbeat.js";
 import { joinProcess } from "./runtime/process.js";
 import { type Call, type Registration, WAIT_MS } from "./runtime/protocol.js";
+import { Retirement, type Supervision } from "./runtime/recycling.js";
 import type { Server } from "./server.js";
 
-const VERSION = "0.2.0";
+export const VERSION = "0.2.0";
+/** @internal Marks the worker of a process that `flowfabric work` can replace. */
+export const SUPERVISED: unique symbol = Symbol.for("flowfabric.supervised");
 
 /** Options of `app.worker`. */
 export interface WorkerOptions {
@@ -25,28 +30,46 @@ export interface WorkerOptions {
   grace?: Duration;
   /** Set it to false to keep SIGTERM and SIGINT from stopping the worker. */
   handleSignals?: boolean;
+  /** @internal */
+  [SUPERVISED]?: Supervision;
 }
 
 /** Executes runs in this process, and keeps the process alive until it is stopped. */
 export interface Worker {
   /** The ID that `ff workers` and the console show. */
   readonly id: string;
-  /** Resolves once the worker has stopped, for example after SIGTERM. */
+  /** @internal */
+  readonly tasks: string[];
+  /** Resolves once the worker has stopped. After SIGTERM, code that awaits it has the rest of `grace` to clean up. */
   readonly stopped: Promise<void>;
   /** Stops claiming runs and waits for the running ones. After `grace`, it releases them to other workers. */
   stop(options?: { grace?: Duration }): Promise<void>;
+  /** Calls `stop`, for `await using`. */
+  [Symbol.asyncDispose](): Promise<void>;
 }
 
 export type Catalog = { app?: string; tasks: Map<string, Definition>; limits: Map<string, object> };
 
+// Node 20.3 lacks this symbol. Node 20.4 defines it with the same value.
+(Symbol as { asyncDispose: symbol }).asyncDispose ??= Symbol.for("nodejs.asyncDispose");
+
+/** @internal Checks the options and applies their defaults. */
+export function workerSettings(options: WorkerOptions): Settings {
+  checkOptions(options, ["concurrency", "queues", "lease", "grace", "handleSignals"]);
+  const { concurrency = 100, lease = "15s", grace = "30s" } = options;
+  return {
+    queues: options.queues?.length ? options.queues : undefined,
+    slots: checkCount(concurrency, "concurrency", 1, 10_000),
+    leaseMs: checkCount(milliseconds(lease, "lease"), "lease", 1000, 86_400_000),
+    graceMs: milliseconds(grace, "grace"),
+  };
+}
+
 /** `start` connects the worker, and `register` sends changes to the catalog. */
 export function createWorker(connection: Connection, { app, tasks, limits }: Catalog, options: WorkerOptions) {
-  checkOptions(options, ["concurrency", "queues", "lease", "grace", "handleSignals"]);
-  const { concurrency = 100, lease = "15s", grace = "30s", handleSignals = true } = options;
-  const queues = options.queues?.length ? options.queues : undefined;
-  const slots = checkCount(concurrency, "concurrency", 1, 10_000);
-  const leaseMs = checkCount(milliseconds(lease, "lease"), "lease", 1000, 86_400_000);
-  const graceMs = milliseconds(grace, "grace");
+  const settings = workerSettings(options);
+  const { queues, slots, leaseMs, graceMs } = settings;
+  const { handleSignals = true, [SUPERVISED]: supervision } = options;
   const id = `${hostname().replace(/\s/g, "").slice(0, 200)}/${process.pid}/${crypto.randomUUID().slice(0, 8)}`;
   const { hooks } = connection;
   const server = connection.transport as Server;
@@ -64,8 +87,9 @@ export function createWorker(connection: Connection, { app, tasks, limits }: Cat
   heartbeat.on("error", (error) => hooks.warn(`the heartbeat thread has failed: ${String(error)}`));
   heartbeat.on("message", () => void register().catch(() => undefined));
   const onJoin = (address: object) => heartbeat.postMessage({ address });
-  const dispatcher = new Dispatcher(call, hooks, tasks, { queues, slots, leaseMs, graceMs }, heartbeat);
+  const dispatcher = new Dispatcher(call, hooks, tasks, settings, heartbeat);
   let leaveProcess: (() => void) | undefined;
+  let isAwaited = false;
 
   async function register(): Promise<void> {
     const origin = { host: hostname(), pid: process.pid, ...processIdentity(!server.url) };
@@ -87,7 +111,15 @@ export function createWorker(connection: Connection, { app, tasks, limits }: Cat
     await register();
     onJoin(await server.address());
     closed.signal.throwIfAborted();
-    leaveProcess = joinProcess({ source: JSON.stringify([server.name, queues]), tasks, handleSignals, stop });
+    const cleanupMs = () => (isAwaited ? graceMs : 0);
+    leaveProcess = joinProcess({
+      source: JSON.stringify([server.name, queues]),
+      tasks,
+      handleSignals,
+      stop,
+      cleanupMs,
+    });
+    if (supervision) dispatcher.retirement = new Retirement(supervision, () => void stop());
     dispatcher.restartClaim();
   }
 
@@ -101,9 +133,21 @@ export function createWorker(connection: Connection, { app, tasks, limits }: Cat
   });
 
   async function stop(options: { grace?: Duration } = {}): Promise<void> {
-    requestStop(milliseconds(options.grace ?? grace, "grace"));
+    requestStop(milliseconds(options.grace ?? graceMs, "grace"));
     await stopped;
   }
 
-  return { id, stopped, stop, start, register };
+  const handle: Worker = {
+    id,
+    get tasks() {
+      return [...tasks.keys()];
+    },
+    get stopped() {
+      isAwaited = true;
+      return stopped;
+    },
+    stop,
+    [Symbol.asyncDispose]: () => stop(),
+  };
+  return { handle, stopped, stop, start, register };
 }

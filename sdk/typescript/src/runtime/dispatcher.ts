@@ -7,6 +7,7 @@ import { HistoryCache } from "./history.js";
 import { type Host, Invocation, RELEASE_DELAY_MS, type Runs } from "./invocation.js";
 import { invoke } from "./invoke.js";
 import { type Call, type ClaimedRun, WAIT_MS } from "./protocol.js";
+import type { Retirement } from "./recycling.js";
 import { RunningSteps } from "./running-steps.js";
 import { type Claim, Sender } from "./sender.js";
 import { Stragglers } from "./stragglers.js";
@@ -17,7 +18,12 @@ const TICK_MS = 250;
 const CLAIMS_AHEAD = 16; // announced in advance, so that most claims don't wake the heartbeat thread
 const RELEASE_WAIT_MS = 5000;
 
-export type Settings = { queues?: readonly string[]; slots: number; leaseMs: number; graceMs: number };
+export interface Settings {
+  queues?: readonly string[];
+  slots: number;
+  leaseMs: number;
+  graceMs: number;
+}
 
 /** Claims runs, gives them slots and starts their handlers. */
 export class Dispatcher implements Host {
@@ -31,6 +37,8 @@ export class Dispatcher implements Host {
   readonly runningSteps = new RunningSteps((page) => this.heartbeat.postMessage({ page }));
   readonly stragglers = new Stragglers();
   features: ReadonlySet<string> = new Set();
+  /** Set if a supervisor can replace this process. */
+  retirement?: Retirement;
   /** The first run of a batch holds the slot. */
   readonly #slots = new Set<Invocation>();
   /** For each claim in flight, the slots that it may fill. */
@@ -77,6 +85,7 @@ export class Dispatcher implements Host {
   /** The last commands of these runs are about to be sent. Returns a claim to send along with them. */
   freeSlots(runs: Invocation[]): Claim | undefined {
     for (const run of runs) this.#slots.delete(run);
+    this.retirement?.checkLimits();
     return this.#hasBacklog ? this.#reserve() : undefined;
   }
 
@@ -84,12 +93,14 @@ export class Dispatcher implements Host {
     this.#slots.delete(run);
     this.held.delete(run.claim.lease);
     this.#isHeartbeatStale = true;
+    if (this.retirement) this.#retireIfDue(this.retirement);
     if (!this.#waitingClaim) void this.#claimIfFree();
   }
 
   /** Frees the run's slot until `wait` settles, so that the run that it waits for can start. */
   lendSlot<T>(run: Invocation, wait: () => Promise<T>): Promise<T> {
     this.#slots.delete(run);
+    this.retirement?.checkLimits(); // the other run may need the replacement
     void this.#claimIfFree();
     return wait().finally(() => run.outcome ?? this.#slots.add(run));
   }
@@ -97,6 +108,14 @@ export class Dispatcher implements Host {
   #tick(): void {
     for (const run of this.running()) this.watcher.watch(run);
     if (this.#isHeartbeatStale) this.#updateHeartbeat();
+  }
+
+  /** The runs in progress get all the time that they need, so that recycling repeats no step. */
+  #retireIfDue(retirement: Retirement): void {
+    retirement.checkLimits();
+    if (!retirement.hasBegun) return;
+    this.#waitingClaim?.abort();
+    if (this.held.size === 0) retirement.finish();
   }
 
   /** The claims cover the runs that arrive before the next update, however long the event loop is blocked. */
@@ -108,7 +127,8 @@ export class Dispatcher implements Host {
 
   #reserve(): Claim | undefined {
     const reserved = [...this.#reserved.values()].reduce((sum, slots) => sum + slots, 0);
-    const max = Math.min(this.settings.slots - this.#slots.size - reserved, 1000);
+    const free = Math.min(this.settings.slots - this.#slots.size, this.retirement?.runsLeft ?? Infinity);
+    const max = Math.min(free - reserved, 1000);
     if (max <= 0 || this.#isolation || this.#isStopping || this.tasks.size === 0) return undefined;
     const tasks = [...this.tasks.values()];
     const queues = this.settings.queues ?? [...new Set(tasks.map(({ queue }) => queue))];
@@ -167,6 +187,7 @@ export class Dispatcher implements Host {
     const [run] = runs;
     const { alone_ms } = run.claim;
     this.#slots.add(run);
+    this.retirement?.countInvocation();
     while (this.#isolation) await this.#isolation;
     if (alone_ms !== undefined) await this.#isolate(run, alone_ms);
     await run.load();

@@ -2,14 +2,25 @@
 
 import { describeError } from "./failure.js";
 import { scopes } from "./scope.js";
+import { MAX_TIMER_MS, now, setTimeout } from "./timers.js";
 
 const STOP_SIGNALS = ["SIGTERM", "SIGINT"] as const;
+const EXIT_DELAY_MS = 1000;
+/** A terminal sends Ctrl-C to the whole process group, and npm forwards it too. Within this time, that counts once. */
+export const REPEAT_WINDOW_MS = 500;
 
-/** `source` names the store and the queues. */
-type Member = { source: string; tasks: ReadonlyMap<string, unknown>; handleSignals: boolean; stop(): Promise<void> };
+interface Member {
+  /** Names the store and the queues. */
+  source: string;
+  tasks: ReadonlyMap<string, unknown>;
+  handleSignals: boolean;
+  stop(): Promise<void>;
+  /** How long after a signal the program may take to clean up and exit. */
+  cleanupMs?(): number;
+}
 
-const shared = globalThis as Record<symbol, Set<Member> | undefined>;
-const members = (shared[Symbol.for("flowfabric.workers")] ??= new Set());
+const shared = globalThis as Record<symbol, unknown>;
+const members = (shared[Symbol.for("flowfabric.workers")] ??= new Set()) as Set<Member>;
 
 /** Adds a worker, and stops those that it replaces. Returns a function that removes it again. */
 export function joinProcess(member: Member): () => void {
@@ -18,28 +29,56 @@ export function joinProcess(member: Member): () => void {
     if (other.source === member.source && sharesTask) void other.stop();
   }
   members.add(member);
-
-  // A listener disables Node's default action. Unless the program listens too, that action follows the drain.
-  const onSignal = (signal: NodeJS.Signals) => {
-    const isDefault = process.listeners(signal).every((listener) => "flowfabric" in listener);
-    void Promise.all([...members].filter((each) => each.handleSignals).map((each) => each.stop())).then(() => {
-      if (isDefault) setTimeout(() => process.kill(process.pid, signal), 1000).unref();
-    });
-    for (const name of STOP_SIGNALS) process.off(name, onSignal);
+  const removers = [containRejections(), member.handleSignals ? stopOnSignal() : undefined];
+  return () => {
+    members.delete(member);
+    for (const remove of removers) remove?.();
   };
-  const onRejection = (reason: unknown) => {
+}
+
+/** Logs the unhandled rejections of handlers. Others end the process, as they do by default. */
+function containRejections(): () => void {
+  const onRejection = markAsOurs((reason: unknown) => {
     const run = scopes.getStore()?.run;
     const listeners = process.listeners("unhandledRejection");
     if (listeners.at(-1) !== onRejection) return;
     if (run) run.host.hooks.warn(`unhandled rejection in run ${run.claim.run}: ${describeError(reason)}`);
-    else if (listeners.every((listener) => "flowfabric" in listener)) throw reason;
-  };
-  for (const listener of [onSignal, onRejection]) Object.assign(listener, { flowfabric: true });
-  for (const name of member.handleSignals ? STOP_SIGNALS : []) process.prependListener(name, onSignal);
+    else if (listeners.every(isOurs)) throw reason;
+  });
   process.on("unhandledRejection", onRejection);
-  return () => {
-    members.delete(member);
-    for (const name of STOP_SIGNALS) process.off(name, onSignal);
-    process.off("unhandledRejection", onRejection);
-  };
+  return () => process.off("unhandledRejection", onRejection);
 }
+
+/**
+ * A listener disables Node's default action. Unless the program listens too, that action follows the drain. The listener
+ * outlasts the first signal, because tsx and signal-exit end the process if they find no other listener. It is then
+ * removed, so that a second signal ends the process even if the event loop is blocked.
+ */
+function stopOnSignal(): () => void {
+  let hasFired = false;
+  const remove = () => STOP_SIGNALS.forEach((name) => process.off(name, onSignal));
+  const onSignal = markAsOurs((signal: NodeJS.Signals) => {
+    if (hasFired) return;
+    hasFired = true;
+    setTimeout(remove, REPEAT_WINDOW_MS).unref();
+    const isDefault = process.listeners(signal).filter((listener) => !isOurs(listener)).length <= signalExitListeners();
+    const stopping = [...members].filter(({ handleSignals }) => handleSignals);
+    const signalledAt = now();
+    void Promise.all(stopping.map((each) => each.stop())).then(() => {
+      const leftMs = signalledAt + Math.max(...stopping.map((each) => each.cleanupMs?.() ?? 0)) - now();
+      const delayMs = Math.min(Math.max(leftMs, EXIT_DELAY_MS), MAX_TIMER_MS);
+      if (isDefault) setTimeout(() => process.kill(process.pid, signal), delayMs).unref();
+    });
+  });
+  for (const name of STOP_SIGNALS) process.prependListener(name, onSignal);
+  return () => (hasFired ? undefined : remove());
+}
+
+/** The package signal-exit, which execa and many others use, listens only to run hooks before the default action. */
+function signalExitListeners(): number {
+  const emitters = [shared[Symbol.for("signal-exit emitter")], Reflect.get(process, "__signal_exit_emitter__")];
+  return (emitters as ({ count?: number } | undefined)[]).reduce((sum, emitter) => sum + (emitter?.count ?? 0), 0);
+}
+
+const markAsOurs = <Listener extends object>(listener: Listener) => Object.assign(listener, { flowfabric: true });
+const isOurs = (listener: object) => "flowfabric" in listener;
