@@ -5,4 +5,4 @@ export type { Worker, WorkerOptions } from "./worker.js";
 export { TestApp, type TestAppOptions } from "./testing.js";
 export * from "./client/index.js";
 export { BudgetExceeded, CancelRequested, StepFailed } from "./client/errors.js";
-export { NonRetryable, RetryAfter } from "./retries.js";
+export { annotateFailure, type FailureAnnotations, NonRetryable, RetryAfter } from "./retries.js";

@@ -1,7 +1,7 @@
 // The errors with which a step or a handler controls its retries.
 
-import { FlowFabricError } from "./client/errors.js";
-import { type Duration, encode, milliseconds } from "./client/values.js";
+import { BadValue, FlowFabricError } from "./client/errors.js";
+import { checkOptions, type Duration, encode, milliseconds, optionalMs } from "./client/values.js";
 
 /** Throw it in a step or a handler to fail without further retries. `details` is JSON of up to 64 KiB. */
 export class NonRetryable extends FlowFabricError {
@@ -23,6 +23,43 @@ export class RetryAfter extends FlowFabricError {
     this.delayMs = milliseconds(delay, "delay", true);
   }
 }
+
+/** How an error is saved and retried when it leaves a step or a handler. */
+export interface FailureAnnotations {
+  /** JSON of up to 64 KiB. It becomes the `details` of `StepFailed` or `RunFailed` if this attempt is the last. */
+  details?: unknown;
+  /** The delay before the next attempt, instead of the backoff. */
+  retryAfter?: Duration;
+  /** Set it to false to fail the step or run at once, even if retries are left. */
+  retryable?: boolean;
+}
+
+type Annotations = { details?: unknown; retryAfterMs?: number; isFinal?: boolean };
+
+// It is on `globalThis`, so that every copy of the SDK in a process has the same annotations.
+const annotations = ((globalThis as Record<symbol, unknown>)[Symbol.for("flowfabric.annotations")] ??=
+  new WeakMap()) as WeakMap<object, Annotations>;
+
+/**
+ * Does what `NonRetryable` and `RetryAfter` do, but keeps the error's class. Returns the error, so that you can write
+ * `throw annotateFailure(error, { retryable: false })`. A second call adds to the first.
+ */
+export function annotateFailure<E>(error: E, options: FailureAnnotations): E {
+  checkOptions(options, ["details", "retryAfter", "retryable"]);
+  if (typeof error !== "object" || error === null) {
+    throw new BadValue("error", `${String(error)} is not an object`, "pass an Error");
+  }
+  const earlier = annotations.get(error);
+  encode(options.details, "details", 65_536);
+  annotations.set(error, {
+    details: options.details ?? earlier?.details,
+    retryAfterMs: optionalMs(options.retryAfter, "retryAfter", true) ?? earlier?.retryAfterMs,
+    isFinal: options.retryable === false || earlier?.isFinal,
+  });
+  return error;
+}
+
+export const annotationsOf = (error: unknown): Annotations => annotations.get(error as object) ?? {};
 
 // A minifier renames classes.
 NonRetryable.prototype.name = "NonRetryable";

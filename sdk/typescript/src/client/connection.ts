@@ -192,11 +192,11 @@ export function fetchTransport(url: string, token: string | undefined, fetcher: 
 
 /** The server sends keep-alive comments on an idle stream, so a long silence means that the connection is dead. */
 async function abortIfSilent<T>(pending: Promise<T>, silence: AbortController): Promise<T> {
-  const timer = setTimeout(() => silence.abort(new Error("the stream timed out")), PATIENCE_MS);
+  const timer = globalThis.setTimeout(() => silence.abort(new Error("the stream timed out")), PATIENCE_MS);
   try {
     return await pending;
   } finally {
-    clearTimeout(timer);
+    globalThis.clearTimeout(timer);
   }
 }
 

@@ -50,7 +50,7 @@ export class DuplicateRun extends FlowFabricError {
 export class Failure extends FlowFabricError {
   /** The class name of the original error. */
   readonly errorType: string;
-  /** The `details` of a `NonRetryable`. */
+  /** The `details` of a `NonRetryable`, or from `annotateFailure`. */
   readonly details: unknown;
 
   /** @internal */

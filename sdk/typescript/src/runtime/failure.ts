@@ -4,26 +4,40 @@ import { inspect } from "node:util";
 import { StepFailed } from "../client/errors.js";
 import type { FailedAttempt, Hooks } from "../client/hooks.js";
 import type { RetryOptions } from "../options.js";
-import { NonRetryable, RetryAfter } from "../retries.js";
+import { annotationsOf, NonRetryable, RetryAfter } from "../retries.js";
+import { causeOf, isError, typeOf } from "./cause.js";
+
+const MAX_REASONS = 10;
 
 /** The fields that `fail_step` and `finish` have in common. */
-export function failureFields(error: unknown, noRetry: RetryOptions["noRetry"] = [], isFinal = false): object {
-  const details = error instanceof NonRetryable || error instanceof StepFailed ? error.details : undefined;
-  const final = isFinal || error instanceof NonRetryable || noRetry.some((kind) => error instanceof kind);
+export function failureFields(error: unknown, noRetry: RetryOptions["noRetry"] = [], isFinal = false) {
+  const annotations = annotationsOf(error);
+  const ownDetails = error instanceof NonRetryable || error instanceof StepFailed ? error.details : undefined;
+  const details = annotations.details ?? ownDetails;
+  const isPermanent = annotations.isFinal || error instanceof NonRetryable;
+  const final = isFinal || isPermanent || noRetry.some((kind) => isInstance(error, kind));
+  const delayMs = annotations.retryAfterMs ?? (error instanceof RetryAfter ? error.delayMs : undefined);
   return {
     error: { type: storable(typeOf(error), 256), message: describeError(error), details },
     final,
-    retry_after_ms: !final && error instanceof RetryAfter ? error.delayMs : undefined,
+    retry_after_ms: final ? undefined : delayMs,
   };
 }
 
-/** The error's type, message and stack, followed by those of its causes. Anything can be thrown. */
-export function describeError(error: unknown, causes = 4): string {
-  if (!(error instanceof Error)) return storable(typeof error === "string" ? error : inspect(error), 60_000);
+/** The error's type, message and stack, followed by those of its reasons and causes. Anything can be thrown. */
+export function describeError(error: unknown, depth = 4): string {
+  if (!isError(error)) return storable(typeof error === "string" ? error : inspect(error), 60_000);
   const frames = /\n {4}at .*/s.exec(error.stack ?? "")?.[0] ?? "";
   const origin = error instanceof StepFailed ? `${error.field}: ${error.errorType || "Error"}: ` : "";
-  const cause = error.cause !== undefined && causes > 0 ? `\ncaused by: ${describeError(error.cause, causes - 1)}` : "";
-  return storable(`${typeOf(error)}: ${origin}${error.message}${frames}${cause}`, 60_000);
+  let text = `${typeOf(error)}: ${origin}${error.message}${frames}`;
+  if (depth > 0) {
+    const reasons: unknown = Object.getOwnPropertyDescriptor(error, "errors")?.value; // of an AggregateError
+    for (const reason of Array.isArray(reasons) ? reasons.slice(0, MAX_REASONS) : []) {
+      if (text.length < 60_000) text += `\nalso: ${describeError(reason, depth - 1)}`;
+    }
+    if (causeOf(error) !== undefined) text += `\ncaused by: ${describeError(causeOf(error), depth - 1)}`;
+  }
+  return storable(text, 60_000);
 }
 
 export async function reportFailure(hooks: Hooks, failure: FailedAttempt): Promise<void> {
@@ -35,11 +49,11 @@ export async function reportFailure(hooks: Hooks, failure: FailedAttempt): Promi
   hooks.active--;
 }
 
-/** A subclass that doesn't set `name` inherits it, so its class name is more specific. */
-function typeOf(error: unknown): string {
-  if (!(error instanceof Error)) return "Error";
-  const base = Object.getPrototypeOf(error.constructor) as { name?: string };
-  return String(error.name === "Error" || error.name === base.name ? error.constructor.name || error.name : error.name);
+/** Another `vm` context has built-in classes of its own, so those are compared by name. */
+function isInstance(error: unknown, kind: NonNullable<RetryOptions["noRetry"]>[number]): boolean {
+  if (error instanceof kind) return true;
+  const isBuiltIn = (globalThis as Record<string, unknown>)[kind.name] === kind;
+  return isBuiltIn && isError(error) && !(error instanceof Error) && ["Error", typeOf(error)].includes(kind.name);
 }
 
 /** The server takes UTF-8 without NUL. */

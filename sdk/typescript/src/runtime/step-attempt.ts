@@ -1,9 +1,10 @@
 import { AsyncResource } from "node:async_hooks";
-import { BadValue, TimeoutError } from "../client/errors.js";
+import { BadValue, StepFailed, TimeoutError } from "../client/errors.js";
 import type { Activity } from "../client/activity.js";
 import { decode, encode, optionalMs } from "../client/values.js";
 import { retryFields } from "../definition.js";
 import type { Step, StepOptions } from "../options.js";
+import { restoreCause, savedFieldsLine } from "./cause.js";
 import { failureFields, reportFailure } from "./failure.js";
 import { type SavedStep, sha256, stepId, valueOf } from "./history.js";
 import type { Operation, Plan } from "./operation.js";
@@ -48,6 +49,7 @@ export function planStep<T>({ task, run }: Scope, work: (step: Step) => unknown,
       if (!run.pending.has(operation)) return;
       cause = error;
       const fields = { ...retry, ...failureFields(error, noRetry, hasReturned), ...record(), attempt };
+      fields.error.message += savedFieldsLine(error);
       const state = (await run.request("fail_step", step, fields)).step?.state;
       if (state) void reportFailure(hooks, { ...about, error, final: false, willRetry: state !== "failed" });
     }
@@ -105,10 +107,17 @@ export function planStep<T>({ task, run }: Scope, work: (step: Step) => unknown,
     });
   }
 
+  function read(step: SavedStep): T {
+    if (step.state !== "failed" || cause !== undefined) return valueOf<T>(step, cause);
+    const failure = new StepFailed(step.error, { code: "step_failed", field: step.name });
+    restoreCause(failure, step.error ?? {}, (message) => hooks.warn(message));
+    throw failure;
+  }
+
   return {
     kind: "step",
     isFunction: true,
     perform: (step, operation) => caller.runInAsyncScope(makeAttempt, null, step, operation),
-    read: (step) => valueOf<T>(step, cause),
+    read,
   };
 }
