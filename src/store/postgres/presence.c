@@ -215,8 +215,8 @@ enum ff_rc postgres_others(struct store *store, bool *any, struct ff_error *e) {
 
 /* ---- which programs ---- */
 
-static void report_engine(PGresult *r, int row,
-                          void (*each)(void *user, const struct ff_program *), void *user) {
+static void report_engine(PGresult *r, int row, void (*each)(void *user, const struct ff_program *),
+                          void *user) {
   char version[16] = "";
   unsigned long said = strtoul(PQgetvalue(r, row, 2), NULL, 10);
   if (said)
