@@ -12,7 +12,9 @@
 #include <stdlib.h>
 
 #define NOTED_MAX 16
-#define QUIET_US 10000    /* between two messages */
+#define QUIET_US 10000    /* between two messages, at least */
+#define PEERS_MAX 10
+#define PEER_ACTIVE_US 300000 /* after its last message */
 #define PATIENCE_US 50000 /* who leaves before then and told nothing needs no connection */
 #define BACKOFF_US 1000000
 #define BACKOFF_MAX_US 32000000 /* a replica, say, never lets anybody listen */
@@ -27,6 +29,12 @@ struct listener {
   struct listener *next;
   store_hint_fn fn;
   void *user;
+};
+
+/* Another process that sends hints. */
+struct peer {
+  uint64_t token;
+  int64_t heard_us;
 };
 
 struct hints {
@@ -45,6 +53,7 @@ struct hints {
   uint32_t count;                /* lock */
   void *connection;              /* this and what follows: the thread's */
   int64_t started_us, sent_us, retry_us, backoff_us;
+  struct peer peers[PEERS_MAX];
 };
 
 static pthread_mutex_t registry_lock = PTHREAD_MUTEX_INITIALIZER;
@@ -108,12 +117,29 @@ static void hear(struct hints *h, const struct store_hint *hint) {
 
 void hints_doubt(struct hints *h) { hear(h, &(struct store_hint){.was_deaf = true}); }
 
+static void note_peer(struct hints *h, uint64_t token) {
+  struct peer *slot = h->peers;
+  for (struct peer *p = h->peers; p < h->peers + PEERS_MAX && slot->token != token; p++)
+    if (p->token == token || p->heard_us < slot->heard_us) slot = p;
+  *slot = (struct peer){token, clock_monotonic_us()};
+}
+
+/* Every message wakes every engine, so their cost grows with the square of the number of engines. Any message also
+ * makes its receivers look for all changes. A process can therefore send less often while several others are sending. */
+static int64_t quiet_us(const struct hints *h, int64_t now_us) {
+  int64_t active = 0;
+  for (const struct peer *p = h->peers; p < h->peers + PEERS_MAX; p++)
+    active += p->token && now_us - p->heard_us < PEER_ACTIVE_US;
+  return active > 1 ? 2 * (active - 1) * QUIET_US : QUIET_US;
+}
+
 /* `<token> <partition> [<lane>]`, or `0 submitted` */
 static void take_message(void *user, const char *text) {
   struct hints *h = user;
   char *end;
   uint64_t token = strtoull(text, &end, 16);
   if (token == process_token || *end != ' ') return;
+  if (token) note_peer(h, token);
   struct store_hint hint = {.submitted = strcmp(end + 1, HINTS_SUBMITTED) == 0};
   hint.partition = (uint16_t)strtoul(end + 1, &end, 10);
   if (*end == ' ') hint.lane_id = ff_text(end + 1);
@@ -192,7 +218,7 @@ static void *run(void *user) {
         continue;
       }
     } else if (any) {
-      due = stop ? now : h->sent_us + QUIET_US;
+      due = stop ? now : h->sent_us + quiet_us(h, now);
       if (due <= now) {
         if (!send_noted(h)) disconnect(h);
         receive(h);
