@@ -67,10 +67,9 @@ BEGIN
 END $$;
 
 -- The engine's changes apply only as far as each node's current contents allow. Without `owns_trunk`, this stops and
--- returns false at the first node of the trunk that has to change.
-CREATE OR REPLACE FUNCTION @schema@.merge_nodes(node_bases @schema@.queue[], our_nodes @schema@.queue[], owns_trunk bool,
-                                                stamp int8) RETURNS bool
-LANGUAGE plpgsql SET search_path = pg_catalog, @schema@, pg_temp AS $$
+-- returns false at the first node of the trunk that has to change. The arrays hold rows of `queue`.
+CREATE OR REPLACE FUNCTION @schema@.merge_nodes(node_bases anyarray, our_nodes anyarray, owns_trunk bool, stamp int8)
+RETURNS bool LANGUAGE plpgsql SET search_path = pg_catalog, @schema@, pg_temp AS $$
 DECLARE
   node_base queue; node_ours queue; node_stored queue; node queue; seen record;
   deleted bool; may_write bool; part text; run_turn int8; child_turn int8; in_share bool;
