@@ -125,7 +125,7 @@ static void note_peer(struct hints *h, uint64_t token) {
 }
 
 /* Every message wakes every engine, so their cost grows with the square of the number of engines. Any message also
- * makes its receivers look for all changes. A process can therefore send less often while several others are sending. */
+ * makes its receivers look for all changes, so a process can send less often while several others are sending. */
 static int64_t quiet_us(const struct hints *h, int64_t now_us) {
   int64_t active = 0;
   for (const struct peer *p = h->peers; p < h->peers + PEERS_MAX; p++)
