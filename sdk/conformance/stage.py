@@ -1,4 +1,4 @@
-"""The processes that a batch of random programs shares: a server on the test clock, a proxy and the drivers."""
+"""The processes that a batch of random programs shares: a server, a proxy and the drivers."""
 
 import asyncio
 import contextlib
@@ -58,7 +58,7 @@ class Driver:
 
 
 class Stage:
-    def __init__(self, folder: Path, commands: Sequence[list[str]], slots: int) -> None:
+    def __init__(self, folder: Path, commands: Sequence[list[str]], slots: int, has_test_clock: bool = True) -> None:
         self.listeners: dict[str, Callable[[Driver, Any], None]] = {}  # by program
         self.drivers: list[Driver] = []
         self.proxy = Proxy()
@@ -67,7 +67,9 @@ class Stage:
         self._commands = itertools.cycle(commands)
         self._slots = slots
         self._token = secrets.token_hex(16)
-        settings = {"FF_API_TOKEN": self._token, "FF_TEST_CLOCK": "1", "FF_DEV_MODE": "1"}
+        settings = {"FF_API_TOKEN": self._token, "FF_DEV_MODE": "1"}
+        if has_test_clock:
+            settings["FF_TEST_CLOCK"] = "1"
         self._log = folder / "log"
         self._server, self.proxy.server = start_server("memory:", self._log, settings)
         self._connections: asyncio.Queue[tuple[asyncio.StreamReader, asyncio.StreamWriter]] = asyncio.Queue()
@@ -97,11 +99,11 @@ class Stage:
         if status and not is_killed:
             raise RuntimeError(f"The server exited with status {status}:\n{self._log.read_text()}")
 
-    async def start_driver(self, through_proxy: bool) -> None:
+    async def start_driver(self, through_proxy: bool, variables: dict[str, str] | None = None) -> None:
         url = f"http://127.0.0.1:{self.proxy.port if through_proxy else self.proxy.server}"
         settings = {"FF_URL": url, "FF_API_TOKEN": self._token, "LEASE_S": str(LEASE_S), "SLOTS": str(self._slots)}
         pipe = asyncio.subprocess.PIPE
-        command, environment = driver_launch(next(self._commands), settings)
+        command, environment = driver_launch(next(self._commands), settings | (variables or {}))
         process = await asyncio.create_subprocess_exec(*command, stdin=pipe, stdout=pipe, env=environment)
         self.is_starting = True
         self.drivers.append(Driver(process, self._dispatch))
