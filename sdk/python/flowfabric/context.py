@@ -23,6 +23,7 @@ class StepInfo:
         self.attempt = attempt
         self._idempotency_prefix = idempotency_prefix
         self._emitted = 0  # events in this call of the step's function
+        self._threads: set[object] = set()  # calls that an async step has passed to `asyncio.to_thread`
         self._is_abandoned = False  # the call timed out or was cancelled, so its events are dropped
 
     def __repr__(self) -> str:

@@ -10,6 +10,7 @@ import contextvars
 import threading
 from collections import deque
 from collections.abc import Callable
+from concurrent.futures import Executor, ThreadPoolExecutor
 from typing import Any, Protocol
 
 from ..context import running_step
@@ -17,7 +18,7 @@ from ..errors import FlowFabricError
 from .loop import at_work
 from .signal_branch import SignalBranch, is_signal_wait
 
-HOOKED = ("call_soon", "call_later", "call_at", "create_task")
+HOOKED = ("call_soon", "call_later", "call_at", "create_task", "run_in_executor")
 TIMEOUT_CALLBACKS = {"_release_waiter", "_on_timeout", "_timeout"}  # of wait_for, asyncio.timeout and AnyIO
 STOP_S = 0.1  # lets cancelled tasks unwind
 
@@ -38,7 +39,7 @@ class Hook:
         self.call_soon = loop.call_soon
         self._replaced = {name: vars(loop)[name] for name in HOOKED if name in vars(loop)}
         timers = observe_timeouts(loop.call_later), observe_timeouts(loop.call_at)
-        hooks = self._call_soon, *timers, observe_signal_waits(loop)
+        hooks = self._call_soon, *timers, observe_signal_waits(loop), observe_threads(loop)
         vars(loop).update(zip(HOOKED, hooks, strict=True))
 
     def remove(self, loop: asyncio.AbstractEventLoop) -> None:
@@ -82,6 +83,27 @@ def observe_signal_waits(loop: asyncio.AbstractEventLoop) -> Callable[..., "asyn
 
     def observed(coro: Any, **options: Any) -> "asyncio.Task[Any]":
         return SignalBranch(coro, loop=loop, **options) if is_signal_wait(coro) else create_task(coro, **options)
+
+    return observed
+
+
+def observe_threads(loop: asyncio.AbstractEventLoop) -> Callable[..., Any]:
+    """Cancelling a step does not stop a call that it has passed to a thread, so the step counts as still running."""
+    run_in_executor = loop.run_in_executor
+
+    def observed(executor: Executor | None, func: Callable[..., Any], *args: Any) -> Any:
+        step = running_step.get()
+        if step is None or (executor and type(executor) is not ThreadPoolExecutor):  # others may pickle the call
+            return run_in_executor(executor, func, *args)
+
+        def call() -> Any:
+            step._threads.add(call)
+            try:
+                return func(*args)
+            finally:
+                step._threads.discard(call)
+
+        return run_in_executor(executor, call)
 
     return observed
 
