@@ -1,6 +1,6 @@
 // The errors with which a step or a handler controls its retries.
 
-import { FlowFabricError } from "./client/errors.js";
+import { FlowFabricError, nameErrors } from "./client/errors.js";
 import { type Duration, encode, milliseconds } from "./client/values.js";
 
 /** Throw it in a step or a handler to fail without further retries. `details` is JSON of up to 64 KiB. */
@@ -24,6 +24,4 @@ export class RetryAfter extends FlowFabricError {
   }
 }
 
-// A minifier renames classes.
-NonRetryable.prototype.name = "NonRetryable";
-RetryAfter.prototype.name = "RetryAfter";
+nameErrors({ NonRetryable, RetryAfter });
