@@ -88,7 +88,6 @@ class Invocation:
         self.lock = threading.Lock()
         self.history = History()
         self.retrying: set[StepId] = set()  # steps that wait to become ready
-        self.started: dict[StepInfo, tuple[int, float]] = {}  # running steps, with started_after and start time
         self._host = host
         self._used: dict[StepId, int] = {}  # how many operations the function has opened on each step
         self._pending: dict[Operation, None] = {}  # open operations, oldest first
@@ -150,14 +149,6 @@ class Invocation:
         self._close(operation)
         self._withdraw(operation)
         self._check_drained()
-
-    def open_starts(self) -> list[Fields]:
-        """The `running` of a command. Thread-safe."""
-        return [
-            {"name": step.name, "key": step.key, "attempt": step.attempt, "started_after": started_after}
-            | {"took_ms": round((time.monotonic() - began) * 1000)}
-            for step, (started_after, began) in self.started.copy().items()
-        ]
 
     def is_used(self, step_id: StepId) -> bool:
         return step_id in self._used

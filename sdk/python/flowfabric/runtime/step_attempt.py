@@ -51,7 +51,6 @@ class StepAttempt:
         session, info, call = self._session, self.info, self._call
         invocation, started_after = session.invocation, call.operation.started_after
         session.running.add(self)
-        invocation.started[info] = started_after, self._began
         tracker = session.services.running_steps
         entry = tracker.add(invocation.lease, info.name, info.key, info.attempt, started_after, call.timeout_ms)
         self._entries.append(entry)
@@ -67,7 +66,6 @@ class StepAttempt:
                 failure = self._timeout or problem
                 self._observation.end("completed" if failure is None else "failed", failure)
         running_step.reset(self._token)
-        self._session.invocation.started.pop(self.info, None)
         self._remove_entry()
         self._session.running.discard(self)
 
@@ -114,7 +112,6 @@ class StepAttempt:
     def time_out(self) -> None:
         seconds = (self._call.timeout_ms or 0) / 1000
         self._timeout = TimeoutError(f"step {self.info.name!r} exceeded its timeout of {seconds:g} s")
-        self._session.invocation.started.pop(self.info, None)
         self.abandon()
         self.fail(self._timeout)
 
