@@ -303,7 +303,7 @@ if(TARGET ff)
   endif()
   set(program_driver python3 ${CMAKE_SOURCE_DIR}/sdk/conformance/program_driver.py)
   ff_test(sdk/random_programs "e2e;long" 1200 python3 ${CMAKE_SOURCE_DIR}/sdk/conformance/random_programs.py
-    --count ${random_programs} --cancels-oldest ${program_driver} -- ${program_driver})
+    --count ${random_programs} ${program_driver} -- ${program_driver})
   set_property(TEST sdk/random_programs ${python_tests} sdk/python_libraries sdk/conformance APPEND PROPERTY ENVIRONMENT
     "PYTHONPATH=${CMAKE_SOURCE_DIR}/sdk/python" "PYTHONDONTWRITEBYTECODE=1" "FLOWFABRIC_SERVER=$<TARGET_FILE:ff-server>")
 endif()

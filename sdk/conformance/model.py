@@ -39,7 +39,6 @@ class Operation:
     """A step, a sleep, a signal wait or a group of children that the program is waiting for."""
 
     node: Node
-    opened_in: int  # the round; within one round, the order of operations depends on the language's scheduler
     due: int | None = None  # the tick at which the timer or the backoff ends
     children: dict[str, str | None] = field(default_factory=dict)  # the outcome of each child's step, once it has one
     finished: bool = False
@@ -64,7 +63,7 @@ def step_value(step: str, attempt: int) -> str:
 
 
 class Model:
-    def __init__(self, body: Block, cancels_oldest: bool) -> None:
+    def __init__(self, body: Block) -> None:
         self.trace: list[list[Any]] = []
         self.open: dict[str, Operation] = {}
         self.attempts: Counter[str] = Counter()  # started, by step
@@ -72,11 +71,10 @@ class Model:
         self.signals_sent = 0
         self.ticks = 0
         self._cancel_sent = False
-        self._cancels_oldest = cancels_oldest
         self._cancel_pending = False
-        self._round = 0  # counts the outcomes after which the program has settled
         self._mailbox: defaultdict[str, list[int]] = defaultdict(list)
         self._cleanups = 0  # finally blocks that have yet to start
+        self._handlers = 0  # blocks that are handling an error, whose steps count as cleanup in Python
         self._branches: list[Branch] = []
         self._root = self._spawn(body)
         self._settle()
@@ -96,16 +94,11 @@ class Model:
     def cancel_target(self) -> Operation | None:
         """The wait that a cancellation request would interrupt, or the running step that it would follow.
 
-        Returns None if SDKs may differ in which operation they choose.
+        Returns None if that depends on the task's `cancellation` option. The sagas and behavior tables cover the rest.
         """
-        waiting = [operation for operation in self.open.values() if not operation.is_running_step]
-        retries = any(operation.node["op"] == "step" for operation in waiting)
-        candidates = waiting or list(self.open.values())
-        if self._cancels_oldest and waiting and not retries:
-            candidates = [operation for operation in waiting if operation.opened_in == waiting[0].opened_in]
-        if self._cancel_sent or len(candidates) > 1 or (retries and not self._cancels_oldest):
-            return None
-        return candidates[0]
+        operation, *others = self.open.values()
+        is_changing = operation.children or (operation.node["op"] == "step" and not operation.is_running_step)
+        return None if self._cancel_sent or others or self._handlers or is_changing else operation
 
     def apply(self, event: Event) -> None:
         if event.kind == "signal":
@@ -165,12 +158,13 @@ class Model:
     def _settle(self) -> None:
         """Runs the program until it needs another event or has returned."""
         while True:
-            self._round += 1
             while branch := next((b for b in self._branches if b.cancelled or b.can_continue()), None):
                 self._resume(branch)
             if self._root.done:
                 if self._cleanups:
                     raise Ambiguous("the function returns while another branch has cleanup to do")
+                if self._branches and self.state == "cancelled":
+                    raise Ambiguous("the branches that were left running may receive the request too")
                 return
             waits = [wait for wait in self.open.values() if wait.node["op"] == "signal"]
             if len({wait.node["name"] for wait in waits}) < len(waits):
@@ -208,8 +202,10 @@ class Model:
                 yield from {"try": self._try, "all": self._all, "race": self._race}.get(node["op"], self._leaf)(node)
 
     def _leaf(self, node: Node) -> Coroutine:
-        operation = Operation(node, self._round, self.ticks + node["ms"] // TICK_MS if "ms" in node else None)
+        operation = Operation(node, self.ticks + node["ms"] // TICK_MS if "ms" in node else None)
         if self._cancel_pending:
+            if self._handlers:
+                raise Ambiguous("the operation may count as cleanup")
             self._cancel_pending = False
             self.trace.append([node["id"], "cancel requested"])
             raise CancelRequested
@@ -230,11 +226,17 @@ class Model:
         self._cleanups += "finally" in node
         error = yield from self._error_of(self._block(node["body"]))
         if "catch" in node and isinstance(error, Failed | CancelRequested):
-            error = yield from self._error_of(self._block(node["catch"]))
+            error = yield from self._handle(node["catch"])
         self._cleanups -= "finally" in node
-        yield from self._block(node.get("finally", []))
         if error:
-            raise error
+            raise (yield from self._handle(node.get("finally", []))) or error
+        yield from self._block(node.get("finally", []))
+
+    def _handle(self, block: Block) -> Generator[Callable[[], bool], None, Exception | None]:
+        self._handlers += 1
+        error = yield from self._error_of(self._block(block))
+        self._handlers -= 1
+        return error
 
     def _all(self, node: Node) -> Coroutine:
         branches = [self._spawn(block) for block in node["branches"]]

@@ -29,7 +29,6 @@ class Checkpoint:
 @dataclass
 class Plan:
     seed: int
-    cancels_oldest: bool
     body: Block
     checkpoints: list[Checkpoint]
     trace: list[list[Any]]
@@ -91,8 +90,8 @@ def checkpoint_of(model: Model, events: list[Event]) -> Checkpoint:
     )
 
 
-def make_plan(seed: int, cancels_oldest: bool, body: Block, choose: Callable[[dict[Event, float]], Event]) -> Plan:
-    model = Model(body, cancels_oldest)
+def make_plan(seed: int, body: Block, choose: Callable[[dict[Event, float]], Event]) -> Plan:
+    model = Model(body)
     checkpoints = [checkpoint_of(model, [])]
     # Signals that can follow the last event at once, because the server orders the two outcomes by itself.
     immediate: set[str] = set()
@@ -114,13 +113,15 @@ def make_plan(seed: int, cancels_oldest: bool, body: Block, choose: Callable[[di
             is_ordered = event.kind in ("signal", "tick") and not used_mailbox
             immediate = awaited - {event.target} if is_ordered else set()
         checkpoints.append(checkpoint_of(model, events))
-    return Plan(seed, cancels_oldest, body, checkpoints, model.trace, model.state)
+    return Plan(seed, body, checkpoints, model.trace, model.state)
 
 
-def random_plan(seed: int, cancels_oldest: bool = False) -> Plan:
+def random_plan(seed: int, cancels: bool = True) -> Plan:
     chance = random.Random(seed)
 
     def choose(events: dict[Event, float]) -> Event:
+        if not cancels:
+            events.pop(Event("cancel"), None)
         return chance.choices(list(events), list(events.values()))[0]
 
     while True:
@@ -129,7 +130,7 @@ def random_plan(seed: int, cancels_oldest: bool = False) -> Plan:
             body.insert(0, PADDING)
         for _ in range(3):
             with contextlib.suppress(Ambiguous):
-                return make_plan(seed, cancels_oldest, body, choose)
+                return make_plan(seed, body, choose)
 
 
 def smaller_plans(plan: Plan) -> Iterator[Plan]:
@@ -139,7 +140,7 @@ def smaller_plans(plan: Plan) -> Iterator[Plan]:
     variants += [(plan.body, events[:index] + events[index + 1 :]) for index in range(len(events))]
     for body, preferred in variants:
         with contextlib.suppress(Ambiguous):
-            smaller = make_plan(plan.seed, plan.cancels_oldest, body, following(preferred))
+            smaller = make_plan(plan.seed, body, following(preferred))
             if smaller.size < plan.size:
                 yield smaller
 

@@ -210,6 +210,7 @@ async def concurrent(task: AsyncTask, program: str, body: Any) -> Any:
 
 
 if __name__ == "__main__":
-    logging.getLogger("flowfabric").setLevel(logging.ERROR)  # many programs fail or ignore a cancellation on purpose
-    with app.worker(threads=int(os.environ["SLOTS"]), lease=int(os.environ["LEASE_S"]), grace=0):
+    logging.getLogger("flowfabric").setLevel(logging.CRITICAL)  # many programs fail or ignore a cancellation on purpose
+    with app.worker(threads=int(os.environ["SLOTS"]), lease=int(os.environ["LEASE_S"]), grace="1h"):
         read_replies()
+        os._exit(0)  # the harness is gone, so running steps would wait for the whole grace period

@@ -98,8 +98,10 @@ def describe(failed: Conductor) -> str:
     return f"seed {failed.plan.seed}, after event {failed.reached}: {failed.failure}"
 
 
-def check(suite: Suite, plans: list[Plan], shrink: bool) -> bool:
+def check(suite: Suite, seeds: range, shrink: bool) -> bool:
     """Stops at the first batch with a failure."""
+    # A cancellation request waits for running steps, so it would wait for the one that prevents suspension.
+    plans = [random_plan(seed, cancels=suite.mode != "uninterrupted") for seed in seeds]
     suspensions = shared = 0
     for start in range(0, len(plans), BATCH):
         conductors = suite.run(plans[start : start + BATCH])
@@ -125,15 +127,14 @@ def main() -> int:
     parser.add_argument("--count", type=int, default=BATCH, help=f"the number of programs (default: {BATCH})")
     parser.add_argument("--mode", choices=MODES, action="append", help="run only this mode")
     parser.add_argument("--patience", type=float, default=PATIENCE_S, help="seconds without progress until a failure")
-    parser.add_argument("--cancels-oldest", action="store_true", help="the SDK cancels the oldest of several waits")
     parser.add_argument("--no-shrink", action="store_true", help="don't look for a smaller failing program")
     parser.add_argument("drivers", nargs=argparse.REMAINDER, metavar="DRIVER … [-- DRIVER …]")
     options = parser.parse_args()
     if not options.drivers or options.count < 1:
         parser.error("pass the command that starts a driver, and a count of at least 1")
-    plans = [random_plan(seed, options.cancels_oldest) for seed in range(options.seed, options.seed + options.count)]
+    seeds = range(options.seed, options.seed + options.count)
     suites = (Suite(split_commands(options.drivers), mode, options.patience) for mode in options.mode or MODES)
-    return not all(check(suite, plans, shrink=not options.no_shrink) for suite in suites)
+    return not all(check(suite, seeds, shrink=not options.no_shrink) for suite in suites)
 
 
 if __name__ == "__main__":

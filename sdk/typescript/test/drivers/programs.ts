@@ -177,10 +177,10 @@ for (const name of ["concurrent", "sequential"]) {
   });
 }
 
-await app.worker({ concurrency: Number(SLOTS), lease: Number(LEASE_S) * 1000, grace: 0 });
+await app.worker({ concurrency: Number(SLOTS), lease: Number(LEASE_S) * 1000, grace: "1h" });
 for await (const line of createInterface(process.stdin)) {
   const reply = JSON.parse(line) as { call: number; value?: unknown; error?: string };
   if (reply.error === undefined) calls[reply.call]?.resolve(reply.value);
   else calls[reply.call]?.reject(new Error(reply.error));
 }
-await app.close();
+process.exit(); // The harness is gone, so running steps would wait for the whole grace period.
