@@ -1,5 +1,5 @@
 import { BadValue } from "./client/errors.js";
-import { checkCount, checkOptions, encode, milliseconds, optionalMs } from "./client/values.js";
+import { checkChoice, checkCount, checkOptions, encode, milliseconds, optionalMs } from "./client/values.js";
 import type { Duration, Schema } from "./client/values.js";
 import type { Backoff, BatchOptions, RetryOptions, TaskOptions } from "./options.js";
 import { sha256 } from "./runtime/history.js";
@@ -18,11 +18,12 @@ export function define(name: string, options: AnyOptions, handler: Handler, isBa
   if (typeof name !== "string" || !name || typeof handler !== "function") {
     throw new BadValue("task", "expected a name and a handler", 'use a call such as app.task("order", handler)');
   }
-  checkOptions(options, [...OPTIONS, ...(isBatch ? ["size", "wait"] : ["schedule", "budget"])]);
+  checkOptions(options, [...OPTIONS, ...(isBatch ? ["size", "wait"] : ["schedule", "budget", "cancellation"])]);
   const { queue = name, limits, share, budget, schedule = [], input: schema } = options;
   const batch = { size: options.size, wait_ms: milliseconds(options.wait ?? "1s", "wait") };
   if (isBatch) checkCount(batch.size, "size", 1);
   encode(budget, "budget"); // rejects NaN, which would be sent as null
+  checkChoice(options.cancellation, "cancellation", ["all", "once"]);
   const fields = {
     ...{ name, queue, limits, share, budget },
     ...retryFields({ ...options, retries: options.retries ?? 0 }),
@@ -32,6 +33,7 @@ export function define(name: string, options: AnyOptions, handler: Handler, isBa
     schedules: [schedule].flat().map((one) => (typeof one === "string" ? { cron: one } : one)),
     batch: isBatch ? batch : undefined,
     input_schema: jsonSchemaOf(schema),
+    cancellation: options.cancellation === "once" ? "once" : undefined, // older servers reject the field
   };
   const hash = sha256(JSON.stringify([fields, options.version])).slice(0, 24);
   return { name, queue, hash, options, schema, isBatch, fields: { ...fields, definition: hash }, handler };

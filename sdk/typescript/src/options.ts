@@ -37,12 +37,17 @@ export interface TaskOptions extends RetryOptions {
   budget?: Record<string, number>;
   /** Starts a run at these times. Its input is an empty object. */
   schedule?: Schedule | readonly Schedule[];
+  /**
+   * Where a cancellation request is thrown. With `"all"`, the default, every open wait and later step throws it, unless
+   * it is marked `cleanup`. With `"once"`, the oldest one throws it, and the steps that its branch starts then run.
+   */
+  cancellation?: "all" | "once";
   /** Change it to mark a new definition of the task when no other option changes. */
   version?: string | number;
 }
 
 /** Options of a task that handles several runs in one call. */
-export interface BatchOptions extends Omit<TaskOptions, "schedule" | "budget"> {
+export interface BatchOptions extends Omit<TaskOptions, "schedule" | "budget" | "cancellation"> {
   /** The most runs in one batch, up to 1,000. */
   size: number;
   /** How long the oldest run waits for the batch to fill. Defaults to 1 second. */
@@ -67,7 +72,7 @@ export interface WaitOptions {
   key?: string | number;
   /** Aborting it withdraws the wait, abandons the step or cancels the child, and rejects with the signal's reason. */
   signal?: AbortSignal;
-  /** Runs it even after the run was asked to cancel. */
+  /** Runs it to its end, with its retries, even after the run was asked to cancel. */
   cleanup?: boolean;
 }
 
@@ -77,6 +82,11 @@ export interface StepOptions extends WaitOptions, RetryOptions {
   timeout?: Duration;
   /** Names of concurrency and rate limits in which each attempt holds a slot. */
   limits?: readonly string[];
+  /**
+   * Records the start before calling the function, and never retries it. If the step is interrupted, it throws
+   * `StepFailed` with the `errorType` `"StepInterrupted"`. Only a manual retry of the run repeats it.
+   */
+  atMostOnce?: boolean;
   /** JSON of up to 64 KiB that the console shows as the step's input. Every token with the `read` scope can see it. */
   input?: unknown;
 }

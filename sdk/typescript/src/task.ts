@@ -30,7 +30,7 @@ export type Inputs<Input> = Iterable<NoInfer<Input>>;
 export type BatchTask = Pick<Task, "emit" | "log" | "progress">;
 
 const WAIT_OPTIONS = ["key", "signal", "cleanup"];
-const STEP_OPTIONS = [...RETRY_OPTIONS, "timeout", "limits", "input"];
+const STEP_OPTIONS = [...RETRY_OPTIONS, "timeout", "limits", "input", "atMostOnce"];
 const YES = ["yes", "y", "ok", "true", "approve", "approved"];
 const never = () => new Promise<never>(() => undefined);
 
@@ -76,6 +76,7 @@ export class Task {
 
   /** Aborted when the worker no longer holds the run, because it was cancelled, timed out or was released. */
   get abortSignal(): AbortSignal {
+    this.#run.hasAbortSignal = true;
     return this.#run.controller.signal;
   }
 
@@ -219,7 +220,8 @@ export class Task {
 
   #waitForSignal<T>(name: string, options: SignalOptions, question: string | undefined, read: Read<T>): Promise<T> {
     const fields = () => ({ signal: name, question, duration_ms: optionalMs(options.timeout, "timeout", true) });
-    const plan = { ...this.#command("signal", "wait", fields, read), returnsUnread: question === undefined };
+    const traits = { returnsUnread: question === undefined, mayWaitForever: options.timeout === undefined };
+    const plan = { ...this.#command("signal", "wait", fields, read), ...traits };
     return this.#open(name, options, ["timeout", "schema"], () => plan);
   }
 

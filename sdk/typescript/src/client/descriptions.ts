@@ -38,7 +38,10 @@ export interface StepDescription {
   name: string;
   key?: string;
   kind: "step" | "sleep" | "signal" | "child";
-  status: "completed" | "failed" | "timed_out" | "withdrawn" | "waiting" | "throttled" | "retrying" | "ready";
+  /** The effect of an `interrupted` step may have happened, although no result was saved. */
+  status:
+    | ("completed" | "failed" | "timed_out" | "withdrawn")
+    | ("running" | "interrupted" | "waiting" | "throttled" | "retrying" | "ready");
   /** The position among the run's finished steps, from 1. */
   seq?: number;
   /** Absent if it is larger than 64 KiB. */

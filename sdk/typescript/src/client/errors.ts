@@ -75,4 +75,8 @@ const CALLER_ERRORS = { FlowFabricError, BadValue, ServerAway, TimeoutError, Dup
 const HANDLER_ERRORS = { CancelRequested, BudgetExceeded, StepFailed };
 for (const [name, kind] of Object.entries({ ...CALLER_ERRORS, ...HANDLER_ERRORS })) kind.prototype.name = name;
 
+/** An option needs a feature that the server, or the format of its store, does not have. */
+export const needsNewerServer = (option: string) =>
+  new BadValue(option, "the server does not support this option", "upgrade ff-server, then run `ff schema upgrade`");
+
 export const hasCode = (error: unknown, code: string) => error instanceof FlowFabricError && error.code === code;

@@ -135,6 +135,11 @@ export function checkOptions(options: object, known: readonly string[]): void {
   }
 }
 
+export function checkChoice(choice: string | undefined, field: string, known: readonly string[]): void {
+  if (choice === undefined || known.includes(choice)) return;
+  throw new BadValue(field, `"${choice}" is not valid`, `use ${known.map((one) => `"${one}"`).join(" or ")}`);
+}
+
 export function checkCount(count: number | undefined, field: string, least: number, most = 2 ** 32 - 1): number {
   if (count !== undefined && Number.isInteger(count) && count >= least && count <= most) return count;
   throw new BadValue(field, `${count} is not a valid number`, `use an integer from ${least} to ${most}`);

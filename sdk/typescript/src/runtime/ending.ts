@@ -24,14 +24,15 @@ export async function endSuccessfully(run: Invocation, type: string, fields: obj
   }
   run.withdrawSignalWaits();
   run.stop(type === "finish" ? "completed" : "continued");
-  const { error } = await run.post(type, fields, json);
+  const { error } = await run.post(type, { ...fields, running: run.running() }, json);
   const failure = error && new FlowFabricError(error.message, error);
   if (failure) await fail(run, failure, "finish", failureFields(failure, [], true));
 }
 
 /** `isShared` means that any item of the batch may have caused the error, so it is final for none of them. */
 export async function endWithError(run: Invocation, error: unknown, isShared = false): Promise<void> {
-  const drained = error instanceof CancelRequested ? undefined : run.drain();
+  if (run.cancellation?.hasThrown) await run.unwind();
+  const drained = run.drain();
   if (drained) await drained;
   if (run.outcome) return;
   if (error instanceof CancelRequested) return void run.end("cancelled", "finish", { cancelled: error.message });

@@ -5,7 +5,7 @@
 //
 // 1. It delivers the outcome with the lowest seq. Every invocation of a run therefore sees the same outcomes in the
 //    same order, and a race always has the same winner.
-// 2. It records where a cancellation request is thrown, as a step whose seq gives the request its place in that order.
+// 2. It has the server record where a cancellation request is thrown, which gives the request its place in that order.
 // 3. It starts new work. This comes after all deliveries, so a branch that lost a race never starts anything again.
 // 4. It suspends the run, if no step is executing and no response is outstanding.
 
@@ -14,16 +14,15 @@ import { BadValue, CancelRequested, FlowFabricError } from "../client/errors.js"
 import type { Hooks } from "../client/hooks.js";
 import { withField } from "../client/values.js";
 import type { Definition } from "../definition.js";
-import { History, type HistoryCache, type SavedStep, sha256, stepId } from "./history.js";
-import { Operation, type Plan } from "./operation.js";
+import { CANCEL_STEP, Cancellation } from "./cancellation.js";
+import { History, type HistoryCache, type SavedStep, stepId } from "./history.js";
+import { Operation, type Plan, type Turn } from "./operation.js";
 import type { Call, ClaimedRun, CommandResult, StepPage, WireStep } from "./protocol.js";
 import { RecentEmits } from "./recent-emits.js";
-import type { StepTracker } from "./running-steps.js";
+import { runningEntry, type StepTracker } from "./running-steps.js";
 import type { Stragglers } from "./stragglers.js";
 import { clearTimeout, MAX_TIMER_MS, now, setImmediate, setTimeout } from "./timers.js";
 
-const CANCEL_STEP = "cancel requested"; // saved as a failed step, so that retrying the run deletes it
-const MAX_SPARED = 100; // so that the list fits into the details of an error
 const MAX_STEPS = 10_000;
 const LINGER_MIN_STEPS = 50; // with a longer history, a run waits a few times the cost of a replay before it suspends
 const MIN_HOLD_BACK_MS = 100;
@@ -56,7 +55,12 @@ export class Invocation {
   readonly emits = new RecentEmits(this);
   /** The operations whose promises have not settled. */
   readonly pending = new Set<Operation>();
-  cancelReason?: string;
+  /** Set once the worker knows that the run was asked to cancel. */
+  cancellation?: Cancellation;
+  /** The server knows running steps, takes late results and delivers cancellation requests. */
+  readonly hasStepLifecycle: boolean;
+  /** The handler has read `task.abortSignal`. */
+  hasAbortSignal = false;
   /** Set when the invocation has finished. From then on its promises never settle. */
   outcome?: Outcome;
   /** What the handler threw, if the outcome is a failure. */
@@ -75,19 +79,23 @@ export class Invocation {
 
   readonly #uses = new Map<SavedStep, number>();
   readonly #signalWaits: Operation[] = [];
-  #withdrawals: SavedStep[] = [];
+  #withdrawals: { step: SavedStep; running?: object[] }[] = [];
+  #turn: Turn = { followsCancel: false };
+  #interrupted?: object[]; // the steps that were executing when the invocation finished
   #outstanding = 0; // attempts and requests in progress
   #barriers = 0; // requests that must be answered before new work starts
   #isAdvanceDue = false;
   #activeAt = 0;
   #onDrained?: () => void;
+  #onUnwound?: () => void;
 
   constructor(
     readonly claim: ClaimedRun,
     readonly definition: Definition,
     readonly host: Host,
   ) {
-    this.cancelReason = claim.cancel_requested;
+    this.hasStepLifecycle = host.features.has("step_lifecycle");
+    this.receiveCancel(claim.cancel_requested);
   }
 
   /** Reads the run's saved steps, and waits for functions that still use its limits. This may end the invocation. */
@@ -122,11 +130,10 @@ export class Invocation {
       throw new BadValue(name, problem, "do more in each step, or use task.continueAsNew", "step_limit_exceeded");
     }
     const steps = keys.map((key) => this.history.step(name, key, plan.kind));
-    const operation = new Operation(plan, steps as [SavedStep], isCleanup, this);
+    const operation = new Operation(plan, steps as [SavedStep], isCleanup, this.#turn, this);
     operation.ordinal = this.#uses.get(operation.steps[0]) ?? 0;
     for (const step of steps) this.#uses.set(step, (this.#uses.get(step) ?? 0) + 1);
-    const position = this.cancelReason && this.history.steps.get(stepId(cancelStep(operation)))?.seq;
-    if (position) operation.failure = { error: cancelRequested(this), position };
+    this.cancellation?.applyRecord(operation);
     this.pending.add(operation);
     if (plan.returnsUnread) this.#signalWaits.push(operation);
     this.notify();
@@ -136,18 +143,31 @@ export class Invocation {
   /** The handler has cancelled the operation. Later invocations must not start it again. */
   abandon(operation: Operation, error: unknown): void {
     if (!this.pending.has(operation)) return;
+    const hasRecord = this.hasStepLifecycle && operation.failure?.error instanceof CancelRequested;
     operation.failure = { error, position: 0 };
-    this.#withdraw(operation);
+    if (!hasRecord) this.withdraw(operation);
     this.#settle(operation);
   }
 
   /** The handler has returned, so signals that it has not read go back to the mailbox. */
   withdrawSignalWaits(): void {
-    for (const operation of this.pending) if (operation.plan.kind === "signal") this.#withdraw(operation);
+    for (const operation of this.pending) if (operation.plan.kind === "signal") this.withdraw(operation);
     for (const wait of this.#signalWaits) {
-      if (!wait.isRead && !wait.failure && !this.pending.has(wait)) this.#withdraw(wait);
+      if (!wait.isRead && !wait.failure && !this.pending.has(wait)) this.withdraw(wait);
     }
     this.#sendWithdrawals();
+  }
+
+  /** The handler has thrown after a cancellation request. Resolves once its other branches have cleaned up. */
+  unwind(): Promise<void> | undefined {
+    if (this.outcome || !this.cancellation) return undefined;
+    for (let turn = this.#turn.previous; turn; turn = turn.previous) turn.hasLedToThrow = true;
+    this.notify();
+    return new Promise((resolve) => (this.#onUnwound = resolve));
+  }
+
+  get isUnwinding(): boolean {
+    return this.#onUnwound !== undefined;
   }
 
   /**
@@ -160,8 +180,18 @@ export class Invocation {
     return new Promise<void>((resolve) => (this.#onDrained = resolve)).finally(() => clearTimeout(timer));
   }
 
-  get isDraining(): boolean {
-    return this.#onDrained !== undefined;
+  /** An attempt asks again just before it calls the function, because it may have waited for a slot. */
+  mayStart(operation: Operation): boolean {
+    return (
+      this.pending.has(operation) && !operation.failure && !this.#onDrained && !this.cancellation?.holds(operation)
+    );
+  }
+
+  /** The field `running` of a command: the steps whose functions are executing, or were when the invocation finished. */
+  running(operations: Iterable<Operation> = this.pending): object[] | undefined {
+    if (this.outcome || !this.hasStepLifecycle) return this.#interrupted;
+    const entries = [...operations].flatMap(({ running }) => (running ? runningEntry(running) : []));
+    return entries.length > 0 ? entries : undefined;
   }
 
   unusedSteps(): object[] {
@@ -171,14 +201,18 @@ export class Invocation {
     return saved.filter((step) => !this.#uses.has(step)).map(({ name, key }) => ({ name, key }));
   }
 
-  /** Sends a command. `json` is its `value`, `values` or `input`. */
-  async post(type: string, fields: object, json?: string): Promise<CommandResult> {
+  /** Sends a command, and returns its result as it is. `json` is its `value`, `values` or `input`. */
+  send(type: string, fields: object, json?: string, ends?: Invocation): Promise<CommandResult> {
     const { lease } = this.claim;
     const field = type === "start_child" || type === "continue_as_new" ? "input" : type === "emit" ? "values" : "value";
     const body = withField(JSON.stringify({ type, lease, ...fields }), field, json);
-    const ends = this.outcome && this;
-    const result = await new Promise<CommandResult>((resolve) => this.host.sender.add({ body, ends, resolve }));
-    this.cancelReason ??= result.cancel_requested;
+    return new Promise((resolve) => this.host.sender.add({ body, ends, resolve }));
+  }
+
+  /** Sends a command. If the lease is lost, the invocation ends and the result is empty. */
+  async post(type: string, fields: object, json?: string): Promise<CommandResult> {
+    const result = await this.send(type, fields, json, this.outcome && this);
+    this.receiveCancel(result.cancel_requested);
     if (result.error?.code !== "lease_lost") return result;
     this.lose();
     return {};
@@ -196,8 +230,8 @@ export class Invocation {
   /** Sends the command that ends the lease. If the server rejects it, the run must not stay leased. */
   async end(outcome: Outcome, type: string, fields: object): Promise<CommandResult> {
     this.stop(outcome);
-    let result = await this.post(type, fields);
-    const isOlderServer = result.error?.field === "known_steps";
+    let result = await this.post(type, { ...fields, running: this.running() });
+    const isOlderServer = result.error?.field === "known_steps" || result.error?.field === "running";
     if (isOlderServer) result = await this.post(type, { ...fields, known_steps: undefined });
     if (!result.error || type === "release") return result;
     this.host.hooks.warn(`run ${this.claim.run} will run again, because ${type} failed: ${result.error.message}`);
@@ -206,10 +240,13 @@ export class Invocation {
 
   stop(outcome: Outcome): void {
     if (!this.outcome && outcome === "interrupted") this.#noteStragglingHandler();
+    this.#interrupted = this.running();
     this.outcome = outcome;
+    this.cancellation?.stopGrace();
     for (const operation of this.pending) this.#close(operation);
     if (outcome === "interrupted") this.controller.abort();
     this.#onDrained?.();
+    this.#onUnwound?.();
     this.onEnd?.();
   }
 
@@ -221,6 +258,13 @@ export class Invocation {
     if (this.outcome) return;
     this.stop("interrupted");
     this.host.forget(this);
+  }
+
+  receiveCancel(reason: string | undefined): void {
+    if (reason === undefined || this.cancellation) return;
+    const mode = this.definition?.options.cancellation ?? "all"; // a run of an unknown task is only released
+    const { graceMs } = this.host.settings;
+    this.cancellation = new Cancellation(reason, this, { mode, graceMs, isByServer: this.hasStepLifecycle });
   }
 
   receiveStep(step: WireStep, json?: string): void {
@@ -253,6 +297,19 @@ export class Invocation {
     });
   }
 
+  /** Starts no new work until the request has been answered. */
+  holdBack(request: Promise<unknown>): void {
+    this.#barriers++;
+    this.#track(request, () => this.#barriers--);
+  }
+
+  /** Closes the operation's open steps on the server, before anything else is started. */
+  withdraw(operation: Operation): void {
+    const isOpen = ({ seq, kind, state }: SavedStep) => !seq || (kind === "signal" && state === "completed");
+    const steps = operation.plan.isShared ? [] : operation.steps.filter(isOpen);
+    for (const step of steps) this.#withdrawals.push({ step, running: this.running([operation]) });
+  }
+
   /** A handler that awaits no operation is doing other work, and stops only when it returns or opens an operation. */
   #noteStragglingHandler(): void {
     if (!this.isInHandler || [...this.pending].some(({ isAwaited }) => isAwaited)) return;
@@ -267,17 +324,20 @@ export class Invocation {
   #advance(pending: Operation[]): void {
     if (this.#onDrained) return pending.some(isAttempting) ? undefined : this.#onDrained();
     this.#sendWithdrawals();
-    const unordered = pending.filter(({ plan, failure }) => plan.isUnordered && !failure);
-    for (const operation of unordered) {
-      if (!operation.isStarted && !this.#recordCancel([operation])) this.#start(operation);
-    }
+    const { cancellation } = this;
+    if (cancellation?.isSending) return;
+    cancellation?.noteBranches(pending);
+    const isHeld = (one: Operation) => !one.isStarted && cancellation?.holds(one);
+    const unordered = pending.filter((one) => one.plan.isUnordered && !one.failure && !isHeld(one));
+    for (const operation of unordered) this.#start(operation);
     if (unordered[0]) return unordered[0].position === 0 ? this.#deliver(unordered[0], 0) : undefined;
 
     const positions = pending.map(({ position }) => position);
     const first = Math.min(...positions);
     if (first < Infinity) return this.#deliver(pending[positions.indexOf(first)]!, Math.floor(first));
-    if (this.#barriers > 0 || this.#recordCancel(pending)) return;
-    for (const operation of pending) this.#start(operation);
+    if (this.#barriers > 0 || cancellation?.send(pending)) return;
+    if (this.#onUnwound && !cancellation?.hasCleanup(pending)) return this.#onUnwound();
+    for (const operation of pending) if (!cancellation?.holds(operation)) this.#start(operation);
     if (this.#outstanding === 0) return this.#suspendOrWait(pending);
     if (pending.some(isAttempting) && !pending.every(isAttempting)) this.host.watcher.watch(this);
   }
@@ -304,41 +364,20 @@ export class Invocation {
 
   #deliver(operation: Operation, seq: number): void {
     const mayBeOvertaken = seq > this.history.seen && this.pending.size > 1; // by a step that finished earlier
-    if (mayBeOvertaken) return this.#barriers === 0 ? this.#holdBack(this.refresh()) : undefined;
+    if (mayBeOvertaken) return this.#barriers === 0 ? this.holdBack(this.refresh()) : undefined;
     this.delivered = Math.max(this.delivered, seq);
+    const isCancel = operation.failure?.error instanceof CancelRequested;
+    operation.turn.hasContinued = true;
+    this.#turn = { previous: operation.turn, followsCancel: isCancel || operation.turn.followsCancel };
     this.#settle(operation);
-    if (!(operation.failure?.error instanceof CancelRequested)) return;
-    if (operation.isStarted && operation.plan.kind !== "child") this.#withdraw(operation);
-    // Steps that were under way may finish, including their retries. Python's record spares all open steps.
-    const spared = this.history.steps.get(stepId(cancelStep(operation)))?.error?.details as string[] | undefined;
-    for (const other of this.pending) {
-      const isSpared = other.isStarted || (spared?.includes(stepId(other.steps[0])) ?? true);
-      if (other.plan.isFunction && isSpared) other.isCleanup = true;
-    }
-  }
-
-  /** Saves that an operation throws the cancellation request before it does, so that later invocations agree. */
-  #recordCancel(candidates: Operation[]): boolean {
-    const target = this.cancelReason && candidates.find((other) => !other.isCleanup && !isAttempting(other));
-    if (!target) return false;
-    const failure = (target.failure = { error: cancelRequested(this), position: Infinity });
-    const started = [...this.pending].filter(({ plan, isStarted }) => plan.isFunction && isStarted);
-    const details = started.slice(0, MAX_SPARED).map(({ steps }) => stepId(steps[0]));
-    const error = { type: "CancelRequested", message: this.cancelReason, details };
-    const saved = this.request("fail_step", cancelStep(target), { error, final: true }).catch(() => undefined);
-    this.#holdBack(saved.then((result) => (failure.position = result?.step?.seq ?? this.history.seen + 0.5)));
-    return true;
-  }
-
-  /** Starts no new work until the request has been answered. */
-  #holdBack(request: Promise<unknown>): void {
-    this.#barriers++;
-    this.#track(request, () => this.#barriers--);
+    if (isCancel) this.cancellation?.noteThrown(operation);
   }
 
   #suspendOrWait(pending: Operation[]): void {
     if (!pending.some(({ isAwaited }) => isAwaited)) return; // the handler is busy with something else
-    const needed = pending.filter(({ plan }) => plan.kind === "child").map(({ needed }) => needed);
+    // A step that is held back although its retry is due would wake the run at once.
+    if (this.cancellation && pending.some(({ due }) => due[0]?.state === "ready")) return this.host.watcher.watch(this);
+    const needed = pending.filter(({ plan, failure }) => plan.kind === "child" && !failure).map(({ needed }) => needed);
     const count = this.history.steps.size;
     const lingerMs = count < LINGER_MIN_STEPS ? 0 : this.#activeAt + count / 10 - now();
     if (lingerMs > 0 && (needed.length === 0 || needed.includes(1))) {
@@ -347,7 +386,7 @@ export class Invocation {
     }
     const children = Math.min(MAX_STEPS, ...needed);
     const known = [...this.history.steps.values()].filter(({ state }) => state !== "absent");
-    const fields = { after: this.history.seen, children, cancel_seen: !!this.cancelReason, known_steps: known.length };
+    const fields = { after: this.history.seen, children, cancel_seen: !!this.cancellation, known_steps: known.length };
     this.host.histories.put(this.claim.run, this.history);
     void this.end("suspended", "suspend", fields);
   }
@@ -364,13 +403,10 @@ export class Invocation {
     return !step;
   }
 
-  #withdraw({ plan, steps }: Operation): void {
-    const isOpen = ({ seq, kind, state }: SavedStep) => !seq || (kind === "signal" && state === "completed");
-    if (!plan.isShared) this.#withdrawals.push(...steps.filter(isOpen));
-  }
-
   #sendWithdrawals(): void {
-    for (const step of this.#withdrawals.splice(0)) this.#holdBack(this.request("withdraw", step, {}));
+    for (const { step, running } of this.#withdrawals.splice(0)) {
+      this.holdBack(this.request("withdraw", step, { running }));
+    }
   }
 
   #settle(operation: Operation): void {
@@ -387,11 +423,4 @@ export class Invocation {
   }
 }
 
-const cancelRequested = (run: Invocation) => new CancelRequested(run.cancelReason ?? "", { code: "cancel_asked" });
-const isAttempting = ({ plan, steps }: Operation) => plan.isFunction && steps[0].isBusy;
-
-/** The step that records a cancellation request for this operation. Every SDK must use this format. */
-function cancelStep({ steps: [step], ordinal }: Operation): { name: string; key: string } {
-  const place = `${step.name}/${step.key}/${ordinal}`;
-  return { name: CANCEL_STEP, key: Buffer.byteLength(place) > 200 ? sha256(place) : place };
-}
+const isAttempting = (operation: Operation) => operation.isAttempting;

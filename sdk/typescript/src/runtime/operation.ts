@@ -21,13 +21,30 @@ export interface Plan<T = unknown> {
   isShared?: boolean;
   /** The outcome is a signal, which goes back to the mailbox if the handler never reads it. */
   returnsUnread?: boolean;
+  /** It is a wait without a timeout. */
+  mayWaitForever?: boolean;
+}
+
+/**
+ * What the handler does between two outcomes. Promises don't show a handler's branches, but an operation belongs to the
+ * branch that received the outcome before it.
+ */
+export interface Turn {
+  /** The turn that opened the operation whose outcome began this one. */
+  readonly previous?: Turn;
+  /** The branch has received a cancellation request. */
+  readonly followsCancel: boolean;
+  /** One of the operations that were opened in this turn has been delivered. */
+  hasContinued?: boolean;
+  /** The branch has continued from here until the handler threw. */
+  hasLedToThrow?: boolean;
 }
 
 /** A plan in progress, and its promise. It notices when it is awaited, and never causes an unhandled rejection. */
 export class Operation<T = unknown> {
   readonly promise: TaskPromise<T>;
-  /** Replaces the outcome. Its position is Infinity while it is being saved. */
-  failure?: { error: unknown; position: number };
+  /** Replaces the outcome. Its position is Infinity until it is saved. */
+  failure?: { error: unknown; readonly position: number };
   /** Counts the earlier operations on the same step. */
   ordinal = 0;
   isAwaited = false;
@@ -46,7 +63,8 @@ export class Operation<T = unknown> {
   constructor(
     readonly plan: Plan<T>,
     readonly steps: [SavedStep, ...SavedStep[]],
-    public isCleanup: boolean,
+    readonly isCleanup: boolean,
+    readonly turn: Turn,
     readonly owner: { notify(): void; abandon(operation: Operation, reason: unknown): void },
   ) {
     this.#unfinished = steps;
@@ -90,6 +108,17 @@ export class Operation<T = unknown> {
 
   get isStarted(): boolean {
     return !isUnstarted(this.steps[0]);
+  }
+
+  get isAttempting(): boolean {
+    return !!this.plan.isFunction && !!this.steps[0].isBusy;
+  }
+
+  /** A wait that its branch seems to have left behind, such as the loser of a `Promise.race`. */
+  get isLeftOver(): boolean {
+    const { plan, turn } = this;
+    if (plan.kind !== "sleep" && plan.kind !== "signal") return false;
+    return !this.isAwaited || !!turn.hasLedToThrow || (!!turn.hasContinued && !!plan.mayWaitForever);
   }
 
   /** The steps for which `perform` should be called now. */

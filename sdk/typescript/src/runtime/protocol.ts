@@ -29,6 +29,8 @@ export interface CommandResult {
   step?: WireStep;
   saved?: boolean;
   acquired?: boolean;
+  started?: boolean;
+  steps?: WireStep[];
   state?: string;
   action?: string;
 }

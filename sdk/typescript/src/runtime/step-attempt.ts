@@ -1,5 +1,5 @@
 import { AsyncResource } from "node:async_hooks";
-import { BadValue, StepFailed, TimeoutError } from "../client/errors.js";
+import { BadValue, needsNewerServer, StepFailed, TimeoutError } from "../client/errors.js";
 import type { Activity } from "../client/activity.js";
 import { decode, encode, optionalMs } from "../client/values.js";
 import { retryFields } from "../definition.js";
@@ -16,10 +16,13 @@ import { clearTimeout, MAX_TIMER_MS, now, setTimeout } from "./timers.js";
 export function planStep<T>({ task, run }: Scope, work: (step: Step) => unknown, options: StepOptions): Plan<T> {
   if (typeof work !== "function") throw new BadValue("work", "a step needs a function", "pass () => work()");
   const { hooks, stragglers, runningSteps, settings } = run.host;
-  const { noRetry = run.definition.options.noRetry, limits = [] } = options;
+  const { noRetry = run.definition.options.noRetry, limits = [], atMostOnce = false } = options;
   const timeoutMs = optionalMs(options.timeout, "timeout");
   const input = decode(encode(options.input, "input", 65_536));
   const retry = retryFields(options);
+  if (atMostOnce && options.retries) {
+    throw new BadValue("retries", "a step with atMostOnce is never retried", "remove one of the two options");
+  }
   const caller = new AsyncResource("flowfabric.step");
   let cause: unknown;
 
@@ -27,28 +30,38 @@ export function planStep<T>({ task, run }: Scope, work: (step: Step) => unknown,
   async function makeAttempt(step: SavedStep, operation: Operation): Promise<void> {
     const { name, key, attempts: attempt = 0 } = step;
     const started_after = run.delivered;
+    if (atMostOnce && !run.hasStepLifecycle) throw needsNewerServer("atMostOnce");
     if (limits.length > 0 && !(await run.request("acquire", step, { limits, attempt })).acquired) return;
     const id = task.id + stepId(step);
     const stragglersOver = run.waitForStragglers(id, [id, ...limits]);
     if (stragglersOver) await stragglersOver;
-    if (!run.pending.has(operation) || run.isDraining) return;
+    if (stragglers.takeLateResult(id)) await run.refresh();
+    if (step.seq || !run.mayStart(operation)) return;
+    if (atMostOnce && !(await run.request("start_step", step, { attempt, started_after })).started) return;
+    if (!run.pending.has(operation)) return;
 
     const began = now();
     const record = () => ({ input, started_after, took_ms: Math.round(now() - began) });
+    const saveLate = async (json: string | undefined) => {
+      await run.send("save_step", { name, key, ...record(), late: true }, json);
+      stragglers.noteLateResult(id);
+    };
     const about = { task: run.claim.task, runId: task.id, step: name, attempt };
     const activity: Activity = { kind: "step", stepKey: key, tags: task.tags, ...about };
     let hasReturned = false; // the function's effect has happened, so a failure after that must not repeat it
     try {
       const json = await hooks.observe(activity, async () => {
-        const value = await callFunction(operation, activity, started_after);
+        const value = await callFunction(operation, activity, started_after, saveLate);
         hasReturned = true;
         return encode(value, name);
       });
-      if (run.pending.has(operation)) await run.request("save_step", step, record(), json);
+      if (activity.outcome === "interrupted") return;
+      const isSaved = run.pending.has(operation) && (await run.request("save_step", step, record(), json)).step;
+      if (!isSaved && wantsLateResult(operation)) await saveLate(json);
     } catch (error) {
       if (!run.pending.has(operation)) return;
       cause = error;
-      const fields = { ...retry, ...failureFields(error, noRetry, hasReturned), ...record(), attempt };
+      const fields = { ...retry, ...failureFields(error, noRetry, hasReturned || atMostOnce), ...record(), attempt };
       fields.error.message += savedFieldsLine(error);
       const state = (await run.request("fail_step", step, fields)).step?.state;
       if (state) void reportFailure(hooks, { ...about, error, final: false, willRetry: state !== "failed" });
@@ -56,14 +69,21 @@ export function planStep<T>({ task, run }: Scope, work: (step: Step) => unknown,
   }
 
   /** Settles as soon as the attempt is over, even if the function keeps running. */
-  function callFunction(operation: Operation, activity: Activity, startedAfter: number): Promise<unknown> {
+  function callFunction(
+    operation: Operation,
+    activity: Activity,
+    startedAfter: number,
+    saveLate: (json: string | undefined) => Promise<void>,
+  ): Promise<unknown> {
     const { name, key } = operation.steps[0];
     const controller = new AbortController();
+    let hasSignal = false;
     const step = {
       name,
       key,
       attempt: activity.attempt,
       get signal() {
+        hasSignal = true;
         return controller.signal;
       },
       get idempotencyKey() {
@@ -82,7 +102,10 @@ export function planStep<T>({ task, run }: Scope, work: (step: Step) => unknown,
         else activity.outcome = "interrupted";
         resolve(undefined);
         controller.abort(timeout);
-        void Promise.resolve().then(() => holdBackRetry(step, running));
+        // A function that can see the abort may return early, and a partial result must not be saved.
+        const isComplete = () => !timeout && !hasSignal && !run.hasAbortSignal && wantsLateResult(operation);
+        const finishLate = async (value: unknown) => (isComplete() ? saveLate(encode(value, name)) : undefined);
+        void Promise.resolve().then(() => holdBackRetry(step, running.then(finishLate)));
       };
       const problem = `step "${name}" exceeded its timeout of ${timeoutMs} ms`;
       const timeOut = () => abandon(new TimeoutError(problem, { code: "timeout", field: name }));
@@ -96,6 +119,12 @@ export function planStep<T>({ task, run }: Scope, work: (step: Step) => unknown,
       scope.isOver = true;
       operation.abort = operation.running = undefined;
     });
+  }
+
+  /** The invocation was cut short without the result, and the handler has neither cancelled the step nor returned. */
+  function wantsLateResult(operation: Operation): boolean {
+    const isCutShort = run.outcome === "interrupted" || run.outcome === "failed" || run.outcome === "cancelled";
+    return run.hasStepLifecycle && isCutShort && !operation.failure && !operation.steps[0].seq;
   }
 
   /** JavaScript cannot interrupt a function, so its retry and the next holder of each limit wait for it. */

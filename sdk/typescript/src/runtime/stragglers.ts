@@ -1,5 +1,7 @@
 import { clearTimeout, MAX_TIMER_MS, now, setTimeout } from "./timers.js";
 
+const MAX_LATE_RESULTS = 10_000;
+
 interface Straggler {
   /** The step and its limits, each with the one waiter that it holds back. */
   holds: Map<string, string | undefined>;
@@ -13,6 +15,18 @@ export class Stragglers {
   size = 0;
   /** Only the functions within their grace period hold anything back. */
   readonly #running = new Set<Straggler>();
+
+  readonly #savedLate = new Set<string>();
+
+  /** A function has returned after its invocation ended, so a history that was read before may lack its result. */
+  noteLateResult(step: string): void {
+    this.#savedLate.add(step);
+    if (this.#savedLate.size > MAX_LATE_RESULTS) this.#savedLate.delete(this.#savedLate.values().next().value!);
+  }
+
+  takeLateResult(step: string): boolean {
+    return this.#savedLate.size > 0 && this.#savedLate.delete(step);
+  }
 
   /** `holds` names the step, and the limits in which the function had a slot. */
   add(holds: readonly string[], call: Promise<unknown>, graceMs: number, onOverdue: () => void): void {

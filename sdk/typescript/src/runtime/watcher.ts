@@ -38,7 +38,7 @@ export class Watcher {
       const runs = this.host.running().map((run) => ({
         lease: run.claim.lease,
         after: Math.max(run.history.seen, run.reported),
-        cancel_seen: run.cancelReason !== undefined,
+        cancel_seen: run.cancellation !== undefined,
         retrying: retryingSteps(run),
       }));
       this.#listed = new Map(runs.map(({ lease, retrying }) => [lease, retrying.map(stepId).join()]));
@@ -52,7 +52,7 @@ export class Watcher {
   #dispatch({ type, lease, step, reason }: RunEvent): void {
     const run = this.host.held.get(lease);
     if (!run || type === "lost") return run?.lose();
-    run.cancelReason ??= reason;
+    run.receiveCancel(reason);
     run.reported = Math.max(run.reported, step?.seq ?? 0);
     if (step) run.receiveStep(step);
     run.notify();

@@ -1,0 +1,208 @@
+// Brings a cancellation request to the operations of one invocation.
+//
+// The server picks the receivers, and saves a record for each: a failed step whose seq gives the request its place
+// among the run's outcomes. An operation that has a record takes its outcome from the record alone, live and on replay.
+
+import { CancelRequested } from "../client/errors.js";
+import { type History, type SavedStep, sha256, stepId } from "./history.js";
+import type { Operation } from "./operation.js";
+import type { CommandResult, WireStep } from "./protocol.js";
+import { clearTimeout, MAX_TIMER_MS, setTimeout } from "./timers.js";
+
+export const CANCEL_STEP = "cancel requested"; // saved as a failed step, so that retrying the run deletes it
+const MAX_SPARED = 100; // so that the list fits into the details of an error
+const MAX_ROUNDS_AFTER_THROW = 1000; // a branch that swallows the request in a loop must not keep the run alive
+
+/** The invocation, as its cancellation sees it. */
+interface Owner {
+  readonly history: History;
+  readonly pending: ReadonlySet<Operation>;
+  /** The handler has thrown, and only the cleanup of its other branches is left. */
+  readonly isUnwinding: boolean;
+  running(): object[] | undefined;
+  post(type: string, fields: object): Promise<CommandResult>;
+  request(type: string, step: { name: string; key: string }, fields: object): Promise<CommandResult>;
+  receiveStep(step: WireStep): void;
+  refresh(): Promise<void>;
+  holdBack(request: Promise<unknown>): void;
+  withdraw(operation: Operation): void;
+  notify(): void;
+}
+
+interface Rules {
+  mode: "all" | "once";
+  graceMs: number;
+  /** False if the server predates `deliver_cancel`, so that the worker has to save the records. */
+  isByServer: boolean;
+}
+
+export class Cancellation {
+  /** The handler has received the request in this invocation. */
+  hasThrown = false;
+  /** The server may be replacing outcomes, so none may be delivered. */
+  isSending = false;
+  /** The records that the server finishes once the receivers' children have stopped. */
+  #openRecords: SavedStep[] = [];
+  /** Under "once": the operations that were open when the first receiver's branch had nothing left to do. */
+  #others?: ReadonlySet<Operation>;
+  /** On older servers: steps that were in progress may finish, including their retries. */
+  readonly #spared = new Set<Operation>();
+  #graceTimer?: NodeJS.Timeout;
+  #isGraceOver = false;
+  #roundsAfterThrow = 0;
+
+  constructor(
+    readonly reason: string,
+    private readonly run: Owner,
+    private readonly rules: Rules,
+  ) {}
+
+  /** If the operation has a record, the record becomes its outcome. Returns whether that is news. */
+  applyRecord(operation: Operation): boolean {
+    const record = operation.failure ? undefined : this.run.history.steps.get(stepId(recordOf(operation)));
+    if (!record) return false;
+    if (!record.seq) this.#openRecords.push(record);
+    operation.failure = {
+      error: this.#error(),
+      get position() {
+        return record.seq || Infinity;
+      },
+    };
+    return true;
+  }
+
+  /** Call it whenever the handler has settled, so that every invocation chooses the same operations. */
+  noteBranches(pending: Operation[]): void {
+    if (this.rules.mode === "all" || !this.hasThrown || this.#others) return;
+    if (!pending.some((one) => one.turn.followsCancel && !one.isLeftOver)) this.#others = new Set(pending);
+  }
+
+  /** The handler has received the request from this operation. */
+  noteThrown(operation: Operation): void {
+    this.hasThrown = true;
+    const spared = this.run.history.steps.get(stepId(recordOf(operation)))?.error?.details;
+    if (this.rules.isByServer && !Array.isArray(spared)) return;
+    // A worker saved this record. Python's record has no list, and spares all open steps.
+    if (operation.isStarted && operation.plan.kind !== "child") this.run.withdraw(operation);
+    for (const other of this.run.pending) {
+      const isListed = !Array.isArray(spared) || spared.includes(stepId(other.steps[0]));
+      if (other.plan.isFunction && (other.isStarted || isListed)) this.#spared.add(other);
+    }
+  }
+
+  /** Whether the operation must not start a step now. */
+  holds(operation: Operation): boolean {
+    if (this.#mayReceive(operation)) return true;
+    const { plan } = operation;
+    if (plan.kind === "sleep" || plan.kind === "signal") return false;
+    // A compensation must not overtake the effect of a child or of another branch.
+    if (!plan.isUnordered && this.#openRecords.some(({ seq }) => !seq)) return true;
+    return this.rules.mode === "once" && !this.#others && !this.#isCleanup(operation) && !this.#spared.has(operation);
+  }
+
+  /** Whether a branch still cleans up, or has yet to receive the request. */
+  hasCleanup(pending: Operation[]): boolean {
+    this.#openRecords = this.#openRecords.filter(({ seq }) => !seq);
+    const isDue = (one: Operation) =>
+      this.#isCleanup(one) ? !one.isLeftOver : this.#mayReceive(one) && !this.#isSpent;
+    return this.#openRecords.length > 0 || pending.some(isDue);
+  }
+
+  /** Call it once all known outcomes are delivered. Returns true if it has asked the server to save records. */
+  send(pending: Operation[]): boolean {
+    const candidates = this.#isSpent ? [] : pending.filter((one) => this.#mayReceive(one));
+    const isSent = this.rules.isByServer ? this.#askServer(candidates, pending) : this.#saveRecord(candidates, pending);
+    if (isSent && this.run.isUnwinding) this.#roundsAfterThrow++;
+    return isSent;
+  }
+
+  stopGrace(): void {
+    clearTimeout(this.#graceTimer);
+    this.#graceTimer = undefined;
+    this.#isGraceOver = false;
+  }
+
+  get #isSpent(): boolean {
+    return this.#roundsAfterThrow >= MAX_ROUNDS_AFTER_THROW;
+  }
+
+  #isCleanup(operation: Operation): boolean {
+    return operation.isCleanup || (this.rules.mode === "once" && operation.turn.followsCancel);
+  }
+
+  #mayReceive(operation: Operation): boolean {
+    if (operation.failure || this.#isCleanup(operation) || this.#spared.has(operation)) return false;
+    if (this.rules.mode === "all" || this.run.isUnwinding) return true;
+    return this.hasThrown ? (this.#others?.has(operation) ?? false) : this.#openRecords.length === 0;
+  }
+
+  #askServer(candidates: Operation[], pending: Operation[]): boolean {
+    if (candidates.length === 0) this.stopGrace();
+    if (candidates.length === 0 || this.#isWaitingFor(pending)) return false;
+    this.stopGrace();
+    this.isSending = true;
+    this.run.holdBack(this.#deliverCancel(candidates).finally(() => (this.isSending = false)));
+    return true;
+  }
+
+  /** Requests always get their response first. Attempts get the grace period, so that their effects are saved. */
+  #isWaitingFor(pending: Operation[]): boolean {
+    const busy = pending.filter(({ steps }) => steps.some(({ isBusy }) => isBusy));
+    if (busy.length === 0) return false;
+    const endGrace = () => {
+      this.#isGraceOver = true;
+      this.run.notify();
+    };
+    this.#graceTimer ??= setTimeout(endGrace, Math.min(this.rules.graceMs, MAX_TIMER_MS));
+    return !this.#isGraceOver || busy.some(({ plan }) => !plan.isFunction);
+  }
+
+  async #deliverCancel(candidates: Operation[]): Promise<void> {
+    const { run, rules } = this;
+    const { steps = [] } = await run.post("deliver_cancel", {
+      after: run.history.seen,
+      cancellation: rules.mode,
+      // Under "once", a record that no operation has asked for must not keep the request from the handler.
+      spread: rules.mode === "once",
+      open: (rules.mode === "once" && !this.hasThrown && !run.isUnwinding ? candidates.slice(0, 1) : candidates).map(
+        describe,
+      ),
+      running: run.running(),
+    });
+    for (const step of steps) run.receiveStep(step);
+    const hasNews = () => candidates.filter((one) => this.applyRecord(one) || one.position < Infinity).length > 0;
+    if (hasNews()) return;
+    await run.refresh();
+    // The server has rejected the command, for example because an older one has replaced it.
+    if (!hasNews()) rules.isByServer = false;
+  }
+
+  /** Saves that one operation throws the request before it does, so that later invocations agree. */
+  #saveRecord(candidates: Operation[], pending: Operation[]): boolean {
+    const target = candidates.find(({ isAttempting }) => !isAttempting);
+    if (!target) return false;
+    const failure = (target.failure = { error: this.#error(), position: Infinity });
+    const started = pending.filter(({ plan, isStarted }) => plan.isFunction && isStarted);
+    const details = started.slice(0, MAX_SPARED).map(({ steps }) => stepId(steps[0]));
+    const error = { type: "CancelRequested", message: this.reason, details };
+    const saved = this.run.request("fail_step", recordOf(target), { error, final: true }).catch(() => undefined);
+    this.run.holdBack(saved.then((result) => (failure.position = result?.step?.seq ?? this.run.history.seen + 0.5)));
+    return true;
+  }
+
+  #error(): CancelRequested {
+    return new CancelRequested(this.reason, { code: "cancel_asked" });
+  }
+}
+
+/** The operation as `deliver_cancel` lists it. */
+function describe({ steps, ordinal, plan }: Operation): object {
+  const started = plan.kind === "child" ? steps.filter(({ state }) => state === "waiting") : [];
+  return { name: steps[0].name, key: steps[0].key, ordinal, children: started.map(({ key }) => key) };
+}
+
+/** The step that records a cancellation request for this operation. Every SDK must use this format. */
+function recordOf({ steps: [step], ordinal }: Operation): { name: string; key: string } {
+  const place = `${step.name}/${step.key}/${ordinal}`;
+  return { name: CANCEL_STEP, key: Buffer.byteLength(place) > 200 ? sha256(place) : place };
+}
