@@ -1,28 +1,28 @@
 """The command `python -m flowfabric work MODULE:APP`, which runs a worker."""
 
 import argparse
-import contextlib
 import os
 import signal
-import subprocess
 import sys
-import tempfile
-import threading
 import traceback
-from collections.abc import Callable, Iterator
-from concurrent.futures import ThreadPoolExecutor, wait
-from pathlib import Path
-from typing import Any, NoReturn
 
 from .app import App
 from .errors import FlowFabricError
 from .runtime.reload import Sources, load
+from .runtime.supervised import (
+    DRAINING,
+    EXITING,
+    REPORTS,
+    STARTED,
+    Supervised,
+    interpreter_options,
+    must_keep_process,
+    say,
+)
+from .runtime.supervisor import Supervisor
 
 USAGE = "python -m flowfabric work shop:app"
-STARTED_PIPE = "FLOWFABRIC_STARTED_PIPE"  # on which a process tells its supervisor that the worker has started
-RELOADED = "FLOWFABRIC_RELOADED"  # on Windows, set in a process whose parent restarts it
-RELOAD_STATUS = 75
-SIGNAL_CHECK_S = 0.25
+CHECK_S = 0.5
 INTERRUPTED_STATUS = 128 + signal.SIGINT
 
 
@@ -38,7 +38,8 @@ def main(words: list[str]) -> int:
         "--threads",
         type=int,
         metavar="N",
-        help="concurrent runs of sync tasks per process; without --concurrency, async runs count too (default: 8)",
+        help="concurrent runs of sync and isolated tasks per process; without --concurrency, async runs count too "
+        "(default: 8)",
     )
     parser.add_argument(
         "--concurrency", type=int, metavar="N", help="concurrent runs of async tasks per process (default: 100)"
@@ -75,6 +76,18 @@ def main(words: list[str]) -> int:
         help="how long active runs get to finish after SIGTERM before they are released (default: %(default)s)",
     )
     parser.add_argument(
+        "--max-runs-per-process",
+        type=int,
+        metavar="N",
+        help="replace a worker process or an isolated process after this many invocations (default: no limit)",
+    )
+    parser.add_argument(
+        "--max-memory-per-process",
+        metavar="SIZE",
+        help="replace a worker process or an isolated process once an invocation leaves it with this much resident "
+        "memory, such as 500MB (default: no limit)",
+    )
+    parser.add_argument(
         "--reload",
         action=argparse.BooleanOptionalAction,
         default=sys.stderr.isatty(),
@@ -82,18 +95,28 @@ def main(words: list[str]) -> int:
     )
     parser.add_argument("--console", action="store_true", help="serve the web console and print its URL")
     options = parser.parse_args(words)
-    if options.processes > 1:
-        return supervise([*words, "--processes", "1"], options.processes)
+    supervisor = Supervised() if REPORTS in os.environ else None
+    if not supervisor and (options.processes > 1 or not must_keep_process()):
+        return Supervisor(words, max(1, options.processes)).run()
     try:
-        return work(options)
+        if not work(options, supervisor):
+            return 0
     except KeyboardInterrupt:
         return INTERRUPTED_STATUS
     except FlowFabricError as problem:
         say(str(problem))
         return 1
+    if supervisor:
+        supervisor.report(EXITING)
+        return 0
+    if sys.platform == "win32":  # it has no exec
+        return Supervisor(words, 1).run()
+    sys.stdout.flush()
+    os.execv(sys.executable, [sys.executable, *(interpreter_options() or ()), "-m", "flowfabric", *words])
 
 
-def work(options: argparse.Namespace) -> int:
+def work(options: argparse.Namespace, supervisor: Supervised | None) -> bool:
+    """Runs until SIGTERM. Returns True if this process must be replaced instead."""
     sources = Sources()
     if options.reload:
         sources.watch_imports()
@@ -105,105 +128,36 @@ def work(options: argparse.Namespace) -> int:
         traceback.print_exc()
         sources.add_from(problem)
         sources.wait_for_change()
-        begin_again()
-    if run(app, options, sources):
-        begin_again()
-    return 0
+        return True
+    return run(app, options, sources, supervisor)
 
 
-def run(app: App, options: argparse.Namespace, sources: Sources) -> bool:
-    """Until SIGTERM; True: a source file has changed."""
+def run(app: App, options: argparse.Namespace, sources: Sources, supervisor: Supervised | None) -> bool:
+    report = supervisor.report if supervisor else lambda _event: None
     queues = [name for name in ",".join([*options.queues, options.lanes]).split(",") if name]
-    sizes = {"threads": options.threads, "concurrency": options.concurrency}
-    with app.worker(queues=queues, lease=options.lease, grace=options.grace, **sizes) as worker:
+    names = "threads", "concurrency", "lease", "grace", "max_runs_per_process", "max_memory_per_process"
+    worker = app.worker(queues=queues, module=options.app, **{name: getattr(options, name) for name in names})
+    worker._make_replaceable(can_be_killed=supervisor is not None)
+    with worker:
         worker.wait(0)  # so that a SIGTERM right after the next message exits with 0
-        report_start()
+        report(STARTED)
         say(f"{', '.join(app.tasks)} (worker started)")
         if options.console:
             say(f"console: {app.console_url()}")
-        while not worker.wait(0.5 if options.reload else None):
+        while not worker.wait(CHECK_S):
+            if worker._reason_to_replace:
+                say(f"a worker process {worker._reason_to_replace}, and is replaced when its runs have finished")
+                worker._drain(lambda: report(DRAINING))
+                return not worker.wait(0)
+            if worker._is_stuck():
+                say("abandoned calls occupy all slots of a worker process, starting a replacement")
+                report(DRAINING)
+                return True
             if options.reload and (changed := sources.changed()):
                 say(f"{changed} has changed, restarting")
                 worker.stop(grace="1s")
                 return True
     return False
-
-
-def begin_again() -> NoReturn:
-    command = [sys.executable, "-m", "flowfabric", *sys.argv[1:]]
-    if sys.platform != "win32":
-        os.execv(sys.executable, command)
-    # Windows has no exec, so the first process stays and starts each of its successors.
-    if RELOADED in os.environ:
-        sys.exit(RELOAD_STATUS)
-    signal.signal(signal.SIGINT, lambda *_: None)  # Ctrl-C reaches the successor too
-    while (status := subprocess.call(command, env={**os.environ, RELOADED: "1"})) == RELOAD_STATUS:
-        pass
-    sys.exit(status)
-
-
-def say(line: str) -> None:
-    """Uses one write, because print writes the newline separately and other processes can write in between."""
-    sys.stderr.write(f"flowfabric: {line}\n")
-
-
-def report_start() -> None:
-    if pipe := os.environ.pop(STARTED_PIPE, None):
-        with contextlib.suppress(OSError), open(int(pipe) if pipe.isdigit() else pipe, "wb") as supervisor:
-            supervisor.write(b"started")
-
-
-@contextlib.contextmanager
-def start_report() -> Iterator[tuple[dict[str, Any], Callable[[], bool]]]:
-    """Yields options for subprocess.Popen, and a function that returns whether the process has called report_start."""
-    if sys.platform == "win32":  # a process cannot inherit a descriptor
-        with tempfile.TemporaryDirectory(prefix="flowfabric-") as folder:
-            file = Path(folder, "started")
-            yield {"env": {**os.environ, STARTED_PIPE: str(file)}}, file.exists
-    else:
-        reader, writer = os.pipe()
-        os.set_blocking(reader, False)
-        with open(reader, "rb", buffering=0) as pipe, open(writer, "wb"):
-            yield {"env": {**os.environ, STARTED_PIPE: str(writer)}, "pass_fds": [writer]}, lambda: bool(pipe.read(1))
-
-
-def supervise(words: list[str], count: int) -> int:
-    """Until SIGTERM. A process that exits is replaced, unless it could not start its worker. Then all of them stop."""
-    running: dict[int, subprocess.Popen[Any]] = {}
-    stopping = threading.Event()
-
-    def stop(number: int, _frame: object = None) -> None:
-        stopping.set()
-        if number == signal.SIGTERM:  # a terminal sends its signal to all of them
-            for process in list(running.values()):
-                process.terminate()
-
-    def run_once(place: int) -> tuple[int, bool]:
-        """Returns the exit code, and whether the worker had started."""
-        with start_report() as (options, has_started):
-            running[place] = subprocess.Popen([sys.executable, "-m", "flowfabric", *words], **options)
-            if stopping.is_set():
-                running[place].terminate()
-            return running[place].wait(), has_started()
-
-    def keep(place: int) -> int:
-        while True:
-            code, has_started = run_once(place)
-            if stopping.wait(SIGNAL_CHECK_S * 2 if sys.platform == "win32" else 0):
-                return code
-            if code >= 0 and not has_started:
-                stop(signal.SIGTERM)
-                return code
-            cause = f"was killed by signal {-code}" if code < 0 else f"exited with status {code}"
-            say(f"a worker process {cause}, starting a replacement")
-
-    signal.signal(signal.SIGTERM, stop)
-    signal.signal(signal.SIGINT, stop)
-    with ThreadPoolExecutor(count) as pool:
-        codes = [pool.submit(keep, place) for place in range(count)]
-        while wait(codes, SIGNAL_CHECK_S if sys.platform == "win32" else None).not_done:
-            pass  # Windows runs signal handlers only between waits
-        return max(code.result() for code in codes)
 
 
 if __name__ == "__main__":

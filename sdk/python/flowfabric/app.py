@@ -5,12 +5,13 @@ import os
 import sys
 import weakref
 from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, Protocol, TypeVar, cast, overload
+from typing import TYPE_CHECKING, Any, Concatenate, Literal, ParamSpec, Protocol, TypeVar, cast, overload
 
 from ._client.app_client import AppClient
 from ._codec.batch_signature import BatchSignature
 from ._codec.signature import Signature
 from ._definition.definition import MAX_BATCH, Definition, check_batch_wait, check_budget, check_share, positive_ms
+from ._definition.isolation import check_isolation, check_process_options
 from ._definition.limits import check_count, check_limit_names, limit_fields
 from ._definition.names import check_name, check_queue, choose_queue, choose_queues, lane_of
 from ._definition.registry import Tasks
@@ -114,6 +115,7 @@ class App(AppClient):
         retention: Duration | None = None,
         record_inputs: bool = False,
         capture_logs: bool = False,
+        isolation: Literal["process"] | None = None,
         lane: str | None = None,
     ) -> Define: ...
     @overload
@@ -134,6 +136,7 @@ class App(AppClient):
         share: str | None = None,
         retention: Duration | None = None,
         capture_logs: bool = False,
+        isolation: Literal["process"] | None = None,
         lane: str | None = None,
     ) -> DefineBatch: ...
     def task(
@@ -153,6 +156,7 @@ class App(AppClient):
         retention: Duration | None = None,
         record_inputs: bool = False,
         capture_logs: bool = False,
+        isolation: Literal["process"] | None = None,
         lane: str | None = None,
         batch: int | None = None,
         batch_wait: Duration | None = None,
@@ -183,6 +187,8 @@ class App(AppClient):
                 64 KiB for a step. It is off by default, because arguments can be large or secret.
             capture_logs: If `True`, the output of `print` and the records of `logging` in the task and its steps are
                 also written to the run's log, as by `Task.log`. It is off by default, because logs can hold secrets.
+            isolation: With `"process"`, each invocation runs in a separate process, which is killed when a timeout
+                passes or the run is cancelled. The worker then needs `module`.
             lane: An alias of `queue`.
             batch: Makes this a batch task, whose function receives a list of up to this many items, at most 1,000. Each
                 item is submitted as a run of its own. The function returns `None`, or one result or exception per item.
@@ -207,6 +213,7 @@ class App(AppClient):
             "retention_ms": positive_ms(retention, "retention"),
             "record_inputs": bool(record_inputs),
             "capture_logs": bool(capture_logs),
+            "is_isolated": check_isolation(isolation),
             "limits": check_limit_names(limits),
             "share": check_share(share),
             "budget": check_budget(budget or {}),
@@ -343,6 +350,9 @@ class App(AppClient):
         lease: Duration = "15s",
         grace: Duration = "30s",
         loop: "asyncio.AbstractEventLoop | None" = None,
+        module: str | None = None,
+        max_runs_per_process: int | None = None,
+        max_memory_per_process: str | int | None = None,
         lanes: Collection[str] = (),
     ) -> "Worker":
         """Create a worker that runs the app's tasks in background threads for the duration of a `with` block.
@@ -358,6 +368,11 @@ class App(AppClient):
             grace: How long active runs get to finish when the worker stops, before they are released to other workers.
                 Defaults to 30 seconds.
             loop: The event loop for async tasks. By default, the worker runs its own loop in a thread.
+            module: Where the processes of isolated tasks import this app from, such as `"shop:app"`. Each of those
+                processes takes one of the `threads`.
+            max_runs_per_process: Replace an isolated process after this many invocations. Defaults to no limit.
+            max_memory_per_process: Replace an isolated process after an invocation that leaves it with this much
+                resident memory, such as `"500MB"`. Defaults to no limit.
             lanes: An alias of `queues`.
 
         Raises:
@@ -365,7 +380,8 @@ class App(AppClient):
         """
         from .worker import Worker  # slow to import, and programs that only submit runs don't need it
 
-        options = worker_options(choose_queues(queues, lanes), threads, concurrency, lease, grace)
+        processes = module, max_runs_per_process, max_memory_per_process
+        options = worker_options(choose_queues(queues, lanes), threads, concurrency, lease, grace, *processes)
         return Worker(self.connect(), self.tasks, loop=loop, **options)
 
     @overload
@@ -379,6 +395,9 @@ class App(AppClient):
         concurrency: int | None = None,
         lease: Duration = "15s",
         grace: Duration = "30s",
+        module: str | None = None,
+        max_runs_per_process: int | None = None,
+        max_memory_per_process: str | int | None = None,
     ) -> "Lifespan": ...
     def lifespan(self, _server: object = None, **options: Any) -> Any:
         """Run a worker for the lifetime of an ASGI application, as in `FastAPI(lifespan=app.lifespan)`.
@@ -389,8 +408,10 @@ class App(AppClient):
         Raises:
             BadValue: An option is invalid.
         """
-        if unknown := options.keys() - {"queues", "threads", "concurrency", "lease", "grace"}:
-            raise BadValue(min(unknown), "unknown option", "use queues, threads, concurrency, lease or grace")
+        known = ["queues", "threads", "concurrency", "lease", "grace", "module"]
+        known += ["max_runs_per_process", "max_memory_per_process"]
+        if unknown := options.keys() - known:
+            raise BadValue(min(unknown), "unknown option", f"use {', '.join(known[:-1])} or {known[-1]}")
         worker_options(**options)
         return Lifespan(lambda loop: self.worker(loop=loop, **options))
 
@@ -424,6 +445,9 @@ def worker_options(
     concurrency: int | None = None,
     lease: Duration = "15s",
     grace: Duration = "30s",
+    module: str | None = None,
+    max_runs_per_process: int | None = None,
+    max_memory_per_process: str | int | None = None,
 ) -> dict[str, Any]:
     lease_ms = milliseconds(lease, "lease")
     if lease_ms < 1000:
@@ -434,6 +458,7 @@ def worker_options(
         "concurrency": None if concurrency is None else check_count(concurrency, "concurrency", 100),
         "lease_ms": lease_ms,
         "grace_ms": milliseconds(grace, "grace"),
+        "process_options": check_process_options(module, max_runs_per_process, max_memory_per_process),
     }
 
 

@@ -53,6 +53,7 @@ class TestApp(App):
 
     Inside the block, the app uses this store instead of its own, and its tasks run without `app.worker()`. The clock
     moves only when you call `advance`. The pytest fixture `flowfabric_app` provides a started `TestApp()`.
+    Isolated tasks run in the test's process, so that your mocks apply to them.
 
     Args:
         app: The app to test. By default, every `App` in the process is redirected.
@@ -106,7 +107,8 @@ class TestApp(App):
                 worker._update()  # for tasks and limits that were defined since
             elif app.tasks:
                 # The clock takes a waiting claim to mean that its worker is idle. `threads` makes it the only claim.
-                worker = self._open.enter_context(Worker(self.client, app.tasks, threads=DEFAULT_THREADS))
+                worker = Worker(self.client, app.tasks, threads=DEFAULT_THREADS, process_options=None)
+                self._open.enter_context(worker)
                 self._workers.append((app.tasks, worker))
         return self.client
 

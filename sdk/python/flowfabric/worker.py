@@ -13,6 +13,7 @@ import types
 from collections.abc import Callable, Collection
 from typing import TYPE_CHECKING, Any
 
+from ._definition.isolation import ProcessOptions, importing
 from ._definition.names import choose_queues
 from ._definition.registry import Tasks
 from ._transport.client import Client, HungUp
@@ -60,6 +61,7 @@ class Worker:
         grace_ms: int = 30_000,
         loop: "asyncio.AbstractEventLoop | None" = None,
         lanes: Collection[str] = (),
+        process_options: ProcessOptions | None = ProcessOptions(),  # noqa: B008 (it is immutable)
     ) -> None:
         sync_slots = Slots(threads or DEFAULT_THREADS)
         async_slots = sync_slots if threads and not concurrency else Slots(concurrency or DEFAULT_CONCURRENCY)
@@ -70,7 +72,9 @@ class Worker:
         self._link = Link(client.place)
         self._asks_once = Client(client.place, patience_s=0, timeout_s=RELEASE_S)
         self._leases = Leases(client.place, new_worker_id(), lease_ms, self._register_again)
-        self._dispatcher = Dispatcher(client, tasks, self._leases, self._slots, self._grace_s, loop)
+        self._dispatcher = Dispatcher(client, tasks, self._leases, self._slots, self._grace_s, loop, process_options)
+        self._process_options = process_options
+        self._reason_to_replace = ""
         self._registration = threading.Lock()
         self._registered_version: int | None = None  # of `tasks`
         self._claimed_version: int | None = None
@@ -90,10 +94,11 @@ class Worker:
                 advice="define one with @app.task()",
             )
         try:
-            self._register(self._request_once)
-        except FlowFabricError as problem:
-            if not is_outage(problem):  # during an outage the worker starts anyway, and registers when it can
-                raise
+            self._check_isolation()
+            self._register_unless_unavailable()
+        except BaseException:
+            self._dispatcher.stop_processes(0)
+            raise
         self._dispatcher.start()
         self._leases.start()
         sigterm.catch(self._terminate)
@@ -121,7 +126,7 @@ class Worker:
         """
         self._waits = True
         deadline = math.inf if timeout is None else time.monotonic() + milliseconds(timeout, "timeout") / 1000
-        while not self._is_terminated and (remaining_s := deadline - time.monotonic()) > 0:
+        while not (self._is_terminated or self._reason_to_replace) and (remaining_s := deadline - time.monotonic()) > 0:
             # A signal that reaches another thread does not wake this one, and Python runs handlers only here.
             with contextlib.suppress(queue.Empty):
                 self._wakeups.get(timeout=min(remaining_s, SIGNAL_CHECK_S))
@@ -167,14 +172,62 @@ class Worker:
         if not self._waits:
             raise SystemExit(128 + signal.SIGTERM)
 
+    def _check_isolation(self) -> None:
+        if importing.is_set():
+            problem = "the module starts a worker when an isolated process imports it"
+            advice = 'start the worker under `if __name__ == "__main__":`'
+            raise FlowFabricError(problem, code="config", field="module", advice=advice)
+        definitions = [task.definition for task in list(self._tasks.values()) if task.definition.is_isolated]
+        names = [one.name for one in definitions if not self._queues or one.queue in self._queues]
+        if not names or not self._process_options:
+            return
+        if not self._process_options.module:
+            problem = f"the task {names[0]!r} is isolated, so its processes need a module to import"
+            advice = 'name the app, as in app.worker(module="shop:app"), or use `python -m flowfabric work`'
+            raise FlowFabricError(problem, code="config", field="module", advice=advice)
+        self._dispatcher.processes().start_first(names)
+
+    # ---- being replaced, under `python -m flowfabric work` ----
+
+    def _make_replaceable(self, *, can_be_killed: bool) -> None:
+        """Call it before the worker starts. `wait` then also returns once the process has reached a maximum."""
+
+        def note_spent(reason: str) -> None:
+            self._reason_to_replace = reason
+            self._wakeups.put(None)
+
+        self._leases.is_supervised = can_be_killed
+        if (options := self._process_options) and (options.max_runs or options.max_memory_bytes):
+            self._dispatcher.recycle(options, note_spent)
+
+    def _is_stuck(self) -> bool:
+        return self._dispatcher.health.is_stuck
+
+    def _drain(self, on_slow: Callable[[], object]) -> None:
+        """Waits for the active runs however long they take, so that no step repeats. Calls `on_slow` after `grace`."""
+        self._dispatcher.stop_claiming(RELEASE_S)
+        slow_at = time.monotonic() + self._grace_s
+        while self._dispatcher.wait_until_idle(SIGNAL_CHECK_S) and not (self._is_terminated or self._is_stuck()):
+            if time.monotonic() >= slow_at:
+                slow_at = math.inf
+                on_slow()
+
     # ---- registering ----
+
+    def _register_unless_unavailable(self) -> None:
+        try:
+            self._register(self._request_once)
+        except FlowFabricError as problem:
+            if not is_outage(problem):  # during an outage the worker starts anyway, and registers when it can
+                raise
 
     def _request_once(self, name: str, fields: dict[str, Any]) -> Any:
         return self._asks_once.request("POST", f"/v1/worker/{name}", json.dumps(fields).encode())
 
     def _register(self, request: Callable[[str, dict[str, Any]], Any]) -> None:
         version = self._tasks.version
-        slots = sum(one.capacity for one in {self._slots[task.is_async] for task in list(self._tasks.values())})
+        kinds = {self._slots[task.definition.uses_async_slot()] for task in list(self._tasks.values())}
+        slots = sum(kind.capacity for kind in kinds)
         leases = self._leases
         place = self._asks_once.place
         features = register(request, leases.worker_id, leases.lease_ms, slots, self._tasks, self._queues, place)

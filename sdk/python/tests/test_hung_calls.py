@@ -1,38 +1,170 @@
-"""A retry waits for the call that timed out, wherever that call runs, and the wait costs it none of its timeout."""
+"""Calls that outlive their timeouts without isolation, and the replacement of worker processes by `work`."""
 
 import asyncio
+import contextlib
+import subprocess
+import sys
 import threading
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from flowfabric import App, AsyncTask, Task
+from flowfabric import App, AsyncTask, RunFailed, Task
+from flowfabric.runtime.registration import process_start
 from helpers import until
 
 
-@pytest.mark.parametrize("hangs_in", ["task", "to_thread"])
-def test_a_retry_is_held_back_until_the_hung_call_returns(tmp_path: Path, hangs_in: str) -> None:
-    app, recovered = App(tmp_path / "shop.db"), threading.Event()
+@pytest.fixture
+def app(tmp_path: Path) -> App:
+    return App(tmp_path / "shop.db")
+
+
+@pytest.fixture
+def recovered() -> Iterator[threading.Event]:
+    event = threading.Event()
+    yield event
+    event.set()
+
+
+@pytest.mark.parametrize("steps", [1, 10])
+def test_abandoned_calls_are_bounded(
+    app: App, recovered: threading.Event, caplog: pytest.LogCaptureFixture, steps: int
+) -> None:
+    calls = []
+
+    @app.task()
+    def report(task: Task) -> None:
+        for key in range(steps):
+            with contextlib.suppress(Exception):
+                task.options(key=key, timeout="20ms").step("query", lambda: calls.append(1) or recovered.wait())
+
+    with app.worker(threads=2):
+        runs = [report.submit() for _ in range(10)]
+        until(lambda: "occupy 2 of this worker's 2 slots" in caplog.text)
+        with pytest.raises(TimeoutError):
+            runs[-1].result(timeout="300ms")
+        assert 4 <= len(calls) <= 5  # a call may start just before the other slot's call is abandoned
+        recovered.set()
+        for run in runs:
+            run.result(timeout=120)
+
+
+@pytest.mark.parametrize("hangs_in", ["task", "step", "to_thread"])
+def test_a_retry_that_is_held_back_keeps_its_timeout(app: App, recovered: threading.Event, hangs_in: str) -> None:
     calls: list[bool] = []
 
     def fetch() -> None:
         calls.append(recovered.is_set())
         recovered.wait()
 
-    @app.task(retries=1, backoff=["1ms"], timeout="4s")
+    @app.task(retries=1, backoff=["1ms"], timeout="2s")
     def in_task(task: Task) -> None:
         fetch()
 
-    @app.task(retries=1, backoff=["1ms"])
+    @app.task(retries=1, backoff=["1ms"], timeout="2s")
     async def in_step(task: AsyncTask) -> None:
-        await task.options(timeout="2s").step("fetch", asyncio.to_thread, fetch)
+        step = task.options(timeout="200ms").step
+        await (step("fetch", fetch) if hangs_in == "step" else step("fetch", asyncio.to_thread, fetch))
 
     with app.worker(grace="1h"):
-        try:
-            run = in_task.submit() if hangs_in == "task" else in_step.submit()
-            until(lambda: calls)
-            with pytest.raises(TimeoutError):  # both attempts would have timed out by then
-                run.result(timeout="9s" if hangs_in == "task" else "5s")
-        finally:
-            recovered.set()
+        run = in_task.submit() if hangs_in == "task" else in_step.submit()
+        until(lambda: calls)
+        with pytest.raises(TimeoutError):
+            run.result(timeout="5s" if hangs_in == "task" else "3s")
+        recovered.set()
         run.result(timeout=120)
     assert calls == [False, True]
+
+
+SHOP = """
+import ctypes, os, time
+from pathlib import Path
+from flowfabric import App
+app = App("shop.db")
+ballast = []
+
+def wait_for(name):
+    Path(f"{name}-{os.getpid()}").touch()
+    while not Path(name).exists():
+        time.sleep(0.01)
+    return os.getpid()
+
+@app.task
+def pid(task, megabytes=0):
+    ballast.append(b"x" * megabytes * 1_000_000)
+    return os.getpid()
+
+@app.task
+def waits(task):
+    return task.step("wait", wait_for, "go")
+
+@app.task
+def hangs(task):
+    task.options(timeout="20ms").step("hang", time.sleep, 3600)
+
+def freeze(sleep):
+    if not Path("frozen").exists():
+        Path("frozen").touch()
+        sleep(3600)
+
+@app.task(retries=1)
+def holds_gil(task):
+    task.options(timeout="1s").step("freeze", freeze, ctypes.PyDLL(None).sleep)
+
+@app.task(retries=1, timeout="2s")
+async def blocks_loop(task):
+    freeze(time.sleep)
+"""
+
+
+@contextlib.contextmanager
+def work(folder: Path, *flags: str) -> Iterator["subprocess.Popen[bytes]"]:
+    (folder / "shop.py").write_text(SHOP)
+    with subprocess.Popen([sys.executable, "-m", "flowfabric", "work", "shop:app", *flags], cwd=folder) as process:
+        try:
+            yield process
+        finally:
+            process.kill()
+
+
+def test_work_recycles_by_count_and_by_memory(app: App, tmp_path: Path) -> None:
+    with work(tmp_path, "--threads", "1", "--max-runs-per-process", "3", "--max-memory-per-process", "150MB"):
+        pids = [app.remote("pid").submit(megabytes=size).result(timeout=120) for size in (0, 0, 0, 0, 150, 0, 0)]
+    assert [pids.index(pid) for pid in pids] == [0, 0, 0, 3, 3, 5, 5]
+    until(lambda: not any(map(process_start, pids)))  # the last one ends with its supervisor
+
+
+def test_recycling_waits_for_a_long_step_while_the_replacement_works(app: App, tmp_path: Path) -> None:
+    with work(tmp_path, "--max-runs-per-process", "1", "--grace", "100ms"):
+        run = app.remote("waits").submit()
+        until(lambda: list(tmp_path.glob("go-*")))
+        other = app.remote("pid").submit().result(timeout=120)
+        (tmp_path / "go").touch()
+        pid = run.result(timeout=120)
+    assert pid != other
+    assert [path.name for path in tmp_path.glob("go-*")] == [f"go-{pid}"]
+
+
+def test_work_replaces_a_process_without_usable_slots(app: App, tmp_path: Path) -> None:
+    with work(tmp_path, "--threads", "1", "--grace", "100ms"):
+        first = app.remote("pid").submit().result(timeout=120)
+        for _ in range(2):
+            with pytest.raises(RunFailed, match="TimeoutError"):
+                app.remote("hangs").submit().result(timeout=120)
+        assert app.remote("pid").submit().result(timeout=120) != first
+        until(lambda: not process_start(first))
+
+
+@pytest.mark.parametrize("culprit", ["holds_gil", "blocks_loop"])
+def test_a_frozen_worker_gives_up_its_runs_and_is_replaced(app: App, tmp_path: Path, culprit: str) -> None:
+    with work(tmp_path, "--lease", "3s") as supervisor:
+        frozen = app.remote("pid").submit().result(timeout=120)
+        neighbor = app.remote("waits").submit()
+        until(lambda: list(tmp_path.glob("go-*")))
+        run = app.remote(culprit).submit()
+        until((tmp_path / "frozen").exists)
+        until(lambda: not process_start(frozen))
+        (tmp_path / "go").touch()
+        assert neighbor.result(timeout=120) != frozen
+        run.result(timeout=120)
+        assert supervisor.poll() is None

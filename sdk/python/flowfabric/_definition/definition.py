@@ -38,6 +38,7 @@ class Definition:
     batch_wait_ms: int = 0
     record_inputs: bool = False  # only the worker needs it, so it is not part of the hash
     capture_logs: bool = False  # likewise
+    is_isolated: bool = False  # likewise
 
     def __post_init__(self) -> None:
         function = self.signature.function
@@ -61,6 +62,10 @@ class Definition:
             raise BadValue("expression", f"a task can have at most {MAX_SCHEDULES} schedules", advice)
         self.schedules.append(schedule)
         self._fields = None
+
+    def uses_async_slot(self) -> bool:
+        """There are too many async slots for each to have a process."""
+        return self.is_async and not self.is_isolated
 
     def policy(self) -> dict[str, Any]:
         """Travels with each run, so that the options apply before any worker has registered the task."""

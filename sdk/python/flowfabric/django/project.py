@@ -21,7 +21,7 @@ from .results import Enqueued, import_task, read_result
 
 SHARED_TASK = "django.task"
 OPTIONS = ("STORE", "TOKEN", "TASK_DEFAULTS", "TASK_OPTIONS")
-TASK_OPTIONS = ("retries", "backoff", "no_retry", "timeout", "deadline", "limits", "share", "retention")
+TASK_OPTIONS = ("retries", "backoff", "no_retry", "timeout", "deadline", "limits", "share", "retention", "isolation")
 
 
 class Project:

@@ -16,6 +16,7 @@ def get_backend(alias: str) -> FlowFabricBackend:
 
 
 def __getattr__(name: str) -> App:
-    if name != "app":
+    """`app` belongs to the default backend, and `app_ALIAS` to another one."""
+    if name != "app" and not name.startswith("app_"):
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    return get_backend("default").create_worker_app()
+    return get_backend(name[len("app_") :] or "default").create_worker_app()

@@ -5,6 +5,7 @@
     invocation     The state machine of one call of a task function, with `operations` and `history`. It does no I/O.
     threads        Drives that state machine for a sync task, and `branches` for an async task.
     link           Sends requests and retries them, for `claims`, `sender`, `watcher` and `registration`.
+    processes      Runs isolated tasks. Each has an `isolated_process`, whose main program is `isolated_host`.
     leases         Starts `renewer`, the process that sends heartbeats.
 
 Locks are taken in this order: invocation, dispatcher, and then any other.

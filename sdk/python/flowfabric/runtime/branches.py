@@ -253,7 +253,8 @@ class StepExecution:
             await asyncio.sleep(seconds)
         if attempt.is_unwanted():
             return
-        timer = call.timeout_ms and self._loop.call_later(call.timeout_ms / 1000, lambda: self._time_out(attempt))
+        timeout_ms = attempt.timeout_ms
+        timer = timeout_ms and self._loop.call_later(timeout_ms / 1000, lambda: self._time_out(attempt))
         try:
             with attempt:
                 if inspect.iscoroutinefunction(call.function):

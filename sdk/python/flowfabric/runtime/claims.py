@@ -14,11 +14,21 @@ REQUEST_NUMBERS = itertools.count()
 
 
 class Slots:
-    """Sync and async tasks have separate slots, unless the worker was given only `threads`."""
+    """Async tasks have their own slots, unless they are isolated or the worker was given only `threads`."""
 
     def __init__(self, capacity: int) -> None:
         self.capacity = capacity
         self.used = 0
+        self.abandoned = 0  # calls that are still running after their timeout or cancellation; `Stragglers` sets it
+
+    def blocked(self) -> int:
+        return max(0, self.abandoned - self.capacity)
+
+    def free(self) -> int:
+        return self.capacity - self.used - self.blocked()
+
+    def is_usable(self) -> bool:
+        return self.blocked() < self.capacity
 
 
 class Source:
@@ -34,7 +44,7 @@ class Source:
         self._prefix = os.urandom(8).hex()
 
     def free(self) -> int:
-        return self.slots.capacity - self.slots.used - self.reserved
+        return self.slots.free() - self.reserved
 
     def claim(self, lease_ms: int, is_idle: bool) -> "Claim":
         count = min(self.free(), MAX_RUNS)
@@ -60,10 +70,10 @@ class Claim(NamedTuple):
 def plan_sources(
     definitions: Collection[Definition], queues: Collection[str], slots: Mapping[bool, Slots]
 ) -> Iterator[Source]:
-    """`slots` is keyed by `is_async`. A queue that may hold both kinds of tasks is read when sync slots are free."""
+    """`slots` is keyed by `uses_async_slot`. A queue with both kinds of tasks is read when sync slots are free."""
     is_async: dict[str, bool] = {}
     for definition in definitions:
-        is_async[definition.queue] = is_async.get(definition.queue, True) and definition.is_async
+        is_async[definition.queue] = is_async.get(definition.queue, True) and definition.uses_async_slot()
     slots_of = {queue: slots[is_async.get(queue, all(is_async.values()))] for queue in sorted(queues or is_async)}
     for kind in dict.fromkeys(slots_of.values()):
         its_queues = [queue for queue in slots_of if slots_of[queue] is kind]

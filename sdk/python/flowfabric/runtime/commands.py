@@ -49,17 +49,17 @@ class Command:
 class Emit(Command):
     """Collects consecutive events of one `source`, a step's attempt or the task function, until it is sent."""
 
-    __slots__ = ("_fields", "source", "values")
+    __slots__ = ("fields", "source", "values")
 
     def __init__(self, lease: str, on_result: Callable[[Fields], None], fields: Fields, source: object) -> None:
         super().__init__("emit", lease, on_result, fields)
-        self._fields = fields
+        self.fields = fields
         self.source = source
         self.values: list[str] = []
 
     @property
     def position(self) -> int:
-        return int(self._fields["position"])
+        return int(self.fields["position"])
 
     def has_capacity(self) -> bool:
         return len(self.values) < MAX_EVENTS and self.size < MAX_EVENTS_BYTES
@@ -69,7 +69,7 @@ class Emit(Command):
         self.size += len(value)
 
     def part(self, start: int, end: int) -> "Emit":
-        fields = {**self._fields, "position": self.position + start}
+        fields = {**self.fields, "position": self.position + start}
         part = Emit(self.lease, self.on_result, fields, self.source)
         for value in self.values[start:end]:
             part.add(value)

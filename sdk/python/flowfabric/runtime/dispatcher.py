@@ -9,17 +9,21 @@ from collections import deque
 from collections.abc import Callable, Collection, Iterable, Mapping
 from typing import TYPE_CHECKING
 
+from .._definition.isolation import ProcessOptions
 from .._definition.registry import Tasks
 from .._telemetry.log_context import add_context_to_log_records, log_fields
 from .._transport.client import Client, HungUp
 from ..errors import FlowFabricError
 from .attempt import Attempt, release
 from .claims import Claim, Slots, Source, plan_sources
+from .health import Health
 from .history import Fields
 from .host import BaseHost
 from .invocation import Invocation
+from .job import IsolatedRun, Job
 from .leases import Leases
 from .link import Link
+from .recycling import Recycling
 from .sender import Sender
 from .session import Session
 from .stragglers import Straggler
@@ -27,21 +31,13 @@ from .stragglers import Straggler
 if TYPE_CHECKING:
     import asyncio
 
+    from .processes import Processes
+
 log = logging.getLogger("flowfabric")
 
 CLAIM_WAIT_MS = 20_000
 UNKNOWN_TASK_DELAY_MS = 10_000  # before any worker gets a run of a task that this one does not define
 RETRY_S = 1.0
-
-
-class Job(Session):
-    """A session with its slot."""
-
-    source: Source
-    slots: Slots
-    unfinished = 1  # runs
-    loans = 0  # threads or branches that are waiting for another run
-    has_slot = False
 
 
 class Dispatcher(BaseHost):
@@ -53,12 +49,20 @@ class Dispatcher(BaseHost):
         slots: Mapping[bool, Slots],
         grace_s: float,
         loop: "asyncio.AbstractEventLoop | None",
+        process_options: ProcessOptions | None,
     ) -> None:
+        """Without `process_options`, isolated tasks run like any others."""
         super().__init__(client, tasks.hooks, leases.worker_id, leases.running_steps, grace_s, loop)
+        self.health = Health(self, {*slots.values()}, leases.running_steps)
         self._tasks = tasks
+        self._process_options = process_options
+        self._processes: Processes | None = None
+        self._recycling: Recycling | None = None
+        self._on_spent: Callable[[str], None] = lambda _reason: None
+        self._timeouts: dict[str, int] = {}  # by lease, the entry in `running_steps` that shows the run's timeout
         self._queues: Collection[str] = ()
         self._leases = leases
-        self._slots = slots  # keyed by is_async
+        self._slots = slots  # keyed by uses_async_slot
         self._sender = Sender(self._link, leases.worker_id, self)
         self._lock = threading.Lock()
         self._has_capacity = threading.Condition(self._lock)
@@ -74,12 +78,32 @@ class Dispatcher(BaseHost):
 
     # ---- starting and stopping ----
 
+    def recycle(self, options: ProcessOptions, on_spent: Callable[[str], None]) -> None:
+        """Once this process reaches a maximum, it starts no more runs, and calls `on_spent` with the reason."""
+        self._recycling, self._on_spent = Recycling(options), on_spent
+
+    def processes(self) -> "Processes":
+        if self._processes is None:
+            from .processes import Processes  # most workers never need it
+
+            leases, options = self._leases, self._process_options or ProcessOptions()
+            place, capacity = self.client.place, self._slots[False].capacity
+            processes = Processes(self, leases.worker_id, place, leases.running_steps, options, capacity)
+            with self._lock:
+                self._processes = self._processes or processes
+        return self._processes
+
+    def stop_processes(self, timeout_s: float) -> None:
+        if self._processes:
+            self._processes.stop(timeout_s)
+
     def start(self) -> None:
         add_context_to_log_records()
         if self._given_loop:
             self._event_loop()
         self._sender.start()
         self._watcher.start()
+        self.health.start()
 
     def claim_from(self, queues: Collection[str]) -> None:
         """Starts claiming runs of the current tasks, in place of any earlier claims."""
@@ -122,12 +146,16 @@ class Dispatcher(BaseHost):
 
     def stop(self, timeout_s: float) -> bool:
         """Releases the active runs. Returns False if the server could not be reached in time."""
+        self.health.stop()
+        if self._processes:
+            self._processes.kill_busy()  # before another worker can start their steps again
         with self._lock:
             held = list(self._held.values())
         release([invocation for invocation, _ in held])
         for _, job in held:
             if job:
                 job.invocation.lose()
+        self.stop_processes(timeout_s)
         is_sent = self._sender.stop(timeout_s)
         self._link.close()
         self._watcher.stop()
@@ -160,7 +188,7 @@ class Dispatcher(BaseHost):
 
     def _wait_for_capacity(self, source: Source) -> Claim | None:
         with self._lock:
-            self._has_capacity.wait_for(lambda: source.is_retired or (source.free() > 0 and not self._alone))
+            self._has_capacity.wait_for(lambda: source.is_retired or (source.free() > 0 and self._may_start_runs()))
             return None if source.is_retired else source.claim(self._leases.lease_ms, not self._by_run)
 
     def _claim(self, claim: Claim, link: Link) -> list[Fields]:
@@ -189,7 +217,7 @@ class Dispatcher(BaseHost):
     def accept(self, claim: Claim, runs: list[Fields]) -> None:
         """Takes the runs that a claim returned."""
         source = claim.source
-        invocations = [Invocation(run, self) for run in runs]
+        invocations = [self._new_invocation(run) for run in runs]
         jobs, unknown = self._make_jobs(invocations, source)
         for invocation in invocations:
             if earlier := self._by_run.get(invocation.run_id):  # it has timed out, and its event has not arrived yet
@@ -215,6 +243,11 @@ class Dispatcher(BaseHost):
         if is_stopping:
             release(invocations)
 
+    def _new_invocation(self, claim: Fields) -> Invocation:
+        task = self._tasks.get(claim.get("task", ""))
+        is_isolated = task and task.definition.is_isolated and self._process_options
+        return IsolatedRun(claim, self) if is_isolated else Invocation(claim, self)
+
     def _make_jobs(self, invocations: list[Invocation], source: Source) -> tuple[list[Job], list[Invocation]]:
         jobs: list[Job] = []
         unknown: list[Invocation] = []
@@ -237,7 +270,8 @@ class Dispatcher(BaseHost):
                 if "batch" in run.claim:
                     batches[run.claim["batch"]] = runs
             job = Job(task.definition, task.function, invocation, runs, self)
-            job.source, job.slots = source, self._slots[task.definition.is_async]
+            job.source, job.slots = source, self._slots[task.definition.uses_async_slot()]
+            job.is_isolated = isinstance(run, IsolatedRun)
             jobs.append(job)
         for job in jobs if batches else ():
             job.unfinished = len(job.runs)
@@ -245,12 +279,21 @@ class Dispatcher(BaseHost):
 
     # ---- slots; these need the lock ----
 
+    def _may_start_runs(self) -> bool:
+        """If only the event loop is frozen, this worker could still claim runs, but their leases would expire."""
+        return not (self._alone or self._is_stopping or self._leases.running_steps.is_frozen())
+
+    def _check_recycling(self, reason: str) -> None:
+        if reason and not self._is_stopping:
+            self._is_stopping = True
+            self._on_spent(reason)
+
     def _admit(self) -> list[Job]:
         """Gives slots to queued jobs, and wakes the claimers if slots are left."""
         admitted = []
         for _ in range(len(self._queued)):
             job = self._queued.popleft()
-            if job.unfinished and (self._alone or job.slots.used >= job.slots.capacity):
+            if job.unfinished and (job.slots.free() <= 0 or not self._may_start_runs()):
                 self._queued.append(job)
                 continue
             job.source.reserved -= 1
@@ -258,8 +301,13 @@ class Dispatcher(BaseHost):
                 job.has_slot = True
                 job.slots.used += 1
                 admitted.append(job)
+                if job.is_isolated:
+                    continue
                 if "alone_ms" in job.invocation.claim:
                     self._alone = job
+                if recycling := self._recycling:
+                    recycling.invocations += 1
+                    self._check_recycling(recycling.reason() if recycling.has_reached_max_runs() else "")
         if any(source.free() > 0 for source in self._claimers):
             self._has_capacity.notify_all()
         return admitted
@@ -269,9 +317,7 @@ class Dispatcher(BaseHost):
             return
         del self._by_run[run.run_id]
         job.unfinished -= 1
-        if not job.unfinished and job.has_slot:
-            job.has_slot = False
-            job.slots.used -= not job.loans
+        job.free_slot_if_done()
 
     # ---- running ----
 
@@ -300,8 +346,12 @@ class Dispatcher(BaseHost):
         in_threads: list[Callable[[], object]] = []
         for job in jobs:
             claim = job.invocation.claim
-            if "history" in claim or "alone_ms" in claim or self.stragglers.current:
-                if self._may_block(job) or not job.definition.is_async:
+            if timeout_ms := job.timeout_ms():
+                self._note_timeout(job, timeout_ms)
+            if job.is_isolated and not self.stragglers.current:
+                self._start_isolated(job)
+            elif "history" in claim or "alone_ms" in claim or self.stragglers.current:
+                if self._may_block(job) or not job.definition.uses_async_slot():
                     in_threads.append(functools.partial(self._prepare_and_run, job))
                 else:
                     self._prepare_and_run(job)
@@ -312,6 +362,36 @@ class Dispatcher(BaseHost):
         if in_threads:
             self.pool.run(*in_threads)
 
+    def _note_timeout(self, job: Job, timeout_ms: int) -> None:
+        """Lets the renewer tell a frozen worker from one whose code may take as long as it likes."""
+        with self._lock:
+            for run in job.runs:
+                if run.lease in self._held:
+                    self._timeouts[run.lease] = self.running_steps.add(run.lease, "", "", 0, 0, timeout_ms)
+
+    def _start_isolated(self, job: Job) -> None:
+        processes = self.processes()
+        with self._lock:
+            if not job.has_slot:  # its lease is already lost
+                return
+            job.needs_process = True
+            job.running.add(job)
+        processes.run(job)
+
+    def _hold_back(self, job: Job) -> None:
+        """Waits for abandoned calls that the job must not overlap with, or releases its runs for a while."""
+        for run in job.runs:
+            if not job.pausable_timeout_ms():
+                for seconds in self.stragglers.pauses(run.run_id, None, job.limits(), job.is_ended):
+                    time.sleep(seconds)
+                continue
+            with self._lock:
+                claims = [other.claim for other in self._by_run.values() if not other.is_ended]
+            holders = {name: sum(name in claim.get("limits", ()) for claim in claims) for name in job.limits()}
+            if delay_ms := self.stragglers.delay_ms(run.run_id, None, holders):
+                release(job.runs, delay_ms)
+                return
+
     def _may_block(self, job: Job) -> bool:
         claim = job.invocation.claim
         is_complete = claim.get("history", {"complete": True}).get("complete")
@@ -319,14 +399,15 @@ class Dispatcher(BaseHost):
 
     def _prepare_and_run(self, job: Job) -> None:
         invocation = job.invocation
-        if "alone_ms" in invocation.claim:
-            self._isolate(job, invocation.claim["alone_ms"] / 1000)
+        if "alone_ms" in invocation.claim and not job.is_isolated:
+            self._run_alone(job, invocation.claim["alone_ms"] / 1000)
         if self.stragglers.current:
-            if self._release_held_back_retry(job):
-                return
-            for run in job.runs:
-                for seconds in self.stragglers.pauses(run.run_id, None, job.limits(), job.is_ended):
-                    time.sleep(seconds)
+            self._hold_back(job)
+        if job.is_ended():
+            return
+        if job.is_isolated:
+            self._start_isolated(job)
+            return
         if "history" in invocation.claim and not job.definition.batch_size:
             self._load_history(invocation)
         if job.definition.is_async:
@@ -334,16 +415,7 @@ class Dispatcher(BaseHost):
         else:
             Attempt(job).run()
 
-    def _release_held_back_retry(self, job: Job) -> bool:
-        """Waiting on this worker would use up the attempt's timeout, which pauses while the run is released."""
-        if not job.definition.timeout_ms or self.client.clock_stands:
-            return False
-        delay_ms = max(self.stragglers.retry_delay_ms(run.run_id) for run in job.runs)
-        if delay_ms:
-            release(job.runs, delay_ms)
-        return bool(delay_ms)
-
-    def _isolate(self, job: Job, at_most_s: float) -> None:
+    def _run_alone(self, job: Job, at_most_s: float) -> None:
         """If the run crashes this worker too, it must take no other runs with it."""
 
         def wait_for(is_over: Callable[[], bool]) -> None:
@@ -369,7 +441,7 @@ class Dispatcher(BaseHost):
         """A test clock waits for leased runs, and queued runs may need the slot."""
         if self._is_stopping or self.client.clock_stands:
             return False
-        return all(slots.used < slots.capacity for slots in self._slots.values())
+        return all(slots.free() > 0 for slots in self._slots.values())
 
     def forget(self, invocation: Invocation) -> None:
         """The invocation has lost its lease, but its function may still be running."""
@@ -378,10 +450,15 @@ class Dispatcher(BaseHost):
             self._leases.update(self._held, dropped=[invocation.lease])
             if job and job.running:
                 limits = [*job.limits(), *(name for one in list(job.running) if one is not job for name in one.limits)]
-                self.stragglers.add(Straggler(invocation.run_id, None, limits, lambda: bool(job.running)))
+                self.stragglers.add(Straggler(job, invocation.run_id, None, limits, lambda: bool(job.running)))
             self._free_slot(invocation, job)
             self._has_fewer_runs.notify_all()
             admitted = self._admit()
+            entry = self._timeouts.pop(invocation.lease, None)
+        if entry:  # if the run has blocked the event loop, the renewer still needs its timeout
+            self.call_on_loop(functools.partial(self.running_steps.remove, entry))
+        if job and job.needs_process and job.is_ended():
+            self.pool.run(functools.partial(self.processes().kill, job))
         if admitted:
             self.pool.run(lambda: self._start(admitted))
         if job and job.invocation is not invocation and job.is_ended():
@@ -400,6 +477,27 @@ class Dispatcher(BaseHost):
             admitted = self._admit()
         self._start(admitted)
 
+    def finish_isolated(self, job: Job) -> None:
+        """No process executes the job any more."""
+        with self._lock:
+            job.needs_process = False
+            job.running.clear()
+            job.free_slot_if_done()
+        if not job.has_slot:
+            self.fill_slots()
+
+    def fill_slots(self) -> None:
+        with self._lock:
+            admitted = self._admit()
+        self._start(admitted)
+
+    def call_on_loop(self, callback: Callable[[], object]) -> None:
+        """Calls it directly if the worker has no event loop."""
+        if self._loop:
+            self._loop.submit(callback)
+        else:
+            callback()
+
     # ---- calls from the sender ----
 
     def free_slots(self, leases: list[str]) -> Claim | None:
@@ -410,7 +508,9 @@ class Dispatcher(BaseHost):
                     self._free_slot(*held)
                     if held[0].is_suspended:
                         self._cache.put(held[0].run_id, held[0].history)
-            if not self._queued and not self._alone:
+            if self._recycling:
+                self._check_recycling(self._recycling.reason())
+            if not self._queued and self._may_start_runs():
                 sources = (one for one in self._claimers if one.has_backlog and one.free() > 0 and not one.is_retired)
                 if source := next(sources, None):
                     claim = source.claim(self._leases.lease_ms, not self._by_run)
@@ -422,5 +522,7 @@ class Dispatcher(BaseHost):
         with self._lock:
             for lease in leases:
                 self._held.pop(lease, None)
+                if entry := self._timeouts.pop(lease, None):
+                    self.running_steps.remove(entry)
             self._leases.update(self._held, dropped=leases)
             self._has_fewer_runs.notify_all()

@@ -1,14 +1,14 @@
 """The parts of a worker that its invocations use, whether they run in the worker's process or in an isolated one."""
 
 import threading
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from typing import TYPE_CHECKING
 
 from .._transport.client import Client, HungUp
 from ..errors import FlowFabricError
 from ..hooks import Hooks
 from .attempt import release
-from .history import HistoryCache, Step
+from .history import Fields, HistoryCache, Step
 from .invocation import Invocation
 from .link import Link
 from .pool import Pool
@@ -27,6 +27,9 @@ UNREADABLE_DELAY_MS = 10_000  # before any worker gets a run whose history this 
 
 class BaseHost:
     features: Collection[str] = ()  # of the server, known once the worker has registered
+    # In an isolated process, the worker enforces a step's timeout. This gives it the step's entry in `running_steps`,
+    # and the fields of the `fail_step` command.
+    enforce_timeout: Callable[[int, Fields], None] | None = None
 
     def __init__(
         self,

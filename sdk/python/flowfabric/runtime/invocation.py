@@ -150,6 +150,10 @@ class Invocation:
         self._withdraw(operation)
         self._check_drained()
 
+    def is_only_execution(self) -> bool:
+        """Whether one step is executing, and nothing else would be lost by releasing the run."""
+        return len(self._executing) == 1 and not self._unanswered and not self.drained
+
     def is_used(self, step_id: StepId) -> bool:
         return step_id in self._used
 

@@ -27,6 +27,8 @@ RENEWER = Path(__file__).with_name("renewer.py")
 
 
 class Leases:
+    is_supervised = False  # a supervisor replaces this process, so the renewer may end it if it freezes
+
     def __init__(self, place: Place, worker_id: str, lease_ms: int, register_again: Callable[[], None]) -> None:
         self.worker_id = worker_id
         self.lease_ms = lease_ms
@@ -82,6 +84,7 @@ class Leases:
             "place": self._place.terms(),
             "lease_ms": self.lease_ms,
             "file": self._file.path or self._file.descriptor,
+            "is_supervised": self.is_supervised,
             "steps": self.running_steps.source,
         }
 
@@ -128,4 +131,5 @@ class Leases:
     def _renew_in_this_process(self) -> None:
         """There is no interpreter to start. A task that holds the GIL for a whole lease then loses its run."""
         if self._wait_for_address():
-            Renewer(self._terms(), self._register_again).renew(lambda seconds: not self._stopped.wait(seconds))
+            with contextlib.closing(Renewer(self._terms(), self._register_again)) as renewer:
+                renewer.renew(lambda seconds: not self._stopped.wait(seconds))

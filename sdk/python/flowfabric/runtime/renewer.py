@@ -1,4 +1,4 @@
-"""A small process that sends a worker's heartbeats, whatever its tasks do, and reports the worker's death at once.
+"""A small process that sends a worker's heartbeats, whatever its tasks do, and reports its death or freeze at once.
 
 It reads one line of JSON that describes the worker, its list of leases (lease_file.py) and its table of running steps
 (running_steps.py). It prints a line whenever the worker must register again.
@@ -8,7 +8,9 @@ import contextlib
 import json
 import os
 import select
+import signal
 import sys
+import threading
 import time
 import types
 from collections.abc import Callable
@@ -23,12 +25,15 @@ if __name__ == "__main__":  # skips everything that the package imports
 from flowfabric._transport.responses import is_outage
 from flowfabric.errors import FlowFabricError
 from flowfabric.runtime.lease_file import read_leases
-from flowfabric.runtime.running_steps import REPORTS_STEPS, Start, map_table, read_starts
+from flowfabric.runtime.running_steps import FROZEN, PULSE, REPORTS_STEPS, Start, map_table, read_starts
 
 RETRY_S = 0.1  # after a failed heartbeat
 CHECK_S = 0.25  # for running steps, and for the death of a worker whose forks keep the pipe open
 LONG_STEP_S = 1.0  # a shorter step is not worth a write
 EARLY_HEARTBEAT_S = 1.0  # the least time between two heartbeats that report steps early
+KILL_AFTER_S = 1.0  # past a timeout, if the worker is too busy to kill the isolated process itself
+# Ends a frozen worker without a core dump, and tells its supervisor why. On Windows, this is the exit status.
+FROZEN_SIGNAL: int = getattr(signal, "SIGVTALRM", 75)
 MIN_TIMEOUT_S = 2.0
 MAX_LEASES = 10_000  # in one heartbeat
 
@@ -47,11 +52,17 @@ class Renewer:
         self._table = map_table(terms["steps"])
         self._reported: set[Start] = set()
 
+    def close(self) -> None:
+        self._client.close()
+
     def renew(self, sleep_while_needed: Callable[[float], bool]) -> None:
         due = 0.0  # starting this process may already have used up part of a lease
         earliest = 0.0
         while sleep_while_needed(min(max(0, due - time.monotonic()), CHECK_S)):
             now = time.monotonic()
+            if self._table[FROZEN]:
+                due = now + CHECK_S
+                continue
             steps = self._running_steps()
             self._reported.intersection_update(steps)
             unreported = [step for step in steps if now - step.began >= LONG_STEP_S and step not in self._reported]
@@ -63,11 +74,49 @@ class Renewer:
                     due = now + self._interval_s
                 except FlowFabricError:
                     due = time.monotonic() + RETRY_S
-        self._client.close()
 
-    def report_crash(self) -> None:
+    def watch(self, sleep_while_worker_lives: Callable[[float], bool]) -> None:
+        """Reports the worker's freeze or death. This has its own thread, because a heartbeat can hang."""
+        pulse, unresponsive_s = self._table[PULSE], 0.0
+        killed: set[Start] = set()
+        while sleep_while_worker_lives(CHECK_S):
+            if pulse != self._table[PULSE]:
+                pulse, unresponsive_s = self._table[PULSE], 0.0
+                if self._table[FROZEN]:
+                    self._table[FROZEN] = 0
+                    self._register_again()
+                continue
+            unresponsive_s += CHECK_S  # unlike a clock, this stops while the whole container is paused
+            now = time.monotonic()
+            overdue = [start for start in read_starts(self._table) if now > start.deadline]
+            for start in overdue:
+                if start.pid and now > start.deadline + KILL_AFTER_S and start not in killed:
+                    killed.add(start)
+                    kill_processes([start])
+            if overdue and unresponsive_s * 1000 >= self._terms["lease_ms"] and not self._table[FROZEN]:
+                self._give_up({start.lease for start in overdue})
+        kill_processes(read_starts(self._table))
+        if not self._table[FROZEN]:
+            with contextlib.suppress(FlowFabricError):  # then the leases expire
+                self._request("leave", self._running_steps(), crashed=True)
+
+    def _give_up(self, overdue: set[str]) -> None:
+        self._table[FROZEN] = 1
+        pid = self._terms["pid"]
+        with contextlib.suppress(OSError):
+            advice = 'Use isolation="process" for tasks that can hold the GIL or block the event loop.'
+            line = f"flowfabric: worker {pid} is frozen past a timeout, and gives up its runs. {advice}\n"
+            os.write(2, line.encode())
+        steps = self._running_steps()
+        kill_processes(read_starts(self._table))
+        fields = {"frozen": True, "overdue": [*overdue]} if self._table[REPORTS_STEPS] else {"crashed": True}
         with contextlib.suppress(FlowFabricError):  # then the leases expire
-            self._request("leave", self._running_steps(), crashed=True)
+            self._request("leave", steps, **fields)
+        if self._terms.get("is_supervised"):
+            with contextlib.suppress(OSError):
+                os.kill(pid, FROZEN_SIGNAL)
+                if sys.platform != "win32":
+                    os.kill(pid, signal.SIGCONT)
 
     def _running_steps(self) -> list[Start]:
         return [start for start in read_starts(self._table) if start.name] if self._table[REPORTS_STEPS] else []
@@ -97,10 +146,15 @@ class Renewer:
         return self._client.request("POST", f"/v1/worker/{name}", body)
 
 
+def kill_processes(starts: list[Start]) -> None:
+    for pid in {start.pid for start in starts if start.pid}:
+        from flowfabric.runtime.process_tree import kill_tree  # most workers have no isolated processes
+
+        kill_tree(pid)
+
+
 def watch_input() -> Callable[[float], bool]:
     """Windows cannot select on a pipe. It has no forks either, so the pipe always closes with the worker."""
-    import threading
-
     closed = threading.Event()
 
     def read() -> None:
@@ -109,6 +163,12 @@ def watch_input() -> Callable[[float], bool]:
 
     threading.Thread(target=read, daemon=True).start()
     return lambda seconds: not closed.wait(seconds)
+
+
+def exit_on_error(arguments: "threading.ExceptHookArgs") -> None:
+    """The worker then starts a new renewer."""
+    threading.__excepthook__(arguments)
+    os._exit(1)
 
 
 def main() -> None:
@@ -125,8 +185,10 @@ def main() -> None:
             os.write(1, b"register\n")
 
     renewer = Renewer(terms, register_again)
-    renewer.renew(watch_input() if sys.platform == "win32" else sleep_while_worker_lives)
-    renewer.report_crash()  # a worker that stops normally kills this process first
+    sleep = watch_input() if sys.platform == "win32" else sleep_while_worker_lives
+    threading.excepthook = exit_on_error
+    threading.Thread(target=renewer.renew, args=(sleep,), daemon=True).start()
+    renewer.watch(sleep)  # a worker that stops normally kills this process first
 
 
 if __name__ == "__main__":

@@ -7,6 +7,8 @@ from typing import Any, Protocol
 from .._definition.definition import Definition
 from .._transport.client import Client
 from ..hooks import Hooks
+from .claims import Slots
+from .history import Fields
 from .invocation import Invocation
 from .pool import Pool
 from .reports import Reports
@@ -22,6 +24,7 @@ class Services(Protocol):
     """The parts of the worker that task code uses."""
 
     client: Client
+    enforce_timeout: Callable[[int, Fields], None] | None
     grace_s: float
     hooks: Hooks
     pool: Pool
@@ -74,6 +77,19 @@ class Session:
 
     def limits(self) -> list[str]:
         return [name for run in self.runs for name in run.claim.get("limits", self.definition.limits)]
+
+    def abandoned_slots(self) -> Slots | None:
+        """The slots toward which the calls that this session abandons count."""
+        return None
+
+    def timeout_ms(self) -> int:
+        """How long this invocation may take at most, or 0."""
+        definition = self.definition
+        return int(self.invocation.claim.get("timeout_ms") or definition.timeout_ms or definition.deadline_ms)
+
+    def pausable_timeout_ms(self) -> int:
+        """The timeout that waiting would use up, and that releasing the run pauses. A test clock stands anyway."""
+        return 0 if self.services.client.clock_stands else self.definition.timeout_ms
 
     def is_ended(self) -> bool:
         return all(run.is_ended for run in self.runs)

@@ -10,11 +10,14 @@ from ..context import StepInfo, running_step
 from ..errors import BadValue
 from ..retries import RetryOptions
 from .failure import failure_fields
+from .history import Fields
 from .observation import Observation, is_observed
 from .operations import FunctionStep
 from .session import Session
 from .step_input import step_input
-from .stragglers import Straggler
+from .stragglers import POLL_S, Straggler
+
+NO_SLOT_DELAY_MS = 1000
 
 
 class StepCall(NamedTuple):
@@ -25,6 +28,10 @@ class StepCall(NamedTuple):
     returns: Any
     retry: RetryOptions
     timeout_ms: int | None
+
+
+def timeout_error(name: str, timeout_ms: int) -> TimeoutError:
+    return TimeoutError(f"step {name!r} exceeded its timeout of {timeout_ms / 1000:g} s")
 
 
 class StepAttempt:
@@ -39,6 +46,7 @@ class StepAttempt:
         operation.must_execute = False
         self.info = StepInfo(*operation.id, operation.attempt, session.invocation.claim.get("idempotency_prefix", ""))
         self.limits = operation.limits
+        self.timeout_ms = None if session.services.enforce_timeout else call.timeout_ms  # for the driver to enforce
         self._session = session
         self._call = call
         if session.definition.record_inputs and operation.attempt == 0:
@@ -54,6 +62,10 @@ class StepAttempt:
         tracker = session.services.running_steps
         entry = tracker.add(invocation.lease, info.name, info.key, info.attempt, started_after, call.timeout_ms)
         self._entries.append(entry)
+        if call.timeout_ms and (enforce_timeout := session.services.enforce_timeout):
+            fields = self._failure_fields(timeout_error(info.name, call.timeout_ms), False) | call.operation.recorded
+            fields |= {"attempt": info.attempt, "started_after": started_after, "took_ms": call.timeout_ms}
+            enforce_timeout(entry, fields)
         self._token = running_step.set(info)
         if is_observed(self._session):
             self._observation = Observation(self._session, self.info)
@@ -71,10 +83,25 @@ class StepAttempt:
 
     def pauses(self) -> Iterator[float]:
         """Yields the seconds to sleep before calling the function, while an earlier call is still running."""
-        stragglers = self._session.services.stragglers
-        if stragglers.current:
-            run_id, operation = self._session.invocation.run_id, self._call.operation
-            yield from stragglers.pauses(run_id, operation.id, self.limits, self.is_unwanted)
+        session = self._session
+        stragglers, slots = session.services.stragglers, session.abandoned_slots()
+        if not (stragglers.current or (slots and slots.abandoned)):
+            return
+        run_id, step_id = session.invocation.run_id, self._call.operation.id
+        while slots and stragglers.count() and not slots.is_usable() and not self.is_unwanted():
+            self._release_run(lambda: NO_SLOT_DELAY_MS)
+            yield POLL_S
+        for seconds in stragglers.pauses(run_id, step_id, self.limits, self.is_unwanted):
+            self._release_run(lambda: stragglers.delay_ms(run_id, step_id, {}))
+            yield seconds
+
+    def _release_run(self, delay_ms: Callable[[], int]) -> None:
+        """Pauses the run's timeout while this step is held back, unless that would interrupt another step."""
+        invocation = self._session.invocation
+        if self._session.pausable_timeout_ms():
+            with invocation.lock:
+                if not invocation.is_ended and invocation.is_only_execution() and (delay := delay_ms()):
+                    invocation.end("release", {"delay_ms": delay})
 
     def is_unwanted(self) -> bool:
         return self.info._is_abandoned or self._session.invocation.is_ended
@@ -97,9 +124,8 @@ class StepAttempt:
                 self._call.operation.save(invocation, text, self._took_ms())
 
     def fail(self, problem: BaseException, *, is_final: bool = False) -> None:
-        session, operation, retry = self._session, self._call.operation, self._call.retry
-        no_retry = session.definition.retry.no_retry if retry.no_retry is None else retry.no_retry
-        fields = {**retry.fields(), **failure_fields(problem, no_retry or (), is_final), "took_ms": self._took_ms()}
+        session, operation = self._session, self._call.operation
+        fields = self._failure_fields(problem, is_final)
 
         def recorded(is_permanent: bool) -> None:
             session.services.reports.report_failure(session.invocation.claim, self.info, problem, is_permanent)
@@ -110,23 +136,27 @@ class StepAttempt:
                 operation.fail(session.invocation, fields, recorded)
 
     def time_out(self) -> None:
-        seconds = (self._call.timeout_ms or 0) / 1000
-        self._timeout = TimeoutError(f"step {self.info.name!r} exceeded its timeout of {seconds:g} s")
+        self._timeout = timeout_error(self.info.name, self._call.timeout_ms or 0)
         self.abandon()
         self.fail(self._timeout)
 
     def abandon(self) -> None:
         """The function may still be running. Its result and its further events are dropped."""
         session = self._session
-        self.info._is_abandoned = True
+        was_abandoned, self.info._is_abandoned = self.info._is_abandoned, True
         self._remove_entry()
-        if self._is_running():
-            limits = [*self.limits, *session.limits()]
-            straggler = Straggler(session.invocation.run_id, self._call.operation.id, limits, self._is_running)
+        if self._is_running() and not was_abandoned:
+            run_id, limits = session.invocation.run_id, [*self.limits, *session.limits()]
+            straggler = Straggler(session, run_id, self._call.operation.id, limits, self._is_running)
             session.services.stragglers.add(straggler)
 
     def _is_running(self) -> bool:
         return self in self._session.running or bool(self.info._threads)
+
+    def _failure_fields(self, problem: BaseException, is_final: bool) -> Fields:
+        retry = self._call.retry
+        no_retry = self._session.definition.retry.no_retry if retry.no_retry is None else retry.no_retry
+        return {**retry.fields(), **failure_fields(problem, no_retry or (), is_final), "took_ms": self._took_ms()}
 
     def _remove_entry(self) -> None:
         """Two threads may call this at once, when a timeout races with the function's return."""

@@ -2,13 +2,17 @@
 
 Python cannot interrupt a thread. So that such a function does not overlap with its own retry, or with the next holder
 of a limit whose slot it had, the worker holds that work back until the function returns or the grace period is over.
+So that such functions do not pile up, each one beyond the number of slots occupies a slot.
 """
 
 import logging
 import threading
 import time
-from collections.abc import Callable, Collection, Iterator
+from collections import Counter
+from collections.abc import Callable, Collection, Iterator, Mapping
+from typing import Protocol
 
+from .claims import Slots
 from .history import StepId
 
 log = logging.getLogger("flowfabric")
@@ -18,10 +22,17 @@ MIN_DELAY_S = 0.1
 WARN_S = 60.0  # for this long after the grace period, work that overlaps with the function still causes a warning
 
 
+class Owner(Protocol):
+    """The session that has abandoned a function."""
+
+    def abandoned_slots(self) -> Slots | None: ...
+
+
 class Straggler:
     def __init__(
-        self, run_id: str, step_id: StepId | None, limits: Collection[str], is_running: Callable[[], bool]
+        self, owner: Owner, run_id: str, step_id: StepId | None, limits: Collection[str], is_running: Callable[[], bool]
     ) -> None:
+        self.owner = owner
         self.run_id = run_id
         self.step_id = step_id  # None stands for the whole task function
         self.is_running = is_running
@@ -29,6 +40,7 @@ class Straggler:
         # The function occupies one slot of each limit, so it holds back one holder. The values tell whether that holder
         # has given up.
         self.next_holders: dict[str, Callable[[], bool]] = dict.fromkeys(limits, lambda: True)
+        self._most_holders: dict[str, int] = {}
 
     def age_s(self) -> float:
         return time.monotonic() - self._since
@@ -42,44 +54,78 @@ class Straggler:
         self.next_holders.update(dict.fromkeys(shared, has_given_up))
         return bool(shared) or (run_id, step_id) == (self.run_id, self.step_id)
 
+    def delays(self, run_id: str, step_id: StepId | None, holders: Mapping[str, int]) -> bool:
+        """A released run frees its slot in a limit, so it cannot wait as the next holder. Instead, the worker stays one
+        below the highest number of holders that the server has allowed it.
+        """
+        if run_id == self.run_id and step_id is None:
+            return self.step_id is None
+        shared = [name for name in holders if name in self.next_holders and self.next_holders[name]()]
+        self._most_holders.update((name, max(holders[name], self._most_holders.get(name, 0))) for name in shared)
+        is_full = any(holders[name] == self._most_holders[name] for name in shared)
+        return is_full or (run_id, step_id) == (self.run_id, self.step_id)
+
 
 class Stragglers:
     def __init__(self, grace_s: float) -> None:
-        self.current: list[Straggler] = []
+        self.current: list[Straggler] = []  # those that can still hold back work
+        self._all: list[Straggler] = []
         self._grace_s = grace_s
         self._lock = threading.Lock()
 
     def add(self, straggler: Straggler) -> None:
         with self._lock:
-            self.current = [*filter(self._is_remembered, self.current), straggler]
+            self.current = [*self.current, straggler]
+            self._all.append(straggler)
+        self.count()
+
+    def count(self) -> int:
+        """Returns how many are still running, and updates the slots that they occupy."""
+        with self._lock:
+            calls = {slots: 0 for one in self._all if (slots := one.owner.abandoned_slots())}
+            self._all = [one for one in self._all if one.is_running()]
+            self.current = [one for one in self.current if one.is_running() and one.age_s() < self._grace_s + WARN_S]
+            steps = Counter(one.owner for one in self._all if one.step_id)
+            for owner in {one.owner for one in self._all}:
+                if slots := owner.abandoned_slots():
+                    calls[slots] += max(1, steps[owner])  # a task function that waits for its step is the same call
+            for slots, count in calls.items():
+                slots.abandoned = count
+            return len(self._all)
 
     def pauses(
         self, run_id: str, step_id: StepId | None, limits: Collection[str], has_given_up: Callable[[], bool]
     ) -> Iterator[float]:
         """Yields the seconds to sleep, for as long as this run or step is held back."""
+        self.count()
         with self._lock:
-            self.current = list(filter(self._is_remembered, self.current))
             blocking = [other for other in self.current if other.blocks(run_id, step_id, limits, has_given_up)]
         for straggler in blocking:
             while straggler.is_running() and straggler.age_s() < self._grace_s and not has_given_up():
                 yield POLL_S
             if straggler.is_running() and not has_given_up():
-                log.warning(
-                    "a timed-out or cancelled function of run %s is still running after %g s, so run %s continues "
-                    "concurrently with it. Give blocking calls a timeout of their own.",
-                    straggler.run_id,
-                    self._grace_s,
-                    run_id,
-                )
+                self._warn_of_overlap(straggler, run_id)
 
-    def retry_delay_ms(self, run_id: str) -> int:
-        """For how long to release a run whose earlier attempt is still running, or 0.
+    def delay_ms(self, run_id: str, step_id: StepId | None, holders: Mapping[str, int]) -> int:
+        """For how long to release a run that has a timeout, because waiting on this worker would use that timeout up.
 
-        The delays double, because each claim uses a little of the run's timeout.
+        `holders` has the number of this worker's runs in each of the run's limits. The delays double, because each
+        claim costs a little of the timeout.
         """
-        earlier = [one for one in self.current if one.run_id == run_id and one.is_running()]
-        age_s = min((one.age_s() for one in earlier if one.step_id is None), default=self._grace_s)
-        return round(1000 * max(MIN_DELAY_S, min(age_s, self._grace_s - age_s))) if age_s < self._grace_s else 0
+        self.count()
+        with self._lock:
+            blocking = [other for other in self.current if other.delays(run_id, step_id, holders)]
+        if ages_s := [age_s for other in blocking if (age_s := other.age_s()) < self._grace_s]:
+            return round(1000 * max(MIN_DELAY_S, min(min(ages_s), self._grace_s - min(ages_s))))
+        for straggler in blocking:
+            self._warn_of_overlap(straggler, run_id)
+        return 0
 
-    def _is_remembered(self, straggler: Straggler) -> bool:
-        return straggler.is_running() and straggler.age_s() < self._grace_s + WARN_S
+    def _warn_of_overlap(self, straggler: Straggler, run_id: str) -> None:
+        log.warning(
+            "a timed-out or cancelled function of run %s is still running after %g s, so run %s continues "
+            "concurrently with it. Give blocking calls a timeout of their own.",
+            straggler.run_id,
+            self._grace_s,
+            run_id,
+        )

@@ -76,7 +76,7 @@ class Threads:
             time.sleep(seconds)
         if attempt.is_unwanted():
             return
-        if call.timeout_ms is None:
+        if attempt.timeout_ms is None:
             call_function(attempt, call)
             return
         context, started, returned = contextvars.copy_context(), threading.Event(), threading.Event()
@@ -87,7 +87,7 @@ class Threads:
 
         self._session.services.pool.run(call_in_pool)
         started.wait()  # waiting for a thread does not count toward the timeout
-        if not returned.wait(call.timeout_ms / 1000):
+        if not returned.wait(attempt.timeout_ms / 1000):
             attempt.time_out()
 
 

@@ -36,6 +36,18 @@ class Command(BaseCommand):
             metavar="DURATION",
             help="how long running tasks get to finish after SIGTERM (default: %(default)s)",
         )
+        parser.add_argument(
+            "--max-runs-per-process",
+            type=int,
+            metavar="N",
+            help="replace the process of an isolated task after this many tasks (default: no limit)",
+        )
+        parser.add_argument(
+            "--max-memory-per-process",
+            metavar="SIZE",
+            help="replace the process of an isolated task once it uses this much memory, such as 500MB "
+            "(default: no limit)",
+        )
         parser.add_argument("--console", action="store_true", help="serve the web console and print its URL")
 
     def handle(self, *args: Any, **options: Any) -> None:
@@ -52,7 +64,9 @@ class Command(BaseCommand):
         if backend.queues and (unknown := set(queues) - backend.queues):
             raise CommandError(f"Unknown queue {min(unknown)!r}. Use {', '.join(sorted(backend.queues))}.")
         queues = queues or sorted(backend.queues or {handler.queue for handler in app.tasks.values()})
-        with app.worker(queues=queues, **{name: options[name] for name in ("threads", "lease", "grace")}) as worker:
+        module = f"flowfabric.django.worker:app_{options['backend']}"
+        names = "threads", "lease", "grace", "max_runs_per_process", "max_memory_per_process"
+        with app.worker(queues=queues, module=module, **{name: options[name] for name in names}) as worker:
             self.stdout.write(f"Worker started for the queues: {', '.join(queues)}")
             if options["console"]:
                 self.stdout.write(f"Console: {app.console_url()}")

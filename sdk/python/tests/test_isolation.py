@@ -1,0 +1,263 @@
+"""Tasks with isolation="process": they behave like other tasks, but can be killed and recycled."""
+
+import importlib
+import os
+import signal
+import subprocess
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+from conftest import Start
+from flowfabric import App, BadValue, FlowFabricError, RunExpired, RunFailed
+from flowfabric.runtime.registration import process_start
+from flowfabric.testing import TestApp
+from helpers import log_of, until
+
+JOBS = """
+import asyncio, ctypes, os, subprocess, threading, time
+from pathlib import Path
+from flowfabric import *
+
+HERE = Path(__file__).parent
+app = App(HERE / "jobs.db")
+isolated = lambda **options: app.task(isolation="process", **options)
+ballast = []
+
+def note(*words):
+    with open(HERE / "notes", "a") as file:
+        print(*words, file=file)
+
+def noted(first):
+    return [line.split()[1:] for line in (HERE / "notes").read_text().splitlines() if line.startswith(first)]
+
+@app.on_failure
+def note_failure(failure):
+    note("failure", type(failure.exception).__name__, failure.step, failure.will_retry)
+
+def freeze_once():
+    '''Returns the processes of the first call that are still alive.'''
+    from flowfabric.runtime.registration import process_start
+    if earlier := noted("frozen"):
+        return [pid for pid in earlier[0][:1] if process_start(int(pid))]
+    children = [subprocess.Popen(["sleep", "3600"], start_new_session=own) for own in (False, True)]
+    note("frozen", os.getpid(), *(child.pid for child in children))
+    ctypes.PyDLL(None).sleep(3600)  # holds the GIL
+
+async def freeze_loop_once():
+    return freeze_once()
+
+@isolated(retries=1, backoff=["1ms"])
+def freezes(task, timeout=None):
+    task.step("before", note, "before")
+    return task.options(timeout=timeout).step("freeze", freeze_once)
+
+@isolated(retries=1, backoff=["1ms"])
+async def freezes_async(task, timeout=None):
+    await task.step("before", note, "before")
+    return await task.options(timeout=timeout).step("freeze", freeze_loop_once)
+
+@isolated(timeout="2s")
+def expires(task):
+    freeze_once()
+
+@isolated()
+def pid(task, megabytes=0):
+    ballast.append(b"x" * megabytes * 1_000_000)
+    return os.getpid()
+
+@isolated(capture_logs=True)
+def everything(task, text):
+    assert threading.current_thread() is threading.main_thread()
+    size = task.step("closure", lambda: note("closure") or text * 2)
+    print("printed")
+    for number in range(300):
+        task.emit(number)
+    task.sleep("nap", "1ms")
+    return [len(size), task.signal("go"), task.run("child", pid.call()) != 0, pid.run() != os.getpid()]
+
+@isolated()
+async def race(task):
+    step = asyncio.ensure_future(task.step("slow", asyncio.sleep, 3600))
+    value = await task.signal("go")
+    step.cancel()
+    return value
+
+@isolated(batch=3, batch_wait="1h")
+def halve(task, numbers: list[int]):
+    return [ValueError("odd") if number % 2 else [number // 2, os.getpid()] for number in numbers]
+
+@isolated()
+def crashes(task):
+    task.step("before", note, "before")
+    if not noted("crash"):
+        note("crash")
+        os.kill(os.getpid(), 9)
+    return "resumed"
+
+@isolated()
+def leaves_a_thread(task):
+    threading.Thread(target=task.step, args=("hang", freeze_gently), daemon=True).start()
+    while not noted("frozen"):
+        time.sleep(0.01)
+
+def freeze_gently():
+    note("frozen", os.getpid())
+    time.sleep(3600)
+"""
+
+
+@pytest.fixture
+def jobs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Any]:
+    (tmp_path / "jobs.py").write_text(JOBS)
+    (tmp_path / "notes").touch()
+    monkeypatch.syspath_prepend(tmp_path)
+    yield importlib.import_module("jobs")
+    del sys.modules["jobs"]
+
+
+def wait_until_killed(jobs: Any) -> None:
+    until(lambda: jobs.noted("frozen"))
+    until(lambda: not any(process_start(int(pid)) for pid in jobs.noted("frozen")[0]))
+
+
+def test_an_isolated_task_has_every_feature(jobs: Any) -> None:
+    with jobs.app.worker(module="jobs:app", threads=1):
+        run = jobs.everything.submit("x" * 1_000_000)
+        run.signal("go", "went")
+        assert run.result(timeout=120) == [2_000_000, "went", True, True]
+        assert [event.value for event in run.stream()] == list(range(300))
+        assert log_of(jobs.app, run.id) == "printed\n"
+        assert jobs.noted("closure") == [[]]
+
+        run = jobs.race.submit()
+        until(lambda: run.steps())
+        run.signal("go", 7)
+        assert run.result(timeout=120) == 7
+
+        two, three, four = jobs.halve.submit_many(map(jobs.halve.call, (2, 3, 4)))
+        [one, pid] = two.result(timeout=120)
+        assert (one, four.result(timeout=120)) == (1, [2, pid])
+        assert pid != os.getpid()
+        with pytest.raises(RunFailed, match="odd"):
+            three.result(timeout=120)
+    assert jobs.noted("failure") == [["ValueError", "None", "False"]]
+    assert not process_start(pid)
+
+
+@pytest.mark.parametrize("name", ["freezes", "freezes_async"])
+def test_a_step_timeout_kills_the_process_before_the_retry(jobs: Any, name: str) -> None:
+    with jobs.app.worker(module="jobs:app", lease="1h", grace="1h"):
+        run = getattr(jobs, name).submit("2s")
+        assert run.result(timeout=120) == []
+        wait_until_killed(jobs)
+    assert (run.describe().attempt, jobs.noted("before")) == (0, [[]])
+    assert jobs.noted("failure") == [["TimeoutError", "freeze", "True"]]
+
+
+def test_a_run_timeout_kills_the_process(jobs: Any) -> None:
+    with jobs.app.worker(module="jobs:app", threads=1, lease="1h", grace="1h"):
+        with pytest.raises(RunExpired):
+            jobs.expires.run()
+        wait_until_killed(jobs)
+        assert jobs.pid.submit().result(timeout=120)
+
+
+@pytest.mark.parametrize("ending", ["cancel", "stop"])
+def test_cancelling_or_stopping_kills_the_process(jobs: Any, ending: str) -> None:
+    with jobs.app.worker(module="jobs:app", lease="1h", grace="1h") as worker:
+        run = jobs.freezes.submit()
+        until(lambda: jobs.noted("frozen"))
+        if ending == "cancel":
+            run.cancel()
+        else:
+            worker.stop(grace=0)
+        wait_until_killed(jobs)
+    assert run.status == ("cancelled" if ending == "cancel" else "queued")
+
+
+def test_the_death_of_the_worker_kills_the_process(jobs: Any, start: Start) -> None:
+    jobs.freezes.submit()
+    worker = start("import jobs\nwith jobs.app.worker(module='jobs:app', lease='1h') as worker: worker.wait()")
+    until(lambda: jobs.noted("frozen"))
+    worker.send_signal(signal.SIGKILL)
+    wait_until_killed(jobs)
+
+
+def test_a_crash_uses_no_retry(jobs: Any, caplog: pytest.LogCaptureFixture) -> None:
+    with jobs.app.worker(module="jobs:app", lease="3s"):
+        assert jobs.crashes.submit().result(timeout=120) == "resumed"
+    assert jobs.noted("before") == [[]]
+    assert "was killed by SIGKILL" in caplog.text
+
+
+def test_an_abandoned_step_is_killed_after_the_grace_period(jobs: Any) -> None:
+    with jobs.app.worker(module="jobs:app", threads=1, grace="100ms"):
+        jobs.leaves_a_thread.run()
+        assert [[str(jobs.pid.submit().result(timeout=120))]] != jobs.noted("frozen")
+        wait_until_killed(jobs)
+
+
+def test_processes_are_recycled_by_count_and_by_memory(jobs: Any) -> None:
+    with jobs.app.worker(module="jobs:app", threads=1, max_runs_per_process=3, max_memory_per_process="150MB"):
+        runs = [jobs.pid.submit(megabytes) for megabytes in (0, 0, 0, 0, 150, 0, 0)]
+        pids = [run.result(timeout=120) for run in runs]
+        assert [pids.index(pid) for pid in pids] == [0, 0, 0, 3, 3, 5, 5]
+        until(lambda: not process_start(pids[0]) and not process_start(pids[3]))
+
+
+def test_a_test_app_runs_isolated_tasks_in_its_own_process(jobs: Any) -> None:
+    with TestApp(jobs.app):
+        assert jobs.pid.run() == os.getpid()
+
+
+@pytest.mark.parametrize(
+    ("source", "message"),
+    [
+        ("raise KeyError('broken')", "KeyError: 'broken'"),
+        ("import flowfabric; app = flowfabric.App('other.db')", "does not define the isolated task 'crashes'"),
+        ("from jobs import app\nwith app.worker(): pass", "start the worker under `if __name__"),
+        (None, "'freezes' is isolated, so its processes need a module"),
+    ],
+)
+def test_a_worker_does_not_start_without_a_usable_module(jobs: Any, source: str | None, message: str) -> None:
+    (jobs.HERE / "other.py").write_text(source or "")
+    with pytest.raises(FlowFabricError, match=message) as caught, jobs.app.worker(module=source and "other:app"):
+        pass
+    assert caught.value.field == "module"
+
+
+@pytest.mark.parametrize(
+    ("field", "value"),
+    [
+        ("module", "shop"),
+        ("module", "__main__:app"),
+        ("max_runs_per_process", 0),
+        ("max_memory_per_process", "a lot"),
+        ("max_memory_per_process", 200_000),
+        ("isolation", "thread"),
+    ],
+)
+def test_invalid_options(field: str, value: Any) -> None:
+    app = App("unused.db")
+    with pytest.raises(BadValue, match=f"{field}: .*{value}"):
+        (app.task if field == "isolation" else app.worker)(**{field: value})
+
+
+def test_ctrl_c_lets_an_isolated_run_finish(jobs: Any) -> None:
+    source = "@isolated()\ndef waits(task):\n note('began')\n while not noted('go'): time.sleep(.01)"
+    (jobs.HERE / "more.py").write_text(f"from jobs import *\n{source}")
+    run = jobs.app.remote("waits").submit()
+    command = [sys.executable, "-m", "flowfabric", "work", "more:app", "--grace", "1h"]
+    with subprocess.Popen(command, cwd=jobs.HERE, stderr=subprocess.PIPE, text=True, start_new_session=True) as work:
+        try:
+            until(lambda: jobs.noted("began"))
+            os.killpg(work.pid, signal.SIGINT)  # as a terminal does
+            assert any("Press Ctrl-C" in line for line in work.stderr or ())
+            jobs.note("go")
+            assert work.wait(120) == 130
+        finally:
+            work.kill()
+    assert (run.status, jobs.noted("began")) == ("completed", [[]])
