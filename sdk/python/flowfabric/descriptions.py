@@ -4,7 +4,7 @@ import dataclasses
 import datetime
 from typing import Any
 
-from .errors import describe_failure
+from .errors import original_error
 
 
 @dataclasses.dataclass(frozen=True)
@@ -155,7 +155,7 @@ def read_time(fields: dict[str, Any], name: str) -> datetime.datetime | None:
 def read_failure(fields: dict[str, Any] | None) -> Failure | None:
     if not fields:
         return None
-    return Failure(*describe_failure(fields.get("message", ""), fields.get("type", "")), fields.get("details"))
+    return Failure(*original_error(fields), fields.get("details"))
 
 
 def read_approval(fields: dict[str, Any]) -> Approval:

@@ -1,21 +1,12 @@
 """The exceptions of the SDK."""
 
-import re
 from typing import Any
 
-STEP_FAILED = re.compile(r"(?:flowfabric\.errors\.)?StepFailed: .*?: (?=[A-Za-z_][\w.<>]*(?:: |\n|$))")
-EXCEPTION = re.compile(r"([A-Za-z_][\w.<>]*)(?:: |(?=\n)|$)")
-TRACEBACK = re.compile(r'\n(?:  File "|caused by: |while handling: |also: )')
 
-
-def describe_failure(reason: str, category: str) -> tuple[str, str]:
-    """Returns the class name and the message of the original exception, given a failure as the server stores it."""
-    while category == "StepFailed" and (wrapper := STEP_FAILED.match(reason)):
-        reason = reason[wrapper.end() :]
-        category = re.split(r"[:\n]", reason, maxsplit=1)[0].rpartition(".")[2]
-    if (found := EXCEPTION.match(reason)) and found[1].rpartition(".")[2] == category:
-        reason = reason[found.end() :]
-    return category, TRACEBACK.split(reason, maxsplit=1)[0]
+def original_error(error: dict[str, Any]) -> tuple[str, str]:
+    """Returns the class name and the message of the original exception, given an `error` object of the server."""
+    original = error.get("original", error)
+    return original.get("type", ""), original.get("message", "")
 
 
 class FlowFabricError(Exception):
@@ -81,13 +72,20 @@ class RunFailed(FlowFabricError):
     """
 
     def __init__(
-        self, run_id: str, reason: str, *, code: str = "run_failed", category: str = "", details: Any = None
+        self,
+        run_id: str,
+        reason: str,
+        *,
+        code: str = "run_failed",
+        category: str = "",
+        details: Any = None,
+        original: tuple[str, str] | None = None,
     ) -> None:
         super().__init__(reason, code=code)
         self.run_id = run_id
         self.reason = reason
         self.category = category
-        self.error_type, self.message = describe_failure(reason, category)
+        self.error_type, self.message = original or (category, reason)
         self.details = details
 
 
@@ -134,12 +132,14 @@ class StepFailed(FlowFabricError):
         details: The `details` of a `NonRetryable` or from `annotate_failure`, or `None`.
     """
 
-    def __init__(self, step: str, reason: str, category: str, details: Any = None) -> None:
+    def __init__(
+        self, step: str, reason: str, category: str, details: Any = None, *, original: tuple[str, str] | None = None
+    ) -> None:
         super().__init__(f"{step}: {reason}", code="step_failed", field=step)
         self.step = step
         self.reason = reason
         self.category = category
-        self.error_type, self.message = describe_failure(reason, category)
+        self.error_type, self.message = original or (category, reason)
         self.details = details
 
 

@@ -410,12 +410,13 @@ class Run(Generic[R]):
             return cast(R, load(saved.get("payload"), self._returns(), f"result of {ended.get('execution_kind', '')}"))
         reason = ended.get("failure_reason") or ended.get("cancellation_reason") or state
         category = ended.get("failure_category", "")
+        error = (yield from self._describe()).error if ended.get("failure_reason") or category else None
+        original = (error.type, error.message) if error else None
         if state == "cancelled":
-            raise RunCancelled(self.id, reason, code="run_cancelled", category=category)
+            raise RunCancelled(self.id, reason, code="run_cancelled", category=category, original=original)
         if state == "expired":
-            raise RunExpired(self.id, reason, code="run_expired", category=category)
-        error = (yield from self._describe()).error
-        raise RunFailed(self.id, reason, category=category, details=error.details if error else None)
+            raise RunExpired(self.id, reason, code="run_expired", category=category, original=original)
+        raise RunFailed(self.id, reason, category=category, details=error.details if error else None, original=original)
 
     def _signal(
         self,

@@ -86,3 +86,17 @@ def test_invalid_annotations() -> None:
         annotate_failure(ValueError(), details="x" * 65_535)
     with pytest.raises(BadValue, match="not a valid duration"):
         annotate_failure(ValueError(), retry_after="soon")
+
+
+def test_a_run_cancelled_during_its_backoff_has_a_message_without_a_traceback(flowfabric_app: TestApp) -> None:
+    @App("never-opened.db").task(retries=1)
+    def fetch(task: Task) -> None:
+        raise annotate_failure(ConnectionError("busy"), retry_after="2h")
+
+    run = fetch.submit()
+    flowfabric_app.advance()
+    run.cancel()
+    with pytest.raises(RunFailed) as raised:
+        run.result(120)
+    failure = raised.value
+    assert (failure.code, failure.error_type, failure.message) == ("run_cancelled", "ConnectionError", "busy")

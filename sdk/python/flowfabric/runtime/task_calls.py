@@ -17,7 +17,7 @@ from .._telemetry.log_context import log_fields
 from ..call import Call
 from ..context import running_step
 from ..duration import Duration, milliseconds
-from ..errors import BadValue, BudgetExceeded, FlowFabricError, StepFailed, TaskEnded
+from ..errors import BadValue, BudgetExceeded, FlowFabricError, StepFailed, TaskEnded, original_error
 from ..retries import RetryOptions
 from .history import Fields, Step, StepId
 from .operations import Charge, Children, ChildStart, FunctionStep, Operation, Request
@@ -342,7 +342,8 @@ def has_failed(step: Step) -> bool:
 
 def failure_of(name: str, step: Step) -> StepFailed:
     error = step.error or {}
-    return StepFailed(name, error.get("message", ""), error.get("type", ""), to_json(error.get("details"), name))
+    details = to_json(error.get("details"), name)
+    return StepFailed(name, error.get("message", ""), error.get("type", ""), details, original=original_error(error))
 
 
 def key_text(key: object, where: str) -> str:
