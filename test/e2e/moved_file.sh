@@ -77,6 +77,13 @@ has_ended_checkpoint() { # since its server began
 rows = sqlite3.connect(sys.argv[1]).execute("SELECT value FROM meta WHERE name = \"log_beside\"")
 sys.exit(rows.fetchall() != [(-1,)])' "$1" 2>/dev/null
 }
+# A reader, such as the one above, can keep a checkpoint from finishing. The server tries again after its next write.
+write_and_see_checkpoint() {
+  expect 0 submit kind
+  cat out >>acknowledged
+  sleep 0.2
+  has_ended_checkpoint served.db
+}
 refused() { # WHY URL ARGS…
   why=$1
   url=$2
@@ -84,9 +91,7 @@ refused() { # WHY URL ARGS…
   expect 5 --url "$url" "$@"
   has err "$why"
 }
-expect 0 submit kind
-cat out >>acknowledged
-until_true 20 has_ended_checkpoint served.db || fail 'no checkpoint'
+until_true 20 write_and_see_checkpoint || fail 'no checkpoint'
 mv served.db away.db
 submit_until_refused
 kill -9 "$server"
@@ -115,9 +120,7 @@ all_are_there
 
 # nor does its own backup
 expect 0 backup --url sqlite:served.db saved.db
-expect 0 submit kind
-cat out >>acknowledged
-until_true 20 has_ended_checkpoint served.db || fail 'no checkpoint'
+until_true 20 write_and_see_checkpoint || fail 'no checkpoint'
 kill -9 "$server"
 wait "$server" 2>/dev/null
 mv served.db killed.db
