@@ -1,9 +1,11 @@
 import { Client, type ClientOptions } from "./client/client.js";
+import { type Contract, CONTRACT_OPTIONS, type SchemaInput, type SchemaOutput } from "./client/contract.js";
 import { BadValue } from "./client/errors.js";
 import { TaskHandle } from "./client/handle.js";
 import type { FailedAttempt } from "./client/hooks.js";
+import type { RunDefaults } from "./client/run-options.js";
 import { checkOptions, type Duration, encode, type Json, milliseconds, type Schema } from "./client/values.js";
-import { define, type Definition } from "./definition.js";
+import { define } from "./definition.js";
 import type { BatchOptions, LimitOptions, TaskOptions } from "./options.js";
 import { scopes } from "./runtime/scope.js";
 import { Server } from "./server.js";
@@ -22,6 +24,11 @@ export interface AppOptions extends Pick<ClientOptions, "logger"> {
 type Unchanged<Input> = Input extends Json<Input> ? Input : Input & Json<Input>;
 type Submitted<S, Input> = S extends Schema<infer Raw, unknown> ? Raw : Unchanged<Input>;
 type Received<S, Input> = S extends Schema<unknown, infer Parsed> ? Parsed : Input;
+type Returned<S, Result> = S extends Schema<unknown, infer Parsed> ? Parsed : Json<Awaited<Result>>;
+type Allowed<S> = S extends Schema<infer Raw, unknown> ? Raw | PromiseLike<Raw> : unknown;
+type Derived<Input> = { defaults?: (input: Input) => RunDefaults };
+type ContractHandler<I, R, S, E> = (task: Task<S, SchemaInput<E>>, input: SchemaOutput<I>) => Allowed<R>;
+type ContractHandle<I, R, S, E> = TaskHandle<SchemaInput<I>, SchemaOutput<R>, S, SchemaOutput<E>>;
 type BatchHandler<Item, Result> = (task: BatchTask, items: Item[]) => Promise<Result[] | void> | Result[] | void;
 
 /** Defines tasks, submits runs and starts workers. It connects on first use, and keeps no process alive. */
@@ -43,27 +50,42 @@ export class App extends Client {
     };
   }
 
-  /** Defines a task. The types of its input and result come from the handler, or from the schema `input`. */
+  /** Defines a task. The types of its input and result come from a contract, from schemas or from the handler. */
+  task<I, R, S, E>(
+    contract: Contract<I, R, S, E>,
+    handler: NoInfer<ContractHandler<I, R, S, E>>,
+  ): ContractHandle<I, R, S, E>;
+  task<I, R, S, E>(
+    contract: Contract<I, R, S, E>,
+    options: TaskOptions,
+    handler: NoInfer<ContractHandler<I, R, S, E>>,
+  ): ContractHandle<I, R, S, E>;
   task<Input = void, Result = void>(
     name: string,
     handler: (task: Task, input: Input) => Result,
   ): TaskHandle<Unchanged<Input>, Json<Awaited<Result>>>;
-  task<Input = void, Result = void, S extends Schema | undefined = undefined>(
+  task<Input = void, Result = void, S extends Schema | undefined = undefined, R extends Schema | undefined = undefined>(
     name: string,
-    options: TaskOptions & { input?: S },
-    handler: (task: Task, input: Received<S, Input>) => Result,
-  ): TaskHandle<Submitted<S, Input>, Json<Awaited<Result>>>;
-  task(name: string, options: object, handler?: unknown): TaskHandle<never> {
-    return this.#add(define(name, handler ? options : {}, (handler ?? options) as never, false));
+    options: TaskOptions & { input?: S; result?: R } & Derived<Submitted<S, Input>>,
+    handler: (task: Task, input: Received<S, Input>) => R extends Schema ? Allowed<R> : Result,
+  ): TaskHandle<Submitted<S, Input>, Returned<R, Result>>;
+  task(task: string | Contract, options: object, handler?: unknown): TaskHandle<never> {
+    return this.#add(task, handler ? options : {}, handler ?? options, false);
   }
 
   /** Defines a task whose handler gets the inputs of several runs. It may return a result or an `Error` for each. */
+  batch<I, R, S, E>(
+    contract: Contract<I, R, S, E>,
+    options: BatchOptions,
+    handler: NoInfer<BatchHandler<SchemaOutput<I>, SchemaInput<R> | Error>>,
+  ): ContractHandle<I, R, S, E>;
   batch<Item, Result = void, S extends Schema | undefined = undefined>(
     name: string,
-    options: BatchOptions & { input?: S },
+    options: BatchOptions & { input?: S } & Derived<Submitted<S, Item>>,
     handler: BatchHandler<Received<S, Item>, Result>,
-  ): TaskHandle<Submitted<S, Item>, Json<Exclude<Result, Error>>> {
-    return this.#add(define(name, options, handler as never, true));
+  ): TaskHandle<Submitted<S, Item>, Json<Exclude<Result, Error>>>;
+  batch(task: string | Contract, options: object, handler: unknown): TaskHandle<never> {
+    return this.#add(task, options, handler, true);
   }
 
   /** Defines a limit that tasks, runs and steps can name in `limits`. It takes effect when a worker starts. */
@@ -110,13 +132,17 @@ export class App extends Client {
   }
 
   /** While a worker is running, a second definition comes from a hot reload and replaces the first. */
-  #add<Input, Result>(definition: Definition): TaskHandle<Input, Result> {
+  #add(task: string | Contract, options: object, handler: unknown, isBatch: boolean): TaskHandle<never> {
+    const { name, ...declared } = typeof task === "object" ? task : { name: task };
+    const repeated = typeof task === "object" && CONTRACT_OPTIONS.find((option) => option in options);
+    if (repeated) throw new BadValue(repeated, `the task "${name}" has a contract`, "set this option in the contract");
+    const definition = define(name, { ...options, ...declared }, handler as never, isBatch);
     if (this.#catalog.tasks.has(definition.name) && this.#workers.size === 0) {
       throw new BadValue("name", `the task "${definition.name}" is already defined`, "use a different name");
     }
     this.#catalog.tasks.set(definition.name, definition);
     this.#updateWorkers();
-    return new TaskHandle(definition.name, this.connection, definition);
+    return new TaskHandle(definition.spec, this.connection);
   }
 
   /** Definitions that are made together are registered together, by the last update. */

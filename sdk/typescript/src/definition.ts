@@ -1,3 +1,4 @@
+import { checkContract, CONTRACT_OPTIONS, type ContractOptions, type TaskSpec } from "./client/contract.js";
 import { BadValue } from "./client/errors.js";
 import { checkChoice, checkCount, checkOptions, encode, milliseconds, optionalMs } from "./client/values.js";
 import type { Duration, Schema } from "./client/values.js";
@@ -9,16 +10,18 @@ export type Definition = ReturnType<typeof define>;
 type Handler = (task: unknown, input: unknown) => unknown;
 
 export const RETRY_OPTIONS = ["retries", "backoff", "noRetry"];
-const OPTIONS = [...RETRY_OPTIONS, "queue", "timeout", "deadline", "retention", "limits", "share", "version", "input"];
+const OPTIONS = [...RETRY_OPTIONS, "queue", "timeout", "deadline", "retention", "limits", "share", "version"];
 
-type AnyOptions = TaskOptions & Partial<BatchOptions> & { input?: Schema };
+type AnyOptions = TaskOptions & Partial<BatchOptions> & ContractOptions;
 type WithJsonSchema = { jsonSchema?: { input(options: { target: string }): object } };
 
 export function define(name: string, options: AnyOptions, handler: Handler, isBatch: boolean) {
   if (typeof name !== "string" || !name || typeof handler !== "function") {
     throw new BadValue("task", "expected a name and a handler", 'use a call such as app.task("order", handler)');
   }
-  checkOptions(options, [...OPTIONS, ...(isBatch ? ["size", "wait"] : ["schedule", "budget", "cancellation"])]);
+  const ownOptions = isBatch ? ["size", "wait"] : ["schedule", "budget", "cancellation"];
+  checkOptions(options, [...OPTIONS, ...CONTRACT_OPTIONS, ...ownOptions]);
+  checkContract(options);
   const { queue = name, limits, share, budget, schedule = [], input: schema } = options;
   const batch = { size: options.size, wait_ms: milliseconds(options.wait ?? "1s", "wait") };
   if (isBatch) checkCount(batch.size, "size", 1);
@@ -36,7 +39,8 @@ export function define(name: string, options: AnyOptions, handler: Handler, isBa
     cancellation: options.cancellation === "once" ? "once" : undefined, // older servers reject the field
   };
   const hash = sha256(JSON.stringify([fields, options.version])).slice(0, 24);
-  return { name, queue, hash, options, schema, isBatch, fields: { ...fields, definition: hash }, handler };
+  const spec: TaskSpec = { ...options, name, hash };
+  return { name, queue, hash, spec, options, schema, isBatch, fields: { ...fields, definition: hash }, handler };
 }
 
 export function retryFields({ retries, backoff, noRetry = [] }: RetryOptions): object {

@@ -1,6 +1,6 @@
 // The options of tasks, limits, steps and waits.
 
-import type { RunOptions } from "./client/handle.js";
+import type { RunOptions } from "./client/run-options.js";
 import type { Duration } from "./client/values.js";
 
 /** Exponential backoff, by default from 1 second up to 1 minute, or a list of delays whose last entry repeats. */

@@ -1,6 +1,9 @@
+import { type AnySignals, type IfDeclared, parseWith, type SchemaOutput, type SignalName } from "./client/contract.js";
+import { signalSchema, type TaskSpec } from "./client/contract.js";
 import { BadValue, BudgetExceeded, StepFailed } from "./client/errors.js";
-import { RUN_OPTIONS, type TaskHandle } from "./client/handle.js";
+import { childFields, childSpec, type ChildTask } from "./client/handle.js";
 import { markHandled } from "./client/hooks.js";
+import { RUN_OPTIONS } from "./client/run-options.js";
 import { checkCount, checkOptions, checkText, encode, milliseconds, optionalMs, validate } from "./client/values.js";
 import type { Duration, Json, Schema } from "./client/values.js";
 import { RETRY_OPTIONS } from "./definition.js";
@@ -44,7 +47,7 @@ export const currentStep = (): Step | undefined => scopes.getStore()?.step;
  * The first argument of a handler. When the handler is waiting and no step is running, the run is suspended: the
  * pending promises never settle, and the handler is later called again with the saved outcomes.
  */
-export class Task {
+export class Task<Signals = AnySignals, Event = unknown> {
   /** The run's ID. */
   readonly id: string;
   /** The key with which the run was submitted. */
@@ -95,10 +98,19 @@ export class Task {
   }
 
   /** Waits for a signal and returns its value. A signal that doesn't fit `schema` is set aside. Throws `TimeoutError`. */
-  signal<T = unknown>(name: string, options: SignalOptions & { schema?: Schema<unknown, T> } = {}): Promise<T> {
+  signal<T = unknown>(
+    name: IfDeclared<Signals, never, string>,
+    options?: SignalOptions & { schema?: Schema<unknown, T> },
+  ): Promise<T>;
+  signal<Name extends SignalName<Signals>>(
+    name: Name,
+    options?: SignalOptions,
+  ): Promise<SchemaOutput<Signals[Name & keyof Signals]>>;
+  signal<T>(name: string, options: SignalOptions & { schema?: Schema<unknown, T> } = {}): Promise<T> {
+    const schema = options.schema ?? (signalSchema(this.#run.definition.spec, name) as typeof options.schema);
     return this.#waitForSignal<T>(name, options, undefined, (step) => {
       const reject = (error: unknown) => rejectValue(this.#run, error, { name, key: step.key }).then(never);
-      return options.schema ? validate(options.schema, valueOf(step), name).catch(reject) : valueOf<T>(step);
+      return schema ? validate(schema, valueOf(step), name).catch(reject) : valueOf<T>(step);
     });
   }
 
@@ -108,40 +120,56 @@ export class Task {
     return this.#waitForSignal(name, options, question, isYes);
   }
 
-  /** Takes all unread signals with this name, oldest first, without waiting for more. */
-  signals<T = unknown>(name: string, options: WaitOptions = {}): Promise<T[]> {
-    const plan = this.#command("step", "take_signals", () => ({ signal: name }), valueOf<T[]>);
+  /** Takes all unread signals with this name, oldest first, without waiting. It logs and skips invalid ones. */
+  signals<T = unknown>(name: IfDeclared<Signals, never, string>, options?: WaitOptions): Promise<T[]>;
+  signals<Name extends SignalName<Signals>>(
+    name: Name,
+    options?: WaitOptions,
+  ): Promise<SchemaOutput<Signals[Name & keyof Signals]>[]>;
+  signals(name: string, options: WaitOptions = {}): Promise<unknown[]> {
+    const schema = signalSchema(this.#run.definition.spec, name);
+    const skip = (error: Error) => (this.log(`skipped an invalid signal: ${error.message}`), []);
+    const parse = (value: unknown) => validate(schema!, value, name).then((parsed) => [parsed], skip);
+    const parseAll = async (step: SavedStep) => (await Promise.all(valueOf<unknown[]>(step).map(parse))).flat();
+    const plan = this.#command(
+      "step",
+      "take_signals",
+      () => ({ signal: name }),
+      schema ? parseAll : valueOf<unknown[]>,
+    );
     return this.#open(`signals ${name}`, options, [], () => plan);
   }
 
   /** Starts a child run and returns its result. Throws `StepFailed` if the child did not complete. */
-  run<I, R>(name: string, child: TaskHandle<I, R>, input: NoInfer<I>, options: ChildOptions = {}): Promise<R> {
-    return this.#open(name, options, RUN_OPTIONS, () => this.#child(child.fields(options), input, valueOf<R>));
+  run<I, R>(name: string, child: ChildTask<I, R>, input: NoInfer<I>, options: ChildOptions = {}): Promise<R> {
+    return this.#open(name, options, RUN_OPTIONS, () => this.#child(childSpec(child), input, options, resultOf<R>));
   }
 
   /** Starts a child run without waiting for it. A `detached` child outlives this run, and has no `result` here. */
-  start<I, R>(name: string, child: TaskHandle<I, R>, input: NoInfer<I>, options: StartOptions = {}): Promise<Child<R>> {
+  start<I, R>(name: string, child: ChildTask<I, R>, input: NoInfer<I>, options: StartOptions = {}): Promise<Child<R>> {
     const { key, detached } = options;
     const result = (waitOptions: WaitOptions = {}) =>
       this.#open(name, { ...waitOptions, key }, [], () => {
         if (detached) throw new BadValue(name, "the child is detached", "use app.run(child.id).result()");
-        return { kind: "child", isShared: true, perform: never, read: (step) => valueOf<R>(step) };
+        return { kind: "child", isShared: true, perform: never, read: (step) => resultOf<R>(step, childSpec(child)) };
       });
     return this.#open(name, options, [...RUN_OPTIONS, "detached"], () => {
-      const plan = this.#child({ ...child.fields(options), detached }, input, (step) => ({ id: step.child!, result }));
+      const plan = this.#child(childSpec(child), input, options, (step) => ({ id: step.child!, result }));
       return { ...plan, isUnordered: true, isShared: true };
     });
   }
 
   /** Runs a child for each input and returns the results in order. It throws only after all have finished. */
-  all<I, R>(name: string, child: TaskHandle<I, R>, inputs: Inputs<I>, options?: GroupOptions): Promise<R[]> {
-    return this.#children(name, child, inputs, options, valueOf<R>);
+  all<I, R>(name: string, child: ChildTask<I, R>, inputs: Inputs<I>, options?: GroupOptions): Promise<R[]> {
+    return this.#children(name, child, inputs, options, resultOf<R>);
   }
 
   /** Like `all`, but reports each child's outcome as `Promise.allSettled` does. */
-  allSettled<I, R>(name: string, child: TaskHandle<I, R>, inputs: Inputs<I>, options?: GroupOptions) {
-    return this.#children(name, child, inputs, options, (step): Settled<R> => {
-      if (step.state === "completed") return { status: "fulfilled", value: valueOf<R>(step) };
+  allSettled<I, R>(name: string, child: ChildTask<I, R>, inputs: Inputs<I>, options?: GroupOptions) {
+    return this.#children(name, child, inputs, options, (step, spec): Settled<R> | Promise<Settled<R>> => {
+      const fulfilled = (value: R) => ({ status: "fulfilled" as const, value });
+      if (step.state === "completed" && spec.result) return Promise.resolve(resultOf<R>(step, spec)).then(fulfilled);
+      if (step.state === "completed") return fulfilled(valueOf<R>(step));
       return { status: "rejected", reason: new StepFailed(step.error, { code: "step_failed", field: name }) };
     });
   }
@@ -178,7 +206,7 @@ export class Task {
   }
 
   /** Appends a value of up to 64 KiB to the run's stream. Concurrent branches must emit inside steps. */
-  emit(value: unknown): void {
+  emit(value: Event): void {
     const json = encode(value, "event", 65_536) ?? "null";
     const scope = this.#currentScope();
     const [step, position] = [scope.step, scope.emitted++];
@@ -225,20 +253,39 @@ export class Task {
     return this.#open(name, options, ["timeout", "schema"], () => plan);
   }
 
-  #child<T>(fields: object, input: unknown, read: Read<T>): Plan<T> {
-    return this.#command("child", "start_child", () => fields, read, encode(input, "input"));
+  #child<T>(spec: TaskSpec, input: unknown, options: StartOptions, read: ReadChild<T>): Plan<T> {
+    const fields = { ...childFields(spec, input, options), detached: options.detached };
+    return this.#command(
+      "child",
+      "start_child",
+      () => fields,
+      (step) => read(step, spec),
+      encode(input, "input"),
+    );
   }
 
-  #children<I, T>(name: string, child: TaskHandle<I>, inputs: Iterable<I>, options: GroupOptions = {}, read: Read<T>) {
+  #children<I, T>(
+    name: string,
+    child: ChildTask<I, unknown>,
+    inputs: Iterable<I>,
+    options: GroupOptions = {},
+    read: ReadChild<T>,
+  ) {
     return this.#open<T[]>(name, options, [...RUN_OPTIONS, "concurrency"], (key) => {
-      const fields = child.fields(options);
-      const json = new Map([...inputs].map((input, at) => [childKey(key, at), encode(input, `inputs[${at}]`)]));
+      const spec = childSpec(child);
+      const shared = spec.defaults ? undefined : childFields(spec, undefined, options);
+      const prepare = (input: I, at: number) =>
+        [shared ?? childFields(spec, input, options), encode(input, `inputs[${at}]`)] as const;
+      const requests = new Map([...inputs].map((input, at) => [childKey(key, at), prepare(input, at)]));
       return {
         kind: "child",
-        keys: [...json.keys()],
+        keys: [...requests.keys()],
         concurrency: checkCount(options.concurrency ?? 10_000, "concurrency", 1),
-        perform: (step) => this.#run.request("start_child", step, fields, json.get(step.key)),
-        read: (_, steps) => steps.map((step) => read(step) as T),
+        perform: (step) => this.#run.request("start_child", step, ...requests.get(step.key)!),
+        read: (_, steps) =>
+          spec.result
+            ? Promise.all(steps.map(async (step) => read(step, spec)))
+            : steps.map((step) => read(step, spec) as T),
       };
     });
   }
@@ -286,6 +333,9 @@ export class Task {
 }
 
 type Read<T> = (step: SavedStep) => T | PromiseLike<T>;
+type ReadChild<T> = (step: SavedStep, spec: TaskSpec) => T | PromiseLike<T>;
+
+const resultOf = <R>(step: SavedStep, spec: TaskSpec) => parseWith<R>(spec.result, valueOf(step), "result");
 
 /** The step key of a child of `task.all`. Every SDK must use this format. */
 function childKey(scope: string, index: number): string {

@@ -1,6 +1,6 @@
 // Type tests. This file is only compiled: each @ts-expect-error fails the build if its line is accepted.
 
-import { App, type Json, type Run } from "flowfabric";
+import { App, contract, type Json, type Run, type Task, type TaskHandle, type } from "flowfabric";
 import { z } from "zod";
 
 type Equal<A, B> = (<T>() => T extends A ? 1 : 2) extends <T>() => T extends B ? 1 : 2 ? true : false;
@@ -73,3 +73,63 @@ for await (const event of (await ping.submit()).stream<string>()) {
   void event.value;
   if (!event.reset) expectType<string>()(event.value);
 }
+
+const Order = contract("order", {
+  input: z.object({ id: z.string(), cents: z.string().transform(Number) }),
+  result: z.object({ at: z.date() }),
+  signals: { paid: z.object({ cents: z.number() }), shipped: z.void(), seen: type<{ at: Date }>() },
+  events: z.string(),
+  defaults: ({ id, cents }) => ({ key: id, tags: { cents } }),
+});
+const Bare = contract("bare");
+declare function takesAnyTask(task: Task): void;
+
+const implemented = app.task(Order, { retries: 1 }, async (task, input) => {
+  expectType<{ id: string; cents: number }>()(input);
+  expectType<{ cents: number }>()(await task.signal("paid", { timeout: "1h" }));
+  expectType<{ at: string }[]>()(await task.signals("seen"));
+  expectType<{ at: Date }>()(await task.run("child", Order, { id: "a", cents: "1" }));
+  expectType<{ at: Date }[]>()(await task.all("children", Order, [{ id: "a", cents: "1" }]));
+  expectType<unknown>()(await task.run("bare", Bare, undefined));
+  takesAnyTask(task);
+  // @ts-expect-error The contract has no such signal.
+  await task.signal("payed");
+  // @ts-expect-error The event has the wrong type.
+  task.emit(1);
+  // @ts-expect-error The child's input is incomplete.
+  await task.run("child", Order, { id: "a" });
+  return { at: new Date() };
+});
+app.task(Bare, (task) => task.signal<number>("anything"));
+// @ts-expect-error The result contradicts the contract.
+app.task(Order, () => ({ at: 1 }));
+// @ts-expect-error This is not an option of a run.
+contract("typo", { input: z.string(), defaults: (id) => ({ id }) });
+
+const remote = app.remote(Order);
+expectType<typeof implemented>()(remote);
+const submitted = await remote.submit({ id: "a", cents: "1" }, { delay: new Date() });
+expectType<typeof submitted>()(app.run(Order, "id", { token: "token" }));
+expectType<{ at: Date }>()(await submitted.result());
+export const untyped: [Run, TaskHandle<{ id: string; cents: string }>] = [submitted, remote];
+await submitted.signal("paid", { cents: 1 }, { key: "once" });
+await submitted.signal("shipped");
+await (await app.remote(Bare).submit()).signal("anything", 1);
+// @ts-expect-error The contract has no such signal.
+await submitted.signal("payed", { cents: 1 });
+// @ts-expect-error The signal has the wrong type.
+await submitted.signal("paid", { cents: "1" });
+// @ts-expect-error The signal's value is missing.
+await submitted.signal("paid");
+// @ts-expect-error The signal has the wrong type.
+await remote.signalWithStart("paid", 1, { key: "a", input: { id: "a", cents: "1" } });
+for await (const event of submitted.stream()) if (!event.reset) expectType<string>()(event.value);
+
+const derived = app.task(
+  "derived",
+  { input: z.string(), result: z.date(), defaults: (key) => ({ key }) },
+  () => new Date(),
+);
+expectType<Date>()(await derived.run("a"));
+// @ts-expect-error The result contradicts the schema.
+app.task("wrong result", { result: z.string() }, () => 1);

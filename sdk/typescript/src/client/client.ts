@@ -1,5 +1,7 @@
 import { Connection, fetchTransport, type Transport } from "./connection.js";
+import { type Contract, type SchemaInput, type SchemaOutput, specOf } from "./contract.js";
 import { describeRun, queryString, type RunDescription, type RunStatus } from "./descriptions.js";
+import { BadValue } from "./errors.js";
 import { TaskHandle } from "./handle.js";
 import { Hooks, type Logger, type Middleware } from "./hooks.js";
 import { findRun, Run } from "./run.js";
@@ -13,6 +15,12 @@ export interface ClientOptions {
   logger?: Logger;
   /** Defaults to the global `fetch`. */
   fetch?: typeof fetch;
+}
+
+/** Options of `client.run`. */
+export interface RunAccess {
+  /** A token from `run.token()`. */
+  token?: string;
 }
 
 /** Selects runs. A run must match all fields. */
@@ -41,9 +49,11 @@ export class Client {
     this.connection = new Connection(transport, new Hooks(options.logger));
   }
 
-  /** Refers to a task that is defined elsewhere. The fields of `Input` are a Python task's named arguments. */
-  remote<Input = unknown, Result = unknown>(name: string): TaskHandle<Input, Result> {
-    return new TaskHandle(name, this.connection);
+  /** Refers to a task that is defined elsewhere, by contract or name. The fields of `Input` are a Python task's named arguments. */
+  remote<I, R, S, E>(contract: Contract<I, R, S, E>): TaskHandle<SchemaInput<I>, SchemaOutput<R>, S, SchemaOutput<E>>;
+  remote<Input = unknown, Result = unknown>(name: string): TaskHandle<Input, Result>;
+  remote(task: string | Contract): TaskHandle {
+    return new TaskHandle(typeof task === "string" ? { name: task } : specOf(task), this.connection);
   }
 
   /** Returns the newest run with that key or ID, or undefined if there is none. */
@@ -52,8 +62,16 @@ export class Client {
   }
 
   /** Refers to a run by its ID, without a request. With a `token` from `run.token()`, it needs no API token. */
-  run<Result = unknown>(id: string, options: { token?: string } = {}): Run<Result> {
-    return new Run(this.connection, id, { token: options.token });
+  run<I, R, S, E>(
+    contract: Contract<I, R, S, E>,
+    id: string,
+    options?: RunAccess,
+  ): Run<SchemaOutput<R>, S, SchemaOutput<E>>;
+  run<Result = unknown>(id: string, options?: RunAccess): Run<Result>;
+  run(first: string | Contract, second?: string | RunAccess, third?: RunAccess): Run {
+    const [spec, id, options] = typeof first === "string" ? [undefined, first, second] : [specOf(first), second, third];
+    if (typeof id !== "string") throw new BadValue("id", "it is missing", "pass the ID of a run");
+    return new Run(this.connection, id, { spec, token: (options as RunAccess | undefined)?.token });
   }
 
   /** Yields the matching runs, newest first. */

@@ -37,7 +37,13 @@ export interface Transport {
 
 export type ErrorBody = { error?: string; code?: string; detail?: string; context?: Record<string, string> };
 type Created = { id: string } | { error: ErrorBody };
-type Submission = { body: string; hasKey: boolean; resolve(id: string): void; reject(error: unknown): void };
+type Submission = {
+  body: string;
+  hasKey: boolean;
+  signal?: AbortSignal;
+  resolve(id: string): void;
+  reject(error: unknown): void;
+};
 
 export const PATIENCE_MS = 30_000;
 const FAILURES_BEFORE_WARNING = 8;
@@ -70,8 +76,11 @@ export class Connection {
   ) {}
 
   /** Resolves with the run's ID. Submissions that share a batch succeed or fail on their own. */
-  submit(body: string, hasKey: boolean): Promise<string> {
-    return new Promise((resolve, reject) => this.#submissions.add({ body, hasKey, resolve, reject }));
+  submit(body: string, hasKey: boolean, signal?: AbortSignal): Promise<string> {
+    const sent = new Promise<string>((resolve, reject) =>
+      this.#submissions.add({ body, hasKey, signal, resolve, reject }),
+    );
+    return signal ? unlessAborted(sent, signal) : sent;
   }
 
   post<T>(path: string, fields: object, options?: Partial<Request>): Promise<T> {
@@ -111,6 +120,8 @@ export class Connection {
   }
 
   async #submitBatch(batch: Submission[]): Promise<void> {
+    batch = batch.filter(({ signal }) => !signal?.aborted);
+    if (batch.length === 0) return;
     try {
       const body = `{"runs":[${batch.map(({ body }) => body).join()}]}`;
       const { runs } = await this.call<{ runs: Created[] }>({ path: "/v1/runs/batch", body });
@@ -209,6 +220,16 @@ async function* chunksOf(body: ReadableStream<Uint8Array>, silence: AbortControl
   } finally {
     await reader.cancel();
   }
+}
+
+/** Rejects with the signal's reason as soon as it is aborted. The work itself continues. */
+export function unlessAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const abort = () => reject(signal.reason as Error);
+    if (signal.aborted) abort();
+    signal.addEventListener("abort", abort);
+    void work.then(resolve, reject).finally(() => signal.removeEventListener("abort", abort));
+  });
 }
 
 /** Resolves early if the signal is aborted. */

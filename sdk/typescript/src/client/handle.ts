@@ -1,124 +1,135 @@
 import type { Connection } from "./connection.js";
 import type { Activity } from "./activity.js";
+import { type AnySignals, type Contract, type SignalInput, type SignalName } from "./contract.js";
+import { signalSchema, specOf, type TaskSpec } from "./contract.js";
 import { findRun, Run } from "./run.js";
+import { DEFAULT_OPTIONS, RUN_OPTIONS, type RunDefaults, type RunOptions, withDefaults } from "./run-options.js";
 import { currentTraceparent } from "./tracing.js";
 import { submitInSql, type Transaction } from "./transaction.js";
 import { checkOptions, decode, durationText, encode, validate, withField } from "./values.js";
 import type { Duration, Schema } from "./values.js";
 
-/** Options of a run that override those of its task. Child runs take them too. */
-export interface RunOptions {
-  queue?: string;
-  /** From 0 to 9000. Runs with a higher priority start first. */
-  priority?: number;
-  tags?: Record<string, string>;
-  /** Replaces the task's concurrency and rate limits. */
-  limits?: readonly string[];
-  /** Applies in addition to the task's limits. */
-  extraLimits?: readonly string[];
-  /** The group that fair scheduling rotates over, such as a tenant. */
-  share?: string;
-}
-
 /** Options of a submission. */
-export interface SubmitOptions extends RunOptions {
-  /** Submitting the same task and key again returns the existing run. */
-  key?: string;
-  /** How long to wait before the run can start. */
-  delay?: Duration;
-  /** What to do if another run holds the key. `"reject"` throws `DuplicateRun`. */
-  onConflict?: "use_existing" | "replace" | "reject";
-  /** When the run releases its key. */
-  uniqueUntil?: "started" | "finished" | Duration;
-  /** Delays the run. Until it starts, each submission with its key replaces the input and restarts the delay. */
-  debounce?: Duration;
-  /** The longest that `debounce` delays the run. */
-  maxWait?: Duration;
-  /** Creates the run only if this transaction commits. It must be on the store's PostgreSQL database. */
+export interface SubmitOptions extends RunDefaults {
+  /** Creates the run only if this PostgreSQL transaction commits. */
   transaction?: Transaction;
+  /** Aborting it rejects the call with the signal's reason. A run that was already sent may still be created. */
+  signal?: AbortSignal;
 }
 
-export const RUN_OPTIONS = ["queue", "priority", "tags", "limits", "extraLimits", "share"];
-const SQL_OPTIONS = [...RUN_OPTIONS, "key", "delay", "transaction"];
-const SUBMIT_OPTIONS = [...SQL_OPTIONS, "onConflict", "uniqueUntil", "debounce", "maxWait"];
+const SQL_OPTIONS = [...RUN_OPTIONS, "key", "delay", "transaction", "signal"];
+const SUBMIT_OPTIONS = [...DEFAULT_OPTIONS, "transaction", "signal"];
 const MAX_SQL_INPUT_BYTES = 1 << 20;
 
 /** One run of `submitMany`. */
 export type Submission<Input> = { input: Input; options?: Omit<SubmitOptions, "transaction"> };
 
 /** A task that you can submit. `app.task` and `app.remote` return it. */
-export class TaskHandle<in Input = unknown, out Result = unknown> {
+export class TaskHandle<in Input = unknown, out Result = unknown, Signals = AnySignals, out Event = unknown> {
   readonly #connection: Connection;
-  readonly #definition: { hash?: string; schema?: Schema };
+  /** @internal */
+  readonly spec: TaskSpec;
   readonly name: string;
 
   /** @internal */
-  constructor(name: string, connection: Connection, definition = {}) {
-    this.name = name;
+  constructor(spec: TaskSpec, connection: Connection) {
+    this.name = spec.name;
     this.#connection = connection;
-    this.#definition = definition;
+    this.spec = spec;
   }
 
   /** Creates a run, and resolves once it is stored. Submissions that are made together share a commit. */
-  submit(input: Input, options: SubmitOptions = {}): Promise<Run<Result>> {
+  submit(input: Input, options: SubmitOptions = {}): Promise<Run<Result, Signals, Event>> {
     return this.#submit(input, options);
   }
 
   /** Submits a run and waits for its result. */
   async run(input: Input, options: Omit<SubmitOptions, "transaction"> = {}): Promise<Result> {
-    return (await this.submit(input, options)).result();
+    return (await this.submit(input, options)).result({ signal: options.signal });
   }
 
   /** Submits any number of runs in batches, and returns them in order. If one is rejected, others may still exist. */
-  async submitMany(runs: Iterable<Submission<Input>>, options: Pick<SubmitOptions, "transaction"> = {}) {
-    checkOptions(options, ["transaction"]);
+  async submitMany(runs: Iterable<Submission<Input>>, options: Pick<SubmitOptions, "transaction" | "signal"> = {}) {
+    checkOptions(options, ["transaction", "signal"]);
     const submit = (run: Submission<Input>) => this.#submit(run.input, { ...run.options, ...options });
     if (!options.transaction) return Promise.all(Array.from(runs, submit));
-    const submitted: Run<Result>[] = [];
+    const submitted: Run<Result, Signals, Event>[] = [];
     for (const run of runs) submitted.push(await submit(run)); // a pg client takes one query at a time
     return submitted;
   }
 
   /** Signals the unfinished run that has `key`. If there is none, the same commit starts one with `input`. */
-  async signalWithStart(name: string, value: unknown, options: RunOptions & { key: string; input: Input }) {
+  async signalWithStart<Name extends SignalName<Signals>>(
+    name: Name,
+    value: SignalInput<Signals, Name>,
+    options: RunOptions & { key: string; input: Input },
+  ) {
     const { input, ...rest } = options;
-    return this.#submit(input, rest, withField(JSON.stringify({ name }), "value", encode(value, "value")));
+    const [json, schema] = [encode(value, "value"), signalSchema(this.spec, name)];
+    if (schema) await validate(schema, decode(json), "value");
+    return this.#submit(input, rest, withField(JSON.stringify({ name }), "value", json));
   }
 
   /** Returns the newest run of this task with that key or ID, or undefined if there is none. */
-  find(keyOrId: string): Promise<Run<Result> | undefined> {
-    return findRun(this.#connection, keyOrId, this.name);
+  find(keyOrId: string): Promise<Run<Result, Signals, Event> | undefined> {
+    return findRun(this.#connection, keyOrId, this.spec);
   }
 
-  /** @internal The fields that a submission and a child run have in common. */
-  fields({ queue, priority, tags, limits, extraLimits, share }: RunOptions) {
-    encode(priority, "priority"); // rejects NaN, which would be sent as null
-    const origin = { definition: this.#definition.hash, trace: currentTraceparent() };
-    return { task: this.name, queue, priority, tags, limits, extra_limits: extraLimits, share, ...origin };
-  }
-
-  #submit(value: Input, options: SubmitOptions, signal?: string): Promise<Run<Result>> {
-    const { transaction, uniqueUntil: until } = options;
+  #submit(value: Input, ownOptions: SubmitOptions, startSignal?: string): Promise<Run<Result, Signals, Event>> {
+    const { spec } = this;
     const activity: Activity = { kind: "submit", task: this.name, attempt: 0, tags: {} };
     return this.#connection.hooks.observe(activity, async () => {
-      checkOptions(options, transaction ? SQL_OPTIONS : SUBMIT_OPTIONS);
+      const { transaction, signal } = ownOptions;
       const input = encode(value, "input", transaction && MAX_SQL_INPUT_BYTES);
-      const fields = Object.assign(this.fields(options), {
+      const requestId = newRequestId();
+      if (spec.input) await validate(spec.input, decode(input), "input");
+      const options = spec.defaults ? withDefaults(spec.defaults(value), ownOptions) : ownOptions;
+      checkOptions(options, transaction ? SQL_OPTIONS : SUBMIT_OPTIONS);
+      const { uniqueUntil: until } = options;
+      const fields = Object.assign(runFields(spec, options), {
         tags: Object.keys(activity.tags).length > 0 ? { ...activity.tags, ...options.tags } : options.tags,
         key: options.key,
-        delay: durationText(options.delay, "delay"),
+        delay: delayText(options.delay),
         on_conflict: options.onConflict,
         unique_until: until === "started" || until === "finished" ? until : durationText(until, "uniqueUntil"),
         debounce: durationText(options.debounce, "debounce"),
         max_wait: durationText(options.maxWait, "maxWait"),
-        request_id: newRequestId(),
+        request_id: requestId,
       });
-      if (this.#definition.schema) await validate(this.#definition.schema, decode(input), "input");
-      if (transaction) return submitInSql<Result>(this.#connection, transaction, fields, input);
-      const body = withField(withField(JSON.stringify(fields), "signal", signal), "input", input);
-      return new Run<Result>(this.#connection, await this.#connection.submit(body, options.key !== undefined));
+      signal?.throwIfAborted();
+      if (transaction) return submitInSql(this.#connection, transaction, spec, fields, input);
+      const body = withField(withField(JSON.stringify(fields), "signal", startSignal), "input", input);
+      const id = await this.#connection.submit(body, options.key !== undefined, signal);
+      return new Run<Result, Signals, Event>(this.#connection, id, { spec });
     });
   }
+}
+
+/** A task that can be started as a child run. */
+export type ChildTask<Input, Result> =
+  | TaskHandle<Input, Result>
+  | (Contract & { readonly input?: Schema<Input, unknown>; readonly result?: Schema<unknown, Result> });
+
+export const childSpec = <Input, Result>(child: ChildTask<Input, Result>): TaskSpec =>
+  typeof child === "object" && "spec" in child ? child.spec : specOf(child);
+
+/** The fields of a child run, with the options that its task derives from the input. */
+export function childFields(spec: TaskSpec, input: unknown, options: RunOptions) {
+  return runFields(spec, spec.defaults ? withDefaults(spec.defaults(input), options) : options);
+}
+
+/** The fields that a submission and a child run have in common. */
+function runFields(spec: TaskSpec, { queue, priority, tags, limits, extraLimits, share }: RunOptions) {
+  encode(priority, "priority"); // rejects NaN, which would be sent as null
+  const origin = { definition: spec.hash, trace: currentTraceparent() };
+  return { task: spec.name, queue, priority, tags, limits, extra_limits: extraLimits, share, ...origin };
+}
+
+/** A time in the past means no delay. */
+function delayText(delay: Duration | Date | undefined): string | undefined {
+  if (!(delay instanceof Date)) return durationText(delay, "delay");
+  encode(delay, "delay"); // rejects an invalid Date
+  return durationText(Math.max(0, delay.getTime() - Date.now()), "delay");
 }
 
 let lastMs = 0;

@@ -1,8 +1,18 @@
 // The entry point flowfabric/client. Nothing in this directory may use an API that only Node has.
 
-export { Client, type ClientOptions, type RunFilter } from "./client.js";
-export { type RunOptions, type Submission, type SubmitOptions, TaskHandle } from "./handle.js";
-export { Run } from "./run.js";
+export { Client, type ClientOptions, type RunAccess, type RunFilter } from "./client.js";
+export {
+  type Contract,
+  contract,
+  type ContractOptions,
+  type SchemaInput,
+  type SchemaOutput,
+  type,
+} from "./contract.js";
+export type { AnySignals, IfDeclared, SignalInput, SignalName, SignalSchemas } from "./contract.js";
+export type { RunDefaults, RunOptions } from "./run-options.js";
+export { type ChildTask, type Submission, type SubmitOptions, TaskHandle } from "./handle.js";
+export { Run, type SignalArguments } from "./run.js";
 export type { RunDescription, RunStatus, StepDescription, StreamEvent } from "./descriptions.js";
 export type { Activity, Outcome } from "./activity.js";
 export type { FailedAttempt, Logger, Middleware } from "./hooks.js";

@@ -1,18 +1,31 @@
 import { backoffMs, type Chunks, type Connection, PATIENCE_MS, pause, toError } from "./connection.js";
+import {
+  type AnySignals,
+  parseWith,
+  type SignalInput,
+  type SignalName,
+  signalSchema,
+  type TaskSpec,
+} from "./contract.js";
 import { describeRun, describeStep, fromWire, queryString } from "./descriptions.js";
 import type { RunDescription, StepDescription, StreamEvent } from "./descriptions.js";
 import { BadValue, FlowFabricError, hasCode, RunFailed, TimeoutError } from "./errors.js";
-import { type Duration, durationText, encode, optionalMs } from "./values.js";
+import { decode, type Duration, durationText, encode, optionalMs } from "./values.js";
 
 const POLL_MS = 20_000;
 const FIRST_POLL_MS = 5000;
 const ENDINGS = { failed: "failed", cancelled: "cancelled", skipped: "cancelled", timed_out: "expired" };
 
 /** `token` is a run token. `uncommitted` is set for a run from a transaction, which may not exist yet. */
-type Origin = { token?: string; uncommitted?: { task: string; key?: string; previous?: string } };
+type Origin = { spec?: TaskSpec; token?: string; uncommitted?: { key?: string; previous?: string } };
+
+/** The value and the options of `run.signal`. The value is optional if its type allows undefined. */
+export type SignalArguments<Value> = undefined extends Value
+  ? [value?: Value, options?: { key?: string; by?: string }]
+  : [value: Value, options?: { key?: string; by?: string }];
 
 /** One submission of a task. It is not a promise, so call `result()` to wait for it. */
-export class Run<Result = unknown> {
+export class Run<out Result = unknown, Signals = AnySignals, out Event = unknown> {
   id: string;
   readonly #connection: Connection;
   readonly #origin: Origin;
@@ -32,7 +45,7 @@ export class Run<Result = unknown> {
       for (let warnAt = Date.now() + FIRST_POLL_MS; ;) {
         const run = await this.#poll(Math.min(warnAt, deadline, Date.now() + POLL_MS), options.signal);
         if ("result_base64" in run) throw new BadValue("result", "is binary", "read it from GET /v1/runs/{run}");
-        if (run.status === "completed") return run.result;
+        if (run.status === "completed") return parseWith<Result>(this.#origin.spec?.result, run.result, "result");
         const ending = (ENDINGS as Record<string, string>)[run.status];
         const error = (run.status === "failed" && run.error) || { message: run.reason ?? run.status };
         if (ending) throw Object.assign(new RunFailed(error, { code: `run_${ending}` }), { runId: this.id });
@@ -64,10 +77,17 @@ export class Run<Result = unknown> {
   }
 
   /** Sends a signal, which is stored until the run waits for it. A second signal with the same `key` is ignored. */
-  async signal(name: string, value?: unknown, options: { key?: string; by?: string } = {}): Promise<void> {
-    const body = encode(value, "value") ?? "";
+  async signal<Name extends SignalName<Signals>>(
+    name: Name,
+    ...[value, options = {}]: SignalArguments<SignalInput<Signals, Name>>
+  ): Promise<void> {
+    const [body, { spec }] = [encode(value, "value"), this.#origin];
+    await parseWith(spec && signalSchema(spec, name), decode(body), "value");
     const query = { key: options.key ?? crypto.randomUUID(), by: options.by };
-    await this.#connection.call({ path: await this.#path(`/signals/${encodeURIComponent(name)}`, query), body });
+    await this.#connection.call({
+      path: await this.#path(`/signals/${encodeURIComponent(name)}`, query),
+      body: body ?? "",
+    });
   }
 
   /** Answers the approval `name` with yes. If it is not open, the answer is stored and a warning is logged. */
@@ -99,7 +119,7 @@ export class Run<Result = unknown> {
   }
 
   /** Yields the run's events after the ID `after` until the run finishes. It reconnects without losing events. */
-  async *stream<T = unknown>(options: { after?: number; signal?: AbortSignal } = {}): AsyncGenerator<StreamEvent<T>> {
+  async *stream<T = Event>(options: { after?: number; signal?: AbortSignal } = {}): AsyncGenerator<StreamEvent<T>> {
     const open = async (query: Record<string, string>) =>
       this.#connection.call<Chunks>({ path: await this.#path("/stream", query), stream: true, signal: options.signal });
     let after = String(options.after ?? 0); // later ID-DIGEST, with which the server detects lost events
@@ -117,6 +137,7 @@ export class Run<Result = unknown> {
         if (type === "end") return;
         if (type === "failure") throw toError(data);
         const event = fromWire(data) as StreamEvent<T>;
+        if (!event.reset) event.value = await parseWith<T>(this.#origin.spec?.events, event.value, "event");
         [after, failures] = [id ?? String(event.id), 0];
         yield event;
       }
@@ -158,9 +179,11 @@ export class Run<Result = unknown> {
     const deadline = Date.now() + PATIENCE_MS;
     const advice = "commit its transaction first. If you did, run `ff doctor` to see why it was rejected";
     for (let tries = 0; this.#origin.uncommitted; tries++) {
-      const { task, key, previous } = this.#origin.uncommitted;
+      const { key, previous } = this.#origin.uncommitted;
       // Another client may have taken the key while the transaction was open.
-      const found = (await findRun(this.#connection, this.id)) ?? (key && (await findRun(this.#connection, key, task)));
+      const found =
+        (await findRun(this.#connection, this.id)) ??
+        (key && (await findRun(this.#connection, key, this.#origin.spec)));
       const isPrevious = found && previous?.endsWith(found.id.slice(-36)); // it had released the key
       if (found && !isPrevious) [this.id, this.#origin.uncommitted] = [found.id, undefined];
       else if (Date.now() < deadline) await pause(backoffMs(tries));
@@ -170,10 +193,16 @@ export class Run<Result = unknown> {
   }
 }
 
-export async function findRun<R>(connection: Connection, keyOrId: string, task?: string): Promise<Run<R> | undefined> {
-  const path = `/v1/runs/${encodeURIComponent(keyOrId)}${queryString({ input: "false", task })}`;
+export async function findRun<R, S, E>(
+  connection: Connection,
+  keyOrId: string,
+  spec?: TaskSpec,
+): Promise<Run<R, S, E> | undefined> {
+  const path = `/v1/runs/${encodeURIComponent(keyOrId)}${queryString({ input: "false", task: spec?.name })}`;
   const ifMissing = (error: unknown) => (hasCode(error, "execution_not_found") ? undefined : Promise.reject(error));
-  return connection.call<{ id: string }>({ path }).then(({ id }) => new Run<R>(connection, id), ifMissing);
+  return connection
+    .call<{ id: string }>({ path })
+    .then(({ id }) => new Run<R, S, E>(connection, id, { spec }), ifMissing);
 }
 
 /** Ends when the connection does, for whatever reason. */

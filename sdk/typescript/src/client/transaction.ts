@@ -1,4 +1,5 @@
 import type { Connection, Transport } from "./connection.js";
+import type { TaskSpec } from "./contract.js";
 import { BadValue } from "./errors.js";
 import { Run } from "./run.js";
 import { checkCount, checkText } from "./values.js";
@@ -33,7 +34,13 @@ const QUEUE = /^[ -~]{1,64}$/;
 /** A client stays on its database, so it is checked once for each store. */
 const checked = new WeakMap<Transaction, { store: Transport; schema: string }>();
 
-export async function submitInSql<R>(connection: Connection, client: Transaction, fields: Fields, input = "null") {
+export async function submitInSql<R, S, E>(
+  connection: Connection,
+  client: Transaction,
+  spec: TaskSpec,
+  fields: Fields,
+  input = "null",
+) {
   const known = checked.get(client);
   const schema = known?.store === connection.transport ? known.schema : await storeSchema(connection, client);
   checked.set(client, { store: connection.transport, schema });
@@ -41,7 +48,7 @@ export async function submitInSql<R>(connection: Connection, client: Transaction
     delay => $4::interval, priority => $5::int4, key => $6::text, tags => $7::jsonb, policy => $8::jsonb) AS id`;
   const { rows } = await client.query(sql, sqlArguments(fields, input));
   const { id, previous } = readReply(String(rows[0]?.id));
-  return new Run<R>(connection, id, { uncommitted: { ...fields, previous } });
+  return new Run<R, S, E>(connection, id, { spec, uncommitted: { key: fields.key, previous } });
 }
 
 /** The SQL function returns its errors, because raising them would abort the caller's transaction. */

@@ -1,5 +1,6 @@
 // Checks and converts the values that users pass: JSON, durations, counts, texts and options.
 
+import { withDates } from "./dates.js";
 import { BadValue } from "./errors.js";
 
 type Scalar = string | number | boolean | null | undefined | void;
@@ -39,6 +40,8 @@ type Validation<T> = { readonly value: T; readonly issues?: undefined } | { read
 export async function validate<T>(schema: Schema<unknown, T>, value: unknown, field: string): Promise<T> {
   const result = await schema["~standard"].validate(value);
   if (!result.issues) return result.value;
+  const revived = withDates(value, result.issues);
+  if (revived) return validate(schema, revived, field);
   const { message = "invalid", path = [] } = result.issues[0] ?? {};
   const place = path.map((part) => pathPart(typeof part === "object" ? part.key : part)).join("");
   throw new BadValue(field + place, message, "pass a value that fits the schema");

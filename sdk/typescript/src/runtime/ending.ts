@@ -7,7 +7,7 @@ import type { Invocation } from "./invocation.js";
 
 export function complete(run: Invocation, result: unknown): void {
   try {
-    if (run.definition.isBatch && result instanceof Error) throw result;
+    if ((run.definition.isBatch || run.definition.spec.result) && result instanceof Error) throw result;
     const unused = run.claim.history && !run.definition.isBatch ? run.unusedSteps() : undefined;
     if (!run.outcome) void endSuccessfully(run, "finish", { unused }, encode(result, "result"));
   } catch (error) {

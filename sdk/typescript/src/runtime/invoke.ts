@@ -2,7 +2,7 @@
 
 import { BadValue } from "../client/errors.js";
 import type { Activity } from "../client/activity.js";
-import { validate } from "../client/values.js";
+import { decode, encode, type Schema, validate } from "../client/values.js";
 import { Task } from "../task.js";
 import { complete, endWithError, rejectValue } from "./ending.js";
 import type { Invocation, Runs } from "./invocation.js";
@@ -40,7 +40,7 @@ function followsLongWait({ claim, history }: Invocation): boolean {
 }
 
 async function callHandler(all: Runs): Promise<void> {
-  const { schema, isBatch, handler } = all[0].definition;
+  const { schema, spec, isBatch, handler } = all[0].definition;
   const inputs = new Map(all.map((run) => [run, readValue(run.claim, "input")]));
   for (const [run, input] of schema ? inputs : []) {
     inputs.set(run, await validate(schema!, input, "input").catch((error: unknown) => void rejectValue(run, error)));
@@ -62,8 +62,19 @@ async function callHandler(all: Runs): Promise<void> {
     if (!Array.isArray(results) || results.length !== runs.length) {
       throw new BadValue("result", `the batch has ${runs.length} items`, "return nothing, or one value for each item");
     }
-    runs.forEach((run, index) => complete(run, results[index]));
+    const checked = spec.result ? await Promise.all(results.map((one) => checkResult(spec.result!, one))) : results;
+    runs.forEach((run, index) => complete(run, checked[index]));
   } catch (error) {
     for (const run of runs) void endWithError(run, error, runs.length > 1);
+  }
+}
+
+/** Callers parse the saved form of the result, so that form must fit. A result that doesn't fails only its own run. */
+async function checkResult(schema: Schema, result: unknown): Promise<unknown> {
+  try {
+    if (!(result instanceof Error)) await validate(schema, decode(encode(result, "result")), "result");
+    return result;
+  } catch (error) {
+    return error;
   }
 }
