@@ -7,6 +7,7 @@ import type { RunDefaults } from "./client/run-options.js";
 import { checkOptions, type Duration, encode, type Json, milliseconds, type Schema } from "./client/values.js";
 import { define } from "./definition.js";
 import type { BatchOptions, LimitOptions, TaskOptions } from "./options.js";
+import { callingModule, Origins } from "./origins.js";
 import { scopes } from "./runtime/scope.js";
 import { Server } from "./server.js";
 import type { BatchTask, Task } from "./task.js";
@@ -34,6 +35,7 @@ type BatchHandler<Item, Result> = (task: BatchTask, items: Item[]) => Promise<Re
 /** Defines tasks, submits runs and starts workers. It connects on first use, and keeps no process alive. */
 export class App extends Client {
   readonly #catalog: Catalog;
+  readonly #origins = new Origins();
   readonly #workers = new Set<ReturnType<typeof createWorker>>();
   /** @internal Resolves once the running workers have registered the latest tasks and limits. */
   registered: Promise<unknown> = Promise.resolve();
@@ -88,6 +90,11 @@ export class App extends Client {
     return this.#add(task, options, handler, true);
   }
 
+  /** The tasks that this app defines, by name. */
+  get tasks(): ReadonlyMap<string, TaskHandle> {
+    return new Map([...this.#catalog.tasks].map(([name, { spec }]) => [name, new TaskHandle(spec, this.connection)]));
+  }
+
   /** Defines a limit that tasks, runs and steps can name in `limits`. It takes effect when a worker starts. */
   limit(name: string, options: LimitOptions): void {
     checkOptions(options, ["running", "open", "per", "each"]);
@@ -131,15 +138,15 @@ export class App extends Client {
     return this.close();
   }
 
-  /** While a worker is running, a second definition comes from a hot reload and replaces the first. */
+  /** A later definition comes from a hot reload and replaces the first. */
   #add(task: string | Contract, options: object, handler: unknown, isBatch: boolean): TaskHandle<never> {
     const { name, ...declared } = typeof task === "object" ? task : { name: task };
     const repeated = typeof task === "object" && CONTRACT_OPTIONS.find((option) => option in options);
     if (repeated) throw new BadValue(repeated, `the task "${name}" has a contract`, "set this option in the contract");
     const definition = define(name, { ...options, ...declared }, handler as never, isBatch);
-    if (this.#catalog.tasks.has(definition.name) && this.#workers.size === 0) {
-      throw new BadValue("name", `the task "${definition.name}" is already defined`, "use a different name");
-    }
+    const module = callingModule(App.prototype[isBatch ? "batch" : "task"]);
+    const warning = this.#origins.record(name, module, String(handler), this.#workers.size > 0);
+    if (warning) this.connection.hooks.warn(warning);
     this.#catalog.tasks.set(definition.name, definition);
     this.#updateWorkers();
     return new TaskHandle(definition.spec, this.connection);

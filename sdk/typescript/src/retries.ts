@@ -1,6 +1,6 @@
 // The errors with which a step or a handler controls its retries.
 
-import { BadValue, FlowFabricError } from "./client/errors.js";
+import { BadValue, FlowFabricError, nameErrors } from "./client/errors.js";
 import { checkOptions, type Duration, encode, milliseconds, optionalMs } from "./client/values.js";
 
 /** Throw it in a step or a handler to fail without further retries. `details` is JSON of up to 64 KiB. */
@@ -61,6 +61,4 @@ export function annotateFailure<E>(error: E, options: FailureAnnotations): E {
 
 export const annotationsOf = (error: unknown): Annotations => annotations.get(error as object) ?? {};
 
-// A minifier renames classes.
-NonRetryable.prototype.name = "NonRetryable";
-RetryAfter.prototype.name = "RetryAfter";
+nameErrors({ NonRetryable, RetryAfter });

@@ -93,7 +93,9 @@ export class Server implements Transport {
     const [program, ...words] = serverCommand();
     const options = { ...this.#options, env: { ...process.env, ...this.#options.env }, windowsHide: true };
     const child = spawn(program, [...words, "--join"], { ...options, stdio: ["pipe", "pipe", "ignore"] });
-    const install = `install ${PLATFORM_PACKAGE}, or set FLOWFABRIC_SERVER to the path of a current ff-server`;
+    const install =
+      `install ${PLATFORM_PACKAGE}, or set FLOWFABRIC_SERVER to the path of a current ff-server. In a standalone ` +
+      `build of Next.js, add the files of flowfabric and ${PLATFORM_PACKAGE} to outputFileTracingIncludes`;
     const unusable = (problem: string) => new BadValue("store", `${program} ${problem}`, install, "config");
     await once(child, "spawn").catch((error: Error) => Promise.reject(unusable(`failed: ${error.message}`)));
     for await (const line of createInterface(child.stdout)) {
@@ -101,7 +103,7 @@ export class Server implements Transport {
       if (warning) this.onWarning?.(warning);
       if (error?.retryable) throw new Error(error.message);
       if (error) throw new FlowFabricError(error.message, { ...error, field: "store" });
-      for (const handle of [child, child.stdin as Socket, child.stdout as Socket]) handle.unref();
+      for (const handle of [child, child.stdin as Socket, child.stdout as Socket]) handle.unref?.(); // Bun's pipes have none
       this.#membership?.destroy();
       this.#membership = child.stdin as Socket;
       discarded.register(this, this.#membership);

@@ -1,8 +1,16 @@
 import { Batcher } from "./batcher.js";
-import { BadValue, DuplicateRun, FlowFabricError, hasCode, ServerAway } from "./errors.js";
+import {
+  AlreadyAnswered,
+  BadValue,
+  DuplicateRun,
+  FlowFabricError,
+  hasCode,
+  RunNotFound,
+  ServerAway,
+} from "./errors.js";
 import type { Hooks } from "./hooks.js";
 import { LongPolls, type Turn } from "./long-polls.js";
-import { clearTimeout, realTimer, setTimeout } from "./timers.js";
+import { clearTimeout, setTimeout } from "./timers.js";
 
 export interface Request {
   path: string;
@@ -19,6 +27,8 @@ export interface Request {
   persist?: boolean;
   /** The body has results that would be lost. Give up only if the body is invalid, and not after a proxy's 404. */
   hasResults?: boolean;
+  /** The time after which a failed attempt is not repeated, if that is sooner than usual. */
+  giveUpAt?: number;
   /** Wraps each attempt, to limit the number of connections. */
   turn?: Turn;
 }
@@ -31,6 +41,8 @@ export interface Transport {
   readonly name: string;
   /** The environment variable that names additional certificate authorities. */
   readonly caVariable: string;
+  /** The runtime ties each promise to one incoming request, so calls must not wait for each other. */
+  readonly isolatesRequests?: boolean;
   /** A `FlowFabricError` is permanent. After any other error, the request is sent again. */
   send(request: Request): Promise<Reply>;
 }
@@ -68,7 +80,7 @@ export class Connection {
   /** Wraps each wait for another run. A worker uses it to lend the waiting run's slot. */
   whileWaiting = <T>(wait: () => Promise<T>): Promise<T> => wait();
   readonly longPolls = new LongPolls();
-  readonly #submissions = new Batcher<Submission>(realTimer("queueMicrotask"), (batch) => this.#submitBatch(batch));
+  #submissions = this.#newBatcher();
 
   constructor(
     public transport: Transport,
@@ -103,23 +115,34 @@ export class Connection {
         delayMs = Math.max(delayMs, Math.min(Number(retryAfter) * 1000 || 0, PATIENCE_MS));
       } catch (error) {
         request.signal?.throwIfAborted();
-        if (error instanceof FlowFabricError) throw error;
+        if (error instanceof FlowFabricError || (isProgrammingError(error) && !request.persist)) throw error;
         const untrusted = certificateError(error, this.transport);
         if (untrusted && !request.persist) throw untrusted;
         cause = untrusted?.message ?? error;
       }
-      const problem = `cannot reach ${this.transport.name} (${String(cause)})`;
-      deadline ??= Date.now() + PATIENCE_MS;
+      const problem = `cannot reach ${this.transport.name} (${describeCause(cause)})`;
+      deadline ??= Math.min(Date.now() + PATIENCE_MS, request.giveUpAt ?? Infinity);
       if (!request.persist && Date.now() >= deadline) {
         throw new ServerAway(problem, { code: "transport", advice: "check that it is running", cause });
       }
       if (request.persist && failures === FAILURES_BEFORE_WARNING) this.hooks.warn(`${problem}. Retrying.`);
-      await pause(delayMs, request.signal);
+      await pause(Math.min(delayMs, Math.max(0, (request.giveUpAt ?? Infinity) - Date.now())), request.signal);
       request = { ...request, isRetry: true };
     }
   }
 
-  async #submitBatch(batch: Submission[]): Promise<void> {
+  /** If requests are isolated, only the submissions of one tick share a batcher, because they have the same caller. */
+  #newBatcher(): Batcher<Submission> {
+    const defer = (flush: () => void) =>
+      void Promise.resolve().then(() => {
+        if (this.transport.isolatesRequests && this.#submissions === batcher) this.#submissions = this.#newBatcher();
+        flush();
+      });
+    const batcher: Batcher<Submission> = new Batcher(defer, (batch) => this.#submitBatch(batch, batcher.queue));
+    return batcher;
+  }
+
+  async #submitBatch(batch: Submission[], queue: Submission[]): Promise<void> {
     batch = batch.filter(({ signal }) => !signal?.aborted);
     if (batch.length === 0) return;
     try {
@@ -129,13 +152,27 @@ export class Connection {
     } catch (error) {
       if (batch.length > 1 && hasCode(error, "payload_too_large")) {
         // A proxy may have a lower body limit than the server.
-        for (const half of [batch.splice(0, batch.length >> 1), batch]) await this.#submitBatch(half);
+        for (const half of [batch.splice(0, batch.length >> 1), batch]) await this.#submitBatch(half, queue);
         return;
       }
-      if (error instanceof ServerAway) batch = batch.concat(this.#submissions.queue.splice(0));
+      if (error instanceof ServerAway) batch = batch.concat(queue.splice(0));
       for (const submission of batch) submission.reject(error);
     }
   }
+}
+
+/** `fetch` reports a network failure as a `TypeError` too, so only the message tells the two apart. */
+function isProgrammingError(error: unknown): boolean {
+  const { name, message = "" } = (error ?? {}) as Partial<Error>;
+  const isMisuse = /is not a (function|constructor)|illegal invocation|cannot read propert/i.test(message);
+  return name === "ReferenceError" || (name === "TypeError" && isMisuse);
+}
+
+/** `fetch` reports only "fetch failed", and has the reason as its cause. */
+function describeCause(error: unknown): string {
+  const { cause } = (error ?? {}) as { cause?: { message?: string; code?: string } };
+  const reason = cause?.message || cause?.code;
+  return reason ? `${String(error)}: ${reason}` : String(error);
 }
 
 /** `fetch` reports the TLS error as the cause of its own. */
@@ -168,6 +205,8 @@ export function toError({ error, code, detail, context }: ErrorBody, status = 40
   const problem = detail ?? error ?? `the server responded with HTTP ${status}`;
   const advice = error === "no such route" ? "correct the URL, or upgrade ff-server" : ADVICE[status];
   const about = { code: code ?? (status === 413 ? "payload_too_large" : `http_${status}`), field: context?.field };
+  if (code === "execution_not_found") return new RunNotFound(problem, about);
+  if (code === "waitpoint_closed") return new AlreadyAnswered(problem, about);
   if (code !== "duplicate_run") return new FlowFabricError(problem, { ...about, advice });
   return Object.assign(new DuplicateRun(problem, { code, field: "key" }), { runId: context?.run_id });
 }
@@ -191,14 +230,26 @@ export function fetchTransport(url: string, token: string | undefined, fetcher: 
       method: body === undefined ? "GET" : "POST",
       headers: body === undefined ? headers : { ...headers, "content-type": "application/json" },
       body,
-      signal: AbortSignal.any(signal ? [signal, timeout] : [timeout]),
+      signal: signal ? either(signal, timeout) : timeout,
     });
     const response = await (stream ? abortIfSilent(sent, silence) : sent);
     const { status } = response;
     if (stream && response.ok && response.body) return { status, text: "", chunks: chunksOf(response.body, silence) };
     return { status, retryAfter: response.headers.get("retry-after"), text: await response.text() };
   }
-  return { name, caVariable: "NODE_EXTRA_CA_CERTS", send };
+  const isolatesRequests = "WebSocketPair" in globalThis || "EdgeRuntime" in globalThis; // Cloudflare and Next.js
+  return { name, caVariable: "NODE_EXTRA_CA_CERTS", isolatesRequests, send };
+}
+
+/** The edge runtime of Next.js lacks `AbortSignal.any`. */
+export function either(first: AbortSignal, second: AbortSignal): AbortSignal {
+  if (typeof AbortSignal.any === "function") return AbortSignal.any([first, second]);
+  const controller = new AbortController();
+  for (const signal of [first, second]) {
+    if (signal.aborted) controller.abort(signal.reason);
+    else signal.addEventListener("abort", () => controller.abort(signal.reason), { once: true });
+  }
+  return controller.signal;
 }
 
 /** The server sends keep-alive comments on an idle stream, so a long silence means that the connection is dead. */

@@ -46,6 +46,12 @@ export class DuplicateRun extends FlowFabricError {
   readonly runId: string = "";
 }
 
+/** No run has this ID, or the run was deleted after its retention period. `code` is `execution_not_found`. */
+export class RunNotFound extends FlowFabricError {}
+
+/** `run.approve` or `run.reject` came after another answer or after the timeout. `code` is `waitpoint_closed`. */
+export class AlreadyAnswered extends FlowFabricError {}
+
 /** The base class of `StepFailed` and `RunFailed`. `message` is that of the original error. */
 export class Failure extends FlowFabricError {
   /** The class name of the original error. */
@@ -70,10 +76,25 @@ export class RunFailed extends Failure {
   readonly runId: string = "";
 }
 
-// The names are listed, because a minifier renames classes.
-const CALLER_ERRORS = { FlowFabricError, BadValue, ServerAway, TimeoutError, DuplicateRun, RunFailed };
-const HANDLER_ERRORS = { CancelRequested, BudgetExceeded, StepFailed };
-for (const [name, kind] of Object.entries({ ...CALLER_ERRORS, ...HANDLER_ERRORS })) kind.prototype.name = name;
+/**
+ * Names the classes, because a minifier renames them. It also makes `instanceof` accept the errors of another copy of
+ * the SDK, which a bundled library may contain.
+ */
+export function nameErrors(classes: Record<string, { prototype: Error }>): void {
+  for (const [name, kind] of Object.entries(classes)) {
+    const brand = Symbol.for(`flowfabric.${name}`);
+    kind.prototype.name = name;
+    Object.defineProperty(kind.prototype, brand, { value: true });
+    Object.defineProperty(kind, Symbol.hasInstance, {
+      value(this: object, value: unknown): boolean {
+        return this === kind ? brand in Object(value) : Function.prototype[Symbol.hasInstance].call(this, value);
+      },
+    });
+  }
+}
+
+nameErrors({ FlowFabricError, BadValue, ServerAway, TimeoutError, DuplicateRun, RunNotFound, AlreadyAnswered });
+nameErrors({ Failure, RunFailed, CancelRequested, BudgetExceeded, StepFailed });
 
 /** An option needs a feature that the server, or the format of its store, does not have. */
 export const needsNewerServer = (option: string) =>

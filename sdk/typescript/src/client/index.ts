@@ -19,4 +19,5 @@ export type { FailedAttempt, Logger, Middleware } from "./hooks.js";
 export type { Duration, Json, NotJson, Schema } from "./values.js";
 export type { Transaction } from "./transaction.js";
 export type { StoredError } from "./errors.js";
+export { AlreadyAnswered, RunNotFound } from "./errors.js";
 export { BadValue, DuplicateRun, Failure, FlowFabricError, RunFailed, ServerAway, TimeoutError } from "./errors.js";

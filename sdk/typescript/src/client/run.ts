@@ -1,4 +1,5 @@
-import { backoffMs, type Chunks, type Connection, PATIENCE_MS, pause, toError } from "./connection.js";
+import { backoffMs, type Chunks, type Connection, either, PATIENCE_MS, pause, toError } from "./connection.js";
+import { type Request, unlessAborted } from "./connection.js";
 import {
   type AnySignals,
   parseWith,
@@ -9,15 +10,20 @@ import {
 } from "./contract.js";
 import { describeRun, describeStep, fromWire, queryString } from "./descriptions.js";
 import type { RunDescription, StepDescription, StreamEvent } from "./descriptions.js";
-import { BadValue, FlowFabricError, hasCode, RunFailed, TimeoutError } from "./errors.js";
+import { BadValue, FlowFabricError, hasCode, RunFailed, RunNotFound, ServerAway, TimeoutError } from "./errors.js";
+import { clearTimeout, setTimeout } from "./timers.js";
 import { decode, type Duration, durationText, encode, optionalMs } from "./values.js";
 
 const POLL_MS = 20_000;
 const FIRST_POLL_MS = 5000;
+const LAST_RESPONSE_MS = 2000; // how long after a timeout the last response may still arrive
+const MAX_TIMER_MS = 2 ** 31 - 1;
 const ENDINGS = { failed: "failed", cancelled: "cancelled", skipped: "cancelled", timed_out: "expired" };
 
 /** `token` is a run token. `uncommitted` is set for a run from a transaction, which may not exist yet. */
 type Origin = { spec?: TaskSpec; token?: string; uncommitted?: { key?: string; previous?: string } };
+
+type Limits = Pick<Request, "signal" | "giveUpAt">;
 
 /** The value and the options of `run.signal`. The value is optional if its type allows undefined. */
 export type SignalArguments<Value> = undefined extends Value
@@ -41,9 +47,10 @@ export class Run<out Result = unknown, Signals = AnySignals, out Event = unknown
   async result(options: { timeout?: Duration; signal?: AbortSignal } = {}): Promise<Result> {
     if (this.#origin.token) throw new BadValue("token", "a run token cannot read the result", "emit it instead");
     const deadline = Date.now() + (optionalMs(options.timeout, "timeout") ?? Infinity);
+    const bounded = <T>(request: (limits: Limits) => Promise<T>) => this.#before(deadline, options.signal, request);
     return this.#connection.whileWaiting(async () => {
       for (let warnAt = Date.now() + FIRST_POLL_MS; ;) {
-        const run = await this.#poll(Math.min(warnAt, deadline, Date.now() + POLL_MS), options.signal);
+        const run = await bounded((limits) => this.#poll(Math.min(warnAt, deadline, Date.now() + POLL_MS), limits));
         if ("result_base64" in run) throw new BadValue("result", "is binary", "read it from GET /v1/runs/{run}");
         if (run.status === "completed") return parseWith<Result>(this.#origin.spec?.result, run.result, "result");
         const ending = (ENDINGS as Record<string, string>)[run.status];
@@ -53,7 +60,7 @@ export class Run<out Result = unknown, Signals = AnySignals, out Event = unknown
         if (Date.now() >= deadline) throw new TimeoutError(problem, { code: "timeout", field: "timeout" });
         if (Date.now() < warnAt) continue;
         warnAt = Infinity;
-        if (run.status === "queued") await this.#warnIfUnclaimed(options.signal);
+        if (run.status === "queued") await bounded((limits) => this.#warnIfUnclaimed(limits));
       }
     });
   }
@@ -62,6 +69,13 @@ export class Run<out Result = unknown, Signals = AnySignals, out Event = unknown
   async describe(): Promise<RunDescription> {
     const path = await this.#path("", this.#origin.token ? {} : { input: "false" });
     return describeRun(await this.#connection.call({ path }));
+  }
+
+  /** Returns the run's input as it is stored. An input that is not JSON becomes a string. */
+  async input(): Promise<unknown> {
+    if (this.#origin.token) throw new BadValue("token", "a run token cannot read the input", "use an API token");
+    const run = await this.#connection.call<Record<string, unknown>>({ path: await this.#path("") });
+    return "input" in run ? run.input : (run.text ?? run.input_base64);
   }
 
   /** Returns the finished steps in the order in which they finished, followed by the open ones. */
@@ -145,16 +159,39 @@ export class Run<out Result = unknown, Signals = AnySignals, out Event = unknown
     }
   }
 
-  #poll(until: number, signal?: AbortSignal): Promise<RunDescription & { result: Result }> {
-    return this.#connection.longPolls.poll(Math.max(0, until - Date.now()), async (waitMs, turn) => {
-      const path = await this.#path("", { input: "false", wait: `${waitMs}ms` });
-      return this.#connection.call({ path, waitMs, signal, turn });
-    });
+  /** Throws `TimeoutError` if the server is unreachable or silent until the deadline. */
+  async #before<T>(deadline: number, signal: AbortSignal | undefined, request: (limits: Limits) => Promise<T>) {
+    const leftMs = deadline + LAST_RESPONSE_MS - Date.now();
+    if (leftMs > MAX_TIMER_MS) return request({ signal });
+    const timedOut = (reason: string, cause?: unknown) =>
+      new TimeoutError(`no result of run ${this.id} in time: ${reason}`, { code: "timeout", field: "timeout", cause });
+    const silence = new AbortController();
+    const timer = setTimeout(() => silence.abort(timedOut("the server has not returned the run")), leftMs);
+    const limits = { signal: signal ? either(signal, silence.signal) : silence.signal, giveUpAt: deadline };
+    try {
+      return await unlessAborted(request(limits), limits.signal);
+    } catch (error) {
+      throw error instanceof ServerAway && Date.now() >= deadline ? timedOut(error.message, error) : error;
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+
+  #poll(until: number, limits: Limits): Promise<RunDescription & { result: Result }> {
+    const request = async (waitMs: number, turn?: Request["turn"]) => {
+      const path = await this.#path("", { input: "false", wait: `${waitMs}ms` }, limits.signal);
+      return this.#connection.call<RunDescription & { result: Result }>({ path, waitMs, turn, ...limits });
+    };
+    const waitMs = Math.max(0, until - Date.now());
+    return this.#connection.transport.isolatesRequests
+      ? request(waitMs)
+      : this.#connection.longPolls.poll(waitMs, request);
   }
 
   /** A run that waits behind other runs is normal, so only the first run of a queue causes a warning. */
-  async #warnIfUnclaimed(signal?: AbortSignal): Promise<void> {
-    const options = { signal, turn: this.#connection.longPolls.turn };
+  async #warnIfUnclaimed(limits: Limits): Promise<void> {
+    const { transport, longPolls } = this.#connection;
+    const options = { ...limits, turn: transport.isolatesRequests ? undefined : longPolls.turn };
     const request = this.#connection.post<Record<string, string>>("/v1/ops/why", { execution_id: this.id }, options);
     const why = await request.catch(() => undefined);
     if (why?.reason !== "claimable") return;
@@ -175,10 +212,11 @@ export class Run<out Result = unknown, Signals = AnySignals, out Event = unknown
     return this.#connection.post<T>(await this.#path(suffix), { ...fields, request_id: crypto.randomUUID() });
   }
 
-  async #path(suffix: string, query: Record<string, string | undefined> = {}): Promise<string> {
+  async #path(suffix: string, query: Record<string, string | undefined> = {}, signal?: AbortSignal): Promise<string> {
     const deadline = Date.now() + PATIENCE_MS;
     const advice = "commit its transaction first. If you did, run `ff doctor` to see why it was rejected";
     for (let tries = 0; this.#origin.uncommitted; tries++) {
+      signal?.throwIfAborted();
       const { key, previous } = this.#origin.uncommitted;
       // Another client may have taken the key while the transaction was open.
       const found =
@@ -187,7 +225,7 @@ export class Run<out Result = unknown, Signals = AnySignals, out Event = unknown
       const isPrevious = found && previous?.endsWith(found.id.slice(-36)); // it had released the key
       if (found && !isPrevious) [this.id, this.#origin.uncommitted] = [found.id, undefined];
       else if (Date.now() < deadline) await pause(backoffMs(tries));
-      else throw new FlowFabricError(`run ${this.id} does not exist`, { code: "execution_not_found", advice });
+      else throw new RunNotFound(`run ${this.id} does not exist`, { code: "execution_not_found", advice });
     }
     return `/v1/runs/${encodeURIComponent(this.id)}${suffix}${queryString({ ...query, token: this.#origin.token })}`;
   }

@@ -13,4 +13,6 @@ export interface Scope {
   hasWarned?: true;
 }
 
-export const scopes = new AsyncLocalStorage<Scope>();
+// A bundle may contain a second copy of the SDK, which must see the same scope.
+const shared = globalThis as Record<symbol, AsyncLocalStorage<Scope> | undefined>;
+export const scopes = (shared[Symbol.for("flowfabric.scopes")] ??= new AsyncLocalStorage<Scope>());
