@@ -71,7 +71,7 @@ export class App extends Client {
     options: TaskOptions & { input?: S; result?: R } & Derived<Submitted<S, Input>>,
     handler: (task: Task, input: Received<S, Input>) => R extends Schema ? Allowed<R> : Result,
   ): TaskHandle<Submitted<S, Input>, Returned<R, Result>>;
-  task(task: string | Contract, options: object, handler?: unknown): TaskHandle<never> {
+  task(task: string | Contract, options: object, handler?: unknown): unknown {
     return this.#add(task, handler ? options : {}, handler ?? options, false);
   }
 
@@ -86,7 +86,7 @@ export class App extends Client {
     options: BatchOptions & { input?: S } & Derived<Submitted<S, Item>>,
     handler: BatchHandler<Received<S, Item>, Result>,
   ): TaskHandle<Submitted<S, Item>, Json<Exclude<Result, Error>>>;
-  batch(task: string | Contract, options: object, handler: unknown): TaskHandle<never> {
+  batch(task: string | Contract, options: object, handler: unknown): unknown {
     return this.#add(task, options, handler, true);
   }
 
@@ -144,6 +144,7 @@ export class App extends Client {
     const repeated = typeof task === "object" && CONTRACT_OPTIONS.find((option) => option in options);
     if (repeated) throw new BadValue(repeated, `the task "${name}" has a contract`, "set this option in the contract");
     const definition = define(name, { ...options, ...declared }, handler as never, isBatch);
+    // eslint-disable-next-line @typescript-eslint/unbound-method -- it only marks a stack frame
     const module = callingModule(App.prototype[isBatch ? "batch" : "task"]);
     const warning = this.#origins.record(name, module, String(handler), this.#workers.size > 0);
     if (warning) this.connection.hooks.warn(warning);

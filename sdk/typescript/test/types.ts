@@ -84,7 +84,7 @@ const Order = contract("order", {
 const Bare = contract("bare");
 declare function takesAnyTask(task: Task): void;
 
-const implemented = app.task(Order, { retries: 1 }, async (task, input) => {
+export const implemented = app.task(Order, { retries: 1 }, async (task, input) => {
   expectType<{ id: string; cents: number }>()(input);
   expectType<{ cents: number }>()(await task.signal("paid", { timeout: "1h" }));
   expectType<{ at: string }[]>()(await task.signals("seen"));

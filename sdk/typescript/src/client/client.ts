@@ -52,7 +52,7 @@ export class Client {
   /** Refers to a task that is defined elsewhere, by contract or name. The fields of `Input` are a Python task's named arguments. */
   remote<I, R, S, E>(contract: Contract<I, R, S, E>): TaskHandle<SchemaInput<I>, SchemaOutput<R>, S, SchemaOutput<E>>;
   remote<Input = unknown, Result = unknown>(name: string): TaskHandle<Input, Result>;
-  remote(task: string | Contract): TaskHandle {
+  remote(task: string | Contract): unknown {
     return new TaskHandle(typeof task === "string" ? { name: task } : specOf(task), this.connection);
   }
 
@@ -68,7 +68,7 @@ export class Client {
     options?: RunAccess,
   ): Run<SchemaOutput<R>, S, SchemaOutput<E>>;
   run<Result = unknown>(id: string, options?: RunAccess): Run<Result>;
-  run(first: string | Contract, second?: string | RunAccess, third?: RunAccess): Run {
+  run(first: string | Contract, second?: string | RunAccess, third?: RunAccess): unknown {
     const [spec, id, options] = typeof first === "string" ? [undefined, first, second] : [specOf(first), second, third];
     if (typeof id !== "string") throw new BadValue("id", "it is missing", "pass the ID of a run");
     return new Run(this.connection, id, { spec, token: (options as RunAccess | undefined)?.token });

@@ -96,7 +96,7 @@ export function checkContract({ input, result, events, signals = {}, defaults }:
  */
 export function specOf(task: Contract): TaskSpec {
   if (typeof task?.name === "string") return { ...task, hash: task.input && "contract" };
-  throw new BadValue("task", `${String(task as unknown)} is not a task`, "pass a contract");
+  throw new BadValue("task", `${JSON.stringify(task)} is not a task`, "pass a contract");
 }
 
 /** Returns undefined if the task declares no signals. */
