@@ -1,11 +1,19 @@
+import { DefinedTask } from "./after-failure.js";
 import { Client, type ClientOptions } from "./client/client.js";
-import { type Contract, CONTRACT_OPTIONS, type SchemaInput, type SchemaOutput } from "./client/contract.js";
+import {
+  type AnySignals,
+  type Contract,
+  CONTRACT_OPTIONS,
+  type SchemaInput,
+  type SchemaOutput,
+} from "./client/contract.js";
 import { BadValue } from "./client/errors.js";
 import { TaskHandle } from "./client/handle.js";
 import type { FailedAttempt } from "./client/hooks.js";
 import type { RunDefaults } from "./client/run-options.js";
-import { checkOptions, type Duration, encode, type Json, milliseconds, type Schema } from "./client/values.js";
-import { define } from "./definition.js";
+import { checkOptions, type Duration, encode, milliseconds, type Schema } from "./client/values.js";
+import type { Stored, ValueMode } from "./client/values.js";
+import { define, type Definition } from "./definition.js";
 import type { BatchOptions, LimitOptions, TaskOptions } from "./options.js";
 import { callingModule, Origins } from "./origins.js";
 import { scopes } from "./runtime/scope.js";
@@ -22,14 +30,14 @@ export interface AppOptions extends Pick<ClientOptions, "logger"> {
 }
 
 /** Without a schema, nothing converts the input back, so its type must survive JSON. */
-type Unchanged<Input> = Input extends Json<Input> ? Input : Input & Json<Input>;
-type Submitted<S, Input> = S extends Schema<infer Raw, unknown> ? Raw : Unchanged<Input>;
+type Unchanged<Input, V = "json"> = Input extends Stored<Input, V> ? Input : Input & Stored<Input, V>;
+type Submitted<S, Input, V> = S extends Schema<infer Raw, unknown> ? Raw : Unchanged<Input, V>;
 type Received<S, Input> = S extends Schema<unknown, infer Parsed> ? Parsed : Input;
-type Returned<S, Result> = S extends Schema<unknown, infer Parsed> ? Parsed : Json<Awaited<Result>>;
+type Returned<S, Result, V> = S extends Schema<unknown, infer Parsed> ? Parsed : Stored<Awaited<Result>, V>;
 type Allowed<S> = S extends Schema<infer Raw, unknown> ? Raw | PromiseLike<Raw> : unknown;
 type Derived<Input> = { defaults?: (input: Input) => RunDefaults };
-type ContractHandler<I, R, S, E> = (task: Task<S, SchemaInput<E>>, input: SchemaOutput<I>) => Allowed<R>;
-type ContractHandle<I, R, S, E> = TaskHandle<SchemaInput<I>, SchemaOutput<R>, S, SchemaOutput<E>>;
+type ContractHandler<I, R, S, E, V> = (task: Task<S, SchemaInput<E>, V>, input: SchemaOutput<I>) => Allowed<R>;
+type ContractHandle<I, R, S, E, V> = DefinedTask<SchemaInput<I>, SchemaOutput<R>, S, SchemaOutput<E>, V>;
 type BatchHandler<Item, Result> = (task: BatchTask, items: Item[]) => Promise<Result[] | void> | Result[] | void;
 
 /** Defines tasks, submits runs and starts workers. It connects on first use, and keeps no process alive. */
@@ -53,39 +61,48 @@ export class App extends Client {
   }
 
   /** Defines a task. The types of its input and result come from a contract, from schemas or from the handler. */
-  task<I, R, S, E>(
-    contract: Contract<I, R, S, E>,
-    handler: NoInfer<ContractHandler<I, R, S, E>>,
-  ): ContractHandle<I, R, S, E>;
-  task<I, R, S, E>(
-    contract: Contract<I, R, S, E>,
+  task<I, R, S, E, V>(
+    contract: Contract<I, R, S, E, V>,
+    handler: NoInfer<ContractHandler<I, R, S, E, V>>,
+  ): ContractHandle<I, R, S, E, V>;
+  task<I, R, S, E, V>(
+    contract: Contract<I, R, S, E, V>,
     options: TaskOptions,
-    handler: NoInfer<ContractHandler<I, R, S, E>>,
-  ): ContractHandle<I, R, S, E>;
+    handler: NoInfer<ContractHandler<I, R, S, E, V>>,
+  ): ContractHandle<I, R, S, E, V>;
   task<Input = void, Result = void>(
     name: string,
     handler: (task: Task, input: Input) => Result,
-  ): TaskHandle<Unchanged<Input>, Json<Awaited<Result>>>;
-  task<Input = void, Result = void, S extends Schema | undefined = undefined, R extends Schema | undefined = undefined>(
+  ): DefinedTask<Unchanged<Input>, Stored<Awaited<Result>, "json">>;
+  task<
+    Input = void,
+    Result = void,
+    S extends Schema | undefined = undefined,
+    R extends Schema | undefined = undefined,
+    V extends ValueMode = "json",
+  >(
     name: string,
-    options: TaskOptions & { input?: S; result?: R } & Derived<Submitted<S, Input>>,
-    handler: (task: Task, input: Received<S, Input>) => R extends Schema ? Allowed<R> : Result,
-  ): TaskHandle<Submitted<S, Input>, Returned<R, Result>>;
+    options: TaskOptions & { input?: S; result?: R; values?: V } & Derived<Submitted<S, Input, NoInfer<V>>>,
+    handler: (
+      task: Task<AnySignals, unknown, NoInfer<V>>,
+      input: Received<S, Input>,
+    ) => R extends Schema ? Allowed<R> : Result,
+  ): DefinedTask<Submitted<S, Input, V>, Returned<R, Result, V>, AnySignals, unknown, V>;
   task(task: string | Contract, options: object, handler?: unknown): unknown {
     return this.#add(task, handler ? options : {}, handler ?? options, false);
   }
 
   /** Defines a task whose handler gets the inputs of several runs. It may return a result or an `Error` for each. */
-  batch<I, R, S, E>(
-    contract: Contract<I, R, S, E>,
+  batch<I, R, S, E, V>(
+    contract: Contract<I, R, S, E, V>,
     options: BatchOptions,
     handler: NoInfer<BatchHandler<SchemaOutput<I>, SchemaInput<R> | Error>>,
-  ): ContractHandle<I, R, S, E>;
-  batch<Item, Result = void, S extends Schema | undefined = undefined>(
+  ): ContractHandle<I, R, S, E, V>;
+  batch<Item, Result = void, S extends Schema | undefined = undefined, V extends ValueMode = "json">(
     name: string,
-    options: BatchOptions & { input?: S } & Derived<Submitted<S, Item>>,
+    options: BatchOptions & { input?: S; values?: V } & Derived<Submitted<S, Item, NoInfer<V>>>,
     handler: BatchHandler<Received<S, Item>, Result>,
-  ): TaskHandle<Submitted<S, Item>, Json<Exclude<Result, Error>>>;
+  ): DefinedTask<Submitted<S, Item, V>, Stored<Exclude<Result, Error>, V>, AnySignals, unknown, V>;
   batch(task: string | Contract, options: object, handler: unknown): unknown {
     return this.#add(task, options, handler, true);
   }
@@ -148,9 +165,13 @@ export class App extends Client {
     const module = callingModule(App.prototype[isBatch ? "batch" : "task"]);
     const warning = this.#origins.record(name, module, String(handler), this.#workers.size > 0);
     if (warning) this.connection.hooks.warn(warning);
+    this.#install(definition);
+    return new DefinedTask(definition, this.connection, (changed) => this.#install(changed));
+  }
+
+  #install(definition: Definition): void {
     this.#catalog.tasks.set(definition.name, definition);
     this.#updateWorkers();
-    return new TaskHandle(definition.spec, this.connection);
   }
 
   /** Definitions that are made together are registered together, by the last update. */

@@ -20,7 +20,7 @@ export function define(name: string, options: AnyOptions, handler: Handler, isBa
     throw new BadValue("task", "expected a name and a handler", 'use a call such as app.task("order", handler)');
   }
   const ownOptions = isBatch ? ["size", "wait"] : ["schedule", "budget", "cancellation"];
-  checkOptions(options, [...OPTIONS, ...CONTRACT_OPTIONS, ...ownOptions]);
+  checkOptions(options, [...OPTIONS, ...CONTRACT_OPTIONS, ...ownOptions, "limitBy"]);
   checkContract(options);
   const { queue = name, limits, share, budget, schedule = [], input: schema } = options;
   const batch = { size: options.size, wait_ms: milliseconds(options.wait ?? "1s", "wait") };
@@ -37,10 +37,26 @@ export function define(name: string, options: AnyOptions, handler: Handler, isBa
     batch: isBatch ? batch : undefined,
     input_schema: jsonSchemaOf(schema),
     cancellation: options.cancellation === "once" ? "once" : undefined, // older servers reject the field
+    limit_by: limitByField(options.limitBy),
+    after_failure: undefined as true | undefined,
   };
   const hash = sha256(JSON.stringify([fields, options.version])).slice(0, 24);
   const spec: TaskSpec = { ...options, name, hash };
   return { name, queue, hash, spec, options, schema, isBatch, fields: { ...fields, definition: hash }, handler };
+}
+
+/** The same task, registered so that the server starts its `afterFailure` handler. */
+export function withAfterFailure(definition: Definition): Definition {
+  const hash = sha256(`${definition.hash} after_failure`).slice(0, 24);
+  return { ...definition, hash, fields: { ...definition.fields, after_failure: true, definition: hash } };
+}
+
+function limitByField(limitBy: TaskOptions["limitBy"] = {}): object | undefined {
+  for (const [name, pointer] of Object.entries(limitBy)) {
+    if (typeof pointer === "string" && /^(\/([^~/]|~[01])*)*$/.test(pointer)) continue;
+    throw new BadValue(`limitBy.${name}`, `"${pointer}" is not a JSON pointer`, 'use a value such as "/customer/id"');
+  }
+  return Object.keys(limitBy).length > 0 ? limitBy : undefined;
 }
 
 export function retryFields({ retries, backoff, noRetry = [] }: RetryOptions): object {

@@ -42,6 +42,11 @@ export interface TaskOptions extends RetryOptions {
    * it is marked `cleanup`. With `"once"`, the oldest one throws it, and the steps that its branch starts then run.
    */
   cancellation?: "all" | "once";
+  /**
+   * Adds a limit for each field, with a value from the input at a JSON pointer. For example, `{ tenant: "/tenant" }`
+   * adds `tenant:acme`. The server evaluates it, so it applies however the run was submitted.
+   */
+  limitBy?: Readonly<Record<string, string>>;
   /** Change it to mark a new definition of the task when no other option changes. */
   version?: string | number;
 }
@@ -102,6 +107,21 @@ export type StartOptions = ChildOptions & { detached?: boolean };
 
 /** Options of a group of children. `concurrency` is the most that are unfinished at once. */
 export type GroupOptions = ChildOptions & { concurrency?: number };
+
+/** The argument of an `afterFailure` handler. */
+export interface FailedRun {
+  readonly runId: string;
+  readonly key: string | undefined;
+  readonly status: "failed" | "timed_out" | "cancelled";
+  /** The run's input as it is stored. No schema has checked it, because an invalid input also fails a run. */
+  readonly input: unknown;
+  /** The class name of the error, if there is one. */
+  readonly errorType: string | undefined;
+  /** The error's message, or the reason for the cancellation. */
+  readonly message: string;
+  /** The names of the steps whose effects may have happened, although no result was saved. */
+  readonly interrupted: readonly string[];
+}
 
 /** The argument of a step's function. */
 export interface Step {

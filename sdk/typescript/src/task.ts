@@ -1,11 +1,11 @@
 import { type AnySignals, type IfDeclared, parseWith, type SchemaOutput, type SignalName } from "./client/contract.js";
-import { signalSchema, type TaskSpec } from "./client/contract.js";
+import { packFor, signalSchema, type TaskSpec } from "./client/contract.js";
 import { BadValue, BudgetExceeded, StepFailed } from "./client/errors.js";
 import { childFields, childSpec, type ChildTask } from "./client/handle.js";
 import { markHandled } from "./client/hooks.js";
 import { RUN_OPTIONS } from "./client/run-options.js";
 import { checkCount, checkOptions, checkText, encode, milliseconds, optionalMs, validate } from "./client/values.js";
-import type { Duration, Json, Schema } from "./client/values.js";
+import type { Duration, Schema, Stored } from "./client/values.js";
 import { RETRY_OPTIONS } from "./definition.js";
 import type { ChildOptions, GroupOptions, SignalOptions, StartOptions } from "./options.js";
 import type { Step, StepOptions, WaitOptions } from "./options.js";
@@ -33,7 +33,7 @@ export type Inputs<Input> = Iterable<NoInfer<Input>>;
 export type BatchTask = Pick<Task, "emit" | "log" | "progress">;
 
 const WAIT_OPTIONS = ["key", "signal", "cleanup"];
-const STEP_OPTIONS = [...RETRY_OPTIONS, "timeout", "limits", "input", "atMostOnce"];
+const STEP_OPTIONS = [...RETRY_OPTIONS, "timeout", "limits", "input", "atMostOnce", "schema"];
 const YES = ["yes", "y", "ok", "true", "approve", "approved"];
 const never = () => new Promise<never>(() => undefined);
 
@@ -47,7 +47,7 @@ export const currentStep = (): Step | undefined => scopes.getStore()?.step;
  * The first argument of a handler. When the handler is waiting and no step is running, the run is suspended: the
  * pending promises never settle, and the handler is later called again with the saved outcomes.
  */
-export class Task<Signals = AnySignals, Event = unknown> {
+export class Task<Signals = AnySignals, Event = unknown, Values = "json"> {
   /** The run's ID. */
   readonly id: string;
   /** The key with which the run was submitted. */
@@ -73,7 +73,7 @@ export class Task<Signals = AnySignals, Event = unknown> {
   }
 
   /** @internal */
-  call(handler: (task: Task, input: unknown) => unknown, input: unknown): unknown {
+  call(handler: (task: unknown, input: unknown) => unknown, input: unknown): unknown {
     return scopes.run(this.#scope, handler, this, input);
   }
 
@@ -83,8 +83,17 @@ export class Task<Signals = AnySignals, Event = unknown> {
     return this.#run.controller.signal;
   }
 
-  /** Calls `work` at least once and saves its result, which later invocations reuse. Throws `StepFailed`. */
-  step<T>(name: string, work: (step: Step) => T, options: StepOptions = {}): Promise<Json<Awaited<T>>> {
+  /**
+   * Calls `work` at least once and saves its result, which later invocations reuse. Throws `StepFailed`. A part of the
+   * result that cannot be stored throws `BadValue` when you read it. With `schema`, you get the parsed saved result.
+   */
+  step<T>(
+    name: string,
+    work: (step: Step) => unknown,
+    options: StepOptions & { schema: Schema<unknown, T> },
+  ): Promise<T>;
+  step<T>(name: string, work: (step: Step) => T, options?: StepOptions): Promise<Stored<Awaited<T>, Values>>;
+  step(name: string, work: (step: Step) => unknown, options: StepOptions = {}): Promise<unknown> {
     return this.#open(name, options, STEP_OPTIONS, () => planStep(this.#scope, work, options));
   }
 
@@ -199,8 +208,9 @@ export class Task<Signals = AnySignals, Event = unknown> {
   /** Restarts the run with new input and no saved steps. The promise never resolves. */
   continueAsNew(input?: unknown): Promise<never> {
     return this.#open("continueAsNew", {}, [], () => {
-      const fields = { definition: this.#run.definition.hash };
-      void endSuccessfully(this.#run, "continue_as_new", fields, encode(input, "input"));
+      const { hash, spec } = this.#run.definition;
+      const { json, types } = packFor(spec, input, "input");
+      void endSuccessfully(this.#run, "continue_as_new", { definition: hash, input_types: types }, json);
       return { kind: "step", keys: [], perform: never, read: never };
     });
   }
@@ -254,13 +264,14 @@ export class Task<Signals = AnySignals, Event = unknown> {
   }
 
   #child<T>(spec: TaskSpec, input: unknown, options: StartOptions, read: ReadChild<T>): Plan<T> {
-    const fields = { ...childFields(spec, input, options), detached: options.detached };
+    const { json, types } = packFor(spec, input, "input");
+    const fields = { ...childFields(spec, input, options), detached: options.detached, input_types: types };
     return this.#command(
       "child",
       "start_child",
       () => fields,
       (step) => read(step, spec),
-      encode(input, "input"),
+      json,
     );
   }
 
@@ -274,8 +285,11 @@ export class Task<Signals = AnySignals, Event = unknown> {
     return this.#open<T[]>(name, options, [...RUN_OPTIONS, "concurrency"], (key) => {
       const spec = childSpec(child);
       const shared = spec.defaults ? undefined : childFields(spec, undefined, options);
-      const prepare = (input: I, at: number) =>
-        [shared ?? childFields(spec, input, options), encode(input, `inputs[${at}]`)] as const;
+      const prepare = (input: I, at: number) => {
+        const { json, types } = packFor(spec, input, `inputs[${at}]`);
+        const fields = shared ?? childFields(spec, input, options);
+        return [types ? { ...fields, input_types: types } : fields, json] as const;
+      };
       const requests = new Map([...inputs].map((input, at) => [childKey(key, at), prepare(input, at)]));
       return {
         kind: "child",

@@ -3,7 +3,7 @@
 import { setMaxListeners } from "node:events";
 import { hostname } from "node:os";
 import type { Connection } from "./client/connection.js";
-import { FlowFabricError } from "./client/errors.js";
+import { FlowFabricError, needsNewerServer } from "./client/errors.js";
 import { checkCount, checkOptions, type Duration, milliseconds, withField } from "./client/values.js";
 import type { Definition } from "./definition.js";
 import { processIdentity } from "./platform.js";
@@ -47,6 +47,13 @@ export interface Worker {
   /** Calls `stop`, for `await using`. */
   [Symbol.asyncDispose](): Promise<void>;
 }
+
+/** The options behind the fields of a task that older servers reject. */
+const NEW_OPTIONS: Record<string, string> = {
+  cancellation: "cancellation",
+  after_failure: "afterFailure",
+  limit_by: "limitBy",
+};
 
 export type Catalog = { app?: string; tasks: Map<string, Definition>; limits: Map<string, object> };
 
@@ -98,10 +105,16 @@ export function createWorker(connection: Connection, { app, tasks, limits }: Cat
     const { warnings, features = [] } = await call<Registration>("register", fields).catch((error: FlowFabricError) => {
       const [, index, option] = /^tasks\[(\d+)\]\.(.+)/.exec(error.field) ?? [];
       const task = catalog.tasks[Number(index)];
+      const newOption = NEW_OPTIONS[option ?? ""];
+      const isUnknown = error.code === "schema_upgrade_required" || /unknown/i.test(error.message);
+      if (task && newOption && isUnknown) throw needsNewerServer(`${newOption} of task "${task.name}"`);
       throw task ? new FlowFabricError(`${option} of task "${task.name}": ${error.message}`, error) : error;
     });
     dispatcher.features = new Set(features);
     heartbeat.postMessage({ features });
+    const rich =
+      !features.includes("value_types") && [...tasks.values()].find(({ options }) => options.values === "rich");
+    if (rich) throw needsNewerServer(`values of task "${rich.name}"`);
     for (const warning of warnings ?? []) hooks.warn(warning);
     if (leaveProcess) dispatcher.restartClaim();
   }

@@ -1,6 +1,7 @@
 // Type tests. This file is only compiled: each @ts-expect-error fails the build if its line is accepted.
 
 import { App, contract, type Json, type Run, type Task, type TaskHandle, type } from "flowfabric";
+import { durable } from "flowfabric/ai";
 import { z } from "zod";
 
 type Equal<A, B> = (<T>() => T extends A ? 1 : 2) extends <T>() => T extends B ? 1 : 2 ? true : false;
@@ -107,7 +108,7 @@ app.task(Order, () => ({ at: 1 }));
 contract("typo", { input: z.string(), defaults: (id) => ({ id }) });
 
 const remote = app.remote(Order);
-expectType<typeof implemented>()(remote);
+expectType<typeof remote.submit>()(implemented.submit);
 const submitted = await remote.submit({ id: "a", cents: "1" }, { delay: new Date() });
 expectType<typeof submitted>()(app.run(Order, "id", { token: "token" }));
 expectType<{ at: Date }>()(await submitted.result());
@@ -133,3 +134,15 @@ const derived = app.task(
 expectType<Date>()(await derived.run("a"));
 // @ts-expect-error The result contradicts the schema.
 app.task("wrong result", { result: z.string() }, () => 1);
+
+const rich = app.task("rich", { values: "rich" }, async (task, input: { at: Date }) => {
+  expectType<Map<string, bigint>>()(await task.step("map", () => new Map([["a", 1n]])));
+  expectType<number>()(await task.step("parsed", () => "1", { schema: z.coerce.number() }));
+  durable(task, { model: { doGenerate: undefined } });
+  return new Set([input.at]);
+});
+expectType<Set<Date>>()(await rich.run({ at: new Date() }));
+rich.afterFailure(async (task, { runId }) => expectType<Date>()(await task.step(runId, () => new Date())));
+const Bill = contract("bill", { values: "rich", input: type<bigint, "rich">() });
+app.task(Bill, async (task, cents) => expectType<bigint>()(await task.step("echo", () => cents)));
+await app.remote(Bill).submit(1n);

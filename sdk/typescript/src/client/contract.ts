@@ -2,7 +2,8 @@
 
 import { BadValue } from "./errors.js";
 import type { RunDefaults } from "./run-options.js";
-import { checkOptions, type Json, type Schema, validate } from "./values.js";
+import { pack, type Packed } from "./stored-values.js";
+import { checkChoice, checkOptions, type Schema, type Stored, validate, type ValueMode } from "./values.js";
 
 /** The type that a schema accepts. */
 export type SchemaInput<S> = S extends Schema<infer Input, unknown> ? Input : never;
@@ -27,7 +28,13 @@ export type SignalName<Signals> = IfDeclared<Signals, keyof Signals & string, st
 export type SignalInput<Signals, Name> = IfDeclared<Signals, SchemaInput<Signals[Name & keyof Signals]>, unknown>;
 
 /** Options of `contract`. Each schema is a Standard Schema or a `type<T>()`. */
-export interface ContractOptions<Input = Schema, Result = Schema, Signals = SignalSchemas, Event = Schema> {
+export interface ContractOptions<
+  Input = Schema,
+  Result = Schema,
+  Signals = SignalSchemas,
+  Event = Schema,
+  Values = ValueMode,
+> {
   /** The submitter and the worker both check the input. The handler gets the schema's output. */
   readonly input?: Input;
   /** The worker checks the handler's result, and the caller gets the schema's output. */
@@ -36,6 +43,8 @@ export interface ContractOptions<Input = Schema, Result = Schema, Signals = Sign
   readonly signals?: Signals;
   /** The values of `task.emit`. A reader gets the schema's output. */
   readonly events?: Event;
+  /** With `"rich"`, inputs, results, signals and steps keep their dates, BigInts, maps, sets and bytes. */
+  readonly values?: Values;
   /** Derives options from the input, in the process that submits the run. The call's own options win. */
   defaults?(this: void, input: SchemaInput<Input>): RunDefaults;
 }
@@ -46,14 +55,15 @@ export interface Contract<
   Result = Schema,
   Signals = SignalSchemas,
   Event = Schema,
-> extends ContractOptions<Input, Result, Signals, Event> {
+  Values = ValueMode,
+> extends ContractOptions<Input, Result, Signals, Event, Values> {
   readonly name: string;
 }
 
 /** What a handle knows about its task. `hash` identifies the definition that submits a run. */
 export type TaskSpec = Contract & { readonly hash?: string };
 
-export const CONTRACT_OPTIONS = ["input", "result", "signals", "events", "defaults"];
+export const CONTRACT_OPTIONS = ["input", "result", "signals", "events", "values", "defaults"];
 
 /** Describes a task for `app.task`, `client.remote`, `client.run`, `task.run` and `useRun`. */
 export function contract<
@@ -61,10 +71,11 @@ export function contract<
   Result extends Schema = Schema,
   Signals extends SignalSchemas = AnySignals,
   Event extends Schema = Schema,
+  Values extends ValueMode = "json",
 >(
   name: string,
-  options: ContractOptions<Input, Result, Signals, Event> = {},
-): Contract<NoInfer<Input>, NoInfer<Result>, NoInfer<Signals>, NoInfer<Event>> {
+  options: ContractOptions<Input, Result, Signals, Event, Values> = {},
+): Contract<NoInfer<Input>, NoInfer<Result>, NoInfer<Signals>, NoInfer<Event>, NoInfer<Values>> {
   if (typeof name !== "string" || !name) {
     throw new BadValue("name", "expected the name of a task", 'use a call such as contract("order", { input })');
   }
@@ -73,12 +84,13 @@ export function contract<
   return Object.freeze({ ...options, name });
 }
 
-/** Stands in for a schema. It gives the compiler a type, and checks nothing at run time. */
-export function type<T>(): Schema<T, Json<T>> {
-  return { "~standard": { validate: (value) => ({ value: value as Json<T> }) } };
+/** Stands in for a schema. It gives the compiler a type, and checks nothing. With rich values, use `type<T, "rich">()`. */
+export function type<T, Values extends ValueMode = "json">(): Schema<T, Stored<T, NoInfer<Values>>> {
+  return { "~standard": { validate: (value) => ({ value: value as never }) } };
 }
 
-export function checkContract({ input, result, events, signals = {}, defaults }: ContractOptions): void {
+export function checkContract({ input, result, events, signals = {}, values, defaults }: ContractOptions): void {
+  checkChoice(values, "values", ["json", "rich"]);
   const declared = Object.entries({ input, result, events }).filter(([, schema]) => schema !== undefined);
   const ofSignals = Object.entries(signals).map(([name, schema]) => [`signals.${name}`, schema] as const);
   for (const [field, schema] of [...declared, ...ofSignals]) {
@@ -104,6 +116,11 @@ export function signalSchema({ name: task, signals }: Contract, name: string): S
   if (!signals || Object.hasOwn(signals, name)) return signals?.[name];
   const advice = `add it to the contract's signals, which are [${Object.keys(signals).join(", ")}]`;
   throw new BadValue("name", `the task "${task}" has no signal named "${name}"`, advice);
+}
+
+/** Converts an input, a result or a signal of the task to its stored form. */
+export function packFor(spec: TaskSpec | undefined, value: unknown, field: string, maxBytes?: number): Packed {
+  return pack(value, field, { values: spec?.values, maxBytes });
 }
 
 /** Without a schema the value is returned as it is, and not as a promise. */

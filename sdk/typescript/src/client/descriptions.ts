@@ -58,6 +58,24 @@ export interface StepDescription {
   dueAt?: Date;
 }
 
+/** What `run.retry` would do. `kept` and `repeated` count the steps of the run and of its children. */
+export interface RetryPreview {
+  kept: number;
+  repeated: number;
+  /** A worker lost the run, so a step that had just started may repeat without being listed. */
+  uncertain: boolean;
+  /** Present if the retry needs this `fromStep`, because the run continued after a failed step. */
+  fromStep?: string;
+  fromKey?: string;
+  /** The run, followed by the descendants that would run again. There are at most 100, with 100 steps each. */
+  runs: {
+    id: string;
+    task: string;
+    action: "resume" | "restart" | "blocked";
+    repeatedSteps: Pick<StepDescription, "name" | "key" | "status">[];
+  }[];
+}
+
 /** An emitted value, or a reset, which means that the events of `step` from `discardFrom` on are obsolete. */
 export type StreamEvent<T = unknown> = { id: number; step?: string; key?: string } & (
   { reset?: undefined; value: T } | { reset: true; discardFrom: number }
@@ -69,6 +87,15 @@ const STEP_FIELDS = "name key kind status seq result attempts error by comment c
 
 export const describeRun = (fields: object) => fromWire(fields, RUN_FIELDS) as RunDescription;
 export const describeStep = (fields: object) => fromWire(fields, STEP_FIELDS.split(" ")) as StepDescription;
+
+export function describePreview(fields: { runs?: object[] }): RetryPreview {
+  const preview = fromWire(fields, ["kept", "repeated", "uncertain", "from_step", "from_key"]) as RetryPreview;
+  const runs = (fields.runs ?? []).map((run) => {
+    const plan = fromWire(run, ["id", "task", "action", "repeated_steps"]) as RetryPreview["runs"][number];
+    return { ...plan, repeatedSteps: plan.repeatedSteps ?? [] };
+  });
+  return { ...preview, uncertain: preview.uncertain ?? false, runs };
+}
 
 /** Converts the names and times of a response. Values, tags and error details stay as they are. */
 export function fromWire(fields: object, known?: string[]): unknown {

@@ -1,12 +1,13 @@
 import type { Connection } from "./connection.js";
 import type { Activity } from "./activity.js";
 import { type AnySignals, type Contract, type SignalInput, type SignalName } from "./contract.js";
-import { signalSchema, specOf, type TaskSpec } from "./contract.js";
+import { packFor, signalSchema, specOf, type TaskSpec } from "./contract.js";
 import { findRun, Run } from "./run.js";
 import { DEFAULT_OPTIONS, RUN_OPTIONS, type RunDefaults, type RunOptions, withDefaults } from "./run-options.js";
+import { restore } from "./stored-values.js";
 import { currentTraceparent } from "./tracing.js";
 import { submitInSql, type Transaction } from "./transaction.js";
-import { checkOptions, decode, durationText, encode, validate, withField } from "./values.js";
+import { checkOptions, durationText, encode, validate, withField } from "./values.js";
 import type { Duration, Schema } from "./values.js";
 
 /** Options of a submission. */
@@ -65,9 +66,13 @@ export class TaskHandle<in Input = unknown, out Result = unknown, Signals = AnyS
     options: RunOptions & { key: string; input: Input },
   ) {
     const { input, ...rest } = options;
-    const [json, schema] = [encode(value, "value"), signalSchema(this.spec, name)];
-    if (schema) await validate(schema, decode(json), "value");
-    return this.#submit(input, rest, withField(JSON.stringify({ name }), "value", json));
+    const [packed, schema] = [packFor(this.spec, value, "value"), signalSchema(this.spec, name)];
+    if (schema) await validate(schema, restore(packed, "value"), "value");
+    return this.#submit(
+      input,
+      rest,
+      withField(JSON.stringify({ name, value_types: packed.types }), "value", packed.json),
+    );
   }
 
   /** Returns the newest run of this task with that key or ID, or undefined if there is none. */
@@ -80,9 +85,9 @@ export class TaskHandle<in Input = unknown, out Result = unknown, Signals = AnyS
     const activity: Activity = { kind: "submit", task: this.name, attempt: 0, tags: {} };
     return this.#connection.hooks.observe(activity, async () => {
       const { transaction, signal } = ownOptions;
-      const input = encode(value, "input", transaction && MAX_SQL_INPUT_BYTES);
+      const { json: input, types } = packFor(spec, value, "input", transaction && MAX_SQL_INPUT_BYTES);
       const requestId = newRequestId();
-      if (spec.input) await validate(spec.input, decode(input), "input");
+      if (spec.input) await validate(spec.input, restore({ json: input, types }, "input"), "input");
       const options = spec.defaults ? withDefaults(spec.defaults(value), ownOptions) : ownOptions;
       checkOptions(options, transaction ? SQL_OPTIONS : SUBMIT_OPTIONS);
       const { uniqueUntil: until } = options;
@@ -95,6 +100,7 @@ export class TaskHandle<in Input = unknown, out Result = unknown, Signals = AnyS
         debounce: durationText(options.debounce, "debounce"),
         max_wait: durationText(options.maxWait, "maxWait"),
         request_id: requestId,
+        input_types: types,
       });
       signal?.throwIfAborted();
       if (transaction) return submitInSql(this.#connection, transaction, spec, fields, input);

@@ -13,10 +13,10 @@ export type { AnySignals, IfDeclared, SignalInput, SignalName, SignalSchemas } f
 export type { RunDefaults, RunOptions } from "./run-options.js";
 export { type ChildTask, type Submission, type SubmitOptions, TaskHandle } from "./handle.js";
 export { Run, type SignalArguments } from "./run.js";
-export type { RunDescription, RunStatus, StepDescription, StreamEvent } from "./descriptions.js";
+export type { RetryPreview, RunDescription, RunStatus, StepDescription, StreamEvent } from "./descriptions.js";
 export type { Activity, Outcome } from "./activity.js";
 export type { FailedAttempt, Logger, Middleware } from "./hooks.js";
-export type { Duration, Json, NotJson, Schema } from "./values.js";
+export type { Duration, Json, NotJson, Rich, Schema, Stored, ValueMode } from "./values.js";
 export type { Transaction } from "./transaction.js";
 export type { StoredError } from "./errors.js";
 export { AlreadyAnswered, RunNotFound } from "./errors.js";

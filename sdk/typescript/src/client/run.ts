@@ -2,17 +2,19 @@ import { backoffMs, type Chunks, type Connection, either, PATIENCE_MS, pause, to
 import { type Request, unlessAborted } from "./connection.js";
 import {
   type AnySignals,
+  packFor,
   parseWith,
   type SignalInput,
   type SignalName,
   signalSchema,
   type TaskSpec,
 } from "./contract.js";
-import { describeRun, describeStep, fromWire, queryString } from "./descriptions.js";
-import type { RunDescription, StepDescription, StreamEvent } from "./descriptions.js";
+import { describePreview, describeRun, describeStep, fromWire, queryString } from "./descriptions.js";
+import type { RetryPreview, RunDescription, StepDescription, StreamEvent } from "./descriptions.js";
 import { BadValue, FlowFabricError, hasCode, RunFailed, RunNotFound, ServerAway, TimeoutError } from "./errors.js";
+import { restore, unpack } from "./stored-values.js";
 import { clearTimeout, setTimeout } from "./timers.js";
-import { decode, type Duration, durationText, encode, optionalMs } from "./values.js";
+import { type Duration, durationText, optionalMs } from "./values.js";
 
 const POLL_MS = 20_000;
 const FIRST_POLL_MS = 5000;
@@ -52,7 +54,7 @@ export class Run<out Result = unknown, Signals = AnySignals, out Event = unknown
       for (let warnAt = Date.now() + FIRST_POLL_MS; ;) {
         const run = await bounded((limits) => this.#poll(Math.min(warnAt, deadline, Date.now() + POLL_MS), limits));
         if ("result_base64" in run) throw new BadValue("result", "is binary", "read it from GET /v1/runs/{run}");
-        if (run.status === "completed") return parseWith<Result>(this.#origin.spec?.result, run.result, "result");
+        if (run.status === "completed") return parseWith<Result>(this.#origin.spec?.result, resultOf(run), "result");
         const ending = (ENDINGS as Record<string, string>)[run.status];
         const error = (run.status === "failed" && run.error) || { message: run.reason ?? run.status };
         if (ending) throw Object.assign(new RunFailed(error, { code: `run_${ending}` }), { runId: this.id });
@@ -75,7 +77,7 @@ export class Run<out Result = unknown, Signals = AnySignals, out Event = unknown
   async input(): Promise<unknown> {
     if (this.#origin.token) throw new BadValue("token", "a run token cannot read the input", "use an API token");
     const run = await this.#connection.call<Record<string, unknown>>({ path: await this.#path("") });
-    return "input" in run ? run.input : (run.text ?? run.input_base64);
+    return "input" in run ? unpack(run.input, run.input_types, "input") : (run.text ?? run.input_base64);
   }
 
   /** Returns the finished steps in the order in which they finished, followed by the open ones. */
@@ -95,13 +97,14 @@ export class Run<out Result = unknown, Signals = AnySignals, out Event = unknown
     name: Name,
     ...[value, options = {}]: SignalArguments<SignalInput<Signals, Name>>
   ): Promise<void> {
-    const [body, { spec }] = [encode(value, "value"), this.#origin];
-    await parseWith(spec && signalSchema(spec, name), decode(body), "value");
-    const query = { key: options.key ?? crypto.randomUUID(), by: options.by };
-    await this.#connection.call({
-      path: await this.#path(`/signals/${encodeURIComponent(name)}`, query),
-      body: body ?? "",
-    });
+    const { spec } = this.#origin;
+    const packed = packFor(spec, value, "value");
+    const schema = spec && signalSchema(spec, name);
+    if (schema) await parseWith(schema, restore(packed, "value"), "value");
+    const value_types = packed.types && JSON.stringify(packed.types);
+    const query = { key: options.key ?? crypto.randomUUID(), by: options.by, value_types };
+    const path = await this.#path(`/signals/${encodeURIComponent(name)}`, query);
+    await this.#connection.call({ path, body: packed.json ?? "" });
   }
 
   /** Answers the approval `name` with yes. If it is not open, the answer is stored and a warning is logged. */
@@ -124,6 +127,12 @@ export class Run<out Result = unknown, Signals = AnySignals, out Event = unknown
   /** Starts a finished run again. It reuses its completed steps, except those from `fromStep` on, or all if `fresh`. */
   async retry(options: { fromStep?: string; fromKey?: string; fresh?: boolean } = {}): Promise<void> {
     await this.#act("/retry", { from_step: options.fromStep, from_key: options.fromKey, fresh: options.fresh });
+  }
+
+  /** Returns which steps `retry` would keep and repeat with these options. It changes nothing. */
+  async previewRetry(options: { fromStep?: string; fromKey?: string; fresh?: boolean } = {}): Promise<RetryPreview> {
+    const fields = { from_step: options.fromStep, from_key: options.fromKey, fresh: options.fresh, dry_run: true };
+    return describePreview(await this.#connection.post(await this.#path("/retry"), fields));
   }
 
   /** Creates a token that can read only this run's stream and status. `ttl` defaults to one hour. */
@@ -230,6 +239,8 @@ export class Run<out Result = unknown, Signals = AnySignals, out Event = unknown
     return `/v1/runs/${encodeURIComponent(this.id)}${suffix}${queryString({ ...query, token: this.#origin.token })}`;
   }
 }
+
+const resultOf = (run: { result: unknown; result_types?: unknown }) => unpack(run.result, run.result_types, "result");
 
 export async function findRun<R, S, E>(
   connection: Connection,

@@ -24,6 +24,7 @@ interface Fields {
   share?: string;
   definition?: string;
   trace?: string;
+  input_types?: unknown;
 }
 
 type Reply = { id: string; previous?: string; error?: string };
@@ -76,12 +77,17 @@ async function storeSchema(connection: Connection, transaction: Transaction): Pr
 /** Checks for values that PostgreSQL cannot receive, and for those that only SQL accepts. */
 function sqlArguments(fields: Fields, input: string): unknown[] {
   const { task, queue = "default", key, priority = 0, delay, tags = {}, limits, share } = fields;
-  const { definition, trace, extra_limits } = fields;
+  const { definition, trace, extra_limits, input_types } = fields;
   if (key !== undefined) checkText(key, "key", 1, 256);
   if (!QUEUE.test(queue)) throw new BadValue("queue", `"${queue}" is not valid`, "use 1 to 64 ASCII characters");
   checkCount(priority, "priority", 0, 9000);
   for (const text of Object.entries(tags).flat()) checkText(text, "tags");
   for (const text of [limits ?? [], extra_limits ?? [], share ?? []].flat()) checkText(text, "limits");
-  const policy = JSON.stringify({ limits, share, submit_options: { definition, trace, extra_limits }, reply: "json" });
+  const policy = JSON.stringify({
+    limits,
+    share,
+    submit_options: { definition, trace, extra_limits, input_types },
+    reply: "json",
+  });
   return [task, input, queue, delay, priority, key, JSON.stringify(tags), policy];
 }

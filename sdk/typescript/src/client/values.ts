@@ -26,6 +26,29 @@ export type Json<T> = unknown extends T
           ? { [Index in keyof T]: Json<T[Index]> }
           : { [Name in keyof T as T[Name] extends Method ? never : Name]: Json<T[Name]> };
 
+/** The type that a `T` has after it was saved with `values: "rich"`. */
+export type Rich<T> = unknown extends T
+  ? T
+  : T extends Plain | Date | bigint | Uint8Array | ArrayBuffer
+    ? T
+    : T extends ReadonlyMap<infer Key, infer Value>
+      ? Map<Rich<Key>, Rich<Value>>
+      : T extends ReadonlySet<infer Item>
+        ? Set<Rich<Item>>
+        : T extends { toJSON(): infer Converted }
+          ? Converted
+          : T extends Unstorable
+            ? NotJson
+            : T extends readonly unknown[]
+              ? { [Index in keyof T]: Rich<T[Index]> }
+              : { [Name in keyof T as T[Name] extends Method ? never : Name]: Rich<T[Name]> };
+
+/** `"rich"` restores dates, BigInts, maps, sets and bytes. `"json"` gives a value as JSON has it. */
+export type ValueMode = "json" | "rich";
+
+/** The type that a `T` has after a task with that `values` option has saved it. */
+export type Stored<T, Values> = [Values] extends ["rich"] ? Rich<T> : Json<T>;
+
 /** A validator that implements [Standard Schema](https://standardschema.dev), such as those of Zod and Valibot. */
 export interface Schema<Input = unknown, Output = Input> {
   readonly "~standard": {
@@ -47,9 +70,11 @@ export async function validate<T>(schema: Schema<unknown, T>, value: unknown, fi
   throw new BadValue(field + place, message, "pass a value that fits the schema");
 }
 
+type Visitor = (object: object, path: string) => void;
+
 /** Like `JSON.stringify`, but rejects values that it would change. Returns undefined for undefined. */
-export function encode(value: unknown, field: string, maxBytes = Infinity): string | undefined {
-  check(value, field, []);
+export function encode(value: unknown, field: string, maxBytes = Infinity, visit?: Visitor): string | undefined {
+  check(value, field, [], visit);
   const text = JSON.stringify(value) as string | undefined;
   if (text && text.length * 3 > maxBytes && byteLength(text) > maxBytes) {
     const problem = `the value is ${byteLength(text)} bytes of JSON, and the limit is ${maxBytes}`;
@@ -77,27 +102,40 @@ export function checkText(text: unknown, field: string, least = 0, most = 65_536
   throw new BadValue(field, problem, `use ${least} to ${most} bytes of text`);
 }
 
-function check(value: unknown, path: string, parents: unknown[]): void {
+function check(value: unknown, path: string, parents: unknown[], visit?: Visitor): void {
   if (value === null || typeof value === "string" || typeof value === "boolean" || Number.isFinite(value)) return;
   if (value === undefined && !Array.isArray(parents.at(-1))) return;
+  if (parents.includes(value)) throw circularReference(path);
+  const converted = convertedByToJson(value);
+  if (!Object.is(converted, value)) return check(converted, path, [value, ...parents], visit);
+  checkIsContainer(value, path);
+  if (!Array.isArray(value)) visit?.(value, path);
+  const names = Array.isArray(value) ? value.keys() : Object.keys(value);
+  const ancestors = [...parents, value];
+  for (const name of names) check(value[name], path + pathPart(name), ancestors, visit);
+}
+
+/** Returns the value itself if it has no `toJSON`, or if it is an invalid Date, which would become null. */
+export function convertedByToJson(value: unknown): unknown {
+  if (typeof value !== "object" || value === null || (value instanceof Date && Number.isNaN(+value))) return value;
+  const convertible = value as { toJSON?(): unknown };
+  return typeof convertible.toJSON === "function" ? convertible.toJSON() : value;
+}
+
+export function checkIsContainer(value: unknown, path: string): asserts value is Record<PropertyKey, unknown> {
   const reject = (what: string, advice = "convert it to a string, a number, an array or a plain object") =>
     new BadValue(path, `${what} cannot be stored as JSON`, advice);
   if (value === undefined || typeof value === "number") throw reject(String(value), "use null instead");
   if (typeof value !== "object") throw reject(`a ${typeof value}`);
-  if (parents.includes(value)) throw reject("a circular reference", "remove the reference");
-  if (value instanceof Date && Number.isNaN(value.getTime())) throw reject("an invalid Date", "use null instead");
-
-  const fields = value as Record<PropertyKey, unknown> & { toJSON?(): unknown };
-  const converted = typeof fields.toJSON === "function" ? fields.toJSON() : value;
-  if (converted !== value) return check(converted, path, [value, ...parents]);
+  if (value instanceof Date && Number.isNaN(+value)) throw reject("an invalid Date", "use null instead");
   const kind = Object.prototype.toString.call(value).slice(8, -1);
   if (kind !== "Object" && kind !== "Array") throw reject(`an instance of ${kind}`);
-  const names = Array.isArray(value) ? value.keys() : Object.keys(value);
-  const ancestors = [...parents, value];
-  for (const name of names) check(fields[name], path + pathPart(name), ancestors);
 }
 
-const pathPart = (name: PropertyKey) => (typeof name === "number" ? `[${name}]` : `.${String(name)}`);
+export const circularReference = (path: string) =>
+  new BadValue(path, "a circular reference cannot be stored as JSON", "remove the reference");
+
+export const pathPart = (name: PropertyKey) => (typeof name === "number" ? `[${name}]` : `.${String(name)}`);
 
 type Part = `${number}${"ms" | "s" | "m" | "h" | "d" | "w"}`;
 

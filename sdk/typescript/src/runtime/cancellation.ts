@@ -169,9 +169,10 @@ export class Cancellation {
       ),
       running: run.running(),
     });
+    const hasUnseenOutcome = steps.some((step) => step.seq && !run.history.steps.get(stepId(step))?.seq);
     for (const step of steps) run.receiveStep(step);
     const hasNews = () => candidates.filter((one) => this.applyRecord(one) || one.position < Infinity).length > 0;
-    if (hasNews()) return;
+    if (hasNews() || hasUnseenOutcome) return;
     await run.refresh();
     // The server has rejected the command, for example because an older one has replaced it.
     if (!hasNews()) rules.isByServer = false;

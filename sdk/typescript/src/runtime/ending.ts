@@ -1,7 +1,7 @@
 // Reports to the server how a handler has ended.
 
 import { BadValue, BudgetExceeded, CancelRequested, FlowFabricError, hasCode, StepFailed } from "../client/errors.js";
-import { encode } from "../client/values.js";
+import { pack } from "../client/stored-values.js";
 import { describeError, failureFields, reportFailure } from "./failure.js";
 import type { Invocation } from "./invocation.js";
 
@@ -9,7 +9,12 @@ export function complete(run: Invocation, result: unknown): void {
   try {
     if ((run.definition.isBatch || run.definition.spec.result) && result instanceof Error) throw result;
     const unused = run.claim.history && !run.definition.isBatch ? run.unusedSteps() : undefined;
-    if (!run.outcome) void endSuccessfully(run, "finish", { unused }, encode(result, "result"));
+    if (run.outcome) return;
+    const { json, types } = pack(result, "result", {
+      values: run.definition.options.values,
+      warn: (text) => run.host.hooks.warn(text),
+    });
+    void endSuccessfully(run, "finish", { unused, value_types: types }, json);
   } catch (error) {
     void endWithError(run, error);
   }

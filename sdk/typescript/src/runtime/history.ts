@@ -1,5 +1,6 @@
 import { createHash } from "node:crypto";
 import { StepFailed, TimeoutError } from "../client/errors.js";
+import { unpack } from "../client/stored-values.js";
 import { decode } from "../client/values.js";
 import { readValue, type WireStep } from "./protocol.js";
 
@@ -41,10 +42,14 @@ export class History {
 
   /** Ignores old news, because responses and events can overtake each other. A step finishes only once. */
   record(wire: WireStep, json?: string): void {
-    const { name, key, kind, state, seq = 0, attempts = 0, child, error } = wire;
+    const { name, key, kind, state, seq = 0, attempts = 0, child, error, value_types } = wire;
     const step = this.step(name, key, kind);
     if (step.seq || (!seq && attempts < (step.attempts ?? 0))) return;
-    Object.assign(step, { state, seq, attempts, child, error }, json === undefined ? storedValue(wire) : { json });
+    Object.assign(
+      step,
+      { state, seq, attempts, child, error, value_types },
+      json === undefined ? storedValue(wire) : { json },
+    );
     if (seq) this.size += STEP_OVERHEAD + (step.json?.length ?? 0) + (error?.message?.length ?? 0);
     if (seq > this.seen) this.#ahead.add(seq);
     this.markSeen();
@@ -97,8 +102,8 @@ function storedValue(wire: WireStep): Pick<SavedStep, "json" | "deepValue"> {
 }
 
 /** Returns the result of a finished step, or throws its failure. */
-export function valueOf<T>({ name, state, json, deepValue, error }: SavedStep, cause?: unknown): T {
-  if (state === "completed") return (deepValue ?? decode(json)) as T;
+export function valueOf<T>({ name, state, json, deepValue, error, value_types }: SavedStep, cause?: unknown): T {
+  if (state === "completed") return (deepValue ?? unpack(decode(json), value_types, name)) as T;
   if (state === "failed") throw new StepFailed(error, { code: "step_failed", field: name, cause });
   const problem = state === "withdrawn" ? "was cancelled by an earlier invocation" : "timed out";
   throw new TimeoutError(`"${name}" ${problem}`, { code: "timeout", field: name });

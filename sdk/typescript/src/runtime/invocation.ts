@@ -223,6 +223,7 @@ export class Invocation {
     const name = type === "charge" ? undefined : step.name;
     const result = await this.post(type, { name, key: step.key, started_after: this.delivered, ...fields }, json);
     if (result.error) throw new FlowFabricError(result.error.message, result.error);
+    if (result.step && result.saved) result.step.value_types = (fields as Partial<WireStep>).value_types;
     if (result.step) this.receiveStep(result.step, result.saved ? json : undefined);
     return result;
   }

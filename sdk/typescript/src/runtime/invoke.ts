@@ -2,7 +2,9 @@
 
 import { BadValue } from "../client/errors.js";
 import type { Activity } from "../client/activity.js";
-import { decode, encode, type Schema, validate } from "../client/values.js";
+import { packFor, type TaskSpec } from "../client/contract.js";
+import { restore, unpack } from "../client/stored-values.js";
+import { validate } from "../client/values.js";
 import { Task } from "../task.js";
 import { complete, endWithError, rejectValue } from "./ending.js";
 import type { Invocation, Runs } from "./invocation.js";
@@ -41,7 +43,9 @@ function followsLongWait({ claim, history }: Invocation): boolean {
 
 async function callHandler(all: Runs): Promise<void> {
   const { schema, spec, isBatch, handler } = all[0].definition;
-  const inputs = new Map(all.map((run) => [run, readValue(run.claim, "input")]));
+  const inputs = new Map(
+    all.map((run) => [run, unpack(readValue(run.claim, "input"), run.claim.input_types, "input")]),
+  );
   for (const [run, input] of schema ? inputs : []) {
     inputs.set(run, await validate(schema!, input, "input").catch((error: unknown) => void rejectValue(run, error)));
   }
@@ -62,7 +66,7 @@ async function callHandler(all: Runs): Promise<void> {
     if (!Array.isArray(results) || results.length !== runs.length) {
       throw new BadValue("result", `the batch has ${runs.length} items`, "return nothing, or one value for each item");
     }
-    const checked = spec.result ? await Promise.all(results.map((one) => checkResult(spec.result!, one))) : results;
+    const checked = spec.result ? await Promise.all(results.map((one) => checkResult(spec, one))) : results;
     runs.forEach((run, index) => complete(run, checked[index]));
   } catch (error) {
     for (const run of runs) void endWithError(run, error, runs.length > 1);
@@ -70,9 +74,10 @@ async function callHandler(all: Runs): Promise<void> {
 }
 
 /** Callers parse the saved form of the result, so that form must fit. A result that doesn't fails only its own run. */
-async function checkResult(schema: Schema, result: unknown): Promise<unknown> {
+async function checkResult(spec: TaskSpec, result: unknown): Promise<unknown> {
   try {
-    if (!(result instanceof Error)) await validate(schema, decode(encode(result, "result")), "result");
+    if (!(result instanceof Error))
+      await validate(spec.result!, restore(packFor(spec, result, "result"), "result"), "result");
     return result;
   } catch (error) {
     return error;

@@ -3,7 +3,7 @@
 import type { RunDescription, StepDescription } from "../client/descriptions.js";
 
 type StepFields = Pick<StepDescription, "name" | "key" | "seq" | "attempts" | "child" | "error">;
-export type WireStep = StepFields & { kind?: string; state: string };
+export type WireStep = StepFields & { kind?: string; state: string; value_types?: unknown };
 export type StepPage = { last?: number; steps?: WireStep[]; more?: boolean };
 
 export type Registration = { warnings?: string[]; features?: string[] };
@@ -20,6 +20,7 @@ export interface ClaimedRun extends Pick<RunDescription, "task" | "key" | "tags"
   cancel_requested?: string;
   alone_ms?: number;
   limits?: string[];
+  input_types?: unknown;
   history?: StepPage & { id?: string; complete?: boolean };
 }
 

@@ -1,7 +1,8 @@
 import { AsyncResource } from "node:async_hooks";
 import { BadValue, needsNewerServer, StepFailed, TimeoutError } from "../client/errors.js";
 import type { Activity } from "../client/activity.js";
-import { decode, encode, optionalMs } from "../client/values.js";
+import { type Packed, pack } from "../client/stored-values.js";
+import { decode, encode, optionalMs, type Schema, validate } from "../client/values.js";
 import { retryFields } from "../definition.js";
 import type { Step, StepOptions } from "../options.js";
 import { restoreCause, savedFieldsLine } from "./cause.js";
@@ -13,15 +14,22 @@ import { type Scope, scopes } from "./scope.js";
 import { clearTimeout, MAX_TIMER_MS, now, setTimeout } from "./timers.js";
 
 /** Checks the options of `task.step`, and returns a plan whose `perform` makes one attempt. */
-export function planStep<T>({ task, run }: Scope, work: (step: Step) => unknown, options: StepOptions): Plan<T> {
+export function planStep<T>(
+  { task, run }: Scope,
+  work: (step: Step) => unknown,
+  options: StepOptions & { schema?: Schema },
+): Plan<T> {
   if (typeof work !== "function") throw new BadValue("work", "a step needs a function", "pass () => work()");
   const { hooks, stragglers, runningSteps, settings } = run.host;
-  const { noRetry = run.definition.options.noRetry, limits = [], atMostOnce = false } = options;
+  const { noRetry = run.definition.options.noRetry, limits = [], atMostOnce = false, schema } = options;
   const timeoutMs = optionalMs(options.timeout, "timeout");
   const input = decode(encode(options.input, "input", 65_536));
   const retry = retryFields(options);
   if (atMostOnce && options.retries) {
     throw new BadValue("retries", "a step with atMostOnce is never retried", "remove one of the two options");
+  }
+  if (schema && typeof schema["~standard"]?.validate !== "function") {
+    throw new BadValue("schema", "this is not a schema", "pass a Standard Schema, such as one from Zod");
   }
   const caller = new AsyncResource("flowfabric.step");
   let cause: unknown;
@@ -42,22 +50,23 @@ export function planStep<T>({ task, run }: Scope, work: (step: Step) => unknown,
 
     const began = now();
     const record = () => ({ input, started_after, took_ms: Math.round(now() - began) });
-    const saveLate = async (json: string | undefined) => {
-      await run.send("save_step", { name, key, ...record(), late: true }, json);
+    const saveLate = async ({ json, types }: Packed) => {
+      await run.send("save_step", { name, key, ...record(), value_types: types, late: true }, json);
       stragglers.noteLateResult(id);
     };
     const about = { task: run.claim.task, runId: task.id, step: name, attempt };
     const activity: Activity = { kind: "step", stepKey: key, tags: task.tags, ...about };
     let hasReturned = false; // the function's effect has happened, so a failure after that must not repeat it
     try {
-      const json = await hooks.observe(activity, async () => {
+      const { json, types } = await hooks.observe(activity, async () => {
         const value = await callFunction(operation, activity, started_after, saveLate);
         hasReturned = true;
-        return encode(value, name);
+        return packResult(value, name);
       });
       if (activity.outcome === "interrupted") return;
-      const isSaved = run.pending.has(operation) && (await run.request("save_step", step, record(), json)).step;
-      if (!isSaved && wantsLateResult(operation)) await saveLate(json);
+      const fields = types ? { ...record(), value_types: types } : record();
+      const isSaved = run.pending.has(operation) && (await run.request("save_step", step, fields, json)).step;
+      if (!isSaved && wantsLateResult(operation)) await saveLate({ json, types });
     } catch (error) {
       if (!run.pending.has(operation)) return;
       cause = error;
@@ -73,7 +82,7 @@ export function planStep<T>({ task, run }: Scope, work: (step: Step) => unknown,
     operation: Operation,
     activity: Activity,
     startedAfter: number,
-    saveLate: (json: string | undefined) => Promise<void>,
+    saveLate: (result: Packed) => Promise<void>,
   ): Promise<unknown> {
     const { name, key } = operation.steps[0];
     const controller = new AbortController();
@@ -104,7 +113,7 @@ export function planStep<T>({ task, run }: Scope, work: (step: Step) => unknown,
         controller.abort(timeout);
         // A function that can see the abort may return early, and a partial result must not be saved.
         const isComplete = () => !timeout && !hasSignal && !run.hasAbortSignal && wantsLateResult(operation);
-        const finishLate = async (value: unknown) => (isComplete() ? saveLate(encode(value, name)) : undefined);
+        const finishLate = async (value: unknown) => (isComplete() ? saveLate(packResult(value, name)) : undefined);
         void Promise.resolve().then(() => holdBackRetry(step, running.then(finishLate)));
       };
       const problem = `step "${name}" exceeded its timeout of ${timeoutMs} ms`;
@@ -119,6 +128,21 @@ export function planStep<T>({ task, run }: Scope, work: (step: Step) => unknown,
       scope.isOver = true;
       operation.abort = operation.running = undefined;
     });
+  }
+
+  /** The effect has happened, so the step is saved without the parts that cannot be stored, if the server allows. */
+  function packResult(value: unknown, name: string): Packed {
+    const omitted: Error[] = [];
+    const onOmit = run.host.features.has("value_types") ? (error: Error) => void omitted.push(error) : undefined;
+    const packed = pack(value, name, {
+      values: run.definition.options.values,
+      warn: (text) => hooks.warn(text),
+      onOmit,
+    });
+    if (omitted.length === 0) return packed;
+    const parts = omitted.length > 1 ? `${omitted.length} parts` : "a part";
+    hooks.warn(`a step of run ${task.id} is saved without ${parts} of its result. ${omitted[0]!.message}`);
+    return packed;
   }
 
   /** The invocation was cut short without the result, and the handler has neither cancelled the step nor returned. */
@@ -136,7 +160,8 @@ export function planStep<T>({ task, run }: Scope, work: (step: Step) => unknown,
     });
   }
 
-  function read(step: SavedStep): T {
+  function read(step: SavedStep): T | Promise<T> {
+    if (schema && step.state === "completed") return validate(schema, valueOf(step), step.name) as Promise<T>;
     if (step.state !== "failed" || cause !== undefined) return valueOf<T>(step, cause);
     const failure = new StepFailed(step.error, { code: "step_failed", field: step.name });
     restoreCause(failure, step.error ?? {}, (message) => hooks.warn(message));

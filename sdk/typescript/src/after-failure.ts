@@ -1,0 +1,68 @@
+// The handler that the server starts, as a run of its own, when a run of a task has not completed.
+
+import type { Connection } from "./client/connection.js";
+import type { AnySignals } from "./client/contract.js";
+import { BadValue } from "./client/errors.js";
+import { TaskHandle } from "./client/handle.js";
+import { unpack } from "./client/stored-values.js";
+import { define, type Definition, withAfterFailure } from "./definition.js";
+import type { FailedRun } from "./options.js";
+import type { Task } from "./task.js";
+
+interface WireFailure extends Pick<FailedRun, "status" | "input" | "message" | "interrupted"> {
+  run_id: string;
+  key: string | null;
+  error_type: string | null;
+  input_types?: unknown;
+}
+
+/** A task that this app defines. `app.task` and `app.batch` return it. */
+export class DefinedTask<
+  in Input = unknown,
+  out Result = unknown,
+  Signals = AnySignals,
+  out Event = unknown,
+  Values = "json",
+> extends TaskHandle<Input, Result, Signals, Event> {
+  readonly #definition: Definition;
+  readonly #install: (definition: Definition) => void;
+
+  /** @internal */
+  constructor(definition: Definition, connection: Connection, install: (definition: Definition) => void) {
+    super(definition.spec, connection);
+    this.#definition = definition;
+    this.#install = install;
+  }
+
+  /**
+   * Calls `handler` after each run of this task that fails, times out or is cancelled, even if no worker was alive then.
+   * The handler is a run of the task `NAME.after_failure`, with steps and this task's queue, retries and backoff.
+   */
+  afterFailure(handler: (task: Task<AnySignals, unknown, Values>, failure: FailedRun) => unknown): void {
+    if (typeof handler !== "function") {
+      throw new BadValue("handler", "expected a function", "use a value such as async (task, failure) => {}");
+    }
+    const { name, queue, options } = this.#definition;
+    const { retries, backoff, noRetry, retention, values, version } = options;
+    const call = (task: unknown, input: unknown) => handler(task as never, readFailure(input as WireFailure));
+    const inherited = { queue, retries, backoff, noRetry, retention, values, version };
+    this.#install(define(`${name}.after_failure`, inherited, call, false));
+    const definition = withAfterFailure(this.#definition);
+    Object.assign(this.spec, { hash: definition.hash });
+    this.#install(definition);
+  }
+}
+
+function readFailure({
+  run_id,
+  key,
+  status,
+  input,
+  input_types,
+  error_type,
+  message,
+  interrupted,
+}: WireFailure): FailedRun {
+  const run = { runId: run_id, key: key ?? undefined, status, input: unpack(input, input_types, "input") };
+  return { ...run, errorType: error_type ?? undefined, message, interrupted };
+}
