@@ -29,6 +29,7 @@ from .errors import (
     StepFailed,
     TaskEnded,
 )
+from .failed_run import FailedRun
 from .failure_annotations import annotate_failure
 from .handler import Handler
 from .hooks import Activity, FailedAttempt
@@ -38,7 +39,16 @@ from .task import Child, Task
 
 if TYPE_CHECKING:
     from .async_task import AsyncChild, AsyncTask
-    from .descriptions import Approval, Failure, Progress, RunDescription, StepDescription, StreamEvent
+    from .descriptions import (
+        Approval,
+        Failure,
+        Progress,
+        RepeatedStep,
+        RetryPreview,
+        RunDescription,
+        StepDescription,
+        StreamEvent,
+    )
     from .testing import TestApp
     from .worker import Worker
 
@@ -59,12 +69,15 @@ __all__ = [
     "DuplicateRun",
     "Duration",
     "FailedAttempt",
+    "FailedRun",
     "Failure",
     "FlowFabricError",
     "Handler",
     "NonRetryable",
     "Progress",
+    "RepeatedStep",
     "RetryAfter",
+    "RetryPreview",
     "Run",
     "RunCancelled",
     "RunDescription",
@@ -89,7 +102,16 @@ __all__ = [
 # These modules are slow to import, and many programs don't need them.
 _DEFERRED = {
     "async_task": ("AsyncChild", "AsyncTask"),
-    "descriptions": ("Approval", "Failure", "Progress", "RunDescription", "StepDescription", "StreamEvent"),
+    "descriptions": (
+        "Approval",
+        "Failure",
+        "Progress",
+        "RepeatedStep",
+        "RetryPreview",
+        "RunDescription",
+        "StepDescription",
+        "StreamEvent",
+    ),
     "testing": ("TestApp",),
     "worker": ("Worker",),
 }

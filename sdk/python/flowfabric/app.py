@@ -10,15 +10,24 @@ from typing import TYPE_CHECKING, Any, Concatenate, Literal, ParamSpec, Protocol
 from ._client.app_client import AppClient
 from ._codec.batch_signature import BatchSignature
 from ._codec.signature import Signature
-from ._definition.definition import MAX_BATCH, Definition, check_batch_wait, check_budget, check_share, positive_ms
+from ._definition.definition import (
+    MAX_BATCH,
+    Definition,
+    check_batch_wait,
+    check_budget,
+    check_cancellation,
+    check_share,
+    positive_ms,
+)
 from ._definition.isolation import check_isolation, check_process_options
-from ._definition.limits import check_count, check_limit_names, limit_fields
+from ._definition.limits import check_count, check_limit_by, check_limit_names, check_limit_parameters, limit_fields
 from ._definition.names import check_name, check_queue, choose_queue, choose_queues, lane_of
 from ._definition.registry import Tasks
 from ._transport.client import Client
 from .call import Options
 from .duration import Duration, milliseconds
 from .errors import BadValue, FlowFabricError
+from .failed_run import FailedRunSignature
 from .handler import Handler
 from .hooks import FailedAttempt, Middleware
 from .retries import Backoff, RetryOptions, check_retries
@@ -111,7 +120,9 @@ class App(AppClient):
         deadline: Duration | None = None,
         budget: Mapping[str, int] | None = None,
         limits: Collection[str] = (),
+        limit_by: Mapping[str, str] | None = None,
         share: str | None = None,
+        cancellation: Literal["once", "all"] | None = None,
         retention: Duration | None = None,
         record_inputs: bool = False,
         capture_logs: bool = False,
@@ -133,6 +144,7 @@ class App(AppClient):
         deadline: Duration | None = None,
         budget: Mapping[str, int] | None = None,
         limits: Collection[str] = (),
+        limit_by: Mapping[str, str] | None = None,
         share: str | None = None,
         retention: Duration | None = None,
         capture_logs: bool = False,
@@ -152,7 +164,9 @@ class App(AppClient):
         deadline: Duration | None = None,
         budget: Mapping[str, int] | None = None,
         limits: Collection[str] = (),
+        limit_by: Mapping[str, str] | None = None,
         share: str | None = None,
+        cancellation: Literal["once", "all"] | None = None,
         retention: Duration | None = None,
         record_inputs: bool = False,
         capture_logs: bool = False,
@@ -181,7 +195,13 @@ class App(AppClient):
             deadline: The time limit for the whole run, counted from submission. Defaults to no limit.
             budget: The most that `Task.charge` may add up to in one run, by unit, such as `{"tokens": 1000}`.
             limits: The names of the concurrency and rate limits that apply to each run. Define them with `limit`.
+            limit_by: Limits whose keys come from each run's input, as JSON pointers. With `{"tenant": "/tenant"}`, a
+                run whose argument `tenant` is `"acme"` gets the limit `tenant:acme`, however it was submitted.
             share: The group, such as a tenant, that fair scheduling counts the runs toward.
+            cancellation: Where `Run.cancel(ask=True)` raises `CancelAsked`. With `"once"`, the default, the oldest open
+                wait or the next step raises it, and later steps run. If that ends a branch, the other branches get it
+                too. A step that starts while an exception is being handled never raises it. With `"all"`, every open
+                wait and later step raises it, unless it has `cleanup=True`.
             retention: How long finished runs are stored. Defaults to the server's setting.
             record_inputs: If `True`, each step's arguments are stored with the run and shown in the console, up to
                 64 KiB for a step. It is off by default, because arguments can be large or secret.
@@ -215,7 +235,9 @@ class App(AppClient):
             "capture_logs": bool(capture_logs),
             "is_isolated": check_isolation(isolation),
             "limits": check_limit_names(limits),
+            "limit_by": check_limit_by(limit_by, limits),
             "share": check_share(share),
+            "cancellation": check_cancellation(cancellation),
             "budget": check_budget(budget or {}),
             "batch_size": 0 if batch is None else check_count(batch, "batch", 100, MAX_BATCH),
             "batch_wait_ms": check_batch_wait(batch, batch_wait),
@@ -237,6 +259,8 @@ class App(AppClient):
                 )
             options = Options(lane=check_queue(queue or lane_of(called), "lane"), limits=limits, share=share)
             signature = Signature(function, called) if batch is None else BatchSignature(function, called)
+            if batch is None:
+                check_limit_parameters(settings["limit_by"], signature.inner.parameters)
             definition = Definition(called, options.lane, signature, **settings)
             handler: Handler[..., Any] = Handler(
                 self, function, called, definition.policy(), options, definition.budget, definition=definition
@@ -245,6 +269,22 @@ class App(AppClient):
             return handler
 
         return define(function) if function else define
+
+    def _add_failure_handler(self, task: Handler[..., Any], function: Callable[..., Any]) -> Handler[..., Any]:
+        if isinstance(function, Handler) or not callable(function):
+            raise BadValue("after_failure", f"expected a function, got {function!r}", "don't combine it with @app.task")
+        if isinstance(task.signature, FailedRunSignature):
+            raise BadValue("after_failure", f"{task.name} cannot have a handler of its own", "use @app.on_failure")
+        name = check_name(f"{task.name}.after_failure")
+        if name in self.tasks and not is_typed(function):
+            advice = "put all of the cleanup into one function"
+            raise FlowFabricError(f"{name} is already defined", code="config", field="after_failure", advice=advice)
+        definition = task.definition.add_failure_handler(FailedRunSignature(function, name))
+        handler: Handler[..., Any] = Handler(
+            self, function, name, definition.policy(), Options(lane=definition.queue), {}, definition=definition
+        )
+        self.tasks.add(handler)
+        return handler
 
     def cron(self, expression: str, *, zone: str = "UTC") -> Plan:
         """Run a task on a cron schedule. Put `@app.cron(…)` above `@app.task(…)`, or use it alone.

@@ -193,6 +193,8 @@ class AsyncTask(BaseTask):
 
     async def _wait(self, pending: Pending) -> Any:
         if pending.operation:
+            if self._options.cleanup:
+                pending.operation.is_cleanup = True
             await self._branches.perform(pending.operation, pending.call, is_repeatable=pending.is_repeatable)
         try:
             return pending.outcome()

@@ -101,7 +101,9 @@ class StepDescription:
         name: The step's name.
         key: The step's key, or an empty string.
         kind: `"step"`, `"sleep"`, `"signal"` or `"child"`.
-        status: For example `"completed"`, `"failed"`, `"retrying"` or `"waiting"`.
+        status: For example `"completed"`, `"failed"`, `"retrying"` or `"waiting"`. A step is `"running"` once it has
+            run for about a second. It is `"interrupted"` if its attempt ended without an outcome, so that its effect
+            may have happened.
         attempts: How many attempts the step has had.
         result: The saved result as plain JSON. It is `None` if there is none, or if it is too large to be listed.
         error: The latest `Failure`, or `None`.
@@ -122,6 +124,44 @@ class StepDescription:
     started_at: datetime.datetime | None
     finished_at: datetime.datetime | None
     due_at: datetime.datetime | None
+
+
+@dataclasses.dataclass(frozen=True)
+class RepeatedStep:
+    """A step that a retry would run again.
+
+    Attributes:
+        run_id: The ID of the run or child run that has the step.
+        name: The step's name.
+        key: The step's key, or an empty string.
+        status: The step's current status. If it is `"completed"` or `"interrupted"`, its effect may happen twice.
+    """
+
+    run_id: str
+    name: str
+    key: str
+    status: str
+
+
+@dataclasses.dataclass(frozen=True)
+class RetryPreview:
+    """What a retry would do in a run and its children. `Run.preview_retry` returns it.
+
+    Attributes:
+        kept: The number of steps whose saved results would be reused.
+        repeated: The number of steps that would run again.
+        repeated_steps: Those steps as `RepeatedStep` objects, up to 100 for each of up to 100 runs.
+        uncertain: If true, the run lost its lease, so a step that had just started may repeat without being listed.
+        from_step: The step to pass to `Run.retry` if the run continued after that step had failed, or `None`.
+        from_key: The key of that step, or `None`.
+    """
+
+    kept: int
+    repeated: int
+    repeated_steps: list[RepeatedStep]
+    uncertain: bool
+    from_step: str | None
+    from_key: str | None
 
 
 @dataclasses.dataclass(frozen=True)
@@ -197,6 +237,21 @@ def read_step(fields: dict[str, Any]) -> StepDescription:
         started_at=read_time(fields, "started_at"),
         finished_at=read_time(fields, "finished_at"),
         due_at=read_time(fields, "due_at"),
+    )
+
+
+def read_retry_preview(fields: dict[str, Any]) -> RetryPreview:
+    return RetryPreview(
+        kept=fields["kept"],
+        repeated=fields["repeated"],
+        repeated_steps=[
+            RepeatedStep(run["id"], step["name"], step.get("key", ""), step["status"])
+            for run in fields["runs"]
+            for step in run.get("repeated_steps", ())
+        ],
+        uncertain=fields.get("uncertain", False),
+        from_step=fields.get("from_step"),
+        from_key=fields.get("from_key") or None,
     )
 
 

@@ -2,6 +2,8 @@
 
 from typing import Any
 
+UPGRADE_ADVICE = "upgrade every server, and then run `ff schema upgrade` if the store is PostgreSQL or Valkey"
+
 
 def original_error(error: dict[str, Any]) -> tuple[str, str]:
     """Returns the class name and the message of the original exception, given an `error` object of the server."""
@@ -123,6 +125,9 @@ class StepFailed(FlowFabricError):
     The failure is saved, so every later invocation raises it again. Catch it to fall back or to undo earlier steps. If
     it leaves the task, the run fails without a retry.
 
+    For a step, `__cause__` is the original exception. In later invocations it is a copy with the same class, and with
+    the arguments and attributes that are numbers, booleans or strings of up to 500 characters.
+
     Attributes:
         step: The step's name. For a child run, it includes the key, as in `resize['a.jpg']`.
         reason: The message and traceback of the original exception, up to 60,000 bytes.
@@ -165,7 +170,8 @@ class BudgetExceeded(FlowFabricError):
 class CancelAsked(FlowFabricError):
     """`Run.cancel(ask=True)` requested cancellation. The task's next new step or wait raises it.
 
-    Catch it to clean up, using steps as usual, and then raise it again. If the task swallows it, the run continues.
+    Catch it to clean up, and then raise it again. If the task swallows it, the run continues. A cleanup step never
+    raises it, and the task's `cancellation` option decides which other steps and waits do.
     `except Exception` catches it too. `CancelRequested` is another name for this class.
 
     Attributes:

@@ -1,12 +1,13 @@
 """The worker half of a task: its function, and the settings with which a worker runs it."""
 
 from collections.abc import Awaitable, Callable, Mapping
-from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar, overload
+from typing import TYPE_CHECKING, Any, ParamSpec, Protocol, TypeVar, cast, overload
 
 from ._codec.signature import Signature
 from ._definition.definition import Definition
 from .call import Options
 from .errors import FlowFabricError
+from .failed_run import FailedRun
 from .submitter import Connector, Submitter
 
 if TYPE_CHECKING:
@@ -15,6 +16,11 @@ if TYPE_CHECKING:
 
 P = ParamSpec("P")
 R = TypeVar("R")
+T = TypeVar("T")
+
+
+class Definer(Protocol):
+    def _add_failure_handler(self, task: "Handler[..., Any]", function: Callable[..., Any]) -> "Handler[..., Any]": ...
 
 
 class Handler(Submitter[P, R]):
@@ -49,6 +55,32 @@ class Handler(Submitter[P, R]):
 
     def _definition_hash(self) -> str:
         return self.definition.hash()
+
+    @overload
+    def after_failure(
+        self, function: Callable[["AsyncTask", FailedRun], Awaitable[T]], /
+    ) -> "Handler[[FailedRun], T]": ...
+    @overload
+    def after_failure(self, function: Callable[["Task", FailedRun], T], /) -> "Handler[[FailedRun], T]": ...
+    def after_failure(self, function: Callable[..., Any], /) -> Any:
+        """Run a function after each run of this task that fails, times out or is cancelled.
+
+        Use it as `@order.after_failure`. The server creates a run of the task `order.after_failure` in the commit that
+        ends the original run, even if no worker is alive then. That run can have steps and waits. It has this task's
+        queue, retries, backoff and retention, but not its timeout, deadline or limits. Until it has finished, the
+        original run is retained and cannot be retried.
+
+        Args:
+            function: A sync or async function that takes a task and a `FailedRun`.
+
+        Returns:
+            The `Handler` of the new task.
+
+        Raises:
+            BadValue: The function has other parameters, or this task is itself such a handler.
+            FlowFabricError: The task already has a handler.
+        """
+        return cast(Definer, self.app)._add_failure_handler(self, function)
 
     @overload
     def __call__(self, task: "Task", /, *args: P.args, **kwargs: P.kwargs) -> R: ...

@@ -28,7 +28,7 @@ from .errors import BadValue, FlowFabricError, RunCancelled, RunExpired, RunFail
 from .runtime.loop import at_work
 
 if TYPE_CHECKING:
-    from .descriptions import RunDescription, StepDescription, StreamEvent
+    from .descriptions import RetryPreview, RunDescription, StepDescription, StreamEvent
 
 R = TypeVar("R")
 T = TypeVar("T")
@@ -251,6 +251,22 @@ class Run(Generic[R]):
         """The async form of `retry`."""
         await self._aperform(self._retry(from_step, from_key, fresh))
 
+    def preview_retry(
+        self, from_step: str | None = None, *, from_key: str | None = None, fresh: bool = False
+    ) -> RetryPreview:
+        """Return which steps `retry` would repeat with the same arguments. This changes nothing.
+
+        Raises:
+            FlowFabricError: The run has not finished, or it has no such step.
+        """
+        return self._perform(self._preview_retry(from_step, from_key, fresh))
+
+    async def apreview_retry(
+        self, from_step: str | None = None, *, from_key: str | None = None, fresh: bool = False
+    ) -> RetryPreview:
+        """The async form of `preview_retry`."""
+        return await self._aperform(self._preview_retry(from_step, from_key, fresh))
+
     def stream(self, after: int | str | None = None) -> Generator[StreamEvent, None, None]:
         """Yield the events that the run emits, from the beginning, until the run has finished.
 
@@ -470,6 +486,12 @@ class Run(Generic[R]):
     def _retry(self, from_step: str | None, from_key: str | None, fresh: bool) -> Exchange[None]:
         fields = {"from_step": from_step, "from_key": from_key, "fresh": fresh or None, "request_id": uuid.uuid4().hex}
         yield Request("POST", f"/v1/runs/{self.id}/retry", json_body(fields))
+
+    def _preview_retry(self, from_step: str | None, from_key: str | None, fresh: bool) -> Exchange[RetryPreview]:
+        from .descriptions import read_retry_preview  # slow to import
+
+        fields = {"from_step": from_step, "from_key": from_key, "fresh": fresh or None, "dry_run": True}
+        return read_retry_preview((yield Request("POST", f"/v1/runs/{self.id}/retry", json_body(fields))))
 
     def _token(self, ttl: Duration) -> Exchange[str]:
         body = json_body({"ttl": f"{milliseconds(ttl, 'ttl')}ms"})

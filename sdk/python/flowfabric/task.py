@@ -6,7 +6,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from typing import Any, Generic, Literal, NoReturn, ParamSpec, TypeVar, cast, overload
 
 from ._codec.signature import return_type
-from ._definition.definition import positive_ms
+from ._definition.definition import check_flag, positive_ms
 from ._definition.limits import check_limit_names
 from .call import Call
 from .context import running_step
@@ -86,18 +86,25 @@ class BaseTask:
         no_retry: Collection[type[BaseException]] | None = None,
         timeout: Duration | None = None,
         limits: Collection[str] | None = None,
+        cleanup: bool | None = None,
+        at_most_once: bool | None = None,
     ) -> T:
         """Return a copy of this object whose calls use these options, as in `task.options(key=i).step(…)`.
 
         Args:
             key: Distinguishes calls that have the same name, at most 256 bytes. It applies to steps, waits, child runs
-                and charges. The other options apply only to steps.
+                and charges. The other options, except `cleanup`, apply only to steps.
             retries: The number of retries. Defaults to the task's `retries`.
             backoff: The delays between attempts, as a `Backoff` or a list. Defaults to the task's `backoff`.
             no_retry: Exception classes that fail the step at once. Defaults to the task's `no_retry`.
             timeout: The time limit for one attempt, which then fails with `TimeoutError`. An async function is
                 cancelled. A sync function runs to its end, and its result is dropped. Defaults to no limit.
             limits: The names of up to four concurrency and rate limits. Each attempt waits for a slot in all of them.
+            cleanup: If `True`, the step, wait or child run never raises `CancelAsked`, and keeps its retries after a
+                cancellation request. Use it for refunds and for steps in `finally`.
+            at_most_once: If `True`, the step's start is saved before its function is called, and the step is never
+                retried automatically. If it is interrupted, it raises `StepFailed` with the `error_type`
+                `"StepInterrupted"`. This costs one more write.
 
         Raises:
             BadValue: An option is invalid.
@@ -111,6 +118,8 @@ class BaseTask:
             old.retry if is_same_retry else old.retry.updated(retries, backoff, no_retry),
             old.timeout_ms if timeout is None else positive_ms(timeout, "timeout"),
             old.limits if limits is None else check_limit_names(limits),
+            old.cleanup if cleanup is None else check_flag(cleanup, "cleanup"),
+            old.at_most_once if at_most_once is None else check_flag(at_most_once, "at_most_once"),
         )
         return changed
 
@@ -169,7 +178,8 @@ class Task(BaseTask):
             name: Identifies the step within the run, at most 128 bytes. If you rename a step, unfinished runs execute
                 it again.
             function: The function to call. It cannot contain steps or waits. Its result, at most 16 MiB of JSON, is
-                converted back according to its return annotation.
+                converted back according to its return annotation. If a part of it cannot be stored as JSON, the step
+                still completes, and using that part raises `BadValue`.
 
         Raises:
             StepFailed: The function raised an exception and has no retries left, or its result cannot be saved. Later
@@ -374,6 +384,8 @@ class Task(BaseTask):
 
     def _wait(self, pending: Pending) -> Any:
         if pending.operation:
+            if self._options.cleanup:
+                pending.operation.is_cleanup = True
             threads = Threads.of(self._calls.session, self._thread)
             threads.perform(pending.operation, pending.call, is_repeatable=pending.is_repeatable)
         return pending.outcome()

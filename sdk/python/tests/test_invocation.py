@@ -12,6 +12,9 @@ from flowfabric.runtime.operations import Children, ChildStart, FunctionStep, Op
 
 
 class FakeHost:
+    features = ()
+    grace_s = 30.0
+
     def __init__(self) -> None:
         self.commands: list[Command] = []
         self.refreshes = 0

@@ -36,6 +36,8 @@ class Definition:
     budget: Mapping[str, int] = dataclasses.field(default_factory=dict)
     batch_size: int = 0
     batch_wait_ms: int = 0
+    cancellation: str | None = None
+    limit_by: Mapping[str, str] = dataclasses.field(default_factory=dict)
     record_inputs: bool = False  # only the worker needs it, so it is not part of the hash
     capture_logs: bool = False  # likewise
     is_isolated: bool = False  # likewise
@@ -44,7 +46,15 @@ class Definition:
         function = self.signature.function
         self.is_async = any(map(inspect.iscoroutinefunction, (function, inspect.unwrap(function))))  # or decorated
         self.schedules: list[dict[str, str]] = []
+        self.failure_handler: Definition | None = None
         self._fields: dict[str, Any] | None = None
+
+    def add_failure_handler(self, signature: Signature) -> "Definition":
+        """The handler must run however the task's run ended, so it has no timeout, deadline or limits."""
+        handler = Definition(signature.name, self.queue, signature, self.retry, retention_ms=self.retention_ms)
+        handler.record_inputs, handler.capture_logs = self.record_inputs, self.capture_logs
+        self.failure_handler, self._fields = handler, None
+        return handler
 
     def add_schedule(self, expression: str, zone: str) -> None:
         try:
@@ -97,6 +107,9 @@ class Definition:
                 "budget": dict(self.budget),
                 "schedules": list(self.schedules),
                 "batch": self.batch_size and {"size": self.batch_size, "wait_ms": self.batch_wait_ms},
+                "cancellation": self.cancellation,
+                "limit_by": dict(sorted(self.limit_by.items())),
+                "after_failure": self.failure_handler is not None,
                 "input_schema": self._input_schema(),
             }
             fields = {name: value for name, value in fields.items() if value}
@@ -128,6 +141,18 @@ class Definition:
 def positive_ms(value: Duration | None, field: str) -> int:
     """Returns 0 for None."""
     return 0 if value is None else max(1, milliseconds(value, field))
+
+
+def check_flag(value: object, field: str) -> bool:
+    if not isinstance(value, bool):
+        raise BadValue(field, f"{value!r} is not a boolean", "use True or False")
+    return value
+
+
+def check_cancellation(rule: str | None) -> str | None:
+    if rule not in (None, "all", "once"):
+        raise BadValue("cancellation", f"{rule!r} is not valid", 'use "once" or "all"')
+    return rule
 
 
 def check_budget(budget: Mapping[str, int]) -> Mapping[str, int]:

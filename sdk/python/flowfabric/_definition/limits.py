@@ -9,6 +9,7 @@ from ..duration import Duration, milliseconds
 from ..errors import BadValue
 
 NAME = re.compile(r"[A-Za-z0-9._-]{1,64}(?::([^\x00-\x20\x7f\ud800-\udfff]+))?")
+POINTER = re.compile(r"/(?:[^~]|~[01])*")
 MAX_KEY_BYTES = 128
 MAX_LIMITS = 4
 MAX_WINDOWS = 4
@@ -31,6 +32,30 @@ def check_limit_names(limits: Collection[str]) -> tuple[str, ...]:
         problem = f"{len(names)} limits were given, and the maximum is {MAX_LIMITS}"
         raise BadValue("limits", problem, 'use a value such as ["llm", "tenant:acme"]')
     return names
+
+
+def check_limit_by(limit_by: Mapping[str, str] | None, limits: Collection[str]) -> dict[str, str]:
+    advice = 'use a value such as {"tenant": "/tenant"}'
+    if not isinstance(limit_by, Mapping | None):
+        raise BadValue("limit_by", f"expected a dict of limit names and JSON pointers, got {limit_by!r}", advice)
+    pointers = dict(limit_by or {})
+    for name, pointer in pointers.items():
+        if ":" in check_limit_name(name, "limit_by"):
+            raise BadValue("limit_by", f"{name!r} has a key, but the key comes from the input", advice)
+        if not isinstance(pointer, str) or not POINTER.fullmatch(pointer):
+            raise BadValue(f"limit_by[{name!r}]", f"{pointer!r} is not a JSON pointer", advice)
+    if (count := len(pointers) + len(check_limit_names(limits))) > MAX_LIMITS:
+        problem = f"limits and limit_by have {count} entries together, and the maximum is {MAX_LIMITS}"
+        raise BadValue("limit_by", problem, "remove some of them")
+    return pointers
+
+
+def check_limit_parameters(limit_by: Mapping[str, str], parameters: Collection[str]) -> None:
+    """With a misspelled parameter, all runs would share one key."""
+    for name, pointer in limit_by.items():
+        if pointer.split("/")[1] not in parameters:
+            advice = f"start it with one of: {', '.join('/' + parameter for parameter in parameters) or 'none'}"
+            raise BadValue(f"limit_by[{name!r}]", f"{pointer!r} names no parameter of the task", advice)
 
 
 def check_count(count: object, field: str, example: int, maximum: int = MAX_COUNT) -> int:

@@ -2,7 +2,7 @@
 
 import logging
 import threading
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any
 
 from .._codec.values import dump_json
@@ -18,6 +18,7 @@ from .invocation import Invocation
 from .observation import Observation, is_observed
 from .session import Session
 from .task_calls import ContinueAsNew, undecodable_signal
+from .threads import Threads
 
 if TYPE_CHECKING:
     from .event_loop import EventLoop
@@ -151,29 +152,40 @@ class Attempt:
     def _end_with_exception(self, run: Invocation, problem: BaseException) -> None:
         members = members_of(problem)
         if asked := [member for member in members if isinstance(member, CancelAsked)]:
-            end(run, "finish", {"cancelled": asked[0].reason or "cancelled"})
+            self._end_after_cleanup(run, lambda: end(run, "finish", {"cancelled": asked[0].reason or "cancelled"}))
         elif isinstance(members[0], ContinueAsNew) and len(members) == 1:
             fields = {"definition": self._session.definition.hash()}
             self._end_successfully(run, "continue_as_new", fields, members[0].input_text)
         elif step_id := undecodable_signal(members):
-            reject(self._session, run, problem, {"name": step_id[0], "key": step_id[1]})
+            step = {"name": step_id[0], "key": step_id[1]}
+            self._end_after_steps(run, lambda: reject(self._session, run, problem, step))
         else:
-            self._fail_after_steps(run, problem)
+            end_after = self._end_after_cleanup if run.is_cancel_raised else self._end_after_steps
+            end_after(run, lambda: self._fail(run, problem, is_shared=len(self._runs) > 1))
 
-    def _fail_after_steps(self, run: Invocation, problem: BaseException) -> None:
+    def _end_after_cleanup(self, run: Invocation, end_run: Callable[[], None]) -> None:
+        pool, driver = self._session.services.pool, run.driver
+        with run.lock:
+            is_winding_down = driver and driver.has_other_branches() and run.wind_down(lambda: pool.run(end_run))
+        if not is_winding_down:
+            self._end_after_steps(run, end_run)
+        elif isinstance(driver, Threads):
+            driver.wind_down()
+
+    def _end_after_steps(self, run: Invocation, end_run: Callable[[], None]) -> None:
         """Steps of other branches get the grace period to be saved, so that a retry does not repeat their effects."""
         services = self._session.services
         with run.lock:
             drained = run.drain()
         if drained is None:
-            self._fail(run, problem, is_shared=len(self._runs) > 1)
+            end_run()
             return
 
-        def wait_and_fail() -> None:
+        def wait_and_end() -> None:
             drained.wait(services.grace_s)
-            self._fail(run, problem)
+            end_run()
 
-        services.pool.run(wait_and_fail)
+        services.pool.run(wait_and_end)
 
     def _complete(self, run: Invocation, result: Any) -> None:
         definition = self._session.definition
@@ -219,7 +231,7 @@ class Attempt:
         def recorded(result: Fields) -> None:
             run.check_ending(result)
             if "error" not in result:
-                is_over = result.get("state") in ("failed", "expired")
+                is_over = result.get("state") in ("failed", "expired", "cancelled")
                 is_repeat, self._reported = self._reported is problem, problem
                 session.services.reports.report_failure(
                     run.claim, None, problem, is_over, session.sentry_scope, has_traceback=is_over or not is_repeat

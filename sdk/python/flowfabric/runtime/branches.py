@@ -9,22 +9,24 @@ Everything here runs on the loop's thread, except `notify`.
 
 import asyncio
 import contextvars
-import gc
 import inspect
 import logging
 import sys
 import time
-from collections.abc import Callable, Coroutine, Iterator
-from types import FrameType
+from collections.abc import Callable, Coroutine
 from typing import Any
 
 from .._telemetry.log_context import log_fields
-from .event_loop import EventLoop, observer
-from .operations import Operation
+from ..errors import CancelAsked
+from .cancellation import is_caused_by_request
+from .event_loop import EventLoop, inherited_error, observer
+from .failure import is_final, members_of
+from .operations import FunctionStep, Operation
 from .pool import django_cleanup
 from .session import Session
 from .signal_branch import SignalBranch
 from .step_attempt import StepAttempt, StepCall
+from .task_groups import CancelAskedInGroup, TaskGroups, awaiting_frames, is_in_group_exit
 
 log = logging.getLogger("flowfabric")
 
@@ -36,6 +38,8 @@ warned_tasks: set[tuple[str, str]] = set()
 
 class Branches:
     is_finished = False  # the function has returned, and has left nothing behind to cancel
+    _groups: TaskGroups | None = None
+    _outer_error: BaseException | None = None  # the program's loop may itself run in an `except` block
 
     def __init__(self, session: Session, loop: EventLoop) -> None:
         self._session = session
@@ -43,7 +47,8 @@ class Branches:
         self._loop = loop
         self._root: asyncio.Task[None] | None = None
         self._branches: set[asyncio.Task[Any]] = set()
-        self._waiting: dict[asyncio.Future[None], asyncio.Task[Any] | None] = {}  # each operation's future and branch
+        self._waiting: dict[asyncio.Future[None], Operation] = {}
+        self._spared: dict[Any, bool] = {}  # branches that outlast a TaskGroup's cancel; True if owed the request
         self._signals: dict[Operation, SignalBranch] = {}  # waits that have received their signals
         self._timeouts: list[asyncio.TimerHandle] = []
         self._callbacks = 0  # how many the function has scheduled so far
@@ -55,6 +60,7 @@ class Branches:
     def start(self, run: Callable[[], Coroutine[Any, Any, None]]) -> None:
         def create_root() -> None:
             observer.set(self)
+            self._outer_error = sys.exc_info()[1]
             self._root = self._loop.loop.create_task(run())
 
         with self._invocation.lock:
@@ -68,6 +74,7 @@ class Branches:
         """Waits for the operation's outcome. If it is a step, its function runs in an asyncio task of its own."""
         invocation = self._invocation
         if invocation.is_ended:
+            self._warn_if_dropped(operation)
             await asyncio.sleep(0)  # a loop that swallows the cancellation must not block other runs
             raise asyncio.CancelledError
         outcome: asyncio.Future[None] = self._loop.loop.create_future()
@@ -79,23 +86,99 @@ class Branches:
             elif execution and not operation.is_closed:
                 self._loop.submit(execution.start)
 
-        operation.wake = wake
+        operation.wake, operation.branch = wake, asyncio.current_task()
         with invocation.lock:
-            invocation.open(operation, is_repeatable=is_repeatable)
-        self._waiting[outcome] = asyncio.current_task()
+            invocation.open(operation, is_repeatable=is_repeatable, handled=self.handled_error())
+        if self._spared:
+            self._resume_cancelling(operation)
         self._busy_since = None
-        self._check_soon()
-        try:
-            await outcome
-        except asyncio.CancelledError:
-            with invocation.lock:
-                if not invocation.is_ended:  # the program has cancelled it, and not a suspension
-                    invocation.abandon(operation)
+        while True:
+            self._waiting[outcome] = operation
+            self._check_soon()
+            try:
+                await outcome
+                break
+            except asyncio.CancelledError:
+                if not self._handle_cancel(operation, execution):
+                    raise
+            finally:
+                del self._waiting[outcome]
+            outcome = self._loop.loop.create_future()
+        if operation.has_cancel_record:
             if execution:
-                execution.cancel()
-            raise
-        finally:
-            del self._waiting[outcome]
+                execution.cancel()  # it has outlasted the grace period
+            if self._spared.get(operation.branch):
+                self._spared[operation.branch] = False
+                operation.error = CancelAskedInGroup(invocation.cancel_reason or "")
+
+    def handled_error(self) -> BaseException | None:
+        handled = sys.exc_info()[1]
+        return inherited_error.get() if handled is self._outer_error else handled
+
+    # ---- cancellation ----
+
+    def note_task_group(self, group: object) -> None:
+        self._groups = self._groups or TaskGroups()
+        self._groups.add(group)
+
+    def has_other_branches(self) -> bool:
+        return not self.is_finished
+
+    def has_ended_branch(self, operation: Operation) -> bool:
+        return is_caused_by_request(getattr(operation.branch, "_exception", None))  # `exception()` marks it as seen
+
+    def _handle_cancel(self, operation: Operation, execution: "StepExecution | None") -> bool:
+        """The operation's branch was cancelled. Returns True if the branch keeps waiting."""
+        invocation = self._invocation
+        errors = self._groups.errors() if self._groups else []
+        keeps_running = False
+        with invocation.lock:
+            if invocation.is_ended:
+                pass
+            elif not errors or operation.is_closed:
+                invocation.abandon(operation)
+            elif self._spare(operation, errors):
+                return True
+            else:
+                keeps_running = bool(execution and execution.is_in_thread())
+                is_permanent = any(is_final(member) for error in errors for member in members_of(error))
+                invocation.interrupt(operation, keeps_running=keeps_running, is_final=is_permanent)
+        if execution and not keeps_running:
+            execution.cancel()
+        return False
+
+    def _spare(self, operation: Operation, errors: list[BaseException]) -> bool:
+        """A TaskGroup interrupts no cleanup. If a request stopped the group, its other branches get that request."""
+        invocation = self._invocation
+        if invocation.is_withdrawn(operation):  # by an earlier version of the SDK
+            return False
+        is_asked = any(isinstance(member, CancelAsked) for error in errors for member in members_of(error))
+        awaits_request = is_asked and invocation.pass_on_cancellation(operation)
+        if awaits_request or operation.is_cleanup:
+            self._spared[operation.branch] = awaits_request
+        return awaits_request or operation.is_cleanup
+
+    def _resume_cancelling(self, operation: Operation) -> None:
+        """A spared branch is cancelled once it continues with ordinary work."""
+        branch: Any = operation.branch
+        if branch not in self._spared or operation.is_cleanup:
+            return
+        if not branch.cancelling():  # it has left the `async with` block of the group
+            del self._spared[branch]
+        elif not (self._spared[branch] or operation.has_cancel_record):
+            del self._spared[branch]
+            with self._invocation.lock:
+                self._invocation.interrupt(operation, keeps_running=False, is_final=False)
+            raise asyncio.CancelledError
+
+    def _cancel_idle_spared(self) -> bool:
+        """A spared branch that waits for a queue or a lock would never end."""
+        if any(operation.is_cleanup or operation.branch in self._spared for operation in self._waiting.values()):
+            return False
+        idle = [branch for branch in self._spared if branch.done() or not self._is_busy(branch)]
+        for branch in idle:
+            del self._spared[branch]
+        return any([branch.cancelling() and not is_in_group_exit(branch) and branch.cancel() for branch in idle])
 
     def note_signal(self, wait: Operation | None) -> None:
         branch = asyncio.current_task()
@@ -138,14 +221,19 @@ class Branches:
             return
         if self._timer:
             self._timer.cancel()
+        if self._groups:
+            if self._spared and self._cancel_idle_spared():
+                self._check_soon()
+                return
+            self._groups.note_settled()
         with self._invocation.lock:
             delay_s = self._invocation.advance()
         self._timer = self._loop.call_later(delay_s, self._check_soon) if delay_s else None
         if delay_s == 0:
             self._check_soon()
 
-    def patience_s(self) -> float:
-        if not any(map(self._is_busy, self._branches)):
+    def patience_s(self, branch: Any = None) -> float:
+        if not any(map(self._is_busy, [branch] if branch else self._branches)):
             return 0
         now = time.monotonic()
         self._busy_since = self._busy_since or now
@@ -185,9 +273,19 @@ class Branches:
                 f"was suspended while a branch had been awaiting something other than task for {BUSY_S:g} s. "
                 "Move that code into a step."
             )
-        for branch in dict.fromkeys([self._root, *self._waiting.values()]):
-            if branch:
+        for outcome, operation in self._waiting.items():
+            if not outcome.cancelled():
+                self._warn_if_dropped(operation)
+        for branch in dict.fromkeys([self._root, *(operation.branch for operation in self._waiting.values())]):
+            if isinstance(branch, asyncio.Task):
                 branch.cancel()
+
+    def _warn_if_dropped(self, operation: Operation) -> None:
+        if self._invocation.has_returned and isinstance(operation, FunctionStep):
+            self._warn_once(
+                f"returned before its step {operation.id[0]!r} had finished, so the step was abandoned. "
+                "Await the step, or cancel it if you don't need it."
+            )
 
     def note_return(self) -> None:
         """The function has returned, so only the branches that it left behind are cancelled."""
@@ -195,7 +293,7 @@ class Branches:
             self._branches.discard(self._root)
         self._root = None
         self._invocation.unread_signals = [wait for wait, branch in self._signals.items() if not branch.is_read]
-        self.is_finished = not (self._branches or self._waiting or self._timer)
+        self.is_finished = not (self._branches or self._waiting or self._timer) and self._invocation.is_idle()
 
     def _warn_once(self, message: str) -> None:
         name = self._session.definition.name
@@ -203,18 +301,6 @@ class Branches:
             warned_tasks.add((name, message))
             run = self._invocation
             log.warning("run %s of task %s %s", run.run_id, name, message, extra=log_fields(run.claim))
-
-
-def awaiting_frames(awaitable: Any) -> Iterator[FrameType]:
-    """The frames of a suspended coroutine and of what it awaits, outermost first."""
-    while True:
-        if type(awaitable).__name__ in ("async_generator_asend", "async_generator_athrow"):
-            awaitable = next(filter(inspect.isasyncgen, gc.get_referents(awaitable)), None)  # it has no such attribute
-        prefix = "ag" if inspect.isasyncgen(awaitable) else "cr"
-        if not (frame := getattr(awaitable, f"{prefix}_frame", None)):
-            return
-        yield frame
-        awaitable = getattr(awaitable, f"{prefix}_await")
 
 
 class StepExecution:
@@ -239,8 +325,13 @@ class StepExecution:
         """A sync function cannot be interrupted, so it runs to its end."""
         if self._attempt:
             self._attempt.abandon()
+        if self._attempt and self._cancellable:
+            self._attempt.drop_result()
         if self._cancellable:
             self._cancellable.cancel()
+
+    def is_in_thread(self) -> bool:
+        return self._attempt is not None and self._cancellable is None
 
     def _time_out(self, attempt: StepAttempt) -> None:
         attempt.time_out()

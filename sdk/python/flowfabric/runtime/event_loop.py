@@ -7,6 +7,7 @@ asyncio runs everything that a task function does, including gather and TaskGrou
 import asyncio
 import contextlib
 import contextvars
+import sys
 import threading
 from collections import deque
 from collections.abc import Callable
@@ -17,6 +18,7 @@ from ..context import running_step
 from ..errors import FlowFabricError
 from .loop import at_work
 from .signal_branch import SignalBranch, is_signal_wait
+from .task_groups import GROUP_MODULE
 
 HOOKED = ("call_soon", "call_later", "call_at", "create_task", "run_in_executor")
 TIMEOUT_CALLBACKS = {"_release_waiter", "_on_timeout", "_timeout"}  # of wait_for, asyncio.timeout and AnyIO
@@ -26,9 +28,13 @@ STOP_S = 0.1  # lets cancelled tasks unwind
 class Observer(Protocol):
     def note_callback(self, callback: Callable[..., object]) -> None: ...
     def note_timeout(self, timer: asyncio.TimerHandle) -> None: ...
+    def note_task_group(self, group: object) -> None: ...
+    def handled_error(self) -> BaseException | None: ...
 
 
 observer: contextvars.ContextVar[Observer | None] = contextvars.ContextVar("flowfabric.observer", default=None)
+# The exception that was being handled when the current asyncio task was created.
+inherited_error: contextvars.ContextVar[BaseException | None] = contextvars.ContextVar("flowfabric.error", default=None)
 
 
 class Hook:
@@ -39,7 +45,7 @@ class Hook:
         self.call_soon = loop.call_soon
         self._replaced = {name: vars(loop)[name] for name in HOOKED if name in vars(loop)}
         timers = observe_timeouts(loop.call_later), observe_timeouts(loop.call_at)
-        hooks = self._call_soon, *timers, observe_signal_waits(loop), observe_threads(loop)
+        hooks = self._call_soon, *timers, observe_branches(loop), observe_threads(loop)
         vars(loop).update(zip(HOOKED, hooks, strict=True))
 
     def remove(self, loop: asyncio.AbstractEventLoop) -> None:
@@ -78,11 +84,21 @@ def observe_timeouts(schedule: Callable[..., asyncio.TimerHandle]) -> Callable[.
     return observed
 
 
-def observe_signal_waits(loop: asyncio.AbstractEventLoop) -> Callable[..., "asyncio.Task[Any]"]:
+def observe_branches(loop: asyncio.AbstractEventLoop) -> Callable[..., "asyncio.Task[Any]"]:
     create_task = loop.create_task
 
     def observed(coro: Any, **options: Any) -> "asyncio.Task[Any]":
-        return SignalBranch(coro, loop=loop, **options) if is_signal_wait(coro) else create_task(coro, **options)
+        owner, token = observer.get(), None
+        if owner and running_step.get() is None:
+            if (caller := sys._getframe(1)).f_globals.get("__name__") == GROUP_MODULE:
+                owner.note_task_group(caller.f_locals.get("self"))
+            if handled := owner.handled_error():
+                token = inherited_error.set(handled)
+        try:
+            return SignalBranch(coro, loop=loop, **options) if is_signal_wait(coro) else create_task(coro, **options)
+        finally:
+            if token:
+                inherited_error.reset(token)
 
     return observed
 

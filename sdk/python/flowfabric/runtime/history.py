@@ -8,6 +8,7 @@ from typing import Any, TypeAlias
 
 from .._codec.decode import from_json
 from .._codec.deep_json import loads
+from .._codec.unsaved import MARKER, load_partly
 from .._codec.values import load_json, load_step
 
 StepId: TypeAlias = tuple[str, str]  # name and key
@@ -55,7 +56,11 @@ class Step:
 
     def step_result(self, annotation: Any, where: str) -> Any:
         """Like `value`, but also detects a renamed field of a pydantic model."""
-        return self.value(annotation, where) if self._text is None else load_step(self._text, annotation, where)
+        if self._text is None:
+            return self.value(annotation, where)
+        if MARKER in self._text:
+            return load_partly(loads(self._text), annotation, where)
+        return load_step(self._text, annotation, where)
 
 
 class History:

@@ -5,7 +5,7 @@ without an outcome, its driver calls `advance`. That method does the first of th
 
 1. It delivers one outcome: the one with the lowest seq. The function then runs until it has settled again. Every
    invocation of a run therefore sees the same outcomes in the same order, and a race always has the same winner.
-2. It records where a cancellation request is raised, as a step whose seq gives the request its place in that order.
+2. It has the server deliver a cancellation request, as steps whose seqs give the request its place in that order.
 3. It starts new work. Because this comes after all deliveries, a branch that loses a race never starts anything again.
 4. It suspends the run, if no step is executing and no response is outstanding.
 
@@ -25,13 +25,13 @@ from .._definition.step_limits import MAX_STEPS, check_name_and_key, check_step_
 from .._telemetry.log_context import log_fields
 from ..context import StepInfo
 from ..errors import CancelAsked, FlowFabricError
+from .cancellation import CANCEL_STEP, Cancellation, cancel_step_id, is_implied_cleanup
 from .commands import Command, Emit, RecentEmits, error_of
 from .history import Fields, History, Step, StepId
+from .interruptions import Interruptions
 from .operations import FunctionStep, Operation
 
 log = logging.getLogger("flowfabric")
-
-CANCEL_STEP = "cancel requested"  # saved as a failed step, so that retrying the run deletes it
 
 # Before a run with a long history is suspended, it lingers for several times as long as replaying it would take.
 LINGER_MIN_STEPS = 50
@@ -41,6 +41,9 @@ LINGER_MAX_S = 1.0
 
 class Host(Protocol):
     """The worker, as an invocation sees it. None of these methods blocks."""
+
+    features: Collection[str]
+    grace_s: float
 
     def send(self, command: Command) -> None: ...
     def send_event(self, lease: str, source: object, value: str, new_command: Callable[[], Emit]) -> None: ...
@@ -56,9 +59,12 @@ class Driver(Protocol):
     def notify(self) -> None:
         """Something has changed, so `advance` must be called once the function has settled."""
 
-    def patience_s(self) -> float:
-        """How much longer to wait for a branch that is busy with something other than an operation."""
+    def patience_s(self, branch: object = None) -> float:
+        """How much longer to wait for this branch, or any, while it is busy with something other than an operation."""
         ...
+
+    def has_ended_branch(self, operation: Operation) -> bool: ...
+    def has_other_branches(self) -> bool: ...
 
 
 class Invocation:
@@ -66,11 +72,15 @@ class Invocation:
     is_ended = False  # suspended, finished or lost; no more commands are accepted
     is_suspended = False
     is_cancel_raised = False
+    has_returned = False
     drained: threading.Event | None = None  # exists once the function has failed while steps were executing
     unread_signals: Collection[Operation] = ()  # waits that were delivered to a branch whose result was never read
     delivered = 0  # the highest seq that the function has received
     reported = 0  # the highest seq that an event has reported
 
+    _cancellation: Cancellation | None = None  # exists once it is requested, if the server delivers it
+    _cancellation_rule = "once"
+    _interruptions: Interruptions | None = None
     _unanswered = 0  # requests whose results have not arrived
     _barriers = 0  # those of them that must be answered before new work starts
     _new_steps = 0  # opened, and not in the history yet
@@ -95,13 +105,25 @@ class Invocation:
         self._outcomes: list[tuple[float, int, Operation]] = []  # a heap
         self._unordered: list[Operation] = []
         self._scheduled: dict[Operation, None] = {}
-        self._executing: set[Operation] = set()
+        self._executing: set[FunctionStep] = set()
         self._withdrawals: list[StepId] = []
+        self._emitting: set[StepId] = set()
+        self._abandoned_attempts: list[Fields] = []  # running entries that have not been sent
+        self.has_lifecycle = "step_lifecycle" in host.features
+        self._prepare_cancellation()
+
+    def set_cancellation_rule(self, rule: str) -> None:
+        """Called before the task function."""
+        self._cancellation_rule = rule
+        self._prepare_cancellation()
 
     # ---- calls from the task function ----
 
-    def open(self, operation: Operation, *, is_repeatable: bool = False) -> None:
-        """Raises an error, before anything has had an effect, if one of the operation's steps could not be saved."""
+    def open(self, operation: Operation, *, is_repeatable: bool = False, handled: BaseException | None = None) -> None:
+        """Raises an error, before anything has had an effect, if one of the operation's steps could not be saved.
+
+        `handled` is the exception that the function is handling.
+        """
         steps, used = self.history.steps, self._used
         new = 0
         for step_id in operation.step_ids:
@@ -120,9 +142,13 @@ class Invocation:
         for step_id in operation.step_ids:
             used[step_id] = used.get(step_id, 0) + 1
         self._pending[operation] = None
+        if handled is not None and self._cancellation_rule == "once" and is_implied_cleanup(operation, handled):
+            operation.is_cleanup = True
+        if self._interruptions:
+            self._withdraw_interrupted(self._interruptions.take_before(operation, handled is not None))
         if self.cancel_reason is not None and (record := steps.get(cancel_step_id(operation))):
             operation.is_started = operation.id in steps
-            self._raise_cancel_at(operation, record.seq)
+            self._follow_cancel_record(operation, record)
             return
         if not operation.is_ordered:
             self._unordered.append(operation)
@@ -146,9 +172,45 @@ class Invocation:
 
     def abandon(self, operation: Operation) -> None:
         """The function has cancelled the operation. Later invocations must not start it again."""
+        self._note_abandoned_attempt(operation)
         self._close(operation)
         self._withdraw(operation)
         self._check_drained()
+
+    def interrupt(self, operation: Operation, *, keeps_running: bool, is_final: bool) -> None:
+        """A failing TaskGroup has cancelled the operation. With `keeps_running`, its function's result is saved."""
+        keeps_running = keeps_running and operation in self._executing
+        if not keeps_running:
+            self._note_abandoned_attempt(operation)
+        self._close(operation)
+        if keeps_running and isinstance(operation, FunctionStep):
+            self._executing.add(operation)
+        self._interruptions = self._interruptions or Interruptions()
+        self._interruptions.add(operation, self._pending, is_final)
+        self._check_drained()
+
+    def pass_on_cancellation(self, operation: Operation) -> bool:
+        """A TaskGroup cancels the operation because of the request. Returns whether its branch gets that instead."""
+        if self._cancellation:
+            self._cancellation.owe(operation.branch)
+        return self._cancellation is not None
+
+    def is_withdrawn(self, operation: Operation) -> bool:
+        step = self.history.steps.get(operation.id)
+        return bool(step and step.state == "withdrawn") and not operation.has_cancel_record
+
+    def is_idle(self) -> bool:
+        return not (self._pending or self._executing)
+
+    def wind_down(self, end_run: Callable[[], None]) -> bool:
+        """The function has raised after a request. `advance` calls `end_run` once the other branches have cleaned up.
+
+        Returns False if the server cannot deliver the request to them.
+        """
+        if self._cancellation:
+            self._cancellation.end_run = end_run
+            self._notify()
+        return self._cancellation is not None
 
     def is_only_execution(self) -> bool:
         """Whether one step is executing, and nothing else would be lost by releasing the run."""
@@ -165,8 +227,17 @@ class Invocation:
         """Returns False if the result of the step's function is no longer wanted."""
         is_wanted = step in self._executing and not self.is_ended
         self._executing.discard(step)
+        step.began = 0
         self._check_drained()
         return is_wanted
+
+    def save(self, step: FunctionStep, value: str, took_ms: int) -> None:
+        """The step's function has returned. If the lease is gone by now, the next attempt can use the result."""
+        is_late = self.is_ended and not self.has_returned and step in self._executing
+        if self.end_execution(step):
+            step.save(self, value, took_ms)
+        elif is_late:
+            self._save_late({"name": step.id[0], "key": step.id[1], **step.result_fields(took_ms)}, value)
 
     def drain(self) -> threading.Event | None:
         """The function has failed. If steps are executing, nothing more is started or delivered, and the returned event
@@ -187,6 +258,8 @@ class Invocation:
         self._host.send(Command(kind, self.lease, receive, fields))
 
     def emit(self, value: str, step: StepInfo | None) -> None:
+        if step:
+            self._emitting.add((step.name, step.key))
         if self.is_ended or (step and step._is_abandoned):
             return
         if step:
@@ -220,11 +293,16 @@ class Invocation:
         cancels the other branches of a TaskGroup, and the next attempt needs them.
         """
         self.is_ended = True
+        if (self._executing or self._abandoned_attempts) and self.has_lifecycle:
+            fields = {**(fields or {}), "running": self._running_entries()}
         self._host.send(Command(kind, self.lease, on_result or self.check_ending, fields, value=value, is_last=True))
         self._notify()
 
     def withdraw_all(self) -> None:
         """The function has returned, so signals that it has not read go back to the mailbox."""
+        self.has_returned = True
+        if self._interruptions:
+            self._withdraw_interrupted(self._interruptions.take_signal_waits())
         for operation in list(self._pending):
             if operation.kind == "signal":
                 self.abandon(operation)
@@ -249,34 +327,50 @@ class Invocation:
             return None
         if self._withdrawals:
             self._send_withdrawals()
-        if self._unordered:
-            return self._advance_unordered()
-        while self._outcomes and self._outcomes[0][2].is_closed:
+        unordered = self._unordered
+        if cancellation := self._cancellation:
+            if self.driver:
+                cancellation.note_settled(self._pending, self.driver)
+            if cancellation.is_delivering:
+                return None
+            if unordered:
+                held = cancellation.held(self._pending)
+                unordered = [one for one in unordered if one not in held or one not in self._scheduled]
+        if unordered:
+            return self._advance_unordered(unordered)
+        while self._outcomes and is_stale(*self._outcomes[0]):
             heapq.heappop(self._outcomes)
         if self._outcomes:
             return self._deliver_first()
-        if self._barriers or self._record_cancel(self._pending):
+        if self._barriers:
+            return None
+        if cancellation:
+            return self._advance_cancellation(cancellation)
+        if self.cancel_reason is not None and self._record_cancel(self._pending):
             return None
         if self._scheduled:
             scheduled, self._scheduled = self._scheduled, {}
             self._linger_until = None
             for operation in scheduled:
                 operation.start(self)
-        if self._executing and len(self._pending) > len(self._executing):
+        return self._wait_for_outcomes()
+
+    def _wait_for_outcomes(self) -> float | None:
+        if self._executing and (len(self._pending) > len(self._executing) or self._interruptions):
             self._host.watch(self)
         if self._executing or self._unanswered or not self._pending:
             return None
         return self._suspend_or_wait()
 
-    def _advance_unordered(self) -> float | None:
-        for operation in [operation for operation in self._unordered if operation in self._scheduled]:
-            if not self._record_cancel([operation]):
+    def _advance_unordered(self, operations: list[Operation]) -> float | None:
+        for operation in [operation for operation in operations if operation in self._scheduled]:
+            if self.has_lifecycle or not self._record_cancel([operation]):
                 del self._scheduled[operation]
                 operation.start(self)
-        if self._unordered and self._unordered[0].position is None:
+        if operations and operations[0].position is None:
             return None
-        if self._unordered:
-            self._deliver(self._unordered[0])
+        if operations:
+            self._deliver(operations[0])
         return 0
 
     def _deliver_first(self) -> float | None:
@@ -303,24 +397,97 @@ class Invocation:
         self._linger_until = None
         if isinstance(operation.error, CancelAsked):
             self.is_cancel_raised = True
+            if self._cancellation:
+                self._cancellation.note_raised(operation, self._pending)
             if operation.is_started:
                 self._withdraw(operation)
         if operation.wake:
             operation.wake()
 
+    # ---- cancellation ----
+
+    def _advance_cancellation(self, cancellation: Cancellation) -> float | None:
+        due, is_complete = cancellation.due_at(self._pending), cancellation.is_complete(self._pending)
+        grace_s = cancellation.grace_left_s(bool(self._executing) and (is_complete or bool(due)))
+        if (due or is_complete) and not grace_s:
+            if self._unanswered:
+                return None
+            return self._deliver_cancel(cancellation, due) if due else self._finish_cancelled(cancellation)
+        held = cancellation.held(self._pending)
+        branch = cancellation.handling_branch()
+        patience_s = self._patience_s(branch) if branch else 0  # it may be about to open a cleanup step
+        for operation in [one for one in self._scheduled if one not in held and (one.is_cleanup or not patience_s)]:
+            del self._scheduled[operation]
+            self._linger_until = None
+            operation.start(self)
+        delays_s = grace_s, patience_s, self._wait_for_outcomes()
+        return min(filter(None, delays_s), default=None)
+
+    def _finish_cancelled(self, cancellation: Cancellation) -> float | None:
+        if delay_s := self._patience_s():
+            return delay_s
+        self.drained = threading.Event()  # nothing more is started or delivered
+        if cancellation.end_run:
+            cancellation.end_run()
+        return None
+
+    def _deliver_cancel(self, cancellation: Cancellation, operations: list[Operation]) -> float | None:
+        steps, last = self.history.steps, self.history.last
+        is_first = cancellation.rule == "once" and not cancellation.is_raised and not cancellation.end_run
+        is_repeat = is_first and any(name == CANCEL_STEP for name, _ in steps)  # the receiver was cancelled, or is gone
+        if is_repeat and (delay_s := self._patience_s()):
+            return delay_s
+        offered = operations[:1] if is_repeat else operations
+
+        def delivered(result: Fields) -> None:
+            cancellation.is_delivering = False
+            for fields in result.get("steps", ()):
+                self._record(Step(fields))
+            records = {one: record for one in offered if (record := steps.get(cancel_step_id(one)))}
+            if not records and self.history.last == last:  # for example, the run has reached its limit of steps
+                records = dict.fromkeys(offered[:1] if is_first else offered, self._unsaved_cancel_record())
+            for operation, record in records.items():
+                if not operation.is_closed:
+                    operation.is_started = False  # the server has withdrawn it
+                    self._follow_cancel_record(operation, record)
+
+        fields = {"after": self.history.seen, "cancellation": cancellation.rule, "spread": is_repeat or not is_first}
+        fields |= {"open": [self._describe(one) for one in offered], "running": self._running_entries()}
+        cancellation.note_delivery()
+        self._send("deliver_cancel", fields, delivered)
+        return None
+
+    def _unsaved_cancel_record(self) -> Step:
+        return Step({"name": CANCEL_STEP, "state": "failed", "seq": self.history.last + 0.5})
+
+    def _describe(self, operation: Operation) -> Fields:
+        steps = filter(None, map(self.history.steps.get, operation.step_ids))
+        children = [step.id[1] for step in steps if step.kind == "child" and not step.seq]
+        return {"name": operation.id[0], "key": operation.id[1], "ordinal": operation.ordinal, "children": children}
+
+    def _follow_cancel_record(self, operation: Operation, record: Step) -> None:
+        """The record stays open until the operation's children have finished."""
+        self._detach(operation)
+        operation.has_cancel_record, operation.position = True, None
+        operation.error = CancelAsked(self.cancel_reason or "")
+        if record.seq:
+            self._push_outcome(operation, record.seq)
+        else:
+            self._waiting_on[record.id] = [operation]
+
     def _record_cancel(self, candidates: Collection[Operation]) -> bool:
-        """Chooses the operation that raises a cancellation request, and saves that choice before it is raised."""
+        """For a server that cannot deliver the request. Chooses the receiver, and saves that choice first."""
         if self.cancel_reason is None or self.is_cancel_raised:
             return False
         if any(isinstance(operation.error, CancelAsked) for operation in self._pending):
             return False
-        target = next((operation for operation in candidates if operation.is_interruptible), None)
+        target = next((one for one in candidates if one.is_interruptible and not one.is_cleanup), None)
         if target is None:
             return False
 
         def recorded(result: Fields) -> None:
             self._barriers -= 1
-            self._raise_cancel_at(target, result.get("step", {}).get("seq") or self.history.seen + 0.5)
+            self._push_outcome(target, result.get("step", {}).get("seq") or self.history.seen + 0.5)
 
         self._detach(target)
         target.error = CancelAsked(self.cancel_reason)
@@ -329,17 +496,20 @@ class Invocation:
         self.request("fail_step", cancel_step_id(target), {"error": error, "final": True}, recorded)
         return True
 
-    def _raise_cancel_at(self, operation: Operation, position: float) -> None:
-        operation.error = CancelAsked(self.cancel_reason or "")
-        self._push_outcome(operation, position)
+    # ---- suspending and withdrawing ----
 
     def _suspend_or_wait(self) -> float | None:
-        needed = [count for operation in self._pending if (count := operation.children_needed())]
+        needed = [count for one in self._pending if not one.has_cancel_record and (count := one.children_needed())]
         children = min(needed, default=MAX_STEPS)
         delay_s = self._patience_s() or (self._linger_s() if children == 1 or not needed else 0)
         if delay_s:
             self._host.watch(self)
             return delay_s
+        if self._interruptions:
+            self._withdraw_interrupted(self._interruptions.take_before_suspending())
+        if self._withdrawals:
+            self._send_withdrawals()
+            return None
         self.is_suspended = True
         fields = {"after": self.history.seen, "children": children, "cancel_seen": self.cancel_reason is not None}
 
@@ -361,8 +531,21 @@ class Invocation:
             self._linger_until = now + min(count * LINGER_S_PER_STEP, LINGER_MAX_S)
         return max(0, self._linger_until - now)
 
-    def _patience_s(self) -> float:
-        return driver.patience_s() if (driver := self.driver) else 0
+    def _patience_s(self, branch: object = None) -> float:
+        return driver.patience_s(branch) if (driver := self.driver) else 0
+
+    def _note_abandoned_attempt(self, operation: Operation) -> None:
+        if isinstance(operation, FunctionStep) and operation.began and self.has_lifecycle:
+            self._abandoned_attempts.append(operation.running_entry())
+
+    def _running_entries(self) -> list[Fields]:
+        entries, self._abandoned_attempts = self._abandoned_attempts, []
+        return entries + [step.running_entry() for step in self._executing if step.began]
+
+    def _withdraw_interrupted(self, operations: list[Operation]) -> None:
+        for operation in operations:
+            if operation not in self._executing:
+                self._withdraw(operation)
 
     def _withdraw(self, operation: Operation) -> None:
         step = self.history.steps.get(operation.id)
@@ -377,7 +560,8 @@ class Invocation:
         step_ids, self._withdrawals = self._withdrawals, []
         for step_id in step_ids:
             self._barriers += 1
-            self.request("withdraw", step_id, {}, withdrawn)
+            entries, self._abandoned_attempts = self._abandoned_attempts, []
+            self.request("withdraw", step_id, {"running": entries} if entries else {}, withdrawn)
 
     def _close(self, operation: Operation) -> None:
         operation.is_closed = True
@@ -388,7 +572,8 @@ class Invocation:
     def _detach(self, operation: Operation) -> None:
         """Stops all updates and new work for the operation."""
         self._scheduled.pop(operation, None)
-        self._executing.discard(operation)
+        if isinstance(operation, FunctionStep):
+            self._executing.discard(operation)
         self.retrying.discard(operation.id)
         if operation in self._unordered:
             self._unordered.remove(operation)
@@ -424,10 +609,22 @@ class Invocation:
         if self.drained:
             return
         self._executing.add(operation)
-        operation.is_started = operation.must_execute = True
+        operation.is_started = True
         operation.started_after = self.delivered
-        if operation.wake:
-            operation.wake()
+        if operation.at_most_once:
+            self._record_start(operation)
+        else:
+            operation.call_function()
+
+    def _record_start(self, operation: FunctionStep) -> None:
+        def recorded(result: Fields) -> None:
+            if result.get("started") and operation in self._executing:
+                operation.call_function()
+            else:
+                self.end_execution(operation)
+                operation.check_result(self, result)
+
+        self.request("start_step", operation.id, {"attempt": operation.attempt}, recorded)
 
     def await_retry(self, step_id: StepId, is_waiting: bool) -> None:
         (self.retrying.add if is_waiting else self.retrying.discard)(step_id)
@@ -436,10 +633,17 @@ class Invocation:
         self, kind: str, step_id: StepId, fields: Fields, on_result: Callable[[Fields], None], value: str | None = None
     ) -> None:
         """Sends a command about a step. `on_result` is called with the lock held, before the step is recorded."""
+        names: Fields = {"key": step_id[1]} if kind == "charge" else {"name": step_id[0], "key": step_id[1]}
+        if kind not in ("save_step", "fail_step"):  # a step that executes knows when it started
+            names["started_after"] = self.delivered
+        self._send(kind, names | fields, on_result, value)
 
+    def _send(self, kind: str, fields: Fields, on_result: Callable[[Fields], None], value: str | None = None) -> None:
         def receive(result: Fields) -> None:
             with self.lock:
                 self._unanswered -= 1
+                if "error" in result and kind == "save_step" and result["error"].get("code") == "lease_lost":
+                    self._save_late(fields, value)
                 self._note(result)
                 if self.is_ended:
                     return
@@ -448,11 +652,13 @@ class Invocation:
                     self._record(Step(result["step"], value if result.get("saved") else None))
                 self._notify()
 
-        names: Fields = {"key": step_id[1]} if kind == "charge" else {"name": step_id[0], "key": step_id[1]}
-        if kind not in ("save_step", "fail_step"):  # a step that executes knows when it started
-            names["started_after"] = self.delivered
         self._unanswered += 1
-        self._host.send(Command(kind, self.lease, receive, names | fields, value=value))
+        self._host.send(Command(kind, self.lease, receive, fields, value=value))
+
+    def _save_late(self, fields: Fields, value: str | None) -> None:
+        """A step that emits runs again instead, because the end of its stream was lost with the lease."""
+        if self.has_lifecycle and (fields["name"], fields["key"]) not in self._emitting:
+            self._host.send(Command("save_step", self.lease, lambda _: None, {**fields, "late": True}, value=value))
 
     # ---- news from the server; these are thread-safe ----
 
@@ -507,9 +713,14 @@ class Invocation:
     def _note(self, result: Fields) -> None:
         if "cancel_requested" in result and self.cancel_reason is None:
             self.cancel_reason = result["cancel_requested"]
+            self._prepare_cancellation()
             self._notify()
         if "error" in result and result["error"].get("code") == "lease_lost":
             self._lose()
+
+    def _prepare_cancellation(self) -> None:
+        if self.cancel_reason is not None and self.has_lifecycle:
+            self._cancellation = Cancellation(self._cancellation_rule, self._host.grace_s)
 
     def _lose(self) -> None:
         if not self.is_ended:
@@ -522,7 +733,10 @@ class Invocation:
             self._new_steps -= 1
         if self.history.record(step):
             for operation in list(self._waiting_on.get(step.id, ())):
-                operation.update(self, step.id, step)
+                if not operation.has_cancel_record:
+                    operation.update(self, step.id, step)
+                elif step.seq:
+                    self._push_outcome(operation, step.seq)
 
     def _check_drained(self) -> None:
         if self.drained and (self.is_ended or not self._executing):
@@ -539,15 +753,9 @@ class Invocation:
 TIE_BREAKER = itertools.count()
 
 
-def cancel_step_id(operation: Operation) -> StepId:
-    """The step that records a cancellation request for this operation. It is stored, so its format must not change."""
-    name, key = operation.id
-    place = f"{name}/{key}/{operation.ordinal}"
-    if len(place.encode()) > 200:
-        import hashlib  # slow to import, and rarely needed
-
-        place = hashlib.sha256(place.encode()).hexdigest()
-    return CANCEL_STEP, place
+def is_stale(position: float, _tie_breaker: int, operation: Operation) -> bool:
+    """A cancellation request can replace an outcome that has not been delivered."""
+    return operation.is_closed or operation.position != position
 
 
 def used_twice(name: str, key: str) -> FlowFabricError:

@@ -4,6 +4,7 @@ The invocation calls every method with its lock held. An operation learns about 
 does new work only in `start`, so the invocation decides when that happens.
 """
 
+import time
 from collections import deque
 from collections.abc import Callable, Collection, Mapping
 from typing import Protocol
@@ -26,7 +27,8 @@ class Machine(Protocol):
 
 
 class Operation:
-    is_interruptible = True  # a cancellation request can be raised here
+    is_interruptible = True  # no attempt is in progress
+    is_cleanup = False  # a cancellation request is never raised here
     is_withdrawable = True
     is_ordered = True  # the outcome has a seq
 
@@ -34,7 +36,9 @@ class Operation:
     error: Exception | None = None  # replaces the outcome
     is_closed = False  # the outcome was delivered, or the function has stopped waiting
     is_started = False  # the server knows the step
+    has_cancel_record = False  # that record alone decides the outcome
     ordinal = 0  # counts the operations on the same step
+    branch: object = None  # the asyncio task or the thread that waits for it
     wake: Callable[[], None] | None = None
 
     def __init__(self, kind: str, name: str, key: str) -> None:
@@ -85,7 +89,8 @@ class Request(Operation):
 
 
 class Charge(Request):
-    is_interruptible = is_withdrawable = False
+    is_cleanup = True
+    is_withdrawable = False
 
     def __init__(self, unit: str, key: str, amount: int) -> None:
         super().__init__("step", f"charge {unit}", key, "charge", {"unit": unit, "amount": amount})
@@ -145,10 +150,12 @@ class FunctionStep(Operation):
     started_after = 0  # the highest seq that the task function had received when the attempt started
     must_execute = False  # the driver calls the function and resets this
     problem: BaseException | None = None  # what the last attempt in this invocation raised
+    began = 0.0  # when the function was called, or 0 once that attempt has been reported
 
-    def __init__(self, name: str, key: str, limits: Collection[str]) -> None:
+    def __init__(self, name: str, key: str, limits: Collection[str], at_most_once: bool = False) -> None:
         super().__init__("step", name, key)
         self.limits = limits
+        self.at_most_once = at_most_once
         self.recorded: Fields = {}  # the step's input, if the task records inputs
 
     def update(self, machine: Machine, step_id: StepId, step: Step | None) -> None:
@@ -178,14 +185,26 @@ class FunctionStep(Operation):
         else:
             machine.execute(self)
 
+    def call_function(self) -> None:
+        self.must_execute = True
+        if self.wake:
+            self.wake()
+
+    def result_fields(self, took_ms: int) -> Fields:
+        return {"took_ms": took_ms, "started_after": self.started_after, **self.recorded}
+
+    def running_entry(self) -> Fields:
+        """The attempt in progress, as the field `running` of a command lists it."""
+        entry = {"name": self.id[0], "key": self.id[1], "attempt": self.attempt, "started_after": self.started_after}
+        return {**entry, "took_ms": round((time.monotonic() - self.began) * 1000)}
+
     def save(self, machine: Machine, value: str, took_ms: int) -> None:
         def saved(result: Fields) -> None:
             if "error" in result:  # fail permanently, so that the effect is not repeated
                 message = str(error_of(result))
                 self.fail(machine, {"error": {"type": "FlowFabricError", "message": message}, "final": True})
 
-        fields = {"took_ms": took_ms, "started_after": self.started_after, **self.recorded}
-        machine.request("save_step", self.id, fields, saved, value)
+        machine.request("save_step", self.id, self.result_fields(took_ms), saved, value)
 
     def fail(self, machine: Machine, fields: Fields, on_recorded: Callable[[bool], None] | None = None) -> None:
         """The argument of `on_recorded` indicates whether the failure is permanent."""

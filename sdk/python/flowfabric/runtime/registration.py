@@ -9,12 +9,14 @@ from pathlib import Path
 
 from .._definition.registry import Tasks
 from .._embedded.location import Place, Url, uses_join
+from ..errors import UPGRADE_ADVICE, FlowFabricError
 from ..version import VERSION
 from .history import Fields
 
 log = logging.getLogger("flowfabric")
 
 PROTOCOL = 1
+NEWER_OPTIONS = ("cancellation", "limit_by", "after_failure")
 
 
 def new_worker_id() -> str:
@@ -56,6 +58,17 @@ def is_dead(neighbor: Fields) -> bool:
     return True
 
 
+def explain_unsupported_option(problem: FlowFabricError, tasks: Tasks) -> FlowFabricError | None:
+    is_old_store = problem.code == "schema_upgrade_required"
+    for task in list(tasks.values()):
+        for option in NEWER_OPTIONS:
+            is_unknown = f"{option}: unknown field" in str(problem)
+            if option in task.definition.fields() and (is_old_store or is_unknown):
+                message = f"the task {task.name!r} uses {option}, which the server does not support"
+                return FlowFabricError(message, code="config", field=option, advice=UPGRADE_ADVICE)
+    return None
+
+
 def register(
     request: Callable[[str, Fields], Fields],
     worker_id: str,
@@ -82,7 +95,10 @@ def register(
         "tasks": [task.definition.fields() for task in list(tasks.values())],
         "limits": list(tasks.limits.values()),
     }
-    response = request("register", {name: value for name, value in fields.items() if value})
+    try:
+        response = request("register", {name: value for name, value in fields.items() if value})
+    except FlowFabricError as problem:
+        raise explain_unsupported_option(problem, tasks) or problem from None
     for warning in response.get("warnings", ()):
         log.warning("%s", warning)
     if not by_pid_only:  # otherwise the embedded server checks the neighbors, and is_dead works only on Linux

@@ -59,6 +59,8 @@ class Session:
         self.runs = runs
         self.services = services
         self.running: set[Any] = set()  # this session while its function runs, and the attempts of its steps
+        if definition.cancellation:
+            invocation.set_cancellation_rule(definition.cancellation)
 
     def run_id(self) -> str | None:
         """None for a batch of several runs."""

@@ -5,10 +5,12 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
+from .._codec.unsaved import dump_partly
 from .._codec.values import dump_step
 from ..context import StepInfo, running_step
-from ..errors import BadValue
+from ..errors import BadValue, WouldChange
 from ..retries import RetryOptions
+from .cause import saved_fields_line
 from .failure import failure_fields
 from .history import Fields
 from .observation import Observation, is_observed
@@ -34,6 +36,17 @@ def timeout_error(name: str, timeout_ms: int) -> TimeoutError:
     return TimeoutError(f"step {name!r} exceeded its timeout of {timeout_ms / 1000:g} s")
 
 
+def dump_result(value: Any, where: str, annotation: Any) -> str:
+    try:
+        return dump_step(value, where, annotation)
+    except WouldChange:
+        raise
+    except BadValue:
+        if text := dump_partly(value, where):
+            return text
+        raise
+
+
 class StepAttempt:
     """Both drivers call the step's function inside `with attempt:`, and then call `complete` or `fail`."""
 
@@ -57,6 +70,7 @@ class StepAttempt:
     def __enter__(self) -> None:
         self._began = time.monotonic()
         session, info, call = self._session, self.info, self._call
+        call.operation.began = self._began
         invocation, started_after = session.invocation, call.operation.started_after
         session.running.add(self)
         tracker = session.services.running_steps
@@ -114,14 +128,14 @@ class StepAttempt:
             self.fail(BadValue(where, "the step function is async, but the task is not", advice), is_final=True)
             return
         try:
-            text = dump_step(value, where, self._call.returns)
+            text = dump_result(value, where, self._call.returns)
         except Exception as problem:
             self.fail(problem, is_final=True)  # the effect has happened, so it must not be repeated
             return
         invocation = self._session.invocation
         with invocation.lock:
             if self._claim_report():
-                self._call.operation.save(invocation, text, self._took_ms())
+                invocation.save(self._call.operation, text, self._took_ms())
 
     def fail(self, problem: BaseException, *, is_final: bool = False) -> None:
         session, operation = self._session, self._call.operation
@@ -131,9 +145,13 @@ class StepAttempt:
             session.services.reports.report_failure(session.invocation.claim, self.info, problem, is_permanent)
 
         with session.invocation.lock:
-            if self._claim_report():
+            if self._claim_report() and session.invocation.end_execution(operation):
                 operation.problem = problem
                 operation.fail(session.invocation, fields, recorded)
+
+    def drop_result(self) -> None:
+        """A coroutine that is cancelled may return early, with a partial result."""
+        self._is_reported = True
 
     def time_out(self) -> None:
         self._timeout = timeout_error(self.info.name, self._call.timeout_ms or 0)
@@ -156,7 +174,9 @@ class StepAttempt:
     def _failure_fields(self, problem: BaseException, is_final: bool) -> Fields:
         retry = self._call.retry
         no_retry = self._session.definition.retry.no_retry if retry.no_retry is None else retry.no_retry
-        return {**retry.fields(), **failure_fields(problem, no_retry or (), is_final), "took_ms": self._took_ms()}
+        fields = failure_fields(problem, no_retry or (), is_final or self._call.operation.at_most_once)
+        fields["error"]["message"] += saved_fields_line(problem)
+        return {**retry.fields(), **fields, "took_ms": self._took_ms()}
 
     def _remove_entry(self) -> None:
         """Two threads may call this at once, when a timeout races with the function's return."""
@@ -169,7 +189,7 @@ class StepAttempt:
     def _claim_report(self) -> bool:
         """A timeout can race with the function's return, and only the first of the two is reported."""
         is_first, self._is_reported = not self._is_reported, True
-        return is_first and self._session.invocation.end_execution(self._call.operation)
+        return is_first
 
     def _took_ms(self) -> int:
         return round((time.monotonic() - self._began) * 1000)

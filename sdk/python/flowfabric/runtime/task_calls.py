@@ -17,8 +17,9 @@ from .._telemetry.log_context import log_fields
 from ..call import Call
 from ..context import running_step
 from ..duration import Duration, milliseconds
-from ..errors import BadValue, BudgetExceeded, FlowFabricError, StepFailed, TaskEnded, original_error
+from ..errors import UPGRADE_ADVICE, BadValue, BudgetExceeded, FlowFabricError, StepFailed, TaskEnded, original_error
 from ..retries import RetryOptions
+from .cause import SAVED_FIELDS, restore_cause
 from .history import Fields, Step, StepId
 from .operations import Charge, Children, ChildStart, FunctionStep, Operation, Request
 from .session import Session
@@ -45,6 +46,8 @@ class StepOptions(NamedTuple):
     retry: RetryOptions = RetryOptions()
     timeout_ms: int | None = None
     limits: tuple[str, ...] = ()
+    cleanup: bool = False
+    at_most_once: bool = False
 
 
 class Pending(NamedTuple):
@@ -83,11 +86,14 @@ class Calls:
             advice = f'pass the function without calling it, as in step("{name}", print, "hello")'
             raise BadValue(f"step {name}", f"expected a function, got {function!r}", advice)
         returns = return_type(function)  # an annotation that cannot be resolved is rejected before any effect
-        operation = FunctionStep(name, options.key, options.limits)
+        if options.at_most_once and not self.session.invocation.has_lifecycle:
+            self._check_saved(name, options.key)
+        operation = FunctionStep(name, options.key, options.limits, options.at_most_once)
 
         def read() -> Any:
             if operation.step.state == "failed":
-                raise failure_of(name, operation.step) from operation.problem
+                cause = operation.problem or restore_cause(name, operation.step.error or {})
+                raise failure_of(name, operation.step) from cause
             return finished(operation.step).step_result(returns, f"step {name}")
 
         call = StepCall(operation, function, args, kwargs, returns, options.retry, options.timeout_ms)
@@ -299,6 +305,13 @@ class Calls:
             raise FlowFabricError(problem, code="config", field=name, advice="call the function directly")
         return (name, key) not in self.session.invocation.history.steps
 
+    def _check_saved(self, name: str, key: str) -> None:
+        """A server that cannot record the start of an at_most_once step can still replay its outcome."""
+        step = self.session.invocation.history.steps.get((name, key))
+        if not (step and step.seq):
+            problem = f"the step {name!r} has at_most_once=True, which the server does not support"
+            raise FlowFabricError(problem, code="config", field="at_most_once", advice=UPGRADE_ADVICE)
+
     def _check_child(self, name: str, key: str, call: object) -> None:
         self._check_place(name, key)
         if not isinstance(call, Call):
@@ -342,8 +355,9 @@ def has_failed(step: Step) -> bool:
 
 def failure_of(name: str, step: Step) -> StepFailed:
     error = step.error or {}
+    reason = error.get("message", "").partition(SAVED_FIELDS)[0]
     details = to_json(error.get("details"), name)
-    return StepFailed(name, error.get("message", ""), error.get("type", ""), details, original=original_error(error))
+    return StepFailed(name, reason, error.get("type", ""), details, original=original_error(error))
 
 
 def key_text(key: object, where: str) -> str:

@@ -1,8 +1,10 @@
 """Drives the invocation of a sync task. A thread that waits for an operation has settled, so it calls `advance`."""
 
 import contextvars
+import sys
 import threading
 import time
+import traceback
 
 from ..errors import TaskEnded
 from .operations import Operation
@@ -10,6 +12,7 @@ from .session import Session
 from .step_attempt import StepAttempt, StepCall
 
 QUIET_S = 0.05  # in a task that uses several threads, how long a thread may take from one call to the next
+THREAD_MODULES = ("threading", "concurrent.futures.thread")
 
 
 class Threads:
@@ -34,7 +37,15 @@ class Threads:
     def notify(self) -> None:
         self._changed.notify_all()
 
-    def patience_s(self) -> float:
+    def has_other_branches(self) -> bool:
+        return self._has_other_threads
+
+    def has_ended_branch(self, operation: Operation) -> bool:
+        """An error that ends a thread or the job of an executor has their frames in its traceback."""
+        frames = traceback.walk_tb(operation.error.__traceback__ if operation.error else None)
+        return any(frame.f_globals.get("__name__") in THREAD_MODULES for frame, _ in frames)
+
+    def patience_s(self, branch: object = None) -> float:
         """Other threads may be about to open operations, and Python cannot tell."""
         return max(0, self._last_call + QUIET_S - time.monotonic()) if self._has_other_threads else 0
 
@@ -44,15 +55,30 @@ class Threads:
         with invocation.lock:
             if invocation.is_ended:
                 raise TaskEnded
-            if threading.get_ident() != self._main_thread:
+            operation.branch = threading.get_ident()
+            if operation.branch != self._main_thread:
                 self._has_other_threads = True
-            operation.wake = self.notify
-            invocation.open(operation, is_repeatable=is_repeatable)
+            operation.wake = self._wake
+            invocation.open(operation, is_repeatable=is_repeatable, handled=sys.exc_info()[1])
             self._wait(operation, call)
         while call and not operation.is_closed:
             self._execute(call)
             with invocation.lock:
                 self._wait(operation, call)
+
+    def wind_down(self) -> None:
+        """The function has raised a cancellation request. Blocks until its other threads have cleaned up."""
+        invocation = self._session.invocation
+        with invocation.lock:
+            while not invocation.is_ended:
+                delay_s = invocation.advance()
+                if delay_s != 0 and not invocation.is_ended:
+                    self._changed.wait(delay_s)
+
+    def _wake(self) -> None:
+        if self._has_other_threads:
+            self._last_call = time.monotonic()
+        self._changed.notify_all()
 
     def _wait(self, operation: Operation, call: StepCall | None) -> None:
         """Returns when the operation has its outcome, or when its function must be executed."""

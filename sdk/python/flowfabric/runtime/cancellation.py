@@ -1,0 +1,127 @@
+"""Which operations of an invocation a cancellation request is due at, and which work must wait for it.
+
+The server picks the receivers among those operations, and records each as a step whose seq orders it like any other
+outcome. Replaying those records rebuilds the state here, so none of it is stored.
+"""
+
+import time
+from collections.abc import Callable, Collection
+from typing import Protocol
+
+from ..errors import CancelAsked
+from .failure import members_of
+from .history import StepId
+from .operations import FunctionStep, Operation
+
+CANCEL_STEP = "cancel requested"  # saved as a failed step, so that retrying the run deletes it
+MAX_FINAL_DELIVERIES = 100  # a branch that keeps swallowing the request must not keep its run from ending
+
+
+class BranchObserver(Protocol):
+    def has_ended_branch(self, operation: Operation) -> bool:
+        """Whether the branch that waited for the operation has exited with its error."""
+        ...
+
+
+class Cancellation:
+    is_raised = False
+    is_delivering = False  # a `deliver_cancel` is unanswered
+    end_run: Callable[[], None] | None = None  # set once the task function has raised
+
+    def __init__(self, rule: str, grace_s: float) -> None:
+        self.rule = rule
+        self._grace_s = grace_s
+        self._grace_end: float | None = None
+        self._final_deliveries = 0
+        # Branches, under the rule "once":
+        self._first: Operation | None = None  # the first receiver, until its error ends its branch
+        self._open: set[object] = set()  # had an open operation when the function last settled
+        self._owed: set[object] = set()  # were open when that branch ended
+        self._received: set[object] = set()
+
+    def note_raised(self, operation: Operation, pending: Collection[Operation]) -> None:
+        if not self.is_raised and self.rule == "once":
+            self._first, self._open = operation, {other.branch for other in pending}
+        self.is_raised = True
+        self._owed.discard(operation.branch)
+        self._received.add(operation.branch)
+
+    def note_settled(self, pending: Collection[Operation], observer: BranchObserver) -> None:
+        if self._first and observer.has_ended_branch(self._first):
+            self._first = None
+            self._owed |= self._open - self._received
+        elif self._first:
+            self._open = {operation.branch for operation in pending}
+
+    def note_delivery(self) -> None:
+        self.is_delivering = True
+        self._final_deliveries += self.end_run is not None
+
+    def owe(self, branch: object) -> None:
+        """A TaskGroup has passed the request on to this branch."""
+        self._owed.add(branch)
+
+    def handling_branch(self) -> object:
+        """The branch that may still pass the request on, or None."""
+        return self._first and self._first.branch
+
+    def due_at(self, pending: Collection[Operation]) -> list[Operation]:
+        """The operations to offer to the server, oldest first."""
+        eligible = [operation for operation in pending if not (operation.is_cleanup or operation.has_cancel_record)]
+        if self.end_run is not None:
+            return eligible if self._final_deliveries < MAX_FINAL_DELIVERIES else []
+        if self.rule == "all":
+            return eligible
+        if self.is_raised:
+            return [operation for operation in eligible if operation.branch in self._owed]
+        if any(operation.has_cancel_record for operation in pending):
+            return []
+        return sorted(eligible, key=lambda operation: operation.is_ordered)  # `task.start` precedes all other outcomes
+
+    def held(self, pending: Collection[Operation]) -> set[Operation]:
+        """The operations that must not start. An effect that started during cleanup could end after its undoing."""
+        held = set(self.due_at(pending))
+        if not self.is_raised or self.end_run is not None or any(operation.is_cleanup for operation in pending):
+            held.update(one for one in pending if one.kind in ("step", "child") and not one.is_cleanup)
+        if any(one.has_cancel_record and one.position is None for one in pending):  # its children are still cleaning up
+            held.update(one for one in pending if one.kind in ("step", "child"))
+        return held
+
+    def is_complete(self, pending: Collection[Operation]) -> bool:
+        """Whether the function has raised, and the other branches have finished their cleanup."""
+        is_needed = (operation.is_cleanup or operation.has_cancel_record for operation in pending)
+        return self.end_run is not None and not any(is_needed) and not self.due_at(pending)
+
+    def grace_left_s(self, is_executing: bool) -> float:
+        """How much longer to wait for the running attempts. The first call with one starts the grace period."""
+        if not is_executing:
+            self._grace_end = None
+            return 0
+        self._grace_end = self._grace_end or time.monotonic() + self._grace_s
+        return max(0, self._grace_end - time.monotonic())
+
+
+def is_implied_cleanup(operation: Operation, handled: BaseException) -> bool:
+    """Under the rule "once". A wait in `except TimeoutError` is ordinary work, which the request must still reach."""
+    return isinstance(operation, FunctionStep) or is_caused_by_request(handled)
+
+
+def is_caused_by_request(problem: BaseException | None) -> bool:
+    seen: set[int] = set()  # contexts may form a cycle
+    while problem is not None and id(problem) not in seen:
+        if any(isinstance(member, CancelAsked) for member in members_of(problem)):
+            return True
+        seen.add(id(problem))
+        problem = problem.__context__
+    return False
+
+
+def cancel_step_id(operation: Operation) -> StepId:
+    """The step that records a cancellation request for this operation. It is stored, so its format must not change."""
+    name, key = operation.id
+    place = f"{name}/{key}/{operation.ordinal}"
+    if len(place.encode()) > 200:
+        import hashlib  # slow to import, and rarely needed
+
+        place = hashlib.sha256(place.encode()).hexdigest()
+    return CANCEL_STEP, place

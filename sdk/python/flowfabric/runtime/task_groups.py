@@ -1,0 +1,72 @@
+"""Tells a cancellation that a failing `asyncio.TaskGroup` causes from one that the program asked for.
+
+asyncio has no public way to inspect a group, so this reads attributes that Python 3.11 introduced with it.
+"""
+
+import asyncio
+import gc
+import inspect
+from collections.abc import Iterator
+from types import FrameType
+from typing import Any
+
+from ..errors import CancelAsked
+
+GROUP_MODULE = "asyncio.taskgroups"
+
+
+class CancelAskedInGroup(CancelAsked, asyncio.CancelledError):
+    """The request, in a branch that its TaskGroup has cancelled because of it. Handlers of either class run."""
+
+
+class TaskGroups:
+    """The groups of one invocation."""
+
+    def __init__(self) -> None:
+        self._groups: set[Any] = set()
+
+    def add(self, group: object) -> None:
+        self._groups.add(group)
+
+    def errors(self) -> list[BaseException]:
+        """Why groups have begun to cancel their branches since the function last settled."""
+        errors = [error for group in self._groups if getattr(group, "_aborting", False) for error in errors_of(group)]
+        return [error for error in errors if isinstance(error, CancelAsked) or not is_cancelled_error(error)]
+
+    def note_settled(self) -> None:
+        self._groups = {group for group in self._groups if is_active(group)}
+
+
+def is_cancelled_error(error: BaseException) -> bool:
+    return isinstance(error, asyncio.CancelledError)
+
+
+def is_active(group: Any) -> bool:
+    """A group that has no branches left is added again with its next one."""
+    return bool(getattr(group, "_tasks", None)) and not getattr(group, "_aborting", False)
+
+
+def errors_of(group: Any) -> list[BaseException]:
+    """An error of the `async with` block itself is only an argument of `__aexit__` until the branches have finished."""
+    errors: list[BaseException] = list(getattr(group, "_errors", None) or ())
+    if not errors and (parent := getattr(group, "_parent_task", None)):
+        for frame in awaiting_frames(parent.get_coro()):
+            if frame.f_code.co_name == "__aexit__" and frame.f_locals.get("self") is group:
+                return list(filter(None, [frame.f_locals.get("exc")]))
+    return errors
+
+
+def is_in_group_exit(branch: "asyncio.Task[Any]") -> bool:
+    return any(frame.f_globals.get("__name__") == GROUP_MODULE for frame in awaiting_frames(branch.get_coro()))
+
+
+def awaiting_frames(awaitable: Any) -> Iterator[FrameType]:
+    """The frames of a suspended coroutine and of what it awaits, outermost first."""
+    while True:
+        if type(awaitable).__name__ in ("async_generator_asend", "async_generator_athrow"):
+            awaitable = next(filter(inspect.isasyncgen, gc.get_referents(awaitable)), None)  # it has no such attribute
+        prefix = "ag" if inspect.isasyncgen(awaitable) else "cr"
+        if not (frame := getattr(awaitable, f"{prefix}_frame", None)):
+            return
+        yield frame
+        awaitable = getattr(awaitable, f"{prefix}_await")
