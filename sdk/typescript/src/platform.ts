@@ -12,7 +12,7 @@ export function serverCommand(): [string, ...string[]] {
   // A bundler moves this file or leaves __filename undefined, so the project's directory is searched too.
   for (const origin of [typeof __filename === "string" ? __filename : "/", join(process.cwd(), "index.js")]) {
     try {
-      const sdk = createRequire(origin).resolve("flowfabric/package.json");
+      const sdk = findSdk(origin);
       if (process.platform === "win32") return [createRequire(sdk).resolve(`${PLATFORM_PACKAGE}/ff-server.exe`)];
       const ff = createRequire(sdk).resolve(`${PLATFORM_PACKAGE}/ff`);
       return existsSync(`${ff}-server`) ? [`${ff}-server`] : [ff, "ff-server"]; // a static ff contains the server
@@ -21,6 +21,15 @@ export function serverCommand(): [string, ...string[]] {
     }
   }
   return ["ff-server"];
+}
+
+/** A standalone build of Next.js has the SDK in its bundle, and only the platform's package in node_modules. */
+function findSdk(origin: string): string {
+  try {
+    return createRequire(origin).resolve("flowfabric/package.json");
+  } catch {
+    return origin;
+  }
 }
 
 /** Lets a server on the same machine notice that this process has died. */

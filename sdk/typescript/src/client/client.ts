@@ -4,6 +4,7 @@ import { describeRun, queryString, type RunDescription, type RunStatus } from ".
 import { BadValue } from "./errors.js";
 import { TaskHandle } from "./handle.js";
 import { Hooks, type Logger, type Middleware } from "./hooks.js";
+import { relay } from "./relay.js";
 import { findRun, Run } from "./run.js";
 import { checkOptions } from "./values.js";
 
@@ -88,6 +89,11 @@ export class Client {
       if (!page.next) return;
       [after, left] = [page.next, left - page.runs.length];
     }
+  }
+
+  /** Answers a browser's request for a run's status or stream, if it has that run's token. Use it as a GET route. */
+  relay(request: Request): Promise<Response> {
+    return relay(this.connection.transport, request);
   }
 
   /** Adds middleware around every submission, invocation and step attempt. The first one added is the outermost. */

@@ -1,0 +1,50 @@
+// Forwards a browser's requests for the status and the stream of a run, so that it needn't reach the server itself.
+
+import type { Chunks, Transport } from "./connection.js";
+import { queryString } from "./descriptions.js";
+
+const TOKEN_ROUTE = /\/v1\/runs\/\d+\.[\da-f-]{36}(\/stream)?$/;
+/** `no-transform` and `X-Accel-Buffering` stop compression and proxies from holding events back. */
+const HEADERS = { "cache-control": "no-store, no-transform", "x-accel-buffering": "no" };
+
+/**
+ * The transport has this process's own credentials. Only requests with a run token are forwarded, because the server
+ * then checks that token instead. Nothing is retried here, since the browser's client does that.
+ */
+export async function relay(transport: Transport, request: Request): Promise<Response> {
+  const { pathname, searchParams } = new URL(request.url);
+  const [route, isStream] = TOKEN_ROUTE.exec(pathname) ?? [];
+  if (!route || request.method !== "GET") return errorResponse(404, "only a run's status and stream are relayed");
+  const token = searchParams.get("token");
+  if (!token) return errorResponse(401, "the run token is missing", "invalid_token");
+
+  const after = request.headers.get("last-event-id") ?? searchParams.get("after") ?? undefined;
+  const query = isStream ? { token, after, verify: searchParams.get("verify") ?? undefined } : { token };
+  const reader = new AbortController();
+  const stop = () => reader.abort();
+  request.signal.addEventListener("abort", stop);
+  const { status, text, chunks } = await transport.send({
+    path: route + queryString(query),
+    stream: Boolean(isStream),
+    signal: reader.signal,
+  });
+  const headers = { ...HEADERS, "content-type": chunks ? "text/event-stream" : "application/json" };
+  return new Response(chunks ? toStream(chunks, stop) : text, { status, headers });
+}
+
+function errorResponse(status: number, error: string, code?: string): Response {
+  return new Response(JSON.stringify({ error, code }), { status, headers: { "content-type": "application/json" } });
+}
+
+/** A broken connection ends the stream without its `end` event, which makes the browser reconnect. */
+function toStream(chunks: Chunks, cancel: () => void): ReadableStream<Uint8Array> {
+  const iterator = chunks[Symbol.asyncIterator]();
+  return new ReadableStream({
+    async pull(controller) {
+      const next = await iterator.next().catch(() => undefined);
+      if (!next || next.done) controller.close();
+      else controller.enqueue(next.value);
+    },
+    cancel,
+  });
+}
