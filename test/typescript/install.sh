@@ -24,3 +24,4 @@ if ! cmp -s package-lock.json .installed; then
 fi
 rm -rf node_modules/flowfabric node_modules/@flowfabric
 npm install --no-save --offline --ignore-scripts --loglevel=error "$packed"/*.tgz
+cp "$packed"/flowfabric-[0-9]*.tgz flowfabric.tgz
