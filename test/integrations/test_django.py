@@ -12,7 +12,7 @@ sys.path.insert(0, str(ROOT / "test/e2e"))
 
 import private_servers
 
-CASES = 27
+CASES = 29
 
 
 def import_error(virtualenv: Virtualenv) -> str:

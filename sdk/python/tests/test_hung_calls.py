@@ -76,6 +76,43 @@ def test_a_retry_that_is_held_back_keeps_its_timeout(app: App, recovered: thread
     assert calls == [False, True]
 
 
+def test_a_held_back_at_most_once_step_is_still_called(app: App, recovered: threading.Event) -> None:
+    @app.task(timeout="1h")
+    def prints(task: Task) -> str:
+        for key in range(2):  # these abandoned calls occupy the only slot
+            with contextlib.suppress(Exception):
+                task.options(key=key, timeout="20ms").step("hang", recovered.wait)
+        return task.options(at_most_once=True).step("print", str, "printed")
+
+    with app.worker(threads=1):
+        run = prints.submit()
+        until(lambda: len(run.steps()) == 3)
+        with pytest.raises(TimeoutError):
+            run.result(timeout="300ms")
+        recovered.set()
+        assert run.result(timeout=120) == "printed"
+
+
+def test_a_worker_whose_loop_is_blocked_claims_nothing_until_it_recovers(app: App, recovered: threading.Event) -> None:
+    @app.task(timeout="2s")
+    async def blocks_loop(task: AsyncTask) -> None:
+        recovered.wait()
+
+    @app.task()
+    def quick(task: Task) -> bool:
+        return recovered.is_set()
+
+    with app.worker(lease="3s") as worker:
+        blocks_loop.submit()
+        until(worker._leases.running_steps.is_frozen)
+        until(lambda: not app.client.call("list_workers", limit=9).body["workers"])
+        run = quick.submit()
+        with pytest.raises(TimeoutError):
+            run.result(timeout="1s")
+        recovered.set()
+        assert run.result(timeout=120)
+
+
 SHOP = """
 import ctypes, os, time
 from pathlib import Path

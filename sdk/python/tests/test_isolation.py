@@ -10,8 +10,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from conftest import Start
-from flowfabric import App, BadValue, FlowFabricError, RunExpired, RunFailed
+from conftest import Start, server_of
+from flowfabric import App, BadValue, FlowFabricError, RunCancelled, RunExpired, RunFailed
+from flowfabric.runtime.isolated_process import IsolatedProcess
 from flowfabric.runtime.registration import process_start
 from flowfabric.testing import TestApp
 from helpers import log_of, until
@@ -103,6 +104,34 @@ def leaves_a_thread(task):
     while not noted("frozen"):
         time.sleep(0.01)
 
+def wait_for_note(name):
+    while not noted(name):
+        time.sleep(0.01)
+
+def wait_for_go(name):
+    note(name)
+    wait_for_note("go")
+
+@isolated()
+async def has_a_sibling(task):
+    async def freeze():
+        await task.step("after charge", wait_for_note, "charge")
+        await task.options(timeout="100ms").step("freeze", time.sleep, 3600)
+    await asyncio.gather(task.step("charge", wait_for_go, "charge"), freeze())
+
+@isolated()
+def books(task):
+    try:
+        task.step("book", wait_for_go, "book")
+        task.signal("never")
+    except CancelAsked:
+        task.step("refund", note, "refund")
+        raise
+
+@isolated()
+def pays_once(task):
+    task.options(at_most_once=True).step("pay", lambda: note("pay") or os.kill(os.getpid(), 9))
+
 def freeze_gently():
     note("frozen", os.getpid())
     time.sleep(3600)
@@ -191,6 +220,62 @@ def test_a_crash_uses_no_retry(jobs: Any, caplog: pytest.LogCaptureFixture) -> N
         assert jobs.crashes.submit().result(timeout=120) == "resumed"
     assert jobs.noted("before") == [[]]
     assert "was killed by SIGKILL" in caplog.text
+
+
+def test_a_kill_marks_the_other_steps_as_interrupted(jobs: Any) -> None:
+    with jobs.app.worker(module="jobs:app", lease="1h", grace="100ms"):
+        run = jobs.has_a_sibling.submit()
+        with pytest.raises(RunFailed, match="TimeoutError"):
+            run.result(timeout=120)
+    statuses = {step.name: step.status for step in run.steps()}
+    assert statuses == {"after charge": "completed", "freeze": "failed", "charge": "interrupted"}
+
+
+def test_a_graceful_cancel_saves_the_running_step_and_cleans_up(jobs: Any) -> None:
+    with jobs.app.worker(module="jobs:app", lease="1h", grace="1h"):
+        run = jobs.books.submit()
+        until(lambda: [step.status for step in run.steps()] == ["running"])
+        run.cancel(ask=True)
+        jobs.note("go")
+        with pytest.raises(RunCancelled):
+            run.result(timeout=120)
+    assert (jobs.noted("book"), jobs.noted("refund"), run.steps()[0].status) == ([[]], [[]], "completed")
+
+
+def test_a_result_is_saved_late_if_the_process_returns_it_before_the_kill(
+    jobs: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    send = IsolatedProcess._on_command
+
+    def lose_lease_and_send(process: IsolatedProcess, *arguments: Any) -> None:
+        run.cancel()
+        process.kill()
+        send(process, *arguments)
+
+    monkeypatch.setattr(IsolatedProcess, "_on_command", lose_lease_and_send)
+    jobs.note("go")
+    run = jobs.books.submit()
+    with jobs.app.worker(module="jobs:app"):
+        until(lambda: [step.status for step in run.steps()] == ["completed"])
+    assert run.status == "cancelled"
+
+
+def test_a_crash_does_not_repeat_an_at_most_once_step(jobs: Any) -> None:
+    with jobs.app.worker(module="jobs:app", lease="1h"):
+        with pytest.raises(RunFailed, match="runs at most once"):
+            jobs.pays_once.submit().result(timeout=120)
+    assert jobs.noted("pay") == [[]]
+
+
+def test_a_run_timeout_kills_the_process_while_the_server_is_paused(jobs: Any) -> None:
+    with jobs.app.worker(module="jobs:app", lease="1h", grace="1h"):
+        jobs.expires.submit()
+        until(lambda: jobs.noted("frozen"))
+        os.kill(server := server_of(jobs.HERE), signal.SIGSTOP)
+        try:
+            wait_until_killed(jobs)
+        finally:
+            os.kill(server, signal.SIGCONT)
 
 
 def test_an_abandoned_step_is_killed_after_the_grace_period(jobs: Any) -> None:

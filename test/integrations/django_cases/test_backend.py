@@ -218,6 +218,15 @@ def test_a_worker_that_is_killed() -> None:
         assert worker.wait(WAIT_S) == 0
 
 
+@pytest.mark.parametrize("command", ["django flowfabric_worker", "flowfabric work flowfabric.django.worker:app"])
+def test_an_isolated_task(command: str) -> None:
+    with worker_process(*command.split(), "--max-runs-per-process", "1") as worker:
+        first, second = (finish(tasks.process_id.enqueue()).return_value for _ in range(2))
+        assert len({first, second, worker.pid}) == 3
+        worker.terminate()
+        assert worker.wait(WAIT_S) == 0
+
+
 def test_invalid_settings() -> None:
     cases = [
         ({"STORE": None}, 'needs a "STORE"'),

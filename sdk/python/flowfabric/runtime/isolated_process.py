@@ -11,7 +11,7 @@ import subprocess
 import sys
 import threading
 import time
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from typing import Any, NamedTuple, Protocol
 
 from .._embedded.interpreter import find_interpreter
@@ -34,6 +34,7 @@ log = logging.getLogger("flowfabric")
 
 CHECK_S = 0.1  # for timeouts, and for the death of a process whose forks keep the socket open
 WATCH_AFTER_S = 0.2  # most invocations end sooner, and need no request for events
+EXPIRE_AFTER_S = 1.0  # past a run's timeout, if the server has not reported it
 DRAIN_S = 1.0
 EXIT_S = 5.0  # for exit handlers
 BOOTSTRAP = (
@@ -62,15 +63,22 @@ class Owner(Protocol):
 class RunningStep(NamedTuple):
     info: StepInfo
     entry: int
+    started_after: int
+    began: float
     timeout_ms: int | None
     deadline: float
     timeout_fields: Fields  # of the fail_step command
+
+    def running_entry(self) -> Fields:
+        step = {"name": self.info.name, "key": self.info.key, "attempt": self.info.attempt}
+        return {**step, "started_after": self.started_after, "took_ms": round((time.monotonic() - self.began) * 1000)}
 
 
 class RelayedCommand(Command):
     __slots__ = ()
 
-    def set_text(self, text: str) -> None:
+    def __init__(self, lease: str, text: str, on_result: Callable[[Fields], None], *, is_last: bool = False) -> None:
+        self.lease, self.on_result, self.is_last = lease, on_result, is_last
         self._text, self.size = text[:-1], len(text)
 
 
@@ -89,12 +97,14 @@ class IsolatedProcess:
         self._running_steps = running_steps
         self._steps: dict[int, RunningStep] = {}
         self._event_sources: dict[tuple[Any, ...], list[int]] = {}  # the numbers of the events in each open command
-        self._watch_at = self._kill_at = math.inf
+        self._watch_at = self._expire_at = self._kill_at = math.inf
 
     def run(self, job: Job, place: Fields) -> None:
         """`job` has already been assigned."""
         claims = [run.claim for run in job.runs]
-        self._watch_at = time.monotonic() + WATCH_AFTER_S
+        now = time.monotonic()
+        self._watch_at = now + WATCH_AFTER_S
+        self._expire_at = now + max(claim.get("timeout_ms", math.inf) for claim in claims) / 1000 + EXPIRE_AFTER_S
         self._writer.write(encode(("run", claims, [*self._worker.features], self._worker.may_linger(), place)))
 
     def kill(self) -> None:
@@ -162,6 +172,9 @@ class IsolatedProcess:
             self._watch_at = math.inf
             for run in job.runs:
                 self._worker.watch(run)
+        if job and now >= self._expire_at:
+            for run in job.runs:
+                run.lose()
         if job and now >= self._kill_at:
             message = "killing the process of run %s, whose code is still running %g s after its invocation ended"
             log.warning(message, job.invocation.run_id, self._worker.grace_s, extra=log_fields(job.invocation.claim))
@@ -176,11 +189,12 @@ class IsolatedProcess:
                 message = "the process of run %s of task %s %s, which counts as a worker crash"
                 cause = describe_exit(self._process.returncode)
                 log.error(message, claim["run"], claim["task"], cause, extra=log_fields(claim))
-                for run in job.runs:
-                    if "step_lifecycle" in self._worker.features:
-                        end(run, "release", {"crashed": True})
-                    else:
-                        run.lose()  # the lease expires, which counts as a crash
+            interrupted = [step.running_entry() for step in self._steps.values() if step not in overdue]
+            for run in job.runs:
+                if "step_lifecycle" in self._worker.features:
+                    end(run, "release", {"crashed": is_crash, "running": interrupted})
+                elif is_crash:
+                    run.lose()  # the lease expires, which counts as a crash
             release(job.runs)
 
     def _report_timeout(self, job: Job, step: RunningStep) -> None:
@@ -201,7 +215,8 @@ class IsolatedProcess:
             self._running_steps.remove(step.entry)
         self._steps.clear()
         self._event_sources.clear()
-        self.job, self._watch_at, self._kill_at = None, math.inf, math.inf
+        self._watch_at = self._expire_at = self._kill_at = math.inf
+        self.job = None
         self._worker.finish_isolated(job)
 
     # ---- messages from the process ----
@@ -239,9 +254,19 @@ class IsolatedProcess:
                         run.is_ended = True
             if job.is_ended():
                 self._kill_at = min(self._kill_at, time.monotonic() + max(self._worker.grace_s, CHECK_S))
-        command = RelayedCommand("", lease, lambda result: self._reply([number], result), is_last=is_last)
-        command.set_text(text)
-        self._worker.send(command)
+        may_save_late = text.startswith('{"type":"save_step"') and not self._event_sources
+
+        def reply(result: Fields) -> None:
+            self._reply([number], result)
+            if may_save_late and result.get("error", {}).get("code") == "lease_lost":
+                self._save_late(lease, text)
+
+        self._worker.send(RelayedCommand(lease, text, reply, is_last=is_last))
+
+    def _save_late(self, lease: str, text: str) -> None:
+        """The process is killed for losing its lease, possibly before it can send the result again itself."""
+        if "step_lifecycle" in self._worker.features and ',"late":true' not in text.partition(',"value":')[0]:
+            self._worker.send(RelayedCommand(lease, text[:-1] + ',"late":true}', lambda _result: None))
 
     def _on_event(self, number: int, lease: str, fields_text: str, value: str) -> None:
         fields = json.loads(fields_text)
@@ -270,7 +295,8 @@ class IsolatedProcess:
         run = self.job.invocation
         name, key, attempt, started_after, timeout_ms = json.loads(text)
         entry = self._running_steps.add(run.lease, name, key, attempt, started_after, timeout_ms, self._process.pid)
-        self._steps[number] = RunningStep(StepInfo(name, key, attempt, ""), entry, timeout_ms, math.inf, {})
+        info = StepInfo(name, key, attempt, "")
+        self._steps[number] = RunningStep(info, entry, started_after, time.monotonic(), timeout_ms, math.inf, {})
 
     def _on_step_timeout(self, number: int, text: str) -> None:
         if step := self._steps.get(number):

@@ -110,9 +110,12 @@ class StepAttempt:
             yield seconds
 
     def _release_run(self, delay_ms: Callable[[], int]) -> None:
-        """Pauses the run's timeout while this step is held back, unless that would interrupt another step."""
+        """Pauses the run's timeout while this step is held back, unless that would interrupt another step.
+
+        An at-most-once step has already recorded its start, so a release would fail it without calling it.
+        """
         invocation = self._session.invocation
-        if self._session.pausable_timeout_ms():
+        if self._session.pausable_timeout_ms() and not self._call.operation.at_most_once:
             with invocation.lock:
                 if not invocation.is_ended and invocation.is_only_execution() and (delay := delay_ms()):
                     invocation.end("release", {"delay_ms": delay})

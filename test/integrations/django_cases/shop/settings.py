@@ -23,6 +23,7 @@ TASKS = {
             "TASK_OPTIONS": {
                 "shop.tasks.fail": {"retries": 2},
                 "shop.tasks.hang": {"timeout": "200ms"},
+                "shop.tasks.process_id": {"isolation": "process"},
                 "shop.elsewhere.listed": {"retention": "30d"},
             },
         },

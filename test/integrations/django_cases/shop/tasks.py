@@ -57,6 +57,11 @@ def crash_once(context):
     return context.attempt
 
 
+@framework.task(takes_context=True, queue_name="crashing")
+def process_id(context):
+    return os.getpid()
+
+
 @framework.task(takes_context=True)
 def charge_and_ship(context):
     current_task().step("charge", calls.append, "charge")
