@@ -261,9 +261,8 @@ def test_a_result_is_saved_late_if_the_process_returns_it_before_the_kill(
 
 
 def test_a_crash_does_not_repeat_an_at_most_once_step(jobs: Any) -> None:
-    with jobs.app.worker(module="jobs:app", lease="1h"):
-        with pytest.raises(RunFailed, match="runs at most once"):
-            jobs.pays_once.submit().result(timeout=120)
+    with jobs.app.worker(module="jobs:app", lease="1h"), pytest.raises(RunFailed, match="runs at most once"):
+        jobs.pays_once.submit().result(timeout=120)
     assert jobs.noted("pay") == [[]]
 
 

@@ -1,7 +1,6 @@
 """`python -m flowfabric work` and its single worker behave like one process."""
 
 import contextlib
-import os
 import pty
 import signal
 import subprocess
