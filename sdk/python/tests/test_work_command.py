@@ -73,13 +73,13 @@ def test_a_task_can_be_debugged_in_a_terminal(app: App, tmp_path: Path) -> None:
     keyboard, terminal = pty.openpty()
     take_terminal = "import os, sys; os.close(os.open(os.ttyname(0), os.O_RDWR)); os.execv(sys.argv[1], sys.argv[1:])"
     options = {"stdin": terminal, "stdout": terminal, "start_new_session": True}
-    with open(keyboard, "r+b", 0) as user, open(terminal, "rb"):
-        with work(tmp_path, "-c", take_terminal, sys.executable, **options) as process:
-            user.write(b"p secret\nc\n")
-            assert app.remote("debugs").submit().result(timeout=120) == 42
-            assert any(b"42" in line for line in user)
-            user.write(b"\x03")  # Ctrl-C
-            assert process.wait(120) == 130
+    command = work(tmp_path, "-c", take_terminal, sys.executable, **options)
+    with open(keyboard, "r+b", 0) as user, open(terminal, "rb"), command as process:
+        user.write(b"p secret\nc\n")
+        assert app.remote("debugs").submit().result(timeout=120) == 42
+        assert any(b"42" in line for line in user)
+        user.write(b"\x03")  # Ctrl-C
+        assert process.wait(120) == 130
 
 
 def test_a_profiled_worker_stays_in_the_first_process(app: App, tmp_path: Path) -> None:
