@@ -1,13 +1,13 @@
-// Finds and imports the module that exports the user's App, for `flowfabric work`.
+// Finds and imports the module that exports the user's App, for `flowfabric work` and for isolated processes.
 
 import { existsSync, statSync } from "node:fs";
 import { createRequire } from "node:module";
-import { join, resolve } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { BadValue } from "./client/errors.js";
 
-/** Without an `exportName`, the App is the export `app` or the default export. */
-export type AppModule = { file: string; exportName?: string };
+/** Without an `exportName`, the App is the export `app` or the default export. `name` has both parts. */
+export type AppModule = { name: string; file: string; exportName?: string };
 
 /** An App may come from another copy of the SDK, so it is recognized by its shape. */
 type LoadedApp = { worker(options?: object): Promise<unknown> };
@@ -19,7 +19,9 @@ const OWN_OPTION = /^(-e|-p|-pe|--eval|--print|--input-type|--inspect.*?|--debug
 export function findModule(name: string): AppModule {
   const [, location = "", exportName] = /^(.*?)(?::([A-Za-z_$][\w$]*))?$/s.exec(name) ?? [];
   const file = location.startsWith("file:") ? fileURLToPath(location) : resolve(location);
-  if (existsSync(file) && statSync(file).isFile()) return { file, exportName };
+  if (existsSync(file) && statSync(file).isFile()) {
+    return { name: exportName ? `${file}:${exportName}` : file, file, exportName };
+  }
   throw new BadValue("module", `${file} is not a file`, "name the file that exports your App, such as src/tasks.ts");
 }
 
@@ -37,6 +39,14 @@ export function runtimeOptions({ file }: AppModule): string[] {
   if ((process.features as { typescript?: unknown }).typescript) return options;
   const advice = "run `npm install tsx`, use Node 22.18 or later, or name the compiled JavaScript file";
   throw new BadValue("module", `Node ${process.versions.node} cannot load ${file}`, advice);
+}
+
+/** A bundler moves this file, so the program is taken from the package that the module would import. */
+export function isolatedProgram({ file }: AppModule): string {
+  const origins = [file, typeof __filename === "string" ? __filename : "/", join(process.cwd(), "index.js")];
+  const manifest = resolveFrom(origins, "flowfabric/package.json");
+  if (manifest) return join(dirname(manifest), "dist/cjs/isolation/main.js");
+  throw new BadValue("module", `the flowfabric package is not installed for ${file}`, "run `npm install flowfabric`");
 }
 
 /** Returns the file that `require(name)` would load in the first of the `origins` that can. */

@@ -14,6 +14,8 @@ import type { RunDefaults } from "./client/run-options.js";
 import { checkOptions, type Duration, encode, milliseconds, type Schema } from "./client/values.js";
 import type { Stored, ValueMode } from "./client/values.js";
 import { define, type Definition } from "./definition.js";
+import { serveIsolated } from "./isolation/host.js";
+import type { Channel } from "./isolation/messages.js";
 import type { BatchOptions, LimitOptions, TaskOptions } from "./options.js";
 import { callingModule, Origins } from "./origins.js";
 import { scopes } from "./runtime/scope.js";
@@ -136,6 +138,11 @@ export class App extends Client {
     void worker.stopped.then(() => this.#workers.delete(worker));
     await worker.start().catch((error: unknown) => worker.stop().then(() => Promise.reject(error)));
     return worker.handle;
+  }
+
+  /** @internal Makes this process execute the isolated runs of the worker that started it. */
+  serveIsolated(channel: Channel): Promise<void> {
+    return serveIsolated(channel, this.connection.hooks, this.#catalog.tasks);
   }
 
   /** Returns the URL of the web console. For an embedded server it contains a token, so keep it secret. */

@@ -11,6 +11,7 @@ type Handler = (task: unknown, input: unknown) => unknown;
 
 export const RETRY_OPTIONS = ["retries", "backoff", "noRetry"];
 const OPTIONS = [...RETRY_OPTIONS, "queue", "timeout", "deadline", "retention", "limits", "share", "version"];
+const WORKER_OPTIONS = ["isolation"];
 
 type AnyOptions = TaskOptions & Partial<BatchOptions> & ContractOptions;
 type WithJsonSchema = { jsonSchema?: { input(options: { target: string }): object } };
@@ -20,8 +21,12 @@ export function define(name: string, options: AnyOptions, handler: Handler, isBa
     throw new BadValue("task", "expected a name and a handler", 'use a call such as app.task("order", handler)');
   }
   const ownOptions = isBatch ? ["size", "wait"] : ["schedule", "budget", "cancellation"];
-  checkOptions(options, [...OPTIONS, ...CONTRACT_OPTIONS, ...ownOptions, "limitBy"]);
+  checkOptions(options, [...OPTIONS, ...WORKER_OPTIONS, ...CONTRACT_OPTIONS, ...ownOptions, "limitBy"]);
   checkContract(options);
+  if (options.isolation !== undefined && options.isolation !== "process") {
+    const problem = `"${String(options.isolation)}" is not a kind of isolation`;
+    throw new BadValue("isolation", problem, 'use "process", or omit the option');
+  }
   const { queue = name, limits, share, budget, schedule = [], input: schema } = options;
   const batch = { size: options.size, wait_ms: milliseconds(options.wait ?? "1s", "wait") };
   if (isBatch) checkCount(batch.size, "size", 1);

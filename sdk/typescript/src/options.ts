@@ -49,6 +49,8 @@ export interface TaskOptions extends RetryOptions {
   limitBy?: Readonly<Record<string, string>>;
   /** Change it to mark a new definition of the task when no other option changes. */
   version?: string | number;
+  /** Runs each invocation in a separate process, which a timeout or a cancellation kills. The worker needs `module`. */
+  isolation?: "process";
 }
 
 /** Options of a task that handles several runs in one call. */

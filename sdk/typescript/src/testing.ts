@@ -3,7 +3,7 @@ import type { Client } from "./client/client.js";
 import type { Transport } from "./client/connection.js";
 import { checkCount, type Duration, milliseconds } from "./client/values.js";
 import { Server } from "./server.js";
-import type { Worker, WorkerOptions } from "./worker.js";
+import { NO_ISOLATION, type Worker, type WorkerOptions } from "./worker.js";
 
 const RETENTION_MS = String(100 * 366 * 86_400_000);
 const HANDLER_WAIT_MS = 30_000;
@@ -35,7 +35,7 @@ export class TestApp {
     const test = new TestApp(app, new Server("memory:", undefined, settings), originals);
     for (const client of originals.keys()) client.connection.transport = test.server;
     const fail = (error: unknown) => test.close().then(() => Promise.reject(error));
-    test.#worker = await app.worker({ handleSignals: false, ...workerOptions }).catch(fail);
+    test.#worker = await app.worker({ handleSignals: false, ...workerOptions, [NO_ISOLATION]: true }).catch(fail);
     return test;
   }
 

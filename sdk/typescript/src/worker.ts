@@ -2,21 +2,26 @@
 
 import { setMaxListeners } from "node:events";
 import { hostname } from "node:os";
+import { findModule } from "./app-module.js";
 import type { Connection } from "./client/connection.js";
-import { FlowFabricError, needsNewerServer } from "./client/errors.js";
+import { BadValue, FlowFabricError, needsNewerServer } from "./client/errors.js";
 import { checkCount, checkOptions, type Duration, milliseconds, withField } from "./client/values.js";
 import type { Definition } from "./definition.js";
+import { IS_IMPORTING } from "./isolation/messages.js";
 import { processIdentity } from "./platform.js";
 import { Dispatcher, type Settings } from "./runtime/dispatcher.js";
+import { Pulse } from "./runtime/health.js";
 import { startHeartbeat } from "./runtime/heartbeat.js";
 import { joinProcess } from "./runtime/process.js";
 import { type Call, type Registration, WAIT_MS } from "./runtime/protocol.js";
-import { Retirement, type Supervision } from "./runtime/recycling.js";
+import { type MemorySize, processLimits, Retirement, type Supervision } from "./runtime/recycling.js";
 import type { Server } from "./server.js";
 
 export const VERSION = "0.2.0";
 /** @internal Marks the worker of a process that `flowfabric work` can replace. */
 export const SUPERVISED: unique symbol = Symbol.for("flowfabric.supervised");
+/** @internal Marks the worker of a `TestApp`, whose isolated tasks must see the test's mocks. */
+export const NO_ISOLATION: unique symbol = Symbol.for("flowfabric.noIsolation");
 
 /** Options of `app.worker`. */
 export interface WorkerOptions {
@@ -30,8 +35,16 @@ export interface WorkerOptions {
   grace?: Duration;
   /** Set it to false to keep SIGTERM and SIGINT from stopping the worker. */
   handleSignals?: boolean;
+  /** The path or file URL of the module that exports the app as `app`. The processes of isolated tasks import it. */
+  module?: string | URL;
+  /** Replaces an isolated process after this many invocations. */
+  maxRunsPerProcess?: number;
+  /** Replaces an isolated process, between invocations, once its resident memory has reached this size. */
+  maxMemoryPerProcess?: MemorySize;
   /** @internal */
   [SUPERVISED]?: Supervision;
+  /** @internal */
+  [NO_ISOLATION]?: true;
 }
 
 /** Executes runs in this process, and keeps the process alive until it is stopped. */
@@ -55,6 +68,9 @@ const NEW_OPTIONS: Record<string, string> = {
   limit_by: "limitBy",
 };
 
+const PROCESS_OPTIONS = ["module", "maxRunsPerProcess", "maxMemoryPerProcess"];
+const OPTIONS = ["concurrency", "queues", "lease", "grace", "handleSignals", ...PROCESS_OPTIONS];
+
 export type Catalog = { app?: string; tasks: Map<string, Definition>; limits: Map<string, object> };
 
 // Node 20.3 lacks this symbol. Node 20.4 defines it with the same value.
@@ -62,9 +78,12 @@ export type Catalog = { app?: string; tasks: Map<string, Definition>; limits: Ma
 
 /** @internal Checks the options and applies their defaults. */
 export function workerSettings(options: WorkerOptions): Settings {
-  checkOptions(options, ["concurrency", "queues", "lease", "grace", "handleSignals"]);
+  checkOptions(options, OPTIONS);
   const { concurrency = 100, lease = "15s", grace = "30s" } = options;
+  const limits = processLimits(options.maxRunsPerProcess, options.maxMemoryPerProcess);
+  const module = options.module === undefined ? undefined : findModule(String(options.module));
   return {
+    processes: options[NO_ISOLATION] ? undefined : { module, limits },
     queues: options.queues?.length ? options.queues : undefined,
     slots: checkCount(concurrency, "concurrency", 1, 10_000),
     leaseMs: checkCount(milliseconds(lease, "lease"), "lease", 1000, 86_400_000),
@@ -74,6 +93,10 @@ export function workerSettings(options: WorkerOptions): Settings {
 
 /** `start` connects the worker, and `register` sends changes to the catalog. */
 export function createWorker(connection: Connection, { app, tasks, limits }: Catalog, options: WorkerOptions) {
+  if (IS_IMPORTING in globalThis) {
+    const problem = "the module starts a worker when an isolated process imports it";
+    throw new BadValue("module", problem, "start the worker in another file, or use flowfabric work", "config");
+  }
   const settings = workerSettings(options);
   const { queues, slots, leaseMs, graceMs } = settings;
   const { handleSignals = true, [SUPERVISED]: supervision } = options;
@@ -90,11 +113,15 @@ export function createWorker(connection: Connection, { app, tasks, limits }: Cat
     const hasResults = route === "commands";
     return connection.call({ path: `/v1/worker/${route}`, body, signal, waitMs, persist: true, hasResults });
   };
-  const heartbeat = startHeartbeat(id, leaseMs);
+  const pulse = new Pulse();
+  const heartbeat = startHeartbeat(id, leaseMs, pulse, supervision !== undefined);
   heartbeat.on("error", (error) => hooks.warn(`the heartbeat thread has failed: ${String(error)}`));
-  heartbeat.on("message", () => void register().catch(() => undefined));
+  heartbeat.on("message", (message) => {
+    if (message === "gave up") dispatcher.recoverFromFreeze();
+    register().catch(() => undefined);
+  });
   const onJoin = (address: object) => heartbeat.postMessage({ address });
-  const dispatcher = new Dispatcher(call, hooks, tasks, settings, heartbeat);
+  const dispatcher = new Dispatcher(call, hooks, tasks, settings, heartbeat, pulse);
   let leaveProcess: (() => void) | undefined;
   let isAwaited = false;
 
@@ -120,6 +147,10 @@ export function createWorker(connection: Connection, { app, tasks, limits }: Cat
   }
 
   async function start(): Promise<void> {
+    const isolated = [...tasks.values()].filter(
+      ({ options, queue }) => options.isolation && (queues?.includes(queue) ?? true),
+    );
+    if (isolated.length > 0) await dispatcher.processes?.start(isolated.map(({ name }) => name));
     server.onJoin.add(onJoin);
     await register();
     onJoin(await server.address());
@@ -132,7 +163,8 @@ export function createWorker(connection: Connection, { app, tasks, limits }: Cat
       stop,
       cleanupMs,
     });
-    if (supervision) dispatcher.retirement = new Retirement(supervision, () => void stop());
+    if (supervision)
+      dispatcher.retirement = new Retirement(supervision, settings.processes!.limits, () => void stop({ grace: 0 }));
     dispatcher.restartClaim();
   }
 

@@ -5,6 +5,7 @@ import type { AddressInfo } from "node:net";
 import { json } from "node:stream/consumers";
 import { after, before, test } from "node:test";
 import { App, TestApp } from "flowfabric";
+import { Pulse } from "../src/runtime/health.js";
 import { startHeartbeat } from "../src/runtime/heartbeat.js";
 import { reaches, until } from "./helpers.js";
 
@@ -89,7 +90,7 @@ test("a heartbeat splits more than 10,000 leases over several requests", async (
     }, response.destroy.bind(response));
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
-  const thread = startHeartbeat("w", 1000);
+  const thread = startHeartbeat("w", 1000, new Pulse(), false);
   context.after(() => thread.terminate().then(() => server.close()));
   const address = { host: "127.0.0.1", port: (server.address() as AddressInfo).port, path: "" };
   thread.postMessage({ address, leases: Array.from({ length: 10_001 }, (_, index) => String(index)) });

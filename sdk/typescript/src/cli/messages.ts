@@ -1,14 +1,12 @@
 // What the supervisor of `flowfabric work` and its worker processes send to each other.
 
 import type { AppModule } from "../app-module.js";
-import type { ProcessLimits } from "../runtime/recycling.js";
 import type { WorkerOptions } from "../worker.js";
 
 /** The argument of a worker process, as JSON. */
 export type Job = {
   module: AppModule;
   options: WorkerOptions;
-  limits: ProcessLimits;
   reload: boolean;
   console?: boolean;
 };

@@ -4,26 +4,26 @@ import { parseArgs } from "node:util";
 import { findModule } from "../app-module.js";
 import { BadValue } from "../client/errors.js";
 import { checkCount, type Duration } from "../client/values.js";
-import { type MemorySize, processLimits } from "../runtime/recycling.js";
+import type { MemorySize } from "../runtime/recycling.js";
 import { workerSettings } from "../worker.js";
 import { type Command, UsageError } from "./command.js";
 import { Supervisor, type WorkPlan } from "./supervisor.js";
 
 const HELP = `Usage: flowfabric work MODULE[:EXPORT] [options]
 
-Runs workers for the tasks of an app, until SIGTERM or Ctrl-C. A worker process that exits is replaced.
+Runs workers for the tasks of an app, until SIGTERM or Ctrl-C. A worker process that exits or freezes is replaced.
 
 MODULE is a JavaScript or TypeScript file that exports an App as "app" or as its default export. TypeScript is loaded
 with tsx if your project has it, and otherwise by the runtime (Node 22.18 or later).
 
 Options:
-  --concurrency N                concurrent runs per process (default: 100)
+  --concurrency N                concurrent runs per process, including isolated ones (default: 100)
   --processes N                  worker processes; use one per core for CPU-bound tasks (default: 1)
   --queue QUEUE, --queues QUEUE  take runs only from this queue; repeat the option or separate names with commas
                                  (default: the queues of the app's tasks)
   --lease DURATION               how long after a crash other workers can take over the runs (default: 15s)
   --grace DURATION               how long active runs get to finish after SIGTERM (default: 30s)
-  --max-runs-per-process N       replace a process after this many invocations
+  --max-runs-per-process N       replace a worker process or an isolated process after this many invocations
   --max-memory-per-process SIZE  replace a process once its resident memory reaches this size, such as 500MB
   --reload, --no-reload          restart when a source file changes (default: on if stderr is a terminal)
   --console                      serve the web console and print its URL
@@ -63,13 +63,13 @@ function planWork(words: string[]): WorkPlan {
     queues: [...(values.queue ?? []), ...(values.queues ?? [])].join().split(",").filter(Boolean),
     lease: values.lease as Duration | undefined,
     grace: values.grace as Duration | undefined,
+    maxRunsPerProcess: integer(values["max-runs-per-process"]),
+    maxMemoryPerProcess: values["max-memory-per-process"] as MemorySize | undefined,
   };
-  const maxMemory = values["max-memory-per-process"] as MemorySize | undefined;
-  const limits = withFlagNames(() => processLimits(integer(values["max-runs-per-process"]), maxMemory));
   const { graceMs } = withFlagNames(() => workerSettings(options));
   const processes = withFlagNames(() => checkCount(integer(values.processes ?? "1"), "processes", 1, 1000));
   const reload = !values["no-reload"] && (values.reload ?? process.stderr.isTTY ?? false);
-  const job = { module: findModule(name), options, limits, reload, console: values.console };
+  const job = { module: findModule(name), options, reload, console: values.console };
   return { job, processes, graceMs };
 }
 

@@ -29,7 +29,12 @@ async function main(): Promise<void> {
   }
   const app = (await importApp(job.module)) as App;
   const onRetire = (reason: string) => report({ type: "retiring", reason });
-  worker = await app.worker({ ...job.options, handleSignals: false, [SUPERVISED]: { limits: job.limits, onRetire } });
+  worker = await app.worker({
+    ...job.options,
+    module: job.module.name,
+    handleSignals: false,
+    [SUPERVISED]: { onRetire },
+  });
   const { url, store } = app.connection.transport as Server;
   const consoleUrl = job.console ? await app.consoleUrl() : undefined;
   report({ type: "started", tasks: worker.tasks, consoleUrl, embedded: url ? undefined : { store, env: process.env } });

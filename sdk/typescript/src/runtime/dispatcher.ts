@@ -3,6 +3,9 @@ import type { Worker as Thread } from "node:worker_threads";
 import { pause } from "../client/connection.js";
 import type { Hooks } from "../client/hooks.js";
 import type { Definition } from "../definition.js";
+import { IsolatedRun, type Job } from "../isolation/isolated-run.js";
+import { type PoolOptions, ProcessPool } from "../isolation/pool.js";
+import { type Pulse, SlotHealth } from "./health.js";
 import { HistoryCache } from "./history.js";
 import { type Host, Invocation, RELEASE_DELAY_MS, type Runs } from "./invocation.js";
 import { invoke } from "./invoke.js";
@@ -23,6 +26,8 @@ export interface Settings {
   slots: number;
   leaseMs: number;
   graceMs: number;
+  /** Without it, isolated tasks run like any others. */
+  processes?: PoolOptions;
 }
 
 /** Claims runs, gives them slots and starts their handlers. */
@@ -35,7 +40,8 @@ export class Dispatcher implements Host {
   readonly watcher = new Watcher(this);
   readonly histories = new HistoryCache();
   readonly runningSteps = new RunningSteps((page) => this.heartbeat.postMessage({ page }));
-  readonly stragglers = new Stragglers();
+  readonly stragglers: Stragglers;
+  readonly processes?: ProcessPool;
   features: ReadonlySet<string> = new Set();
   /** Set if a supervisor can replace this process. */
   retirement?: Retirement;
@@ -43,13 +49,17 @@ export class Dispatcher implements Host {
   readonly #slots = new Set<Invocation>();
   /** For each claim in flight, the slots that it may fill. */
   readonly #reserved = new Map<string, number>();
+  /** Removes the note from which the heartbeat thread knows the timeout of a run. */
+  readonly #timeoutNotes = new Map<Invocation, () => void>();
+  readonly #slotHealth: SlotHealth;
   readonly #ticker = setInterval(() => this.#tick(), TICK_MS);
   #claims = 0;
   #waitingClaim?: AbortController;
   #hasBacklog = false;
   /** A failover can make a dropped lease valid again, and renewing it would keep its run from every worker. */
   #isHeartbeatStale = false;
-  #isolation?: Promise<void>;
+  /** Set while a run that has crashed a worker must run alone. */
+  #solo?: Promise<void>;
   #isStopping = false;
 
   constructor(
@@ -58,7 +68,14 @@ export class Dispatcher implements Host {
     private readonly tasks: ReadonlyMap<string, Definition>,
     readonly settings: Settings,
     private readonly heartbeat: Thread,
-  ) {}
+    private readonly pulse: Pulse,
+  ) {
+    const { slots, processes } = settings;
+    this.stragglers = new Stragglers(slots);
+    this.#slotHealth = new SlotHealth(hooks, slots);
+    this.processes =
+      processes && new ProcessPool(this, processes, slots, (pids) => heartbeat.postMessage({ processes: pids }));
+  }
 
   /** Starts claiming runs of the current tasks, in place of an earlier claim. */
   restartClaim(): void {
@@ -74,8 +91,17 @@ export class Dispatcher implements Host {
     for (const run of this.held.values()) run.release();
     const isIdle = () => this.held.size + this.#reserved.size + this.hooks.active === 0 && !this.sender.isBusy;
     await until(isIdle, RELEASE_WAIT_MS);
+    await this.processes?.stop(RELEASE_WAIT_MS);
     clearInterval(this.#ticker);
     this.watcher.request?.abort();
+  }
+
+  /** The heartbeat thread has given up all runs while the event loop was blocked. */
+  recoverFromFreeze(): void {
+    for (const run of [...this.held.values()]) run.lose();
+    this.#waitingClaim?.abort();
+    this.#updateHeartbeat();
+    this.pulse.resume();
   }
 
   running(): Invocation[] {
@@ -92,6 +118,8 @@ export class Dispatcher implements Host {
   forget(run: Invocation): void {
     this.#slots.delete(run);
     this.held.delete(run.claim.lease);
+    this.#timeoutNotes.get(run)?.();
+    this.#timeoutNotes.delete(run);
     this.#isHeartbeatStale = true;
     if (this.retirement) this.#retireIfDue(this.retirement);
     if (!this.#waitingClaim) void this.#claimIfFree();
@@ -106,8 +134,20 @@ export class Dispatcher implements Host {
   }
 
   #tick(): void {
+    this.pulse.beat();
     for (const run of this.running()) this.watcher.watch(run);
     if (this.#isHeartbeatStale) this.#updateHeartbeat();
+    this.processes?.stopIdleProcesses();
+    this.#checkSlots();
+  }
+
+  #checkSlots(): void {
+    const unusableMs = this.#slotHealth.check(this.stragglers.size, this.stragglers.occupiedSlots);
+    if (this.retirement && unusableMs !== undefined && unusableMs >= this.settings.graceMs) {
+      this.retirement.begin("has no usable slot");
+      this.retirement.finish();
+    }
+    if (this.#claims > 0) void this.#claimIfFree(); // abandoned calls may have returned
   }
 
   /** The runs in progress get all the time that they need, so that recycling repeats no step. */
@@ -127,9 +167,10 @@ export class Dispatcher implements Host {
 
   #reserve(): Claim | undefined {
     const reserved = [...this.#reserved.values()].reduce((sum, slots) => sum + slots, 0);
-    const free = Math.min(this.settings.slots - this.#slots.size, this.retirement?.runsLeft ?? Infinity);
+    const used = this.#slots.size + this.stragglers.occupiedSlots + (this.processes?.lingering ?? 0);
+    const free = Math.min(this.settings.slots - used, this.retirement?.runsLeft ?? Infinity);
     const max = Math.min(free - reserved, 1000);
-    if (max <= 0 || this.#isolation || this.#isStopping || this.tasks.size === 0) return undefined;
+    if (max <= 0 || this.#solo || this.#isStopping || this.pulse.hasGivenUp || this.tasks.size === 0) return undefined;
     const tasks = [...this.tasks.values()];
     const queues = this.settings.queues ?? [...new Set(tasks.map(({ queue }) => queue))];
     const first = this.#claims++ % queues.length; // the server serves the first queues first
@@ -147,7 +188,8 @@ export class Dispatcher implements Host {
       this.#reserved.delete(fields.request_id);
       this.#isHeartbeatStale = true;
       this.#hasBacklog = runs.length >= max;
-      if (runs.length > 0) this.context.runInAsyncScope(() => this.#accept(runs, isCancelled || this.#isStopping));
+      const isUnwanted = isCancelled || this.#isStopping || this.pulse.hasGivenUp;
+      if (runs.length > 0) this.context.runInAsyncScope(() => this.#accept(runs, isUnwanted));
       setImmediate(() => void this.#claimIfFree());
     };
     return { fields, accept };
@@ -173,7 +215,8 @@ export class Dispatcher implements Host {
     const calls = new Map<unknown, Runs>();
     for (const claim of claimed) {
       const definition = this.tasks.get(claim.task);
-      const run = new Invocation(claim, definition!, this);
+      const isIsolated = definition?.options.isolation && this.processes;
+      const run = new (isIsolated ? IsolatedRun : Invocation)(claim, definition!, this);
       const group = definition?.isBatch ? (claim.batch ?? run) : run;
       this.held.set(claim.lease, run);
       if (!definition) this.hooks.warn(`this worker has no task "${claim.task}" for run ${claim.run}`);
@@ -187,20 +230,30 @@ export class Dispatcher implements Host {
     const [run] = runs;
     const { alone_ms } = run.claim;
     this.#slots.add(run);
-    this.retirement?.countInvocation();
-    while (this.#isolation) await this.#isolation;
-    if (alone_ms !== undefined) await this.#isolate(run, alone_ms);
+    const isIsolated = run instanceof IsolatedRun;
+    for (const each of runs) this.#noteTimeout(each);
+    if (!isIsolated) this.retirement?.countInvocation();
+    while (this.#solo) await this.#solo;
+    if (alone_ms !== undefined && !isIsolated) await this.#runAlone(run, alone_ms);
     await run.load();
     for (const each of runs) each.isLoaded = true;
-    invoke(runs);
+    if (isIsolated) this.processes?.run(runs as Job);
+    else invoke(runs);
+  }
+
+  /** Code without a timeout may block the event loop for as long as it likes. An older server doesn't send the time. */
+  #noteTimeout(run: Invocation): void {
+    const { timeout_ms, deadline_ms } = run.definition.fields;
+    const timeoutMs = this.features.has("step_lifecycle") ? run.claim.timeout_ms : (timeout_ms ?? deadline_ms);
+    if (timeoutMs !== undefined) this.#timeoutNotes.set(run, this.runningSteps.addRun(run.claim.lease, timeoutMs));
   }
 
   /** The run has crashed a worker before. If it crashes this one too, it must take no other runs with it. */
-  #isolate(run: Invocation, atMostMs: number): Promise<void> {
+  #runAlone(run: Invocation, atMostMs: number): Promise<void> {
     const isAlone = until(() => this.running().length === 0 || this.#isStopping, atMostMs);
-    this.#isolation = isAlone.then(async () => {
+    this.#solo = isAlone.then(async () => {
       await until(() => !this.held.has(run.claim.lease) || this.#isStopping, atMostMs);
-      this.#isolation = undefined;
+      this.#solo = undefined;
       void this.#claimIfFree();
     });
     return isAlone;

@@ -1,7 +1,7 @@
 // Turns what a handler or a step threw into the fields of a command, a log message and a call of the hooks.
 
 import { inspect } from "node:util";
-import { StepFailed } from "../client/errors.js";
+import { StepFailed, TimeoutError } from "../client/errors.js";
 import type { FailedAttempt, Hooks } from "../client/hooks.js";
 import type { RetryOptions } from "../options.js";
 import { annotationsOf, NonRetryable, RetryAfter } from "../retries.js";
@@ -22,6 +22,10 @@ export function failureFields(error: unknown, noRetry: RetryOptions["noRetry"] =
     final,
     retry_after_ms: final ? undefined : delayMs,
   };
+}
+
+export function stepTimeoutError(name: string, timeoutMs: number): TimeoutError {
+  return new TimeoutError(`step "${name}" exceeded its timeout of ${timeoutMs} ms`, { code: "timeout", field: name });
 }
 
 /** The error's type, message and stack, followed by those of its reasons and causes. Anything can be thrown. */

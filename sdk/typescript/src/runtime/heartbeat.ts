@@ -1,4 +1,5 @@
 import { Worker as Thread } from "node:worker_threads";
+import { FREEZE_DETECTOR, type Pulse } from "./health.js";
 import { MAX_LEASES } from "./protocol.js";
 import { RUNNING_STEPS_READER } from "./running-steps.js";
 
@@ -41,7 +42,7 @@ let beganAt = 0;
 let timer;
 const idOf = ({ lease, name, key, attempt }) => [lease, name, key, attempt].join("\\0");
 function unreportedSteps() {
-  const steps = state.features?.includes("step_lifecycle") ? runningSteps(pages) : [];
+  const steps = state.features?.includes("step_lifecycle") ? runningSteps(pages).filter(({ name }) => name) : [];
   reported = new Set(steps.map(idOf).filter((id) => reported.has(id)));
   return steps.filter((step) => !reported.has(idOf(step))).slice(0, 5000);
 }
@@ -55,23 +56,30 @@ setInterval(() => {
   const isLong = (since) => clock() - since >= ${LONG_STEP_MS};
   if (timer && isLong(beganAt) && unreportedSteps().some(({ startedAt }) => isLong(startedAt))) beat();
 }, 200);
+async function post(route, fields) {
+  const { address, worker, intervalMs } = state;
+  const { request } = require(address.protocol === "https:" ? "node:https" : "node:http");
+  const signal = AbortSignal.timeout(Math.max(intervalMs, 2000)); // leaves time to retry within the lease
+  const options = { ...address, method: "POST", path: address.path + "/v1/worker/" + route, signal };
+  if (address.route) options.agent = state.agent ??= tlsAgent(address.route);
+  if (address.localToken) options.createConnection = await provenSocket(address, signal);
+  const body = JSON.stringify({ worker, ...fields });
+  const response = await new Promise((resolve, reject) => request(options, resolve).on("error", reject).end(body));
+  return { status: response.statusCode, body: await json(response) };
+}
 async function beat() {
   timer = clearTimeout(timer);
   beganAt = clock();
-  const { address, worker, leases = [], claims, intervalMs } = state;
+  if (hasGivenUp()) return beatIn(250);
+  const { leases = [], claims, intervalMs } = state;
   try {
-    const { request } = require(address.protocol === "https:" ? "node:https" : "node:http");
     for (let at = 0; at === 0 || at < leases.length; at += ${MAX_LEASES}) {
-      const signal = AbortSignal.timeout(Math.max(intervalMs, 2000)); // leaves time to retry within the lease
-      const options = { ...address, method: "POST", path: address.path + "/v1/worker/heartbeat", signal };
-      if (address.route) options.agent = state.agent ??= tlsAgent(address.route);
-      if (address.localToken) options.createConnection = await provenSocket(address, signal);
       const steps = unreportedSteps();
-      const body = JSON.stringify({ worker, leases: leases.slice(at, at + ${MAX_LEASES}), claims, running: running(steps) });
-      const response = await new Promise((resolve, reject) => request(options, resolve).on("error", reject).end(body));
-      if ((await json(response)).register) parentPort.postMessage("register");
-      if (response.statusCode === 422) state.features = []; // an older server has replaced the one that listed them
-      if (response.statusCode !== 200) return beatIn(250);
+      const fields = { leases: leases.slice(at, at + ${MAX_LEASES}), claims, running: running(steps) };
+      const { status, body } = await post("heartbeat", fields);
+      if (body.register) parentPort.postMessage("register");
+      if (status === 422) state.features = []; // an older server has replaced the one that listed them
+      if (status !== 200) return beatIn(250);
       for (const step of steps) reported.add(idOf(step));
     }
     beatIn(intervalMs);
@@ -79,14 +87,16 @@ async function beat() {
     beatIn(250);
   }
 }
+${FREEZE_DETECTOR}
 beatIn(state.intervalMs / 2);
 `;
 
 /**
  * Renews leases from a thread of its own, so that a blocked event loop doesn't lose them. Post it the current
- * `address`, `leases` and `claims`. It posts a message if the server has forgotten the worker.
+ * `address`, `leases`, `claims` and isolated `processes`. It posts "register" if the server has forgotten the worker.
+ * After it has given up the runs of a frozen worker, it kills a supervised process, and otherwise posts "gave up".
  */
-export function startHeartbeat(worker: string, leaseMs: number): Thread {
-  const workerData = { worker, intervalMs: Math.ceil(leaseMs / 3) };
+export function startHeartbeat(worker: string, leaseMs: number, pulse: Pulse, isSupervised: boolean): Thread {
+  const workerData = { worker, leaseMs, intervalMs: Math.ceil(leaseMs / 3), pulse: pulse.words, isSupervised };
   return new Thread(THREAD, { eval: true, workerData, execArgv: [], env: {} });
 }

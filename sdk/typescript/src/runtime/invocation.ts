@@ -19,7 +19,7 @@ import { History, type HistoryCache, type SavedStep, stepId } from "./history.js
 import { Operation, type Plan, type Turn } from "./operation.js";
 import type { Call, ClaimedRun, CommandResult, StepPage, WireStep } from "./protocol.js";
 import { RecentEmits } from "./recent-emits.js";
-import { runningEntry, type StepTracker } from "./running-steps.js";
+import { runningEntry, type RunningStep, type StepTracker } from "./running-steps.js";
 import type { Stragglers } from "./stragglers.js";
 import { clearTimeout, MAX_TIMER_MS, now, setImmediate, setTimeout } from "./timers.js";
 
@@ -46,6 +46,8 @@ export interface Host {
   readonly histories: HistoryCache;
   readonly runningSteps: StepTracker;
   readonly stragglers: Stragglers;
+  /** If it exists, the host kills the process at the step's timeout, and sends `fail_step` with these fields. */
+  enforceTimeout?(step: RunningStep, fields: object): void;
   forget(run: Invocation): void;
   lendSlot<T>(run: Invocation, wait: () => Promise<T>): Promise<T>;
 }

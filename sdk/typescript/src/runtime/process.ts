@@ -37,7 +37,7 @@ export function joinProcess(member: Member): () => void {
 }
 
 /** Logs the unhandled rejections of handlers. Others end the process, as they do by default. */
-function containRejections(): () => void {
+export function containRejections(): () => void {
   const onRejection = markAsOurs((reason: unknown) => {
     const run = scopes.getStore()?.run;
     const listeners = process.listeners("unhandledRejection");

@@ -19,6 +19,8 @@ export interface ClaimedRun extends Pick<RunDescription, "task" | "key" | "tags"
   idempotency_prefix?: string;
   cancel_requested?: string;
   alone_ms?: number;
+  /** The time left until the attempt's timeout or the run's deadline. */
+  timeout_ms?: number;
   limits?: string[];
   input_types?: unknown;
   history?: StepPage & { id?: string; complete?: boolean };

@@ -9,7 +9,7 @@ export type MemorySize = number | `${number}${"KB" | "MB" | "GB" | "KiB" | "MiB"
 export type ProcessLimits = { runs?: number; bytes?: number };
 
 /** `onRetire` is called when the worker claims no more runs, because its process must be replaced. */
-export type Supervision = { limits: ProcessLimits; onRetire(reason: string): void };
+export type Supervision = { onRetire(reason: string): void };
 
 const LEAST_BYTES = 1e6;
 
@@ -26,36 +26,40 @@ export class Retirement {
   hasBegun = false;
   #runs = 0;
 
-  /** `finish` stops the worker. */
+  /** `finish` stops the worker, and releases the runs that it still has. */
   constructor(
     private readonly supervision: Supervision,
+    private readonly limits: ProcessLimits,
     readonly finish: () => void,
   ) {}
 
   /** How many more invocations the process may start. */
   get runsLeft(): number {
-    return this.hasBegun ? 0 : (this.supervision.limits.runs ?? Infinity) - this.#runs;
+    return this.hasBegun ? 0 : (this.limits.runs ?? Infinity) - this.#runs;
   }
 
   countInvocation(): void {
     this.#runs++;
   }
 
-  /** A process starts at least one invocation, or one that is too large from the start would be replaced forever. */
   checkLimits(): void {
-    const reason = !this.hasBegun && this.#runs > 0 && this.#exceededLimit();
-    if (!reason) return;
-    this.hasBegun = true;
-    this.supervision.onRetire(reason);
+    const reason = !this.hasBegun && exceededLimit(this.limits, this.#runs, () => process.memoryUsage.rss());
+    if (reason) this.begin(reason);
   }
 
-  #exceededLimit(): string | undefined {
-    const { runs = Infinity, bytes } = this.supervision.limits;
-    if (this.#runs >= runs) return `has reached its limit of ${runs} ${runs > 1 ? "runs" : "run"}`;
-    const residentBytes = bytes ? process.memoryUsage.rss() : 0;
-    if (!bytes || residentBytes < bytes) return undefined;
-    return `uses ${Math.round(residentBytes / 1e6)} MB of memory, and its limit is ${Math.round(bytes / 1e6)} MB`;
+  begin(reason: string): void {
+    if (!this.hasBegun) this.supervision.onRetire(reason);
+    this.hasBegun = true;
   }
+}
+
+/** A process starts at least one invocation, or one that is too large from the start would be replaced forever. */
+export function exceededLimit(limits: ProcessLimits, invocations: number, measure: () => number): string | undefined {
+  const { runs = Infinity, bytes } = limits;
+  if (invocations >= runs) return `has reached its limit of ${runs} ${runs > 1 ? "runs" : "run"}`;
+  const residentBytes = bytes && invocations > 0 ? measure() : 0;
+  if (!bytes || residentBytes < bytes) return undefined;
+  return `uses ${Math.round(residentBytes / 1e6)} MB of memory, and its limit is ${Math.round(bytes / 1e6)} MB`;
 }
 
 function bytesOf(size: MemorySize): number {

@@ -56,6 +56,11 @@ export class RunningSteps implements StepTracker {
     };
   }
 
+  /** Notes the timeout of a whole run, as a step without a name. */
+  addRun(lease: string, timeoutMs: number): () => void {
+    return this.add({ lease, name: "", key: "", attempt: 0, startedAfter: 0, startedAt: clock(), timeoutMs });
+  }
+
   #addPage(): void {
     const page = new SharedArrayBuffer(SLOT_BYTES * SLOTS_PER_PAGE);
     for (let at = page.byteLength - SLOT_BYTES; at >= 0; at -= SLOT_BYTES) {

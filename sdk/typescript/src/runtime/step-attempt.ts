@@ -1,12 +1,12 @@
 import { AsyncResource } from "node:async_hooks";
-import { BadValue, needsNewerServer, StepFailed, TimeoutError } from "../client/errors.js";
+import { BadValue, needsNewerServer, StepFailed } from "../client/errors.js";
 import type { Activity } from "../client/activity.js";
 import { type Packed, pack } from "../client/stored-values.js";
 import { decode, encode, optionalMs, type Schema, validate } from "../client/values.js";
 import { retryFields } from "../definition.js";
 import type { Step, StepOptions } from "../options.js";
 import { restoreCause, savedFieldsLine } from "./cause.js";
-import { failureFields, reportFailure } from "./failure.js";
+import { failureFields, reportFailure, stepTimeoutError } from "./failure.js";
 import { type SavedStep, sha256, stepId, valueOf } from "./history.js";
 import type { Operation, Plan } from "./operation.js";
 import { clock } from "./running-steps.js";
@@ -116,10 +116,13 @@ export function planStep<T>(
         const finishLate = async (value: unknown) => (isComplete() ? saveLate(packResult(value, name)) : undefined);
         void Promise.resolve().then(() => holdBackRetry(step, running.then(finishLate)));
       };
-      const problem = `step "${name}" exceeded its timeout of ${timeoutMs} ms`;
-      const timeOut = () => abandon(new TimeoutError(problem, { code: "timeout", field: name }));
       operation.abort = abandon;
-      if (timeoutMs !== undefined) timer = setTimeout(timeOut, Math.min(timeoutMs, MAX_TIMER_MS));
+      if (timeoutMs !== undefined && run.host.enforceTimeout) {
+        const failure = failureFields(stepTimeoutError(name, timeoutMs), noRetry, atMostOnce);
+        run.host.enforceTimeout(operation.running!, { ...retry, ...failure, input });
+      } else if (timeoutMs !== undefined) {
+        timer = setTimeout(() => abandon(stepTimeoutError(name, timeoutMs)), Math.min(timeoutMs, MAX_TIMER_MS));
+      }
       const running = scopes.run(scope, async () => await work(step));
       running.then(resolve, reject);
     }).finally(() => {

@@ -1,6 +1,8 @@
 import { clearTimeout, MAX_TIMER_MS, now, setTimeout } from "./timers.js";
 
 const MAX_LATE_RESULTS = 10_000;
+/** While no slot is usable, a run with a timeout goes back to its queue for a quarter of this time. */
+const EXHAUSTED_AGE_MS = 4000;
 
 interface Straggler {
   /** The step and its limits, each with the one waiter that it holds back. */
@@ -15,6 +17,17 @@ export class Stragglers {
   size = 0;
   /** Only the functions within their grace period hold anything back. */
   readonly #running = new Set<Straggler>();
+
+  /** Resolves when a slot is usable again. */
+  #exhaustion?: { over: Promise<void>; end(): void };
+
+  /** A worker tolerates as many as it has slots. */
+  constructor(private readonly slots = Infinity) {}
+
+  /** Each straggler beyond the tolerated ones occupies a slot. */
+  get occupiedSlots(): number {
+    return Math.min(this.slots, Math.max(0, this.size - this.slots));
+  }
 
   readonly #savedLate = new Set<string>();
 
@@ -31,7 +44,16 @@ export class Stragglers {
   /** `holds` names the step, and the limits in which the function had a slot. */
   add(holds: readonly string[], call: Promise<unknown>, graceMs: number, onOverdue: () => void): void {
     this.size++;
-    const uncount = () => this.size--;
+    if (this.occupiedSlots === this.slots && !this.#exhaustion) {
+      let end!: () => void;
+      this.#exhaustion = { over: new Promise((resolve) => (end = resolve)), end };
+    }
+    const uncount = () => {
+      this.size--;
+      if (this.occupiedSlots === this.slots) return;
+      this.#exhaustion?.end();
+      this.#exhaustion = undefined;
+    };
     call.then(uncount, uncount);
     const over = new Promise<void>((resolve) => {
       const forget = () => {
@@ -53,8 +75,10 @@ export class Stragglers {
   /**
    * Returns what `waiter` must wait for, if anything. A function had one slot in each limit, so it holds back only the
    * first waiter that wants the limit. `ageMs` is how long the latest of the functions has been overdue.
+   * While stragglers occupy every slot, everything waits, so that a run that has started cannot add more of them.
    */
   blocking(waiter: string, wanted: readonly string[]): { over: Promise<unknown>; ageMs: number } | undefined {
+    if (this.#exhaustion) return { over: this.#exhaustion.over, ageMs: EXHAUSTED_AGE_MS };
     const blocking = [...this.#running].filter(({ holds }) => {
       const names = wanted.filter((name) => holds.has(name) && (holds.get(name) ?? waiter) === waiter);
       for (const name of names) holds.set(name, waiter);

@@ -1,0 +1,58 @@
+// The program of an isolated process. It imports the app, whose own copy of the SDK then executes the runs.
+
+import { writeSync } from "node:fs";
+import { inspect } from "node:util";
+import { Worker as Thread } from "node:worker_threads";
+import { importApp } from "../app-module.js";
+import type { App } from "../app.js";
+import { FlowFabricError } from "../client/errors.js";
+import { RUNNING_STEPS_READER } from "../runtime/running-steps.js";
+import { IS_IMPORTING, type Report, REPORT_FD, type Terms } from "./messages.js";
+import { killTree } from "./process-tree.js";
+
+/** The worker enforces timeouts itself, unless it is blocked or can't reach the server. */
+const OVERDUE_MS = 1000;
+
+// A thread, because the task's code may block the event loop.
+const WATCHDOG = `
+const { parentPort, workerData } = require("node:worker_threads");
+const { killTree } = require(workerData.processTree);
+const pages = [];
+parentPort.on("message", (page) => pages.push(page));
+${RUNNING_STEPS_READER}
+setInterval(() => {
+  const isOverdue = ({ startedAt, timeoutMs }) => clock() > startedAt + timeoutMs + ${OVERDUE_MS};
+  if (process.ppid !== workerData.workerPid || runningSteps(pages).some(isOverdue)) killTree(process.pid);
+}, 200);
+`;
+
+const terms = JSON.parse(process.argv.splice(2)[0]!) as Terms;
+const workerData = { processTree: require.resolve("./process-tree.js"), workerPid: terms.workerPid };
+const watchdog = new Thread(WATCHDOG, { eval: true, workerData, execArgv: [], env: {} });
+
+function report(message: Report): void {
+  const line = Buffer.from(`${JSON.stringify(message)}\n`);
+  for (let written = 0; written < line.length;) {
+    try {
+      written += writeSync(REPORT_FD, line, written);
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== "EAGAIN") return killTree(process.pid); // the worker has died
+    }
+  }
+}
+
+async function main(): Promise<void> {
+  Reflect.set(globalThis, IS_IMPORTING, true);
+  const app = (await importApp(terms.module)) as App;
+  Reflect.deleteProperty(globalThis, IS_IMPORTING);
+  await app.serveIsolated({ terms, report, share: (page) => watchdog.postMessage(page) });
+  process.exit(0);
+}
+
+process.on("disconnect", () => killTree(process.pid));
+process.on("SIGTERM", () => undefined); // systemd signals every process of a service, and the worker decides when to stop
+
+main().catch((error: unknown) => {
+  report({ type: "failed", reason: error instanceof FlowFabricError ? error.message : inspect(error) });
+  process.exit(1);
+});

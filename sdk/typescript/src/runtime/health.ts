@@ -1,0 +1,83 @@
+// How a worker notices that it is frozen, or that abandoned calls have taken its slots.
+
+import type { Hooks } from "../client/hooks.js";
+import { now } from "./timers.js";
+
+const WARN_EVERY_MS = 60_000; // unless more slots are lost
+
+/** Memory that the worker shares with its heartbeat thread, which reads it while the event loop is blocked. */
+export class Pulse {
+  /** A counter that the event loop advances, and a flag that the thread sets when it gives up the worker's runs. */
+  readonly words = new Int32Array(new SharedArrayBuffer(8));
+
+  beat(): void {
+    Atomics.add(this.words, 0, 1);
+  }
+
+  get hasGivenUp(): boolean {
+    return Atomics.load(this.words, 1) !== 0;
+  }
+
+  /** Lets the thread renew leases again. */
+  resume(): void {
+    this.beat();
+    Atomics.store(this.words, 1, 0);
+  }
+}
+
+/**
+ * Source code for the heartbeat thread. It counts its own checks instead of reading a clock, because a pause of the
+ * whole process or container is not a freeze.
+ */
+export const FREEZE_DETECTOR = `
+const CHECK_MS = 200;
+const hasGivenUp = () => Atomics.load(state.pulse, 1) !== 0;
+let [lastPulse, unresponsiveMs] = [0, 0];
+setInterval(() => {
+  const pulse = Atomics.load(state.pulse, 0);
+  unresponsiveMs = pulse === lastPulse ? unresponsiveMs + CHECK_MS : 0;
+  lastPulse = pulse;
+  if (unresponsiveMs < state.leaseMs || hasGivenUp()) return;
+  const overdue = runningSteps(pages).filter(({ startedAt, timeoutMs }) => clock() > startedAt + timeoutMs);
+  if (overdue.length > 0) giveUp([...new Set(overdue.map(({ lease }) => lease))]);
+}, CHECK_MS);
+async function giveUp(overdue) {
+  Atomics.store(state.pulse, 1, 1);
+  const attempt = (action) => Promise.resolve().then(action).catch(() => {});
+  const advice = 'Use isolation: "process" for tasks that can block the event loop.';
+  const line = "flowfabric: worker " + process.pid + " is frozen past a timeout, and gives up its runs. " + advice;
+  await attempt(() => require("node:fs").writeSync(2, line + "\\n")); // console.error needs the main thread
+  for (const pid of state.processes ?? []) {
+    await attempt(() => process.kill(process.platform === "win32" ? pid : -pid, "SIGKILL"));
+  }
+  const steps = unreportedSteps();
+  const fields = state.features?.includes("step_lifecycle") ? { frozen: true, overdue } : { crashed: true };
+  await attempt(() => post("leave", { ...fields, running: running(steps) })); // otherwise, the leases expire
+  if (state.isSupervised) process.kill(process.pid, "SIGKILL");
+  parentPort.postMessage("gave up");
+}
+`;
+
+/** Warns while abandoned calls occupy slots, and measures for how long they have occupied all of them. */
+export class SlotHealth {
+  #usableAt = now();
+  #warned = { occupied: 0, at: 0 };
+
+  constructor(
+    private readonly hooks: Hooks,
+    private readonly slots: number,
+  ) {}
+
+  /** Returns for how long no slot has been usable, or undefined if one is. */
+  check(calls: number, occupied: number): number | undefined {
+    if (occupied > this.#warned.occupied || (occupied > 0 && now() - this.#warned.at > WARN_EVERY_MS)) {
+      this.#warned = { occupied, at: now() };
+      const problem = `${calls} timed-out or cancelled calls are still running, and occupy ${occupied} of this worker's`;
+      const advice = `Pass the step's signal to what it awaits, or use isolation: "process".`;
+      this.hooks.warn(`${problem} ${this.slots} slots. ${advice}`);
+    }
+    if (occupied >= this.slots) return now() - this.#usableAt;
+    this.#usableAt = now();
+    return undefined;
+  }
+}

@@ -1,0 +1,244 @@
+// Isolated tasks. The tasks block or wait forever, so a process that isn't killed makes its test hang.
+
+import assert from "node:assert/strict";
+import { test, type TestContext } from "node:test";
+import { App, type Run, TestApp } from "flowfabric";
+import { collect, reaches, until } from "./helpers.js";
+import { isAlive, Project } from "./project.js";
+
+const TASKS = `
+import { spawn } from "node:child_process";
+const isolated = (name, options, handler) => app.task(name, { isolation: "process", ...options }, handler);
+const isAlive = (pid) => fs.existsSync("/proc/" + pid) && !/\\) Z /.test(fs.readFileSync("/proc/" + pid + "/stat", "utf8"));
+const notes = () => (fs.existsSync("notes") ? fs.readFileSync("notes", "utf8").trim().split("\\n") : []);
+function hang() {
+  const sleepers = [false, true].map((detached) => spawn("sleep", ["600"], { detached, stdio: "ignore" }).pid);
+  note([process.pid, ...sleepers].join(" "));
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);
+}
+app.task("plain", () => process.pid);
+const pid = isolated("pid", {}, () => process.pid);
+isolated("hang", {}, (task) => task.step("hang", hang));
+`;
+
+const pidsOf = (line = "") => line.split(" ").map(Number);
+const allDie = (line?: string) => until(() => !pidsOf(line).some(isAlive));
+const statuses = async (run: Run) => (await run.steps()).map(({ name, status }) => `${name} ${status}`);
+
+function startWorker(context: TestContext, source = "", options = "") {
+  const project = new Project(context, TASKS + source);
+  const worker = `await (await import("./tasks.mjs")).app.worker({ module: "tasks.mjs", ${options} }); console.log("ready");`;
+  return { project, worker: project.node("--input-type=module", "-e", worker) };
+}
+
+test("an isolated task has steps, waits, children, events, logs and hooks, in a reused process", async (context) => {
+  const { project, worker } = startWorker(
+    context,
+    `app.onFailure(({ step, error }) => note(step + ": " + error.message));
+    app.batch("double", { size: 3, wait: "1h", isolation: "process" }, (_, items) => items.map((n) => [n * 2, process.pid]));
+    isolated("nested", {}, (task) => task.step("wait", async () => [process.pid, await pid.run()]));
+    isolated("all", {}, async (task, size) => {
+      const flaky = ({ attempt }) => { if (attempt === 0) throw new Error("once"); return "x".repeat(size); };
+      const text = await task.step("flaky", flaky, { retries: 1, backoff: [0] });
+      task.emit("event");
+      task.log("line");
+      const [, during] = await Promise.all([task.step("slow", () => opened("go")), task.signal("during").finally(() => note("got"))]);
+      await task.sleep("nap", 1);
+      return [text.length, during, await task.run("child", pid), process.pid];
+    });`,
+    "concurrency: 1",
+  );
+  const first = await project.run<number>("pid");
+  assert.equal(await project.run("plain"), worker.child.pid);
+  assert.notEqual(first, worker.child.pid);
+  const run = await project.submit("all", 3e6);
+  await until(async () => (await statuses(run)).includes("during waiting"));
+  await run.signal("during", "hello");
+  await until(() => project.notes().includes("got"));
+  project.write("go");
+  assert.deepEqual(await run.result(), [3e6, "hello", first, first]);
+  assert.equal(project.notes()[0], "flaky: once");
+  assert.match(JSON.stringify(await collect(run.stream())), /"event"/);
+  const doubled = await Promise.all([1, 2, 3].map((item) => project.run("double", item)));
+  assert.deepEqual(
+    doubled,
+    [2, 4, 6].map((item) => [item, first]),
+  );
+  const [outer, inner] = await project.run<number[]>("nested");
+  assert.notEqual(outer, inner);
+});
+
+test("each isolated process takes a slot, and long runs get a process each", async (context) => {
+  const gated = `isolated("gated", {}, (task) => task.step("wait", () => (note(process.pid), opened("go"))));`;
+  const { project } = startWorker(context, gated, "concurrency: 3");
+  const runs = await Promise.all([1, 2, 3, 4].map(() => project.submit("gated")));
+  await until(() => new Set(project.notes()).size === 3);
+  const all = await Promise.all(runs.map(async (run) => (await run.describe()).status));
+  assert.deepEqual(all.sort(), ["queued", "running", "running", "running"]);
+  project.write("go");
+  await Promise.all(runs.map((run) => run.result()));
+  assert.equal(new Set(project.notes()).size, 3);
+});
+
+test("a step timeout kills the process and its subprocesses, and is an ordinary attempt", async (context) => {
+  const { project, worker } = startWorker(
+    context,
+    `isolated("slow", {}, async (task) => {
+      await task.step("before", () => note("before"));
+      const attempt = ({ attempt }) => (attempt > 0 && note("alive " + isAlive(notes().at(-1).split(" ")[0])), hang());
+      return task.step("hang", attempt, { timeout: "1s", retries: 1, backoff: [0] }).catch((error) => error.errorType);
+    });`,
+  );
+  const run = await project.submit("slow");
+  assert.equal(await run.result(), "TimeoutError");
+  const [before, first, alive, second] = project.notes();
+  assert.deepEqual([before, alive, project.notes().length], ["before", "alive false", 4]);
+  await Promise.all([allDie(first), allDie(second)]);
+  assert.equal((await run.steps())[1]?.attempts, 2);
+  await worker.prints("failed and will be retried: TimeoutError");
+  assert.doesNotMatch(worker.output, /crash/);
+});
+
+test("a run timeout and a plain cancel kill the process and its subprocesses", async (context) => {
+  const source = `isolated("limited", { timeout: "3s" }, hang);`;
+  const { project, worker } = startWorker(context, source, `lease: "1h", grace: "1h"`);
+  await assert.rejects(project.run("limited"), { code: "run_expired" });
+  await allDie(project.notes()[0]);
+  const run = await project.submit("hang");
+  await until(() => project.notes().length === 2);
+  await run.cancel();
+  await allDie(project.notes()[1]);
+  assert.ok(await project.run("pid"));
+  assert.doesNotMatch(worker.output, /crash/);
+});
+
+for (const signal of ["SIGKILL", "SIGTERM"] as const) {
+  test(`a worker's end by ${signal} kills a blocked process and its subprocesses`, async (context) => {
+    const { project, worker } = startWorker(context, "", "grace: 0");
+    const run = await project.submit("hang");
+    await until(() => project.notes().length > 0);
+    worker.child.kill(signal);
+    await allDie(project.notes()[0]);
+    if (signal === "SIGTERM") await reaches(run, "queued");
+  });
+}
+
+test("a step timeout kills the process while the worker is blocked", async (context) => {
+  const { project } = startWorker(
+    context,
+    `app.task("block", () => { note("blocked"); while (!fs.existsSync("go")) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20); });
+    isolated("slow", {}, (task) => task.step("hang", hang, { timeout: "2s" }).catch((error) => error.errorType));`,
+    `lease: "1h"`,
+  );
+  const run = await project.submit("slow");
+  await until(() => project.notes().length > 0);
+  await project.submit("block");
+  await allDie(project.notes()[0]);
+  project.write("go");
+  assert.equal(await run.result(), "TimeoutError");
+  assert.equal(project.notes().filter((line) => line !== "blocked").length, 1);
+});
+
+test("the crash of a process uses no retry, and spares the other runs", async (context) => {
+  const { project, worker } = startWorker(
+    context,
+    `app.task("gated", (task) => task.step("wait", () => (note("gated"), opened("go"))));
+    isolated("crash", {}, async (task) => {
+      await task.step("before", () => note("before"));
+      await task.step("crash", () => notes().includes("crash") || (note("crash"), process.exit(3)));
+      return task.attempt;
+    });`,
+    `lease: "3s"`,
+  );
+  const other = await project.submit("gated");
+  await until(() => project.notes().length > 0);
+  await project.run("crash");
+  project.write("go");
+  await other.result();
+  assert.deepEqual(project.notes(), ["gated", "before", "crash"]);
+  assert.match(worker.output, /exited with status 3, which counts as a worker crash/);
+});
+
+test("a step that the handler has abandoned is killed after the grace period", async (context) => {
+  const source = `isolated("race", {}, (task) =>
+    task.race([task.step("loser", () => opened("never")), task.step("winner", () => process.pid)]));`;
+  const { project, worker } = startWorker(context, source, `grace: "1s", concurrency: 1`);
+  const pid = await project.run<number>("race");
+  assert.notEqual(await project.run("pid"), pid);
+  await until(() => !isAlive(pid));
+  await worker.prints("killing the process of run");
+});
+
+test("isolated processes are recycled by count and by memory, and repeat no step", async (context) => {
+  const project = new Project(
+    context,
+    `${TASKS} const hoard = [];
+    isolated("hoard", {}, async (task) => {
+      const first = await task.step("hoard", () => (note("hoard"), hoard.push(Buffer.alloc(300e6, 1)), process.pid));
+      const second = await task.step("same", () => process.pid);
+      await task.signal("next");
+      return [first, second, process.pid];
+    });`,
+  );
+  const command = project.flowfabric(
+    "work tasks.mjs --concurrency 1 --max-runs-per-process 2 --max-memory-per-process 290MB",
+  );
+  const pids: number[] = [];
+  for (let count = 0; count < 4; count++) pids.push(await project.run<number>("pid"));
+  assert.deepEqual(
+    pids.map((pid) => pids.indexOf(pid)),
+    [0, 0, 2, 2],
+  );
+  const run = await project.submit<number[]>("hoard");
+  await reaches(run, "awaiting_signal");
+  await run.signal("next");
+  const [first, second, third] = await run.result();
+  assert.deepEqual([first === second, first === third, project.notes()], [true, false, ["hoard"]]);
+  await allDie([...pids, first].join(" "));
+  assert.doesNotMatch(command.output, /replacing/); // isolated runs don't count for the worker process
+});
+
+test("Ctrl-C lets an isolated run finish, and leaves no process", async (context) => {
+  const gated = `isolated("gated", {}, (task) => task.step("wait", () => (note(process.pid), opened("go"))));`;
+  const project = new Project(context, TASKS + gated);
+  const command = project.flowfabric("work tasks.mjs");
+  const run = await project.submit("gated");
+  await until(() => project.notes().length > 0);
+  process.kill(-command.child.pid!, "SIGINT");
+  process.kill(Number(project.notes()[0]), "SIGTERM"); // as systemd does
+  project.write("go");
+  assert.deepEqual(await command.exited, [0, null]);
+  await run.result();
+  assert.deepEqual(
+    project.notes().map((pid) => isAlive(Number(pid))),
+    [false],
+  );
+});
+
+test("a worker doesn't start without a module that defines its isolated tasks", async (context) => {
+  const project = new Project(context, "");
+  project.write("starts.mjs", `import { app } from "./tasks.mjs"; export { app }; await app.worker();`);
+  project.write("broken.mjs", `throw new RangeError("cannot load");`);
+  const { app, folder } = project;
+  app.task("parse", { isolation: "process" }, () => 1);
+  const cases: [object, RegExp][] = [
+    [{}, /^module: the task "parse" is isolated/],
+    [{ module: `${folder}/missing.mjs` }, /missing\.mjs is not a file/],
+    [{ module: new URL(`file://${folder}/tasks.mjs`) }, /has no task "parse"/],
+    [{ module: `${folder}/broken.mjs` }, /RangeError: cannot load/],
+    [{ module: `${folder}/starts.mjs` }, /the module starts a worker/],
+    [{ maxRunsPerProcess: 0 }, /^maxRunsPerProcess: 0 is not/],
+    [{ maxMemoryPerProcess: 500 }, /^maxMemoryPerProcess: "500" is not a valid size/],
+  ];
+  for (const [options, message] of cases) await assert.rejects(app.worker(options), { name: "BadValue", message });
+  await (await app.worker({ queues: ["other"] })).stop();
+  assert.throws(() => app.task("other", { isolation: "thread" as "process" }, () => 1), { field: "isolation" });
+});
+
+test("a TestApp runs isolated tasks in its own process", async (context) => {
+  const app = new App("unused.db");
+  const pid = app.task("pid", { isolation: "process" }, () => process.pid);
+  const store = await TestApp.start(app);
+  context.after(() => store.close());
+  assert.equal(await pid.run(), process.pid);
+});
