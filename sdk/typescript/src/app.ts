@@ -16,6 +16,7 @@ import type { Stored, ValueMode } from "./client/values.js";
 import { define, type Definition } from "./definition.js";
 import { serveIsolated } from "./isolation/host.js";
 import type { Channel } from "./isolation/messages.js";
+import { createLifespan, type Lifespan } from "./lifespan.js";
 import type { BatchOptions, LimitOptions, TaskOptions } from "./options.js";
 import { callingModule, Origins } from "./origins.js";
 import { scopes } from "./runtime/scope.js";
@@ -138,6 +139,11 @@ export class App extends Client {
     void worker.stopped.then(() => this.#workers.delete(worker));
     await worker.start().catch((error: unknown) => worker.stop().then(() => Promise.reject(error)));
     return worker.handle;
+  }
+
+  /** Returns a worker for Next.js or NestJS. After SIGTERM, it finishes its runs before the framework shuts down. */
+  lifespan(options: WorkerOptions = {}): Lifespan {
+    return createLifespan((workerOptions) => this.worker(workerOptions), options);
   }
 
   /** @internal Makes this process execute the isolated runs of the worker that started it. */

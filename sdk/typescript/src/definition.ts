@@ -11,7 +11,7 @@ type Handler = (task: unknown, input: unknown) => unknown;
 
 export const RETRY_OPTIONS = ["retries", "backoff", "noRetry"];
 const OPTIONS = [...RETRY_OPTIONS, "queue", "timeout", "deadline", "retention", "limits", "share", "version"];
-const WORKER_OPTIONS = ["isolation"];
+const WORKER_OPTIONS = ["isolation", "captureLogs"];
 
 type AnyOptions = TaskOptions & Partial<BatchOptions> & ContractOptions;
 type WithJsonSchema = { jsonSchema?: { input(options: { target: string }): object } };

@@ -2,6 +2,8 @@ export { App, type AppOptions } from "./app.js";
 export type { DefinedTask } from "./after-failure.js";
 export type * from "./options.js";
 export { type BatchTask, type Child, currentStep, currentTask, type Inputs, type Settled, Task } from "./task.js";
+export type { Lifespan } from "./lifespan.js";
+export { captureLog, type LogContext, logContext } from "./logs.js";
 export type { MemorySize } from "./runtime/recycling.js";
 export type { Worker, WorkerOptions } from "./worker.js";
 export { TestApp, type TestAppOptions } from "./testing.js";

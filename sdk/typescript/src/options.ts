@@ -49,8 +49,10 @@ export interface TaskOptions extends RetryOptions {
   limitBy?: Readonly<Record<string, string>>;
   /** Change it to mark a new definition of the task when no other option changes. */
   version?: string | number;
-  /** Runs each invocation in a separate process, which a timeout or a cancellation kills. The worker needs `module`. */
+  /** Runs the handler in a separate process, which a timeout or a plain cancel kills. Workers need `module`. */
   isolation?: "process";
+  /** Copies what the handler and its steps write with `console` or `captureLog` to the run's log. */
+  captureLogs?: boolean;
 }
 
 /** Options of a task that handles several runs in one call. */

@@ -5,6 +5,7 @@ import { createHmac, randomBytes } from "node:crypto";
 import type { RequestOptions } from "node:http";
 import { connect, type Socket } from "node:net";
 import { PATIENCE_MS, type Reply, type Request } from "./client/connection.js";
+import { clearTimeout, setTimeout } from "./client/timers.js";
 import type { TlsRoute } from "./tls.js";
 
 /** Where requests go. It is plain data, so that the heartbeat thread can use it too. `path` is a prefix. */

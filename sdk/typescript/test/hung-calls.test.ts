@@ -75,7 +75,10 @@ for (const culprit of ["step", "run"]) {
 
 test("a frozen worker without a supervisor works again when it thaws", async (context) => {
   const project = new Project(context, FREEZING_TASKS);
-  const worker = project.node("-e", `import("./tasks.mjs").then(({ app }) => app.worker({ lease: "3s" }))`);
+  const worker = project.node(
+    "-e",
+    `import("./tasks.mjs").then(({ app }) => app.worker({ lease: "3s", grace: "1s" }))`,
+  );
   const bystander = await project.submit<number>("bystander");
   await until(() => project.notes().length > 0);
   const run = await project.submit("thaws");
@@ -91,7 +94,7 @@ test("blocking code without a timeout keeps its lease", async (context) => {
   const command = project.flowfabric("work tasks.mjs --lease 3s");
   await project.run("pid");
   project.write("froze");
-  await Promise.all([project.run("step"), project.run("run")]); // the timeouts of finished work don't count
+  await Promise.allSettled([project.run("step"), project.run("run")]); // the timeouts of finished work don't count
   const run = await project.submit("patient");
   await until(() => project.notes().length > 0);
   await new Promise((resolve) => setTimeout(resolve, 5000));

@@ -3,11 +3,9 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { context as otelContext, trace } from "@opentelemetry/api";
 import { InMemorySpanExporter, NodeTracerProvider, SimpleSpanProcessor } from "@opentelemetry/sdk-trace-node";
-import * as sentry from "@sentry/core";
 import { App, TestApp } from "flowfabric";
 import { Client } from "flowfabric/client";
 import pg from "pg";
-import { reportToSentry } from "../examples/sentry.js";
 import { collect, gate, start, temporaryFolder, until } from "./helpers.js";
 
 const DATABASE = `
@@ -166,28 +164,15 @@ test("an invalid schedule keeps the worker from starting", async () => {
   await assert.rejects(TestApp.start(app), { code: "invalid_input", message: /^schedules.* of task "report"/ });
 });
 
-test("Sentry gets one event for a run that fails permanently", async (context) => {
-  const events: sentry.Event[] = [];
-  const transport = () => ({ send: () => Promise.resolve({}), flush: () => Promise.resolve(true) });
-  const beforeSend = (event: sentry.ErrorEvent) => (events.push(event), null);
-  sentry.setCurrentClient(
-    new sentry.ServerRuntimeClient({ integrations: [], stackParser: () => [], transport, beforeSend }),
-  );
+test("a permanent failure is logged as an error, and the others as warnings", async (context) => {
   const logged: string[] = [];
   const app = new App("unused.db", { logger: { warn: () => logged.push("warn"), error: () => logged.push("error") } });
-  reportToSentry(app, sentry);
   const pay = app.task("pay", { retries: 1, backoff: [0] }, (task) =>
     task.step("charge", () => Promise.reject(new RangeError("declined"))),
   );
   const store = await TestApp.start(app);
   context.after(() => store.close());
-  const run = await pay.submit();
-  await until(() => events.length > 0);
-  await store.close();
-  const tags = { "flowfabric.task": "pay", "flowfabric.run_id": run.id, "flowfabric.step": "charge" };
-  assert.deepEqual(
-    events.map((event) => [event.exception?.values?.[0]?.type, event.tags]),
-    [["RangeError", tags]],
-  );
+  await pay.submit();
+  await until(() => logged.includes("error"));
   assert.deepEqual(logged, ["warn", "warn", "error"]);
 });

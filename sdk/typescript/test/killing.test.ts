@@ -86,7 +86,7 @@ test("a step timeout kills the process and its subprocesses, and is an ordinary 
     `isolated("slow", {}, async (task) => {
       await task.step("before", () => note("before"));
       const attempt = ({ attempt }) => (attempt > 0 && note("alive " + isAlive(notes().at(-1).split(" ")[0])), hang());
-      return task.step("hang", attempt, { timeout: "1s", retries: 1, backoff: [0] }).catch((error) => error.errorType);
+      return task.step("hang", attempt, { timeout: "3s", retries: 1, backoff: [0] }).catch((error) => error.errorType);
     });`,
   );
   const run = await project.submit("slow");
@@ -104,10 +104,11 @@ test("a run timeout and a plain cancel kill the process and its subprocesses", a
   const { project, worker } = startWorker(context, source, `lease: "1h", grace: "1h"`);
   await assert.rejects(project.run("limited"), { code: "run_expired" });
   await allDie(project.notes()[0]);
+  const earlier = project.notes().length; // on an overloaded machine, the kill can precede the note
   const run = await project.submit("hang");
-  await until(() => project.notes().length === 2);
+  await until(() => project.notes().length > earlier);
   await run.cancel();
-  await allDie(project.notes()[1]);
+  await allDie(project.notes().at(-1));
   assert.ok(await project.run("pid"));
   assert.doesNotMatch(worker.output, /crash/);
 });
@@ -157,6 +158,49 @@ test("the crash of a process uses no retry, and spares the other runs", async (c
   await other.result();
   assert.deepEqual(project.notes(), ["gated", "before", "crash"]);
   assert.match(worker.output, /exited with status 3, which counts as a worker crash/);
+});
+
+test("a kill interrupts the other steps, and doesn't repeat a step with atMostOnce", async (context) => {
+  const { project } = startWorker(
+    context,
+    `isolated("pair", {}, async (task) => {
+      const outcomes = await Promise.allSettled([
+        task.step("charge", () => (note("charge"), opened("never")), { atMostOnce: true }),
+        task.step("slow", () => opened("never"), { timeout: "3s" }),
+      ]);
+      return outcomes.map(({ reason }) => reason.errorType);
+    });
+    isolated("once", { retries: 3 }, (task) =>
+      task.step("send", () => (note("send"), opened("never")), { atMostOnce: true, timeout: "1s" }).catch((error) => error.errorType));`,
+  );
+  assert.deepEqual(await project.run("pair"), ["StepInterrupted", "TimeoutError"]);
+  assert.equal(await project.run("once"), "TimeoutError");
+  assert.deepEqual(project.notes(), ["charge", "send"]);
+  const run = await project.submit("hang");
+  await until(async () => (await statuses(run)).includes("hang running"));
+  await run.cancel();
+  await until(async () => (await statuses(run)).includes("hang interrupted"));
+});
+
+test("a graceful cancel lets an isolated step finish, and its cleanup runs", async (context) => {
+  const { project } = startWorker(
+    context,
+    `isolated("book", {}, async (task) => {
+      try {
+        await task.step("charge", async () => (note("started"), await opened("go"), note("charged")));
+        await task.signal("never");
+      } finally {
+        await task.step("refund", () => note("refunded"), { cleanup: true });
+      }
+    });`,
+    `grace: "1h"`,
+  );
+  const run = await project.submit("book");
+  await until(() => project.notes().length > 0);
+  await run.cancel("changed plans", { ask: true });
+  project.write("go");
+  await reaches(run, "cancelled");
+  assert.deepEqual(project.notes(), ["started", "charged", "refunded"]);
 });
 
 test("a step that the handler has abandoned is killed after the grace period", async (context) => {

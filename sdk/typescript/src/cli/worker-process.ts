@@ -3,6 +3,7 @@
 import { importApp } from "../app-module.js";
 import type { App } from "../app.js";
 import { FlowFabricError } from "../client/errors.js";
+import { flushSentry } from "../sentry.js";
 import type { Server } from "../server.js";
 import { SUPERVISED, type Worker } from "../worker.js";
 import { say } from "./command.js";
@@ -40,6 +41,7 @@ async function main(): Promise<void> {
   report({ type: "started", tasks: worker.tasks, consoleUrl, embedded: url ? undefined : { store, env: process.env } });
   await worker.stopped;
   await app.close();
+  await flushSentry();
   // Output and telemetry can be flushed, but the program's own pools and timers don't keep the process alive.
   process.channel?.unref();
   setTimeout(() => process.exit(0), EXIT_DELAY_MS).unref();

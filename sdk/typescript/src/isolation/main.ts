@@ -7,6 +7,7 @@ import { importApp } from "../app-module.js";
 import type { App } from "../app.js";
 import { FlowFabricError } from "../client/errors.js";
 import { RUNNING_STEPS_READER } from "../runtime/running-steps.js";
+import { flushSentry } from "../sentry.js";
 import { IS_IMPORTING, type Report, REPORT_FD, type Terms } from "./messages.js";
 import { killTree } from "./process-tree.js";
 
@@ -46,11 +47,13 @@ async function main(): Promise<void> {
   const app = (await importApp(terms.module)) as App;
   Reflect.deleteProperty(globalThis, IS_IMPORTING);
   await app.serveIsolated({ terms, report, share: (page) => watchdog.postMessage(page) });
+  await flushSentry();
   process.exit(0);
 }
 
 process.on("disconnect", () => killTree(process.pid));
-process.on("SIGTERM", () => undefined); // systemd signals every process of a service, and the worker decides when to stop
+// systemd signals every process of a service, and the worker decides when to stop.
+process.on("SIGTERM", () => undefined);
 
 main().catch((error: unknown) => {
   report({ type: "failed", reason: error instanceof FlowFabricError ? error.message : inspect(error) });

@@ -12,7 +12,7 @@ import type { Terms } from "./messages.js";
 
 /** A process that has been busy for longer than this is not about to be free. */
 const PATIENCE_MS = 50;
-/** A process that isn't idle this long after its invocation has ended occupies a slot. */
+/** A process that isn't idle this long after its invocation has finished occupies a slot. */
 const LINGER_MS = 250;
 const IDLE_MS = 60_000;
 

@@ -72,9 +72,9 @@ export class SlotHealth {
   check(calls: number, occupied: number): number | undefined {
     if (occupied > this.#warned.occupied || (occupied > 0 && now() - this.#warned.at > WARN_EVERY_MS)) {
       this.#warned = { occupied, at: now() };
-      const problem = `${calls} timed-out or cancelled calls are still running, and occupy ${occupied} of this worker's`;
+      const problem = `${calls} timed-out or cancelled calls are still running`;
       const advice = `Pass the step's signal to what it awaits, or use isolation: "process".`;
-      this.hooks.warn(`${problem} ${this.slots} slots. ${advice}`);
+      this.hooks.warn(`${problem}, and occupy ${occupied} of this worker's ${this.slots} slots. ${advice}`);
     }
     if (occupied >= this.slots) return now() - this.#usableAt;
     this.#usableAt = now();

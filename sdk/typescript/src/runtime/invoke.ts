@@ -5,6 +5,8 @@ import type { Activity } from "../client/activity.js";
 import { packFor, type TaskSpec } from "../client/contract.js";
 import { restore, unpack } from "../client/stored-values.js";
 import { validate } from "../client/values.js";
+import { captureConsole } from "../logs.js";
+import { connectSentry } from "../sentry.js";
 import { Task } from "../task.js";
 import { complete, endWithError, rejectValue } from "./ending.js";
 import type { Invocation, Runs } from "./invocation.js";
@@ -16,6 +18,8 @@ const LONG_WAIT_MS = 300_000;
 export function invoke(runs: Runs): void {
   const { hooks } = runs[0].host;
   if (runs.every(({ outcome }) => outcome)) return;
+  if (runs[0].definition.options.captureLogs) captureConsole();
+  connectSentry(hooks);
   if (!hooks.isObserving) return void callHandler(runs);
   const { run, task, attempt = 0, tags = {} } = runs[0].claim;
   const traces = [...new Set(runs.flatMap(({ claim }) => claim.trace ?? []))];

@@ -19,6 +19,10 @@ interface Member {
   cleanupMs?(): number;
 }
 
+/** Stands between the stop signals and the listeners that the program had when it was closed. */
+type Gate = { stops: Set<() => Promise<void>>; open(): void };
+
+const GATE = Symbol.for("flowfabric.signalGate");
 const shared = globalThis as Record<symbol, unknown>;
 const members = (shared[Symbol.for("flowfabric.workers")] ??= new Set()) as Set<Member>;
 
@@ -72,6 +76,51 @@ function stopOnSignal(): () => void {
   });
   for (const name of STOP_SIGNALS) process.prependListener(name, onSignal);
   return () => (hasFired ? undefined : remove());
+}
+
+/**
+ * Holds back the program's signal listeners until `stop` has resolved, because a framework's listener ends the process
+ * or closes the database. A second signal reaches them at once. Returns a function that undoes this.
+ */
+export function stopFirstOnSignal(stop: () => Promise<void>): () => void {
+  const gate = (shared[GATE] ??= closeGate()) as Gate;
+  gate.stops.add(stop);
+  return () => {
+    gate.stops.delete(stop);
+    if (gate.stops.size === 0) gate.open();
+  };
+}
+
+function closeGate(): Gate {
+  const heldBack = STOP_SIGNALS.flatMap((name) => {
+    const visible = new Set<unknown>(process.listeners(name)); // tsx hides a listener that must keep working
+    const all = process.rawListeners(name) as ((() => void) & { listener?: unknown })[];
+    return all
+      .filter((raw) => visible.has(raw.listener ?? raw) && !isOurs(raw))
+      .map((listener) => ({ name, listener }));
+  });
+  const gate: Gate = { stops: new Set(), open };
+  let hasFired = false;
+  const onSignal = markAsOurs((signal: NodeJS.Signals) => {
+    if (hasFired) return;
+    hasFired = true;
+    setTimeout(open, REPEAT_WINDOW_MS).unref();
+    void Promise.allSettled([...gate.stops].map((stop) => stop())).then(() => {
+      open();
+      // A signal that a process sends to itself may arrive after its exit, and Windows can't send one to a listener.
+      if (process.listeners(signal).some((listener) => !isOurs(listener))) process.emit(signal, signal);
+      else if (process.listeners(signal).length === 0) process.kill(process.pid, signal);
+    });
+  });
+  function open(): void {
+    if (shared[GATE] !== gate) return;
+    shared[GATE] = undefined;
+    for (const { name, listener } of heldBack) process.on(name, listener);
+    for (const name of STOP_SIGNALS) process.off(name, onSignal);
+  }
+  for (const name of STOP_SIGNALS) process.prependListener(name, onSignal);
+  for (const { name, listener } of heldBack) process.off(name, listener);
+  return gate;
 }
 
 /** The package signal-exit, which execa and many others use, listens only to run hooks before the default action. */

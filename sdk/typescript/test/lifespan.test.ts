@@ -1,0 +1,51 @@
+// `app.lifespan` beside a signal listener that exits, as that of Next.js does. test/typescript/frameworks has NestJS.
+
+import assert from "node:assert/strict";
+import { test, type TestContext } from "node:test";
+import { setTimeout } from "node:timers/promises";
+import { App } from "flowfabric";
+import { until } from "./helpers.js";
+import { Project } from "./project.js";
+
+/** The second lifespan stands for a hot reload, and replaces the first one's worker. */
+async function startBusyServer(context: TestContext) {
+  const project = new Project(
+    context,
+    `app.task("gated", (task) => task.step("wait", async () => (note("started"), await opened("go"), note("finished"))));
+    process.once("SIGTERM", () => (note("listener"), process.exit(7)));
+    await app.lifespan().start();
+    await app.lifespan({ grace: "1h" }).start();
+    console.log("ready");`,
+  );
+  const server = project.node("tasks.mjs");
+  await server.prints("ready");
+  const run = await project.submit("gated");
+  await until(() => project.notes().length > 0);
+  return { project, server, run };
+}
+
+test("the framework's signal listener waits for the running steps", async (context) => {
+  const { project, server, run } = await startBusyServer(context);
+  server.child.kill("SIGTERM");
+  await setTimeout(700); // the listener is attached again by then, and must still not be called
+  project.write("go");
+  assert.deepEqual(await server.exited, [7, null]);
+  assert.deepEqual(project.notes(), ["started", "finished", "listener"]);
+  assert.equal((await run.describe()).status, "completed");
+});
+
+test("a second signal reaches the framework's listener during a step", async (context) => {
+  const { project, server } = await startBusyServer(context);
+  await until(() => !server.child.kill("SIGTERM"));
+  assert.deepEqual(await server.exited, [7, null]);
+  assert.deepEqual(project.notes(), ["started", "listener"]);
+});
+
+test("a lifespan checks its options at once, and starts no worker during next build", async (context) => {
+  const app = new App("/no/such/folder/app.db");
+  assert.throws(() => app.lifespan({ concurrency: 0 }), { field: "concurrency" });
+  await assert.rejects(app.lifespan().start(), { field: "store" });
+  process.env.NEXT_PHASE = "phase-production-build";
+  context.after(() => delete process.env.NEXT_PHASE);
+  await app.lifespan().start();
+});
