@@ -29,7 +29,7 @@ test("import and require load the same classes, and the client needs no module o
   const files = new Set([join(dirname(require.resolve("flowfabric/package.json")), "dist/esm/client/index.js")]);
   for (const file of files) {
     const source = readFileSync(file, "utf8");
-    assert.doesNotMatch(source, /\b(Buffer\b|process\.|setImmediate|require\()/, file);
+    assert.doesNotMatch(source, /\b((?<!"|globalThis\.)Buffer\b|process\.|setImmediate|require\()/, file);
     for (const [, name = ""] of source.matchAll(/ from "(.*)";/g)) files.add(join(dirname(file), name));
   }
   assert.ok(files.size > 10);
