@@ -404,6 +404,10 @@ if(TARGET ff)
     ff_test(released/df7ed0ca_python_in_flight_${store} released 600
       ${CMAKE_CURRENT_SOURCE_DIR}/released/check_python.py df7ed0ca in_flight_${store})
   endforeach()
+  foreach(suite "6aa13a2f;python" "fbc84f8a;python" "fbc84f8a;typescript")
+    string(REPLACE ";" _ name "${suite}")
+    ff_test(released/${name}_tests released 3600 python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/released/sdk_tests.py ${suite})
+  endforeach()
   ff_test(released/random_programs_find_bugs released 1200
     python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/released/random_programs_find_bugs.py)
   add_dependencies(tests flowfabric)

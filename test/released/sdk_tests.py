@@ -1,0 +1,104 @@
+#!/usr/bin/env python3
+"""Runs the SDK tests of a release against today's SDK and server. FF and FFSERVER name the programs.
+
+usage: sdk_tests.py RELEASE python|typescript [FILE ...]
+
+The tests come from git. sdk_tests_excluded.txt lists those that don't apply, each with a reason.
+"""
+
+import os
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+HERE = Path(__file__).resolve().parent
+ROOT = HERE.parent.parent
+NEEDS_LIBRARIES = 5  # pytest's status if a whole file skips itself
+
+
+def read_exclusions(release: str, suffix: str) -> list[str]:
+    """Returns entries of the form FILE or FILE::TEST."""
+    exclusions = []
+    for paragraph in (HERE / "sdk_tests_excluded.txt").read_text().split("\n\n"):
+        entries = [line.split(" ", 1) for line in paragraph.splitlines() if not line.startswith("#")]
+        assert paragraph.startswith("#"), f"these exclusions have no reason:\n{paragraph}"
+        for releases, test in entries:
+            if release in releases.split(",") and test.partition("::")[0].endswith(suffix):
+                exclusions.append(test)
+    return exclusions
+
+
+def choose_files(folder: Path, pattern: str, exclusions: list[str], wanted: list[str]) -> list[str]:
+    for exclusion in exclusions:
+        file, _, test = exclusion.partition("::")
+        assert test.partition("[")[0] in (folder / file).read_text(), f"the release has no test {exclusion}"
+    files = [file.name for file in sorted(folder.glob(pattern)) if file.name not in exclusions]
+    files = [file for file in files if file in wanted or not wanted]
+    assert files, "no test file is left to run"
+    return files
+
+
+def replace(folder: Path, path: str) -> None:
+    shutil.rmtree(folder / path)
+    shutil.copytree(ROOT / path, folder / path)
+
+
+def run_python(release: str, folder: Path, wanted: list[str]) -> int:
+    replace(folder, "sdk/python/flowfabric")
+    tests, exclusions = folder / "sdk/python/tests", read_exclusions(release, ".py")
+    command = [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", "-o", "faulthandler_timeout=300"]
+    command += ["--rootdir=.", *(f"--deselect={test}" for test in exclusions if "::" in test)]
+    if release == "6aa13a2f":
+        shutil.copy(HERE / "ignore_wording.py", tests.parent)
+        command += ["-p", "ignore_wording"]
+    environment = {**os.environ, "PYTHONPATH": str(tests.parent)}
+    failed = []
+    for file in choose_files(tests, "test_*.py", exclusions, wanted):
+        print(file, flush=True)
+        # Each file has its own process, because the test fixture fires the schedules of every app in the process.
+        status = subprocess.call([*command, file], cwd=tests, env=environment)
+        if status not in (0, NEEDS_LIBRARIES):
+            failed.append(file)
+    print(f"Files with failures: {', '.join(failed) or 'none'}")
+    return bool(failed)
+
+
+def run_typescript(release: str, folder: Path, wanted: list[str]) -> int:
+    """The release's tests must also compile against today's types."""
+    node = subprocess.check_output(ROOT / "tool/node-path", text=True).strip()
+    os.environ.update(PATH=node + os.pathsep + os.environ["PATH"], PYTHONPATH=str(ROOT / "sdk/python"))
+    os.environ["SOURCE_DIR"] = str(folder)
+    replace(folder, "sdk/python/flowfabric")
+    for name in "src", "scripts":
+        replace(folder, f"sdk/typescript/{name}")
+    sdk, exclusions = folder / "sdk/typescript", read_exclusions(release, ".ts")
+    for name in "package.json", "package-lock.json", *(file.name for file in ROOT.glob("sdk/typescript/tsconfig*")):
+        shutil.copy(ROOT / "sdk/typescript" / name, sdk)
+    files = choose_files(sdk / "test", "*.test.ts", exclusions, wanted)
+    for file, _, test in (exclusion.partition("::") for exclusion in exclusions):
+        source = sdk / "test" / file
+        if test:
+            text, count = re.subn(rf"\b(test|it)(\(\s*[\"`]{re.escape(test)})", r"\1.skip\2", source.read_text())
+            assert count, f"cannot exclude {test!r} from {file}"
+            source.write_text(text)
+    subprocess.run(["npm", "ci", "--ignore-scripts", "--prefer-offline"], cwd=sdk, check=True)
+    subprocess.run(["node", "scripts/build.js"], cwd=sdk, check=True)
+    type_status = subprocess.call(["node_modules/.bin/tsc"], cwd=sdk)
+    compiled = [f"out/test/{file.removesuffix('.ts')}.js" for file in files]
+    return subprocess.call(["node", "--test", "--test-reporter=spec", *compiled], cwd=sdk) or type_status
+
+
+def main(release: str, language: str, *wanted: str) -> int:
+    os.environ.update(FLOWFABRIC_SERVER=os.environ["FFSERVER"], PYTHONDONTWRITEBYTECODE="1")
+    with tempfile.TemporaryDirectory(prefix="released-") as folder:
+        archive = subprocess.check_output(["git", "archive", release], cwd=ROOT)
+        subprocess.run(["tar", "-x", "-C", folder], input=archive, check=True)
+        run = {"python": run_python, "typescript": run_typescript}[language]
+        return run(release, Path(folder), list(wanted))
+
+
+if __name__ == "__main__":
+    sys.exit(main(*sys.argv[1:]) if len(sys.argv) > 2 else __doc__)
