@@ -22,6 +22,7 @@ import { callingModule, Origins } from "./origins.js";
 import { scopes } from "./runtime/scope.js";
 import { Server } from "./server.js";
 import type { BatchTask, Task } from "./task.js";
+import type { ClientCertificate } from "./tls.js";
 import { type Catalog, createWorker, type Worker, type WorkerOptions } from "./worker.js";
 
 /** Options of an `App`. */
@@ -30,6 +31,8 @@ export interface AppOptions extends Pick<ClientOptions, "logger"> {
   name?: string;
   /** The API token for an `http(s)://` store. Defaults to `FF_API_TOKEN`. */
   token?: string;
+  /** Presented to an `https://` store that requires mutual TLS. */
+  clientCertificate?: ClientCertificate;
 }
 
 /** Without a schema, nothing converts the input back, so its type must survive JSON. */
@@ -53,8 +56,8 @@ export class App extends Client {
 
   /** `store` is a SQLite file, a `postgres://` or `valkey://` URL, or the `http(s)://` URL of an ff-server. */
   constructor(store: string, options: AppOptions = {}) {
-    checkOptions(options, ["name", "token", "logger"]);
-    super(new Server(store, options.token ?? process.env.FF_API_TOKEN), options);
+    checkOptions(options, ["name", "token", "clientCertificate", "logger"]);
+    super(new Server(store, options.token ?? process.env.FF_API_TOKEN, {}, options.clientCertificate), options);
     (this.connection.transport as Server).onWarning = (message) => this.connection.hooks.warn(message);
     this.#catalog = { app: options.name, tasks: new Map(), limits: new Map() };
     this.connection.whileWaiting = (wait) => {

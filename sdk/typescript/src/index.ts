@@ -6,6 +6,7 @@ export type { Lifespan } from "./lifespan.js";
 export { captureLog, type LogContext, logContext } from "./logs.js";
 export type { MemorySize } from "./runtime/recycling.js";
 export type { Worker, WorkerOptions } from "./worker.js";
+export type { ClientCertificate } from "./tls.js";
 export { TestApp, type TestAppOptions } from "./testing.js";
 export * from "./client/index.js";
 export { BudgetExceeded, CancelRequested, StepFailed } from "./client/errors.js";

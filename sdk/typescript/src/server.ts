@@ -5,11 +5,11 @@ import type { Socket } from "node:net";
 import { createInterface } from "node:readline";
 import { text as readText } from "node:stream/consumers";
 import { urlToHttpOptions } from "node:url";
-import { endpoint, PATIENCE_MS, type Reply, type Request, type Transport } from "./client/connection.js";
+import { endpoint, nodeTransport, PATIENCE_MS, type Reply, type Request, type Transport } from "./client/connection.js";
 import { BadValue, FlowFabricError } from "./client/errors.js";
 import { PLATFORM_PACKAGE, serverCommand } from "./platform.js";
 import { type Address, connectEmbedded, exchange } from "./socket.js";
-import { tlsAgent, tlsRoute } from "./tls.js";
+import { type ClientCertificate, hasTlsSettings, tlsAgent, tlsRoute } from "./tls.js";
 
 type JoinError = Record<"code" | "message" | "advice" | "retryable", string>;
 type Joined = Record<"name" | "socket" | "url" | "token", string> & { error?: JoinError; warning?: string };
@@ -40,8 +40,12 @@ export class Server implements Transport {
     readonly store: string,
     token?: string,
     settings: NodeJS.ProcessEnv = {},
+    private readonly identity?: ClientCertificate,
   ) {
     if (typeof store !== "string" || !store) throw new BadValue("store", "it is missing", "pass a file name or a URL");
+    if (identity && !/^https:/i.test(store)) {
+      throw new BadValue("clientCertificate", "the store is not an https:// URL", "remove this option");
+    }
     // The store is not an argument, because every user can read those and it may have a password.
     this.#options = { cwd: process.cwd(), env: { ...settings, FF_STORE_URL: store } };
     if (!/^https?:/i.test(store)) return;
@@ -83,7 +87,7 @@ export class Server implements Transport {
 
   /** The settings are read on first use, because a build may import the app where its certificates don't exist. */
   #route(remote: Address): Address {
-    const route = remote.protocol === "https:" ? tlsRoute(new URL(this.name)) : undefined;
+    const route = remote.protocol === "https:" ? tlsRoute(new URL(this.name), this.identity) : undefined;
     this.#agent = route ? tlsAgent(route) : new http.Agent({ keepAlive: true });
     return { ...remote, route };
   }
@@ -116,6 +120,8 @@ export class Server implements Transport {
     throw unusable("exited without joining the store");
   }
 }
+
+nodeTransport.open = (url, token) => (hasTlsSettings(new URL(url)) ? new Server(url, token) : undefined);
 
 function loopbackAddress(url: string, localToken: string): Address {
   const { hostname, port } = new URL(url);

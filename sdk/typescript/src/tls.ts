@@ -12,15 +12,40 @@ import { BadValue } from "./client/errors.js";
 const TUNNEL_TIMEOUT_MS = 5000;
 
 /** `tunnel` is the CONNECT request for the proxy. This is plain data, so that the heartbeat thread can use it too. */
-export type TlsRoute = { authorities?: string[]; tunnel?: http.RequestOptions };
+export type TlsRoute = { authorities?: string[]; identity?: ClientCertificate; tunnel?: http.RequestOptions };
 
-export function tlsRoute(url: URL): TlsRoute {
-  return { authorities: trustedAuthorities(), tunnel: tunnelRequest(url) };
+/** A certificate for a gateway that requires mutual TLS. */
+export interface ClientCertificate {
+  /** The certificate chain in PEM format. */
+  cert: string;
+  /** The private key in PEM format. */
+  key: string;
+  /** The passphrase of an encrypted key. */
+  passphrase?: string;
+}
+
+export function tlsRoute(url: URL, identity?: ClientCertificate): TlsRoute {
+  return { authorities: trustedAuthorities(), identity: identity && checkIdentity(identity), tunnel: tunnelRequest(url) };
+}
+
+/** Whether the environment has settings for this URL that `fetch` would ignore. */
+export const hasTlsSettings = (url: URL): boolean =>
+  url.protocol === "https:" && Boolean(process.env.FF_TLS_CA || tunnelRequest(url));
+
+function checkIdentity({ cert, key, passphrase }: ClientCertificate): ClientCertificate {
+  try {
+    if (!cert || !key) throw new Error("cert or key is missing");
+    tls.createSecureContext({ cert, key, passphrase });
+    return { cert, key, passphrase };
+  } catch (error) {
+    const advice = "pass the contents of the PEM files of a certificate and its key";
+    throw new BadValue("clientCertificate", `cannot load it (${(error as Error).message})`, advice, "config");
+  }
 }
 
 /** If the proxy opens no tunnel, the agent connects directly. runtime/heartbeat.ts has a copy of this for its thread. */
-export function tlsAgent({ authorities, tunnel }: TlsRoute): https.Agent {
-  const secureContext = authorities && tls.createSecureContext({ ca: authorities });
+export function tlsAgent({ authorities, identity, tunnel }: TlsRoute): https.Agent {
+  const secureContext = tls.createSecureContext({ ca: authorities, ...identity });
   const agent = new https.Agent({ keepAlive: true, secureContext });
   if (!tunnel) return agent;
   const createConnection = (options: tls.ConnectionOptions, done: (error: unknown, socket?: Duplex) => void) => {

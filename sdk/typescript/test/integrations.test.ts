@@ -56,12 +56,14 @@ async function checkTransactions(app: App, connectionString: string, file: strin
     await assert.rejects(echo.submit("", { transaction, extraLimits: ["a:*"] }), { field: "extra_limits" });
     await echo.run("previous", { key: "released", uniqueUntil: "finished" });
     const next = (await echo.submit("next", { transaction, key: "released" })).result();
-    await assert.rejects(elsewhere.remote("echo").submit("", { transaction }), { field: "transaction" });
+    const deferred = await elsewhere.remote("echo").submit("", { transaction });
+    await assert.rejects(deferred.describe(), { code: "not_committed" });
     // @ts-expect-error A pool is not a transaction.
     await assert.rejects(echo.submit("", { transaction: pool }), { field: "transaction" });
     assert.equal(await echo.find("second"), undefined);
     await transaction.query("COMMIT");
     assert.deepEqual(await run.result(), ["committed", { a: "b" }]);
+    assert.equal((await deferred.describe()).status, "queued");
     assert.deepEqual(await next, ["next", {}]);
     assert.equal(await echo.find("first"), undefined);
   } finally {

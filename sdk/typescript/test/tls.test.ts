@@ -10,7 +10,8 @@ import { join } from "node:path";
 import { type Duplex, pipeline } from "node:stream";
 import { test } from "node:test";
 import tls from "node:tls";
-import { App } from "flowfabric";
+import { App, type ClientCertificate } from "flowfabric";
+import { Client } from "flowfabric/client";
 import { temporaryFolder, until } from "./helpers.js";
 
 const CERTIFICATE = `req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -subj /CN=gateway
@@ -23,7 +24,7 @@ async function listen(server: Server): Promise<number> {
 
 const forward = (near: Duplex, port: number) => pipeline(near, connect(port, "127.0.0.1"), near, () => undefined);
 
-test("every connection of an app uses the certificate authority and the proxy", async (context) => {
+test("every connection of an app uses the certificate authority, the proxy and the client certificate", async (context) => {
   const apps: App[] = [];
   context.after(async () => {
     for (const app of apps.reverse()) await app.close();
@@ -32,10 +33,12 @@ test("every connection of an app uses the certificate authority and the proxy", 
   apps.push(new App(join(folder, "app.db")));
   const backend = new URL(await apps[0]!.consoleUrl());
   execFileSync("openssl", CERTIFICATE, { cwd: folder, stdio: "ignore" });
-  const [key, cert] = ["key.pem", "ca.pem"].map((name) => readFileSync(join(folder, name)));
+  const [key = "", cert = ""] = ["key.pem", "ca.pem"].map((name) => readFileSync(join(folder, name), "utf8"));
 
   let [connections, tunnels, hasHeartbeat] = [0, 0, false];
-  const gateway = tls.createServer({ key, cert }, (near) => {
+  let requiresCertificate = false;
+  const gateway = tls.createServer({ key, cert, ca: cert, requestCert: true, rejectUnauthorized: false }, (near) => {
+    if (requiresCertificate && !near.authorized) return void near.end("HTTP/1.1 403 Forbidden\r\n\r\n");
     connections++;
     forward(near, Number(backend.port));
     near.on("data", (data: Buffer) => (hasHeartbeat ||= data.includes("/v1/worker/heartbeat")));
@@ -51,10 +54,12 @@ test("every connection of an app uses the certificate authority and the proxy", 
   const proxyHost = `127.0.0.1:${await listen(proxy)}`;
   const usual = { FF_TLS_CA: join(folder, "ca.pem"), HTTPS_PROXY: `http://me:p%40ss@${proxyHost}`, NO_PROXY: "" };
 
-  function open(settings: object): App {
+  const [url, token] = [`https://127.0.0.1:${port}`, backend.hash.replace("#token=", "")];
+
+  function open(settings: object, clientCertificate?: ClientCertificate): App {
     Object.assign(process.env, { https_proxy: "", no_proxy: "" }, usual, settings);
     [connections, tunnels] = [0, 0];
-    apps.push(new App(`https://127.0.0.1:${port}`, { token: backend.hash.replace("#token=", "") }));
+    apps.push(new App(url, { token, clientCertificate }));
     return apps.at(-1)!;
   }
 
@@ -68,7 +73,16 @@ test("every connection of an app uses the certificate authority and the proxy", 
     assert.deepEqual([connections, tunnels], [1, 0], JSON.stringify(settings));
   }
 
-  const app = open({ NO_PROXY: "127.0.0.1:1,10.0.0.0/8,27.0.0.1" });
+  open({});
+  assert.equal(await new Client(url, { token }).find("a"), undefined);
+  assert.deepEqual([connections, tunnels], [1, 1]);
+
+  requiresCertificate = true;
+  await assert.rejects(open({}).find("a"), { code: "http_403" });
+  await assert.rejects(open({}, { cert, key: "key.pem" }).find("a"), { code: "config", field: "clientCertificate" });
+  assert.throws(() => new App("app.db", { clientCertificate: { cert, key } }), { field: "clientCertificate" });
+
+  const app = open({ NO_PROXY: "127.0.0.1:1,10.0.0.0/8,27.0.0.1" }, { cert, key });
   const greet = app.task("greet", () => "hello");
   await app.worker();
   assert.equal(await greet.run(), "hello");

@@ -1,4 +1,4 @@
-import { Connection, fetchTransport, type Transport } from "./connection.js";
+import { Connection, openTransport, type Transport } from "./connection.js";
 import { type Contract, type SchemaInput, type SchemaOutput, specOf } from "./contract.js";
 import { describeRun, queryString, type RunDescription, type RunStatus } from "./descriptions.js";
 import { BadValue } from "./errors.js";
@@ -6,6 +6,7 @@ import { TaskHandle } from "./handle.js";
 import { Hooks, type Logger, type Middleware } from "./hooks.js";
 import { relay } from "./relay.js";
 import { findRun, Run } from "./run.js";
+import type { TokenSource } from "./run-token.js";
 import { checkOptions } from "./values.js";
 
 /** Options of a `Client`. */
@@ -20,8 +21,7 @@ export interface ClientOptions {
 
 /** Options of `client.run`. */
 export interface RunAccess {
-  /** A token from `run.token()`. */
-  token?: string;
+  token?: TokenSource;
 }
 
 /** Selects runs. A run must match all fields. */
@@ -46,7 +46,7 @@ export class Client {
   /** @internal */
   constructor(server: string | Transport, options?: ClientOptions);
   constructor(server: string | Transport, options: ClientOptions = {}) {
-    const transport = typeof server === "object" ? server : fetchTransport(server, options.token, options.fetch);
+    const transport = typeof server === "object" ? server : openTransport(server, options.token, options.fetch);
     this.connection = new Connection(transport, new Hooks(options.logger));
   }
 

@@ -221,7 +221,15 @@ export function endpoint(url: string, token = ""): { name: string; headers: Reco
   return { name: url.replace(/\/+$/, ""), headers: token ? { authorization: `Bearer ${token.trim()}` } : {} };
 }
 
-export function fetchTransport(url: string, token: string | undefined, fetcher: typeof fetch | undefined): Transport {
+/** server.ts sets `open` under Node. It returns a transport if the environment has settings that `fetch` ignores. */
+export const nodeTransport: { open?: (url: string, token?: string) => Transport | undefined } = {};
+
+export function openTransport(url: string, token: string | undefined, fetcher: typeof fetch | undefined): Transport {
+  const transport = fetchTransport(url, token, fetcher);
+  return (fetcher ? undefined : nodeTransport.open?.(url, token)) ?? transport;
+}
+
+function fetchTransport(url: string, token: string | undefined, fetcher: typeof fetch | undefined): Transport {
   const { name, headers } = endpoint(url, token);
   async function send({ path, body, signal, stream, waitMs = 0 }: Request): Promise<Reply> {
     const silence = new AbortController();

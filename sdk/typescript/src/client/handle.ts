@@ -2,18 +2,19 @@ import type { Connection } from "./connection.js";
 import type { Activity } from "./activity.js";
 import { type AnySignals, type Contract, type SignalInput, type SignalName } from "./contract.js";
 import { packFor, signalSchema, specOf, type TaskSpec } from "./contract.js";
+import type { OrmTransaction, Transaction } from "./orms.js";
 import { findRun, Run } from "./run.js";
 import { DEFAULT_OPTIONS, RUN_OPTIONS, type RunDefaults, type RunOptions, withDefaults } from "./run-options.js";
 import { restore } from "./stored-values.js";
 import { currentTraceparent } from "./tracing.js";
-import { submitInSql, type Transaction } from "./transaction.js";
+import { submitInTransaction } from "./transaction.js";
 import { checkOptions, durationText, encode, validate, withField } from "./values.js";
 import type { Duration, Schema } from "./values.js";
 
 /** Options of a submission. */
 export interface SubmitOptions extends RunDefaults {
   /** Creates the run only if this PostgreSQL transaction commits. */
-  transaction?: Transaction;
+  transaction?: Transaction | OrmTransaction;
   /** Aborting it rejects the call with the signal's reason. A run that was already sent may still be created. */
   signal?: AbortSignal;
 }
@@ -103,8 +104,8 @@ export class TaskHandle<in Input = unknown, out Result = unknown, Signals = AnyS
         input_types: types,
       });
       signal?.throwIfAborted();
-      if (transaction) return submitInSql(this.#connection, transaction, spec, fields, input);
       const body = withField(withField(JSON.stringify(fields), "signal", startSignal), "input", input);
+      if (transaction) return submitInTransaction(this.#connection, transaction, { spec, fields, input, body });
       const id = await this.#connection.submit(body, options.key !== undefined, signal);
       return new Run<Result, Signals, Event>(this.#connection, id, { spec });
     });

@@ -17,7 +17,9 @@ export type { RetryPreview, RunDescription, RunStatus, StepDescription, StreamEv
 export type { Activity, Outcome } from "./activity.js";
 export type { FailedAttempt, Logger, Middleware } from "./hooks.js";
 export type { Duration, Json, NotJson, Rich, Schema, Stored, ValueMode } from "./values.js";
-export type { Transaction } from "./transaction.js";
+export type { OrmTransaction, Transaction } from "./orms.js";
+export type { TokenSource } from "./run-token.js";
+export type { RunEvent, RunSnapshot } from "./watch.js";
 export type { StoredError } from "./errors.js";
 export { AlreadyAnswered, RunNotFound } from "./errors.js";
 export { BadValue, DuplicateRun, Failure, FlowFabricError, RunFailed, ServerAway, TimeoutError } from "./errors.js";

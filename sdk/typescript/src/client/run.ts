@@ -13,8 +13,10 @@ import { describePreview, describeRun, describeStep, fromWire, queryString } fro
 import type { RetryPreview, RunDescription, StepDescription, StreamEvent } from "./descriptions.js";
 import { BadValue, FlowFabricError, hasCode, RunFailed, RunNotFound, ServerAway, TimeoutError } from "./errors.js";
 import { restore, unpack } from "./stored-values.js";
+import { RunToken, type TokenSource } from "./run-token.js";
 import { clearTimeout, setTimeout } from "./timers.js";
-import { type Duration, durationText, optionalMs } from "./values.js";
+import { checkOptions, type Duration, durationText, optionalMs } from "./values.js";
+import { type RunSnapshot, watchRun } from "./watch.js";
 
 const POLL_MS = 20_000;
 const FIRST_POLL_MS = 5000;
@@ -23,9 +25,9 @@ const MAX_TIMER_MS = 2 ** 31 - 1;
 const ENDINGS = { failed: "failed", cancelled: "cancelled", skipped: "cancelled", timed_out: "expired" };
 
 /** `token` is a run token. `uncommitted` is set for a run from a transaction, which may not exist yet. */
-type Origin = { spec?: TaskSpec; token?: string; uncommitted?: { key?: string; previous?: string } };
+type Origin = { spec?: TaskSpec; token?: TokenSource; uncommitted?: { key?: string; previous?: string } };
 
-type Limits = Pick<Request, "signal" | "giveUpAt">;
+type Limits = Pick<Request, "signal" | "giveUpAt" | "persist">;
 
 /** The value and the options of `run.signal`. The value is optional if its type allows undefined. */
 export type SignalArguments<Value> = undefined extends Value
@@ -37,12 +39,14 @@ export class Run<out Result = unknown, Signals = AnySignals, out Event = unknown
   id: string;
   readonly #connection: Connection;
   readonly #origin: Origin;
+  readonly #token?: RunToken;
 
   /** @internal */
   constructor(connection: Connection, id: string, origin: Origin = {}) {
     this.id = id.replace(/^\{fp:(\d+)\}:/, "$1.");
     this.#connection = connection;
     this.#origin = origin;
+    if (origin.token) this.#token = new RunToken(origin.token, this.id);
   }
 
   /** Waits for the run to finish. Throws `RunFailed` if it did not complete, and `TimeoutError` after `timeout`. */
@@ -68,9 +72,8 @@ export class Run<out Result = unknown, Signals = AnySignals, out Event = unknown
   }
 
   /** Returns the run's status, progress, pending approvals and times. */
-  async describe(): Promise<RunDescription> {
-    const path = await this.#path("", this.#origin.token ? {} : { input: "false" });
-    return describeRun(await this.#connection.call({ path }));
+  describe(): Promise<RunDescription> {
+    return this.#describe({});
   }
 
   /** Returns the run's input as it is stored. An input that is not JSON becomes a string. */
@@ -142,10 +145,37 @@ export class Run<out Result = unknown, Signals = AnySignals, out Event = unknown
   }
 
   /** Yields the run's events after the ID `after` until the run finishes. It reconnects without losing events. */
-  async *stream<T = Event>(options: { after?: number; signal?: AbortSignal } = {}): AsyncGenerator<StreamEvent<T>> {
-    const open = async (query: Record<string, string>) =>
-      this.#connection.call<Chunks>({ path: await this.#path("/stream", query), stream: true, signal: options.signal });
-    let after = String(options.after ?? 0); // later ID-DIGEST, with which the server detects lost events
+  stream<T = Event>(options: { after?: number; signal?: AbortSignal } = {}): AsyncGenerator<StreamEvent<T>> {
+    return this.#stream<T>(options.after, { signal: options.signal });
+  }
+
+  /**
+   * Yields a snapshot whenever the run's events, status or progress change, until the run finishes. It applies resets,
+   * and keeps reconnecting while the server is unreachable. It reads the status every `interval`, one second by default.
+   */
+  watch<T = Event>(options: { interval?: Duration; signal?: AbortSignal } = {}): AsyncGenerator<RunSnapshot<T>> {
+    checkOptions(options, ["interval", "signal"]);
+    const source = {
+      describe: (signal: AbortSignal) => this.#describe({ signal, persist: true }),
+      stream: (signal: AbortSignal) => this.#stream<T>(0, { signal, persist: true }),
+    };
+    return watchRun(source, optionalMs(options.interval, "interval") ?? 1000, options.signal);
+  }
+
+  async #describe(limits: Limits): Promise<RunDescription> {
+    return describeRun(await this.#read("", this.#token ? {} : { input: "false" }, limits));
+  }
+
+  /** Requests one of the routes that accept a run token. */
+  #read<T>(suffix: string, query: Record<string, string>, options: Partial<Request>): Promise<T> {
+    const request = async () =>
+      this.#connection.call<T>({ path: await this.#path(suffix, query, options.signal), ...options });
+    return this.#token ? this.#token.renewing(request) : request();
+  }
+
+  async *#stream<T>(afterId: number | undefined, limits: Limits): AsyncGenerator<StreamEvent<T>> {
+    const open = (query: Record<string, string>) => this.#read<Chunks>("/stream", query, { stream: true, ...limits });
+    let after = String(afterId ?? 0); // later ID-DIGEST, with which the server detects lost events
     for (let failures = 0; ; failures++) {
       const chunks = await open({ verify: "true", after }).catch((error: unknown) => {
         const isOlderServer = error instanceof FlowFabricError && error.field === "query";
@@ -158,13 +188,14 @@ export class Run<out Result = unknown, Signals = AnySignals, out Event = unknown
           throw new FlowFabricError(problem, { code: "retention_limit_exceeded" });
         }
         if (type === "end") return;
+        if (type === "failure" && this.#token?.canRenewAfter(toError(data))) break;
         if (type === "failure") throw toError(data);
         const event = fromWire(data) as StreamEvent<T>;
         if (!event.reset) event.value = await parseWith<T>(this.#origin.spec?.events, event.value, "event");
         [after, failures] = [id ?? String(event.id), 0];
         yield event;
       }
-      await pause(backoffMs(failures), options.signal);
+      await pause(backoffMs(failures), limits.signal);
     }
   }
 
@@ -222,6 +253,10 @@ export class Run<out Result = unknown, Signals = AnySignals, out Event = unknown
   }
 
   async #path(suffix: string, query: Record<string, string | undefined> = {}, signal?: AbortSignal): Promise<string> {
+    if (!this.id && this.#origin.uncommitted) {
+      const about = { code: "not_committed", advice: "commit its transaction first" };
+      throw new FlowFabricError("the run has not been submitted", about);
+    }
     const deadline = Date.now() + PATIENCE_MS;
     const advice = "commit its transaction first. If you did, run `ff doctor` to see why it was rejected";
     for (let tries = 0; this.#origin.uncommitted; tries++) {
@@ -236,7 +271,8 @@ export class Run<out Result = unknown, Signals = AnySignals, out Event = unknown
       else if (Date.now() < deadline) await pause(backoffMs(tries));
       else throw new RunNotFound(`run ${this.id} does not exist`, { code: "execution_not_found", advice });
     }
-    return `/v1/runs/${encodeURIComponent(this.id)}${suffix}${queryString({ ...query, token: this.#origin.token })}`;
+    const token = this.#token && (await this.#token.get());
+    return `/v1/runs/${encodeURIComponent(this.id)}${suffix}${queryString({ ...query, token })}`;
   }
 }
 

@@ -1,15 +1,12 @@
+// Submits a run as part of the caller's PostgreSQL transaction.
+
+import { submitAfterCommit } from "./after-commit.js";
 import type { Connection, Transport } from "./connection.js";
 import type { TaskSpec } from "./contract.js";
 import { BadValue } from "./errors.js";
+import { type Driver, driverOf } from "./orms.js";
 import { Run } from "./run.js";
 import { checkCount, checkText } from "./values.js";
-
-/** A `Client` or `PoolClient` of the `pg` package on which you have run `BEGIN`. */
-export interface Transaction {
-  query(text: string, values: unknown[]): Promise<{ rows: Record<string, unknown>[] }>;
-  /** A pool has this property. A pool is no transaction, because each query may use another connection. */
-  totalCount?: never;
-}
 
 /** The fields of a submission that the SQL function takes. */
 interface Fields {
@@ -27,29 +24,70 @@ interface Fields {
   input_types?: unknown;
 }
 
+/** `body` is the same submission in the form that the HTTP API takes. */
+type Submission = { spec: TaskSpec; fields: Fields; input?: string; body: string };
 type Reply = { id: string; previous?: string; error?: string };
 type Store = { family?: string; database_id?: string; sql_schema?: string };
 
 const QUEUE = /^[ -~]{1,64}$/;
+const LIMIT = /^[\w.-]{1,64}(:(?!\*$)[!-~\x80-\uffff]{1,128})?$/;
+const SHARE = /^[!-~\x80-\uffff]+$/;
+const MAX_LIMITS = 4;
 
 /** A client stays on its database, so it is checked once for each store. */
-const checked = new WeakMap<Transaction, { store: Transport; schema: string }>();
+const checked = new WeakMap<object, { store: Transport; schema?: string }>();
 
-export async function submitInSql<R, S, E>(
+export async function submitInTransaction<R, S, E>(
   connection: Connection,
-  client: Transaction,
-  spec: TaskSpec,
-  fields: Fields,
-  input = "null",
-) {
-  const known = checked.get(client);
-  const schema = known?.store === connection.transport ? known.schema : await storeSchema(connection, client);
-  checked.set(client, { store: connection.transport, schema });
-  const sql = `SELECT ${schema}.submit($1::text, $2::text, lane => $3::text,
-    delay => $4::interval, priority => $5::int4, key => $6::text, tags => $7::jsonb, policy => $8::jsonb) AS id`;
-  const { rows } = await client.query(sql, sqlArguments(fields, input));
-  const { id, previous } = readReply(String(rows[0]?.id));
+  transaction: unknown,
+  submission: Submission,
+): Promise<Run<R, S, E>> {
+  const { spec, fields, input = "null" } = submission;
+  const driver = driverOf(transaction);
+  const values = sqlArguments(fields, input);
+  const known = checked.get(driver.handle);
+  const schema = known?.store === connection.transport ? known.schema : await storeSchema(connection, driver);
+  checked.set(driver.handle, { store: connection.transport, schema });
+  if (!schema) return deferSubmission(connection, driver, submission);
+  // Every argument is sent as text, because some libraries would encode a JSON string or an interval again.
+  const sql = `SELECT ${schema}.submit($1::text, $2::text, lane => $3::text, delay => $4::text::interval,
+    priority => $5::text::int4, key => $6::text, tags => $7::text::jsonb, policy => $8::text::jsonb)::text AS id`;
+  const [row] = await driver.query(sql, values);
+  const { id, previous } = readReply(String(row?.id));
   return new Run<R, S, E>(connection, id, { spec, uncommitted: { key: fields.key, previous } });
+}
+
+/** The run gets its ID when the transaction commits. */
+async function deferSubmission<R, S, E>(connection: Connection, driver: Driver, { spec, fields, body }: Submission) {
+  if (!driver.channel) {
+    const problem = "it is not on the store's PostgreSQL database, and the SDK cannot observe this library's commit";
+    throw new BadValue("transaction", problem, "submit after the commit instead");
+  }
+  checkNames(fields);
+  const origin: { spec: TaskSpec; uncommitted?: object } = { spec, uncommitted: {} };
+  const run = new Run<R, S, E>(connection, "", origin);
+  await submitAfterCommit(driver.query, await driver.channel(), async () => {
+    try {
+      [run.id, origin.uncommitted] = [await connection.submit(body, fields.key !== undefined), undefined];
+    } catch (error) {
+      connection.hooks.warn(`the transaction committed, but its run of "${fields.task}" failed to submit: ${String(error)}`);
+    }
+  });
+  return run;
+}
+
+/** The server sees a deferred run only after the commit, when it is too late to reject it. */
+function checkNames({ share, limits = [], extra_limits = [] }: Fields): void {
+  if (share !== undefined) checkText(share, "share", 1, 128);
+  checkCount(new Set([...limits, ...extra_limits]).size, "limits", 0, MAX_LIMITS);
+  if (share !== undefined && !SHARE.test(share)) {
+    throw new BadValue("share", `"${share}" is not a valid share`, 'use a name without spaces, such as "acme"');
+  }
+  for (const [field, names] of Object.entries({ limits, extra_limits })) {
+    const invalid = names.find((name) => !LIMIT.test(name));
+    if (invalid === undefined) continue;
+    throw new BadValue(field, `"${invalid}" is not a valid limit name`, 'use a name such as "llm" or "tenant:acme"');
+  }
 }
 
 /** The SQL function returns its errors, because raising them would abort the caller's transaction. */
@@ -60,18 +98,18 @@ function readReply(text: string): Reply {
   return reply;
 }
 
-/** Returns the store's quoted schema. URLs cannot be compared, because one may name a pooler or an ff-server. */
-async function storeSchema(connection: Connection, transaction: Transaction): Promise<string> {
-  if (typeof transaction.query !== "function" || "totalCount" in transaction) {
-    throw new BadValue("transaction", "expected a pg client", "pass the client that you got from pool.connect()");
-  }
+/**
+ * Returns the store's quoted schema, or undefined if the store is elsewhere. URLs cannot be compared, because one may
+ * name a pooler or an ff-server.
+ */
+async function storeSchema(connection: Connection, driver: Driver): Promise<string | undefined> {
   const store = await connection.post<Store>("/v1/ops/capabilities", {});
-  const [oid, system] = store.family === "postgres" ? (store.database_id ?? "").split("@") : [];
+  if (store.family !== "postgres" || !store.sql_schema) return undefined;
+  const [oid = "", system] = (store.database_id ?? "").split("@");
   const sql = `SELECT 1 FROM pg_database, pg_namespace WHERE datname = current_database() AND pg_database.oid::text = $1
-    AND nspname = $2 ${system ? "AND (SELECT system_identifier::text FROM pg_control_system()) = $3" : ""}`;
-  const { rows } = await transaction.query(sql, [oid ?? "", store.sql_schema ?? "", ...(system ? [system] : [])]);
-  if (rows.length > 0 && store.sql_schema) return `"${store.sql_schema.replaceAll('"', '""')}"`;
-  throw new BadValue("transaction", "it is not on the store's PostgreSQL database", "submit after the commit instead");
+    AND nspname::text = $2 ${system ? "AND (SELECT system_identifier::text FROM pg_control_system()) = $3" : ""}`;
+  const rows = await driver.query(sql, [oid, store.sql_schema, ...(system ? [system] : [])]);
+  return rows.length > 0 ? `"${store.sql_schema.replaceAll('"', '""')}"` : undefined;
 }
 
 /** Checks for values that PostgreSQL cannot receive, and for those that only SQL accepts. */
@@ -89,5 +127,5 @@ function sqlArguments(fields: Fields, input: string): unknown[] {
     submit_options: { definition, trace, extra_limits, input_types },
     reply: "json",
   });
-  return [task, input, queue, delay, priority, key, JSON.stringify(tags), policy];
+  return [task, input, queue, delay ?? null, String(priority), key ?? null, JSON.stringify(tags), policy];
 }

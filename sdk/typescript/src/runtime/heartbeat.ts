@@ -23,9 +23,9 @@ async function provenSocket({ hostname, port, localToken }, signal) {
   if (response.includes(createHmac("sha256", localToken).update(challenge).digest("hex"))) return () => socket;
   throw socket.destroy();
 }
-function tlsAgent({ authorities, tunnel }) {
+function tlsAgent({ authorities, identity, tunnel }) {
   const tls = require("node:tls");
-  const secureContext = authorities && tls.createSecureContext({ ca: authorities });
+  const secureContext = tls.createSecureContext({ ca: authorities, ...identity });
   const agent = new (require("node:https").Agent)({ keepAlive: true, secureContext });
   const openTunnel = (resolve) => {
     const request = require("node:http").request({ ...tunnel, timeout: Math.min(tunnel.timeout, state.intervalMs) });

@@ -1,0 +1,92 @@
+// Recognizes the transactions of database libraries by their shape, so that the SDK depends on none of them.
+
+import { BadValue } from "./errors.js";
+
+type Rows = Record<string, unknown>[];
+
+/** A `Client` or `PoolClient` of the `pg` package on which you have run `BEGIN`, or your adapter for another library. */
+export interface Transaction {
+  query(text: string, values: unknown[]): Promise<{ rows: Record<string, unknown>[] }>;
+  /** A pool has this property. A pool is no transaction, because each query may use another connection. */
+  totalCount?: never;
+}
+
+/** The argument of a transaction's callback in Prisma, Drizzle, Kysely or postgres.js. */
+export type OrmTransaction =
+  | { $queryRawUnsafe(text: string, ...values: unknown[]): PromiseLike<unknown>; $connect?: never }
+  | { execute(query: never): unknown; rollback(): never }
+  | { executeQuery(query: never): unknown; readonly isTransaction: true }
+  | { unsafe(text: string): unknown; savepoint(...args: never[]): unknown };
+
+export type Query = (text: string, values: unknown[]) => Promise<Rows>;
+
+/** The method of a connection through which its library sends every statement, including `COMMIT`. */
+export interface Channel {
+  connection: object;
+  method: "query" | "executeQuery";
+  /** Returns the method's arguments for a statement. */
+  toArguments(text: string, values: unknown[]): unknown[];
+}
+
+export interface Driver {
+  /** Stays on one database for as long as it exists. */
+  handle: object;
+  query: Query;
+  /** Absent if the library commits in a way that the SDK cannot observe. */
+  channel?: () => Channel | Promise<Channel>;
+}
+
+type Shapes = Transaction & {
+  $queryRawUnsafe(text: string, ...values: unknown[]): Promise<Rows>;
+  executeQuery(query: object): Promise<{ rows: Rows }>;
+  getExecutor(): { provideConnection(use: (connection: object) => Promise<object>): Promise<object> };
+  unsafe(text: string, values: unknown[]): Promise<Rows>;
+  isTransaction?: boolean;
+  session?: { client?: unknown };
+};
+
+const pool = (what: string, advice: string) => new BadValue("transaction", `${what} is not a transaction`, advice);
+
+const compiledQuery = (sql: string, parameters: unknown[]) => ({
+  sql,
+  parameters,
+  query: { kind: "RawNode", sqlFragments: [sql], parameters: [] },
+  queryId: { queryId: "flowfabric" },
+});
+
+export function driverOf(transaction: unknown): Driver {
+  const handle = Object(transaction) as Shapes;
+  const has = (method: string) => typeof Reflect.get(handle, method) === "function";
+  if (has("$queryRawUnsafe")) {
+    if (has("$connect")) throw pool("a PrismaClient", "pass the tx of prisma.$transaction(async (tx) => …)");
+    return { handle, query: (text, values) => handle.$queryRawUnsafe(text, ...values) };
+  }
+  if (has("executeQuery") && has("getExecutor")) {
+    if (!handle.isTransaction) throw pool("a Kysely instance", "pass the tx of db.transaction().execute((tx) => …)");
+    return {
+      handle,
+      query: async (text, values) => (await handle.executeQuery(compiledQuery(text, values))).rows,
+      channel: async () => ({
+        connection: await handle.getExecutor().provideConnection((connection) => Promise.resolve(connection)),
+        method: "executeQuery",
+        toArguments: (text, values) => [compiledQuery(text, values)],
+      }),
+    };
+  }
+  if (has("unsafe")) {
+    if (has("begin")) throw pool("a postgres.js pool", "pass the tx of sql.begin((tx) => …)");
+    return { handle, query: (text, values) => handle.unsafe(text, values) };
+  }
+  if (has("execute") && handle.session?.client) {
+    if (!has("rollback")) throw pool("a Drizzle database", "pass the tx of db.transaction(async (tx) => …)");
+    return driverOf(handle.session.client);
+  }
+  if (has("query")) {
+    if ("totalCount" in handle) throw pool("a pg Pool", "pass the client that you got from pool.connect()");
+    const channel = (): Channel => ({ connection: handle, method: "query", toArguments: (...args) => args });
+    const query: Query = async (text, values) => (await handle.query(text, values)).rows;
+    return { handle, query, channel: has("escapeLiteral") ? channel : undefined }; // an adapter doesn't see COMMIT
+  }
+  const advice = "pass one from pg, Prisma, Drizzle, Kysely or postgres.js, or an object with query(text, values)";
+  throw new BadValue("transaction", "expected a PostgreSQL transaction", advice);
+}

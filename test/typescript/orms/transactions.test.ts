@@ -1,0 +1,153 @@
+// Commits and rolls back with each library on a real PostgreSQL. Compiling this file checks the types that submit takes.
+
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import { after, test } from "node:test";
+import { PrismaPg } from "@prisma/adapter-pg";
+import { drizzle } from "drizzle-orm/node-postgres";
+import { drizzle as drizzleOnPostgresJs } from "drizzle-orm/postgres-js";
+import { App, type Run, type SubmitOptions, TestApp } from "flowfabric";
+import { CamelCasePlugin, Kysely, PostgresDialect } from "kysely";
+import pg from "pg";
+import postgres from "postgres";
+import { PrismaClient } from "./generated/index.js";
+
+const DATABASE = `
+import os, pathlib, sys
+sys.path.insert(0, os.environ["SOURCE_DIR"] + "/sdk/conformance")
+from databases import Database
+database = Database("postgres", pathlib.Path(sys.argv[1]))
+database.start()
+print(database.url, flush=True)
+sys.stdin.read()
+database.stop()`;
+
+const folder = mkdtempSync(join(tmpdir(), "flowfabric-orms-"));
+const database = spawn("python3", ["-c", DATABASE, folder], { stdio: ["pipe", "pipe", "inherit"] });
+const [url] = (await once(createInterface(database.stdout), "line")) as [string];
+
+const pool = new pg.Pool({ connectionString: url });
+const [sql, drizzleSql] = [postgres(url), postgres(url)];
+const prisma = new PrismaClient({ adapter: new PrismaPg({ connectionString: url }) });
+const kysely = new Kysely({ dialect: new PostgresDialect({ pool }), plugins: [new CamelCasePlugin()] });
+
+const app = new App(url);
+const echo = app.task("echo", (task, input: { text: string }) => [input.text, task.tags]);
+await app.worker({ handleSignals: false });
+
+after(async () => {
+  await Promise.all([app.close(), pool.end(), sql.end(), drizzleSql.end(), prisma.$disconnect()]);
+  database.stdin.end();
+  await once(database, "close");
+  rmSync(folder, { recursive: true, force: true, maxRetries: 10 });
+});
+
+type Work = (transaction: SubmitOptions["transaction"]) => Promise<Run>;
+
+async function withPg<T>(work: (client: pg.PoolClient) => Promise<T>): Promise<T> {
+  const client = await pool.connect();
+  try {
+    await client.query("BEGIN");
+    const result = await work(client);
+    await client.query("COMMIT");
+    return result;
+  } catch (error) {
+    await client.query("ROLLBACK");
+    throw error;
+  } finally {
+    client.release();
+  }
+}
+
+const LIBRARIES: Record<string, (work: Work) => Promise<Run>> = {
+  pg: withPg,
+  Drizzle: (work) => drizzle(pool).transaction(work),
+  Kysely: (work) => kysely.transaction().execute(work),
+  Prisma: (work) => prisma.$transaction(work, { maxWait: 600_000, timeout: 600_000 }),
+  "postgres.js": (work) => sql.begin(work),
+  "Drizzle on postgres.js": (work) => drizzleOnPostgresJs(drizzleSql).transaction(work),
+  "an adapter": (work) => withPg((client) => work({ query: (text, values) => client.query(text, values) })),
+};
+const WITH_VISIBLE_COMMITS = ["pg", "Drizzle", "Kysely"];
+
+async function commitAndRollBack(name: string): Promise<void> {
+  const [input, prefix] = [{ text: `"é" \\ $1` }, name.replaceAll(" ", "-")];
+  const undone = LIBRARIES[name](async (transaction) => {
+    await echo.submit(input, { transaction, key: `${prefix}-undone` });
+    throw new Error("undo");
+  });
+  await assert.rejects(undone, /undo/);
+  const run = await LIBRARIES[name](async (transaction) => {
+    await assert.rejects(echo.submit(input, { transaction, share: "Acme Inc" }), { field: "share" });
+    await echo.submit(input, { transaction, delay: "1h" });
+    const submitted = await echo.submit(input, { transaction, key: prefix, priority: 5, tags: { via: "sql" } });
+    assert.equal(await echo.find(prefix), undefined);
+    return submitted;
+  });
+  assert.deepEqual(await run.result(), [input.text, { via: "sql" }]);
+  assert.equal(await echo.find(`${prefix}-undone`), undefined);
+}
+
+for (const name of Object.keys(LIBRARIES)) {
+  test(`${name} submits in its transaction`, () => commitAndRollBack(name));
+}
+
+test("pools and other objects are rejected", async () => {
+  const submit = (transaction: SubmitOptions["transaction"]) => echo.submit({ text: "" }, { transaction });
+  const isPool = { field: "transaction", message: /is not a transaction/ };
+  // @ts-expect-error Each of these would commit at once.
+  await assert.rejects(submit(pool), isPool);
+  // @ts-expect-error
+  await assert.rejects(submit(drizzle(pool)), isPool);
+  // @ts-expect-error
+  await assert.rejects(submit(kysely), isPool);
+  // @ts-expect-error
+  await assert.rejects(submit(prisma), isPool);
+  // @ts-expect-error
+  await assert.rejects(submit(sql), isPool);
+  await assert.rejects(submit(prisma.$extends({}) as never), isPool);
+  await assert.rejects(submit("tx" as never), { field: "transaction" });
+});
+
+test("with another store, runs are submitted after the commit", async (context) => {
+  const testApp = await TestApp.start(app, { queues: ["echo"] });
+  context.after(() => testApp.close());
+  for (const name of Object.keys(LIBRARIES)) {
+    if (WITH_VISIBLE_COMMITS.includes(name)) await commitAndRollBack(name);
+    else await assert.rejects(commitAndRollBack(name), /cannot observe this library's commit/);
+  }
+
+  const submit = (transaction: SubmitOptions["transaction"], key: string) =>
+    echo.submit({ text: key }, { transaction, key });
+  await drizzle(pool).transaction(async (outer) => {
+    await assert.rejects((await submit(outer, "outer")).result(), { code: "not_committed" });
+    const undone = outer.transaction(async (inner) => {
+      await submit(inner, "savepoint-undone");
+      throw new Error("undo");
+    });
+    await assert.rejects(undone, /undo/);
+    await outer.transaction((inner) => submit(inner, "savepoint"));
+  });
+  await withPg(async (client) => {
+    await submit(client, "aborted");
+    await assert.rejects(client.query("SELECT 1 / 0"));
+  });
+  const failsAtCommit = withPg(async (client) => {
+    await client.query("CREATE TABLE twice (id int UNIQUE INITIALLY DEFERRED); INSERT INTO twice VALUES (1), (1)");
+    await submit(client, "failed-commit");
+  });
+  await assert.rejects(failsAtCommit, { code: "23505" });
+  const client = await pool.connect();
+  await submit(client, "autocommit").finally(() => client.release());
+  assert.equal(Object.hasOwn(client, "query"), false);
+
+  const expected = { outer: true, savepoint: true, autocommit: true };
+  for (const key of [...Object.keys(expected), "savepoint-undone", "aborted", "failed-commit"]) {
+    assert.equal((await echo.find(key)) !== undefined, key in expected, key);
+  }
+});
