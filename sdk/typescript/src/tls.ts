@@ -25,7 +25,11 @@ export interface ClientCertificate {
 }
 
 export function tlsRoute(url: URL, identity?: ClientCertificate): TlsRoute {
-  return { authorities: trustedAuthorities(), identity: identity && checkIdentity(identity), tunnel: tunnelRequest(url) };
+  return {
+    authorities: trustedAuthorities(),
+    identity: identity && checkIdentity(identity),
+    tunnel: tunnelRequest(url),
+  };
 }
 
 /** Whether the environment has settings for this URL that `fetch` would ignore. */

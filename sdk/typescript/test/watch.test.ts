@@ -83,7 +83,8 @@ test("watch stops when it is aborted or its token stays invalid", async (context
   const { run, url } = await startAnswer(context);
   const controller = new AbortController();
   await assert.rejects(async () => {
-    for await (const { status } of run.watch({ signal: controller.signal })) controller.abort(new Error(`at ${status}`));
+    for await (const { status } of run.watch({ signal: controller.signal }))
+      controller.abort(new Error(`at ${status}`));
   }, /Error: at /);
   const watch = (token: string | (() => Promise<string>)) => collect(new Client(url).run(run.id, { token }).watch());
   await assert.rejects(watch("wrong"), { code: "invalid_token" });

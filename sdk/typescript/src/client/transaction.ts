@@ -70,7 +70,9 @@ async function deferSubmission<R, S, E>(connection: Connection, driver: Driver, 
     try {
       [run.id, origin.uncommitted] = [await connection.submit(body, fields.key !== undefined), undefined];
     } catch (error) {
-      connection.hooks.warn(`the transaction committed, but its run of "${fields.task}" failed to submit: ${String(error)}`);
+      connection.hooks.warn(
+        `the transaction committed, but its run of "${fields.task}" failed to submit: ${String(error)}`,
+      );
     }
   });
   return run;
