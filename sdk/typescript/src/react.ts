@@ -14,7 +14,7 @@ export interface UseRunOptions {
   /** The URL of the server, or the path of a route of your own that forwards to it. */
   url: string;
   token: TokenSource;
-  /** How often to read the status and the progress. Defaults to one second. */
+  /** How often to read the status. Defaults to one second. */
   interval?: Duration;
 }
 
