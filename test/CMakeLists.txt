@@ -354,7 +354,7 @@ endif()
 # ---- the TypeScript SDK; its conformance tests alternate between a Node and a Python worker ----
 if(TARGET ff)
   set(typescript ${CMAKE_CURRENT_SOURCE_DIR}/typescript/run.sh ${CMAKE_BINARY_DIR}/typescript)
-  foreach(part lint tests loopback scenarios package stacks frameworks docs)
+  foreach(part lint tests loopback scenarios package stacks frameworks orms docs)
     ff_test(typescript/${part} e2e 1800 ${typescript} ${part})
   endforeach()
   ff_test(typescript/programs "e2e;long" 1800 ${typescript} programs --count ${random_programs})

@@ -172,7 +172,7 @@ export class App extends Client {
   }
 
   /** A later definition comes from a hot reload and replaces the first. */
-  #add(task: string | Contract, options: object, handler: unknown, isBatch: boolean): TaskHandle<never> {
+  #add(task: string | Contract, options: object, handler: unknown, isBatch: boolean): unknown {
     const { name, ...declared } = typeof task === "object" ? task : { name: task };
     const repeated = typeof task === "object" && CONTRACT_OPTIONS.find((option) => option in options);
     if (repeated) throw new BadValue(repeated, `the task "${name}" has a contract`, "set this option in the contract");

@@ -54,7 +54,10 @@ export class Client {
   remote<I, R, S, E>(contract: Contract<I, R, S, E>): TaskHandle<SchemaInput<I>, SchemaOutput<R>, S, SchemaOutput<E>>;
   remote<Input = unknown, Result = unknown>(name: string): TaskHandle<Input, Result>;
   remote(task: string | Contract): unknown {
-    return new TaskHandle(typeof task === "string" ? { name: task } : specOf(task), this.connection);
+    return new TaskHandle<unknown, unknown, unknown>(
+      typeof task === "string" ? { name: task } : specOf(task),
+      this.connection,
+    );
   }
 
   /** Returns the newest run with that key or ID, or undefined if there is none. */
@@ -72,7 +75,7 @@ export class Client {
   run(first: string | Contract, second?: string | RunAccess, third?: RunAccess): unknown {
     const [spec, id, options] = typeof first === "string" ? [undefined, first, second] : [specOf(first), second, third];
     if (typeof id !== "string") throw new BadValue("id", "it is missing", "pass the ID of a run");
-    return new Run(this.connection, id, { spec, token: (options as RunAccess | undefined)?.token });
+    return new Run<unknown, unknown>(this.connection, id, { spec, token: (options as RunAccess | undefined)?.token });
   }
 
   /** Yields the matching runs, newest first. */
