@@ -18,6 +18,8 @@ extern "C" {
 #define FF_COMMANDS_MAX 1000           /* per call of apply_commands */
 #define FF_WATCHED_RUNS_MAX 10000      /* per call of watch_runs */
 #define FF_ERROR_DETAILS_MAX 65536     /* bytes of JSON */
+#define FF_RUNNING_STEPS_MAX 10000     /* per call */
+#define FF_VALUE_TYPES_MAX 65536       /* bytes of JSON */
 
 /* Why a step or run failed. All fields are absent if it has not failed. */
 struct ff_failure {
@@ -158,12 +160,74 @@ struct ff_commands {
   size_t count;
 };
 
+/* An attempt of a step whose function has been called and has not returned. An entry that is out of date is ignored. */
+struct ff_running_step {
+  struct ff_handle handle; /* not needed in the options of a command */
+  struct ff_str name, key;
+  uint32_t attempt;
+  uint64_t took_ms; /* so far */
+  uint64_t started_after;
+};
+struct ff_running_steps {
+  const struct ff_running_step *items;
+  size_t count;
+};
+
+/* Something that a task function is waiting for: one step, or a group of children. */
+struct ff_open_operation {
+  struct ff_str name, key; /* its first step */
+  uint64_t ordinal;
+  bool cleanup;
+  struct ff_strs children; /* the keys of its children that have started and not finished */
+};
+struct ff_open_operations {
+  const struct ff_open_operation *items;
+  size_t count;
+};
+
+/* Further fields of the command at the same position. */
+struct ff_command_options {
+  struct ff_running_steps running; /* recorded before the command is applied */
+  bool late;                       /* save_step: accept the result even if the lease is lost */
+  bool crashed;                    /* release: the process that executed the run has died */
+  struct ff_str value_types FF_JSON; /* JSON that is stored with the command's value */
+
+  /* deliver_cancel, which also uses `after` */
+  struct ff_open_operations open; /* oldest first */
+  struct ff_str cancellation;     /* `all` or `once`; absent = that of the task */
+  bool spread;
+};
+struct ff_command_options_list {
+  const struct ff_command_options *items;
+  size_t count;
+};
+
+/* A step that deliver_cancel reports. */
+struct ff_reported_step {
+  uint32_t command; /* the index in `commands` */
+  struct ff_history_step step;
+};
+struct ff_reported_steps {
+  const struct ff_reported_step *items;
+  size_t count;
+};
+
+/* A claimed run that has a timeout or a deadline. */
+struct ff_run_timeout {
+  uint32_t run;        /* the index in `runs` */
+  uint64_t timeout_ms; /* the time left until the earlier of the two */
+};
+struct ff_run_timeouts {
+  const struct ff_run_timeout *items;
+  size_t count;
+};
+
 struct ff_command_slot {
   struct ff_error error; /* rc is FF_OK if the command succeeded */
   bool lease_lost;       /* the error means that the worker no longer holds the run */
   struct ff_history_step step; /* the step's current state, for the commands that name a step and for charge */
   bool saved;                  /* save_step stored this command's value, which `step` omits */
-  bool acquired;
+  bool acquired;               /* acquire and start_step: the worker may call the step's function */
   uint64_t used; /* charge: the total after this charge */
   bool has_budget;
   uint64_t budget;
@@ -196,12 +260,15 @@ struct ff_apply_commands_args {
   uint64_t lease_ttl_ms, max_wait_ms;
   struct ff_str request_id;
   bool apart;
+  struct ff_command_options_list options; /* empty, or one for each command */
 };
 struct ff_apply_commands_result {
   struct ff_memory *memory;
   uint8_t outcome;
   struct ff_command_slots results; /* one for each command */
   struct ff_invocations runs;
+  struct ff_reported_steps steps FF_OMIT_EMPTY;
+  struct ff_run_timeouts timeouts FF_OMIT_EMPTY;
 };
 FF_OPERATION(apply_commands, .summary = "Applies commands and claims runs in one transaction",
              .class = "composite", .runs_in = "engine", .scopes = "work", .credentials = "work",

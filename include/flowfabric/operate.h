@@ -91,6 +91,7 @@ struct ff_preview_retry_result {
   struct ff_planned_runs runs;
   bool more;     /* more runs would run again than are listed */
   bool replaced; /* on_conflict `replace` has replaced the run, so a bulk retry should skip it */
+  bool uncertain; /* a run lost its lease, so a step that had just started may repeat without being listed */
 };
 FF_OPERATION(preview_retry, .summary = "Reports which steps a retry would keep and repeat",
              .class = "read", .scopes = "read", .required = "execution_id");

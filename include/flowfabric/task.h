@@ -10,7 +10,7 @@
 #ifndef FLOWFABRIC_TASK_H
 #define FLOWFABRIC_TASK_H
 
-#include "flowfabric/lifecycle.h"
+#include "flowfabric/invocation.h"
 
 #ifdef __cplusplus
 extern "C" {
@@ -46,6 +46,17 @@ struct ff_task_definitions {
   size_t count;
 };
 
+/* Further fields of the task definition at the same position. */
+struct ff_task_options {
+  struct ff_str cancellation; /* `all` (the default) or `once`: see deliver_cancel in the worker protocol */
+  bool after_failure; /* a run that fails, times out or is cancelled starts a run of the task NAME.after_failure */
+  struct ff_pairs limit_by; /* names of limits, each with a JSON pointer to its key in the run's input */
+};
+struct ff_task_options_list {
+  const struct ff_task_options *items;
+  size_t count;
+};
+
 /* As in set_limit. */
 struct ff_limit_definition {
   struct ff_str name;
@@ -77,7 +88,7 @@ struct ff_neighbors {
  *
  * Outcomes: registered; refreshed (the worker was already live).
  *
- * Errors: invalid_input (the field is a path such as `tasks[2].backoff`).
+ * Errors: invalid_input (the field is a path such as `tasks[2].backoff`); schema_upgrade_required.
  */
 struct ff_register_tasks_args {
   uint32_t size;
@@ -93,6 +104,7 @@ struct ff_register_tasks_args {
   struct ff_limit_definitions limits; /* at most 1,000 */
   bool keep_schedules; /* the caller may not change schedules, so its definitions leave them as they are */
   bool keep_limits;    /* the caller may create limits, but a change to a stored limit only produces a warning */
+  struct ff_task_options_list options; /* empty, or one for each task */
 };
 struct ff_register_tasks_result {
   struct ff_memory *memory;
@@ -100,6 +112,7 @@ struct ff_register_tasks_result {
   int64_t next_expiry_ms;
   struct ff_strs warnings; /* for the worker's log */
   struct ff_neighbors neighbors;
+  struct ff_strs features FF_OMIT_EMPTY; /* the optional parts of the worker protocol that the store supports */
 };
 FF_OPERATION(register_tasks, .summary = "Registers a worker with its task definitions",
              .class = "composite", .runs_in = "engine", .scopes = "admin",
@@ -126,6 +139,7 @@ struct ff_renew_worker_args {
   struct ff_str worker_instance_id;
   struct ff_renew_items leases;
   struct ff_strs claims; /* request IDs: the leases that these claims gave the worker are renewed too */
+  struct ff_running_steps running;
 };
 struct ff_renew_worker_result {
   struct ff_memory *memory;
@@ -139,6 +153,7 @@ FF_OPERATION(renew_worker, .summary = "Keeps a worker live and extends its lease
 /*
  * Removes a worker from the registry. With `crashed`, also returns the worker's runs to their queues without waiting
  * for their leases to expire. This counts as a lost worker for each run, and does not use a retry.
+ * With `frozen`, it counts only for the runs whose leases are in `overdue`.
  *
  * Outcomes: marked; not_registered (the runs of a crashed worker are still requeued).
  *
@@ -148,6 +163,9 @@ struct ff_retire_worker_args {
   uint32_t size;
   struct ff_str worker_instance_id;
   bool crashed;
+  bool frozen;
+  struct ff_renew_items overdue;
+  struct ff_running_steps running;
 };
 struct ff_retire_worker_result {
   struct ff_memory *memory;

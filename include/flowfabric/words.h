@@ -59,10 +59,12 @@ extern "C" {
 /* The worker protocol (invocation.h). */
 #define FF_WORDS_command_type(X)                                                                                   \
   X(none) X(save_step) X(fail_step) X(acquire) X(wait) X(withdraw) X(start_child) X(take_signals) X(charge)        \
-  X(log) X(emit) X(progress) X(suspend) X(finish) X(continue_as_new) X(release) X(reject)
+  X(log) X(emit) X(progress) X(suspend) X(finish) X(continue_as_new) X(release) X(reject)                            \
+  X(start_step) X(deliver_cancel)
 #define FF_WORDS_step_kind(X) X(step) X(sleep) X(signal) X(child)
 #define FF_WORDS_history_state(X)                                                                                  \
-  X(ready) X(retrying) X(throttled) X(waiting) X(completed) X(failed) X(timed_out) X(withdrawn)
+  X(ready) X(retrying) X(throttled) X(waiting) X(completed) X(failed) X(timed_out) X(withdrawn)                   \
+  X(running) X(interrupted)
 #define FF_WORDS_reject_action(X) X(none) X(deferred) X(set_aside) X(failed)
 #define FF_WORDS_run_event_type(X) X(step) X(cancel) X(lost)
 /* Schedules (calendar.h): what becomes of times at which nobody was there, and of those that meet a run. */

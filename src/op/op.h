@@ -80,6 +80,7 @@ struct acquire_result {
   struct ff_tasks tasks; /* in the tx arena */
   struct ff_kept_lists kept;
   struct ff_invocations invocations;
+  struct ff_run_timeouts timeouts;
   bool more; /* it has blocked as many as it may in one go: who found nothing tries again */
 };
 struct purge_execution_args {
@@ -527,8 +528,11 @@ struct cancel_children_result {
   struct ff_memory *memory;
   uint8_t outcome; /* cancelled, noop */
 };
-/* The arguments of apply_command are a struct ff_command. The fields are those of ff_command_slot. */
-#define apply_command_args ff_command
+struct apply_command_args {
+  const struct ff_command *command;
+  const struct ff_command_options *options; /* NULL = none */
+};
+/* The fields are those of ff_command_slot. */
 struct apply_command_result {
   struct ff_memory *memory;
   struct ff_history_step step;
@@ -536,6 +540,14 @@ struct apply_command_result {
   uint8_t public_state, action;
   uint64_t used, budget;
   struct ff_str cancel_requested;
+  struct ff_history_steps steps; /* of deliver_cancel */
+};
+struct mark_running_args {
+  const struct ff_handle *handle;
+  const struct ff_running_step *step;
+};
+struct mark_running_result {
+  struct ff_memory *memory;
 };
 struct fire_step_timers_args {
   uint32_t size;
@@ -610,7 +622,8 @@ struct settle_task_backlog_args {
 struct settle_task_backlog_result {
   struct ff_memory *memory;
 };
-extern const struct op_code op_code_set_limit, op_code_store_schedule, op_code_heartbeat_worker;
+extern const struct op_code op_code_set_limit, op_code_store_schedule, op_code_heartbeat_worker,
+    op_code_auto_reclaim;
 
 DUE_HEAD(list_submissions)
 DUE_HEAD(list_refused)

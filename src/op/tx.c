@@ -26,13 +26,20 @@ int64_t tx_stood_still_ms(const struct tx *tx, int64_t *awake_from) {
 }
 const struct op_config *tx_config(const struct tx *tx) { return tx->overlay->config; }
 int tx_format(const struct tx *tx) { return tx->format ? tx->format : RECORD_FORMAT; }
+int config_format(const struct op_config *config) {
+  int format = config->raised_format ? *config->raised_format : 0;
+  return format ? format : RECORD_FORMAT;
+}
 enum ff_rc tx_require_format(const struct tx *tx, int format, const char *feature,
                              struct ff_error *e) {
-  if (tx_format(tx) >= format) return FF_OK;
+  return format_require(tx_format(tx), format, feature, e);
+}
+enum ff_rc format_require(int current, int format, const char *feature, struct ff_error *e) {
+  if (current >= format) return FF_OK;
   return error_set(e, FF_CODE_schema_upgrade_required,
                    "%s needs store format %d, but the store is still compatible with format %d; "
                    "upgrade every server, then run `ff schema upgrade`",
-                   feature, format, tx_format(tx));
+                   feature, format, current);
 }
 bool tx_contended(const struct tx *tx) { return tx->run->contended; }
 void tx_misses_first(struct tx *tx, const void *args) { tx->overlay->missed_first = args; }

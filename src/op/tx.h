@@ -49,6 +49,10 @@ static inline int64_t config_failed_retention_ms(const struct op_config *c) {
   return c->failed_retention_ms ? c->failed_retention_ms : c->retention_ms;
 }
 
+/* As tx_format and tx_require_format, for the checks of arguments. */
+int config_format(const struct op_config *);
+enum ff_rc format_require(int current, int format, const char *feature, struct ff_error *) MUST_USE;
+
 struct tx;
 
 int64_t tx_now(const struct tx *);

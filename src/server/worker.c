@@ -142,6 +142,6 @@ const struct endpoint worker_endpoints[] = {
     WORKER_ENDPOINT("steps", read_history, C, WORKER_STEPS, .answered = answered),
     WORKER_ENDPOINT("heartbeat", renew_worker, X, WORKER_HEARTBEAT, .answered = answered),
     WORKER_ENDPOINT("register", register_tasks, X, WORKER_REGISTER, .answered = answered),
-    WORKER_ENDPOINT("leave", retire_worker, C, WORKER_LEAVE, .answered = answered),
+    WORKER_ENDPOINT("leave", retire_worker, X, WORKER_LEAVE, .answered = answered),
     {.path = NULL},
 };

@@ -27,10 +27,11 @@ static const char *const types[] = {
     [RUN_UNTIL] = "\"type\":\"string\",\"examples\":[\"started\",\"finished\",\"1h\"]",
     [RUN_SIGNAL] =
         "\"type\":\"object\",\"additionalProperties\":false,\"required\":[\"name\"],"
-        "\"properties\":{\"name\":" TEXT ",\"value\":{},\"by\":" TEXT "}",
+        "\"properties\":{\"name\":" TEXT ",\"value\":{},\"value_types\":{},\"by\":" TEXT "}",
     [RUN_PAGE] = "\"type\":\"integer\",\"minimum\":1,\"maximum\":1000",
     [RUN_TIME] = "\"type\":\"integer\",\"format\":\"int64\",\"minimum\":0",
     [RUN_ORDER] = "\"type\":\"string\",\"enum\":[\"newest\",\"oldest\"]",
+    [RUN_TYPES] = NULL,
     [RUN_BATCH] = "\"type\":\"array\",\"maxItems\":1000,\"items\":" REF("submit_run")};
 
 /* Any JSON has no type. */
@@ -168,7 +169,7 @@ static void put_operating(struct buffer *out) {
           "\"name\":" TEXT ",\"key\":" TEXT ",\"status\":" TEXT ",\"count\":" COUNT)
       ",\"run_plan\":" OBJECT(
           "\"kept\":" COUNT ",\"repeated\":" COUNT ",\"from_step\":" TEXT ",\"from_key\":" TEXT
-          ",\"more\":" YES ",\"replaced\":" YES ",\"runs\":" LIST_OF(OBJECT(
+          ",\"more\":" YES ",\"replaced\":" YES ",\"uncertain\":" YES ",\"runs\":" LIST_OF(OBJECT(
               "\"id\":" TEXT ",\"task\":" TEXT ",\"key\":" TEXT ",\"parent\":" TEXT
               ",\"action\":" TEXT ",\"reason\":" TEXT ",\"kept\":" COUNT ",\"repeated\":" COUNT
               ",\"kept_steps\":" LIST_OF(REF("run_planned_step"))
@@ -216,7 +217,7 @@ void openapi_runs_schemas(struct wanted *w, struct buffer *out) {
   buffer_append_c(out, ",\"task\":" TEXT ",\"queue\":" TEXT);
   buffer_append_c(out, ",\"unread_signals\":{\"type\":\"object\",\"properties\":{\"name\":" TEXT
                        ",\"count\":{\"type\":\"integer\"}}}");
-  buffer_append_c(out, ",\"kind\":" TEXT ",\"input\":{},\"text\":" TEXT ",\"input_base64\":" OCTETS
+  buffer_append_c(out, ",\"kind\":" TEXT ",\"input\":{},\"input_types\":{},\"text\":" TEXT ",\"input_base64\":" OCTETS
                        ",\"result\":{},\"result_base64\":" OCTETS ",\"reason\":" TEXT
                        ",\"why\":" TEXT "},\"required\":[\"id\",\"state\"]}"
                        ",\"run_step\":{\"type\":\"object\",\"properties\":{\"name\":" TEXT

@@ -15,7 +15,7 @@
 #define OBJECT(properties) "{\"type\":\"object\",\"properties\":{" properties "}}"
 #define VALUE(name)                                                      \
   "\"" name "\":{},\"" name "_text\":" TEXT ",\"" name "_base64\":" TEXT \
-  ",\"" name "_encoding\":" TEXT
+  ",\"" name "_encoding\":" TEXT ",\"" name "_types\":{}"
 #define HISTORY "\"id\":" TEXT ",\"last\":" COUNT ",\"steps\":" ARRAY(REF("step"))
 #define RUNS "\"runs\":" ARRAY(REF("run"))
 
@@ -74,7 +74,7 @@ static void write_object(const struct read_object *object, struct buffer *out) {
 
 static const char *const responses[WORKER_ROUTES] = {
     [WORKER_REGISTER] =
-        OBJECT("\"protocol\":" COUNT ",\"warnings\":" ARRAY(TEXT) ",\"neighbors\":" ARRAY(
+        OBJECT("\"protocol\":" COUNT ",\"features\":" ARRAY(TEXT) ",\"warnings\":" ARRAY(TEXT) ",\"neighbors\":" ARRAY(
             OBJECT("\"worker\":" TEXT ",\"pid\":" COUNT ",\"process_start\":" TEXT))),
     [WORKER_CLAIM] = OBJECT(RUNS),
     [WORKER_STEPS] = OBJECT(HISTORY ",\"more\":" FLAG),
@@ -119,13 +119,13 @@ void openapi_worker_schemas(struct buffer *out) {
                        ",\"parent\":" TEXT ",\"limits\":" ARRAY(
                            TEXT) ",\"batch\":" COUNT ",\"emitted\":" COUNT
                                  ",\"idempotency_prefix\":" TEXT ",\"cancel_requested\":" TEXT
-                                 ",\"retried\":" COUNT ",\"alone_ms\":" COUNT
+                                 ",\"retried\":" COUNT ",\"alone_ms\":" COUNT ",\"timeout_ms\":" COUNT
                                  ",\"history\":" OBJECT(HISTORY ",\"complete\":" FLAG)));
   buffer_append_c(
       out,
       ",\"worker_result\":" OBJECT("\"error\":" OBJECT(
           "\"code\":" TEXT ",\"field\":" TEXT ",\"message\":" TEXT
-          ",\"retryable\":" FLAG) ",\"step\":" REF("step") ",\"saved\":" FLAG ",\"acquired\":" FLAG
+          ",\"retryable\":" FLAG) ",\"step\":" REF("step") ",\"saved\":" FLAG ",\"acquired\":" FLAG ",\"started\":" FLAG ",\"steps\":" ARRAY(REF("step"))
                                                            ",\"used\":" COUNT ",\"budget\":" COUNT
                                                            ",\"state\":" TEXT ",\"action\":" TEXT
                                                            ",\"cancel_requested\":" TEXT));

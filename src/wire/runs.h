@@ -25,7 +25,7 @@ enum run_name {
 enum run_place { RUN_BODY, RUN_QUERY, RUN_ALL };
 enum run_type {
   RUN_TEXT, RUN_JSON, RUN_PLAIN, RUN_LENGTH, RUN_POLICY, RUN_YES, RUN_NUMBER, RUN_NAMES, RUN_TAGS,
-  RUN_TAG, RUN_WORD, RUN_UNTIL, RUN_SIGNAL, RUN_PAGE, RUN_BATCH, RUN_TIME, RUN_ORDER
+  RUN_TAG, RUN_WORD, RUN_UNTIL, RUN_SIGNAL, RUN_PAGE, RUN_BATCH, RUN_TIME, RUN_ORDER, RUN_TYPES
 };
 #define RUN_NUMBER_MAX 9000
 #define RUN_PAGE_MAX 1000 /* runs in a list or a batch */
@@ -84,6 +84,10 @@ void run_write_created(struct buffer *, bool created);
 /* Everything but the input, the result and `why`. */
 void run_write_details(struct buffer *, const struct ff_execution *, const struct ff_run_details *);
 /* `input` and `result`: JSON as it is written, or text, or `…_base64`. plain: what has no encoding is text. */
+/* Appends the types of a value as a field. Returns false if its encoding has none. */
+bool run_write_types(struct buffer *out, const char *name, struct ff_str encoding);
+/* Appends the field `original` to an error object, unless it would equal the error's own type and message. */
+void run_write_original_error(struct buffer *out, struct ff_str type, struct ff_str message);
 void run_write_input(struct buffer *, struct ff_bytes, struct ff_str encoding);
 void run_write_result(struct buffer *, struct ff_bytes, struct ff_str encoding, bool plain);
 bool run_is_plain(struct ff_str encoding);

@@ -64,6 +64,7 @@ void run_write_preview(struct buffer *out, const struct ff_preview_retry_result 
   write_text(out, "from_key", r->from_key);
   write_flag(out, "more", r->more);
   write_flag(out, "replaced", r->replaced);
+  write_flag(out, "uncertain", r->uncertain);
   write_open(out, "runs", '[');
   for (size_t i = 0; i < r->runs.count; i++) {
     const struct ff_planned_run *run = &r->runs.items[i];

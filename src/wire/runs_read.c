@@ -6,6 +6,7 @@
 #include "base/ids/ids.h"
 #include "base/json/json_scan.h"
 #include "flowfabric/lifecycle.h"
+#include "op/value_types.h"
 #include "op/values.h"
 #include "wire/meant.h"
 #include "wire/route.h"
@@ -65,9 +66,18 @@ static bool set_payload(const struct reading *r, const struct run_member *m, str
   struct ff_bytes *payload = argument_at(r, m->argument);
   if (payload->ptr) return refuse(r, run_member_name(m), "send either `input` or `text`, not both");
   *payload = (struct ff_bytes){octets.ptr ? octets.ptr : "", octets.len};
-  *(struct ff_str *)argument_at(r, "payload_encoding") = ff_text(encoding);
+  struct ff_str *stored_encoding = argument_at(r, "payload_encoding");
+  if (!stored_encoding->ptr || m->type == RUN_PLAIN) *stored_encoding = ff_text(encoding);
   r->out->plain = m->type == RUN_PLAIN;
   return true;
+}
+
+/* The types become part of the encoding, whether they come before or after their value. */
+static bool set_types(const struct reading *r, struct ff_str field, struct ff_str types,
+                      struct ff_str *encoding) {
+  struct ff_error e;
+  return value_types_encode(types, "types", r->arena, encoding, &e) == FF_OK ||
+         refuse(r, field, "%s", e.detail);
 }
 
 static bool set_policy(const struct reading *r, const struct run_member *m, struct ff_str raw) {
@@ -207,9 +217,12 @@ static bool set_signal(const struct reading *r, const struct run_member *m, stru
     bool by = text_equal_c(name, "by");
     if (text_equal_c(name, "value")) {
       submit->signal_payload = (struct ff_bytes){raw.ptr, raw.len};
-      submit->signal_encoding = TEXT_LIT("json");
+      if (!submit->signal_encoding.ptr) submit->signal_encoding = TEXT_LIT("json");
+    } else if (text_equal_c(name, "value_types")) {
+      if (!text_equal_c(raw, "null") && !set_types(r, path, raw, &submit->signal_encoding))
+        return false;
     } else if (!by && !text_equal_c(name, "name")) {
-      return refuse(r, path, "unknown field; valid fields are name, value, by");
+      return refuse(r, path, "unknown field; valid fields are name, value, by, value_types");
     } else if (!text_equal_c(raw, "null") &&
                !read_string(r, raw, by ? &submit->signal_sender : &submit->signal_name)) {
       return refuse(r, path, "expected a string, got %.*s", shown_length(raw), raw.ptr);
@@ -286,6 +299,9 @@ static bool set_text(const struct reading *r, const struct run_member *m, struct
 static bool set(const struct reading *r, const struct run_member *m, const struct value *v) {
   if (m->type == RUN_JSON) return set_payload(r, m, v->raw, "json");
   if (v->type == JSON_NULL) return true; /* absent */
+  if (m->type == RUN_TYPES)
+    return r->out->plain || set_types(r, run_member_name(m), v->raw.ptr ? v->raw : v->text,
+                                      argument_at(r, m->argument));
   if (m->type == RUN_POLICY) return set_policy(r, m, v->raw);
   if (m->type == RUN_NUMBER) return set_number(r, m, v);
   if (m->type == RUN_NAMES) return set_names(r, m, v->raw);
@@ -391,7 +407,7 @@ static bool take_member(const struct reading *r, struct ff_str key, struct ff_st
   bool is_value = holds_values || (m->type == RUN_PLAIN && raw.ptr[0] == '"');
   if (!is_value && raw.len > OPTION_MAX_BYTES)
     return refuse(r, name->text, "must be at most %d bytes, got %zu", OPTION_MAX_BYTES, raw.len);
-  if (!holds_values && m->type != RUN_POLICY) {
+  if (!holds_values && m->type != RUN_POLICY && m->type != RUN_TYPES) {
     if (!json_parse_nul(raw, r->arena, &parsed, &problem))
       return refuse(r, name->text, "%s", problem.message);
     v.type = parsed->type;

@@ -3,9 +3,10 @@
  */
 #include "base/ids/ids.h"
 #include "base/json/json_scan.h"
+#include "op/run/original_error.h"
+#include "op/value_types.h"
 #include "op/values.h"
 #include "wire/json_writer.h"
-#include "wire/original_error.h"
 #include "wire/runs.h"
 
 void run_write_id(struct buffer *out, const char *name, struct ff_str text) {
@@ -32,6 +33,15 @@ static void put_time(struct buffer *out, const char *name, int64_t at) {
   if (at > 0) write_number(out, name, (uint64_t)at);
 }
 
+void run_write_original_error(struct buffer *out, struct ff_str type, struct ff_str message) {
+  struct original_error original = original_error(type, message);
+  if (original.message.len == message.len) return;
+  write_open(out, "original", '{');
+  write_text(out, "type", original.type);
+  write_text(out, "message", original.message);
+  buffer_append_char(out, '}');
+}
+
 static void put_error(struct buffer *out, struct ff_str type, struct ff_str message,
                       struct ff_str details) {
   struct ff_str json;
@@ -39,7 +49,7 @@ static void put_error(struct buffer *out, struct ff_str type, struct ff_str mess
   write_open(out, "error", '{');
   write_text(out, "type", type);
   write_text(out, "message", message);
-  original_error_write(out, type, message);
+  run_write_original_error(out, type, message);
   if (details.len && json_scan_all(details, &json, NULL)) {
     write_name(out, "details");
     buffer_append_text(out, json);
@@ -93,13 +103,23 @@ static void put_payload(struct buffer *out, const char *name, const char *name_o
   }
 }
 
+bool run_write_types(struct buffer *out, const char *name, struct ff_str encoding) {
+  struct ff_str types = value_types_of(encoding);
+  if (!types.len) return false;
+  write_name(out, name);
+  buffer_append_text(out, types);
+  return true;
+}
+
 void run_write_input(struct buffer *out, struct ff_bytes payload, struct ff_str encoding) {
   put_payload(out, "input", "text", payload, encoding, false);
+  if (payload.ptr) run_write_types(out, "input_types", encoding);
 }
 
 void run_write_result(struct buffer *out, struct ff_bytes payload, struct ff_str encoding,
                       bool plain) {
   put_payload(out, "result", "result", payload, encoding, plain);
+  if (payload.ptr) run_write_types(out, "result_types", encoding);
 }
 
 /* ---- ends ---- */
@@ -229,6 +249,8 @@ static const char *step_kind(const struct ff_step *s) {
 
 static const char *step_status(const struct ff_step *s, const struct ff_step_detail *detail) {
   if (detail->state == FF_history_state_throttled) return "throttled";
+  if (detail->state == FF_history_state_running) return "running";
+  if (detail->state == FF_history_state_interrupted) return "interrupted";
   if (s->state == FF_step_state_trying && !s->tries) return "ready";
   if (s->state == FF_step_state_done) return "completed";
   return s->state == FF_step_state_trying ? "retrying" : ff_word(FF_WORD_step_state, s->state);
@@ -240,7 +262,7 @@ static void put_step(struct buffer *out, const struct ff_step *s,
   write_text(out, "name", s->name);
   write_text(out, "key", s->key);
   write_text(out, "state", ff_text(ff_word(FF_WORD_step_state, s->state)));
-  put_payload(out, "result", "result", s->result, s->result_encoding, false);
+  run_write_result(out, s->result, s->result_encoding, false);
   if (!s->result.ptr) write_number(out, "result_size", s->result_size);
   write_text(out, "reason", s->reason);
   write_number(out, "tries", s->tries);

@@ -39,22 +39,31 @@ static const struct read_field batch_fields[] = {
     {"wait_ms", READ_U64, AT(batch_wait_ms)},
 };
 OBJECT(batch, false);
+#undef S
 
+struct task_body {
+  struct ff_task_definition definition; /* first, for `batch` */
+  struct ff_task_options options;
+};
+#define S struct task_body
 static const struct read_field task_fields[] = {
-    {"name", READ_TEXT, AT(name), .required = true},
-    {"definition", READ_TEXT, AT(definition)},
-    {"queue", READ_TEXT, AT(lane_id)},
-    {"retries", READ_U32, AT(retries)},
-    {"backoff", READ_JSON, AT(backoff)},
-    {"timeout_ms", READ_U64, AT(timeout_ms)},
-    {"deadline_ms", READ_U64, AT(deadline_ms)},
-    {"limits", READ_TEXTS, AT(limits), .max = NAMES_MAX},
-    {"share", READ_TEXT, AT(share)},
-    {"budget", READ_JSON, AT(budget)},
-    {"schedules", READ_OBJECTS, AT(schedules), .max = NAMES_MAX, .of = &schedule_object},
-    {"retention_ms", READ_U64, AT(retention_ms)},
+    {"name", READ_TEXT, AT(definition.name), .required = true},
+    {"definition", READ_TEXT, AT(definition.definition)},
+    {"queue", READ_TEXT, AT(definition.lane_id)},
+    {"retries", READ_U32, AT(definition.retries)},
+    {"backoff", READ_JSON, AT(definition.backoff)},
+    {"timeout_ms", READ_U64, AT(definition.timeout_ms)},
+    {"deadline_ms", READ_U64, AT(definition.deadline_ms)},
+    {"limits", READ_TEXTS, AT(definition.limits), .max = NAMES_MAX},
+    {"share", READ_TEXT, AT(definition.share)},
+    {"budget", READ_JSON, AT(definition.budget)},
+    {"schedules", READ_OBJECTS, AT(definition.schedules), .max = NAMES_MAX, .of = &schedule_object},
+    {"retention_ms", READ_U64, AT(definition.retention_ms)},
     {"batch", READ_OBJECT, .of = &batch_object},
-    {"input_schema", READ_JSON, AT(input_schema)},
+    {"input_schema", READ_JSON, AT(definition.input_schema)},
+    {"cancellation", READ_TEXT, AT(options.cancellation)},
+    {"after_failure", READ_BOOL, AT(options.after_failure)},
+    {"limit_by", READ_PAIRS, AT(options.limit_by), .max = NAMES_MAX},
 };
 OBJECT(task, false);
 #undef S
@@ -72,6 +81,10 @@ OBJECT(limit, false);
 struct register_body {
   struct ff_register_tasks_args args;
   uint32_t protocol;
+  struct {
+    const struct task_body *items;
+    size_t count;
+  } tasks;
 };
 #define S struct register_body
 static const struct read_field register_fields[] = {
@@ -86,7 +99,7 @@ static const struct read_field register_fields[] = {
     {"process_start", READ_TEXT, AT(args.process_start)},
     {"app", READ_TEXT, AT(args.app)},
     {"queues", READ_TEXTS, AT(args.lanes), .max = NAMES_MAX},
-    {"tasks", READ_OBJECTS, AT(args.tasks), .max = NAMES_MAX, .of = &task_object},
+    {"tasks", READ_OBJECTS, AT(tasks), .max = NAMES_MAX, .of = &task_object},
     {"limits", READ_OBJECTS, AT(args.limits), .max = NAMES_MAX, .of = &limit_object},
 };
 OBJECT(register, false);
@@ -115,6 +128,15 @@ static enum read_outcome read_register(struct ff_str text, struct arena *arena,
   enum read_outcome outcome = json_read(text, &register_object, &body, arena, e);
   if (outcome != READ_OK || body.protocol != WORKER_PROTOCOL_VERSION)
     return check_version(text, arena, outcome == READ_OK ? READ_MISFIT : outcome, e);
+  size_t count = body.tasks.count;
+  struct ff_task_definition *tasks = ARENA_ARRAY(arena, struct ff_task_definition, count + 1);
+  struct ff_task_options *options = ARENA_ARRAY(arena, struct ff_task_options, count + 1);
+  for (size_t i = 0; i < count; i++) {
+    tasks[i] = body.tasks.items[i].definition;
+    options[i] = body.tasks.items[i].options;
+  }
+  body.args.tasks = (struct ff_task_definitions){tasks, count};
+  body.args.options = (struct ff_task_options_list){options, count};
   out->args.register_tasks = body.args;
   return READ_OK;
 }
@@ -194,8 +216,35 @@ static const struct read_field step_name_fields[] = {
 OBJECT(step_name, false);
 #undef S
 
+#define S struct ff_running_step
+#define RUNNING_FIELDS \
+  {"name", READ_TEXT, AT(name), .required = true}, {"key", READ_TEXT, AT(key)}, \
+  {"attempt", READ_U32, AT(attempt)}, {"took_ms", READ_U64, AT(took_ms)}, \
+  {"started_after", READ_U64, AT(started_after)}
+static const struct read_field running_fields[] = {RUNNING_FIELDS};
+OBJECT(running, false);
+
+static const struct read_field leased_running_fields[] = {
+    {"lease", READ_LEASE, AT(handle), .required = true},
+    RUNNING_FIELDS,
+};
+OBJECT(leased_running, false);
+#undef S
+
+#define S struct ff_open_operation
+static const struct read_field operation_fields[] = {
+    {"name", READ_TEXT, AT(name), .required = true},
+    {"key", READ_TEXT, AT(key)},
+    {"ordinal", READ_U64, AT(ordinal)},
+    {"cleanup", READ_BOOL, AT(cleanup)},
+    {"children", READ_TEXTS, AT(children), .max = FF_STEPS_MAX},
+};
+OBJECT(operation, false);
+#undef S
+
 struct command_body {
   struct ff_command command;
+  struct ff_command_options options;
   struct ff_str type;
   uint64_t given;
   const struct ff_error *error;
@@ -246,7 +295,15 @@ struct command_body {
   X(known_steps, READ_U64, AT(command.position))                                           \
   X(cancelled, READ_TEXT, AT(command.cancelled))                                           \
   X(unused, READ_OBJECTS, AT(command.unused), .max = FF_STEPS_MAX, .of = &step_name_object) \
-  X(delay_ms, READ_U64, AT(command.delay_ms))
+  X(delay_ms, READ_U64, AT(command.delay_ms)) \
+  X(running, READ_OBJECTS, AT(options.running), .max = FF_RUNNING_STEPS_MAX, .of = &running_object) \
+  X(late, READ_BOOL, AT(options.late)) \
+  X(crashed, READ_BOOL, AT(options.crashed)) \
+  X(value_types, READ_JSON, AT(options.value_types)) \
+  X(input_types, READ_JSON, AT(options.value_types)) \
+  X(open, READ_OBJECTS, AT(options.open), .max = FF_STEPS_MAX, .of = &operation_object) \
+  X(cancellation, READ_TEXT, AT(options.cancellation)) \
+  X(spread, READ_BOOL, AT(options.spread))
 
 #define X(name, ...) FIELD_##name,
 enum { COMMAND_FIELDS(X) };
@@ -260,31 +317,34 @@ OBJECT(command, true, offsetof(S, given), true, offsetof(S, error));
 
 #define F(name) (UINT64_C(1) << FIELD_##name)
 #define STEP (F(key) | F(started_after))
+#define OPTIONS (F(running) | F(late) | F(crashed) | F(value_types) | F(input_types) | F(open) | F(cancellation) | F(spread))
 static const struct {
   uint64_t required, optional;
 } command_shapes[FF_command_type_COUNT] = {
-    [FF_command_type_save_step] = {F(name), STEP | F(value) | F(took_ms) | F(input)},
+    [FF_command_type_save_step] = {F(name), STEP | F(value) | F(took_ms) | F(input) | F(late) | F(value_types)},
     [FF_command_type_fail_step] = {F(name), STEP | F(error) | F(attempt) | F(retries) | F(backoff) |
                                                 F(retry_after_ms) | F(final) | F(took_ms) |
                                                 F(input)},
     [FF_command_type_acquire] = {F(name), STEP | F(limits) | F(attempt)},
     [FF_command_type_wait] = {F(name), STEP | F(signal) | F(question) | F(duration_ms) | F(until)},
-    [FF_command_type_withdraw] = {F(name), STEP},
+    [FF_command_type_withdraw] = {F(name), STEP | F(running)},
     [FF_command_type_start_child] = {F(name) | F(task), STEP | F(input) | F(queue) | F(priority) |
                                                             F(tags) | F(policy) | F(limits) |
                                                             F(extra_limits) | F(share) |
-                                                            F(definition) | F(trace) | F(detached)},
+                                                            F(definition) | F(trace) | F(detached) | F(input_types)},
     [FF_command_type_take_signals] = {F(name) | F(signal), STEP},
     [FF_command_type_charge] = {F(unit) | F(key), STEP | F(amount)},
     [FF_command_type_log] = {0, F(text) | F(id)},
     [FF_command_type_emit] = {0, F(values) | F(position) | F(name) | F(key) | F(attempt)},
     [FF_command_type_progress] = {0, F(percent) | F(message)},
-    [FF_command_type_suspend] = {0, F(after) | F(children) | F(cancel_seen) | F(known_steps)},
+    [FF_command_type_suspend] = {0, F(after) | F(children) | F(cancel_seen) | F(known_steps) | F(running)},
     [FF_command_type_finish] = {0, F(value) | F(error) | F(cancelled) | F(final) |
-                                       F(retry_after_ms) | F(unused)},
-    [FF_command_type_continue_as_new] = {0, F(input) | F(definition)},
-    [FF_command_type_release] = {0, F(delay_ms)},
-    [FF_command_type_reject] = {0, F(message) | F(name) | F(key)},
+                                       F(retry_after_ms) | F(unused) | F(running) | F(value_types)},
+    [FF_command_type_continue_as_new] = {0, F(input) | F(definition) | F(running) | F(input_types)},
+    [FF_command_type_release] = {0, F(delay_ms) | F(running) | F(crashed)},
+    [FF_command_type_reject] = {0, F(message) | F(name) | F(key) | F(running)},
+    [FF_command_type_start_step] = {F(name), STEP | F(attempt)},
+    [FF_command_type_deliver_cancel] = {0, F(after) | F(open) | F(cancellation) | F(spread) | F(running)},
 };
 
 static enum ff_rc reject_type(struct ff_str type, struct ff_error *e) {
@@ -364,6 +424,14 @@ static const struct read_field commands_fields[] = {
 OBJECT(commands, false);
 #undef S
 
+/* Most batches have no options, and then need no list of them. */
+static struct ff_command_options *make_options(const struct commands_body *body, struct arena *arena) {
+  for (size_t i = 0; i < body->commands.count; i++)
+    if (body->commands.items[i].given & OPTIONS)
+      return ARENA_ARRAY(arena, struct ff_command_options, body->commands.count);
+  return NULL;
+}
+
 /* Packs the well-formed commands into the front of the array that they were read into. */
 static enum read_outcome read_commands(struct ff_str text, struct arena *arena,
                                        struct worker_request *out, struct ff_error *e) {
@@ -371,12 +439,14 @@ static enum read_outcome read_commands(struct ff_str text, struct arena *arena,
   enum read_outcome outcome = json_read(text, &commands_object, &body, arena, e);
   if (outcome != READ_OK) return outcome;
   struct ff_command *packed = (void *)body.commands.items;
+  struct ff_command_options *options = make_options(&body, arena);
   size_t count = 0;
   for (size_t i = 0; i < body.commands.count; i++) {
     struct command_body *b = &body.commands.items[i];
     struct ff_error problem;
     if (!b->error && finish_command(b, &problem) == FF_OK) {
       buffer_append_char(out->notes, (char)b->command.type);
+      if (options) options[count] = b->options;
       memmove(&packed[count++], &b->command, sizeof *packed);
       continue;
     }
@@ -385,6 +455,7 @@ static enum read_outcome read_commands(struct ff_str text, struct arena *arena,
     buffer_append_char(out->notes, '\0');
   }
   body.args.commands = (struct ff_commands){packed, count};
+  body.args.options = (struct ff_command_options_list){options, options ? count : 0};
   out->claims = body.args.lease_ttl_ms != 0;
   if (out->claims) finish_claim(&body.args, arena);
   out->args.apply_commands = body.args;
@@ -415,6 +486,7 @@ static const struct read_field heartbeat_fields[] = {
     {"leases", READ_LEASES, AT(request.args.renew_worker.leases), .max = LEASES_MAX},
     {"claims", READ_TEXTS, AT(request.args.renew_worker.claims), .max = FF_RENEW_CLAIMS_MAX,
      .about = "The request IDs of claims whose responses the worker has not read yet."},
+    {"running", READ_OBJECTS, AT(request.args.renew_worker.running), .max = FF_RUNNING_STEPS_MAX, .of = &leased_running_object},
 };
 OBJECT(heartbeat, false);
 _Static_assert(sizeof(struct ff_renew_item) == sizeof(struct ff_handle), "read as handles");
@@ -422,6 +494,9 @@ _Static_assert(sizeof(struct ff_renew_item) == sizeof(struct ff_handle), "read a
 static const struct read_field leave_fields[] = {
     WORKER_FIELD(request.args.retire_worker.worker_instance_id),
     {"crashed", READ_BOOL, AT(request.args.retire_worker.crashed)},
+    {"frozen", READ_BOOL, AT(request.args.retire_worker.frozen)},
+    {"overdue", READ_LEASES, AT(request.args.retire_worker.overdue), .max = LEASES_MAX},
+    {"running", READ_OBJECTS, AT(request.args.retire_worker.running), .max = FF_RUNNING_STEPS_MAX, .of = &leased_running_object},
 };
 OBJECT(leave, false);
 #undef S

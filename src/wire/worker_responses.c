@@ -6,7 +6,6 @@
 #include "op/values.h"
 #include "wire/json_writer.h"
 #include "wire/lease_text.h"
-#include "wire/original_error.h"
 #include "wire/runs.h"
 #include "wire/worker.h"
 
@@ -42,12 +41,12 @@ static void write_reason(struct buffer *out, const char *name, struct ff_str rea
 
 /* The fields for a value that is JSON, other UTF-8 or other bytes, and for its encoding. */
 struct value_fields {
-  const char *json, *text, *base64, *encoding;
+  const char *json, *text, *base64, *encoding, *types;
 };
 static const struct value_fields input_fields = {"input", "input_text", "input_base64",
-                                                 "input_encoding"};
+                                                 "input_encoding", "input_types"};
 static const struct value_fields value_fields = {"value", "value_text", "value_base64",
-                                                 "value_encoding"};
+                                                 "value_encoding", "value_types"};
 
 /* Any client can label any bytes as JSON, so the value is checked before it joins a response. */
 static void write_value(struct buffer *out, const struct value_fields *fields,
@@ -66,7 +65,8 @@ static void write_value(struct buffer *out, const struct value_fields *fields,
     base64_append(out, value);
     buffer_append_char(out, '"');
   }
-  if (!text_equal_c(encoding, "json")) write_text(out, fields->encoding, encoding);
+  if (text_equal_c(encoding, "json")) return;
+  if (!run_write_types(out, fields->types, encoding)) write_text(out, fields->encoding, encoding);
 }
 
 /* ---- steps ---- */
@@ -77,7 +77,7 @@ static void write_failure(struct buffer *out, const struct ff_failure *failure) 
   write_open(out, "error", '{');
   write_text(out, "type", failure->type);
   write_text(out, "message", failure->message);
-  original_error_write(out, failure->type, failure->message);
+  run_write_original_error(out, failure->type, failure->message);
   if (failure->details.len && json_scan_all(failure->details, &details, NULL)) {
     write_name(out, "details");
     buffer_append_text(out, details);
@@ -113,7 +113,7 @@ static void write_history_fields(struct buffer *out, const struct ff_history *hi
 
 /* ---- claimed runs ---- */
 
-static void write_run(struct buffer *out, const struct ff_invocation *run) {
+static void write_run(struct buffer *out, const struct ff_invocation *run, uint64_t timeout_ms) {
   const struct ff_task *task = &run->task;
   buffer_append_char(out, '{');
   write_run_id(out, "run", &task->execution_id);
@@ -136,6 +136,7 @@ static void write_run(struct buffer *out, const struct ff_invocation *run) {
   write_text(out, "idempotency_prefix", run->idempotency_prefix);
   write_reason(out, "cancel_requested", run->cancel_requested);
   write_number(out, "alone_ms", run->alone_ms);
+  write_number(out, "timeout_ms", timeout_ms);
   if (run->history.id.len) {
     write_open(out, "history", '{');
     write_history_fields(out, &run->history);
@@ -145,11 +146,13 @@ static void write_run(struct buffer *out, const struct ff_invocation *run) {
   buffer_append_char(out, '}');
 }
 
-static void write_runs(struct buffer *out, struct ff_invocations runs) {
+static void write_runs(struct buffer *out, const struct ff_apply_commands_result *r) {
+  size_t next = 0;
   write_open(out, "runs", '[');
-  for (size_t i = 0; i < runs.count; i++) {
+  for (size_t i = 0; i < r->runs.count; i++) {
+    bool has_timeout = next < r->timeouts.count && r->timeouts.items[next].run == i;
     write_item(out);
-    write_run(out, &runs.items[i]);
+    write_run(out, &r->runs.items[i], has_timeout ? r->timeouts.items[next++].timeout_ms : 0);
   }
   buffer_append_char(out, ']');
 }
@@ -212,7 +215,18 @@ void worker_command_error_write(const struct ff_error *error, bool lease_lost, s
 
 /* ---- commands ---- */
 
-static void write_result(struct buffer *out, int type, const struct ff_command_slot *r) {
+static void write_reported(struct buffer *out, struct ff_reported_steps steps, size_t command) {
+  write_open(out, "steps", '[');
+  for (size_t i = 0; i < steps.count; i++) {
+    if (steps.items[i].command != command) continue;
+    write_item(out);
+    write_step(out, &steps.items[i].step);
+  }
+  buffer_append_char(out, ']');
+}
+
+static void write_result(struct buffer *out, int type, const struct ff_apply_commands_result *all, size_t command) {
+  const struct ff_command_slot *r = &all->results.items[command];
   if (r->error.rc != FF_OK) {
     worker_command_error_write(&r->error, r->lease_lost, out);
     return;
@@ -223,7 +237,8 @@ static void write_result(struct buffer *out, int type, const struct ff_command_s
     write_step(out, &r->step);
   }
   write_flag(out, "saved", r->saved);
-  write_flag(out, "acquired", r->acquired);
+  write_flag(out, type == FF_command_type_start_step ? "started" : "acquired", r->acquired);
+  if (type == FF_command_type_deliver_cancel) write_reported(out, all->steps, command);
   write_number(out, "used", r->used);
   if (r->has_budget) {
     write_name(out, "budget");
@@ -236,7 +251,7 @@ static void write_result(struct buffer *out, int type, const struct ff_command_s
   buffer_append_char(out, '}');
 }
 
-static void write_results(struct buffer *out, struct ff_command_slots results,
+static void write_results(struct buffer *out, const struct ff_apply_commands_result *r,
                           struct ff_str notes) {
   size_t next = 0;
   write_open(out, "results", '[');
@@ -244,8 +259,8 @@ static void write_results(struct buffer *out, struct ff_command_slots results,
     int type = (unsigned char)notes.ptr[at++];
     write_item(out);
     if (type != FF_command_type_none) {
-      INVARIANT(next < results.count);
-      write_result(out, type, &results.items[next++]);
+      INVARIANT(next < r->results.count);
+      write_result(out, type, r, next++);
       continue;
     }
     struct ff_str malformed = ff_text(notes.ptr + at);
@@ -293,6 +308,7 @@ static void write_heartbeat(struct buffer *out, const struct ff_renew_worker_res
 
 static void write_registration(struct buffer *out, const struct ff_register_tasks_result *r) {
   write_number(out, "protocol", WORKER_PROTOCOL_VERSION);
+  if (r->features.count) write_texts(out, "features", r->features);
   write_texts(out, "warnings", r->warnings);
   write_open(out, "neighbors", '[');
   for (size_t i = 0; i < r->neighbors.count; i++) {
@@ -321,11 +337,11 @@ void worker_response_write(enum worker_route route, const void *result, struct f
   switch (route) {
     case WORKER_REGISTER: write_registration(out, result); break;
     case WORKER_STEPS: write_page(out, result); break;
-    case WORKER_COMMANDS: write_results(out, applied->results, notes); break;
+    case WORKER_COMMANDS: write_results(out, applied, notes); break;
     case WORKER_EVENTS: write_events(out, watched->events, notes); break;
     case WORKER_HEARTBEAT: write_heartbeat(out, result, notes); break;
     default: break;
   }
-  if (claims) write_runs(out, applied->runs);
+  if (claims) write_runs(out, applied);
   buffer_append_char(out, '}');
 }

@@ -79,16 +79,49 @@ static enum ff_rc add_claim(struct engine *e, struct call *call, struct ff_error
   return r->rc;
 }
 
+static enum ff_rc count_running(const struct ff_apply_commands_args *a, size_t *count,
+                                struct ff_error *error) {
+  if (a->options.count && a->options.count != a->commands.count)
+    return error_field(error, FF_CODE_invalid_input, "options",
+                       "must be empty or have one item for each of the %zu commands, got %zu",
+                       a->commands.count, a->options.count);
+  for (size_t i = 0; i < a->options.count; i++) {
+    TRY(running_check_count(a->options.items[i].running, error));
+    *count += a->options.items[i].running.count;
+  }
+  return FF_OK;
+}
+
+enum ff_rc running_check_count(struct ff_running_steps running, struct ff_error *error) {
+  if (running.count <= FF_RUNNING_STEPS_MAX) return FF_OK;
+  return error_field(error, FF_CODE_invalid_input, "running", "must have at most %d items, got %zu",
+                     FF_RUNNING_STEPS_MAX, running.count);
+}
+
+void running_request(struct engine *e, struct call *call, struct ff_running_steps running,
+                     const struct ff_handle *handle) {
+  for (size_t i = 0; i < running.count; i++) {
+    struct mark_running_args *args = ARENA_NEW(&call->arena, struct mark_running_args);
+    args->step = &running.items[i];
+    args->handle = handle ? handle : &args->step->handle;
+    call_request(e, call, OP_mark_running, args);
+  }
+}
+
 enum ff_rc commands_build(struct engine *e, struct call *call, struct ff_error *error) {
   const struct ff_apply_commands_args *a = call->args;
   size_t room = a->commands.count + 1;
   TRY(check_size(a->commands, error));
+  TRY(count_running(a, &room, error));
   for (size_t i = 0; i < a->commands.count; i++)
     room += a->commands.items[i].type == FF_command_type_start_child;
   call->requests = arena_alloc(&call->arena, room * sizeof *call->requests);
+  struct apply_command_args *each = arena_alloc(&call->arena, room * sizeof *each);
   for (size_t i = 0; i < a->commands.count; i++) {
     const struct ff_command *command = &a->commands.items[i];
-    const struct request *r = call_request(e, call, OP_apply_command, command);
+    each[i] = (struct apply_command_args){command, a->options.count ? &a->options.items[i] : NULL};
+    if (each[i].options) running_request(e, call, each[i].options->running, &command->handle);
+    const struct request *r = call_request(e, call, OP_apply_command, &each[i]);
     if (command->type == FF_command_type_start_child && !r->refused)
       register_queue(e, call, command->lane_id);
   }
@@ -129,6 +162,27 @@ static void view_result(const struct request *r, struct ff_command_slot *out) {
   out->cancel_requested = from->cancel_requested;
 }
 
+static struct ff_reported_steps collect_steps(const struct call *call, struct arena *arena) {
+  size_t count = 0;
+  uint32_t command = 0;
+  for (uint32_t i = 0; i < call->request_count; i++) {
+    const struct request *r = &call->requests[i];
+    const struct apply_command_result *from = r->result;
+    if (r->op == OP_apply_command && r->rc == FF_OK) count += from->steps.count;
+  }
+  if (!count) return (struct ff_reported_steps){NULL, 0};
+  struct ff_reported_step *items = ARENA_ARRAY(arena, struct ff_reported_step, count), *next = items;
+  for (uint32_t i = 0; i < call->request_count; i++) {
+    const struct request *r = &call->requests[i];
+    const struct apply_command_result *from = r->result;
+    if (r->op != OP_apply_command) continue;
+    for (size_t j = 0; r->rc == FF_OK && j < from->steps.count; j++)
+      *next++ = (struct ff_reported_step){command, from->steps.items[j]};
+    command++;
+  }
+  return (struct ff_reported_steps){items, count};
+}
+
 enum ff_rc commands_finish(struct engine *e, struct call *call, void *view, struct arena *arena,
                            struct ff_error *error) {
   const struct ff_apply_commands_args *a = call->args;
@@ -145,10 +199,15 @@ enum ff_rc commands_finish(struct engine *e, struct call *call, void *view, stru
     }
     if (r->op == OP_apply_command) view_result(r, &results[out->results.count++]);
     if (r->rc != FF_OK) continue;
-    if (r->op == OP_acquire) out->runs = ((const struct acquire_result *)r->result)->invocations;
+    if (r->op == OP_acquire) {
+      const struct acquire_result *acquired = r->result;
+      out->runs = acquired->invocations;
+      out->timeouts = acquired->timeouts;
+    }
     if (r->op == OP_register_lane)
       lane_learn(e, ((const struct ff_register_lane_args *)r->args)->lane_id);
   }
+  if (a->options.count) out->steps = collect_steps(call, arena);
   out->outcome = out->runs.count ? FF_outcome_claimed : FF_outcome_none;
   return FF_OK;
 }

@@ -16,4 +16,10 @@ void run_watch_end(struct call *);
 /* Whether the call must look again after a commit that wrote this run. */
 bool run_watch_wakes(const struct call *, const struct execution *);
 
+enum ff_rc running_check_count(struct ff_running_steps, struct ff_error *) MUST_USE;
+/* Adds a request for each running step. `handle` is their lease, or NULL if each names its own. The requests fail if
+ * the lease is gone, which callers ignore. */
+void running_request(struct engine *, struct call *, struct ff_running_steps,
+                     const struct ff_handle *handle);
+
 #endif

@@ -1,6 +1,7 @@
 /*
  * register_tasks, renew_worker and retire_worker as sequences of operations.
  */
+#include "engine/composite/commands.h"
 #include "engine/impl.h"
 #include "op/query/read.h"
 #include "op/task/definition.h"
@@ -119,7 +120,8 @@ enum ff_rc renew_worker_build(struct engine *e, struct call *call, struct ff_err
   struct ff_renew_args *each = ARENA_ARRAY(&call->arena, struct ff_renew_args, a->leases.count + 1);
   refresh->heartbeat.worker_instance_id = a->worker_instance_id;
   refresh->claims = a->claims;
-  call_reserve(call, (uint32_t)a->leases.count + 1);
+  TRY(running_check_count(a->running, error));
+  call_reserve(call, (uint32_t)(a->leases.count + a->running.count) + 1);
   struct request *r = call_request(e, call, OP_refresh_worker, refresh);
   if (r->refused && error) *error = r->error;
   TRY(r->rc);
@@ -127,6 +129,7 @@ enum ff_rc renew_worker_build(struct engine *e, struct call *call, struct ff_err
     each[i] = (struct ff_renew_args){.size = sizeof each[i], .handle = a->leases.items[i].handle};
     call_request(e, call, OP_renew, &each[i]);
   }
+  running_request(e, call, a->running, NULL);
   return FF_OK;
 }
 
@@ -143,13 +146,18 @@ static bool means_lost(const struct request *r) {
   }
 }
 
+static bool is_stale_report(const struct request *r) {
+  return r->op == OP_mark_running &&
+         (means_lost(r) || r->error.code == FF_CODE_step_limit_exceeded);
+}
+
 enum ff_rc renew_worker_finish(struct engine *e, struct call *call, void *view, struct arena *arena,
                                struct ff_error *error) {
   struct ff_renew_worker_result *out = view;
   struct ff_lost_lease *lost = ARENA_ARRAY(arena, struct ff_lost_lease, call->request_count);
   for (uint32_t i = 0; i < call->request_count; i++) {
     const struct request *r = &call->requests[i];
-    if (r->rc == FF_OK) continue;
+    if (r->rc == FF_OK || is_stale_report(r)) continue;
     if (i == 0 || !means_lost(r)) {
       *error = r->error;
       return r->rc;
@@ -178,28 +186,70 @@ static void request_reclaim(struct engine *e, struct call *call, const struct ex
   call_request(e, call, OP_auto_reclaim, reclaim);
 }
 
-static enum ff_rc reclaim_page(struct engine *e, const struct list_worker_leases_result *page,
-                               uint32_t *reclaimed, struct ff_error *error) {
-  struct call call = {.op = OP_run_scanner};
-  if (!page->count) return FF_OK;
-  arena_init(&call.arena);
-  call_reserve(&call, 2 * page->count);
-  for (uint32_t i = 0; i < page->count; i++) request_reclaim(e, &call, page->items[i]);
-  enum ff_rc rc = internal_run(e, &call, error);
-  for (uint32_t i = 0; i < call.request_count && rc == FF_OK; i++) {
-    const struct request *r = &call.requests[i];
-    *reclaimed += r->op == OP_revoke_lease && r->rc == FF_OK && r->wrote;
-    if (r->rc == FF_OK || means_lost(r)) continue;
+static void request_release(struct engine *e, struct call *call, const struct execution *x) {
+  struct ff_command *release = ARENA_NEW(&call->arena, struct ff_command);
+  struct apply_command_args *args = ARENA_NEW(&call->arena, struct apply_command_args);
+  release->type = FF_command_type_release;
+  view_handle(x, e->config.backend, FF_handle_kind_fresh, 1, &release->handle);
+  args->command = release;
+  call_request(e, call, OP_apply_command, args);
+}
+
+/* Whether the run counts as one that lost its worker. */
+static bool is_to_blame(const struct engine *e, const struct ff_retire_worker_args *a,
+                        const struct execution *x) {
+  for (size_t i = 0; !a->crashed && i < a->overdue.count; i++) {
+    struct handle_body lease;
+    if (handle_decode(&a->overdue.items[i].handle, e->config.backend, e->config.flow_partitions,
+                      &lease, NULL) == FF_OK &&
+        uuid_equal(lease.lease_id, x->lease_id))
+      return true;
+  }
+  return a->crashed || x->ownership_state != FF_ownership_state_leased;
+}
+
+/* Runs the requests and frees the call. Losing a race for a lease is no error. */
+static enum ff_rc run_on_leases(struct engine *e, struct call *call, uint32_t *revoked,
+                                struct ff_error *error) {
+  enum ff_rc rc = call->request_count ? internal_run(e, call, error) : FF_OK;
+  for (uint32_t i = 0; i < call->request_count && rc == FF_OK; i++) {
+    const struct request *r = &call->requests[i];
+    *revoked += r->op == OP_revoke_lease && r->rc == FF_OK && r->wrote;
+    if (r->rc == FF_OK || means_lost(r) || is_stale_report(r)) continue;
     if (error) *error = r->error;
     rc = r->rc;
   }
-  arena_fini(&call.arena);
+  arena_fini(&call->arena);
   return rc;
 }
 
-static enum ff_rc reclaim_runs(struct engine *e, struct ff_str instance, uint32_t *reclaimed,
+static enum ff_rc record_running(struct engine *e, struct ff_running_steps running,
+                                 struct ff_error *error) {
+  struct call call = {.op = OP_run_scanner};
+  uint32_t revoked = 0;
+  TRY(running_check_count(running, error));
+  arena_init(&call.arena);
+  call_reserve(&call, (uint32_t)running.count);
+  running_request(e, &call, running, NULL);
+  return run_on_leases(e, &call, &revoked, error);
+}
+
+static enum ff_rc reclaim_page(struct engine *e, const struct ff_retire_worker_args *a,
+                               const struct list_worker_leases_result *page, uint32_t *reclaimed,
                                struct ff_error *error) {
-  struct list_worker_leases_args args = {sizeof args, instance, NULL};
+  struct call call = {.op = OP_run_scanner};
+  arena_init(&call.arena);
+  call_reserve(&call, 2 * page->count);
+  for (uint32_t i = 0; i < page->count; i++) {
+    if (is_to_blame(e, a, page->items[i])) request_reclaim(e, &call, page->items[i]);
+    else request_release(e, &call, page->items[i]);
+  }
+  return run_on_leases(e, &call, reclaimed, error);
+}
+
+static enum ff_rc reclaim_runs(struct engine *e, const struct ff_retire_worker_args *a,
+                               uint32_t *reclaimed, struct ff_error *error) {
+  struct list_worker_leases_args args = {sizeof args, a->worker_instance_id, NULL};
   struct execution position;
   enum ff_rc rc;
   do {
@@ -207,7 +257,7 @@ static enum ff_rc reclaim_runs(struct engine *e, struct ff_str instance, uint32_
     struct arena arena;
     arena_init(&arena);
     rc = read_step(e, OP_list_worker_leases, &args, &page, &arena, error);
-    if (rc == FF_OK) rc = reclaim_page(e, &page, reclaimed, error);
+    if (rc == FF_OK) rc = reclaim_page(e, a, &page, reclaimed, error);
     args.after = rc == FF_OK && page.last ? &position : NULL;
     if (args.after) position = *page.last; /* only its numbers are used */
     arena_fini(&arena);
@@ -223,13 +273,19 @@ enum ff_rc retire_worker_run(struct engine *e, const void *args, void *result,
   struct ff_mark_worker_dead_args mark = {
       .size = sizeof mark,
       .worker_instance_id = a->worker_instance_id,
-      .reason = a->crashed ? TEXT_LIT("crashed") : TEXT_LIT("stopped")};
+      .reason = ff_text(a->crashed  ? "crashed"
+                        : a->frozen ? "frozen"
+                                    : "stopped")};
   struct ff_mark_worker_dead_result marked;
   TRY(engine_check_writable(e, error));
   TRY(worker_id_check(a->worker_instance_id, "worker_instance_id", error));
-  if (a->crashed) {
+  if (a->overdue.count > LEASES_MAX)
+    return error_field(error, FF_CODE_invalid_input, "overdue",
+                       "must have at most %d items, got %zu", LEASES_MAX, a->overdue.count);
+  if (a->running.count) TRY(record_running(e, a->running, error));
+  if (a->crashed || a->frozen) {
     claims_end_of_worker(e, a->worker_instance_id);
-    TRY(reclaim_runs(e, a->worker_instance_id, &out->reclaimed, error));
+    TRY(reclaim_runs(e, a, &out->reclaimed, error));
   }
   TRY(run_step(e, OP_mark_worker_dead, &mark, &marked, error));
   local_workers_remove(e, a->worker_instance_id);

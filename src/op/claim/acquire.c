@@ -371,6 +371,7 @@ static enum ff_rc acquire_run(struct tx *tx, const void *args, const void *prep,
   tx_answers(tx, chosen.bytes);
   if (chosen.alone && !repeated) TRY(trial_begin(tx, chosen.items[0]));
   if (!a->invocations) return bring_kept(tx, &chosen, next_signals, &r->kept);
+  TRY(invocations_view_timeouts(tx, chosen.items, r->tasks.count, &r->timeouts));
   return invocations_view(tx, chosen.items, r->tasks, chosen.alone ? TRIAL_MS : 0, &r->invocations);
 }
 

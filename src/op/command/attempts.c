@@ -1,10 +1,11 @@
 /*
- * The commands about the attempts of a step: acquire, save_step and fail_step.
+ * The commands about the attempts of a step: acquire, start_step, save_step and fail_step.
  */
 #include "base/json/json_scan.h"
 #include "op/command/command.h"
 #include "op/limit/place.h"
 #include "op/limit/step_slots.h"
+#include "op/step/running.h"
 #include "op/step/step_log.h"
 #include "op/stream/run_stream.h"
 
@@ -54,6 +55,41 @@ static enum ff_rc acquire_run(struct command_call *c) {
 
 const struct command_code command_acquire = {acquire_check, acquire_run};
 
+/* ---- start_step ---- */
+
+static enum ff_rc start_check(struct command_check *k) {
+  return step_check_name(k->args->name, k->args->key, k->e);
+}
+
+static enum ff_rc fail_interrupted(struct command_call *c, struct step *s) {
+  TRY(step_slots_release(c->tx, c->x, s));
+  s->max_attempts = ++s->tries;
+  s->category = TEXT_LIT("StepInterrupted");
+  s->reason = TEXT_LIT(
+      "the step was interrupted and runs at most once, so it was not repeated; "
+      "check whether its effect happened before you retry the run");
+  s->details = (struct ff_str){NULL, 0};
+  step_end(c->tx, c->x, s, FF_step_state_failed);
+  return run_stream_step_finished(c->tx, c->x, s);
+}
+
+static enum ff_rc start_run(struct command_call *c) {
+  const struct ff_command *a = c->args;
+  TRY(tx_require_format(c->tx, 8, "a step that runs at most once", c->e));
+  TRY(command_begin_step(c, a->name, FF_step_kind_step));
+  step_call_write(&c->step, a->name, a->key, command_started_after(c), 0);
+  struct step *s = c->step.step;
+  if (s && s->started_epoch && s->started_epoch != c->x->current_lease_epoch) {
+    TRY(fail_interrupted(c, s));
+  } else if (s) {
+    step_call_mark_started(&c->step);
+    c->result->acquired = true;
+  }
+  return command_report_step(c, a->name);
+}
+
+const struct command_code command_start_step = {start_check, start_run};
+
 /* ---- save_step ---- */
 
 static enum ff_rc save_check(struct command_check *k) {
@@ -63,25 +99,48 @@ static enum ff_rc save_check(struct command_check *k) {
                                      .name = a->name,
                                      .key = a->key,
                                      .result = a->value,
-                                     .result_encoding = TEXT_LIT("json"),
                                      .took_ms = a->took_ms};
+  TRY(command_value_encoding(k, "value_types", &save->result_encoding));
   TRY(check_input(k));
   return command_delegate(k, OP_save_step, save);
+}
+
+static enum ff_rc report_save(struct command_call *c, bool saved) {
+  TRY(command_report_step(c, c->args->name));
+  c->result->saved = saved;
+  if (saved) c->result->step.value = (struct ff_bytes){NULL, 0};
+  return FF_OK;
+}
+
+/* Sets *accepted if the lease is lost, and may still save this step. */
+static enum ff_rc save_late(struct command_call *c, const struct ff_save_step_args *save,
+                            bool *accepted) {
+  c->step = (struct step_call){.tx = c->tx, .handle = &c->prep->handle};
+  TRY(step_call_allow_lost_lease(&c->step, c->e));
+  if (!c->step.lease_lost) return FF_OK;
+  TRY(step_call_read(&c->step, save->name, save->key, c->e));
+  *accepted = !c->step.stored || c->step.stored->state == FF_step_state_trying;
+  if (!*accepted) return FF_OK;
+  c->x = tx_edit_execution(c->tx, c->step.read);
+  record_input(c);
+  step_call_write(&c->step, save->name, save->key, command_started_after(c), save->took_ms);
+  TRY(step_call_save_late(&c->step, save->result, save->result_encoding));
+  return report_save(c, c->step.step->state == FF_step_state_done);
 }
 
 static enum ff_rc save_run(struct command_call *c) {
   struct ff_save_step_args save = *(const struct ff_save_step_args *)c->prep->delegate_args;
   struct ff_save_step_result saved = {0};
+  bool is_late = false;
+  if (c->options->late) TRY(save_late(c, &save, &is_late));
+  if (is_late) return FF_OK;
   TRY(command_begin_step(c, save.name, FF_step_kind_step));
   record_input(c);
   const struct step *stored = c->step.stored;
   save.behind = command_started_after(c);
   if (stored && !stored->saved) TRY(step_slots_release(c->tx, c->x, tx_edit_step(c->tx, stored)));
   TRY(command_run_delegate(c, &save, &saved));
-  TRY(command_report_step(c, save.name));
-  c->result->saved = saved.outcome == FF_outcome_created;
-  if (c->result->saved) c->result->step.value = (struct ff_bytes){NULL, 0};
-  return FF_OK;
+  return report_save(c, saved.outcome == FF_outcome_created);
 }
 
 const struct command_code command_save_step = {save_check, save_run};
@@ -124,6 +183,7 @@ static enum ff_rc record_failure(struct command_call *c, struct step *s) {
   tx_note(step_slots_release(c->tx, c->x, s), &worst);
   TRY(worst);
   uint32_t retried = s->tries++;
+  s->started_epoch = 0;
   s->reason = a->error.message;
   s->category = a->error.type;
   s->details = a->error.details;

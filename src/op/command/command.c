@@ -5,6 +5,7 @@
 
 #include "base/json/json_scan.h"
 #include "op/command/history.h"
+#include "op/value_types.h"
 
 enum { ERROR_TYPE_MAX_BYTES = 256, ERROR_MESSAGE_MAX_BYTES = 65536 };
 
@@ -25,6 +26,8 @@ static const struct command_code *const codes[FF_command_type_COUNT] = {
     [FF_command_type_continue_as_new] = &command_continue_as_new,
     [FF_command_type_release] = &command_release,
     [FF_command_type_reject] = &command_reject,
+    [FF_command_type_start_step] = &command_start_step,
+    [FF_command_type_deliver_cancel] = &command_deliver_cancel,
 };
 
 /* ---- delegating ---- */
@@ -66,6 +69,10 @@ enum ff_rc command_check_failure(struct command_check *k) {
   if (!text_present(f->details) || json_scan_all(f->details, &value, &problem)) return FF_OK;
   return error_field(k->e, FF_CODE_invalid_input, "error.details", "invalid JSON at byte %zu: %s",
                      problem.offset, problem.message);
+}
+
+enum ff_rc command_value_encoding(struct command_check *k, const char *field, struct ff_str *out) {
+  return value_types_encode(k->options->value_types, field, k->arena, out, k->e);
 }
 
 enum ff_rc command_begin(struct command_call *c) {
@@ -112,10 +119,15 @@ enum ff_rc command_report_step(struct command_call *c, struct ff_str name) {
 
 /* ---- the operation ---- */
 
+static const struct ff_command_options *options_of(const struct apply_command_args *a) {
+  static const struct ff_command_options none;
+  return a->options ? a->options : &none;
+}
+
 static enum ff_rc prepare(const struct op_config *config, const void *args, void *prep,
                           struct arena *arena, struct ff_error *e) {
-  const struct ff_command *a = args;
-  struct command_check check = {config, a, prep, arena, e};
+  const struct ff_command *a = ((const struct apply_command_args *)args)->command;
+  struct command_check check = {config, a, options_of(args), prep, arena, e};
   const struct command_code *code = a->type < FF_command_type_COUNT ? codes[a->type] : NULL;
   if (!code)
     return error_field(e, FF_CODE_invalid_input, "type",
@@ -125,7 +137,7 @@ static enum ff_rc prepare(const struct op_config *config, const void *args, void
 }
 
 static void declare(struct declare *d, const void *args, const void *prep) {
-  const struct ff_command *a = args;
+  const struct ff_command *a = ((const struct apply_command_args *)args)->command;
   const struct command_prep *p = prep;
   if (a->type == FF_command_type_save_step)
     p->delegate->declare(d, p->delegate_args, p->delegate_prep);
@@ -134,7 +146,8 @@ static void declare(struct declare *d, const void *args, const void *prep) {
 
 static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *result,
                       struct ff_error *e) {
-  struct command_call c = {.tx = tx, .args = args, .prep = prep, .result = result, .e = e};
+  const struct apply_command_args *a = args;
+  struct command_call c = {.tx = tx, .args = a->command, .options = options_of(a), .prep = prep, .result = result, .e = e};
   const struct execution *x = NULL;
   TRY(codes[c.args->type]->run(&c));
   TRY(execution_load(tx, c.prep->handle.execution, &x, e));

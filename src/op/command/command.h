@@ -15,6 +15,7 @@ struct command_prep {
   const void *delegate_args;
   void *delegate_prep;
   struct ff_str place;              /* acquire: its limits */
+  struct ff_str encoding;           /* continue_as_new: of its input */
   const struct retry_policy *retry; /* fail_step: the defaults, with the command's backoff */
 };
 
@@ -22,6 +23,7 @@ struct command_prep {
 struct command_check {
   const struct op_config *config;
   const struct ff_command *args;
+  const struct ff_command_options *options;
   struct command_prep *prep;
   struct arena *arena;
   struct ff_error *e;
@@ -30,6 +32,7 @@ struct command_check {
 struct command_call {
   struct tx *tx;
   const struct ff_command *args;
+  const struct ff_command_options *options;
   const struct command_prep *prep;
   struct apply_command_result *result;
   struct ff_error *e;
@@ -45,13 +48,16 @@ struct command_code {
 extern const struct command_code command_save_step, command_fail_step, command_acquire,
     command_charge, command_start_child, command_wait, command_withdraw, command_take_signals,
     command_suspend, command_finish, command_continue_as_new, command_release, command_reject,
-    command_log, command_emit, command_progress;
+    command_log, command_emit, command_progress, command_start_step, command_deliver_cancel;
 
 /* Checks `args` of another operation and remembers them. They must live in the check's arena. */
 enum ff_rc command_delegate(struct command_check *, enum op_id, const void *args) MUST_USE;
 /* Runs that operation. `args` replaces the checked arguments unless it is NULL. */
 enum ff_rc command_run_delegate(struct command_call *, const void *args, void *result) MUST_USE;
 enum ff_rc command_check_failure(struct command_check *) MUST_USE;
+/* The encoding of the command's value, which includes its types. An error names `field`. */
+enum ff_rc command_value_encoding(struct command_check *, const char *field,
+                                  struct ff_str *out) MUST_USE;
 
 /* Checks the lease, stages the run and fires its due timers. */
 enum ff_rc command_begin(struct command_call *) MUST_USE;
@@ -62,6 +68,9 @@ enum ff_rc command_begin_step(struct command_call *, struct ff_str name,
 uint64_t command_started_after(const struct command_call *);
 /* Puts the step's current state into the result. */
 enum ff_rc command_report_step(struct command_call *, struct ff_str name) MUST_USE;
+
+/* Ends an open step that is not a child. */
+enum ff_rc command_withdraw_step(struct command_call *, struct step *) MUST_USE;
 
 static inline int64_t command_time_after(const struct tx *tx, uint64_t ms) {
   return add_saturating(tx_now(tx), ms > INT64_MAX ? INT64_MAX : (int64_t)ms);

@@ -3,8 +3,10 @@
  */
 #include "op/command/command.h"
 #include "op/command/mailbox.h"
+#include "op/step/child_cancel.h"
 #include "op/stream/run_stream.h"
 #include "op/task/task.h"
+#include "op/value_types.h"
 
 enum { MESSAGE_MAX_BYTES = 65536 };
 
@@ -49,7 +51,8 @@ static enum ff_rc finish_check(struct command_check *k) {
   struct ff_complete_args *complete = arena_alloc(k->arena, sizeof *complete);
   complete->handle = a->handle;
   complete->result_payload = a->value;
-  complete->result_encoding = a->value.ptr ? TEXT_LIT("json") : (struct ff_str){NULL, 0};
+  complete->result_encoding = (struct ff_str){NULL, 0};
+  if (a->value.ptr) TRY(command_value_encoding(k, "value_types", &complete->result_encoding));
   return command_delegate(k, OP_complete, complete);
 }
 
@@ -73,6 +76,51 @@ static enum ff_rc keep_batch_size(struct command_call *c) {
   return FF_OK;
 }
 
+/* A run that was asked to cancel is not retried. But if the request arrived during this invocation, the task function
+ * may have failed before it could receive it. It is then invoked once more, so that it can undo its steps. */
+static enum ff_rc needs_cleanup(struct command_call *c, const struct execution *x, bool *needs) {
+  bool delivered = false;
+  *needs = x->steps_saved && x->cancel_asked_epoch == x->current_lease_epoch;
+  if (*needs) TRY(cancel_record_exists(c->tx, x, &delivered));
+  *needs &= !delivered;
+  return FF_OK;
+}
+
+static enum ff_rc cancel_instead_of_retry(struct command_call *c, const struct execution *read) {
+  const struct ff_failure *error = &c->args->error;
+  struct fence fence = fence_of_handle(&c->prep->handle);
+  TRY(fence_check(c->tx, read, &fence, FENCE_FULL, c->e));
+  struct execution *x = tx_edit_execution(c->tx, read);
+  attempt_end(c->tx, x, FF_attempt_lifecycle_ended_cancelled, error->message, error->type);
+  return execution_cancel(c->tx, x, x->cancel_asked, TEXT_LIT("worker"), FF_revoked_by_backend);
+}
+
+static enum ff_rc finish_with_error(struct command_call *c, const struct execution *x,
+                                    bool is_first) {
+  const struct ff_command *a = c->args;
+  struct fence fence = fence_of_handle(&c->prep->handle);
+  struct failure_extras extras = {a->error.details, a->has_retry_after_ms, a->retry_after_ms};
+  struct ff_fail_result ignored;
+  struct receipt_answer repeated;
+  if (text_nonempty(x->cancel_asked) && !a->final) {
+    bool invokes_again = true;
+    if (receipt_match(x, &fence, FF_receipt_op_cancel, &repeated)) return FF_OK;
+    if (is_first) TRY(needs_cleanup(c, x, &invokes_again));
+    if (!invokes_again) return cancel_instead_of_retry(c, x);
+    extras = (struct failure_extras){a->error.details, true, 0};
+  }
+  TRY(execution_fail(c->tx, c->prep->delegate_args, &c->prep->handle, extras, &ignored, c->e));
+  return is_first && a->has_retry_after_ms && !a->final ? keep_batch_size(c) : FF_OK;
+}
+
+static enum ff_rc give_children_time(struct command_call *c) {
+  const struct execution *x = NULL;
+  TRY(execution_load(c->tx, c->prep->handle.execution, &x, c->e));
+  if (x->lifecycle_phase == FF_lifecycle_phase_terminal)
+    children_begin_grace(c->tx, tx_edit_execution(c->tx, x));
+  return FF_OK;
+}
+
 static enum ff_rc finish_run(struct command_call *c) {
   const struct ff_command *a = c->args;
   struct fence fence = fence_of_handle(&c->prep->handle);
@@ -80,19 +128,16 @@ static enum ff_rc finish_run(struct command_call *c) {
   union {
     struct ff_complete_result completed;
     struct ff_cancel_result cancelled;
-    struct ff_fail_result failed;
   } ignored;
   TRY(execution_load(c->tx, c->prep->handle.execution, &x, c->e));
   bool is_first = x->lifecycle_phase == FF_lifecycle_phase_active && fence_holds(x, &fence);
   if (is_failure(a)) {
-    struct failure_extras extras = {a->error.details, a->has_retry_after_ms, a->retry_after_ms};
-    TRY(execution_fail(c->tx, c->prep->delegate_args, &c->prep->handle, extras, &ignored.failed,
-                       c->e));
-    if (is_first && a->has_retry_after_ms && !a->final) TRY(keep_batch_size(c));
+    TRY(finish_with_error(c, x, is_first));
   } else {
     TRY(command_run_delegate(c, NULL, &ignored));
     if (is_first && !text_present(a->cancelled)) TRY(run_stream_task_returned(c->tx, x));
   }
+  if (is_first && text_nonempty(x->cancel_asked)) TRY(give_children_time(c));
   return is_first ? mark_unused(c, x) : FF_OK;
 }
 
@@ -105,6 +150,8 @@ static enum ff_rc continue_check(struct command_check *k) {
   TRY(text_check(k->args->definition, "definition", DEFINITION_MAX_BYTES, k->e));
   again->handle = k->args->handle;
   again->input_payload = k->args->value;
+  TRY(command_value_encoding(k, "input_types", &k->prep->encoding));
+  TRY(encoding_check(k->config, k->prep->encoding, "input_types", k->e));
   return command_delegate(k, OP_begin_again, again);
 }
 
@@ -114,7 +161,7 @@ static enum ff_rc continue_run(struct command_call *c) {
   TRY(command_run_delegate(c, NULL, &restarted));
   TRY(execution_load(c->tx, c->prep->handle.execution, &read, c->e));
   struct execution *x = tx_edit_execution(c->tx, read);
-  x->payload_encoding = TEXT_LIT("json");
+  x->payload_encoding = c->prep->encoding;
   task_resubmit(x, c->args->definition);
   return FF_OK;
 }
@@ -128,12 +175,20 @@ static void release(struct tx *tx, struct execution *x, uint64_t delay_ms) {
   if (!delay_ms) execution_wake(tx, x);
 }
 
+/* As when a worker's process exits, but for one run. */
+static enum ff_rc reclaim_crashed(struct command_call *c, struct execution *x) {
+  struct ff_auto_reclaim_result ignored = {0};
+  lease_mark_revoked(c->tx, x, TEXT_LIT("the run's process exited"));
+  return op_code_auto_reclaim.run(c->tx, NULL, &c->prep->handle.execution, &ignored, c->e);
+}
+
 /* Unlike command_begin, this accepts a lease from any claim. */
 static enum ff_rc release_run(struct command_call *c) {
   struct fence fence = fence_of_handle(&c->prep->handle);
   const struct execution *read = NULL;
   TRY(execution_load(c->tx, c->prep->handle.execution, &read, c->e));
   TRY(fence_check(c->tx, read, &fence, FENCE_FULL, c->e));
+  if (c->options->crashed) return reclaim_crashed(c, tx_edit_execution(c->tx, read));
   release(c->tx, tx_edit_execution(c->tx, read), c->args->delay_ms);
   return FF_OK;
 }

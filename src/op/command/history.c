@@ -7,6 +7,7 @@
 #include "op/command/history.h"
 
 #include "op/query/read.h"
+#include "op/step/running.h"
 
 enum {
   PAGE_STEPS = 1000,
@@ -114,11 +115,11 @@ static enum ff_rc prepare(const struct op_config *config, const void *args, void
 }
 
 static enum ff_rc load_open(struct tx *tx, const struct execution *x, struct step_list *open) {
-  if (x->steps_tracked) return steps_load_open(tx, x, true, open);
-  TRY(steps_load_all(tx, x, open));
+  TRY(x->steps_tracked ? steps_load_open(tx, x, true, open) : steps_load_all(tx, x, open));
   uint32_t count = 0;
   for (uint32_t i = 0; i < open->count; i++)
-    if (!open->items[i]->saved) open->items[count++] = open->items[i];
+    if (!open->items[i]->saved && !step_is_only_started(open->items[i]))
+      open->items[count++] = open->items[i];
   open->count = count;
   return FF_OK;
 }

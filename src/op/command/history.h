@@ -26,5 +26,8 @@ bool history_is_small(const struct execution *);
 /* The runs that a claim through apply_commands has just staged. `read` has their records from before the claim. */
 enum ff_rc invocations_view(struct tx *, const struct execution *const *read, struct ff_tasks,
                             uint64_t alone_ms, struct ff_invocations *) MUST_USE;
+/* The time that those runs have left. */
+enum ff_rc invocations_view_timeouts(struct tx *, const struct execution *const *read, size_t count,
+                                     struct ff_run_timeouts *) MUST_USE;
 
 #endif

@@ -7,6 +7,7 @@
 #include "base/time/zone.h"
 #include "op/command/history.h"
 #include "op/limit/queue.h"
+#include "op/step/running.h"
 #include "op/stream/run_stream.h"
 #include "op/task/task.h"
 
@@ -44,15 +45,17 @@ static enum ff_rc view_all(struct tx *tx, const struct execution *x, struct step
   struct ff_history_step *items = ARENA_ARRAY(tx_arena(tx), struct ff_history_step, all.count + 1);
   struct history_reader reader = {.tx = tx};
   enum ff_rc worst = FF_OK;
+  size_t count = 0;
   for (uint32_t i = 0; i < all.count; i++) {
     const struct step *s = NULL;
     TRY(tx_get_step(tx, all.items[i], &s)); /* the claim may have changed it */
-    tx_note(history_view_step(&reader, x, s, &items[i]), &worst);
+    if (step_is_only_started(s)) continue;
+    tx_note(history_view_step(&reader, x, s, &items[count++]), &worst);
     if (reader.bytes > RETURNED_BYTES_MAX || !history_has_room(&reader)) return worst;
   }
   TRY(worst);
-  qsort(items, all.count, sizeof *items, by_seq);
-  out->steps = (struct ff_history_steps){items, all.count};
+  qsort(items, count, sizeof *items, by_seq);
+  out->steps = (struct ff_history_steps){items, count};
   out->complete = true;
   return FF_OK;
 }
@@ -129,4 +132,20 @@ enum ff_rc invocations_view(struct tx *tx, const struct execution *const *read,
   items[0].alone_ms = alone_ms;
   *out = (struct ff_invocations){items, tasks.count};
   return worst;
+}
+
+enum ff_rc invocations_view_timeouts(struct tx *tx, const struct execution *const *read,
+                                     size_t count, struct ff_run_timeouts *out) {
+  struct ff_run_timeout *items = NULL;
+  for (size_t i = 0; i < count; i++) {
+    const struct execution *x = NULL;
+    TRY(tx_get_execution(tx, read[i], &x));
+    int64_t at = x->attempt_timeout_at, deadline = x->execution_deadline_at;
+    if (!at || (deadline && deadline < at)) at = deadline;
+    if (!at) continue;
+    if (!items) out->items = items = arena_alloc(tx_arena(tx), count * sizeof *items);
+    uint64_t left_ms = at > tx_now(tx) ? (uint64_t)(at - tx_now(tx)) : 1;
+    items[out->count++] = (struct ff_run_timeout){(uint32_t)i, left_ms};
+  }
+  return FF_OK;
 }

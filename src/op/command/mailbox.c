@@ -25,6 +25,7 @@ static struct mail remove_signal(struct execution *x, struct step *s) {
                    .sent_at = s->ended_at};
   x->step_bytes -= s->result_size < x->step_bytes ? s->result_size : x->step_bytes;
   x->history_revision++;
+  x->history_epoch = x->current_lease_epoch - 1;
   s->result = (struct ff_bytes){NULL, 0};
   s->result_size = s->mail_seq = 0;
   s->starts_run = 0;

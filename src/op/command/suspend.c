@@ -118,6 +118,7 @@ static enum ff_rc run(struct command_call *c) {
   TRY(worst);
   if (has_lost_steps(c)) {
     x->history_revision++; /* invalidates cached histories */
+    x->history_epoch = x->current_lease_epoch;
     p.has_news = true;
   }
   p.has_news |= text_nonempty(x->cancel_asked) && !c->args->cancel_seen;

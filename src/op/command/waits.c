@@ -5,6 +5,7 @@
 #include "op/command/mailbox.h"
 #include "op/limit/step_slots.h"
 #include "op/step/child.h"
+#include "op/step/child_cancel.h"
 #include "op/stream/run_stream.h"
 
 /* ---- wait ---- */
@@ -58,7 +59,6 @@ static enum ff_rc child_check(struct command_check *k) {
                                         .lane_id = a->lane_id,
                                         .execution_kind = a->execution_kind,
                                         .input_payload = a->value,
-                                        .payload_encoding = TEXT_LIT("json"),
                                         .priority = a->priority,
                                         .tags = a->tags,
                                         .policy = a->policy,
@@ -69,6 +69,7 @@ static enum ff_rc child_check(struct command_check *k) {
                                         .definition = a->definition,
                                         .trace = a->trace,
                                         .inherit = true};
+  TRY(command_value_encoding(k, "input_types", &start->payload_encoding));
   return command_delegate(k, OP_start_child, start);
 }
 
@@ -89,14 +90,21 @@ static enum ff_rc withdraw_check(struct command_check *k) {
   return step_check_name(k->args->name, k->args->key, k->e);
 }
 
-static enum ff_rc withdraw_open(struct command_call *c, struct step *s) {
-  const struct execution *child = NULL;
-  struct children children = {&child, 0};
-  TRY(children_add(c->tx, s, &children));
+enum ff_rc command_withdraw_step(struct command_call *c, struct step *s) {
   TRY(step_slots_release(c->tx, c->x, s));
   step_end(c->tx, c->x, s, FF_step_state_withdrawn);
   TRY(step_note_lapse(c->tx, c->x, s));
-  TRY(run_stream_step_finished(c->tx, c->x, s));
+  return run_stream_step_finished(c->tx, c->x, s);
+}
+
+static enum ff_rc withdraw_open(struct command_call *c, struct step *s) {
+  const struct execution *child = NULL;
+  struct children children = {&child, 0};
+  /* The task function is unwinding from a graceful cancellation, so the child gets to clean up too. */
+  if (child_goes_on(s) && text_nonempty(c->x->cancel_asked) && tx_format_raised(c->tx))
+    return child_ask(c->tx, c->x, s);
+  TRY(children_add(c->tx, s, &children));
+  TRY(command_withdraw_step(c, s));
   return children_cancel(c->tx, children, TEXT_LIT("the parent run stopped waiting for it"));
 }
 

@@ -97,7 +97,7 @@ static enum ff_rc add_finished_waits(struct look *l, const struct execution *x, 
     const struct step *s = record;
     if (!s || s->saved > x->last_wait_seq) break;
     after = s->saved;
-    if (step_kind_of(s) != FF_step_kind_step) tx_note(add_step(l, x, s), &worst);
+    if (step_kind_of(s) != FF_step_kind_step || s->saved_late) tx_note(add_step(l, x, s), &worst);
   }
   return worst;
 }

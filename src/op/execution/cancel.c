@@ -115,12 +115,20 @@ static enum ff_rc ask_to_end(struct tx *tx, const struct execution *read, struct
   const struct step *awaited = NULL;
   TRY(step_awaited(tx, read, &awaited));
   struct execution *x = tx_edit_execution(tx, read);
+  if (!text_nonempty(x->cancel_asked)) x->cancel_asked_epoch = x->current_lease_epoch;
   x->cancel_asked = text_nonempty(reason) ? reason : TEXT_LIT("cancelled");
   if (awaited) step_forget_wait(tx, x, awaited);
   x->awaited_children = 0;
   execution_wake(tx, x);
   execution_touch(tx, x);
   return FF_OK;
+}
+
+enum ff_rc execution_ask_to_cancel(struct tx *tx, const struct execution *read,
+                                   struct ff_str reason, struct ff_str cancelled_by,
+                                   enum ff_revoked_by by) {
+  if (can_be_asked(read)) return ask_to_end(tx, read, reason);
+  return execution_cancel(tx, read, reason, cancelled_by, by);
 }
 
 static enum ff_rc cancel_execution_run(struct tx *tx, const void *args, const void *prep,

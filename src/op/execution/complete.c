@@ -4,10 +4,9 @@
  * One hot row and one event; a result too large to ride in the row is a record of its own.
  */
 #include "op/execution/execution.h"
+#include "op/value_types.h"
 
 #include "flowfabric/lifecycle.h"
-
-#define ENCODING_MAX_BYTES 256 /* LM-34 */
 
 enum ff_rc execution_check_result(const struct op_config *config, struct ff_bytes payload,
                                   struct ff_str encoding, struct ff_error *e) {
@@ -19,7 +18,7 @@ enum ff_rc execution_check_result(const struct op_config *config, struct ff_byte
     error_context(e, "limit_bytes", "%llu", limit);
     return rc;
   }
-  return text_check(encoding, "result_encoding", ENCODING_MAX_BYTES, e);
+  return encoding_check(config, encoding, "result_encoding", e);
 }
 
 /* The result record cannot exist yet: a replay deletes the former one (L-157). */

@@ -13,6 +13,7 @@
 #include "op/limit/place.h"
 #include "op/run/submit.h"
 #include "op/task/task.h"
+#include "op/value_types.h"
 
 enum { PRIORITY_MAX = 9000 }; /* PO-9 */
 
@@ -68,7 +69,7 @@ enum ff_rc create_check(const struct op_config *config, const struct ff_create_e
   TRY(lane_check(p->lane, "lane_id", e));
   TRY(text_check(a->namespace_, "namespace", NAME_MAX_BYTES, e));
   TRY(text_check(a->execution_kind, "execution_kind", NAME_MAX_BYTES, e));
-  TRY(text_check(a->payload_encoding, "payload_encoding", NAME_MAX_BYTES, e));
+  TRY(encoding_check(config, a->payload_encoding, "payload_encoding", e));
   TRY(text_check(a->creator_identity, "creator_identity", NAME_MAX_BYTES, e));
   TRY(text_check(a->idempotency_key, "idempotency_key", NAME_MAX_BYTES, e));
   TRY(check_tags(a->tags, e));
@@ -138,6 +139,8 @@ enum ff_rc submit_prepare(const struct op_config *config, const void *args, void
                                  submit->definition, submit->trace};
   TRY(task_options_prepare(&options, &p->create, arena, e));
   TRY(submit_check_options(submit, p, e));
+  if (text_present(submit->signal_name))
+    TRY(encoding_check(config, submit->signal_encoding, "signal_encoding", e));
   request_id_prepare(submit, p);
   p->create.delay_lasts = submit->delay_ms || submit->debounce_ms;
   p->create.deadline_lasts = submit->deadline_ms != 0;

@@ -116,6 +116,9 @@ int64_t execution_purge_at(const struct execution *x, const struct op_config *co
   int64_t at = x->policy_retention_ms >= 0
                    ? x->purge_at
                    : add_saturating(x->completed_at, execution_retention_ms(x, config));
+  /* Its children are cancelled through it, so it outlasts their grace period. */
+  if (x->open_children && x->children_grace_until && at <= x->children_grace_until)
+    at = x->children_grace_until + 1;
   return at > x->purge_held_until ? at : x->purge_held_until;
 }
 
@@ -126,7 +129,8 @@ static void consider_all(const struct execution *x, const struct op_config *conf
     /* what is kept for ever too: query_executions finds the ended by their due time */
     int64_t purge_at = execution_purge_at(x, config);
     if (x->purge_at) due_consider(due, DUE_PURGE, purge_at < INT64_MAX ? purge_at : INT64_MAX - 1);
-    if (x->open_children) due_consider(due, DUE_CHILDREN, x->completed_at);
+    int64_t children_at = x->children_asked ? x->children_grace_until : x->completed_at;
+    if (x->open_children) due_consider(due, DUE_CHILDREN, children_at);
     return;
   }
   if (x->execution_deadline_at) due_consider(due, DUE_DEADLINE, x->execution_deadline_at);

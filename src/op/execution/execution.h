@@ -166,6 +166,9 @@ enum ff_rc execution_cancel_alone(struct tx *, struct execution *, struct ff_str
 /* Ends an execution cancelled, in any phase but the last (L-128); in cancel.c. */
 enum ff_rc execution_cancel(struct tx *, const struct execution *read, struct ff_str reason,
                             struct ff_str cancelled_by, enum ff_revoked_by) MUST_USE;
+/* The same, but a run that has started is only asked, so that it can clean up. */
+enum ff_rc execution_ask_to_cancel(struct tx *, const struct execution *read, struct ff_str reason,
+                                   struct ff_str cancelled_by, enum ff_revoked_by) MUST_USE;
 /* Marks a due lease expired (L-64): vector, lease_expired_at, event expired. */
 void lease_mark_expired(struct tx *, struct execution *);
 /* From when on a lease that nobody has renewed is over. That is when it ran out; but where its owner may have stood

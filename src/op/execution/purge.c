@@ -9,6 +9,7 @@
 #include "op/due/walk.h"
 #include "op/execution/tag_rows.h"
 #include "op/flow/flow.h"
+#include "op/run/after_failure.h"
 #include "op/step/step_log.h"
 
 /* ---- purge_execution ---- */
@@ -270,6 +271,9 @@ static enum ff_rc purge_run(struct tx *tx, const void *args, const void *prep, v
   bool for_retry = false;
   enum ff_rc worst = flow_keeps(tx, x, &kept);
   tx_note(is_needed_by_retry(tx, x, a->retention_ms, &for_retry), &worst);
+  bool for_handler = false;
+  tx_note(after_failure_is_pending(tx, x, &for_handler), &worst);
+  for_retry |= for_handler;
   if (kept || for_retry) {
     int64_t hold_ms = for_retry ? parent_needs_ms(tx, x) : FLOW_NEEDS_MS;
     if (a->postpones)

@@ -6,6 +6,7 @@
  * What that means for the flow of a member is in replay_member.c.
  */
 #include "op/flow/replay_member.h"
+#include "op/run/after_failure.h"
 #include "op/run/retry_key.h"
 #include "op/step/child.h"
 #include "op/step/replay_steps.h"
@@ -40,6 +41,7 @@ enum ff_rc execution_check_retry(struct tx *tx, const struct execution *x,
   TRY(execution_check_replayable(x, e));
   if (a->skip_replaced && run_is_replaced(x))
     return error_set(e, FF_CODE_replay_not_allowed, "a later submission has replaced this run");
+  TRY(after_failure_check_retry(tx, x, e));
   TRY(retry_check_key(tx, x, e));
   return a->fresh || text_nonempty(a->from_step) ? FF_OK : child_reject_replaced(tx, x, e);
 }
@@ -67,6 +69,11 @@ static void forget_outcome(struct tx *tx, struct execution *x) {
   x->cancelled_by = absent;
   x->replaced = 0;
   x->cancel_asked = absent;
+  x->cancel_asked_epoch = 0;
+  x->history_epoch = x->current_lease_epoch;
+  x->children_grace_until = 0;
+  x->children_asked = x->lease_was_lost = 0;
+  x->after_failure_id = (struct uuid){{0}};
   x->progress_pct = -1;
   x->progress_message = absent;
   x->progress_updated_at = 0;
@@ -124,6 +131,7 @@ enum ff_rc execution_replay(struct tx *tx, const struct execution *read,
                             const struct ff_replay_execution_args *args, struct ff_error *e) {
   struct member_replay member = {0};
   TRY(execution_check_replayable(read, e));
+  TRY(after_failure_check_retry(tx, read, e));
   if (!uuid_is_nil(read->flow_id)) TRY(replay_member(tx, read, &member, e));
   struct execution *x = tx_edit_execution(tx, read);
   TRY(drop_result(tx, x)); /* first, because the cleared steps can fill the step log */

@@ -8,6 +8,7 @@
 #include "op/execution/submission.h"
 
 #include "op/task/task.h"
+#include "op/value_types.h"
 #include "op/values.h"
 
 #include <nettle/md5.h>
@@ -48,10 +49,23 @@ static enum ff_rc prepare_options(const struct json *json, struct create_prep *p
   return task_options_prepare(&options, prep, arena, e);
 }
 
+/* The submitter's transaction has committed, so the run is created without its types if the store can't keep them. */
+static void set_input_types(const struct op_config *config, const struct json *types,
+                            struct ff_create_execution_args *a, struct arena *arena) {
+  struct buffer text;
+  struct ff_str encoding;
+  buffer_init(&text);
+  json_write(&text, types);
+  if (value_types_encode(buffer_text(&text), "input_types", arena, &encoding, NULL) == FF_OK &&
+      encoding_check(config, encoding, "input_types", NULL) == FF_OK)
+    a->payload_encoding = encoding;
+  buffer_fini(&text);
+}
+
 enum ff_rc submission_parse(const struct op_config *config, const struct submission *row,
                             struct arena *arena, struct parsed_submission *out,
                             struct ff_error *e) {
-  const struct json *json, *options;
+  const struct json *json, *options, *types = NULL;
   struct json_error problem;
   struct ff_create_execution_args *a = &out->args;
   *out = (struct parsed_submission){.args.size = sizeof *a, .prep.id = id_of_row(row)};
@@ -65,6 +79,8 @@ enum ff_rc submission_parse(const struct op_config *config, const struct submiss
   a->idempotency_key =
       has_key ? text_of(a->execution_id.ptr + skip, a->execution_id.len - skip) : text_of(NULL, 0);
   a->input_payload = row->payload;
+  if (options) options = take_field(options, "input_types", arena, &types);
+  if (types) set_input_types(config, types, a, arena);
   /* The SQL function passes "default" if it was given no lane. */
   out->prep.offered = text_equal_c(a->lane_id, "default") && text_nonempty(a->execution_kind);
   TRY(create_check(config, a, &out->prep, arena, e));

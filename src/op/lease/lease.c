@@ -10,6 +10,7 @@
 #include "op/step/child.h"
 #include "op/schedule/schedule.h"
 #include "op/signal/suspension.h"
+#include "op/run/after_failure.h"
 #include "op/run/submit.h"
 
 static const struct ff_str absent;
@@ -227,6 +228,7 @@ void lease_reclaim(struct tx *tx, struct execution *x, const struct fresh_claim 
 struct event *lease_release(struct tx *tx, struct execution *x, struct ff_str reason,
                             enum ff_revoked_by revoked_by) {
   struct event *event = execution_lease_event(tx, x, FF_lease_event_released, reason, revoked_by);
+  x->lease_was_lost = revoked_by != FF_revoked_by_backend;
   x->claim_request_id = absent;
   x->lease_acquired_at = 0;
   x->lease_last_renewed_at = 0;
@@ -293,6 +295,8 @@ enum ff_rc execution_want_end(struct tx *tx, const struct execution *x) {
   enum ff_rc worst = FF_OK;
   if (x->grant_expires_at)
     tx_note(tx_get_grant(tx, EXECUTION_KEY(grant, execution_id_of(x)), &grant), &worst);
+  struct after_failure handler;
+  tx_note(after_failure_load(tx, x, FF_terminal_outcome_cancelled, &handler), &worst);
   tx_note(suspension_want(tx, x), &worst);
   tx_note(waitpoints_want_pending(tx, x), &worst);
   return worst;
@@ -312,6 +316,8 @@ enum ff_rc execution_terminate(struct tx *tx, struct execution *x, enum ff_termi
 enum ff_rc execution_terminate_alone(struct tx *tx, struct execution *x,
                                      enum ff_terminal_outcome outcome,
                                      enum ff_attempt_lifecycle open_attempt, struct event *event) {
+  struct after_failure handler;
+  TRY(after_failure_load(tx, x, outcome, &handler));
   TRY(grant_drop(tx, x));
   TRY(suspension_abandon(tx, x, abandon_reason(outcome)));
   TRY(waitpoints_close_pending(tx, x, TEXT_LIT("execution_terminal")));
@@ -334,6 +340,7 @@ enum ff_rc execution_terminate_alone(struct tx *tx, struct execution *x,
   x->attempt_timeout_remaining_ms = 0;
   if (!event) event = execution_event(tx, x);
   event->completion = (uint8_t)outcome;
+  TRY(after_failure_start(tx, x, &handler));
   bool hands_over = x->has_restart && outcome == FF_terminal_outcome_success;
   return hands_over ? signal_start_hand_over(tx, x) : FF_OK;
 }

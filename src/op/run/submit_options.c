@@ -79,7 +79,6 @@ static enum ff_rc check_signal(const struct ff_submit_args *a, struct submit_pre
                                struct ff_error *e) {
   if (!a->signal_name.len) return reject(e, "signal_name", "must not be empty");
   TRY(text_check(a->signal_name, "signal_name", STEP_NAME_MAX_BYTES, e));
-  TRY(text_check(a->signal_encoding, "signal_encoding", NAME_MAX_BYTES, e));
   TRY(text_check(a->signal_sender, "signal_sender", NAME_MAX_BYTES, e));
   if (a->signal_payload.len > SIGNAL_PAYLOAD_MAX_BYTES)
     return error_field(e, FF_CODE_invalid_input, "signal_payload",

@@ -46,8 +46,8 @@ static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *r
   TRY(execution_payload_record(tx, read, &payload));
   struct execution *x = tx_edit_execution(tx, read);
   TRY(steps_begin_anew(tx, x, e));
-  TRY(task_inherit_current(tx, &x, e));
   if (!a->keep_input) replace_payload(tx, x, payload, a->input_payload);
+  TRY(task_inherit_current(tx, read, &x, e));
   attempt_pause(tx, x, TEXT_LIT("begin_again"));
   lease_release(tx, x, TEXT_LIT("begin_again"), FF_revoked_by_backend);
   x->retry_count = x->lease_reclaim_count = 0;

@@ -9,6 +9,7 @@
 #include "op/execution/create.h"
 #include "op/limit/place.h"
 #include "op/query/read.h"
+#include "op/step/child_cancel.h"
 #include "op/step/open_steps.h"
 #include "op/task/task.h"
 
@@ -163,6 +164,7 @@ static enum ff_rc tell_parent(struct tx *tx, const struct execution *x,
     return FF_OK;
   struct execution *p = tx_edit_execution(tx, read);
   child_end_step(tx, p, tx_edit_step(tx, stored), x, outcome);
+  TRY(child_count_down(tx, p, stored));
   bool awaited =
       p->awaited_children &&
       (p->awaits_any || !text_nonempty(p->awaited_step) ||
@@ -303,8 +305,11 @@ static enum ff_rc cancel_run(struct tx *tx, const void *args, const void *prep, 
   r->outcome = FF_outcome_noop;
   if (!read || read->lifecycle_phase != FF_lifecycle_phase_terminal || !read->open_children)
     return FF_OK;
-  TRY(children_find(tx, read, CANCEL_AT_ONCE, &open));
+  bool in_grace = tx_now(tx) < read->children_grace_until;
+  if (in_grace && read->children_asked) return FF_OK;
   r->outcome = FF_outcome_cancelled;
+  if (in_grace) return children_ask_next(tx, read);
+  TRY(children_find(tx, read, CANCEL_AT_ONCE, &open));
   if (!open.count)
     tx_edit_execution(tx, read)->open_children = 0; /* what is gone needs no cancelling */
   return children_cancel(tx, open, TEXT_LIT("the parent run finished"));

@@ -2,7 +2,7 @@
  * read_step and list_steps: what is kept of the steps of an execution.
  */
 #include "op/query/read.h"
-#include "op/step/open_steps.h"
+#include "op/step/running.h"
 
 enum { PAGE_DEFAULT = 100, PAGE_MAX = 1000, PAGE_BYTES = 1 << 20 };
 
@@ -113,8 +113,8 @@ static enum ff_rc list_run(struct tx *tx, const void *args, const void *prep, vo
     r->more = count == limit || (count && bytes > PAGE_BYTES);
     if (r->more) break;
     details[count] =
-        (struct ff_step_detail){(uint8_t)step_history_state(tx, x, s), s->details, s->comment};
-    has_details |= s->details.len || s->comment.len || s->throttled_at ||
+        (struct ff_step_detail){(uint8_t)step_shown_state(tx, x, s), s->details, s->comment};
+    has_details |= s->details.len || s->comment.len || s->throttled_at || s->started_epoch ||
                    (s->state == FF_step_state_trying && !s->tries);
     view(x, s, &items[count]);
     if (omits) items[count].result = (struct ff_bytes){NULL, 0};

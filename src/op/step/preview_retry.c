@@ -3,6 +3,7 @@
  */
 #include "op/flow/cancel.h"
 #include "op/query/read.h"
+#include "op/run/after_failure.h"
 #include "op/run/retry_key.h"
 #include "op/step/child.h"
 #include "op/step/replay_steps.h"
@@ -39,7 +40,8 @@ static void add_kept(struct preview *p, const struct step *s) {
 
 static void add_repeated(struct preview *p, const struct step *s) {
   size_t *count = &p->run->repeated_steps.count;
-  const char *status = s->state == FF_step_state_done     ? "completed"
+  const char *status = s->started_epoch                   ? "interrupted"
+                       : s->state == FF_step_state_done   ? "completed"
                        : s->state == FF_step_state_trying ? "retrying"
                                                           : ff_word(FF_WORD_step_state, s->state);
   p->run->repeated++;
@@ -73,7 +75,8 @@ static enum ff_rc add_steps(struct preview *p, const struct visit *v,
     const struct step *s = plan->steps.items[i];
     enum step_fate fate = (enum step_fate)plan->fates[i];
     if (fate && !uuid_is_nil(s->child_id)) tx_note(add_child(p, v, s, fate), &worst);
-    else if (fate || (s->state == FF_step_state_trying && s->tries)) add_repeated(p, s);
+    else if (fate || (s->state == FF_step_state_trying && (s->tries || s->started_epoch)))
+      add_repeated(p, s);
     else if (s->saved && s->state != FF_step_state_withdrawn) add_kept(p, s);
   }
   return worst;
@@ -101,6 +104,7 @@ static enum ff_rc plan_child(struct preview *p, const struct visit *v) {
   struct ff_error why = {0};
   bool resumes = !v->options.fresh && v->x->lifecycle_phase == FF_lifecycle_phase_terminal;
   enum ff_rc rc = resumes ? execution_check_replayable(v->x, &why) : FF_OK;
+  if (rc == FF_OK && resumes) rc = after_failure_check_retry(p->tx, v->x, &why);
   if (rc == FF_OK) rc = retry_plan_make(p->tx, v->x, &v->options, &plan, &why);
   if (rc == FF_OK) return add_steps(p, v, &plan);
   if (rc == FF_MISS || rc == FF_UNREADABLE) return rc;
@@ -144,6 +148,7 @@ static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *r
     begin_run(&p, v, &runs[i < RUNS_LISTED ? i : RUNS_LISTED], i < RUNS_LISTED);
     tx_note(i ? plan_child(&p, v) : plan_root(&p, v, r, e), &worst);
     r->kept += p.run->kept;
+    r->uncertain |= v->x->lease_was_lost;
     r->repeated += p.run->repeated;
   }
   r->replaced = run_is_replaced(p.visits[0].x);

@@ -88,6 +88,7 @@ enum ff_rc steps_begin_anew(struct tx *tx, struct execution *x, struct ff_error 
   }
   TRY(run_stream_task_returned(tx, x));
   x->generation++;
+  x->history_epoch = x->current_lease_epoch;
   x->step_count = 0;
   x->step_bytes = x->steps_saved = x->emitted = 0;
   x->open_children = x->open_steps = x->signals_set_aside = 0;

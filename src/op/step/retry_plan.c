@@ -3,6 +3,8 @@
  */
 #include "op/step/retry_plan.h"
 
+#include "op/step/running.h"
+
 static bool started_after(const struct step *s, const struct step *other) {
   return other->saved && s->behind >= other->saved;
 }
@@ -82,6 +84,15 @@ static enum ff_rc plan_without_failures(struct retry_plan *p, struct ff_error *e
   return suggest(rc, first, e);
 }
 
+/* An interrupted step starts afresh, even with at_most_once. So does whatever a cancellation was still waiting for. */
+static void clear_unfinished(struct retry_plan *p) {
+  for (uint32_t i = 0; i < p->steps.count; i++) {
+    const struct step *s = p->steps.items[i];
+    bool is_cancelling = !s->saved && (s->child_asked || s->asked_children);
+    if (!p->fates[i] && (step_is_only_started(s) || is_cancelling)) p->fates[i] = STEP_RETRIED;
+  }
+}
+
 enum ff_rc retry_check_options(const struct ff_replay_execution_args *a, struct ff_error *e) {
   bool from = text_nonempty(a->from_step);
   if (a->fresh + a->keep + from > 1)
@@ -101,5 +112,7 @@ enum ff_rc retry_plan_make(struct tx *tx, const struct execution *x,
   p->fates = arena_zalloc(tx_arena(tx), p->steps.count + 1);
   if (a->fresh) memset(p->fates, STEP_REPEATED, p->steps.count);
   if (a->fresh || a->keep) return FF_OK;
-  return text_nonempty(a->from_step) ? plan_from_step(p, a, e) : plan_without_failures(p, e);
+  TRY(text_nonempty(a->from_step) ? plan_from_step(p, a, e) : plan_without_failures(p, e));
+  clear_unfinished(p);
+  return FF_OK;
 }

@@ -5,6 +5,7 @@
  * is kept until a step asks, in the order in which they came.
  */
 #include "op/step/open_steps.h"
+#include "op/value_types.h"
 
 enum { PAYLOAD_MAX_BYTES = 65536, WORD_MAX_BYTES = 256, MAIL_MAX = 10000 };
 enum { COMMENT_MAX_BYTES = 1024, OPEN_WAITS_EXPECTED = 4 };
@@ -17,7 +18,7 @@ static enum ff_rc prepare(const struct op_config *config, const void *args, void
   if (!text_nonempty(a->name))
     return error_field(e, FF_CODE_invalid_input, "name", "must not be empty");
   TRY(text_check(a->name, "name", STEP_NAME_MAX_BYTES, e));
-  TRY(text_check(a->payload_encoding, "payload_encoding", WORD_MAX_BYTES, e));
+  TRY(encoding_check(config, a->payload_encoding, "payload_encoding", e));
   TRY(text_check(a->sender, "sender", WORD_MAX_BYTES, e));
   TRY(text_check(a->comment, "comment", COMMENT_MAX_BYTES, e));
   TRY(text_check(a->idempotency_key, "idempotency_key", WORD_MAX_BYTES, e));

@@ -9,6 +9,7 @@
 #include "op/step/open_steps.h"
 #include "op/step/step_log.h"
 #include "op/stream/run_stream.h"
+#include "op/value_types.h"
 
 #define REASON_MAX_BYTES 65536
 #define WORD_MAX_BYTES 256
@@ -67,7 +68,7 @@ enum ff_rc step_call_read(struct step_call *c, struct ff_str name, struct ff_str
                           struct ff_error *e) {
   struct fence fence = fence_of_handle(c->handle);
   TRY(execution_load(c->tx, c->handle->execution, &c->read, e));
-  TRY(fence_check(c->tx, c->read, &fence, FENCE_FULL, e));
+  if (!c->lease_lost) TRY(fence_check(c->tx, c->read, &fence, FENCE_FULL, e));
   struct step at = step_key_of(c->read, name, key);
   TRY(tx_get_step(c->tx, &at, &c->stored));
   if (c->stored || c->read->step_count < STEPS_MAX) return FF_OK;
@@ -88,7 +89,7 @@ static int64_t before(const struct tx *tx, uint64_t took_ms) {
 void step_call_write(struct step_call *c, struct ff_str name, struct ff_str key, uint64_t behind,
                      uint64_t took_ms) {
   struct execution *x = c->x = tx_edit_execution(c->tx, c->read);
-  lease_extend(c->tx, x, c->handle->lease_ttl_ms);
+  if (!c->lease_lost) lease_extend(c->tx, x, c->handle->lease_ttl_ms);
   if (c->stored && !is_open(c->stored)) return;
   struct step at = step_key_of(x, name, key);
   struct step *s = c->stored ? tx_edit_step(c->tx, c->stored) : tx_insert_step(c->tx, &at);
@@ -115,6 +116,8 @@ void step_end(struct tx *tx, struct execution *x, struct step *s, enum ff_step_s
   s->saved = ++x->steps_saved;
   s->ended_at = tx_now(tx);
   s->next_try_at = s->asked_at = 0;
+  s->asked_children = 0;
+  if (state != FF_step_state_withdrawn) s->started_epoch = 0;
   if (s->question.len && state != FF_step_state_withdrawn) s->answered_at = s->ended_at;
   if (step_kind_of(s) != FF_step_kind_step) x->last_wait_seq = s->saved;
   step_untrack(x, s);
@@ -144,7 +147,7 @@ static enum ff_rc save_prepare(const struct op_config *config, const void *args,
                                struct arena *arena, struct ff_error *e) {
   const struct ff_save_step_args *a = args;
   (void)arena;
-  TRY(text_check(a->result_encoding, "result_encoding", WORD_MAX_BYTES, e));
+  TRY(encoding_check(config, a->result_encoding, "result_encoding", e));
   return step_call_prepare(config, &a->handle, a->name, a->key, prep, e);
 }
 
@@ -176,6 +179,18 @@ static bool is_charge(struct ff_str name) {
   return name.len > prefix.len && text_equal(text_of(name.ptr, prefix.len), prefix);
 }
 
+enum ff_rc step_call_save(struct step_call *c, struct ff_bytes result, struct ff_str encoding) {
+  struct step *s = c->step;
+  struct ff_str reason;
+  s->tries++;
+  if (is_charge(s->name)) c->x->charge_totals = (struct ff_str){NULL, 0};
+  bool large = too_large(c, result.len, &reason);
+  step_end(c->tx, c->x, s, large ? FF_step_state_failed : FF_step_state_done);
+  if (large) s->reason = reason, s->category = TEXT_LIT("permanent");
+  else step_put_result(c->tx, c->x, s, result, encoding);
+  return run_stream_step_finished(c->tx, c->x, s);
+}
+
 /* Most runs are in their first generation, so the step is loaded in the same round as its run. */
 static void save_declare(struct declare *d, const void *args, const void *prep) {
   const struct ff_save_step_args *a = args;
@@ -193,21 +208,15 @@ static enum ff_rc save_run(struct tx *tx, const void *args, const void *prep, vo
   const struct ff_save_step_args *a = args;
   struct ff_save_step_result *r = result;
   struct step_call c = {.tx = tx, .handle = prep};
-  struct ff_str reason;
   TRY(step_call_read(&c, a->name, a->key, e));
   if (a->unused) TRY(note_unused(&c, e));
   else step_call_write(&c, a->name, a->key, a->behind, a->took_ms);
   r->lease_expires_at = c.x->lease_expires_at;
   r->outcome = FF_outcome_duplicate;
   if (c.step) {
-    c.step->tries++;
-    if (is_charge(a->name)) c.x->charge_totals = (struct ff_str){NULL, 0};
-    bool large = too_large(&c, a->result.len, &reason);
-    step_end(tx, c.x, c.step, large ? FF_step_state_failed : FF_step_state_done);
-    if (large) c.step->reason = reason, c.step->category = TEXT_LIT("permanent");
-    else step_put_result(tx, c.x, c.step, a->result, a->result_encoding);
-    r->outcome = large ? FF_outcome_terminal_failed : FF_outcome_created;
-    TRY(run_stream_step_finished(tx, c.x, c.step));
+    TRY(step_call_save(&c, a->result, a->result_encoding));
+    r->outcome =
+        c.step->state == FF_step_state_done ? FF_outcome_created : FF_outcome_terminal_failed;
   }
   r->cancel_asked = c.x->cancel_asked;
   step_view(c.step ? c.step : c.stored, &r->step);
@@ -282,6 +291,7 @@ static enum ff_rc fail_run(struct tx *tx, const void *args, const void *prep, vo
   if (c.step) {
     bool repeated = a->tries && c.stored && c.stored->tries >= a->tries;
     if (!repeated) c.step->tries++;
+    c.step->started_epoch = 0;
     c.step->reason = a->reason;
     c.step->category = a->category;
     c.step->details = (struct ff_str){NULL, 0};

@@ -39,6 +39,7 @@ struct step_call {
   struct execution *x;       /* being written, with a longer lease */
   const struct step *stored; /* NULL = there is none */
   struct step *step;         /* being written; NULL = it has ended */
+  bool lease_lost;           /* the caller has allowed a lost lease, so it is neither checked nor extended */
 };
 enum ff_rc step_call_prepare(const struct op_config *, const struct ff_handle *, struct ff_str name,
                              struct ff_str key, void *prep, struct ff_error *) MUST_USE;
@@ -47,6 +48,10 @@ enum ff_rc step_call_read(struct step_call *, struct ff_str name, struct ff_str 
                           struct ff_error *) MUST_USE;
 void step_call_write(struct step_call *, struct ff_str name, struct ff_str key, uint64_t behind,
                      uint64_t took_ms);
+
+/* Completes c->step, or fails it if the result is too large. */
+enum ff_rc step_call_save(struct step_call *, struct ff_bytes result,
+                          struct ff_str encoding) MUST_USE;
 
 /* The step is over, and stays so. */
 void step_end(struct tx *, struct execution *, struct step *, enum ff_step_state);

@@ -37,7 +37,9 @@ void task_claim_prefetch(struct tx *tx, const struct execution *x) {
   if (find_task_of(tx, x, &task) != FF_OK || !task) return;
   if (hold_find_pause(tx, task, x, &pause) != FF_OK || pause || hold_needs_definition(x))
     (void)!tx_get_task_backlog(tx, &(struct task_backlog){.name = task->name}, &backlog);
-  bool gets_limits = task->place.len && task_is_unapplied(x);
+  bool gets_limits = task_has_place(task) && task_is_unapplied(x);
+  struct ff_bytes input;
+  if (gets_limits && task->limit_by.len) (void)!view_payload(tx, x, &input);
   if (x->has_policy && (gets_limits || (task->batch_size && x->retry_count)))
     (void)!tx_get_policy(tx, EXECUTION_KEY(policy, execution_id_of(x)), &policy);
   struct execution parent = {.partition = x->partition, .id = x->parent_id};

@@ -5,6 +5,8 @@
 
 #include "base/json/json.h"
 #include "op/limit/place.h"
+#include "op/run/after_failure.h"
+#include "op/task/limit_by.h"
 #include "op/task/lines.h"
 #include "op/task/task.h"
 
@@ -36,6 +38,13 @@ enum ff_rc definition_check_name(struct ff_str name, const char *field, struct f
   TRY(text_check(name, field, NAME_MAX_BYTES, e));
   if (!has_byte_below(name, ' ')) return FF_OK;
   return error_field(e, FF_CODE_invalid_input, field, "must not contain control characters");
+}
+
+enum ff_rc definition_check_cancellation(struct ff_str rule, struct ff_error *e) {
+  if (!rule.len || text_equal_c(rule, "all") || text_equal_c(rule, "once")) return FF_OK;
+  rule = text_cut(rule, 40);
+  return error_field(e, FF_CODE_invalid_input, "cancellation",
+                     "must be \"all\" or \"once\", got \"" TEXT_FMT "\"", TEXT_ARG(rule));
 }
 
 static enum ff_rc check_at_most(uint64_t value, uint64_t max, const char *field,
@@ -139,10 +148,29 @@ static struct ff_str hash_definition(struct arena *arena, const struct task_defi
       TEXT_ARG(d->retry_policy), (long long)d->timeout_ms, (long long)d->deadline_ms,
       (long long)d->retention_ms, d->batch_size, (long long)d->batch_wait_ms, TEXT_ARG(d->place),
       TEXT_ARG(d->budget), TEXT_ARG(d->schedules), TEXT_ARG(d->input_schema));
+  /* A definition without these options has the hash that engines of format 7 compute. */
+  if (d->cancels_once || d->after_failure || d->limit_by.len)
+    all = arena_printf(arena, TEXT_FMT "\r%d %d\r" TEXT_FMT, TEXT_ARG(all), d->cancels_once,
+                       d->after_failure, TEXT_ARG(d->limit_by));
   return arena_printf(arena, "%016llx", (unsigned long long)hash_fnv1a64(all.ptr, all.len));
 }
 
-enum ff_rc definition_parse(const struct ff_task_definition *in, struct arena *arena,
+static enum ff_rc parse_options(const struct ff_task_options *in, struct arena *arena,
+                                struct task_definition *out, struct ff_error *e) {
+  size_t longest = NAME_MAX_BYTES - (sizeof AFTER_FAILURE_SUFFIX - 1);
+  TRY(definition_check_cancellation(in->cancellation, e));
+  if (in->after_failure && out->name.len > longest)
+    return error_field(e, FF_CODE_invalid_input, "name",
+                       "must be at most %zu bytes for a task with after_failure, got %zu", longest,
+                       out->name.len);
+  out->cancels_once = text_equal_c(in->cancellation, "once");
+  out->after_failure = in->after_failure;
+  return limit_by_parse(in->limit_by, place_limits(out->place, arena).count, arena, &out->limit_by,
+                        e);
+}
+
+enum ff_rc definition_parse(const struct ff_task_definition *in,
+                            const struct ff_task_options *options, struct arena *arena,
                             struct task_definition *out, struct ff_error *e) {
   const struct json *schema = NULL;
   TRY(definition_check_name(in->name, "name", e));
@@ -163,6 +191,7 @@ enum ff_rc definition_parse(const struct ff_task_definition *in, struct arena *a
   TRY(lane_check(out->lane_id, "lane_id", e));
   TRY(parse_retries(in, arena, &out->retry_policy, e));
   TRY(place_make(in->limits, in->share, arena, &out->place, e));
+  if (options) TRY(parse_options(options, arena, out, e));
   TRY(parse_budget(in->budget, arena, &out->budget, e));
   if (in->input_schema.len)
     TRY(parse_json_field(in->input_schema, "input_schema", SCHEMA_MAX_BYTES, arena, &schema, e));

@@ -6,6 +6,7 @@
 #include "base/json/json.h"
 #include "op/execution/rewrite.h"
 #include "op/limit/place.h"
+#include "op/task/limit_by.h"
 #include "op/task/lines.h"
 #include "op/task/task.h"
 
@@ -105,7 +106,8 @@ static enum ff_rc replace_inherited(struct tx *tx, struct execution *x,
   return FF_OK;
 }
 
-enum ff_rc task_inherit_current(struct tx *tx, struct execution **run, struct ff_error *e) {
+enum ff_rc task_inherit_current(struct tx *tx, const struct execution *before,
+                                struct execution **run, struct ff_error *e) {
   struct execution *x = *run;
   const struct registered_task *task;
   const struct task_definition *submitted = NULL;
@@ -114,10 +116,11 @@ enum ff_rc task_inherit_current(struct tx *tx, struct execution **run, struct ff
   if (!x->execution_kind.len) return FF_OK;
   enum ff_rc worst = task_find(tx, x->execution_kind, &task);
   /* Later, `definition` is that of the worker which wrote the input. */
-  bool names_submitter = x->definition.len && (x->generation == 1 || !x->payload_replaced);
+  bool names_submitter = x->definition.len && (x->generation == 1 || !before->payload_replaced);
   if (names_submitter) tx_note(tx_get_task_definition(tx, &key, &submitted), &worst);
   tx_note(execution_policy(tx, x, &own, e), &worst);
   if (worst != FF_OK || !task) return worst;
+  TRY(limit_by_remove(tx_arena(tx), x, e));
   if (submitted) TRY(remove_copies(tx, x, submitted, &own, e));
   TRY(replace_inherited(tx, x, task, &own, e));
   if (x->inherited & INHERITS_QUEUE && !text_equal(x->lane_id, task->lane_id)) {

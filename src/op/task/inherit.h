@@ -18,7 +18,9 @@ enum {
   INHERITS_SHARE = 8
 };
 
-/* Call it after the new generation has begun, and before the input is replaced. *run is staged, and may be replaced. */
-enum ff_rc task_inherit_current(struct tx *, struct execution **run, struct ff_error *) MUST_USE;
+/* Call it after the new generation has begun and has its input. *run is staged, and may be replaced. `before` is its
+ * record from before the operation. */
+enum ff_rc task_inherit_current(struct tx *, const struct execution *before, struct execution **run,
+                                struct ff_error *) MUST_USE;
 
 #endif

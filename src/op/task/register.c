@@ -63,9 +63,15 @@ static enum ff_rc prepare_tasks(const struct ff_register_tasks_args *a, struct r
   size_t count = a->tasks.count;
   struct ff_str *lines = ARENA_ARRAY(arena, struct ff_str, count + 1);
   p->definitions = ARENA_ARRAY(arena, struct task_definition, count + 1);
-  for (size_t i = 0; i < count; i++)
-    if (definition_parse(&a->tasks.items[i], arena, &p->definitions[i], e) != FF_OK)
+  if (a->options.count && a->options.count != count)
+    return error_field(e, FF_CODE_invalid_input, "options",
+                       "must be empty or have one item for each of the %zu tasks, got %zu", count,
+                       a->options.count);
+  for (size_t i = 0; i < count; i++) {
+    const struct ff_task_options *options = a->options.count ? &a->options.items[i] : NULL;
+    if (definition_parse(&a->tasks.items[i], options, arena, &p->definitions[i], e) != FF_OK)
       return definition_error_at(e, "tasks", i);
+  }
   qsort(p->definitions, count, sizeof *p->definitions, compare_definitions);
   for (size_t i = 0; i < count; i++) {
     const struct task_definition *d = &p->definitions[i];
@@ -149,6 +155,7 @@ static const struct worker *store_worker(struct registration *r, const struct wo
   w->process_start = absent_if_empty(a->process_start);
   w->app = absent_if_empty(a->app);
   w->tasks = r->prep->tasks;
+  w->knows_features = tx_format_raised(r->tx);
   w->limits = a->keep_limits ? (struct ff_str){0} : task_limits_encode(tx_arena(r->tx), a->limits);
   worker_announce(r->tx, w, was_live);
   r->result->outcome = was_live ? FF_outcome_refreshed : FF_outcome_registered;
@@ -274,6 +281,23 @@ static struct ff_neighbors list_neighbors(struct arena *arena, const struct rost
   return (struct ff_neighbors){items, count};
 }
 
+/* Until the format is raised, an older engine may get the worker's next request. */
+static enum ff_rc offer_features(struct registration *r, struct ff_error *e) {
+  static const struct ff_str features[] = {
+#define FEATURE(name) {name, sizeof name - 1}
+      FEATURE("step_lifecycle"), FEATURE("after_failure"), FEATURE("limit_by"),
+      FEATURE("value_types")
+#undef FEATURE
+  };
+  for (size_t i = 0; i < r->args->tasks.count; i++) {
+    const struct task_definition *d = &r->prep->definitions[i];
+    if (d->after_failure) TRY(tx_require_format(r->tx, 8, "after_failure", e));
+    if (d->limit_by.len) TRY(tx_require_format(r->tx, 8, "limit_by", e));
+  }
+  if (tx_format_raised(r->tx)) r->result->features = (struct ff_strs){features, ARRAY_LEN(features)};
+  return FF_OK;
+}
+
 static enum ff_rc register_run(struct tx *tx, const void *args, const void *prep, void *result,
                                struct ff_error *e) {
   const struct store_tasks_args *step = args;
@@ -288,6 +312,7 @@ static enum ff_rc register_run(struct tx *tx, const void *args, const void *prep
   const struct schedule **schedules;
   size_t schedule_count = 0;
   r.result->warnings.items = r.warnings;
+  TRY(offer_features(&r, e));
   enum ff_rc worst = tx_get_worker(tx, &key, &d.before);
   tx_note(roster_load(tx, a->worker_instance_id, &d.roster), &worst);
   tx_note(list_task_schedules(tx, &schedules, &schedule_count), &worst);

@@ -8,6 +8,7 @@
 #include "op/step/child.h"
 #include "op/task/hold.h"
 #include "op/task/inherit.h"
+#include "op/task/limit_by.h"
 #include "op/task/lines.h"
 #include "op/task/roster.h"
 
@@ -109,9 +110,10 @@ enum ff_rc task_check_queue(struct tx *tx, const struct create_prep *p, struct f
   return task && (p->offered || p->without_lane) ? create_check_lane(tx, task->lane_id, e) : FF_OK;
 }
 
-static enum ff_rc apply_to_submitted(struct arena *arena, struct execution *x,
+static enum ff_rc apply_to_submitted(struct tx *tx, struct execution *x,
                                      const struct registered_task *task,
                                      const struct create_prep *p, struct ff_error *e) {
+  struct arena *arena = tx_arena(tx);
   x->definition = p->definition;
   x->trace = p->trace;
   if (!task) {
@@ -121,7 +123,8 @@ static enum ff_rc apply_to_submitted(struct arena *arena, struct execution *x,
   }
   if (p->without_lane) x->kind_offer = FF_kind_offer_kept;
   apply_settings(x, task);
-  return apply_place(arena, x, task, p->policy.names_limits, !p->was_accepted, e);
+  TRY(apply_place(arena, x, task, p->policy.names_limits, !p->was_accepted, e));
+  return limit_by_apply(tx, x, task->limit_by, !p->was_accepted, e);
 }
 
 enum ff_rc task_apply_to_new(struct tx *tx, struct execution *x, const struct create_prep *p,
@@ -129,7 +132,7 @@ enum ff_rc task_apply_to_new(struct tx *tx, struct execution *x, const struct cr
   const struct registered_task *task;
   TRY(task_find(tx, p->kind, &task));
   if (task && !p->was_accepted) TRY(task_check_queue(tx, p, e));
-  TRY(apply_to_submitted(tx_arena(tx), x, task, p, e));
+  TRY(apply_to_submitted(tx, x, task, p, e));
   return task && task->batch_size > 1 ? hold_for_batch(tx, x, task) : FF_OK;
 }
 
@@ -140,7 +143,7 @@ enum ff_rc task_apply_again(struct tx *tx, struct execution *x, const struct cre
   bool was_offered = x->task_lane.len > 0;
   x->inherited = 0;
   x->extra_limits = (struct ff_str){0};
-  TRY(apply_to_submitted(tx_arena(tx), x, task, p, e));
+  TRY(apply_to_submitted(tx, x, task, p, e));
   bool leaves_paused_queue = x->task_hold == FF_task_hold_parked && was_offered && !x->kind_offer;
   return leaves_paused_queue ? hold_recheck(tx, p->kind) : FF_OK;
 }
@@ -149,10 +152,11 @@ enum ff_rc task_apply_to_stored(struct tx *tx, struct execution *x,
                                 const struct registered_task *task, bool names_limits) {
   const struct execution *parent = NULL;
   struct execution parent_key = {.partition = x->partition, .id = x->parent_id};
-  bool place_changes = task->place.len || (x->place.len && x->total_attempt_count);
+  bool place_changes = task_has_place(task) || (x->place.len && x->total_attempt_count);
   if (place_changes && !uuid_is_nil(x->parent_id)) TRY(tx_get_execution(tx, &parent_key, &parent));
   apply_settings(x, task);
   TRY(apply_place(tx_arena(tx), x, task, names_limits, false, NULL));
+  TRY(limit_by_apply(tx, x, task->limit_by, false, NULL));
   return parent ? child_share_open_slots(tx, x, parent) : FF_OK;
 }
 

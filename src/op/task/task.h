@@ -20,6 +20,11 @@ static inline struct ff_str execution_queue(const struct execution *x) {
   return text_present(x->task_lane) ? x->task_lane : x->lane_id;
 }
 
+/* Whether the task gives its runs limits or a share. */
+static inline bool task_has_place(const struct registered_task *task) {
+  return task->place.len || task->limit_by.len;
+}
+
 void task_declare(struct declare *, struct ff_str name);
 /* *out is NULL if no worker has registered the task. */
 enum ff_rc task_find(struct tx *, struct ff_str name, const struct registered_task **out) MUST_USE;

@@ -61,7 +61,11 @@ static enum ff_rc refresh_run(struct tx *tx, const void *args, const void *prep,
   for (size_t i = 0; i < a->claims.count; i++)
     TRY(renew_claim(tx, a->heartbeat.worker_instance_id, a->claims.items[i]));
   TRY(op_code_heartbeat_worker.run(tx, args, prep, &r->heartbeat, e));
-  return tx_get_worker(tx, prep, &r->worker);
+  TRY(tx_get_worker(tx, prep, &r->worker));
+  /* By registering again, a worker learns of the features that raising the format has enabled. */
+  if (r->worker && r->worker->tasks.len && !r->worker->knows_features && tx_format_raised(tx))
+    r->heartbeat.outcome = FF_outcome_not_registered;
+  return FF_OK;
 }
 
 const struct op_code op_code_refresh_worker = {sizeof(struct worker), refresh_prepare,

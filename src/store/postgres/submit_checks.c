@@ -7,6 +7,7 @@
 #include "store/postgres/submit_checks.h"
 
 #include "base/submit_limits.h"
+#include "flowfabric/invocation.h"
 
 #define DIGITS(number) #number
 #define N(limit) DIGITS(limit)
@@ -96,6 +97,8 @@ static const struct policy_check policy_checks[] = {
     FIELD("submit_options", OBJECT)
     CHECK("submit_options.definition", STRING_UP_TO(DEFINITION_MAX_BYTES))
     CHECK("submit_options.trace", STRING_UP_TO(TRACE_MAX_BYTES))
+    CHECK("submit_options.input_types", "octet_length(v::text)<=" N(FF_VALUE_TYPES_MAX),
+          "at most " N(FF_VALUE_TYPES_MAX) " bytes of JSON")
     CHECK("submit_options.extra_limits", ARRAY_OF(0, LIMITS_MAX))
     ITEMS("submit_options.extra_limits", LIMIT)
 };

@@ -1,9 +1,7 @@
 /*
  * See original_error.h.
  */
-#include "wire/original_error.h"
-
-#include "wire/json_writer.h"
+#include "op/run/original_error.h"
 
 #include <ctype.h>
 
@@ -53,16 +51,11 @@ static struct ff_str without_stack(struct ff_str t) {
   return t;
 }
 
-void original_error_write(struct buffer *out, struct ff_str type, struct ff_str message) {
-  struct ff_str text = message, rest;
+struct original_error original_error(struct ff_str type, struct ff_str message) {
+  struct ff_str rest;
   if (type.len && text_equal(leading_class(message, &rest), type)) {
-    text = rest;
-    while (text_equal_c(type, STEP_FAILED) && unwrap(&type, &text)) continue;
+    message = rest;
+    while (text_equal_c(type, STEP_FAILED) && unwrap(&type, &message)) continue;
   }
-  text = without_stack(text);
-  if (text.len == message.len) return;
-  write_open(out, "original", '{');
-  write_text(out, "type", type);
-  write_text(out, "message", text);
-  buffer_append_char(out, '}');
+  return (struct original_error){type, without_stack(message)};
 }

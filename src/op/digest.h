@@ -1,0 +1,12 @@
+/*
+ * Digests that stand in for names which are too long or have forbidden characters.
+ */
+#ifndef OP_DIGEST_H
+#define OP_DIGEST_H
+
+#include "base/base.h"
+
+/* 64 lowercase hex digits. */
+struct ff_str sha256_hex(struct arena *, struct ff_str text);
+
+#endif

@@ -1,0 +1,147 @@
+/*
+ * See after_failure.h.
+ */
+#include "op/run/after_failure.h"
+
+#include "base/json/json_scan.h"
+#include "op/run/original_error.h"
+#include "op/step/child.h"
+#include "op/task/task.h"
+#include "op/value_types.h"
+
+/* NULL for an outcome that has no handler. */
+static const char *status_of(enum ff_terminal_outcome outcome) {
+  switch (outcome) {
+    case FF_terminal_outcome_failed: return "failed";
+    case FF_terminal_outcome_expired: return "timed_out";
+    case FF_terminal_outcome_cancelled: return "cancelled";
+    default: return NULL;
+  }
+}
+
+/* A corrupt record must not keep the run from ending. */
+static enum ff_rc unless_unreadable(enum ff_rc rc) { return rc == FF_UNREADABLE ? FF_OK : rc; }
+
+enum ff_rc after_failure_load(struct tx *tx, const struct execution *x,
+                              enum ff_terminal_outcome outcome, struct after_failure *out) {
+  const struct registered_task *task = NULL;
+  *out = (struct after_failure){.task = {NULL, 0}};
+  if (!status_of(outcome) || !tx_format_raised(tx)) return FF_OK;
+  TRY(unless_unreadable(task_find(tx, x->execution_kind, &task)));
+  if (!task || !task->after_failure) return FF_OK;
+  out->task = arena_printf(tx_arena(tx), TEXT_FMT AFTER_FAILURE_SUFFIX, TEXT_ARG(task->name));
+  enum ff_rc worst = task_find(tx, out->task, &task);
+  tx_note(unless_unreadable(view_payload(tx, x, &out->input)), &worst);
+  tx_note(unless_unreadable(steps_load_all(tx, x, &out->steps)), &worst);
+  return worst;
+}
+
+/* ---- the handler's input ---- */
+
+static void write_text_or_null(struct buffer *out, const char *name, struct ff_str text) {
+  buffer_printf(out, ",\"%s\":", name);
+  if (text.len) json_write_text(out, text);
+  else buffer_append_c(out, "null");
+}
+
+static void write_input(struct buffer *out, const struct execution *x, struct ff_bytes input) {
+  struct ff_str text = text_of(input.ptr, input.len), json;
+  struct ff_str types = value_types_of(x->payload_encoding);
+  if (json_scan_all(text, &json, NULL)) {
+    buffer_append_c(out, ",\"input\":");
+    buffer_append_text(out, json);
+  } else {
+    write_text_or_null(out, "input", text_is_utf8(text) ? text : TEXT_LIT(""));
+  }
+  if (types.len) buffer_printf(out, ",\"input_types\":" TEXT_FMT, TEXT_ARG(types));
+}
+
+static void write_error(struct buffer *out, const struct execution *x) {
+  struct original_error error = {{NULL, 0}, x->cancellation_reason};
+  if (x->terminal_outcome != FF_terminal_outcome_cancelled)
+    error = original_error(x->failure_category, x->failure_reason);
+  write_text_or_null(out, "error_type", error.type);
+  buffer_append_c(out, ",\"message\":");
+  json_write_text(out, error.message);
+}
+
+/* The steps are sorted by name, and each name is listed once. */
+static void write_interrupted(struct buffer *out, struct step_list steps) {
+  const struct step *last = NULL;
+  buffer_append_c(out, ",\"interrupted\":[");
+  for (uint32_t i = 0; i < steps.count; i++) {
+    const struct step *s = steps.items[i];
+    if (!s->started_epoch || (last && text_equal(last->name, s->name))) continue;
+    if (last) buffer_append_char(out, ',');
+    json_write_text(out, s->name);
+    last = s;
+  }
+  buffer_append_char(out, ']');
+}
+
+static struct ff_bytes describe(struct arena *arena, const struct execution *x,
+                                const struct after_failure *loaded) {
+  struct buffer out;
+  struct ff_id id;
+  exec_id_format_plain(execution_id_of(x), &id);
+  buffer_init(&out);
+  buffer_printf(&out, "{\"run_id\":\"%s\",\"status\":\"%s\"", id.text,
+                status_of(x->terminal_outcome));
+  write_text_or_null(&out, "key", x->idempotency_key);
+  write_error(&out, x);
+  write_interrupted(&out, loaded->steps);
+  write_input(&out, x, loaded->input);
+  buffer_append_char(&out, '}');
+  struct ff_str json = arena_text(arena, buffer_text(&out));
+  buffer_fini(&out);
+  return (struct ff_bytes){json.ptr, json.len};
+}
+
+/* ---- the handler's run ---- */
+
+enum ff_rc after_failure_start(struct tx *tx, struct execution *x,
+                               const struct after_failure *loaded) {
+  if (!loaded->task.len) return FF_OK;
+  struct arena *arena = tx_arena(tx);
+  /* No child has this generation, and each ending of the run has another number of retries. */
+  struct step origin = {.execution_id = x->id, .generation = UINT32_MAX, .name = loaded->task};
+  struct execution key = {.partition = x->partition,
+                          .id = child_id(arena, &origin, x->replay_count)};
+  struct ff_create_execution_args args = {.size = sizeof args,
+                                          .namespace_ = x->namespace_,
+                                          .execution_kind = loaded->task,
+                                          .input_payload = describe(arena, x, loaded),
+                                          .payload_encoding = TEXT_LIT("json"),
+                                          .priority = x->priority,
+                                          .creator_identity = x->creator_identity};
+  struct create_prep prep = {.lane = x->lane_id,
+                             .offered = true,
+                             .without_lane = true,
+                             .was_accepted = true,
+                             .kind = loaded->task,
+                             .trace = x->trace};
+  TRY(policy_parse(args.policy, arena, &prep.policy, NULL));
+  struct execution *handler = tx_insert_new_execution(tx, &key);
+  handler->detached_from = x->id;
+  x->after_failure_id = key.id;
+  return create_fill(tx, handler, &args, &prep, NULL);
+}
+
+enum ff_rc after_failure_is_pending(struct tx *tx, const struct execution *x, bool *pending) {
+  struct execution key = {.partition = x->partition, .id = x->after_failure_id};
+  const struct execution *handler = NULL;
+  if (!uuid_is_nil(key.id)) TRY(unless_unreadable(tx_get_execution(tx, &key, &handler)));
+  *pending = handler && handler->lifecycle_phase != FF_lifecycle_phase_terminal;
+  return FF_OK;
+}
+
+enum ff_rc after_failure_check_retry(struct tx *tx, const struct execution *x, struct ff_error *e) {
+  struct ff_id id;
+  bool pending;
+  TRY(after_failure_is_pending(tx, x, &pending));
+  if (!pending) return FF_OK;
+  exec_id_format_plain((struct exec_id){x->partition, x->after_failure_id}, &id);
+  return error_set(e, FF_CODE_replay_not_allowed,
+                   "the run's after_failure handler has not finished; wait for run %s or cancel it",
+                   id.text);
+}

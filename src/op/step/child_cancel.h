@@ -1,0 +1,32 @@
+/*
+ * Passing a graceful cancellation on to a run's children.
+ *
+ * A child that was asked stays open, and its step has `child_asked`. If the parent's call waits for it, the step's
+ * `cancel_record` is the key of the record that will deliver the cancellation (op/command/cancellation.c). That record
+ * is an open wait, which fails when its `asked_children` have finished or its time is over.
+ *
+ * When a worker ends a run that was asked, execution.children_grace_until is set. cancel_children then asks the other
+ * children, sets execution.children_asked, and cancels those that are left at that time.
+ */
+#ifndef OP_STEP_CHILD_CANCEL_H
+#define OP_STEP_CHILD_CANCEL_H
+
+#include "op/step/step.h"
+
+#define CANCEL_RECORD_NAME "cancel requested"
+
+/* Asks the child of this open step to cancel. A child that never started is cancelled at once. */
+enum ff_rc child_ask(struct tx *, const struct execution *parent, struct step *) MUST_USE;
+/* The child of this step has just finished. */
+enum ff_rc child_count_down(struct tx *, struct execution *parent, const struct step *) MUST_USE;
+/* Whether the cancellation has been delivered to anything. */
+enum ff_rc cancel_record_exists(struct tx *, const struct execution *, bool *) MUST_USE;
+/* Finishes a record, which delivers the cancellation. */
+void cancel_record_end(struct tx *, struct execution *, struct step *);
+
+/* The worker has just ended a run that was asked to cancel. */
+void children_begin_grace(struct tx *, struct execution *);
+/* Asks the next children of such a run. */
+enum ff_rc children_ask_next(struct tx *, const struct execution *) MUST_USE;
+
+#endif

@@ -1,0 +1,21 @@
+/*
+ * Limits whose keys come from a run's input.
+ *
+ * A definition stores a line `NAME<tab>POINTER` for each. execution.derived_limits has a line for each limit that this
+ * added to a run, so that they can be replaced when the run continues with another input.
+ */
+#ifndef OP_TASK_LIMIT_BY_H
+#define OP_TASK_LIMIT_BY_H
+
+#include "op/execution/execution.h"
+
+/* `other_limits` is the number of limits that the definition names. */
+enum ff_rc limit_by_parse(struct ff_pairs, size_t other_limits, struct arena *, struct ff_str *out,
+                          struct ff_error *) MUST_USE;
+/* Adds the limits to the run's place. With `strict`, too many limits are an error. Otherwise, the run loses the last
+ * of its other limits. */
+enum ff_rc limit_by_apply(struct tx *, struct execution *, struct ff_str limit_by, bool strict,
+                          struct ff_error *) MUST_USE;
+enum ff_rc limit_by_remove(struct arena *, struct execution *, struct ff_error *) MUST_USE;
+
+#endif
