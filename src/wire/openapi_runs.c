@@ -179,6 +179,7 @@ static void put_operating(struct buffer *out) {
       out, ",\"run_step_attempts\":" OBJECT("\"input\":{},\"attempts\":" LIST_OF(OBJECT(
           "\"attempt\":" COUNT ",\"status\":" TEXT ",\"started_at\":" COUNT
           ",\"finished_at\":" COUNT ",\"error\":" REF("run_error") ",\"result\":{}"
+          ",\"result_types\":{}"
           ",\"result_base64\":" OCTETS ",\"result_size\":" COUNT ",\"superseded\":" YES)))
       ",\"run_approvals\":" OBJECT("\"more\":" YES ",\"approvals\":" LIST_OF(OBJECT(
           "\"run\":" TEXT ",\"task\":" TEXT ",\"run_key\":" TEXT ",\"name\":" TEXT ",\"key\":" TEXT
@@ -217,13 +218,16 @@ void openapi_runs_schemas(struct wanted *w, struct buffer *out) {
   buffer_append_c(out, ",\"task\":" TEXT ",\"queue\":" TEXT);
   buffer_append_c(out, ",\"unread_signals\":{\"type\":\"object\",\"properties\":{\"name\":" TEXT
                        ",\"count\":{\"type\":\"integer\"}}}");
-  buffer_append_c(out, ",\"kind\":" TEXT ",\"input\":{},\"input_types\":{},\"text\":" TEXT ",\"input_base64\":" OCTETS
-                       ",\"result\":{},\"result_base64\":" OCTETS ",\"reason\":" TEXT
+  buffer_append_c(out, ",\"kind\":" TEXT ",\"input\":{},\"input_types\":{}"
+                       ",\"text\":" TEXT ",\"input_base64\":" OCTETS
+                       ",\"result\":{},\"result_types\":{}"
+                       ",\"result_base64\":" OCTETS ",\"reason\":" TEXT
                        ",\"why\":" TEXT "},\"required\":[\"id\",\"state\"]}"
                        ",\"run_step\":{\"type\":\"object\",\"properties\":{\"name\":" TEXT
                        ",\"key\":" TEXT ",\"state\":");
   openapi_word(w, FF_WORD_step_state, out);
-  buffer_append_c(out, ",\"result\":{},\"result_base64\":" OCTETS ",\"result_size\":" COUNT
+  buffer_append_c(out, ",\"result\":{},\"result_types\":{}"
+                       ",\"result_base64\":" OCTETS ",\"result_size\":" COUNT
                        ",\"reason\":" TEXT ",\"tries\":" COUNT ",\"signal\":" TEXT
                        ",\"question\":" TEXT ",\"by\":" TEXT ",\"child\":" TEXT
                        ",\"comment\":" TEXT

@@ -74,8 +74,9 @@ static void write_object(const struct read_object *object, struct buffer *out) {
 
 static const char *const responses[WORKER_ROUTES] = {
     [WORKER_REGISTER] =
-        OBJECT("\"protocol\":" COUNT ",\"features\":" ARRAY(TEXT) ",\"warnings\":" ARRAY(TEXT) ",\"neighbors\":" ARRAY(
-            OBJECT("\"worker\":" TEXT ",\"pid\":" COUNT ",\"process_start\":" TEXT))),
+        OBJECT("\"protocol\":" COUNT
+               ",\"features\":" ARRAY(TEXT) ",\"warnings\":" ARRAY(TEXT) ",\"neighbors\":" ARRAY(
+                   OBJECT("\"worker\":" TEXT ",\"pid\":" COUNT ",\"process_start\":" TEXT))),
     [WORKER_CLAIM] = OBJECT(RUNS),
     [WORKER_STEPS] = OBJECT(HISTORY ",\"more\":" FLAG),
     [WORKER_COMMANDS] = OBJECT("\"results\":" ARRAY(REF("result")) "," RUNS),
@@ -114,19 +115,24 @@ void openapi_worker_schemas(struct buffer *out) {
       out,
       ",\"worker_run\":" OBJECT(
           "\"run\":" TEXT ",\"lease\":" TEXT ",\"task\":" TEXT ",\"queue\":" TEXT ",\"key\":" TEXT
-          ",\"tags\":{\"type\":\"object\",\"additionalProperties\":" TEXT "}," VALUE(
-              "input") ",\"attempt\":" COUNT ",\"scheduled_for\":" COUNT ",\"trace\":" TEXT
-                       ",\"parent\":" TEXT ",\"limits\":" ARRAY(
-                           TEXT) ",\"batch\":" COUNT ",\"emitted\":" COUNT
-                                 ",\"idempotency_prefix\":" TEXT ",\"cancel_requested\":" TEXT
-                                 ",\"retried\":" COUNT ",\"alone_ms\":" COUNT ",\"timeout_ms\":" COUNT
-                                 ",\"history\":" OBJECT(HISTORY ",\"complete\":" FLAG)));
+          ",\"tags\":{\"type\":\"object\",\"additionalProperties\":" TEXT
+          "}," VALUE("input") ",\"attempt\":" COUNT ",\"scheduled_for\":" COUNT ",\"trace\":" TEXT
+                              ",\"parent\":" TEXT ",\"limits\":" ARRAY(
+                                  TEXT) ",\"batch\":" COUNT ",\"emitted\":" COUNT
+                                        ",\"idempotency_prefix\":" TEXT
+                                        ",\"cancel_requested\":" TEXT ",\"retried\":" COUNT
+                                        ",\"alone_ms\":" COUNT ",\"timeout_ms\":" COUNT
+                                        ",\"history\":" OBJECT(HISTORY ",\"complete\":" FLAG)));
   buffer_append_c(
       out,
       ",\"worker_result\":" OBJECT("\"error\":" OBJECT(
           "\"code\":" TEXT ",\"field\":" TEXT ",\"message\":" TEXT
-          ",\"retryable\":" FLAG) ",\"step\":" REF("step") ",\"saved\":" FLAG ",\"acquired\":" FLAG ",\"started\":" FLAG ",\"steps\":" ARRAY(REF("step"))
-                                                           ",\"used\":" COUNT ",\"budget\":" COUNT
-                                                           ",\"state\":" TEXT ",\"action\":" TEXT
-                                                           ",\"cancel_requested\":" TEXT));
+          ",\"retryable\":" FLAG) ",\"step\":" REF("step") ",\"saved\":" FLAG ",\"acquired\":" FLAG
+                                                           ",\"started\":" FLAG ",\"steps\":" ARRAY(
+                                                               REF("step")) ",\"used\":" COUNT
+                                                                            ",\"budget\":" COUNT
+                                                                            ",\"state\":" TEXT
+                                                                            ",\"action\":" TEXT
+                                                                            ",\"cancel_"
+                                                                            "requested\":" TEXT));
 }

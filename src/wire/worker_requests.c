@@ -296,7 +296,8 @@ struct command_body {
   X(cancelled, READ_TEXT, AT(command.cancelled))                                           \
   X(unused, READ_OBJECTS, AT(command.unused), .max = FF_STEPS_MAX, .of = &step_name_object) \
   X(delay_ms, READ_U64, AT(command.delay_ms)) \
-  X(running, READ_OBJECTS, AT(options.running), .max = FF_RUNNING_STEPS_MAX, .of = &running_object) \
+  X(running, READ_OBJECTS, AT(options.running), .max = FF_RUNNING_STEPS_MAX, \
+    .of = &running_object) \
   X(late, READ_BOOL, AT(options.late)) \
   X(crashed, READ_BOOL, AT(options.crashed)) \
   X(value_types, READ_JSON, AT(options.value_types)) \
@@ -317,34 +318,39 @@ OBJECT(command, true, offsetof(S, given), true, offsetof(S, error));
 
 #define F(name) (UINT64_C(1) << FIELD_##name)
 #define STEP (F(key) | F(started_after))
-#define OPTIONS (F(running) | F(late) | F(crashed) | F(value_types) | F(input_types) | F(open) | F(cancellation) | F(spread))
+#define OPTIONS \
+  (F(running) | F(late) | F(crashed) | F(value_types) | F(input_types) | F(open) | \
+   F(cancellation) | F(spread))
 static const struct {
   uint64_t required, optional;
 } command_shapes[FF_command_type_COUNT] = {
-    [FF_command_type_save_step] = {F(name), STEP | F(value) | F(took_ms) | F(input) | F(late) | F(value_types)},
+    [FF_command_type_save_step] = {F(name), STEP | F(value) | F(took_ms) | F(input) | F(late) |
+                                                F(value_types)},
     [FF_command_type_fail_step] = {F(name), STEP | F(error) | F(attempt) | F(retries) | F(backoff) |
                                                 F(retry_after_ms) | F(final) | F(took_ms) |
                                                 F(input)},
     [FF_command_type_acquire] = {F(name), STEP | F(limits) | F(attempt)},
     [FF_command_type_wait] = {F(name), STEP | F(signal) | F(question) | F(duration_ms) | F(until)},
     [FF_command_type_withdraw] = {F(name), STEP | F(running)},
-    [FF_command_type_start_child] = {F(name) | F(task), STEP | F(input) | F(queue) | F(priority) |
-                                                            F(tags) | F(policy) | F(limits) |
-                                                            F(extra_limits) | F(share) |
-                                                            F(definition) | F(trace) | F(detached) | F(input_types)},
+    [FF_command_type_start_child] = {F(name) | F(task),
+                                     STEP | F(input) | F(queue) | F(priority) | F(tags) |
+                                         F(policy) | F(limits) | F(extra_limits) | F(share) |
+                                         F(definition) | F(trace) | F(detached) | F(input_types)},
     [FF_command_type_take_signals] = {F(name) | F(signal), STEP},
     [FF_command_type_charge] = {F(unit) | F(key), STEP | F(amount)},
     [FF_command_type_log] = {0, F(text) | F(id)},
     [FF_command_type_emit] = {0, F(values) | F(position) | F(name) | F(key) | F(attempt)},
     [FF_command_type_progress] = {0, F(percent) | F(message)},
-    [FF_command_type_suspend] = {0, F(after) | F(children) | F(cancel_seen) | F(known_steps) | F(running)},
+    [FF_command_type_suspend] = {0, F(after) | F(children) | F(cancel_seen) | F(known_steps) |
+                                        F(running)},
     [FF_command_type_finish] = {0, F(value) | F(error) | F(cancelled) | F(final) |
                                        F(retry_after_ms) | F(unused) | F(running) | F(value_types)},
     [FF_command_type_continue_as_new] = {0, F(input) | F(definition) | F(running) | F(input_types)},
     [FF_command_type_release] = {0, F(delay_ms) | F(running) | F(crashed)},
     [FF_command_type_reject] = {0, F(message) | F(name) | F(key) | F(running)},
     [FF_command_type_start_step] = {F(name), STEP | F(attempt)},
-    [FF_command_type_deliver_cancel] = {0, F(after) | F(open) | F(cancellation) | F(spread) | F(running)},
+    [FF_command_type_deliver_cancel] = {0, F(after) | F(open) | F(cancellation) | F(spread) |
+                                               F(running)},
 };
 
 static enum ff_rc reject_type(struct ff_str type, struct ff_error *e) {
@@ -425,7 +431,8 @@ OBJECT(commands, false);
 #undef S
 
 /* Most batches have no options, and then need no list of them. */
-static struct ff_command_options *make_options(const struct commands_body *body, struct arena *arena) {
+static struct ff_command_options *make_options(const struct commands_body *body,
+                                               struct arena *arena) {
   for (size_t i = 0; i < body->commands.count; i++)
     if (body->commands.items[i].given & OPTIONS)
       return ARENA_ARRAY(arena, struct ff_command_options, body->commands.count);
@@ -486,7 +493,8 @@ static const struct read_field heartbeat_fields[] = {
     {"leases", READ_LEASES, AT(request.args.renew_worker.leases), .max = LEASES_MAX},
     {"claims", READ_TEXTS, AT(request.args.renew_worker.claims), .max = FF_RENEW_CLAIMS_MAX,
      .about = "The request IDs of claims whose responses the worker has not read yet."},
-    {"running", READ_OBJECTS, AT(request.args.renew_worker.running), .max = FF_RUNNING_STEPS_MAX, .of = &leased_running_object},
+    {"running", READ_OBJECTS, AT(request.args.renew_worker.running), .max = FF_RUNNING_STEPS_MAX,
+     .of = &leased_running_object},
 };
 OBJECT(heartbeat, false);
 _Static_assert(sizeof(struct ff_renew_item) == sizeof(struct ff_handle), "read as handles");
@@ -496,7 +504,8 @@ static const struct read_field leave_fields[] = {
     {"crashed", READ_BOOL, AT(request.args.retire_worker.crashed)},
     {"frozen", READ_BOOL, AT(request.args.retire_worker.frozen)},
     {"overdue", READ_LEASES, AT(request.args.retire_worker.overdue), .max = LEASES_MAX},
-    {"running", READ_OBJECTS, AT(request.args.retire_worker.running), .max = FF_RUNNING_STEPS_MAX, .of = &leased_running_object},
+    {"running", READ_OBJECTS, AT(request.args.retire_worker.running), .max = FF_RUNNING_STEPS_MAX,
+     .of = &leased_running_object},
 };
 OBJECT(leave, false);
 #undef S

@@ -225,7 +225,8 @@ static void write_reported(struct buffer *out, struct ff_reported_steps steps, s
   buffer_append_char(out, ']');
 }
 
-static void write_result(struct buffer *out, int type, const struct ff_apply_commands_result *all, size_t command) {
+static void write_result(struct buffer *out, int type, const struct ff_apply_commands_result *all,
+                         size_t command) {
   const struct ff_command_slot *r = &all->results.items[command];
   if (r->error.rc != FF_OK) {
     worker_command_error_write(&r->error, r->lease_lost, out);

@@ -15,6 +15,7 @@ from http_api import EventReader, Response, Server, receive, run_cases, serving,
 HOUR_MS = 3_600_000
 KIB, MIB = 1 << 10, 1 << 20
 ROUTES = ["register", "claim", "steps", "commands", "events", "heartbeat", "leave"]
+FEATURES = ["step_lifecycle", "after_failure", "limit_by", "value_types"]
 numbers = itertools.count()
 
 
@@ -24,7 +25,8 @@ class Worker:
     def __init__(self, server: Server, **definition: Any) -> None:
         self.server, self.name = server, f"task{next(numbers)}"
         self.registration = {"protocol": 1, "lease_ms": HOUR_MS, "tasks": [{"name": self.name, **definition}]}
-        assert self.post("register", **self.registration) == {"protocol": 1, "warnings": [], "neighbors": []}
+        expected = {"protocol": 1, "features": FEATURES, "warnings": [], "neighbors": []}
+        assert self.post("register", **self.registration) == expected
 
     def request(self, route: str, /, **fields: Any) -> Response:
         return self.server.request("POST", f"/v1/worker/{route}", {"worker": self.name, **fields})

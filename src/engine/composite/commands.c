@@ -171,7 +171,8 @@ static struct ff_reported_steps collect_steps(const struct call *call, struct ar
     if (r->op == OP_apply_command && r->rc == FF_OK) count += from->steps.count;
   }
   if (!count) return (struct ff_reported_steps){NULL, 0};
-  struct ff_reported_step *items = ARENA_ARRAY(arena, struct ff_reported_step, count), *next = items;
+  struct ff_reported_step *items = ARENA_ARRAY(arena, struct ff_reported_step, count),
+                          *next = items;
   for (uint32_t i = 0; i < call->request_count; i++) {
     const struct request *r = &call->requests[i];
     const struct apply_command_result *from = r->result;

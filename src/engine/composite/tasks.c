@@ -270,12 +270,11 @@ enum ff_rc retire_worker_run(struct engine *e, const void *args, void *result,
                              struct ff_error *error) {
   const struct ff_retire_worker_args *a = args;
   struct ff_retire_worker_result *out = result;
-  struct ff_mark_worker_dead_args mark = {
-      .size = sizeof mark,
-      .worker_instance_id = a->worker_instance_id,
-      .reason = ff_text(a->crashed  ? "crashed"
-                        : a->frozen ? "frozen"
-                                    : "stopped")};
+  struct ff_mark_worker_dead_args mark = {.size = sizeof mark,
+                                          .worker_instance_id = a->worker_instance_id,
+                                          .reason = ff_text(a->crashed  ? "crashed"
+                                                            : a->frozen ? "frozen"
+                                                                        : "stopped")};
   struct ff_mark_worker_dead_result marked;
   TRY(engine_check_writable(e, error));
   TRY(worker_id_check(a->worker_instance_id, "worker_instance_id", error));

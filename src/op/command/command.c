@@ -147,7 +147,12 @@ static void declare(struct declare *d, const void *args, const void *prep) {
 static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *result,
                       struct ff_error *e) {
   const struct apply_command_args *a = args;
-  struct command_call c = {.tx = tx, .args = a->command, .options = options_of(a), .prep = prep, .result = result, .e = e};
+  struct command_call c = {.tx = tx,
+                           .args = a->command,
+                           .options = options_of(a),
+                           .prep = prep,
+                           .result = result,
+                           .e = e};
   const struct execution *x = NULL;
   TRY(codes[c.args->type]->run(&c));
   TRY(execution_load(tx, c.prep->handle.execution, &x, e));

@@ -294,7 +294,8 @@ static enum ff_rc offer_features(struct registration *r, struct ff_error *e) {
     if (d->after_failure) TRY(tx_require_format(r->tx, 8, "after_failure", e));
     if (d->limit_by.len) TRY(tx_require_format(r->tx, 8, "limit_by", e));
   }
-  if (tx_format_raised(r->tx)) r->result->features = (struct ff_strs){features, ARRAY_LEN(features)};
+  if (tx_format_raised(r->tx))
+    r->result->features = (struct ff_strs){features, ARRAY_LEN(features)};
   return FF_OK;
 }
 

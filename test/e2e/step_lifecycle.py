@@ -1,0 +1,236 @@
+"""The optional features of the worker protocol, against a real server and without an SDK."""
+
+import hashlib
+import json
+import urllib.parse
+
+from http_api import run_cases, serving
+from worker_protocol import HOUR_MS, KIB, Worker, problem
+
+RECORD = "cancel requested"
+
+
+def begin(worker, **submission):
+    run = worker.server.submit(worker.name, **submission)
+    return run, worker.claim()["lease"]
+
+
+def status(server, run):
+    return server.ok("GET", f"/v1/runs/{run}")["status"]
+
+
+def statuses(server, run):
+    return {step["name"]: step["status"] for step in server.ok("GET", f"/v1/runs/{run}/steps")["steps"]}
+
+
+def ask(server, run):
+    server.ok("POST", f"/v1/runs/{run}/cancel", {"ask": True, "reason": "enough"})
+
+
+def deliver(worker, lease, *operations, **fields):
+    [result] = worker.apply(lease, {"type": "deliver_cancel", "open": list(operations), **fields})
+    return [(step["name"], step.get("key", ""), step["state"]) for step in result["steps"]]
+
+
+def interrupted_steps_and_late_results(server):
+    worker = Worker(server)
+    run, lease = begin(worker)
+    running = [{"lease": lease, "name": name} for name in ("charge", "mail")]
+    assert worker.post("heartbeat", leases=[lease], running=running) == {"lost": []}
+    assert statuses(server, run) == {"charge": "running", "mail": "running"}
+    assert worker.steps(lease).json["steps"] == []
+
+    server.ok("POST", f"/v1/runs/{run}/cancel")
+    assert statuses(server, run) == {"charge": "interrupted", "mail": "interrupted"}
+    save = {"type": "save_step", "name": "charge", "value": 7}
+    assert problem(worker.apply(lease, save)[0]) == ("lease_lost", None)
+    assert worker.apply(lease, {**save, "late": True})[0]["saved"]
+    assert worker.post("heartbeat", running=running) == {"lost": []}
+    preview = server.ok("POST", f"/v1/runs/{run}/retry", {"dry_run": True})
+    assert (preview["kept"], preview["uncertain"]) == (1, True)
+    assert preview["runs"][0]["repeated_steps"] == [{"name": "mail", "status": "interrupted"}]
+
+    server.ok("POST", f"/v1/runs/{run}/retry")
+    assert problem(worker.apply(lease, {**save, "name": "mail", "late": True})[0]) == ("lease_lost", None)
+    assert [step["value"] for step in worker.claim()["history"]["steps"]] == [7]
+
+
+def late_result_reaches_the_next_worker(server):
+    worker = Worker(server)
+    _, lost = begin(worker)
+    worker.apply(lost, {"type": "release"})
+    lease = worker.claim()["lease"]
+    assert worker.apply(lost, {"type": "save_step", "name": "charge", "value": 1, "late": True})[0]["saved"]
+    [event] = worker.post("events", runs=[{"lease": lease}])["events"]
+    assert (event["step"]["name"], event["step"]["value"]) == ("charge", 1)
+    assert worker.apply(lease, {"type": "save_step", "name": "charge", "value": 2})[0]["step"]["value"] == 1
+
+
+def at_most_once(server):
+    worker = Worker(server)
+    run, lease = begin(worker)
+    start = {"type": "start_step", "name": "wire"}
+    assert [result["started"] for result in worker.apply(lease, start, start)] == [True, True]
+    worker.apply(lease, {"type": "release", "crashed": True})
+    lease = worker.claim()["lease"]
+    [result] = worker.apply(lease, start)
+    assert ("started" in result, result["step"]["error"]["type"]) == (False, "StepInterrupted")
+    worker.apply(lease, {"type": "finish", "error": {"type": "StepFailed"}, "final": True})
+    server.ok("POST", f"/v1/runs/{run}/retry")
+    assert worker.apply(worker.claim()["lease"], start)[0]["started"]
+
+
+def frozen_worker(server):
+    worker = Worker(server, timeout_ms=HOUR_MS)
+    (guilty, overdue), (innocent, lease) = begin(worker), begin(worker)
+    worker.post("leave", frozen=True, overdue=[overdue], running=[{"lease": lease, "name": "mail"}])
+    assert statuses(server, innocent) == {"mail": "interrupted"}
+    runs = [worker.claim(idle=True), worker.claim(idle=True)]
+    assert {run["run"]: run.get("attempt", 0) for run in runs} == {guilty: 1, innocent: 0}
+    assert all(0 < run["timeout_ms"] <= HOUR_MS for run in runs)
+
+
+def receivers(server):
+    worker = Worker(server, cancellation="once")
+    run, lease = begin(worker)
+    long_key = "k" * 256
+    paid, nap = {"name": "paid", "ordinal": 1}, {"name": "nap", "key": long_key, "ordinal": 2}
+    refund = {"name": "refund", "cleanup": True}
+    worker.apply(lease, {"type": "wait", "name": "paid", "signal": "paid"})
+    assert problem(worker.apply(lease, {"type": "deliver_cancel"})[0]) == ("invalid_input", "type")
+    server.ok("POST", f"/v1/runs/{run}/signals/paid", 5)
+    ask(server, run)
+
+    worker.apply(lease, {"type": "save_step", "name": "charge"})
+    assert deliver(worker, lease, paid, {"name": "charge"}, after=1) == [("charge", "", "completed")]
+    record = (RECORD, "paid//1", "failed")
+    assert deliver(worker, lease, refund, paid, nap, after=2) == [("paid", "", "withdrawn"), record]
+    assert deliver(worker, lease, refund, paid, nap, after=2) == [record]
+    assert deliver(worker, lease, nap, after=3) == []
+    hashed = hashlib.sha256(f"nap/{long_key}/2".encode()).hexdigest()
+    assert deliver(worker, lease, refund, nap, after=3, spread=True) == [(RECORD, hashed, "failed")]
+    assert deliver(worker, lease, {"name": "next"}, after=4, cancellation="all") == [(RECORD, "next//0", "failed")]
+    assert worker.apply(lease, {"type": "wait", "name": "again", "signal": "paid"})[0]["step"]["value"] == 5
+    [result] = worker.apply(lease, {"type": "deliver_cancel", "cancellation": "some"})
+    assert problem(result) == ("invalid_input", "cancellation")
+
+
+def children_are_asked(server):
+    parent, child = Worker(server), Worker(server)
+    run, lease = begin(parent)
+
+    def start(name, key=""):
+        [result] = parent.apply(lease, {"type": "start_child", "name": name, "key": key, "task": child.name})
+        return result["step"]["child"]
+
+    awaited, awaited_lease = start("ship", "0"), child.claim()["lease"]
+    other, other_lease = start("audit"), child.claim()["lease"]
+    unstarted = start("ship", "1")
+    ask(server, run)
+    steps = deliver(parent, lease, {"name": "ship", "key": "0", "children": ["0", "1"]})
+    assert steps == [(RECORD, "ship/0/0", "waiting"), ("ship", "0", "waiting"), ("ship", "1", "failed")]
+    assert [status(server, one) for one in (awaited, other, unstarted)] == ["running", "running", "cancelled"]
+    assert child.post("events", runs=[{"lease": other_lease}]) == {"events": []}
+
+    parent.apply(lease, {"type": "suspend", "after": 1, "cancel_seen": True})
+    assert child.apply(awaited_lease, {"type": "finish", "cancelled": "enough"})[0]["cancel_requested"] == "enough"
+    resumed = parent.claim()
+    assert [step["name"] for step in resumed["history"]["steps"]] == ["ship", "ship", RECORD, "audit"]
+    parent.apply(resumed["lease"], {"type": "finish", "cancelled": "enough"})
+    [event] = child.post("events", wait_ms=30_000, runs=[{"lease": other_lease}])["events"]
+    assert (event["type"], status(server, other)) == ("cancel", "running")
+
+
+def asked_runs_are_not_retried(server):
+    worker = Worker(server, retries=5, backoff={"type": "fixed", "delay_ms": HOUR_MS})
+    fail = {"type": "finish", "error": {"type": "Timeout"}}
+    run, lease = begin(worker)
+    worker.apply(lease, {"type": "save_step", "name": "charge"})
+    ask(server, run)
+    worker.apply(lease, fail)  # it has not received the request yet, so it is invoked once more
+    lease = worker.claim()["lease"]
+    assert [result["state"] for result in worker.apply(lease, fail, fail)] == ["cancelled"] * 2
+
+
+def failure_handlers(server):
+    worker, handler = Worker(server), Worker(server)
+    handler.name = f"{worker.name}.after_failure"
+    tasks = [{"name": worker.name, "after_failure": True, "retention_ms": 1}, {"name": handler.name}]
+    worker.post("register", **{**worker.registration, "tasks": tasks})
+
+    run, lease = begin(worker, key="order-7", input={"cents": 42})
+    error = {"type": "ValueError", "message": 'ValueError: bad\n  File "shop.py"'}
+    finish = {"type": "finish", "error": error, "running": [{"name": "charge"}]}
+    worker.apply(lease, finish, finish)
+    [handling] = handler.post("claim", **handler.claim_fields(max=5))["runs"]
+    facts = {"run_id": run, "key": "order-7", "status": "failed", "input": {"cents": 42}}
+    assert handling["input"] == {**facts, "error_type": "ValueError", "message": "bad", "interrupted": ["charge"]}
+
+    _, completing = begin(worker)
+    worker.apply(completing, {"type": "finish"})
+    expired = server.submit(worker.name, policy={"timeout_policy": {"execution_deadline_ms": 1}})
+    assert handler.claim()["input"]["run_id"] == expired
+    server.ok("POST", f"/v1/runs/{server.submit(worker.name)}/cancel", {"reason": "no"})
+    assert handler.claim()["input"]["message"] == "no"
+
+    assert server.request("POST", f"/v1/runs/{run}/retry").problem[1] == "replay_not_allowed"
+    handler.apply(handling["lease"], {"type": "finish", "error": error})
+    assert handler.post("claim", **handler.claim_fields())["runs"] == []
+
+
+def limits_from_the_input(server):
+    worker = Worker(server, limits=["api"], limit_by={"tenant": "/to/0/a~1b"})
+    hashed = "sha256-" + hashlib.sha256(b"Acme Inc").hexdigest()[:32]
+    for value, key in [("acmé", "acmé"), (7, "7"), (None, "null"), ("Acme Inc", hashed)]:
+        server.submit(worker.name, input={"to": [{"a/b": value}], "padding": "x" * KIB})
+        run = worker.claim()
+        assert run["limits"] == ["api", f"tenant:{key}"]
+    worker.apply(run["lease"], {"type": "continue_as_new", "input": {"to": [{"a/b": "next"}]}})
+    assert worker.claim()["limits"] == ["api", "tenant:next"]
+    server.submit(worker.name, limits=["own"])
+    assert worker.claim()["limits"] == ["own", "tenant:null"]
+    crowded = {"task": worker.name, "limits": ["a", "b", "c", "d"]}
+    assert server.request("POST", "/v1/runs", crowded).problem[1:] == ("invalid_input", "limits")
+
+    for bad in [{"tenant": "tenant"}, {"tenant": "/~"}, {"tenant:a": "/a"}, dict.fromkeys("abcde", "/a")]:
+        response = worker.request("register", protocol=1, lease_ms=1, tasks=[{"name": "bad", "limit_by": bad}])
+        assert response.problem[1:] == ("invalid_input", "tasks[0].limit_by")
+
+
+def limits_of_runs_that_predate_the_task(server):
+    worker = Worker(server)
+    worker.name += "-late"
+    server.submit(worker.name, input={"tenant": "acme"})
+    worker.post("register", protocol=1, lease_ms=HOUR_MS, tasks=[{"name": worker.name, "limit_by": {"by": "/tenant"}}])
+    assert worker.claim()["limits"] == ["by:acme"]
+
+
+def value_types(server):
+    worker = Worker(server)
+    types = [[["at"], "Date"]]
+    run = server.submit(worker.name, input_types=types, input={"at": "2030"})
+    claimed = worker.claim()
+    assert (claimed["input_types"], "input_encoding" in claimed) == (types, False)
+    server.ok("POST", f"/v1/runs/{run}/signals/paid?value_types={urllib.parse.quote(json.dumps(types))}", 1)
+    largest = "t" * (64 * KIB - 2)
+    save = {"type": "save_step", "name": "load", "value": 1}
+    waited, rejected, saved, _ = worker.apply(
+        claimed["lease"],
+        {"type": "wait", "name": "paid", "signal": "paid"},
+        {**save, "value_types": largest + "t"},
+        {**save, "value_types": largest},
+        {"type": "finish", "value": 2, "value_types": types},
+    )
+    assert (waited["step"]["value_types"], saved["saved"]) == (types, True)
+    assert server.ok("GET", f"/v1/runs/{run}/steps")["steps"][0]["result_types"] == largest
+    assert problem(rejected) == ("invalid_input", "value_types")
+    finished = server.ok("GET", f"/v1/runs/{run}")
+    assert (finished["input_types"], finished["result_types"]) == (types, types)
+
+
+if __name__ == "__main__":
+    with serving() as started:
+        steps = [interrupted_steps_and_late_results, late_result_reaches_the_next_worker, at_most_once, frozen_worker]
+        cancellation = [receivers, children_are_asked, asked_runs_are_not_retried]
+        tasks = [limits_from_the_input, limits_of_runs_that_predate_the_task, value_types, failure_handlers]
+        run_cases(started, [*steps, *cancellation, *tasks])
