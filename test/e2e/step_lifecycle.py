@@ -158,11 +158,11 @@ def failure_handlers(server):
     tasks = [{"name": worker.name, "after_failure": True, "retention_ms": 1}, {"name": handler.name}]
     worker.post("register", **{**worker.registration, "tasks": tasks})
 
-    run, lease = begin(worker, key="order-7", input={"cents": 42})
+    run, lease = begin(worker, queue=worker.name, key="order-7", input={"cents": 42})
     error = {"type": "ValueError", "message": 'ValueError: bad\n  File "shop.py"'}
     finish = {"type": "finish", "error": error, "running": [{"name": "charge"}]}
     worker.apply(lease, finish, finish)
-    [handling] = handler.post("claim", **handler.claim_fields(max=5))["runs"]
+    [handling] = handler.post("claim", **handler.claim_fields(max=5, queues=[worker.name, "default"]))["runs"]
     facts = {"run_id": run, "key": "order-7", "status": "failed", "input": {"cents": 42}}
     assert handling["input"] == {**facts, "error_type": "ValueError", "message": "bad", "interrupted": ["charge"]}
 

@@ -114,7 +114,7 @@ enum ff_rc after_failure_start(struct tx *tx, struct execution *x,
                                           .payload_encoding = TEXT_LIT("json"),
                                           .priority = x->priority,
                                           .creator_identity = x->creator_identity};
-  struct create_prep prep = {.lane = x->lane_id,
+  struct create_prep prep = {.lane = TEXT_LIT("default"),
                              .offered = true,
                              .without_lane = true,
                              .was_accepted = true,
