@@ -50,6 +50,7 @@ BLOCKS: dict[str, Callable[[Rows], str]] = {
     "costs": table_of(title="Measurement", median="Median", lowest="Lowest", highest="Highest", pairs="Pairs"),
     "distance": format_distance,
     "engine": table_of(work="Workload", store="Store", per_s="Lifecycles/s", p50_ms="p50, ms", p99_ms="p99, ms"),
+    "isolated": report.isolated,
     "peers.speedups": report.speedups,
     "peers.tables": report.tables,
 }

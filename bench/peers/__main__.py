@@ -14,7 +14,7 @@ from pathlib import Path
 import result_file
 
 from . import report
-from .engines import ENGINES, Engine
+from .engines import ENGINES, ISOLATED, Engine
 from .install import install
 from .measure import FAILURES, measure
 from .servers import INSTALLED
@@ -30,6 +30,7 @@ def parse_options() -> tuple[argparse.Namespace, list[Engine]]:
     parser.add_argument("--timeout", type=float, default=120, help="seconds for one measurement (default: 120)")
     parser.add_argument("--output", type=Path, default=INSTALLED / "results", help="default: build/peers/results")
     parser.add_argument("--install", action="store_true", help="install the engines without measuring them")
+    parser.add_argument("--isolated", action="store_true", help="compare isolated tasks with Celery's prefork pool")
     result_file.add_record_option(parser)
     options = parser.parse_args()
     for name in ("rounds", "scale", "timeout"):
@@ -39,15 +40,16 @@ def parse_options() -> tuple[argparse.Namespace, list[Engine]]:
     def matches(engine: Engine, wanted: str) -> bool:
         return set(wanted.split("/")) <= set(engine.name.split("/"))
 
+    engines = ISOLATED if options.isolated else ENGINES
     for wanted in options.filters:
-        if not any(matches(engine, wanted) for engine in ENGINES):
-            parser.error(f"no engine matches {wanted!r}; choose from {', '.join(engine.name for engine in ENGINES)}")
-    chosen = [each for each in ENGINES if not options.filters or any(matches(each, f) for f in options.filters)]
+        if not any(matches(engine, wanted) for engine in engines):
+            parser.error(f"no engine matches {wanted!r}; choose from {', '.join(engine.name for engine in engines)}")
+    chosen = [each for each in engines if not options.filters or any(matches(each, f) for f in options.filters)]
     if not shutil.which("micromamba") and any(engine.adapter == "temporal" for engine in chosen):
         print("Skipping Temporal. Install micromamba to get its server from conda-forge.", file=sys.stderr)
         chosen = [engine for engine in chosen if engine.adapter != "temporal"]
-    if options.record and chosen != ENGINES:
-        parser.error(f"--record needs all {len(ENGINES)} engines, got {len(chosen)}")
+    if options.record and chosen != engines:
+        parser.error(f"--record needs all {len(engines)} engines, got {len(chosen)}")
     return options, chosen
 
 
@@ -69,7 +71,8 @@ def run_round(number: int, results: report.Results, options: argparse.Namespace,
         with (options.output / "rounds.jsonl").open("a") as file:
             print(line, file=file)
         rows = report.medians(results)
-        (options.output / "peers.md").write_text(f"{heading}. Rounds: {number}.\n\n{report.summary(rows)}")
+        summary = report.isolated(rows) if options.isolated else report.summary(rows)
+        (options.output / "peers.md").write_text(f"{heading}. Rounds: {number}.\n\n{summary}")
         (options.output / "peers.svg").write_text(report.chart(rows))
     return failures
 
@@ -91,7 +94,8 @@ def main() -> None:
     print((options.output / "peers.md").read_text())
     print(f"The tables, the chart and each round's figures are in {options.output}.", file=sys.stderr)
     if options.record and not failures:
-        result_file.record("peers", report.medians(results), note=f"Rounds: {number}.")
+        section = "isolated" if options.isolated else "peers"
+        result_file.record(section, report.medians(results), program="./dev bench peers", note=f"Rounds: {number}.")
     sys.exit("\n".join(failures) or None)
 
 

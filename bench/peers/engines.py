@@ -25,7 +25,7 @@ class Engine:
 
     @property
     def is_ours(self) -> bool:
-        return self.adapter == "flowfabric"
+        return self.adapter.startswith("flowfabric")
 
 
 ENGINES = [
@@ -49,4 +49,10 @@ ENGINES = [
     Engine("node", "dbos", "DBOS", "PostgreSQL", servers.postgres, 1000, 64, "@dbos-inc/dbos-sdk"),
     Engine("node", "openworkflow", "OpenWorkflow", "PostgreSQL", servers.postgres, 200, 32, "openworkflow"),
     Engine("node", "restate", "Restate", "Built-in", servers.restate, 1000, 100, "@restatedev/restate-sdk"),
+]
+
+# Tasks that run in a pool of processes, so that a timeout can kill them. `--isolated` compares these.
+ISOLATED = [
+    Engine("python", "flowfabric_isolated", "FlowFabric", "Valkey", ON_VALKEY, 4000),
+    Engine("python", "celery_prefork", "Celery", "Valkey", servers.valkey, 1500, 0, "celery"),
 ]

@@ -133,6 +133,16 @@ def tables(rows: Rows) -> str:
     return "\n".join(parts)
 
 
+def isolated(rows: Rows) -> str:
+    """Leaves out CPU time, which is not measured for the processes of a pool."""
+    columns = {"drain": "Drain, jobs/s", **JOB_RATES, "latency_p50": "Submit to result, p50, ms"}
+    lines = []
+    for row in engines_with(rows, "python", *columns):
+        name = f"**{OURS}**, isolated" if row["engine"] == OURS else f"{row['engine']} {row['version']}, prefork"
+        lines.append([name, *(format_number(row[figure]) for figure in columns)])
+    return format_table(["Engine", *columns.values()], lines)
+
+
 def summary(rows: Rows) -> str:
     ratios = speedups(rows)
     return tables(rows) + (f"\n### How many times as fast FlowFabric is\n\n{ratios}" if ratios else "")

@@ -7,7 +7,7 @@ A Celery task has no steps, so the ten-step workflow is a chain of ten tasks.
 import os
 import time
 import warnings
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Any
 
 import redis
@@ -31,9 +31,9 @@ def add(total: int, number: int) -> int:
     return total + number
 
 
-def work(low_latency: bool, ready: Callable[[], None]) -> None:
+def work(low_latency: bool, ready: Callable[[], None], pool: Sequence[str] = ("--pool=solo",)) -> None:
     signals.worker_ready.connect(lambda **_: ready(), weak=False)
-    options = ["--pool=solo", "--loglevel=ERROR", "--without-gossip", "--without-mingle", "--without-heartbeat"]
+    options = [*pool, "--loglevel=ERROR", "--without-gossip", "--without-mingle", "--without-heartbeat"]
     os.environ["C_FORCE_ROOT"] = "1"
     warnings.filterwarnings("ignore", "You.re running the worker with superuser privileges")
     app.worker_main(["--quiet", "worker", *options])

@@ -49,7 +49,7 @@ def has_run_in_state(state: str) -> bool:
     return bool(app.client.call("query_executions", public_state=state, limit=1).body["executions"])
 
 
-class Producer:
+class JobProducer:
     def __init__(self) -> None:
         self._runs: list[Run[int]] = []
 
@@ -73,6 +73,8 @@ class Producer:
     def call(self, number: int) -> int:
         return job.run(number, PAYLOAD)
 
+
+class Producer(JobProducer):
     def many_workflows(self, count: int) -> list[int]:
         async def run_all() -> list[int]:
             slots = asyncio.Semaphore(CONCURRENT_WORKFLOWS)

@@ -12,6 +12,7 @@ from typing import Protocol, runtime_checkable
 
 PAYLOAD = "x" * 80
 STEPS = 10
+POOL_PROCESSES = 2  # for tasks that can be killed
 CONCURRENT_WORKFLOWS = 50
 BULK = 1000
 
