@@ -19,6 +19,12 @@ export async function until(condition: () => unknown): Promise<void> {
 
 export const reaches = (run: Run, status: string) => until(async () => (await run.describe()).status === status);
 
+export const stepStatuses = async (run: Run) =>
+  Object.fromEntries((await run.steps()).map(({ name, status }) => [name, status]));
+
+export const stepReaches = (run: Run, name: string, status: string) =>
+  until(async () => (await stepStatuses(run))[name] === status);
+
 export async function collect<T>(items: AsyncIterable<T>): Promise<T[]> {
   const all = [];
   for await (const item of items) all.push(item);

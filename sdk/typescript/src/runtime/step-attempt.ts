@@ -33,6 +33,7 @@ export function planStep<T>(
   }
   const caller = new AsyncResource("flowfabric.step");
   let cause: unknown;
+  let latest: Scope | undefined;
 
   /** Takes the step's slots, calls its function once, and reports the outcome unless the step was abandoned. */
   async function makeAttempt(step: SavedStep, operation: Operation): Promise<void> {
@@ -51,6 +52,7 @@ export function planStep<T>(
     const began = now();
     const record = () => ({ input, started_after, took_ms: Math.round(now() - began) });
     const saveLate = async ({ json, types }: Packed) => {
+      if (latest?.emitted) return; // the stream may lack the step's last events, so the step has to run again
       await run.send("save_step", { name, key, ...record(), value_types: types, late: true }, json);
       stragglers.noteLateResult(id);
     };
@@ -99,7 +101,7 @@ export function planStep<T>(
         return sha256(`${run.claim.idempotency_prefix}${name}\n${key}`).slice(0, 32);
       },
     };
-    const scope: Scope = { task, run, step, emitted: 0 };
+    const scope: Scope = (latest = { task, run, step, emitted: 0 });
     let timer: NodeJS.Timeout | undefined;
     const { lease } = run.claim;
     operation.running = { lease, name, key, attempt: step.attempt, startedAfter, startedAt: clock(), timeoutMs };

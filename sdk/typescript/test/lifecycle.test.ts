@@ -1,0 +1,171 @@
+// Steps that are running when their invocation finishes, and the handler that follows a failed run.
+
+import assert from "node:assert/strict";
+import { test, type TestContext } from "node:test";
+import { App, type FailedRun, StepFailed, TestApp, type TestAppOptions } from "flowfabric";
+import { collect, gate, reaches, stepReaches, stepStatuses, until } from "./helpers.js";
+
+async function setUp(context: TestContext, options: TestAppOptions = {}) {
+  const warnings: string[] = [];
+  const app = new App("unused.db", { logger: { warn: (message) => warnings.push(message) } });
+  const clock = await TestApp.start(app, { lease: "1d", grace: "1h", ...options });
+  context.after(() => clock.close());
+  return { app, clock, warnings };
+}
+
+const decline = () => Promise.reject(new Error("declined"));
+
+test("if a handler throws, running steps are saved and nothing starts; if it catches, they continue", async (context) => {
+  const { app } = await setUp(context);
+  const effects: string[] = [];
+  let mayCharge = gate();
+  const order = app.task("order", async (task, catches: boolean) => {
+    const charge = task.step("charge", () => mayCharge.opened.then(() => effects.push("charge")));
+    const ship = charge.then(() => task.step("ship", () => effects.push("ship")));
+    const both = Promise.all([ship, task.step("check", decline)]);
+    await (catches ? both.catch(() => ship) : both);
+  });
+  for (const catches of [false, true]) {
+    mayCharge = gate();
+    const run = await order.submit(catches);
+    await stepReaches(run, "check", "failed");
+    mayCharge.open();
+    await reaches(run, catches ? "completed" : "failed");
+    assert.deepEqual(effects.splice(0), catches ? ["charge", "ship"] : ["charge"]);
+    assert.equal((await stepStatuses(run)).charge, "completed");
+  }
+});
+
+test("a step that outlasts the grace period is interrupted, and its late result counts", async (context) => {
+  const { app } = await setUp(context, { grace: 0 });
+  const mayReturn = gate();
+  const calls: string[] = [];
+  const order = app.task("order", async (task) => {
+    const [charge, copy] = await Promise.all([
+      task.step("charge", () => mayReturn.opened.then(() => calls.push("charge") && "receipt")),
+      task.step("copy", ({ signal }) => mayReturn.opened.then(() => (signal.aborted ? "partial" : "whole"))),
+      task.step("write", () => mayReturn.opened.then(() => task.emit("done"))),
+      task.step("check", () => (calls.length > 0 ? undefined : decline())),
+    ]);
+    return [charge, copy];
+  });
+  const run = await order.submit();
+  await reaches(run, "failed");
+  assert.deepEqual(await stepStatuses(run), {
+    check: "failed",
+    charge: "interrupted",
+    copy: "interrupted",
+    write: "interrupted",
+  });
+  const { repeated, uncertain, runs } = await run.previewRetry();
+  assert.deepEqual([repeated, uncertain], [4, false]);
+  assert.equal(runs[0]?.repeatedSteps.find(({ name }) => name === "charge")?.status, "interrupted");
+  mayReturn.open();
+  await stepReaches(run, "charge", "completed");
+  await run.retry();
+  assert.deepEqual([await run.result(), calls], [["receipt", "whole"], ["charge"]]);
+  assert.deepEqual(
+    (await collect(run.stream())).flatMap((event) => (event.reset ? [] : event.value)),
+    ["done"],
+  );
+});
+
+test("steps that the handler cancels or leaves behind are interrupted, and their results are dropped", async (context) => {
+  const { app, warnings } = await setUp(context);
+  const mayReturn = gate();
+  const hasty = app.task("hasty", async (task) => {
+    void task.step("forgotten", () => mayReturn.opened);
+    await task.race([task.step("loser", () => mayReturn.opened), task.sleep("deadline", 0)]);
+    await task.step("next", () => undefined);
+  });
+  const run = await hasty.submit();
+  await run.result();
+  mayReturn.open();
+  await app.task("later", (task) => task.step("one", () => 1)).run();
+  const { forgotten, loser } = await stepStatuses(run);
+  assert.deepEqual([forgotten, loser], ["interrupted", "interrupted"]);
+  assert.match(warnings.join(), /without awaiting "forgotten"/);
+});
+
+test("a cancelled run's retry is uncertain, and reuses a late result", async (context) => {
+  const { app } = await setUp(context);
+  const mayReturn = gate();
+  let calls = 0;
+  const order = app.task("order", (task) => task.step("charge", () => (calls++, mayReturn.opened.then(() => calls))));
+  const run = await order.submit();
+  await until(() => calls);
+  await run.cancel();
+  assert.equal((await run.previewRetry()).uncertain, true);
+  mayReturn.open();
+  await stepReaches(run, "charge", "completed");
+  await run.retry();
+  assert.equal(await run.result(), 1);
+});
+
+test("atMostOnce repeats a step only after a manual retry", async (context) => {
+  const { app } = await setUp(context, { grace: 0 });
+  const once = { atMostOnce: true };
+  let calls = 0;
+  const flaky = app.task("flaky", { retries: 3 }, (task) => task.step("send", () => (calls++, decline()), once));
+  await assert.rejects(flaky.run(), { message: "declined" });
+  assert.equal(calls, 1);
+
+  const started = gate();
+  const mail = app.task("mail", { retries: 3, backoff: [0] }, async (task) => {
+    const send = task.step("send", () => (++calls === 2 ? (started.open(), gate().opened) : calls), once);
+    if (calls === 1) await started.opened.then(decline);
+    return send.catch((error: unknown) => Promise.reject(error instanceof StepFailed ? error : "not StepFailed"));
+  });
+  const run = await mail.submit();
+  await assert.rejects(run.result(), { errorType: "StepInterrupted" });
+  assert.equal(calls, 2);
+  await run.retry();
+  assert.equal(await run.result(), 3);
+
+  const both = app.task("both", (task) => task.step("send", () => calls++, { ...once, retries: 1 }));
+  await assert.rejects(both.run(), { errorType: "BadValue", message: /^retries: / });
+});
+
+test("afterFailure runs once for each way that a run can fail", async (context) => {
+  const { app, clock } = await setUp(context, { grace: 0 });
+  const failures: FailedRun[] = [];
+  const order = app.task("order", { deadline: "1h", retries: 1, backoff: [0] }, async (task, kind: string) => {
+    if (kind === "fails") await decline();
+    if (kind === "hangs") await task.step("charge", () => gate().opened);
+    if (kind !== "completes") await task.signal("go");
+  });
+  order.afterFailure((task, failure) =>
+    task.step("undo", ({ attempt }) => (assert.equal(attempt, 1), void failures.push(failure))),
+  );
+  await clock.advance();
+  await order.run("completes");
+  const failed = await order.submit("fails", { key: "order-7" });
+  await until(() => failures.length === 1);
+  const cancelled = await order.submit("hangs");
+  await stepReaches(cancelled, "charge", "running");
+  await cancelled.cancel("fraud");
+  await until(() => failures.length === 2);
+  await reaches(await order.submit("waits"), "awaiting_signal");
+  await clock.advance("2h");
+  const common = { runId: failed.id, key: "order-7", status: "failed", input: "fails" };
+  assert.deepEqual(failures[0], { ...common, errorType: "Error", message: "declined", interrupted: [] });
+  const { status, key, message, interrupted } = failures[1]!;
+  assert.deepEqual([status, key, message, interrupted], ["cancelled", undefined, "fraud", ["charge"]]);
+  assert.deepEqual([failures.length, failures[2]?.status], [3, "timed_out"]);
+});
+
+test("limitBy applies a limit for each value in the input, however the run is submitted", async (context) => {
+  const { app, clock } = await setUp(context);
+  app.limit("tenant", { each: true, open: 1 });
+  app.task("sync", { limitBy: { tenant: "/tenant" } }, (task) => task.signal("go"));
+  await clock.advance();
+  const submit = (tenant: string) => app.remote("sync").submit({ tenant });
+  const first = await submit("acme");
+  await reaches(first, "awaiting_signal");
+  const second = await submit("acme");
+  await reaches(await submit("globex"), "awaiting_signal");
+  await reaches(second, "throttled");
+  await first.signal("go");
+  await reaches(second, "awaiting_signal");
+  assert.throws(() => app.task("odd", { limitBy: { tenant: "tenant" } }, () => 1), { field: "limitBy.tenant" });
+});
