@@ -7,10 +7,11 @@ import { retryFields } from "../definition.js";
 import type { Step, StepOptions } from "../options.js";
 import { restoreCause, savedFieldsLine } from "./cause.js";
 import { failureFields, reportFailure, stepTimeoutError } from "./failure.js";
-import { type SavedStep, sha256, stepId, valueOf } from "./history.js";
+import { type SavedStep, stepId, valueOf } from "./history.js";
 import type { Operation, Plan } from "./operation.js";
 import { clock } from "./running-steps.js";
 import { type Scope, scopes } from "./scope.js";
+import { StepArgument } from "./step-argument.js";
 import { clearTimeout, MAX_TIMER_MS, now, setTimeout } from "./timers.js";
 
 /** Checks the options of `task.step`, and returns a plan whose `perform` makes one attempt. */
@@ -88,19 +89,7 @@ export function planStep<T>(
   ): Promise<unknown> {
     const { name, key } = operation.steps[0];
     const controller = new AbortController();
-    let hasSignal = false;
-    const step = {
-      name,
-      key,
-      attempt: activity.attempt,
-      get signal() {
-        hasSignal = true;
-        return controller.signal;
-      },
-      get idempotencyKey() {
-        return sha256(`${run.claim.idempotency_prefix}${name}\n${key}`).slice(0, 32);
-      },
-    };
+    const step = new StepArgument(name, key, activity.attempt, run.claim.idempotency_prefix, controller);
     const scope: Scope = (latest = { task, run, step, emitted: 0 });
     let timer: NodeJS.Timeout | undefined;
     const { lease } = run.claim;
@@ -114,7 +103,8 @@ export function planStep<T>(
         resolve(undefined);
         controller.abort(timeout);
         // A function that can see the abort may return early, and a partial result must not be saved.
-        const isComplete = () => !timeout && !hasSignal && !run.hasAbortSignal && wantsLateResult(operation);
+        const seesAbort = () => StepArgument.hasReadSignal(step) || run.hasAbortSignal;
+        const isComplete = () => !timeout && !seesAbort() && wantsLateResult(operation);
         const finishLate = async (value: unknown) => (isComplete() ? saveLate(packResult(value, name)) : undefined);
         void Promise.resolve().then(() => holdBackRetry(step, running.then(finishLate)));
       };
