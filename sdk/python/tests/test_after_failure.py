@@ -1,0 +1,101 @@
+"""The handler that the server starts when a run ends without a result."""
+
+import asyncio
+from collections.abc import Iterator
+from typing import Any
+
+import pytest
+from flowfabric import App, AsyncTask, BadValue, FailedRun, FlowFabricError, Task, TestApp
+from helpers import until
+
+
+@pytest.fixture
+def app() -> Iterator[TestApp]:
+    with TestApp(App("never-opened.db")) as test:
+        yield test
+
+
+def decline() -> None:
+    raise ValueError("card declined")
+
+
+def test_it_runs_once_for_each_ending_without_a_result(app: TestApp) -> None:
+    failures: list[FailedRun] = []
+
+    @app.task(deadline="1h")
+    def order(task: Task, how: str) -> None:
+        if how == "fail":
+            task.step("charge", decline)
+        if how != "complete":
+            task.signal("paid")
+
+    @order.after_failure
+    async def undo(task: AsyncTask, failure: FailedRun) -> None:
+        await task.sleep("longer than the deadline", "2h")
+        await task.step("record", failures.append, failure)
+
+    runs = {how: order.options(key=how).submit(how) for how in ("complete", "fail", "cancel", "expire")}
+    app.advance("1m")
+    runs["cancel"].cancel("unwanted")
+    app.advance("4h")
+    assert [(one.key, one.status) for one in failures] == [
+        ("fail", "failed"),
+        ("cancel", "cancelled"),
+        ("expire", "timed_out"),
+    ]
+    expected = FailedRun(runs["fail"].id, "fail", "failed", {"how": "fail"}, "ValueError", "card declined", [])
+    assert failures[0] == expected
+    assert (failures[1].message, undo.name) == ("unwanted", "order.after_failure")
+
+
+def test_it_has_the_retries_of_its_task_and_blocks_a_retry(app: TestApp) -> None:
+    attempts: list[int] = []
+
+    @app.task(retries=1, backoff=["1h"], no_retry=[ValueError])
+    def order(task: Task) -> None:
+        decline()
+
+    @order.after_failure
+    def undo(task: Task, failure: FailedRun) -> None:
+        attempts.append(task.attempt)
+        raise ConnectionError
+
+    run = order.submit()
+    app.advance()
+    with pytest.raises(FlowFabricError) as caught:
+        run.retry()
+    assert caught.value.code == "replay_not_allowed"
+    app.advance("9h")
+    assert attempts == [0, 1]
+    run.retry()
+    app.advance()
+    assert attempts == [0, 1, 0]
+
+
+def test_it_learns_which_steps_were_interrupted(app: TestApp) -> None:
+    interrupted: list[str] = []
+
+    @app.task
+    async def order(task: AsyncTask) -> None:
+        await task.options(at_most_once=True).step("charge", asyncio.Event().wait)
+
+    @order.after_failure
+    def undo(task: Task, failure: FailedRun) -> None:
+        interrupted.extend(failure.interrupted)
+
+    run = order.submit()
+    until(run.steps)
+    run.cancel()
+    until(lambda: interrupted)
+    assert interrupted == ["charge"]
+
+
+def test_invalid_handlers_are_rejected() -> None:
+    order: Any = App("never-opened.db").task(name="order")(lambda task: None)
+    with pytest.raises(BadValue, match="must take one argument after the Task"):
+        order.after_failure(lambda task: None)
+    undo = order.after_failure(lambda task, failure: None)
+    with pytest.raises(FlowFabricError, match=r"order\.after_failure is already defined"):
+        order.after_failure(lambda task, failure: None)
+    with pytest.raises(BadValue, match="cannot have a handler of its own"):
+        undo.after_failure(lambda task, failure: None)
