@@ -145,9 +145,9 @@ def test_a_step_beside_a_failed_branch_is_saved(app: App, failing: threading.Eve
     assert effects == ["charged", "shipped"]
 
 
-@pytest.mark.parametrize(("grace", "saved"), [("1h", ["charge"]), ("10ms", [])])
+@pytest.mark.parametrize(("grace", "saved"), [("1h", True), ("10ms", False)])
 def test_a_step_on_another_thread_has_the_grace_period(
-    app: App, failing: threading.Event, grace: str, saved: list[str]
+    app: App, failing: threading.Event, grace: str, saved: bool
 ) -> None:
     started, finished, pool = threading.Event(), threading.Event(), ThreadPoolExecutor()
 
@@ -161,5 +161,6 @@ def test_a_step_on_another_thread_has_the_grace_period(
         run = order.submit()
         with pytest.raises(RunFailed):
             run.result(DEADLINE_S)
+        statuses = [step.status for step in run.steps()]
         finished.set()
-    assert [step.name for step in run.steps()] == saved
+    assert statuses == ["completed" if saved else "interrupted"]

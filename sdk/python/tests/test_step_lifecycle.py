@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from flowfabric import App, AsyncTask, BadValue, Run, RunFailed, StepFailed, Task, TestApp
+from flowfabric import App, AsyncTask, BadValue, NonRetryable, Run, RunFailed, StepFailed, Task, TestApp
 from helpers import until
 
 needs_task_groups = pytest.mark.skipif(sys.version_info < (3, 11), reason="has no TaskGroup")
@@ -267,7 +267,14 @@ class Declined(Exception):
         self.code, self.response = code, response
 
 
-@pytest.mark.parametrize("error", [Declined("expired", object()), KeyError("card"), OSError(5, "I/O"), ValueError("x")])
+class Bank:
+    class Closed(Exception): ...
+
+
+ERRORS = [Declined("expired", object()), Bank.Closed(), NonRetryable("no", details={"id": 7})]
+
+
+@pytest.mark.parametrize("error", [*ERRORS, KeyError("card"), OSError(5, "I/O"), ValueError("x")])
 def test_the_cause_of_a_failure_is_the_same_after_resuming(
     test_app: TestApp, error: Exception, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -282,7 +289,7 @@ def test_the_cause_of_a_failure_is_the_same_after_resuming(
             task.step("charge", charge)
         except StepFailed as failure:
             cause: Any = failure.__cause__
-            fields = getattr(cause, "code", None), getattr(cause, "errno", None)
+            fields = [getattr(cause, name, None) for name in ("code", "errno", "details")]
             seen.append((type(cause), cause.args, str(cause), fields, failure.message))
         task.sleep("resume", "1m")
 
@@ -291,7 +298,7 @@ def test_the_cause_of_a_failure_is_the_same_after_resuming(
     run.result(timeout=120)
     assert seen == [seen[0]] * 2
     assert seen[0][:2] == (type(error), error.args)
-    assert ("lacks these attributes: response" in caplog.text) == isinstance(error, Declined)
+    assert ("lacks these attributes" in caplog.text) == isinstance(error, Declined)
 
 
 def test_only_using_an_unsaved_part_of_a_result_fails(test_app: TestApp) -> None:

@@ -28,8 +28,8 @@ def set_run_tags(scope: Any, run_id: str | None, task: str, step: str | None = N
 def capture_failed_run(sentry: Any, invocation_scope: Any, failure: FailedAttempt) -> None:
     """`invocation_scope` has the tags and breadcrumbs that the task function has added."""
     problem = failure.exception
-    if isinstance(problem, StepFailed) and problem.__cause__ is not None:
-        problem = problem.__cause__  # so that Sentry groups by the step's own exception
+    if isinstance(problem, StepFailed) and problem.__cause__ is not None and problem.__cause__.__traceback__:
+        problem = problem.__cause__  # so that Sentry groups by the step's own exception, unless that is a copy
     scope = (invocation_scope or sentry.get_isolation_scope()).fork()
     set_run_tags(scope, failure.run_id, failure.task, failure.step)
     with capture_lock, sentry.scope.use_isolation_scope(scope):

@@ -8,10 +8,12 @@ import contextlib
 import json
 import logging
 import math
+import sys
 from collections.abc import Iterator
 from typing import Any
 
 from ..errors import original_error
+from ..retries import NonRetryable
 from .history import Fields
 
 log = logging.getLogger("flowfabric")
@@ -32,6 +34,8 @@ def saved_fields_line(problem: BaseException) -> str:
             return ""
         slots = {name: value for name in SLOTS if (value := getattr(problem, name, None)) is not None}
         public = {name: value for name, value in (slots | vars(problem)).items() if not name.startswith("_")}
+        if isinstance(problem, NonRetryable):
+            public.pop("details", None)  # the failure has a field for them
         fields = {name: value for name, value in public.items() if is_plain(value)}
         saved: Fields = {"class": f"{kind.__module__}.{kind.__qualname__}", "omitted": sorted(public.keys() - fields)}
         arguments = {"args": problem.args} if all(map(is_plain, problem.args)) else {}
@@ -61,7 +65,7 @@ def restore_cause(step: str, error: Fields) -> BaseException | None:
         saved = json.loads(reason.rpartition(SAVED_FIELDS)[2]) if SAVED_FIELDS in reason else None
     saved = saved if isinstance(saved, dict) else {}
     path = saved.get("class", f"builtins.{category}")
-    kind = next((one for one in subclasses(Exception) if f"{one.__module__}.{one.__qualname__}" == path), None)
+    kind = find_class(path)
     about = f"the __cause__ of the failed step {step!r}"
     if kind is None:
         if "class" in saved:
@@ -72,12 +76,22 @@ def restore_cause(step: str, error: Fields) -> BaseException | None:
     try:
         cause = builtin_base(kind).__new__(kind)
         cause.args = tuple(saved.get("args", [original_error(error)[1]]))
+        if isinstance(cause, NonRetryable):
+            cause.details = error.get("details")
         for name, value in saved.get("fields", {}).items():
             with contextlib.suppress(AttributeError):  # a read-only property
                 setattr(cause, name, value)
     except Exception:  # for example, an exception group needs its members
         return None
     return cause
+
+
+def find_class(path: str) -> type[Exception] | None:
+    module, _, name = path.rpartition(".")
+    found = getattr(sys.modules.get(module), "__dict__", {}).get(name)
+    if isinstance(found, type) and issubclass(found, Exception):
+        return found
+    return next((one for one in subclasses(Exception) if f"{one.__module__}.{one.__qualname__}" == path), None)
 
 
 def builtin_base(kind: type[Exception]) -> type[Exception]:
