@@ -132,6 +132,10 @@ def books(task):
 def pays_once(task):
     task.options(at_most_once=True).step("pay", lambda: note("pay") or os.kill(os.getpid(), 9))
 
+@pays_once.after_failure
+def undo(task, failure):
+    note("undo", failure.status)
+
 def freeze_gently():
     note("frozen", os.getpid())
     time.sleep(3600)
@@ -261,9 +265,11 @@ def test_a_result_is_saved_late_if_the_process_returns_it_before_the_kill(
 
 
 def test_a_crash_does_not_repeat_an_at_most_once_step(jobs: Any) -> None:
-    with jobs.app.worker(module="jobs:app", lease="1h"), pytest.raises(RunFailed, match="runs at most once"):
-        jobs.pays_once.submit().result(timeout=120)
-    assert jobs.noted("pay") == [[]]
+    with jobs.app.worker(module="jobs:app", lease="1h"):
+        with pytest.raises(RunFailed, match="runs at most once"):
+            jobs.pays_once.submit().result(timeout=120)
+        until(lambda: jobs.noted("undo"))
+    assert (jobs.noted("pay"), jobs.noted("undo")) == ([[]], [["failed"]])
 
 
 def test_a_run_timeout_kills_the_process_while_the_server_is_paused(jobs: Any) -> None:
@@ -290,6 +296,12 @@ def test_processes_are_recycled_by_count_and_by_memory(jobs: Any) -> None:
         pids = [run.result(timeout=120) for run in runs]
         assert [pids.index(pid) for pid in pids] == [0, 0, 0, 3, 3, 5, 5]
         until(lambda: not process_start(pids[0]) and not process_start(pids[3]))
+
+
+def test_a_backlog_reuses_one_process_for_each_slot(jobs: Any) -> None:
+    runs = jobs.pid.submit_many(jobs.pid.call() for _ in range(200))
+    with jobs.app.worker(module="jobs:app", threads=2):
+        assert len({run.result(timeout=120) for run in runs}) <= 2
 
 
 def test_a_test_app_runs_isolated_tasks_in_its_own_process(jobs: Any) -> None:

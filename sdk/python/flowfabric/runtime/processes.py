@@ -146,13 +146,14 @@ class Processes:
             self._start_process(run_id)
 
     def _hand_over(self, process: IsolatedProcess, job: Job) -> None:
+        if job.is_ended():  # its lease was lost before `kill` could find it
+            process.kill()
+            return
         if job.definition.name not in process.task_names:
             problem = f"importing {self._module} does not define the task"
         else:
             try:
                 process.run(job, self._place.terms())
-                if job.is_ended():  # before `kill` could find it
-                    process.kill()
                 return
             except ValueError:
                 problem = "its input or history is nested too deeply"
