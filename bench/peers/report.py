@@ -134,8 +134,7 @@ def tables(rows: Rows) -> str:
 
 
 def isolated(rows: Rows) -> str:
-    """Leaves out CPU time, which is not measured for the processes of a pool."""
-    columns = {"drain": "Drain, jobs/s", **JOB_RATES, "latency_p50": "Submit to result, p50, ms"}
+    columns = {"drain": "Drain, jobs/s", **JOB_RATES, **PYTHON_COLUMNS}
     lines = []
     for row in engines_with(rows, "python", *columns):
         name = f"**{OURS}**, isolated" if row["engine"] == OURS else f"{row['engine']} {row['version']}, prefork"
