@@ -321,7 +321,7 @@ def request_limits(server: Server) -> None:
         assert response.problem[1:] == expected, (route, field, excess, response.text[:300])
         assert excess < 1 or str(limit) in response.text
 
-    sizes = [8 * MIB, MIB, 64 * KIB, 64 * MIB, 8 * MIB, 8 * MIB, 64 * KIB]
+    sizes = [8 * MIB, MIB, 64 * KIB, 64 * MIB, 8 * MIB, 8 * MIB, 8 * MIB]
     for route, size in zip(ROUTES, sizes, strict=True):
         path = f"/v1/worker/{route}"
         assert server.request("POST", path, "[]".ljust(size)).status == 422

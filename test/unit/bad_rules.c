@@ -121,6 +121,12 @@ static const struct rule rules[] = {
     {"renew_worker.claims", ANY, 0, NULL, 0}, /* e2e/operating.py */
     {"renew_worker.leases", ANY, 0, NULL, 0}, /* task_workers.ff */
     {"retire_worker.crashed", ANY, 0, NULL, 0},
+    {"retire_worker.frozen", ANY, 0, NULL, 0}, /* these six: e2e/step_lifecycle.py */
+    {"retire_worker.overdue", ANY, 0, NULL, 0},
+    {"retire_worker.running", ANY, 0, NULL, 0},
+    {"renew_worker.running", ANY, 0, NULL, 0},
+    {"register_tasks.options", ANY, 0, NULL, 0},
+    {"apply_commands.options", ANY, 0, NULL, 0},
     {"list_tasks.name", TEXT, 256, NULL, 0},
     {"list_tasks.cursor", TEXT, 256, NULL, 0},
     {"list_tasks.limit", ANY, 0, NULL, 0},
