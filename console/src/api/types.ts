@@ -87,6 +87,8 @@ export interface Answered {
 
 export interface RetryPlan {
   replaced?: boolean;
+  /** A lease was lost, so a step may have started without being listed. */
+  uncertain?: boolean;
   kept?: number;
   repeated?: number;
   from_step?: string;

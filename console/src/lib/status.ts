@@ -46,6 +46,7 @@ const APPEARANCES = {
   timed_out: ['cross', 'bad'],
   cancelled: ['stop', 'idle'],
   skipped: ['stop', 'idle'],
+  interrupted: ['warning', 'warn'],
   withdrawn: ['stop', 'idle'],
   completed: ['check', 'good'],
   ok: ['check', 'good'],

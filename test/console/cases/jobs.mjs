@@ -86,7 +86,7 @@ job('watch live output', async ({ ui }) => {
   await ui.shows('Order 1007 left the Berlin warehouse this morning', ui.card('Stream'));
   await ui.shows('question: Where is order 1007?', ui.card('Logs'));
   await ui.shows(/^Running on .+:\d+$/);
-  await ui.shows('In progress', ui.card('Timeline'));
+  await ui.card('Timeline').locator('.depth-1').getByRole('img', { name: 'Running' }).first().waitFor();
 });
 
 job('approve', async ({ ui, server }) => {

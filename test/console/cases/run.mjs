@@ -340,3 +340,36 @@ test('a long line of a traceback scrolls instead of wrapping', async ({ ui, page
   assert.equal(await page.getByRole('group', { name: 'Full error' }).locator('pre').evaluate(overflows), true);
   assert.equal(await page.locator('html').evaluate(overflows), false);
 });
+
+test('a step is shown as running, and as interrupted after its worker crashed', async ({ ui, server }) => {
+  const worker = 'crashing';
+  const id = await server.submit('transfer');
+  const claim = { worker, request_id: id, lease_ms: 3_600_000, queues: ['transfer'] };
+  const [{ lease }] = (await server.request('worker/claim', claim)).runs;
+  await server.request('worker/heartbeat', { worker, running: [{ lease, name: 'debit', attempt: 0, took_ms: 0 }] });
+  await ui.open(`runs/${id}`);
+  const timeline = ui.card('Timeline');
+  await ui.link(/^Running debit/, timeline).waitFor();
+  assert.equal(await timeline.getByText('In progress').count(), 0);
+
+  await server.request('worker/leave', { worker, crashed: true });
+  await ui.click(ui.link(/^Interrupted debit/, timeline));
+  await ui.shows('Its side effects may have happened', ui.card('Step debit'));
+  await server.request(`runs/${id}/cancel`, {});
+  await ui.press('Retry…');
+  assert.deepEqual(await repeatedSteps(ui), ['debit interrupted']);
+  await ui.shows('Interrupted steps will run again', ui.dialog);
+  await ui.shows('a step that had just started may repeat', ui.dialog);
+});
+
+test('a failed run and its failure handler link to each other', async ({ ui, server }) => {
+  const tasks = [{ name: 'booking', after_failure: true }, { name: 'booking.after_failure' }];
+  await server.request('worker/register', { worker: 'bookings', protocol: 1, lease_ms: 3_600_000, tasks });
+  await server.work('booking', { key: 'booking-7' }, fail('sold out'));
+  await ui.open('runs/booking-7');
+  await ui.click(ui.link('booking.after_failure', ui.card('Summary')));
+  await ui.heading('booking.after_failure');
+  await ui.click(ui.link('booking-7', ui.card('Summary')));
+  await ui.heading('booking-7');
+  await server.request('worker/leave', { worker: 'bookings' });
+});

@@ -19,7 +19,7 @@ import { TracedError } from './error';
 import { LogView, type LogLine } from './logs';
 import { RetryDialog } from './retry';
 import { StepTime, wasRetried } from './step-time';
-import { attemptStatus, stepStatus } from './timeline';
+import { attemptStatus, endOf, stepStatus } from './timeline';
 
 /** Log lines reach the server shortly after they are written. */
 const LOG_DELAY_MS = 5;
@@ -180,10 +180,13 @@ export function StepInspector({ data, step, logs }: { data: RunData; step: Step;
             wasRetried(step) ? (
               <StepTime data={data} step={step} />
             ) : (
-              <Elapsed from={step.started_at} to={finished_at ?? run.finished_at} />
+              <Elapsed from={step.started_at} to={endOf(data, step) ?? run.finished_at} />
             ),
           ],
-          [DUE_LABELS[step.kind], !finished_at && step.due_at && <Time at={step.due_at} />],
+          [
+            DUE_LABELS[step.kind],
+            !finished_at && step.status !== 'running' && step.due_at && <Time at={step.due_at} />,
+          ],
           ['Signal', !step.question && step.signal],
           ['Question', step.question],
           [step.question ? 'Answered by' : 'Sent by', step.by],
@@ -192,6 +195,9 @@ export function StepInspector({ data, step, logs }: { data: RunData; step: Step;
       />
       <div class="card-body">
         {step.unused && <p class="warning">The task finished without using this step.</p>}
+        {step.status === 'interrupted' && (
+          <p class="warning">This step started, but its outcome was not saved. Its side effects may have happened.</p>
+        )}
         {step.error && step.status !== 'completed' && (
           <Part title="Error">
             <TracedError error={step.error} steps={step.child ? [step] : []} />

@@ -10,6 +10,7 @@ import { Command } from '../../ui/copy';
 import { Loaded } from '../../ui/layout';
 import { RunId } from '../../ui/run-id';
 import { StatusIcon } from '../../ui/status';
+import { handledRun } from './after-failure';
 import { loadSteps } from './data';
 
 const NAMES_LISTED = 8;
@@ -18,6 +19,7 @@ const CHILDREN_NAMED = 3;
 type PlannedRun = RetryPlan['runs'][number];
 
 const sum = (numbers: (number | undefined)[]) => numbers.reduce<number>((total, n) => total + (n ?? 0), 0);
+const mayRepeatEffect = ({ status }: { status: string }) => status === 'completed' || status === 'interrupted';
 const repeatsCompletedWork = (plan: RetryPlan) =>
   plan.runs.some((run) => run.action === 'restart' || run.repeated_steps?.some((step) => step.status === 'completed'));
 
@@ -73,6 +75,7 @@ function StepTally({ steps, label }: { steps: Tally[]; label: string }) {
           <span>
             {step.name}{' '}
             <small>
+              {step.status === 'interrupted' && 'interrupted '}
               {step.count > 1 && `× ${count(step.count)} `}
               {step.children.length > 0 && <ChildLinks runs={[...new Set(step.children)]} />}
             </small>
@@ -98,8 +101,16 @@ export function PlanSummary({ plans }: { plans: RetryPlan[] }) {
   const children = (action: string) => runs.filter((run) => run.inChild && run.action === action).length;
   const blocked = runs.find((run) => run.action === 'blocked');
   const isTruncated = plans.some((plan) => plan.more);
+  const uncertainty = plans.some((plan) => plan.uncertain) && (
+    <p class="warning">A worker lost its lease, so a step that had just started may repeat.</p>
+  );
   if (!keptCount && !repeatedCount && runs.length === plans.length)
-    return <p>No steps are saved, so {plans.length > 1 ? 'each' : 'the'} run starts from the beginning.</p>;
+    return (
+      <>
+        <p>No steps are saved, so {plans.length > 1 ? 'each' : 'the'} run starts from the beginning.</p>
+        {uncertainty}
+      </>
+    );
   return (
     <>
       <div class="plan">
@@ -110,7 +121,7 @@ export function PlanSummary({ plans }: { plans: RetryPlan[] }) {
         <div>
           <h3>Repeats {repeatedCount ? plural(repeatedCount, 'step') : 'no saved steps'}</h3>
           <StepTally
-            steps={repeated.sort((a, b) => Number(b.status === 'completed') - Number(a.status === 'completed'))}
+            steps={repeated.sort((a, b) => Number(mayRepeatEffect(b)) - Number(mayRepeatEffect(a)))}
             label="Repeated steps"
           />
         </div>
@@ -118,6 +129,10 @@ export function PlanSummary({ plans }: { plans: RetryPlan[] }) {
       {plans.some(repeatsCompletedWork) && (
         <p class="warning">Completed steps will run again, so their side effects, such as a payment, can repeat.</p>
       )}
+      {repeated.some((step) => step.status === 'interrupted') && (
+        <p class="warning">Interrupted steps will run again. Their side effects may already have happened.</p>
+      )}
+      {uncertainty}
       {blocked && (
         <p class="warning">
           The child run <a href={runLink(blocked.id)}>{runName(blocked)}</a> can't resume, so retry it first:{' '}
@@ -149,13 +164,15 @@ export function RetryDialog({ run, from }: { run: RunDetails; from?: Step }) {
   // The server chooses a step if the run continued after a failure.
   const options = plan?.from_step && !fresh ? { from_step: plan.from_step, from_key: plan.from_key } : chosen;
   const fromName = options.from_step && stepName({ name: options.from_step, key: options.from_key });
-  const parent = run.ancestors?.at(-1);
+  const parent = !handledRun(run) && run.ancestors?.at(-1);
   return (
     <Dialog
       title={`${verb} ${runName(run)}${fromName ? ` from step ${fromName}` : ''}?`}
       confirm={verb}
       disabled={!plan}
-      danger={plan && repeatsCompletedWork(plan)}
+      danger={
+        plan && (repeatsCompletedWork(plan) || plan.runs.some((run) => run.repeated_steps?.some(mayRepeatEffect)))
+      }
       onSubmit={async () => (await retryRun(run.id, options), `${verb} requested`)}
     >
       {fromName && !from && (

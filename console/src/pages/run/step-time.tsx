@@ -19,8 +19,8 @@ interface Props {
   step: Step;
 }
 
-export const wasRetried = ({ kind, attempts = 0, finished_at }: Step) =>
-  kind === 'step' && attempts > (finished_at ? 1 : 0);
+export const wasRetried = ({ kind, status, attempts = 0, finished_at }: Step) =>
+  kind === 'step' && status !== 'interrupted' && attempts > (finished_at ? 1 : 0);
 
 /**
  * Each retried attempt records its duration, but the last attempt does not. If the run was suspended during the last

@@ -14,6 +14,7 @@ import { formatTime, RelativeTime, Time } from '../../ui/time';
 import { ApprovalButtons, awaitsFlowApproval, FLOW_QUESTION } from '../approve';
 import { EditLimitDialog } from '../queues/limits';
 import { attemptLabel } from '../runs/table';
+import { useFailureHandlerLinks } from './after-failure';
 import type { Payload, RunData } from './data';
 import { describeRunning, describeTimeSpent, timeSpent } from './time-spent';
 
@@ -154,6 +155,7 @@ export function Summary({ data }: { data: RunData }) {
   const facts: Fact[] = [
     ['Task', run.task && <a href={link('tasks', run.task)}>{taskName(run)}</a>],
     ['Queue', run.queue && run.queue !== run.task && <a href={runsLink({ queue: run.queue })}>{run.queue}</a>],
+    ...useFailureHandlerLinks(run),
     ['Created', <Time at={run.created_at} />],
     ['Time', <TimeSpent data={data} />],
     ['Attempt', run.attempt > 0 && attemptLabel({ ...run, step: undefined })],

@@ -39,11 +39,28 @@ export function stepStatus({ status, kind, question }: Step): string {
 const isWait = ({ kind, status }: Step) =>
   kind === 'sleep' || kind === 'signal' || status === 'retrying' || status === 'throttled';
 
-/** A step is stored only when it finishes, so the work since the last saved step gets a row of its own. */
+/** Unless the worker has reported a running step, the work since the last saved step gets a row of its own. */
 function currentWork({ run, steps, events }: RunData, now: number): Span | undefined {
   const resumedAt = events.findLast((event) => event.lease_event === 'acquired')?.at;
   if (run.status !== 'running' || !steps.length || !resumedAt) return undefined;
+  if (steps.some((step) => step.status === 'running')) return undefined;
   return { from: Math.max(resumedAt, ...steps.map((step) => step.finished_at ?? 0)), to: now };
+}
+
+/** The end of an interrupted step is unknown, so it counts as running until its lease ended. */
+export function endOf({ events }: RunData, { status, started_at = 0, finished_at }: Step): number | undefined {
+  if (finished_at || status !== 'interrupted') return finished_at;
+  const stop = events.find(({ at, lease_event, completion }) => at > started_at && endsLease(lease_event, completion));
+  return stop?.at;
+}
+
+const endsLease = (leaseEvent: string, completion: string) =>
+  completion !== 'none' || !['none', 'acquired', 'renewed'].includes(leaseEvent);
+
+function noteOf({ unused, status, attempts = 0, by }: Step): string | undefined {
+  if (unused) return 'unused';
+  if (status === 'interrupted') return status;
+  return attempts > 1 ? `${attempts} attempts` : by && `by ${by}`;
 }
 
 interface Scale {
@@ -102,9 +119,7 @@ const StepRows = ({ runId, steps, scale, selected, depth = 1 }: StepsProps & { d
         span={scale.spanOf(step)}
         status={stepStatus(step)}
         name={stepName(step)}
-        note={
-          step.unused ? 'unused' : (step.attempts ?? 0) > 1 ? `${step.attempts} attempts` : step.by && `by ${step.by}`
-        }
+        note={noteOf(step)}
         href={runLink(runId, { step: step.name, key: step.key })}
         selected={step === selected}
         waits={isWait(step)}
@@ -165,7 +180,7 @@ function groupSteps(steps: Step[]): Step[][] {
 export function Timeline({ data, selected }: { data: RunData; selected: Step | undefined }) {
   const { run, steps, attempts } = data;
   const end = run.finished_at ?? serverNow();
-  const spanOf = (step: Step) => ({ from: step.started_at ?? step.finished_at ?? end, to: step.finished_at ?? end });
+  const spanOf = (step: Step) => ({ from: step.started_at ?? step.finished_at ?? end, to: endOf(data, step) ?? end });
   const spanOfAttempt = (attempt: Attempt) => ({ from: attempt.started_at || end, to: attempt.ended_at || end });
   const whole = { from: run.created_at, to: end };
   const current = currentWork(data, end);
