@@ -108,6 +108,34 @@ def retry_preview(server: Server) -> None:
     assert server.request("POST", "/v1/runs/refunded/retry").problem == (400, "invalid_input", "from_step")
 
 
+def interrupted_steps(server: Server) -> None:
+    def printed(*arguments: str) -> str:
+        done = server.ff(*arguments)
+        assert done.returncode == 0, done.stderr
+        return done.stdout
+
+    def statuses(*options: str) -> list[tuple[str, str]]:
+        rows = [line.split() for line in printed("steps", "trip", *options).splitlines()[1:]]
+        return [(row[0], row[2]) for row in rows]
+
+    worker = Worker(server)
+    lease = worker.start(key="trip")
+    apply(worker, lease, save("quote"))
+    worker.post("heartbeat", running=[{"lease": lease, "name": "book", "attempt": 0, "took_ms": 0}])
+    assert statuses("-o", "wide") == [("quote", "completed"), ("book", "running")]
+    assert "1 saved; book running" in printed("get", "trip")
+    worker.post("leave", crashed=True)
+    assert statuses() == [("quote", "done"), ("book", "interrupted")]
+    assert "1 saved; book interrupted" in printed("get", "trip", "-o", "wide")
+    printed("cancel", "trip")
+    plan = printed("retry", "--dry-run", "trip")
+    assert "repeat  book (interrupted)" in plan and "a step that had just started may repeat" in plan, plan
+
+    worker = Worker(server)
+    apply(worker, worker.start(key="certain"), fail("book"), give_up("book"))
+    assert "may repeat" not in printed("retry", "--dry-run", "certain")
+
+
 def blocked_child(server: Server) -> None:
     parent, child = Worker(server), Worker(server)
     start = {"type": "start_child", "name": "payout", "task": child.name}
@@ -490,4 +518,4 @@ if __name__ == "__main__":
         runs += [earlier_results, search_and_prefixes, approvals, flow_approvals, races]
         runs += [search_finds_a_retrying_step]
         runs += [roles, base_path, incidents, counts, repeated_approval, original_errors, unread_claims]
-        run_cases(started, [*runs, store_clock_behind, behind_a_backlog, overflowing_statistics])
+        run_cases(started, [*runs, store_clock_behind, behind_a_backlog, interrupted_steps, overflowing_statistics])

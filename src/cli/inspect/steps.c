@@ -12,7 +12,22 @@
 
 enum { SHOWN_BYTES = 300 }; /* of steps in ff get and ff why; the one that passes it is the last */
 
-static const char *state_of(const struct ff_step *s) {
+/* The stored state doesn't show whether an attempt has started, so that comes from the page's details. */
+struct listed_step {
+  const struct ff_step *step;
+  const char *started; /* "running", "interrupted" or NULL */
+};
+
+static struct listed_step listed_step(const struct ff_list_steps_result *page, size_t index) {
+  uint8_t state = index < page->details.count ? page->details.items[index].state : 0;
+  bool started = state == FF_history_state_running || state == FF_history_state_interrupted;
+  return (struct listed_step){&page->steps.items[index],
+                              started ? ff_word(FF_WORD_history_state, state) : NULL};
+}
+
+static const char *state_of(struct listed_step listed) {
+  const struct ff_step *s = listed.step;
+  if (listed.started) return listed.started;
   if (cli_for_people() && s->state == FF_step_state_done) return "completed";
   if (cli_for_people() && s->state == FF_step_state_trying) return s->tries ? "retrying" : "queued";
   return ff_word(FF_WORD_step_state, s->state);
@@ -52,9 +67,10 @@ static const char *outcome_text(const struct ff_step *s, char *out, size_t out_s
 }
 
 static void add_step(struct cli_table *table, struct cli_step_times *times,
-                     const struct ff_step *s) {
+                     struct listed_step listed) {
+  const struct ff_step *s = listed.step;
   char name[160], key[300], tries[16], at[32], took[96] = "", result[800], state[32];
-  snprintf(state, sizeof state, "%s%s", state_of(s), s->unused ? ", unused" : "");
+  snprintf(state, sizeof state, "%s%s", state_of(listed), s->unused ? ", unused" : "");
   if (s->ended_at && s->began_at) cli_span_text(s->ended_at - s->began_at, took);
   if (cli_for_people()) cli_step_time_text(times, s, took, sizeof took);
   snprintf(tries, sizeof tries, "%" PRIu32, s->tries);
@@ -70,13 +86,12 @@ static void add_step(struct cli_table *table, struct cli_step_times *times,
 
 /* Those that are kept in the order in which they were; then those that are not yet. */
 static int compare(const void *a, const void *b) {
-  uint64_t left = (*(const struct ff_step *const *)a)->saved - 1;
-  uint64_t right = (*(const struct ff_step *const *)b)->saved - 1;
+  uint64_t left = ((const struct listed_step *)a)->step->saved - 1;
+  uint64_t right = ((const struct listed_step *)b)->step->saved - 1;
   return (left > right) - (left < right);
 }
 
-static void print_steps(struct cli *cli, const char *id, const struct ff_step **steps,
-                        size_t count) {
+static void print_steps(struct cli *cli, const char *id, struct listed_step *steps, size_t count) {
   struct cli_step_times times = {.cli = cli, .run_id = id};
   const char *const headings[] = {"STEP",     "KEY",  cli_for_people() ? "STATUS" : "STATE",
                                   "ATTEMPTS", "TIME", "DURATION",
@@ -84,12 +99,12 @@ static void print_steps(struct cli *cli, const char *id, const struct ff_step **
   struct cli_table table;
   struct cli_list list;
   bool as_table = cli->format == CLI_TABLE;
-  if (count) qsort(steps, count, sizeof(struct ff_step *), compare);
+  if (count) qsort(steps, count, sizeof *steps, compare);
   if (as_table) cli_table_init(&table, headings, CLI_COUNT(headings));
   else cli_list_begin(&list, cli);
   for (size_t i = 0; i < count; i++)
     if (as_table) add_step(&table, &times, steps[i]);
-    else cli_list_item(&list, cli_described("list_steps", "steps"), steps[i]);
+    else cli_list_item(&list, cli_described("list_steps", "steps"), steps[i].step);
   if (as_table) cli_table_print(&table, stdout);
   else cli_list_end(&list);
   cli_step_times_fini(&times);
@@ -99,7 +114,7 @@ static void print_steps(struct cli *cli, const char *id, const struct ff_step **
 static int list_steps(struct cli *cli, const char *id) {
   struct ff_list_steps_args call = FF_ARGS(list_steps);
   struct ff_list_steps_result *pages = NULL;
-  const struct ff_step **steps = NULL;
+  struct listed_step *steps = NULL;
   struct ff_error error = {0};
   size_t page_count = 0, count = 0;
   int code = CLI_OK;
@@ -114,11 +129,11 @@ static int list_steps(struct cli *cli, const char *id) {
     }
     page_count++;
     steps = cli_grow(steps, (count + page->steps.count + 1) * sizeof *steps);
-    for (size_t i = 0; i < page->steps.count; i++) steps[count++] = &page->steps.items[i];
+    for (size_t i = 0; i < page->steps.count; i++) steps[count++] = listed_step(page, i);
     more = page->more;
     if (!more) break;
-    call.after_name = steps[count - 1]->name;
-    call.after_key = steps[count - 1]->key;
+    call.after_name = steps[count - 1].step->name;
+    call.after_key = steps[count - 1].step->key;
   }
   if (code == CLI_OK) print_steps(cli, id, steps, count);
   for (size_t i = 0; i < page_count; i++) ff_clear(&pages[i]);
@@ -138,17 +153,18 @@ void cli_show_steps(const struct cli *cli, const char *id) {
   for (size_t i = 0; i < page.steps.count; i++) done += page.steps.items[i].saved != 0;
   len = (size_t)snprintf(text, sizeof text, "%zu%s saved", done, page.more ? " or more" : "");
   for (size_t i = 0; i < page.steps.count && len < SHOWN_BYTES; i++) {
-    const struct ff_step *s = &page.steps.items[i];
+    struct listed_step listed = listed_step(&page, i);
+    const struct ff_step *s = listed.step;
     bool over = s->state == FF_step_state_done || s->state == FF_step_state_timed_out ||
                 (s->state == FF_step_state_withdrawn && !s->reason.len);
-    if (over && !s->unused) continue;
+    if (over && !s->unused && !listed.started) continue;
     bool failed_child = s->child_execution_id.text[0] && s->state == FF_step_state_failed;
     if (s->unused || (failed_child && cli_for_people())) *what = '\0';
     else result_text(s, what, sizeof what);
     len += (size_t)snprintf(text + len, sizeof text - len, "; %s%s%s %s%s%s",
                             cli_line(s->name, name, sizeof name), s->key.len ? " " : "",
                             s->key.len ? cli_line(s->key, key, sizeof key) : "",
-                            s->unused ? "unused" : state_of(s), *what ? ": " : "", what);
+                            s->unused ? "unused" : state_of(listed), *what ? ": " : "", what);
   }
   if (page.steps.count) cli_show(stdout, "steps", text);
   ff_clear(&page);
@@ -169,7 +185,8 @@ const struct cli_verb cli_verb_steps = {
         "ff steps RUN -o jsonl | jq -r 'select(.state == \"failed\").name'",
     .notes =
         "Scripts create steps with `ff step`. Task functions create them through an SDK\n"
-        "or the C library.",
+        "or the C library. A step is `interrupted` if it started and its outcome was not\n"
+        "saved, so its side effects may have happened.",
     .run = run_steps,
     .watches = true,
 };

@@ -248,7 +248,9 @@ static void add_waits(struct cli *cli, struct history *h) {
   for (bool more = true; more && ff_list_steps(cli->engine, &args, &page, NULL) == FF_OK;) {
     for (size_t i = 0; i < page.steps.count; i++) {
       const struct ff_step *s = &page.steps.items[i];
-      note_waits(cli, h, s);
+      uint8_t state = page.details.count ? page.details.items[i].state : 0;
+      bool has_started = state == FF_history_state_running || state == FF_history_state_interrupted;
+      if (s->tries || !has_started) note_waits(cli, h, s); /* a first attempt is not a wait */
       if (s->signal.len)
         add_wait(h, s, page.details.count ? page.details.items[i].comment : ff_text(""));
       args.after_name = ff_text(cli_str(s->name, name, sizeof name));

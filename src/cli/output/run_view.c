@@ -325,6 +325,7 @@ void cli_show_retry_plan(struct cli *cli, const struct ff_preview_retry_result *
     printf("The run continued after a failed step, so this plan needs --from %s%s%s\n", step,
            plan->from_key.len ? " --from-key " : "", plan->from_key.len ? key : "");
   for (size_t i = 0; i < plan->runs.count; i++) show_planned_run(cli, &plan->runs.items[i]);
+  if (plan->uncertain) puts("A worker lost its lease, so a step that had just started may repeat.");
   if (plan->more) puts("More child runs would run again than are listed.");
 }
 

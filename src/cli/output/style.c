@@ -71,7 +71,7 @@ const char *cli_status_color(FILE *out, const char *status) {
   static const char *const colors[][2] = {
       {"\033[32m", " completed "},
       {"\033[31m", " failed timed_out blocked "},
-      {"\033[33m", " retrying throttled paused awaiting_approval draining disabled "},
+      {"\033[33m", " retrying interrupted throttled paused awaiting_approval draining disabled "},
       {"\033[36m", " running "},
       {"\033[2m", " cancelled skipped withdrawn "}};
   char word[32];
