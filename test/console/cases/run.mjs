@@ -355,6 +355,7 @@ test('a step is shown as running, and as interrupted after its worker crashed', 
   await server.request('worker/leave', { worker, crashed: true });
   await ui.click(ui.link(/^Interrupted debit/, timeline));
   await ui.shows('Its side effects may have happened', ui.card('Step debit'));
+  await timeline.getByText('In progress').waitFor({ state: 'detached' });
   await server.request(`runs/${id}/cancel`, {});
   await ui.press('Retry…');
   assert.deepEqual(await repeatedSteps(ui), ['debit interrupted']);

@@ -70,7 +70,7 @@ function Sentence({ data }: { data: RunData }) {
         Failed{inStep}: {error}
       </>
     );
-  if (run.status === 'cancelled') return <>Cancelled: {firstLine(run.reason)}</>;
+  if (run.status === 'cancelled') return <>Cancelled{run.reason && `: ${firstLine(run.reason)}`}</>;
   if (run.status === 'retrying')
     return (
       <>

@@ -43,7 +43,10 @@ const isWait = ({ kind, status }: Step) =>
 function currentWork({ run, steps, events }: RunData, now: number): Span | undefined {
   const resumedAt = events.findLast((event) => event.lease_event === 'acquired')?.at;
   if (run.status !== 'running' || !steps.length || !resumedAt) return undefined;
-  if (steps.some((step) => step.status === 'running')) return undefined;
+  const isLeaseLost = events.some(
+    (event) => event.at > resumedAt && ['expired', 'revoked'].includes(event.lease_event),
+  );
+  if (isLeaseLost || steps.some((step) => step.status === 'running')) return undefined;
   return { from: Math.max(resumedAt, ...steps.map((step) => step.finished_at ?? 0)), to: now };
 }
 
