@@ -229,7 +229,7 @@ static enum ff_rc run(struct command_call *c) {
   struct ff_open_operations open = c->options->open;
   struct arena *arena = tx_arena(c->tx);
   struct delivery d = {.call = c, .count = open.count};
-  size_t receivers, steps = 1;
+  size_t receivers = 0, steps = 1;
   TRY(tx_require_format(c->tx, 8, "the command deliver_cancel", c->e));
   TRY(command_begin(c));
   if (!text_nonempty(c->x->cancel_asked))
