@@ -47,6 +47,9 @@ struct ff_runtime_options {
   bool apart; /* handlers do their work in processes of their own, which cannot end this one: a task that a dead
                  worker had need not run alone the first time */
   struct ff_strs kinds;   /* also what was submitted for these without a lane, as in claim_task */
+  /* Receives the warning that a handler completed without using some of its saved steps, with log_user as `user`.
+   * NULL = pass the warning to `log`. Any thread. */
+  void (*log_unused_steps)(void *user, const char *message);
 };
 #ifdef __cplusplus
 #define FF_RUNTIME_OPTIONS_INIT \

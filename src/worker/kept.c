@@ -137,11 +137,15 @@ void kept_tell_unused(struct ff_job *job) {
       len += (size_t)snprintf(names + len, sizeof names - len, "%s`%.*s`", len ? ", " : "",
                               (int)(step->name.len < 100 ? step->name.len : 100), step->name.ptr);
     }
-  if (count)
-    runtime_log(job->runtime, FF_LOG_WARN,
-                "%s: %zu saved step%s not used (a renamed step runs again): %s%s",
-                job->task->execution_id.text, count, count == 1 ? " was" : "s were", names,
-                count > TOLD_MAX ? ", …" : "");
+  if (!count) return;
+  const struct ff_runtime_options *options = &job->runtime->options;
+  char message[600];
+  snprintf(message, sizeof message,
+           "%s: %zu saved step%s not used (a renamed step runs again): %s%s",
+           job->task->execution_id.text, count, count == 1 ? " was" : "s were", names,
+           count > TOLD_MAX ? ", …" : "");
+  if (options->log_unused_steps) options->log_unused_steps(options->log_user, message);
+  else runtime_log(job->runtime, FF_LOG_WARN, "%s", message);
 }
 
 /* So that nobody changes it any more. */

@@ -117,7 +117,7 @@ static bool is_shown(const struct dev_server *server, const char *line) {
   const char *level = strchr(line, ' ');
   bool logged = line[0] >= '0' && line[0] <= '9' && level;
   if (!logged || server->cli->verbose) return true;
-  if (strstr(line, "no token is set")) return false; /* nobody else can connect */
+  if (strstr(line, " code=no_token")) return false; /* nobody else can connect */
   return strncmp(level, " warn", 5) == 0 || strncmp(level, " error", 6) == 0;
 }
 

@@ -210,14 +210,15 @@ static int open_store(struct run *run) {
 }
 
 /* ---- running ---- */
+static void show_runtime_message(void *run, const char *message) {
+  char clean[1024];
+  run_show_event(run, NULL, "%s", cli_line(ff_text(message), clean, sizeof(clean)));
+}
+
 /* What ails the store is said at once, what became of single lines is shown with them. */
 static void hear_runtime(void *user, enum ff_log_level level, const char *message) {
   struct run *run = user;
-  bool shown = level == FF_LOG_ERROR || run->cli->verbose;
-  bool unused = level == FF_LOG_WARN && strstr(message, " not used "); /* saved steps */
-  char clean[1024];
-  if (shown || unused)
-    run_show_event(run, NULL, "%s", cli_line(ff_text(message), clean, sizeof(clean)));
+  if (level == FF_LOG_ERROR || run->cli->verbose) show_runtime_message(run, message);
 }
 
 static enum ff_rc start_runtime(struct run *run, struct ff_error *error) {
@@ -236,6 +237,7 @@ static enum ff_rc start_runtime(struct run *run, struct ff_error *error) {
   /* A server comes back; a file that cannot be written needs somebody to look after it. */
   o.patience_ms = cli_store_path(run->cli, path, sizeof(path)) ? FILE_PATIENCE_MS : 0;
   o.log = hear_runtime;
+  o.log_unused_steps = show_runtime_message;
   o.log_user = run;
   return runner_start(&run->runner, run->cli->engine, &o, run_handle, run, error);
 }
