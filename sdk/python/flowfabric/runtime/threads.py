@@ -76,9 +76,10 @@ class Threads:
                     self._changed.wait(delay_s)
 
     def _wake(self) -> None:
+        """A lone thread is either the caller of `advance`, or is notified of the response that caused this call."""
         if self._has_other_threads:
             self._last_call = time.monotonic()
-        self._changed.notify_all()
+            self._changed.notify_all()
 
     def _wait(self, operation: Operation, call: StepCall | None) -> None:
         """Returns when the operation has its outcome, or when its function must be executed."""
