@@ -203,6 +203,25 @@ test("a graceful cancel lets an isolated step finish, and its cleanup runs", asy
   assert.deepEqual(project.notes(), ["started", "charged", "refunded"]);
 });
 
+test("an isolated task has rich values, and afterFailure lists the step that was killed", async (context) => {
+  const { project } = startWorker(
+    context,
+    `const dated = isolated("dated", { values: "rich" }, async (task) => {
+      const saved = await task.step("set", () => new Set([1]));
+      await task.signal("never", { timeout: "1s" }).catch(() => undefined);
+      return saved;
+    });
+    app.task("parent", { values: "rich" }, async (task) => (await task.run("child", dated)) instanceof Set);
+    isolated("doomed", {}, (task) => task.step("hang", hang)).afterFailure((_, { interrupted }) => note(interrupted));`,
+  );
+  assert.equal(await project.run("parent"), true);
+  const run = await project.submit("doomed");
+  await until(async () => project.notes().length > 0 && (await statuses(run)).includes("hang running"));
+  await run.cancel();
+  await until(() => project.notes().length === 2);
+  assert.equal(project.notes()[1], "hang");
+});
+
 test("a step that the handler has abandoned is killed after the grace period", async (context) => {
   const source = `isolated("race", {}, (task) =>
     task.race([task.step("loser", () => opened("never")), task.step("winner", () => process.pid)]));`;

@@ -29,6 +29,7 @@ export class IsolatedProcess {
   /** Why the process could not start. */
   failure?: string;
   job?: Job;
+  busySince = 0;
   /** When the job's last lease ended. The job's code may still be running. */
   endedAt?: number;
   invocations = 0;
@@ -75,6 +76,7 @@ export class IsolatedProcess {
 
   run(job: Job): void {
     this.job = job;
+    this.busySince = now();
     this.invocations++;
     for (const run of job) run.onInterrupted = () => job.every(({ outcome }) => outcome) && this.kill();
     const claims = job.map(({ claim, timeLeftMs }) => {

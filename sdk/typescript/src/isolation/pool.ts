@@ -10,8 +10,8 @@ import { IsolatedProcess, type ProcessOwner } from "./isolated-process.js";
 import type { Job } from "./isolated-run.js";
 import type { Terms } from "./messages.js";
 
-/** A process that has been busy for longer than this is not about to be free. */
-const PATIENCE_MS = 50;
+/** An invocation is long if it takes this time, and half as long as starting a process. */
+const LONG_MS = 50;
 /** A process that isn't idle this long after its invocation has finished occupies a slot. */
 const LINGER_MS = 250;
 const IDLE_MS = 60_000;
@@ -28,6 +28,8 @@ export class ProcessPool implements ProcessOwner {
   readonly #cwd = process.cwd();
   #startupMs = 0;
   #freedAt = 0;
+  /** A moving average. */
+  #invocationMs = 0;
   #growthTimer?: NodeJS.Timeout;
   #isStopping = false;
   #onFirstReady?: () => void;
@@ -86,8 +88,10 @@ export class ProcessPool implements ProcessOwner {
   onIdle(process: IsolatedProcess): void {
     const startedAt = this.#starting.get(process);
     this.#starting.delete(process);
-    if (startedAt === undefined) this.#freedAt = now();
-    else this.#startupMs = now() - startedAt;
+    if (startedAt === undefined) {
+      this.#freedAt = now();
+      this.#invocationMs += (now() - process.busySince - this.#invocationMs) / 8;
+    } else this.#startupMs = now() - startedAt;
     this.#onFirstReady?.();
     const isSpent = exceededLimit(this.options.limits, process.invocations, () => process.residentBytes);
     if (isSpent || this.#isStopping) process.askToExit();
@@ -123,17 +127,19 @@ export class ProcessPool implements ProcessOwner {
     this.#growthTimer ??= setTimeout(() => {
       this.#growthTimer = undefined;
       this.#assign();
-    }, PATIENCE_MS / 2);
+    }, LONG_MS / 2);
   }
 
   /** Short runs share a few processes, because waiting for one takes less time than starting another. */
   #grow(): void {
     const usable = [...this.#all].filter(({ isLeaving, endLoan }) => !isLeaving && !endLoan).length;
+    const cores = availableParallelism();
     const next = this.#waiting[this.#starting.size];
-    if (!next || usable >= this.slots || this.#starting.size >= availableParallelism()) return;
-    const isStalled = now() - Math.max(this.#freedAt, next.since) > PATIENCE_MS;
-    if (usable > this.#starting.size && !isStalled && now() - next.since < this.#startupMs) return;
-    this.#addProcess();
+    if (!next || usable >= this.slots || this.#starting.size >= cores) return;
+    const stalledMs = now() - Math.max(this.#freedAt, next.since);
+    const isLong = Math.max(stalledMs, this.#invocationMs) > Math.max(LONG_MS, this.#startupMs / 2);
+    const hasBacklog = now() - next.since > this.#startupMs && usable < 2 * cores;
+    if (usable === this.#starting.size || isLong || hasBacklog) this.#addProcess();
   }
 
   #addProcess(): void {
