@@ -11,7 +11,7 @@ export function killTree(pid: number): void {
     spawnSync("taskkill", ["/F", "/T", "/PID", String(pid)], { stdio: "ignore", windowsHide: true });
     return sendSignal(pid, "SIGKILL");
   }
-  if (pid !== process.pid) sendSignal(-pid, "SIGSTOP"); // so that it starts no more processes
+  // The process isn't paused first, because its watchdog must be able to finish the job if the caller dies now.
   // A subprocess can have a group of its own, as the browsers that Playwright starts do.
   for (const group of descendantGroups(pid)) if (group !== pid && group > 1) sendSignal(-group, "SIGKILL");
   sendSignal(-pid, "SIGKILL");
