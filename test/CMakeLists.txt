@@ -67,6 +67,7 @@ set(long_tests
   staging/postgres staging/valkey
   sdk/rust sdk/python/t-z sdk/python/l-s sdk/python/d-k sdk/python/a-c sdk/python/package
   console/pages integrations/django integrations/pydantic_ai integrations/agent_frameworks
+  typescript/nextjs typescript/stacks
   typescript/tests typescript/programs typescript/scenarios typescript/docs typescript/package integrations/mcp unit/test_bad_rows
   docs/help store/test_transfer clients docs/benchmarks script/on_servers_0 store/conformance
   script/on_servers_1 e2e/canary crash/engines store/test_power_loss sdk/conformance e2e/terminal e2e/hosted_stores
@@ -354,7 +355,7 @@ endif()
 # ---- the TypeScript SDK; its conformance tests alternate between a Node and a Python worker ----
 if(TARGET ff)
   set(typescript ${CMAKE_CURRENT_SOURCE_DIR}/typescript/run.sh ${CMAKE_BINARY_DIR}/typescript)
-  foreach(part lint tests loopback scenarios package stacks frameworks orms docs)
+  foreach(part lint tests loopback scenarios package stacks nextjs frameworks orms docs)
     ff_test(typescript/${part} e2e 1800 ${typescript} ${part})
   endforeach()
   ff_test(typescript/programs "e2e;long" 1800 ${typescript} programs --count ${random_programs})

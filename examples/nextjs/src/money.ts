@@ -1,0 +1,3 @@
+const dollars = new Intl.NumberFormat("en-US", { style: "currency", currency: "USD" });
+
+export const formatPrice = (cents: number): string => dollars.format(cents / 100);

@@ -1,0 +1,14 @@
+#!/bin/sh
+# examples/nextjs with the packed SDK, in a headless browser. It runs in the built copy that run.sh prepares.
+set -eu
+here=$SOURCE_DIR/test/typescript project=$PWD-nextjs
+export CONSOLE_BUILD="${PWD%/*}/console" # has Playwright
+browser=$(command -v chromium-headless-shell || command -v chromium || command -v google-chrome || true)
+[ -n "$browser" ] || { echo "skipped: chromium is not installed: ./dev setup"; exit 77; }
+sh "$SOURCE_DIR/test/console/install.sh" "$CONSOLE_BUILD"
+"$here/install.sh" "$SOURCE_DIR/examples/nextjs" "$project"
+cp -R "$here/nextjs/src" "$project"
+node=$("$here/node-version.sh" newest) # the AI SDK needs Node 22
+"$node" "$here/nextjs/guide.mjs"
+cd "$project"
+BROWSER=$browser PATH=$project/node_modules/.bin:${node%/*}:$PATH exec "$node" "$here/nextjs/browser.mjs" "$@"
