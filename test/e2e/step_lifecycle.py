@@ -170,6 +170,14 @@ def failure_handlers(server):
     worker.apply(completing, {"type": "finish"})
     expired = server.submit(worker.name, policy={"timeout_policy": {"execution_deadline_ms": 1}})
     assert handler.claim()["input"]["run_id"] == expired
+    server.submit(worker.name, policy={"timeout_policy": {"attempt_timeout_ms": 1}})
+    worker.claim()
+    assert handler.claim()["input"]["message"] == "attempt_timeout"
+
+    start = {"type": "start_step", "name": "wire"}
+    worker.apply(begin(worker)[1], start, {"type": "release"})
+    worker.apply(worker.claim()["lease"], start, {"type": "finish", "error": error})
+    assert handler.claim()["input"]["interrupted"] == ["wire"]
     server.ok("POST", f"/v1/runs/{server.submit(worker.name)}/cancel", {"reason": "no"})
     assert handler.claim()["input"]["message"] == "no"
 

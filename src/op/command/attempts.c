@@ -64,7 +64,7 @@ static enum ff_rc start_check(struct command_check *k) {
 static enum ff_rc fail_interrupted(struct command_call *c, struct step *s) {
   TRY(step_slots_release(c->tx, c->x, s));
   s->max_attempts = ++s->tries;
-  s->category = TEXT_LIT("StepInterrupted");
+  s->category = TEXT_LIT(STEP_INTERRUPTED);
   s->reason = TEXT_LIT(
       "the step was interrupted and runs at most once, so it was not repeated; "
       "check whether its effect happened before you retry the run");

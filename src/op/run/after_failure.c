@@ -6,6 +6,7 @@
 #include "base/json/json_scan.h"
 #include "op/run/original_error.h"
 #include "op/step/child.h"
+#include "op/step/running.h"
 #include "op/task/task.h"
 #include "op/value_types.h"
 
@@ -60,6 +61,7 @@ static void write_error(struct buffer *out, const struct execution *x) {
   struct original_error error = {{NULL, 0}, x->cancellation_reason};
   if (x->terminal_outcome != FF_terminal_outcome_cancelled)
     error = original_error(x->failure_category, x->failure_reason);
+  if (x->terminal_outcome == FF_terminal_outcome_expired) error.message = x->failure_reason;
   write_text_or_null(out, "error_type", error.type);
   buffer_append_c(out, ",\"message\":");
   json_write_text(out, error.message);
@@ -71,7 +73,8 @@ static void write_interrupted(struct buffer *out, struct step_list steps) {
   buffer_append_c(out, ",\"interrupted\":[");
   for (uint32_t i = 0; i < steps.count; i++) {
     const struct step *s = steps.items[i];
-    if (!s->started_epoch || (last && text_equal(last->name, s->name))) continue;
+    bool interrupted = s->started_epoch || text_equal_c(s->category, STEP_INTERRUPTED);
+    if (!interrupted || (last && text_equal(last->name, s->name))) continue;
     if (last) buffer_append_char(out, ',');
     json_write_text(out, s->name);
     last = s;

@@ -14,6 +14,9 @@
 
 #include "op/step/open_steps.h"
 
+/* The error type of a step that runs at most once, and was interrupted. */
+#define STEP_INTERRUPTED "StepInterrupted"
+
 /* Like step_history_state, but for people: it can also be running or interrupted. */
 enum ff_history_state step_shown_state(const struct tx *, const struct execution *,
                                        const struct step *);
