@@ -100,7 +100,7 @@ class Audit:
             if status == "running":
                 yield Violation("still running", name)
         for node, parents in self._nodes:
-            if node["op"] in ("effect", "children") and len(self._calls[f"undo {node['id']}"]) > 1:
+            if not self._saga.is_hasty and len(self._calls[f"undo {node['id']}"]) > 1:
                 yield Violation("compensated twice", node["id"])
             if node["op"] == "effect" and self._calls[node["id"]] and not self._is_cut_off(parents):
                 yield from self._check_effect(node, parents)

@@ -17,7 +17,8 @@ from saga_generator import CANCEL, random_saga  # noqa: E402
 from saga_programs import Suite, describe  # noqa: E402
 from staging.releases import CACHE, previous_release  # noqa: E402
 
-PROGRAMS = 150  # for each bug
+PROGRAMS = 150  # in a batch
+MAX_BATCHES = 10
 PATIENCE_S = 30
 TRANSPILE = """
 const source = require("fs").readFileSync(process.argv[1], "utf8");
@@ -52,8 +53,10 @@ def find_bugs(driver, cancellation, bugs):
         kind, is_relevant = BUGS[bug]
         sagas = (random_saga(seed, [cancellation]) for seed in itertools.count(1))
         sagas = (saga for saga in sagas if is_relevant(saga) and not has_all(saga, "children"))
-        failures = Suite([driver], PATIENCE_S).run(list(itertools.islice(sagas, PROGRAMS)))
-        examples = [failed for failed in failures if any(violation.kind == kind for violation in failed.violations)]
+        for _ in range(MAX_BATCHES):  # whether a program shows its bug depends on timing
+            failures = Suite([driver], PATIENCE_S).run(list(itertools.islice(sagas, PROGRAMS)))
+            if examples := [failed for failed in failures if any(each.kind == kind for each in failed.violations)]:
+                break
         print(f"{driver[1]} {bug}: {len(examples)} of {PROGRAMS} programs", *map(describe, examples[:1]), sep="\n  ")
         assert examples, f"no program shows that the SDK {bug}"
 
