@@ -148,7 +148,7 @@ function define(name: string, queue: string): void {
   const options = {
     queue,
     retries: 1,
-    backoff: ["20ms"],
+    backoff: [20],
     ...(name.endsWith("once") && { cancellation: "once" as const }),
   };
   app.task(name, options, (task, { program, body }: Input) => {
