@@ -56,7 +56,7 @@ class Conductor:
             await self._submit()
             await self._reach(self.plan.checkpoints[0])
             for checkpoint in self.plan.checkpoints[1:]:
-                if checkpoint.events[0].kind == "cancel" and not self._checkpoint.can_suspend:
+                if checkpoint.events[0].kind == "cancel" and self._checkpoint.running:
                     # After a kill, a step that was running starts again, and could receive the request instead.
                     async with self._stage.without_kills():
                         await self._wait_for_steps(self._checkpoint)
@@ -109,6 +109,8 @@ class Conductor:
                     raise
         elif event.kind == "cancel":
             await self._stage.request(f"runs/{self._run}/cancel", {"reason": "not needed", "ask": True})
+            if any("." in step for step in before.running):  # children that finish first are not interrupted
+                await self._poll("the children to be asked", "", self._has_received_request)
         else:
             attempt = (event.target, before.attempts[event.target])
             self._reply(attempt, {"value": step_value(*attempt)} if event.kind == "finish" else {"error": "declined"})
@@ -243,6 +245,9 @@ class Conductor:
 
     async def _steps(self) -> list[dict[str, Any]]:
         return list((await self._stage.request(f"runs/{self._run}/steps"))["steps"])
+
+    async def _has_received_request(self) -> bool:
+        return any(step["name"] == "cancel requested" for step in await self._steps())
 
     async def _is_suspended(self) -> bool:
         return (await self._stage.request(f"runs/{self._run}"))["state"] not in ("active", "waiting")

@@ -41,6 +41,7 @@ class Operation:
     node: Node
     due: int | None = None  # the tick at which the timer or the backoff ends
     children: dict[str, str | None] = field(default_factory=dict)  # the outcome of each child's step, once it has one
+    is_asked: bool = False  # it raises the cancellation request when its children have finished
     finished: bool = False
     error: Exception | None = None
 
@@ -97,8 +98,7 @@ class Model:
         Returns None if that depends on the task's `cancellation` option. The sagas and behavior tables cover the rest.
         """
         operation, *others = self.open.values()
-        is_changing = operation.children or (operation.node["op"] == "step" and not operation.is_running_step)
-        return None if self._cancel_sent or others or self._handlers or is_changing else operation
+        return None if self._cancel_sent or others or self._handlers else operation
 
     def apply(self, event: Event) -> None:
         if event.kind == "signal":
@@ -112,6 +112,8 @@ class Model:
             self._cancel_sent = True
             if operation.is_running_step:
                 self._cancel_pending = True
+            elif operation.children:
+                operation.is_asked = True
             else:
                 self._finish(operation, "cancel requested", CancelRequested())
         elif event.target in self.running_children:
@@ -146,7 +148,9 @@ class Model:
         group.children[event.target] = step_value(event.target, 1) if event.kind == "finish" else "failed"
         if group.node["id"] not in self.open or None in group.children.values():
             return
-        if "failed" in group.children.values():
+        if group.is_asked:
+            self._finish(group, "cancel requested", CancelRequested())
+        elif "failed" in group.children.values():
             self._finish(group, "failed", Failed())
         else:
             self._finish(group, [[[step, value]] for step, value in group.children.items()])

@@ -98,8 +98,9 @@ def make_plan(seed: int, body: Block, choose: Callable[[dict[Event, float]], Eve
     while not model.state:
         event = choose(possible_events(model))
         events = [event]
-        if event.kind == "cancel" and (target := model.cancel_target()) and target.is_running_step:
-            events.append(Event("finish", target.node["id"]))
+        if event.kind == "cancel" and (target := model.cancel_target()):  # the request waits for these steps
+            events += [Event("finish", target.node["id"])] * target.is_running_step
+            events += [Event("finish", step) for step, outcome in target.children.items() if outcome is None]
         awaited = {wait["name"] for wait in checkpoints[-1].waits if "name" in wait}
         was_open, traced = set(model.open), len(model.trace)
         for each in events:
