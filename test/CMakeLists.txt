@@ -305,7 +305,14 @@ if(TARGET ff)
   set(program_driver python3 ${CMAKE_SOURCE_DIR}/sdk/conformance/program_driver.py)
   ff_test(sdk/random_programs "e2e;long" 1200 python3 ${CMAKE_SOURCE_DIR}/sdk/conformance/random_programs.py
     --count ${random_programs} ${program_driver} -- ${program_driver})
-  set_property(TEST sdk/random_programs ${python_tests} sdk/python_libraries sdk/conformance APPEND PROPERTY ENVIRONMENT
+  set(sagas 300)
+  if(FF_SOAK)
+    set(sagas 10000)
+  endif()
+  set(saga_driver python3 ${CMAKE_SOURCE_DIR}/sdk/conformance/saga_driver.py)
+  ff_test(sdk/sagas "e2e;long" 1200 python3 ${CMAKE_SOURCE_DIR}/sdk/conformance/saga_programs.py --count ${sagas} ${saga_driver})
+  ff_test(sdk/behavior_tables e2e 1200 python3 ${CMAKE_SOURCE_DIR}/sdk/conformance/behavior_tables.py ${saga_driver})
+  set_property(TEST sdk/random_programs sdk/sagas sdk/behavior_tables ${python_tests} sdk/python_libraries sdk/conformance APPEND PROPERTY ENVIRONMENT
     "PYTHONPATH=${CMAKE_SOURCE_DIR}/sdk/python" "PYTHONDONTWRITEBYTECODE=1" "FLOWFABRIC_SERVER=$<TARGET_FILE:ff-server>")
 endif()
 
@@ -359,6 +366,8 @@ if(TARGET ff)
     ff_test(typescript/${part} e2e 1800 ${typescript} ${part})
   endforeach()
   ff_test(typescript/programs "e2e;long" 1800 ${typescript} programs --count ${random_programs})
+  ff_test(typescript/sagas "e2e;long" 1800 ${typescript} sagas --count ${sagas})
+  ff_test(typescript/behavior_tables e2e 1800 ${typescript} behavior_tables)
 endif()
 
 # ---- random histories through every route, checked against a model of the documentation ----
@@ -411,6 +420,7 @@ if(TARGET ff)
   endforeach()
   ff_test(released/random_programs_find_bugs released 1200
     python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/released/random_programs_find_bugs.py)
+  ff_test(released/sagas_find_bugs released 1800 python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/released/sagas_find_bugs.py)
   add_dependencies(tests flowfabric)
 endif()
 

@@ -1,4 +1,4 @@
-"""The processes that a batch of random programs shares: a server on the test clock, a proxy and the drivers."""
+"""The processes that a batch of random programs shares: a server, a proxy and the drivers."""
 
 import asyncio
 import contextlib
@@ -58,7 +58,7 @@ class Driver:
 
 
 class Stage:
-    def __init__(self, folder: Path, commands: Sequence[list[str]], slots: int) -> None:
+    def __init__(self, folder: Path, commands: Sequence[list[str]], slots: int, has_test_clock: bool = True) -> None:
         self.listeners: dict[str, Callable[[Driver, Any], None]] = {}  # by program
         self.drivers: list[Driver] = []
         self.proxy = Proxy()
@@ -67,7 +67,9 @@ class Stage:
         self._commands = itertools.cycle(commands)
         self._slots = slots
         self._token = secrets.token_hex(16)
-        settings = {"FF_API_TOKEN": self._token, "FF_TEST_CLOCK": "1", "FF_DEV_MODE": "1"}
+        settings = {"FF_API_TOKEN": self._token, "FF_DEV_MODE": "1"}
+        if has_test_clock:
+            settings["FF_TEST_CLOCK"] = "1"
         self._log = folder / "log"
         self._server, self.proxy.server = start_server("memory:", self._log, settings)
         self._connections: asyncio.Queue[tuple[asyncio.StreamReader, asyncio.StreamWriter]] = asyncio.Queue()
@@ -97,11 +99,11 @@ class Stage:
         if status and not is_killed:
             raise RuntimeError(f"The server exited with status {status}:\n{self._log.read_text()}")
 
-    async def start_driver(self, through_proxy: bool) -> None:
+    async def start_driver(self, through_proxy: bool, variables: dict[str, str] | None = None) -> None:
         url = f"http://127.0.0.1:{self.proxy.port if through_proxy else self.proxy.server}"
         settings = {"FF_URL": url, "FF_API_TOKEN": self._token, "LEASE_S": str(LEASE_S), "SLOTS": str(self._slots)}
         pipe = asyncio.subprocess.PIPE
-        command, environment = driver_launch(next(self._commands), settings)
+        command, environment = driver_launch(next(self._commands), settings | (variables or {}))
         process = await asyncio.create_subprocess_exec(*command, stdin=pipe, stdout=pipe, env=environment)
         self.is_starting = True
         self.drivers.append(Driver(process, self._dispatch))
@@ -145,12 +147,12 @@ class Stage:
     async def tick_if_all_wait(self, programs: int) -> None:
         """The clock moves only when every unfinished program is ready for it, so load can't reorder events."""
         if programs and self._waiting_for_tick == programs:
-            await self._advance(TICK_MS)
+            await self.advance(TICK_MS)
             self._waiting_for_tick = 0
             self._ticked.set()
             self._ticked = asyncio.Event()
 
-    async def _advance(self, duration_ms: int) -> None:
+    async def advance(self, duration_ms: int) -> None:
         async with self._clock:
             await self.request("ops/advance_clock", {"by_ms": duration_ms, "has_wait_ms": True, "wait_ms": 0})
         self.progressed_at = time.monotonic()
@@ -176,7 +178,7 @@ class Stage:
             await asyncio.sleep(0.005)
         for worker in self.proxy.workers:
             await self.request("worker/leave", {"worker": worker, "crashed": True})
-        await self._advance(RECOVERY_MS)
+        await self.advance(RECOVERY_MS)
         await self._end_isolation()
         await self.start_driver(through_proxy=True)
         self._not_killing.set()

@@ -1,0 +1,438 @@
+#!/usr/bin/env python3
+"""Checks each row of the behavior tables with each saga driver (README.md). Needs only Python and ff-server."""
+
+import argparse
+import asyncio
+import itertools
+import re
+import sys
+import tempfile
+import time
+from collections.abc import Awaitable, Callable
+from pathlib import Path
+from typing import Any
+
+from ledger import Ledger
+from run import split_commands
+from saga_generator import HASTY, Block, Node
+from saga_programs import FINAL_STATUSES, PATIENCE_S, SLOTS, submission, wait_for_driver
+from stage import RequestFailed, Stage
+
+NOTICE_S = 2.5  # a worker hears of a request within two seconds; on a busy machine the check is only weaker
+BACKOFF_MS = 60_000  # more than any first retry delay
+
+
+def effect(name: str, **fields: Any) -> Node:
+    return {"op": "effect", "id": name, "ms": 0, "retries": 0, "failures": 0, "at_most_once": False, **fields}
+
+
+def saga(name: str, *body: Node, eager: bool = False) -> Node:
+    return {"op": "saga", "id": name, "eager": eager, "marked": False, "body": body}
+
+
+def signal(name: str, **fields: Any) -> Node:
+    return {"op": "signal", "id": name, "name": name, **fields}
+
+
+def parallel(*branches: Block, join: str = "fail_fast") -> Node:
+    return {"op": "parallel", "id": "parallel", "join": join, "branches": branches}
+
+
+def child(name: str, *body: Node) -> Node:
+    return {"op": "children", "id": name, "branches": [[saga(f"{name} saga", *body)]]}
+
+
+def catch(*body: Node) -> Node:
+    return {"op": "catch", "id": "catch", "body": body}
+
+
+def throw(attempts: int = 1) -> Node:
+    return {"op": "throw", "id": "throw", "attempts": attempts}
+
+
+class Mismatch(Exception):
+    pass
+
+
+def expect(actual: object, expected: object) -> None:
+    if actual != expected:
+        raise Mismatch(f"expected {expected!r}, got {actual!r}")
+
+
+class Play:
+    """One run of one row. The server's clock stands still unless the row moves it."""
+
+    def __init__(self, stage: Stage, ledger: Ledger, program: str, task: str, patience_s: float) -> None:
+        self.stage, self.program, self.task = stage, program, task
+        self.entries = ledger.entries[program]
+        self.run = ""
+        self._ledger = ledger
+        self._patience_s = patience_s
+
+    async def submit(self, *body: Node, holding: tuple[str, ...] = (), eager: bool = False, **fields: Any) -> None:
+        """The steps in `holding` don't return until they are released."""
+        for step in holding:
+            self._gate(step).touch()
+        run = submission(self.task, self.program, [saga("top", *body, eager=eager)]) | fields
+        self.run = (await self.stage.request("runs", run))["id"]
+
+    def release(self, step: str) -> None:
+        self._gate(step).unlink()
+
+    def _gate(self, step: str) -> Path:
+        return Path(f"{self._ledger.path}.{self.program}.{step}")
+
+    async def cancel(self) -> None:
+        await self.stage.request(f"runs/{self.run}/cancel", {"reason": "not needed", "ask": True})
+
+    async def signal(self, name: str) -> None:
+        await self.stage.request(f"runs/{self.run}/signals/{name}", 1)
+
+    def ids(self, event: str) -> list[str]:
+        self._ledger.read()
+        return [entry["id"] for entry in self.entries if entry["event"] == event]
+
+    def run_of(self, top: str) -> str:
+        return str(next(entry["run"] for entry in self.entries if entry["top"] == top))
+
+    async def status(self, run: str = "") -> str:
+        return str((await self.stage.request(f"runs/{run or self.run}"))["status"])
+
+    async def steps(self) -> dict[str, str]:
+        return {step["name"]: step["status"] for step in (await self.stage.request(f"runs/{self.run}/steps"))["steps"]}
+
+    async def until(self, description: str, condition: Callable[[], Awaitable[bool]]) -> None:
+        deadline, delay_s = time.monotonic() + self._patience_s, 0.01
+        while not await condition():
+            if time.monotonic() > deadline:
+                raise Mismatch(f"still waiting for {description}; the run is {await self.status()}")
+            await asyncio.sleep(delay_s)
+            delay_s = min(2 * delay_s, 0.3)
+
+    async def records(self, event: str, *ids: str) -> None:
+        async def has_entries() -> bool:
+            return set(ids) <= set(self.ids(event))
+
+        await self.until(f"{event} of {ids}", has_entries)
+
+    async def lists(self, step: str, status: str | None = None) -> None:
+        async def is_listed() -> bool:
+            steps = await self.steps()
+            return step in steps and status in (None, steps[step])
+
+        await self.until(f"the step {step} to be {status or 'listed'}", is_listed)
+
+    async def reaches(self, status: str, run: str = "") -> None:
+        async def has_settled() -> bool:
+            return await self.status(run) in (status, *FINAL_STATUSES)
+
+        await self.until(f"the status {status}", has_settled)
+        expect(await self.status(run), status)
+
+    async def ends(self, status: str, *calls: str) -> None:
+        """`calls` are all the calls of step functions, in any order."""
+        await self.reaches(status)
+        expect(sorted(self.ids("start")), sorted(calls))
+
+
+Check = Callable[[Play], Awaitable[None]]
+ROWS: list[tuple[Check, str, bool]] = []
+
+
+def row(only: str = "", prefix: str = "", moves_clock: bool = False) -> Callable[[Check], None]:
+    """Runs the check with each task whose name contains `only`. Rows that move the clock run one at a time."""
+    tasks = [f"{prefix}{style}_{rule}" for style in ("sequential", "concurrent") for rule in ("once", "all")]
+    return lambda check: ROWS.extend((check, task, moves_clock) for task in tasks if only in task)
+
+
+# ---- other branches, when the task function ends ----
+
+
+@row("concurrent")
+async def raising_saves_running_steps_and_starts_no_more(play: Play) -> None:
+    await play.submit(parallel([effect("charge"), effect("ship")], [signal("go"), throw()]), holding=("charge",))
+    await play.records("start", "charge")
+    await play.signal("go")
+    await play.records("error", "throw")
+    await asyncio.sleep(NOTICE_S)
+    expect(await play.status(), "running")
+    play.release("charge")
+    await play.ends("retrying", "charge")
+    expect((await play.steps()).get("charge"), "completed")
+
+
+@row("concurrent", prefix=HASTY)
+async def raising_interrupts_a_step_after_the_grace_period_and_its_late_result_counts(play: Play) -> None:
+    await play.submit(parallel([effect("charge", blocking=True)], [signal("go"), throw()]), holding=("charge",))
+    await play.records("start", "charge")
+    await play.signal("go")
+    await play.reaches("retrying")
+    expect((await play.steps()).get("charge"), "interrupted")
+    play.release("charge")
+    await play.lists("charge", "completed")
+
+
+@row("concurrent")
+async def raising_the_cancellation_lets_other_cleanup_finish(play: Play) -> None:
+    flight, hotel = saga("a", effect("flight"), signal("x")), saga("b", effect("room"), effect("spa"), signal("y"))
+    await play.submit(parallel([flight], [hotel]), holding=("undo spa",))
+    await play.reaches("awaiting_signal")
+    await play.cancel()
+    await play.records("end", "undo flight")
+    await asyncio.sleep(NOTICE_S)
+    play.release("undo spa")
+    await play.ends("cancelled", "flight", "room", "spa", "undo flight", "undo room", "undo spa")
+
+
+@row("concurrent")
+async def catching_the_error_lets_other_branches_continue(play: Play) -> None:
+    branches = parallel([effect("charge"), effect("ship")], [effect("reserve", failures=1)])
+    await play.submit(catch(branches), signal("done"), holding=("charge",))
+    await play.lists("done")
+    play.release("charge")
+    await play.lists("ship", "completed")
+    await play.signal("done")
+    await play.ends("completed", "charge", "reserve", "ship")
+
+
+@row("concurrent")
+async def returning_abandons_other_branches(play: Play) -> None:
+    await play.submit(parallel([effect("charge"), effect("ship")], [signal("go")], join="first"), holding=("charge",))
+    await play.records("start", "charge")
+    await play.signal("go")
+    await play.ends("completed", "charge")
+    expect((await play.steps()).get("charge"), "interrupted")
+
+
+@row("concurrent", moves_clock=True)
+async def a_failing_group_saves_threads_and_the_next_attempt_reopens_waits(play: Play) -> None:
+    branches = [effect("charge", blocking=True)], [signal("paid")], [signal("go"), throw()]
+    await play.submit(parallel(*branches, join="group"), holding=("charge",))
+    await play.records("start", "charge")
+    await play.signal("go")
+    await play.records("error", "throw")
+    play.release("charge")
+    await play.reaches("retrying")
+    await play.stage.advance(BACKOFF_MS)
+    await play.signal("paid")
+    await play.ends("completed", "charge")
+
+
+# ---- a cancellation request, by the state of the run ----
+
+
+@row()
+async def a_run_that_never_started_is_cancelled_at_once(play: Play) -> None:
+    await play.submit(effect("charge"), queue="unserved")
+    await play.cancel()
+    expect((await play.status(), play.ids("invoke")), ("cancelled", []))
+
+
+async def check_wait(play: Play, wait: Node, status: str) -> None:
+    await play.submit(effect("charge"), wait, effect("ship"))
+    await play.reaches(status)
+    await play.cancel()
+    await play.ends("cancelled", "charge", "undo charge")
+
+
+@row()
+async def a_sleep_raises(play: Play) -> None:
+    await check_wait(play, {"op": "sleep", "id": "nap", "ms": 86_400_000}, "sleeping")
+
+
+@row()
+async def a_signal_wait_raises(play: Play) -> None:
+    await check_wait(play, signal("paid"), "awaiting_signal")
+
+
+@row()
+async def an_approval_raises(play: Play) -> None:
+    await check_wait(play, {"op": "approval", "id": "review"}, "awaiting_approval")
+
+
+@row()
+async def the_signal_of_a_cancelled_wait_stays_available(play: Play) -> None:
+    again = signal("paid", cleanup=True, id="paid again")
+    await play.submit(effect("charge"), catch(signal("paid")), again, holding=("charge",))
+    await play.records("start", "charge")
+    await play.signal("paid")
+    await play.cancel()
+    play.release("charge")
+    await play.ends("completed", "charge")
+    await play.lists("cancel requested")
+
+
+@row()
+async def a_retrying_step_raises_without_another_attempt(play: Play) -> None:
+    await play.submit(effect("charge"), effect("ship", retries=1, failures=1))
+    await play.reaches("retrying")
+    await play.cancel()
+    await play.ends("cancelled", "charge", "ship", "undo charge")
+
+
+@row("concurrent")
+async def a_throttled_step_raises_without_an_attempt(play: Play) -> None:
+    limits = [f"single:{play.program}"]
+    await play.submit(effect("occupy", limits=limits), holding=("occupy",))
+    await play.records("start", "occupy")
+    await play.submit(effect("charge"), effect("ship", limits=limits))
+    await play.reaches("throttled")
+    await play.cancel()
+    await play.ends("cancelled", "occupy", "charge", "undo charge")
+
+
+@row("concurrent", prefix=HASTY)  # the step of a synchronous task occupies the thread that would raise
+async def a_step_that_outlasts_the_grace_period_is_interrupted_and_raises(play: Play) -> None:
+    await play.submit(effect("charge"), effect("ship"), holding=("ship",))
+    await play.records("start", "ship")
+    await play.cancel()
+    await play.ends("cancelled", "charge", "ship", "undo charge")
+    expect((await play.steps()).get("ship"), "interrupted")
+
+
+@row()
+async def a_running_step_is_saved_and_the_next_one_raises(play: Play) -> None:
+    await play.submit(effect("charge"), effect("ship"), holding=("charge",))
+    await play.records("start", "charge")
+    await play.cancel()
+    play.release("charge")
+    await play.ends("cancelled", "charge", "undo charge")
+
+
+@row("concurrent")
+async def a_running_step_is_saved_before_the_wait_beside_it_raises(play: Play) -> None:
+    await play.submit(parallel([effect("charge")], [signal("paid")]), holding=("charge",), eager=True)
+    await play.records("start", "charge")
+    await play.cancel()
+    await asyncio.sleep(NOTICE_S)
+    expect(play.ids("start"), ["charge"])
+    play.release("charge")
+    await play.ends("cancelled", "charge", "undo charge")
+    expect((await play.steps()).get("charge"), "completed")
+
+
+@row()
+async def a_run_completes_if_its_last_step_was_running(play: Play) -> None:
+    await play.submit(effect("charge"), holding=("charge",))
+    await play.records("start", "charge")
+    await play.cancel()
+    play.release("charge")
+    await play.ends("completed", "charge")
+
+
+@row()
+async def a_run_between_attempts_is_invoked_at_once(play: Play) -> None:
+    await play.submit(effect("charge"), throw(), effect("ship"))
+    await play.reaches("retrying")
+    await play.cancel()
+    await play.ends("cancelled", "charge", "undo charge")
+
+
+@row()
+async def a_run_that_fails_again_is_cancelled(play: Play) -> None:
+    await play.submit(throw(attempts=9), policy={"retry_policy": {"max_retries": 5}})
+    await play.reaches("retrying")
+    await play.cancel()
+    await play.ends("cancelled")
+    expect(play.ids("error"), ["throw", "throw"])
+
+
+@row()
+async def children_are_asked_recursively_and_clean_up_first(play: Play) -> None:
+    grandchild = child("courier", effect("label"), signal("collected"))
+    await play.submit(effect("charge"), child("parcel", effect("pack"), grandchild))
+    await play.records("end", "label")
+    await play.cancel()
+    await play.reaches("cancelled")
+    undone = [name for name in play.ids("end") if name in ("undo label", "undo pack", "undo charge")]
+    expect(undone, ["undo label", "undo pack", "undo charge"])
+
+
+@row(moves_clock=True)
+async def a_parent_waits_30_seconds_and_its_child_gets_5_more_minutes(play: Play) -> None:
+    await play.submit(child("parcel", effect("pack"), signal("collected")), holding=("undo pack",))
+    await play.records("end", "pack")
+    await play.cancel()
+    await play.records("start", "undo pack")
+    await play.stage.advance(29_000)
+    await asyncio.sleep(0.2)
+    expect((await play.status() in FINAL_STATUSES, "undo parcel" in play.ids("start")), (False, False))
+    await play.stage.advance(1000)
+    await play.reaches("cancelled")
+    await play.stage.advance(290_000)
+    expect(await play.status(play.run_of("parcel saga")), "running")
+    await play.stage.advance(10_000)
+    await play.reaches("cancelled", play.run_of("parcel saga"))
+
+
+@row()
+async def other_children_are_asked_when_the_parent_ends(play: Play) -> None:
+    start = {"op": "start", "id": "parcel", "body": [saga("parcel saga", effect("pack"), signal("collected"))]}
+    await play.submit(effect("charge"), start, signal("paid"))
+    await play.records("end", "pack")
+    await play.cancel()
+    await play.reaches("cancelled", play.run_of("parcel saga"))
+    await play.reaches("cancelled")
+    expect(play.ids("end"), ["charge", "pack", "undo charge", "undo pack"])
+
+
+@row(moves_clock=True)
+async def a_cleanup_step_never_receives_it_and_keeps_its_retries(play: Play) -> None:
+    await play.submit(effect("lock", release=True, undo_failures=1), effect("ship"), holding=("lock",))
+    await play.records("start", "lock")
+    await play.cancel()
+    play.release("lock")
+    await play.reaches("retrying")
+    await play.stage.advance(BACKOFF_MS)
+    await play.ends("cancelled", "lock", "undo lock", "undo lock")
+
+
+@row()
+async def a_later_step_runs_only_with_the_rule_once(play: Play) -> None:
+    await play.submit(catch(signal("paid")), effect("remind"))
+    await play.reaches("awaiting_signal")
+    await play.cancel()
+    await (play.ends("completed", "remind") if play.task.endswith("once") else play.ends("cancelled"))
+
+
+async def check_rows(folder: Path, command: list[str], pattern: str, patience_s: float) -> bool:
+    ledger, programs = Ledger(folder / "ledger"), itertools.count()
+    rows = [each for each in ROWS if re.search(pattern, each[0].__name__)]
+
+    async def passes(check: Check, task: str) -> bool:
+        play = Play(stage, ledger, str(next(programs)), task, patience_s)
+        try:
+            await check(play)
+        except (Mismatch, RequestFailed) as error:
+            stage.check_processes()
+            entries = ", ".join(f"{entry['event']} {entry['id']}" for entry in play.entries)
+            print(f"failed {check.__name__} ({task}): {error}\n       ledger: {entries}", flush=True)
+            return False
+        return True
+
+    async with Stage(folder, [command], SLOTS) as stage:
+        await stage.start_driver(False, {"LEDGER": str(ledger.path)})
+        await wait_for_driver(stage, "concurrent_once")
+        results = await asyncio.gather(*(passes(check, task) for check, task, moves_clock in rows if not moves_clock))
+        results += [await passes(check, task) for check, task, moves_clock in rows if moves_clock]
+    print(f"{sum(results)} of {len(results)} checks pass with {' '.join(command)}")
+    return bool(results) and all(results)
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--name", default="", help="run only the rows whose names match this regular expression")
+    parser.add_argument("--patience", type=float, default=PATIENCE_S, help="seconds to wait for each expected event")
+    parser.add_argument("drivers", nargs=argparse.REMAINDER, metavar="DRIVER … [-- DRIVER …]")
+    options = parser.parse_args()
+    if not options.drivers:
+        parser.error("pass the command that starts a driver")
+    for command in split_commands(options.drivers):
+        with tempfile.TemporaryDirectory() as folder:
+            if not asyncio.run(check_rows(Path(folder), command, options.name, options.patience)):
+                return 1
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

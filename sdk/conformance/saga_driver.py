@@ -1,0 +1,264 @@
+"""The Python SDK's driver for sagas (README.md). It also runs on releases that lack the newer options."""
+
+import asyncio
+import contextlib
+import inspect
+import itertools
+import json
+import logging
+import os
+import sys
+import time
+from collections import Counter
+from collections.abc import Iterator
+from typing import Any
+
+from flowfabric import App, AsyncTask, CancelAsked, StepFailed, Task
+
+Node = dict[str, Any]
+Block = list[Node]
+
+HAS_LIFECYCLE = "cleanup" in inspect.signature(Task.options).parameters
+POLL_S = 0.01
+
+app = App(os.environ["FF_URL"])
+app.limit("single", each=True, running=1)
+ledger = os.open(os.environ["LEDGER"], os.O_WRONLY | os.O_APPEND)
+call_numbers = itertools.count()
+calls: Counter[tuple[str, str]] = Counter()
+
+
+class Saga:
+    def __init__(self, node: Node) -> None:
+        self.node = node
+        self.effects: list[Node] = []  # those that need a compensation
+
+
+class Interpreter:
+    def __init__(self, task: Any, name: str, program: str, body: Block) -> None:
+        self.task = task
+        self.name = name
+        self.program = program
+        self.top = body[0]["id"]
+        self.is_asked = False
+        self.note("invoke", self.top)
+
+    def note(self, event: str, name: str, **fields: Any) -> None:
+        entry = {"program": self.program, "run": self.task.id, "top": self.top, "event": event, "id": name, **fields}
+        os.write(ledger, json.dumps(entry).encode() + b"\n")
+
+    @contextlib.contextmanager
+    def recording_call(self, name: str, failures: int) -> Iterator[None]:
+        call, outcome = f"{os.getpid()}.{next(call_numbers)}", "stop"
+        self.note("start", name, call=call)
+        try:
+            yield
+            calls[self.program, name] += 1
+            outcome = "fail" if calls[self.program, name] <= failures else "end"
+            if outcome == "fail":
+                raise ConnectionError("declined")
+        finally:
+            self.note(outcome, name, call=call)
+
+    def work_in_thread(self, name: str, ms: int, failures: int) -> None:
+        with self.recording_call(name, failures):
+            time.sleep(ms / 1000)
+            while self.is_held(name):
+                time.sleep(POLL_S)
+
+    def is_held(self, name: str) -> bool:
+        return os.path.exists(f"{os.environ['LEDGER']}.{self.program}.{name}")
+
+    @contextlib.contextmanager
+    def recording_errors(self, node: Node) -> Iterator[None]:
+        try:
+            yield
+        except CancelAsked:
+            self.is_asked = True
+            raise
+        except (StepFailed, ConnectionError):
+            self.note("error", node["id"])
+            raise
+
+    def function_of(self, node: Node) -> Any:
+        return self.work_in_thread
+
+    def undo(self, node: Node, is_marked: bool) -> Any:
+        """With "once", a step in an exception handler needs no mark."""
+        options: dict[str, Any] = {"retries": 1}
+        if HAS_LIFECYCLE and (is_marked or self.name.endswith("all")):
+            options["cleanup"] = True
+        name, task = f"undo {node['id']}", self.task.options(**options)
+        return task.step(name, self.function_of(node), name, node.get("undo_ms", 0), node.get("undo_failures", 0))
+
+    def leaf(self, node: Node) -> Any:
+        name, task = node["id"], self.task
+        if node["op"] == "effect":
+            options: dict[str, Any] = {option: node[option] for option in ("retries", "limits") if option in node}
+            if HAS_LIFECYCLE and node["at_most_once"]:
+                options = {"at_most_once": True}
+            return task.options(**options).step(name, self.function_of(node), name, node["ms"], node["failures"])
+        if node["op"] == "start":
+            return task.start(name, app.tasks[self.name].call(self.program, node["body"]))
+        if node["op"] == "signal":
+            task = task.options(cleanup=True) if node.get("cleanup") else task
+            return task.options(key=name).signal(node.get("name", name))
+        if node["op"] == "approval":
+            return task.approval(name, "Proceed?")
+        if node["op"] == "children":
+            return task.all(name, [app.tasks[self.name].call(self.program, body) for body in node["branches"]])
+        return task.sleep(name, node["ms"] / 1000)
+
+    def throw(self, node: Node) -> None:
+        if self.task.attempt < node.get("attempts", 1):
+            raise ConnectionError("unavailable")
+
+
+class Sequential(Interpreter):
+    def saga(self, node: Node) -> None:
+        saga = Saga(node)
+        try:
+            for inner in node["body"]:
+                self.node(inner, saga)
+        except CancelAsked:
+            for effect in reversed(saga.effects):
+                self.undo(effect, saga.node["marked"])
+            raise
+        self.note("commit", node["id"])
+
+    def node(self, node: Node, saga: Saga) -> None:
+        if node["op"] == "saga":
+            self.saga(node)
+            return
+        if node["op"] == "catch":
+            with contextlib.suppress(StepFailed, CancelAsked):
+                for inner in node["body"]:
+                    self.node(inner, saga)
+            return
+        if node.get("release"):
+            with self.recording_errors(node):
+                self.effect_with_release(node, saga)
+            return
+        is_eager = node["op"] == "children" or (node["op"] == "effect" and saga.node["eager"])
+        saga.effects += [node] * is_eager
+        with self.recording_errors(node):
+            self.throw(node) if node["op"] == "throw" else self.leaf(node)
+        saga.effects += [node] * (node["op"] == "effect" and not is_eager)
+
+    def effect_with_release(self, node: Node, saga: Saga) -> None:
+        try:
+            self.leaf(node)
+        except (StepFailed, CancelAsked):
+            self.undo(node, saga.node["marked"])
+            raise
+        self.undo(node, is_marked=True)
+
+
+class Concurrent(Interpreter):
+    async def work(self, name: str, ms: int, failures: int) -> None:
+        with self.recording_call(name, failures):
+            await asyncio.sleep(ms / 1000)
+            while self.is_held(name):
+                await asyncio.sleep(POLL_S)
+
+    def function_of(self, node: Node) -> Any:
+        return self.work_in_thread if node.get("blocking") else self.work
+
+    async def saga(self, node: Node) -> None:
+        saga = Saga(node)
+        try:
+            await self.block(node["body"], saga)
+        except BaseException:  # a TaskGroup cancels the other branches, and wraps the exception
+            for effect in reversed(saga.effects if self.is_asked else []):
+                await self.undo(effect, saga.node["marked"])
+            raise
+        self.note("commit", node["id"])
+
+    async def block(self, block: Block, saga: Saga) -> None:
+        for node in block:
+            if node["op"] == "saga":
+                await self.saga(node)
+            elif node["op"] == "parallel":
+                await self.parallel(node, saga)
+            elif node["op"] == "catch":
+                with contextlib.suppress(StepFailed, CancelAsked):
+                    await self.block(node["body"], saga)
+            else:
+                with self.recording_errors(node):
+                    await self.node(node, saga)
+
+    async def parallel(self, node: Node, saga: Saga) -> None:
+        branches = [self.block(block, saga) for block in node["branches"]]
+        if sys.version_info >= (3, 11) and node["join"] == "group":
+            async with asyncio.TaskGroup() as group:
+                for branch in branches:
+                    group.create_task(branch)
+            return
+        if node["join"] == "first":
+            await next(asyncio.as_completed(branches))
+            return
+        for error in await asyncio.gather(*branches, return_exceptions=node["join"] == "settled"):
+            if error:
+                raise error
+
+    async def node(self, node: Node, saga: Saga) -> None:
+        if node["op"] == "throw":
+            self.throw(node)
+        elif node.get("release"):
+            await self.effect_with_release(node, saga)
+        elif node["op"] == "effect":
+            saga.effects += [node] * saga.node["eager"]
+            await (self.effect_with_patience(node) if "patience_ms" in node else self.leaf(node))
+            saga.effects += [node] * (not saga.node["eager"])
+        else:
+            try:
+                await self.leaf(node)
+            except CancelAsked:
+                self.is_asked = True
+                if node["op"] == "children":
+                    await self.undo(node, saga.node["marked"])
+                raise
+
+    async def effect_with_release(self, node: Node, saga: Saga) -> None:
+        try:
+            await self.leaf(node)
+        except BaseException as error:
+            if self.is_asked or isinstance(error, StepFailed | CancelAsked):
+                await self.undo(node, saga.node["marked"])
+            raise
+        await self.undo(node, is_marked=True)
+
+    async def effect_with_patience(self, node: Node) -> None:
+        timer = self.task.sleep(f"patience {node['id']}", node["patience_ms"] / 1000)
+        rivals = [asyncio.create_task(self.leaf(node)), asyncio.create_task(timer)]
+        try:
+            await next(asyncio.as_completed(rivals))
+        finally:
+            for rival in rivals:
+                rival.cancel()
+
+
+def define(prefix: str, cancellation: str) -> None:
+    def sequential(task: Task, program: str, body: Any) -> None:
+        Sequential(task, f"{prefix}sequential_{cancellation}", program, body).saga(body[0])
+
+    async def concurrent(task: AsyncTask, program: str, body: Any) -> None:
+        await Concurrent(task, f"{prefix}concurrent_{cancellation}", program, body).saga(body[0])
+
+    options: dict[str, Any] = {} if cancellation == "once" else {"cancellation": cancellation}
+    for function in (sequential, concurrent):
+        name = f"{prefix}{function.__name__}_{cancellation}"
+        app.task(name=name, queue=f"{prefix}sagas", retries=1, backoff=["20ms"], **options)(function)
+
+
+if __name__ == "__main__":
+    logging.disable(logging.CRITICAL)  # many programs fail on purpose, and ignore the errors of their other branches
+    for variant in itertools.product(["", "hasty_"], ["once", "all"] if HAS_LIFECYCLE else ["once"]):
+        define(*variant)
+    settings: dict[str, Any] = {"threads": int(os.environ["SLOTS"]), "lease": int(os.environ["LEASE_S"])}
+    with (
+        app.worker(queues=["sagas"], grace="1h", **settings),
+        app.worker(queues=["hasty_sagas"], grace="20ms", **settings),
+    ):
+        sys.stdin.read()
+        os._exit(0)  # the harness is gone, so running steps would wait for the whole grace period
