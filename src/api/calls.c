@@ -126,7 +126,8 @@ static const uint32_t released_result_size[OP_COUNT] = {
     [OP_list_quota_policies] = 40, [OP_capabilities] = 72, [OP_fail_step] = 336,
     [OP_list_workers] = 40,     [OP_list_schedules] = 40,
     [OP_query_executions] = 40, [OP_list_steps] = 48,
-    [OP_read_run_stream] = 32};
+    [OP_read_run_stream] = 32,  [OP_apply_commands] = 48,
+    [OP_register_tasks] = 56};
 
 #define X(op, ...) \
   _Static_assert(FF_SIZES(op) >> 16 == sizeof(struct ff_##op##_result), "too large");
