@@ -216,7 +216,7 @@ class Run(Generic[R]):
     def cancel(self, reason: str = "", *, ask: bool = False) -> None:
         """Cancel the run and its unfinished child runs.
 
-        A synchronous step that is in progress cannot be interrupted. It runs to its end, and its result is discarded.
+        A synchronous step that is in progress cannot be interrupted. It runs to its end, and its result is saved.
 
         Args:
             reason: Stored with the run, and reported as `RunCancelled.reason`.
