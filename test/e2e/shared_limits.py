@@ -122,6 +122,21 @@ def every_run_starts_once_within_its_limits(database, servers):
     assert not [limit for limit in used if limit["running"] + limit["open"]]
 
 
+def keyed_runs_stay_visible_while_their_queue_empties(database, servers):
+    """Without shares, commits lock only their branches, while others delete the trunk or change its rank."""
+    servers[0].call("set_limit", limit="shop:*", running=1)
+
+    def client(server, dice):
+        for _ in range(8 * SCALE):
+            server.call("submit", lane_id="keyed", priority=dice.randrange(3), limits=[f"shop:{dice.randrange(8)}"])
+            tasks = next(filter(None, (claim(server, "keyed", wait_ms=500) for _ in range(200))), None)
+            assert tasks, "the remaining runs never start"
+            server.call("complete", handle=tasks[0]["handle"])
+
+    run_clients(database, servers, client)
+    assert not claim(servers[0], "keyed")
+
+
 def a_rate_admits_exactly_its_count(database, servers):
     """Each client has its own queue, so only the commit can notice the other claims."""
     servers[0].call("set_limit", limit="daily", per="1d=100,7d=150")
@@ -170,6 +185,7 @@ def a_stalled_claim_holds_only_its_own_run(database, servers):
 CASES = [
     a_rate_admits_exactly_its_count,
     shares_follow_their_weights,
+    keyed_runs_stay_visible_while_their_queue_empties,
     every_run_starts_once_within_its_limits,
 ]
 

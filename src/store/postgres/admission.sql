@@ -38,33 +38,17 @@ BEGIN
   RETURN merged;
 END $$;
 
--- `nodes` lists children before their parents. `claims` is at least the number of runs that the transaction claims.
--- Returns true if a limit has become due, and raises a serialization failure if a limit would be exceeded.
-CREATE OR REPLACE FUNCTION @schema@.merge_admission(lane_locks int[], limit_locks int[], shares jsonb, nodes jsonb,
-                                                    limits jsonb, claims int8, now_ms int8) RETURNS bool
+-- The lock of a node's branch, which is named by the part after the share. Returns NULL for a node of the trunk.
+-- The keys below 64 belong to lanes and limits.
+CREATE OR REPLACE FUNCTION @schema@.branch_lock(place text) RETURNS int LANGUAGE sql IMMUTABLE
+RETURN hashtext(nullif(split_part(split_part(' ' || place, ' /', 2), ' ', 2), '')) & 2147483647 | 64;
+
+-- Turns add up, but a jump to the current round counts once.
+CREATE OR REPLACE FUNCTION @schema@.merge_shares(shares jsonb, claims int8, stamp int8) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, @schema@, pg_temp AS $$
 DECLARE
-  -- Rows are deleted and recreated all the time, so a version that counts from 1 could hide a change.
-  stamp int8 := pg_current_xact_id()::text::int8;
   share_base lane_share; share_ours lane_share;
-  node_base queue; node_ours queue; node_stored queue; node queue;
-  base named_limit; ours named_limit; stored named_limit; bounds named_limit;
-  node_bases queue[]; our_nodes queue[]; seen record;
-  deleted bool; part text; run_turn int8; child_turn int8; in_share bool; contended bool; hidden bool;
-  became_due bool := false;
 BEGIN
-  -- Concurrent claims find the same empty nodes. Drop the deletions that others have done, before taking any lock.
-  IF nodes <> '[]' THEN
-    SELECT array_agg(jsonb_populate_record(NULL::queue, change -> 0)),
-           array_agg(jsonb_populate_record(NULL::queue, change -> 1)) INTO node_bases, our_nodes
-    FROM jsonb_array_elements(nodes) change
-    WHERE change -> 1 -> 'version' <> '0' OR (SELECT true FROM queue WHERE id = (change -> 1 ->> 'id')::uuid);
-  END IF;
-  IF our_nodes IS NOT NULL OR shares <> '[]' THEN
-    PERFORM pg_advisory_xact_lock_shared(@tree_lock@), pg_advisory_xact_lock(@lock_class@, key) FROM unnest(lane_locks) key;
-  END IF;
-
-  -- Shares. Turns add up, but a jump to the current round counts once.
   FOR i IN 0..jsonb_array_length(shares) - 1 LOOP
     share_base := jsonb_populate_record(NULL::lane_share, shares -> i -> 0);
     share_ours := jsonb_populate_record(NULL::lane_share, shares -> i -> 1);
@@ -80,13 +64,25 @@ BEGIN
       latest = greatest(s.latest, share_ours.latest),
       weight = CASE WHEN share_ours.weight <> share_base.weight THEN share_ours.weight ELSE s.weight END;
   END LOOP;
+END $$;
 
-  -- Nodes. The engine's changes apply only as far as the node's current contents allow.
+-- The engine's changes apply only as far as each node's current contents allow. Without `owns_trunk`, this stops and
+-- returns false at the first node of the trunk that has to change.
+CREATE OR REPLACE FUNCTION @schema@.merge_nodes(node_bases @schema@.queue[], our_nodes @schema@.queue[], owns_trunk bool,
+                                                stamp int8) RETURNS bool
+LANGUAGE plpgsql SET search_path = pg_catalog, @schema@, pg_temp AS $$
+DECLARE
+  node_base queue; node_ours queue; node_stored queue; node queue; seen record;
+  deleted bool; may_write bool; part text; run_turn int8; child_turn int8; in_share bool;
+BEGIN
   FOR i IN 1..coalesce(cardinality(our_nodes), 0) LOOP
     node_base := node_bases[i];
     node_ours := our_nodes[i];
     deleted := node_ours.version = 0;
     IF deleted THEN node_ours := node_base; END IF;
+    may_write := owns_trunk OR branch_lock(node_ours.place) IS NOT NULL;
+    -- Deleting is optional. The holder of the lock is usually deleting the same node, and otherwise a later claim will.
+    CONTINUE WHEN deleted AND NOT owns_trunk AND NOT pg_try_advisory_xact_lock(@lock_class@, branch_lock(node_ours.place));
     SELECT (SELECT q FROM queue q WHERE id = node_ours.id) AS node, run.priority AS run_priority,
            run.created_at AS run_created_at, child.* INTO seen
     FROM (SELECT) one
@@ -101,6 +97,7 @@ BEGIN
     IF seen.run_priority IS NULL AND seen.shut IS NULL THEN
       CONTINUE WHEN node_stored.id IS NULL AND node_base.version > 0;
       IF deleted THEN
+        IF NOT may_write THEN RETURN false; END IF;
         DELETE FROM queue WHERE id = node_ours.id;
         CONTINUE WHEN part NOT LIKE '/_%';
         DELETE FROM lane_share WHERE lane_id = node_ours.lane_id AND name = substr(part, 2) AND queues <= 1 AND weight = 0;
@@ -144,6 +141,8 @@ BEGIN
     END IF;
     node.shut := (node.idle = 1 OR node.closed_by IS NOT NULL)::int;
 
+    CONTINUE WHEN node IS NOT DISTINCT FROM node_stored;
+    IF NOT may_write THEN RETURN false; END IF;
     IF node_stored.id IS NULL THEN
       node.version := stamp;
       INSERT INTO queue VALUES (node.*);
@@ -151,12 +150,66 @@ BEGIN
       INSERT INTO lane_share AS s (lane_id, name, version, queues, turn)
       VALUES (node.lane_id, substr(part, 2), stamp, 1, node.turn)
       ON CONFLICT (lane_id, name) DO UPDATE SET queues = s.queues + 1, version = stamp;
-    ELSIF node IS DISTINCT FROM node_stored THEN
+    ELSE
       UPDATE queue SET (version, closed_by, closed_at, idle, shut, turn, priority, created_at) =
         (stamp, node.closed_by, node.closed_at, node.idle, node.shut, node.turn, node.priority, node.created_at)
       WHERE id = node.id;
     END IF;
   END LOOP;
+  RETURN true;
+END $$;
+
+-- `nodes` lists children before their parents. `claims` is at least the number of runs that the transaction claims.
+-- Returns true if a limit has become due, and raises a serialization failure if a limit would be exceeded.
+CREATE OR REPLACE FUNCTION @schema@.merge_admission(lane_locks int[], limit_locks int[], shares jsonb, nodes jsonb,
+                                                    limits jsonb, claims int8, now_ms int8) RETURNS bool
+LANGUAGE plpgsql SET search_path = pg_catalog, @schema@, pg_temp AS $$
+DECLARE
+  -- Rows are deleted and recreated all the time, so a version that counts from 1 could hide a change.
+  stamp int8 := pg_current_xact_id()::text::int8;
+  max_branch_locks CONSTANT int := 32; -- half of the default max_locks_per_transaction
+  base named_limit; ours named_limit; stored named_limit; bounds named_limit;
+  node_base queue; node_ours queue; node_bases queue[]; our_nodes queue[];
+  branch int; branch_nodes int := 0; branch_locks int[] := '{}'; needs_trunk bool := shares <> '[]';
+  contended bool; hidden bool; became_due bool := false;
+BEGIN
+  FOR i IN 0..jsonb_array_length(nodes) - 1 LOOP
+    node_base := jsonb_populate_record(NULL::queue, nodes -> i -> 0);
+    node_ours := jsonb_populate_record(NULL::queue, nodes -> i -> 1);
+    IF node_ours.version = 0 THEN
+      -- Concurrent claims find the same empty nodes. Drop the deletions that others have done, before taking any lock.
+      CONTINUE WHEN NOT EXISTS (SELECT FROM queue WHERE id = node_ours.id);
+    END IF;
+    node_bases := node_bases || node_base;
+    our_nodes := our_nodes || node_ours;
+    CONTINUE WHEN needs_trunk;
+    branch := branch_lock(CASE WHEN node_ours.version = 0 THEN node_base.place ELSE node_ours.place END);
+    IF branch IS NULL THEN
+      node_ours.version := node_base.version;
+      needs_trunk := node_ours IS DISTINCT FROM node_base;
+    ELSE
+      IF node_ours.version > 0 THEN branch_locks := branch_locks || branch; END IF;
+      branch_nodes := branch_nodes + 1;
+      needs_trunk := branch_nodes > max_branch_locks;
+    END IF;
+  END LOOP;
+
+  -- Transactions that change only branches share their lanes, so that their commits can overlap.
+  IF our_nodes IS NOT NULL AND NOT needs_trunk THEN
+    BEGIN
+      PERFORM pg_advisory_xact_lock_shared(@tree_lock@), pg_advisory_xact_lock_shared(@lock_class@, key)
+      FROM unnest(lane_locks) key;
+      PERFORM pg_advisory_xact_lock(@lock_class@, key) FROM unnest(branch_locks) key ORDER BY key;
+      IF NOT merge_nodes(node_bases, our_nodes, false, stamp) THEN RAISE object_in_use; END IF;
+    EXCEPTION WHEN object_in_use THEN
+      needs_trunk := true; -- the rollback has released the locks, because upgrading them could deadlock
+    END;
+  END IF;
+  IF needs_trunk THEN
+    PERFORM pg_advisory_xact_lock_shared(@tree_lock@), pg_advisory_xact_lock(@lock_class@, key) FROM unnest(lane_locks) key;
+    PERFORM merge_shares(shares, claims, stamp);
+    PERFORM merge_nodes(node_bases, our_nodes, true, stamp);
+  END IF;
 
   -- Limits. Counters are increments, guarded by the limit's bounds.
   IF limits = '[]' THEN RETURN false; END IF;
