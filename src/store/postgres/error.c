@@ -12,7 +12,7 @@ bool postgres_state_is(const PGresult *r, const char *sqlstate) {
 }
 
 bool postgres_is_conflict(const PGresult *r) {
-  static const char *const states[] = {"22012", /* division by zero: a count was not right */
+  static const char *const states[] = {"22012", /* a check behind a pooler (pipe.c) */
                                        "23505", /* the key exists */
                                        "40"};   /* serialisation, deadlock */
   for (size_t i = 0; i < ARRAY_LEN(states); i++)

@@ -154,6 +154,7 @@ static void schema_ddl(const char *schema, const PGresult *there, struct buffer 
       postgres_index_ddl(schema, (enum index_id)index, false, derived);
   if (!there) postgres_fill_aside(schema, derived);
   postgres_horizon_ddl(schema, derived);
+  postgres_conflict_ddl(schema, derived);
   postgres_admission_ddl(schema, derived);
 }
 

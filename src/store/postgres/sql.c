@@ -2,8 +2,8 @@
  * The SQL of every statement, made from the record and index tables.
  *
  * A statement takes whole batches as arrays, so there is one per kind and purpose, whatever a
- * batch's size. A count that is not what was expected divides by zero: the failure ends the pipeline
- * before its COMMIT, in the same round trip.
+ * batch's size. An unexpected row count calls raise_conflict, whose error ends the pipeline before its
+ * COMMIT, in the same round trip.
  */
 #include "store/postgres/sql.h"
 
@@ -202,8 +202,25 @@ static void insert_sql(const char *schema, enum record_kind kind, enum postgres_
   if (kind == POSTGRES_ASIDE_KIND) insert_aside(schema, out);
 }
 
-static void expect_count(struct buffer *out, unsigned param) {
-  buffer_printf(out, " SELECT 1/(count(*)=$%u::int8)::int4 FROM u", param);
+void postgres_conflict_ddl(const char *schema, struct buffer *out) {
+  buffer_append_c(out, "CREATE OR REPLACE FUNCTION ");
+  postgres_table(out, schema, "raise_conflict", "");
+  buffer_append_c(out, "(reason text) RETURNS bool LANGUAGE plpgsql "
+                       "SET search_path=pg_catalog,pg_temp AS $$BEGIN RAISE serialization_failure "
+                       "USING MESSAGE=reason||'; FlowFabric retries automatically';END$$;\n");
+}
+
+/* Follows `CASE WHEN condition`. The reason is for the operator who reads PostgreSQL's log. */
+static void else_conflict(const char *schema, const char *reason, struct buffer *out) {
+  buffer_append_c(out, " THEN true ELSE ");
+  postgres_table(out, schema, "raise_conflict", "");
+  buffer_printf(out, "('%s') END", reason);
+}
+
+static void expect_count(const char *schema, struct buffer *out, unsigned param) {
+  buffer_printf(out, " SELECT CASE WHEN count(*)=$%u::int8", param);
+  else_conflict(schema, "another transaction changed the same row", out);
+  buffer_append_c(out, " FROM u");
 }
 
 /* Rows made of the array $1 of their keys' last columns; the rest of the key is shared. OFFSET keeps the
@@ -259,7 +276,7 @@ static void update_sql(const char *schema, enum record_kind kind, enum postgres_
   buffer_append_c(out, " AND t.\"version\"=");
   version_value(out, s, true);
   buffer_append_c(out, " RETURNING 1)");
-  expect_count(out, 2);
+  expect_count(schema, out, 2);
 }
 
 static void delete_sql(const char *schema, enum record_kind kind, struct buffer *out) {
@@ -282,7 +299,7 @@ static void delete_sql(const char *schema, enum record_kind kind, struct buffer 
   } else {
     buffer_append_c(out, "1)");
   }
-  expect_count(out, record_infos[kind].key_count + 2u);
+  expect_count(schema, out, record_infos[kind].key_count + 2u);
 }
 
 /* That rows still have these versions; they are locked, as if they were loaded. */
@@ -297,7 +314,7 @@ static void prove_sql(const char *schema, enum record_kind kind, bool free, stru
   key_join(out, kind, "t", "r");
   buffer_append_c(out, " WHERE t.\"version\"=r.base_version FOR NO KEY UPDATE OF t");
   buffer_append_c(out, free ? " SKIP LOCKED)" : ")");
-  expect_count(out, record_infos[kind].key_count + 2u);
+  expect_count(schema, out, record_infos[kind].key_count + 2u);
 }
 
 /* ---- scans ---- */
@@ -485,7 +502,7 @@ static void log_sql(const char *schema, struct buffer *out) {
 /* The time, the count of changes, then the range. */
 static void prove_rest_sql(const char *schema, bool range, struct buffer *out) {
   const struct index_info *info = &index_infos[INDEX_execution_eligible];
-  buffer_printf(out, "SELECT " CLOCK_MS ",1/(" CLOCK_MS "-%d<$1::int8 AND ($2::int8<0 OR "
+  buffer_printf(out, "SELECT " CLOCK_MS ",CASE WHEN " CLOCK_MS "-%d<$1::int8 AND ($2::int8<0 OR "
                      "changes=$2::int8) AND generation=$3::int8 AND fingerprint=$4::int8",
                 POSTGRES_GUESS_MS);
   if (range) {
@@ -497,7 +514,8 @@ static void prove_rest_sql(const char *schema, bool range, struct buffer *out) {
                     postgres_type(info->parts[i].field));
     buffer_append_char(out, ')');
   }
-  buffer_append_c(out, ")::int4 FROM ");
+  else_conflict(schema, "the transaction used cached data that is out of date", out);
+  buffer_append_c(out, " FROM ");
   postgres_table(out, schema, "meta", "");
 }
 
@@ -513,7 +531,6 @@ static void fixed_sql(const char *schema, unsigned which, struct buffer *out) {
       [POSTGRES_SAVEPOINT] = "SAVEPOINT g",
       [POSTGRES_ROLLBACK_TO] = "ROLLBACK TO SAVEPOINT g",
       [POSTGRES_CLOCK] = "SELECT " CLOCK_MS,
-      [POSTGRES_VALID_UNTIL] = "SELECT 1/(" CLOCK_MS "<$1::int8)::int4",
   };
   if (texts[which]) {
     buffer_append_c(out, texts[which]);
@@ -521,6 +538,9 @@ static void fixed_sql(const char *schema, unsigned which, struct buffer *out) {
     buffer_printf(out, "SELECT pg_%sadvisory_xact_lock(%lld)",
                   which == POSTGRES_TRY_QUEUES ? "try_" : "",
                   (long long)postgres_lock_key(schema, "queues"));
+  } else if (which == POSTGRES_VALID_UNTIL) {
+    buffer_append_c(out, "SELECT CASE WHEN " CLOCK_MS "<$1::int8");
+    else_conflict(schema, "a lease or deadline expired during the transaction", out);
   } else if (which == POSTGRES_CLOCK_CHECK) {
     buffer_append_c(out, "SELECT " CLOCK_MS ",generation,fingerprint,changes FROM ");
     postgres_table(out, schema, "meta", "");

@@ -89,6 +89,8 @@ enum postgres_fixed_statement {
 #define POSTGRES_ST_FIXED(which) (POSTGRES_ST_FIXED0 + (which))
 #define POSTGRES_ST_COUNT (POSTGRES_ST_FIXED0 + POSTGRES_FIXED_STATEMENTS)
 void postgres_sql(const char *schema, unsigned statement, struct buffer *out);
+/* The function raise_conflict, which statements call when a check fails. */
+void postgres_conflict_ddl(const char *schema, struct buffer *out);
 /* The columns that fresh ones have, and one with all others: NULL when these are at their defaults. */
 void postgres_fresh_columns(struct buffer *out, enum record_kind kind, const char *alias);
 /* Rows of the table aside that are missing: a schema of an older program had none. */
