@@ -13,6 +13,8 @@
 
 #define NOTED_MAX 16
 #define QUIET_US 10000    /* between two messages */
+#define TURN_US 25000     /* added for each further process that is sending: see next_message_us */
+#define SILENCE_US 50000
 #define PATIENCE_US 50000 /* who leaves before then and told nothing needs no connection */
 #define BACKOFF_US 1000000
 #define BACKOFF_MAX_US 32000000 /* a replica, say, never lets anybody listen */
@@ -45,6 +47,8 @@ struct hints {
   uint32_t count;                /* lock */
   void *connection;              /* this and what follows: the thread's */
   int64_t started_us, sent_us, retry_us, backoff_us;
+  int64_t heard_us; /* the last message of another process */
+  uint64_t senders; /* one bit, chosen by its token, for each process heard since sent_us */
 };
 
 static pthread_mutex_t registry_lock = PTHREAD_MUTEX_INITIALIZER;
@@ -114,6 +118,10 @@ static void take_message(void *user, const char *text) {
   char *end;
   uint64_t token = strtoull(text, &end, 16);
   if (token == process_token || *end != ' ') return;
+  if (token) {
+    h->senders |= UINT64_C(1) << (token >> 58);
+    h->heard_us = clock_monotonic_us();
+  }
   struct store_hint hint = {.submitted = strcmp(end + 1, HINTS_SUBMITTED) == 0};
   hint.partition = (uint16_t)strtoul(end + 1, &end, 10);
   if (*end == ' ') hint.lane_id = ff_text(end + 1);
@@ -135,7 +143,18 @@ static bool send_noted(struct hints *h) {
     ok = h->link->tell(h->connection, h->channel, payload);
   }
   h->sent_us = clock_monotonic_us();
+  h->senders = 0;
   return ok;
+}
+
+/* Every message reaches every process, so a fixed interval would make the server's work grow with the square of their
+ * number. Any message makes an engine look for all changes. While at least two other processes keep sending, all engines
+ * are therefore looking already, and this process can wait for its turn or for silence. */
+static int64_t next_message_us(const struct hints *h) {
+  int64_t turn = h->sent_us + (int64_t)TURN_US * (__builtin_popcountll(h->senders) - 1);
+  int64_t silence = h->heard_us + SILENCE_US, earliest = h->sent_us + QUIET_US;
+  int64_t due = turn < silence ? turn : silence;
+  return due > earliest ? due : earliest;
 }
 
 /* ---- the thread ---- */
@@ -192,7 +211,7 @@ static void *run(void *user) {
         continue;
       }
     } else if (any) {
-      due = stop ? now : h->sent_us + QUIET_US;
+      due = stop ? now : next_message_us(h);
       if (due <= now) {
         if (!send_noted(h)) disconnect(h);
         receive(h);
