@@ -53,6 +53,6 @@ ENGINES = [
 
 # Tasks that run in a pool of processes, so that a timeout can kill them. `--isolated` compares these.
 ISOLATED = [
-    Engine("python", "flowfabric_isolated", "FlowFabric", "Valkey", ON_VALKEY, 2000),
-    Engine("python", "celery_prefork", "Celery", "Valkey", servers.valkey, 600, 0, "celery"),
+    Engine("python", "flowfabric_isolated", "FlowFabric", "Valkey", ON_VALKEY, 4000),
+    Engine("python", "celery_prefork", "Celery", "Valkey", servers.valkey, 2000, 0, "celery"),
 ]

@@ -214,8 +214,8 @@ class Dispatcher(BaseHost):
             self._held.update((run.lease, (run, None)) for run in invocations)
         release(invocations)
 
-    def accept(self, claim: Claim, runs: list[Fields]) -> None:
-        """Takes the runs that a claim returned."""
+    def accept(self, claim: Claim, runs: list[Fields]) -> int:
+        """Takes the runs that a claim returned. Returns the number of jobs that it has started in other processes."""
         source = claim.source
         invocations = [self._new_invocation(run) for run in runs]
         jobs, unknown = self._make_jobs(invocations, source)
@@ -242,6 +242,7 @@ class Dispatcher(BaseHost):
         release(unknown, UNKNOWN_TASK_DELAY_MS)
         if is_stopping:
             release(invocations)
+        return sum(job.is_isolated for job in admitted) if self._processes else 0
 
     def _new_invocation(self, claim: Fields) -> Invocation:
         task = self._tasks.get(claim.get("task", ""))

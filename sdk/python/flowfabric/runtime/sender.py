@@ -21,6 +21,7 @@ log = logging.getLogger("flowfabric")
 
 MAX_COMMANDS = 1000
 MAX_CHARACTERS = 1 << 20  # in a batch of more than one command
+MAX_GATHER_S = 0.002
 LEASE_LOST = {"error": {"code": "lease_lost"}}
 
 
@@ -29,7 +30,9 @@ class Owner(Protocol):
         """These leases are about to end. Returns a claim to send along with the commands."""
 
     def drop_leases(self, leases: list[str]) -> None: ...
-    def accept(self, claim: Claim, runs: list[Fields]) -> None: ...
+    def accept(self, claim: Claim, runs: list[Fields]) -> int:
+        """Returns the number of jobs that it has started in other processes."""
+
     def restart_claims(self) -> None: ...
 
 
@@ -131,6 +134,7 @@ class Sender:
     def _send(self, batch: list[Command], claim: Claim | None) -> list[Command]:
         """Returns the commands that must be sent again."""
         tail = f'],"claim":{ENCODER.encode(claim.fields)}}}' if claim else "]}"
+        began = time.monotonic()
         try:
             response = self._link.request("commands", self._head + ",".join([one.text() for one in batch]) + tail)
         except FlowFabricError as problem:
@@ -152,9 +156,18 @@ class Sender:
                 again.append(command)
             else:
                 deliver_result(command, result)
-        if claim:
-            self._owner.accept(claim, response.get("runs", []))
+        queued = len(self._queue)
+        if claim and (isolated := self._owner.accept(claim, response.get("runs", []))):
+            self._gather(queued + isolated, min(time.monotonic() - began, MAX_GATHER_S))
         return again
+
+    def _gather(self, count: int, timeout_s: float) -> None:
+        """Waits briefly for `count` commands. Processes with short tasks would otherwise take turns to commit."""
+        deadline = time.monotonic() + timeout_s
+        with self._lock:
+            while len(self._queue) < count and (left_s := deadline - time.monotonic()) > 0:
+                self._is_idle = True
+                self._changed.wait(left_s)
 
 
 def deliver_result(command: Command, result: Fields) -> None:
