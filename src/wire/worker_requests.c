@@ -343,8 +343,9 @@ static const struct {
     [FF_command_type_progress] = {0, F(percent) | F(message)},
     [FF_command_type_suspend] = {0, F(after) | F(children) | F(cancel_seen) | F(known_steps) |
                                         F(running)},
-    [FF_command_type_finish] = {0, F(value) | F(error) | F(cancelled) | F(final) |
-                                       F(retry_after_ms) | F(unused) | F(running) | F(value_types)},
+    [FF_command_type_finish] = {0, F(value) | F(error) | F(cancelled) | F(final) | F(name) |
+                                       F(key) | F(retry_after_ms) | F(unused) | F(running) |
+                                       F(value_types)},
     [FF_command_type_continue_as_new] = {0, F(input) | F(definition) | F(running) | F(input_types)},
     [FF_command_type_release] = {0, F(delay_ms) | F(running) | F(crashed)},
     [FF_command_type_reject] = {0, F(message) | F(name) | F(key) | F(running)},

@@ -137,6 +137,8 @@ class StepFailed(FlowFabricError):
         details: The `details` of a `NonRetryable` or from `annotate_failure`, or `None`.
     """
 
+    _step_id: tuple[str, str] | None = None  # the stored name and key
+
     def __init__(
         self, step: str, reason: str, category: str, details: Any = None, *, original: tuple[str, str] | None = None
     ) -> None:

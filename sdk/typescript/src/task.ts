@@ -1,6 +1,6 @@
 import { type AnySignals, type IfDeclared, parseWith, type SchemaOutput, type SignalName } from "./client/contract.js";
 import { packFor, signalSchema, type TaskSpec } from "./client/contract.js";
-import { BadValue, BudgetExceeded, StepFailed } from "./client/errors.js";
+import { BadValue, BudgetExceeded, type StepFailed } from "./client/errors.js";
 import { childFields, childSpec, type ChildTask } from "./client/handle.js";
 import { markHandled } from "./client/hooks.js";
 import { RUN_OPTIONS } from "./client/run-options.js";
@@ -10,7 +10,7 @@ import { RETRY_OPTIONS } from "./definition.js";
 import type { ChildOptions, GroupOptions, SignalOptions, StartOptions } from "./options.js";
 import type { Step, StepOptions, WaitOptions } from "./options.js";
 import { endSuccessfully, rejectValue } from "./runtime/ending.js";
-import { type SavedStep, sha256, valueOf } from "./runtime/history.js";
+import { failureOf, type SavedStep, sha256, valueOf } from "./runtime/history.js";
 import type { Invocation, Runs } from "./runtime/invocation.js";
 import { type Operation, type Plan, TaskPromise } from "./runtime/operation.js";
 import { type Scope, scopes } from "./runtime/scope.js";
@@ -179,7 +179,7 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json"> {
       const fulfilled = (value: R) => ({ status: "fulfilled" as const, value });
       if (step.state === "completed" && spec.result) return Promise.resolve(resultOf<R>(step, spec)).then(fulfilled);
       if (step.state === "completed") return fulfilled(valueOf<R>(step));
-      return { status: "rejected", reason: new StepFailed(step.error, { code: "step_failed", field: name }) };
+      return { status: "rejected", reason: failureOf(step) };
     });
   }
 

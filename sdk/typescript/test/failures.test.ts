@@ -83,3 +83,17 @@ test("a timed-out function holds back the next holder of its limit", async () =>
   await run.result();
   assert.deepEqual(events, ["first returned", "second started"]);
 });
+
+test("the run's cause is the thrown failure, even if a later one has the same message", async () => {
+  const decline = () => Promise.reject(new Error("declined"));
+  const pay = app.task("two cards", async (task) => {
+    const first = await task.step("charge", decline, { key: "first" }).catch((error: unknown) => error);
+    await task.step("charge", decline, { key: "second" }).catch(() => undefined);
+    throw first;
+  });
+  const run = await pay.submit();
+  await reaches(run, "failed");
+  const { connection } = app as unknown as { connection: { call(request: object): Promise<{ step: object }> } };
+  const { step } = await connection.call({ path: `/v1/runs/${run.id}` });
+  assert.deepEqual(step, { ...step, name: "charge", key: "first" });
+});

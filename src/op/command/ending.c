@@ -41,6 +41,8 @@ static enum ff_rc finish_check(struct command_check *k) {
   }
   if (is_failure(a)) {
     TRY(command_check_failure(k));
+    TRY(text_check(a->name, "name", FF_STEP_NAME_MAX, k->e));
+    TRY(text_check(a->key, "key", FF_STEP_KEY_MAX, k->e));
     return delegate_failure(k, a->error.type, a->error.message, a->final);
   }
   if (text_present(a->cancelled)) {
@@ -99,7 +101,8 @@ static enum ff_rc finish_with_error(struct command_call *c, const struct executi
                                     bool is_first) {
   const struct ff_command *a = c->args;
   struct fence fence = fence_of_handle(&c->prep->handle);
-  struct failure_extras extras = {a->error.details, a->has_retry_after_ms, a->retry_after_ms};
+  struct failure_extras extras = {a->error.details, a->has_retry_after_ms, a->retry_after_ms,
+                                  a->name, a->key};
   struct ff_fail_result ignored;
   struct receipt_answer repeated;
   if (text_nonempty(x->cancel_asked) && !a->final) {
@@ -107,7 +110,7 @@ static enum ff_rc finish_with_error(struct command_call *c, const struct executi
     if (receipt_match(x, &fence, FF_receipt_op_cancel, &repeated)) return FF_OK;
     if (is_first) TRY(needs_cleanup(c, x, &invokes_again));
     if (!invokes_again) return cancel_instead_of_retry(c, x);
-    extras = (struct failure_extras){a->error.details, true, 0};
+    extras = (struct failure_extras){a->error.details, true, 0, a->name, a->key};
   }
   TRY(execution_fail(c->tx, c->prep->delegate_args, &c->prep->handle, extras, &ignored, c->e));
   return is_first && a->has_retry_after_ms && !a->final ? keep_batch_size(c) : FF_OK;

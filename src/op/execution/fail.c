@@ -16,7 +16,7 @@ static enum ff_rc fail_now(struct tx *tx, const struct lease_holder *holder,
   x->failure_reason = f->reason;
   x->failure_category = f->category;
   x->failure_details = f->extras.details;
-  TRY(cause_find(tx, x));
+  TRY(cause_find(tx, x, f->extras.step_name, f->extras.step_key));
   if (f->class_ == FF_failure_class_timeout) tx_timed_out(tx);
   bool ends = !retry_decide(retry, f->class_, f->category, x->retry_count);
   if (!ends) TRY(flow_refuses(tx, x, false, &ends)); /* FX-16 */

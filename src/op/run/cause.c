@@ -30,9 +30,9 @@ static bool contains(struct ff_str text, struct ff_str part) {
   return false;
 }
 
-/* The SDKs quote the step's error in the first line of the run's. If no step matches, the last failure is the best
- * guess. */
-static const struct step *find_failed_step(struct step_list steps, struct ff_str reason) {
+/* Older SDKs don't name the step, but they quote its error in the first line of the run's. If no step matches, the last
+ * failure is the best guess. */
+static const struct step *guess_failed_step(struct step_list steps, struct ff_str reason) {
   const struct step *best = NULL;
   struct ff_str head = text_cut(reason, 4 * SUMMARY_MAX_BYTES);
   int best_score = -1;
@@ -46,16 +46,26 @@ static const struct step *find_failed_step(struct step_list steps, struct ff_str
   return best;
 }
 
-enum ff_rc cause_find(struct tx *tx, struct execution *x) {
+static enum ff_rc find_failed_step(struct tx *tx, const struct execution *x, struct ff_str name,
+                                   struct ff_str key, const struct step **out) {
+  struct step named = step_key_of(x, name, key);
   struct step_list steps;
+  if (name.len) return tx_get_step(tx, &named, out);
+  TRY(steps_load_all(tx, x, &steps));
+  *out = guess_failed_step(steps, x->failure_reason);
+  return FF_OK;
+}
+
+enum ff_rc cause_find(struct tx *tx, struct execution *x, struct ff_str step_name,
+                      struct ff_str step_key) {
+  const struct step *s = NULL;
   const struct execution *child = NULL;
   if (x->cause_step.ptr) cause_set(x, &(struct step){0});
   if (!text_equal_c(x->failure_category, STEP_FAILED)) return FF_OK;
-  enum ff_rc rc = steps_load_all(tx, x, &steps);
+  enum ff_rc rc = find_failed_step(tx, x, step_name, step_key, &s);
   if (rc != FF_OK)
     return rc == FF_MISS ? rc : FF_OK; /* an unreadable step must not keep the run from failing */
-  const struct step *s = find_failed_step(steps, x->failure_reason);
-  if (!s) return FF_OK;
+  if (!s || s->state != FF_step_state_failed) return FF_OK;
   cause_set(x, s);
   if (uuid_is_nil(s->child_id) || !text_equal_c(s->category, STEP_FAILED)) return FF_OK;
   rc = tx_get_execution(tx, &(struct execution){.partition = s->partition, .id = s->child_id},

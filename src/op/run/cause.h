@@ -14,8 +14,10 @@ struct ff_str error_summary(struct ff_str message);
 
 /* The run is suspended until this step's next attempt. */
 void cause_set(struct execution *, const struct step *);
-/* An attempt of the run has failed, and failure_category and failure_reason are set. */
-enum ff_rc cause_find(struct tx *, struct execution *) MUST_USE;
+/* An attempt of the run has failed, and failure_category and failure_reason are set. The step's name is empty if the
+ * worker didn't report it. */
+enum ff_rc cause_find(struct tx *, struct execution *, struct ff_str step_name,
+                      struct ff_str step_key) MUST_USE;
 /* Whether the cause_ fields explain the run's present status. */
 bool cause_applies(const struct execution *);
 

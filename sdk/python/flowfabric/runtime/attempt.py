@@ -12,7 +12,7 @@ from ..errors import BadValue, CancelAsked, TaskEnded
 from ..hooks import Outcome
 from ..task import Task
 from .commands import error_of
-from .failure import failure_fields, is_final, members_of, reason_of
+from .failure import failed_step_fields, failure_fields, is_final, members_of, reason_of
 from .history import Fields, read_value
 from .invocation import Invocation
 from .observation import Observation, is_observed
@@ -240,6 +240,8 @@ class Attempt:
         fields = failure_fields(problem, session.definition.retry.no_retry or (), is_permanent)
         if is_shared:
             fields.pop("final", None)
+        if run.has_lifecycle:
+            fields.update(failed_step_fields(problem))
         try:
             run.end("finish", fields, None, recorded)
         except RecursionError:  # the details came from a child in another language

@@ -35,6 +35,13 @@ def failure_fields(problem: BaseException, no_retry: tuple[type[BaseException], 
     return fields
 
 
+def failed_step_fields(problem: BaseException) -> Fields:
+    """Tells `finish` which step caused the failure, if any."""
+    first = members_of(problem)[0]
+    step_id = first._step_id if isinstance(first, StepFailed) else None
+    return {"name": step_id[0], "key": step_id[1]} if step_id else {}
+
+
 def is_final(problem: BaseException) -> bool:
     """Whether another attempt of the task function would raise the same error."""
     return isinstance(problem, FINAL) or getattr(problem, "code", "") in ("config", "payload_too_large")

@@ -357,7 +357,9 @@ def failure_of(name: str, step: Step) -> StepFailed:
     error = step.error or {}
     reason = error.get("message", "").partition(SAVED_FIELDS)[0]
     details = to_json(error.get("details"), name)
-    return StepFailed(name, reason, error.get("type", ""), details, original=original_error(error))
+    failure = StepFailed(name, reason, error.get("type", ""), details, original=original_error(error))
+    failure._step_id = step.id
+    return failure
 
 
 def key_text(key: object, where: str) -> str:

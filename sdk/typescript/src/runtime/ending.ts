@@ -3,6 +3,7 @@
 import { BadValue, BudgetExceeded, CancelRequested, FlowFabricError, hasCode, StepFailed } from "../client/errors.js";
 import { pack } from "../client/stored-values.js";
 import { describeError, failureFields, reportFailure } from "./failure.js";
+import { failedSteps } from "./history.js";
 import type { Invocation } from "./invocation.js";
 
 export function complete(run: Invocation, result: unknown): void {
@@ -44,7 +45,8 @@ export async function endWithError(run: Invocation, error: unknown, isShared = f
   // Another attempt of the handler would throw these errors again.
   const isFinal = [StepFailed, BadValue, BudgetExceeded].some((kind) => error instanceof kind);
   const fields = failureFields(error, run.definition.options.noRetry, isFinal || hasCode(error, "payload_too_large"));
-  await fail(run, error, "finish", isShared ? { ...fields, final: false } : fields);
+  const step = error instanceof StepFailed && run.hasStepLifecycle ? failedSteps.get(error) : undefined;
+  await fail(run, error, "finish", isShared ? { ...fields, final: false } : { ...fields, ...step });
 }
 
 /** The input or a signal does not fit its schema. The server knows whether another definition might accept it. */

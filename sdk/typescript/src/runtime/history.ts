@@ -101,10 +101,20 @@ function storedValue(wire: WireStep): Pick<SavedStep, "json" | "deepValue"> {
   }
 }
 
+/** The step of each `StepFailed`, which `finish` reports as the cause of the run's failure. */
+export const failedSteps = new WeakMap<StepFailed, { name: string; key: string }>();
+
+export function failureOf({ name, key, error }: SavedStep, options?: { cause: unknown }): StepFailed {
+  const failure = new StepFailed(error, { code: "step_failed", field: name, ...options });
+  failedSteps.set(failure, { name, key });
+  return failure;
+}
+
 /** Returns the result of a finished step, or throws its failure. */
-export function valueOf<T>({ name, state, json, deepValue, error, value_types }: SavedStep, cause?: unknown): T {
+export function valueOf<T>(step: SavedStep, cause?: unknown): T {
+  const { name, state, json, deepValue, value_types } = step;
   if (state === "completed") return (deepValue ?? unpack(decode(json), value_types, name)) as T;
-  if (state === "failed") throw new StepFailed(error, { code: "step_failed", field: name, cause });
+  if (state === "failed") throw failureOf(step, { cause });
   const problem = state === "withdrawn" ? "was cancelled by an earlier invocation" : "timed out";
   throw new TimeoutError(`"${name}" ${problem}`, { code: "timeout", field: name });
 }

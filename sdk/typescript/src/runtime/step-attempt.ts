@@ -1,5 +1,5 @@
 import { AsyncResource } from "node:async_hooks";
-import { BadValue, needsNewerServer, StepFailed } from "../client/errors.js";
+import { BadValue, needsNewerServer } from "../client/errors.js";
 import type { Activity } from "../client/activity.js";
 import { type Packed, pack } from "../client/stored-values.js";
 import { decode, encode, optionalMs, type Schema, validate } from "../client/values.js";
@@ -7,7 +7,7 @@ import { retryFields } from "../definition.js";
 import type { Step, StepOptions } from "../options.js";
 import { restoreCause, savedFieldsLine } from "./cause.js";
 import { failureFields, reportFailure, stepTimeoutError } from "./failure.js";
-import { type SavedStep, stepId, valueOf } from "./history.js";
+import { failureOf, type SavedStep, stepId, valueOf } from "./history.js";
 import type { Operation, Plan } from "./operation.js";
 import { clock } from "./running-steps.js";
 import { type Scope, scopes } from "./scope.js";
@@ -158,7 +158,7 @@ export function planStep<T>(
   function read(step: SavedStep): T | Promise<T> {
     if (schema && step.state === "completed") return validate(schema, valueOf(step), step.name) as Promise<T>;
     if (step.state !== "failed" || cause !== undefined) return valueOf<T>(step, cause);
-    const failure = new StepFailed(step.error, { code: "step_failed", field: step.name });
+    const failure = failureOf(step);
     restoreCause(failure, step.error ?? {}, (message) => hooks.warn(message));
     throw failure;
   }
