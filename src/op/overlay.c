@@ -92,7 +92,8 @@ static void wants_gets(struct overlay *o) {
     s->wanted = false;
     if (s->loaded) continue; /* a scan brought it meanwhile */
     o->get_slots[o->get_count] = s;
-    o->gets[o->get_count++] = (struct record_get){.kind = s->kind, .key = s->key_record};
+    o->gets[o->get_count++] = (struct record_get){
+        .kind = s->kind, .key = s->key_record, .likely_absent = s->likely_absent};
   }
   o->wanted.count = 0;
 }
@@ -208,6 +209,17 @@ void overlay_declare(struct overlay *o, const struct op_code *code, const void *
 
 void declare_get(struct declare *d, enum record_kind kind, const void *key) {
   overlay_want(d->overlay, overlay_slot(d->overlay, kind, key));
+}
+
+void declare_get_absent(struct declare *d, enum record_kind kind, const void *key) {
+  struct slot *slot = overlay_slot(d->overlay, kind, key);
+  slot->likely_absent = true;
+  overlay_want(d->overlay, slot);
+}
+
+void declare_absent_execution(struct declare *d, struct exec_id id) {
+  declare_get_absent(d, RECORD_KIND_execution,
+                     &(struct execution){.partition = id.partition, .id = id.uuid});
 }
 
 void declare_scan(struct declare *d, enum index_id index, const void *from, bool after,

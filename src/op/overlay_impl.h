@@ -20,7 +20,7 @@ struct slot {
   const struct ff_error *unreadable; /* why the stored row counts for nothing here */
   uint8_t how;            /* enum staged_how of `staged` */
   uint8_t holder;         /* of a run: enum run_holder */
-  bool loaded, wanted, dirty;
+  bool loaded, wanted, dirty, likely_absent;
   bool unread;   /* inserted without a look at the store (tx_insert_new) */
   bool collides; /* the staged record is such an insert, but the batch has loaded a row with its key */
   bool replaced; /* deleted in this batch after it was stored: a later insert is a new row */

@@ -164,6 +164,9 @@ const void *tx_next_staged(const struct tx *, enum record_kind, uint32_t *positi
 /* ---- declaring: what can be read off the arguments, loaded before the first run ---- */
 struct declare;
 void declare_get(struct declare *, enum record_kind, const void *key);
+/* For a row that usually doesn't exist. Some stores then check that in the commit instead of loading it. */
+void declare_get_absent(struct declare *, enum record_kind, const void *key);
+void declare_absent_execution(struct declare *, struct exec_id);
 void declare_scan(struct declare *, enum index_id, const void *from, bool after, uint32_t expect);
 void declare_scan_backwards(struct declare *, enum index_id, const void *from, bool after,
                             uint32_t expect);

@@ -14,6 +14,7 @@ struct record_get {
   const void *key;
   const void *record;                /* out */
   const struct ff_error *unreadable; /* out: why the row cannot be read, NULL = it can, or is absent */
+  bool likely_absent; /* a store that recalls may assume so, and check it in the commit */
 };
 
 /* One range of an index, ascending in index order, at most `limit` records. `from` is a record

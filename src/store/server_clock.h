@@ -14,22 +14,32 @@
 #define SERVER_CLOCK_GOOD_MS 10000
 
 struct server_clock {
-  _Atomic int64_t ahead, read_at; /* ms: before the time since boot here; by that, 0 = never */
+  _Atomic int64_t ahead_us; /* the server's time minus the time since boot here */
+  _Atomic int64_t read_at;  /* ms since boot; 0 = never */
 };
 
 static inline void server_clock_read(struct server_clock *c, int64_t server_ms) {
-  int64_t at = clock_boot_us() / 1000;
-  atomic_store(&c->ahead, server_ms - at);
-  atomic_store(&c->read_at, at);
+  int64_t at_us = clock_boot_us();
+  atomic_store(&c->ahead_us, server_ms * 1000 - at_us);
+  atomic_store(&c->read_at, at_us / 1000);
+}
+
+/* For a reading that was requested at `sent_us` (since boot). A slow response, such as that of a commit, would set the
+ * estimate back. So this keeps a later estimate, unless the reading contradicts it. */
+static inline void server_clock_refine(struct server_clock *c, int64_t server_ms, int64_t sent_us) {
+  int64_t at_us = clock_boot_us(), ahead_us = atomic_load(&c->ahead_us);
+  bool fits = server_ms * 1000 <= at_us + ahead_us && sent_us + ahead_us < (server_ms + 1) * 1000;
+  if (fits) atomic_store(&c->read_at, at_us / 1000);
+  else server_clock_read(c, server_ms);
 }
 
 static inline void server_clock_forget(struct server_clock *c) { atomic_store(&c->read_at, 0); }
 
 /* False: it was not read for too long. */
 static inline bool server_clock_guess(const struct server_clock *c, int64_t *server_ms) {
-  int64_t at = clock_boot_us() / 1000, read_at = atomic_load(&c->read_at);
-  *server_ms = at + atomic_load(&c->ahead);
-  return read_at && at - read_at <= SERVER_CLOCK_GOOD_MS;
+  int64_t at_us = clock_boot_us(), read_at = atomic_load(&c->read_at);
+  *server_ms = (at_us + atomic_load(&c->ahead_us)) / 1000;
+  return read_at && at_us / 1000 - read_at <= SERVER_CLOCK_GOOD_MS;
 }
 
 #endif

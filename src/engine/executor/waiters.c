@@ -45,6 +45,12 @@ bool claim_suits(const struct call *call, const struct execution *x) {
          capabilities_cover(args->capabilities, x->required_capabilities);
 }
 
+static struct ff_strs copy_names(struct ff_strs names, struct arena *arena) {
+  struct ff_str *items = ARENA_ARRAY(arena, struct ff_str, names.count + 1);
+  for (size_t i = 0; i < names.count; i++) items[i] = arena_text(arena, names.items[i]);
+  return (struct ff_strs){items, names.count};
+}
+
 const struct acquire_args *claims_peek(struct engine *e, struct ff_str lane, struct arena *arena) {
   struct acquire_args *copy = NULL;
   pthread_mutex_lock(&e->lock);
@@ -53,8 +59,8 @@ const struct acquire_args *claims_peek(struct engine *e, struct ff_str lane, str
   if (c) {
     copy = ARENA_NEW(arena, struct acquire_args);
     *copy = *(const struct acquire_args *)c->requests[0].args;
-    copy->lane_ids = (struct ff_strs){arena_copy(arena, &lane, sizeof lane), 1};
-    copy->kinds = (struct ff_strs){0};
+    copy->lane_ids = copy_names(copy->lane_ids, arena);
+    copy->kinds = copy_names(copy->kinds, arena);
     copy->max = 1; /* while it waits there is as a rule nothing else for it */
     copy->capabilities = arena_text(arena, copy->capabilities);
     copy->request_id = arena_text(arena, copy->request_id);

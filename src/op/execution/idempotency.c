@@ -31,11 +31,16 @@ static struct kind_key kind_key(const struct key_name *n) {
                            .execution_kind = n->kind};
 }
 
-void key_declare(struct declare *d, const struct key_name *n) {
+static void declare_key(struct declare *d, const struct key_name *n,
+                        void (*declare)(struct declare *, enum record_kind, const void *)) {
   struct idempotency plain = plain_key(n);
   struct kind_key of_kind = kind_key(n);
-  if (n->of_kind) declare_get(d, RECORD_KIND_kind_key, &of_kind);
-  else declare_get(d, RECORD_KIND_idempotency, &plain);
+  if (n->of_kind) declare(d, RECORD_KIND_kind_key, &of_kind);
+  else declare(d, RECORD_KIND_idempotency, &plain);
+}
+
+void key_declare(struct declare *d, const struct key_name *n) {
+  declare_key(d, n, declare_get_absent);
 }
 
 enum ff_rc key_find(struct tx *tx, const struct key_name *n, struct key_entry *out) {
@@ -99,7 +104,7 @@ void key_put(struct tx *tx, const struct key_name *n, const struct key_entry *fo
 
 static void drop_declare(struct declare *d, const void *args, const void *prep) {
   (void)prep;
-  key_declare(d, &((const struct drop_idempotency_args *)args)->name);
+  declare_key(d, &((const struct drop_idempotency_args *)args)->name, declare_get);
 }
 
 /* The new expires_at only schedules the next check, and must not extend the key's window. */

@@ -220,8 +220,8 @@ static struct exec_id successor_id(const struct key_name *key, const struct key_
 void submission_declare_ids(struct declare *d, const struct submission_ids *ids) {
   const struct exec_id both[] = {ids->of_key, ids->of_lane};
   for (size_t i = 0; ids->possible && i < ARRAY_LEN(both); i++) {
-    declare_execution(d, both[i]);
-    declare_get(d, RECORD_KIND_submission, EXECUTION_KEY(submission, both[i]));
+    declare_absent_execution(d, both[i]);
+    declare_get_absent(d, RECORD_KIND_submission, EXECUTION_KEY(submission, both[i]));
   }
 }
 

@@ -47,7 +47,7 @@ static struct recent_request recent_of(struct ff_str request_id, struct uuid run
 void request_id_declare(struct declare *d, const struct ff_submit_args *a,
                         const struct submit_prep *p) {
   if (!uuid_is_nil(p->requested_id))
-    declare_execution(d, (struct exec_id){p->create.id.partition, p->requested_id});
+    declare_absent_execution(d, (struct exec_id){p->create.id.partition, p->requested_id});
   if (p->request_memory != REQUEST_RECORD) return;
   struct key_name name = record_name(a, p);
   key_declare(d, &name);

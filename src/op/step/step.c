@@ -200,7 +200,7 @@ static void save_declare(struct declare *d, const void *args, const void *prep) 
                      .name = a->name,
                      .step_key = text_nonempty(a->key) ? a->key : TEXT_LIT("")};
   declare_execution(d, handle->execution);
-  declare_get(d, RECORD_KIND_step, &key);
+  declare_get_absent(d, RECORD_KIND_step, &key);
 }
 
 static enum ff_rc save_run(struct tx *tx, const void *args, const void *prep, void *result,

@@ -297,7 +297,7 @@ static enum ff_rc conclude(struct postgres_session *c, struct store_group *group
 static void take_clock(struct postgres_session *c, uint32_t entry) {
   const PGresult *r = entry == UINT32_MAX ? NULL : postgres_pipe_result(c, entry);
   if (r && PQntuples(r) == 1)
-    server_clock_read(&c->store->clock, postgres_get_i64(PQgetvalue(r, 0, 0)));
+    server_clock_refine(&c->store->clock, postgres_get_i64(PQgetvalue(r, 0, 0)), c->pipe.began_us);
 }
 
 static bool is_empty(const struct store_group *g) {
@@ -338,7 +338,7 @@ static enum ff_rc prove_alone(struct postgres_session *c, struct store_group *g,
   } else if (c->pipe.lost && !failure(c) && c->conn && PQstatus(c->conn) == CONNECTION_OK) {
     g->outcome = STORE_UNKNOWN; /* the server still waits */
   } else if (c->pipe.lost || postgres_is_conflict(failure(c))) {
-    g->outcome = STORE_CONFLICT;
+    g->outcome = postgres_absence_refuted(c) ? STORE_OUTRUN : STORE_CONFLICT;
   } else {
     rc = postgres_error(c->store, c->conn, failure(c), "read", e);
   }
@@ -368,9 +368,9 @@ static enum ff_rc apply_one(struct postgres_session *c, struct store_group *g, s
   bool ok = postgres_pipe_run(c);
   if (ok) take_clock(c, clock);
   g->limit_due = ok && merges && *PQgetvalue(postgres_pipe_result(c, merge), 0, 0);
-  bool lost = c->pipe.lost;
+  bool outrun = postgres_absence_refuted(c) || (merges && !c->pipe.lost);
   TRY(conclude(c, g, 1, ok, e));
-  if (merges && !lost && g->outcome == STORE_CONFLICT) g->outcome = STORE_OUTRUN;
+  if (outrun && g->outcome == STORE_CONFLICT) g->outcome = STORE_OUTRUN;
   return FF_OK;
 }
 

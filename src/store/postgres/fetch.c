@@ -181,7 +181,7 @@ static enum ff_rc read_clock(struct fetch *f, int64_t *now, struct ff_error *e) 
                        "%s: the store is corrupt, because the table meta does not have exactly "
                        "one row; restore it from a backup", s->target.shown);
     server = postgres_get_i64(PQgetvalue(r, 0, 0));
-    server_clock_read(&s->clock, server);
+    server_clock_refine(&s->clock, server, f->c->pipe.began_us);
     if (PQnfields(r) == 4) {
       f->changes = postgres_get_i64(PQgetvalue(r, 0, 3));
       enum ff_rc rc =

@@ -74,7 +74,8 @@ static bool guess_clock(struct postgres_session *c, int64_t *now) {
   struct postgres_store *s = c->store;
   int64_t server;
   if (!server_clock_guess(&s->clock, &server) && !s->clock_ms) return false;
-  *now = c->guessed_now = postgres_clock(s, server);
+  *now = postgres_clock(s, server);
+  if (!c->guessed_now) c->guessed_now = *now; /* a batch keeps the time of its first round */
   return true;
 }
 
@@ -83,18 +84,29 @@ static bool guess_clock(struct postgres_session *c, int64_t *now) {
 bool postgres_guess(struct postgres_session *c, struct arena *arena, struct record_get *gets,
                     uint32_t get_count, struct record_scan *scans, uint32_t scan_count, bool *known,
                     int64_t *now) {
-  bool first = !c->guessed_range && c->guessed_changes < 0, all = first;
+  const struct execution *range_before = c->guessed_range;
+  int64_t changes_before = c->guessed_changes;
+  size_t rows_before = c->absent_rows.len, ranges_before = c->empty_ranges.len;
+  bool all = true, submits = false;
   for (uint32_t i = 0; i < get_count; i++) {
     known[i] = guess_execution(c, arena, &gets[i]);
-    all &= known[i] || recall_is_global(gets[i].kind);
+    all &= known[i] || recall_is_global(gets[i].kind) || gets[i].likely_absent;
+    submits |= gets[i].likely_absent && gets[i].kind == RECORD_KIND_execution;
   }
   for (uint32_t i = 0; i < get_count && all; i++)
-    all = known[i] || guess_global(c, arena, &gets[i]);
-  for (uint32_t i = 0; i < scan_count && all; i++) all = guess_range(c, &scans[i]);
-  /* Only a load notices a new schema, so a batch that reads nothing must load after a failed proof. */
-  all &= get_count || scan_count || atomic_load(&c->store->changes) >= 0;
+    all = known[i] || (gets[i].likely_absent ? postgres_assume_absent(c, &gets[i])
+                                             : guess_global(c, arena, &gets[i]));
+  /* A claim beside a submission has usually been waiting. Other claims have a reason to look. */
+  for (uint32_t i = 0; i < scan_count && all; i++)
+    all = submits ? postgres_assume_empty(c, &scans[i]) : guess_range(c, &scans[i]);
+  /* Only a load notices a new schema, so a batch must load after a failed proof. */
+  bool reads_cache = (get_count || scan_count) && c->absent_rows.len == rows_before;
+  all &= reads_cache || atomic_load(&c->store->changes) >= 0;
   if (all && guess_clock(c, now)) return c->guessed = true;
-  if (first) c->guessed_range = NULL, c->guessed_changes = -1;
+  c->guessed_range = range_before;
+  c->guessed_changes = changes_before;
+  c->absent_rows.len = rows_before;
+  c->empty_ranges.len = ranges_before;
   return false;
 }
 
@@ -233,6 +245,7 @@ uint32_t postgres_prove(struct postgres_session *c, const struct store_group *g)
   if (opens) (void)postgres_pipe_add(c, POSTGRES_ST_FIXED(POSTGRES_BEGIN), NULL, 0);
   c->in_transaction = true;
   if (opens || c->guessed_range || c->guessed_changes >= 0) clock = prove_rest(c);
+  postgres_absence_add_checks(c);
   struct postgres_named *rows = ARENA_ARRAY(&c->scratch, struct postgres_named, c->guess_count + 1);
   uint32_t count = unproven(c, g, rows);
   if (count) postgres_pipe_named(c, POSTGRES_PROVE, RECORD_KIND_execution, rows, count);
@@ -249,6 +262,7 @@ void postgres_learn_loaded(struct postgres_session *c, const struct record_get *
   for (uint32_t i = 0; i < scan_count; i++)
     for (uint32_t k = 0; k < scans[i].count; k++)
       if (index_infos[scans[i].index].kind == RECORD_KIND_execution) see(c, scans[i].records[k]);
+  postgres_absence_loaded(c, gets, get_count, scans, scan_count);
   if (changes >= 0) atomic_store(&c->store->changes, changes);
   /* Counted before the load and behind it: what changed in between may have come too late for it. */
   recall_loaded(c->store->recall, gets, get_count, scans, scan_count,
@@ -266,6 +280,8 @@ void postgres_learn_applied(struct postgres_session *c, const struct store_group
     changed |= recall_is_global(g->changes.writes[i].record_kind);
   if (changed) atomic_store(&c->store->changes, -1);
   recall_applied(r, g, applied, -1);
+  postgres_absence_applied(c, &g->changes);
+  c->guessed_now = 0;
   postgres_unsee(c);
   buffer_clear(&c->guesses);
   c->guess_count = 0;

@@ -20,6 +20,7 @@ void postgres_pipe_clear(struct postgres_session *c) {
 
 void postgres_pipe_begin(struct postgres_session *c) {
   postgres_pipe_clear(c);
+  c->pipe.began_us = clock_boot_us();
   c->pipe.in_transaction = PQtransactionStatus(c->conn) != PQTRANS_IDLE;
   if (!c->conn || !PQenterPipelineMode(c->conn)) c->pipe.lost = true;
 }
@@ -287,5 +288,6 @@ void postgres_pipe_named(struct postgres_session *c, enum postgres_kind_statemen
   buffer_clear(expected);
   postgres_put_i64(expected, count);
   params[keys + 1] = (struct postgres_param){expected->ptr, expected->len};
-  (void)postgres_pipe_add(c, POSTGRES_ST_KIND(kind, statement), params, (int)keys + 2);
+  unsigned used = statement == POSTGRES_PROVE_ABSENT ? keys : keys + 2;
+  (void)postgres_pipe_add(c, POSTGRES_ST_KIND(kind, statement), params, (int)used);
 }

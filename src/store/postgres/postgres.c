@@ -18,6 +18,8 @@ static void session_close(struct store_session *session) {
   postgres_writes_no_more(c);
   for (size_t i = 0; i < ARRAY_LEN(c->out); i++) buffer_fini(&c->out[i]);
   buffer_fini(&c->guesses);
+  buffer_fini(&c->absent_rows);
+  buffer_fini(&c->empty_ranges);
   buffer_fini(&c->seen);
   buffer_fini(&c->held);
   arena_fini(&c->scratch);
@@ -38,6 +40,8 @@ static enum ff_rc session_open(struct store *store, enum store_session_kind kind
   c->guessed_changes = -1;
   arena_init(&c->scratch);
   buffer_init(&c->guesses);
+  buffer_init(&c->absent_rows);
+  buffer_init(&c->empty_ranges);
   buffer_init(&c->seen);
   buffer_init(&c->held);
   for (size_t i = 0; i < ARRAY_LEN(c->out); i++) buffer_init(&c->out[i]);

@@ -317,6 +317,13 @@ static void prove_sql(const char *schema, enum record_kind kind, bool free, stru
   expect_count(schema, out, record_infos[kind].key_count + 2u);
 }
 
+static void prove_absent_sql(const char *schema, enum record_kind kind, struct buffer *out) {
+  buffer_append_c(out, "SELECT CASE WHEN 0=(");
+  count_sql(schema, kind, out);
+  buffer_append_char(out, ')');
+  else_conflict(schema, "the transaction expected a new row, but the row exists", out);
+}
+
 /* ---- scans ---- */
 
 /* The condition that a part [first, end) of the order lies behind the parameters; all of one
@@ -402,6 +409,13 @@ static void scan_sql(const char *schema, enum index_id index, unsigned bits, str
   const struct index_info *info = &index_infos[index];
   if (bits == POSTGRES_SCAN_MANY) {
     scan_many_sql(schema, index, out);
+    return;
+  }
+  if (bits == POSTGRES_SCAN_PROVE_EMPTY) {
+    buffer_append_c(out, "SELECT CASE WHEN 0=(SELECT count(*) FROM (");
+    scan_arm(schema, index, info->prefix_count, info->prefix_count, 0, out);
+    buffer_append_c(out, ") head)");
+    else_conflict(schema, "the transaction expected an empty queue, but it has runs", out);
     return;
   }
   if (!(bits & POSTGRES_SCAN_AFTER)) {
@@ -585,6 +599,7 @@ void postgres_sql(const char *schema, unsigned statement, struct buffer *out) {
     case POSTGRES_DELETE: delete_sql(schema, kind, out); return;
     case POSTGRES_PROVE: prove_sql(schema, kind, false, out); return;
     case POSTGRES_PROVE_FREE: prove_sql(schema, kind, true, out); return;
+    case POSTGRES_PROVE_ABSENT: prove_absent_sql(schema, kind, out); return;
     default: break;
   }
   enum postgres_shape_id shape = statement % POSTGRES_KIND_STATEMENTS - POSTGRES_WRITE;

@@ -42,6 +42,7 @@ enum postgres_kind_statement {
   POSTGRES_DELETE,
   POSTGRES_PROVE,
   POSTGRES_PROVE_FREE, /* the same, and that nobody else has locked them */
+  POSTGRES_PROVE_ABSENT,
   POSTGRES_WRITE, /* an INSERT or UPDATE for each shape */
   POSTGRES_WRITE_LAST = POSTGRES_WRITE + POSTGRES_SHAPES - 1,
   POSTGRES_KIND_STATEMENTS
@@ -51,6 +52,7 @@ enum postgres_scan_statement { /* bits */
   POSTGRES_SCAN_LOCK = 2,
   POSTGRES_SCAN_BACKWARDS = 4, /* never locks */
   POSTGRES_SCAN_MANY = 6,      /* of several prefixes, each row behind the number of its own; nothing else */
+  POSTGRES_SCAN_PROVE_EMPTY,   /* a value of its own too: fails if the range has a row */
   POSTGRES_SCAN_STATEMENTS
 };
 enum postgres_fixed_statement {

@@ -68,6 +68,12 @@ struct postgres_wrote {
   uint64_t version;
 };
 
+/* Decides which rows and ranges writers assume to be absent (absence.c). The pauses are monotonic end times. */
+struct postgres_absence {
+  _Atomic uint64_t hints[16384]; /* rows that exist, and queues that were empty */
+  _Atomic int64_t rows_paused_us[RECORD_KIND_COUNT], ranges_paused_us;
+};
+
 struct postgres_store {
   struct store base; /* first: the vtable casts back */
   struct postgres_target target;
@@ -85,6 +91,7 @@ struct postgres_store {
   atomic_bool running; /* an engine's writer has connected and found no marks */
   struct hints *hints;
   struct recall *recall;
+  struct postgres_absence absence;
   _Atomic int64_t changes; /* the last count seen; -1 = none */
   struct server_clock clock;
   atomic_bool has_written;   /* since it was opened */
@@ -123,6 +130,7 @@ struct postgres_pipe {
   struct postgres_entry entries[POSTGRES_PIPE_MAX];
   uint32_t count;
   uint32_t failed; /* the entry that failed; count when none did */
+  int64_t began_us; /* since boot */
   size_t bytes;    /* of the parameters */
   bool in_transaction; /* the next statement continues a transaction */
   bool sent;       /* something may have reached the server */
@@ -155,6 +163,7 @@ struct postgres_session {
   bool guessed;
   struct buffer guesses;
   uint32_t guess_count;
+  struct buffer absent_rows, empty_ranges; /* the gets and scans that absence.c has answered */
   struct buffer seen;     /* executions as fetches have answered them since the last apply */
   uint32_t seen_count;
   bool seen_sorted;

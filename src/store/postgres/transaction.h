@@ -55,6 +55,19 @@ enum ff_rc postgres_ranges_read(struct postgres_ranges *, uint32_t from, uint32_
  * one snapshot. */
 bool postgres_ranges_widen(struct postgres_ranges *);
 
+/* ---- absence.c ---- */
+/* These answer the request and record the assumption, or return false if it has to be loaded. */
+bool postgres_assume_absent(struct postgres_session *, struct record_get *);
+bool postgres_assume_empty(struct postgres_session *, struct record_scan *);
+void postgres_absence_add_checks(struct postgres_session *);
+/* Whether one of those checks failed in the commit's pipeline. If so, the next batch loads instead. */
+bool postgres_absence_refuted(struct postgres_session *);
+void postgres_absence_loaded(struct postgres_session *, const struct record_get *gets,
+                             uint32_t get_count, const struct record_scan *scans,
+                             uint32_t scan_count);
+/* Ends the assumptions of a batch, whatever its outcome. */
+void postgres_absence_applied(struct postgres_session *, const struct record_changes *);
+
 /* ---- guess.c ---- */
 /* Fills what is known and says so of each get; true: that was all, the clock too. */
 bool postgres_guess(struct postgres_session *c, struct arena *arena, struct record_get *gets,

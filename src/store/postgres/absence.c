@@ -1,0 +1,148 @@
+/*
+ * Saves the load before a commit by assuming that rows are absent and ranges are empty.
+ *
+ * Most loads for a step or a submission only find that it is new. The commit checks the assumptions instead, before it
+ * writes. That is as strong as a load, which cannot lock an absent row either. A wrong assumption repeats the batch, so
+ * the store stops making that kind of assumption until its loads have agreed with it for a while.
+ */
+#include "record/key_hash.h"
+#include "store/postgres/transaction.h"
+
+enum { PAUSE_US = 10000000, RANGES_MAX = 32 };
+
+/* ---- hints: each is a hash in a table where a newer one replaces an older one ---- */
+
+static _Atomic uint64_t *hint_slot(struct postgres_absence *a, uint64_t hash) {
+  return &a->hints[hash % ARRAY_LEN(a->hints)];
+}
+
+static bool has_hint(struct postgres_absence *a, uint64_t hash) {
+  return atomic_load_explicit(hint_slot(a, hash), memory_order_relaxed) == hash;
+}
+
+static void set_hint(struct postgres_absence *a, uint64_t hash, bool holds) {
+  if (holds || has_hint(a, hash))
+    atomic_store_explicit(hint_slot(a, hash), holds ? hash : 0, memory_order_relaxed);
+}
+
+static uint64_t range_hash(struct postgres_session *c, enum index_id index, const void *record) {
+  unsigned parts = index_infos[index].prefix_count;
+  uint8_t *key =
+      arena_alloc(&c->scratch, index_key_size(index, record, parts) + RECORD_KEY_FIXED_MAX);
+  return hash_mix64(hash_fnv1a64(key, index_key_encode(index, record, parts, key)) + index);
+}
+
+static void pause_assuming(_Atomic int64_t *until_us) {
+  *until_us = clock_monotonic_us() + PAUSE_US;
+}
+
+/* ---- assuming ---- */
+
+static bool expects_no_row(struct postgres_absence *a, const struct record_get *get) {
+  return get->likely_absent && !has_hint(a, record_key_hash(get->kind, get->key));
+}
+
+static bool expects_empty(struct postgres_session *c, const struct record_scan *scan) {
+  if (scan->after || scan->backwards) return false;
+  if (scan->index == INDEX_execution_claim_request) return true;
+  return postgres_gives_work(scan->index) &&
+         has_hint(&c->store->absence, range_hash(c, scan->index, scan->from));
+}
+
+bool postgres_assume_absent(struct postgres_session *c, struct record_get *get) {
+  struct postgres_absence *a = &c->store->absence;
+  if (!expects_no_row(a, get) || clock_monotonic_us() < a->rows_paused_us[get->kind]) return false;
+  get->record = NULL;
+  get->unreadable = NULL;
+  buffer_append(&c->absent_rows, get, sizeof *get);
+  return true;
+}
+
+bool postgres_assume_empty(struct postgres_session *c, struct record_scan *scan) {
+  if (c->empty_ranges.len == RANGES_MAX * sizeof *scan || !expects_empty(c, scan)) return false;
+  if (clock_monotonic_us() < c->store->absence.ranges_paused_us) return false;
+  store_scan_reset(scan);
+  scan->complete = true;
+  buffer_append(&c->empty_ranges, scan, sizeof *scan);
+  return true;
+}
+
+/* ---- checking ---- */
+
+static void add_row_checks(struct postgres_session *c) {
+  const struct record_get *gets = (const void *)c->absent_rows.ptr;
+  size_t total = c->absent_rows.len / sizeof *gets;
+  struct postgres_named *rows = ARENA_ARRAY(&c->scratch, struct postgres_named, total + 1);
+  bool checked[RECORD_KIND_COUNT] = {false};
+  for (size_t first = 0; first < total; first++) {
+    enum record_kind kind = gets[first].kind;
+    uint32_t count = 0;
+    if (checked[kind]) continue;
+    checked[kind] = true;
+    for (size_t i = first; i < total; i++)
+      if (gets[i].kind == kind) rows[count++] = (struct postgres_named){gets[i].key, 0};
+    postgres_pipe_named(c, POSTGRES_PROVE_ABSENT, kind, rows, count);
+  }
+}
+
+static void add_range_check(struct postgres_session *c, const struct record_scan *scan) {
+  static const uint8_t limit[8] = {[7] = 1};
+  const struct index_info *info = &index_infos[scan->index];
+  struct postgres_param params[INDEX_PARTS_MAX + 1];
+  for (unsigned i = 0; i < info->prefix_count; i++)
+    params[i] = postgres_param_of(&c->out[i], info->parts[i].field, scan->from);
+  params[info->prefix_count] = (struct postgres_param){limit, sizeof limit};
+  (void)postgres_pipe_add(c, POSTGRES_ST_SCAN(scan->index, POSTGRES_SCAN_PROVE_EMPTY), params,
+                          info->prefix_count + 1);
+}
+
+void postgres_absence_add_checks(struct postgres_session *c) {
+  const struct record_scan *scans = (const void *)c->empty_ranges.ptr;
+  add_row_checks(c);
+  for (size_t i = 0; i < c->empty_ranges.len / sizeof *scans; i++) add_range_check(c, &scans[i]);
+}
+
+bool postgres_absence_refuted(struct postgres_session *c) {
+  struct postgres_absence *a = &c->store->absence;
+  if (c->pipe.lost || c->pipe.failed == c->pipe.count) return false;
+  unsigned statement = c->pipe.entries[c->pipe.failed].statement;
+  if (statement >= POSTGRES_ST_FIXED0) return false;
+  if (statement >= POSTGRES_ST_SCANS) pause_assuming(&a->ranges_paused_us);
+  else if (statement % POSTGRES_KIND_STATEMENTS != POSTGRES_PROVE_ABSENT) return false;
+  else pause_assuming(&a->rows_paused_us[statement / POSTGRES_KIND_STATEMENTS]);
+  return true;
+}
+
+/* ---- learning ---- */
+
+void postgres_absence_loaded(struct postgres_session *c, const struct record_get *gets,
+                             uint32_t get_count, const struct record_scan *scans,
+                             uint32_t scan_count) {
+  struct postgres_absence *a = &c->store->absence;
+  for (uint32_t i = 0; i < get_count; i++) {
+    if (!gets[i].record) continue;
+    if (expects_no_row(a, &gets[i])) pause_assuming(&a->rows_paused_us[gets[i].kind]);
+    set_hint(a, record_key_hash(gets[i].kind, gets[i].key), true);
+  }
+  for (uint32_t i = 0; i < scan_count; i++) {
+    const struct record_scan *scan = &scans[i];
+    bool is_empty = !scan->count && !scan->unreadable_count;
+    if (!postgres_gives_work(scan->index) || scan->after) continue;
+    if (!is_empty && expects_empty(c, scan)) pause_assuming(&a->ranges_paused_us);
+    set_hint(a, range_hash(c, scan->index, scan->from), is_empty);
+  }
+}
+
+void postgres_absence_applied(struct postgres_session *c, const struct record_changes *changes) {
+  static const enum index_id queues[] = {INDEX_execution_eligible, INDEX_execution_offered};
+  struct postgres_absence *a = &c->store->absence;
+  for (uint32_t i = 0; i < changes->write_count; i++) {
+    const struct record_write *w = &changes->writes[i];
+    set_hint(a, record_key_hash(w->record_kind, w->record), w->kind != RECORD_DELETE);
+    for (size_t k = 0; w->record_kind == RECORD_KIND_execution && k < ARRAY_LEN(queues); k++)
+      if (index_matches(queues[k], w->record))
+        set_hint(a, range_hash(c, queues[k], w->record), false);
+  }
+  buffer_clear(&c->absent_rows);
+  buffer_clear(&c->empty_ranges);
+}

@@ -1,0 +1,55 @@
+"""An engine on PostgreSQL assumes that keys and steps are new, and recovers if another engine has stored them."""
+
+import json
+import re
+import urllib.request
+
+from private_servers import Postgres, run_cases, running, serving
+
+
+def post(server, path, **body):
+    status, response = server.ask("POST", f"/v1/{path}", json.dumps(body))
+    assert status < 300, response
+    return response
+
+
+def count_conflicts(server):
+    with urllib.request.urlopen(f"http://127.0.0.1:{server.port}/metrics") as response:
+        return int(re.search(r"^\w*store_conflicts\w* (\d+)", response.read().decode(), re.MULTILINE)[1])
+
+
+def check_duplicates(first, second):
+    keys = [f"order-{number}" for number in range(40)]
+    runs = [post(first, "runs", task="ship", key=key)["id"] for key in keys]
+    for number in range(5):  # fills the cache of queues and settings
+        post(second, "runs", task="ship", key=f"other-{number}")
+    before = count_conflicts(second)
+    assert [post(second, "runs", task="ship", key=key)["id"] for key in keys] == runs
+    assert count_conflicts(second) - before < 10, "the engine kept assuming that the keys were new"
+
+
+def check_saved_step(first, second):
+    post(first, "worker/register", protocol=1, worker="w", lease_ms=600_000, tasks=[{"name": "pay"}])
+    run = post(first, "runs", task="pay")["id"]
+
+    def claim_and_send(server, *commands):
+        claimed = post(server, "worker/claim", worker="w", queues=["pay"], tasks=["pay"], lease_ms=600_000)
+        for command in commands:
+            lease = claimed["runs"][0]["lease"]
+            [result] = post(server, "worker/commands", worker="w", commands=[{**command, "lease": lease}])["results"]
+            assert "error" not in result, result
+
+    claim_and_send(first, {"type": "save_step", "name": "charge", "value": "first"}, {"type": "release"})
+    claim_and_send(second, {"type": "save_step", "name": "charge", "value": "second"})
+    steps = second.ask("GET", f"/v1/runs/{run}/steps")[1]["steps"]
+    assert [(step["name"], step["result"]) for step in steps] == [("charge", "first")]
+
+
+def rows_of_another_engine_are_found(work):
+    database = Postgres(work)
+    with running(database), serving(database.url, work) as first, serving(database.url, work) as second:
+        check_duplicates(first, second)
+        check_saved_step(first, second)
+
+
+run_cases([rows_of_another_engine_are_found])
