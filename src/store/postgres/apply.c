@@ -448,6 +448,7 @@ enum ff_rc postgres_apply(struct store_session *session, struct store_group *gro
   if (takes_turn && turn) postgres_turn_end(c);
   if (c->recalls) postgres_learn_applied(c, groups, !rc && groups->outcome == STORE_APPLIED);
   postgres_rollback(c);
+  postgres_tree_turn_end(c);
   postgres_free_forgotten(c);
   return rc;
 }

@@ -328,6 +328,8 @@ enum ff_rc postgres_fetch(struct store_session *session, struct arena *arena,
   f.queues = c->writer && (c->queues || asks_for_queues(&f));
   sort_gets(&f);
   postgres_ranges_init(&f.ranges, c, arena, scans, scan_count);
+  postgres_tree_turn_take(c, scans, scan_count);
+  int64_t began_us = clock_monotonic_us();
   enum ff_rc rc = FF_OK;
   for (int i = 0; i < TRIES; i++) {
     rc = postgres_session_ready(c, e);
@@ -341,6 +343,7 @@ enum ff_rc postgres_fetch(struct store_session *session, struct arena *arena,
     postgres_pipe_clear(c);
     if (step == STEP_DONE) {
       take_answers(&f, gets, get_count);
+      postgres_tree_measure(c, scans, scan_count, clock_monotonic_us() - began_us);
       return FF_OK;
     }
     rc = e ? e->rc : FF_TRANSPORT;

@@ -8,6 +8,8 @@
 #include "store/network_store.h"
 #include "store/postgres/postgres.h"
 
+#include "base/os/wait.h"
+
 #include <stdlib.h>
 
 static void session_close(struct store_session *session) {
@@ -135,7 +137,7 @@ static enum ff_rc open_store(struct ff_str url, const struct store_options *opti
   pthread_mutex_init(&s->spare_lock, NULL);
   pthread_mutex_init(&s->wrote_lock, NULL);
   pthread_mutex_init(&s->turn_lock, NULL);
-  pthread_cond_init(&s->turn_ended, NULL);
+  os_cond_init(&s->turn_ended);
   postgres_vacuum_init(&s->vacuum);
   s->recall = recall_new(false);
   atomic_store(&s->changes, -1);

@@ -100,6 +100,8 @@ struct postgres_store {
   pthread_mutex_t turn_lock;
   pthread_cond_t turn_ended;
   struct postgres_session *applying; /* those that rest on guesses of executions */
+  struct postgres_session *_Atomic tree_turn; /* tree_turn.c; changed under turn_lock */
+  _Atomic int64_t tree_costly_until_us;       /* monotonic */
   struct postgres_vacuum vacuum;
   atomic_bool pooled; /* a pooler in transaction mode was found, or the URL says so */
   atomic_bool was_read_only; /* a write has been rejected for that reason */
@@ -152,6 +154,7 @@ struct postgres_session {
   struct buffer held; /* what this transaction of a recaller has locked (held.c) */
   uint32_t held_count;
   bool held_unseen; /* a scan of this transaction may have locked more than it has answered */
+  int64_t large_prefetch_us; /* the duration of its last prefetch of the tree, or 0 if that was small */
   uint32_t failures;      /* attempts to connect in a row that failed */
   int64_t retry_at_us;    /* not before then, monotonic */
   bool prepared[POSTGRES_ST_COUNT];

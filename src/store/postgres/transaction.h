@@ -31,6 +31,12 @@ uint32_t postgres_reservation_ask(struct postgres_session *, const struct record
 void postgres_reservation_read(const PGresult *, struct record_reservation *);
 uint32_t postgres_merge_add(struct postgres_session *, const struct record_changes *);
 
+/* ---- tree_turn.c: before a fetch, after it, and at the end of the batch ---- */
+void postgres_tree_turn_take(struct postgres_session *, const struct record_scan *, uint32_t count);
+void postgres_tree_measure(struct postgres_session *, const struct record_scan *, uint32_t count,
+                           int64_t took_us);
+void postgres_tree_turn_end(struct postgres_session *);
+
 /* ---- range.c ---- */
 struct postgres_answer {
   uint32_t entry; /* the statement */
