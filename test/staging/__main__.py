@@ -72,9 +72,7 @@ def run_shop(machine, ledger, options):
     first = previous_release() if "upgrade" in options.only and not options.previous else tested
     deployment = Deployment(DATABASES[options.store](machine, options.delay), first, options.pods)
     workload = Workload(deployment, ledger, options.seed, options.rate)
-    if first is tested:
-        workload.is_upgraded = not options.previous
-    else:
+    if first is not tested:
         with workload.traffic():
             run_phase(workload, "previous release", stay_calm)
             run_phase(workload, "upgrade", roll_out, tested)
@@ -82,6 +80,8 @@ def run_shop(machine, ledger, options):
                 run_phase(workload, "rollback", roll_out, first)
                 run_phase(workload, "upgrade", roll_out, tested)
             run_phase(workload, "ff schema upgrade", raise_format)
+    elif not options.previous:
+        workload.use_current_format()
 
     choices = random.Random(options.seed)
     names = [name for name in DISRUPTIONS if name in options.only]

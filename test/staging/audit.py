@@ -91,6 +91,34 @@ def check_rollbacks(entries):
     return (f"{one.key} ran after a rollback" for one in entries["rollback"] if one.key in executed)
 
 
+def check_compensations(entries):
+    """A cancelled run compensates for each saved step, after that step has finished"""
+    accepted = {(one.key, one.step): one for one in list_accepted(entries)}
+    cancelled = {one.key for one in entries["cancellation"]}
+    for (key, step), one in accepted.items():
+        if key in cancelled and not step.startswith("undo ") and not one.may_be_lost:
+            if not (undo := accepted.get((key, f"undo {step}"))):
+                yield f"step {step} of {key} has no compensation"
+            elif undo.began < one.at:
+                yield f"step {step} of {key} ended after its compensation had started"
+
+
+def check_at_most_once(entries):
+    """No at-most-once step repeats, even without its lease"""
+    started = set()
+    for one in sorted(entries["execution"], key=lambda one: one.began):
+        if one.step == "wire" and one.key in started:
+            yield f"step {one.step} of {one.key} ran again on {one.pod}"
+        if one.step == "wire" and not overlaps_loss(entries, one.asked, one.began):  # a failover can lose the start
+            started.add(one.key)
+
+
+def check_handlers(entries):
+    """Every failed run gets its after_failure handler"""
+    notified = {one.key for one in list_accepted(entries) if one.step == "notify"}
+    return (f"the handler of {one.key} did not run" for one in entries["failure"] if one.key not in notified)
+
+
 def check_idle_clients(entries):
     """Waiting clients don't poll the database"""
     for idle in entries["idle"]:
@@ -98,4 +126,15 @@ def check_idle_clients(entries):
             yield f"each of {idle.clients} idle clients costs {cost:.1f} statements a second"
 
 
-CHECKS = (check_clients, check_repeats, check_results, check_limits, check_streams, check_rollbacks, check_idle_clients)
+CHECKS = (
+    check_clients,
+    check_repeats,
+    check_results,
+    check_limits,
+    check_streams,
+    check_rollbacks,
+    check_compensations,
+    check_at_most_once,
+    check_handlers,
+    check_idle_clients,
+)

@@ -27,6 +27,7 @@ class Customer:
         self.language = self.random.choice(LANGUAGES)
         self.port = workload.deployment.port
         self.patience_s = workload.machine.patience_s
+        self.expected_status = "completed"
         self.events = []  # what the stream shows now
         self._path = f"/v1/runs/{key}"
 
@@ -70,6 +71,16 @@ class Customer:
     def signal(self, name, value):
         self.write("signal", lambda: self.request(f"{self._path}/signals/{name}?key=once", value))
 
+    def ask_to_cancel(self):
+        def ask():
+            try:
+                self.request(f"{self._path}/cancel", {"reason": "plans changed", "ask": True})
+            except RequestFailed:  # an earlier request may have ended the run
+                if self.request(self._path)["status"] != "cancelled":
+                    raise
+
+        self.write("cancel", ask)
+
     def write(self, name, call):
         """Repeats an idempotent call only if a failover may have lost it. Any other acknowledged write must last."""
         while True:
@@ -84,8 +95,8 @@ class Customer:
         deadline, wait = (math.inf, "50s") if is_idle else (time.monotonic() + self.patience_s, "20s")
         while (run := self.request(f"{self._path}?wait={wait}"))["state"] not in FINISHED:
             assert time.monotonic() < deadline, f"the run is stuck as {run['status']}: {run.get('why')}"
-        assert run["status"] == "completed", f"the run is {run['status']}: {run.get('reason')}"
-        return run["result"]
+        assert run["status"] == self.expected_status, f"the run is {run['status']}: {run.get('reason')}"
+        return run.get("result")
 
     def read_stream(self):
         """Follows the stream to its end like an EventSource, and returns the values that remain after resets."""

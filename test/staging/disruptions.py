@@ -62,7 +62,7 @@ def roll_out(workload, release):
 
 def raise_format(workload):
     workload.deployment.run_ff("schema", "upgrade")
-    workload.is_upgraded = True
+    workload.use_current_format()
 
 
 def choose_victims(workload, random):

@@ -8,6 +8,8 @@ result       The call of a step returned `saved`. If the call ran the function, 
 outcome      A client found `token` in a run's result, as the value of `step`.
 stream       A reader ended with `events`. The run's result was `token`, for `words` events.
 rollback     The transaction that submitted `key` was rolled back.
+cancellation The run `key` was asked to cancel, and ended as cancelled.
+failure      The run `key`, whose task has an `after_failure` handler, failed.
 loss         A failover may have lost the commits between `began` and `at`.
 idle         `clients` waiting clients took the servers from `before` to `after` statements a second.
 latency      The call `name` lasted from `began` until `at`, including retries.

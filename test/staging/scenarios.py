@@ -62,6 +62,33 @@ def receipt(customer):
         customer.record("outcome", step="send", token=customer.wait_for_result())
 
 
+@scenario(weight=3, needs_upgrade=True)
+def trip(customer):
+    """Asks a run to cancel before, during or after its bookings."""
+    customer.expected_status = "cancelled"
+    customer.submit("trip", {}, queue=f"travel-{customer.language}")
+    time.sleep(customer.random.uniform(0, 0.4))
+    customer.ask_to_cancel()
+    customer.wait_for_result()
+    customer.record("cancellation")
+
+
+@scenario(weight=2, needs_upgrade=True)
+def payout(customer):
+    """A step that runs at most once, in a run that then fails and has an `after_failure` handler."""
+    customer.expected_status = "failed"
+    customer.submit("payout", {}, queue=f"travel-{customer.language}")
+    customer.wait_for_result()
+    customer.record("failure")
+
+
+@scenario(weight=2, needs_upgrade=True)
+def ticket(customer):
+    """An isolated task. The server derives its limit from the input, and it shares that limit with orders."""
+    customer.submit("ticket", {"tenant": customer.random.randint(1, 2)}, queue=f"travel-{customer.language}")
+    customer.record("outcome", step="render", token=customer.wait_for_result())
+
+
 def read_answer(customer, words):
     events = customer.read_stream()
     customer.record("stream", events=events, words=words, token=customer.wait_for_result())

@@ -6,14 +6,14 @@ from . import audit
 from .ledger import Ledger
 
 
-def execution(token, began, key="a", limit=None):
+def execution(token, began, key="a", limit=None, step="pay"):
     times = {"asked": began, "began": began, "at": began + 2}
-    return [("execution", {"key": key, "step": "pay", "token": token, "limit": limit, "pod": "pod", **times})]
+    return [("execution", {"key": key, "step": step, "token": token, "limit": limit, "pod": "pod", **times})]
 
 
-def accepted(token, began, key="a", limit=None, saved=None):
-    result = {"key": key, "step": "pay", "token": token, "saved": saved or token, "at": began + 3}
-    return [*execution(token, began, key, limit), ("result", result)]
+def accepted(token, began, key="a", limit=None, saved=None, step="pay"):
+    result = {"key": key, "step": step, "token": token, "saved": saved or token, "at": began + 3}
+    return [*execution(token, began, key, limit, step), ("result", result)]
 
 
 def stream(saved, *tokens):
@@ -23,6 +23,9 @@ def stream(saved, *tokens):
 
 LOSS = [("loss", {"began": 10, "at": 20})]
 LOST_AND_REPEATED = accepted("x", 11) + LOSS + accepted("y", 30)
+CANCELLED_AFTER_PAYING = [("cancellation", {"key": "a"}), *accepted("x", 0)]
+FAILURE = [("failure", {"key": "a"})]
+SECOND_WIRE = execution("y", 30, step="wire")
 CASES = {
     "a stuck run": ([("problem", {"message": "stuck"})], audit.check_clients),
     "a step saved twice": (accepted("x", 0) + accepted("y", 5), audit.check_repeats),
@@ -39,6 +42,13 @@ CASES = {
     "a spliced stream": (LOST_AND_REPEATED + stream("y", "x", "y"), audit.check_streams),
     "the start of a lost answer": (LOST_AND_REPEATED + stream("y", "x"), audit.check_streams),
     "a run after a rollback": ([("rollback", {"key": "a"}), *execution("x", 0)], audit.check_rollbacks),
+    "a compensation": (CANCELLED_AFTER_PAYING + accepted("y", 5, step="undo pay"), None),
+    "a missing compensation": (CANCELLED_AFTER_PAYING, audit.check_compensations),
+    "an early compensation": (CANCELLED_AFTER_PAYING + accepted("y", 1, step="undo pay"), audit.check_compensations),
+    "a repeated wire": (execution("x", 0, step="wire") + SECOND_WIRE, audit.check_at_most_once),
+    "a wire whose start was lost": (execution("x", 11, step="wire") + LOSS + SECOND_WIRE, None),
+    "a handler": (FAILURE + accepted("x", 0, step="notify"), None),
+    "a missing handler": (FAILURE, audit.check_handlers),
     "polling": ([("idle", {"clients": 200, "before": 20, "after": 220})], audit.check_idle_clients),
 }
 

@@ -26,6 +26,13 @@ class Workload:
         self._counts = collections.Counter()
         self._loss_ended_at = -math.inf
 
+    def use_current_format(self):
+        """The pods start a worker for the tasks that need the format. See `serve_travel` in shop/shop.py."""
+        (self.machine.folder / "upgraded").touch()
+        for pod in self.deployment.pods:
+            self.machine.wait_until((self.machine.folder / f"{pod.name}.travel").exists, f"the new tasks of {pod.name}")
+        self.is_upgraded = True
+
     def new_customer(self, name):
         self._counts[name] += 1
         return Customer(self, f"{name}-{self._counts[name]}")
@@ -89,11 +96,15 @@ class Workload:
         return since <= self._loss_ended_at
 
     def check_all_completed(self):
-        """A failover can undo a completion that a client has seen, and children have no client."""
+        """A failover can undo a completion that a client has seen, and children and handlers have no client."""
         self.play_all(Customer.wait_for_result, self.acknowledged)
         auditor = self.new_customer("auditor")
-        counts = auditor.request("/v1/counts")["counts"]
-        assert set(counts) == {"completed"}, f"not every run has completed: {counts}"
+        expected = collections.Counter(customer.expected_status for customer in self.acknowledged)
+        del expected["completed"]
+        deadline = time.monotonic() + self.machine.patience_s
+        while (counts := auditor.request("/v1/counts")["counts"]) != {**expected, "completed": counts["completed"]}:
+            assert time.monotonic() < deadline, f"all runs but {dict(expected)} should have completed: {counts}"
+            time.sleep(0.25)
 
     def _choose_scenario(self):
         store = self.deployment.database.name

@@ -1,31 +1,16 @@
-// The shop's tasks in JavaScript. shop.py has the same tasks, and explains the helpers.
+// The shop's tasks in JavaScript. shop.py has the same tasks.
 
-const { existsSync, openSync, writeFileSync, writeSync } = require("node:fs");
+const { existsSync, writeFileSync } = require("node:fs");
 const { setTimeout: sleep } = require("node:timers/promises");
 const { App } = require("flowfabric");
+const { sideEffect } = require("./effects.cjs");
 
 const { SHOP_POD: pod, SHOP_LEASE_S: leaseS, SHOP_STORE: store } = process.env;
-const ledger = openSync("ledger.jsonl", "a");
 
 const app = new App(store);
 for (const [name, running] of Object.entries(require("./limits.json"))) app.limit(name, { each: true, running });
 
 const define = (name, handler) => app.task(`${name}-node`, { queue: "node" }, handler);
-const now = () => Number(process.hrtime.bigint()) / 1e9; // the clock of Python's time.monotonic
-const record = (kind, fields) => writeSync(ledger, `${JSON.stringify({ kind, at: now(), ...fields })}\n`);
-
-async function sideEffect(task, key, step, { limit = null, work = () => sleep(100), ...options }) {
-  const [token, asked] = [crypto.randomUUID(), now()];
-  async function execute() {
-    const began = now();
-    await work(token);
-    record("execution", { key, step, token, limit, pod, asked, began });
-    return token;
-  }
-  const saved = await task.step(step, execute, options);
-  record("result", { key, step, token, saved });
-  return saved;
-}
 
 async function passGate(gate) {
   if (!gate) return;
@@ -60,12 +45,23 @@ define("chat", async (task, { key, words, gate }) => {
 
 define("receipt", (task, { key, gate }) => sideEffect(task, key, "send", { work: () => passGate(gate) }));
 
+async function serveTravel() {
+  while (!existsSync("upgraded")) await sleep(100, null, { ref: false });
+  const module = require.resolve("./travel.cjs");
+  const travel = require(module).app;
+  const worker = await travel.worker({ module, concurrency: 4, lease: `${leaseS}s` });
+  writeFileSync(`${pod}.travel`, "");
+  await worker.stopped;
+  await travel.close();
+}
+
 async function main() {
   const workers = [
     await app.worker({ queues: ["node"], concurrency: 16, lease: `${leaseS}s` }),
     await app.worker({ queues: [pod], lease: `${2 * leaseS}s` }),
   ];
   writeFileSync(`${process.env.TMPDIR}/ready`, "");
+  void serveTravel();
   await Promise.all(workers.map((worker) => worker.stopped));
   await app.close();
 }

@@ -5,13 +5,12 @@ import os
 import signal
 import sys
 import time
-import uuid
 from pathlib import Path
 
+from effects import POD, side_effect
 from flowfabric import App
 
-POD, LEASE_S = os.environ["SHOP_POD"], int(os.environ["SHOP_LEASE_S"])
-LEDGER = os.open("ledger.jsonl", os.O_WRONLY | os.O_APPEND)
+LEASE_S = int(os.environ["SHOP_LEASE_S"])
 
 app = App(os.environ["SHOP_STORE"])
 for limit_name, slots in json.loads(Path(__file__).with_name("limits.json").read_text()).items():
@@ -20,25 +19,6 @@ for limit_name, slots in json.loads(Path(__file__).with_name("limits.json").read
 
 def define(function):
     return app.task(name=f"{function.__name__}-python", queue="python")(function)
-
-
-def record(kind, **fields):
-    os.write(LEDGER, json.dumps({"kind": kind, "at": time.monotonic(), **fields}).encode() + b"\n")
-
-
-def side_effect(task, key, step, limit=None, work=lambda token: time.sleep(0.1)):
-    """Runs a step whose result is a new token for each execution. `limit` is a limit that must cover the execution."""
-    token, asked = uuid.uuid4().hex, time.monotonic()
-
-    def execute():
-        began = time.monotonic()
-        work(token)
-        record("execution", key=key, step=step, token=token, limit=limit, pod=POD, asked=asked, began=began)
-        return token
-
-    saved = task.step(step, execute)
-    record("result", key=key, step=step, token=token, saved=saved)
-    return saved
 
 
 def pass_gate(gate):
@@ -83,9 +63,24 @@ def receipt(task, key, gate=None):
     return side_effect(task, key, "send", work=lambda token: pass_gate(gate))
 
 
-signal.signal(signal.SIGTERM, lambda *_: sys.exit())
-# The second worker serves a queue that only this pod has. It is mostly idle, and its leases outlast a failover.
-with app.worker(queues=["python"], threads=16, lease=f"{LEASE_S}s"), app.worker(queues=[POD], lease=f"{2 * LEASE_S}s"):
-    Path(os.environ["TMPDIR"], "ready").touch()
-    while True:
-        time.sleep(1)
+def serve_travel():
+    """The previous release's SDK can't import these tasks, and its store format rejects them."""
+    while not Path("upgraded").exists():
+        time.sleep(0.1)
+    import travel
+
+    with travel.app.worker(module="travel:app", threads=4, lease=f"{LEASE_S}s"):
+        Path(f"{POD}.travel").touch()
+        while True:
+            time.sleep(1)
+
+
+if __name__ == "__main__":
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit())
+    # The second worker serves a queue that only this pod has. It is mostly idle, and its leases outlast a failover.
+    with (
+        app.worker(queues=["python"], threads=16, lease=f"{LEASE_S}s"),
+        app.worker(queues=[POD], lease=f"{2 * LEASE_S}s"),
+    ):
+        Path(os.environ["TMPDIR"], "ready").touch()
+        serve_travel()

@@ -1,0 +1,33 @@
+// The tasks that need the current store format. travel.py has the same tasks.
+
+const { App, CancelRequested, NonRetryable, StepFailed } = require("flowfabric");
+const { sideEffect } = require("./effects.cjs");
+
+const app = new App(process.env.SHOP_STORE);
+const define = (name, options, handler) => app.task(`${name}-node`, { queue: "travel-node", ...options }, handler);
+
+define("trip", {}, async (task, { key }) => {
+  const items = ["flight", "hotel"];
+  try {
+    await Promise.all([...items.map((item) => sideEffect(task, key, item, {})), task.signal("confirmed")]);
+  } catch (error) {
+    if (!(error instanceof CancelRequested)) throw error;
+    for (const item of items) await sideEffect(task, key, `undo ${item}`, { cleanup: true });
+    throw error;
+  }
+});
+
+const payout = define("payout", {}, async (task, { key }) => {
+  await sideEffect(task, key, "wire", { atMostOnce: true }).catch((error) => {
+    if (!(error instanceof StepFailed)) throw error; // A disruption has interrupted the step.
+  });
+  throw new NonRetryable("the account is closed");
+});
+
+payout.afterFailure((task, failure) => sideEffect(task, failure.input.key, "notify", {}));
+
+define("ticket", { isolation: "process", limitBy: { tenant: "/tenant" } }, (task, { key, tenant }) =>
+  sideEffect(task, key, "render", { limit: `tenant:${tenant}` }),
+);
+
+exports.app = app;

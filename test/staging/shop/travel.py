@@ -1,0 +1,44 @@
+"""The tasks that need the current store format. travel.cjs has the same tasks."""
+
+import contextlib
+import os
+
+from effects import side_effect
+from flowfabric import App, CancelRequested, NonRetryable, StepFailed
+
+app = App(os.environ["SHOP_STORE"])
+
+
+def define(name, **options):
+    return app.task(name=f"{name}-python", queue="travel-python", **options)
+
+
+@define("trip")
+def trip(task, key):
+    started = []
+    try:
+        for item in ("flight", "hotel"):
+            started.append(item)
+            side_effect(task, key, item)
+        task.signal("confirmed")
+    except CancelRequested:
+        for item in reversed(started):
+            side_effect(task.options(cleanup=True), key, f"undo {item}")
+        raise
+
+
+@define("payout")
+def payout(task, key):
+    with contextlib.suppress(StepFailed):  # a disruption has interrupted the step
+        side_effect(task.options(at_most_once=True), key, "wire")
+    raise NonRetryable("the account is closed")
+
+
+@payout.after_failure
+def notify(task, failure):
+    side_effect(task, failure.input["key"], "notify")
+
+
+@define("ticket", isolation="process", limit_by={"tenant": "/tenant"})
+def ticket(task, key, tenant):
+    return side_effect(task, key, "render", f"tenant:{tenant}")
