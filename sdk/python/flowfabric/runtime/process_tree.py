@@ -17,8 +17,7 @@ def kill_tree(pid: int) -> None:
         with contextlib.suppress(OSError):
             os.kill(pid, signal.SIGTERM)
         return
-    if pid != os.getpid():
-        signal_group(pid, signal.SIGSTOP)  # so that it starts no more processes
+    # The process isn't paused first, because it must be able to kill itself if the caller dies now.
     # A subprocess can have a group of its own, as the browsers that Playwright starts do.
     for group in {*descendant_groups(pid)} - {pid}:
         signal_group(group, signal.SIGKILL)
