@@ -15,9 +15,10 @@ from .runtime.supervised import (
     REPORTS,
     STARTED,
     Supervised,
-    interpreter_options,
     must_keep_process,
+    prepare_restart,
     say,
+    work_command,
 )
 from .runtime.supervisor import Supervisor
 
@@ -96,10 +97,12 @@ def main(words: list[str]) -> int:
     parser.add_argument("--console", action="store_true", help="serve the web console and print its URL")
     options = parser.parse_args(words)
     supervisor = Supervised() if REPORTS in os.environ else None
-    if not supervisor and (options.processes > 1 or not must_keep_process()):
+    is_recycled = options.max_runs_per_process or options.max_memory_per_process  # a replacement may overlap
+    restart_pipes = [] if supervisor or options.processes > 1 or is_recycled else prepare_restart(words)
+    if not supervisor and (options.processes > 1 or not (restart_pipes or must_keep_process())):
         return Supervisor(words, max(1, options.processes)).run()
     try:
-        if not work(options, supervisor):
+        if not work(options, supervisor, restart_pipes):
             return 0
     except KeyboardInterrupt:
         return INTERRUPTED_STATUS
@@ -112,10 +115,10 @@ def main(words: list[str]) -> int:
     if sys.platform == "win32":  # it has no exec
         return Supervisor(words, 1).run()
     sys.stdout.flush()
-    os.execv(sys.executable, [sys.executable, *(interpreter_options() or ()), "-m", "flowfabric", *words])
+    os.execv(sys.executable, work_command(words))
 
 
-def work(options: argparse.Namespace, supervisor: Supervised | None) -> bool:
+def work(options: argparse.Namespace, supervisor: Supervised | None, restart_pipes: list[int]) -> bool:
     """Runs until SIGTERM. Returns True if this process must be replaced instead."""
     sources = Sources()
     if options.reload:
@@ -129,15 +132,17 @@ def work(options: argparse.Namespace, supervisor: Supervised | None) -> bool:
         sources.add_from(problem)
         sources.wait_for_change()
         return True
-    return run(app, options, sources, supervisor)
+    return run(app, options, sources, supervisor, restart_pipes)
 
 
-def run(app: App, options: argparse.Namespace, sources: Sources, supervisor: Supervised | None) -> bool:
+def run(
+    app: App, options: argparse.Namespace, sources: Sources, supervisor: Supervised | None, restart_pipes: list[int]
+) -> bool:
     report = supervisor.report if supervisor else lambda _event: None
     queues = [name for name in ",".join([*options.queues, options.lanes]).split(",") if name]
     names = "threads", "concurrency", "lease", "grace", "max_runs_per_process", "max_memory_per_process"
     worker = app.worker(queues=queues, module=options.app, **{name: getattr(options, name) for name in names})
-    worker._make_replaceable(can_be_killed=supervisor is not None)
+    worker._make_replaceable(can_be_killed=supervisor is not None, restart_pipes=restart_pipes)
     with worker:
         worker.wait(0)  # so that a SIGTERM right after the next message exits with 0
         report(STARTED)

@@ -189,7 +189,7 @@ class Worker:
 
     # ---- being replaced, under `python -m flowfabric work` ----
 
-    def _make_replaceable(self, *, can_be_killed: bool) -> None:
+    def _make_replaceable(self, *, can_be_killed: bool, restart_pipes: list[int]) -> None:
         """Call it before the worker starts. `wait` then also returns once the process has reached a maximum."""
 
         def note_spent(reason: str) -> None:
@@ -197,6 +197,7 @@ class Worker:
             self._wakeups.put(None)
 
         self._leases.is_supervised = can_be_killed
+        self._leases.restart_pipes = restart_pipes
         if (options := self._process_options) and (options.max_runs or options.max_memory_bytes):
             self._dispatcher.recycle(options, note_spent)
 

@@ -182,23 +182,42 @@ def test_recycling_waits_for_a_long_step_while_the_replacement_works(app: App, t
     assert [path.name for path in tmp_path.glob("go-*")] == [f"go-{pid}"]
 
 
-def test_work_replaces_a_process_without_usable_slots(app: App, tmp_path: Path) -> None:
-    with work(tmp_path, "--threads", "1", "--grace", "100ms"):
+@pytest.mark.parametrize("flags", [(), ("--max-runs-per-process", "100")], ids=["alone", "supervised"])
+def test_work_replaces_a_process_without_usable_slots(app: App, tmp_path: Path, flags: tuple[str, ...]) -> None:
+    with work(tmp_path, "--threads", "1", "--grace", "100ms", *flags) as process:
         first = app.remote("pid").submit().result(timeout=120)
         for _ in range(2):
             with pytest.raises(RunFailed, match="TimeoutError"):
                 app.remote("hangs").submit().result(timeout=120)
-        assert app.remote("pid").submit().result(timeout=120) != first
-        until(lambda: not process_start(first))
+        second = app.remote("pid").submit().result(timeout=120)
+        until(lambda: not process_start(first) if flags else second == process.pid)
 
 
 @pytest.mark.parametrize("culprit", ["holds_gil", "blocks_loop"])
-def test_a_frozen_worker_gives_up_its_runs_and_is_replaced(app: App, tmp_path: Path, culprit: str) -> None:
-    with work(tmp_path, "--lease", "3s") as supervisor:
+def test_a_frozen_worker_restarts_under_its_process_id(app: App, tmp_path: Path, culprit: str) -> None:
+    with work(tmp_path, "--lease", "3s") as process:
+        for _ in range(2):
+            app.remote(culprit).submit().result(timeout=120)
+            (tmp_path / "frozen").unlink()
+        assert app.remote("pid").submit().result(timeout=120) == process.pid
+        process.terminate()
+        assert process.wait(120) == 0
+
+
+def test_a_frozen_worker_does_not_restart_after_sigterm(app: App, tmp_path: Path) -> None:
+    app.remote("holds_gil").submit()
+    with work(tmp_path, "--lease", "3s", "--grace", "1h") as process:
+        until((tmp_path / "frozen").exists)
+        process.terminate()
+        process.wait(120)
+
+
+def test_a_frozen_worker_gives_up_its_runs_and_is_replaced(app: App, tmp_path: Path) -> None:
+    with work(tmp_path, "--lease", "3s", "--max-runs-per-process", "100") as supervisor:
         frozen = app.remote("pid").submit().result(timeout=120)
         neighbor = app.remote("waits").submit()
         until(lambda: list(tmp_path.glob("go-*")))
-        run = app.remote(culprit).submit()
+        run = app.remote("holds_gil").submit()
         until((tmp_path / "frozen").exists)
         until(lambda: not process_start(frozen))
         (tmp_path / "go").touch()

@@ -34,6 +34,8 @@ def debugs(task):
 def exits(task, status):
     os._exit(status) if status > 0 else os.kill(os.getpid(), -status)
 """
+SUPERVISED = ("--max-runs-per-process", "100")
+with_and_without_supervisor = pytest.mark.parametrize("flags", [(), SUPERVISED], ids=["alone", "supervised"])
 
 
 @pytest.fixture
@@ -52,10 +54,11 @@ def work(folder: Path, *before: str, flags: tuple[str, ...] = (), **options: Any
             process.kill()
 
 
-def test_the_worker_gets_interpreter_options_and_signals(app: App, tmp_path: Path) -> None:
-    with work(tmp_path, "-O") as process:
+@with_and_without_supervisor
+def test_the_worker_gets_interpreter_options_and_signals(app: App, tmp_path: Path, flags: tuple[str, ...]) -> None:
+    with work(tmp_path, "-O", flags=flags) as process:
         pid, optimize = app.remote("about").submit().result(timeout=120)
-        assert (pid != process.pid, optimize) == (True, 1)
+        assert (pid != process.pid, optimize) == (flags == SUPERVISED, 1)
         process.send_signal(signal.SIGHUP)
         until((tmp_path / "reloaded").exists)
         process.terminate()
@@ -65,15 +68,16 @@ def test_the_worker_gets_interpreter_options_and_signals(app: App, tmp_path: Pat
 @pytest.mark.parametrize("status", [3, -signal.SIGKILL])
 def test_the_command_ends_as_its_worker_does(app: App, tmp_path: Path, status: int) -> None:
     app.remote("exits").submit(status=int(status))
-    with work(tmp_path) as process:
+    with work(tmp_path, flags=SUPERVISED) as process:
         assert process.wait(120) == status
 
 
-def test_a_task_can_be_debugged_in_a_terminal(app: App, tmp_path: Path) -> None:
+@with_and_without_supervisor
+def test_a_task_can_be_debugged_in_a_terminal(app: App, tmp_path: Path, flags: tuple[str, ...]) -> None:
     keyboard, terminal = pty.openpty()
     take_terminal = "import os, sys; os.close(os.open(os.ttyname(0), os.O_RDWR)); os.execv(sys.argv[1], sys.argv[1:])"
     options = {"stdin": terminal, "stdout": terminal, "start_new_session": True}
-    command = work(tmp_path, "-c", take_terminal, sys.executable, **options)
+    command = work(tmp_path, "-c", take_terminal, sys.executable, flags=flags, **options)
     with open(keyboard, "r+b", 0) as user, open(terminal, "rb"), command as process:
         user.write(b"p secret\nc\n")
         assert app.remote("debugs").submit().result(timeout=120) == 42

@@ -28,6 +28,7 @@ RENEWER = Path(__file__).with_name("renewer.py")
 
 class Leases:
     is_supervised = False  # a supervisor replaces this process, so the renewer may end it if it freezes
+    restart_pipes: Collection[int] = ()  # with which the renewer restarts it instead (restarter.py)
 
     def __init__(self, place: Place, worker_id: str, lease_ms: int, register_again: Callable[[], None]) -> None:
         self.worker_id = worker_id
@@ -85,6 +86,7 @@ class Leases:
             "lease_ms": self.lease_ms,
             "file": self._file.path or self._file.descriptor,
             "is_supervised": self.is_supervised,
+            "restart_pipes": [*self.restart_pipes],
             "steps": self.running_steps.source,
         }
 
@@ -100,7 +102,7 @@ class Leases:
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,
                 text=True,
-                pass_fds=[] if sys.platform == "win32" else [terms["file"], terms["steps"]],
+                pass_fds=[] if sys.platform == "win32" else [terms["file"], terms["steps"], *self.restart_pipes],
                 **NO_TERMINAL,
             )
             assert self._process.stdin

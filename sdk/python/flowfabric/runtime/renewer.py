@@ -112,7 +112,11 @@ class Renewer:
         fields = {"frozen": True, "overdue": [*overdue]} if self._table[REPORTS_STEPS] else {"crashed": True}
         with contextlib.suppress(FlowFabricError):  # then the leases expire
             self._request("leave", steps, **fields)
-        if self._terms.get("is_supervised"):
+        pipes = self._terms.get("restart_pipes")
+        if pipes and not has_stop_signal(pipes[1]):
+            with contextlib.suppress(OSError):
+                os.write(pipes[0], b"r")
+        elif pipes or self._terms.get("is_supervised"):
             with contextlib.suppress(OSError):
                 os.kill(pid, FROZEN_SIGNAL)
                 if sys.platform != "win32":
@@ -144,6 +148,14 @@ class Renewer:
     def _post(self, name: str, fields: dict[str, Any]) -> Any:
         body = json.dumps(fields).encode()
         return self._client.request("POST", f"/v1/worker/{name}", body)
+
+
+def has_stop_signal(pipe: int) -> bool:
+    """Whether the worker has caught a signal that asks it to exit. See restarter.py."""
+    try:
+        return not {signal.SIGTERM, signal.SIGINT}.isdisjoint(os.read(pipe, 1 << 16))
+    except BlockingIOError:
+        return False
 
 
 def kill_processes(starts: list[Start]) -> None:

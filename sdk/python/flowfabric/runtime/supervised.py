@@ -30,10 +30,30 @@ def interpreter_options() -> list[str] | None:
     return words[:-2] if is_plain and all(not word.endswith(".py") for word in words) else None
 
 
+def work_command(words: list[str]) -> list[str]:
+    return [sys.executable, *(interpreter_options() or ()), "-m", "flowfabric", *words]
+
+
+def is_observed() -> bool:
+    return interpreter_options() is None or sys.gettrace() is not None
+
+
+def prepare_restart(words: list[str]) -> list[int]:
+    """Lets this process do without a supervisor, if possible. Returns the result of `start_restarter`.
+
+    Process 1 of a container needs the supervisor, which reaps the subprocesses of killed tasks.
+    """
+    if sys.platform == "linux" and os.getpid() != 1 and not is_observed():
+        with contextlib.suppress(ImportError, OSError):  # Python may lack ctypes, or be linked statically
+            from .restarter import start_restarter
+
+            return start_restarter(work_command(words))
+    return []
+
+
 def must_keep_process() -> bool:
     """A debugger or profiler observes only this process, and systemd accepts notifications only from it."""
-    is_observed = interpreter_options() is None or sys.gettrace() is not None
-    return is_observed or "NOTIFY_SOCKET" in os.environ or "LISTEN_PID" in os.environ
+    return is_observed() or "NOTIFY_SOCKET" in os.environ or "LISTEN_PID" in os.environ
 
 
 class Supervised:

@@ -1,7 +1,7 @@
 """The parent process of `python -m flowfabric work`. It starts the worker processes and replaces them.
 
-Even a single worker has this parent, because a frozen process cannot replace itself. The pair then behaves like one
-process: they share the terminal, signals reach the worker, and each of the two ends with the other.
+A single worker has this parent if it is recycled or cannot restart itself (restarter.py). The pair then behaves like
+one process: they share the terminal, signals reach the worker, and each of the two ends with the other.
 """
 
 import contextlib
@@ -15,7 +15,7 @@ from collections import deque
 from typing import Any
 
 from .renewer import FROZEN_SIGNAL
-from .supervised import DRAINING, EXITING, REPEAT_S, REPORTS, STARTED, interpreter_options, say
+from .supervised import DRAINING, EXITING, REPEAT_S, REPORTS, STARTED, say, work_command
 
 CHECK_S = 0.25
 EXIT_S = 5.0  # for exit handlers; an abandoned call on another thread can keep a process from exiting
@@ -44,7 +44,7 @@ class WorkerProcess:
                 os.set_inheritable(target, True)
                 options["close_fds"] = False  # the program may use others that the command has inherited
             self._reports = opened.enter_context(open(source, "rb", buffering=0))
-            command = [sys.executable, *(interpreter_options() or ()), "-m", "flowfabric", *words]
+            command = work_command(words)
             self.process = subprocess.Popen(command, env={**os.environ, REPORTS: f"{os.getpid()} {target}"}, **options)
             self._opened = opened.pop_all()
 
