@@ -118,8 +118,6 @@ class Audit:
         is_unsaved = last.outcome == "stop" or (last.outcome == "end" and is_excused and status != "completed")
         if status == "interrupted" or (is_unsaved and node["at_most_once"] and status == "failed"):  # StepInterrupted
             self.counts["interrupted steps"] += 1
-        elif "patience_ms" in node and status == "withdrawn":
-            self.counts["abandoned steps not shown as interrupted"] += 1
         elif is_unsaved and last.started >= self._seen.retried_at:  # a manual retry clears unfinished steps
             yield Violation("not shown as interrupted", name, f"is {status}")
         if is_excused:

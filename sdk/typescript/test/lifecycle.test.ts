@@ -87,6 +87,17 @@ test("steps that the handler cancels or leaves behind are interrupted, and their
   assert.match(warnings.join(), /without awaiting "forgotten"/);
 });
 
+test("the loser of a race is interrupted even if the handler throws at once", async (context) => {
+  const { app } = await setUp(context);
+  const order = app.task("order", async (task) => {
+    await task.race([task.step("slow", () => gate().opened), task.step("fast", () => 1)]);
+    throw new Error("declined");
+  });
+  const run = await order.submit();
+  await reaches(run, "failed");
+  assert.deepEqual(await stepStatuses(run), { fast: "completed", slow: "interrupted" });
+});
+
 test("a cancelled run's retry is uncertain, and reuses a late result", async (context) => {
   const { app } = await setUp(context);
   const mayReturn = gate();

@@ -243,7 +243,9 @@ export class Invocation {
 
   stop(outcome: Outcome): void {
     if (!this.outcome && outcome === "interrupted") this.#noteStragglingHandler();
-    this.#interrupted = this.running();
+    // A failure drops the withdrawals that are still unsent, but the server must learn that their steps had started.
+    const abandoned = this.#withdrawals.splice(0).flatMap(({ running }) => running ?? []);
+    this.#interrupted = abandoned.length > 0 ? [...abandoned, ...(this.running() ?? [])] : this.running();
     this.outcome = outcome;
     this.cancellation?.stopGrace();
     for (const operation of this.pending) this.#close(operation);
