@@ -100,7 +100,7 @@ class Audit:
             if status == "running":
                 yield Violation("still running", name)
         for node, parents in self._nodes:
-            if not self._saga.is_hasty and len(self._calls[f"undo {node['id']}"]) > 1:
+            if not all(map(self._may_repeat_cleanup, self._calls[f"undo {node['id']}"][1:])):
                 yield Violation("compensated twice", node["id"])
             if node["op"] == "effect" and self._calls[node["id"]] and not self._is_cut_off(parents):
                 yield from self._check_effect(node, parents)
@@ -140,6 +140,10 @@ class Audit:
             self.counts["compensations"] += 1
             if not self._is_undone(name):
                 yield Violation("not compensated", name)
+
+    def _may_repeat_cleanup(self, repeat: Call) -> bool:
+        """A failure in another branch interrupts cleanup that outlasts the grace period. A cancellation never does."""
+        return self._saga.is_hasty and any(entry["event"] == "error" for entry in self._seen.entries[: repeat.started])
 
     def _is_undone(self, name: str) -> bool:
         return any(undo.outcome == "end" for undo in self._calls[f"undo {name}"])

@@ -14,7 +14,7 @@ from pathlib import Path
 from conductor import Conductor
 from plans import Plan, random_plan, smaller_plans
 from proxy import seeded_plan
-from run import split_commands
+from seeded_options import FAILURES_SHOWN, PATIENCE_S, parse_options
 from stage import Stage
 
 MODES = ("uninterrupted", "suspended", "faults")
@@ -22,10 +22,8 @@ BATCH = 250  # programs that run concurrently
 SLOTS = 1000  # more than a batch and its children need, because a blocked step occupies a slot
 KILLS = 3  # in each batch
 FAULT_ONE_IN = 12
-PATIENCE_S = 120.0
 SHRINK_PATIENCE_S = 5.0
 STARTUP_S = 30.0
-FAILURES_SHOWN = 10
 
 
 @dataclass
@@ -123,18 +121,10 @@ def check(suite: Suite, seeds: range, shrink: bool) -> bool:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--seed", type=int, default=1, help="the seed of the first program (default: 1)")
-    parser.add_argument("--count", type=int, default=BATCH, help=f"the number of programs (default: {BATCH})")
     parser.add_argument("--mode", choices=MODES, action="append", help="run only this mode")
-    parser.add_argument("--patience", type=float, default=PATIENCE_S, help="seconds without progress until a failure")
-    parser.add_argument("--no-shrink", action="store_true", help="don't look for a smaller failing program")
-    parser.add_argument("drivers", nargs=argparse.REMAINDER, metavar="DRIVER … [-- DRIVER …]")
-    options = parser.parse_args()
-    if not options.drivers or options.count < 1:
-        parser.error("pass the command that starts a driver, and a count of at least 1")
-    seeds = range(options.seed, options.seed + options.count)
-    suites = (Suite(split_commands(options.drivers), mode, options.patience) for mode in options.mode or MODES)
-    return not all(check(suite, seeds, shrink=not options.no_shrink) for suite in suites)
+    options = parse_options(parser)
+    suites = (Suite(options.commands, mode, options.patience) for mode in options.mode or MODES)
+    return not all(check(suite, options.seeds, shrink=not options.no_shrink) for suite in suites)
 
 
 if __name__ == "__main__":

@@ -14,8 +14,8 @@ from typing import NamedTuple
 
 from child_processes import DEADLINE_S
 from ledger import Audit, Ledger, Observation, Violation
-from run import split_commands
 from saga_generator import CANCEL, HASTY, Event, Saga, random_saga, smaller_blocks
+from seeded_options import FAILURES_SHOWN, PATIENCE_S, parse_options
 from stage import RequestFailed, Stage
 
 CONCURRENCY = 100  # programs
@@ -24,9 +24,7 @@ SLOTS = 1000
 POLL_S = 0.01
 MAX_POLL_S = 0.5
 QUIET_S = 0.3  # after this long without a new entry, a program is probably waiting for the next event
-PATIENCE_S = 120.0
 MAX_RETRIES = 5
-FAILURES_SHOWN = 10
 SHRINK_PATIENCE_S = 10.0
 SHRINK_COPIES = 6  # of each variant, because a failure can depend on timing
 FINAL_STATUSES = ("completed", "failed", "cancelled", "timed_out")
@@ -218,19 +216,12 @@ def explain(result: Result) -> str:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--seed", type=int, default=1, help="the seed of the first program (default: 1)")
-    parser.add_argument("--count", type=int, default=250, help="the number of programs (default: 250)")
     parser.add_argument("--cancellation", choices=("once", "all"), help="use only this value of the task option")
-    parser.add_argument("--patience", type=float, default=PATIENCE_S, help="seconds to wait for a run to finish")
-    parser.add_argument("--no-shrink", action="store_true", help="don't look for a smaller failing program")
-    parser.add_argument("drivers", nargs=argparse.REMAINDER, metavar="DRIVER … [-- DRIVER …]")
-    options = parser.parse_args()
-    if not options.drivers or options.count < 1:
-        parser.error("pass the command that starts a driver, and a count of at least 1")
+    options = parse_options(parser)
     cancellations = [options.cancellation] if options.cancellation else ["once", "all"]
-    suite, seeds = Suite(split_commands(options.drivers), options.patience), range(options.seed, sys.maxsize)
+    suite = Suite(options.commands, options.patience)
     for start in range(0, options.count, BATCH):
-        batch = [random_saga(seed, cancellations) for seed in seeds[start : min(start + BATCH, options.count)]]
+        batch = [random_saga(seed, cancellations) for seed in options.seeds[start : start + BATCH]]
         if failed := sorted(suite.run(batch), key=lambda result: len(result.seen.entries)):
             print(f"failed: {len(failed)} of {len(batch)} programs in a batch")
             print(*map(describe, failed[:FAILURES_SHOWN]), sep="\n", flush=True)

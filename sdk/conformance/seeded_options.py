@@ -1,0 +1,23 @@
+"""The command line options that the random programs and the random sagas share."""
+
+import argparse
+
+from run import split_commands
+
+PATIENCE_S = 120.0
+FAILURES_SHOWN = 10
+
+
+def parse_options(parser: argparse.ArgumentParser) -> argparse.Namespace:
+    """Adds the shared options and parses the command line. The result also has `seeds` and the drivers' `commands`."""
+    parser.add_argument("--seed", type=int, default=1, help="the seed of the first program (default: %(default)s)")
+    parser.add_argument("--count", type=int, default=250, help="the number of programs (default: %(default)s)")
+    parser.add_argument("--patience", type=float, default=PATIENCE_S, help="seconds without progress until a failure")
+    parser.add_argument("--no-shrink", action="store_true", help="don't look for a smaller failing program")
+    parser.add_argument("drivers", nargs=argparse.REMAINDER, metavar="DRIVER … [-- DRIVER …]")
+    options = parser.parse_args()
+    if not options.drivers or options.count < 1:
+        parser.error("pass the command that starts a driver, and a count of at least 1")
+    options.seeds = range(options.seed, options.seed + options.count)
+    options.commands = split_commands(options.drivers)
+    return options
