@@ -248,8 +248,6 @@ const struct op_code op_code_await_children = {sizeof(struct handle_body), await
 
 /* ---- cancel_children: those that go on after their parent has ended, some at a time ---- */
 
-enum { CANCEL_AT_ONCE = 32 };
-
 static void cancel_declare(struct declare *d, const void *args, const void *prep) {
   const struct cancel_children_args *a = args;
   (void)prep;
@@ -275,11 +273,14 @@ enum ff_rc children_find(struct tx *tx, const struct execution *x, uint32_t most
   if (!x->open_children) return FF_OK;
   out->items = ARENA_ARRAY(tx_arena(tx), const struct execution *, most);
   TRY(tx_scan_open(tx, INDEX_step_by_execution, &from, false, x->step_count + 1, &scan));
-  for (const void *record; out->count < most;) {
+  uint32_t loading = 0;
+  for (const void *record; out->count + loading < most;) {
     TRY(tx_scan_next(&scan, &record));
     const struct step *s = record;
     if (!s || s->generation != x->generation) break;
-    tx_note(children_add(tx, s, out), &worst);
+    enum ff_rc rc = children_add(tx, s, out);
+    loading += rc == FF_MISS;
+    tx_note(rc, &worst);
   }
   return worst;
 }
@@ -309,7 +310,7 @@ static enum ff_rc cancel_run(struct tx *tx, const void *args, const void *prep, 
   if (in_grace && read->children_asked) return FF_OK;
   r->outcome = FF_outcome_cancelled;
   if (in_grace) return children_ask_next(tx, read);
-  TRY(children_find(tx, read, CANCEL_AT_ONCE, &open));
+  TRY(children_find(tx, read, CHILDREN_AT_ONCE, &open));
   if (!open.count)
     tx_edit_execution(tx, read)->open_children = 0; /* what is gone needs no cancelling */
   return children_cancel(tx, open, TEXT_LIT("the parent run finished"));

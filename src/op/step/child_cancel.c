@@ -6,7 +6,7 @@
 #include "op/step/child.h"
 #include "op/step/open_steps.h"
 
-enum { GRACE_MS = 5 * 60 * 1000, ASK_AT_ONCE = 32 };
+enum { GRACE_MS = 5 * 60 * 1000 };
 
 enum ff_rc child_ask(struct tx *tx, const struct execution *parent, struct step *s) {
   const struct execution *child = NULL;
@@ -58,12 +58,12 @@ enum ff_rc children_ask_next(struct tx *tx, const struct execution *read) {
   enum ff_rc worst = FF_OK;
   uint32_t asked = 0;
   TRY(steps_load_all(tx, read, &all));
-  for (uint32_t i = 0; i < all.count && asked < ASK_AT_ONCE; i++) {
+  for (uint32_t i = 0; i < all.count && asked < CHILDREN_AT_ONCE; i++) {
     if (!child_goes_on(all.items[i]) || all.items[i]->child_asked) continue;
     tx_note(child_ask(tx, read, tx_edit_step(tx, all.items[i])), &worst);
     asked++;
   }
   TRY(worst);
-  if (asked < ASK_AT_ONCE) tx_edit_execution(tx, read)->children_asked = 1;
+  if (asked < CHILDREN_AT_ONCE) tx_edit_execution(tx, read)->children_asked = 1;
   return FF_OK;
 }

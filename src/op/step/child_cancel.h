@@ -15,6 +15,9 @@
 
 #define CANCEL_RECORD_NAME "cancel requested"
 
+/* How many children one commit asks or cancels. Each commit reads the parent's steps again, so there must be few. */
+enum { CHILDREN_AT_ONCE = 500 };
+
 /* Asks the child of this open step to cancel. A child that never started is cancelled at once. */
 enum ff_rc child_ask(struct tx *, const struct execution *parent, struct step *) MUST_USE;
 /* The child of this step has just finished. */
