@@ -116,9 +116,15 @@ static void print_replay(const struct cli *cli, const char *id, const struct ff_
   const char *step = ff_error_context_get(error, "from_step");
   const char *key = ff_error_context_get(error, "from_key");
   char quoted[3][300], line[1000], shown[FF_ID_MAX];
+  const char *verb = cli->verb && strcmp(cli->verb->name, "retry") == 0 ? "retry" : "replay";
+  if (id && ff_error_context_get(error, "fresh")) {
+    snprintf(line, sizeof line, "    ff %s %s --fresh", verb,
+             cli_quoted(cli_id(id, shown), quoted[0], sizeof quoted[0]));
+    print_clean(line);
+    fputc('\n', stderr);
+  }
   if (!id || !step || !is_shown_whole(step) || (key && !is_shown_whole(key))) return;
-  snprintf(line, sizeof line, "    ff %s %s --from %s%s%s",
-           cli->verb && strcmp(cli->verb->name, "retry") == 0 ? "retry" : "replay",
+  snprintf(line, sizeof line, "    ff %s %s --from %s%s%s", verb,
            cli_quoted(cli_id(id, shown), quoted[0], sizeof quoted[0]),
            cli_quoted(step, quoted[1], sizeof quoted[1]), key ? " --from-key " : "",
            key ? cli_quoted(key, quoted[2], sizeof quoted[2]) : "");
@@ -129,7 +135,9 @@ static void print_replay(const struct cli *cli, const char *id, const struct ff_
 int cli_fail_about(const struct cli *cli, const char *subject, const struct ff_error *error) {
   fflush(stdout);
   fprintf(stderr, "ff: %s", ff_code_name(error->code));
-  if (error->detail[0]) {
+  if (error->code == FF_CODE_execution_not_terminal) { /* its released response has no message */
+    fputs(": the run has not finished", stderr);
+  } else if (error->detail[0]) {
     fputs(": ", stderr);
     print_clean(error->detail);
   }

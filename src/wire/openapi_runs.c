@@ -169,6 +169,7 @@ static void put_operating(struct buffer *out) {
           "\"name\":" TEXT ",\"key\":" TEXT ",\"status\":" TEXT ",\"count\":" COUNT)
       ",\"run_plan\":" OBJECT(
           "\"kept\":" COUNT ",\"repeated\":" COUNT ",\"from_step\":" TEXT ",\"from_key\":" TEXT
+          ",\"fresh\":" YES
           ",\"more\":" YES ",\"replaced\":" YES ",\"uncertain\":" YES ",\"runs\":" LIST_OF(OBJECT(
               "\"id\":" TEXT ",\"task\":" TEXT ",\"key\":" TEXT ",\"parent\":" TEXT
               ",\"action\":" TEXT ",\"reason\":" TEXT ",\"kept\":" COUNT ",\"repeated\":" COUNT

@@ -62,6 +62,7 @@ void run_write_preview(struct buffer *out, const struct ff_preview_retry_result 
   write_count(out, "repeated", r->repeated);
   write_text(out, "from_step", r->from_step);
   write_text(out, "from_key", r->from_key);
+  write_flag(out, "fresh", r->runs.count && r->runs.items[0].reason.len);
   write_flag(out, "more", r->more);
   write_flag(out, "replaced", r->replaced);
   write_flag(out, "uncertain", r->uncertain);

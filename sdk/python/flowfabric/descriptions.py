@@ -154,6 +154,7 @@ class RetryPreview:
         uncertain: If true, the run lost its lease, so a step that had just started may repeat without being listed.
         from_step: The step to pass to `Run.retry` if the run continued after that step had failed, or `None`.
         from_key: The key of that step, or `None`.
+        fresh: If true, the run cleaned up after a cancellation, so pass `fresh=True` to `Run.retry`.
     """
 
     kept: int
@@ -162,6 +163,7 @@ class RetryPreview:
     uncertain: bool
     from_step: str | None
     from_key: str | None
+    fresh: bool
 
 
 @dataclasses.dataclass(frozen=True)
@@ -252,6 +254,7 @@ def read_retry_preview(fields: dict[str, Any]) -> RetryPreview:
         uncertain=fields.get("uncertain", False),
         from_step=fields.get("from_step"),
         from_key=fields.get("from_key") or None,
+        fresh=fields.get("fresh", False),
     )
 
 

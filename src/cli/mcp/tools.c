@@ -89,7 +89,7 @@ static const struct mcp_tool tools[] = {
       {"period", MCP_STRING, "How far to look back, such as 15m, 24h or 7d. The default is 1h."}}},
     {"preview_retry", "Preview a retry",
      "Shows which steps and child runs retry_run would keep and which it would repeat, and changes "
-     "nothing. If the preview has a `from_step`, pass it and any `from_key` to retry_run.",
+     "nothing. If the preview has `from_step`, `from_key` or `fresh`, pass them to retry_run.",
      MCP_READS, true, ROUTE(retry), 100, PREVIEW, mcp_preview_retry, {WHICH_RUN, RETRY_OPTIONS}},
     {"start_run", "Start a run",
      "Submits a run of a task and returns without waiting for it. Get the task's input schema from "

@@ -295,7 +295,9 @@ static void show_planned_run(const struct cli *cli, const struct ff_planned_run 
   cli_print_line("%s %s%s %s%s%s", cli_line(run->action, action, sizeof action),
                  run->parent.text[0] ? "child " : "", cli_id(run->execution_id.text, id),
                  cli_line(run->task, task, sizeof task), *key ? " " : "", key);
-  if (run->reason.len)
+  if (run->reason.len && !run->parent.text[0])
+    puts("  The run cleaned up after a cancellation, so this plan needs --fresh");
+  else if (run->reason.len)
     cli_print_line("  Retry this child first: %s", cli_line(run->reason, text, sizeof text));
   for (size_t i = 0; i < run->kept_steps.count; i++) {
     const struct ff_planned_step *s = &run->kept_steps.items[i];

@@ -123,7 +123,11 @@ static enum ff_rc plan_root(struct preview *p, struct visit *v, struct ff_previe
   if (flow && flow_is_cancelling(flow))
     return error_set(e, FF_CODE_flow_already_terminal, "the flow is cancelled");
   if (retry_plan_make(p->tx, v->x, &v->options, &plan, &why) == FF_MISS) return FF_MISS;
-  if (plan.continued_after) {
+  if (plan.was_cleaned_up) {
+    v->options.fresh = true;
+    p->run->action = TEXT_LIT("restart");
+    p->run->reason = arena_text(tx_arena(p->tx), ff_text(why.detail));
+  } else if (plan.continued_after) {
     r->from_step = v->options.from_step = plan.continued_after->name;
     r->from_key = v->options.from_key = plan.continued_after->step_key;
   }

@@ -3,6 +3,7 @@
  */
 #include "op/step/retry_plan.h"
 
+#include "op/step/child_cancel.h"
 #include "op/step/running.h"
 
 static bool started_after(const struct step *s, const struct step *other) {
@@ -61,6 +62,23 @@ static enum ff_rc plan_from_step(struct retry_plan *p, const struct ff_replay_ex
   return suggest(rc, named, e);
 }
 
+/* Resuming from the cancellation would complete the run with, for example, a charge that was refunded. */
+static enum ff_rc reject_after_cleanup(struct retry_plan *p, const struct step *latest,
+                                       struct ff_error *e) {
+  for (uint32_t i = 0; i < p->steps.count; i++) {
+    const struct step *s = p->steps.items[i];
+    p->was_cleaned_up |= text_equal_c(s->name, CANCEL_RECORD_NAME) && started_after(latest, s);
+  }
+  if (!p->was_cleaned_up) return FF_OK;
+  enum ff_rc rc = error_field(e, FF_CODE_invalid_input, "from_step",
+                              "step \"" TEXT_FMT
+                              "\" ran after a cancellation request and may have undone earlier "
+                              "steps, so retry with fresh",
+                              TEXT_ARG(latest->name));
+  error_context(e, "fresh", "true");
+  return rc;
+}
+
 /* A step that started after a failure may have compensated for it, as a refund does, so the operator has to decide. */
 static enum ff_rc plan_without_failures(struct retry_plan *p, struct ff_error *e) {
   const struct step *first = NULL,
@@ -76,6 +94,7 @@ static enum ff_rc plan_without_failures(struct retry_plan *p, struct ff_error *e
     if (!p->fates[i] && (!latest || p->steps.items[i]->behind > latest->behind))
       latest = p->steps.items[i];
   if (!first || !latest || !started_after(latest, first)) return FF_OK;
+  TRY(reject_after_cleanup(p, latest, e));
   p->continued_after = first;
   enum ff_rc rc = error_field(e, FF_CODE_invalid_input, "from_step",
                               "step \"" TEXT_FMT "\" started after step \"" TEXT_FMT

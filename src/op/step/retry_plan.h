@@ -20,6 +20,8 @@ struct retry_plan {
   uint8_t *fates; /* enum step_fate, for each step */
   /* Set with an error: the first failed step that the run continued after. */
   const struct step *continued_after;
+  /* Set with an error: steps ran after a cancellation request, and may have undone the earlier ones. */
+  bool was_cleaned_up;
 };
 
 enum ff_rc retry_check_options(const struct ff_replay_execution_args *, struct ff_error *) MUST_USE;

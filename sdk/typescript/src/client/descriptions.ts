@@ -67,6 +67,8 @@ export interface RetryPreview {
   /** Present if the retry needs this `fromStep`, because the run continued after a failed step. */
   fromStep?: string;
   fromKey?: string;
+  /** Present if the retry needs `fresh`, because the run cleaned up after a cancellation. */
+  fresh?: boolean;
   /** The run, followed by the descendants that would run again. There are at most 100, with 100 steps each. */
   runs: {
     id: string;
@@ -89,7 +91,7 @@ export const describeRun = (fields: object) => fromWire(fields, RUN_FIELDS) as R
 export const describeStep = (fields: object) => fromWire(fields, STEP_FIELDS.split(" ")) as StepDescription;
 
 export function describePreview(fields: { runs?: object[] }): RetryPreview {
-  const preview = fromWire(fields, ["kept", "repeated", "uncertain", "from_step", "from_key"]) as RetryPreview;
+  const preview = fromWire(fields, ["kept", "repeated", "uncertain", "from_step", "from_key", "fresh"]) as RetryPreview;
   const runs = (fields.runs ?? []).map((run) => {
     const plan = fromWire(run, ["id", "task", "action", "repeated_steps"]) as RetryPreview["runs"][number];
     return { ...plan, repeatedSteps: plan.repeatedSteps ?? [] };
