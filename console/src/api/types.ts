@@ -91,6 +91,7 @@ export interface RetryPlan {
   uncertain?: boolean;
   kept?: number;
   repeated?: number;
+  fresh?: boolean;
   from_step?: string;
   from_key?: string;
   more?: boolean;

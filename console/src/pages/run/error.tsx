@@ -6,14 +6,21 @@ import { ErrorDetails, type TracebackPart } from '../../ui/value';
 import { loadSteps } from './data';
 
 const MAX_DEPTH = 5;
+const SAVED_FIELDS = /\nalso: saved fields .*$/;
 
-/** A caller's message contains the whole message of the step that failed, followed by the caller's own frames. */
+/** The part of the step's message that `message` quotes. Python omits the last line, which restores the exception. */
+function findQuote(message: string, { error }: Step): string | undefined {
+  const whole = error?.message ?? '';
+  return [whole, whole.replace(SAVED_FIELDS, '')].find((text) => text.includes('\n') && message.includes(text));
+}
+
+/** A caller's message contains the message of the step that failed, followed by the caller's own frames. */
 async function findParts(message: string, steps: Step[], abort: AbortSignal): Promise<TracebackPart[]> {
   const parts: TracebackPart[] = [];
   while (parts.length < MAX_DEPTH) {
-    const step = steps.find(({ error }) => error?.message?.includes('\n') && message.includes(error.message));
+    const step = steps.find((one) => findQuote(message, one));
     if (!step) break;
-    const inner = step.error!.message!;
+    const inner = findQuote(message, step)!;
     message = message.slice(0, message.indexOf(inner) + inner.length);
     parts.unshift({ title: `In ${step.child ? 'child run' : 'step'} ${stepName(step)}`, end: message.length });
     // The child may have been deleted already.

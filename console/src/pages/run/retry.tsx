@@ -161,8 +161,9 @@ export function RetryDialog({ run, from }: { run: RunDetails; from?: Step }) {
   const chosen: RetryOptions = fresh ? { fresh } : { from_step: from?.name, from_key: from?.key };
   const preview = useQuery(`${fresh}`, (abort) => previewRetry(run.id, chosen, abort), REFRESH.onAction);
   const plan = preview.data;
-  // The server chooses a step if the run continued after a failure.
-  const options = plan?.from_step && !fresh ? { from_step: plan.from_step, from_key: plan.from_key } : chosen;
+  // The server chooses a step if the run continued after a failure, and a fresh start after cleanup.
+  const suggested = { from_step: plan?.from_step, from_key: plan?.from_key, fresh: plan?.fresh };
+  const options = (plan?.from_step || plan?.fresh) && !fresh ? suggested : chosen;
   const fromName = options.from_step && stepName({ name: options.from_step, key: options.from_key });
   const parent = !handledRun(run) && run.ancestors?.at(-1);
   return (
@@ -181,6 +182,9 @@ export function RetryDialog({ run, from }: { run: RunDetails; from?: Step }) {
           compensated for the failure.
         </p>
       )}
+      {plan?.fresh && (
+        <p class="warning">The run cleaned up after its cancellation, so it starts over without its saved results.</p>
+      )}
       <Loaded query={preview}>{(loaded) => <PlanSummary plans={[loaded]} />}</Loaded>
       {verb === 'Rerun' && <p>The current result moves to the run's list of attempts.</p>}
       {parent && (
@@ -189,7 +193,7 @@ export function RetryDialog({ run, from }: { run: RunDetails; from?: Step }) {
           <a href={runLink(parent.id)}>{runName(parent)}</a> to resume both.
         </p>
       )}
-      {!from && (
+      {!from && !plan?.fresh && (
         <label class="checkbox">
           <input type="checkbox" checked={fresh} onChange={() => setFresh(!fresh)} />
           Discard all saved results and start over

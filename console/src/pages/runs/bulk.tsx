@@ -108,7 +108,8 @@ async function findRuns(target: Target, action: BulkAction, abort: AbortSignal):
 }
 
 /** A run needs a decision if it, or one of its children, continued after a failed step. */
-const isStraightforward = (plan: RetryPlan) => !plan.from_step && plan.runs.every((run) => run.action !== 'blocked');
+const isStraightforward = (plan: RetryPlan) =>
+  !plan.from_step && !plan.fresh && plan.runs.every((run) => run.action !== 'blocked');
 
 /** Leaves out children that their parent will resume, replaced runs, and runs that can't be retried as they are. */
 async function planRetries(batch: Batch, abort: AbortSignal): Promise<Batch> {
