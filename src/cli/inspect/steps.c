@@ -25,12 +25,17 @@ static struct listed_step listed_step(const struct ff_list_steps_result *page, s
                               started ? ff_word(FF_WORD_history_state, state) : NULL};
 }
 
-static const char *state_of(struct listed_step listed) {
+static const char *status_of(struct listed_step listed) {
   const struct ff_step *s = listed.step;
   if (listed.started) return listed.started;
-  if (cli_for_people() && s->state == FF_step_state_done) return "completed";
-  if (cli_for_people() && s->state == FF_step_state_trying) return s->tries ? "retrying" : "queued";
+  if (s->state == FF_step_state_done) return "completed";
+  if (s->state == FF_step_state_trying) return s->tries ? "retrying" : "queued";
   return ff_word(FF_WORD_step_state, s->state);
+}
+
+static const char *state_of(struct listed_step listed) {
+  if (listed.started || cli_for_people()) return status_of(listed);
+  return ff_word(FF_WORD_step_state, listed.step->state);
 }
 
 /* What it has given, lacks or waits for. Of a large result only the size comes with a list. */
@@ -104,7 +109,9 @@ static void print_steps(struct cli *cli, const char *id, struct listed_step *ste
   else cli_list_begin(&list, cli);
   for (size_t i = 0; i < count; i++)
     if (as_table) add_step(&table, &times, steps[i]);
-    else cli_list_item(&list, cli_described("list_steps", "steps"), steps[i].step);
+    else
+      cli_list_item_with_status(&list, cli_described("list_steps", "steps"), steps[i].step,
+                                status_of(steps[i]));
   if (as_table) cli_table_print(&table, stdout);
   else cli_list_end(&list);
   cli_step_times_fini(&times);
@@ -186,7 +193,8 @@ const struct cli_verb cli_verb_steps = {
     .notes =
         "Scripts create steps with `ff step`. Task functions create them through an SDK\n"
         "or the C library. A step is `interrupted` if it started and its outcome was not\n"
-        "saved, so its side effects may have happened.",
+        "saved, so its side effects may have happened. In JSON, the field `status` shows\n"
+        "whether a step is `running` or `interrupted`.",
     .run = run_steps,
     .watches = true,
 };

@@ -38,6 +38,9 @@ struct cli_list {
 };
 void cli_list_begin(struct cli_list *list, const struct cli *cli);
 void cli_list_item(struct cli_list *list, const struct ff_struct *description, const void *value);
+/* Adds the field "status", unless it is NULL. The word must need no escaping. */
+void cli_list_item_with_status(struct cli_list *list, const struct ff_struct *description,
+                               const void *value, const char *status);
 void cli_list_end(struct cli_list *list);
 /* Ends what a verb lists, as a table or as JSON, and releases the table. When there was none of `what`, a note names
  * the store; NULL = without it. Answers `code`. */

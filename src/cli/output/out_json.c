@@ -208,8 +208,7 @@ static void print_field(FILE *out, const struct ff_field *field, const void *val
   }
 }
 
-void cli_json_struct(FILE *out, const struct ff_struct *description, const void *value) {
-  fputc('{', out);
+static void print_fields(FILE *out, const struct ff_struct *description, const void *value) {
   for (uint32_t i = 0; i < description->field_count; i++) {
     if (i) fputc(',', out);
     const struct ff_field *field = &description->fields[i];
@@ -221,6 +220,11 @@ void cli_json_struct(FILE *out, const struct ff_struct *description, const void 
       print_field(out, field, value);
     }
   }
+}
+
+void cli_json_struct(FILE *out, const struct ff_struct *description, const void *value) {
+  fputc('{', out);
+  print_fields(out, description, value);
   fputc('}', out);
 }
 
@@ -237,9 +241,17 @@ void cli_list_begin(struct cli_list *list, const struct cli *cli) {
 }
 
 void cli_list_item(struct cli_list *list, const struct ff_struct *description, const void *value) {
+  cli_list_item_with_status(list, description, value, NULL);
+}
+
+void cli_list_item_with_status(struct cli_list *list, const struct ff_struct *description,
+                               const void *value, const char *status) {
   if (list->array && list->count) fputc(',', list->out);
   if (list->array) fputc('\n', list->out);
-  cli_json_struct(list->out, description, value);
+  fputc('{', list->out);
+  print_fields(list->out, description, value);
+  if (status) fprintf(list->out, ",\"status\":\"%s\"", status);
+  fputc('}', list->out);
   if (!list->array) fputc('\n', list->out);
   list->count++;
 }
