@@ -325,7 +325,7 @@ static const struct {
   uint64_t required, optional;
 } command_shapes[FF_command_type_COUNT] = {
     [FF_command_type_save_step] = {F(name), STEP | F(value) | F(took_ms) | F(input) | F(late) |
-                                                F(value_types)},
+                                                F(value_types) | F(values)},
     [FF_command_type_fail_step] = {F(name), STEP | F(error) | F(attempt) | F(retries) | F(backoff) |
                                                 F(retry_after_ms) | F(final) | F(took_ms) |
                                                 F(input)},

@@ -2,12 +2,16 @@
 
 import hashlib
 import json
+import os
+import shlex
 import urllib.parse
 
-from http_api import run_cases, serving
+from http_api import EventReader, run_cases, serving, wait_for
+from stores import empty_store
 from worker_protocol import HOUR_MS, KIB, Worker, problem
 
 RECORD = "cancel requested"
+MANY_CHILDREN = 9990 if os.environ.get("FF_SOAK") else 1100
 
 
 def begin(worker, **submission):
@@ -39,6 +43,9 @@ def interrupted_steps_and_late_results(server):
     assert worker.post("heartbeat", leases=[lease], running=running) == {"lost": []}
     assert statuses(server, run) == {"charge": "running", "mail": "running"}
     assert worker.steps(lease).json["steps"] == []
+    listed = json.loads(server.ff("steps", run, "-o", "json").stdout)
+    assert {(step["state"], step["status"]) for step in listed} == {("trying", "running")}
+    assert "the run has not finished" in server.ff("retry", run, "--dry-run").stderr
 
     server.ok("POST", f"/v1/runs/{run}/cancel")
     assert statuses(server, run) == {"charge": "interrupted", "mail": "interrupted"}
@@ -64,6 +71,21 @@ def late_result_reaches_the_next_worker(server):
     [event] = worker.post("events", runs=[{"lease": lease}])["events"]
     assert (event["step"]["name"], event["step"]["value"]) == ("charge", 1)
     assert worker.apply(lease, {"type": "save_step", "name": "charge", "value": 2})[0]["step"]["value"] == 1
+
+
+def late_results_replace_events(server):
+    worker = Worker(server)
+    run, lost = begin(worker)
+    worker.apply(lost, {"type": "emit", "name": "write", "values": ["a"]}, {"type": "release"})
+    lease = worker.claim()["lease"]
+    worker.apply(lease, *({"type": "emit", "name": name, "values": ["x"]} for name in ("write", "silent")))
+    save = {"type": "save_step", "name": "write", "late": True, "values": ["a", "b"]}
+    assert problem(worker.apply(lost, {**save, "values": ["x" * 64 * KIB]})[0]) == ("payload_too_large", "values")
+    worker.apply(lost, save, save, {**save, "name": "silent", "values": []})
+    worker.apply(lease, {"type": "emit", "name": "write", "position": 1, "values": ["y"]})
+    worker.apply(lease, {"type": "save_step", "name": "write"}, {"type": "finish"})
+    events = EventReader(server, f"/v1/runs/{run}/stream").rest()[:-1]
+    assert [event.get("discard_from") or event["value"] for _, event in events] == ["a", 1, "x", "x", 3, "a", "b", 4]
 
 
 def at_most_once(server):
@@ -139,6 +161,74 @@ def children_are_asked(server):
     parent.apply(resumed["lease"], {"type": "finish", "cancelled": "enough"})
     [event] = child.post("events", wait_ms=30_000, runs=[{"lease": other_lease}])["events"]
     assert (event["type"], status(server, other)) == ("cancel", "running")
+
+
+def start_children(parent, lease, child, name, count):
+    """Returns the operation that waits for the children, and their leases."""
+    keys, leases = [str(key) for key in range(count)], []
+    starts = [{"type": "start_child", "name": name, "key": key, "task": child.name} for key in keys]
+    for first in range(0, count, 500):
+        assert not any(map(problem, parent.apply(lease, *starts[first : first + 500])))
+    while len(leases) < count:
+        leases += [run["lease"] for run in child.post("claim", **child.claim_fields(max=100))["runs"]]
+    return {"name": name, "key": "0", "children": keys}, leases
+
+
+def event_types(worker, leases):
+    return [event["type"] for event in worker.post("events", runs=[{"lease": lease} for lease in leases])["events"]]
+
+
+def many_children(server):
+    parent, child, count = Worker(server), Worker(server), MANY_CHILDREN // 2
+    run, lease = begin(parent)
+    operation, awaited = start_children(parent, lease, child, "ship", count)
+    _, others = start_children(parent, lease, child, "audit", count)
+    ask(server, run)
+    assert deliver(parent, lease, operation)[0] == (RECORD, "ship/0/0", "waiting")
+    wait_for(lambda: event_types(child, awaited) == ["cancel"] * count)
+    assert event_types(child, others) == []
+    parent.apply(lease, {"type": "finish", "cancelled": "enough"})
+    wait_for(lambda: event_types(child, others) == ["cancel"] * count)
+
+
+def children_have_limited_time(server):
+    def advance(duration_ms):
+        server.operation("advance_clock", by_ms=duration_ms, has_wait_ms=True, wait_ms=0)
+
+    parent, child = Worker(server), Worker(server)
+    run, lease = begin(parent)
+    operation, leases = start_children(parent, lease, child, "ship", 1)
+    leases += start_children(parent, lease, child, "work", MANY_CHILDREN)[1]
+    ask(server, run)
+    deliver(parent, lease, operation)
+    parent.apply(lease, {"type": "suspend", "cancel_seen": True})
+    advance(29_999)
+    assert (parent.post("claim", **parent.claim_fields())["runs"], statuses(server, run)[RECORD]) == ([], "waiting")
+    advance(1)
+    lease = parent.claim()["lease"]
+    assert statuses(server, run)[RECORD] == "failed"
+
+    parent.apply(lease, {"type": "finish", "cancelled": "enough"})
+    advance(299_999)
+    wait_for(lambda: event_types(child, leases) == ["cancel"] * len(leases))
+    advance(1)
+    wait_for(lambda: event_types(child, leases) == ["lost"] * len(leases))
+
+
+def retry_after_cleanup_starts_over(server):
+    worker = Worker(server)
+    run, lease = begin(worker)
+    worker.apply(lease, {"type": "save_step", "name": "charge"})
+    ask(server, run)
+    deliver(worker, lease, {"name": "ship"}, after=1)
+    refund = {"type": "save_step", "name": "refund", "started_after": 2}
+    worker.apply(lease, refund, {"type": "finish", "cancelled": "enough"})
+    preview = server.ok("POST", f"/v1/runs/{run}/retry", {"dry_run": True})
+    assert (preview["fresh"], preview["kept"], "from_step" in preview) == (True, 0, False)
+    assert "this plan needs --fresh" in server.ff("retry", run, "--dry-run").stdout
+    suggestion = shlex.split(server.ff("retry", run).stderr.splitlines()[-1])
+    assert (suggestion[-1], server.ff(*suggestion[1:]).returncode) == ("--fresh", 0)
+    assert (worker.claim()["run"], statuses(server, run)) == (run, {})
 
 
 def asked_runs_are_not_retried(server):
@@ -236,9 +326,29 @@ def value_types(server):
     assert (finished["input_types"], finished["result_types"]) == (types, types)
 
 
+CASES = [
+    interrupted_steps_and_late_results,
+    late_result_reaches_the_next_worker,
+    late_results_replace_events,
+    at_most_once,
+    frozen_worker,
+    receivers,
+    children_are_asked,
+    retry_after_cleanup_starts_over,
+    asked_runs_are_not_retried,
+    limits_from_the_input,
+    limits_of_runs_that_predate_the_task,
+    value_types,
+    failure_handlers,
+    many_children,
+]
+
 if __name__ == "__main__":
+    with serving("memory:", FF_TEST_CLOCK="1", FF_DEV_MODE="1") as started:
+        run_cases(started, [children_have_limited_time])
     with serving() as started:
-        steps = [interrupted_steps_and_late_results, late_result_reaches_the_next_worker, at_most_once, frozen_worker]
-        cancellation = [receivers, children_are_asked, asked_runs_are_not_retried]
-        tasks = [limits_from_the_input, limits_of_runs_that_predate_the_task, value_types, failure_handlers]
-        run_cases(started, [*steps, *cancellation, *tasks])
+        run_cases(started, CASES)
+    for kind in "postgres", "valkey":
+        print(f"On {kind}:")
+        with empty_store(kind) as (url, _), serving(url, FF_DEV_MODE="1") as started:
+            run_cases(started, CASES)

@@ -3,9 +3,12 @@
 import contextlib
 from collections.abc import Callable, Iterator
 from contextvars import ContextVar
-from typing import Any, Protocol
+from typing import TYPE_CHECKING, Any, Protocol
 
 from .errors import FlowFabricError
+
+if TYPE_CHECKING:
+    from .runtime.commands import StepEvents
 
 
 class StepInfo:
@@ -24,6 +27,7 @@ class StepInfo:
         self._idempotency_prefix = idempotency_prefix
         self._emitted = 0  # events in this call of the step's function
         self._threads: set[object] = set()  # calls that an async step has passed to `asyncio.to_thread`
+        self._events: StepEvents | None = None
         self._is_abandoned = False  # the call timed out or was cancelled, so its events are dropped
 
     def __repr__(self) -> str:

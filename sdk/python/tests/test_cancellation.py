@@ -360,6 +360,31 @@ def test_a_step_that_outlasts_the_grace_period_is_interrupted(tmp_path: Path, ef
     assert (effects, statuses(run)["hang"]) == (["started", "stopped", "release"], "interrupted")
 
 
+def test_a_sync_step_that_outlasts_the_grace_period_is_interrupted(tmp_path: Path, effects: list[str]) -> None:
+    app, may_return = App(tmp_path / "runs.db"), threading.Event()
+
+    def hang() -> None:
+        effects.append("started")
+        may_return.wait()
+
+    @app.task
+    def order(task: Task) -> None:
+        try:
+            task.step("hang", hang)
+        finally:
+            task.step("release", effects.append, "release")
+
+    with app.worker(grace="50ms", threads=1):
+        run = order.submit()
+        until(lambda: effects)
+        run.cancel(ask=True)
+        with pytest.raises(RunCancelled):
+            run.result(timeout=120)
+        may_return.set()
+    assert (effects, statuses(run)["hang"]) == (["started", "release"], "interrupted")
+    assert (run.preview_retry().fresh, run.preview_retry().from_step) == (True, None)
+
+
 def test_invalid_options_are_rejected(app: TestApp) -> None:
     rule: Any = "never"
     with pytest.raises(BadValue, match="cancellation: 'never' is not valid"):

@@ -219,6 +219,40 @@ def test_an_interrupted_step_is_previewed_until_its_late_result_arrives(app: App
         assert (run.result(timeout=120), charge.calls) == ("receipt", 1)
 
 
+@pytest.mark.parametrize(("count", "calls"), [(10_000, 1), (10_001, 2)])
+def test_a_late_result_includes_the_events_of_its_step(app: App, count: int, calls: int) -> None:
+    charge, has_returned = Charge(), threading.Event()
+
+    @app.task
+    def order(task: Task) -> None:
+        def write() -> None:
+            task.emit(0)
+            charge()
+            for number in range(1, count):
+                task.emit(number)
+
+        try:
+            task.step("write", write)
+        finally:
+            has_returned.set()
+
+    with app.worker():
+        run = order.submit()
+        until(lambda: charge.calls)
+        run.cancel()
+        charge.may_return.set()
+        until(lambda: has_returned.is_set() and (calls > 1 or statuses(run) == {"write": "completed"}))
+        run.retry()
+        run.result(timeout=120)
+    shown: list[int] = []
+    for event in run.stream():
+        if event.reset:
+            shown.clear()
+        else:
+            shown.append(event.value)
+    assert (shown, charge.calls) == (list(range(count)), calls)
+
+
 def test_an_at_most_once_step_is_repeated_only_by_a_manual_retry(test_app: TestApp) -> None:
     calls: list[str] = []
 

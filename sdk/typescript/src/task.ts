@@ -13,6 +13,7 @@ import { endSuccessfully, rejectValue } from "./runtime/ending.js";
 import { failureOf, type SavedStep, sha256, valueOf } from "./runtime/history.js";
 import type { Invocation, Runs } from "./runtime/invocation.js";
 import { type Operation, type Plan, TaskPromise } from "./runtime/operation.js";
+import { StepEvents } from "./runtime/recent-emits.js";
 import { type Scope, scopes } from "./runtime/scope.js";
 import { planStep } from "./runtime/step-attempt.js";
 
@@ -220,6 +221,7 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json"> {
     const json = encode(value, "event", 65_536) ?? "null";
     const scope = this.#currentScope();
     const [step, position] = [scope.step, scope.emitted++];
+    if (step) (scope.events ??= new StepEvents()).add(json);
     if (scope.isOver) return;
     const runs = this.#runs.filter(({ claim }) => step ?? position >= (claim.emitted ?? 0));
     this.#report(runs, "emit", { position, name: step?.name, key: step?.key, attempt: step?.attempt }, `[${json}]`);

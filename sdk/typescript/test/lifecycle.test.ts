@@ -62,6 +62,7 @@ test("a step that outlasts the grace period is interrupted, and its late result 
   assert.equal(runs[0]?.repeatedSteps.find(({ name }) => name === "charge")?.status, "interrupted");
   mayReturn.open();
   await stepReaches(run, "charge", "completed");
+  await stepReaches(run, "write", "completed");
   await run.retry();
   assert.deepEqual([await run.result(), calls], [["receipt", "whole"], ["charge"]]);
   assert.deepEqual(

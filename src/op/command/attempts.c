@@ -102,6 +102,7 @@ static enum ff_rc save_check(struct command_check *k) {
                                      .took_ms = a->took_ms};
   TRY(command_value_encoding(k, "value_types", &save->result_encoding));
   TRY(check_input(k));
+  if (k->options->late) TRY(run_stream_check_values(a->values, k->e));
   return command_delegate(k, OP_save_step, save);
 }
 
@@ -124,6 +125,7 @@ static enum ff_rc save_late(struct command_call *c, const struct ff_save_step_ar
   c->x = tx_edit_execution(c->tx, c->step.read);
   record_input(c);
   step_call_write(&c->step, save->name, save->key, command_started_after(c), save->took_ms);
+  TRY(run_stream_replace_step_events(c->tx, c->x, c->step.step, c->args->values));
   TRY(step_call_save_late(&c->step, save->result, save->result_encoding));
   return report_save(c, c->step.step->state == FF_step_state_done);
 }

@@ -110,7 +110,7 @@ static enum ff_rc new_values(const struct ff_emit_events_args *a, uint64_t store
 
 /* ---- emit_events ---- */
 
-static enum ff_rc check_values(struct ff_strs values, struct ff_error *e) {
+enum ff_rc run_stream_check_values(struct ff_strs values, struct ff_error *e) {
   if (values.count > FF_EMIT_MAX_EVENTS)
     return error_field(e, FF_CODE_invalid_input, "values", "must have at most %d items, got %zu",
                        FF_EMIT_MAX_EVENTS, values.count);
@@ -136,7 +136,7 @@ static enum ff_rc prepare(const struct op_config *config, const void *args, void
   (void)arena;
   TRY(handle_check_tag(config, &a->handle, e));
   if (a->name.len || a->key.len) TRY(step_check_name(a->name, a->key, e));
-  TRY(check_values(a->values, e));
+  TRY(run_stream_check_values(a->values, e));
   return handle_decode(&a->handle, config->backend, config->flow_partitions, prep, e);
 }
 
@@ -236,6 +236,28 @@ static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *r
 const struct op_code op_code_emit_events = {sizeof(struct handle_body), prepare, declare, run};
 
 /* ---- when a step finishes ---- */
+
+enum ff_rc run_stream_replace_step_events(struct tx *tx, const struct execution *x,
+                                          const struct step *step, struct ff_strs values) {
+  struct ff_emit_events_args source = {.name = step->name, .key = step->step_key};
+  struct step_output key = output_key(execution_id_of(x), step->name, step->step_key);
+  const struct step_output *stored = NULL;
+  struct stream *s;
+  if (!x->has_step_output && !values.count) return FF_OK;
+  TRY(tx_get_step_output(tx, &key, &stored));
+  bool has_events = stored && stored->generation == x->generation;
+  if (!has_events && !values.count) return FF_OK;
+  TRY(open_stream(tx, x, &s));
+  if (has_events) append_reset(tx, s, stored);
+  struct step_output *output =
+      stored ? tx_edit_step_output(tx, stored) : tx_insert_step_output(tx, &key);
+  begin_call(tx, x, s, output, step->tries);
+  /* A full stream drops events, but never fails their step. */
+  if (check_capacity(tx, x, s, values, NULL) != FF_OK) return FF_OK;
+  output->emitted = values.count;
+  append_values(tx, s, &source, values);
+  return FF_OK;
+}
 
 enum ff_rc run_stream_step_finished(struct tx *tx, const struct execution *x,
                                     const struct step *step) {

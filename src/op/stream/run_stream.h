@@ -48,6 +48,11 @@ enum ff_rc run_stream_reset_generation(struct tx *, struct execution *) MUST_USE
  * not those of the call whose outcome was saved. It reads nothing unless a step has emitted events. */
 enum ff_rc run_stream_step_finished(struct tx *, const struct execution *,
                                     const struct step *) MUST_USE;
+/* Call this before saving a late result. The stream has an unknown part of that call's events, or
+ * those of a newer call, so this resets them and appends `values` instead. */
+enum ff_rc run_stream_replace_step_events(struct tx *, const struct execution *,
+                                          const struct step *, struct ff_strs values) MUST_USE;
+enum ff_rc run_stream_check_values(struct ff_strs values, struct ff_error *) MUST_USE;
 
 #define RUN_TOKEN_INVALID "the token is not valid for this run"
 /* Errors: invalid_token, token_expired. The caller declares the key store. */

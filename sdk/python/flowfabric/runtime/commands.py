@@ -11,6 +11,7 @@ from .history import Fields
 
 MAX_EVENTS = 1000  # in one command
 MAX_EVENTS_BYTES = 1 << 19  # well below nginx's default body limit
+MAX_LATE_EVENTS = 10_000
 MAX_RECENT_BYTES = 1 << 18
 
 ENCODER = json.JSONEncoder(separators=(",", ":"), allow_nan=False)
@@ -100,6 +101,21 @@ class RecentEmits:
         copies = [one.part(0, len(one.values)) for one in self._commands if one.source is source]
         self._resent += copies[-1:]
         return copies
+
+
+class StepEvents:
+    """All events of one call of a step's function, for a late result. `values` is None if there were too many."""
+
+    def __init__(self) -> None:
+        self.values: list[str] | None = []
+        self._size = 0
+
+    def add(self, value: str) -> None:
+        self._size += len(value)
+        if self.values is not None and len(self.values) < MAX_LATE_EVENTS and self._size <= MAX_RECENT_BYTES:
+            self.values.append(value)
+        else:
+            self.values = None
 
 
 def error_of(result: Fields) -> FlowFabricError:

@@ -14,6 +14,7 @@ Methods that are not marked as thread-safe require `lock`.
 
 import heapq
 import itertools
+import json
 import logging
 import math
 import threading
@@ -26,7 +27,7 @@ from .._telemetry.log_context import log_fields
 from ..context import StepInfo
 from ..errors import CancelAsked, FlowFabricError
 from .cancellation import CANCEL_STEP, Cancellation, cancel_step_id, is_implied_cleanup
-from .commands import Command, Emit, RecentEmits, error_of
+from .commands import Command, Emit, RecentEmits, StepEvents, error_of
 from .history import Fields, History, Step, StepId
 from .interruptions import Interruptions
 from .operations import FunctionStep, Operation
@@ -107,7 +108,7 @@ class Invocation:
         self._scheduled: dict[Operation, None] = {}
         self._executing: set[FunctionStep] = set()
         self._withdrawals: list[StepId] = []
-        self._emitting: set[StepId] = set()
+        self._step_events: dict[StepId, StepEvents] = {}  # of the results that are being saved
         self._abandoned_attempts: list[Fields] = []  # running entries that have not been sent
         self.has_lifecycle = "step_lifecycle" in host.features
         self._prepare_cancellation()
@@ -216,6 +217,12 @@ class Invocation:
         """Whether one step is executing, and nothing else would be lost by releasing the run."""
         return len(self._executing) == 1 and not self._unanswered and not self.drained
 
+    def blocks_cancellation(self) -> bool:
+        """Whether a cancellation request waits for executing steps, and none of them is cleanup."""
+        if not self._cancellation or not self._executing or self.is_ended or self.drained:
+            return False
+        return self._executing.issubset(self._cancellation.due_at(self._pending))
+
     def is_used(self, step_id: StepId) -> bool:
         return step_id in self._used
 
@@ -231,8 +238,10 @@ class Invocation:
         self._check_drained()
         return is_wanted
 
-    def save(self, step: FunctionStep, value: str, took_ms: int) -> None:
+    def save(self, step: FunctionStep, value: str, took_ms: int, events: StepEvents | None = None) -> None:
         """The step's function has returned. If the lease is gone by now, the next attempt can use the result."""
+        if events:
+            self._step_events[step.id] = events
         is_late = self.is_ended and not self.has_returned and step in self._executing
         if self.end_execution(step):
             step.save(self, value, took_ms)
@@ -259,7 +268,8 @@ class Invocation:
 
     def emit(self, value: str, step: StepInfo | None) -> None:
         if step:
-            self._emitting.add((step.name, step.key))
+            step._events = step._events or StepEvents()
+            step._events.add(value)
         if self.is_ended or (step and step._is_abandoned):
             return
         if step:
@@ -656,9 +666,11 @@ class Invocation:
         self._host.send(Command(kind, self.lease, receive, fields, value=value))
 
     def _save_late(self, fields: Fields, value: str | None) -> None:
-        """A step that emits runs again instead, because the end of its stream was lost with the lease."""
-        if self.has_lifecycle and (fields["name"], fields["key"]) not in self._emitting:
-            self._host.send(Command("save_step", self.lease, lambda _: None, {**fields, "late": True}, value=value))
+        """The step's events go with its result, because the end of its stream was lost with the lease."""
+        events = self._step_events.get((fields["name"], fields["key"]), StepEvents()).values
+        if self.has_lifecycle and events is not None:
+            fields = {**fields, "late": True, "values": [*map(json.loads, events)]}
+            self._host.send(Command("save_step", self.lease, lambda _: None, fields, value=value))
 
     # ---- news from the server; these are thread-safe ----
 
@@ -731,6 +743,8 @@ class Invocation:
     def _record(self, step: Step) -> None:
         if step.id in self._used and step.id not in self.history.steps:
             self._new_steps -= 1
+        if self._step_events and step.seq:
+            self._step_events.pop(step.id, None)
         if self.history.record(step):
             for operation in list(self._waiting_on.get(step.id, ())):
                 if not operation.has_cancel_record:

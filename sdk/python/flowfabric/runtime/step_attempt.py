@@ -138,7 +138,7 @@ class StepAttempt:
         invocation = self._session.invocation
         with invocation.lock:
             if self._claim_report():
-                invocation.save(self._call.operation, text, self._took_ms())
+                invocation.save(self._call.operation, text, self._took_ms(), self.info._events)
 
     def fail(self, problem: BaseException, *, is_final: bool = False) -> None:
         session, operation = self._session, self._call.operation

@@ -16,6 +16,8 @@ THREAD_MODULES = ("threading", "concurrent.futures.thread")
 
 
 class Threads:
+    _grace_timer: threading.Timer | None = None
+
     def __init__(self, session: Session, main_thread: int) -> None:
         self._session = session
         self._changed = threading.Condition(session.invocation.lock)
@@ -36,6 +38,31 @@ class Threads:
 
     def notify(self) -> None:
         self._changed.notify_all()
+        if self._session.invocation.cancel_reason is not None:
+            self._update_grace_timer()
+
+    def _update_grace_timer(self) -> None:
+        is_blocked = self._session.invocation.blocks_cancellation()
+        if is_blocked and not self._grace_timer:
+            grace_s = min(self._session.services.grace_s, threading.TIMEOUT_MAX)
+            self._grace_timer = threading.Timer(grace_s, self._interrupt_steps)
+            self._grace_timer.daemon = True
+            self._grace_timer.start()
+        elif self._grace_timer and not is_blocked:
+            self._grace_timer.cancel()
+            self._grace_timer = None
+
+    def _interrupt_steps(self) -> None:
+        """A step occupies the task's thread, so the run is released and its next invocation raises the request."""
+        invocation = self._session.invocation
+        with invocation.lock:
+            if self._grace_timer is not threading.current_thread() or not invocation.blocks_cancellation():
+                return
+            for attempt in list(self._session.running):
+                if isinstance(attempt, StepAttempt):
+                    attempt.drop_result()
+                    attempt.abandon()
+            invocation.end("release")
 
     def has_other_branches(self) -> bool:
         return self._has_other_threads

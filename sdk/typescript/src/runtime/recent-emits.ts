@@ -1,6 +1,7 @@
 import type { CommandResult } from "./protocol.js";
 
 const MAX_RECENT_BYTES = 1 << 18;
+const MAX_LATE_EVENTS = 10_000;
 const OVERHEAD_BYTES = 100;
 
 type Source = { isOver?: boolean; hasWarned?: boolean };
@@ -27,5 +28,18 @@ export class RecentEmits {
       }
     }
     return emit.resent ?? result;
+  }
+}
+
+/** All events of one call of a step's function, for a late result. */
+export class StepEvents {
+  /** Undefined if there were too many. */
+  values?: string[] = [];
+  #size = 0;
+
+  add(json: string): void {
+    this.#size += json.length;
+    if (this.#size > MAX_RECENT_BYTES || this.values?.length === MAX_LATE_EVENTS) this.values = undefined;
+    this.values?.push(json);
   }
 }

@@ -1,6 +1,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import type { Step } from "../options.js";
 import type { Invocation } from "./invocation.js";
+import type { StepEvents } from "./recent-emits.js";
 
 /** The code that is running: a handler, or one attempt of a step. Each counts its own events. */
 export interface Scope {
@@ -9,6 +10,7 @@ export interface Scope {
   run: Invocation;
   step?: Step;
   emitted: number;
+  events?: StepEvents;
   isOver?: boolean;
   hasWarned?: true;
 }

@@ -53,8 +53,9 @@ export function planStep<T>(
     const began = now();
     const record = () => ({ input, started_after, took_ms: Math.round(now() - began) });
     const saveLate = async ({ json, types }: Packed) => {
-      if (latest?.emitted) return; // the stream may lack the step's last events, so the step has to run again
-      await run.send("save_step", { name, key, ...record(), value_types: types, late: true }, json);
+      const values = latest?.events?.values?.map((event) => decode(event));
+      if (latest?.emitted && !values) return; // the stream may lack the step's last events, so it has to run again
+      await run.send("save_step", { name, key, ...record(), value_types: types, values, late: true }, json);
       stragglers.noteLateResult(id);
     };
     const about = { task: run.claim.task, runId: task.id, step: name, attempt };
