@@ -2,17 +2,17 @@
 
 import ts from "typescript";
 
-const entry = "dist/cjs/index.d.ts";
-const program = ts.createProgram([entry], { noLib: true, types: [] });
+const entries = ["dist/cjs/index.d.ts", "dist/cjs/react.d.ts"];
+const program = ts.createProgram(entries, { noLib: true, types: [] });
 const checker = program.getTypeChecker();
-const exported = checker
-  .getExportsOfModule(checker.getSymbolAtLocation(program.getSourceFile(entry)))
+const exported = entries
+  .flatMap((entry) => checker.getExportsOfModule(checker.getSymbolAtLocation(program.getSourceFile(entry))))
   .map((symbol) => (symbol.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(symbol) : symbol));
 
 const isError = (node) => ts.isClassDeclaration(node) && /extends (\w*Error|Failure)\b/.test(node.getText());
 const SECTIONS = {
   Classes: (node) => ts.isClassDeclaration(node) && !isError(node),
-  Functions: ts.isVariableDeclaration,
+  Functions: (node) => ts.isVariableDeclaration(node) || ts.isFunctionDeclaration(node),
   Errors: isError,
   Types: (node) => ts.isInterfaceDeclaration(node) || ts.isTypeAliasDeclaration(node),
 };
@@ -33,6 +33,7 @@ const block = (text) => `\`\`\`typescript\n${text}\n\`\`\``;
 function describe(symbol) {
   const [node] = symbol.declarations;
   const parts = [`### ${symbol.name}`, summary(symbol)];
+  if (ts.isFunctionDeclaration(node)) return [...parts, block(symbol.declarations.map(signature).join("\n"))];
   if (!ts.isClassDeclaration(node)) return [...parts, block(node.getText().replace(/^export /, ""))];
   const base = node.heritageClauses?.[0].types[0].getText();
   if (base && base !== "Error") parts.push(`It extends [\`${base}\`](#${base.toLowerCase()}).`);
@@ -51,7 +52,8 @@ function describe(symbol) {
 
 const parts = [
   "# TypeScript API reference",
-  wrap(`This page lists everything that \`flowfabric\` exports. For an introduction, see the
+  wrap(`This page lists everything that \`flowfabric\` exports, and \`useRun\` with its types from
+    \`flowfabric/react\`. For an introduction, see the
     [TypeScript SDK](../../sdk/typescript/README.md). The page is generated from the source by \`npm run reference\`.`),
 ];
 for (const [title, belongs] of Object.entries(SECTIONS)) {
