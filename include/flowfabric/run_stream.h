@@ -75,6 +75,10 @@ struct ff_read_run_stream_result {
   uint8_t status FF_ENUM(run_status);
   struct ff_strs digests; /* with `verify`, one for each event */
   bool truncated;         /* with `ended`: events were rejected because the stream was full */
+  /* The run's progress, if `run_token` was created with `with_progress`. */
+  bool has_progress_percent;
+  uint32_t progress_percent;
+  struct ff_str progress_message;
 };
 FF_OPERATION(read_run_stream, .summary = "Reads the stream of a run, waiting for new events",
              .class = "wait", .scopes = "read", .required = "execution_id");
@@ -87,6 +91,7 @@ struct ff_create_run_token_args {
   uint32_t size;
   struct ff_str execution_id;
   uint64_t ttl_ms;
+  bool with_progress; /* the token can also read the run's progress */
 };
 struct ff_create_run_token_result {
   struct ff_memory *memory;

@@ -15,6 +15,7 @@
 #include "wire/json_reader.h"
 #include "wire/json_writer.h"
 #include "wire/route.h"
+#include "wire/runs.h"
 
 #define KEEP_ALIVE_MS 15000
 #define NO_STORE "Cache-Control: no-store\r\n"
@@ -26,7 +27,7 @@ struct stream_call {
   uint64_t after, ttl_ms;
   struct ff_str token;                  /* points into connection.target */
   char digest[EVENT_DIGEST_LENGTH + 1]; /* of the event `after`, or empty */
-  bool sends_digests;
+  bool sends_digests, with_progress;
 };
 
 static enum variant variant_of(const struct connection *c) {
@@ -106,6 +107,7 @@ static void call_for_run(struct connection *c) {
   struct ff_create_run_token_args args = FF_ARGS(create_run_token);
   args.execution_id = ff_text(s->run.text);
   args.ttl_ms = s->ttl_ms;
+  args.with_progress = s->with_progress;
   if (variant_of(c) == CREATE_TOKEN) call(c, "create_run_token", &args);
   else read_page(c);
 }
@@ -154,13 +156,20 @@ static enum ff_rc read_query(struct connection *c, struct stream_call *s, struct
   return FF_OK;
 }
 
-static enum read_outcome read_ttl(struct ff_str body, struct arena *arena, uint64_t *ttl_ms,
-                                  struct ff_error *e) {
-  static const struct read_field fields[] = {{"ttl", READ_TEXT}};
-  static const struct read_object object = {"token", fields, 1, sizeof(struct ff_str)};
-  struct ff_str ttl = {NULL, 0};
-  enum read_outcome outcome = body.len ? json_read(body, &object, &ttl, arena, e) : READ_OK;
-  if (outcome != READ_OK || !ttl.ptr || (duration_parse(ttl, ttl_ms) && *ttl_ms)) return outcome;
+static enum read_outcome read_token_request(struct ff_str body, struct arena *arena,
+                                            struct stream_call *s, struct ff_error *e) {
+  struct token_request {
+    struct ff_str ttl;
+    bool progress;
+  } request = {0};
+  static const struct read_field fields[] = {
+      {"ttl", READ_TEXT}, {"progress", READ_BOOL, offsetof(struct token_request, progress)}};
+  static const struct read_object object = {"token", fields, ARRAY_LEN(fields), sizeof request};
+  enum read_outcome outcome = body.len ? json_read(body, &object, &request, arena, e) : READ_OK;
+  struct ff_str ttl = request.ttl;
+  s->with_progress = request.progress;
+  if (outcome != READ_OK || !ttl.ptr || (duration_parse(ttl, &s->ttl_ms) && s->ttl_ms))
+    return outcome;
   (void)error_field(e, FF_CODE_invalid_input, "ttl",
                     "invalid duration `%.*s`; use a positive value such as \"10m\" or \"1h\"",
                     (int)(ttl.len < 40 ? ttl.len : 40), ttl.ptr);
@@ -175,7 +184,7 @@ static void begin(struct connection *c, struct ff_str body) {
   struct arena *arena = &c->loop->arena;
   struct exec_id id;
   enum read_outcome outcome =
-      variant_of(c) == CREATE_TOKEN ? read_ttl(body, arena, &s->ttl_ms, &e) : READ_OK;
+      variant_of(c) == CREATE_TOKEN ? read_token_request(body, arena, s, &e) : READ_OK;
   if (outcome != READ_OK || read_query(c, s, &find.execution_kind, &e) != FF_OK) {
     answer_error_as(c, outcome == READ_MISFIT ? 422 : 400, &e);
     return;
@@ -280,6 +289,8 @@ static void send_object(struct connection *c, const void *result) {
   } else {
     write_text(body, "id", ff_text(s->run.text));
     write_text(body, "status", ff_text(ff_word(FF_WORD_run_status, read->status)));
+    run_write_progress(body, read->has_progress_percent, read->progress_percent,
+                       read->progress_message);
   }
   buffer_append_char(body, '}');
   answer_begin(c, 200, buffer_text(body), NO_STORE);

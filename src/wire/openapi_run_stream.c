@@ -30,7 +30,9 @@ void openapi_run_stream(struct buffer *out) {
       "\"tags\":[\"streams\"],\"parameters\":[" RUN_PARAMETERS
       "],\"requestBody\":{"
       "\"required\":false,\"content\":{\"application/json\":{\"schema\":{\"type\":\"object\","
-      "\"additionalProperties\":false,\"properties\":{\"ttl\":{\"type\":\"string\","
+      "\"additionalProperties\":false,\"properties\":{\"progress\":{\"type\":\"boolean\","
+      "\"description\":\"Whether the token can also read the run's progress.\"},"
+      "\"ttl\":{\"type\":\"string\","
       "\"description\":\"How long the token is valid. The default is `1h`, and the maximum "
       "`30d`.\"}}}}}},\"responses\":{\"200\":{\"description\":\"The token\",\"content\":{"
       "\"application/json\":{\"schema\":{\"type\":\"object\",\"properties\":{\"token\":{"

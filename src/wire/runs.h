@@ -81,6 +81,7 @@ void run_error_name(const struct run_request *, struct ff_error *);
 
 void run_write_begin(struct buffer *, struct ff_str execution_id, int public_state, int status);
 void run_write_created(struct buffer *, bool created);
+void run_write_progress(struct buffer *, bool has_percent, uint32_t percent, struct ff_str message);
 /* Everything but the input, the result and `why`. */
 void run_write_details(struct buffer *, const struct ff_execution *, const struct ff_run_details *);
 /* `input` and `result`: JSON as it is written, or text, or `…_base64`. plain: what has no encoding is text. */

@@ -135,11 +135,12 @@ static void put_reason(struct buffer *out, const struct ff_execution *x) {
 
 /* ---- runs ---- */
 
-static void put_progress(struct buffer *out, const struct ff_execution *x) {
-  if (!x->has_progress && !x->progress_message.len) return;
+void run_write_progress(struct buffer *out, bool has_percent, uint32_t percent,
+                        struct ff_str message) {
+  if (!has_percent && !message.len) return;
   write_open(out, "progress", '{');
-  if (x->has_progress) buffer_printf(out, "\"percent\":%u", x->progress_percent);
-  write_text(out, "message", x->progress_message);
+  if (has_percent) buffer_printf(out, "\"percent\":%u", percent);
+  write_text(out, "message", message);
   buffer_append_char(out, '}');
 }
 
@@ -171,7 +172,7 @@ void run_write_details(struct buffer *out, const struct ff_execution *x,
   run_write_id(out, "parent", ff_text(details->parent.text));
   write_text(out, "definition", details->definition);
   write_text(out, "trace", details->trace);
-  put_progress(out, x);
+  run_write_progress(out, x->has_progress, x->progress_percent, x->progress_message);
   put_approvals(out, details->approvals);
   put_time(out, "created_at", x->created_at);
   put_time(out, "started_at", x->started_at);

@@ -3,7 +3,7 @@
 # usage: node-version.sh oldest|newest
 set -eu
 case $1 in
-  oldest) version=20.1.0 ;; # conda-forge has no 20.3, the oldest supported version
+  oldest) version=20.1.0 ;; # as in the `engines` of the SDK's package.json
   newest) version=26.10.0 ;;
 esac
 folder=$SOURCE_DIR/build/node-$version

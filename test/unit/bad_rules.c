@@ -191,6 +191,7 @@ static const struct rule rules[] = {
     {"read_run_stream.limit", AT_MOST, 10000, NULL, 0},
     {"read_run_stream.max_wait_ms", AT_MOST, 30000, NULL, 0},
     {"run_token", ANY, 0, NULL, 0}, /* run_token.ff */
+    {"with_progress", ANY, 0, NULL, 0},
     {"create_run_token.ttl_ms", AT_MOST, 2592000000, NULL, 0},
     {"block_ms", AT_MOST, 30000, NULL, 0},
     {"patch_kind", ANY, 0, NULL, 0}, /* of summaries only: summary.ff */

@@ -26,7 +26,7 @@ def build_wheel(wheel_directory: str, config_settings: Settings = None, metadata
     with WheelFile(Path(wheel_directory), read_project(HERE), tag) as wheel:
         for name, content in read_sources("flowfabric").items():
             wheel.add(name, content)
-        for name, content in read_license().items():
+        for name, content in (read_license() | read_notices(settings.get("programs", ""))).items():
             wheel.add_about(name, content)
         for name, content in programs.items():
             wheel.add_script(name, content)
@@ -64,3 +64,9 @@ def read_license() -> dict[str, bytes]:
     """It is at the top of the repository and of an sdist. A copy of sdk/python has none."""
     path = (TREE if is_in_repository() else HERE) / "LICENSE"
     return {"LICENSE": path.read_bytes()} if path.exists() else {}
+
+
+def read_notices(programs_folder: str) -> dict[str, bytes]:
+    """The licenses of the linked libraries, which tool/build-desktop puts beside the programs."""
+    path = Path(programs_folder, "THIRD-PARTY-NOTICES")
+    return {path.name: path.read_bytes()} if programs_folder and path.exists() else {}

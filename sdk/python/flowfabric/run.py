@@ -296,17 +296,18 @@ class Run(Generic[R]):
                 async for event in events:
                     yield event
 
-    def token(self, ttl: Duration = "1h") -> str:
-        """Return a token with which a browser can read this run's stream and status, and nothing else.
+    def token(self, ttl: Duration = "1h", *, progress: bool = False) -> str:
+        """Return a token with which a browser can read this run's stream and status, but not its input or result.
 
         Args:
             ttl: How long the token is valid. Defaults to one hour.
+            progress: Whether the token can also read the percentage and message of `Task.progress`.
         """
-        return self._perform(self._token(ttl))
+        return self._perform(self._token(ttl, progress))
 
-    async def atoken(self, ttl: Duration = "1h") -> str:
+    async def atoken(self, ttl: Duration = "1h", *, progress: bool = False) -> str:
         """The async form of `token`."""
-        return await self._aperform(self._token(ttl))
+        return await self._aperform(self._token(ttl, progress))
 
     def _perform(self, exchange: Exchange[T]) -> T:
         if self._uncommitted:
@@ -493,8 +494,8 @@ class Run(Generic[R]):
         fields = {"from_step": from_step, "from_key": from_key, "fresh": fresh or None, "dry_run": True}
         return read_retry_preview((yield Request("POST", f"/v1/runs/{self.id}/retry", json_body(fields))))
 
-    def _token(self, ttl: Duration) -> Exchange[str]:
-        body = json_body({"ttl": f"{milliseconds(ttl, 'ttl')}ms"})
+    def _token(self, ttl: Duration, progress: bool) -> Exchange[str]:
+        body = json_body({"ttl": f"{milliseconds(ttl, 'ttl')}ms"} | ({"progress": True} if progress else {}))
         return str((yield Request("POST", f"/v1/runs/{self.id}/token", body))["token"])
 
 

@@ -359,6 +359,19 @@ def test_only_using_an_unsaved_part_of_a_result_fails(test_app: TestApp) -> None
     assert (calls, statuses(reads)["post"]) == (["post"] * 2, "completed")
 
 
+def test_a_result_whose_conversion_raises_is_omitted(test_app: TestApp, caplog: pytest.LogCaptureFixture) -> None:
+    class ClosedCursor(set[int]):
+        def __iter__(self) -> Any:
+            raise OSError("closed")
+
+    @test_app.task
+    def insert(task: Task) -> Any:
+        return task.step("insert", lambda: {"id": 7, "cursor": ClosedCursor()})["id"]
+
+    assert insert.run() == 7
+    assert "the result of step insert['cursor'] was not saved" in caplog.text
+
+
 def test_a_generator_is_not_a_result(test_app: TestApp) -> None:
     @test_app.task
     def lazy(task: Task) -> None:

@@ -28,10 +28,10 @@ for (const [platform, folder] of platforms.map((word) => word.split("="))) {
   const [ff, server] = os === "win32" ? ["ff.exe", "ff-server.exe"] : ["ff", "ff-server"];
   if (!PLATFORMS.includes(platform) || !existsSync(join(folder, ff)))
     throw new Error(`no ff for ${platform} in ${folder}`);
-  const programs = [ff, server].filter((name) => existsSync(join(folder, name)));
+  const names = [ff, server, "THIRD-PARTY-NOTICES"].filter((name) => existsSync(join(folder, name)));
   const description = `The FlowFabric server and command line for ${SYSTEMS[os]} on ${arch}`;
   const fields = { name: `@flowfabric/${platform}`, version, description, license, os: [os], cpu: [arch] };
-  const files = Object.fromEntries(programs.map((name) => [name, join(folder, name)]));
+  const files = Object.fromEntries(names.map((name) => [name, join(folder, name)]));
   pack({ ...fields, bin: { ff }, preferUnplugged: true }, files);
 }
 

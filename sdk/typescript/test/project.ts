@@ -57,9 +57,21 @@ export class Project {
     return this.node(join(SDK, "dist/cjs/cli/main.js"), ...words.split(" ").filter(Boolean));
   }
 
-  /** Starts Node in a process group of its own, which is killed at the end of the test. */
+  /** Runs the command as an installed package's. */
+  npx(words: string) {
+    mkdirSync(join(this.folder, "node_modules/.bin"));
+    const program = `#!/bin/sh\nexec "${process.execPath}" "${SDK}/dist/cjs/cli/main.js" "$@"\n`;
+    writeFileSync(join(this.folder, "node_modules/.bin/flowfabric"), program, { mode: 0o755 });
+    return this.#start("npx", ["--offline", "--no-update-notifier", "--yes=false", "flowfabric", ...words.split(" ")]);
+  }
+
   node(...words: string[]) {
-    const child = spawn(process.execPath, words, { cwd: this.folder, detached: true });
+    return this.#start(process.execPath, words);
+  }
+
+  /** Starts a program in a process group of its own, which is killed at the end of the test. */
+  #start(command: string, words: string[]) {
+    const child = spawn(command, words, { cwd: this.folder, detached: true });
     const exited = once(child, "close") as Promise<[number | null, string | null]>;
     let hasClosed = false;
     child.on("close", () => (hasClosed = true));

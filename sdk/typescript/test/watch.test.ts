@@ -70,6 +70,10 @@ test("watch applies a reset, resumes after the last event and renews an expired 
     break;
   }
 
+  assert.equal(snapshots.at(-1)?.progress, undefined);
+  const widened = new Client(url).run(run.id, { token: (await run.token()).replace("run1", "run2") });
+  await assert.rejects(widened.describe(), { code: "invalid_token" });
+
   streams.at(-1)?.cut();
   await run.signal("finish");
   await watching;
@@ -103,13 +107,14 @@ test("watch stops when it is aborted or its token stays invalid", async (context
 
 function Text({ runId, options }: { runId?: string; options: UseRunOptions }) {
   const state: RunState<string> = useRun(Answer, runId, options);
-  return createElement("p", null, state.error ? "error;" : `${state.status ?? "connecting"}: ${textOf(state)};`);
+  const status = `${state.status ?? "connecting"}${state.progress ? ` ${state.progress.percent}%` : ""}`;
+  return createElement("p", null, state.error ? "error;" : `${status}: ${textOf(state)};`);
 }
 
 test("components share one stream in Strict Mode, and the server renders without one", async (context) => {
   const { run, url, streams, retry } = await startAnswer(context);
   let tokens = 0;
-  const page = (runId?: string, token: UseRunOptions["token"] = () => (tokens++, run.token())) => {
+  const page = (runId?: string, token: UseRunOptions["token"] = () => (tokens++, run.token({ progress: true }))) => {
     const text = () => createElement(Text, { runId, options: { url: "/", token, interval: 20 } });
     return createElement(StrictMode, null, text(), text());
   };
@@ -127,7 +132,7 @@ test("components share one stream in Strict Mode, and the server renders without
   await shows("running: intro draft;");
   root.render(page(run.id));
   retry();
-  await shows("awaiting_signal: intro final;");
+  await shows("awaiting_signal 50%: intro final;");
   assert.deepEqual([tokens, streams.length], [1, 1]);
 
   root.render(page());

@@ -103,3 +103,16 @@ test("recycling by count and by memory repeats no step", async (context) => {
   await until(() => !isAlive(large));
   assert.notEqual(await project.run("pid"), large);
 });
+
+test("SIGTERM to npx stops the worker after its running step", async (context) => {
+  const project = new Project(context, GATED_TASK);
+  const command = project.npx("work tasks.mjs --grace 1h");
+  const run = await project.submit<number>("gated");
+  await until(() => project.notes().length === 1);
+  command.child.kill("SIGTERM");
+  project.write("go");
+  const pid = await run.result();
+  context.after(() => isAlive(pid) && process.kill(-command.child.pid!, "SIGKILL"));
+  await until(() => !isAlive(pid));
+  await command.exited;
+});

@@ -136,8 +136,8 @@ static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *r
   struct ff_read_run_stream_result *r = result;
   struct page page = {.limit = a->limit ? a->limit : LIMIT_DEFAULT};
   const struct execution *x = NULL;
-  bool at_end = true;
-  if (text_present(a->run_token)) TRY(run_token_verify(tx, a->run_token, *id, e));
+  bool at_end = true, reads_progress = false;
+  if (text_present(a->run_token)) TRY(run_token_verify(tx, a->run_token, *id, &reads_progress, e));
   TRY(execution_load(tx, *id, &x, e));
   if (x->has_stream) TRY(read_page(tx, x, a, &page, &at_end, e));
   else if (checks_position(a)) return diverged(a, e);
@@ -145,6 +145,9 @@ static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *r
   r->events = (struct ff_stream_events){page.items, page.count};
   r->ended = at_end && x->lifecycle_phase == FF_lifecycle_phase_terminal;
   r->truncated = r->ended && page.truncated;
+  r->has_progress_percent = reads_progress && x->progress_pct >= 0;
+  if (r->has_progress_percent) r->progress_percent = (uint32_t)x->progress_pct;
+  if (reads_progress) r->progress_message = x->progress_message;
   return run_status(tx, x, &r->status);
 }
 

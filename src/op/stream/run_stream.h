@@ -56,7 +56,7 @@ enum ff_rc run_stream_check_values(struct ff_strs values, struct ff_error *) MUS
 
 #define RUN_TOKEN_INVALID "the token is not valid for this run"
 /* Errors: invalid_token, token_expired. The caller declares the key store. */
-enum ff_rc run_token_verify(struct tx *, struct ff_str token, struct exec_id,
+enum ff_rc run_token_verify(struct tx *, struct ff_str token, struct exec_id, bool *reads_progress,
                             struct ff_error *) MUST_USE;
 
 #endif

@@ -1,5 +1,6 @@
 /*
  * Run tokens: `run1.<key ID in hex>.<expiry>.<HMAC in hex>`, which needs no escaping in a URL.
+ * A token that can also read the run's progress starts with `run2`. The prefix is signed.
  *
  * They are signed with the secrets of waitpoint tokens. The signed message starts with a space,
  * which a key ID cannot contain, so neither kind of token can pass as the other. No error shows any
@@ -9,16 +10,17 @@
 #include "op/signal/token.h"
 #include "op/stream/run_stream.h"
 
-#define PREFIX "run1"
 #define TTL_DEFAULT_MS 3600000
 #define TTL_MAX_MS (30 * INT64_C(86400000))
 
+static const char *prefix_of(bool reads_progress) { return reads_progress ? "run2" : "run1"; }
+
 static bool sign(const struct token_key *key, struct exec_id run, int64_t expires_at,
-                 uint8_t digest[HMAC_SIZE]) {
+                 bool reads_progress, uint8_t digest[HMAC_SIZE]) {
   char message[TOKEN_KID_MAX + FF_ID_MAX + 64];
   struct ff_id id;
   exec_id_format_plain(run, &id);
-  int len = snprintf(message, sizeof message, " " PREFIX " " TEXT_FMT " %s %lld",
+  int len = snprintf(message, sizeof message, " %s " TEXT_FMT " %s %lld", prefix_of(reads_progress),
                      TEXT_ARG(key->kid), id.text, (long long)expires_at);
   return token_kid_valid(key->kid) &&
          hmac_sha256(key->secret, (struct ff_bytes){message, (size_t)len}, digest);
@@ -30,6 +32,7 @@ struct parts {
   uint8_t kid[TOKEN_KID_MAX], digest[HMAC_SIZE];
   size_t kid_len;
   int64_t expires_at;
+  bool reads_progress;
 };
 
 static struct ff_str next_part(struct ff_str *rest) {
@@ -41,7 +44,9 @@ static struct ff_str next_part(struct ff_str *rest) {
 }
 
 static bool parse(struct ff_str rest, struct parts *out) {
-  if (text_compare(next_part(&rest), TEXT_LIT(PREFIX)) != 0) return false;
+  struct ff_str prefix = next_part(&rest);
+  out->reads_progress = text_compare(prefix, ff_text(prefix_of(true))) == 0;
+  if (text_compare(prefix, ff_text(prefix_of(out->reads_progress))) != 0) return false;
   struct ff_str kid = next_part(&rest);
   out->kid_len = kid.len / 2;
   return out->kid_len <= sizeof out->kid && hex_decode(kid, out->kid) &&
@@ -50,7 +55,7 @@ static bool parse(struct ff_str rest, struct parts *out) {
 }
 
 enum ff_rc run_token_verify(struct tx *tx, struct ff_str token, struct exec_id run,
-                            struct ff_error *e) {
+                            bool *reads_progress, struct ff_error *e) {
   struct keystore store;
   struct parts parts;
   uint8_t expected[HMAC_SIZE];
@@ -61,9 +66,10 @@ enum ff_rc run_token_verify(struct tx *tx, struct ff_str token, struct exec_id r
   if (key && !keystore_verifies(&store, key, tx_now(tx)))
     return error_field(e, FF_CODE_token_expired, "run_token",
                        "the secret that signed the token has been rotated; request a new token");
-  if (!key || !sign(key, run, parts.expires_at, expected) ||
+  if (!key || !sign(key, run, parts.expires_at, parts.reads_progress, expected) ||
       !secret_equal(expected, parts.digest, HMAC_SIZE))
     return error_field(e, FF_CODE_invalid_token, "run_token", RUN_TOKEN_INVALID);
+  *reads_progress = parts.reads_progress;
   if (tx_now(tx) < parts.expires_at) return FF_OK;
   return error_field(e, FF_CODE_token_expired, "run_token",
                      "the token has expired; request a new token");
@@ -96,20 +102,21 @@ static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *r
   struct keystore store;
   uint8_t digest[HMAC_SIZE];
   char kid_hex[2 * TOKEN_KID_MAX + 1], digest_hex[TOKEN_DIGEST_LEN + 1];
+  if (a->with_progress) TRY(tx_require_format(tx, 8, "a token that reads progress", e));
   TRY(execution_load(tx, *id, &x, e));
   TRY(keystore_load(tx, &store));
   if (!text_nonempty(store.current_kid))
     return error_set(e, FF_CODE_hmac_secret_not_initialized, NULL);
   const struct token_key *key = keystore_find(&store, store.current_kid);
   r->expires_at = add_saturating(tx_now(tx), a->ttl_ms ? (int64_t)a->ttl_ms : TTL_DEFAULT_MS);
-  if (!key || !sign(key, *id, r->expires_at, digest))
+  if (!key || !sign(key, *id, r->expires_at, a->with_progress, digest))
     return error_set(e, FF_CODE_invalid_secret,
                      "the signing secret is unusable; replace it with `ff secret rotate`");
   if (key->expires_at == KEY_UNUSED) tx_edit_token_key(tx, key)->expires_at = 0;
   hex_encode(key->kid.ptr, key->kid.len, kid_hex);
   hex_encode(digest, sizeof digest, digest_hex);
-  r->run_token = arena_printf(tx_arena(tx), PREFIX ".%s.%lld.%s", kid_hex, (long long)r->expires_at,
-                              digest_hex);
+  r->run_token = arena_printf(tx_arena(tx), "%s.%s.%lld.%s", prefix_of(a->with_progress), kid_hex,
+                              (long long)r->expires_at, digest_hex);
   return FF_OK;
 }
 

@@ -73,7 +73,6 @@ const LIBRARIES: Record<string, (work: Work) => Promise<Run>> = {
   "Drizzle on postgres.js": (work) => drizzleOnPostgresJs(drizzleSql).transaction(work),
   "an adapter": (work) => withPg((client) => work({ query: (text, values) => client.query(text, values) })),
 };
-const WITH_VISIBLE_COMMITS = ["pg", "Drizzle", "Kysely"];
 
 async function commitAndRollBack(name: string): Promise<void> {
   const [input, prefix] = [{ text: `"é" \\ $1` }, name.replaceAll(" ", "-")];
@@ -118,7 +117,7 @@ test("with another store, runs are submitted after the commit", async (context) 
   const testApp = await TestApp.start(app, { queues: ["echo"] });
   context.after(() => testApp.close());
   for (const name of Object.keys(LIBRARIES)) {
-    if (WITH_VISIBLE_COMMITS.includes(name)) await commitAndRollBack(name);
+    if (name !== "an adapter") await commitAndRollBack(name);
     else await assert.rejects(commitAndRollBack(name), /cannot observe this library's commit/);
   }
 
@@ -151,3 +150,62 @@ test("with another store, runs are submitted after the commit", async (context) 
     assert.equal((await echo.find(key)) !== undefined, key in expected, key);
   }
 });
+
+/** The operations of a transaction, which the libraries spell differently. */
+type Scope = { transaction: SubmitOptions["transaction"]; execute(text: string): Promise<unknown>; nest: Begin };
+type Begin = (work: (scope: Scope) => Promise<unknown>) => Promise<unknown>;
+
+function beginPrisma(client: Pick<PrismaClient, "$transaction">): Begin {
+  return (work) =>
+    client.$transaction(
+      (tx) => work({ transaction: tx, execute: (text) => tx.$executeRawUnsafe(text), nest: beginPrisma(tx) }),
+      { maxWait: 600_000, timeout: 600_000 },
+    );
+}
+
+const postgresJsScope = (tx: postgres.TransactionSql): Scope => ({
+  transaction: tx,
+  execute: (text) => tx.unsafe(text),
+  nest: (work) => tx.savepoint((inner) => work(postgresJsScope(inner))),
+});
+
+const WRAPPED: Record<string, Begin> = {
+  Prisma: beginPrisma(prisma),
+  "an extended Prisma": beginPrisma(prisma.$extends({}) as never),
+  "postgres.js": (work) => sql.begin((tx) => work(postgresJsScope(tx))),
+};
+
+for (const [name, begin] of Object.entries(WRAPPED)) {
+  test(`with another store, ${name} submits only what concurrent transactions commit`, async (context) => {
+    const testApp = await TestApp.start(app);
+    context.after(() => testApp.close());
+    const keys: string[] = [];
+    const submit = ({ transaction }: Scope, key: string) => {
+      keys.push(key);
+      return echo.submit({ text: key }, { transaction, key });
+    };
+    const undo = () => Promise.reject(new Error("undo"));
+
+    const nested = begin(async (outer) => {
+      await outer.nest((inner) => submit(inner, "kept-savepoint"));
+      await assert.rejects(outer.nest((inner) => submit(inner, "undone-savepoint").then(undo)));
+      await begin((other) => submit(other, "kept-meanwhile"));
+      assert.equal(await echo.find("kept-savepoint"), undefined);
+      await submit(outer, "kept-outer");
+    });
+    const undone = begin((outer) => outer.nest((inner) => submit(inner, "undone-outer")).then(undo));
+    const aborted = begin(async (scope) => {
+      await submit(scope, "aborted");
+      await assert.rejects(scope.execute("SELECT 1 / 0"));
+    });
+    const failsAtCommit = begin(async (scope) => {
+      await scope.execute("CREATE TABLE twice (id int UNIQUE INITIALLY DEFERRED)");
+      await scope.execute("INSERT INTO twice VALUES (1), (1)");
+      await submit(scope, "failed-commit");
+    });
+    await Promise.all([nested, assert.rejects(undone, /undo/), aborted.catch(() => {}), assert.rejects(failsAtCommit)]);
+
+    assert.equal(keys.length, 7);
+    for (const key of keys) assert.equal((await echo.find(key)) !== undefined, key.startsWith("kept"), key);
+  });
+}

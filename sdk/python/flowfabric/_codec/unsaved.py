@@ -3,22 +3,27 @@
 The step's effect has happened, so the step is saved with a marker in place of each such part. Only using one fails.
 """
 
+import functools
+import logging
 import types
 from collections.abc import Mapping
 from typing import Any, NoReturn
 
-from ..errors import BadValue
+from ..errors import BadValue, WouldChange
 from .decode import from_json
 from .encode import Json, to_json
-from .values import json_text
+from .values import dump_step, json_text
 
 MARKER = "$flowfabric.unsaved"
 MAX_DEPTH = 8  # a part that is nested more deeply is replaced together with its container
+LAZY_TYPES = (types.CoroutineType, types.GeneratorType, types.AsyncGeneratorType)
 ADVICE = "return a supported type from the step, and retry the run from that step"
 USES = (
     "bool str format len iter contains getitem setitem call enter exit eq ne lt le gt ge hash int float index "
     "add radd sub rsub mul rmul truediv rtruediv or ror fspath"
 )
+
+log = logging.getLogger("flowfabric")
 
 
 class Unsaved:
@@ -45,30 +50,49 @@ for use in USES.split():
     setattr(Unsaved, f"__{use}__", reject)
 
 
-def dump_partly(value: Any, where: str) -> str | None:
-    """None if the value is lazy, such as a coroutine that was not awaited. Its effect has then not happened."""
-    lazy: list[object] = []
+def dump_result(value: Any, where: str, annotation: Any) -> str:
+    """Still rejects a value that its annotation would change, and a lazy one, whose effect has not happened."""
+    try:
+        return dump_step(value, where, annotation)
+    except WouldChange:
+        raise
+    except Exception as error:
+        omitted: list[tuple[str, type]] = []
+        written = mark_unsavable(value, where, omitted)
+        if not omitted or any(kind in LAZY_TYPES for _, kind in omitted):
+            raise
+        warn_of_omission(omitted[0][0], str(error))
+        return json_text(written, where)
 
-    def convert(part: Any, depth: int) -> Json:
-        try:
-            written = to_json(part, where)
-            json_text(written, where)
-            return written
-        except RecursionError:
-            return {MARKER: "it is nested too deeply or contains itself"}
-        except BadValue as error:
-            problem = str(error).removeprefix(f"{error.field}: ").removesuffix(f": {error.advice}")
-        kind: type = type(part)  # `isinstance` would count as a use of an unsaved value
-        if kind in (types.CoroutineType, types.GeneratorType, types.AsyncGeneratorType):
-            lazy.append(part)
-        elif depth < MAX_DEPTH and kind in (list, tuple):
-            return [convert(item, depth + 1) for item in part]
-        elif depth < MAX_DEPTH and issubclass(kind, Mapping) and all(type(key) is str for key in part):
-            return {key: convert(item, depth + 1) for key, item in part.items()}
-        return {MARKER: problem}
 
-    text = json_text(convert(value, 0), where)
-    return None if lazy or MARKER not in text else text
+def mark_unsavable(part: Any, path: str, omitted: list[tuple[str, type]], depth: int = 0) -> Json:
+    """Appends the path and the type of each replaced part to `omitted`."""
+    try:
+        written = to_json(part, path)
+        json_text(written, path)
+        return written
+    except RecursionError:
+        problem, depth = "it is nested too deeply or contains itself", MAX_DEPTH
+    except Exception as error:
+        problem = describe_problem(error)
+    kind: type = type(part)  # `isinstance` would count as a use of an unsaved value
+    if depth < MAX_DEPTH and kind in (list, tuple):
+        return [mark_unsavable(item, f"{path}[{i}]", omitted, depth + 1) for i, item in enumerate(part)]
+    if depth < MAX_DEPTH and issubclass(kind, Mapping) and all(type(key) is str for key in part):
+        return {key: mark_unsavable(item, f"{path}[{key!r}]", omitted, depth + 1) for key, item in part.items()}
+    omitted.append((path, kind))
+    return {MARKER: problem}
+
+
+def describe_problem(error: Exception) -> str:
+    if isinstance(error, BadValue):
+        return str(error).removeprefix(f"{error.field}: ").removesuffix(f": {error.advice}")
+    return f"converting it raised {error!r}"
+
+
+@functools.lru_cache(maxsize=1024)  # a step that always returns a response would otherwise flood the log
+def warn_of_omission(path: str, problem: str) -> None:
+    log.warning("the result of %s was not saved, and using it raises BadValue (%s)", path, problem)
 
 
 def load_partly(written: Json, annotation: Any, where: str) -> Any:

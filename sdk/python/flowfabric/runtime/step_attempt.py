@@ -5,10 +5,9 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
-from .._codec.unsaved import dump_partly
-from .._codec.values import dump_step
+from .._codec.unsaved import dump_result
 from ..context import StepInfo, running_step
-from ..errors import BadValue, WouldChange
+from ..errors import BadValue
 from ..retries import RetryOptions
 from .cause import saved_fields_line
 from .failure import failure_fields
@@ -34,17 +33,6 @@ class StepCall(NamedTuple):
 
 def timeout_error(name: str, timeout_ms: int) -> TimeoutError:
     return TimeoutError(f"step {name!r} exceeded its timeout of {timeout_ms / 1000:g} s")
-
-
-def dump_result(value: Any, where: str, annotation: Any) -> str:
-    try:
-        return dump_step(value, where, annotation)
-    except WouldChange:
-        raise
-    except BadValue:
-        if text := dump_partly(value, where):
-            return text
-        raise
 
 
 class StepAttempt:

@@ -8,6 +8,7 @@ import { REPEAT_WINDOW_MS } from "../runtime/process.js";
 import { MAX_TIMER_MS } from "../runtime/timers.js";
 import { Server } from "../server.js";
 import { say } from "./command.js";
+import { onLauncherExit } from "./launcher.js";
 import { CONFIG_STATUS, type Job, type Order, type Report } from "./messages.js";
 import { Sources } from "./sources.js";
 
@@ -43,6 +44,7 @@ export class Supervisor {
   /** Resolves with the command's exit status. */
   async run(): Promise<number> {
     for (const signal of ["SIGTERM", "SIGINT"]) process.on(signal, () => this.#onSignal());
+    onLauncherExit(() => this.#exit(0));
     while (this.#status === undefined) {
       const { signal } = (this.#generation = new AbortController());
       this.#sources.clear();

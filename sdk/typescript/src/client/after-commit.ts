@@ -1,62 +1,37 @@
-// Defers submissions until a transaction commits on a database that doesn't hold the store. The libraries have no hook
-// for this, so the SDK watches the statements of the connection while submissions are pending. A transaction-local
-// setting counts them, which lets PostgreSQL itself account for rollbacks and savepoints.
+// Defers submissions until a transaction commits on a database that doesn't hold the store. A transaction-local setting
+// lists the pending submissions, which lets PostgreSQL itself account for rollbacks and savepoints.
 
-import type { Channel, Query } from "./orms.js";
-
-type Send = (...args: unknown[]) => Promise<{ rows: Record<string, unknown>[]; command?: string }>;
+export type Rows = Record<string, unknown>[];
+export type Query = (text: string, values: unknown[]) => Promise<Rows>;
 
 /** It must not reject, because the caller's commit has succeeded. */
 type Submit = () => Promise<void>;
 
+/** The submissions of one transaction, by their IDs in the setting. */
+export type Pending = Map<string, Submit>;
+
+/** Starts watching a transaction for its commit, unless that has been done. */
+export type WatchCommit = () => Pending | Promise<Pending>;
+
 const CURRENT = "coalesce(current_setting('flowfabric.pending', true), '')";
 const APPEND = `SELECT set_config('flowfabric.pending', ${CURRENT} || $1::text, true) IS NULL AS unset`;
 const READ = `SELECT ${CURRENT} AS pending`;
-const COMMIT = /^\s*(commit|end)\b(?!\s+prepared)/i;
-const ROLLBACK = /^\s*(rollback|abort)\b(?!(\s+(work|transaction))?\s+to\b)/i;
-
-const pendingByConnection = new WeakMap<object, Map<string, Submit>>();
 
 /** Submits at once if no transaction is open. */
-export async function submitAfterCommit(query: Query, channel: Channel, submit: Submit): Promise<void> {
+export async function submitAfterCommit(query: Query, watchCommit: WatchCommit, submit: Submit): Promise<void> {
   const id = crypto.randomUUID();
   await query(APPEND, [`${id} `]);
   const [row] = await query(READ, []);
   if (!String(row?.pending).includes(id)) return submit();
-  (pendingByConnection.get(channel.connection) ?? watchStatements(channel)).set(id, submit);
+  (await watchCommit()).set(id, submit);
 }
 
-function watchStatements(channel: Channel): Map<string, Submit> {
-  const { connection, method } = channel;
-  const pending = new Map<string, Submit>();
-  const ownMethod = Object.getOwnPropertyDescriptor(connection, method);
-  const send = (Reflect.get(connection, method) as Send).bind(connection);
+/** Call it just before the commit. Reading fails if the transaction is aborted, and COMMIT then rolls it back. */
+export async function readPendingIds(query: Query): Promise<string[]> {
+  const [row] = await query(READ, []).catch(() => []);
+  return String(row?.pending).split(" ");
+}
 
-  function stopWatching(): void {
-    pendingByConnection.delete(connection);
-    if (ownMethod) Object.defineProperty(connection, method, ownMethod);
-    else Reflect.deleteProperty(connection, method);
-  }
-
-  async function commit(args: unknown[]) {
-    // Reading fails if the transaction is aborted, and COMMIT then rolls it back.
-    const read = send(...channel.toArguments(READ, [])).catch(() => undefined);
-    const [before, result] = await Promise.all([read, send(...args)]);
-    const ids = String(before?.rows[0]?.pending).split(" ");
-    await Promise.all(ids.flatMap((id) => pending.get(id)?.() ?? []));
-    return result;
-  }
-
-  Reflect.set(connection, method, (...args: unknown[]) => {
-    const statement = args[0] as string | { text?: string; sql?: string };
-    const text = typeof statement === "string" ? statement : (statement.text ?? statement.sql ?? "");
-    const isCommit = COMMIT.test(text);
-    if (isCommit || ROLLBACK.test(text)) stopWatching();
-    if (!isCommit) return send(...args);
-    if (typeof args.at(-1) !== "function") return commit(args);
-    const callback = args.pop() as (error: unknown, result?: unknown) => void;
-    return void commit(args).then((result) => callback(null, result), callback);
-  });
-  pendingByConnection.set(connection, pending);
-  return pending;
+export async function submitPending(pending: Pending | undefined, ids: string[]): Promise<void> {
+  await Promise.all(ids.flatMap((id) => pending?.get(id)?.() ?? []));
 }

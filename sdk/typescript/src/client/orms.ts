@@ -1,8 +1,8 @@
 // Recognizes the transactions of database libraries by their shape, so that the SDK depends on none of them.
 
+import type { Query, Rows, WatchCommit } from "./after-commit.js";
+import { postgresJsWatcher, prismaWatcher, watchStatements } from "./commit-watchers.js";
 import { BadValue } from "./errors.js";
-
-type Rows = Record<string, unknown>[];
 
 /** A `Client` or `PoolClient` of the `pg` package on which you have run `BEGIN`, or your adapter for another library. */
 export interface Transaction {
@@ -18,22 +18,12 @@ export type OrmTransaction =
   | { executeQuery(query: never): unknown; readonly isTransaction: true }
   | { unsafe(text: string): unknown; savepoint(...args: never[]): unknown };
 
-export type Query = (text: string, values: unknown[]) => Promise<Rows>;
-
-/** The method of a connection through which its library sends every statement, including `COMMIT`. */
-export interface Channel {
-  connection: object;
-  method: "query" | "executeQuery";
-  /** Returns the method's arguments for a statement. */
-  toArguments(text: string, values: unknown[]): unknown[];
-}
-
 export interface Driver {
   /** Stays on one database for as long as it exists. */
   handle: object;
   query: Query;
-  /** Absent if the library commits in a way that the SDK cannot observe. */
-  channel?: () => Channel | Promise<Channel>;
+  /** Returns undefined if the library commits in a way that the SDK cannot observe. */
+  watcher(): WatchCommit | undefined;
 }
 
 type Shapes = Transaction & {
@@ -59,23 +49,24 @@ export function driverOf(transaction: unknown): Driver {
   const has = (method: string) => typeof Reflect.get(handle, method) === "function";
   if (has("$queryRawUnsafe")) {
     if (has("$connect")) throw pool("a PrismaClient", "pass the tx of prisma.$transaction(async (tx) => …)");
-    return { handle, query: (text, values) => handle.$queryRawUnsafe(text, ...values) };
+    const query: Query = (text, values) => handle.$queryRawUnsafe(text, ...values);
+    return { handle, query, watcher: () => prismaWatcher(handle, query) };
   }
   if (has("executeQuery") && has("getExecutor")) {
     if (!handle.isTransaction) throw pool("a Kysely instance", "pass the tx of db.transaction().execute((tx) => …)");
     return {
       handle,
       query: async (text, values) => (await handle.executeQuery(compiledQuery(text, values))).rows,
-      channel: async () => ({
-        connection: await handle.getExecutor().provideConnection((connection) => Promise.resolve(connection)),
-        method: "executeQuery",
-        toArguments: (text, values) => [compiledQuery(text, values)],
-      }),
+      watcher: () => async () => {
+        const connection = await handle.getExecutor().provideConnection((provided) => Promise.resolve(provided));
+        return watchStatements(connection, "executeQuery", (text, values) => [compiledQuery(text, values)]);
+      },
     };
   }
   if (has("unsafe")) {
     if (has("begin")) throw pool("a postgres.js pool", "pass the tx of sql.begin((tx) => …)");
-    return { handle, query: (text, values) => handle.unsafe(text, values) };
+    const query: Query = (text, values) => handle.unsafe(text, values);
+    return { handle, query, watcher: () => postgresJsWatcher(query) };
   }
   if (has("execute") && handle.session?.client) {
     if (!has("rollback")) throw pool("a Drizzle database", "pass the tx of db.transaction(async (tx) => …)");
@@ -83,9 +74,9 @@ export function driverOf(transaction: unknown): Driver {
   }
   if (has("query")) {
     if ("totalCount" in handle) throw pool("a pg Pool", "pass the client that you got from pool.connect()");
-    const channel = (): Channel => ({ connection: handle, method: "query", toArguments: (...args) => args });
+    const watch = () => watchStatements(handle, "query", (...args) => args);
     const query: Query = async (text, values) => (await handle.query(text, values)).rows;
-    return { handle, query, channel: has("escapeLiteral") ? channel : undefined }; // an adapter doesn't see COMMIT
+    return { handle, query, watcher: () => (has("escapeLiteral") ? watch : undefined) }; // an adapter doesn't see COMMIT
   }
   const advice = "pass one from pg, Prisma, Drizzle, Kysely or postgres.js, or an object with query(text, values)";
   throw new BadValue("transaction", "expected a PostgreSQL transaction", advice);

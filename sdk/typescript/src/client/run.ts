@@ -138,9 +138,9 @@ export class Run<out Result = unknown, Signals = AnySignals, out Event = unknown
     return describePreview(await this.#connection.post(await this.#path("/retry"), fields));
   }
 
-  /** Creates a token that can read only this run's stream and status. `ttl` defaults to one hour. */
-  async token(options: { ttl?: Duration } = {}): Promise<string> {
-    const fields = { ttl: durationText(options.ttl, "ttl") };
+  /** Creates a token that can read only this run's stream, status and, optionally, progress. `ttl` defaults to 1h. */
+  async token(options: { ttl?: Duration; progress?: boolean } = {}): Promise<string> {
+    const fields = { ttl: durationText(options.ttl, "ttl"), progress: options.progress || undefined };
     return (await this.#connection.post<{ token: string }>(await this.#path("/token"), fields)).token;
   }
 

@@ -59,14 +59,15 @@ export async function submitInTransaction<R, S, E>(
 
 /** The run gets its ID when the transaction commits. */
 async function deferSubmission<R, S, E>(connection: Connection, driver: Driver, { spec, fields, body }: Submission) {
-  if (!driver.channel) {
+  const watchCommit = driver.watcher();
+  if (!watchCommit) {
     const problem = "it is not on the store's PostgreSQL database, and the SDK cannot observe this library's commit";
     throw new BadValue("transaction", problem, "submit after the commit instead");
   }
   checkNames(fields);
   const origin: { spec: TaskSpec; uncommitted?: object } = { spec, uncommitted: {} };
   const run = new Run<R, S, E>(connection, "", origin);
-  await submitAfterCommit(driver.query, await driver.channel(), async () => {
+  await submitAfterCommit(driver.query, watchCommit, async () => {
     try {
       [run.id, origin.uncommitted] = [await connection.submit(body, fields.key !== undefined), undefined];
     } catch (error) {

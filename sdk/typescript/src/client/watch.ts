@@ -11,7 +11,7 @@ export type RunEvent<T = unknown> = { id: number; step?: string; key?: string; v
 export interface RunSnapshot<Event = unknown> {
   /** Undefined until the server has responded. */
   readonly status?: RunStatus;
-  /** A run token cannot read it. */
+  /** A run token can read it only if it comes from `run.token({ progress: true })`. */
   readonly progress?: RunDescription["progress"];
   /** The events so far, without those that a reset has discarded. */
   readonly events: readonly RunEvent<Event>[];
