@@ -18,6 +18,6 @@ lines=$(cat "$example"/*.go | wc -l)
 [ "$lines" -lt 400 ] || fail "the example has $lines lines, but its README promises fewer than 400"
 (cd "$example" && go build -o "$worker" . && go vet .)
 
-# The scenarios that are left out take long and exercise no other code of the example.
-scenarios='^(?!PostgreSQL|Valkey|1,000 children|.*seed [23])'
+# The scenarios that are left out need optional features, or take long and exercise no other code of the example.
+scenarios='^(?!values and requests|PostgreSQL|Valkey|1,000 children|.*seed [23])'
 FLOWFABRIC_SERVER=$FFSERVER python3 -B "$SOURCE_DIR/sdk/conformance/run.py" --name "$scenarios" "$worker"

@@ -20,6 +20,7 @@
 #include "flowfabric/lifecycle.h"
 #include "flowfabric/lifecycle_compat.h"
 #include "flowfabric/limit.h"
+#include "flowfabric/message.h"
 #include "flowfabric/metrics.h"
 #include "flowfabric/operate.h"
 #include "flowfabric/quota.h"

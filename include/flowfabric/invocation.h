@@ -115,7 +115,7 @@ struct ff_command {
   uint32_t retries;
   struct ff_str backoff FF_JSON; /* JSON, as in a retry policy */
 
-  /* wait and take_signals */
+  /* wait and take_signals. For take_request, `signal` is the request's name. */
   struct ff_str signal, question;
   bool has_duration_ms;
   int64_t duration_ms FF_DURATION; /* a wait of 0 or less ends immediately */
@@ -136,11 +136,11 @@ struct ff_command {
 
   /* The text for log, and the message for progress and reject. */
   struct ff_str text;
-  struct ff_str id; /* log */
+  struct ff_str id; /* log; for reply, the name of the wait that took the request */
   bool has_percent;
   uint32_t percent;
 
-  /* emit */
+  /* emit. expose uses `position`, with `name` and `value`. */
   struct ff_strs values;
   uint64_t position;
 
@@ -222,6 +222,16 @@ struct ff_run_timeouts {
   size_t count;
 };
 
+/* A claimed run that has exposed a value after one of its steps. */
+struct ff_exposed_mark {
+  uint32_t run;           /* the index in `runs` */
+  uint64_t exposed_after; /* an expose command with a lower started_after is a replay */
+};
+struct ff_exposed_marks {
+  const struct ff_exposed_mark *items;
+  size_t count;
+};
+
 struct ff_command_slot {
   struct ff_error error; /* rc is FF_OK if the command succeeded */
   bool lease_lost;       /* the error means that the worker no longer holds the run */
@@ -269,6 +279,7 @@ struct ff_apply_commands_result {
   struct ff_invocations runs;
   struct ff_reported_steps steps FF_OMIT_EMPTY;
   struct ff_run_timeouts timeouts FF_OMIT_EMPTY;
+  struct ff_exposed_marks exposed FF_OMIT_EMPTY;
 };
 FF_OPERATION(apply_commands, .summary = "Applies commands and claims runs in one transaction",
              .class = "composite", .runs_in = "engine", .scopes = "work", .credentials = "work",

@@ -14,6 +14,18 @@ async def do(task: AsyncTask, entry: dict[str, Any]) -> Any:
             return await task.step(entry["step"], happen, entry)
         except StepFailed:
             return "failed"
+    if "expose" in entry:
+        return task.expose(entry["expose"], entry["number"])
+    if "request" in entry:
+        try:
+            request = await task.options(key=entry["key"]).request(entry["request"], int, timeout=entry["ms"] / 1000)
+        except TimeoutError:
+            return "timeout"
+        if request.value:
+            await request.reply(2 * request.value)
+        else:
+            await request.reject("zero")
+        return request.value
     if "sleep" in entry:
         return await task.sleep(entry["sleep"], entry["ms"] / 1000)
     if "signal" in entry:

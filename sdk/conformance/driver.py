@@ -25,6 +25,18 @@ def do(task: Task, entry: dict[str, Any]) -> Any:
             return task.step(entry["step"], happen, entry)
         except StepFailed:
             return "failed"
+    if "expose" in entry:
+        return task.expose(entry["expose"], entry["number"])
+    if "request" in entry:
+        try:
+            request = task.options(key=entry["key"]).request(entry["request"], int, timeout=entry["ms"] / 1000)
+        except TimeoutError:
+            return "timeout"
+        if request.value:
+            request.reply(2 * request.value)
+        else:
+            request.reject("zero")
+        return request.value
     if "sleep" in entry:
         return task.sleep(entry["sleep"], entry["ms"] / 1000)
     if "signal" in entry:

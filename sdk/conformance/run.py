@@ -14,6 +14,7 @@ from collections import Counter
 from pathlib import Path
 from typing import Any
 
+from message_checks import MessageChecks
 from proxy import FAULTS, Fault, Plan, seeded_plan
 from world import World
 
@@ -90,6 +91,8 @@ def play(world: World, scenario: dict[str, Any]) -> list[str]:
     run = world.submit(text, scenario.get("policy"), scenario.get("lane", "play"))
     for name, value in scenario.get("signals", []):
         world.signal(run, name, value)
+    messages = MessageChecks(world, scenario, run)
+    messages.send_requests()
     over = time.monotonic() + LONGEST_S
     seen, kills, state = 0, 0, ""
     polls = itertools.count()
@@ -101,7 +104,8 @@ def play(world: World, scenario: dict[str, Any]) -> list[str]:
         kills += seen > before and kills < MAX_KILLS and scenario.get("kill") in ("worker", "server")
         if next(polls) % 5 == 0:  # a request costs far more than a look at the effects
             state = world.state(run)
-    return judge(world, scenario, run, state, kills)
+            messages.sample_values()
+    return judge(world, scenario, run, state, kills) + messages.problems()
 
 
 def split_commands(words: list[str]) -> list[list[str]]:

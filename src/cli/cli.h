@@ -123,7 +123,7 @@ extern const struct cli_verb cli_verb_submit, cli_verb_get, cli_verb_list, cli_v
     cli_verb_call,
     cli_verb_version, cli_verb_help, cli_verb_completion, cli_verb_suspended, cli_verb_signal,
     cli_verb_approve, cli_verb_token, cli_verb_secret, cli_verb_tail, cli_verb_summary,
-    cli_verb_stream,
+    cli_verb_stream, cli_verb_value, cli_verb_request,
     cli_verb_tasks, cli_verb_limit, cli_verb_budget, cli_verb_quota, cli_verb_work,
     cli_verb_why, cli_verb_backup, cli_verb_restore, cli_verb_move, cli_verb_dev, cli_verb_init,
     cli_verb_top, cli_verb_profiles, cli_verb_state, cli_verb_input, cli_verb_tags, cli_verb_hold,

@@ -81,6 +81,7 @@ struct acquire_result {
   struct ff_kept_lists kept;
   struct ff_invocations invocations;
   struct ff_run_timeouts timeouts;
+  struct ff_exposed_marks exposed;
   bool more; /* it has blocked as many as it may in one go: who found nothing tries again */
 };
 struct purge_execution_args {

@@ -27,6 +27,7 @@ enum stage {
   LISTING,
   ACTING,
   SIGNALING,
+  AWAITING_REPLY,
   WAITING,
   DESCRIBING,
   EXPLAINING
@@ -348,6 +349,27 @@ static void submitted(struct connection *c, const struct ff_submit_result *r) {
   end_as_submitted(c);
 }
 
+static void await_reply(struct connection *c, const struct ff_send_request_result *sent) {
+  struct run_call *run = c->run;
+  const struct ff_send_request_args *request = run->request.args;
+  char name[FF_STEP_NAME_MAX + 1], id[FF_ID_MAX];
+  snprintf(name, sizeof name, TEXT_FMT, TEXT_ARG(request->name));
+  snprintf(id, sizeof id, TEXT_FMT, TEXT_ARG(run->id));
+  /* As in submitted, the waiting call must not hold the request's body. */
+  arena_fini(&run->arena);
+  arena_init(&run->arena);
+  run->request.args = NULL;
+  run->request.run = run->id = arena_text(&run->arena, ff_text(id));
+  struct ff_read_reply_args args = FF_ARGS(read_reply);
+  args.execution_id = run->id;
+  args.name = arena_text(&run->arena, ff_text(name));
+  args.idempotency_key = arena_text(&run->arena, sent->idempotency_key);
+  args.max_wait_ms = run->request.wait_ms;
+  buffer_append_char(&run->body, '{');
+  write_text(&run->body, "key", args.idempotency_key);
+  call(c, AWAITING_REPLY, "read_reply", &args);
+}
+
 static void acted(struct connection *c, const void *result) {
   struct run_call *run = c->run;
   if (run->is_early_answer) /* unless the run has asked meanwhile, or the request is a repeat */
@@ -355,6 +377,9 @@ static void acted(struct connection *c, const void *result) {
         ((const struct ff_send_signal_result *)result)->outcome == FF_outcome_accepted;
   switch (run->request.route->name) {
     case RUN_submit: submitted(c, result); return;
+    case RUN_request: await_reply(c, result); return;
+    case RUN_value:
+    case RUN_values: run_write_values(&run->body, run->request.args, result); break;
     case RUN_steps: run_write_steps(&run->body, result); break;
     case RUN_list: run_write_list(&run->body, result); break;
     case RUN_batch: run_write_batch(&run->body, &run->request, result); break;
@@ -421,6 +446,10 @@ void runs_answered(struct connection *c, const struct exchange *x) {
     case LISTING: listed(c, result); break;
     case ACTING: acted(c, result); break;
     case SIGNALING: signaled(c, result); break;
+    case AWAITING_REPLY:
+      run_write_reply(&c->run->body, result);
+      end(c);
+      break;
     case WAITING: describe(c); break;
     case DESCRIBING: described(c, result); break;
     case EXPLAINING:
@@ -470,7 +499,7 @@ void runs_begin(struct connection *c, struct ff_str body) {
     answer_refuse(c, 403, lacks, "");
   } else if (!is_valid) {
     end_with_error(c, status, &e);
-  } else if (run->request.wait_ms && !run->sees) {
+  } else if ((run->request.wait_ms || run->request.route->name == RUN_request) && !run->sees) {
     runs_close(c);
     answer_refuse(c, 403, "waiting for a run requires a token with the scope read", "");
   } else if (!run->request.run.ptr) {

@@ -56,8 +56,8 @@ static void put_parameters(const struct run_route *r, struct buffer *out) {
     bool run = strncmp(at + 1, "run}", 4) == 0;
     buffer_printf(out,
                   "%s{\"name\":\"%.*s\",\"in\":\"path\",\"required\":true,\"description\":"
-                  "\"%s\",\"schema\":" TEXT "}",
-                  separator, (int)len, at + 1, run ? "ID or key of the run" : "Name of the signal");
+                  "\"%s of the %s\",\"schema\":" TEXT "}",
+                  separator, (int)len, at + 1, run ? "ID or key" : "Name", run ? "run" : r->id);
     separator = ",";
   }
   for (size_t at = 0; (m = run_member_next(r, &at));) {
@@ -87,6 +87,9 @@ static void put_response(const struct run_route *r, struct buffer *out) {
   static const char *const special[RUNS][2] = {
       [RUN_steps] = {"The steps of the run", "run_steps"},
       [RUN_list] = {"A page of runs", "run_list"},
+      [RUN_request] = {"The status of the request, and its reply", "run_reply"},
+      [RUN_values] = {"The exposed values", "run_values"},
+      [RUN_value] = {"The exposed value", "run_value"},
       [RUN_attempts] = {"The earlier attempts of the step", "run_step_attempts"},
       [RUN_retry] = {"The run, or with dry_run the plan", "run_or_plan"},
       [RUN_counts] = {"The number of runs with each status", "run_counts"},
@@ -188,6 +191,18 @@ static void put_operating(struct buffer *out) {
           ",\"by\":" TEXT ",\"comment\":" TEXT ",\"answered_at\":" COUNT))));
 }
 
+static void put_messages(struct buffer *out) {
+  buffer_append_c(
+      out, ",\"run_value\":" OBJECT(
+          "\"name\":" TEXT ",\"value\":{},\"value_types\":{},\"updated_at\":" COUNT
+          ",\"finished\":" YES)
+      ",\"run_values\":" OBJECT("\"values\":" LIST_OF(REF("run_value")) ",\"finished\":" YES)
+      ",\"run_reply\":" OBJECT(
+          "\"key\":" TEXT ",\"value\":{},\"value_types\":{},\"reason\":" TEXT
+          ",\"status\":{\"type\":\"string\","
+          "\"enum\":[\"replied\",\"rejected\",\"unanswered\",\"pending\"]}"));
+}
+
 static void put_parts(struct buffer *out) {
   buffer_append_c(
       out, ",\"run_error\":{\"type\":\"object\",\"properties\":{\"type\":" TEXT ",\"message\":" TEXT
@@ -212,6 +227,7 @@ void openapi_runs_schemas(struct wanted *w, struct buffer *out) {
     if (first->place == RUN_BODY) put_request(&run_routes[i], out);
   }
   put_parts(out);
+  put_messages(out);
   put_operating(out);
   buffer_append_c(out, ",\"run\":{\"type\":\"object\",\"properties\":{\"id\":" TEXT ",\"state\":");
   openapi_word(w, FF_WORD_public_state, out);

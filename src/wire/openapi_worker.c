@@ -119,7 +119,7 @@ void openapi_worker_schemas(struct buffer *out) {
           "}," VALUE("input") ",\"attempt\":" COUNT ",\"scheduled_for\":" COUNT ",\"trace\":" TEXT
                               ",\"parent\":" TEXT ",\"limits\":" ARRAY(
                                   TEXT) ",\"batch\":" COUNT ",\"emitted\":" COUNT
-                                        ",\"idempotency_prefix\":" TEXT
+                                        ",\"idempotency_prefix\":" TEXT ",\"exposed_after\":" COUNT
                                         ",\"cancel_requested\":" TEXT ",\"retried\":" COUNT
                                         ",\"alone_ms\":" COUNT ",\"timeout_ms\":" COUNT
                                         ",\"history\":" OBJECT(HISTORY ",\"complete\":" FLAG)));

@@ -7,6 +7,7 @@
 #ifndef WIRE_RUNS_H
 #define WIRE_RUNS_H
 
+#include "flowfabric/message.h"
 #include "flowfabric/operate.h"
 #include "flowfabric/run.h"
 #include "flowfabric/step.h"
@@ -98,6 +99,11 @@ void run_write_list(struct buffer *, const struct ff_query_executions_result *);
 void run_write_batch(struct buffer *, const struct run_request *,
                      const struct ff_submit_many_result *);
 void run_write_id(struct buffer *, const char *name, struct ff_str execution_id); /* in its plain form */
+
+/* runs_message.c. The first writes a whole object, and the second adds fields. */
+void run_write_values(struct buffer *, const struct ff_read_values_args *,
+                      const struct ff_read_values_result *);
+void run_write_reply(struct buffer *, const struct ff_read_reply_result *);
 
 /* runs_operate.c. The first two add fields, and the others write a whole object. all_partial: every count is a lower
  * bound. */

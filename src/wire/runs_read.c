@@ -13,6 +13,7 @@
 #include "wire/runs.h"
 
 #define WAIT_MAX_MS 3600000 /* wait_execution refuses more */
+#define REPLY_WAIT_MS 30000
 #define SHOWN_MAX 60
 #define OPTION_MAX_BYTES (1 << 20) /* of a member that is parsed: only values may be larger */
 
@@ -552,7 +553,13 @@ bool run_request_read(const struct run_route *route, struct ff_str path, struct 
   if (strstr(route->path, "{name}"))
     *(struct ff_str *)argument_at(&r, "name") =
         route_param(route->path, path, TEXT_LIT("name"), arena);
+  if (route->name == RUN_request) out->wait_ms = REPLY_WAIT_MS;
   if (!take_query(&r, query)) return false;
+  if (route->name == RUN_value) {
+    struct ff_read_values_args *read = out->args;
+    read->max_wait_ms = out->wait_ms;
+    if (!read->name.len) return refuse(&r, TEXT_LIT("name"), "is not valid percent-encoded UTF-8");
+  }
   if (strcmp(route->method, "POST") == 0 && !take_body(&r, body, status)) return false;
   if (route->name == RUN_batch && !out->rejected)
     return refuse(&r, TEXT_LIT("runs"), "is required");

@@ -296,6 +296,8 @@ struct command_body {
   X(cancelled, READ_TEXT, AT(command.cancelled))                                           \
   X(unused, READ_OBJECTS, AT(command.unused), .max = FF_STEPS_MAX, .of = &step_name_object) \
   X(delay_ms, READ_U64, AT(command.delay_ms)) \
+  X(request, READ_TEXT, AT(command.signal))                                                \
+  X(wait, READ_TEXT, AT(command.id))                                                       \
   X(running, READ_OBJECTS, AT(options.running), .max = FF_RUNNING_STEPS_MAX, \
     .of = &running_object) \
   X(late, READ_BOOL, AT(options.late)) \
@@ -341,6 +343,10 @@ static const struct {
     [FF_command_type_log] = {0, F(text) | F(id)},
     [FF_command_type_emit] = {0, F(values) | F(position) | F(name) | F(key) | F(attempt)},
     [FF_command_type_progress] = {0, F(percent) | F(message)},
+    [FF_command_type_expose] = {F(name) | F(value),
+                                F(position) | F(started_after) | F(value_types)},
+    [FF_command_type_take_request] = {F(name) | F(request), STEP | F(duration_ms)},
+    [FF_command_type_reply] = {F(name) | F(wait), STEP | F(value) | F(error) | F(value_types)},
     [FF_command_type_suspend] = {0, F(after) | F(children) | F(cancel_seen) | F(known_steps) |
                                         F(running)},
     [FF_command_type_finish] = {0, F(value) | F(error) | F(cancelled) | F(final) | F(name) |

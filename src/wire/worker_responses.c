@@ -113,7 +113,8 @@ static void write_history_fields(struct buffer *out, const struct ff_history *hi
 
 /* ---- claimed runs ---- */
 
-static void write_run(struct buffer *out, const struct ff_invocation *run, uint64_t timeout_ms) {
+static void write_run(struct buffer *out, const struct ff_invocation *run, uint64_t timeout_ms,
+                      uint64_t exposed_after) {
   const struct ff_task *task = &run->task;
   buffer_append_char(out, '{');
   write_run_id(out, "run", &task->execution_id);
@@ -133,6 +134,7 @@ static void write_run(struct buffer *out, const struct ff_invocation *run, uint6
   if (run->limits.count) write_texts(out, "limits", run->limits);
   write_number(out, "batch", run->batch);
   write_number(out, "emitted", run->emitted);
+  write_number(out, "exposed_after", exposed_after);
   write_text(out, "idempotency_prefix", run->idempotency_prefix);
   write_reason(out, "cancel_requested", run->cancel_requested);
   write_number(out, "alone_ms", run->alone_ms);
@@ -147,12 +149,14 @@ static void write_run(struct buffer *out, const struct ff_invocation *run, uint6
 }
 
 static void write_runs(struct buffer *out, const struct ff_apply_commands_result *r) {
-  size_t next = 0;
+  size_t next = 0, next_mark = 0;
   write_open(out, "runs", '[');
   for (size_t i = 0; i < r->runs.count; i++) {
     bool has_timeout = next < r->timeouts.count && r->timeouts.items[next].run == i;
+    bool has_mark = next_mark < r->exposed.count && r->exposed.items[next_mark].run == i;
     write_item(out);
-    write_run(out, &r->runs.items[i], has_timeout ? r->timeouts.items[next++].timeout_ms : 0);
+    write_run(out, &r->runs.items[i], has_timeout ? r->timeouts.items[next++].timeout_ms : 0,
+              has_mark ? r->exposed.items[next_mark++].exposed_after : 0);
   }
   buffer_append_char(out, ']');
 }

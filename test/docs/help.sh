@@ -88,6 +88,12 @@ attempts | result | wait | tail | logs | stream | summary | replay | retry | rer
   claim default
   ff call append_frame "handle=$(held)" bytes='{"at":1}' mode=summary patch_kind=json-merge-patch
   ff call complete "handle=$(held)" result_payload=done ;;
+value | request)
+  ff call send_request "execution_id=$RUN" name=add idempotency_key=click-7
+  claim default
+  jq '.task.handle as $handle | {commands: [{type: "expose", name: "total"}, {type: "take_request", name: "take",
+    signal: "add"}, {type: "reply", name: "reply", id: "take"}] | map(. + {$handle, value: "450" | @base64})}' \
+    claimed.json | ff call apply_commands - ;;
 release-hold) ff hold "$RUN" ;;
 unblock) ff block "$RUN" ;;
 import) ff export "$RUN" case.jsonl ;;

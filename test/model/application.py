@@ -3,6 +3,7 @@
 import itertools
 from typing import Any
 
+from conversation import ANSWERS
 from flowfabric import App, NonRetryable, StepFailed, Task, current_task
 from model import BATCH_SIZE, VERSIONS
 
@@ -48,6 +49,23 @@ class Application:
         self.journal.append(("step", run_id, name))
         return value
 
+    def expose(self, task: Task, value: str) -> None:
+        task.expose("last", value)
+        self.journal.append(("expose", task.id, value))
+
+    def serve_request(self, task: Task, position: int) -> None:
+        """Takes an unread request, if there is one."""
+        try:
+            request = task.options(key=position).request("message", int, timeout=0)
+        except TimeoutError:
+            request = None
+        self.journal.append(("request", task.id, f"request-{position}", request and request.value))
+        match request and ANSWERS[request.value % len(ANSWERS)]:
+            case "replied":
+                request.reply(request.value)
+            case "rejected":
+                request.reject("no")
+
     def run_program(self, task: Task, job: Any, label: int, program: list[str], start: int) -> dict[str, Any]:
         """The result lists what the final invocation emitted, and the values of its steps."""
         self.journal.append(("invoke", task.id, label, start))
@@ -72,9 +90,13 @@ class Application:
                         steps[name] = task.step(name, self.run_step, task.id, name, instruction)
             except StepFailed:
                 task.emit(f"{name} failed")
+                self.expose(task, f"{name} failed")
                 self.journal.append(("fail", task.id, name))
                 raise
             emitted.append(f"{name} returned {steps.get(name)}")
             task.emit(emitted[-1])
+            self.expose(task, emitted[-1])
+            if instruction in ("sleep", "receive"):
+                self.serve_request(task, position)
         self.journal.append(("complete", task.id))
         return {"label": label, "steps": steps, "emitted": emitted}

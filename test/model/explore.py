@@ -18,7 +18,7 @@ FEATURES = (
     *CLIENT_ROUTES,
     *("schedule", "child", "signal_with_start", "submit_many", "invalid"),
     *("duplicate", "unique_until", "debounce", "replace", "reject", "batch", "limit", "delay"),
-    *("signal", "stream", "continue_as_new"),
+    *("signal", "stream", "value", "request", "continue_as_new"),
     *("retry", "rerun", "fresh", "bulk_retry", "cancel", "pause", "deploy", "retention"),
     *(*SQL_ROUTES, "rollback"),
 )

@@ -66,6 +66,11 @@ class Signal(Action):
 
 
 @dataclass(frozen=True)
+class SendRequest(Action):
+    target: int = 0
+
+
+@dataclass(frozen=True)
 class Cancel(Action):
     target: int = 0
     route: str = "http"
@@ -167,4 +172,7 @@ class Generator:
             (4, lambda: Advance(choice((1, 1, 2, 7, 13, 25)))),
         ]
         weights, makers = zip(*kinds, strict=True)
-        return [make() for make in self.random.choices(makers, weights, k=length)]
+        actions = [make() for make in self.random.choices(makers, weights, k=length)]
+        for _ in range(length // 8):  # a request changes no run's status, so it doesn't count towards the length
+            actions.insert(self.random.randrange(len(actions)), SendRequest(self.random.randrange(6)))
+        return actions

@@ -9,6 +9,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
+from conversation import Conversation
 from history import SQL_ROUTES, Program, Submit
 
 HOUR = 3_600_000
@@ -42,6 +43,8 @@ PROMISES = {
     "saved-step": "A saved step or child is not repeated (reference/guarantees.md).",
     "signals": "Acknowledged signals are read once and in order (guides/waiting.md).",
     "stream": "A reader ends with what the final attempt emitted (guides/streaming.md).",
+    "values": "An exposed value is the newest one, whatever was replayed (guides/requests.md).",
+    "requests": "Requests are taken once and in order, and the first answer is final (guides/requests.md).",
     "definition": "Settings follow the current definition (reference/tasks.md).",
     "operator": "A valid signal, cancellation or retry succeeds (reference/http.md).",
 }
@@ -94,6 +97,7 @@ class Run:
     start: int = 0  # the position in the program from which it last continued as new
     saved: dict[str, Any] = field(default_factory=dict)
     unread: list[Message] = field(default_factory=list)
+    conversation: Conversation = field(default_factory=Conversation)
     has_started: bool = False
     hands_over: bool = True  # its unread signals with start; false while the one that started it is unread
     has_regained_key: bool = False  # from a newer run, through a retry
@@ -246,6 +250,7 @@ class Model:
         run.outcome, run.due_at, run.is_retried, run.is_replaced = None, self.now, True, False
         if fresh:
             run.saved, run.unread, run.hands_over = {}, [], True
+            run.conversation.restart(is_fresh_retry=True)
         run.resumes_with_parent = False
         for child in self.runs:
             if child.parent is run:
@@ -348,6 +353,16 @@ class Model:
             run.hands_over |= bool(message.start)
         require(value == run.saved[name], "signals", f"{run} read the signal {value} instead of {run.saved[name]}")
 
+    def on_expose(self, run: Run, value: str) -> None:
+        if value not in run.saved:
+            self.features.add("value")
+            run.saved[value] = run.conversation.value = value
+
+    def on_request(self, run: Run, name: str, request: int | None) -> None:
+        if name not in run.saved:
+            run.saved[name] = run.conversation.take()
+        require(request == run.saved[name], "requests", f"{run} took {request} instead of {run.saved[name]}")
+
     def on_child(self, run: Run, name: str, child_id: str) -> None:
         self.features.add("child")
         child = self.identify(child_id)
@@ -358,6 +373,7 @@ class Model:
     def on_continue(self, run: Run, start: int) -> None:
         self.features.add("continue_as_new")
         run.start, run.saved, run.definitions = start, {}, {self.version}
+        run.conversation.restart(is_fresh_retry=False)
         if run.request.inherits_queue and run.request.action.version not in self.registered:
             run.request = run.request._replace(inherits_queue=False)  # the server can't tell what was overridden
         if run.request.inherits_queue:

@@ -38,6 +38,7 @@ class Player:
         self.routes = {name: route(deployment, self.application) for name, route in ROUTES.items()}
         self.model = Model(deployment.now)
         self.labels = itertools.count(1)
+        self.request_values = itertools.count()
         self.workers = {}
         self.played: list[history.Action] = []
 
@@ -106,12 +107,30 @@ class Player:
                 break
             self.deployment.set_time(model.now)
         model.observe(listing, journal)
+        invoked = {run_id for event, run_id, *_ in journal if event == "expose"}
         journal.clear()
         for run in model.stored():
+            self.check_conversation(run, run.id in invoked)
             if run.outcome == "completed" and not run.is_verified:
                 has_events = run.request.program or run.parent
                 events = list(self.application.apps[1].find(run.id).stream()) if has_events else []
                 model.check_completed(run, self.deployment.request(f"/v1/runs/{run.id}"), events)
+
+    def check_conversation(self, run: Run, has_exposed: bool) -> None:
+        value, statuses = expected = run.conversation.expected(bool(run.outcome))
+        if expected == run.conversation.checked and not has_exposed:
+            return
+        run.conversation.checked = expected
+        if (seen := self.deployment.request(f"/v1/runs/{run.id}/values/last")).get("value") != value:
+            raise Violation("values", f"{run} should expose {value!r}: {seen}")
+        for request, status in statuses.items():
+            reply = self.send_request(run, request)
+            if (reply["status"], reply.get("value")) != (status, request if status == "replied" else None):
+                raise Violation("requests", f"the request {request} to {run} should be {status}: {reply}")
+
+    def send_request(self, run: Run, request: int) -> dict:
+        with must_succeed(run):
+            return self.deployment.request(f"/v1/runs/{run.id}/requests/message?key={request}&wait=0s", request)
 
     def advance(self, duration: int) -> None:
         """Stops at each due time, so that the clock never moves while a task is running."""
@@ -159,6 +178,13 @@ class Player:
     def _(self, action: history.Signal) -> None:
         if run := choose([run for run in self.model.unfinished() if run.task == "job"], action.target):
             self.send_signal(run, action.route)
+
+    @perform.register
+    def _(self, action: history.SendRequest) -> None:
+        if run := choose([run for run in self.model.unfinished() if run.task == "job"], action.target):
+            run.conversation.send(request := next(self.request_values))
+            self.send_request(run, request)
+            self.model.features.add("request")
 
     @perform.register
     def _(self, action: history.Cancel) -> None:

@@ -81,6 +81,19 @@ class Customer:
 
         self.write("cancel", ask)
 
+    def ask(self, name, value, key):
+        def wait_for_reply():
+            deadline, path = time.monotonic() + self.patience_s, f"{self._path}/requests/{name}?key={key}&wait=20s"
+            while (reply := self.request(path, value))["status"] == "pending":
+                assert time.monotonic() < deadline, "the request is stuck"
+            assert reply["status"] == "replied", f"the request failed: {reply}"
+            return reply["value"]
+
+        return self.write("request and reply", wait_for_reply)
+
+    def read_value(self, name):
+        return self.request(f"{self._path}/values/{name}").get("value")
+
     def write(self, name, call):
         """Repeats an idempotent call only if a failover may have lost it. Any other acknowledged write must last."""
         while True:

@@ -53,6 +53,19 @@ def chat(customer):
     read_answer(customer, words)
 
 
+@scenario(weight=2, needs_upgrade=True)
+def cart(customer):
+    """Each request counts once, and the exposed total is never behind the last reply."""
+    prices = [customer.random.randint(100, 9999) for _ in range(customer.random.randint(1, 3))]
+    customer.submit("cart", {"items": len(prices)})
+    for number, cents in enumerate(prices):
+        reply, total = customer.ask("add", cents, key=number), sum(prices[: number + 1])
+        shown = customer.read_value("total")
+        assert reply["total"] == shown == total, f"expected the total {total}, got {reply} and the value {shown}"
+        customer.record("outcome", step=f"hold-{number}", token=reply["token"])
+    assert customer.wait_for_result() == sum(prices)
+
+
 @scenario(weight=2, stores=("postgres",))
 def receipt(customer):
     """Submits in the shop's own transaction, through the pooler."""

@@ -87,6 +87,48 @@ static void only_changed_runs_are_read(void **state) {
   assert_poll_wakes(3);
 }
 
+static void expose(struct engine *through, const struct test_run *run, const char *name) {
+  struct ff_command command = {.type = FF_command_type_expose,
+                               .handle = run->handle,
+                               .name = ff_text(name),
+                               .value = {"1", 1}};
+  struct ff_apply_commands_args args = {.size = sizeof args, .commands = {&command, 1}};
+  struct ff_apply_commands_result result;
+  must_call(through, OP_apply_commands, &args, &result);
+  ff_clear(&result);
+}
+
+static void start_value_and_reply_watches(const struct test_run *run) {
+  struct ff_str id = ff_text(run->id.text), name = TEXT_LIT("wanted");
+  struct ff_send_request_args request = {
+      .size = sizeof request, .execution_id = id, .name = name, .idempotency_key = name};
+  struct ff_read_values_args value = {sizeof value, id, name, WAIT_MS};
+  struct ff_read_reply_args reply = {sizeof reply, id, name, name, WAIT_MS};
+  struct ff_send_request_result sent;
+  must_call(other, OP_send_request, &request, &sent);
+  ff_clear(&sent);
+  must_start(engine, OP_read_values, &value, &finished);
+  must_start(engine, OP_read_reply, &reply, &finished);
+}
+
+static void callers_that_await_values_and_replies_are_not_read(void **state) {
+  struct test_run runs[RUNS];
+  (void)state;
+  for (int i = 0; i < RUNS; i++) {
+    runs[i] = start_run(other, NULL);
+    start_value_and_reply_watches(&runs[i]);
+  }
+  AWAIT(sleeping_watches() == 2 * RUNS)
+  assert_poll_wakes(0);
+  complete_run(other, &runs[0]);
+  assert_poll_wakes(2);
+  uint64_t reads = engine->counts.reads;
+  expose(engine, &runs[1], "unwanted");
+  expose(engine, &runs[1], "wanted");
+  AWAIT(finished == 3 && sleeping_watches() == 2 * RUNS - 3)
+  assert_int_equal(engine->counts.reads - reads, 1);
+}
+
 static void idle_subscriptions_are_not_read(void **state) {
   struct test_run run = start_run(other, NULL);
   struct ff_subscribe_completion_args args = {.size = sizeof args, .max_wait_ms = WAIT_MS};
@@ -190,6 +232,7 @@ static int close_engine(void **state) {
 int main(void) {
   const struct CMUnitTest tests[] = {
       TEST(only_changed_runs_are_read, open_without_polls),
+      TEST(callers_that_await_values_and_replies_are_not_read, open_without_polls),
       TEST(idle_subscriptions_are_not_read, open_without_polls),
       TEST(a_claim_is_retried_only_for_its_own_work, open_without_polls),
       TEST(scanners_read_only_when_work_is_due, open_without_polls),

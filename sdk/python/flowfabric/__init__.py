@@ -21,6 +21,8 @@ from .errors import (
     CancelRequested,
     DuplicateRun,
     FlowFabricError,
+    RequestRejected,
+    RequestUnanswered,
     RunCancelled,
     RunExpired,
     RunFailed,
@@ -33,6 +35,7 @@ from .failed_run import FailedRun
 from .failure_annotations import annotate_failure
 from .handler import Handler
 from .hooks import Activity, FailedAttempt
+from .request import AsyncTaskRequest, TaskRequest
 from .retries import Backoff, NonRetryable, RetryAfter
 from .run import Run
 from .task import Child, Task
@@ -59,6 +62,7 @@ __all__ = [
     "Approval",
     "AsyncChild",
     "AsyncTask",
+    "AsyncTaskRequest",
     "Backoff",
     "BadValue",
     "BudgetExceeded",
@@ -76,6 +80,8 @@ __all__ = [
     "NonRetryable",
     "Progress",
     "RepeatedStep",
+    "RequestRejected",
+    "RequestUnanswered",
     "RetryAfter",
     "RetryPreview",
     "Run",
@@ -91,6 +97,7 @@ __all__ = [
     "StreamEvent",
     "Task",
     "TaskEnded",
+    "TaskRequest",
     "TestApp",
     "Worker",
     "annotate_failure",

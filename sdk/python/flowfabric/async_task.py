@@ -9,7 +9,9 @@ from typing import Any, Generic, Literal, ParamSpec, TypeVar, cast, overload
 from .call import Call
 from .duration import Duration
 from .errors import StepFailed, TaskEnded
+from .request import AsyncTaskRequest
 from .runtime.branches import Branches
+from .runtime.requests import RequestSteps
 from .runtime.signal_branch import signal_waits
 from .runtime.task_calls import Pending, Withdrawn
 from .task import BaseTask, Task
@@ -54,9 +56,9 @@ class AsyncChild(Generic[R]):
 class AsyncTask(BaseTask):
     """The first argument of an `async def` task. It has the same members as `Task`.
 
-    Await every method except `options`, `emit` and `continue_as_new`. Use `asyncio.gather`, `asyncio.wait` or a
-    `TaskGroup` to run steps and waits concurrently. Cancelling a step or wait withdraws it, so later invocations do not
-    start it again.
+    Await every method except `options`, `emit`, `expose` and `continue_as_new`. Use `asyncio.gather`, `asyncio.wait` or
+    a `TaskGroup` to run steps and waits concurrently. Cancelling a step or wait withdraws it, so later invocations do
+    not start it again.
 
     The run is suspended when every branch is waiting. Suspending raises `asyncio.CancelledError` in the task, which you
     must let propagate. Steps and waits in `finally` blocks do not start then.
@@ -116,6 +118,26 @@ class AsyncTask(BaseTask):
     async def signals(self, name: str, kind: Any = Any, /) -> list[Any]:
         """Return all unread signals with this name, oldest first, without waiting for more. See `Task.signals`."""
         return cast(list[Any], await self._wait(self._calls.signals(self._options.key, name, kind)))
+
+    @overload
+    async def request(self, name: str, /, *, timeout: Duration | None = None) -> AsyncTaskRequest[Any]: ...
+    @overload
+    async def request(self, name: str, kind: type[R], /, *, timeout: Duration | None = None) -> AsyncTaskRequest[R]: ...
+    @overload
+    async def request(
+        self, name: str, kind: object, /, *, timeout: Duration | None = None
+    ) -> AsyncTaskRequest[Any]: ...
+    async def request(self, name: str, kind: Any = Any, /, *, timeout: Duration | None = None) -> AsyncTaskRequest[Any]:
+        """Wait for a request with this name, and return it so that you can reply. See `Task.request`.
+
+        Raises:
+            TimeoutError: No request arrived within `timeout`.
+        """
+        steps = RequestSteps(self._calls, name, self._options.key, kind)
+        pending = steps.take(timeout)
+        value = await self._wait(steps.decode(await self._wait(pending)))
+        self._branches.note_signal(pending.operation)
+        return AsyncTaskRequest(value, steps, self._wait)
 
     async def approval(self, name: str, question: str, *, timeout: Duration | None = None) -> bool:
         """Wait until a person answers the question, and return whether it was approved. See `Task.approval`.
@@ -211,3 +233,4 @@ class AsyncTask(BaseTask):
 
 
 signal_waits.add(AsyncTask.signal.__code__)
+signal_waits.add(AsyncTask.request.__code__)

@@ -119,6 +119,22 @@ class AlreadyAnswered(FlowFabricError):
     """`Run.approve` or `Run.reject` came after another answer or after the timeout. `code` is `waitpoint_closed`."""
 
 
+class RequestRejected(FlowFabricError):
+    """The task rejected a request, or the request's value did not fit the type that the task expects.
+
+    Attributes:
+        reason: The reason that the task gave, or what is wrong with the value.
+    """
+
+    def __init__(self, name: str, reason: str) -> None:
+        super().__init__(reason, code="request_rejected", field=name)
+        self.reason = reason
+
+
+class RequestUnanswered(FlowFabricError):
+    """The run finished or restarted without replying to a request. `code` is `request_unanswered`."""
+
+
 class StepFailed(FlowFabricError):
     """A step or child run failed permanently. `Task.step` and `Task.all` raise it instead of the original exception.
 

@@ -14,6 +14,7 @@ import uuid
 from collections.abc import AsyncGenerator, Callable, Generator
 from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
 
+from ._client.run_messages import read_value, send_request
 from ._client.run_stream import StreamCursor, aread_stream, read_stream
 from ._codec.values import dump, load
 from ._transport.client import Client
@@ -171,6 +172,60 @@ class Run(Generic[R]):
         """The async form of `signal`."""
         await self._aperform(self._signal(name, value, key=key))
 
+    def value(self, name: str, kind: Any = Any, timeout: Duration | None = None) -> Any:
+        """Return the value that the task last set with `Task.expose`, or `None` if it is not set. No worker is needed.
+
+        Args:
+            name: The name that the task passes to `Task.expose`.
+            kind: The type to convert the value to. By default, you get the plain JSON value.
+            timeout: How long to wait for a first value or the end of the run. By default, the call does not wait.
+
+        Raises:
+            TimeoutError: The value is still not set after `timeout`, and the run is unfinished.
+            BadValue: The name is invalid, or the value does not match `kind`.
+        """
+        if timeout is not None:
+            refuse_to_block(f"{self!r}.value()", "await run.avalue(…)")
+        with self._waiter(waits=timeout is not None) as waiter:
+            return self._client.perform(read_value(self._created_id, waiter, name, kind, timeout), waiter)
+
+    async def avalue(self, name: str, kind: Any = Any, timeout: Duration | None = None) -> Any:
+        """The async form of `value`."""
+        with self._waiter(waits=timeout is not None) as waiter:
+            return await self._client.aperform(read_value(self._created_id, waiter, name, kind, timeout), waiter)
+
+    def request(
+        self, name: str, value: Any = None, *, key: str | None = None, kind: Any = Any, timeout: Duration | None = "30s"
+    ) -> Any:
+        """Send a request to the run, and return its reply. The request is stored until `Task.request` takes it.
+
+        Args:
+            name: The name that the task passes to `Task.request`.
+            value: The value for the task, at most 64 KiB of JSON.
+            key: An idempotency key. Repeating the name and key waits for or returns the same reply, even after the run
+                has finished. Defaults to a random key.
+            kind: The type to convert the reply to. By default, you get the plain JSON value.
+            timeout: How long to wait. `None` means no limit.
+
+        Raises:
+            RequestRejected: The task rejected the request, or the value does not fit the type that the task expects.
+            RequestUnanswered: The run has finished without replying, or continued as new after taking the request.
+            TimeoutError: No reply arrived within `timeout`. The request is not withdrawn.
+            BadValue: The name, the key or the value is invalid.
+        """
+        refuse_to_block(f"{self!r}.request()", "await run.arequest(…)")
+        with self._waiter() as waiter:
+            exchange = send_request(self._created_id, waiter, name, value, key=key, kind=kind, timeout=timeout)
+            return self._client.perform(exchange, waiter)
+
+    async def arequest(
+        self, name: str, value: Any = None, *, key: str | None = None, kind: Any = Any, timeout: Duration | None = "30s"
+    ) -> Any:
+        """The async form of `request`. Cancelling it does not withdraw the request."""
+        with self._waiter() as waiter:
+            exchange = send_request(self._created_id, waiter, name, value, key=key, kind=kind, timeout=timeout)
+            return await self._client.aperform(exchange, waiter)
+
     def approve(self, name: str, *, by: str | None = None, comment: str | None = None) -> None:
         """Answer an approval with yes, so that `Task.approval` returns `True`.
 
@@ -318,6 +373,15 @@ class Run(Generic[R]):
         if self._uncommitted:
             await self._client.aperform(self._wait_until_created())
         return await self._client.aperform(exchange)
+
+    @contextlib.contextmanager
+    def _waiter(self, *, waits: bool = True) -> Generator[Waiter, None, None]:
+        with waiting_for_run() if waits else contextlib.nullcontext(), Waiter(self._client.long_polls) as waiter:
+            yield waiter
+
+    def _created_id(self, deadline: float | None) -> Exchange[str]:
+        yield from self._wait_until_created(deadline)
+        return self.id
 
     def _wait_until_created(self, deadline: float | None = None) -> Exchange[None]:
         """A server creates a run that was submitted in SQL shortly after the commit."""

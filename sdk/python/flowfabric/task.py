@@ -12,8 +12,10 @@ from .call import Call
 from .context import running_step
 from .duration import Duration
 from .errors import StepFailed
+from .request import TaskRequest
 from .retries import Backoff
 from .runtime.history import Step
+from .runtime.requests import RequestSteps
 from .runtime.session import Session
 from .runtime.task_calls import Calls, Pending, StepOptions, signal_value
 from .runtime.threads import Threads
@@ -138,6 +140,21 @@ class BaseTask:
         """
         self._calls.emit(value)
 
+    def expose(self, name: str, value: object) -> None:
+        """Set a value that `Run.value` can read without a worker. This call never blocks, and is not a step.
+
+        The value is stored before the next step or reply is saved, and a replay never brings back an older value.
+        Values survive `continue_as_new`, and a fresh retry clears them.
+
+        Args:
+            name: At most 128 bytes. A run can have 100 names.
+            value: At most 64 KiB of JSON.
+
+        Raises:
+            BadValue: The name is invalid or one too many, or the value is too large or cannot be stored as JSON.
+        """
+        self._calls.expose(name, value)
+
     def continue_as_new(self, /, *args: Any, **kwargs: Any) -> NoReturn:
         """Restart the run with these arguments and no saved steps. This call never returns.
 
@@ -246,6 +263,31 @@ class Task(BaseTask):
                 log.
         """
         return cast(list[Any], self._wait(self._calls.signals(self._options.key, name, kind)))
+
+    @overload
+    def request(self, name: str, /, *, timeout: Duration | None = None) -> TaskRequest[Any]: ...
+    @overload
+    def request(self, name: str, kind: type[R], /, *, timeout: Duration | None = None) -> TaskRequest[R]: ...
+    @overload
+    def request(self, name: str, kind: object, /, *, timeout: Duration | None = None) -> TaskRequest[Any]: ...
+    def request(self, name: str, kind: Any = Any, /, *, timeout: Duration | None = None) -> TaskRequest[Any]:
+        """Suspend the run until `Run.request` sends a request with this name, and return it so that you can reply.
+
+        Requests with the same name are taken in order. Use `options(key=…)` in a loop.
+
+        Args:
+            name: The name of the request. It also identifies the wait within the run.
+            kind: The type to convert the request's value to. A request that does not match is rejected, and the run
+                keeps waiting. By default, you get the plain JSON value.
+            timeout: How long to wait. Defaults to no limit.
+
+        Raises:
+            TimeoutError: No request arrived within `timeout`.
+        """
+        steps = RequestSteps(self._calls, name, self._options.key, kind)
+        wait = self._replay(steps.wait_name, "signal") or self._wait(steps.take(timeout))
+        value = self._wait(steps.decode(wait))
+        return TaskRequest(value, steps, lambda reply: self._replay(steps.reply_name, "step") or self._wait(reply))
 
     def approval(self, name: str, question: str, *, timeout: Duration | None = None) -> bool:
         """Suspend the run until a person answers a question. Return `True` if it was approved and `False` if not.

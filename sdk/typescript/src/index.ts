@@ -5,6 +5,7 @@ export { type BatchTask, type Child, currentStep, currentTask, type Inputs, type
 export type { Lifespan } from "./lifespan.js";
 export { captureLog, type LogContext, logContext } from "./logs.js";
 export type { MemorySize } from "./runtime/recycling.js";
+export type { TaskRequest } from "./runtime/requests.js";
 export type { Worker, WorkerOptions } from "./worker.js";
 export type { ClientCertificate } from "./tls.js";
 export { TestApp, type TestAppOptions } from "./testing.js";

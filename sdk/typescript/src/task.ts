@@ -10,10 +10,12 @@ import { RETRY_OPTIONS } from "./definition.js";
 import type { ChildOptions, GroupOptions, SignalOptions, StartOptions } from "./options.js";
 import type { Step, StepOptions, WaitOptions } from "./options.js";
 import { endSuccessfully, rejectValue } from "./runtime/ending.js";
+import { ExposedValues } from "./runtime/exposed-values.js";
 import { failureOf, type SavedStep, sha256, valueOf } from "./runtime/history.js";
 import type { Invocation, Runs } from "./runtime/invocation.js";
 import { type Operation, type Plan, TaskPromise } from "./runtime/operation.js";
 import { StepEvents } from "./runtime/recent-emits.js";
+import { planRequest, requestStepName, type TaskRequest } from "./runtime/requests.js";
 import { type Scope, scopes } from "./runtime/scope.js";
 import { planStep } from "./runtime/step-attempt.js";
 
@@ -31,7 +33,7 @@ export type Settled<Result> = { status: "fulfilled"; value: Result } | { status:
 export type Inputs<Input> = Iterable<NoInfer<Input>>;
 
 /** The first argument of a batch handler. What it reports applies to every run of the batch. */
-export type BatchTask = Pick<Task, "emit" | "log" | "progress">;
+export type BatchTask = Pick<Task, "emit" | "expose" | "log" | "progress">;
 
 const WAIT_OPTIONS = ["key", "signal", "cleanup"];
 const STEP_OPTIONS = [...RETRY_OPTIONS, "timeout", "limits", "input", "atMostOnce", "schema"];
@@ -62,6 +64,7 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json"> {
   readonly #run: Invocation;
   readonly #scope: Scope;
   readonly #counts = new Map<string, number>();
+  #exposedValues?: ExposedValues;
 
   /** @internal */
   constructor(runs: Runs) {
@@ -122,6 +125,21 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json"> {
       const reject = (error: unknown) => rejectValue(this.#run, error, { name, key: step.key }).then(never);
       return schema ? validate(schema, valueOf(step), name).catch(reject) : valueOf<T>(step);
     });
+  }
+
+  /**
+   * Waits for a request from `run.request`, and returns it so that you can reply. A request that doesn't fit `schema` is
+   * rejected, and the wait continues. Throws `TimeoutError`.
+   */
+  request<T = unknown>(
+    name: string,
+    options: SignalOptions & { schema?: Schema<unknown, T> } = {},
+  ): Promise<TaskRequest<T>> {
+    return this.#open(requestStepName("request", name), options, ["timeout", "schema"], (key) =>
+      planRequest(this.#run, name, options, (reply) =>
+        this.#open(requestStepName("reply", name), { key, cleanup: true }, [], () => reply),
+      ),
+    );
   }
 
   /** Waits until a person answers the question, and returns whether it was approved. Throws `TimeoutError`. */
@@ -225,6 +243,11 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json"> {
     if (scope.isOver) return;
     const runs = this.#runs.filter(({ claim }) => step ?? position >= (claim.emitted ?? 0));
     this.#report(runs, "emit", { position, name: step?.name, key: step?.key, attempt: step?.attempt }, `[${json}]`);
+  }
+
+  /** Sets a value of up to 64 KiB that `run.value` can read. It is not a step, and a replay never restores an older one. */
+  expose(name: string, value: unknown): void {
+    (this.#exposedValues ??= new ExposedValues(this.#runs)).expose(this.#currentScope(), name, value);
   }
 
   /** Writes a line to the run's log. A line that a later invocation writes again is stored once. */

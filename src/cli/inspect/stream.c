@@ -32,14 +32,6 @@ static void print_text(const char *name, struct ff_str text) {
   cli_json_text(stdout, text.ptr, text.len);
 }
 
-/* In valid JSON, a line break or a tab is white space that can be dropped. */
-static void print_on_one_line(struct ff_str json) {
-  for (size_t from = 0, end = 0; from < json.len; from = ++end) {
-    while (end < json.len && (unsigned char)json.ptr[end] >= ' ') end++;
-    cli_json_document(stdout, json.ptr + from, end - from);
-  }
-}
-
 static void print_event(struct reader *r, const struct ff_stream_event *event) {
   bool in_array = r->cli->format == CLI_JSON;
   printf("%s{\"id\":%" PRIu64, in_array && r->printed ? "," : "", event->id);
@@ -48,7 +40,7 @@ static void print_event(struct reader *r, const struct ff_stream_event *event) {
   if (event->discard_from) printf(",\"reset\":true,\"discard_from\":%" PRIu64, event->discard_from);
   if (event->value.len) {
     fputs(",\"value\":", stdout);
-    print_on_one_line(event->value);
+    cli_json_on_one_line(stdout, event->value);
   }
   puts("}");
   r->printed++;

@@ -28,6 +28,7 @@ void cli_show(FILE *out, const char *name, const char *value);
 void cli_json_text(FILE *out, const char *text, size_t len);
 /* Prints a document that is JSON already. */
 void cli_json_document(FILE *out, const char *json, size_t len);
+void cli_json_on_one_line(FILE *out, struct ff_str json);
 /* One struct as an object on one line. Absent text, ids and times are null; bytes are base64; words are text. */
 void cli_json_struct(FILE *out, const struct ff_struct *description, const void *value);
 /* A list as -o asks: an array for json, one object a line for jsonl. Call begin, item for each, end. */

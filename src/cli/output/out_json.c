@@ -32,6 +32,14 @@ void cli_json_document(FILE *out, const char *json, size_t len) {
   }
 }
 
+/* In valid JSON, a line break or a tab is white space that can be dropped. */
+void cli_json_on_one_line(FILE *out, struct ff_str json) {
+  for (size_t from = 0, end = 0; from < json.len; from = ++end) {
+    while (end < json.len && (unsigned char)json.ptr[end] >= ' ') end++;
+    cli_json_document(out, json.ptr + from, end - from);
+  }
+}
+
 void cli_json_text(FILE *out, const char *text, size_t len) {
   fputc('"', out);
   for (size_t at = 0; at < len;) {

@@ -204,6 +204,7 @@ enum ff_rc commands_finish(struct engine *e, struct call *call, void *view, stru
       const struct acquire_result *acquired = r->result;
       out->runs = acquired->invocations;
       out->timeouts = acquired->timeouts;
+      out->exposed = acquired->exposed;
     }
     if (r->op == OP_register_lane)
       lane_learn(e, ((const struct ff_register_lane_args *)r->args)->lane_id);

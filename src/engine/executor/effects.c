@@ -93,6 +93,7 @@ void effects_follow(struct batch *b) {
 
 static void take_watches(struct engine *e, const struct record_write *w, struct call_list *taken) {
   struct exec_id id;
+  watches_take_for_message(e, w->record_kind, w->record, taken);
   if (!watched_id_of(w->record_kind, w->record, &id)) return;
   if (w->record_kind == RECORD_KIND_execution) {
     const struct execution *x = w->record;

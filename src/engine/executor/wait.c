@@ -15,7 +15,7 @@
 
 bool wait_is_read(enum op_id op) {
   return op == OP_wait_execution || op == OP_tail_stream || op == OP_read_run_stream ||
-         op == OP_wait_for_flow_cancellation || op == OP_watch_runs;
+         op == OP_wait_for_flow_cancellation || op == OP_watch_runs || watch_is_for_message(op);
 }
 
 bool op_watches(enum op_id op) {
@@ -55,6 +55,14 @@ enum ff_rc wait_arguments(struct engine *e, struct call *call, struct ff_error *
     const struct ff_read_run_stream_args *args = call->args;
     id = args->execution_id;
     TRY(wait_time(e, call, "max_wait_ms", args->max_wait_ms, TAIL_MAX_MS, error));
+  } else if (call->op == OP_read_values) {
+    const struct ff_read_values_args *args = call->args;
+    id = args->execution_id;
+    TRY(wait_time(e, call, "max_wait_ms", args->max_wait_ms, WAIT_MAX_MS, error));
+  } else if (call->op == OP_read_reply) {
+    const struct ff_read_reply_args *args = call->args;
+    id = args->execution_id;
+    TRY(wait_time(e, call, "max_wait_ms", args->max_wait_ms, WAIT_MAX_MS, error));
   } else {
     const struct ff_wait_execution_args *args = call->args;
     id = args->execution_id;
@@ -139,6 +147,12 @@ bool wait_take_result(struct call *call, const void *result) {
     return ((const struct ff_watch_runs_result *)result)->events.count > 0;
   if (call->op == OP_wait_for_flow_cancellation) /* FX-20 */
     return ((const struct ff_wait_for_flow_cancellation_result *)result)->outcome == FF_outcome_ok;
+  if (call->op == OP_read_reply)
+    return ((const struct ff_read_reply_result *)result)->outcome != FF_outcome_timed_out;
+  if (call->op == OP_read_values) {
+    const struct ff_read_values_result *found = result;
+    return found->values.count || found->finished;
+  }
   const struct ff_read_run_stream_result *page = result;
   return page->events.count || page->ended;
 }

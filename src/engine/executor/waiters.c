@@ -241,6 +241,7 @@ void watches_take(struct engine *e, struct exec_id id, enum watch_change change,
     if (c->watched.partition != id.partition || !uuid_equal(c->watched.uuid, id.uuid)) continue;
     if (change == WATCH_STREAM && c->op != OP_tail_stream && c->op != OP_read_run_stream) continue;
     if (change == WATCH_EVENTS && !op_is_feed(c->op)) continue;
+    if (change == WATCH_PROGRESS && watch_is_for_message(c->op)) continue;
     /* Otherwise a caller that waits for the result would read the run again after every step. */
     if (change == WATCH_PROGRESS && c->op == OP_wait_execution &&
         !((const struct ff_wait_execution_args *)c->args)->until_change) {
@@ -248,6 +249,16 @@ void watches_take(struct engine *e, struct exec_id id, enum watch_change change,
       continue;
     }
     if (take_watch(e, c)) list_push(taken, c);
+  }
+}
+
+void watches_take_if(struct engine *e, struct exec_id id,
+                     bool (*awaits)(const struct call *, const void *record), const void *record,
+                     struct call_list *taken) {
+  for (struct call *c = watch_bucket(e, id)->first, *next; c; c = next) {
+    next = c->next;
+    if (c->watched.partition != id.partition || !uuid_equal(c->watched.uuid, id.uuid)) continue;
+    if (awaits(c, record) && take_watch(e, c)) list_push(taken, c);
   }
 }
 

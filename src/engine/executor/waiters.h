@@ -67,6 +67,14 @@ void watches_take(struct engine *, struct exec_id, enum watch_change, struct cal
 /* The same for calls of watch_runs to which this new state of a run may matter. */
 void watches_take_for_run(struct engine *, const struct execution *, struct call_list *taken);
 uint32_t watches_count_runs(const struct engine *); /* of all those calls */
+/* Takes the calls on a run that wait for this record. */
+void watches_take_if(struct engine *e, struct exec_id id,
+                     bool (*awaits)(const struct call *, const void *record), const void *record,
+                     struct call_list *taken);
+/* For exposed values and replies (message_watch.c). Records of other kinds are ignored. */
+void watches_take_for_message(struct engine *, enum record_kind, const void *record,
+                              struct call_list *taken);
+bool watch_is_for_message(enum op_id);
 void watches_look_again(struct engine *);
 void watches_drop(struct engine *, void (*drop)(struct call_list *));
 /* Others commit what is waited for, and nobody tells this engine: it must look by itself. */

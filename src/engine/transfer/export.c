@@ -143,6 +143,8 @@ static enum ff_rc put_parts(struct export *x, struct exec_id id, const struct ex
   TRY(put_range(x, INDEX_step_by_execution, PART(step), NULL, NULL, e));
   TRY(put_range(x, INDEX_step_result_by_execution, PART(step_result), NULL, NULL, e));
   TRY(put_range(x, INDEX_mail_by_execution, PART(mail), NULL, NULL, e));
+  TRY(put_range(x, INDEX_exposed_value_by_execution, PART(exposed_value), NULL, NULL, e));
+  TRY(put_range(x, INDEX_inbound_request_by_execution, PART(inbound_request), NULL, NULL, e));
   TRY(put_range(x, INDEX_sent_key_by_execution, PART(sent_key), NULL, NULL, e));
   TRY(put_one(x, RECORD_KIND_restart, PART(restart), e));
   TRY(put_range(x, INDEX_tag_row_by_execution, PART(tag_row), NULL, NULL, e));

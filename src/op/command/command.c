@@ -28,6 +28,9 @@ static const struct command_code *const codes[FF_command_type_COUNT] = {
     [FF_command_type_reject] = &command_reject,
     [FF_command_type_start_step] = &command_start_step,
     [FF_command_type_deliver_cancel] = &command_deliver_cancel,
+    [FF_command_type_expose] = &command_expose,
+    [FF_command_type_take_request] = &command_take_request,
+    [FF_command_type_reply] = &command_reply,
 };
 
 /* ---- delegating ---- */
@@ -142,6 +145,7 @@ static void declare(struct declare *d, const void *args, const void *prep) {
   if (a->type == FF_command_type_save_step)
     p->delegate->declare(d, p->delegate_args, p->delegate_prep);
   else declare_prepared_execution(d, args, prep);
+  if (a->type == FF_command_type_expose) command_declare_expose(d, a, p->handle.execution);
 }
 
 static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *result,

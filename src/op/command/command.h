@@ -15,7 +15,7 @@ struct command_prep {
   const void *delegate_args;
   void *delegate_prep;
   struct ff_str place;              /* acquire: its limits */
-  struct ff_str encoding;           /* continue_as_new: of its input */
+  struct ff_str encoding;           /* continue_as_new, expose and reply: of the value */
   const struct retry_policy *retry; /* fail_step: the defaults, with the command's backoff */
 };
 
@@ -49,6 +49,8 @@ extern const struct command_code command_save_step, command_fail_step, command_a
     command_charge, command_start_child, command_wait, command_withdraw, command_take_signals,
     command_suspend, command_finish, command_continue_as_new, command_release, command_reject,
     command_log, command_emit, command_progress, command_start_step, command_deliver_cancel;
+extern const struct command_code command_expose, command_take_request, command_reply;
+void command_declare_expose(struct declare *, const struct ff_command *, struct exec_id);
 
 /* Checks `args` of another operation and remembers them. They must live in the check's arena. */
 enum ff_rc command_delegate(struct command_check *, enum op_id, const void *args) MUST_USE;

@@ -3,6 +3,7 @@
  */
 #include "op/command/command.h"
 #include "op/command/mailbox.h"
+#include "op/message/requests.h"
 #include "op/step/child_cancel.h"
 #include "op/stream/run_stream.h"
 #include "op/task/task.h"
@@ -203,8 +204,7 @@ const struct command_code command_release = {NULL, release_run};
 static enum ff_rc reject_check(struct command_check *k) {
   const struct ff_command *a = k->args;
   TRY(text_check(a->text, "message", MESSAGE_MAX_BYTES, k->e));
-  if (text_nonempty(a->name) || text_nonempty(a->key))
-    return step_check_name(a->name, a->key, k->e);
+  if (text_nonempty(a->name) || text_nonempty(a->key)) TRY(step_check_name(a->name, a->key, k->e));
   return delegate_failure(k, TEXT_LIT("BadValue"), a->text, true);
 }
 
@@ -218,15 +218,24 @@ static enum ff_rc begin_reject(struct command_call *c) {
                      TEXT_ARG(a->name));
 }
 
+/* A wait cannot reopen once the task has replied to its request. */
+static enum ff_rc can_reopen_wait(struct command_call *c, bool *can) {
+  const struct inbound_request *open = NULL;
+  TRY(request_taken_by(c->tx, c->step.stored, &open));
+  *can = !c->step.stored->takes_request || open;
+  return FF_OK;
+}
+
 static enum ff_rc reject_run(struct command_call *c) {
   const struct ff_command *a = c->args;
   struct ff_fail_result failed = {0};
-  bool is_signal = text_nonempty(a->name), deferred = false;
+  bool is_signal = text_nonempty(a->name), deferred = false, reopens = false;
   TRY(begin_reject(c));
+  if (is_signal) TRY(can_reopen_wait(c, &reopens));
   TRY(task_defer(c->tx, c->x, is_signal, &deferred));
-  c->result->action = deferred    ? FF_reject_action_deferred
-                      : is_signal ? FF_reject_action_set_aside
-                                  : FF_reject_action_failed;
+  c->result->action = deferred  ? FF_reject_action_deferred
+                      : reopens ? FF_reject_action_set_aside
+                                : FF_reject_action_failed;
   if (c->result->action == FF_reject_action_failed) return command_run_delegate(c, NULL, &failed);
   if (!deferred) TRY(mailbox_set_aside(c->tx, c->x, tx_edit_step(c->tx, c->step.stored), a->text));
   release(c->tx, c->x, 0);

@@ -5,6 +5,7 @@
 
 #include "base/json/json_scan.h"
 #include "op/command/command.h"
+#include "op/message/requests.h"
 #include "op/values.h"
 
 enum { SIGNALS_EXPECTED = 64, TAKEN_BYTES_MAX = 4 << 20 };
@@ -37,6 +38,7 @@ static struct mail remove_signal(struct execution *x, struct step *s) {
 enum ff_rc mailbox_put_back(struct tx *tx, struct execution *x, struct step *s) {
   struct mail m = remove_signal(x, s);
   const struct step *next = NULL;
+  if (s->takes_request) return request_put_back(tx, x, s);
   TRY(step_find_listener(tx, x, m.name, &next));
   if (next) return step_take(tx, x, tx_edit_step(tx, next), &m);
   step_buffer_signal(tx, x, &m);
@@ -69,7 +71,10 @@ static enum ff_rc record_rejected(struct tx *tx, struct execution *x, const stru
 enum ff_rc mailbox_set_aside(struct tx *tx, struct execution *x, struct step *s,
                              struct ff_str reason) {
   struct mail m = remove_signal(x, s);
-  TRY(record_rejected(tx, x, s, &m, reason));
+  struct request_answer rejected = {.outcome = FF_outcome_rejected, .reason = reason};
+  if (s->takes_request) TRY(request_answer(tx, x, s, rejected));
+  else TRY(record_rejected(tx, x, s, &m, reason));
+  s->request_key = (struct ff_str){NULL, 0};
   s->state = FF_step_state_waiting;
   s->saved = 0;
   s->ended_at = 0;

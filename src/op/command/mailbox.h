@@ -13,7 +13,8 @@ static inline bool step_has_signal(const struct step *s) {
 
 /* Gives the signal to the next open wait, or returns it to its former position in the mailbox. */
 enum ff_rc mailbox_put_back(struct tx *, struct execution *, struct step *) MUST_USE;
-/* Moves the signal into a withdrawn step named "rejected signal", where people can see it, and reopens the wait. */
+/* Moves the signal into a withdrawn step named "rejected signal", where people can see it, and reopens the wait.
+ * A request is rejected instead, which costs the run no step. */
 enum ff_rc mailbox_set_aside(struct tx *, struct execution *, struct step *,
                              struct ff_str reason) MUST_USE;
 

@@ -70,6 +70,8 @@ static struct ff_str explain(struct arena *arena, const struct execution *x,
   const struct step *s = p->shown;
   if (p->rank == RANK_APPROVAL)
     return arena_printf(arena, "waiting for an answer: " TEXT_FMT, TEXT_ARG(s->question));
+  if (p->rank == RANK_SIGNAL && s->takes_request)
+    return arena_printf(arena, "waiting for request \"" TEXT_FMT "\"", TEXT_ARG(s->signal));
   if (p->rank == RANK_SIGNAL)
     return arena_printf(arena, "waiting for signal \"" TEXT_FMT "\"", TEXT_ARG(s->signal));
   if (p->children)

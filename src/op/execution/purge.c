@@ -9,6 +9,7 @@
 #include "op/due/walk.h"
 #include "op/execution/tag_rows.h"
 #include "op/flow/flow.h"
+#include "op/message/requests.h"
 #include "op/run/after_failure.h"
 #include "op/step/step_log.h"
 
@@ -285,9 +286,15 @@ static enum ff_rc purge_run(struct tx *tx, const void *args, const void *prep, v
     TRY(worst);
     TRY(shorten_run_stream(tx, x, &shortened));
   }
+  if (a->postpones && x->request_count) {
+    TRY(worst);
+    TRY(requests_shorten(tx, x, &shortened));
+  }
   if (shortened) return FF_OK;
   tx_note(flow_count_purged(tx, x), &worst); /* the rounds of loading are few */
   tx_note(delete_ledgers(tx, x), &worst);
+  tx_note(exposed_values_delete(tx, x), &worst);
+  tx_note(requests_delete(tx, x), &worst);
   tx_note(delete_all(tx, x), &worst);
   TRY(worst);
   r->outcome = FF_outcome_purged;

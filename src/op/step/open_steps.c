@@ -7,6 +7,8 @@
  */
 #include "op/step/open_steps.h"
 
+#include "op/message/requests.h"
+
 enum { TIMERS_EXPECTED = 4 };
 
 /* ---- what a step is ---- */
@@ -230,16 +232,20 @@ static bool opened_before(const struct step *a, const struct step *b) {
 
 enum ff_rc step_find_listener(struct tx *tx, const struct execution *x, struct ff_str signal,
                               const struct step **out) {
+  if (x->steps_tracked) return step_find_open_wait(tx, x, signal, false, out);
+  TRY(step_awaited(tx, x, out));
+  if (*out && !text_equal((*out)->signal, signal)) *out = NULL;
+  return FF_OK;
+}
+
+enum ff_rc step_find_open_wait(struct tx *tx, const struct execution *x, struct ff_str signal,
+                               bool takes_request, const struct step **out) {
   struct step_list open;
   *out = NULL;
-  if (!x->steps_tracked) {
-    TRY(step_awaited(tx, x, out));
-    if (*out && !text_equal((*out)->signal, signal)) *out = NULL;
-    return FF_OK;
-  }
   TRY(steps_load_open(tx, x, false, &open));
   for (uint32_t i = 0; i < open.count; i++) {
     const struct step *s = open.items[i];
+    if (s->takes_request != takes_request) continue;
     if (text_equal(s->signal, signal) && (!*out || opened_before(s, *out))) *out = s;
   }
   return FF_OK;
@@ -247,6 +253,7 @@ enum ff_rc step_find_listener(struct tx *tx, const struct execution *x, struct f
 
 enum ff_rc step_take_buffered(struct tx *tx, struct execution *x, struct step *s) {
   const struct mail *m = NULL;
+  if (s->takes_request) return request_take_unread(tx, x, s);
   TRY(step_find_mail(tx, x, s->signal, &m));
   if (!m) return FF_OK;
   x->mail_count--;

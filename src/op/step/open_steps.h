@@ -56,6 +56,9 @@ void step_make_ready(struct execution *, struct step *);
 /* The oldest open wait that a signal of this name would complete; NULL = none. */
 enum ff_rc step_find_listener(struct tx *, const struct execution *, struct ff_str signal,
                               const struct step **) MUST_USE;
+/* The same among the tracked waits, for either a signal or a request. */
+enum ff_rc step_find_open_wait(struct tx *, const struct execution *, struct ff_str signal,
+                               bool takes_request, const struct step **) MUST_USE;
 /* Completes an open wait with the oldest buffered signal of its name, if there is one. */
 enum ff_rc step_take_buffered(struct tx *, struct execution *, struct step *) MUST_USE;
 

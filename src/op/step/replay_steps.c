@@ -2,6 +2,7 @@
  * Steps when an execution begins anew: by a replay, which keeps what is good, or in a new generation, which has none.
  */
 #include "op/step/replay_steps.h"
+#include "op/message/requests.h"
 #include "op/step/child.h"
 #include "op/step/retry_plan.h"
 #include "op/step/step_log.h"
@@ -87,6 +88,8 @@ enum ff_rc steps_begin_anew(struct tx *tx, struct execution *x, struct ff_error 
     x->step_log_bytes = 0;
   }
   TRY(run_stream_task_returned(tx, x));
+  TRY(requests_close_for_restart(tx, x));
+  x->exposed_after = 0;
   x->generation++;
   x->history_epoch = x->current_lease_epoch;
   x->step_count = 0;
@@ -110,6 +113,7 @@ static enum ff_rc carry_out(struct tx *tx, struct execution *x, const struct ret
     if (plan->fates[i] == STEP_REPEATED) tx_note(child_mark_cleared(tx, s), &worst);
     if (child_goes_on(s) && x->open_children) x->open_children--;
     tx_note(children_add(tx, s, &open), &worst);
+    tx_note(request_close_for_retry(tx, x, s), &worst);
     tx_note(drop(tx, x, s), &worst);
   }
   TRY(worst);
@@ -128,5 +132,7 @@ enum ff_rc replay_steps(struct tx *tx, struct execution *x,
   TRY(step_drop_mail(tx, x,
                      (struct ff_str){NULL, 0})); /* left-over answers were for other questions */
   TRY(run_stream_reset_generation(tx, x));
+  TRY(exposed_values_delete(tx, x));
+  x->value_count = 0;
   return steps_begin_anew(tx, x, e);
 }

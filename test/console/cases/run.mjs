@@ -55,6 +55,18 @@ test('a rerun keeps the earlier result with the attempt that produced it', async
   assert.equal(await ui.value('Result'), '"second quote"');
 });
 
+test('exposed values are shown as text and follow the run', async ({ ui, server }) => {
+  const expose = (name, value) => ({ type: 'expose', name, value });
+  const items = [{ name: '<b>tea</b>', cents: 450 }];
+  const { id } = await server.work('cart', {}, expose('items', items), expose('total', 0), { type: 'release' });
+  await ui.open(`runs/${id}`);
+  assert.deepEqual(JSON.parse(await ui.value('Value items')), items);
+  const apply = await server.claim('cart');
+  await apply(expose('total', 450), { type: 'take_request', name: 'request add', request: 'add' }, { type: 'suspend' });
+  await until('the new total', async () => (await ui.value('Value total')) === '450');
+  await ui.shows(/waiting for request/i);
+});
+
 test('a retry warns if the run continued after the failed step', async ({ ui, server }) => {
   const { id } = await server.work('saga', {}, save('charge'), failStep('ship'), save('refund'), fail('no'));
   await ui.open(`runs/${id}`);

@@ -43,6 +43,18 @@ define("chat", async (task, { key, words, gate }) => {
   return sideEffect(task, key, "answer", { work: answer });
 });
 
+define("cart", async (task, { key, items }) => {
+  let total = 0;
+  for (let number = 0; number < items; number++) {
+    const request = await task.request("add", { key: number });
+    const token = await sideEffect(task, key, `hold-${number}`, {});
+    total += request.value;
+    task.expose("total", total);
+    await request.reply({ total, token });
+  }
+  return total;
+});
+
 define("receipt", (task, { key, gate }) => sideEffect(task, key, "send", { work: () => passGate(gate) }));
 
 async function serveTravel() {

@@ -59,6 +59,18 @@ def chat(task, key, words, gate=None):
 
 
 @define
+def cart(task, key, items):
+    total = 0
+    for number in range(items):
+        request = task.options(key=number).request("add")
+        token = side_effect(task, key, f"hold-{number}")
+        total += request.value
+        task.expose("total", total)
+        request.reply({"total": total, "token": token})
+    return total
+
+
+@define
 def receipt(task, key, gate=None):
     return side_effect(task, key, "send", work=lambda token: pass_gate(gate))
 

@@ -21,6 +21,13 @@ export interface Payload {
   isJson: boolean;
 }
 
+export interface ExposedValue {
+  name: string;
+  /** JSON text. */
+  value: string;
+  updated_at: number;
+}
+
 export interface RunData {
   run: RunDetails;
   execution: Execution;
@@ -29,6 +36,7 @@ export interface RunData {
   steps: Step[];
   attempts: Attempt[];
   events: RunEvent[];
+  values: ExposedValue[];
   loadedAt: number;
 }
 
@@ -66,11 +74,14 @@ async function loadRun(subject: string, previous: RunData | undefined, abort: Ab
   const run = JSON.parse(body) as RunDetails;
   const fields = rawFields(body);
   const execution_id = run.id;
-  const [execution, steps, attempts, events] = await Promise.all([
+  const [execution, steps, attempts, events, exposed] = await Promise.all([
     known ?? describeRun(run.id, abort),
     loadSteps(run.id, abort),
     call<{ attempts: Attempt[] } | null>('list_attempts', { execution_id }, abort),
     call<{ events: RunEvent[] } | null>('list_events', { execution_id, limit: MAX_EVENTS }, abort),
+    call<{ values: ExposedValue[] }>('read_values', { execution_id }, abort).catch((error: ApiError) => {
+      if (error.status !== 404) throw error; // during an upgrade, an older server can get the call
+    }),
   ]);
   if (!execution) throw notFound;
   return {
@@ -81,6 +92,7 @@ async function loadRun(subject: string, previous: RunData | undefined, abort: Ab
     result: fields.has('result_base64') ? null : fields.get('result'),
     attempts: attempts?.attempts ?? [],
     events: events?.events ?? [],
+    values: exposed?.values ?? [],
     loadedAt: performance.now(),
   };
 }

@@ -7,7 +7,7 @@ import { statusLabel } from '../../lib/status';
 import { Card, Note } from '../../ui/layout';
 import { formatTime } from '../../ui/time';
 import { MAX_EVENTS, type RunData } from './data';
-import { describeWait, isSuspension, useClearedBackoffs } from './waits';
+import { describeWait, isSuspension, takesRequest, useClearedBackoffs } from './waits';
 
 interface Entry {
   at: number;
@@ -97,14 +97,15 @@ function entriesOf({ run, events, steps, attempts }: RunData, answers: Answered[
   const fromEvents = events.filter((event) => event.lease_event !== 'renewed' && !event.tag_key).map(describe);
   const fromSteps = steps
     .filter((step) => step.kind === 'signal')
-    .flatMap(({ question, signal, status, result, by, comment, started_at, finished_at }): Entry[] => {
-      const answer = !question ? `Signal ${signal} received` : isYes(result) ? 'Approved' : 'Rejected';
+    .flatMap(({ name, question, signal, status, result, by, comment, started_at, finished_at }): Entry[] => {
+      const awaited = `${takesRequest({ name, signal }) ? 'Request' : 'Signal'} ${signal}`;
+      const answer = !question ? `${awaited} received` : isYes(result) ? 'Approved' : 'Rejected';
       const detail = [by && `by ${by}`, comment].filter(Boolean).join(' · ');
       return [
         question ? { at: started_at!, text: 'Approval requested', detail: firstLine(question) } : [],
         status === 'completed' ? { at: finished_at!, text: answer, detail } : [],
         status === 'timed_out'
-          ? { at: finished_at!, text: question ? 'Approval timed out' : `Signal ${signal} timed out` }
+          ? { at: finished_at!, text: question ? 'Approval timed out' : `${awaited} timed out` }
           : [],
       ].flat();
     });

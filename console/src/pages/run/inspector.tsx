@@ -20,6 +20,7 @@ import { LogView, type LogLine } from './logs';
 import { RetryDialog } from './retry';
 import { StepTime, wasRetried } from './step-time';
 import { attemptStatus, endOf, stepStatus } from './timeline';
+import { takesRequest } from './waits';
 
 /** Log lines reach the server shortly after they are written. */
 const LOG_DELAY_MS = 5;
@@ -187,7 +188,7 @@ export function StepInspector({ data, step, logs }: { data: RunData; step: Step;
             DUE_LABELS[step.kind],
             !finished_at && step.status !== 'running' && step.due_at && <Time at={step.due_at} />,
           ],
-          ['Signal', !step.question && step.signal],
+          [takesRequest(step) ? 'Request' : 'Signal', !step.question && step.signal],
           ['Question', step.question],
           [step.question ? 'Answered by' : 'Sent by', step.by],
           ['Comment', step.comment],

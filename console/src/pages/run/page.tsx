@@ -10,6 +10,7 @@ import { StatusBadge } from '../../ui/status';
 import { BulkDialog } from '../runs/bulk';
 import { StartRunDialog } from '../tasks/start';
 import { useRun, type RunData } from './data';
+import { ExposedValues } from './exposed';
 import { History } from './history';
 import { RunInspector, StepInspector } from './inspector';
 import { Logs, useLogs } from './logs';
@@ -103,6 +104,7 @@ function RunView({ data }: { data: RunData }) {
           <RunInspector data={data} />
         )}
         <div class="run-output">
+          <ExposedValues values={data.values} />
           <Stream run={data.run} />
           {logs.lines.length > 0 && <Logs run={data.run} {...logs} />}
           <History data={data} />

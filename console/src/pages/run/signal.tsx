@@ -6,6 +6,7 @@ import type { Execution } from '../../api/types';
 import { Dialog, Field } from '../../ui/actions';
 import { describeDelivery, type Delivery } from '../approve';
 import type { RunData } from './data';
+import { takesRequest } from './waits';
 
 const NAMES_LISTED = 5;
 
@@ -34,7 +35,7 @@ async function signalWaitpoint(execution: Execution, name: string, payload: stri
 }
 
 export function SignalDialog({ data: { execution, steps } }: { data: RunData }) {
-  const waits = steps.filter((step) => step.status === 'waiting' && step.signal);
+  const waits = steps.filter((step) => step.status === 'waiting' && step.signal && !takesRequest(step));
   const awaited = [...new Set(waits.map((step) => step.signal!))];
   const [name, setName] = useState(waits.find((step) => !step.question)?.signal ?? '');
   const isEarly = name !== '' && !execution.current_waitpoint_id && !awaited.includes(name);

@@ -62,7 +62,7 @@ export function describeWait(at: number, steps: Step[]): Wait {
   const throttled = open.find((step) => step.status === 'throttled');
   const sleep = open.find((step) => step.kind === 'sleep');
   if (open.some((step) => step.question)) return { text: 'Awaiting approval' };
-  if (signal) return { text: `Awaiting signal ${signal.signal}` };
+  if (signal) return { text: `Awaiting ${takesRequest(signal) ? 'request' : 'signal'} ${signal.signal}` };
   if (open.some((step) => step.kind === 'child')) return { text: 'Waiting for child runs' };
   if (retrying) {
     const name = stepName(retrying);
@@ -76,3 +76,7 @@ export function describeWait(at: number, steps: Step[]): Wait {
   if (throttled) return { text: `Step ${stepName(throttled)} held by a limit` };
   return sleep ? { text: 'Sleeping', detail: `in step ${stepName(sleep)}`, resumed: 'Woke up' } : { text: 'Suspended' };
 }
+
+/** The SDKs name a wait for a signal after the signal, and a wait for a request `request NAME`. */
+export const takesRequest = ({ name, signal }: Pick<Step, 'name' | 'signal'>) =>
+  name !== signal && name.startsWith('request ');

@@ -252,11 +252,11 @@ class Invocation:
         """The function has failed. If steps are executing, nothing more is started or delivered, and the returned event
         is set once they have reported their outcomes.
         """
-        if self._executing and not self.is_ended:
+        if self._executing and not self.is_ended and not self.drained:
             self.drained = threading.Event()
         return self.drained
 
-    def post(self, kind: str, fields: Fields, on_result: Callable[[Fields], None]) -> None:
+    def post(self, kind: str, fields: Fields, on_result: Callable[[Fields], None], value: str | None = None) -> None:
         """Sends a command that does not involve a step."""
 
         def receive(result: Fields) -> None:
@@ -264,7 +264,7 @@ class Invocation:
                 self._note(result)
             on_result(result)
 
-        self._host.send(Command(kind, self.lease, receive, fields))
+        self._host.send(Command(kind, self.lease, receive, fields, value=value))
 
     def emit(self, value: str, step: StepInfo | None) -> None:
         if step:

@@ -20,6 +20,7 @@ from ..duration import Duration, milliseconds
 from ..errors import UPGRADE_ADVICE, BadValue, BudgetExceeded, FlowFabricError, StepFailed, TaskEnded, original_error
 from ..retries import RetryOptions
 from .cause import SAVED_FIELDS, restore_cause
+from .exposed_values import ExposedValues
 from .history import Fields, Step, StepId
 from .operations import Charge, Children, ChildStart, FunctionStep, Operation, Request
 from .session import Session
@@ -65,6 +66,8 @@ class Pending(NamedTuple):
 
 
 class Calls:
+    _exposed_values: ExposedValues | None = None
+
     def __init__(self, session: Session, budget: Mapping[str, int]) -> None:
         self.session = session
         self._budget = budget
@@ -243,6 +246,11 @@ class Calls:
         for run in self.session.runs:
             with run.lock:
                 run.emit(text, running_step.get())
+
+    def expose(self, name: str, value: object) -> None:
+        with self.session.invocation.lock:
+            values = self._exposed_values = self._exposed_values or ExposedValues(self.session)
+        values.expose(name, value)
 
     def log(self, values: tuple[object, ...], on_sent: Callable[[], None] | None = None) -> None:
         self.write_log(" ".join(map(str, values)) + "\n", on_sent)

@@ -52,6 +52,12 @@ export class RunNotFound extends FlowFabricError {}
 /** `run.approve` or `run.reject` came after another answer or after the timeout. `code` is `waitpoint_closed`. */
 export class AlreadyAnswered extends FlowFabricError {}
 
+/** The task rejected a request, or the request's value did not fit its schema. `message` is the reason. */
+export class RequestRejected extends FlowFabricError {}
+
+/** The run finished or restarted without replying to a request. `code` is `request_unanswered`. */
+export class RequestUnanswered extends FlowFabricError {}
+
 /** The base class of `StepFailed` and `RunFailed`. `message` is that of the original error. */
 export class Failure extends FlowFabricError {
   /** The class name of the original error. */
@@ -94,7 +100,7 @@ export function nameErrors(classes: Record<string, { prototype: Error }>): void 
 }
 
 nameErrors({ FlowFabricError, BadValue, ServerAway, TimeoutError, DuplicateRun, RunNotFound, AlreadyAnswered });
-nameErrors({ Failure, RunFailed, CancelRequested, BudgetExceeded, StepFailed });
+nameErrors({ Failure, RunFailed, CancelRequested, BudgetExceeded, StepFailed, RequestRejected, RequestUnanswered });
 
 /** An option needs a feature that the server, or the format of its store, does not have. */
 export const needsNewerServer = (option: string) =>

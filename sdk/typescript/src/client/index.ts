@@ -21,5 +21,6 @@ export type { OrmTransaction, Transaction } from "./orms.js";
 export type { TokenSource } from "./run-token.js";
 export type { RunEvent, RunSnapshot } from "./watch.js";
 export type { StoredError } from "./errors.js";
-export { AlreadyAnswered, RunNotFound } from "./errors.js";
+export type { RequestOptions, ValueOptions } from "./run-messages.js";
+export { AlreadyAnswered, RequestRejected, RequestUnanswered, RunNotFound } from "./errors.js";
 export { BadValue, DuplicateRun, Failure, FlowFabricError, RunFailed, ServerAway, TimeoutError } from "./errors.js";

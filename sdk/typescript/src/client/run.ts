@@ -13,6 +13,7 @@ import { describePreview, describeRun, describeStep, fromWire, queryString } fro
 import type { RetryPreview, RunDescription, StepDescription, StreamEvent } from "./descriptions.js";
 import { BadValue, FlowFabricError, hasCode, RunFailed, RunNotFound, ServerAway, TimeoutError } from "./errors.js";
 import { restore, unpack } from "./stored-values.js";
+import { type Poll, readValue, type RequestOptions, sendRequest, type ValueOptions } from "./run-messages.js";
 import { RunToken, type TokenSource } from "./run-token.js";
 import { clearTimeout, setTimeout } from "./timers.js";
 import { checkOptions, type Duration, durationText, optionalMs } from "./values.js";
@@ -108,6 +109,23 @@ export class Run<out Result = unknown, Signals = AnySignals, out Event = unknown
     const query = { key: options.key ?? crypto.randomUUID(), by: options.by, value_types };
     const path = await this.#path(`/signals/${encodeURIComponent(name)}`, query);
     await this.#connection.call({ path, body: packed.json ?? "" });
+  }
+
+  /**
+   * Returns the value that the task last set with `task.expose`, or undefined if it is not set. No worker is needed.
+   * With `timeout`, it waits for a first value or the end of the run, or throws `TimeoutError`.
+   */
+  async value<T = unknown>(name: string, options: ValueOptions = {}): Promise<T | undefined> {
+    return (await readValue({ poll: (poll) => this.#pollMessage(poll) }, name, options)) as T | undefined;
+  }
+
+  /**
+   * Sends a request to the run, and returns its reply. Throws `RequestRejected`, `RequestUnanswered` if the run finishes
+   * without replying, or `TimeoutError`, which doesn't withdraw the request.
+   */
+  async request<Reply = unknown>(name: string, value?: unknown, options: RequestOptions = {}): Promise<Reply> {
+    const { spec } = this.#origin;
+    return (await sendRequest({ spec, poll: (poll) => this.#pollMessage(poll) }, name, value, options)) as Reply;
   }
 
   /** Answers the approval `name` with yes. If it is not open, the answer is stored and a warning is logged. */
@@ -226,6 +244,21 @@ export class Run<out Result = unknown, Signals = AnySignals, out Event = unknown
     return this.#connection.transport.isolatesRequests
       ? request(waitMs)
       : this.#connection.longPolls.poll(waitMs, request);
+  }
+
+  async #pollMessage<T>({ suffix, query, body, deadline, signal }: Poll): Promise<T> {
+    if (this.#token) throw new BadValue("token", "a run token cannot read values or send requests", "use an API token");
+    const connection = this.#connection;
+    if (deadline === undefined) return connection.call<T>({ path: await this.#path(suffix, query, signal), signal });
+    const poll = (limits: Limits) => {
+      const request = async (waitMs: number, turn?: Request["turn"]) => {
+        const path = await this.#path(suffix, { ...query, wait: `${waitMs}ms` }, limits.signal);
+        return connection.call<T>({ path, body, waitMs, turn, ...limits });
+      };
+      const waitMs = Math.max(0, Math.min(POLL_MS, deadline - Date.now()));
+      return connection.transport.isolatesRequests ? request(waitMs) : connection.longPolls.poll(waitMs, request);
+    };
+    return connection.whileWaiting(() => this.#before(deadline, signal, poll));
   }
 
   /** A run that waits behind other runs is normal, so only the first run of a queue causes a warning. */

@@ -88,6 +88,7 @@ export class Invocation {
   #barriers = 0; // requests that must be answered before new work starts
   #isAdvanceDue = false;
   #activeAt = 0;
+  #drained?: Promise<void>;
   #onDrained?: () => void;
   #onUnwound?: () => void;
 
@@ -176,10 +177,11 @@ export class Invocation {
    * The handler has failed. If steps are executing, nothing more is started or delivered, and the returned promise
    * resolves once they are saved or the grace period has passed.
    */
-  drain(): Promise<void> | undefined {
+  drain(graceMs = this.host.settings.graceMs): Promise<void> | undefined {
     if (![...this.pending].some(isAttempting)) return undefined;
-    const timer = setTimeout(() => this.#onDrained?.(), Math.min(this.host.settings.graceMs, MAX_TIMER_MS));
-    return new Promise<void>((resolve) => (this.#onDrained = resolve)).finally(() => clearTimeout(timer));
+    const timer = setTimeout(() => this.#onDrained?.(), Math.min(graceMs, MAX_TIMER_MS));
+    this.#drained ??= new Promise<void>((resolve) => (this.#onDrained = resolve));
+    return this.#drained.finally(() => clearTimeout(timer));
   }
 
   /** An attempt asks again just before it calls the function, because it may have waited for a slot. */

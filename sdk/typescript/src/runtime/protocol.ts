@@ -16,6 +16,7 @@ export interface ClaimedRun extends Pick<RunDescription, "task" | "key" | "tags"
   trace?: string;
   batch?: number;
   emitted?: number;
+  exposed_after?: number;
   idempotency_prefix?: string;
   cancel_requested?: string;
   alone_ms?: number;

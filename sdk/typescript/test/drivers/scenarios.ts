@@ -3,10 +3,13 @@
 import { appendFileSync, existsSync } from "node:fs";
 import { setTimeout } from "node:timers/promises";
 import { App, StepFailed, type Task, type TaskHandle, TimeoutError } from "flowfabric";
+import { z } from "zod";
 
 type Entry =
   | { step: string; value?: unknown; gate?: boolean; fails?: string }
   | { sleep: string; ms: number }
+  | { expose: string; number: number }
+  | { request: string; key: string; ms: number }
   | { signal: string; ms: number }
   | { children: string; count: number; script: Entry[] };
 
@@ -20,10 +23,18 @@ async function happen(entry: Extract<Entry, { step: string }>): Promise<unknown>
   return entry.value;
 }
 
+async function serve(task: Task, { request: name, key, ms }: Extract<Entry, { request: string }>): Promise<number> {
+  const request = await task.request(name, { key, timeout: ms, schema: z.number() });
+  await (request.value ? request.reply(2 * request.value) : request.reject("zero"));
+  return request.value;
+}
+
 async function perform(task: Task, entry: Entry): Promise<unknown> {
   try {
     if ("step" in entry) return await task.step(entry.step, () => happen(entry));
     if ("sleep" in entry) return await task.sleep(entry.sleep, entry.ms);
+    if ("expose" in entry) return task.expose(entry.expose, entry.number);
+    if ("request" in entry) return await serve(task, entry);
     if ("signal" in entry) return await task.signal(entry.signal, { timeout: entry.ms });
   } catch (error) {
     if (error instanceof StepFailed) return "failed";

@@ -1,0 +1,89 @@
+// The steps with which a handler takes a request and replies to it.
+
+import { packFor } from "../client/contract.js";
+import { FlowFabricError, needsNewerServer } from "../client/errors.js";
+import { MAX_MESSAGE_BYTES } from "../client/run-messages.js";
+import { checkText, type Duration, optionalMs, type Schema, validate } from "../client/values.js";
+import { rejectValue } from "./ending.js";
+import { type SavedStep, sha256, valueOf } from "./history.js";
+import type { Invocation } from "./invocation.js";
+import type { Plan } from "./operation.js";
+
+/** A request from `run.request`. Its caller waits until you reply or reject. Only the first answer counts. */
+export interface TaskRequest<T = unknown> {
+  /** The value that the caller sent. */
+  readonly value: T;
+  /** Returns a value of up to 64 KiB to the caller. The reply is saved as a step. */
+  reply(value?: unknown): Promise<void>;
+  /** Throws `RequestRejected` with this reason in the caller. The handler continues. */
+  reject(reason: string): Promise<void>;
+}
+
+type Options<T> = { timeout?: Duration; schema?: Schema<unknown, T> };
+type Answer = () => [fields: object, json?: string];
+
+const MAX_LABEL_BYTES = 128 - "request ".length;
+const MAX_REASON_LENGTH = 2000;
+
+/** Every SDK must use these step names. */
+export function requestStepName(prefix: "request" | "reply", name: string): string {
+  return `${prefix} ${Buffer.byteLength(String(name)) > MAX_LABEL_BYTES ? sha256(name) : name}`;
+}
+
+export function planRequest<T>(
+  run: Invocation,
+  name: string,
+  { timeout, schema }: Options<T>,
+  openReply: (plan: Plan<void>) => Promise<void>,
+): Plan<TaskRequest<T>> {
+  checkText(name, "name", 1, 128);
+  const answer = (encode: Answer) => openReply(planReply(run, requestStepName("request", name), encode));
+  const toRequest = (value: T): TaskRequest<T> => ({
+    value,
+    reply: (reply) =>
+      answer(() => {
+        const { json, types } = packFor(run.definition.spec, reply, "reply", MAX_MESSAGE_BYTES);
+        return [{ value_types: types }, json];
+      }),
+    reject: (reason) =>
+      answer(() => {
+        checkText(reason, "reason", 1);
+        return [{ error: { message: reason } }];
+      }),
+  });
+  return {
+    kind: "signal",
+    returnsUnread: true,
+    mayWaitForever: timeout === undefined,
+    perform: async (step) => {
+      const fields = { request: name, duration_ms: optionalMs(timeout, "timeout", true) };
+      return run.request("take_request", step, fields).catch(explainOldServer);
+    },
+    read: (step) =>
+      schema
+        ? validate(schema, valueOf(step), name).then(toRequest, (error) => rejectInvalid(run, step, error))
+        : toRequest(valueOf<T>(step)),
+  };
+}
+
+function planReply(run: Invocation, wait: string, encode: Answer): Plan<void> {
+  const perform = async (step: SavedStep) => {
+    const [fields, json] = encode();
+    return run.request("reply", step, { wait, ...fields }, json);
+  };
+  return { kind: "step", isShared: true, perform, read: (step) => void valueOf(step) };
+}
+
+/** Ends the invocation. A caller's mistake must not interrupt the steps of other branches, so those finish first. */
+async function rejectInvalid(run: Invocation, { name, key }: SavedStep, error: unknown): Promise<never> {
+  const reason = error instanceof Error ? error.message : String(error);
+  const message = reason.slice(0, MAX_REASON_LENGTH).replace(/[\0\p{Surrogate}]/gu, "\ufffd");
+  await run.drain(Infinity);
+  await rejectValue(run, error, { name, key, message });
+  return new Promise(() => undefined);
+}
+
+function explainOldServer(error: unknown): never {
+  const isUnknown = error instanceof FlowFabricError && ["type", "request"].includes(error.field);
+  throw isUnknown ? needsNewerServer("request") : error;
+}

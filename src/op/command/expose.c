@@ -1,0 +1,125 @@
+/*
+ * The command expose, which sets a value unless the write is a replay.
+ *
+ * Outside steps, a write is identified by the last outcome that the task function had received, and
+ * by its position among the writes of that name since then. Counting from the start of the function
+ * would not do, because a retry or a deploy can change what comes before. Inside steps nothing is
+ * replayed, and the position only detects a command that was sent twice.
+ */
+#include "op/command/command.h"
+#include "op/message/message.h"
+
+enum { DIGESTS_MAX = 32, DIGEST_BYTES = 8 };
+
+static enum ff_rc expose_check(struct command_check *k) {
+  const struct ff_command *a = k->args;
+  TRY(message_check_name(a->name, "name", k->e));
+  TRY(message_check_json(a->value, k->e));
+  if (a->position >= INT64_MAX)
+    return error_field(k->e, FF_CODE_invalid_input, "position", "must be below 2^63-1, got %llu",
+                       (unsigned long long)a->position);
+  TRY(command_value_encoding(k, "value_types", &k->prep->encoding));
+  return format_require(config_format(k->config), 8, "an exposed value", k->e);
+}
+
+/* ---- writes outside steps ---- */
+
+static uint64_t started_after(const struct ff_command *a, const struct execution *x) {
+  return a->started_after < x->steps_saved ? a->started_after : x->steps_saved;
+}
+
+static void write_digest(struct ff_bytes value, uint8_t out[DIGEST_BYTES]) {
+  uint64_t hash = hash_fnv1a64(value.ptr, value.len);
+  for (int i = 0; i < DIGEST_BYTES; i++) out[i] = (uint8_t)(hash >> 8 * i);
+}
+
+static bool follows_same_outcome(const struct ff_command *a, const struct execution *x,
+                                 const struct exposed_value *v) {
+  return v->generation == x->generation && v->started_after == started_after(a, x);
+}
+
+/* How many of the stored digests belong to positions up to and including this write's. */
+static size_t digests_through(const struct exposed_value *v, uint64_t position) {
+  uint64_t count = v->digests.len / DIGEST_BYTES, later = v->next_position - 1 - position;
+  return position < v->next_position && later < count ? (size_t)(count - later) : 0;
+}
+
+/* A new attempt can take another path, and expose "done" where the last one exposed "failed". */
+static bool differs_from_last_attempt(const struct ff_command *a, const struct execution *x,
+                                      const struct exposed_value *v) {
+  uint8_t digest[DIGEST_BYTES];
+  size_t count = digests_through(v, a->position);
+  if (v->attempt_index == x->attempt_index || !count) return false;
+  write_digest(a->value, digest);
+  const uint8_t *stored = v->digests.ptr;
+  return memcmp(digest, stored + (count - 1) * DIGEST_BYTES, DIGEST_BYTES) != 0;
+}
+
+static void record_position(struct command_call *c, struct exposed_value *v) {
+  const struct ff_command *a = c->args;
+  bool continues = a->position && follows_same_outcome(a, c->x, v);
+  size_t earlier = continues ? digests_through(v, a->position - 1) : 0;
+  size_t kept = earlier < DIGESTS_MAX ? earlier : DIGESTS_MAX - 1;
+  const uint8_t *stored = v->digests.ptr;
+  uint8_t *digests = arena_alloc(tx_arena(c->tx), (kept + 1) * DIGEST_BYTES);
+  if (kept) memcpy(digests, stored + (earlier - kept) * DIGEST_BYTES, kept * DIGEST_BYTES);
+  write_digest(a->value, digests + kept * DIGEST_BYTES);
+  v->digests = (struct ff_bytes){digests, (kept + 1) * DIGEST_BYTES};
+  v->generation = c->x->generation;
+  v->attempt_index = c->x->attempt_index;
+  v->started_after = c->x->exposed_after = started_after(a, c->x);
+  v->next_position = a->position + 1;
+}
+
+/* ---- the command ---- */
+
+static bool is_replay(const struct ff_command *a, const struct execution *x,
+                      const struct exposed_value *v) {
+  if (!a->has_started_after)
+    return v && v->lease_epoch == x->current_lease_epoch && a->position < v->next_step_position;
+  if (started_after(a, x) < x->exposed_after) return true;
+  return v && follows_same_outcome(a, x, v) && a->position < v->next_position &&
+         !differs_from_last_attempt(a, x, v);
+}
+
+static enum ff_rc expose_run(struct command_call *c) {
+  const struct ff_command *a = c->args;
+  struct fence fence = fence_of_handle(&c->prep->handle);
+  const struct execution *read = NULL;
+  const struct exposed_value *stored = NULL;
+  TRY(execution_load(c->tx, c->prep->handle.execution, &read, c->e));
+  TRY(fence_check(c->tx, read, &fence, FENCE_FULL, c->e));
+  struct exposed_value key = {
+      .partition = read->partition, .execution_id = read->id, .name = a->name};
+  TRY(tx_get_exposed_value(c->tx, &key, &stored));
+  if (is_replay(a, read, stored)) return FF_OK;
+  if (!stored && read->value_count >= FF_EXPOSED_VALUES_MAX)
+    return error_field(c->e, FF_CODE_invalid_input, "name",
+                       "cannot expose \"" TEXT_FMT
+                       "\", because the run already has %d values, "
+                       "which is the limit; combine several values in one object",
+                       TEXT_ARG(a->name), FF_EXPOSED_VALUES_MAX);
+  c->x = tx_edit_execution(c->tx, read);
+  c->x->value_count += !stored;
+  execution_touch(c->tx, c->x);
+  struct exposed_value *v =
+      stored ? tx_edit_exposed_value(c->tx, stored) : tx_insert_exposed_value(c->tx, &key);
+  v->data = a->value;
+  v->encoding = c->prep->encoding;
+  v->updated_at = tx_now(c->tx);
+  if (a->has_started_after) {
+    record_position(c, v);
+  } else {
+    v->lease_epoch = c->x->current_lease_epoch;
+    v->next_step_position = a->position + 1;
+  }
+  return FF_OK;
+}
+
+const struct command_code command_expose = {expose_check, expose_run};
+
+void command_declare_expose(struct declare *d, const struct ff_command *a, struct exec_id run) {
+  struct exposed_value key = {
+      .partition = run.partition, .execution_id = run.uuid, .name = a->name};
+  declare_get(d, RECORD_KIND_exposed_value, &key);
+}

@@ -1,0 +1,142 @@
+/*
+ * See requests.h.
+ */
+#include "op/message/requests.h"
+
+enum { DELETED_AT_ONCE = 1000 };
+
+#define RETRIED "the run was retried without replying"
+
+/* ---- taking ---- */
+
+/* Starts at the oldest open request with this name and state. Taken requests follow unread ones. */
+static enum ff_rc scan_open(struct tx *tx, const struct execution *x, bool taken,
+                            struct ff_str name, uint32_t expect, struct tx_scan *scan) {
+  struct inbound_request from = {.partition = x->partition,
+                                 .execution_id = x->id,
+                                 .taken = taken,
+                                 .name = name,
+                                 .open_seq = 1,
+                                 .request_key = TEXT_LIT("")}; /* no key is empty */
+  return tx_scan_open(tx, INDEX_inbound_request_open, &from, true, expect, scan);
+}
+
+static enum ff_rc complete_wait(struct tx *tx, struct execution *x, struct step *wait,
+                                struct inbound_request *request) {
+  struct mail signal = {.seq = request->open_seq,
+                        .payload = request->data,
+                        .encoding = request->encoding,
+                        .sender = request->sender};
+  request->taken = true;
+  wait->request_key = request->request_key;
+  return step_take(tx, x, wait, &signal);
+}
+
+enum ff_rc request_deliver(struct tx *tx, struct execution *x, struct inbound_request *request) {
+  const struct step *wait = NULL;
+  request->taken = false;
+  TRY(step_find_open_wait(tx, x, request->name, true, &wait));
+  if (!wait) return FF_OK;
+  execution_wake_for_step(tx, x);
+  return complete_wait(tx, x, tx_edit_step(tx, wait), request);
+}
+
+enum ff_rc request_take_unread(struct tx *tx, struct execution *x, struct step *wait) {
+  struct tx_scan scan;
+  const void *record = NULL;
+  if (!x->open_requests) return FF_OK;
+  TRY(scan_open(tx, x, false, wait->signal, 1, &scan));
+  TRY(tx_scan_next(&scan, &record));
+  const struct inbound_request *oldest = record;
+  if (!oldest || oldest->taken || !text_equal(oldest->name, wait->signal)) return FF_OK;
+  return complete_wait(tx, x, wait, tx_edit_inbound_request(tx, oldest));
+}
+
+enum ff_rc request_taken_by(struct tx *tx, const struct step *s,
+                            const struct inbound_request **out) {
+  *out = NULL;
+  if (!s->request_key.len) return FF_OK;
+  struct inbound_request key = {.partition = s->partition,
+                                .execution_id = s->execution_id,
+                                .name = s->signal,
+                                .request_key = s->request_key};
+  TRY(tx_get_inbound_request(tx, &key, out));
+  if (*out && !(*out)->open_seq) *out = NULL;
+  return FF_OK;
+}
+
+enum ff_rc request_put_back(struct tx *tx, struct execution *x, struct step *wait) {
+  const struct inbound_request *request = NULL;
+  TRY(request_taken_by(tx, wait, &request));
+  wait->request_key = (struct ff_str){NULL, 0};
+  return request ? request_deliver(tx, x, tx_edit_inbound_request(tx, request)) : FF_OK;
+}
+
+/* ---- answering ---- */
+
+static void store_answer(struct tx *tx, struct execution *x, const struct inbound_request *open,
+                         struct request_answer answer) {
+  struct inbound_request *request = tx_edit_inbound_request(tx, open);
+  request->open_seq = 0;
+  request->outcome = (uint8_t)answer.outcome;
+  request->data = answer.value;
+  request->encoding = answer.encoding;
+  request->reason = answer.reason;
+  x->open_requests--;
+}
+
+enum ff_rc request_answer(struct tx *tx, struct execution *x, const struct step *s,
+                          struct request_answer answer) {
+  const struct inbound_request *request = NULL;
+  TRY(request_taken_by(tx, s, &request));
+  if (request) store_answer(tx, x, request, answer);
+  return FF_OK;
+}
+
+enum ff_rc requests_close_for_restart(struct tx *tx, struct execution *x) {
+  if (!x->open_requests) return FF_OK;
+  bool is_retry = x->lifecycle_phase == FF_lifecycle_phase_terminal;
+  struct request_answer closed = {
+      .outcome = FF_outcome_closed,
+      .reason = ff_text(is_retry ? RETRIED : "the run continued as new without replying")};
+  struct tx_scan scan;
+  TRY(scan_open(tx, x, !is_retry, TEXT_LIT(""), x->open_requests + 1, &scan));
+  for (const void *record;;) {
+    TRY(tx_scan_next(&scan, &record));
+    if (!record) return FF_OK;
+    store_answer(tx, x, record, closed);
+  }
+}
+
+enum ff_rc request_close_for_retry(struct tx *tx, struct execution *x, const struct step *s) {
+  struct request_answer closed = {.outcome = FF_outcome_closed, .reason = TEXT_LIT(RETRIED)};
+  return x->open_requests ? request_answer(tx, x, s, closed) : FF_OK;
+}
+
+/* ---- deleting ---- */
+
+static enum ff_rc delete_first(struct tx *tx, const struct execution *x, uint32_t count) {
+  struct inbound_request from = {.partition = x->partition, .execution_id = x->id};
+  struct tx_scan scan;
+  TRY(tx_scan_open(tx, INDEX_inbound_request_by_execution, &from, false, count, &scan));
+  for (const void *record; count; count--) {
+    TRY(tx_scan_next(&scan, &record));
+    if (!record) break;
+    tx_delete_inbound_request(tx, record);
+  }
+  return FF_OK;
+}
+
+enum ff_rc requests_delete(struct tx *tx, const struct execution *x) {
+  return x->request_count ? delete_first(tx, x, x->request_count) : FF_OK;
+}
+
+enum ff_rc requests_shorten(struct tx *tx, const struct execution *read, bool *shortened) {
+  if (read->request_count <= DELETED_AT_ONCE) return FF_OK;
+  TRY(delete_first(tx, read, DELETED_AT_ONCE));
+  struct execution *x = tx_edit_execution(tx, read);
+  x->request_count -= DELETED_AT_ONCE;
+  x->purge_held_until = add_saturating(tx_now(tx), 1);
+  *shortened = true;
+  return FF_OK;
+}

@@ -1,0 +1,41 @@
+/*
+ * The mailbox of a run's requests.
+ *
+ * One record follows a request from unread to taken to answered, and then holds the reply. A wait
+ * for a request is a wait for a signal with `takes_request`, so timers, withdrawal and cancellation
+ * treat both alike. Finishing a run changes no request: read_reply sees that the run has finished,
+ * and a retry can still reply.
+ */
+#ifndef OP_MESSAGE_REQUESTS_H
+#define OP_MESSAGE_REQUESTS_H
+
+#include "op/message/message.h"
+
+/* Gives an open request to the oldest wait for its name, or else leaves it unread. */
+enum ff_rc request_deliver(struct tx *, struct execution *, struct inbound_request *) MUST_USE;
+/* Completes an open wait with the oldest unread request of its name, if there is one. */
+enum ff_rc request_take_unread(struct tx *, struct execution *, struct step *wait) MUST_USE;
+/* The request that a step has taken. NULL if there is none, or if it has been answered. */
+enum ff_rc request_taken_by(struct tx *, const struct step *,
+                            const struct inbound_request **) MUST_USE;
+/* Returns the request of a withdrawn wait to its former position. */
+enum ff_rc request_put_back(struct tx *, struct execution *, struct step *wait) MUST_USE;
+
+struct request_answer {
+  enum ff_outcome outcome; /* ok, rejected or closed */
+  struct ff_bytes value;
+  struct ff_str encoding, reason;
+};
+/* Answers the request that a step has taken, if any. The first answer is final. */
+enum ff_rc request_answer(struct tx *, struct execution *, const struct step *,
+                          struct request_answer) MUST_USE;
+/* The run restarts without its steps. Closes the taken requests, and on a retry the unread ones. */
+enum ff_rc requests_close_for_restart(struct tx *, struct execution *) MUST_USE;
+/* A retry clears this step. */
+enum ff_rc request_close_for_retry(struct tx *, struct execution *, const struct step *) MUST_USE;
+
+enum ff_rc requests_delete(struct tx *, const struct execution *) MUST_USE;
+/* If the run has more requests than one commit should delete, deletes some and postpones its purge. */
+enum ff_rc requests_shorten(struct tx *, const struct execution *, bool *shortened) MUST_USE;
+
+#endif
