@@ -11,6 +11,13 @@ extern "C" {
 #endif
 
 /*
+ * In a submission with a signal, a request_id that starts with this prefix carries the signal's key of 1 to 256 bytes.
+ * For 7 days, a submission with the same task, idempotency_key and signal key changes nothing and returns the run that
+ * received the first signal, even if that run has finished.
+ */
+#define FF_SIGNAL_KEY_PREFIX "signal_key:"
+
+/*
  * Works like create_execution, but generates and returns a run ID in the partition of the queue or flow (U-10).
  *
  * Outcomes and errors: the same as create_execution. With `join`, the call can also fail with flow_not_found or

@@ -4,7 +4,7 @@ import asyncio
 import os
 from typing import Any
 
-from driver import app, happen
+from driver import app, deliver, happen, timed_call
 from flowfabric import AsyncTask, StepFailed
 
 
@@ -26,6 +26,13 @@ async def do(task: AsyncTask, entry: dict[str, Any]) -> Any:
         else:
             await request.reject("zero")
         return request.value
+    if "webhooks" in entry:
+        return await task.step(entry["webhooks"], deliver, entry)
+    if "timed_child" in entry:
+        try:
+            return await task.run(entry["timed_child"], timed_call(entry))
+        except StepFailed:
+            return "failed"
     if "sleep" in entry:
         return await task.sleep(entry["sleep"], entry["ms"] / 1000)
     if "signal" in entry:

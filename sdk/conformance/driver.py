@@ -1,5 +1,6 @@
 """The driver of the package for Python (README.md)."""
 
+import datetime
 import os
 import time
 from typing import Any
@@ -17,6 +18,20 @@ def happen(entry: dict[str, Any]) -> Any:
     if "fails" in entry:
         raise ValueError(entry["fails"])
     return entry["value"]
+
+
+def deliver(entry: dict[str, Any]) -> list[Any]:
+    """Each receiver finishes before the next delivery."""
+    receiver = app.tasks["play"].options(key=entry["webhooks"])
+    call = receiver.call([{"signal": "hook", "ms": 3_600_000}])
+    deliveries = enumerate(entry["keys"])
+    return [receiver.signal_with_start("hook", i, call=call, signal_key=key).result()[0] for i, key in deliveries]
+
+
+def timed_call(entry: dict[str, Any]) -> Any:
+    start_at = datetime.datetime.fromtimestamp(entry["start_at"] / 1000, datetime.timezone.utc)
+    child = app.tasks["play"].options(queue=entry["queue"], start_at=start_at, expires=entry["expires_ms"] / 1000)
+    return child.call([])
 
 
 def do(task: Task, entry: dict[str, Any]) -> Any:
@@ -37,6 +52,13 @@ def do(task: Task, entry: dict[str, Any]) -> Any:
         else:
             request.reject("zero")
         return request.value
+    if "webhooks" in entry:
+        return task.step(entry["webhooks"], deliver, entry)
+    if "timed_child" in entry:
+        try:
+            return task.run(entry["timed_child"], timed_call(entry))
+        except StepFailed:
+            return "failed"
     if "sleep" in entry:
         return task.sleep(entry["sleep"], entry["ms"] / 1000)
     if "signal" in entry:

@@ -85,6 +85,7 @@ enum ff_rc capabilities_run(struct engine *e, const void *args, void *result,
       .family = ff_text(ff_word(FF_WORD_backend, (int)e->config.backend)),
       .version = TEXT_LIT(PROGRAM_VERSION),
       .stage = TEXT_LIT("E-shipped"),
+      .store_format = (uint32_t)config_format(&e->config),
       .supports = {pairs, ARRAY_LEN(flags)}};
   if (e->store->traits.sql_schema) {
     view.sql_schema = ff_text(e->store->traits.sql_schema);

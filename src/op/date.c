@@ -30,6 +30,7 @@ void execution_move_dates(struct tx *tx, struct execution *x) {
   int64_t by_ms = x->dates_ahead - ahead;
   if (x->dates & DATE_DELAY) move(&x->delay_until, by_ms);
   if (x->dates & DATE_DEADLINE) move(&x->execution_deadline_at, by_ms);
+  if (x->dates & DATE_EXPIRY) move(&x->start_by, by_ms);
   if (x->dates & DATE_SUSPENSION) move(&x->suspension_timeout_at, by_ms);
   x->dates_ahead = ahead;
 }

@@ -27,7 +27,9 @@ static const char *const types[] = {
     [RUN_UNTIL] = "\"type\":\"string\",\"examples\":[\"started\",\"finished\",\"1h\"]",
     [RUN_SIGNAL] =
         "\"type\":\"object\",\"additionalProperties\":false,\"required\":[\"name\"],"
-        "\"properties\":{\"name\":" TEXT ",\"value\":{},\"value_types\":{},\"by\":" TEXT "}",
+        "\"properties\":{\"name\":" TEXT ",\"value\":{},\"value_types\":{},\"by\":" TEXT
+        ",\"key\":" TEXT "}",
+    [RUN_WHEN] = "\"type\":\"string\",\"examples\":[\"2031-05-06T09:00:00Z\"]",
     [RUN_PAGE] = "\"type\":\"integer\",\"minimum\":1,\"maximum\":1000",
     [RUN_TIME] = "\"type\":\"integer\",\"format\":\"int64\",\"minimum\":0",
     [RUN_ORDER] = "\"type\":\"string\",\"enum\":[\"newest\",\"oldest\"]",
@@ -157,6 +159,7 @@ static void put_details(struct wanted *w, struct buffer *out) {
   buffer_append_c(
       out, ",\"cause\":" REF("run_error") ",\"step\":" REF("run_current_step")
       ",\"max_attempts\":" COUNT ",\"throttled_by\":" TEXT ",\"child_count\":" COUNT
+      ",\"expires_at\":" COUNT
       ",\"flow\":" TEXT ",\"priority\":" COUNT ",\"retained_until\":" COUNT ",\"share\":" TEXT
       ",\"worker\":" TEXT ",\"limits\":" LIST_OF(TEXT) ",\"ancestors\":" LIST_OF(OBJECT(
           "\"id\":" TEXT ",\"task\":" TEXT ",\"key\":" TEXT)));

@@ -25,6 +25,7 @@ enum run_name {
 
 enum run_place { RUN_BODY, RUN_QUERY, RUN_ALL };
 enum run_type {
+  RUN_WHEN,
   RUN_TEXT, RUN_JSON, RUN_PLAIN, RUN_LENGTH, RUN_POLICY, RUN_YES, RUN_NUMBER, RUN_NAMES, RUN_TAGS,
   RUN_TAG, RUN_WORD, RUN_UNTIL, RUN_SIGNAL, RUN_PAGE, RUN_BATCH, RUN_TIME, RUN_ORDER, RUN_TYPES
 };
@@ -62,6 +63,7 @@ struct run_request {
   void *args;         /* of the operation, but for the execution */
   uint64_t wait_ms;   /* 0: it does not */
   bool plain;         /* its input is plain text: the result is, too, unless the worker says otherwise */
+  struct ff_str start_at, expires, signal_key; /* of a submission, as written */
   bool reject;
   bool dry_run, oldest_first;
   bool without_input; /* or, of steps, without results */
@@ -75,6 +77,9 @@ struct run_request {
 bool run_request_read(const struct run_route *, struct ff_str path, struct ff_str query,
                       struct ff_str body, struct arena *, struct run_request *, int *status,
                       struct ff_error *) MUST_USE;
+/* Checks `start_at` and `expires`, and adds them to the arguments of a submission. */
+enum ff_rc run_request_apply_start(const struct run_request *, struct arena *,
+                                   struct ff_error *) MUST_USE;
 /* An error of the engine names a member of ours, not its argument. */
 void run_error_name(const struct run_request *, struct ff_error *);
 

@@ -15,6 +15,7 @@
 #define WAIT_MAX_MS 3600000 /* wait_execution refuses more */
 #define REPLY_WAIT_MS 30000
 #define SHOWN_MAX 60
+#define LISTED_MAX 165 /* bytes of field names, so that the list fits into an error's detail */
 #define OPTION_MAX_BYTES (1 << 20) /* of a member that is parsed: only values may be larger */
 
 struct reading {
@@ -161,6 +162,12 @@ static bool set_time(const struct reading *r, const struct run_member *m, struct
   return true;
 }
 
+static bool set_when(const struct reading *r, const struct run_member *m, const struct value *v) {
+  struct ff_str *text = strcmp(m->name, "expires") == 0 ? &r->out->expires : &r->out->start_at;
+  *text = v->type == JSON_STRING && v->text.len ? v->text : v->raw;
+  return true;
+}
+
 static bool set_order(const struct reading *r, const struct run_member *m, struct ff_str text) {
   r->out->oldest_first = text_equal_c(text, "oldest");
   return r->out->oldest_first || text_equal_c(text, "newest") ||
@@ -215,17 +222,19 @@ static bool set_signal(const struct reading *r, const struct run_member *m, stru
   for (struct json_cursor c = {.text = object}; json_next_field(&c, &key, &raw);) {
     if (!read_string(r, key, &name)) return reject_type(r, m, expected, object);
     struct ff_str path = arena_printf(r->arena, "signal.%.*s", shown_length(name), name.ptr);
-    bool by = text_equal_c(name, "by");
+    struct ff_str *text = text_equal_c(name, "name")  ? &submit->signal_name
+                          : text_equal_c(name, "by")  ? &submit->signal_sender
+                          : text_equal_c(name, "key") ? &r->out->signal_key
+                                                      : NULL;
     if (text_equal_c(name, "value")) {
       submit->signal_payload = (struct ff_bytes){raw.ptr, raw.len};
       if (!submit->signal_encoding.ptr) submit->signal_encoding = TEXT_LIT("json");
     } else if (text_equal_c(name, "value_types")) {
       if (!text_equal_c(raw, "null") && !set_types(r, path, raw, &submit->signal_encoding))
         return false;
-    } else if (!by && !text_equal_c(name, "name")) {
-      return refuse(r, path, "unknown field; valid fields are name, value, by, value_types");
-    } else if (!text_equal_c(raw, "null") &&
-               !read_string(r, raw, by ? &submit->signal_sender : &submit->signal_name)) {
+    } else if (!text) {
+      return refuse(r, path, "unknown field; valid fields are name, value, by, value_types, key");
+    } else if (!text_equal_c(raw, "null") && !read_string(r, raw, text)) {
       return refuse(r, path, "expected a string, got %.*s", shown_length(raw), raw.ptr);
     }
   }
@@ -304,6 +313,7 @@ static bool set(const struct reading *r, const struct run_member *m, const struc
     return r->out->plain || set_types(r, run_member_name(m), v->raw.ptr ? v->raw : v->text,
                                       argument_at(r, m->argument));
   if (m->type == RUN_POLICY) return set_policy(r, m, v->raw);
+  if (m->type == RUN_WHEN) return set_when(r, m, v);
   if (m->type == RUN_NUMBER) return set_number(r, m, v);
   if (m->type == RUN_NAMES) return set_names(r, m, v->raw);
   if (m->type == RUN_TAGS) return set_tags(r, m, v->raw);
@@ -349,13 +359,17 @@ static bool refuse_name(const struct reading *r, enum run_place place, struct ff
     return refuse(r, name, "must be sent in the %s", other == RUN_BODY ? "body" : "query string");
   struct buffer all;
   size_t nearest = MEANT_NOT;
+  bool is_cut = false;
   buffer_init(&all);
   for (size_t at = 0; (m = run_member_next(r->out->route, &at));) {
     if (m->place != place) continue;
     size_t near = nearest_of(m, name);
     if (near < nearest) nearest = near, meant = m;
+    is_cut = all.len > LISTED_MAX;
+    if (is_cut) continue;
     buffer_printf(&all, "%s" TEXT_FMT, all.len ? ", " : "", TEXT_ARG(run_member_name(m)));
   }
+  if (is_cut) buffer_append_c(&all, " and others");
   struct ff_str policy = r->out->route->name == RUN_submit ? meant_policy(name) : TEXT_LIT("");
   if (meant)
     (void)refuse(r, name, "unknown field; did you mean `" TEXT_FMT "`?",
@@ -473,10 +487,21 @@ static struct ff_str given_name(const struct run_request *request, const char *a
   return name;
 }
 
+/* A signal's key replaces the request ID, because it identifies a repeated request too. */
+static struct ff_str signal_request_id(struct ff_str key, struct arena *arena) {
+  size_t prefix_len = sizeof FF_SIGNAL_KEY_PREFIX - 1;
+  char *id = arena_alloc(arena, prefix_len + key.len);
+  memcpy(id, FF_SIGNAL_KEY_PREFIX, prefix_len);
+  memcpy(id + prefix_len, key.ptr, key.len); /* with any NUL, which the engine rejects */
+  return text_of(id, prefix_len + key.len);
+}
+
 /* A key names one run of its kind; without a lane it is for whoever knows that kind. */
 static bool choose_kind(const struct reading *r) {
   struct ff_submit_args *submit = r->out->args;
   submit->key_by_kind = submit->offer_by_kind = submit->with_status = true;
+  if (r->out->signal_key.ptr) submit->request_id = signal_request_id(r->out->signal_key, r->arena);
+  if (run_request_apply_start(r->out, r->arena, r->error) != FF_OK) return false;
   if (text_present(submit->idempotency_key) && !submit->idempotency_key.len)
     return refuse(r, TEXT_LIT("key"), "must not be empty; omit the field if the run has no key");
   return submit->execution_kind.len ||
@@ -576,6 +601,7 @@ bool run_request_read(const struct run_route *route, struct ff_str path, struct 
 static struct ff_str nested_name(const char *argument) {
   static const char *const names[][2] = {{"signal_payload", "signal.value"},
                                          {"signal_sender", "signal.by"},
+                                         {"signal_key", "signal.key"},
                                          {"unique_ms", "unique_until"}};
   for (size_t i = 0; i < ARRAY_LEN(names); i++)
     if (strcmp(argument, names[i][0]) == 0) return ff_text(names[i][1]);

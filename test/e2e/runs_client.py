@@ -36,6 +36,18 @@ BAD_BODIES: list[tuple[dict[str, Any], str, str]] = [
     ({**KEYED, "signal": {"name": 1}}, "signal.name", "a string"),
     ({**KEYED, "signal": {"name": "m", "data": 1}}, "signal.data", "unknown field"),
     ({**KEYED, "signal": {"name": "m", "value": "x" * 65535}}, "signal.value", "65537 bytes"),
+    ({**KEYED, "signal": {"name": "m", "key": ""}}, "signal.key", "empty"),
+    ({**KEYED, "signal": {"name": "m", "key": "k" * 257}}, "signal.key", "256"),
+    ({**KEYED, "signal": {"name": "m", "key": "k\0"}}, "signal.key", "NUL"),
+    ({**KEYED, "start_at": "2031-05-06T09:00:00"}, "start_at", "with a zone"),
+    ({**KEYED, "start_at": "2031-02-29T09:00:00Z"}, "start_at", "got `2031-02-29"),
+    ({**KEYED, "start_at": 1900000000}, "start_at", "milliseconds"),
+    ({**KEYED, "start_at": 1900000000000, "delay": "1s"}, "start_at", "`delay`"),
+    ({**KEYED, "start_at": 1900000000000, "debounce": "1s"}, "start_at", "`debounce`"),
+    ({**KEYED, "start_at": 1900000000000, "expires": 1900000000000}, "expires", "after `start_at`"),
+    ({**KEYED, "expires": "0s"}, "expires", "got `0s`"),
+    ({**KEYED, "expires": 60000}, "expires", "got `60000`"),
+    ({**KEYED, "expires": "1s", "policy": {"start_by": 1}}, "expires", "only one"),
     ({**KEYED, "tags": ["a"]}, "tags", "an object of strings"),
     ({**KEYED, "tags": {"a": 1}}, "tags", "an object of strings"),
     ({**KEYED, "request_id": "r" * 129}, "request_id", "128"),
@@ -84,7 +96,7 @@ def listed(server: Server, query: str) -> list[str]:
 def check_bad_input(server: Server) -> None:
     """Alone and in a batch, each gets the same error and creates nothing."""
     batch = post(server, "/batch", runs=[body for body, _, _ in BAD_BODIES])["runs"]
-    assert len(batch) == len(BAD_BODIES) == 20
+    assert len(batch) == len(BAD_BODIES) == 32
     for (body, field, detail), item in zip(BAD_BODIES, batch, strict=True):
         status, error = server.ask("POST", "/v1/runs", json.dumps(body))
         assert status in (400, 422), error
@@ -241,6 +253,23 @@ def check_command_line(server: Server) -> None:
     assert (get(server, "/ann")["input"], get(server, "/ann")["queue"]) == (7, "chats")
 
 
+def check_expiry_and_signal_keys(server: Server) -> None:
+    """HTTP and ff agree on times and on signal keys."""
+    url = ("--url", f"http://127.0.0.1:{server.port}")
+    post(server, "", task="t", key="by-http", start_at="2100-01-01T02:00:00.25+02:00", expires="750ms", policy={})
+    later = (*url, "submit", "t", "--key", "by-ff", "--start-at", "2100-01-01T00:00:00Z")
+    for invalid in ("--expires=0s", "--expires=2099-01-01T00:00:00Z", "--delay=1s", "--debounce=1s"):
+        assert ff(*later, invalid).returncode == 2, invalid
+    ff_output(*later, "--expires", "2100-01-01T00:00:01Z", "--policy", ' {"share": "acme"}')
+    assert get(server, "/by-http")["expires_at"] == get(server, "/by-ff")["expires_at"] == 4102444801000
+    assert get(server, "/by-ff")["share"] == "acme"
+
+    first = post(server, "", task="hook", key="order", signal={"name": "paid", "key": "delivery"})["id"]
+    post(server, "/order/cancel")
+    assert first[-36:] in ff_output(*url, "send", "order", "paid", "--start", "hook", "--signal-key", "delivery")
+    assert listed(server, "task=hook") == [first]
+
+
 def client_api(work: pathlib.Path) -> None:
     """The checks share one server, and later ones use the runs of earlier ones."""
     with serving(f"sqlite:{work}/runs.db", work) as server:
@@ -250,6 +279,7 @@ def client_api(work: pathlib.Path) -> None:
         check_details(server)
         check_worker_protocol(server)
         check_command_line(server)
+        check_expiry_and_signal_keys(server)
 
 
 run_cases([client_api])

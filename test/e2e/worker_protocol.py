@@ -15,7 +15,7 @@ from http_api import EventReader, Response, Server, receive, run_cases, serving,
 HOUR_MS = 3_600_000
 KIB, MIB = 1 << 10, 1 << 20
 ROUTES = ["register", "claim", "steps", "commands", "events", "heartbeat", "leave"]
-FEATURES = ["step_lifecycle", "after_failure", "limit_by", "value_types", "exposed_values", "requests"]
+FEATURES = ["expiry", "step_lifecycle", "after_failure", "limit_by", "value_types", "exposed_values", "requests"]
 numbers = itertools.count()
 
 

@@ -15,7 +15,7 @@ const calls = {
 };
 
 createInterface({ input: process.stdin }).on("line", async (line) => {
-  const [name, ...args] = JSON.parse(line);
+  const [name, ...args] = JSON.parse(line, (field, value) => (field === "startAt" ? new Date(value) : value));
   try {
     const runs = (await calls[name](...args)) ?? [];
     console.log(JSON.stringify({ ids: runs.map((run) => run.id) }));

@@ -17,6 +17,7 @@ from shrink import shrink
 FEATURES = (
     *CLIENT_ROUTES,
     *("schedule", "child", "signal_with_start", "submit_many", "invalid"),
+    *("start_at", "expiry", "signal_key"),
     *("duplicate", "unique_until", "debounce", "replace", "reject", "batch", "limit", "delay"),
     *("signal", "stream", "value", "request", "continue_as_new"),
     *("retry", "rerun", "fresh", "bulk_retry", "cancel", "pause", "deploy", "retention"),

@@ -47,7 +47,10 @@ class Submit(Action):
     debounce: int | None = None
     max_wait: int | None = None
     delay: int | None = None
+    start_at: bool = False  # the delay is given as a time
+    expires: int | None = None
     signal: bool = False
+    signal_key: str | None = None
     queue: str | None = None
     limited: bool = False
     invalid: str | None = None
@@ -113,6 +116,7 @@ class Generator:
     def __init__(self, seed: int, routes: Sequence[str]) -> None:
         self.random = random.Random(seed)
         self.routes = routes
+        self.timing_random = random.Random(f"timing {seed}")
 
     def sometimes(self, probability: float, *choices: Any) -> Any:
         return self.random.choice(choices) if self.random.random() < probability else None
@@ -130,6 +134,14 @@ class Generator:
         conflict = {"unique_until": until, "on_conflict": self.sometimes(0.7, "replace", "reject")}
         debounce = {"debounce": 2, "max_wait": self.sometimes(0.5, 3)}
         return self.random.choice([{}, conflict, conflict, conflict, debounce, {"signal": True}, {"signal": True}])
+
+    def timing_options(self, options: dict[str, Any]) -> dict[str, Any]:
+        choice = self.timing_random.choice
+        return {
+            "start_at": bool(options.get("delay")) and choice((False, True, True)),
+            "expires": choice((None, 1, 1, 5)),
+            "signal_key": choice((None, "a", "a", "a", "b")) if "signal" in options else None,
+        }
 
     def submit(self) -> Submit:
         route, task = self.random.choice(self.routes), self.sometimes(0.15, "batch") or "job"
@@ -152,6 +164,7 @@ class Generator:
             invalid=self.sometimes(0.07, *INVALID_OPTIONS),
             rollback=route in SQL_ROUTES and self.chance(0.2),
             **options,
+            **self.timing_options(options),
         )
 
     def history(self, length: int) -> list[Action]:

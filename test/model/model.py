@@ -14,6 +14,7 @@ from history import SQL_ROUTES, Program, Submit
 
 HOUR = 3_600_000
 KEY_WINDOW = 24 * HOUR
+SIGNAL_KEY_WINDOW = 7 * 24 * HOUR
 SCHEDULE_PERIOD = 12 * HOUR
 BATCH_SIZE = 3
 FINISHED = ("completed", "failed", "cancelled", "timed_out")
@@ -42,6 +43,7 @@ PROMISES = {
     "order": "Runs that are submitted together start in order (rules/claim.md).",
     "saved-step": "A saved step or child is not repeated (reference/guarantees.md).",
     "signals": "Acknowledged signals are read once and in order (guides/waiting.md).",
+    "signal-key": "A repeated signal key returns the first receiver and changes nothing (guides/webhooks.md).",
     "stream": "A reader ends with what the final attempt emitted (guides/streaming.md).",
     "values": "An exposed value is the newest one, whatever was replayed (guides/requests.md).",
     "requests": "Requests are taken once and in order, and the first answer is final (guides/requests.md).",
@@ -91,6 +93,7 @@ class Run:
     id: str = ""
     until: str | int | None = None  # the unique_until of its first submission
     max_wait: int | None = None
+    expires_at: int | None = None  # until the run starts or is retried
     parent: Run | None = None
     outcome: str | None = None
     finished_at: int = 0
@@ -112,6 +115,10 @@ class Run:
     def task(self) -> str:
         return self.request.action.task
 
+    def set_expiry(self, due_at: int) -> None:
+        hours = self.request.action.expires
+        self.expires_at = due_at + hours * HOUR if hours else None
+
     def needs_key(self) -> bool:
         """Whether the run would hold its key if it were unfinished."""
         until = unique_until(self.request.action)
@@ -127,6 +134,7 @@ class Model:
         self.runs: list[Run] = []
         self.newest: dict[tuple[str, str | None], Run] = {}  # by task and key
         self.from_sql: dict[tuple[str, str | None], list[tuple[Run, str | None]]] = {}  # with their first queues
+        self.deliveries: dict[tuple[str | None, str | None], tuple[Run, int]] = {}  # by run key and signal key
         self.workers: set[int] = set()
         self.registered: set[int] = set()
         self.version = 1
@@ -185,6 +193,7 @@ class Model:
         action = request.action
         run = Run(request, self.now, self.now + (action.delay or action.debounce or 0) * HOUR, {self.version}, run_id)
         run.until, run.max_wait, run.hands_over = unique_until(action), action.max_wait, not action.signal
+        run.set_expiry(run.due_at)
         self.runs.append(run)
         if request.key:
             self.newest[action.task, request.key] = run
@@ -206,6 +215,8 @@ class Model:
         if action.rollback and action.route in SQL_ROUTES:
             self.features.add("rollback")
             return
+        if self.is_repeated_delivery(request, response):
+            return
         if run and action.on_conflict != "replace":
             self.features.add("duplicate")
             require(response.run_id == run.id, "one-holder", f"{run} has the key, but got another run")
@@ -214,6 +225,7 @@ class Model:
                 latest = run.created_at + run.max_wait * HOUR if run.max_wait else float("inf")
                 run.request, run.due_at = request, min(self.now + action.debounce * HOUR, latest)
                 run.definitions.add(self.version)
+                run.set_expiry(max(run.due_at, self.now))
         else:
             require(not self.find(response.run_id), "key", f"expected a new run, got {self.find(response.run_id)}")
             if action.on_conflict == "replace" and (previous := self.newest.get((action.task, request.key))):
@@ -224,9 +236,19 @@ class Model:
             run = self.create(request, response.run_id)
         if action.signal:
             run.unread.append(Message(request.label, request))
+            self.deliveries[request.key, action.signal_key] = run, self.now + SIGNAL_KEY_WINDOW
         used = {"unique_until": action.unique_until, "debounce": action.debounce, "delay": action.delay}
         used |= {"signal_with_start": action.signal, "submit_many": len(action.programs) > 1, action.route: True}
+        used |= {"start_at": action.start_at, "signal_key": action.signal_key}
         self.features.update(name for name, value in used.items() if value)
+
+    def is_repeated_delivery(self, request: Request, response: Response) -> bool:
+        action = request.action
+        receiver, until = self.deliveries.get((request.key, action.signal_key), (None, 0))
+        if not (action.signal and action.signal_key and self.now < until):
+            return False
+        require(response.run_id == receiver.id, "signal-key", f"{receiver} has received the signal, got {response}")
+        return True
 
     # ---- operators, deploys and time ----
 
@@ -248,6 +270,7 @@ class Model:
             run.has_regained_key |= self.newest[run.task, run.request.key] is not run
             self.newest[run.task, run.request.key] = run
         run.outcome, run.due_at, run.is_retried, run.is_replaced = None, self.now, True, False
+        run.expires_at = None
         if fresh:
             run.saved, run.unread, run.hands_over = {}, [], True
             run.conversation.restart(is_fresh_retry=True)
@@ -259,7 +282,7 @@ class Model:
     def retry_all(self, task: str, listing: Listing) -> None:
         """If several selected runs need the same key, any of them may get it."""
         runs = [run for run in self.stored() if run.task == task and not run.parent and not run.is_replaced]
-        runs = [run for run in runs if run.outcome in ("failed", "cancelled")]
+        runs = [run for run in runs if run.outcome in ("failed", "cancelled", "timed_out")]
         for run in runs:
             if listing[run.id]["status"] not in FINISHED:
                 self.features.add("bulk_retry")
@@ -281,10 +304,15 @@ class Model:
     def next_due_time(self, until: int) -> int:
         times = [until, self.schedule_at if self.schedule else until]
         times += [seen.get("resumes_at", until) for seen in self.listing.values()]
+        times += [run.expires_at for run in self.unfinished() if run.expires_at]
         return min(time for time in times if time > self.now)
 
     def set_time(self, now: int) -> None:
         self.now = now
+        for run in self.unfinished():
+            if run.expires_at and now >= run.expires_at:
+                self.features.add("expiry")
+                self.finish(run, "timed_out")
         if self.schedule and now == self.schedule_at:
             self.features.add("schedule")
             self.schedule_at += SCHEDULE_PERIOD
@@ -321,6 +349,7 @@ class Model:
             for earlier in filter(self.is_in_line, self.runs[: self.runs.index(run)]):
                 require(earlier.request.action is not run.request.action, "order", f"{run} overtook {earlier}")
         run.has_started = run.is_open = True
+        run.expires_at = None
 
     def is_in_line(self, run: Run) -> bool:
         action = run.request.action
@@ -437,6 +466,8 @@ class Model:
         }
         promise = "signals" if status == "awaiting_signal" else "progress"
         require(reasons.get(status), promise, f"{run} has no reason to be {status} at {self.now}: {seen}")
+        if status == "scheduled":
+            run.set_expiry(seen["resumes_at"])  # moving a debounced run to another queue delays it by 1 ms
         if status == "paused":
             self.features.add("pause")
 

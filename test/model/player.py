@@ -196,7 +196,7 @@ class Player:
 
     @perform.register
     def _(self, action: history.Retry) -> None:
-        outcomes = ("completed",) if action.completed else ("failed", "cancelled")
+        outcomes = ("completed",) if action.completed else ("failed", "cancelled", "timed_out")
         run = choose([run for run in self.model.stored() if run.outcome in outcomes and not run.parent], action.target)
         if run:
             with contextlib.suppress(Rejected) if self.model.rival(run) else must_succeed(run):

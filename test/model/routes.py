@@ -1,6 +1,7 @@
 """The same requests through each public route. `submit` returns run IDs, and every error is raised as Rejected."""
 
 import contextlib
+import datetime
 import json
 import re
 from collections.abc import Iterator
@@ -10,7 +11,7 @@ from application import Application
 from deployment import TIMEOUT_S, Deployment, Rejected, poll
 from flowfabric import FlowFabricError
 from history import INVALID_OPTIONS
-from model import Request
+from model import HOUR, Request
 
 
 def plain_ids(text: str) -> str:
@@ -33,15 +34,20 @@ class Route:
     def __init__(self, deployment: Deployment, application: Application) -> None:
         self.deployment, self.application, self.prefix = deployment, application, application.prefix
 
+    def time(self, epoch_ms: int) -> Any:
+        return epoch_ms
+
     def options(self, request: Request) -> dict[str, Any]:
         """With the names of the HTTP API."""
         action = request.action
         options = {"key": request.key, "tags": {"app.label": str(request.label)}}
         options["queue"] = action.queue and self.prefix + action.queue
         options["limits"] = action.limited and [self.prefix + "limit"]
-        for name in ("on_conflict", "unique_until", "debounce", "max_wait", "delay"):
+        for name in ("on_conflict", "unique_until", "debounce", "max_wait", "delay", "expires"):
             value = getattr(action, name)
             options[name] = f"{value}h" if isinstance(value, int) else value
+        if action.start_at and options.pop("delay"):
+            options["start_at"] = self.time(self.deployment.now + action.delay * HOUR)
         if action.invalid:
             options[action.invalid] = INVALID_OPTIONS[action.invalid]
         return {name: value for name, value in options.items() if value}
@@ -51,7 +57,7 @@ class Http(Route):
     def submit(self, task: str, requests: list[Request]) -> list[str]:
         bodies = [{"task": task, "input": input_of(one), **self.options(one)} for one in requests]
         if requests[0].action.signal:
-            bodies[0]["signal"] = {"name": "message", "value": requests[0].label}
+            bodies[0]["signal"] = {"name": "message", "value": requests[0].label, "key": requests[0].action.signal_key}
         if len(bodies) == 1:
             return [self.deployment.request("/v1/runs", bodies[0])["id"]]
         runs = self.deployment.request("/v1/runs/batch", {"runs": bodies})["runs"]
@@ -70,6 +76,9 @@ class Http(Route):
 
 
 class CommandLine(Route):
+    def time(self, epoch_ms: int) -> Any:
+        return f"@{epoch_ms}"
+
     def submit(self, task: str, requests: list[Request]) -> list[str]:
         [request] = requests
         options = self.options(request)
@@ -91,6 +100,9 @@ class CommandLine(Route):
 
 
 class Python(Route):
+    def time(self, epoch_ms: int) -> Any:
+        return datetime.datetime.fromtimestamp(epoch_ms / 1000, datetime.timezone.utc)
+
     @rejecting(FlowFabricError)
     def submit(self, _task: str, requests: list[Request], transaction: object = None) -> list[str]:
         first, action = requests[0], requests[0].action
@@ -104,7 +116,8 @@ class Python(Route):
             return [run.id for run in task.options(transaction=transaction).submit_many(calls)]
         task = task.options(transaction=transaction, **self.options(first))
         if action.signal:
-            return [task.signal_with_start("message", first.label, call=task.call(*arguments(first))).id]
+            call = task.call(*arguments(first))
+            return [task.signal_with_start("message", first.label, call=call, signal_key=action.signal_key).id]
         return [task.submit(*arguments(first)).id]
 
     @rejecting(FlowFabricError)
@@ -130,6 +143,8 @@ class TypeScript(Route):
 
     def options(self, request: Request) -> dict[str, Any]:
         options = super().options(request)
+        if request.action.signal and request.action.signal_key:
+            options["signal_key"] = request.action.signal_key
         return {re.sub("_(.)", lambda match: match[1].upper(), name): value for name, value in options.items()}
 
     def submit(self, task: str, requests: list[Request]) -> list[str]:
@@ -172,6 +187,7 @@ class Sql(Transaction):
         for request in requests:
             options = {"task": task, "queue": "default", "delay": None, "key": None} | self.options(request)
             policy = {name: options[name] for name in ("limits", "share") if name in options}
+            policy |= {"delay_until": options.get("start_at"), "start_within_ms": (request.action.expires or 0) * HOUR}
             for name, value in {"input": input_of(request), "tags": options["tags"], "policy": policy}.items():
                 options[name] = json.dumps(value)
             with rejecting(database.DataError):

@@ -55,6 +55,7 @@ class Customer:
         body = {"task": f"{task}-{self.language}", "key": self.key, "input": {"key": self.key, **arguments}}
         run = self.write("submit", lambda: self.request("/v1/runs", {"queue": self.language, **body, **options}))
         self._acknowledge(run["id"])
+        return run
 
     def submit_in_transaction(self, task, commits):
         sql = f"""BEGIN;
@@ -104,12 +105,16 @@ class Customer:
                 return response
 
     def wait_for_result(self, is_idle=False):
+        run = self.wait_until_finished(is_idle)
+        assert run["status"] == self.expected_status, f"the run is {run['status']}: {run.get('reason')}"
+        return run.get("result")
+
+    def wait_until_finished(self, is_idle=False):
         """An idle client has no deadline, and waits for almost as long as nginx allows."""
         deadline, wait = (math.inf, "50s") if is_idle else (time.monotonic() + self.patience_s, "20s")
         while (run := self.request(f"{self._path}?wait={wait}"))["state"] not in FINISHED:
             assert time.monotonic() < deadline, f"the run is stuck as {run['status']}: {run.get('why')}"
-        assert run["status"] == self.expected_status, f"the run is {run['status']}: {run.get('reason')}"
-        return run.get("result")
+        return run
 
     def read_stream(self):
         """Follows the stream to its end like an EventSource, and returns the values that remain after resets."""

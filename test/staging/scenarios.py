@@ -9,6 +9,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 SCENARIOS = []
+CLOCK_ERROR_MS = 1000  # each engine estimates the database's clock
 
 
 @dataclass
@@ -100,6 +101,37 @@ def ticket(customer):
     """An isolated task. The server derives its limit from the input, and it shares that limit with orders."""
     customer.submit("ticket", {"tenant": customer.random.randint(1, 2)}, queue=f"travel-{customer.language}")
     customer.record("outcome", step="render", token=customer.wait_for_result())
+
+
+@scenario(weight=1, needs_upgrade=True)
+def webhook(customer):
+    """Delivers a signal with start three times, the last time after its run has finished."""
+
+    def deliver():
+        return customer.submit("chat", {"words": 2}, signal={"name": "question", "key": "delivery"})["id"]
+
+    receivers = {deliver(), deliver()}
+    customer.record("outcome", step="answer", token=customer.wait_for_result())
+    receivers.add(deliver())
+    runs = customer.request(f"/v1/runs?key={customer.key}")["runs"]
+    assert len(receivers) == len(runs) == 1, f"one delivery reached {receivers}, and its key has {len(runs)} runs"
+
+
+@scenario(weight=1, needs_upgrade=True)
+def reminder(customer):
+    """Its expiry is so short that it races with the claim. An expired run is retried, which drops the expiry."""
+    start_at = round(time.time() * 1000) + 2 * CLOCK_ERROR_MS
+    expires = start_at + customer.random.choice((1, 20, 50, 200, 2000))
+    customer.submit("receipt", {}, start_at=start_at, expires=expires)
+    run = customer.write("start or expiry", customer.wait_until_finished)
+    if run["status"] == "timed_out":
+        assert "started_at" not in run, f"the run started and also expired: {run}"
+        assert run["finished_at"] >= expires - CLOCK_ERROR_MS, f"the run expired before {expires}: {run}"
+        customer.write("retry", lambda: customer.request(f"/v1/runs/{run['id']}/retry", {"request_id": "once"}))
+    else:
+        is_in_time = start_at - CLOCK_ERROR_MS <= run["started_at"] < expires + CLOCK_ERROR_MS
+        assert is_in_time, f"the run did not start from {start_at} to {expires}: {run}"
+    customer.record("outcome", step="send", token=customer.wait_for_result())
 
 
 def read_answer(customer, words):

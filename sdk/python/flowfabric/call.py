@@ -6,6 +6,7 @@ import json
 from collections.abc import Callable, Collection, Mapping
 from typing import Any, Generic, TypeVar
 
+from ._definition.start_window import Expiry
 from .errors import BadValue, FlowFabricError
 
 R = TypeVar("R")
@@ -28,6 +29,18 @@ class Options:
     debounce: str | None = None
     max_wait: str | None = None
     transaction: Any = None
+    start_at_ms: int | None = None
+    expiry: Expiry | None = None
+
+    def __post_init__(self) -> None:
+        if self.start_at_ms is None:
+            return
+        if self.delay_ms or self.debounce:
+            other = "delay" if self.delay_ms else "debounce"
+            raise BadValue("start_at", f"cannot be combined with {other}", "remove one of the two options")
+        if self.expiry and self.expiry.is_time and self.expiry.ms <= self.start_at_ms:
+            problem = f"must be after start_at, but is {self.start_at_ms - self.expiry.ms} ms earlier"
+            raise BadValue("expires", problem, "use a later time or a duration")
 
     def uniqueness(self) -> dict[str, str]:
         """The options that decide what happens if another run holds the key."""
@@ -59,6 +72,7 @@ class Call(Generic[R]):
     returns: Callable[[], Any]
     signal: tuple[str, str] | None = None  # for signal with start: the name, and the value as JSON text
     trace: str | None = None  # a W3C traceparent
+    signal_key: str | None = None
 
     def __init__(self, submission: Mapping[str, Any] | None = None, returns: Any = None, **attributes: Any) -> None:
         """Takes the attributes by name. `Call(submission, returns)`, with the low-level fields, is a released form."""
@@ -74,6 +88,10 @@ class Call(Generic[R]):
             policy["limits"] = list(dict.fromkeys((*options.limits, *options.extra_limits)))
         if options.share is not None:
             policy["share"] = options.share
+        if options.start_at_ms:
+            policy["delay_until"] = options.start_at_ms
+        if options.expiry:
+            policy["start_by" if options.expiry.is_time else "start_within_ms"] = options.expiry.ms
         fields: dict[str, Any] = {
             "task": self.task,
             "queue": options.lane,

@@ -74,6 +74,7 @@ class RunDescription:
         created_at: When the run was submitted.
         started_at: When a worker first claimed the run, or `None`.
         finished_at: When the run finished, or `None`.
+        expires_at: When the run times out unless it has started, or `None`.
     """
 
     id: str
@@ -91,6 +92,7 @@ class RunDescription:
     created_at: datetime.datetime
     started_at: datetime.datetime | None
     finished_at: datetime.datetime | None
+    expires_at: datetime.datetime | None = None
 
 
 @dataclasses.dataclass(frozen=True)
@@ -223,6 +225,7 @@ def read_run(fields: dict[str, Any]) -> RunDescription:
         created_at=read_time(fields, "created_at") or EPOCH,
         started_at=read_time(fields, "started_at"),
         finished_at=read_time(fields, "finished_at"),
+        expires_at=read_time(fields, "expires_at"),
     )
 
 

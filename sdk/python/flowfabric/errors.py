@@ -96,7 +96,7 @@ class RunCancelled(RunFailed):
 
 
 class RunExpired(RunFailed):
-    """The run exceeded its `timeout` or `deadline`."""
+    """The run exceeded its `timeout` or `deadline`, or did not start before `expires`."""
 
 
 class DuplicateRun(FlowFabricError):

@@ -2,6 +2,7 @@
 
 import copy
 import dataclasses
+import datetime
 import logging
 from collections.abc import Collection, Iterable, Mapping
 from typing import Any, Generic, Literal, ParamSpec, Protocol, TypeVar
@@ -13,6 +14,7 @@ from ._codec.encode import to_json
 from ._codec.signature import Signature
 from ._codec.values import json_text
 from ._definition.names import choose_queue
+from ._definition.start_window import read_expiry, read_time
 from ._transport.client import Client
 from ._transport.exchange import Exchange
 from .call import Call, Options, check_limits
@@ -24,6 +26,8 @@ from .run import Run, refuse_to_block
 P = ParamSpec("P")
 R = TypeVar("R")
 S = TypeVar("S", bound="Submitter[..., Any]")
+
+MAX_SIGNAL_KEY_BYTES = 256
 
 log = logging.getLogger("flowfabric")
 
@@ -64,6 +68,8 @@ class Submitter(Generic[P, R]):
         queue: str | None = None,
         priority: int | None = None,
         delay: Duration | None = None,
+        start_at: datetime.datetime | None = None,
+        expires: Duration | datetime.datetime | None = None,
         tags: Mapping[str, str] | None = None,
         limits: Collection[str] | None = None,
         extra_limits: Collection[str] | None = None,
@@ -84,6 +90,9 @@ class Submitter(Generic[P, R]):
                 one of the worker's tasks.
             priority: Runs with a higher priority leave their queue first. Defaults to 0.
             delay: How long to wait before the run can start. Defaults to no delay.
+            start_at: The earliest time at which the run can start, with a time zone. A past time means now.
+            expires: The run times out unless a worker starts it before this time, or within this duration after it is
+                due. It has no effect once the run has started.
             tags: String labels to search and filter by, such as `{"customer": "acme"}`.
             limits: Replaces the task's limits. If a non-empty list leaves out one of them, a warning is logged once.
             extra_limits: Limits that apply in addition to the task's, such as `["tenant:acme"]`.
@@ -118,6 +127,8 @@ class Submitter(Generic[P, R]):
         changes |= {"on_conflict": on_conflict, "debounce": duration_text(debounce, "debounce")}
         changes |= {"max_wait": duration_text(max_wait, "max_wait"), "transaction": transaction}
         changes["unique_until"] = release_time(unique_until)
+        changes["start_at_ms"] = None if start_at is None else read_time(start_at, "start_at")
+        changes["expiry"] = None if expires is None else read_expiry(expires)
         changed = copy.copy(self)
         changed._options = dataclasses.replace(self._options, **{k: v for k, v in changes.items() if v is not None})
         return changed
@@ -159,7 +170,9 @@ class Submitter(Generic[P, R]):
         """The async form of `submit_many`."""
         return await self._asubmit(list_calls(calls))
 
-    def signal_with_start(self, name: str, value: Any = None, *, call: Call[R] | None = None) -> Run[R]:
+    def signal_with_start(
+        self, name: str, value: Any = None, *, call: Call[R] | None = None, signal_key: str | None = None
+    ) -> Run[R]:
         """Send a signal to the unfinished run with the `key` option. If there is none, start one in the same commit.
 
         If the run completes with such signals unread, a new run starts and receives them in order, unless such a signal
@@ -169,15 +182,19 @@ class Submitter(Generic[P, R]):
             name: The name that the task passes to `Task.signal` or `Task.signals`.
             value: The value for the task, at most 64 KiB of JSON.
             call: The arguments for a new run, as in `call=chat.call(user)`. Omit it if the task takes none.
+            signal_key: Identifies the signal, such as a webhook's delivery ID. For 7 days, a repeat for the same task
+                and key sends nothing and returns the run that received the first signal, even if it has finished.
 
         Raises:
             BadValue: The `key` option is not set, or the value cannot be stored as JSON.
         """
-        return self._submit([self._call_with_signal(name, value, call)])[0]
+        return self._submit([self._call_with_signal(name, value, call, signal_key)])[0]
 
-    async def asignal_with_start(self, name: str, value: Any = None, *, call: Call[R] | None = None) -> Run[R]:
+    async def asignal_with_start(
+        self, name: str, value: Any = None, *, call: Call[R] | None = None, signal_key: str | None = None
+    ) -> Run[R]:
         """The async form of `signal_with_start`."""
-        return (await self._asubmit([self._call_with_signal(name, value, call)]))[0]
+        return (await self._asubmit([self._call_with_signal(name, value, call, signal_key)]))[0]
 
     def run(self, *args: P.args, **kwargs: P.kwargs) -> R:
         """Submit a run, wait for it to finish and return its result. This is short for `submit(…).result()`.
@@ -237,7 +254,7 @@ class Submitter(Generic[P, R]):
         middleware = self.app._middleware() if hasattr(self.app, "_middleware") else ()  # a Handler takes any connector
         return ObservedSubmission(middleware, self.name, calls)
 
-    def _call_with_signal(self, name: str, value: Any, call: Call[R] | None) -> Call[R]:
+    def _call_with_signal(self, name: str, value: Any, call: Call[R] | None, signal_key: str | None) -> Call[R]:
         """The options of this task take precedence over those of the call."""
         [call] = list_calls([self._call((), {}) if call is None else call], "call")
         if call.task != self.name:
@@ -246,7 +263,10 @@ class Submitter(Generic[P, R]):
         defined = vars(self._defined_options)
         changes = {option: chosen for option, chosen in vars(self._options).items() if chosen != defined[option]}
         signal = name, json_text(to_json(value, f"signal {name}"), f"signal {name}")
-        return dataclasses.replace(call, options=dataclasses.replace(call.options, **changes), signal=signal)
+        if signal_key is not None:
+            check_signal_key(signal_key)
+        options = dataclasses.replace(call.options, **changes)
+        return dataclasses.replace(call, options=options, signal=signal, signal_key=signal_key)
 
     def _warn_of_dropped_limits(self, remaining: set[str]) -> None:
         dropped = [name for name in self._defined_limits if name not in remaining and name not in self._warned_limits]
@@ -289,6 +309,12 @@ def check_option_types(key: object, priority: object, tags: Any, on_conflict: ob
             raise BadValue(f"tags[{tag!r}]", f"expected a string, got {value!r}", f"use {str(value)!r}")
     if on_conflict not in (None, "use_existing", "replace", "reject"):
         raise BadValue("on_conflict", f"{on_conflict!r} is not valid", 'use "use_existing", "replace" or "reject"')
+
+
+def check_signal_key(key: object) -> None:
+    encoded = key.encode(errors="replace") if isinstance(key, str) else b""
+    if not 0 < len(encoded) <= MAX_SIGNAL_KEY_BYTES or b"\0" in encoded or encoded.decode() != key:
+        raise BadValue("signal_key", f"{key!r:.60} is not valid", f"use 1 to {MAX_SIGNAL_KEY_BYTES} bytes of text")
 
 
 def duration_text(duration: Duration | None, field: str) -> str | None:

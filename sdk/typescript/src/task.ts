@@ -3,7 +3,8 @@ import { packFor, signalSchema, type TaskSpec } from "./client/contract.js";
 import { BadValue, BudgetExceeded, type StepFailed } from "./client/errors.js";
 import { childFields, childSpec, type ChildTask } from "./client/handle.js";
 import { markHandled } from "./client/hooks.js";
-import { RUN_OPTIONS } from "./client/run-options.js";
+import { RUN_OPTIONS, type RunOptions } from "./client/run-options.js";
+import { hasExpiry, unsupportedExpiry } from "./client/start-window.js";
 import { checkCount, checkOptions, checkText, encode, milliseconds, optionalMs, validate } from "./client/values.js";
 import type { Duration, Schema, Stored } from "./client/values.js";
 import { RETRY_OPTIONS } from "./definition.js";
@@ -288,9 +289,15 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json"> {
     return this.#open(name, options, ["timeout", "schema"], () => plan);
   }
 
+  #childFields(spec: TaskSpec, input: unknown, options: RunOptions) {
+    const fields = childFields(spec, input, options);
+    if (hasExpiry(fields.policy) && !this.#run.host.features.has("expiry")) throw unsupportedExpiry();
+    return fields;
+  }
+
   #child<T>(spec: TaskSpec, input: unknown, options: StartOptions, read: ReadChild<T>): Plan<T> {
     const { json, types } = packFor(spec, input, "input");
-    const fields = { ...childFields(spec, input, options), detached: options.detached, input_types: types };
+    const fields = { ...this.#childFields(spec, input, options), detached: options.detached, input_types: types };
     return this.#command(
       "child",
       "start_child",
@@ -309,10 +316,10 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json"> {
   ) {
     return this.#open<T[]>(name, options, [...RUN_OPTIONS, "concurrency"], (key) => {
       const spec = childSpec(child);
-      const shared = spec.defaults ? undefined : childFields(spec, undefined, options);
+      const shared = spec.defaults ? undefined : this.#childFields(spec, undefined, options);
       const prepare = (input: I, at: number) => {
         const { json, types } = packFor(spec, input, `inputs[${at}]`);
-        const fields = shared ?? childFields(spec, input, options);
+        const fields = shared ?? this.#childFields(spec, input, options);
         return [types ? { ...fields, input_types: types } : fields, json] as const;
       };
       const requests = new Map([...inputs].map((input, at) => [childKey(key, at), prepare(input, at)]));

@@ -83,3 +83,10 @@ test("without features, the worker delivers a cancellation, and its history repl
   await run.signal("upgraded");
   assert.deepEqual(await run.result(), ["go", "nap", "ship", "bill"]);
 });
+
+test("a child's expiry is not sent to a server that would ignore it", async (context) => {
+  const { app, proxied } = await setUp(context, { features: undefined });
+  proxied.task("parent", { retries: 0 }, (task) => task.run("child", proxied.remote("child"), 1, { expires: 1 }));
+  await proxied.worker({ grace: 0 });
+  await assert.rejects(app.remote("parent").run(null), /too old for the expires option/);
+});

@@ -13,7 +13,7 @@
 #include <string.h>
 
 enum { LANE, PAYLOAD, ENCODING, PRIORITY, TAG, KEY, DELAY, DEADLINE, POLICY, LIMIT, SHARE, ID,
-       FLOW, WAIT, ON_CONFLICT, UNIQUE_UNTIL, DEBOUNCE, MAX_WAIT };
+       FLOW, WAIT, ON_CONFLICT, UNIQUE_UNTIL, DEBOUNCE, MAX_WAIT, START_AT, EXPIRES };
 
 static const struct cli_option options[] = {
     [LANE] = {"queue", 'l', "QUEUE", "queue to submit to"},
@@ -37,6 +37,8 @@ static const struct cli_option options[] = {
                       "release the key: started, finished or a duration"},
     [DEBOUNCE] = {"debounce", 0, "DURATION", "start when submissions with the key pause this long"},
     [MAX_WAIT] = {"max-wait", 0, "DURATION", "longest delay that --debounce can cause"},
+    [START_AT] = {"start-at", 0, "WHEN", "the same as --delay"},
+    [EXPIRES] = {"expires", 0, "WHEN", "expire the run if it has not started by this time"},
     {NULL, 0, NULL, NULL},
 };
 
@@ -52,6 +54,7 @@ struct submission {
   uint64_t delay_ms, deadline_ms;
   struct ff_submit_args unique; /* the options for a repeated key */
   bool has_unique;
+  const char *start_at, *expires;
 };
 
 /* A length is sent as the date it comes to, too, for servers that know only those; a date has none. */
@@ -139,10 +142,43 @@ static int take_option(struct cli *cli, struct submission *s, int option, const 
   case SHARE: s->share = ff_text(value); break;
   case ID: a->execution_id = ff_text(value); break;
   case FLOW: s->flow = value; break;
+  case START_AT: s->start_at = value; break;
+  case EXPIRES: s->expires = value; break;
   case WAIT: s->wait = true; break;
   default: code = take_unique_option(cli, s, option, value);
   }
   return code;
+}
+
+static int apply_start_at(struct cli *cli, struct submission *s) {
+  if (s->args.delay_until || s->unique.debounce_ms)
+    return cli_usage(cli, "--start-at cannot be combined with --delay or --debounce");
+  if (parse_time(s->start_at, &s->args.delay_until, &s->delay_ms)) return CLI_OK;
+  return cli_usage(cli, "--start-at expects a time such as 2027-03-28T01:00:00Z, got '%s'",
+                   s->start_at);
+}
+
+/* The engine takes the expiry as a field of the policy. */
+static int apply_expires(struct cli *cli, struct submission *s) {
+  int64_t value = 0;
+  bool is_duration = cli_parse_duration(s->expires + (*s->expires == '+'), &value);
+  if (is_duration ? value <= 0 : !cli_parse_time(s->expires, &value))
+    return cli_usage(cli, "--expires expects a positive duration or a time such as 10m or "
+                          "2027-03-28T01:00:00Z, got '%s'", s->expires);
+  if (!is_duration && value <= s->args.delay_until)
+    return cli_usage(cli, "--expires must be after the start time, got '%s'", s->expires);
+  const char *blanks = " \t\r\n", *given = s->args.policy.len ? s->policy : "{}";
+  given += strspn(given, blanks);
+  if (*given++ != '{' || strstr(given, "\"start_by\"") || strstr(given, "\"start_within_ms\""))
+    return cli_usage(cli, "with --expires, --policy must be a JSON object without an expiry");
+  size_t size = strlen(given) + 64;
+  char *policy = cli_grow(NULL, size);
+  snprintf(policy, size, "{\"%s\":%lld%s%s", is_duration ? "start_within_ms" : "start_by",
+           (long long)value, given[strspn(given, blanks)] == '}' ? "" : ",", given);
+  free(s->policy);
+  s->policy = policy;
+  s->args.policy = ff_text(policy);
+  return CLI_OK;
 }
 
 /* submit mints an id, create_execution takes one: the same answer either way. */
@@ -189,6 +225,7 @@ static int submit(struct cli *cli, struct submission *s) {
   struct ff_error error = {0};
   struct ff_submit_result result = {0};
   int code = s->flow ? cli_open_of(cli, CLI_WRITE, s->flow) : cli_open(cli, CLI_WRITE);
+  if (code == CLI_OK && s->expires) code = cli_require_server_support(cli, "--expires");
   if (code != CLI_OK) return code;
   s->args.tags = (struct ff_pairs){s->tags.items, s->tags.count};
   if (store(cli, s, &result, &error) != FF_OK) return cli_fail(cli, &error);
@@ -244,6 +281,8 @@ static int run(struct cli *cli, int argc, char **argv) {
     s.args.namespace_ = ff_text(cli->namespace_);
     s.args.creator_identity = ff_text("ff");
     code = take_words(cli, &s, &args);
+    if (code == CLI_OK && s.start_at) code = apply_start_at(cli, &s);
+    if (code == CLI_OK && s.expires) code = apply_expires(cli, &s);
     if (code == CLI_OK) code = submit(cli, &s);
   } else if (code == CLI_OK) {
     code = cli_args_stop(option);
@@ -261,6 +300,7 @@ const struct cli_verb cli_verb_submit = {
     .examples = "ff submit resize '{\"id\":7}'\n"
                 "ff submit import --payload @rows.csv --key import-2025-11-21\n"
                 "ff submit reindex '{\"doc\":7}' --key doc-7 --debounce 30s --max-wait 5m\n"
+                "ff submit send-code '{\"user\":7}' --expires 5m\n"
                 "ff submit report --delay 10m --policy '{\"retry_policy\":{\"max_retries\":5}}'",
     .notes = "DATA is the run's input, the same as --payload. Without --queue, the run goes\n"
              "to the workers that handle TASK.\n"
@@ -284,7 +324,8 @@ const struct cli_verb cli_verb_submit = {
              "delay, until the run starts. The next submission then creates a new run.\n"
              "\n"
              "WHEN is a duration from now (10s), milliseconds since the Unix epoch\n"
-             "(@1700000000000) or an RFC 3339 time (2027-03-28T01:00:00Z).",
+             "(@1700000000000) or an RFC 3339 time (2027-03-28T01:00:00Z). The duration of\n"
+             "--expires counts from when the run is due.",
     .options = options,
     .run = run,
 };

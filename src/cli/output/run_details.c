@@ -42,14 +42,26 @@ enum ff_rc cli_describe_run(struct cli *cli, const char *id, bool whole,
 
 /* Errors name the option that the user typed. */
 static void name_option(struct ff_error *error) {
-  static const char *const names[][2] = {{"on_conflict", "--on-conflict"},
-                                         {"unique_until", "--unique-until"},
-                                         {"unique_ms", "--unique-until"},
-                                         {"debounce_ms", "--debounce"},
-                                         {"debounce_max_ms", "--max-wait"}};
+  static const char *const names[][2] = {
+      {"on_conflict", "--on-conflict"}, {"unique_until", "--unique-until"},
+      {"unique_ms", "--unique-until"},  {"debounce_ms", "--debounce"},
+      {"signal_key", "--signal-key"},   {"debounce_max_ms", "--max-wait"}};
   for (size_t i = 0; i < CLI_COUNT(names); i++)
     if (strcmp(error->field, names[i][0]) == 0)
       snprintf(error->field, sizeof error->field, "%s", names[i][1]);
+}
+
+int cli_require_server_support(struct cli *cli, const char *option) {
+  struct ff_capabilities_args args = FF_ARGS(capabilities);
+  struct ff_capabilities_result server;
+  struct ff_error error = {0};
+  if (ff_capabilities(cli->engine, &args, &server, &error) != FF_OK) return cli_fail(cli, &error);
+  bool is_supported = server.store_format != 0;
+  ff_clear(&server);
+  if (is_supported) return CLI_OK;
+  error = (struct ff_error){.rc = FF_VALIDATION, .code = FF_CODE_invalid_input};
+  snprintf(error.detail, sizeof error.detail, "the server is too old for %s; upgrade it", option);
+  return cli_fail(cli, &error);
 }
 
 enum ff_rc cli_submit_with_options(struct cli *cli, struct ff_submit_args *args,
@@ -58,7 +70,11 @@ enum ff_rc cli_submit_with_options(struct cli *cli, struct ff_submit_args *args,
   enum ff_rc rc = ff_submit(cli->engine, args, result, error);
   if (rc != FF_OK) name_option(error);
   if (rc != FF_OK || result->status) return rc;
-  bool changes_holder = args->debounce_ms || args->signal_name.ptr || args->on_conflict;
+  size_t prefix_len = strlen(FF_SIGNAL_KEY_PREFIX);
+  bool has_signal_key = args->request_id.len > prefix_len &&
+                        memcmp(args->request_id.ptr, FF_SIGNAL_KEY_PREFIX, prefix_len) == 0;
+  bool changes_holder =
+      args->debounce_ms || (args->signal_name.ptr && !has_signal_key) || args->on_conflict;
   if (result->outcome == FF_outcome_duplicate && !changes_holder) return FF_OK; /* a deleted run */
   *error = (struct ff_error){.rc = FF_VALIDATION, .code = FF_CODE_invalid_input};
   snprintf(error->detail, sizeof error->detail,

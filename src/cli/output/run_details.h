@@ -22,5 +22,7 @@ enum ff_rc cli_describe_run(struct cli *, const char *id, bool whole,
 /* Submits, and reports an error if the server has ignored the options for a repeated key. */
 enum ff_rc cli_submit_with_options(struct cli *, struct ff_submit_args *, struct ff_submit_result *,
                                    struct ff_error *);
+/* Fails if the server is from before store format 8, and would silently ignore the option. */
+int cli_require_server_support(struct cli *, const char *option);
 
 #endif

@@ -233,6 +233,7 @@ void cli_show_run(struct cli *cli, const struct ff_describe_run_result *run) {
   show_settings(x, &run->details);
   cli_show_time("created", x->created_at);
   cli_show_time("started", x->started_at);
+  cli_show_time("expires", run->expires_at);
   cli_show_time("deadline", x->execution_deadline_at);
   cli_show_time("finished", x->completed_at);
   cli_show_time_spent(cli, x);

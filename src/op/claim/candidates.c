@@ -16,6 +16,7 @@
 #include "op/signal/suspension.h"
 #include "op/claim/sets.h"
 #include "op/claim/trial.h"
+#include "op/run/expiry.h"
 
 enum {
   PREFETCH_MAX = 256,   /* candidates per head */
@@ -465,6 +466,11 @@ static enum ff_rc next_admitted(struct candidates *c, const struct execution **o
     if (skipped) continue;
     enum trial trial = TRIAL_NONE;
     bool good = !spoiled(c, *out);
+    if (good && expiry_has_passed(c->tx, *out)) {
+      TRY(expiry_dequeue(c->tx, *out));
+      c->held_back++;
+      good = false;
+    }
     if (good) TRY(judge_by_task(c, *out, &good));
     if (good) TRY(judge_death(c, *out, &trial));
     c->alone = trial == TRIAL_ALONE;

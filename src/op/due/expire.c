@@ -7,6 +7,7 @@
 #include "op/execution/execution.h"
 #include "op/flow/cancel.h"
 #include "op/query/read.h"
+#include "op/run/expiry.h"
 #include "op/step/open_steps.h"
 
 #include "flowfabric/lifecycle.h"
@@ -69,7 +70,8 @@ static enum ff_rc expire_prepare(const struct op_config *config, const void *arg
 
 static bool is_due(const struct tx *tx, const struct execution *x, uint8_t phase) {
   if (phase == FF_expire_phase_execution_deadline)
-    return x->execution_deadline_at && tx_now(tx) >= x->execution_deadline_at;
+    return expiry_has_passed(tx, x) ||
+           (x->execution_deadline_at && tx_now(tx) >= x->execution_deadline_at);
   return x->lifecycle_phase == FF_lifecycle_phase_active && x->attempt_timeout_at &&
          tx_now(tx) >= x->attempt_timeout_at;
 }
@@ -139,7 +141,8 @@ static enum ff_rc expire_run(struct tx *tx, const void *args, const void *prep, 
   result->outcome = FF_outcome_expired;
   result->from_phase = x->lifecycle_phase;
   if (a->phase == FF_expire_phase_attempt_timeout) return time_out(tx, x, result, e);
-  return expire_now(tx, tx_edit_execution(tx, x), TEXT_LIT("execution_deadline"),
+  const char *reason = expiry_has_passed(tx, x) ? EXPIRY_REASON : "execution_deadline";
+  return expire_now(tx, tx_edit_execution(tx, x), ff_text(reason),
                     TEXT_LIT("expired:execution_deadline"), absent);
 }
 

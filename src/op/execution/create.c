@@ -11,6 +11,7 @@
 #include "op/execution/tag_rows.h"
 #include "op/flow/flow.h"
 #include "op/limit/place.h"
+#include "op/run/expiry.h"
 #include "op/run/submit.h"
 #include "op/task/task.h"
 #include "op/value_types.h"
@@ -84,7 +85,9 @@ enum ff_rc create_check(const struct op_config *config, const struct ff_create_e
   if (a->policy.len > RUN_POLICY_MAX_BYTES)
     return error_field(e, FF_CODE_invalid_input, "policy", "%zu bytes exceeds the limit of %d",
                        a->policy.len, RUN_POLICY_MAX_BYTES);
-  return policy_parse(a->policy, arena, &p->policy, e);
+  TRY(policy_parse(a->policy, arena, &p->policy, e));
+  bool expires = p->policy.start_within_ms || p->policy.start_by;
+  return expires ? format_require(config_format(config), 8, "an expiry", e) : FF_OK;
 }
 
 static enum ff_rc create_prepare(const struct op_config *config, const void *args, void *prep,
@@ -141,7 +144,7 @@ enum ff_rc submit_prepare(const struct op_config *config, const void *args, void
   TRY(submit_check_options(submit, p, e));
   if (text_present(submit->signal_name))
     TRY(encoding_check(config, submit->signal_encoding, "signal_encoding", e));
-  request_id_prepare(submit, p);
+  request_id_prepare(submit, p, arena);
   p->create.delay_lasts = submit->delay_ms || submit->debounce_ms;
   p->create.deadline_lasts = submit->deadline_ms != 0;
   p->create.offered = submit->offer_by_kind && !text_present(submit->lane_id) &&
@@ -328,6 +331,7 @@ enum ff_rc create_fill(struct tx *tx, struct execution *x, const struct ff_creat
   int64_t of_policy = p->policy.delay_until ? tx_from_clock(tx, p->policy.delay_until) : 0;
   enter_queue(tx, x, a->delay_until ? a->delay_until : of_policy);
   if (x->delay_until && !p->delay_lasts) execution_add_date(tx, x, DATE_DELAY);
+  expiry_apply(tx, x, &p->policy);
   if (a->tags.count) set_tags(tx, x, a->tags);
   return task_apply_to_new(tx, x, p, e);
 }

@@ -134,6 +134,7 @@ static void consider_all(const struct execution *x, const struct op_config *conf
     return;
   }
   if (x->execution_deadline_at) due_consider(due, DUE_DEADLINE, x->execution_deadline_at);
+  if (x->start_by) due_consider(due, DUE_DEADLINE, x->start_by);
   if (x->step_timer_at && !x->awaits_open_steps)
     due_consider(due, DUE_STEP_TIMER, x->step_timer_at);
   if (x->pending_waitpoints) due_consider(due, DUE_WAITPOINT, x->waitpoint_due_at);

@@ -17,7 +17,7 @@
 /* ---- date.c: times that were named by the calendar ---- */
 /* They keep to the clock when it is set: execution.dates says which they are, dates_ahead how far the clock was ahead
  * of the time when they were last turned into it. */
-enum { DATE_DELAY = 1, DATE_DEADLINE = 2, DATE_SUSPENSION = 4 };
+enum { DATE_DELAY = 1, DATE_DEADLINE = 2, DATE_SUSPENSION = 4, DATE_EXPIRY = 8 };
 void execution_add_date(struct tx *, struct execution *, unsigned date); /* its value is right now */
 /* Moves them to where the clock has them now. */
 void execution_move_dates(struct tx *, struct execution *);
@@ -289,6 +289,7 @@ struct policy_facts {  /* what create copies into the execution record; absent =
   int64_t delay_until; /* 0 = absent */
   int64_t attempt_timeout_ms;    /* 0 = none */
   int64_t execution_deadline_ms; /* 0 = none */
+  int64_t start_within_ms, start_by; /* 0 = none */
   int64_t auto_reclaim_delay_ms; /* -1 absent, INT64_MAX off */
   int64_t retention_ms, max_reclaim_count,
       max_replay_count;                /* as given: a default is not copied into the record */

@@ -403,6 +403,8 @@ static enum ff_rc read_plain_members(const struct scope *s, struct policy_facts 
   TRY(read_i64(s, "priority", INT32_MIN, INT32_MAX, &unused));
   TRY(read_i64(s, "delay_until", INT64_MIN, INT64_MAX, &out->delay_until));
   if (out->delay_until < 0) out->delay_until = 0; /* long past: no delay */
+  TRY(read_ms(s, "start_within_ms", &out->start_within_ms));
+  TRY(read_ms(s, "start_by", &out->start_by));
   TRY(read_auto_reclaim(s, &out->auto_reclaim_delay_ms));
   TRY(read_count(s, "max_replay_count", &out->max_replay_count));
   TRY(read_count(s, "max_signals_per_execution", &signals));

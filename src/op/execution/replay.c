@@ -85,6 +85,7 @@ static void forget_outcome(struct tx *tx, struct execution *x) {
   x->pending_previous_attempt_index = x->total_attempt_count ? (int64_t)x->attempt_index : -1;
   execution_move_dates(tx, x);
   if (x->execution_deadline_at <= tx_now(tx)) x->execution_deadline_at = 0;
+  x->start_by = 0;
   receipt_erase(x);
 }
 

@@ -294,6 +294,7 @@ enum ff_rc execution_check_stored(const struct execution *x, struct ff_error *e)
 static void forget_dates(struct execution *x) {
   if (!x->delay_until) x->dates &= (uint8_t)~DATE_DELAY;
   if (!x->execution_deadline_at) x->dates &= (uint8_t)~DATE_DEADLINE;
+  if (!x->start_by) x->dates &= (uint8_t)~DATE_EXPIRY;
   if (!x->suspension_timeout_at) x->dates &= (uint8_t)~DATE_SUSPENSION;
   if (!x->dates) x->dates_ahead = 0;
 }

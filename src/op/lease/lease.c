@@ -93,6 +93,7 @@ static void attempt_begin(struct tx *tx, struct execution *x, const struct fresh
                           enum ff_attempt_type type) {
   int64_t now = tx_now(tx);
   x->attempt_index = x->total_attempt_count++;
+  x->start_by = 0;
   x->attempt_id = claim->attempt_id;
   x->attempt_type = (uint8_t)type;
   x->attempt_lifecycle = FF_attempt_lifecycle_started;

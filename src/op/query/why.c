@@ -617,6 +617,15 @@ static enum ff_rc mention_unread_signal(struct inquiry *q) {
   return FF_OK;
 }
 
+static void mention_expiry(struct inquiry *q) {
+  if (!q->x->start_by || q->x->lifecycle_phase == FF_lifecycle_phase_terminal) return;
+  struct ff_str when = in_time(q, q->x->start_by);
+  q->r->sentence = q->x->start_by <= tx_now(q->tx)
+                       ? TEXT_LIT("expired before it started, and is about to time out")
+                       : arena_printf(tx_arena(q->tx), "%.*s; expires%.*s unless it has started",
+                                      TEXT(q->r->sentence), TEXT(when));
+}
+
 static enum ff_rc why_run(struct tx *tx, const void *args, const void *prep, void *result,
                           struct ff_error *e) {
   struct ff_why_result *r = result;
@@ -631,6 +640,7 @@ static enum ff_rc why_run(struct tx *tx, const void *args, const void *prep, voi
   r->lane_id = q.x->lane_id;
   r->lane_state = lane ? lane->lane_state : FF_lane_state_active;
   TRY(explain_status(&q));
+  mention_expiry(&q);
   if (q.x->signals_set_aside && q.x->lifecycle_phase != FF_lifecycle_phase_terminal)
     r->sentence = arena_printf(tx_arena(tx),
                                "%.*s; %u invalid signal%s set aside (see the steps named "

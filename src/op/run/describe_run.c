@@ -118,6 +118,7 @@ static enum ff_rc describe_run(struct tx *tx, const void *args, const void *prep
   if (!x) return FF_OK;
   r->outcome = FF_outcome_ok;
   r->payload_encoding = x->payload_encoding;
+  r->expires_at = x->start_by;
   TRY(read_view("describe_run", x, tx_arena(tx), &r->execution, e));
   enum ff_rc worst = run_view_details(tx, x, &r->details);
   tx_note(queue_shown_state(tx, x, &r->execution.public_state), &worst);

@@ -4,10 +4,12 @@
  * A version 7 UUID becomes the id of the new run, so the usual submission stores nothing extra. A submission that may
  * return an existing run needs one of the forms of enum request_memory as well.
  */
+#include "op/digest.h"
 #include "op/run/submit.h"
 
 enum { RECENT_REQUESTS_MAX = 16 };
 #define REQUEST_RECORD_MS INT64_C(86400000)
+#define SIGNAL_KEY_MS (7 * REQUEST_RECORD_MS) /* senders of webhooks retry for days */
 
 /* An entry of kind_key.recent_requests, newest first. */
 struct recent_request {
@@ -15,7 +17,31 @@ struct recent_request {
   struct uuid run;
 };
 
+/* Absent unless the request ID carries one. */
+static struct ff_str signal_key_of(const struct ff_submit_args *a) {
+  struct ff_str prefix = TEXT_LIT(FF_SIGNAL_KEY_PREFIX), id = a->request_id;
+  bool has_key = text_present(a->signal_name) && id.len >= prefix.len &&
+                 text_equal(text_of(id.ptr, prefix.len), prefix);
+  return has_key ? text_of(id.ptr + prefix.len, id.len - prefix.len) : text_of(NULL, 0);
+}
+
+enum ff_rc request_id_check(const struct ff_submit_args *a, struct ff_error *e) {
+  struct ff_str key = signal_key_of(a);
+  if (!key.ptr) return text_check(a->request_id, "request_id", REQUEST_ID_MAX_BYTES, e);
+  if (!key.len) return error_field(e, FF_CODE_invalid_input, "signal_key", "must not be empty");
+  return text_check(key, "signal_key", NAME_MAX_BYTES, e);
+}
+
+/* The parts are hashed, because together they can exceed the size of a key. */
+static struct ff_str name_signal_key(const struct ff_submit_args *a, struct arena *arena) {
+  struct ff_str space = text_present(a->namespace_) ? a->namespace_ : TEXT_LIT("");
+  return sha256_hex(arena, arena_printf(arena, "%zu:" TEXT_FMT "%zu:" TEXT_FMT TEXT_FMT, space.len,
+                                        TEXT_ARG(space), a->idempotency_key.len,
+                                        TEXT_ARG(a->idempotency_key), TEXT_ARG(a->request_id)));
+}
+
 static enum request_memory choose_memory(const struct ff_submit_args *a, bool names_run) {
+  if (signal_key_of(a).ptr) return REQUEST_SIGNAL_KEY;
   if (text_present(a->signal_name)) return REQUEST_RECORD;
   bool always_creates =
       !text_nonempty(a->idempotency_key) || a->on_conflict == FF_on_conflict_replace;
@@ -23,17 +49,20 @@ static enum request_memory choose_memory(const struct ff_submit_args *a, bool na
   return submit_has_key_options(a) ? REQUEST_RECENT : REQUEST_NONE;
 }
 
-void request_id_prepare(const struct ff_submit_args *a, struct submit_prep *p) {
+void request_id_prepare(const struct ff_submit_args *a, struct submit_prep *p,
+                        struct arena *arena) {
   struct uuid id;
   if (!text_nonempty(a->request_id)) return;
   bool names_run = uuid_parse(a->request_id, &id) && id.b[6] >> 4 == 7;
   if (names_run) p->requested_id = id;
   p->request_memory = (uint8_t)choose_memory(a, names_run);
+  p->request_name =
+      p->request_memory == REQUEST_SIGNAL_KEY ? name_signal_key(a, arena) : a->request_id;
 }
 
 static struct key_name record_name(const struct ff_submit_args *a, const struct submit_prep *p) {
   return (struct key_name){p->create.id.partition, true, TEXT_LIT(KEY_NAMESPACE_OF_REQUESTS),
-                           a->request_id,
+                           p->request_name,
                            text_present(a->execution_kind) ? a->execution_kind : TEXT_LIT("")};
 }
 
@@ -48,7 +77,7 @@ void request_id_declare(struct declare *d, const struct ff_submit_args *a,
                         const struct submit_prep *p) {
   if (!uuid_is_nil(p->requested_id))
     declare_absent_execution(d, (struct exec_id){p->create.id.partition, p->requested_id});
-  if (p->request_memory != REQUEST_RECORD) return;
+  if (p->request_memory != REQUEST_RECORD && p->request_memory != REQUEST_SIGNAL_KEY) return;
   struct key_name name = record_name(a, p);
   key_declare(d, &name);
 }
@@ -91,7 +120,10 @@ enum ff_rc request_id_find(const struct submit *s, struct exec_id *id) {
   struct key_name name = record_name(s->args, s->prep);
   struct key_entry entry;
   TRY(key_find(s->tx, &name, &entry));
-  if (entry.record && tx_now(s->tx) < entry.expires_at) id->uuid = entry.execution_id;
+  const struct kind_key *record = entry.record;
+  if (!record || tx_now(s->tx) >= record->expires_at) return FF_OK;
+  id->uuid = record->execution_id;
+  if (record->run_partition >= 0) id->partition = (uint16_t)record->run_partition;
   return FF_OK;
 }
 
@@ -110,8 +142,20 @@ static enum ff_rc remember_recent(const struct submit *s, struct uuid run) {
   return FF_OK;
 }
 
+static enum ff_rc remember_signal_key(const struct submit *s, struct exec_id id) {
+  struct key_name name = record_name(s->args, s->prep);
+  struct key_entry entry;
+  TRY(key_find(s->tx, &name, &entry));
+  key_put(s->tx, &name, &entry, id.uuid, add_saturating(tx_now(s->tx), SIGNAL_KEY_MS));
+  TRY(key_find(s->tx, &name, &entry));
+  struct kind_key *record = tx_edit_kind_key(s->tx, entry.record);
+  record->run_partition = id.partition == name.partition ? -1 : id.partition;
+  return FF_OK;
+}
+
 enum ff_rc request_id_remember(const struct submit *s, struct exec_id id) {
-  /* Both forms can only name a run in their own partition. */
+  if (s->prep->request_memory == REQUEST_SIGNAL_KEY) return remember_signal_key(s, id);
+  /* The other forms can only name a run in their own partition. */
   if (s->prep->request_memory == REQUEST_NONE || id.partition != s->prep->create.id.partition)
     return FF_OK;
   if (s->prep->request_memory == REQUEST_RECENT) return remember_recent(s, id.uuid);

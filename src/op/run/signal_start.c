@@ -83,7 +83,8 @@ enum ff_rc signal_start_existing(const struct submit *s, struct exec_id holder) 
   struct mail signal = signal_of(s);
   const struct execution *x = NULL;
   /* request_id_remember cannot name a run in another partition, so the run remembers the request. */
-  bool foreign = holder.partition != s->prep->key.partition;
+  bool foreign =
+      holder.partition != s->prep->key.partition && s->prep->request_memory != REQUEST_SIGNAL_KEY;
   struct ff_str signal_key = foreign ? s->args->request_id : (struct ff_str){0};
   TRY(send_to(s->tx, holder, &signal, signal_key, s->error));
   TRY(execution_load(s->tx, holder, &x, s->error));
@@ -130,7 +131,9 @@ static enum ff_rc decode_submit(struct tx *tx, const struct restart *restart, st
   TRY(values_parse_json(op_infos[OP_submit].args, args, json, arena, &(struct ff_error){0}));
   args->input_payload = restart->input;
   prep->create.was_accepted = true;
-  return submit_prepare(tx_config(tx), args, prep, arena, NULL);
+  TRY(submit_prepare(tx_config(tx), args, prep, arena, NULL));
+  prep->create.policy.start_by = 0; /* the date was meant for an earlier run */
+  return FF_OK;
 }
 
 /* The signals were acknowledged, so the next run is created even if its queue is draining. Another run holds the key

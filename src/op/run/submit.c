@@ -7,6 +7,7 @@
  */
 #include "op/run/submit.h"
 
+#include "op/run/expiry.h"
 #include "op/run/status.h"
 
 static enum ff_rc get_run(struct tx *tx, struct exec_id id, const struct execution **x) {
@@ -141,6 +142,7 @@ static enum ff_rc debounce(const struct submit *s, const struct execution *holde
   if (until <= tx_now(s->tx) && !waits_in_same_line(holder, x)) until = tx_now(s->tx) + 1;
   restart_delay(s->tx, x, until);
   restart_deadline(s->tx, x);
+  expiry_apply(s->tx, x, &s->prep->create.policy);
   execution_touch(s->tx, x);
   return FF_OK;
 }

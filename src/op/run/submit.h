@@ -13,7 +13,8 @@
 enum request_memory {
   REQUEST_NONE,   /* there is no id, or the key alone recognizes a repeat */
   REQUEST_RECENT, /* by the last few ids, which are stored with the key, so that the store doesn't grow */
-  REQUEST_RECORD  /* by a record of its own, which expires */
+  REQUEST_RECORD, /* by a record of its own, which expires */
+  REQUEST_SIGNAL_KEY /* the same, for longer and for each run key (FF_SIGNAL_KEY_PREFIX) */
 };
 
 struct submit_prep {
@@ -25,6 +26,7 @@ struct submit_prep {
   struct submit_order order;
   uint8_t unique_until; /* as given, or as debounce or a signal implies */
   uint8_t request_memory;
+  struct ff_str request_name; /* of its record */
   struct uuid requested_id; /* the request id, if it is a version 7 UUID: a new run gets it as its id */
 };
 
@@ -65,7 +67,8 @@ enum ff_rc submit_create(const struct submit *, struct uuid id, struct execution
 
 /* ---- request_id.c ---- */
 
-void request_id_prepare(const struct ff_submit_args *, struct submit_prep *);
+enum ff_rc request_id_check(const struct ff_submit_args *, struct ff_error *) MUST_USE;
+void request_id_prepare(const struct ff_submit_args *, struct submit_prep *, struct arena *);
 void request_id_declare(struct declare *, const struct ff_submit_args *,
                         const struct submit_prep *);
 /* The run that this request returned when it was first sent; else *id stays nil. */

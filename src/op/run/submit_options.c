@@ -42,7 +42,7 @@ static enum ff_rc check_values(const struct ff_submit_args *a, struct ff_error *
   TRY(check_duration(a->unique_ms, "unique_ms", e));
   TRY(check_duration(a->debounce_ms, "debounce_ms", e));
   TRY(check_duration(a->debounce_max_ms, "debounce_max_ms", e));
-  return text_check(a->request_id, "request_id", REQUEST_ID_MAX_BYTES, e);
+  return request_id_check(a, e);
 }
 
 /* Debounce and signals decide for themselves what happens to the holder of the key, and for how long it holds it. */

@@ -285,11 +285,8 @@ static struct ff_neighbors list_neighbors(struct arena *arena, const struct rost
 static enum ff_rc offer_features(struct registration *r, struct ff_error *e) {
   static const struct ff_str features[] = {
 #define FEATURE(name) {name, sizeof name - 1}
-      FEATURE("step_lifecycle"),
-      FEATURE("after_failure"),
-      FEATURE("limit_by"),
-      FEATURE("value_types"),
-      FEATURE("exposed_values"),
+      FEATURE("expiry"),   FEATURE("step_lifecycle"), FEATURE("after_failure"),
+      FEATURE("limit_by"), FEATURE("value_types"),    FEATURE("exposed_values"),
       FEATURE("requests")
 #undef FEATURE
   };

@@ -15,7 +15,7 @@
 #include "store/postgres/submit_checks.h"
 #include "store/postgres/submit_format5.h"
 
-#define REVISION "5" /* count it up with every change of the text */
+#define REVISION "6" /* count it up with every change of the text */
 
 #define RAISE(text, code) "RAISE EXCEPTION " text " USING ERRCODE='" code "';\n"
 #define REJECT(text) RAISE(text, "invalid_parameter_value")

@@ -145,7 +145,12 @@ static const char argument_checks[] =
     REJECT_IF("total>" N(TAGS_MAX_BYTES),
               "'tags: the keys and values total %s bytes, which exceeds the limit of "
               N(TAGS_MAX_BYTES) "',total")
-    "    EXIT checks WHEN policy IS NULL;\n";
+    "    EXIT checks WHEN policy IS NULL;\n"
+    "    IF coalesce(policy->>'start_within_ms',policy->>'start_by') IS NOT NULL THEN\n"
+    REJECT_IF("EXISTS (SELECT 1 FROM @schema.meta m WHERE m.oldest<8)",
+              "'policy: an expiry needs store format 8; upgrade every server, then run "
+              "`ff schema upgrade`'")
+    "    END IF;\n";
 
 /* Extra limits add to those of the policy, or else to those of the task. A name that also appears with a key is not
  * counted (place_limits). */

@@ -130,6 +130,28 @@ async function checkEdgeRoute(origin) {
   }
 }
 
+// The route of the webhooks guide. No worker has its tasks, so the runs are cancelled to finish them.
+async function checkWebhooks(origin) {
+  const { Webhook } = createRequire(`${process.cwd()}/src/`)('standardwebhooks');
+  const signup = JSON.stringify({ type: 'customer.created', data: { email: 'ann@example.com' } });
+  const payment = JSON.stringify({ type: 'payment.succeeded', data: { order: 'order-7', cents: 4200 } });
+  const deliver = async (id, body, signed = body) => {
+    const now = new Date();
+    const signature = new Webhook(env.WEBHOOK_SECRET).sign(id, now, signed);
+    const headers = { 'webhook-id': id, 'webhook-timestamp': Math.floor(now / 1000), 'webhook-signature': signature };
+    return (await fetch(`${origin}/api/webhooks`, { method: 'POST', headers, body })).status;
+  };
+  assert.equal(await deliver('altered', signup, payment), 400);
+  for (const [task, body] of Object.entries({ welcome: signup, order: payment })) {
+    for (let round = 0; round < 2; round++) {
+      assert.deepEqual(await Promise.all([deliver(task, body), deliver(task, body)]), [204, 204]);
+      const created = await Array.fromAsync(store.runs({ task }));
+      assert.equal(created.length, 1);
+      await store.run(created[0].id).cancel();
+    }
+  }
+}
+
 async function useDevelopmentServer() {
   const web = await startWeb(['npm', 'run', 'dev', '--', '--hostname', '127.0.0.1']);
   const { worker, paragraphs } = await answerThroughCrash(web.origin, 1002, 'linen apron for $29.00', async () => {
@@ -171,6 +193,7 @@ async function useStandaloneBuild() {
   await screenshot('answered');
   assert.equal((await runs()).length, before + 1, "the rejected ticket's run must be rolled back");
   await checkEdgeRoute(origin);
+  await checkWebhooks(origin);
 }
 
 const database = spawn('python3', ['-c', DATABASE, `${process.env.SOURCE_DIR}/sdk/conformance`, folder], {
@@ -189,6 +212,7 @@ try {
   env = {
     ...process.env,
     DATABASE_URL: url,
+    WEBHOOK_SECRET: btoa('the secret of this test'),
     EDGE_FF_URL: edgeServer.origin,
     FLOWFABRIC_SERVER: undefined, // the SDK must find the server in the platform's package
     NEXT_TELEMETRY_DISABLED: '1',

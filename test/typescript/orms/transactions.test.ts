@@ -96,6 +96,13 @@ for (const name of Object.keys(LIBRARIES)) {
   test(`${name} submits in its transaction`, () => commitAndRollBack(name));
 }
 
+test("a run from a transaction has its start time and expiry", async () => {
+  const options = { startAt: new Date("2100-01-01"), expires: "1d" } as const;
+  const run = await withPg((transaction) => echo.submit({ text: "" }, { transaction, ...options }));
+  const { status, expiresAt } = await run.describe();
+  assert.deepEqual([status, Math.round((+expiresAt! - +options.startAt) / 3_600_000)], ["scheduled", 24]);
+});
+
 test("pools and other objects are rejected", async () => {
   const submit = (transaction: SubmitOptions["transaction"]) => echo.submit({ text: "" }, { transaction });
   const isPool = { field: "transaction", message: /is not a transaction/ };

@@ -130,8 +130,10 @@ def encode_options(call: Call[Any]) -> str:
         fields |= {"key": options.key, **options.uniqueness()}
     if options.delay_ms:
         fields["delay"] = f"{options.delay_ms}ms"
-    signal = f',"signal":{{"name":{json.dumps(call.signal[0])},"value":{call.signal[1]}}}' if call.signal else ""
-    return json.dumps(fields)[:-1] + signal
+    if not call.signal:
+        return json.dumps(fields)[:-1]
+    signal = {"name": call.signal[0]} | ({"key": call.signal_key} if call.signal_key else {})
+    return f'{json.dumps(fields)[:-1]},"signal":{json.dumps(signal)[:-1]},"value":{call.signal[1]}}}'
 
 
 class RequestIds:

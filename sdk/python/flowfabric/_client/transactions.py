@@ -9,6 +9,7 @@ from typing import Any, TypeVar
 
 from .._definition.limits import check_limit_names
 from .._definition.names import check_queue
+from .._definition.start_window import EXPIRY_FORMAT, unsupported_expiry_error
 from .._transport.client import Client
 from .._transport.exchange import Exchange, call_operation
 from .._transport.responses import old_server_error
@@ -43,6 +44,8 @@ log = logging.getLogger("flowfabric")
 def submit_in_transaction(client: Client, calls: list[Call[R]], handle: Any, send: Send) -> Exchange[list[Run[R]]]:
     transaction = adapt(handle)
     arguments = [sql_arguments(call) for call in calls]
+    if any(call.options.expiry for call in calls):
+        yield from check_expiry_support(client)
     schema = yield from find_store_schema(client, transaction)
     if schema is None:
         deferred = [DeferredRun[R](client, call) for call in calls]
@@ -55,6 +58,14 @@ def submit_in_transaction(client: Client, calls: list[Call[R]], handle: Any, sen
         uncommitted = (call.task, call.options.key, reply.get("previous"))
         runs.append(Run(client, reply["id"], call.returns, uncommitted=uncommitted))
     return runs
+
+
+def check_expiry_support(client: Client) -> Exchange[None]:
+    """The server sees the run only after the commit, when it is too late to reject it."""
+    if (client.capabilities or {}).get("store_format", 0) < EXPIRY_FORMAT:
+        client.capabilities = (yield from call_operation("capabilities")).body
+        if client.capabilities.get("store_format", 0) < EXPIRY_FORMAT:
+            raise unsupported_expiry_error()
 
 
 def read_reply(text: str) -> dict[str, str]:

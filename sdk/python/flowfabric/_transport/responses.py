@@ -15,6 +15,8 @@ ADVICE = {
 
 ERROR_CLASSES = {"execution_not_found": RunNotFound, "waitpoint_closed": AlreadyAnswered}
 
+NESTED_SDK_FIELDS = ("signal.key", "policy.start_by", "policy.start_within_ms")
+
 MAX_DIGITS = 4300
 
 FIELD_NAMES = {"idempotency_key": "key", "lane_id": "lane"}  # the server's names, and the SDK's
@@ -87,7 +89,8 @@ def error_of(body: dict[str, Any], status: int) -> FlowFabricError:
     named = str(context.get("field", ""))
     detail = str(body.get("detail") or said)
     # The SDK chooses the routes, the methods and the top-level fields, so only an older server can reject them.
-    if said == "no such route" or status == 405 or ("." not in named and f"{named}: unknown field" in detail):
+    is_ours = "." not in named or named in NESTED_SDK_FIELDS
+    if said == "no such route" or status == 405 or (is_ours and f"{named}: unknown field" in detail):
         return old_server_error()
     code = str(body.get("code") or (said if said.isidentifier() else f"http_{status}"))
     field = FIELD_NAMES.get(named, named)

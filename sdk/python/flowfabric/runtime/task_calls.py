@@ -12,6 +12,7 @@ from .._codec.encode import to_json
 from .._codec.signature import return_type
 from .._codec.values import ENCODER, dump_json
 from .._definition.limits import check_count
+from .._definition.start_window import unsupported_expiry_error
 from .._telemetry.log_capture import capture_print_and_logging
 from .._telemetry.log_context import log_fields
 from ..call import Call
@@ -172,7 +173,7 @@ class Calls:
             raise BadValue(name, "two keys become the same string in JSON", "use keys of one type")
         if scope:
             keys = {key: child_key(self.session, name, scope, text) for key, text in keys.items()}
-        commands = {keys[key]: (traced_child_fields(call), call.input) for key, call in given.items()}
+        commands = {keys[key]: (self._child_fields(call), call.input) for key, call in given.items()}
         children = Children(name, commands, concurrency) if given else None
 
         def read() -> Any:
@@ -190,7 +191,7 @@ class Calls:
 
     def run(self, key: str, name: str, call: Call[Any], *, is_started: bool = False) -> Pending:
         self._check_child(name, key, call)
-        child = Children(name, {key: (traced_child_fields(call), call.input)})
+        child = Children(name, {key: (self._child_fields(call), call.input)})
 
         def read() -> Any:
             if has_failed(child.finished[key]):
@@ -202,7 +203,7 @@ class Calls:
     def start(self, key: str, name: str, call: Call[Any], detached: bool) -> Pending:
         """The outcome is the child's ID."""
         self._check_child(name, key, call)
-        start = ChildStart(name, key, {**traced_child_fields(call), "detached": bool(detached)}, call.input)
+        start = ChildStart(name, key, {**self._child_fields(call), "detached": bool(detached)}, call.input)
         return Pending(start, lambda: start.step.child)
 
     def child_result(self, key: str, name: str, call: Call[Any], detached: bool) -> Pending:
@@ -319,6 +320,11 @@ class Calls:
         if not (step and step.seq):
             problem = f"the step {name!r} has at_most_once=True, which the server does not support"
             raise FlowFabricError(problem, code="config", field="at_most_once", advice=UPGRADE_ADVICE)
+
+    def _child_fields(self, call: Call[Any]) -> Fields:
+        if call.options.expiry and not self.session.invocation.has_expiry:
+            raise unsupported_expiry_error()
+        return traced_child_fields(call)
 
     def _check_child(self, name: str, key: str, call: object) -> None:
         self._check_place(name, key)

@@ -205,6 +205,9 @@ export function toError({ error, code, detail, context }: ErrorBody, status = 40
   const problem = detail ?? error ?? `the server responded with HTTP ${status}`;
   const advice = error === "no such route" ? "correct the URL, or upgrade ff-server" : ADVICE[status];
   const about = { code: code ?? (status === 413 ? "payload_too_large" : `http_${status}`), field: context?.field };
+  if (/^[\w.]+: unknown field/.test(problem)) {
+    return new FlowFabricError(problem, { ...about, advice: "upgrade ff-server, which is older than this SDK" });
+  }
   if (code === "execution_not_found") return new RunNotFound(problem, about);
   if (code === "waitpoint_closed") return new AlreadyAnswered(problem, about);
   if (code !== "duplicate_run") return new FlowFabricError(problem, { ...about, advice });

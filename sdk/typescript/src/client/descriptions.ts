@@ -30,6 +30,8 @@ export interface RunDescription {
   startedAt?: Date;
   finishedAt?: Date;
   resumesAt?: Date;
+  /** When the run times out unless it has started. */
+  expiresAt?: Date;
   retainedUntil?: Date;
 }
 
@@ -84,7 +86,7 @@ export type StreamEvent<T = unknown> = { id: number; step?: string; key?: string
 );
 
 const RUN_FIELDS = `id task status queue key tags attempt parent progress error approvals why reason
-  created_at started_at finished_at resumes_at retained_until`.split(/\s+/);
+  created_at started_at finished_at resumes_at expires_at retained_until`.split(/\s+/);
 const STEP_FIELDS = "name key kind status seq result attempts error by comment child started_at finished_at due_at";
 
 export const describeRun = (fields: object) => fromWire(fields, RUN_FIELDS) as RunDescription;

@@ -5,10 +5,12 @@ import { packFor, signalSchema, specOf, type TaskSpec } from "./contract.js";
 import type { OrmTransaction, Transaction } from "./orms.js";
 import { findRun, Run } from "./run.js";
 import { DEFAULT_OPTIONS, RUN_OPTIONS, type RunDefaults, type RunOptions, withDefaults } from "./run-options.js";
+import { BadValue } from "./errors.js";
+import { startPolicy } from "./start-window.js";
 import { restore } from "./stored-values.js";
 import { currentTraceparent } from "./tracing.js";
 import { submitInTransaction } from "./transaction.js";
-import { checkOptions, durationText, encode, validate, withField } from "./values.js";
+import { checkOptions, checkText, durationText, encode, validate, withField } from "./values.js";
 import type { Duration, Schema } from "./values.js";
 
 /** Options of a submission. */
@@ -60,19 +62,23 @@ export class TaskHandle<in Input = unknown, out Result = unknown, Signals = AnyS
     return submitted;
   }
 
-  /** Signals the unfinished run that has `key`. If there is none, the same commit starts one with `input`. */
+  /**
+   * Signals the unfinished run that has `key`. If there is none, the same commit starts one with `input`. For 7 days, a
+   * repeat with the same `signalKey` sends nothing and returns the first receiver, even if that run has finished.
+   */
   async signalWithStart<Name extends SignalName<Signals>>(
     name: Name,
     value: SignalInput<Signals, Name>,
-    options: RunOptions & { key: string; input: Input },
+    options: RunOptions & { key: string; input: Input; signalKey?: string },
   ) {
-    const { input, ...rest } = options;
+    const { input, signalKey, ...rest } = options;
+    if (signalKey !== undefined) checkText(signalKey, "signalKey", 1, 256);
     const [packed, schema] = [packFor(this.spec, value, "value"), signalSchema(this.spec, name)];
     if (schema) await validate(schema, restore(packed, "value"), "value");
     return this.#submit(
       input,
       rest,
-      withField(JSON.stringify({ name, value_types: packed.types }), "value", packed.json),
+      withField(JSON.stringify({ name, key: signalKey, value_types: packed.types }), "value", packed.json),
     );
   }
 
@@ -91,6 +97,9 @@ export class TaskHandle<in Input = unknown, out Result = unknown, Signals = AnyS
       if (spec.input) await validate(spec.input, restore({ json: input, types }, "input"), "input");
       const options = spec.defaults ? withDefaults(spec.defaults(value), ownOptions) : ownOptions;
       checkOptions(options, transaction ? SQL_OPTIONS : SUBMIT_OPTIONS);
+      if (options.startAt && (options.delay || options.debounce)) {
+        throw new BadValue("startAt", "cannot be combined with delay or debounce", "remove one of the options");
+      }
       const { uniqueUntil: until } = options;
       const fields = Object.assign(runFields(spec, options), {
         tags: Object.keys(activity.tags).length > 0 ? { ...activity.tags, ...options.tags } : options.tags,
@@ -126,10 +135,12 @@ export function childFields(spec: TaskSpec, input: unknown, options: RunOptions)
 }
 
 /** The fields that a submission and a child run have in common. */
-function runFields(spec: TaskSpec, { queue, priority, tags, limits, extraLimits, share }: RunOptions) {
+function runFields(spec: TaskSpec, options: RunOptions) {
+  const { queue, priority, tags, limits, extraLimits, share } = options;
+  const policy = startPolicy(options);
   encode(priority, "priority"); // rejects NaN, which would be sent as null
   const origin = { definition: spec.hash, trace: currentTraceparent() };
-  return { task: spec.name, queue, priority, tags, limits, extra_limits: extraLimits, share, ...origin };
+  return { task: spec.name, queue, priority, tags, limits, extra_limits: extraLimits, share, policy, ...origin };
 }
 
 /** A time in the past means no delay. */

@@ -15,6 +15,10 @@ export interface RunOptions {
   extraLimits?: readonly string[];
   /** The group that fair scheduling rotates over, such as a tenant. */
   share?: string;
+  /** The earliest time at which the run can start. A past time means now. */
+  startAt?: Date;
+  /** The run times out unless a worker starts it before this time, or within this duration after it is due. */
+  expires?: Duration | Date;
 }
 
 /** The options that a task's `defaults` can derive from the input. A child run gets only the `RunOptions`. */
@@ -33,7 +37,7 @@ export interface RunDefaults extends RunOptions {
   maxWait?: Duration;
 }
 
-export const RUN_OPTIONS = ["queue", "priority", "tags", "limits", "extraLimits", "share"];
+export const RUN_OPTIONS = ["queue", "priority", "tags", "limits", "extraLimits", "share", "startAt", "expires"];
 export const DEFAULT_OPTIONS = [...RUN_OPTIONS, "key", "delay", "onConflict", "uniqueUntil", "debounce", "maxWait"];
 
 /** The call's own options win, unless they are undefined. Tags are merged by name. */

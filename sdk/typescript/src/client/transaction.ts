@@ -6,6 +6,7 @@ import type { TaskSpec } from "./contract.js";
 import { BadValue } from "./errors.js";
 import { type Driver, driverOf } from "./orms.js";
 import { Run } from "./run.js";
+import { hasExpiry, type StartPolicy, unsupportedExpiry } from "./start-window.js";
 import { checkCount, checkText } from "./values.js";
 
 /** The fields of a submission that the SQL function takes. */
@@ -19,6 +20,7 @@ interface Fields {
   limits?: readonly string[];
   extra_limits?: readonly string[];
   share?: string;
+  policy?: StartPolicy;
   definition?: string;
   trace?: string;
   input_types?: unknown;
@@ -27,15 +29,17 @@ interface Fields {
 /** `body` is the same submission in the form that the HTTP API takes. */
 type Submission = { spec: TaskSpec; fields: Fields; input?: string; body: string };
 type Reply = { id: string; previous?: string; error?: string };
-type Store = { family?: string; database_id?: string; sql_schema?: string };
+type Store = { family?: string; database_id?: string; sql_schema?: string; store_format?: number };
 
 const QUEUE = /^[ -~]{1,64}$/;
 const LIMIT = /^[\w.-]{1,64}(:(?!\*$)[!-~\x80-\uffff]{1,128})?$/;
 const SHARE = /^[!-~\x80-\uffff]+$/;
 const MAX_LIMITS = 4;
+const EXPIRY_FORMAT = 8;
 
 /** A client stays on its database, so it is checked once for each store. */
 const checked = new WeakMap<object, { store: Transport; schema?: string }>();
+const storesWithExpiry = new WeakSet<Transport>();
 
 export async function submitInTransaction<R, S, E>(
   connection: Connection,
@@ -45,6 +49,7 @@ export async function submitInTransaction<R, S, E>(
   const { spec, fields, input = "null" } = submission;
   const driver = driverOf(transaction);
   const values = sqlArguments(fields, input);
+  if (hasExpiry(fields.policy)) await checkExpirySupport(connection);
   const known = checked.get(driver.handle);
   const schema = known?.store === connection.transport ? known.schema : await storeSchema(connection, driver);
   checked.set(driver.handle, { store: connection.transport, schema });
@@ -55,6 +60,14 @@ export async function submitInTransaction<R, S, E>(
   const [row] = await driver.query(sql, values);
   const { id, previous } = readReply(String(row?.id));
   return new Run<R, S, E>(connection, id, { spec, uncommitted: { key: fields.key, previous } });
+}
+
+/** Older servers would ignore the expiry, and they see the run only after the commit. */
+async function checkExpirySupport(connection: Connection): Promise<void> {
+  if (storesWithExpiry.has(connection.transport)) return;
+  const { store_format = 0 } = await connection.post<Store>("/v1/ops/capabilities", {});
+  if (store_format < EXPIRY_FORMAT) throw unsupportedExpiry();
+  storesWithExpiry.add(connection.transport);
 }
 
 /** The run gets its ID when the transaction commits. */
@@ -125,6 +138,7 @@ function sqlArguments(fields: Fields, input: string): unknown[] {
   for (const text of Object.entries(tags).flat()) checkText(text, "tags");
   for (const text of [limits ?? [], extra_limits ?? [], share ?? []].flat()) checkText(text, "limits");
   const policy = JSON.stringify({
+    ...fields.policy,
     limits,
     share,
     submit_options: { definition, trace, extra_limits, input_types },

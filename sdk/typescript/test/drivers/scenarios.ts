@@ -11,6 +11,8 @@ type Entry =
   | { expose: string; number: number }
   | { request: string; key: string; ms: number }
   | { signal: string; ms: number }
+  | { webhooks: string; keys: string[] }
+  | { timed_child: string; queue: string; start_at: number; expires_ms: number }
   | { children: string; count: number; script: Entry[] };
 
 const { FF_URL = "", EFFECTS = "", LEASE_S } = process.env;
@@ -29,9 +31,24 @@ async function serve(task: Task, { request: name, key, ms }: Extract<Entry, { re
   return request.value;
 }
 
+/** Each receiver finishes before the next delivery. */
+async function deliver(key: string, signalKeys: string[]): Promise<unknown[]> {
+  const input = { script: [{ signal: "hook", ms: 3_600_000 }] };
+  const results = [];
+  for (const [index, signalKey] of signalKeys.entries()) {
+    results.push(await (await play.signalWithStart("hook", index, { key, input, signalKey })).result());
+  }
+  return results.flat();
+}
+
 async function perform(task: Task, entry: Entry): Promise<unknown> {
   try {
     if ("step" in entry) return await task.step(entry.step, () => happen(entry));
+    if ("webhooks" in entry) return await task.step(entry.webhooks, () => deliver(entry.webhooks, entry.keys));
+    if ("timed_child" in entry) {
+      const options = { queue: entry.queue, startAt: new Date(entry.start_at), expires: entry.expires_ms };
+      return await task.run(entry.timed_child, play, { script: [] }, options);
+    }
     if ("sleep" in entry) return await task.sleep(entry.sleep, entry.ms);
     if ("expose" in entry) return task.expose(entry.expose, entry.number);
     if ("request" in entry) return await serve(task, entry);

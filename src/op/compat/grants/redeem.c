@@ -12,6 +12,7 @@
 #include "flowfabric/lifecycle.h"
 #include "op/compat/grants/grant.h"
 #include "op/limit/queue.h"
+#include "op/run/expiry.h"
 
 enum {
   CLAIM_POLICY_MAX_BYTES = 256 * 1024,
@@ -126,6 +127,8 @@ static enum ff_rc claim_run(struct tx *tx, const void *args, const void *prep, v
   TRY(execution_load(tx, p->id, &x, e));
   if (!is_repeat(tx, x, &p->claim)) {
     TRY(check_startable(x, e));
+    if (expiry_has_passed(tx, x))
+      return error_set(e, FF_CODE_execution_not_leaseable, EXPIRY_REASON);
     TRY(grant_check_flow(tx, x, FF_CODE_execution_not_leaseable, e));
     TRY(check_claim_grant(tx, x, p, e));
     struct execution *claimed = tx_edit_execution(tx, x);
@@ -420,6 +423,8 @@ static enum ff_rc operator_run(struct tx *tx, const void *args, const void *prep
   const struct execution *read = NULL;
   TRY(execution_load(tx, p->id, &read, e));
   TRY(check_operator_claim(tx, read, a->lane_id, e));
+  if (expiry_has_passed(tx, read))
+    return error_set(e, FF_CODE_execution_not_leaseable, EXPIRY_REASON);
   TRY(grant_check_flow(tx, read, FF_CODE_execution_not_leaseable, e));
   struct execution *x = tx_edit_execution(tx, read);
   TRY(grant_drop(tx, x));
