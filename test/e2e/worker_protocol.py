@@ -160,7 +160,7 @@ MALFORMED: list[tuple[Any, str | None]] = [
     ({"type": "finish", "lease": None}, "lease"),
     ({"type": "finish", "lease": "x" * 96}, "lease"),
     ({"type": "finish", "valeu": 1}, "valeu"),
-    ({"type": "finish", "name": "s"}, "name"),
+    ({"type": "finish", "signal": "s"}, "signal"),
     ({"type": "finish", "value": 1, "error": {}}, "value"),
     ({"type": "finish", "error": "boom"}, "error"),
     ({"type": "finish", "error": {"kind": "E"}}, "error.kind"),
