@@ -101,7 +101,7 @@ struct tx {
   VEC(struct slot *) staged;
   VEC(struct event *) events;
   VEC(struct overlay_count) counts;
-  bool commit_on_error, timed_out;
+  bool commit_on_error, timed_out, expects_heartbeats;
   size_t answers;
   int64_t valid_before;
   const struct ff_error *unreadable; /* of the read that answered FF_UNREADABLE */

@@ -232,6 +232,8 @@ void tx_count(struct tx *tx, enum metric metric, struct ff_str name, unsigned wo
 }
 
 void tx_timed_out(struct tx *tx) { tx->timed_out = true; }
+void tx_expect_heartbeats(struct tx *tx) { tx->expects_heartbeats = true; }
+bool tx_expects_heartbeats(const struct tx *tx) { return tx->expects_heartbeats; }
 
 /* ---- taking over ---- */
 

@@ -111,6 +111,9 @@ struct event *tx_append_event(struct tx *);
 void tx_count(struct tx *, enum metric, struct ff_str name, unsigned word, uint64_t n);
 /* What ends here has run out of time, whatever category it is given (M-7). */
 void tx_timed_out(struct tx *);
+/* The caller renews its leases with heartbeats, so its steps need not extend a fresh lease. */
+void tx_expect_heartbeats(struct tx *);
+bool tx_expects_heartbeats(const struct tx *);
 /* The staged edits stand even though the operation returns an error (L-2; CV-4). Call before
  * returning it. */
 void tx_commit_on_error(struct tx *);

@@ -158,6 +158,7 @@ static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *r
                            .result = result,
                            .e = e};
   const struct execution *x = NULL;
+  tx_expect_heartbeats(tx);
   TRY(codes[c.args->type]->run(&c));
   TRY(execution_load(tx, c.prep->handle.execution, &x, e));
   c.result->public_state = (uint8_t)execution_public_state(x);

@@ -86,10 +86,17 @@ static int64_t before(const struct tx *tx, uint64_t took_ms) {
   return took_ms < (uint64_t)now ? now - (int64_t)took_ms : now;
 }
 
+/* An extension costs an event, and moves the run in an index, which prevents a HOT update on PostgreSQL. */
+static void keep_lease_alive(struct tx *tx, struct execution *x, uint64_t ttl_ms) {
+  bool is_fresh = x->lease_expires_at - tx_now(tx) > (int64_t)(ttl_ms - ttl_ms / 3);
+  if (is_fresh && tx_expects_heartbeats(tx)) execution_touch(tx, x);
+  else lease_extend(tx, x, ttl_ms);
+}
+
 void step_call_write(struct step_call *c, struct ff_str name, struct ff_str key, uint64_t behind,
                      uint64_t took_ms) {
   struct execution *x = c->x = tx_edit_execution(c->tx, c->read);
-  if (!c->lease_lost) lease_extend(c->tx, x, c->handle->lease_ttl_ms);
+  if (!c->lease_lost) keep_lease_alive(c->tx, x, c->handle->lease_ttl_ms);
   if (c->stored && !is_open(c->stored)) return;
   struct step at = step_key_of(x, name, key);
   struct step *s = c->stored ? tx_edit_step(c->tx, c->stored) : tx_insert_step(c->tx, &at);
