@@ -7,6 +7,7 @@
 #include "base/net/password.h"
 #include "store/calls.h"
 #include "store/file_use.h"
+#include "store/format.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -120,7 +121,11 @@ enum ff_rc transfer_check_empty(struct transfer_side *s, struct ff_error *e) {
                      "%s is not empty (it contains %s records); empty it, or choose another file, "
                      "database, schema or prefix",
                      s->shown, kind == RECORD_KIND_COUNT ? "event" : record_infos[kind].name);
-  return FF_OK;
+  if (store_is_raised(s->store)) return FF_OK;
+  return error_set(e, FF_CODE_schema_upgrade_required,
+                   "%s still accepts older engines, which would misread the copied records; run "
+                   "`ff schema upgrade` on it first",
+                   s->shown);
 }
 
 enum ff_rc transfer_empty(struct transfer_side *s, struct ff_error *e) {

@@ -128,7 +128,9 @@ enum ff_rc sqlite_schema_check(struct sqlite_store *s, sqlite3 *db, struct ff_er
   uint64_t fingerprint;
   enum ff_rc rc = sqlite_schema_read(s, db, &generation, &fingerprint, e);
   if (rc) return rc;
-  enum store_fit fit = fit_of(generation, generation == SQLITE_SCHEMA_GENERATION);
+  int oldest = s->db ? SQLITE_SCHEMA_GENERATION : SQLITE_OLDEST_READABLE_GENERATION;
+  enum store_fit fit = fit_of(generation, generation >= oldest);
+  if (fit == STORE_FITS) s->base.traits.schema_generation = (int)generation;
   if (fit == STORE_BEYOND) return too_new(s, generation, e);
   if (fit != STORE_FITS)
     return error_set(e, FF_CODE_unavailable,

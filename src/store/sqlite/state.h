@@ -17,7 +17,9 @@
 #include <sqlite3.h>
 #include <stdatomic.h>
 
-#define SQLITE_SCHEMA_GENERATION 2 /* 1: programs that know nothing of a redo log */
+/* Generation 2 added the redo log. Generation 3 added packed steps, shared policies and short cold keys. */
+#define SQLITE_SCHEMA_GENERATION 3
+#define SQLITE_OLDEST_READABLE_GENERATION 2 /* without an upgrade, as with a backup */
 #define SQLITE_APPLICATION_ID 0x46664462 /* "FfDb" */
 /* The meta table's row of the highest event id that trimming removed. */
 #define SQLITE_META_EVENT_MARK "event_mark"
