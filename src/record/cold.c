@@ -8,6 +8,48 @@
 #include "base/json/json.h"
 #include "record/record.h"
 
+/* Nearly every run of an SDK has these fields, and their names are longer than their values. The keys are stored, so
+ * they must never change. */
+static const struct {
+  enum record_kind kind;
+  uint16_t offset;
+  char key[2];
+} short_keys[] = {
+#define SHORT_KEY(kind, field, key) {RECORD_KIND_##kind, offsetof(struct kind, field), key}
+    SHORT_KEY(execution, definition, "d"),
+    SHORT_KEY(execution, trace, "t"),
+    SHORT_KEY(execution, task_retry, "r"),
+    SHORT_KEY(execution, steps_tracked, "o"),
+    SHORT_KEY(execution, payload_encoding, "i"),
+    SHORT_KEY(execution, result_encoding, "e"),
+    SHORT_KEY(execution, idempotency_key, "k"),
+    SHORT_KEY(execution, policy_auto_reclaim_delay_ms, "a"),
+    SHORT_KEY(execution, step_count, "c"),
+    SHORT_KEY(execution, step_bytes, "b"),
+    SHORT_KEY(execution, steps_saved, "s"),
+    SHORT_KEY(step, result_encoding, "e"),
+#undef SHORT_KEY
+};
+
+const char *record_short_key(enum record_kind kind, const struct field *f) {
+  for (size_t i = 0; i < ARRAY_LEN(short_keys); i++)
+    if (short_keys[i].offset == f->offset && short_keys[i].kind == kind) return short_keys[i].key;
+  return NULL;
+}
+
+/* The fields were written in order, so the search starts after `last`. */
+static const struct field *field_of_key(enum record_kind kind, struct ff_str key,
+                                        const struct field *last) {
+  for (size_t i = 0; key.len == 1 && i < ARRAY_LEN(short_keys); i++) {
+    if (short_keys[i].key[0] != key.ptr[0] || short_keys[i].kind != kind) continue;
+    const struct field *f =
+        last && last->offset < short_keys[i].offset ? last : record_infos[kind].fields;
+    while (f->offset != short_keys[i].offset) f++;
+    return f;
+  }
+  return record_field_behind(kind, key, last);
+}
+
 /* As a dump prints it, in quotes where JSON wants them. */
 void field_write_json(const struct field *f, const void *record, struct buffer *out) {
   bool quoted = f->type == FIELD_UUID || f->type == FIELD_ENUM;
@@ -17,7 +59,8 @@ void field_write_json(const struct field *f, const void *record, struct buffer *
   if (quoted) buffer_append_char(out, '"');
 }
 
-struct ff_str record_cold_encode(enum record_kind kind, const void *record, struct arena *arena) {
+struct ff_str record_cold_encode(enum record_kind kind, const void *record, bool uses_short_keys,
+                                 struct arena *arena) {
   const struct record_info *info = &record_infos[kind];
   if (record_cold_is_default(kind, record)) return (struct ff_str){NULL, 0};
   struct buffer out;
@@ -26,7 +69,8 @@ struct ff_str record_cold_encode(enum record_kind kind, const void *record, stru
     const struct field *f = &info->fields[i];
     if (!(f->flags & FIELD_COLD) || field_is_default(f, record)) continue;
     buffer_append_c(&out, out.len ? ",\"" : "{\"");
-    buffer_append_c(&out, f->name);
+    const char *key = uses_short_keys ? record_short_key(kind, f) : NULL;
+    buffer_append_c(&out, key ? key : f->name);
     buffer_append_c(&out, "\":");
     field_write_json(f, record, &out);
   }
@@ -110,7 +154,7 @@ bool record_cold_decode(enum record_kind kind, struct ff_str cold, void *record,
   const struct field *last = NULL;
   bool ok = true;
   for (const struct json *m = object->first; ok && m; m = m->next) {
-    const struct field *f = record_field_behind(kind, m->key, last); /* they were written in order */
+    const struct field *f = field_of_key(kind, m->key, last);
     if (!f) {
       keep_unknown(m, &unknown);
       continue;

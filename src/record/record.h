@@ -187,9 +187,12 @@ bool index_matches(enum index_id index, const void *record);
 
 /* True when no cold field is set: one comparison, the usual case. */
 bool record_cold_is_default(enum record_kind kind, const void *record);
+/* The key that can replace the name of a cold field from format 8 on, or NULL. */
+const char *record_short_key(enum record_kind kind, const struct field *f);
 /* The cold fields that are not default as one JSON object, keys in declared order; absent text when
  * all are default. */
-struct ff_str record_cold_encode(enum record_kind kind, const void *record, struct arena *arena);
+struct ff_str record_cold_encode(enum record_kind kind, const void *record, bool uses_short_keys,
+                                 struct arena *arena);
 /* Fills the cold fields from such a text; texts point into the arena. False with *bad_field set
  * when it does not parse. */
 bool record_cold_decode(enum record_kind kind, struct ff_str cold, void *record,

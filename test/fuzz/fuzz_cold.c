@@ -24,6 +24,7 @@ const struct ff_str fuzz_seeds[] = {
          "\"budget_ids\":\"" UUID "," UUID "\",\"quota_policy_id\":"
          "\"00000000-0000-0000-0000-000000000000\"}"),
     SEED("{\"cold\":1,\"partition\":1,\"lifecycle_phase\":\"active\",\"version\":1}"),
+    SEED("{\"s\":3,\"d\":\"v1\",\"e\":\"json\",\"step_count\":1,\"c\":3,\"z\":0}"),
     SEED("{}"),
     {NULL, 0}};
 
@@ -50,13 +51,14 @@ static void check_kind(enum record_kind kind, struct ff_str cold, struct arena *
     check_refusal(kind, bad_field);
     return;
   }
-  struct ff_str encoded = record_cold_encode(kind, &first, arena);
+  bool uses_short_keys = cold.len % 2;
+  struct ff_str encoded = record_cold_encode(kind, &first, uses_short_keys, arena);
   bool any = first.execution.head.unknown.len || !record_equal(kind, &first, &second);
   INVARIANT(text_present(encoded) == any);
   INVARIANT(text_is_utf8(encoded));
   INVARIANT(record_cold_decode(kind, encoded, &second, arena, &bad_field));
   INVARIANT(record_equal(kind, &first, &second));
-  INVARIANT(text_equal(record_cold_encode(kind, &second, arena), encoded));
+  INVARIANT(text_equal(record_cold_encode(kind, &second, uses_short_keys, arena), encoded));
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {

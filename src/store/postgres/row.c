@@ -153,8 +153,8 @@ static void put_big(struct buffer *b, bool lean, uint64_t n) {
 static void put_cold(struct postgres_session *c, struct buffer *b, enum record_kind kind,
                      const void *record) {
   postgres_put_i32(b, OID_TEXT);
-  struct ff_str cold = {NULL, 0};
-  if (!record_cold_is_default(kind, record)) cold = record_cold_encode(kind, record, &c->scratch);
+  bool uses_short_keys = c->store->base.traits.raised_format >= 8;
+  struct ff_str cold = record_cold_encode(kind, record, uses_short_keys, &c->scratch);
   postgres_put_i32(b, cold.ptr ? (int32_t)cold.len : -1);
   if (cold.len) buffer_append_text(b, cold);
 }

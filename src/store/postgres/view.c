@@ -8,11 +8,15 @@
 #include "store/postgres/sql.h"
 #include "store/sql.h"
 
-static void append_field(const struct field *f, struct buffer *out) {
+static void append_field(enum record_kind kind, const struct field *f, struct buffer *out) {
   char column[160];
   bool cold = (f->flags & FIELD_COLD) != 0;
   bool time = sql_is_time(f);
-  if (cold)
+  const char *key = record_short_key(kind, f);
+  if (key)
+    snprintf(column, sizeof column, "coalesce(cold::jsonb->>'%s',cold::jsonb->>'%s')%s", f->name,
+             key, time ? "::int8" : "");
+  else if (cold)
     snprintf(column, sizeof column, "(cold::jsonb->>'%s')%s", f->name, time ? "::int8" : "");
   else
     snprintf(column, sizeof column, "\"%s\"", f->name);
@@ -43,7 +47,7 @@ void postgres_view_ddl(const char *schema, enum record_kind kind, struct buffer 
         f->type == FIELD_UUID && (strcmp(f->name, "execution_id") == 0 ||
                                   (kind == RECORD_KIND_execution && strcmp(f->name, "id") == 0));
     if (execution && partition) append_execution_id(f, out);
-    else append_field(f, out);
+    else append_field(kind, f, out);
     if (execution && kind == RECORD_KIND_execution) {
       buffer_append_c(out, glue);
       struct buffer queues;

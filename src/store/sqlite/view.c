@@ -35,8 +35,11 @@ bool sqlite_has_view(enum record_kind kind) {
   }
 }
 
-static const char *source(const struct field *f, char out[128]) {
-  if (f->flags & FIELD_COLD) snprintf(out, 128, "json_extract(cold,'$.%s')", f->name);
+static const char *source(enum record_kind kind, const struct field *f, char out[128]) {
+  const char *key = record_short_key(kind, f);
+  if (key)
+    snprintf(out, 128, "ifnull(json_extract(cold,'$.%s'),json_extract(cold,'$.%s'))", f->name, key);
+  else if (f->flags & FIELD_COLD) snprintf(out, 128, "json_extract(cold,'$.%s')", f->name);
   else snprintf(out, 128, "%s", f->name);
   return out;
 }
@@ -50,9 +53,9 @@ static void append_uuid(const char *column, struct buffer *out) {
   buffer_append_c(out, ")) END");
 }
 
-static void append_field(const struct field *f, struct buffer *out) {
+static void append_field(enum record_kind kind, const struct field *f, struct buffer *out) {
   char column[128];
-  source(f, column);
+  source(kind, f, column);
   bool cold = (f->flags & FIELD_COLD) != 0;
   if (f->type == FIELD_UUID && !cold) append_uuid(column, out);
   else if (f->type == FIELD_ENUM && !cold) sql_append_words(column, f->words, out);
@@ -84,7 +87,7 @@ void sqlite_view_ddl(enum record_kind kind, struct buffer *out) {
         f->type == FIELD_UUID && (strcmp(f->name, "execution_id") == 0 ||
                                   (kind == RECORD_KIND_execution && strcmp(f->name, "id") == 0));
     if (execution && partition) append_execution_id(partition->name, f, out);
-    else append_field(f, out);
+    else append_field(kind, f, out);
     if (execution && kind == RECORD_KIND_execution) {
       buffer_append_c(out, glue);
       sql_append_public_state("queue", out);
