@@ -158,10 +158,15 @@ size_t index_key_encode(enum index_id index, const void *record, unsigned parts,
 }
 
 /* Asked about every index of a row at every write: a switch over all kinds would be a jump by a table. */
-bool index_matches(enum index_id index, const void *record) {
+bool index_may_contain(enum index_id index, const void *record) {
   const struct index_info *info = &index_infos[index];
   if (!info->when_field) return true;
   if (info->when == INDEX_SET) return !field_is_default(info->when_field, record);
   uint8_t word = ((const uint8_t *)record)[info->when_field->offset];
   return info->when == INDEX_EQ ? word == info->when_value : word > info->when_value;
+}
+
+bool index_matches(enum index_id index, const void *record) {
+  const struct field *unless = index_infos[index].unless_field;
+  return index_may_contain(index, record) && (!unless || field_is_default(unless, record));
 }

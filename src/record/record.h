@@ -121,7 +121,7 @@ struct index_info {
   const char *name;
   enum record_kind kind;
   enum index_when when;
-  const struct field *when_field;
+  const struct field *when_field, *unless_field;
   uint8_t when_value;
   uint8_t prefix_count, part_count; /* parts[0 … prefix_count) are the prefix, the rest the order */
   struct index_part parts[INDEX_PARTS_MAX];
@@ -184,6 +184,8 @@ size_t index_key_size(enum index_id index, const void *record, unsigned parts);
 size_t index_prefix_size(enum index_id index, const uint8_t *key);
 size_t index_key_encode(enum index_id index, const void *record, unsigned parts, uint8_t *out);
 bool index_matches(enum index_id index, const void *record);
+/* The same without the condition UNLESS: whether any engine may have written an entry. */
+bool index_may_contain(enum index_id index, const void *record);
 
 /* True when no cold field is set: one comparison, the usual case. */
 bool record_cold_is_default(enum record_kind kind, const void *record);

@@ -217,6 +217,7 @@ const struct record_info record_infos[RECORD_KIND_COUNT] = {
 #define EQ(kind, name, word) .when = INDEX_EQ, .when_field = AT(kind, name), .when_value = FF_##name##_##word
 #define ABOVE(kind, name, word) .when = INDEX_ABOVE, .when_field = AT(kind, name), .when_value = FF_##name##_##word
 #define LIKE(index, ...) __VA_ARGS__, .like = 1 + INDEX_##index
+#define UNLESS(kind, name, ...) __VA_ARGS__, .unless_field = AT(kind, name)
 const struct index_info index_infos[INDEX_COUNT] = {
 #define X(name_, kind_, when_, prefix_count_, ...)                                                     \
   [INDEX_##name_] = {.name = #name_,                                                                   \

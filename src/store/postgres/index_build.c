@@ -32,6 +32,7 @@ void postgres_index_ddl(const char *schema, enum index_id index, bool concurrent
   if (info->when == INDEX_EQ || info->when == INDEX_ABOVE)
     buffer_printf(out, " WHERE \"%s\"%c%u", info->when_field->name,
                   info->when == INDEX_EQ ? '=' : '>', info->when_value);
+  if (info->unless_field) buffer_printf(out, " AND \"%s\"=0", info->unless_field->name);
   buffer_append_c(out, ";\n");
 }
 

@@ -380,6 +380,7 @@ static void scan_arm(const char *schema, enum index_id index, unsigned equal, un
   if (info->when == INDEX_EQ || info->when == INDEX_ABOVE)
     buffer_printf(out, "%st.\"%s\"%c%u", glue, info->when_field->name,
                   info->when == INDEX_EQ ? '=' : '>', info->when_value);
+  if (info->unless_field) buffer_printf(out, " AND t.\"%s\"=0", info->unless_field->name);
   buffer_append_c(out, " ORDER BY ");
   order_by(out, info, alias, backwards);
   if (many) buffer_append_c(out, " LIMIT k.n");

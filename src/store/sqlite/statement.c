@@ -114,6 +114,7 @@ void sqlite_index_condition(enum index_id index, struct buffer *out) {
   if (info->when == INDEX_SET) buffer_printf(out, "%s IS NOT NULL", name);
   if (info->when == INDEX_EQ) buffer_printf(out, "%s=%u", name, info->when_value);
   if (info->when == INDEX_ABOVE) buffer_printf(out, "+%s>%u", name, info->when_value);
+  if (info->unless_field) buffer_printf(out, " AND +%s=0", info->unless_field->name);
 }
 
 unsigned sqlite_scan_levels(enum index_id index) {

@@ -148,14 +148,15 @@ static void move_entries(struct apply *a, enum record_kind kind, const void *bef
   const enum index_id *indexes = c->store->names.indexes_of[kind];
   for (uint32_t i = 0; i < c->store->names.index_counts[kind]; i++) {
     enum index_id index = indexes[i];
-    bool was = before && index_matches(index, before), is = after && index_matches(index, after);
+    bool was = before && index_may_contain(index, before);
+    bool is = after && index_may_contain(index, after);
     buffer_clear(&c->low);
     buffer_clear(&c->high);
     if (was) valkey_member(index, before, &c->low);
     if (is) valkey_member(index, after, &c->high);
     if (was && is && text_equal(buffer_text(&c->low), buffer_text(&c->high))) continue;
     if (was) put_member(a, index, &c->low, false);
-    if (is) put_member(a, index, &c->high, true);
+    if (is && index_matches(index, after)) put_member(a, index, &c->high, true);
   }
 }
 
