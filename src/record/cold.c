@@ -24,6 +24,7 @@ static const struct {
     SHORT_KEY(execution, result_encoding, "e"),
     SHORT_KEY(execution, idempotency_key, "k"),
     SHORT_KEY(execution, policy_auto_reclaim_delay_ms, "a"),
+    SHORT_KEY(execution, shared_policy, "p"),
     SHORT_KEY(execution, step_count, "c"),
     SHORT_KEY(execution, step_bytes, "b"),
     SHORT_KEY(execution, steps_saved, "s"),

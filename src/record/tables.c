@@ -68,6 +68,7 @@
 #define F_payload(type, name, flags, words) POSITION(payload, name),
 #define F_result(type, name, flags, words) POSITION(result, name),
 #define F_policy(type, name, flags, words) POSITION(policy, name),
+#define F_shared_policy(type, name, flags, words) POSITION(shared_policy, name),
 #define F_grant(type, name, flags, words) POSITION(grant, name),
 #define F_idempotency(type, name, flags, words) POSITION(idempotency, name),
 #define F_lane(type, name, flags, words) POSITION(lane, name),
@@ -131,6 +132,7 @@ RECORD_KINDS(X)
 #define R_payload(...) ROW(payload, __VA_ARGS__)
 #define R_result(...) ROW(result, __VA_ARGS__)
 #define R_policy(...) ROW(policy, __VA_ARGS__)
+#define R_shared_policy(...) ROW(shared_policy, __VA_ARGS__)
 #define R_grant(...) ROW(grant, __VA_ARGS__)
 #define R_idempotency(...) ROW(idempotency, __VA_ARGS__)
 #define R_lane(...) ROW(lane, __VA_ARGS__)

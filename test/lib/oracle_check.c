@@ -145,10 +145,12 @@ static bool attempt_fits(struct oracle *o, struct model *m, const struct executi
 /* What hangs on the execution, present or absent as its record says. */
 static bool attachments_fit(struct oracle *o, struct model *m, const struct execution *x,
                             const struct result **result) {
+  struct shared_policy shared = {.id = x ? x->shared_policy : 0};
   struct record_get gets[] = {{RECORD_KIND_grant, EXECUTION_KEY(grant, m->id), NULL},
                              {RECORD_KIND_result, EXECUTION_KEY(result, m->id), NULL},
                              {RECORD_KIND_payload, EXECUTION_KEY(payload, m->id), NULL},
-                             {RECORD_KIND_policy, EXECUTION_KEY(policy, m->id), NULL}};
+                             {RECORD_KIND_policy, EXECUTION_KEY(policy, m->id), NULL},
+                             {RECORD_KIND_shared_policy, &shared, NULL}};
   struct ff_error error;
   int64_t now;
   INVARIANT(store_fetch(o->session, &o->arena, gets, ARRAY_LEN(gets), NULL, 0, &now, &error) ==
@@ -165,7 +167,8 @@ static bool attachments_fit(struct oracle *o, struct model *m, const struct exec
        "result record and flag differ");
   MUST(o, m, (gets[2].record != NULL) == (x && execution_has_payload_record(x)),
        "payload record and flag differ");
-  MUST(o, m, (gets[3].record != NULL) == (x && x->has_policy), "policy record and flag differ");
+  MUST(o, m, (gets[3].record != NULL) + (gets[4].record != NULL) == (x && x->has_policy),
+       "policy record and flag differ");
   /* No batch of history_task.c has more than three runs, so one failure leaves a run alone (TK-18). */
   bool batched = x && x->ownership_state == FF_ownership_state_leased && x->batch_number;
   MUST(o, m, !batched || x->batch_size <= (x->retry_count || x->lease_reclaim_count ? 1u : 3u),

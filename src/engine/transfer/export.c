@@ -130,12 +130,26 @@ static enum ff_rc put_lane(struct export *x, const struct execution *of, struct 
 #define PART(record) \
   &(struct record) { .partition = id.partition, .execution_id = id.uuid }
 
+/* Its ID may belong to another policy in the store that imports the run, so the run gets its own copy. */
+static enum ff_rc put_policy(struct export *x, struct exec_id id, const struct execution *of,
+                             struct ff_error *e) {
+  struct policy *own = PART(policy);
+  const void *shared;
+  if (!of->shared_policy) return put_one(x, RECORD_KIND_policy, own, e);
+  struct shared_policy key = {.id = of->shared_policy};
+  TRY(get(x, RECORD_KIND_shared_policy, &key, &shared, e));
+  if (!shared) return error_field(e, FF_CODE_corruption, "json", "policy: json: missing");
+  own->head.version = 1;
+  own->json = ((const struct shared_policy *)shared)->json;
+  return put_record(x, RECORD_KIND_policy, own, e);
+}
+
 static enum ff_rc put_parts(struct export *x, struct exec_id id, const struct execution *of,
                             struct ff_error *e) {
   struct event events = {
       .execution_created_at = of->created_at, .partition = id.partition, .execution_id = id.uuid};
   TRY(put_one(x, RECORD_KIND_payload, PART(payload), e));
-  TRY(put_one(x, RECORD_KIND_policy, PART(policy), e));
+  TRY(put_policy(x, id, of, e));
   TRY(put_one(x, RECORD_KIND_result, PART(result), e));
   TRY(put_one(x, RECORD_KIND_grant, PART(grant), e));
   TRY(put_one(x, RECORD_KIND_suspension, PART(suspension), e));
@@ -168,7 +182,9 @@ static enum ff_rc put_execution(struct export *x, struct exec_id id, bool *found
   *found = record != NULL;
   if (!record) return FF_OK;
   TRY(put_lane(x, record, e));
-  TRY(put_record(x, RECORD_KIND_execution, record, e));
+  struct execution expanded = *(const struct execution *)record;
+  expanded.shared_policy = 0;
+  TRY(put_record(x, RECORD_KIND_execution, &expanded, e));
   return put_parts(x, id, record, e);
 }
 

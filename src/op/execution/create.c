@@ -6,6 +6,7 @@
  * which.
  */
 #include "op/execution/create.h"
+#include "op/execution/policy_record.h"
 #include "op/execution/rewrite.h"
 #include "op/execution/submission.h"
 #include "op/execution/tag_rows.h"
@@ -85,6 +86,7 @@ enum ff_rc create_check(const struct op_config *config, const struct ff_create_e
   if (a->policy.len > RUN_POLICY_MAX_BYTES)
     return error_field(e, FF_CODE_invalid_input, "policy", "%zu bytes exceeds the limit of %d",
                        a->policy.len, RUN_POLICY_MAX_BYTES);
+  p->policy_bytes = a->policy.len;
   TRY(policy_parse(a->policy, arena, &p->policy, e));
   bool expires = p->policy.start_within_ms || p->policy.start_by;
   return expires ? format_require(config_format(config), 8, "an expiry", e) : FF_OK;
@@ -191,6 +193,7 @@ void create_declare_lane(struct declare *d, const struct create_prep *p) {
                                 .required_capabilities = p->policy.required_capabilities};
   declare_get(d, RECORD_KIND_lane, &(struct lane){.lane_id = p->lane});
   task_declare(d, p->kind);
+  policy_record_declare(d, p);
   if (set.required_capabilities.len) declare_get(d, RECORD_KIND_requirement_set, &set);
 }
 
@@ -326,14 +329,14 @@ enum ff_rc create_fill(struct tx *tx, struct execution *x, const struct ff_creat
   if (text_nonempty(a->idempotency_key)) x->idempotency_key = a->idempotency_key;
   set_payload(tx, x, a->input_payload);
   set_options(tx, x, a, p);
-  if (x->has_policy)
-    tx_insert_new_policy(tx, EXECUTION_KEY(policy, execution_id_of(x)))->json = a->policy;
+  enum ff_rc worst = x->has_policy ? policy_record_create(tx, x, p, a->policy) : FF_OK;
   int64_t of_policy = p->policy.delay_until ? tx_from_clock(tx, p->policy.delay_until) : 0;
   enter_queue(tx, x, a->delay_until ? a->delay_until : of_policy);
   if (x->delay_until && !p->delay_lasts) execution_add_date(tx, x, DATE_DELAY);
   expiry_apply(tx, x, &p->policy);
   if (a->tags.count) set_tags(tx, x, a->tags);
-  return task_apply_to_new(tx, x, p, e);
+  tx_note(task_apply_to_new(tx, x, p, e), &worst);
+  return worst;
 }
 
 void create_remember_key(struct tx *tx, const struct execution *x, const struct key_name *key,

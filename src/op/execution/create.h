@@ -15,6 +15,7 @@ struct create_prep {
   struct exec_id id; /* submit: the partition only, the uuid is minted in run */
   struct ff_str lane;
   struct policy_facts policy;
+  size_t policy_bytes;
   bool delay_lasts, deadline_lasts; /* of a submit: lengths from now, no dates */
   bool key_by_kind;                 /* its idempotency key names one of its kind */
   bool offered;                     /* without a lane: who claims its kind gets it, too */

@@ -91,7 +91,8 @@ static enum ff_rc load_attachments(struct tx *tx, const struct execution *x,
     tx_note(tx_get_payload(tx, EXECUTION_KEY(payload, id), &at->payload), &worst);
   if (x->result_external)
     tx_note(tx_get_result(tx, EXECUTION_KEY(result, id), &at->result), &worst);
-  if (x->has_policy) tx_note(tx_get_policy(tx, EXECUTION_KEY(policy, id), &at->policy), &worst);
+  if (x->has_policy && !x->shared_policy)
+    tx_note(tx_get_policy(tx, EXECUTION_KEY(policy, id), &at->policy), &worst);
   if (x->grant_expires_at) tx_note(tx_get_grant(tx, EXECUTION_KEY(grant, id), &at->grant), &worst);
   if (x->has_restart) tx_note(tx_get_restart(tx, EXECUTION_KEY(restart, id), &at->restart), &worst);
   return worst;

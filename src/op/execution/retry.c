@@ -1,19 +1,19 @@
 /*
  * Whether a failed attempt is followed by another one, and when (L-112, L-113; PO-3, PO-4).
  */
-#include "op/execution/execution.h"
+#include "op/execution/policy_record.h"
 
 /* What create accepted must parse again: anything else is broken data, not a bad argument
  * (CV-8). */
 enum ff_rc execution_policy(struct tx *tx, const struct execution *x, struct policy_facts *out,
                             struct ff_error *e) {
-  const struct policy *stored;
+  struct ff_str json;
   struct ff_error problem;
   *out = (struct policy_facts){0};
   if (!x->has_policy) return FF_OK;
-  TRY(tx_get_policy(tx, EXECUTION_KEY(policy, execution_id_of(x)), &stored));
-  if (!stored) return error_field(e, FF_CODE_corruption, "json", "policy: json: missing");
-  if (policy_parse(stored->json, tx_arena(tx), out, &problem) != FF_OK)
+  TRY(policy_record_read(tx, x, &json));
+  if (!json.ptr) return error_field(e, FF_CODE_corruption, "json", "policy: json: missing");
+  if (policy_parse(json, tx_arena(tx), out, &problem) != FF_OK)
     return error_field(e, FF_CODE_corruption, "json", "policy: json: %s", problem.detail);
   return FF_OK;
 }

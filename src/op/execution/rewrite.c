@@ -3,6 +3,8 @@
  */
 #include "op/execution/rewrite.h"
 
+#include "op/execution/policy_record.h"
+
 struct execution *execution_rewrite(struct tx *tx, const struct execution *staged) {
   tx_delete_execution(tx, staged);
   struct execution *copy = tx_insert_execution(tx, staged);
@@ -10,11 +12,14 @@ struct execution *execution_rewrite(struct tx *tx, const struct execution *stage
   return copy;
 }
 
-enum ff_rc execution_rewrite_policy(struct tx *tx, const struct execution *x, struct ff_str json) {
+enum ff_rc execution_rewrite_policy(struct tx *tx, struct execution *x, struct ff_str json) {
   const struct policy *key = EXECUTION_KEY(policy, execution_id_of(x)), *stored = NULL;
   if (!x->has_policy && !json.len) return FF_OK;
+  struct ff_str current;
+  TRY(policy_record_read(tx, x, &current));
+  if (current.ptr && text_equal(current, json)) return FF_OK;
   TRY(tx_get_policy(tx, key, &stored));
-  if (stored && text_equal(stored->json, json)) return FF_OK;
+  x->shared_policy = 0;
   if (stored) tx_delete_policy(tx, stored);
   if (json.len) tx_insert_policy(tx, key)->json = json;
   return FF_OK;

@@ -3,6 +3,7 @@
  */
 #include "op/task/claim.h"
 
+#include "op/execution/policy_record.h"
 #include "op/task/hold.h"
 #include "op/task/lines.h"
 #include "op/task/task.h"
@@ -32,7 +33,7 @@ static enum ff_rc find_task_of(struct tx *tx, const struct execution *x,
 void task_claim_prefetch(struct tx *tx, const struct execution *x) {
   const struct registered_task *task;
   const struct task_backlog *backlog;
-  const struct policy *policy;
+  struct ff_str policy;
   enum task_pause pause;
   if (find_task_of(tx, x, &task) != FF_OK || !task) return;
   if (hold_find_pause(tx, task, x, &pause) != FF_OK || pause || hold_needs_definition(x))
@@ -41,7 +42,7 @@ void task_claim_prefetch(struct tx *tx, const struct execution *x) {
   struct ff_bytes input;
   if (gets_limits && task->limit_by.len) (void)!view_payload(tx, x, &input);
   if (x->has_policy && (gets_limits || (task->batch_size && x->retry_count)))
-    (void)!tx_get_policy(tx, EXECUTION_KEY(policy, execution_id_of(x)), &policy);
+    (void)!policy_record_read(tx, x, &policy);
   struct execution parent = {.partition = x->partition, .id = x->parent_id};
   if (gets_limits && !uuid_is_nil(parent.id)) (void)!tx_get_execution(tx, &parent, &x);
 }

@@ -4,6 +4,7 @@
 #include "op/task/inherit.h"
 
 #include "base/json/json.h"
+#include "op/execution/policy_record.h"
 #include "op/execution/rewrite.h"
 #include "op/limit/place.h"
 #include "op/task/limit_by.h"
@@ -62,12 +63,12 @@ static bool inherit_field(struct arena *arena, struct execution *x, struct ff_st
 static enum ff_rc remove_copies(struct tx *tx, struct execution *x, const struct task_definition *d,
                                 struct policy_facts *own, struct ff_error *e) {
   struct arena *arena = tx_arena(tx);
-  const struct policy *stored = NULL;
+  struct ff_str stored;
   const struct json *policy;
   struct buffer kept;
   if (!x->kind_offer && text_equal(x->lane_id, d->lane_id)) x->inherited |= INHERITS_QUEUE;
-  if (x->has_policy) TRY(tx_get_policy(tx, EXECUTION_KEY(policy, execution_id_of(x)), &stored));
-  if (!stored || !json_parse(stored->json, arena, &policy, &(struct json_error){0})) return FF_OK;
+  TRY(policy_record_read(tx, x, &stored));
+  if (!stored.ptr || !json_parse(stored, arena, &policy, &(struct json_error){0})) return FF_OK;
   buffer_init(&kept);
   buffer_append_char(&kept, '{');
   for (const struct json *field = policy->first; field; field = field->next) {

@@ -31,6 +31,18 @@ static void append_execution_id(const struct field *f, struct buffer *out) {
   buffer_printf(out, "'{fp:'||\"partition\"||'}:'||\"%s\" AS \"%s\"", f->name, f->name);
 }
 
+static void append_all_policies(const char *schema, struct buffer *out) {
+  const struct field *id = record_field(RECORD_KIND_execution, TEXT_LIT("shared_policy"));
+  buffer_append_c(out, "(SELECT \"partition\",execution_id,\"json\",\"version\" FROM ");
+  postgres_table(out, schema, "policy", "");
+  buffer_append_c(out, " UNION ALL SELECT x.\"partition\",x.id,p.\"json\",p.\"version\" FROM ");
+  postgres_table(out, schema, "execution", "");
+  buffer_append_c(out, " x JOIN ");
+  postgres_table(out, schema, "shared_policy", "");
+  buffer_printf(out, " p ON p.id=(x.cold::jsonb->>'%s')::int8) policies",
+                record_short_key(RECORD_KIND_execution, id));
+}
+
 void postgres_view_ddl(const char *schema, enum record_kind kind, struct buffer *out) {
   const struct record_info *info = &record_infos[kind];
   const struct field *partition = record_field(kind, TEXT_LIT("partition"));
@@ -59,6 +71,7 @@ void postgres_view_ddl(const char *schema, enum record_kind kind, struct buffer 
   }
   if (info->tag != RECORD_TAG_LOG) buffer_append_c(out, ",\n  \"version\"");
   buffer_append_c(out, " FROM ");
-  postgres_table(out, schema, info->name, "");
+  if (kind == RECORD_KIND_policy) append_all_policies(schema, out);
+  else postgres_table(out, schema, info->name, "");
   buffer_append_c(out, ";\n");
 }

@@ -15,6 +15,7 @@ bool sqlite_has_view(enum record_kind kind) {
     case RECORD_KIND_result:
     case RECORD_KIND_step_result:
     case RECORD_KIND_policy:
+    case RECORD_KIND_shared_policy:
     case RECORD_KIND_idempotency:
     case RECORD_KIND_kind_key:
     case RECORD_KIND_tag_row:

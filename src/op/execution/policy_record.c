@@ -1,0 +1,45 @@
+/*
+ * Storing and reading the policy of a run: see policy_record.h.
+ */
+#include "op/execution/policy_record.h"
+
+enum { SHARED_POLICY_MAX_BYTES = 1024 };
+
+/* Returns 0 if the policy is not shared. Limits and shares often name a customer, so they must not outlive the run. */
+static uint32_t shared_id(const struct create_prep *p) {
+  if (!p->policy.present || !p->definition.len || p->policy_bytes > SHARED_POLICY_MAX_BYTES)
+    return 0;
+  if (p->policy.place.len || p->policy.delay_until || p->policy.start_by) return 0;
+  return (uint32_t)hash_mix64(hash_fnv1a64(p->definition.ptr, p->definition.len) + p->policy_bytes);
+}
+
+void policy_record_declare(struct declare *d, const struct create_prep *p) {
+  struct shared_policy key = {.id = shared_id(p)};
+  if (key.id) declare_get(d, RECORD_KIND_shared_policy, &key);
+}
+
+enum ff_rc policy_record_create(struct tx *tx, struct execution *x, const struct create_prep *p,
+                                struct ff_str json) {
+  struct shared_policy key = {.id = tx_format_raised(tx) ? shared_id(p) : 0};
+  const struct shared_policy *shared = NULL;
+  if (key.id) TRY(tx_get_shared_policy(tx, &key, &shared));
+  if (!key.id || (shared && !text_equal(shared->json, json))) {
+    tx_insert_new_policy(tx, EXECUTION_KEY(policy, execution_id_of(x)))->json = json;
+    return FF_OK;
+  }
+  if (!shared) tx_insert_shared_policy(tx, &key)->json = json;
+  x->shared_policy = key.id;
+  return FF_OK;
+}
+
+enum ff_rc policy_record_read(struct tx *tx, const struct execution *x, struct ff_str *json) {
+  const struct shared_policy *shared = NULL;
+  const struct policy *own = NULL;
+  *json = (struct ff_str){0};
+  if (x->shared_policy)
+    TRY(tx_get_shared_policy(tx, &(struct shared_policy){.id = x->shared_policy}, &shared));
+  else if (x->has_policy) TRY(tx_get_policy(tx, EXECUTION_KEY(policy, execution_id_of(x)), &own));
+  if (shared) *json = shared->json;
+  if (own) *json = own->json;
+  return FF_OK;
+}
