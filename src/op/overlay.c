@@ -5,6 +5,7 @@
  */
 #include "op/flow/cascade.h"
 #include "op/overlay_impl.h"
+#include "op/packed_steps.h"
 #include "record/admission.h"
 #include "record/key_hash.h"
 
@@ -252,7 +253,7 @@ static uint32_t collect_slot(const struct slot *s, bool ids_repeat, struct recor
   if (deletes)
     out[count++] = (struct record_write){
         .kind = RECORD_DELETE, .record_kind = s->kind, .record = s->stored, .base_version = base};
-  if (s->current)
+  if (s->current && !s->is_packed)
     out[count++] = (struct record_write){.kind = updates ? RECORD_UPDATE : RECORD_INSERT,
                                          .record_kind = s->kind,
                                          .record = s->current,
@@ -262,6 +263,7 @@ static uint32_t collect_slot(const struct slot *s, bool ids_repeat, struct recor
 }
 
 bool overlay_collect(struct overlay *o, bool ids_repeat, struct record_changes *out) {
+  packed_steps_collect(o);
   struct record_write *writes = arena_alloc(o->arena, (2 * o->dirty.count + 1) * sizeof *writes);
   *out = (struct record_changes){.writes = writes,
                                  .events = o->events.items,

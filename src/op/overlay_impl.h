@@ -24,6 +24,8 @@ struct slot {
   bool unread;   /* inserted without a look at the store (tx_insert_new) */
   bool collides; /* the staged record is such an insert, but the batch has loaded a row with its key */
   bool replaced; /* deleted in this batch after it was stored: a later insert is a new row */
+  bool is_packed; /* a step that is written as part of its run */
+  struct packed_run *packed_run; /* of a run or a step: see packed_steps.c */
 };
 
 struct range_entry {
@@ -45,7 +47,7 @@ struct range {
   const void *from;
   uint32_t wanted, loaded;
   uint32_t foreseen[TX_FORESIGHTS], foreseen_round; /* tx_scan_next_unseen */
-  bool complete, asked;
+  bool complete, asked, has_packed_steps;
   const struct ff_error *unreadable; /* the first row in it that cannot be read */
   const void *last;        /* last store row, where the next load goes on */
   const uint8_t *last_key; /* its key: what lies behind is unknown while not complete */
@@ -123,6 +125,12 @@ struct slot *overlay_slot(struct overlay *, enum record_kind, const void *key_re
 /* The same for a row from the store. It outlives the batch, so it serves as the key uncopied. */
 struct slot *overlay_slot_of_row(struct overlay *, enum record_kind, const void *row);
 void overlay_want(struct overlay *, struct slot *);
+static inline void overlay_mark_dirty(struct overlay *o, struct slot *s) {
+  if (s->dirty) return;
+  s->dirty = true;
+  VEC_PUSH(o->arena, o->dirty, s);
+  VEC_PUSH(o->arena, o->dirty_by_kind[s->kind], s);
+}
 /* The range of these arguments, made when new. */
 struct range *range_find(struct overlay *, enum index_id, const void *from, bool after,
                          bool backwards);

@@ -9,6 +9,7 @@
 #include "op/contention.h"
 #include "op/flow/flow.h"
 #include "op/overlay_impl.h"
+#include "op/packed_steps.h"
 #include "op/limit/queue.h"
 #include "op/limit/step_slots.h"
 #include "op/budget/quota.h"
@@ -73,6 +74,7 @@ struct uuid tx_mint_uuid(struct tx *tx) {
 enum ff_rc tx_get(struct tx *tx, enum record_kind kind, const void *key, const void **out) {
   struct slot *s = overlay_slot(tx->overlay, kind, key);
   *out = NULL;
+  if (kind == RECORD_KIND_step) TRY(packed_steps_load_slot(tx, s));
   if (!s->loaded && !overlay_has(tx->overlay, s)) return FF_MISS;
   if (s->unreadable && !s->current && s->how == STAGED_NONE) {
     tx->unreadable = s->unreadable;
@@ -91,7 +93,10 @@ static enum ff_rc range_check(struct tx *tx, const struct range *r) {
 
 static enum ff_rc open_range(struct tx *tx, struct range *r, uint32_t expect,
                              struct tx_scan *scan) {
+  bool is_of_steps = index_infos[r->index].kind == RECORD_KIND_step;
+  enum ff_rc unpacked = is_of_steps ? packed_steps_load_range(tx, r) : FF_OK;
   *scan = (struct tx_scan){.tx = tx, .range = r, .position = r->first_live};
+  TRY(unpacked);
   if (r->asked) return range_check(tx, r);
   r->wanted += expect ? expect : 1; /* every operation of the batch wants its own share */
   return overlay_has_more(tx->overlay, r) ? range_check(tx, r) : FF_MISS;
@@ -264,11 +269,7 @@ static void take_slot(struct tx *tx, struct slot *s) {
   s->current = after;
   s->unread |= !s->loaded;
   s->loaded = true;
-  if (!s->dirty) {
-    VEC_PUSH(o->arena, o->dirty, s);
-    VEC_PUSH(o->arena, o->dirty_by_kind[s->kind], s);
-  }
-  s->dirty = true;
+  overlay_mark_dirty(o, s);
   ranges_consider(o, s);
   if (s->kind == RECORD_KIND_execution && before && after) execution_count(tx, before, after);
   if (s->kind == RECORD_KIND_execution && before && after)

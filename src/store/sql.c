@@ -3,6 +3,8 @@
  */
 #include "store/sql.h"
 
+#include "record/step_pack.h"
+
 const char *sql_load_number(const struct field *f, int64_t n, void *at) {
   switch (f->type) {
     case FIELD_U8:
@@ -90,4 +92,39 @@ static bool ends_with(const char *name, const char *end) {
 bool sql_is_time(const struct field *f) {
   return f->type == FIELD_I64 && (ends_with(f->name, "_at") || ends_with(f->name, "_until") ||
                                   strcmp(f->name, "at") == 0);
+}
+
+static void append_item(const char *const around[2], int position, struct buffer *out) {
+  buffer_printf(out, "%s%d%s", around[0], position, around[1]);
+}
+
+void sql_append_packed_step(const struct field *f, const struct sql_pack_dialect *d,
+                            struct buffer *out) {
+#define COLUMN(name) offsetof(struct step, name)
+  switch (f->offset) {
+    case COLUMN(partition): buffer_append_c(out, "x.\"partition\""); break;
+    case COLUMN(execution_id): buffer_append_c(out, "x.id"); break;
+    case COLUMN(generation): append_item(d->number, STEP_PACK_GENERATION, out); break;
+    case COLUMN(name): append_item(d->text, STEP_PACK_NAME, out); break;
+    case COLUMN(step_key): append_item(d->text, STEP_PACK_KEY, out); break;
+    case COLUMN(state): buffer_append_u64(out, FF_step_state_done); break;
+    case COLUMN(tries): buffer_append_char(out, '1'); break;
+    case COLUMN(attempt_index): append_item(d->number, STEP_PACK_ATTEMPT_INDEX, out); break;
+    case COLUMN(saved): append_item(d->number, STEP_PACK_SAVED, out); break;
+    case COLUMN(behind): append_item(d->number, STEP_PACK_BEHIND, out); break;
+    case COLUMN(began_at): append_item(d->number, STEP_PACK_BEGAN_AT, out); break;
+    case COLUMN(result): append_item(d->bytes, STEP_PACK_RESULT, out); break;
+    case COLUMN(ended_at):
+      append_item(d->number, STEP_PACK_BEGAN_AT, out);
+      buffer_append_char(out, '+');
+      append_item(d->number, STEP_PACK_TOOK_MS, out);
+      break;
+    case COLUMN(result_size):
+      buffer_append_c(out, "nullif(length(");
+      append_item(d->bytes, STEP_PACK_RESULT, out);
+      buffer_append_c(out, "),0)");
+      break;
+    default: buffer_append_c(out, f->flags & FIELD_OPT ? "NULL" : "0");
+  }
+#undef COLUMN
 }

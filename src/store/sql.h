@@ -15,6 +15,14 @@ const char *sql_load_number(const struct field *, int64_t n, void *at);
 void sql_append_words(const char *column, int words, struct buffer *out);
 /* The public state of an execution as the column public_state (SV-1). queues: the table of that name. */
 void sql_append_public_state(const char *queues, struct buffer *out);
+/* How a dialect reads an item of a packed step (record/step_pack.h): the SQL before and after its position. */
+struct sql_pack_dialect {
+  const char *text[2], *number[2], *bytes[2];
+};
+/* The value that a column of the table `step` would have for a packed step of the run `x`. */
+void sql_append_packed_step(const struct field *, const struct sql_pack_dialect *,
+                            struct buffer *out);
+#define SQL_PACKED_STEP_VERSION_AND_COLD "1,'{\"result_encoding\":\"json\"}'"
 /* Whether a field holds a time in ms, by its name. */
 bool sql_is_time(const struct field *);
 

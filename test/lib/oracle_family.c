@@ -2,6 +2,7 @@
  * The oracle's view of parents and children: a parent never waits for a child that has finished, and
  * it counts exactly the children that it waits for, also after retries (KS-12, KS-13).
  */
+#include "record/step_pack.h"
 #include "test/lib/oracle_impl.h"
 
 bool family_fits(struct oracle *o, const struct execution *x) {
@@ -12,6 +13,10 @@ bool family_fits(struct oracle *o, const struct execution *x) {
   uint32_t open = 0;
   int64_t now;
   INVARIANT(store_fetch(o->session, &o->arena, NULL, 0, &steps, 1, &now, &error) == FF_OK);
+  struct step_pack pack;
+  MUST(o, m, step_pack_decode(x, &o->arena, &pack, &error) == FF_OK, "%s", error.detail);
+  MUST(o, m, !pack.count || !steps.count, "it has both packed steps and step rows");
+  for (uint32_t i = 0; i < pack.count; i++) store_scan_push(&steps, pack.steps[i], &o->arena);
   MUST(o, m, steps.count == x->step_count, "%u steps, counted %u", steps.count, x->step_count);
   for (uint32_t i = 0; i < steps.count; i++) {
     const struct step *s = steps.records[i];

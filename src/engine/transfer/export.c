@@ -9,6 +9,7 @@
 #include "base/error.h"
 #include "base/ids/ids.h"
 #include "op/values.h"
+#include "record/step_pack.h"
 #include "store/calls.h"
 #include "store/save_file.h"
 
@@ -144,6 +145,17 @@ static enum ff_rc put_policy(struct export *x, struct exec_id id, const struct e
   return put_record(x, RECORD_KIND_policy, own, e);
 }
 
+/* Packed steps are exported as rows, which a store of any format can import. */
+static enum ff_rc put_steps(struct export *x, struct exec_id id, const struct execution *of,
+                            struct ff_error *e) {
+  struct step_pack pack;
+  TRY(step_pack_decode(of, &x->arena, &pack, e));
+  if (!pack.count) return put_range(x, INDEX_step_by_execution, PART(step), NULL, NULL, e);
+  step_pack_sort(&pack);
+  for (uint32_t i = 0; i < pack.count; i++) TRY(put_record(x, RECORD_KIND_step, pack.steps[i], e));
+  return FF_OK;
+}
+
 static enum ff_rc put_parts(struct export *x, struct exec_id id, const struct execution *of,
                             struct ff_error *e) {
   struct event events = {
@@ -154,7 +166,7 @@ static enum ff_rc put_parts(struct export *x, struct exec_id id, const struct ex
   TRY(put_one(x, RECORD_KIND_grant, PART(grant), e));
   TRY(put_one(x, RECORD_KIND_suspension, PART(suspension), e));
   TRY(put_range(x, INDEX_attempt_by_execution, PART(attempt), NULL, NULL, e));
-  TRY(put_range(x, INDEX_step_by_execution, PART(step), NULL, NULL, e));
+  TRY(put_steps(x, id, of, e));
   TRY(put_range(x, INDEX_step_result_by_execution, PART(step_result), NULL, NULL, e));
   TRY(put_range(x, INDEX_mail_by_execution, PART(mail), NULL, NULL, e));
   TRY(put_range(x, INDEX_exposed_value_by_execution, PART(exposed_value), NULL, NULL, e));
@@ -184,6 +196,7 @@ static enum ff_rc put_execution(struct export *x, struct exec_id id, bool *found
   TRY(put_lane(x, record, e));
   struct execution expanded = *(const struct execution *)record;
   expanded.shared_policy = 0;
+  expanded.packed_steps = (struct ff_str){0};
   TRY(put_record(x, RECORD_KIND_execution, &expanded, e));
   return put_parts(x, id, record, e);
 }

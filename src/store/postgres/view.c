@@ -43,6 +43,24 @@ static void append_all_policies(const char *schema, struct buffer *out) {
                 record_short_key(RECORD_KIND_execution, id));
 }
 
+static void append_all_steps(const char *schema, struct buffer *out) {
+  static const struct sql_pack_dialect dialect = {
+      {"(p->>", ")"}, {"(p->>", ")::int8"}, {"convert_to(p->>", ",'UTF8')"}};
+  const struct postgres_layout *l = postgres_layout(RECORD_KIND_step);
+  buffer_append_c(out, "(SELECT ");
+  for (unsigned i = 0; i < l->hot_count; i++) buffer_printf(out, "\"%s\",", l->hot[i]->name);
+  buffer_append_c(out, "\"version\",cold FROM ");
+  postgres_table(out, schema, "step", "");
+  buffer_append_c(out, " UNION ALL SELECT ");
+  for (unsigned i = 0; i < l->hot_count; i++) {
+    sql_append_packed_step(l->hot[i], &dialect, out);
+    buffer_append_char(out, ',');
+  }
+  buffer_append_c(out, SQL_PACKED_STEP_VERSION_AND_COLD " FROM ");
+  postgres_table(out, schema, "execution", "");
+  buffer_append_c(out, " x,jsonb_array_elements(x.packed_steps::jsonb) p) steps");
+}
+
 void postgres_view_ddl(const char *schema, enum record_kind kind, struct buffer *out) {
   const struct record_info *info = &record_infos[kind];
   const struct field *partition = record_field(kind, TEXT_LIT("partition"));
@@ -72,6 +90,7 @@ void postgres_view_ddl(const char *schema, enum record_kind kind, struct buffer 
   if (info->tag != RECORD_TAG_LOG) buffer_append_c(out, ",\n  \"version\"");
   buffer_append_c(out, " FROM ");
   if (kind == RECORD_KIND_policy) append_all_policies(schema, out);
+  else if (kind == RECORD_KIND_step) append_all_steps(schema, out);
   else postgres_table(out, schema, info->name, "");
   buffer_append_c(out, ";\n");
 }

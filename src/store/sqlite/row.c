@@ -28,7 +28,7 @@ static const struct {
      " tags tag_rows key_mark has_policy kind_offer queue_id ",
      " priority ownership_state claim_request_id lease_acquired_at lease_last_renewed_at "
      "lease_expires_at grant_expires_at delay_until execution_deadline_at attempt_timeout_at "
-     "result_external tags tag_rows flow_id payload_replaced blocked_on wait_status "},
+     "result_external tags tag_rows flow_id payload_replaced blocked_on wait_status packed_steps "},
     {RECORD_KIND_event,
      " event_id at partition execution_id execution_created_at lease_event completion revoked_by "
      "lease_id lease_epoch attempt_id attempt_index worker_id worker_instance_id reason "

@@ -74,6 +74,23 @@ static void append_execution_id(const char *partition, const struct field *f, st
   buffer_printf(out, " AS %s", f->name);
 }
 
+static void append_all_steps(struct buffer *out) {
+  static const struct sql_pack_dialect dialect = {
+      {"json_extract(p.value,'$[", "]')"},
+      {"CAST(json_extract(p.value,'$[", "]')AS INTEGER)"},
+      {"CAST(json_extract(p.value,'$[", "]')AS BLOB)"}};
+  const struct sqlite_layout *layout = sqlite_layout(RECORD_KIND_step);
+  buffer_append_c(out, "(SELECT ");
+  for (unsigned i = 0; i < layout->hot_count; i++) buffer_printf(out, "%s,", layout->hot[i]->name);
+  buffer_append_c(out, "version,cold FROM step UNION ALL SELECT ");
+  for (unsigned i = 0; i < layout->hot_count; i++) {
+    sql_append_packed_step(layout->hot[i], &dialect, out);
+    buffer_append_char(out, ',');
+  }
+  buffer_append_c(out, SQL_PACKED_STEP_VERSION_AND_COLD);
+  buffer_append_c(out, " FROM execution x,json_each(x.packed_steps) p)");
+}
+
 void sqlite_view_ddl(enum record_kind kind, struct buffer *out) {
   const struct record_info *info = &record_infos[kind];
   const struct field *partition = record_field(kind, TEXT_LIT("partition"));
@@ -95,5 +112,8 @@ void sqlite_view_ddl(enum record_kind kind, struct buffer *out) {
     }
   }
   if (info->tag != RECORD_TAG_LOG) buffer_append_c(out, ",\n  version");
-  buffer_printf(out, " FROM %s;\n", info->name);
+  buffer_append_c(out, " FROM ");
+  if (kind == RECORD_KIND_step) append_all_steps(out);
+  else buffer_append_c(out, info->name);
+  buffer_append_c(out, ";\n");
 }

@@ -1,0 +1,128 @@
+/*
+ * Encoding and decoding packed steps: see step_pack.h.
+ */
+#include "record/step_pack.h"
+
+#include "base/error.h"
+#include "base/json/json.h"
+
+#include <stdlib.h>
+
+struct item {
+  struct ff_str texts[STEP_PACK_RESULT + 1];
+  int64_t numbers[STEP_PACK_POSITIONS];
+};
+
+/* sql_append_packed_step must produce the same fields. */
+static void expand(const struct item *item, uint16_t partition, struct uuid run, struct step *s) {
+  struct ff_str result = item->texts[STEP_PACK_RESULT];
+  record_init(RECORD_KIND_step, s);
+  s->head.version = 1;
+  s->partition = partition;
+  s->execution_id = run;
+  s->generation = (uint32_t)item->numbers[STEP_PACK_GENERATION];
+  s->name = item->texts[STEP_PACK_NAME];
+  s->step_key = item->texts[STEP_PACK_KEY];
+  s->state = FF_step_state_done;
+  s->tries = 1;
+  s->attempt_index = (uint32_t)item->numbers[STEP_PACK_ATTEMPT_INDEX];
+  s->saved = (uint64_t)item->numbers[STEP_PACK_SAVED];
+  s->behind = (uint64_t)item->numbers[STEP_PACK_BEHIND];
+  s->began_at = item->numbers[STEP_PACK_BEGAN_AT];
+  s->ended_at = add_saturating(s->began_at, item->numbers[STEP_PACK_TOOK_MS]);
+  s->result = (struct ff_bytes){result.ptr, result.len};
+  s->result_size = result.len;
+  s->result_encoding = TEXT_LIT("json");
+}
+
+static bool can_store_text(struct ff_str text) {
+  return text.ptr && text.len <= STEP_PACK_MAX_BYTES && text_is_utf8(text) &&
+         !memchr(text.ptr, 0, text.len);
+}
+
+/* Comparing whole records keeps a step with any other field out of the pack, including fields that are added later. */
+static bool append_step(struct buffer *out, const struct step *s) {
+  if (s->head.version != 1 || s->began_at < 0 || s->ended_at < s->began_at) return false;
+  struct item item = {.texts = {s->name, s->step_key, text_of(s->result.ptr, s->result.len)},
+                      .numbers = {[STEP_PACK_GENERATION] = s->generation,
+                                  [STEP_PACK_ATTEMPT_INDEX] = s->attempt_index,
+                                  [STEP_PACK_SAVED] = (int64_t)s->saved,
+                                  [STEP_PACK_BEHIND] = (int64_t)s->behind,
+                                  [STEP_PACK_BEGAN_AT] = s->began_at,
+                                  [STEP_PACK_TOOK_MS] = s->ended_at - s->began_at}};
+  struct step expanded;
+  expand(&item, s->partition, s->execution_id, &expanded);
+  if (!record_equal(RECORD_KIND_step, s, &expanded)) return false;
+  for (unsigned i = 0; i < STEP_PACK_POSITIONS; i++) {
+    buffer_append_char(out, i ? ',' : '[');
+    if (i > STEP_PACK_RESULT) buffer_append_i64(out, item.numbers[i]);
+    else if (can_store_text(item.texts[i])) json_write_text(out, item.texts[i]);
+    else return false;
+  }
+  buffer_append_char(out, ']');
+  return true;
+}
+
+struct ff_str step_pack_encode(const struct step_pack *pack, struct arena *arena) {
+  struct buffer out;
+  bool fits = pack->count > 0;
+  buffer_init(&out);
+  for (uint32_t i = 0; fits && i < pack->count; i++) {
+    buffer_append_char(&out, i ? ',' : '[');
+    fits = append_step(&out, pack->steps[i]) && out.len < STEP_PACK_MAX_BYTES;
+  }
+  buffer_append_char(&out, ']');
+  struct ff_str text = fits ? arena_text(arena, buffer_text(&out)) : (struct ff_str){0};
+  buffer_fini(&out);
+  return text;
+}
+
+static bool read_item(const struct json *array, struct item *item) {
+  if (array->type != JSON_ARRAY || array->count != STEP_PACK_POSITIONS) return false;
+  const struct json *value = array->first;
+  for (unsigned i = 0; i <= STEP_PACK_RESULT; i++, value = value->next) {
+    if (value->type != JSON_STRING) return false;
+    item->texts[i] = value->text;
+  }
+  for (unsigned i = STEP_PACK_RESULT + 1; i < STEP_PACK_POSITIONS; i++, value = value->next)
+    if (!json_i64(value, &item->numbers[i]) || item->numbers[i] < 0) return false;
+  return item->numbers[STEP_PACK_GENERATION] <= UINT32_MAX &&
+         item->numbers[STEP_PACK_ATTEMPT_INDEX] <= UINT32_MAX;
+}
+
+static int compare_keys(const void *left, const void *right) {
+  const struct step *a = *(const struct step *const *)left, *b = *(const struct step *const *)right;
+  if (a->generation != b->generation) return a->generation < b->generation ? -1 : 1;
+  int order = text_compare(a->name, b->name);
+  return order ? order : text_compare(a->step_key, b->step_key);
+}
+
+static bool read_steps(const struct execution *x, struct arena *arena, struct step_pack *out) {
+  const struct json *list;
+  if (!json_parse(x->packed_steps, arena, &list, NULL) || list->type != JSON_ARRAY) return false;
+  if (list->count != x->step_count || list->count > STEP_PACK_MAX_STEPS) return false;
+  for (const struct json *array = list->first; array; array = array->next) {
+    struct item item;
+    if (!read_item(array, &item)) return false;
+    struct step *s = arena_alloc(arena, sizeof *s);
+    expand(&item, x->partition, x->id, s);
+    out->steps[out->count] = s;
+    for (uint32_t i = 0; i < out->count; i++)
+      if (compare_keys(&out->steps[i], &out->steps[out->count]) == 0) return false;
+    out->count++;
+  }
+  return true;
+}
+
+enum ff_rc step_pack_decode(const struct execution *x, struct arena *arena, struct step_pack *out,
+                            struct ff_error *e) {
+  out->count = 0;
+  if (!text_present(x->packed_steps) || read_steps(x, arena, out)) return FF_OK;
+  out->count = 0;
+  return error_field(e, FF_CODE_corruption, "packed_steps",
+                     "execution: packed_steps: cannot be parsed");
+}
+
+void step_pack_sort(struct step_pack *pack) {
+  qsort(pack->steps, pack->count, sizeof *pack->steps, compare_keys);
+}
