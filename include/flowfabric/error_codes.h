@@ -97,6 +97,7 @@
   X(duplicate_run, FF_CONFLICT, FF_CLASS_TERMINAL)                             \
   X(task_not_found, FF_NOT_FOUND, FF_CLASS_TERMINAL)                           \
   X(schema_upgrade_required, FF_CONFLICT, FF_CLASS_TERMINAL)                   \
+  X(result_discarded, FF_CONFLICT, FF_CLASS_TERMINAL)                          \
   X(stream_diverged, FF_CONFLICT, FF_CLASS_TERMINAL)
 
 #endif

@@ -207,7 +207,7 @@ FF_OPERATION(list_attempts, .summary = "Lists the attempts of a run", .class = "
              .scopes = "read", .credentials = "work", .required = "execution_id",
              .outcomes = "none ok");
 
-/* The result (L-166). outcome: ok (payload, possibly empty), none. */
+/* The result (L-166). outcome: ok (payload, possibly empty), none. Errors: result_discarded. */
 struct ff_get_execution_result_args {
   uint32_t size;
   struct ff_str execution_id;

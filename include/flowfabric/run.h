@@ -21,6 +21,7 @@ struct ff_run_ancestors {
 };
 
 /* Returns a run with its status and, on request, its input and result, all from one read.
+ * If the task's option no_history discarded the result, result_encoding is `discarded` and there is no payload.
  * Outcomes: ok; none (there is no such run). */
 struct ff_describe_run_args {
   uint32_t size;

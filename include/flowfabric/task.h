@@ -49,6 +49,7 @@ struct ff_task_definitions {
 /* Further fields of the task definition at the same position. */
 struct ff_task_options {
   struct ff_str cancellation; /* `all` (the default) or `once`: see deliver_cancel in the worker protocol */
+  bool no_history; /* a run that completes on its first invocation stores no events or result, and is deleted soon */
   bool after_failure; /* a run that fails, times out or is cancelled starts a run of the task NAME.after_failure */
   struct ff_pairs limit_by; /* names of limits, each with a JSON pointer to its key in the run's input */
 };

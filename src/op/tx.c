@@ -10,6 +10,7 @@
 #include "op/flow/flow.h"
 #include "op/overlay_impl.h"
 #include "op/packed_steps.h"
+#include "op/run/no_history.h"
 #include "op/limit/queue.h"
 #include "op/limit/step_slots.h"
 #include "op/budget/quota.h"
@@ -350,6 +351,7 @@ static enum ff_rc follow_executions(struct tx *tx) {
     const struct execution *before = s->current;
     struct execution *after = s->staged;
     if (s->kind != RECORD_KIND_execution) continue;
+    if (after && after->no_history) no_history_follow(tx, before, after);
     if (give_slot_back(tx, before, after) == FF_MISS) worst = FF_MISS;
     if ((before && before->place.len) || (after && after->place.len))
       if (queue_follow(tx, before, after) == FF_MISS) worst = FF_MISS;

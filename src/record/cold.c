@@ -19,6 +19,7 @@ static const struct {
     SHORT_KEY(execution, definition, "d"),
     SHORT_KEY(execution, trace, "t"),
     SHORT_KEY(execution, task_retry, "r"),
+    SHORT_KEY(execution, no_history, "h"),
     SHORT_KEY(execution, steps_tracked, "o"),
     SHORT_KEY(execution, payload_encoding, "i"),
     SHORT_KEY(execution, result_encoding, "e"),

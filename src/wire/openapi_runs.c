@@ -186,7 +186,7 @@ static void put_operating(struct buffer *out) {
       out, ",\"run_step_attempts\":" OBJECT("\"input\":{},\"attempts\":" LIST_OF(OBJECT(
           "\"attempt\":" COUNT ",\"status\":" TEXT ",\"started_at\":" COUNT
           ",\"finished_at\":" COUNT ",\"error\":" REF("run_error") ",\"result\":{}"
-          ",\"result_types\":{}"
+          ",\"result_types\":{},\"result_discarded\":{\"type\":\"boolean\"}"
           ",\"result_base64\":" OCTETS ",\"result_size\":" COUNT ",\"superseded\":" YES)))
       ",\"run_approvals\":" OBJECT("\"more\":" YES ",\"approvals\":" LIST_OF(OBJECT(
           "\"run\":" TEXT ",\"task\":" TEXT ",\"run_key\":" TEXT ",\"name\":" TEXT ",\"key\":" TEXT

@@ -3,6 +3,7 @@
  */
 #include "base/ids/ids.h"
 #include "base/json/json_scan.h"
+#include "op/run/no_history.h"
 #include "op/run/original_error.h"
 #include "op/value_types.h"
 #include "op/values.h"
@@ -120,6 +121,8 @@ void run_write_result(struct buffer *out, struct ff_bytes payload, struct ff_str
                       bool plain) {
   put_payload(out, "result", "result", payload, encoding, plain);
   if (payload.ptr) run_write_types(out, "result_types", encoding);
+  else if (text_equal_c(encoding, DISCARDED_RESULT_ENCODING))
+    buffer_append_c(out, ",\"result_discarded\":true");
 }
 
 /* ---- ends ---- */

@@ -61,6 +61,7 @@ static const struct read_field task_fields[] = {
     {"retention_ms", READ_U64, AT(definition.retention_ms)},
     {"batch", READ_OBJECT, .of = &batch_object},
     {"input_schema", READ_JSON, AT(definition.input_schema)},
+    {"no_history", READ_BOOL, AT(options.no_history)},
     {"cancellation", READ_TEXT, AT(options.cancellation)},
     {"after_failure", READ_BOOL, AT(options.after_failure)},
     {"limit_by", READ_PAIRS, AT(options.limit_by), .max = NAMES_MAX},

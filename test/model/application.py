@@ -24,6 +24,7 @@ class Application:
         app.limit(self.prefix + "limit", open=version.max_open)
         queue, retention = self.prefix + version.queue, f"{version.retention_hours}h"
         settings = {"queue": queue, "retention": retention, "retries": 2, "backoff": ["1h"]}
+        settings["history"] = version.history
 
         @app.task(name=self.prefix + "job", **settings)
         def job(task: Task, label: int, program: list[str], start: int = 0) -> dict[str, Any]:

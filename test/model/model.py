@@ -15,6 +15,7 @@ from history import SQL_ROUTES, Program, Submit
 HOUR = 3_600_000
 KEY_WINDOW = 24 * HOUR
 SIGNAL_KEY_WINDOW = 7 * 24 * HOUR
+NO_HISTORY_RETENTION = HOUR // 12
 SCHEDULE_PERIOD = 12 * HOUR
 BATCH_SIZE = 3
 FINISHED = ("completed", "failed", "cancelled", "timed_out")
@@ -25,9 +26,10 @@ class Version(NamedTuple):
     queue: str
     retention_hours: int
     max_open: int
+    history: bool
 
 
-VERSIONS = {1: Version("old", 6, 2), 2: Version("new", 12, 1)}
+VERSIONS = {1: Version("old", 6, 2, True), 2: Version("new", 12, 1, False)}
 
 PROMISES = {
     "validation": "Every route accepts and rejects the same submissions (reference/limits.md).",
@@ -42,6 +44,7 @@ PROMISES = {
     "held": "A delayed, paused or throttled run doesn't start (reference/tasks.md).",
     "order": "Runs that are submitted together start in order (rules/claim.md).",
     "saved-step": "A saved step or child is not repeated (reference/guarantees.md).",
+    "no-history": "Only a plain run that completes at once loses its result (guides/jobs-without-history.md).",
     "signals": "Acknowledged signals are read once and in order (guides/waiting.md).",
     "signal-key": "A repeated signal key returns the first receiver and changes nothing (guides/webhooks.md).",
     "stream": "A reader ends with what the final attempt emitted (guides/streaming.md).",
@@ -72,6 +75,11 @@ class Request(NamedTuple):
     key: str | None = None
     queue: str | None = None
     inherits_queue: bool = False  # from the definition that the submitter has
+
+    @property
+    def is_plain(self) -> bool:
+        """Such a run is submitted without the tag, so that history=False can apply to it."""
+        return self.action.route != "http" and not self.key and not self.program
 
 
 class Response(NamedTuple):
@@ -105,6 +113,8 @@ class Run:
     hands_over: bool = True  # its unread signals with start; false while the one that started it is unread
     has_regained_key: bool = False  # from a newer run, through a retry
     is_open: bool = False  # invoked since it was created or retried
+    invocations: int = 0
+    is_discarded: bool = False
     is_replaced: bool = False
     is_retried: bool = False
     resumes_with_parent: bool = False
@@ -271,6 +281,7 @@ class Model:
             self.newest[run.task, run.request.key] = run
         run.outcome, run.due_at, run.is_retried, run.is_replaced = None, self.now, True, False
         run.expires_at = None
+        run.is_discarded = False
         if fresh:
             run.saved, run.unread, run.hands_over = {}, [], True
             run.conversation.restart(is_fresh_retry=True)
@@ -350,6 +361,7 @@ class Model:
                 require(earlier.request.action is not run.request.action, "order", f"{run} overtook {earlier}")
         run.has_started = run.is_open = True
         run.expires_at = None
+        run.invocations += 1
 
     def is_in_line(self, run: Run) -> bool:
         action = run.request.action
@@ -441,6 +453,7 @@ class Model:
     def check_deletion(self, run: Run) -> None:
         require(run.id or not run.unread, "signals", f"no run received the signals {[one.value for one in run.unread]}")
         retention = min(VERSIONS[version].retention_hours for version in run.definitions) * HOUR
+        retention = NO_HISTORY_RETENTION if run.is_discarded else retention
         require(run.outcome and self.now >= run.finished_at + retention, "not-lost", f"{run} does not exist")
         is_needed = run.parent and run.parent.id in self.listing and run in run.parent.saved.values()
         require(not is_needed, "not-lost", f"{run} was deleted before its parent")
@@ -473,12 +486,20 @@ class Model:
 
     def check_options(self, run: Run, seen: dict[str, Any]) -> None:
         request = run.request
-        if not run.parent:
+        if not run.parent and not request.is_plain:
             require(seen.get("tags", {}).get("app.label") == str(request.label), "last-input", f"{run} is {seen}")
         if queue := request.queue:
             require(seen["queue"] == queue, "last-input", f"{run} is in the queue {seen['queue']} instead of {queue}")
 
     def check_completed(self, run: Run, seen: dict[str, Any], events: list[Any]) -> None:
+        has_option = not all(VERSIONS[version].history for version in run.definitions)
+        may_discard = has_option and run.request.is_plain and run.invocations == 1 and not run.is_retried
+        if "result_discarded" in seen:
+            is_brief = seen["retained_until"] - seen["finished_at"] == NO_HISTORY_RETENTION
+            require(may_discard and is_brief and "result" not in seen, "no-history", f"{run} is {seen}")
+            run.is_discarded = run.is_verified = True
+            return
+        require(not may_discard or run.unread or "tags" in seen, "no-history", f"{run} has a result: {seen}")
         result = seen["result"]
         require(result["label"] == run.request.label, "outcome", f"{run} has the result {result}")
         hours = (seen["retained_until"] - seen["finished_at"]) / HOUR

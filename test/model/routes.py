@@ -40,7 +40,7 @@ class Route:
     def options(self, request: Request) -> dict[str, Any]:
         """With the names of the HTTP API."""
         action = request.action
-        options = {"key": request.key, "tags": {"app.label": str(request.label)}}
+        options = {"key": request.key, "tags": None if request.is_plain else {"app.label": str(request.label)}}
         options["queue"] = action.queue and self.prefix + action.queue
         options["limits"] = action.limited and [self.prefix + "limit"]
         for name in ("on_conflict", "unique_until", "debounce", "max_wait", "delay", "expires"):

@@ -5,6 +5,7 @@ the ledger for audit.py.
 """
 
 import time
+import uuid
 from collections.abc import Callable
 from dataclasses import dataclass
 
@@ -43,6 +44,25 @@ def order(customer):
     customer.record("outcome", step="charge", token=result["charge"])
     for number, token in enumerate(result["packed"]):
         customer.record("outcome", key=f"{customer.key}/{number}", step="pack", token=token)
+
+
+@scenario(weight=2, needs_upgrade=True)
+def notice(customer):
+    """A job without history. It has no key, so only its request ID makes resending safe."""
+    request_id = str(uuid.uuid4())
+    body = {"task": f"notice-{customer.language}", "queue": customer.language, "input": {"key": customer.key}}
+    body["request_id"] = f"{request_id[:14]}7{request_id[15:]}"  # version 7
+    run_id = customer.write("submit", lambda: customer.request("/v1/runs", body))["id"]
+    deadline = time.monotonic() + customer.patience_s
+
+    def describe():
+        return customer.request(f"/v1/runs/{run_id}?wait=20s")
+
+    while (run := customer.write("job without history", describe))["status"] != "completed":
+        assert time.monotonic() < deadline, f"the run is stuck as {run['status']}: {run.get('why')}"
+    assert (customer.workload.machine.folder / f"{customer.key}.noticed").exists(), "the job did not run"
+    assert run.get("result_discarded") or run["result"] == customer.key, f"wrong result: {run}"  # after a lost lease
+    assert not customer.request("/v1/runs", body).get("created"), "the resent submission created another run"
 
 
 @scenario(weight=3)

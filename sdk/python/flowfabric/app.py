@@ -16,6 +16,7 @@ from ._definition.definition import (
     check_batch_wait,
     check_budget,
     check_cancellation,
+    check_flag,
     check_share,
     positive_ms,
 )
@@ -124,6 +125,7 @@ class App(AppClient):
         share: str | None = None,
         cancellation: Literal["once", "all"] | None = None,
         retention: Duration | None = None,
+        history: bool = True,
         record_inputs: bool = False,
         capture_logs: bool = False,
         isolation: Literal["process"] | None = None,
@@ -168,6 +170,7 @@ class App(AppClient):
         share: str | None = None,
         cancellation: Literal["once", "all"] | None = None,
         retention: Duration | None = None,
+        history: bool = True,
         record_inputs: bool = False,
         capture_logs: bool = False,
         isolation: Literal["process"] | None = None,
@@ -203,6 +206,9 @@ class App(AppClient):
                 too. A step that starts while an exception is being handled never raises it. With `"all"`, every open
                 wait and later step raises it, unless it has `cleanup=True`.
             retention: How long finished runs are stored. Defaults to the server's setting.
+            history: With `False`, a run that completes on its first invocation stores no result or events, and is
+                deleted after five minutes. `Run.result` then raises an error. A run that fails, or that has a step,
+                key, tag or parent, is stored in full.
             record_inputs: If `True`, each step's arguments are stored with the run and shown in the console, up to
                 64 KiB for a step. It is off by default, because arguments can be large or secret.
             capture_logs: If `True`, the output of `print` and the records of `logging` in the task and its steps are
@@ -231,6 +237,7 @@ class App(AppClient):
             "timeout_ms": positive_ms(timeout, "timeout"),
             "deadline_ms": positive_ms(deadline, "deadline"),
             "retention_ms": positive_ms(retention, "retention"),
+            "history": check_flag(history, "history"),
             "record_inputs": bool(record_inputs),
             "capture_logs": bool(capture_logs),
             "is_isolated": check_isolation(isolation),

@@ -139,6 +139,7 @@ class Run(Generic[R]):
                 out of time.
             TimeoutError: The run has not finished within `timeout`. The run continues.
             ServerAway: The server was unavailable for 30 seconds. The run is not affected.
+            FlowFabricError: The code is `result_discarded` if the task has `history=False`.
         """
         refuse_to_block(f"{self!r}.result()", "await run")
         with waiting_for_run(), Waiter(self._client.long_polls) as waiter:

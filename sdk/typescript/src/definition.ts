@@ -21,7 +21,7 @@ export function define(name: string, options: AnyOptions, handler: Handler, isBa
     throw new BadValue("task", "expected a name and a handler", 'use a call such as app.task("order", handler)');
   }
   const ownOptions = isBatch ? ["size", "wait"] : ["schedule", "budget", "cancellation"];
-  checkOptions(options, [...OPTIONS, ...WORKER_OPTIONS, ...CONTRACT_OPTIONS, ...ownOptions, "limitBy"]);
+  checkOptions(options, [...OPTIONS, ...WORKER_OPTIONS, ...CONTRACT_OPTIONS, ...ownOptions, "limitBy", "history"]);
   checkContract(options);
   if (options.isolation !== undefined && options.isolation !== "process") {
     const problem = `"${String(options.isolation)}" is not a kind of isolation`;
@@ -31,6 +31,9 @@ export function define(name: string, options: AnyOptions, handler: Handler, isBa
   const batch = { size: options.size, wait_ms: milliseconds(options.wait ?? "1s", "wait") };
   if (isBatch) checkCount(batch.size, "size", 1);
   encode(budget, "budget"); // rejects NaN, which would be sent as null
+  if (options.history !== undefined && typeof options.history !== "boolean") {
+    throw new BadValue("history", `"${String(options.history)}" is not a boolean`, "use true or false");
+  }
   checkChoice(options.cancellation, "cancellation", ["all", "once"]);
   const fields = {
     ...{ name, queue, limits, share, budget },
@@ -38,6 +41,7 @@ export function define(name: string, options: AnyOptions, handler: Handler, isBa
     timeout_ms: optionalMs(options.timeout, "timeout"),
     deadline_ms: optionalMs(options.deadline, "deadline"),
     retention_ms: optionalMs(options.retention, "retention"),
+    no_history: options.history === false || undefined,
     schedules: [schedule].flat().map((one) => (typeof one === "string" ? { cron: one } : one)),
     batch: isBatch ? batch : undefined,
     input_schema: jsonSchemaOf(schema),

@@ -29,6 +29,11 @@ export interface TaskOptions extends RetryOptions {
   deadline?: Duration;
   /** How long finished runs are stored. */
   retention?: Duration;
+  /**
+   * With `false`, a run that completes on its first invocation stores no result or events, and is deleted after five
+   * minutes. `result()` then throws. A run that fails, or that has a step, key, tag or parent, is stored in full.
+   */
+  history?: boolean;
   /** Names of concurrency and rate limits. */
   limits?: readonly string[];
   /** The group that fair scheduling rotates over. */

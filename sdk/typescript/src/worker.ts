@@ -63,6 +63,7 @@ export interface Worker {
 
 /** The options behind the fields of a task that older servers reject. */
 const NEW_OPTIONS: Record<string, string> = {
+  no_history: "history",
   cancellation: "cancellation",
   after_failure: "afterFailure",
   limit_by: "limitBy",

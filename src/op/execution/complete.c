@@ -46,7 +46,7 @@ enum ff_rc execution_complete(struct tx *tx, const struct lease_holder *holder,
   attempt_end(tx, x, FF_attempt_lifecycle_ended_success, none, none);
   x->failure_reason = none;
   x->failure_category = none;
-  store_result(tx, x, payload, encoding);
+  if (!x->no_history) store_result(tx, x, payload, encoding);
   struct event *event = lease_release(tx, x, TEXT_LIT("completed"), holder->released_by);
   receipt_store(x, FF_receipt_op_complete, 0, -1);
   return execution_terminate(tx, x, FF_terminal_outcome_success, FF_attempt_lifecycle_ended_success,

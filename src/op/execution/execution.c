@@ -5,6 +5,8 @@
  */
 #include "op/execution/execution.h"
 
+#include "op/run/no_history.h"
+
 /* ---- derivation ---- */
 
 enum ff_public_state execution_public_state(const struct execution *x) {
@@ -106,6 +108,7 @@ int64_t execution_auto_reclaim_at(const struct execution *x, const struct op_con
 }
 
 int64_t execution_retention_ms(const struct execution *x, const struct op_config *config) {
+  if (run_completed_without_history(x)) return NO_HISTORY_RETENTION_MS;
   if (x->policy_retention_ms >= 0) return x->policy_retention_ms;
   bool failed = x->terminal_outcome == FF_terminal_outcome_failed ||
                 x->terminal_outcome == FF_terminal_outcome_expired;

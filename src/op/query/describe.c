@@ -7,6 +7,7 @@
  */
 #include "op/limit/queue.h"
 #include "op/query/read.h"
+#include "op/run/no_history.h"
 
 READ_TAKES_ID(read_execution_state);
 READ_TAKES_ID(read_execution_info);
@@ -167,6 +168,10 @@ static enum ff_rc result_run(struct tx *tx, const void *args, const void *prep, 
   (void)args;
   TRY(read_execution(tx, prep, &x));
   if (!x || x->terminal_outcome != FF_terminal_outcome_success) return FF_OK;
+  if (x->no_history)
+    return error_field(e, FF_CODE_result_discarded, "history",
+                       "the run completed, but its task has the option history set to false, so "
+                       "its result was not stored; remove the option to read results");
   r->payload = x->result;
   if (x->result_external) {
     TRY(tx_get_result(tx, EXECUTION_KEY(result, execution_id_of(x)), &stored));

@@ -3,6 +3,7 @@
  */
 #include "op/limit/queue.h"
 #include "op/run/cause.h"
+#include "op/run/no_history.h"
 #include "op/run/status.h"
 #include "op/step/step.h"
 #include "op/task/task.h"
@@ -89,7 +90,7 @@ static enum ff_rc view_result(struct tx *tx, const struct execution *x,
   if (x->result_external) TRY(tx_get_result(tx, EXECUTION_KEY(result, execution_id_of(x)), &large));
   if (x->result_external && !large) return read_corrupt("describe_run", "result", "missing", e);
   r->result_payload = large ? large->data : x->result;
-  r->result_encoding = x->result_encoding;
+  r->result_encoding = x->no_history ? TEXT_LIT(DISCARDED_RESULT_ENCODING) : x->result_encoding;
   return FF_OK;
 }
 

@@ -197,6 +197,10 @@ enum ff_rc definition_parse(const struct ff_task_definition *in,
     TRY(parse_json_field(in->input_schema, "input_schema", SCHEMA_MAX_BYTES, arena, &schema, e));
   if (schema) out->input_schema = compact_json(arena, schema);
   out->definition = in->definition.len ? in->definition : hash_definition(arena, out);
+  if (!options || !options->no_history) return FF_OK;
+  if (!in->definition.len)
+    out->definition = arena_printf(arena, TEXT_FMT "n", TEXT_ARG(out->definition));
+  out->no_history_definition = out->definition;
   return FF_OK;
 }
 

@@ -5,6 +5,7 @@
 
 #include "base/json/json.h"
 #include "op/limit/place.h"
+#include "op/run/no_history.h"
 #include "op/step/child.h"
 #include "op/task/hold.h"
 #include "op/task/inherit.h"
@@ -92,6 +93,7 @@ static enum ff_rc apply_place(struct arena *arena, struct execution *x,
 static void apply_settings(struct execution *x, const struct registered_task *task) {
   x->task_retry = task->retry_policy;
   x->adds_limits = 0;
+  if (!x->total_attempt_count) x->no_history = task_has_no_history(task);
   bool has_other_queue = x->kind_offer && !text_equal(task->lane_id, x->lane_id);
   x->task_lane = has_other_queue ? task->lane_id : (struct ff_str){0};
   if (!x->policy_attempt_timeout_ms) x->policy_attempt_timeout_ms = task->timeout_ms;

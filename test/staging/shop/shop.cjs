@@ -18,6 +18,15 @@ async function passGate(gate) {
   while (!existsSync(`${gate}.open`)) await sleep(20);
 }
 
+try {
+  app.task("notice-node", { queue: "node", history: false }, (task, { key }) => {
+    writeFileSync(`${key}.noticed`, "");
+    return key;
+  });
+} catch (error) {
+  if (error.name !== "BadValue") throw error; // the previous release lacks the option
+}
+
 const parcel = define("parcel", (task, { key, warehouse }) => sideEffect(task, key, "pack", { limit: warehouse }));
 
 define("order", async (task, { key, tenant, warehouse, parcels }) => {

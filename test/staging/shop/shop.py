@@ -1,5 +1,6 @@
 """The shop's tasks in Python. shop.cjs has the same tasks, and both must also load with the previous release's SDK."""
 
+import inspect
 import json
 import os
 import signal
@@ -26,6 +27,14 @@ def pass_gate(gate):
         Path(f"{gate}.reached").touch()
         while not Path(f"{gate}.open").exists():
             time.sleep(0.02)
+
+
+if "history" in inspect.signature(app.task).parameters:
+
+    @app.task(name="notice-python", queue="python", history=False)
+    def notice(task, key):
+        Path(f"{key}.noticed").touch()
+        return key
 
 
 @define

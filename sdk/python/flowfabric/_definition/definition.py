@@ -31,6 +31,7 @@ class Definition:
     timeout_ms: int = 0
     deadline_ms: int = 0
     retention_ms: int = 0
+    history: bool = True
     limits: tuple[str, ...] = ()
     share: str | None = None
     budget: Mapping[str, int] = dataclasses.field(default_factory=dict)
@@ -102,6 +103,7 @@ class Definition:
                 "timeout_ms": self.timeout_ms,
                 "deadline_ms": self.deadline_ms,
                 "retention_ms": self.retention_ms,
+                "no_history": not self.history,
                 "limits": sorted(self.limits),
                 "share": self.share,
                 "budget": dict(self.budget),

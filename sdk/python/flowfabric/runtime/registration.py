@@ -60,6 +60,9 @@ def is_dead(neighbor: Fields) -> bool:
 
 def explain_unsupported_option(problem: FlowFabricError, tasks: Tasks) -> FlowFabricError | None:
     is_old_store = problem.code == "schema_upgrade_required"
+    if "no_history: unknown field" in str(problem):  # an old store only ignores the option
+        message = "a task uses history=False, which the server does not support"
+        return FlowFabricError(message, code="config", field="history", advice=UPGRADE_ADVICE)
     for task in list(tasks.values()):
         for option in NEWER_OPTIONS:
             is_unknown = f"{option}: unknown field" in str(problem)

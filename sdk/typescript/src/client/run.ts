@@ -59,6 +59,10 @@ export class Run<out Result = unknown, Signals = AnySignals, out Event = unknown
       for (let warnAt = Date.now() + FIRST_POLL_MS; ;) {
         const run = await bounded((limits) => this.#poll(Math.min(warnAt, deadline, Date.now() + POLL_MS), limits));
         if ("result_base64" in run) throw new BadValue("result", "is binary", "read it from GET /v1/runs/{run}");
+        if ("result_discarded" in run) {
+          const message = `run ${this.id} completed, but its task has history: false. Remove it to read results.`;
+          throw new FlowFabricError(message, { code: "result_discarded", field: "history" });
+        }
         if (run.status === "completed") return parseWith<Result>(this.#origin.spec?.result, resultOf(run), "result");
         const ending = (ENDINGS as Record<string, string>)[run.status];
         const error = (run.status === "failed" && run.error) || { message: run.reason ?? run.status };
