@@ -54,6 +54,13 @@ static bool is_indexed(const struct field *f) {
   return false;
 }
 
+/* An update within a page logs only the part of the row from its first change, so these come last, after `cold`. */
+static bool changes_with_each_step(enum record_kind kind, const struct field *f) {
+  return kind == RECORD_KIND_execution &&
+         (f->offset == offsetof(struct execution, last_mutation_at) ||
+          f->offset == offsetof(struct execution, packed_steps));
+}
+
 /* The server walks to a column from the row's start unless all before it have one width and none is
  * NULL, and an update looks at every column that an index rests on, in the old row and the new one. */
 static unsigned column_rank(const struct field *f) {
@@ -65,6 +72,7 @@ static unsigned column_rank(const struct field *f) {
 #define COLUMN_RANKS 6
 
 static void table_ddl(const char *schema, enum record_kind kind, struct buffer *out) {
+  static const char version[] = ",\n  \"version\" int8 NOT NULL";
   const struct record_info *info = &record_infos[kind];
   const struct postgres_layout *l = postgres_layout(kind);
   const char *glue = "(";
@@ -72,14 +80,20 @@ static void table_ddl(const char *schema, enum record_kind kind, struct buffer *
   postgres_table(out, schema, info->name, "");
   for (unsigned rank = 0; rank < COLUMN_RANKS; rank++) {
     for (unsigned i = 0; i < l->hot_count; i++) {
-      if (column_rank(l->hot[i]) != rank) continue;
+      if (column_rank(l->hot[i]) != rank || changes_with_each_step(kind, l->hot[i])) continue;
       buffer_append_c(out, glue);
       append_column(l->hot[i], false, out);
       glue = ",\n  ";
     }
-    if (rank == 0 && !l->log) buffer_append_c(out, ",\n  \"version\" int8 NOT NULL");
+    if (rank == 0 && !l->log && kind != RECORD_KIND_execution) buffer_append_c(out, version);
   }
   if (info->has_cold) buffer_append_c(out, ",\n  \"cold\" text");
+  if (kind == RECORD_KIND_execution) buffer_append_c(out, version);
+  for (unsigned i = 0; i < l->hot_count; i++) {
+    if (!changes_with_each_step(kind, l->hot[i])) continue;
+    buffer_append_c(out, ",\n  ");
+    append_column(l->hot[i], false, out);
+  }
   buffer_printf(out, ",\n  CONSTRAINT \"%s_key\" PRIMARY KEY (", info->name);
   for (unsigned i = 0; i < info->key_count; i++)
     buffer_printf(out, "%s\"%s\"", i ? "," : "", info->fields[i].name);
