@@ -49,8 +49,14 @@ BLOCKS: dict[str, Callable[[Rows], str]] = {
     "console": table_of(page="Data", ms="Slowest request, median of 5, ms"),
     "costs": table_of(title="Measurement", median="Median", lowest="Lowest", highest="Highest", pairs="Pairs"),
     "distance": format_distance,
+    "distant": report.speedups,
     "engine": table_of(work="Workload", store="Store", per_s="Lifecycles/s", p50_ms="p50, ms", p99_ms="p99, ms"),
+    "footprint": table_of(store="Store", run="Run", stored="Stored, bytes", log="Log, bytes", trips="Round trips"),
     "isolated": report.isolated,
+    "no-history": report.speedups,
     "peers.speedups": report.speedups,
     "peers.tables": report.tables,
+    "retention": table_of(
+        minute="Minute", runs="Stored runs", tables="Tables, MB", indexes="Indexes, MB", p50="Claim, ms", p99="p99, ms"
+    ),
 }

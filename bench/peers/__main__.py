@@ -14,7 +14,7 @@ from pathlib import Path
 import result_file
 
 from . import report
-from .engines import ENGINES, ISOLATED, Engine
+from .engines import COMPARISONS, ENGINES, Engine
 from .install import install
 from .measure import FAILURES, measure
 from .servers import INSTALLED
@@ -30,7 +30,9 @@ def parse_options() -> tuple[argparse.Namespace, list[Engine]]:
     parser.add_argument("--timeout", type=float, default=120, help="seconds for one measurement (default: 120)")
     parser.add_argument("--output", type=Path, default=INSTALLED / "results", help="default: build/peers/results")
     parser.add_argument("--install", action="store_true", help="install the engines without measuring them")
-    parser.add_argument("--isolated", action="store_true", help="compare isolated tasks with Celery's prefork pool")
+    comparisons = parser.add_mutually_exclusive_group()
+    for name, (_, about) in COMPARISONS.items():
+        comparisons.add_argument(f"--{name}", dest="comparison", action="store_const", const=name, help=about)
     result_file.add_record_option(parser)
     options = parser.parse_args()
     for name in ("rounds", "scale", "timeout"):
@@ -40,7 +42,7 @@ def parse_options() -> tuple[argparse.Namespace, list[Engine]]:
     def matches(engine: Engine, wanted: str) -> bool:
         return set(wanted.split("/")) <= set(engine.name.split("/"))
 
-    engines = ISOLATED if options.isolated else ENGINES
+    engines = COMPARISONS[options.comparison][0] if options.comparison else ENGINES
     for wanted in options.filters:
         if not any(matches(engine, wanted) for engine in engines):
             parser.error(f"no engine matches {wanted!r}; choose from {', '.join(engine.name for engine in engines)}")
@@ -71,7 +73,7 @@ def run_round(number: int, results: report.Results, options: argparse.Namespace,
         with (options.output / "rounds.jsonl").open("a") as file:
             print(line, file=file)
         rows = report.medians(results)
-        summary = report.isolated(rows) if options.isolated else report.summary(rows)
+        summary = report.isolated(rows) if options.comparison == "isolated" else report.summary(rows)
         (options.output / "peers.md").write_text(f"{heading}. Rounds: {number}.\n\n{summary}")
         (options.output / "peers.svg").write_text(report.chart(rows))
     return failures
@@ -94,7 +96,7 @@ def main() -> None:
     print((options.output / "peers.md").read_text())
     print(f"The tables, the chart and each round's figures are in {options.output}.", file=sys.stderr)
     if options.record and not failures:
-        section = "isolated" if options.isolated else "peers"
+        section = options.comparison or "peers"
         result_file.record(section, report.medians(results), program="./dev bench peers", note=f"Rounds: {number}.")
     sys.exit("\n".join(failures) or None)
 

@@ -1,6 +1,6 @@
 """The engines, their stores and their workload sizes. A slower engine gets fewer jobs, so that rounds stay short."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from . import servers
 
@@ -18,6 +18,7 @@ class Engine:
     jobs: int
     workflows: int = 0
     package: str = ""  # the pinned package whose version the table shows
+    history: bool = True  # the option of FlowFabric's job
 
     @property
     def name(self) -> str:
@@ -56,3 +57,22 @@ ISOLATED = [
     Engine("python", "flowfabric_isolated", "FlowFabric", "Valkey", ON_VALKEY, 4000),
     Engine("python", "celery_prefork", "Celery", "Valkey", servers.valkey, 2000, 0, "celery"),
 ]
+
+DISTANT_SERVERS: dict[servers.Server, servers.Server] = {
+    servers.postgres: servers.distant_postgres,
+    ON_POSTGRES: servers.flowfabric_on(servers.distant_postgres),
+}
+DISTANT = [replace(engine, serve=DISTANT_SERVERS[engine.serve]) for engine in ENGINES if engine.store == "PostgreSQL"]
+
+NO_HISTORY = [
+    replace(engine, history=False)
+    for engine in ENGINES
+    if engine.store == "PostgreSQL" and engine.adapter in ("flowfabric", "pgqueuer", "graphile-worker")
+]
+
+# Each key is an option of the command and a section of bench/results.json.
+COMPARISONS = {
+    "isolated": (ISOLATED, "compare isolated tasks with Celery's prefork pool"),
+    "distant": (DISTANT, "compare the engines on PostgreSQL, with the database 2 ms away"),
+    "no-history": (NO_HISTORY, "compare history=False with the engines that store no results"),
+}

@@ -11,6 +11,9 @@ import time
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
+from urllib.parse import urlsplit
+
+from distance.proxy import Proxy
 
 ROOT = Path(__file__).resolve().parents[2]
 INSTALLED = ROOT / "build/peers"
@@ -111,6 +114,19 @@ def postgres(folder: Path) -> Iterator[Store]:
 
 
 @contextlib.contextmanager
+def distant_postgres(folder: Path) -> Iterator[Store]:
+    """Adds 2 ms to each round trip."""
+    with postgres(folder) as store:
+        port = urlsplit(store.url).port or 0
+        with contextlib.closing(Proxy(port, delay_ms=2)) as proxy:
+            yield Store(store.url.replace(f":{port}", f":{proxy.port}"), store.pids)
+
+
+def sql(url: str, statement: str) -> str:
+    return subprocess.check_output([postgres_program("psql"), "-XAtq", url, "-c", statement], text=True).strip()
+
+
+@contextlib.contextmanager
 def flowfabric_sqlite(folder: Path) -> Iterator[Store]:
     """Starts the server that `App("tasks.db")` would start, so that its CPU time is known."""
     command = [str(FF_SERVER), "--listen", "none", "--store-url", "sqlite:tasks.db"]
@@ -119,10 +135,10 @@ def flowfabric_sqlite(folder: Path) -> Iterator[Store]:
 
 
 @contextlib.contextmanager
-def flowfabric_server(folder: Path, store_url: str) -> Iterator[Store]:
+def flowfabric_server(folder: Path, store_url: str, **environment: str) -> Iterator[Store]:
     [port] = free_ports(1)
     command = [str(FF_SERVER), "--listen", f"127.0.0.1:{port}", "--store-url", store_url]
-    with serving(command, folder, lambda: is_listening(port)) as pid:
+    with serving(command, folder, lambda: is_listening(port), **environment) as pid:
         yield Store(f"http://127.0.0.1:{port}", [pid])
 
 

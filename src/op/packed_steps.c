@@ -72,8 +72,8 @@ enum ff_rc packed_steps_load_slot(struct tx *tx, struct slot *step) {
 enum ff_rc packed_steps_load_range(struct tx *tx, struct range *r) {
   const struct index_info *info = &index_infos[r->index];
   struct packed_run *packed;
-  bool is_of_one_run =
-      info->prefix_count >= 2 && info->parts[1].field->offset == offsetof(struct step, execution_id);
+  bool is_of_one_run = info->prefix_count >= 2 &&
+                       info->parts[1].field->offset == offsetof(struct step, execution_id);
   if (!is_of_one_run || r->has_packed_steps) return FF_OK;
   TRY(load(tx, r->from, &packed));
   if (!packed) return FF_OK;

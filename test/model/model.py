@@ -79,7 +79,7 @@ class Request(NamedTuple):
     @property
     def is_plain(self) -> bool:
         """Such a run is submitted without the tag, so that history=False can apply to it."""
-        return self.action.route != "http" and not self.key and not self.program
+        return self.action.route != "http" and not self.key and not self.program  # children and schedules are "http"
 
 
 class Response(NamedTuple):

@@ -82,7 +82,7 @@ class CommandLine(Route):
     def submit(self, task: str, requests: list[Request]) -> list[str]:
         [request] = requests
         options = self.options(request)
-        flags = [f"--tag={name}={value}" for name, value in options.pop("tags").items()]
+        flags = [f"--tag={name}={value}" for name, value in options.pop("tags", {}).items()]
         flags += [f"--limit={name}" for name in options.pop("limits", ())]
         if options.pop("delay", None):  # ff would count a duration from the real time
             flags.append(f"--delay=@{self.deployment.now + request.action.delay * 3_600_000}")
@@ -188,7 +188,7 @@ class Sql(Transaction):
             options = {"task": task, "queue": "default", "delay": None, "key": None} | self.options(request)
             policy = {name: options[name] for name in ("limits", "share") if name in options}
             policy |= {"delay_until": options.get("start_at"), "start_within_ms": (request.action.expires or 0) * HOUR}
-            for name, value in {"input": input_of(request), "tags": options["tags"], "policy": policy}.items():
+            for name, value in {"input": input_of(request), "tags": options.get("tags", {}), "policy": policy}.items():
                 options[name] = json.dumps(value)
             with rejecting(database.DataError):
                 run_ids += database.execute(self.STATEMENT, options).fetchone()

@@ -1,17 +1,26 @@
-// FlowFabric, through the TypeScript SDK of this checkout. It stores every result.
+// FlowFabric, through the TypeScript SDK of this checkout. It stores every result, except with --no-history.
 // The App gets the URL of the database, because its embedded server is quicker to reach than a separate ff-server.
 
+import { rejects } from "node:assert";
 import { addSteps, CONCURRENCY, countEvents, handle, inFlight, inputOf, jobs, range, sum, url } from "./workload.js";
 
 const { App } = await import(process.env.PEER_SDK);
 const app = new App(url);
-const job = app.task("job", (_task, input) => handle(input));
+const history = process.env.PEER_HISTORY === "true";
+const job = app.task("job", { history }, (_task, input) => handle(input));
 const workflow = app.task("workflow", (task, start) => addSteps(start, (name, work) => task.step(name, work)));
 const parent = app.task("parent", async (task, count) =>
   sum(await task.all("children", job, range(count).map(inputOf))),
 );
 const runs = [];
 const startWorker = () => app.worker({ concurrency: CONCURRENCY });
+
+/** Without history, it checks that the job completed. The driver checks that each number was handled. */
+async function resultOf([position, run]) {
+  if (history) return run.result();
+  await rejects(run.result(), { code: "result_discarded" });
+  return position;
+}
 
 export default {
   submit: async (input) => runs.push(await job.submit(input)),
@@ -20,7 +29,7 @@ export default {
     const [, worker] = await Promise.all([countEvents(jobs, "started", count), startWorker()]);
     await worker.stop(); // resolves once every result is stored
   },
-  results: () => inFlight(runs, (run) => run.result()),
+  results: () => inFlight([...runs.entries()], resultOf),
   listen: startWorker,
   tenSteps: (start) => workflow.run(start),
   fanOut: (count) => parent.run(count),

@@ -1,4 +1,4 @@
-"""FlowFabric, with async tasks and 1,000 concurrent runs. It stores every result."""
+"""FlowFabric, with async tasks and 1,000 concurrent runs. It stores every result, except with --no-history."""
 
 import asyncio
 import contextlib
@@ -6,10 +6,11 @@ import os
 import time
 from collections.abc import Callable, Iterator
 
-from flowfabric import App, AsyncTask, Run, Task
+from flowfabric import App, AsyncTask, FlowFabricError, Run, Task
 
 from .workload import CONCURRENT_WORKFLOWS, PAYLOAD, STEPS
 
+HISTORY = os.environ["PEER_HISTORY"] == "true"
 app = App(os.environ["PEER_URL"])
 
 
@@ -17,7 +18,7 @@ async def echo(number: int) -> int:
     return number
 
 
-@app.task()
+@app.task(history=HISTORY)
 async def job(task: AsyncTask, number: int, payload: str) -> int:
     return number
 
@@ -49,6 +50,19 @@ def has_run_in_state(state: str) -> bool:
     return bool(app.client.call("query_executions", public_state=state, limit=1).body["executions"])
 
 
+def result_of(run: Run[int], number: int, timeout: float | None = None) -> int:
+    """Without history, it checks that the job completed and returns the number that was submitted."""
+    if HISTORY:
+        return run.result(timeout)
+    try:
+        run.result(timeout)
+    except FlowFabricError as error:
+        if error.code == "result_discarded":
+            return number
+        raise
+    raise RuntimeError(f"job {number} stored a result despite history=False")
+
+
 class JobProducer:
     def __init__(self) -> None:
         self._runs: list[Run[int]] = []
@@ -60,7 +74,7 @@ class JobProducer:
         self._runs += job.submit_many(job.call(number, PAYLOAD) for number in numbers)
 
     def wait_until_drained(self) -> float:
-        self._runs[-1].result()  # runs are claimed in order, so none is still waiting after this
+        result_of(self._runs[-1], 0)  # runs are claimed in order, so none is still waiting after this
         while has_run_in_state("active"):
             time.sleep(0.005)
         drained_at = time.time()
@@ -68,10 +82,10 @@ class JobProducer:
         return drained_at
 
     def results(self) -> list[int]:
-        return [run.result(timeout=0) for run in self._runs]
+        return [result_of(run, number, timeout=0) for number, run in enumerate(self._runs)]
 
     def call(self, number: int) -> int:
-        return job.run(number, PAYLOAD)
+        return job.run(number, PAYLOAD) if HISTORY else result_of(job.submit(number, PAYLOAD), number)
 
 
 class Producer(JobProducer):

@@ -1,0 +1,179 @@
+"""Packed steps, shared policies and short keys: SQL views, exports, and stores shared with the previous release."""
+
+import contextlib
+import itertools
+import json
+import os
+import pathlib
+import sqlite3
+import subprocess
+
+from private_servers import Postgres, Server, Valkey, ff, ff_output, run_cases, running, serving, until
+
+TOOL = pathlib.Path(os.environ["SOURCE_DIR"], "tool/previous-release")
+PREVIOUS = pathlib.Path(subprocess.check_output([TOOL], text=True).strip(), "build/release")
+VALUES = {"reserve": {"text": 'a "quoted" \\ é\n\0'}, "charge 'é'": 42}
+POLICY = {"retry_policy": {"max_retries": 1, "backoff": {"type": "fixed", "delay_ms": 0}}}
+HOUR_MS = 3_600_000
+numbers = itertools.count()
+
+
+def previous_ff(*args):
+    environment = dict(os.environ, FF_MODULE_DIR=str(PREVIOUS))
+    return subprocess.run([PREVIOUS / "ff", *args], env=environment, capture_output=True, text=True, check=False)
+
+
+@contextlib.contextmanager
+def serving_previous(url, work):
+    server = Server(url, work / "previous.log")
+    server.start(str(PREVIOUS / "ff-server"), str(PREVIOUS))
+    try:
+        until(server.ready)
+        yield server
+    finally:
+        server.stop()
+
+
+def post(server, path, **body):
+    status, response = server.ask("POST", f"/v1/{path}", json.dumps(body))
+    assert status == 200, response
+    return response
+
+
+def claim(server, task):
+    wanted = {"queues": [task], "request_id": f"c{next(numbers)}", "lease_ms": HOUR_MS, "wait_ms": 30_000}
+    return post(server, "worker/claim", worker="w", **wanted)["runs"][0]
+
+
+def command(server, run, kind, **fields):
+    commands = [{"type": kind, "lease": run["lease"], **fields}]
+    [result] = post(server, "worker/commands", worker="w", commands=commands)["results"]
+    assert "error" not in result, result
+    return result
+
+
+def start(server, task):
+    """Leaves a queued run that has saved VALUES."""
+    run_id = post(server, "runs", task=task, queue=task, key=task, definition="v1", policy=POLICY)["id"]
+    run = claim(server, task)
+    for name, value in VALUES.items():
+        command(server, run, "save_step", name=name, key="1", value=value, took_ms=5)
+    command(server, run, "release")
+    return run_id
+
+
+def resume(server, task):
+    """Checks the run's policy and steps, and adds a step that is too large to be packed."""
+    assert command(server, claim(server, task), "finish", error={"type": "Busy"})["state"] != "failed"
+    run = claim(server, task)
+    assert (run["key"], {step["name"]: step["value"] for step in run["history"]["steps"]}) == (task, VALUES)
+    assert command(server, run, "save_step", name="large", value="x" * 1024)["step"]["seq"] == 3
+    command(server, run, "finish")
+
+
+def discards_result(server):
+    post(server, "worker/register", worker="w", protocol=1, lease_ms=HOUR_MS, tasks=[{"name": "m", "no_history": True}])
+    run_id = post(server, "runs", task="m", queue="m")["id"]
+    command(server, claim(server, "m"), "finish", value=1)
+    return "result" not in server.ask("GET", f"/v1/runs/{run_id}")[1]
+
+
+def check_views(url, work, query):
+    """The view of the steps is the same before and after they become rows."""
+    steps = "SELECT * FROM v_step WHERE name <> 'large' ORDER BY execution_id, name"
+    count_packed = "SELECT (SELECT count(*) FROM v_step) - count(*) FROM step"
+    with serving(url, work) as server:
+        start(server, "viewed")
+    packed = query(steps)
+    assert query(count_packed) == "2"
+    fields = "SELECT DISTINCT definition, CAST(step_count AS integer) > 1 AND idempotency_key = execution_kind"
+    assert query(f"{fields} FROM v_execution WHERE execution_kind <> 'm'") in ("v1|1", "v1|t")
+    with serving(url, work) as server:
+        resume(server, "viewed")
+    assert (query(count_packed), query(steps)) == ("0", packed)
+
+
+def assert_too_new(done):
+    assert done.returncode != 0
+    assert "schema_too_new" in done.stderr, done.stderr
+
+
+def sqlite_files_backups_and_exports(work):
+    def query(sql):
+        with contextlib.closing(sqlite3.connect(work / "store.db")) as database, database:
+            return "\n".join("|".join(map(str, row)) for row in database.execute(sql))
+
+    url = f"sqlite:{work}/store.db"
+    with serving_previous(url, work) as old:
+        start(old, "old")
+    assert "old" in ff_output("--url", url, "list")
+    assert previous_ff("--url", url, "list").returncode == 0, "reading has upgraded the file"
+    ff_output("--url", url, "compact")
+    check_views(url, work, query)
+    with serving(url, work) as server:
+        resume(server, "old")
+        run_id = start(server, "new")
+    for arguments in ["list"], ["submit", "job"], ["schema", "upgrade"], ["backup", "--portable", f"{work}/none"]:
+        assert_too_new(previous_ff("--url", url, *arguments))
+    for name, options in ("pages", []), ("portable", ["--portable"]):
+        ff_output("--url", url, "backup", *options, f"{work}/{name}")
+        assert_too_new(previous_ff("--url", f"sqlite:{work}/old-{name}.db", "restore", f"{work}/{name}"))
+        ff_output("--url", f"sqlite:{work}/{name}.db", "restore", f"{work}/{name}")
+        with serving(f"sqlite:{work}/{name}.db", work) as server:
+            resume(server, "new")
+
+    # An export has the ordinary form, so even the previous release finds the steps and the policy.
+    ff_output("--url", url, "export", run_id, f"{work}/export")
+    imported = previous_ff("--url", f"sqlite:{work}/imported.db", "import", f"{work}/export")
+    assert imported.returncode == 0, imported.stderr
+    with serving_previous(f"sqlite:{work}/imported.db", work) as old:
+        resume(old, "new")
+
+    # A step that can't be read is an error. Treating it as absent would repeat it.
+    query("UPDATE execution SET packed_steps = json_remove(packed_steps, '$[0]')")
+    with serving(url, work) as server:
+        assert not post(server, "worker/claim", worker="w", queues=["new"], request_id="bad", lease_ms=1000)["runs"]
+        assert "packed_steps" in ff("--url", f"http://127.0.0.1:{server.port}", "steps", run_id).stderr
+        assert discards_result(server)
+        [discarded] = server.ask("GET", "/v1/runs?task=m")[1]["runs"]
+    ff_output("--url", url, "export", discarded["id"], f"{work}/discarded")
+    assert_too_new(previous_ff("--url", f"sqlite:{work}/imported.db", "import", f"{work}/discarded"))
+
+
+def share_with_previous_release(url, work):
+    assert previous_ff("--url", url, "schema").returncode == 0
+    ff_output("--url", f"sqlite:{work}/source.db", "submit", "job")
+    assert "schema_upgrade_required" in ff("--url", url, "restore", f"{work}/source.db").stderr
+    with serving(url, work) as server:
+        with serving_previous(url, work) as old:
+            start(server, "shared")
+            resume(old, "shared")
+            start(old, "old")
+            assert not discards_result(server)
+        ff_output("--url", url, "schema", "upgrade", "--force")
+        resume(server, "old")
+        start(server, "raised")
+        resume(server, "raised")
+        assert discards_result(server)
+    assert_too_new(previous_ff("--url", url, "list"))
+
+
+def postgres_upgrade(work):
+    def query(sql):
+        return postgres.sql(f"SET search_path = flowfabric; {sql}")
+
+    with running(postgres := Postgres(work)):
+        assert previous_ff("--url", postgres.url, "schema").returncode == 0
+        query("CREATE VIEW own AS SELECT name, result, json, step_count FROM v_step, v_policy, v_execution")
+        share_with_previous_release(postgres.url, work)
+        check_views(postgres.url, work, query)
+        assert query("SELECT count(*), count(DISTINCT json), (SELECT count(*) FROM policy) FROM v_policy") == "4|1|2"
+        assert query("SELECT count(DISTINCT name) FROM own") == "3"
+
+
+def valkey_upgrade(work):
+    with running(valkey := Valkey(work)):
+        share_with_previous_release(valkey.url, work)
+
+
+run_cases([sqlite_files_backups_and_exports, postgres_upgrade, valkey_upgrade])
