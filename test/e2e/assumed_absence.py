@@ -28,7 +28,7 @@ def check_duplicates(first, second):
     assert count_conflicts(second) - before < 10, "the engine kept assuming that the keys were new"
 
 
-def check_saved_step(first, second):
+def check_saved_step(first, second, value):
     post(first, "worker/register", protocol=1, worker="w", lease_ms=600_000, tasks=[{"name": "pay"}])
     run = post(first, "runs", task="pay")["id"]
 
@@ -39,17 +39,18 @@ def check_saved_step(first, second):
             [result] = post(server, "worker/commands", worker="w", commands=[{**command, "lease": lease}])["results"]
             assert "error" not in result, result
 
-    claim_and_send(first, {"type": "save_step", "name": "charge", "value": "first"}, {"type": "release"})
+    claim_and_send(first, {"type": "save_step", "name": "charge", "value": value}, {"type": "release"})
     claim_and_send(second, {"type": "save_step", "name": "charge", "value": "second"})
     steps = second.ask("GET", f"/v1/runs/{run}/steps")[1]["steps"]
-    assert [(step["name"], step["result"]) for step in steps] == [("charge", "first")]
+    assert [(step["name"], step["result"]) for step in steps] == [("charge", value)]
 
 
 def rows_of_another_engine_are_found(work):
     database = Postgres(work)
     with running(database), serving(database.url, work) as first, serving(database.url, work) as second:
         check_duplicates(first, second)
-        check_saved_step(first, second)
+        for value in "packed", "too large to be packed" * 100:
+            check_saved_step(first, second, value)
 
 
 run_cases([rows_of_another_engine_are_found])
