@@ -28,12 +28,9 @@ from figures import BLOCKS
 from flowfabric import App, AsyncTask, FlowFabricError, Run
 from peers import report, servers
 
-# The stored bytes and the round trips that --check allows, plus TOLERANCE. Lower them when a change saves some.
-BUDGETS = {
-    "SQLite": {"typical": (0, 0), "plain": (0, 0), "no history": (0, 0)},
-    "PostgreSQL": {"typical": (0, 0), "plain": (0, 0), "no history": (0, 0)},
-    "Valkey": {"typical": (0, 0), "plain": (0, 0), "no history": (0, 0)},
-}
+SHAPES = ("typical", "plain", "no history")
+# The stored bytes and round trips of a typical run that --check allows, plus TOLERANCE. Lower them after a saving.
+BUDGETS = {"SQLite": (2740, 0), "PostgreSQL": (3670, 12), "Valkey": (5230, 15)}
 TOLERANCE = 0.1
 CHECKED_RUNS = 384
 IN_FLIGHT = 64
@@ -148,9 +145,9 @@ async def measure(store: str, url: str, folder: Path, shape: str, runs: int) -> 
     return row | {"log": log // runs, "trips": statistics.median_low(trips), "fewest_trips": min(trips)}
 
 
-def measure_store(store: str, runs: int) -> Iterator[report.Row]:
+def measure_store(store: str, runs: int, shapes: tuple[str, ...]) -> Iterator[report.Row]:
     serve = {"PostgreSQL": servers.postgres, "Valkey": servers.valkey}.get(store)
-    for shape in BUDGETS[store]:
+    for shape in shapes:
         with servers.scratch_folder() as folder, serve(folder) if serve else contextlib.nullcontext() as database:
             url = database.url if database else f"sqlite:{folder}/store.db"
             yield asyncio.run(measure(store, url, folder, shape, runs))
@@ -158,7 +155,7 @@ def measure_store(store: str, runs: int) -> Iterator[report.Row]:
 
 def find_excesses(row: report.Row) -> Iterator[str]:
     """Background work adds round trips to a slow run, so the check uses the sample that has the fewest."""
-    for figure, budget in zip(("stored", "fewest_trips"), BUDGETS[row["store"]][row["run"]], strict=True):
+    for figure, budget in zip(("stored", "fewest_trips"), BUDGETS[row["store"]], strict=True):
         if figure in row and not 0 < row[figure] <= budget * (1 + TOLERANCE):
             yield f"{row['store']}, {row['run']}: {figure} is {row[figure]}, but BUDGETS in {__file__} has {budget}"
 
@@ -173,10 +170,11 @@ def main() -> None:
     options = parser.parse_args()
     if options.runs < 1:
         parser.error(f"--runs must be greater than 0, got {options.runs}")
-    if options.record and options.store:
-        parser.error("--record replaces the whole published table, so omit --store")
-    runs = CHECKED_RUNS if options.check else options.runs
-    rows = [row for store in BUDGETS if options.store in (None, store.lower()) for row in measure_store(store, runs)]
+    if options.record and (options.store or options.check):
+        parser.error("--record replaces the whole published table, so omit --store and --check")
+    runs, shapes = (CHECKED_RUNS, SHAPES[:1]) if options.check else (options.runs, SHAPES)
+    stores = [store for store in BUDGETS if options.store in (None, store.lower())]
+    rows = [row for store in stores for row in measure_store(store, runs, shapes)]
     print(BLOCKS["footprint"](rows))
     if options.record:
         result_file.record("footprint", rows)

@@ -164,7 +164,7 @@ def postgres_upgrade(work):
 
     with running(postgres := Postgres(work)):
         assert previous_ff("--url", postgres.url, "schema").returncode == 0
-        query("CREATE VIEW own AS SELECT name, result, json, step_count FROM v_step, v_policy, v_execution")
+        query("CREATE VIEW own AS SELECT name, s.result, json, step_count FROM v_step s, v_policy, v_execution")
         share_with_previous_release(postgres.url, work)
         check_views(postgres.url, work, query)
         assert query("SELECT count(*), count(DISTINCT json), (SELECT count(*) FROM policy) FROM v_policy") == "4|1|2"
