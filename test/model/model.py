@@ -494,12 +494,13 @@ class Model:
     def check_completed(self, run: Run, seen: dict[str, Any], events: list[Any]) -> None:
         has_option = not all(VERSIONS[version].history for version in run.definitions)
         may_discard = has_option and run.request.is_plain and run.invocations == 1 and not run.is_retried
+        may_discard &= not run.unread and not run.conversation.statuses
         if "result_discarded" in seen:
             is_brief = seen["retained_until"] - seen["finished_at"] == NO_HISTORY_RETENTION
             require(may_discard and is_brief and "result" not in seen, "no-history", f"{run} is {seen}")
             run.is_discarded = run.is_verified = True
             return
-        require(not may_discard or run.unread or "tags" in seen, "no-history", f"{run} has a result: {seen}")
+        require(not may_discard, "no-history", f"{run} has a result: {seen}")
         result = seen["result"]
         require(result["label"] == run.request.label, "outcome", f"{run} has the result {result}")
         hours = (seen["retained_until"] - seen["finished_at"]) / HOUR
