@@ -230,7 +230,7 @@ if(NOT FF_FUZZ)
       endif()
     endforeach()
     set_property(TEST e2e/step_kills APPEND PROPERTY LABELS crash) # it has a long tier
-    set_property(TEST e2e/little_memory APPEND PROPERTY LABELS long)
+    set_property(TEST e2e/little_memory e2e/many_schedules APPEND PROPERTY LABELS long)
     # installing writes files with the prefix into the build
     set_tests_properties(e2e/install e2e/packages PROPERTIES RESOURCE_LOCK install)
   endif()
@@ -362,7 +362,7 @@ endif()
 # ---- the TypeScript SDK; its conformance tests alternate between a Node and a Python worker ----
 if(TARGET ff)
   set(typescript ${CMAKE_CURRENT_SOURCE_DIR}/typescript/run.sh ${CMAKE_BINARY_DIR}/typescript)
-  foreach(part lint tests loopback scenarios package stacks nextjs frameworks orms docs)
+  foreach(part lint tests loopback scenarios client_scenarios package stacks nextjs frameworks orms docs)
     ff_test(typescript/${part} e2e 1800 ${typescript} ${part})
   endforeach()
   ff_test(typescript/programs "e2e;long" 1800 ${typescript} programs --count ${random_programs})

@@ -40,7 +40,7 @@ extern "C" {
 #define FF_ENCODED    /* bytes that JSON shows as a string if the field `encoding` is utf8 */
 #define FF_DURATION   /* an int64_t that is a duration in ms; any other is a time since the epoch */
 #define FF_ALWAYS     /* a string, ID, handle or struct that a result never lacks */
-#define FF_OMIT_EMPTY /* a list or uint64_t that JSON omits if it is empty or zero */
+#define FF_OMIT_EMPTY /* a list, bool or uint64_t that JSON omits if it is empty, false or zero */
 
 /* Text: UTF-8 without NUL bytes, not necessarily NUL-terminated. ptr NULL means absent; len 0 with
  * a ptr means empty. */

@@ -68,6 +68,10 @@ FF_API FF_MUST_USE enum ff_rc ff_calendar_next(struct ff_str expression, struct 
  * Each run is delayed by up to jitter_ms. The delay is derived from the schedule and the time. Jitter is reduced to
  * less than the shortest gap between two times, and get_schedule returns the value in effect.
  *
+ * Set `dynamic` for the schedules that an application creates in large numbers, such as one for each user. Deploys, the
+ * overview and the doctor don't read them. A dynamic schedule needs a task, and cannot replace a schedule that a task's
+ * definition declares.
+ *
  * Outcomes: created; updated; already_set (the definition is unchanged).
  *
  * Errors: invalid_input (names the field and its valid values), invalid_policy_json, payload_too_large.
@@ -87,6 +91,8 @@ struct ff_put_schedule_args {
   uint8_t overlap FF_ENUM(schedule_overlap);
   uint64_t jitter_ms; /* at most a day */
   struct ff_str source; /* origin of the definition, such as a file, for callers that sync many schedules */
+  struct ff_strs extra_limits FF_OMIT_EMPTY; /* as in submit */
+  bool dynamic FF_OMIT_EMPTY;
 };
 struct ff_put_schedule_result {
   struct ff_memory *memory;
@@ -143,16 +149,23 @@ struct ff_get_schedule_result {
   struct ff_memory *memory;
   struct ff_schedule schedule;
   struct ff_schedule_skips skips; /* the last 20, newest first; retained as long as events */
+  struct ff_strs extra_limits FF_OMIT_EMPTY;
+  bool dynamic FF_OMIT_EMPTY;
 };
 FF_OPERATION(get_schedule, .summary = "Returns a schedule and its skipped occurrences",
              .class = "read", .scopes = "read", .required = "name");
 
-/* Lists schedules, sorted by name. `limit` is the page size: 0 = 100, and values above 1,000 act as 1,000. */
+/*
+ * Lists schedules, sorted by name. `limit` is the page size: 0 = 100, and values above 1,000 act as 1,000. With `task`
+ * or `omit`, a page can be short although more follow.
+ */
 struct ff_list_schedules_args {
   uint32_t size;
   struct ff_str namespace_; /* absent = all namespaces */
   struct ff_str cursor;
   uint32_t limit;
+  struct ff_str task; /* only the schedules of this task */
+  struct ff_str omit; /* `dynamic` leaves out dynamic schedules */
 };
 struct ff_list_schedules_result {
   struct ff_memory *memory;
@@ -249,6 +262,7 @@ FF_OPERATION(backfill_schedule,
 struct ff_delete_schedule_args {
   uint32_t size;
   struct ff_str namespace_, name;
+  bool keep_declared FF_OMIT_EMPTY; /* fail with invalid_input if a task's definition declares the schedule */
 };
 struct ff_delete_schedule_result {
   struct ff_memory *memory;

@@ -305,6 +305,64 @@ struct ff_read_history_result {
 FF_OPERATION(read_history, .summary = "Returns the steps of a run in order of completion",
              .class = "read", .scopes = "read work");
 
+/* A run as a claim would return it, for replaying it without a lease. */
+struct ff_run_history {
+  /* As in ff_invocation and its task. */
+  struct ff_id execution_id, parent_execution_id;
+  struct ff_str execution_kind, lane_id, key;
+  struct ff_pairs tags;
+  struct ff_bytes input_payload;
+  struct ff_str payload_encoding, idempotency_prefix, trace, cancel_requested;
+  uint32_t attempt_index, retried;
+  int64_t scheduled_for;
+  uint64_t emitted;
+  struct ff_strs limits;
+  struct ff_history history;
+
+  uint8_t status FF_ENUM(run_status);
+  struct ff_str error_type; /* of the last failed attempt */
+  bool more;                /* steps or the input are left to read */
+};
+struct ff_run_histories {
+  const struct ff_run_history *items;
+  size_t count;
+};
+
+/*
+ * Returns a run in any status with a page of its steps, as in read_history. Only the first page has the input. Start
+ * again if the history's ID changes between pages.
+ *
+ * Errors: invalid_input, execution_not_found.
+ */
+struct ff_read_run_history_args {
+  uint32_t size;
+  struct ff_str execution_id;
+  uint64_t after;
+};
+struct ff_read_run_history_result {
+  struct ff_memory *memory;
+  struct ff_run_history page;
+};
+FF_OPERATION(read_run_history, .summary = "Returns a run with its input and steps, for replaying",
+             .class = "read", .scopes = "read", .required = "execution_id");
+
+/*
+ * Returns the histories of up to 1,000 runs, in the given order. It omits runs that don't exist, haven't started or
+ * have finished. A large run has `more` set. Read that run from the start with read_run_history.
+ *
+ * Errors: invalid_input.
+ */
+struct ff_read_open_histories_args {
+  uint32_t size;
+  struct ff_strs execution_ids;
+};
+struct ff_read_open_histories_result {
+  struct ff_memory *memory;
+  struct ff_run_histories runs;
+};
+FF_OPERATION(read_open_histories, .summary = "Returns the histories of started, unfinished runs",
+             .class = "read", .scopes = "read");
+
 struct ff_watched_run {
   struct ff_handle handle;
   uint64_t after;                /* report waits and children that finished with a higher seq */

@@ -34,7 +34,25 @@ def timed_call(entry: dict[str, Any]) -> Any:
     return child.call([])
 
 
+def check(run_id: str, new_script: list[dict[str, Any]]) -> Any:
+    new = App(os.environ["FF_URL"])
+    new.task(name="play")(lambda task, script: [do(task, entry) for entry in new_script])
+    [result] = new.check(run=run_id)
+    return [result.verdict, result.step]
+
+
+def schedule(name: str, cron: str) -> Any:
+    app.schedule(name, cron, play.call([]))
+    return [[one.name, one.cron] for one in app.schedules(play)]
+
+
 def do(task: Task, entry: dict[str, Any]) -> Any:
+    if "check" in entry:
+        return task.step(entry["check"], check, task.id, entry["script"])
+    if "schedule" in entry:
+        return task.step(entry["schedule"], schedule, entry["name"], entry["cron"])
+    if "unschedule" in entry:
+        return task.step(entry["unschedule"], app.unschedule, entry["name"])
     if "step" in entry:
         try:
             return task.step(entry["step"], happen, entry)

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Runs the scenarios with one or several drivers (README.md). Needs Python alone, and an ff-server.
 
-usage: run.py [--name PATTERN] DRIVER … [-- DRIVER …]
+usage: run.py [--file SCENARIOS] [--name PATTERN] DRIVER … [-- DRIVER …]
 """
 
 import itertools
@@ -113,14 +113,16 @@ def split_commands(words: list[str]) -> list[list[str]]:
 
 
 def main(words: list[str]) -> int:
-    wanted = ""
+    wanted, file = "", "scenarios.json"
+    if words[:1] == ["--file"]:
+        file, words = words[1], words[2:]
     if words[:1] == ["--name"]:
         wanted, words = words[1], words[2:]
     drivers = split_commands(words)
     if not words:
         sys.exit(__doc__)
     failed = played = 0
-    for scenario in json.loads((HERE / "scenarios.json").read_text(encoding="utf-8")):
+    for scenario in json.loads((HERE / file).read_text(encoding="utf-8")):
         if re.search(wanted, scenario["name"]):
             store = scenario.get("store", "sqlite")
             with tempfile.TemporaryDirectory() as folder, World(Path(folder), drivers, store) as world:

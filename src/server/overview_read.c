@@ -433,6 +433,7 @@ static bool read_schedules(struct overview_parts *p) {
   bool fine = true;
   int64_t since_ms;
   args.limit = DEFINED;
+  args.omit = TEXT_LIT("dynamic");
   if (!read_span_start(p, &since_ms) || !call(p, "list_schedules", &args, &page)) return false;
   struct skipped_schedule *all = heap_alloc((page.schedules.count + 1) * sizeof *all);
   buffer_clear(&p->schedules);

@@ -71,9 +71,9 @@ enum ff_rc room_take(struct connection *c, size_t octets, const char *pool, stru
 
 /* Its size is known when it is there: while memory is short there is none to find out. */
 bool room_is_left(struct connection *c) {
-  static const char *const large[] = {"read_stream", "tail_stream",     "claim_task",
-                                      "claim_tasks", "observe_signals", "list_steps",
-                                      "read_history"};
+  static const char *const large[] = {"read_stream",  "tail_stream",      "claim_task",
+                                      "claim_tasks",  "observe_signals",  "list_steps",
+                                      "read_history", "read_run_history", "read_open_histories"};
   size_t i = 0;
   while (i < ARRAY_LEN(large) && strcmp(c->request.op->name, large[i]) != 0) i++;
   return i == ARRAY_LEN(large) || room_for_large_answer(c);

@@ -25,6 +25,7 @@ enum stage {
   SEARCHING,
   ASKING,
   LISTING,
+  SELECTING,
   ACTING,
   SIGNALING,
   AWAITING_REPLY,
@@ -44,6 +45,7 @@ struct run_call {
   bool is_early_answer;                /* no open question matched the approval */
   bool more_hits;                      /* than the search returned */
   struct ff_str after_name, after_key; /* of the steps that were looked through */
+  struct ff_str next_cursor;           /* of the runs whose histories are being read */
   struct buffer body;
 };
 
@@ -183,6 +185,7 @@ static void act(struct connection *c) {
   const struct ff_field *id = values_field(args, TEXT_LIT("execution_id"));
   if (id) memcpy((char *)run->request.args + id->offset, &run->id, sizeof run->id);
   if (route->name == RUN_get) wait_and_describe(c);
+  else if (route->name == RUN_histories) call(c, SELECTING, route->op, run->request.args);
   else if (route->name == RUN_approve) look(c, ASKING, 0);
   else if (route->name == RUN_list || route->name == RUN_counts) search(c);
   else if (route->name == RUN_signal) signal_run(c);
@@ -248,6 +251,19 @@ static void searched(struct connection *c, const struct ff_search_result *r) {
   filter->search_hits = (struct ff_strs){ids, r->executions.count};
   run->more_hits = r->next_cursor.len > 0;
   query_runs(c);
+}
+
+static void read_histories(struct connection *c, const struct ff_query_executions_result *r) {
+  struct run_call *run = c->run;
+  struct ff_str *ids = ARENA_ARRAY(&run->arena, struct ff_str, r->executions.count + 1);
+  struct ff_read_open_histories_args args = {sizeof args, {ids, 0}};
+  for (size_t i = 0; i < r->executions.count; i++) {
+    const struct ff_execution *x = &r->executions.items[i];
+    if (x->started_at)
+      ids[args.execution_ids.count++] = arena_text(&run->arena, ff_text(x->execution_id.text));
+  }
+  run->next_cursor = arena_text(&run->arena, r->next_cursor);
+  call(c, ACTING, "read_open_histories", &args);
 }
 
 /* It is suspended on a waitpoint, as steps of flow files are. */
@@ -381,6 +397,15 @@ static void acted(struct connection *c, const void *result) {
     case RUN_value:
     case RUN_values: run_write_values(&run->body, run->request.args, result); break;
     case RUN_steps: run_write_steps(&run->body, result); break;
+    case RUN_history:
+      run_write_history(&run->body, &((const struct ff_read_run_history_result *)result)->page);
+      break;
+    case RUN_histories:
+      run_write_histories(&run->body, ((const struct ff_read_open_histories_result *)result)->runs,
+                          run->next_cursor);
+      break;
+    case RUN_schedule: run_write_scheduled(&run->body, result); break;
+    case RUN_unschedule: run_write_unscheduled(&run->body, result); break;
     case RUN_list: run_write_list(&run->body, result); break;
     case RUN_batch: run_write_batch(&run->body, &run->request, result); break;
     case RUN_counts: run_write_counts(&run->body, result, run->more_hits); break;
@@ -442,6 +467,7 @@ void runs_answered(struct connection *c, const struct exchange *x) {
     case FINDING: found(c, result); break;
     case MATCHING: matched(c, result); break;
     case SEARCHING: searched(c, result); break;
+    case SELECTING: read_histories(c, result); break;
     case ASKING: asked(c, result); break;
     case LISTING: listed(c, result); break;
     case ACTING: acted(c, result); break;

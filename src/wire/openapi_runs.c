@@ -2,6 +2,7 @@
  * /v1/runs in the OpenAPI document, by the table of runs.def.
  */
 #include "base/json/json.h"
+#include "op/values.h"
 #include "wire/openapi_impl.h"
 #include "wire/runs.h"
 
@@ -23,7 +24,8 @@ static const char *const types[] = {
     [RUN_NUMBER] = "\"type\":\"integer\",\"minimum\":0,\"maximum\":9000",
     [RUN_TAGS] = "\"type\":\"object\",\"additionalProperties\":" TEXT,
     [RUN_TAG] = "\"type\":\"array\",\"items\":" TEXT,
-    [RUN_WORD] = "\"type\":\"string\",\"enum\":[\"use_existing\",\"replace\",\"reject\"]",
+    [RUN_WORD] = "\"type\":\"string\"",
+    [RUN_SEQ] = "\"type\":\"integer\",\"minimum\":0",
     [RUN_UNTIL] = "\"type\":\"string\",\"examples\":[\"started\",\"finished\",\"1h\"]",
     [RUN_SIGNAL] =
         "\"type\":\"object\",\"additionalProperties\":false,\"required\":[\"name\"],"
@@ -36,10 +38,19 @@ static const char *const types[] = {
     [RUN_TYPES] = NULL,
     [RUN_BATCH] = "\"type\":\"array\",\"maxItems\":1000,\"items\":" REF("submit_run")};
 
+static void put_words(const struct run_member *m, struct buffer *out) {
+  const struct ff_struct *args = ff_operation_find(ff_text(run_routes[m->route].op))->args;
+  enum ff_word_enum words = (enum ff_word_enum)values_field(args, ff_text(m->argument))->words;
+  for (int i = 0; ff_word(words, i); i++)
+    buffer_printf(out, "%s\"%s\"", i ? "," : "\"enum\":[", ff_word(words, i));
+  buffer_append_c(out, "],");
+}
+
 /* Any JSON has no type. */
 static void put_type(const struct run_member *m, struct buffer *out) {
   buffer_append_char(out, '{');
   if (types[m->type]) buffer_printf(out, "%s,", types[m->type]);
+  if (m->type == RUN_WORD) put_words(m, out);
   buffer_append_c(out, "\"description\":");
   json_write_text(out, ff_text(m->about));
   buffer_append_char(out, '}');
@@ -88,6 +99,10 @@ static void put_body(const struct run_route *r, struct buffer *out) {
 static void put_response(const struct run_route *r, struct buffer *out) {
   static const char *const special[RUNS][2] = {
       [RUN_steps] = {"The steps of the run", "run_steps"},
+      [RUN_history] = {"The run and a page of its steps", "worker_run"},
+      [RUN_histories] = {"A page of runs with their steps", "run_histories"},
+      [RUN_schedule] = {"The schedule was stored", "run_scheduled"},
+      [RUN_unschedule] = {"Whether the schedule existed", "run_unscheduled"},
       [RUN_list] = {"A page of runs", "run_list"},
       [RUN_request] = {"The status of the request, and its reply", "run_reply"},
       [RUN_values] = {"The exposed values", "run_values"},
@@ -207,6 +222,10 @@ static void put_messages(struct buffer *out) {
 }
 
 static void put_parts(struct buffer *out) {
+  buffer_append_c(
+      out, ",\"run_histories\":" OBJECT("\"runs\":" LIST_OF(REF("worker_run")) ",\"next\":" TEXT)
+           ",\"run_scheduled\":" OBJECT("\"created\":" YES ",\"next_at\":" COUNT)
+           ",\"run_unscheduled\":" OBJECT("\"deleted\":" YES));
   buffer_append_c(
       out, ",\"run_error\":{\"type\":\"object\",\"properties\":{\"type\":" TEXT ",\"message\":" TEXT
            ",\"original\":{\"type\":\"object\",\"properties\":{\"type\":" TEXT

@@ -112,17 +112,17 @@ void openapi_worker_schemas(struct buffer *out) {
                   "\"type\":" TEXT ",\"message\":" TEXT)) ",\"attempts\":" COUNT ",\"child\":" TEXT
                                                           ",\"due_at\":" COUNT));
   buffer_append_c(
-      out,
-      ",\"worker_run\":" OBJECT(
-          "\"run\":" TEXT ",\"lease\":" TEXT ",\"task\":" TEXT ",\"queue\":" TEXT ",\"key\":" TEXT
-          ",\"tags\":{\"type\":\"object\",\"additionalProperties\":" TEXT
-          "}," VALUE("input") ",\"attempt\":" COUNT ",\"scheduled_for\":" COUNT ",\"trace\":" TEXT
-                              ",\"parent\":" TEXT ",\"limits\":" ARRAY(
-                                  TEXT) ",\"batch\":" COUNT ",\"emitted\":" COUNT
-                                        ",\"idempotency_prefix\":" TEXT ",\"exposed_after\":" COUNT
-                                        ",\"cancel_requested\":" TEXT ",\"retried\":" COUNT
-                                        ",\"alone_ms\":" COUNT ",\"timeout_ms\":" COUNT
-                                        ",\"history\":" OBJECT(HISTORY ",\"complete\":" FLAG)));
+      out, ",\"worker_run\":" OBJECT(
+               "\"run\":" TEXT ",\"lease\":" TEXT ",\"task\":" TEXT ",\"queue\":" TEXT
+               ",\"key\":" TEXT ",\"status\":" TEXT ",\"error_type\":" TEXT ",\"more\":" FLAG
+               ",\"tags\":{\"type\":\"object\",\"additionalProperties\":" TEXT "}," VALUE(
+                   "input") ",\"attempt\":" COUNT ",\"scheduled_for\":" COUNT ",\"trace\":" TEXT
+                            ",\"parent\":" TEXT ",\"limits\":" ARRAY(
+                                TEXT) ",\"batch\":" COUNT ",\"emitted\":" COUNT
+                                      ",\"idempotency_prefix\":" TEXT ",\"exposed_after\":" COUNT
+                                      ",\"cancel_requested\":" TEXT ",\"retried\":" COUNT
+                                      ",\"alone_ms\":" COUNT ",\"timeout_ms\":" COUNT
+                                      ",\"history\":" OBJECT(HISTORY ",\"complete\":" FLAG)));
   buffer_append_c(
       out,
       ",\"worker_result\":" OBJECT("\"error\":" OBJECT(

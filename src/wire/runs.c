@@ -34,6 +34,12 @@ struct ff_str run_member_name(const struct run_member *m) {
   return text_of(m->name, strcspn(m->name, "!"));
 }
 
+static bool is_fixed_path(struct ff_str path) {
+  for (size_t i = 0; i < RUNS; i++)
+    if (text_equal_c(path, run_routes[i].path)) return true;
+  return false;
+}
+
 bool runs_own(struct ff_str method, struct ff_str path, const struct run_route **route,
               const char **allow, const char **template) {
   static const char all[] = "/v1/runs";
@@ -43,9 +49,7 @@ bool runs_own(struct ff_str method, struct ff_str path, const struct run_route *
   *allow = *template = "";
   bool below = path.len >= len && memcmp(path.ptr, all, len) == 0 &&
                (path.len == len || path.ptr[len] == '/');
-  if (!below && !text_equal_c(path, run_routes[RUN_counts].path) &&
-      !text_equal_c(path, run_routes[RUN_approvals].path))
-    return false;
+  if (!below && !is_fixed_path(path)) return false;
   for (size_t i = 0; i < RUNS; i++) {
     const struct run_route *r = &run_routes[i];
     bool get = strcmp(r->method, "GET") == 0;

@@ -7,6 +7,8 @@
 #ifndef WIRE_RUNS_H
 #define WIRE_RUNS_H
 
+#include "flowfabric/calendar.h"
+#include "flowfabric/invocation.h"
 #include "flowfabric/message.h"
 #include "flowfabric/operate.h"
 #include "flowfabric/run.h"
@@ -25,7 +27,7 @@ enum run_name {
 
 enum run_place { RUN_BODY, RUN_QUERY, RUN_ALL };
 enum run_type {
-  RUN_WHEN,
+  RUN_WHEN, RUN_SEQ,
   RUN_TEXT, RUN_JSON, RUN_PLAIN, RUN_LENGTH, RUN_POLICY, RUN_YES, RUN_NUMBER, RUN_NAMES, RUN_TAGS,
   RUN_TAG, RUN_WORD, RUN_UNTIL, RUN_SIGNAL, RUN_PAGE, RUN_BATCH, RUN_TIME, RUN_ORDER, RUN_TYPES
 };
@@ -109,6 +111,16 @@ void run_write_id(struct buffer *, const char *name, struct ff_str execution_id)
 void run_write_values(struct buffer *, const struct ff_read_values_args *,
                       const struct ff_read_values_result *);
 void run_write_reply(struct buffer *, const struct ff_read_reply_result *);
+
+void run_write_cursor(struct buffer *, struct ff_str cursor); /* the field `next` */
+/* worker_responses.c. Each writes a whole object. */
+void run_write_history(struct buffer *, const struct ff_run_history *);
+void run_write_histories(struct buffer *, struct ff_run_histories, struct ff_str cursor);
+
+/* runs_schedule.c. The writers append a whole object. */
+void run_complete_schedule(const struct run_request *);
+void run_write_scheduled(struct buffer *, const struct ff_put_schedule_result *);
+void run_write_unscheduled(struct buffer *, const struct ff_delete_schedule_result *);
 
 /* runs_operate.c. The first two add fields, and the others write a whole object. all_partial: every count is a lower
  * bound. */

@@ -168,6 +168,12 @@ static bool set_when(const struct reading *r, const struct run_member *m, const 
   return true;
 }
 
+static bool set_seq(const struct reading *r, const struct run_member *m, struct ff_str text) {
+  return parse_u64(text, argument_at(r, m->argument)) ||
+         refuse(r, run_member_name(m), "expected the `seq` of a step, got `%.*s`",
+                shown_length(text), text.ptr);
+}
+
 static bool set_order(const struct reading *r, const struct run_member *m, struct ff_str text) {
   r->out->oldest_first = text_equal_c(text, "oldest");
   return r->out->oldest_first || text_equal_c(text, "newest") ||
@@ -326,6 +332,7 @@ static bool set(const struct reading *r, const struct run_member *m, const struc
   if (m->type == RUN_LENGTH) return set_length(r, m, v->text);
   if (m->type == RUN_UNTIL) return set_until(r, m, v->text);
   if (m->type == RUN_WORD) return set_word(r, m, v->text);
+  if (m->type == RUN_SEQ) return set_seq(r, m, v->text);
   if (m->type == RUN_PAGE) return set_page(r, m, v->text);
   if (m->type == RUN_TIME) return set_time(r, m, v->text);
   if (m->type == RUN_ORDER) return set_order(r, m, v->text);
@@ -562,6 +569,15 @@ static void complete_list(struct ff_query_executions_args *list, struct arena *a
   list->cursor = arena_printf(arena, "%.*s:%s", (int)time_len, after.ptr, usual.text);
 }
 
+static void complete_histories(struct ff_query_executions_args *list, struct arena *arena) {
+  complete_list(list, arena);
+  list->with_details = false;
+  list->newest_first = true;
+  list->status = TEXT_LIT(
+      "scheduled,queued,throttled,paused,running,sleeping,retrying,"
+      "awaiting_signal,awaiting_approval,awaiting_children");
+}
+
 bool run_request_read(const struct run_route *route, struct ff_str path, struct ff_str query,
                       struct ff_str body, struct arena *arena, struct run_request *out, int *status,
                       struct ff_error *e) {
@@ -592,6 +608,8 @@ bool run_request_read(const struct run_route *route, struct ff_str path, struct 
     *(bool *)argument_at(&r, "newest_first") = !out->oldest_first;
     complete_list(out->args, arena);
   }
+  if (route->name == RUN_histories) complete_histories(out->args, arena);
+  if (route->name == RUN_schedule || route->name == RUN_unschedule) run_complete_schedule(out);
   if (route->name == RUN_steps && out->without_input)
     *(struct ff_str *)argument_at(&r, "omit") = TEXT_LIT("results");
   return route->name != RUN_submit || choose_kind(&r);

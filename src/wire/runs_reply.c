@@ -192,7 +192,7 @@ void run_write_details(struct buffer *out, const struct ff_execution *x,
 }
 
 /* The engine's `TIME:ID` as `TIME_ID` with the plain id, which needs no escaping in a URL or a shell. */
-static void put_cursor(struct buffer *out, struct ff_str cursor) {
+void run_write_cursor(struct buffer *out, struct ff_str cursor) {
   struct exec_id id;
   struct ff_id plain;
   if (!cursor.len) return;
@@ -214,7 +214,7 @@ void run_write_list(struct buffer *out, const struct ff_query_executions_result 
     buffer_append_char(out, '}');
   }
   buffer_append_char(out, ']');
-  put_cursor(out, r->next_cursor);
+  run_write_cursor(out, r->next_cursor);
   buffer_append_char(out, '}');
 }
 

@@ -118,9 +118,11 @@ static void write_run(struct buffer *out, const struct ff_invocation *run, uint6
   const struct ff_task *task = &run->task;
   buffer_append_char(out, '{');
   write_run_id(out, "run", &task->execution_id);
-  write_open(out, "lease", '"');
-  lease_text_write(&task->handle, out);
-  buffer_append_char(out, '"');
+  if (task->handle.len) {
+    write_open(out, "lease", '"');
+    lease_text_write(&task->handle, out);
+    buffer_append_char(out, '"');
+  }
   write_text(out, "task", task->execution_kind);
   write_text(out, "queue", task->lane_id);
   write_text(out, "key", run->key);
@@ -159,6 +161,45 @@ static void write_runs(struct buffer *out, const struct ff_apply_commands_result
               has_mark ? r->exposed.items[next_mark++].exposed_after : 0);
   }
   buffer_append_char(out, ']');
+}
+
+/* ---- runs without a lease ---- */
+
+void run_write_history(struct buffer *out, const struct ff_run_history *page) {
+  struct ff_invocation run = {.task = {.execution_id = page->execution_id,
+                                       .execution_kind = page->execution_kind,
+                                       .lane_id = page->lane_id,
+                                       .tags = page->tags,
+                                       .input_payload = page->input_payload,
+                                       .payload_encoding = page->payload_encoding,
+                                       .attempt_index = page->attempt_index},
+                              .parent_execution_id = page->parent_execution_id,
+                              .key = page->key,
+                              .idempotency_prefix = page->idempotency_prefix,
+                              .trace = page->trace,
+                              .cancel_requested = page->cancel_requested,
+                              .retried = page->retried,
+                              .scheduled_for = page->scheduled_for,
+                              .emitted = page->emitted,
+                              .limits = page->limits,
+                              .history = page->history};
+  write_run(out, &run, 0, 0);
+  out->len--; /* reopens the object */
+  write_word(out, "status", FF_WORD_run_status, page->status);
+  write_text(out, "error_type", page->error_type);
+  write_flag(out, "more", page->more);
+  buffer_append_char(out, '}');
+}
+
+void run_write_histories(struct buffer *out, struct ff_run_histories runs, struct ff_str cursor) {
+  buffer_append_c(out, "{\"runs\":[");
+  for (size_t i = 0; i < runs.count; i++) {
+    write_item(out);
+    run_write_history(out, &runs.items[i]);
+  }
+  buffer_append_char(out, ']');
+  run_write_cursor(out, cursor);
+  buffer_append_char(out, '}');
 }
 
 /* ---- errors ---- */

@@ -10,6 +10,8 @@ const calls = {
     await client.remote(task).signalWithStart("message", input.label, { ...options, input }),
   ],
   signal: (id, value) => client.run(id).signal("message", value),
+  schedule: (name, cron, task, input, options) => client.schedule(name, cron, client.remote(task), input, options),
+  unschedule: (name) => client.unschedule(name).then(() => []),
   cancel: (id) => client.run(id).cancel(),
   retry: (id, fresh) => client.run(id).retry({ fresh }),
 };

@@ -105,6 +105,14 @@ class ToggleWorker(Action):
 @dataclass(frozen=True)
 class ToggleSchedule(Action):
     program: Program = ()
+    route: str = "ff"
+
+
+@dataclass(frozen=True)
+class Check(Action):
+    """Replays the runs on unchanged code."""
+
+    version: int = 1
 
 
 @dataclass(frozen=True)
@@ -117,6 +125,7 @@ class Generator:
         self.random = random.Random(seed)
         self.routes = routes
         self.timing_random = random.Random(f"timing {seed}")
+        self.extra_random = random.Random(f"extra {seed}")
 
     def sometimes(self, probability: float, *choices: Any) -> Any:
         return self.random.choice(choices) if self.random.random() < probability else None
@@ -181,11 +190,13 @@ class Generator:
             (1.5, lambda: BulkRetry(choice(("job", "job", "job", "batch")))),
             (1.5, lambda: TogglePause(choice(("job", "batch", "old", "new")))),
             (3, lambda: ToggleWorker(choice((1, 2)))),
-            (1, lambda: ToggleSchedule(self.program())),
+            (1, lambda: ToggleSchedule(self.program(), self.extra_random.choice(CLIENT_ROUTES))),
             (4, lambda: Advance(choice((1, 1, 2, 7, 13, 25)))),
         ]
         weights, makers = zip(*kinds, strict=True)
         actions = [make() for make in self.random.choices(makers, weights, k=length)]
         for _ in range(length // 8):  # a request changes no run's status, so it doesn't count towards the length
             actions.insert(self.random.randrange(len(actions)), SendRequest(self.random.randrange(6)))
+        for version in (1, 2, 1):  # nor does a check
+            actions.insert(self.extra_random.randrange(len(actions)), Check(version))
         return actions

@@ -51,6 +51,7 @@ PROMISES = {
     "values": "An exposed value is the newest one, whatever was replayed (guides/requests.md).",
     "requests": "Requests are taken once and in order, and the first answer is final (guides/requests.md).",
     "definition": "Settings follow the current definition (reference/tasks.md).",
+    "check": "A check replays the started, unfinished runs and changes nothing (guides/checking-deploys.md).",
     "operator": "A valid signal, cancellation or retry succeeds (reference/http.md).",
 }
 
@@ -311,6 +312,18 @@ class Model:
     def check_limit(self, max_open: int) -> None:
         expected = VERSIONS[self.version].max_open
         require(max_open == expected, "definition", f"the limit is {max_open}, but the current version has {expected}")
+
+    def check_replays(self, verdicts: dict[str, str], journal: list[tuple[Any, ...]], listing: Listing) -> None:
+        """Unchanged code raises only in a run that has yet to receive the failure of its child."""
+        started = {run.id for run in self.unfinished() if run.has_started}
+        require(verdicts.keys() == started, "check", f"checked {verdicts} instead of {started}")
+        for run in map(self.find, verdicts):
+            self.features.add("check")
+            outcomes = {child.outcome for child in run.saved.values() if isinstance(child, Run)}
+            allowed = ("ok", "raises") if outcomes & {"failed", "cancelled"} else ("ok",)
+            require(verdicts[run.id] in allowed, "check", f"{run} has the verdict {verdicts[run.id]}")
+        require(not any(entry[0] in ("step", "batch") for entry in journal), "check", f"it had effects: {journal}")
+        require(listing == self.listing, "check", f"the runs changed from {self.listing} to {listing}")
 
     def next_due_time(self, until: int) -> int:
         times = [until, self.schedule_at if self.schedule else until]

@@ -3,14 +3,13 @@
 import contextlib
 import functools
 import itertools
-import json
 from collections.abc import Iterator
 
 import history
 from application import Application
 from deployment import Deployment, Rejected, poll
 from model import FINISHED, HOUR, SCHEDULE_PERIOD, VERSIONS, Listing, Message, Model, Request, Response, Run, Violation
-from routes import ROUTES, input_of, plain_ids
+from routes import ROUTES, plain_ids
 
 HEARTBEAT = 12 * HOUR
 
@@ -242,14 +241,20 @@ class Player:
     def _(self, action: history.ToggleSchedule) -> None:
         name, model = self.prefix + "schedule", self.model
         if model.schedule:
-            self.deployment.call("delete_schedule", name=name)
+            self.routes[action.route].unschedule(name)
             model.schedule = None
             return
         model.schedule = Request(history.Submit(), next(self.labels), action.program)
         model.schedule_at = model.now - model.now % SCHEDULE_PERIOD + SCHEDULE_PERIOD
-        flags = [f"--payload={json.dumps(input_of(model.schedule))}", f"--tag=app.label={model.schedule.label}"]
-        times = f"0 */{SCHEDULE_PERIOD // HOUR} * * *"
-        self.deployment.ff("schedule", "put", name, times, self.prefix + "job", "--overlap=allow", *flags)
+        cron = f"0 */{SCHEDULE_PERIOD // HOUR} * * *"
+        self.routes[action.route].schedule(name, cron, self.prefix + "job", model.schedule)
+
+    @perform.register
+    def _(self, action: history.Check) -> None:
+        app, journal = self.application.apps[action.version], self.application.journal
+        verdicts = {result.run_id: result.verdict for result in app.check()}
+        self.model.check_replays(verdicts, journal, self.list_runs())
+        journal.clear()
 
     @perform.register
     def _(self, action: history.Advance) -> None:

@@ -74,6 +74,13 @@ class Http(Route):
     def retry(self, run_id: str, fresh: bool) -> None:
         self.deployment.request(f"/v1/runs/{run_id}/retry", {"fresh": fresh})
 
+    def schedule(self, name: str, cron: str, task: str, request: Request) -> None:
+        fields = {"name": name, "cron": cron, "task": task, "input": input_of(request), "overlap": "allow"}
+        self.deployment.request("/v1/schedule", fields | self.options(request))
+
+    def unschedule(self, name: str) -> None:
+        assert self.deployment.request("/v1/unschedule", {"name": name})["deleted"]
+
 
 class CommandLine(Route):
     def time(self, epoch_ms: int) -> Any:
@@ -97,6 +104,14 @@ class CommandLine(Route):
 
     def retry(self, run_id: str, fresh: bool) -> None:
         self.deployment.ff("retry", run_id, *(["--fresh"] if fresh else []))
+
+    def schedule(self, name: str, cron: str, task: str, request: Request) -> None:
+        flags = [f"--payload={json.dumps(input_of(request))}", f"--tag=app.label={request.label}"]
+        flags += ["--dynamic"] if request.label % 2 else []
+        self.deployment.ff("schedule", "put", name, cron, task, "--overlap=allow", *flags)
+
+    def unschedule(self, name: str) -> None:
+        self.deployment.ff("schedule", "delete", name)
 
 
 class Python(Route):
@@ -132,6 +147,14 @@ class Python(Route):
     def retry(self, run_id: str, fresh: bool) -> None:
         self.application.apps[1].find(run_id).retry(fresh=fresh)
 
+    def schedule(self, name: str, cron: str, task: str, request: Request) -> None:
+        app = self.application.apps[1]
+        call = app.tasks[task].options(**self.options(request)).call(**input_of(request))
+        app.schedule(name, cron, call, overlap="allow")
+
+    def unschedule(self, name: str) -> None:
+        assert self.application.apps[1].unschedule(name)
+
 
 class TypeScript(Route):
     def call(self, *request: Any) -> list[str]:
@@ -159,6 +182,12 @@ class TypeScript(Route):
 
     def retry(self, run_id: str, fresh: bool) -> None:
         self.call("retry", run_id, fresh)
+
+    def schedule(self, name: str, cron: str, task: str, request: Request) -> None:
+        self.call("schedule", name, cron, task, input_of(request), {"overlap": "allow", **self.options(request)})
+
+    def unschedule(self, name: str) -> None:
+        self.call("unschedule", name)
 
 
 class Transaction(Route):

@@ -116,6 +116,17 @@ class Customer:
             assert time.monotonic() < deadline, f"the run is stuck as {run['status']}: {run.get('why')}"
         return run
 
+    def wait_for_runs(self, tag, is_expected):
+        """Waits for runs that the server creates itself, and looks again if a failover may have undone them."""
+        deadline = time.monotonic() + self.patience_s
+        while True:
+            began = time.monotonic()
+            runs = self.request(f"/v1/runs?tag={tag}")["runs"]
+            if is_expected(runs) and not self.workload.wait_out_loss(began):
+                return runs
+            assert began < deadline, f"the runs with the tag {tag} are stuck: {runs}"
+            time.sleep(2 * RETRY_S)
+
     def read_stream(self):
         """Follows the stream to its end like an EventSource, and returns the values that remain after resets."""
         path = f"{self._path}/stream?verify=true" if self.workload.is_upgraded else f"{self._path}/stream"

@@ -154,6 +154,33 @@ def reminder(customer):
     customer.record("outcome", step="send", token=customer.wait_for_result())
 
 
+@scenario(weight=1, needs_upgrade=True)
+def review(customer):
+    """Checks an order while it executes. The audit would find a step that the replay has repeated."""
+    buyer = customer.workload.new_customer("reviewed-order")
+    buyer.language = customer.language
+    buyer.submit("order", {"tenant": "tenant:1", "warehouse": "warehouse:1", "parcels": 2}, extra_limits=["tenant:1"])
+    buyer.signal("paid", 100)
+    time.sleep(customer.random.uniform(0, 0.5))
+    customer.submit("review", {"order_key": buyer.key})
+    assert (verdict := customer.wait_for_result()) == "ok", f"unchanged code has the verdict {verdict}"
+
+
+@scenario(weight=1, needs_upgrade=True)
+def digest(customer):
+    """A schedule of the customer's own. The audit would find a time that has fired twice."""
+    name, tag = customer.key, f"schedule={customer.key}"
+    fields = {"name": name, "cron": "every 2s", "task": f"digest-{customer.language}", "input": {"key": name}}
+    customer.write("schedule", lambda: customer.request("/v1/schedule", fields))
+    customer.wait_for_runs(tag, bool)
+    customer.write("unschedule", lambda: customer.request("/v1/unschedule", {"name": name}))
+    customer.wait_for_runs(tag, all_completed)
+
+
+def all_completed(runs):
+    return all(run["status"] == "completed" for run in runs)
+
+
 def read_answer(customer, words):
     events = customer.read_stream()
     customer.record("stream", events=events, words=words, token=customer.wait_for_result())

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Tests the TypeScript SDK in a copy that all parts share. FF and FFSERVER name the programs.
-# usage: run.sh FOLDER build|lint|tests|loopback|scenarios|programs|sagas|behavior_tables|package|stacks|frameworks|nextjs|orms|docs|release [ARGS]
+# usage: run.sh FOLDER build|lint|tests|loopback|[client_]scenarios|programs|sagas|behavior_tables|package|stacks|frameworks|nextjs|orms|docs|release [ARGS]
 set -eu
 SOURCE_DIR=$(cd "$(dirname "$0")/../.." && pwd)
 source=$SOURCE_DIR/sdk/typescript conformance=$SOURCE_DIR/sdk/conformance part=$2
@@ -36,6 +36,9 @@ case $part in
   tests) find out/test -name '*.test.js' ! -name loopback.test.js -exec node --test --test-reporter=spec {} + ;;
   loopback) exec node --test --test-reporter=spec out/test/loopback.test.js ;; # release builds lack the portable back end
   scenarios) exec python3 "$conformance/run.py" "$@" node out/test/drivers/scenarios.js -- python3 "$conformance/driver.py" ;;
+  client_scenarios)
+    python3 "$conformance/run.py" --file client_scenarios.json python3 "$conformance/driver.py"
+    exec python3 "$conformance/run.py" --file client_scenarios.json node out/test/drivers/scenarios.js ;;
   programs)
     exec python3 "$conformance/random_programs.py" "$@" node out/test/drivers/programs.js \
       -- python3 "$conformance/program_driver.py" ;;

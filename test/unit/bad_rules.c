@@ -72,6 +72,10 @@ static const struct rule rules[] = {
     {"overlap", WORD, 0, NULL, 0},
     {"put_schedule.jitter_ms", AT_MOST, 86400000, NULL, 1},
     {"list_schedules.cursor", CHOICE, 0, NULL, 0},
+    {"list_schedules.task", TEXT, 256, NULL, 0},
+    {"list_schedules.omit", CHOICE, 0, "dynamic", 0},
+    {"put_schedule.dynamic", ANY, 0, NULL, 0}, /* dynamic_schedules.ff */
+    {"delete_schedule.keep_declared", ANY, 0, NULL, 0},
     {"note", TEXT, 1024, NULL, 0},
     {"make_up", ANY, 0, NULL, 0},
     {"backfill_schedule.from", POSITIVE, 0, NULL, 1000},

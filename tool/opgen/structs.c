@@ -16,13 +16,14 @@ static const struct {
 static const struct annotation {
   const char *name, *words;
   const char *types, *applies_to; /* the field types that accept it, and their description */
-} annotations[] = {{"FF_JSON", "FF_FIELD_JSON", "TEXT", "a struct ff_str"},
-                   {"FF_POLICY", "FF_FIELD_POLICY", "TEXT", "a struct ff_str"},
-                   {"FF_SECRET", "FF_FIELD_SECRET", "TEXT", "a struct ff_str"},
-                   {"FF_ENCODED", "FF_FIELD_ENCODED", "BYTES", "a struct ff_bytes"},
-                   {"FF_DURATION", "FF_FIELD_LENGTH", "I64", "an int64_t"},
-                   {"FF_OMIT_EMPTY", "FF_FIELD_RARE", "LIST STRS U64", "a list or a uint64_t"},
-                   {NULL, NULL, NULL, NULL}};
+} annotations[] = {
+    {"FF_JSON", "FF_FIELD_JSON", "TEXT", "a struct ff_str"},
+    {"FF_POLICY", "FF_FIELD_POLICY", "TEXT", "a struct ff_str"},
+    {"FF_SECRET", "FF_FIELD_SECRET", "TEXT", "a struct ff_str"},
+    {"FF_ENCODED", "FF_FIELD_ENCODED", "BYTES", "a struct ff_bytes"},
+    {"FF_DURATION", "FF_FIELD_LENGTH", "I64", "an int64_t"},
+    {"FF_OMIT_EMPTY", "FF_FIELD_RARE", "LIST STRS U64 BOOL", "a list, bool or uint64_t"},
+    {NULL, NULL, NULL, NULL}};
 
 void index_types(struct model *model, const struct token *first) {
   static const char prefix[] = "FF_WORDS_";

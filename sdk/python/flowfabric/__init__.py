@@ -42,6 +42,7 @@ from .task import Child, Task
 
 if TYPE_CHECKING:
     from .async_task import AsyncChild, AsyncTask
+    from .check_result import CheckResult
     from .descriptions import (
         Approval,
         Failure,
@@ -52,6 +53,7 @@ if TYPE_CHECKING:
         StepDescription,
         StreamEvent,
     )
+    from .schedule import Schedule
     from .testing import TestApp
     from .worker import Worker
 
@@ -69,6 +71,7 @@ __all__ = [
     "Call",
     "CancelAsked",
     "CancelRequested",
+    "CheckResult",
     "Child",
     "DuplicateRun",
     "Duration",
@@ -90,6 +93,7 @@ __all__ = [
     "RunExpired",
     "RunFailed",
     "RunNotFound",
+    "Schedule",
     "ServerAway",
     "StepDescription",
     "StepFailed",
@@ -109,6 +113,7 @@ __all__ = [
 # These modules are slow to import, and many programs don't need them.
 _DEFERRED = {
     "async_task": ("AsyncChild", "AsyncTask"),
+    "check_result": ("CheckResult",),
     "descriptions": (
         "Approval",
         "Failure",
@@ -119,6 +124,7 @@ _DEFERRED = {
         "StepDescription",
         "StreamEvent",
     ),
+    "schedule": ("Schedule",),
     "testing": ("TestApp",),
     "worker": ("Worker",),
 }

@@ -1,4 +1,4 @@
-"""The command `python -m flowfabric work MODULE:APP`, which runs a worker."""
+"""The command `python -m flowfabric work MODULE:APP`, which runs a worker. `check` and `debug` start here too."""
 
 import argparse
 import os
@@ -28,12 +28,16 @@ INTERRUPTED_STATUS = 128 + signal.SIGINT
 
 
 def main(words: list[str]) -> int:
+    if words[:1] in (["check"], ["debug"]):
+        from ._check import commands
+
+        return commands.main(words[0], words[1:])
     parser = argparse.ArgumentParser(
         prog="python -m flowfabric",
         description="Run a worker for the tasks of an app, until SIGTERM or Ctrl-C.",
         epilog=f"Example: {USAGE} --threads 16",
     )
-    parser.add_argument("command", choices=["work"], help="start a worker")
+    parser.add_argument("command", choices=["work"], help="start a worker; see also `check --help` and `debug --help`")
     parser.add_argument("app", metavar="MODULE:APP", help="the App to load, such as shop:app for `app` in shop.py")
     parser.add_argument(
         "--threads",

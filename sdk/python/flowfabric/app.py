@@ -4,7 +4,7 @@ import contextlib
 import os
 import sys
 import weakref
-from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Concatenate, Literal, ParamSpec, Protocol, TypeVar, cast, overload
 
 from ._client.app_client import AppClient
@@ -25,7 +25,7 @@ from ._definition.limits import check_count, check_limit_by, check_limit_names, 
 from ._definition.names import check_name, check_queue, choose_queue, choose_queues, lane_of
 from ._definition.registry import Tasks
 from ._transport.client import Client
-from .call import Options
+from .call import Call, Options
 from .duration import Duration, milliseconds
 from .errors import BadValue, FlowFabricError
 from .failed_run import FailedRunSignature
@@ -37,7 +37,12 @@ from .task import Task
 if TYPE_CHECKING:
     import asyncio
 
+    from ._check.checker import Checker
     from .async_task import AsyncTask
+    from .check_result import CheckResult
+    from .run import Run
+    from .schedule import Schedule
+    from .submitter import Submitter
     from .worker import Worker
 
 P = ParamSpec("P")
@@ -74,6 +79,8 @@ class Plan(Protocol):
 
 
 class StandIn(Protocol):
+    client: Client
+
     def work_for(self, app: "App") -> Client: ...
 
 
@@ -320,6 +327,134 @@ class App(AppClient):
             return handler
 
         return cast(Plan, define)
+
+    def schedule(
+        self,
+        name: str,
+        cron: str,
+        call: Call[Any],
+        *,
+        zone: str = "UTC",
+        overlap: Literal["skip", "queue", "allow", "cancel"] = "skip",
+        missed: Literal["latest", "all", "none"] = "latest",
+        jitter: Duration | None = None,
+    ) -> None:
+        """Create or replace a schedule at run time, such as one for each user. Deploys never change it.
+
+        If `cron` and `zone` are unchanged, the schedule keeps its next time. A paused schedule stays paused.
+
+        Args:
+            name: The schedule's name, at most 256 bytes, such as `"digest:user-7"`.
+            cron: A cron expression such as `"0 9 * * *"`, or an interval such as `"every 90s"`.
+            call: The task and its arguments, such as `digest.call(user)`. Its options can set the queue, priority,
+                tags, limits and share. In everything else, the runs follow the task's current definition.
+            zone: The IANA time zone of the expression.
+            overlap: What to do if the previous run is unfinished.
+            missed: Which times to catch up on after no server was running.
+            jitter: Delays each run by up to this duration, so that many schedules don't fire at once.
+
+        Raises:
+            BadValue: An argument is invalid, the name belongs to an `@app.cron`, or the call has another option, such
+                as a key or a delay.
+        """
+        from ._client.schedules import put_schedule
+
+        exchange = put_schedule(self.tasks, name, call, jitter, cron=cron, zone=zone, overlap=overlap, missed=missed)
+        self.connect().perform(exchange)
+
+    async def aschedule(
+        self,
+        name: str,
+        cron: str,
+        call: Call[Any],
+        *,
+        zone: str = "UTC",
+        overlap: Literal["skip", "queue", "allow", "cancel"] = "skip",
+        missed: Literal["latest", "all", "none"] = "latest",
+        jitter: Duration | None = None,
+    ) -> None:
+        """The async form of `schedule`."""
+        from ._client.schedules import put_schedule
+
+        exchange = put_schedule(self.tasks, name, call, jitter, cron=cron, zone=zone, overlap=overlap, missed=missed)
+        await self.connect().aperform(exchange)
+
+    def unschedule(self, name: str) -> bool:
+        """Delete a schedule, and return whether it existed. Its runs are not affected.
+
+        Args:
+            name: The schedule's name.
+
+        Raises:
+            BadValue: The name is invalid, or belongs to an `@app.cron`.
+        """
+        from ._client.schedules import delete_schedule
+
+        return self.connect().perform(delete_schedule(self.tasks, name))
+
+    async def aunschedule(self, name: str) -> bool:
+        """The async form of `unschedule`."""
+        from ._client.schedules import delete_schedule
+
+        return await self.connect().aperform(delete_schedule(self.tasks, name))
+
+    def schedules(self, task: "str | Submitter[..., Any] | None" = None) -> "Iterator[Schedule]":
+        """Iterate over the store's schedules by name, including those from `@app.cron` and `ff schedule`.
+
+        Args:
+            task: A task or its name, to list only its schedules.
+        """
+        from ._client.schedules import list_schedules
+
+        cursor: str | None = ""
+        while cursor is not None:
+            page, cursor = self.connect().perform(list_schedules(task, cursor))
+            yield from page
+
+    async def aschedules(self, task: "str | Submitter[..., Any] | None" = None) -> "AsyncIterator[Schedule]":
+        """The async form of `schedules`, for `async for`."""
+        from ._client.schedules import list_schedules
+
+        cursor: str | None = ""
+        while cursor is not None:
+            page, cursor = await self.connect().aperform(list_schedules(task, cursor))
+            for schedule in page:
+                yield schedule
+
+    def check(
+        self, task: "str | Handler[..., Any] | None" = None, run: "str | Run[Any] | None" = None, limit: int = 1000
+    ) -> "list[CheckResult]":
+        """Replay the started, unfinished runs of this app's tasks, to learn which of them the local code would break.
+
+        No step function, hook or middleware is called, and nothing is registered, claimed or written. A token needs
+        only the `read` scope. Code outside steps does run. For a run that has no steps, only the input is checked.
+
+        Args:
+            task: A task or its name, to check only its runs.
+            run: One run in any status, or its ID or key. Its function is called even if the run has no steps.
+            limit: The most runs to check.
+
+        Returns:
+            A `CheckResult` for each run, newest first.
+
+        Raises:
+            BadValue: An argument is invalid, or this app does not define the task.
+            RunNotFound: No run matches `run`.
+        """
+        return self._checker().check(task, run, limit)
+
+    async def acheck(
+        self, task: "str | Handler[..., Any] | None" = None, run: "str | Run[Any] | None" = None, limit: int = 1000
+    ) -> "list[CheckResult]":
+        """The async form of `check`. Async tasks are replayed on a separate event loop."""
+        from ._util.in_thread import in_thread
+
+        return await in_thread(lambda: self.check(task, run, limit))
+
+    def _checker(self) -> "Checker":
+        from ._check.checker import Checker  # slow to import
+
+        return Checker((self.stand_in or self).client, self.tasks)  # `connect` would start a worker in a TestApp
 
     def limit(
         self,

@@ -1,4 +1,6 @@
 import { DefinedTask } from "./after-failure.js";
+import { Checker } from "./check/checker.js";
+import type { CheckOptions, CheckResult } from "./check/types.js";
 import { Client, type ClientOptions } from "./client/client.js";
 import {
   type AnySignals,
@@ -147,6 +149,27 @@ export class App extends Client {
   /** Returns a worker for Next.js or NestJS. After SIGTERM, it finishes its runs before the framework shuts down. */
   lifespan(options: WorkerOptions = {}): Lifespan {
     return createLifespan((workerOptions) => this.worker(workerOptions), options);
+  }
+
+  /**
+   * Replays the started, unfinished runs of this app's tasks, newest first, to learn which of them the local code would
+   * break. No step function, hook or middleware is called, and nothing is written. Code outside steps does run. For a
+   * run that has no steps, only the input is checked.
+   */
+  check(options: CheckOptions = {}): Promise<CheckResult[]> {
+    return this.checker().check(options);
+  }
+
+  /** @internal */
+  checker(): Checker {
+    return new Checker(this.connection, this.#catalog.tasks);
+  }
+
+  /** @internal The server checks this too, but knows a task's schedules only once they have been deployed. */
+  protected override declaresSchedule(name: string): boolean {
+    const task = String(name).replace(/#\d+$/, "");
+    const declared = this.#catalog.tasks.get(task)?.fields.schedules ?? [];
+    return declared.some((_, index) => name === (index ? `${task}#${index + 1}` : task));
   }
 
   /** @internal Makes this process execute the isolated runs of the worker that started it. */

@@ -1,5 +1,6 @@
 export { App, type AppOptions } from "./app.js";
 export type { DefinedTask } from "./after-failure.js";
+export type { CheckOptions, CheckResult } from "./check/types.js";
 export type * from "./options.js";
 export { type BatchTask, type Child, currentStep, currentTask, type Inputs, type Settled, Task } from "./task.js";
 export type { Lifespan } from "./lifespan.js";

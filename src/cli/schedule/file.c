@@ -164,6 +164,7 @@ struct names {
 static int find_gone(struct cli *cli, const struct plan *plan, struct names *gone) {
   struct ff_list_schedules_args call = FF_ARGS(list_schedules);
   struct cli_pager pager = {cli, "list_schedules", "schedules", &call};
+  call.omit = ff_text("dynamic");
   call.namespace_ = cli->namespace_ ? ff_text(cli->namespace_) : (struct ff_str){"", 0};
   call.limit = 1000;
   for (const struct ff_schedule *s; (s = cli_pager_next(&pager));) {

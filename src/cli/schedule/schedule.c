@@ -24,6 +24,7 @@ enum {
   PRIORITY,
   MISSED,
   OVERLAP,
+  DYNAMIC,
   JITTER,
   NOTE,
   MAKE_UP,
@@ -44,13 +45,14 @@ static const struct cli_option options[] = {
                 "none"},
     [OVERLAP] = {"overlap", 0, "HOW",
                  "put: if a run is unfinished: skip (default), queue, allow or cancel"},
+    [DYNAMIC] = {"dynamic", 0, NULL, "put: create a dynamic schedule, as app.schedule does"},
     [JITTER] = {"jitter", 0, "DURATION", "put: delay each run by a varying amount up to this"},
     [NOTE] = {"note", 0, "TEXT", "pause: the reason to record"},
     [MAKE_UP] = {"make-up", 0, NULL, "resume: also start the runs missed while paused"},
     [FROM] = {"from", 0, "WHEN", "next, backfill: the start time"},
     [UNTIL] = {"until", 0, "WHEN", "backfill: the end time (default: now)"},
     [COUNT] = {"count", 'n', "N", "next: number of times to show (default: 5)"},
-    [TASK] = {"task", 0, "TASK", "apply: read FILE as a crontab whose lines run this task"},
+    [TASK] = {"task", 0, "TASK", "list: only this task; apply: read FILE as its crontab"},
     {NULL, 0, NULL, NULL},
 };
 
@@ -202,7 +204,8 @@ static int list(struct cli *cli, char **words, struct wishes *w) {
                                       "TASK",     "TIMES", "ZONE"};
   struct ff_list_schedules_args call = FF_ARGS(list_schedules);
   struct cli_pager pager = {cli, "list_schedules", "schedules", &call};
-  (void)words, (void)w;
+  (void)words;
+  call.task = w->put.execution_kind;
   call.namespace_ = ff_text(cli->namespace_);
   call.limit = 1000;
   if (cli_for_people()) cli_listing_begin(&pager, shown, CLI_COUNT(shown));
@@ -290,7 +293,7 @@ static const struct action {
 } actions[] = {
     {"next", EXPRESSION, 1, NO_STORE, next, WITH(ZONE) | WITH(FROM) | WITH(COUNT)},
     {"put", "NAME " EXPRESSION " TASK", 3, WRITES, put, WITH(JITTER + 1) - 1},
-    {"list", "no arguments", 0, READS, list, 0},
+    {"list", "no arguments", 0, READS, list, WITH(TASK)},
     {"get", "NAME", 1, READS, get, 0},
     {"pause", "NAME", 1, WRITES, hold, WITH(NOTE)},
     {"resume", "NAME", 1, WRITES, resume, WITH(MAKE_UP)},
@@ -378,6 +381,7 @@ static int take(struct cli *cli, struct wishes *w, int option, const char *value
       w->put.jitter_ms = (uint64_t)n;
       return CLI_OK;
     case TASK: w->put.execution_kind = ff_text(value); return CLI_OK;
+    case DYNAMIC: w->put.dynamic = true; return CLI_OK;
     case NOTE: w->note = value; return CLI_OK;
     case MAKE_UP: w->make_up = true; return CLI_OK;
     case FROM:

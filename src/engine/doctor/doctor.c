@@ -353,6 +353,7 @@ static enum ff_rc check_tasks(struct doctor *d, struct ff_error *error) {
   struct ff_list_schedules_result schedules;
   size_t paused = 0;
   TRY(read_step(d->e, OP_list_tasks, &args, &found, d->arena, error));
+  schedule_args.omit = TEXT_LIT("dynamic");
   TRY(read_step(d->e, OP_list_schedules, &schedule_args, &schedules, d->arena, error));
   for (size_t i = 0; i < found.tasks.count; i++) paused += found.tasks.items[i].paused_at != 0;
   if (schedules.orphaned.count)

@@ -29,6 +29,7 @@ static const bool is_point_read[OP_COUNT] = {
     [OP_read_execution_info] = true,
     [OP_read_execution_state] = true,
     [OP_read_history] = true,
+    [OP_read_run_history] = true,
     [OP_read_step] = true,
     [OP_read_stream] = true,
     [OP_read_summary] = true,

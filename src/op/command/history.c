@@ -152,24 +152,17 @@ static enum ff_rc read_finished(struct history_reader *reader, const struct exec
   return worst;
 }
 
-static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *result,
-                      struct ff_error *e) {
-  const struct ff_read_history_args *a = args;
-  struct ff_history *out = &((struct ff_read_history_result *)result)->history;
-  const struct handle_body *handle = prep;
-  struct fence fence = fence_of_handle(handle);
-  struct history_reader reader = {.tx = tx};
-  const struct execution *x = NULL;
+enum ff_rc history_read_page(struct history_reader *reader, const struct execution *x,
+                             uint64_t after, struct ff_history *out) {
+  struct tx *tx = reader->tx;
   struct step_list open = {0};
-  TRY(execution_load(tx, handle->execution, &x, e));
-  if (has_handle(a)) TRY(fence_check(tx, x, &fence, FENCE_LIGHT, e));
   history_identify(tx, x, out);
   out->complete = true;
   if (!x->step_count) return FF_OK;
-  uint64_t unread = x->steps_saved > a->after ? x->steps_saved - a->after : 0;
+  uint64_t unread = x->steps_saved > after ? x->steps_saved - after : 0;
   size_t room = unread < PAGE_STEPS ? (size_t)unread : PAGE_STEPS;
   struct ff_history_step *finished = arena_alloc(tx_arena(tx), (room + 1) * sizeof *finished);
-  enum ff_rc worst = read_finished(&reader, x, a->after, finished, out);
+  enum ff_rc worst = read_finished(reader, x, after, finished, out);
   if (out->complete) tx_note(load_open(tx, x, &open), &worst);
   TRY(worst);
   out->steps.items = finished;
@@ -178,8 +171,21 @@ static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *r
       arena_alloc(tx_arena(tx), (out->steps.count + open.count) * sizeof *all);
   out->steps.items = memcpy(all, finished, out->steps.count * sizeof *all);
   for (uint32_t i = 0; i < open.count; i++)
-    TRY(history_view_step(&reader, x, open.items[i], &all[out->steps.count++]));
+    TRY(history_view_step(reader, x, open.items[i], &all[out->steps.count++]));
   return FF_OK;
+}
+
+static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *result,
+                      struct ff_error *e) {
+  const struct ff_read_history_args *a = args;
+  struct ff_history *out = &((struct ff_read_history_result *)result)->history;
+  const struct handle_body *handle = prep;
+  struct fence fence = fence_of_handle(handle);
+  struct history_reader reader = {.tx = tx};
+  const struct execution *x = NULL;
+  TRY(execution_load(tx, handle->execution, &x, e));
+  if (has_handle(a)) TRY(fence_check(tx, x, &fence, FENCE_LIGHT, e));
+  return history_read_page(&reader, x, a->after, out);
 }
 
 const struct op_code op_code_read_history = {sizeof(struct handle_body), prepare,

@@ -18,9 +18,15 @@ bool history_has_room(const struct history_reader *);
 /* After FF_MISS the caller may go on to other steps, so that all values load in one round. */
 enum ff_rc history_view_step(struct history_reader *, const struct execution *, const struct step *,
                              struct ff_history_step *) MUST_USE;
+/* The steps after the seq `after`, as read_history returns them. */
+enum ff_rc history_read_page(struct history_reader *, const struct execution *, uint64_t after,
+                             struct ff_history *) MUST_USE;
 /* Sets `id` and `last`. */
 void history_identify(struct tx *, const struct execution *, struct ff_history *);
 
+/* Fills in everything but the history, and changes nothing. */
+void invocation_describe(struct tx *, const struct execution *, const struct ff_task *,
+                         struct ff_invocation *);
 /* Whether a claim returns the steps. */
 bool history_is_small(const struct execution *);
 /* The runs that a claim through apply_commands has just staged. `read` has their records from before the claim. */

@@ -90,12 +90,9 @@ static int64_t scheduled_for(struct ff_pairs tags) {
   return 0;
 }
 
-static enum ff_rc view_one(struct tx *tx, const struct execution *read, const struct ff_task *task,
-                           struct ff_invocation *out) {
-  const struct execution *x = NULL;
+void invocation_describe(struct tx *tx, const struct execution *x, const struct ff_task *task,
+                         struct ff_invocation *out) {
   int64_t scheduled_at = scheduled_for(task->tags);
-  TRY(tx_get_execution(tx, read, &x));
-  x = run_stream_begin_attempt(tx, x);
   *out =
       (struct ff_invocation){.task = *task,
                              .key = x->idempotency_key,
@@ -112,6 +109,14 @@ static enum ff_rc view_one(struct tx *tx, const struct execution *read, const st
   out->task.lane_id = execution_queue(x);
   if (!uuid_is_nil(x->parent_id))
     exec_id_format((struct exec_id){x->partition, x->parent_id}, &out->parent_execution_id);
+}
+
+static enum ff_rc view_one(struct tx *tx, const struct execution *read, const struct ff_task *task,
+                           struct ff_invocation *out) {
+  const struct execution *x = NULL;
+  TRY(tx_get_execution(tx, read, &x));
+  x = run_stream_begin_attempt(tx, x);
+  invocation_describe(tx, x, task, out);
   enum ff_rc rc = FF_OK;
   if (x->step_count) {
     struct execution *staged = tx_edit_execution(tx, x);

@@ -4,6 +4,7 @@
 #include "op/schedule/schedule.h"
 
 #include "base/json/json.h"
+#include "op/task/lines.h"
 
 enum { PAGE_DEFAULT = 100, PAGE_MAX = 1000 };
 
@@ -107,6 +108,8 @@ static enum ff_rc get_run(struct tx *tx, const void *args, const void *prep, voi
   r->schedule = view(tx, s);
   r->schedule.input_payload = s->payload;
   r->schedule.policy = s->policy;
+  r->extra_limits = lines_split(tx_arena(tx), s->extra_limits);
+  r->dynamic = s->is_dynamic;
   return FF_OK;
 }
 
@@ -129,6 +132,9 @@ static enum ff_rc list_prepare(const struct op_config *config, const void *args,
   p->from.namespace_ = text_present(a->namespace_) ? a->namespace_ : TEXT_LIT("");
   p->from.name = TEXT_LIT("");
   TRY(text_check(a->namespace_, "namespace", NAME_MAX_BYTES, e));
+  TRY(text_check(a->task, "task", NAME_MAX_BYTES, e));
+  if (a->omit.len && !text_equal_c(a->omit, "dynamic"))
+    return error_field(e, FF_CODE_invalid_input, "omit", "must be `dynamic` or absent");
   if (!text_nonempty(a->cursor)) return FF_OK;
   size_t len = a->cursor.len;
   while (len && a->cursor.ptr[len - 1] != '\n') len--;
@@ -147,8 +153,18 @@ static enum ff_rc list_prepare(const struct op_config *config, const void *args,
 /* Nothing lies at its beginning: names are not empty. */
 static void list_declare(struct declare *d, const void *args, const void *prep) {
   const struct list_prep *p = prep;
-  (void)args;
-  declare_scan(d, INDEX_schedule_by_name, &p->from, true, p->limit + 1);
+  const struct ff_list_schedules_args *a = args;
+  if (!a->task.len && !a->omit.len)
+    declare_scan(d, INDEX_schedule_by_name, &p->from, true, p->limit + 1);
+}
+
+static enum ff_rc open_list(struct tx *tx, const struct ff_list_schedules_args *a,
+                            const struct list_prep *p, struct tx_scan *scan) {
+  struct schedule from = p->from;
+  enum index_id index = a->omit.len ? schedule_static_index(tx) : INDEX_schedule_by_name;
+  if (a->task.len && tx_format_raised(tx)) index = INDEX_schedule_by_task;
+  from.execution_kind = a->task;
+  return tx_scan_open(tx, index, &from, true, p->limit + 1, scan);
 }
 
 static enum ff_rc list_run(struct tx *tx, const void *args, const void *prep, void *result,
@@ -161,18 +177,21 @@ static enum ff_rc list_run(struct tx *tx, const void *args, const void *prep, vo
   struct tx_scan scan;
   size_t count = 0;
   (void)e;
-  TRY(tx_scan_open(tx, INDEX_schedule_by_name, &p->from, true, p->limit + 1, &scan));
-  for (;;) {
+  TRY(open_list(tx, a, p, &scan));
+  const struct schedule *last = &p->from;
+  for (uint32_t examined = 0;; examined++) {
     const void *record = NULL;
     TRY(tx_scan_next(&scan, &record));
     const struct schedule *s = record;
     if (!s || (text_present(a->namespace_) && !text_equal(s->namespace_, a->namespace_))) break;
-    if (count == p->limit) {
-      const struct ff_schedule *last = &items[count - 1];
+    if (examined == p->limit) {
       r->next_cursor = arena_printf(tx_arena(tx), TEXT_FMT "\n" TEXT_FMT,
                                     TEXT_ARG(last->namespace_), TEXT_ARG(last->name));
       break;
     }
+    last = s;
+    if (a->task.len && !text_equal(s->execution_kind, a->task)) continue;
+    if (a->omit.len && s->is_dynamic) continue;
     items[count++] = view(tx, s);
     if (s->orphaned) orphaned[r->orphaned.count++] = s->name;
   }

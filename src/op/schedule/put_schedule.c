@@ -5,12 +5,14 @@
  * same definition again, or at the same moment as others, changes nothing.
  */
 #include "op/schedule/schedule.h"
+#include "op/task/lines.h"
+#include "op/task/task.h"
 
 #define JITTER_MAX_MS 86400000u
 
 struct put_prep {
   struct schedule key; /* first: schedule_declare */
-  struct ff_str lane, tags;
+  struct ff_str lane, tags, extra_limits;
   uint64_t jitter_ms;
 };
 
@@ -19,6 +21,8 @@ static enum ff_rc check_words(const struct ff_put_schedule_args *a, struct ff_er
     return error_field(e, FF_CODE_invalid_input, "missed", "must be latest, all or none");
   if (a->overlap >= FF_schedule_overlap_COUNT)
     return error_field(e, FF_CODE_invalid_input, "overlap", "must be skip, queue, allow or cancel");
+  if (a->dynamic && !a->execution_kind.len)
+    return error_field(e, FF_CODE_invalid_input, "execution_kind", "must not be empty");
   if (a->jitter_ms > JITTER_MAX_MS)
     return error_field(e, FF_CODE_invalid_input, "jitter_ms",
                        "must be at most %u ms (one day), got %llu", JITTER_MAX_MS,
@@ -40,6 +44,12 @@ static enum ff_rc check_runs(const struct op_config *config, const struct ff_put
                                           .policy = a->policy};
   struct create_prep create = {.id = {0}};
   TRY(create_check(config, &args, &create, arena, e));
+  if (a->extra_limits.count) {
+    struct task_options options = {.extra_limits = a->extra_limits};
+    TRY(format_require(config_format(config), 8, "a schedule with extra_limits", e));
+    TRY(task_options_prepare(&options, &create, arena, e));
+    p->extra_limits = lines_join(arena, a->extra_limits);
+  }
   p->lane = create.lane;
   p->tags = tags_encode(arena, a->tags);
   return FF_OK;
@@ -70,7 +80,8 @@ static bool same(const struct schedule *s, const struct ff_put_schedule_args *a,
          text_equal(s->payload_encoding, a->payload_encoding) && s->priority == a->priority &&
          text_equal(s->creator_identity, a->creator_identity) && text_equal(s->policy, a->policy) &&
          s->missed == a->missed && s->overlap == a->overlap && s->jitter_ms == p->jitter_ms &&
-         text_equal(s->source, a->source);
+         text_equal(s->source, a->source) && s->is_dynamic == a->dynamic &&
+         text_equal(s->extra_limits, p->extra_limits);
 }
 
 static void define(struct schedule *s, const struct ff_put_schedule_args *a,
@@ -89,6 +100,8 @@ static void define(struct schedule *s, const struct ff_put_schedule_args *a,
   s->overlap = a->overlap;
   s->jitter_ms = p->jitter_ms;
   s->source = a->source;
+  s->is_dynamic = a->dynamic;
+  s->extra_limits = p->extra_limits;
   s->revision++;
 }
 
@@ -100,8 +113,8 @@ static enum ff_rc store_run(struct tx *tx, const void *args, const void *prep, v
   const struct schedule *stored = NULL;
   const struct execution *run = NULL;
   int64_t now = tx_clock(tx, tx_now(tx));
-  (void)e;
   TRY(tx_get_schedule(tx, &p->key, &stored));
+  if (a->put->dynamic) TRY(schedule_check_undeclared(stored, e));
   if (stored && same(stored, a->put, p)) {
     r->outcome = FF_outcome_already_set;
     r->next_at = schedule_shown(tx, stored->next_at);

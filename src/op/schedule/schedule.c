@@ -8,6 +8,8 @@
 #include "op/schedule/schedule.h"
 
 #include "base/time/zone.h"
+#include "op/task/lines.h"
+#include "op/task/schedules.h"
 #include "op/task/task.h"
 
 /* ---- finding ---- */
@@ -40,6 +42,15 @@ enum ff_rc schedule_load(struct tx *tx, const void *prep, const struct schedule 
                          struct ff_error *e) {
   TRY(tx_get_schedule(tx, prep, out));
   return *out ? FF_OK : error_set(e, FF_CODE_schedule_not_found, "no schedule has this name");
+}
+
+enum ff_rc schedule_check_undeclared(const struct schedule *s, struct ff_error *e) {
+  if (!s || !schedule_belongs_to_task(s)) return FF_OK;
+  return error_field(e, FF_CODE_invalid_input, "name",
+                     "the schedule \"" TEXT_FMT
+                     "\" is declared in the code of its task; change it "
+                     "there, or use another name",
+                     TEXT_ARG(s->name));
 }
 
 /* ---- runs ---- */
@@ -91,6 +102,9 @@ enum ff_rc schedule_start(struct tx *tx, struct schedule *s, struct uuid id, int
                                           .policy = s->policy};
   if (!text_nonempty(s->namespace_)) args.namespace_ = (struct ff_str){0};
   TRY(create_check(tx_config(tx), &args, &prep, tx_arena(tx), e));
+  struct task_options options = {.extra_limits = lines_split(tx_arena(tx), s->extra_limits)};
+  if (options.extra_limits.count) TRY(task_options_prepare(&options, &prep, tx_arena(tx), e));
+  prep.was_accepted = true; /* a deploy that adds limits to the task must not stop the schedule */
   /* put_schedule has checked its own tags, and the two that are added don't count toward the limit. */
   args.tags = tags_of_run(tx_arena(tx), s, at);
   TRY(create_check_lane(tx, prep.lane, e));

@@ -64,6 +64,12 @@ define("cart", async (task, { key, items }) => {
   return total;
 });
 
+define("review", (task, { order_key }) =>
+  task.step("check", async () => (await app.check({ run: order_key }))[0].verdict, { retries: 5 }),
+);
+
+define("digest", (task, { key }) => sideEffect(task, `${key}/${task.tags.scheduled_for}`, "send", {}));
+
 define("receipt", (task, { key, gate }) => sideEffect(task, key, "send", { work: () => passGate(gate) }));
 
 async function serveTravel() {

@@ -80,6 +80,17 @@ def cart(task, key, items):
 
 
 @define
+def review(task, key, order_key):
+    """Replays a run that may be executing on another pod."""
+    return task.options(retries=5).step("check", lambda: app.check(run=order_key)[0].verdict)
+
+
+@define
+def digest(task, key):
+    return side_effect(task, f"{key}/{task.tags['scheduled_for']}", "send")
+
+
+@define
 def receipt(task, key, gate=None):
     return side_effect(task, key, "send", work=lambda token: pass_gate(gate))
 

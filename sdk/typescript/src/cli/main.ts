@@ -3,10 +3,11 @@
 
 import { FlowFabricError } from "../client/errors.js";
 import { VERSION } from "../worker.js";
+import { check, debug } from "./check.js";
 import { type Command, say, UsageError } from "./command.js";
 import { work } from "./work.js";
 
-const COMMANDS = new Map<string, Command>([["work", work]]);
+const COMMANDS = new Map<string, Command>(Object.entries({ work, check, debug }));
 
 const HELP = `Usage: flowfabric COMMAND [options]
 

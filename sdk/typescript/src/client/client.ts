@@ -2,11 +2,18 @@ import { Connection, openTransport, type Transport } from "./connection.js";
 import { type Contract, type SchemaInput, type SchemaOutput, specOf } from "./contract.js";
 import { describeRun, queryString, type RunDescription, type RunStatus } from "./descriptions.js";
 import { BadValue } from "./errors.js";
-import { TaskHandle } from "./handle.js";
+import { childSpec, type ChildTask, TaskHandle } from "./handle.js";
 import { Hooks, type Logger, type Middleware } from "./hooks.js";
 import { relay } from "./relay.js";
 import { findRun, Run } from "./run.js";
 import type { TokenSource } from "./run-token.js";
+import {
+  deleteSchedule,
+  listSchedules,
+  putSchedule,
+  type ScheduleDescription,
+  type ScheduleOptions,
+} from "./schedules.js";
 import { checkOptions } from "./values.js";
 
 /** Options of a `Client`. */
@@ -92,6 +99,41 @@ export class Client {
       if (!page.next) return;
       [after, left] = [page.next, left - page.runs.length];
     }
+  }
+
+  /**
+   * Creates or replaces a schedule at run time, such as one for each user. Deploys never change it. If `cron` and `zone`
+   * are unchanged, it keeps its next time. A paused schedule stays paused.
+   */
+  async schedule<I, R>(
+    name: string,
+    cron: string,
+    task: ChildTask<I, R>,
+    input: NoInfer<I>,
+    options: ScheduleOptions = {},
+  ): Promise<void> {
+    this.#checkUndeclared(name);
+    await putSchedule(this.connection, { name, cron, spec: childSpec(task), input }, options);
+  }
+
+  /** Deletes a schedule, and returns whether it existed. Its runs are not affected. */
+  async unschedule(name: string): Promise<boolean> {
+    this.#checkUndeclared(name);
+    return deleteSchedule(this.connection, name);
+  }
+
+  /** Yields the store's schedules by name, including those that tasks declare. */
+  async *schedules(filter: { task?: string | { readonly name: string } } = {}): AsyncGenerator<ScheduleDescription> {
+    checkOptions(filter, ["task"]);
+    yield* listSchedules(this.connection, typeof filter.task === "object" ? filter.task?.name : filter.task);
+  }
+
+  /** @internal */
+  protected declaresSchedule?(name: string): boolean;
+
+  #checkUndeclared(name: string): void {
+    if (!this.declaresSchedule?.(name)) return;
+    throw new BadValue("name", `a task declares the schedule "${name}"`, "change it in the task, or use another name");
   }
 
   /** Answers a browser's request for a run's status or stream, if it has that run's token. Use it as a GET route. */

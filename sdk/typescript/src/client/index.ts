@@ -18,6 +18,7 @@ export type { Activity, Outcome } from "./activity.js";
 export type { FailedAttempt, Logger, Middleware } from "./hooks.js";
 export type { Duration, Json, NotJson, Rich, Schema, Stored, ValueMode } from "./values.js";
 export type { OrmTransaction, Transaction } from "./orms.js";
+export type { ScheduleDescription, ScheduleOptions } from "./schedules.js";
 export type { TokenSource } from "./run-token.js";
 export type { RunEvent, RunSnapshot } from "./watch.js";
 export type { StoredError } from "./errors.js";

@@ -45,7 +45,7 @@ function followsLongWait({ claim, history }: Invocation): boolean {
   return Date.now() - Number(`0x${high}${low}`) > LONG_WAIT_MS;
 }
 
-async function callHandler(all: Runs): Promise<void> {
+export async function callHandler(all: Runs): Promise<void> {
   const { schema, spec, isBatch, handler } = all[0].definition;
   const inputs = new Map(
     all.map((run) => [run, unpack(readValue(run.claim, "input"), run.claim.input_types, "input")]),

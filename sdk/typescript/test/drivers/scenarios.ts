@@ -6,6 +6,9 @@ import { App, StepFailed, type Task, type TaskHandle, TimeoutError } from "flowf
 import { z } from "zod";
 
 type Entry =
+  | { check: string; script: Entry[] }
+  | { schedule: string; name: string; cron: string }
+  | { unschedule: string; name: string }
   | { step: string; value?: unknown; gate?: boolean; fails?: string }
   | { sleep: string; ms: number }
   | { expose: string; number: number }
@@ -41,7 +44,26 @@ async function deliver(key: string, signalKeys: string[]): Promise<unknown[]> {
   return results.flat();
 }
 
+async function check(run: string, script: Entry[]): Promise<unknown> {
+  const next = new App(FF_URL);
+  next.task("play", async (task) => {
+    for (const entry of script) await perform(task, entry);
+  });
+  const [result] = await next.check({ run });
+  return [result!.verdict, result!.step ?? null];
+}
+
+async function schedule(name: string, cron: string): Promise<unknown> {
+  await app.schedule(name, cron, play, { script: [] });
+  const listed = [];
+  for await (const one of app.schedules({ task: play })) listed.push([one.name, one.cron]);
+  return listed;
+}
+
 async function perform(task: Task, entry: Entry): Promise<unknown> {
+  if ("check" in entry) return task.step(entry.check, () => check(task.id, entry.script));
+  if ("schedule" in entry) return task.step(entry.schedule, () => schedule(entry.name, entry.cron));
+  if ("unschedule" in entry) return task.step(entry.unschedule, () => app.unschedule(entry.name));
   try {
     if ("step" in entry) return await task.step(entry.step, () => happen(entry));
     if ("webhooks" in entry) return await task.step(entry.webhooks, () => deliver(entry.webhooks, entry.keys));

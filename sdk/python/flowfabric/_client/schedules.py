@@ -1,0 +1,99 @@
+"""Creates, deletes and lists schedules at run time."""
+
+import dataclasses
+import json
+import re
+from typing import Any
+
+from .._definition.registry import Tasks
+from .._transport.connection import Request
+from .._transport.exchange import Exchange, call_operation
+from ..call import Call, Options
+from ..descriptions import read_time
+from ..duration import Duration, milliseconds
+from ..errors import BadValue, FlowFabricError
+from ..schedule import Schedule
+from ..submitter import Submitter
+
+PAGE_SCHEDULES = 500
+RUN_OPTIONS = ("lane", "priority", "tags", "limits", "extra_limits", "share")  # all others apply to a single run
+DEFAULT_OPTIONS = Options(lane="")
+
+
+def put_schedule(tasks: Tasks, name: str, call: Call[Any], jitter: Duration | None, **words: str) -> Exchange[None]:
+    check_schedule_name(tasks, name)
+    for field, word in words.items():
+        check_string(word, field)
+    if not isinstance(call, Call):
+        raise BadValue("call", f"expected a call, got {call!r}", "pass a value such as digest.call(user)")
+    fields = {"name": name, **words, **overrides_of(call, tasks)}
+    if jitter is not None:
+        fields["jitter"] = f"{milliseconds(jitter, 'jitter')}ms"
+    yield from post("/v1/schedule", f'{json.dumps(fields)[:-1]},"input":{call.input}}}')
+
+
+def delete_schedule(tasks: Tasks, name: str) -> Exchange[bool]:
+    check_schedule_name(tasks, name)
+    return bool((yield from post("/v1/unschedule", json.dumps({"name": name})))["deleted"])
+
+
+def list_schedules(task: object, cursor: str) -> Exchange[tuple[list[Schedule], str | None]]:
+    """Returns a page, and the cursor of the next one."""
+    name = task_name_of(task)
+    answer = yield from call_operation("list_schedules", namespace="", task=name, cursor=cursor, limit=PAGE_SCHEDULES)
+    schedules = map(read_schedule, answer.body["schedules"])
+    # An older server ignores the filter.
+    return [one for one in schedules if name in (None, one.task)], answer.body.get("next_cursor") or None
+
+
+def task_name_of(task: object) -> str | None:
+    return task.name if isinstance(task, Submitter) else None if task is None else check_string(task, "task")
+
+
+def check_string(value: object, field: str) -> str:
+    if not isinstance(value, str) or not value:
+        raise BadValue(field, f"expected a non-empty string, got {value!r}")
+    return value
+
+
+def check_schedule_name(tasks: Tasks, name: str) -> None:
+    """The server checks this too, but knows a decorator only once it has been deployed."""
+    task = tasks.get(re.sub(r"#\d+$", "", check_string(name, "name")))
+    count = len(task.definition.schedules) if task else 0
+    if task and name in [f"{task.name}#{index + 1}" if index else task.name for index in range(count)]:
+        problem = f"the schedule {name!r} is declared with @app.cron"
+        raise BadValue("name", problem, "change the decorator, or use another name")
+
+
+def overrides_of(call: Call[Any], tasks: Tasks) -> dict[str, Any]:
+    """A schedule outlives many deploys, so it stores only the options that differ from the task's."""
+    options = call.options
+    for name, default in vars(DEFAULT_OPTIONS).items():
+        if name not in RUN_OPTIONS and getattr(options, name) != default:
+            option = "expires" if name == "expiry" else name.removesuffix("_ms")
+            raise BadValue(option, "a scheduled call cannot have this option", "remove it")
+    if task := tasks.get(call.task):
+        inherited = [name for name in RUN_OPTIONS if getattr(options, name) == getattr(task._defined_options, name)]
+        options = dataclasses.replace(options, **{name: getattr(DEFAULT_OPTIONS, name) for name in inherited})
+    return dataclasses.replace(call, options=options, policy={}, definition=None, trace=None).fields()
+
+
+def post(path: str, body: str) -> Exchange[Any]:
+    try:
+        return (yield Request("POST", path, body.encode()))
+    except FlowFabricError as problem:
+        if problem.code != "invalid_input":
+            raise
+        detail = str(problem).removeprefix("invalid_input: ").removeprefix(f"{problem.field}: ")
+        raise BadValue(problem.field, detail) from None
+
+
+def read_schedule(fields: dict[str, Any]) -> Schedule:
+    return Schedule(
+        name=fields["name"],
+        cron=fields["expression"],
+        zone=fields.get("zone") or "UTC",
+        task=fields.get("execution_kind") or "",
+        paused=bool(fields.get("paused_at")),
+        next_at=read_time(fields, "next_at"),
+    )

@@ -1,0 +1,25 @@
+"""A stored schedule."""
+
+import dataclasses
+import datetime
+
+
+@dataclasses.dataclass(frozen=True)
+class Schedule:
+    """A schedule, as `App.schedules` lists it.
+
+    Attributes:
+        name: The schedule's name.
+        cron: Its cron expression or interval.
+        zone: The IANA time zone of the expression.
+        task: The name of the task that it runs.
+        paused: Whether an operator has paused it.
+        next_at: The next scheduled time without jitter, or `None` if there is none.
+    """
+
+    name: str
+    cron: str
+    zone: str
+    task: str
+    paused: bool
+    next_at: datetime.datetime | None

@@ -1,0 +1,62 @@
+// Schedules that are created at run time.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { App, TestApp } from "flowfabric";
+import { z } from "zod";
+import { collect } from "./helpers.js";
+
+void test("a schedule for each user", async (context) => {
+  const app = new App("unused.db");
+  const sent: unknown[] = [];
+  const digest = app.task("digest", { values: "rich" }, (task, topics: Set<string>) => {
+    sent.push([topics, task.tags.user, task.scheduledFor?.toISOString()]);
+  });
+  const clock = await TestApp.start(app, { now: new Date("2030-01-01") });
+  context.after(() => clock.close());
+  const options = {
+    zone: "Europe/Berlin",
+    tags: { user: "ada" },
+    limits: ["mail"],
+    extraLimits: ["user:ada"],
+    share: "a",
+  };
+  await app.schedule("digest/ada", "0 9 * * *", digest, new Set(["old"]));
+  await app.schedule("digest/ada", "0 9 * * *", digest, new Set(["new"]), { ...options, jitter: "5m" });
+  await app.schedule("other", "@yearly", app.remote("other"), null);
+  const nextAt = new Date("2030-01-01T08:00Z");
+  assert.deepEqual(await collect(app.schedules({ task: digest })), [
+    { name: "digest/ada", cron: "0 9 * * *", zone: "Europe/Berlin", task: "digest", paused: false, nextAt },
+  ]);
+  await clock.advance("1d");
+  assert.deepEqual([await app.unschedule("digest/ada"), await app.unschedule("digest/ada")], [true, false]);
+  await clock.advance("1d");
+  assert.deepEqual(sent, [[new Set(["new"]), "ada", nextAt.toISOString()]]);
+});
+
+void test("invalid arguments store nothing", async (context) => {
+  const [app, other] = [new App("unused.db"), new App("unused.db")];
+  const report = app.task("report", { schedule: "@daily", input: z.object({}) }, () => undefined);
+  const clock = await TestApp.start(app, { clients: [other] });
+  context.after(() => clock.close());
+  const rejects = (call: Promise<unknown>, field: string) => assert.rejects(call, { name: "BadValue", field });
+  for (const [field, value] of Object.entries({
+    key: "k",
+    delay: 1,
+    startAt: new Date(),
+    zone: "Mars",
+    jitter: "2d",
+  })) {
+    await rejects(app.schedule("a", "@daily", report, {}, { [field]: value }), field);
+  }
+  await rejects(app.schedule("a", "61 * * * *", report, {}), "cron");
+  await rejects(app.schedule("a", "@daily", report, 7 as never), "input");
+  for (const caller of [app, other]) {
+    await rejects(caller.schedule("report", "@hourly", report, {}), "name");
+    await rejects(caller.unschedule("report"), "name");
+  }
+  assert.deepEqual(
+    (await collect(app.schedules())).map(({ cron }) => cron),
+    ["@daily"],
+  );
+});
