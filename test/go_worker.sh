@@ -3,9 +3,10 @@
 set -eu
 example=$SOURCE_DIR/examples/go-worker
 worker=$PWD/go-worker
+# shellcheck source=go/env.inc
+. "$SOURCE_DIR/test/go/env.inc"
 # The example has no dependencies, so nothing may be downloaded.
-export GOFLAGS=-buildvcs=false GOPROXY=off GOTOOLCHAIN=local
-[ -n "${HOME:-}" ] || export GOCACHE="$PWD/cache"
+export GOPROXY=off CGO_ENABLED=0
 
 fail() {
   echo "$1" >&2

@@ -1,4 +1,4 @@
-"""Compares FlowFabric with other engines: Python with Python, and Node.js with Node.js.
+"""Compares FlowFabric with other engines: Python with Python, Node.js with Node.js, and Go with Go.
 
 The engines take turns, each on a fresh server that syncs every write. Every result is verified. The tables show the
 medians of the rounds, and the files in --output are updated after each measurement.

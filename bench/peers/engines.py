@@ -11,7 +11,7 @@ ON_VALKEY = servers.flowfabric_on(servers.valkey)
 @dataclass(frozen=True)
 class Engine:
     language: str
-    adapter: str  # python/with_ADAPTER.py or node/ADAPTER.js, which explains the engine's settings
+    adapter: str  # python/with_ADAPTER.py, node/ADAPTER.js or go/ADAPTER.go, which explains the engine's settings
     title: str
     store: str
     serve: servers.Server
@@ -50,6 +50,9 @@ ENGINES = [
     Engine("node", "dbos", "DBOS", "PostgreSQL", servers.postgres, 1000, 64, "@dbos-inc/dbos-sdk"),
     Engine("node", "openworkflow", "OpenWorkflow", "PostgreSQL", servers.postgres, 200, 32, "openworkflow"),
     Engine("node", "restate", "Restate", "Built-in", servers.restate, 1000, 100, "@restatedev/restate-sdk"),
+    Engine("go", "river", "River", "PostgreSQL", servers.postgres, 10000, 0, "riverqueue/river"),
+    Engine("go", "flowfabric", "FlowFabric", "PostgreSQL", servers.postgres, 10000, 1000),
+    Engine("go", "dbos", "DBOS", "PostgreSQL", servers.postgres, 2000, 300, "dbos-inc/dbos-transact-golang"),
 ]
 
 # Tasks that run in a pool of processes, so that a timeout can kill them. `--isolated` compares these.

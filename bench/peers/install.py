@@ -1,7 +1,8 @@
-"""Installs the pinned versions of the other engines into build/peers, and builds our TypeScript SDK."""
+"""Installs the pinned versions of the other engines into build/peers, and builds our SDKs."""
 
 import json
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -20,6 +21,8 @@ TEMPORAL = "temporalio-cli=1.7.0"
 def pinned_version(engine: Engine) -> str:
     if engine.language == "node":
         versions: dict[str, str] = json.loads((HERE / "node/package.json").read_text())["dependencies"]
+    elif engine.language == "go":
+        versions = dict(re.findall(r"github\.com/(\S+) v(\S+)", (HERE / "go/go.mod").read_text()))
     else:
         lines = [line for line in REQUIREMENTS.read_text().splitlines() if "==" in line]
         versions = dict(line.split("==") for line in lines)
@@ -64,6 +67,11 @@ def build_typescript_sdk() -> None:
         run("node", "scripts/build.js", folder=sdk)
 
 
+def build_go_driver() -> None:
+    script = 'SOURCE_DIR=$PWD; . test/go/env.inc; CGO_ENABLED=0 go -C bench/peers/go build -o "$0"'
+    run("sh", "-ec", script, INSTALLED / "go/driver")
+
+
 def install(engines: list[Engine]) -> None:
     """Installs only what the chosen engines need."""
     if any(engine.language == "python" and not engine.is_ours for engine in engines):
@@ -78,3 +86,5 @@ def install(engines: list[Engine]) -> None:
             shutil.copy(script, INSTALLED / "node")
     if any(engine.language == "node" and engine.is_ours for engine in engines):
         build_typescript_sdk()
+    if any(engine.language == "go" for engine in engines):
+        build_go_driver()

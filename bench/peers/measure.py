@@ -18,6 +18,8 @@ FAILURES = (RuntimeError, OSError, ValueError, subprocess.SubprocessError)
 def driver_command(engine: Engine) -> list[str]:
     if engine.language == "node":
         return ["node", "--no-deprecation", str(INSTALLED / "node/driver.js")]
+    if engine.language == "go":
+        return [str(INSTALLED / "go/driver")]
     python = INSTALLED / "python/bin/python"
     return [str(python) if python.exists() else sys.executable, "-m", "peers.python.driver"]
 

@@ -18,7 +18,7 @@ Results = dict[Engine, list[Figures]]
 Row = dict[str, Any]
 Rows = list[Row]
 OURS = "FlowFabric"
-LANGUAGES = {"python": "Python", "node": "Node.js"}
+LANGUAGES = {"python": "Python", "node": "Node.js", "go": "Go"}
 STORES = ["SQLite", "PostgreSQL", "Valkey", "Built-in"]
 WORKFLOW_COLUMNS = {
     "ten_steps_p50": "Ten steps, p50, ms",
@@ -41,11 +41,14 @@ TABLES = [
     ("python", "Workflows", WORKFLOW_COLUMNS),
     ("node", "Jobs", JOB_COLUMNS | NODE_COLUMNS),
     ("node", "Workflows", WORKFLOW_COLUMNS),
+    ("go", "Jobs", JOB_COLUMNS | NODE_COLUMNS),
+    ("go", "Workflows", WORKFLOW_COLUMNS),
 ]
 CHARTS = [
     (language, figure, f"{name}: {title}")
     for figure, title in (JOB_RATES | {"steps": "Steps/s"}).items()
     for language, name in LANGUAGES.items()
+    if language != "go"  # the chart has two columns
 ]
 
 
@@ -116,7 +119,8 @@ def speedups(rows: Rows) -> str:
             if theirs["engine"] != OURS and store in ours:
                 cells = [speedup(ours[store], theirs, figure) for figure in SPEEDUP_COLUMNS]
                 lines.append([name, theirs["engine"], store, *cells])
-    lines.sort(key=lambda line: (line[0] != "Python", line[2] == "SQLite"))  # the closest comparisons come first
+    names = list(LANGUAGES.values())
+    lines.sort(key=lambda line: (names.index(line[0]), line[2] == "SQLite"))  # the closest comparisons come first
     return format_table(["SDKs", "Compared with", "FlowFabric on", *SPEEDUP_COLUMNS.values()], lines) if lines else ""
 
 

@@ -112,6 +112,51 @@ static const char shop_mts[] =
     "console.log(await order.run({ card: \"visa\", cents: 4200 }, { key: \"order-7\" }));\n"
     "await app.close();\n";
 
+static const char main_go[] =
+    "package main\n"
+    "\n"
+    "import (\n"
+    "\t\"context\"\n"
+    "\t\"fmt\"\n"
+    "\t\"log\"\n"
+    "\n"
+    "\t\"flowfabric\"\n"
+    ")\n"
+    "\n"
+    "type Order struct {\n"
+    "\tCard  string `json:\"card\"`\n"
+    "\tCents int    `json:\"cents\"`\n"
+    "}\n"
+    "\n"
+    "var orderTask = flowfabric.NewTask(\"order\", &flowfabric.TaskOptions{Retries: 5}, process)\n"
+    "\n"
+    "func process(ctx context.Context, order Order) (string, error) {\n"
+    "\t// A step runs at least once. After its result is saved, a retry reuses it.\n"
+    "\treturn flowfabric.Step(ctx, \"charge\", func(ctx context.Context) (string, error) {\n"
+    "\t\treturn fmt.Sprintf(\"paid %d with %s\", order.Cents, order.Card), nil\n"
+    "\t})\n"
+    "}\n"
+    "\n"
+    "func main() {\n"
+    "\tctx := context.Background()\n"
+    "\tclient, err := flowfabric.Open(\"shop.db\", nil) // or a database or server URL\n"
+    "\tif err != nil {\n"
+    "\t\tlog.Fatal(err)\n"
+    "\t}\n"
+    "\tdefer client.Close() // finishes running tasks\n"
+    "\n"
+    "\tconfig := flowfabric.WorkerConfig{Tasks: []flowfabric.AnyTask{orderTask}}\n"
+    "\tif _, err := client.StartWorker(ctx, config); err != nil {\n"
+    "\t\tlog.Fatal(err)\n"
+    "\t}\n"
+    "\toptions := &flowfabric.SubmitOptions{Key: \"order-7\"}\n"
+    "\treceipt, err := orderTask.Run(ctx, client, Order{\"visa\", 4200}, options)\n"
+    "\tif err != nil {\n"
+    "\t\tlog.Fatal(err)\n"
+    "\t}\n"
+    "\tfmt.Println(receipt)\n"
+    "}\n";
+
 /* What is written for a language, and what to do then, where %s is the folder. */
 struct file {
   const char *name, *text;
@@ -123,6 +168,10 @@ static const struct language {
     {"c",
      "run `ff dev` in another terminal, then: make -C %s && %s/worker",
      {{"worker.c", worker_c}, {"Makefile", makefile}, {"README.md", readme}}},
+    {"go",
+     "cd %s && go mod init shop && go mod edit -replace flowfabric=/path/to/clone/sdk/go && "
+     "go mod tidy && go run .",
+     {{"main.go", main_go}}},
     {"python", "cd %s && python3 shop.py", {{"shop.py", shop_py}}},
     {"typescript", "cd %s && npx tsx shop.mts", {{"shop.mts", shop_mts}}},
 };
@@ -176,7 +225,7 @@ static int run_init(struct cli *cli, int argc, char **argv) {
   int code = cli_args_next(&args);
   if (code != CLI_ARGS_END) return cli_args_stop(code);
   const struct language *l = args.word_count ? find_language(args.words[0]) : NULL;
-  if (!l) return cli_usage(cli, "init expects a language: c, python or typescript");
+  if (!l) return cli_usage(cli, "init expects a language: c, go, python or typescript");
   if (args.word_count > 2) return cli_usage(cli, "init expects at most one directory");
   const char *folder = args.word_count == 2 ? args.words[1] : ".";
   if (!*folder || strlen(folder) > 4000)
@@ -186,17 +235,18 @@ static int run_init(struct cli *cli, int argc, char **argv) {
 
 const struct cli_verb cli_verb_init = {
     .name = "init",
-    .summary = "create a starter project in C, Python or TypeScript",
-    .usage = "init c|python|typescript [DIR]",
+    .summary = "create a starter project in C, Go, Python or TypeScript",
+    .usage = "init c|go|python|typescript [DIR]",
     .examples = "ff init c hello && cd hello && make\nff init python shop\n"
                 "ff init typescript store",
     .notes = "For C, writes worker.c, Makefile and README.md. The Makefile finds the library\n"
              "with pkg-config. For Python, writes shop.py, which needs the Python SDK.\n"
              "For TypeScript, writes shop.mts, which needs the TypeScript SDK.\n"
+             "For Go, writes main.go, which needs the Go SDK.\n"
              "\n"
              "The files are written to DIR, or to the current directory. If any of them\n"
              "already exists, nothing is written.",
-    .words = "c python typescript",
+    .words = "c go python typescript",
     .storeless = true,
     .run = run_init,
 };

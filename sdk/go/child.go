@@ -1,0 +1,110 @@
+package flowfabric
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+)
+
+// RunChild starts a run of t as a child of the current run, and waits for its result. If the child doesn't complete,
+// the error is a [*StepError]. The options are [WithKey] and [WithRunOptions].
+func (t *Task[In, Out]) RunChild(ctx context.Context, name string, input In, options ...Option) (result Out, err error) {
+	o, err := applyOptions(options, "WithRunOptions")
+	cmd, problem := t.childCommand(ctx, "input", input, &o)
+	if err = cmp.Or(err, problem); err != nil {
+		return result, err
+	}
+	return await[Out](ctx, commandOperation("child", name, o.key, cmd))
+}
+
+// Child is a child run that has started.
+type Child[Out any] struct {
+	ID string
+
+	step       stepID
+	isDetached bool
+}
+
+// StartChild starts a child run without waiting for it. Unless the child is [Detached], it is cancelled when its
+// parent finishes. The other options are [WithKey] and [WithRunOptions].
+func (t *Task[In, Out]) StartChild(ctx context.Context, name string, input In, options ...Option) (*Child[Out], error) {
+	o, err := applyOptions(options, "WithRunOptions", "Detached")
+	cmd, problem := t.childCommand(ctx, "input", input, &o)
+	if err = cmp.Or(err, problem); err != nil {
+		return nil, err
+	}
+	op := commandOperation("child", name, o.key, cmd)
+	op.isUnordered, op.isShared = true, true
+	if err := op.perform(ctx); err != nil {
+		return nil, err
+	}
+	return &Child[Out]{op.outcomes[0].Child, stepID{name, o.key}, o.detached}, nil
+}
+
+// Result waits for the child. If the child doesn't complete, the error is a [*StepError].
+func (c *Child[Out]) Result(ctx context.Context) (result Out, err error) {
+	if c.isDetached {
+		return result, invalid(c.step.Name, "the child is detached; use Task.Find with its ID in a step")
+	}
+	op := commandOperation("child", c.step.Name, c.step.Key, &command{Type: "start_child"})
+	op.isShared = true
+	return await[Out](ctx, op)
+}
+
+// RunChildren runs a child for each input, waits for all of them and returns their results in order. If some don't
+// complete, it returns the other results together with [ItemErrors]. The options are [WithKey], [WithRunOptions] and
+// [WithConcurrency].
+func (t *Task[In, Out]) RunChildren(ctx context.Context, name string, inputs []In, options ...Option) ([]Out, error) {
+	o, err := applyOptions(options, "WithRunOptions", "WithConcurrency")
+	if err = cmp.Or(err, checkText("key", o.key, 0, 256)); err != nil {
+		return nil, err
+	}
+	commands := make(map[string]*command, len(inputs))
+	op := &operation{kind: "child", name: name, concurrency: o.concurrency}
+	op.commandFor = func(s *step) *command { return commands[s.Key] }
+	for i, input := range inputs {
+		op.keys = append(op.keys, childKey(o.key, i))
+		if commands[op.keys[i]], err = t.childCommand(ctx, fmt.Sprintf("inputs[%d]", i), input, &o); err != nil {
+			return nil, err
+		}
+	}
+	if len(inputs) > 0 {
+		if err := op.perform(ctx); err != nil {
+			return nil, err
+		}
+	}
+	results, errs := make([]Out, len(inputs)), make(ItemErrors, len(inputs))
+	for i := range op.outcomes {
+		errs[i] = readOutcome(ctx, &op.outcomes[i], &results[i])
+	}
+	return results, errs.orNil()
+}
+
+func (t *Task[In, Out]) childCommand(ctx context.Context, field string, input In, o *callOptions) (*command, error) {
+	data, err := scopeOf(ctx).codec().encode(field, &input, maxValueBytes)
+	fields, problem := o.run.fields(t.def)
+	return &command{Type: "start_child", runFields: fields, Detached: o.detached, input: data}, cmp.Or(err, problem)
+}
+
+// childKey must match the other SDKs byte for byte, and encoding/json escapes more characters than they do.
+func childKey(scope string, index int) string {
+	if scope == "" {
+		return strconv.Itoa(index)
+	}
+	var escaped strings.Builder
+	for _, r := range scope {
+		if r < ' ' || r == '"' || r == '\\' {
+			quoted := marshal(string(r))
+			escaped.Write(quoted[1 : len(quoted)-1])
+		} else {
+			escaped.WriteRune(r)
+		}
+	}
+	key := fmt.Sprintf(`["%s","%d"]`, escaped.String(), index)
+	if len(key) > 256 {
+		return sha256Hex(key)
+	}
+	return key
+}

@@ -1,0 +1,88 @@
+package flowfabric
+
+import (
+	"bytes"
+	"encoding/json"
+	"strings"
+	"unicode/utf8"
+)
+
+const (
+	maxValueBytes   = 16 << 20
+	maxMessageValue = 64 << 10 // a signal or a stream event
+)
+
+// codec converts every input, result, signal and event between its Go value and its stored form.
+type codec struct{}
+
+func (codec) encode(field string, value any, maxBytes int) (json.RawMessage, error) {
+	var buffer bytes.Buffer
+	encoder := json.NewEncoder(&buffer)
+	encoder.SetEscapeHTML(false)
+	if err := encoder.Encode(value); err != nil {
+		return nil, invalid(field, "cannot encode a %T as JSON: %v", value, err)
+	}
+	data := bytes.TrimSuffix(buffer.Bytes(), []byte("\n"))
+	if len(data) > maxBytes {
+		return nil, invalid(field, "has %d bytes, and the limit is %d; store large data elsewhere and pass its location",
+			len(data), maxBytes)
+	}
+	if !utf8.Valid(data) {
+		return nil, invalid(field, "the JSON of a %T is not valid UTF-8", value)
+	}
+	return data, nil
+}
+
+// decode leaves the target unchanged if there is no value.
+func (codec) decode(field string, data json.RawMessage, target any) error {
+	if _, isIgnored := target.(*struct{}); isIgnored || len(data) == 0 {
+		return nil
+	}
+	if err := json.Unmarshal(data, target); err != nil {
+		return invalid(field, "cannot decode the stored value: %v", err)
+	}
+	return nil
+}
+
+// storedJSON picks whichever form of a value the server sent. Text fits a string, and binary data fits a []byte.
+func storedJSON(forms ...json.RawMessage) json.RawMessage {
+	for _, form := range forms {
+		if form != nil {
+			return form
+		}
+	}
+	return nil
+}
+
+// marshal encodes a request, which consists only of types that JSON supports.
+func marshal(request any) []byte {
+	data, err := json.Marshal(request)
+	if err != nil {
+		panic(err)
+	}
+	return data
+}
+
+// withField adds a value to a non-empty JSON object, without encoding the value again.
+func withField(object []byte, name string, value []byte) []byte {
+	if value == nil {
+		return object
+	}
+	object = append(object[:len(object)-1], `,"`+name+`":`...)
+	return append(append(object, value...), '}')
+}
+
+func jsonArray(items [][]byte) []byte {
+	return append(append([]byte{'['}, bytes.Join(items, []byte{','})...), ']')
+}
+
+// checkText rejects strings that encoding/json would change, because two different names could become equal.
+func checkText(field, text string, minBytes, maxBytes int) error {
+	if len(text) < minBytes || len(text) > maxBytes {
+		return invalid(field, "must have %d to %d bytes, but %.40q has %d", minBytes, maxBytes, text, len(text))
+	}
+	if !utf8.ValidString(text) || strings.ContainsRune(text, 0) {
+		return invalid(field, "must be UTF-8 without NUL, but is %.40q", text)
+	}
+	return nil
+}

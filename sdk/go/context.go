@@ -1,0 +1,112 @@
+package flowfabric
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"time"
+)
+
+// scope is what a context knows about its run. It is zero outside a task.
+type scope struct {
+	inv       *invocation
+	attempt   *attempt // nil outside a step
+	isCleanup bool
+}
+
+type scopeKey struct{}
+
+func scopeOf(ctx context.Context) scope {
+	s, _ := ctx.Value(scopeKey{}).(scope)
+	return s
+}
+
+func withScope(ctx context.Context, s scope) context.Context {
+	return context.WithValue(ctx, scopeKey{}, s)
+}
+
+func (s scope) codec() codec {
+	if s.inv == nil {
+		return codec{}
+	}
+	return s.inv.worker.client.codec
+}
+
+func (s scope) checkInRun(name string) error {
+	if s.inv == nil {
+		return invalid(name, "the context doesn't belong to a run; pass the context of the task function")
+	}
+	if s.inv.task.batch != nil {
+		return invalid(name, "this call is not available in a batch task; use NewTask")
+	}
+	return nil
+}
+
+func (s scope) checkInTask(name string, caller goroutineKind) error {
+	if s.attempt != nil || caller == stepGoroutine {
+		return invalid(name, "this call is nested in a step; move it to the task function")
+	}
+	return s.checkInRun(name)
+}
+
+// RunInfo describes the run that a context belongs to.
+type RunInfo struct {
+	ID, Task, Queue, Key string
+	Parent               string // the ID of the run that started this one
+	Tags                 map[string]string
+	Attempt              int       // counted from 0
+	ScheduledFor         time.Time // set if a schedule created the run
+}
+
+// CurrentRun describes the run of a task or step function, or the first run of a batch. Elsewhere it is zero.
+func CurrentRun(ctx context.Context) RunInfo {
+	inv := scopeOf(ctx).inv
+	if inv == nil {
+		return RunInfo{}
+	}
+	c := inv.claim
+	return RunInfo{ID: c.Run, Task: c.Task, Queue: c.Queue, Key: c.Key, Parent: c.Parent, Tags: maps.Clone(c.Tags),
+		Attempt: c.Attempt, ScheduledFor: timeOf(c.ScheduledFor)}
+}
+
+// StepInfo describes the step that a context belongs to.
+type StepInfo struct {
+	Name, Key      string
+	Attempt        int    // counted from 0
+	IdempotencyKey string // the same on every attempt; pass it to APIs that deduplicate requests
+}
+
+// CurrentStep describes the step whose function received ctx. For any other context it is zero.
+func CurrentStep(ctx context.Context) StepInfo {
+	a := scopeOf(ctx).attempt
+	if a == nil {
+		return StepInfo{}
+	}
+	return StepInfo{a.id.Name, a.id.Key, a.number, sha256Hex(a.inv.claim.IdempotencyPrefix + a.id.Name + "\n" + a.id.Key)[:32]}
+}
+
+// Logger returns the client's logger with the attributes task, run_id and step. Outside a task it is [slog.Default].
+func Logger(ctx context.Context) *slog.Logger {
+	switch s := scopeOf(ctx); {
+	case s.attempt != nil:
+		return s.inv.logger().With("step", s.attempt.id.Name)
+	case s.inv != nil:
+		return s.inv.logger()
+	}
+	return slog.Default()
+}
+
+// Cleanup returns a context for compensations. Steps, waits and children that use it never return
+// [ErrCancelRequested], and they are not cancelled with ctx.
+func Cleanup(ctx context.Context) context.Context {
+	s := scopeOf(ctx)
+	s.isCleanup = true
+	return withScope(context.WithoutCancel(ctx), s)
+}
+
+// Unwinding reports whether the invocation is over, for example because the run was suspended. Call it in a deferred
+// function to distinguish that case from a return or a panic. Deferred steps don't need this check.
+func Unwinding(ctx context.Context) bool {
+	inv := scopeOf(ctx).inv
+	return inv != nil && inv.ctx.Err() != nil
+}

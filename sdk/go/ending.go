@@ -1,0 +1,177 @@
+package flowfabric
+
+// This file reports to the server how an invocation has ended.
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"slices"
+	"time"
+)
+
+type ending struct {
+	outcome       Outcome // set once the invocation is over
+	failure       error   // what the task function returned
+	sharesFailure bool    // any item of the batch may have caused the failure, so it is final for none of them
+	afterDrain    func()  // set while running steps get their time to be saved
+	drainTimer    *time.Timer
+}
+
+// finish handles the results of the task function.
+func (inv *invocation) finish(result json.RawMessage, err error) {
+	if err != nil || inv.failure != nil || inv.outcome != "" {
+		inv.beginFailure(err)
+		return
+	}
+	if slices.ContainsFunc(inv.branches, func(b *branch) bool { return !b.isAwaited }) {
+		inv.warnOnce("the task function returned without waiting for a branch, so the branch was abandoned")
+	}
+	cmd := &command{Type: "finish", value: result}
+	for _, s := range inv.unusedSteps() {
+		cmd.Unused = append(cmd.Unused, s.stepID)
+	}
+	inv.endSuccessfully(OutcomeCompleted, cmd)
+}
+
+func (inv *invocation) unusedSteps() (unused []*step) {
+	for _, s := range inv.history.steps {
+		if s.uses == 0 && s.Name != cancelRecordName && s.State != "withdrawn" {
+			unused = append(unused, s)
+		}
+	}
+	slices.SortFunc(unused, func(a, b *step) int {
+		return cmp.Or(cmp.Compare(cmp.Or(a.Seq, unknownPosition), cmp.Or(b.Seq, unknownPosition)), cmp.Compare(a.Name, b.Name))
+	})
+	return unused
+}
+
+// endSuccessfully first returns unread signals to the mailbox.
+func (inv *invocation) endSuccessfully(outcome Outcome, cmd *command) {
+	for _, op := range inv.pending {
+		if op.kind == "signal" {
+			inv.withdrawals = append(inv.withdrawals, inv.withdrawalsOf(op)...)
+		}
+	}
+	inv.sendWithdrawals()
+	inv.end(outcome, cmd)
+}
+
+// beginFailure fails the attempt. After a cancellation request, the other branches clean up first.
+func (inv *invocation) beginFailure(err error) {
+	if inv.outcome != "" || inv.failure != nil {
+		return
+	}
+	inv.failure = err
+	if inv.cancellation == nil || !inv.cancellation.isDelivered {
+		inv.drain(inv.reportFailure)
+	}
+}
+
+// rejectValue ends the invocation because the value of s, or the input if s is nil, doesn't fit its type.
+func (inv *invocation) rejectValue(err error, s *wireStep) {
+	if inv.outcome != "" || inv.afterDrain != nil {
+		return
+	}
+	inv.failure = err
+	if s != nil && s.Kind != "signal" {
+		inv.drain(inv.reportFailure)
+		return
+	}
+	// The server knows whether another definition of the task might accept the value.
+	cmd := &command{Type: "reject", Message: storable(err.Error(), maxCauseBytes)}
+	if s != nil {
+		cmd.stepID = s.stepID
+	}
+	inv.drain(func() { inv.end(OutcomeFailed, cmd) })
+}
+
+// drain starts and delivers nothing more. It calls end once the running steps are saved, or after the grace period.
+func (inv *invocation) drain(end func()) {
+	inv.afterDrain = end
+	inv.drainTimer = time.AfterFunc(inv.worker.config.Grace, func() { inv.update(end) })
+}
+
+func (inv *invocation) reportFailure() {
+	if inv.cancellation != nil && errors.Is(inv.failure, ErrCancelRequested) {
+		inv.end(OutcomeCancelled, &command{Type: "finish", Cancelled: inv.cancellation.reason})
+		return
+	}
+	inv.end(OutcomeFailed, inv.failureCommand(inv.failure))
+}
+
+func (inv *invocation) failureCommand(err error) *command {
+	// Another attempt would find the same failed step, or make the same mistake.
+	var step *StepError
+	wouldRepeat := errors.As(err, &step) || errors.Is(err, ErrInvalid) || errors.Is(err, ErrBudgetExceeded)
+	cmd := describeFailure(err)
+	cmd.Type, cmd.Final = "finish", (cmd.Final || wouldRepeat) && !inv.sharesFailure
+	if step != nil && inv.history.steps[stepID{step.Step, step.Key}] != nil {
+		cmd.stepID = stepID{step.Step, step.Key}
+	}
+	return &cmd
+}
+
+// end stops the invocation, and sends the command that ends its lease.
+func (inv *invocation) end(outcome Outcome, cmd *command) {
+	if inv.outcome == "" {
+		cmd.Running = runningSteps(inv.pending...)
+		for _, unsent := range inv.withdrawals {
+			cmd.Running = append(cmd.Running, unsent.Running...)
+		}
+		inv.stop(outcome)
+		inv.sendEnding(cmd)
+	}
+}
+
+// sendEnding falls back on another command if the server rejects this one, because the run must not stay leased.
+func (inv *invocation) sendEnding(cmd *command) {
+	inv.post(cmd, func(result *commandResult) {
+		switch err := result.rejection(); {
+		case err != nil && (cmd.value != nil || cmd.input != nil):
+			inv.outcome, inv.failure = OutcomeFailed, NonRetryable(err)
+			inv.sendEnding(inv.failureCommand(inv.failure))
+			return
+		case err != nil && cmd.Type != "release":
+			inv.logger().Warn("the server rejected a command, so the run will be invoked again", "type", cmd.Type, "error", err)
+			inv.sendEnding(&command{Type: "release", DelayMS: milliseconds(releaseDelay)})
+			return
+		case result.Action != "" && result.Action != "failed":
+			inv.logger().Warn("cannot decode a value", "action", result.Action, "error", inv.failure)
+		case inv.outcome == OutcomeFailed && result.Error == nil && cmd.Type != "release":
+			isFinal := slices.Contains([]string{"failed", "expired", "cancelled"}, cmp.Or(result.State, result.Action))
+			inv.announceFailure(FailedAttempt{Attempt: inv.claim.Attempt, Err: inv.failure, WillRetry: !isFinal})
+		}
+		inv.worker.forget(inv)
+	})
+}
+
+func (inv *invocation) stop(outcome Outcome) {
+	inv.outcome = outcome
+	inv.cancellation.stopGrace()
+	if inv.drainTimer != nil {
+		inv.drainTimer.Stop()
+	}
+	pending := inv.pending
+	inv.pending = nil
+	for _, op := range pending {
+		if op.branch == nil {
+			op.err = nil // An error that was not delivered in order must not reach the goroutine.
+		}
+		inv.close(op)
+	}
+	inv.cancel(ErrInterrupted)
+	inv.unwindBranches()
+}
+
+// release returns the run to its queue without using an attempt.
+func (inv *invocation) release(delay time.Duration) {
+	inv.end(OutcomeInterrupted, &command{Type: "release", DelayMS: milliseconds(delay)})
+}
+
+func (inv *invocation) lose() {
+	if inv.outcome == "" {
+		inv.stop(OutcomeInterrupted)
+		inv.worker.forget(inv)
+	}
+}

@@ -1,0 +1,69 @@
+// Command order charges a card, waits for an approval, and then ships or refunds.
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log"
+	"time"
+
+	"flowfabric"
+)
+
+type Order struct {
+	Card  string `json:"card"`
+	Cents int    `json:"cents"`
+}
+
+var orderTask = flowfabric.NewTask("order", &flowfabric.TaskOptions{Retries: 5}, processOrder)
+
+func processOrder(ctx context.Context, order Order) (string, error) {
+	receipt, err := flowfabric.Step(ctx, "charge", func(ctx context.Context) (string, error) {
+		fmt.Printf("charging %d cents to %s\n", order.Cents, order.Card)
+		return "receipt-1", nil
+	})
+	if err != nil {
+		return "", err
+	}
+	approved, err := flowfabric.Approval(ctx, "review", "Ship it?", flowfabric.WithTimeout(7*24*time.Hour))
+	if err != nil || !approved {
+		return "refunded", flowfabric.Do(flowfabric.Cleanup(ctx), "refund", announce("refunding"))
+	}
+	return receipt, flowfabric.Do(ctx, "ship", announce("shipping"))
+}
+
+func announce(action string) func(context.Context) error {
+	return func(context.Context) error {
+		_, err := fmt.Println(action)
+		return err
+	}
+}
+
+func main() {
+	if err := placeOrder(context.Background()); err != nil {
+		log.Fatal(err)
+	}
+}
+
+func placeOrder(ctx context.Context) error {
+	client, err := flowfabric.Open("shop.db", nil) // or postgres://…, valkey://…, https://…
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	if _, err := client.StartWorker(ctx, flowfabric.WorkerConfig{Tasks: []flowfabric.AnyTask{orderTask}}); err != nil {
+		return err
+	}
+
+	run, err := orderTask.Submit(ctx, client, Order{"visa", 4200}, &flowfabric.SubmitOptions{Key: "order-7"})
+	if err != nil {
+		return err
+	}
+	if err := run.Approve(ctx, "review", nil); err != nil && !errors.Is(err, flowfabric.ErrRunFinished) {
+		return err
+	}
+	receipt, err := run.Result(ctx)
+	fmt.Println(receipt)
+	return err
+}

@@ -1,0 +1,215 @@
+package flowfabric
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"reflect"
+	"slices"
+	"strings"
+)
+
+const (
+	maxMessageBytes = 60_000
+	maxCauses       = 16
+	maxCauseBytes   = 2000
+)
+
+// Failure is an error as it was saved. It is the same in the invocation in which the error happened and in every
+// later one.
+//
+// [errors.Is] and [errors.As] find the first 16 errors that the original wrapped. Is compares their types and
+// messages. As needs a concrete type, and restores its exported fields of the types error, bool, string, any number
+// type or a slice of the last three. Fields with the tag `json:"-"` are not saved.
+type Failure struct {
+	Type    string          // the name of the original error's type, or "Error" for errors.New and fmt.Errorf
+	Message string          // the original error's message
+	Details json.RawMessage // the details that an SDK saved with the error
+}
+
+type savedCause struct {
+	Type    string          `json:"type"`
+	Message string          `json:"message"`
+	Value   json.RawMessage `json:"value,omitempty"`
+}
+
+type savedCauses struct {
+	Causes []savedCause `json:"go_errors"`
+}
+
+// Other errors match these through an Is method, which can't be saved.
+var impliedCauses = []error{
+	context.Canceled, context.DeadlineExceeded, os.ErrDeadlineExceeded, fs.ErrNotExist, fs.ErrExist, fs.ErrPermission,
+}
+
+var errorType = reflect.TypeFor[error]()
+
+func (f *Failure) causes() []savedCause {
+	var details savedCauses
+	_ = json.Unmarshal(f.Details, &details) // Other SDKs save details of any shape.
+	return details.Causes
+}
+
+// Is supports [errors.Is].
+func (f *Failure) Is(target error) bool {
+	if f.Type == "TimeoutError" && (target == ErrTimeout || target == context.DeadlineExceeded) {
+		return true
+	}
+	name := qualifiedName(reflect.TypeOf(target))
+	return slices.ContainsFunc(f.causes(), func(cause savedCause) bool {
+		return cause.Type == name && cause.Message == storable(target.Error(), maxCauseBytes)
+	})
+}
+
+// As supports [errors.As].
+func (f *Failure) As(target any) bool {
+	destination, causes := reflect.ValueOf(target).Elem(), f.causes()
+	name := qualifiedName(destination.Type())
+	index := slices.IndexFunc(causes, func(cause savedCause) bool { return cause.Type == name })
+	if index < 0 {
+		return false
+	}
+	if destination.Kind() == reflect.Pointer {
+		destination.Set(reflect.New(destination.Type().Elem()))
+		destination = destination.Elem()
+	}
+	restoreFields(destination, causes[index].Value, errors.New(causes[min(index+1, len(causes)-1)].Message))
+	return true
+}
+
+// restoreFields leaves a field unset if its type has changed since it was saved.
+func restoreFields(destination reflect.Value, saved json.RawMessage, wrapped error) {
+	if destination.Kind() != reflect.Struct {
+		_ = json.Unmarshal(saved, destination.Addr().Interface())
+		return
+	}
+	var fields map[string]json.RawMessage
+	_ = json.Unmarshal(saved, &fields)
+	for i := range destination.NumField() {
+		switch field := destination.Field(i); {
+		case !field.CanSet():
+		case field.Type() == errorType:
+			field.Set(reflect.ValueOf(wrapped))
+		default:
+			_ = json.Unmarshal(fields[destination.Type().Field(i).Name], field.Addr().Interface())
+		}
+	}
+}
+
+// saveFields doesn't follow pointers, because an error may refer to a request with credentials.
+func saveFields(err error) json.RawMessage {
+	value := reflect.Indirect(reflect.ValueOf(err))
+	var saved any
+	if value.Kind() == reflect.Struct {
+		fields := map[string]any{}
+		for i := range value.NumField() {
+			if field := value.Type().Field(i); field.IsExported() && isPlain(field.Type) && field.Tag.Get("json") != "-" {
+				fields[field.Name], saved = value.Field(i).Interface(), fields
+			}
+		}
+	} else if value.IsValid() && isPlain(value.Type()) {
+		saved = value.Interface()
+	}
+	if data, _ := json.Marshal(saved); saved != nil && len(data) < maxMessageBytes/2 {
+		return data
+	}
+	return nil
+}
+
+func isPlain(t reflect.Type) bool {
+	if t.Kind() == reflect.Slice {
+		t = t.Elem()
+	}
+	return t.Kind() == reflect.String || (t.Kind() >= reflect.Bool && t.Kind() <= reflect.Float64)
+}
+
+func qualifiedName(t reflect.Type) string {
+	if t.Kind() == reflect.Pointer {
+		return "*" + qualifiedName(t.Elem())
+	}
+	return t.PkgPath() + "." + t.Name()
+}
+
+func appendCauses(causes []savedCause, err error) []savedCause {
+	if err == nil || len(causes) >= maxCauses {
+		return causes
+	}
+	switch err := err.(type) {
+	case interface{ causes() []savedCause }:
+		return append(causes, err.causes()...)
+	case *retryAdvice, ItemErrors:
+	default:
+		message := storable(err.Error(), maxCauseBytes)
+		causes = append(causes, savedCause{qualifiedName(reflect.TypeOf(err)), message, saveFields(err)})
+	}
+	if joined, ok := err.(interface{ Unwrap() []error }); ok {
+		for _, inner := range joined.Unwrap() {
+			causes = appendCauses(causes, inner)
+		}
+	}
+	return appendCauses(causes, errors.Unwrap(err))
+}
+
+// displayType picks the name by which the console groups failures.
+func displayType(causes []savedCause) string {
+	for _, cause := range causes {
+		name, _, _ := strings.Cut(cause.Type, "[")
+		if !strings.HasPrefix(name, "*errors.") && !strings.HasPrefix(name, "*fmt.") {
+			return cmp.Or(storable(name[strings.LastIndex(name, ".")+1:], 256), "Error")
+		}
+	}
+	return "Error"
+}
+
+// describeFailure returns the fields that fail_step and finish have in common.
+func describeFailure(err error) command {
+	causes := appendCauses(nil, err)
+	kind, text := displayType(causes), err.Error()
+	for _, implied := range impliedCauses {
+		if errors.Is(err, implied) {
+			causes = appendCauses(causes, implied)
+		}
+	}
+	var details []byte
+	for ; len(causes) > 0 && (details == nil || len(details) > maxMessageBytes); causes = causes[:len(causes)-1] {
+		details, _ = json.Marshal(savedCauses{causes})
+	}
+	var step *StepError
+	var panicked *PanicError
+	switch {
+	case errors.As(err, &step):
+		if err == step {
+			text, details = step.Message, step.Details
+		}
+		kind, text = "StepFailed", fmt.Sprintf("%s: %s: %s", step.Step, cmp.Or(step.Type, "Error"), text)
+	case errors.As(err, &panicked):
+		text += panicked.Stack
+	case errors.Is(err, ErrTimeout):
+		kind = "TimeoutError"
+	}
+	cmd := command{Error: &wireError{Type: kind, Message: storable(kind+": "+text, maxMessageBytes), Details: details}}
+	if advice := (*retryAdvice)(nil); errors.As(err, &advice) {
+		if cmd.Final = advice.isFinal; !cmd.Final {
+			cmd.RetryAfterMS = pointer(milliseconds(advice.delay))
+		}
+	}
+	return cmd
+}
+
+func (e *wireError) failure() Failure {
+	if e == nil {
+		return Failure{}
+	}
+	original := cmp.Or(e.Original, e)
+	return Failure{original.Type, original.Message, slices.Clone(e.Details)}
+}
+
+// storable returns UTF-8 without NUL, which is what the server accepts.
+func storable(text string, maxBytes int) string {
+	text = strings.ToValidUTF8(strings.ReplaceAll(text, "\x00", `\0`), "\uFFFD")
+	return strings.ToValidUTF8(text[:min(len(text), maxBytes)], "")
+}

@@ -1,0 +1,3 @@
+module flowfabric
+
+go 1.24

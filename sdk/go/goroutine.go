@@ -1,0 +1,48 @@
+package flowfabric
+
+import "runtime"
+
+// A context can't show which goroutine uses it, because closures capture contexts. The SDK therefore recognizes its own
+// goroutines by the function at the bottom of their stacks.
+type goroutineKind int
+
+const (
+	userGoroutine goroutineKind = iota
+	branchGoroutine
+	stepGoroutine
+)
+
+var (
+	branchAddress = returnAddressIn(markBranch)
+	stepAddress   = returnAddressIn(markStep)
+)
+
+//go:noinline
+func markBranch(fn func()) { fn() }
+
+//go:noinline
+func markStep(fn func()) { fn() }
+
+func returnAddressIn(mark func(func())) uintptr {
+	var address [1]uintptr
+	mark(func() { runtime.Callers(2, address[:]) })
+	return address[0]
+}
+
+func currentGoroutine() goroutineKind {
+	var addresses [64]uintptr
+	for skip := 2; ; skip += len(addresses) {
+		count := runtime.Callers(skip, addresses[:])
+		for _, address := range addresses[:count] {
+			switch address {
+			case branchAddress:
+				return branchGoroutine
+			case stepAddress:
+				return stepGoroutine
+			}
+		}
+		if count < len(addresses) {
+			return userGoroutine
+		}
+	}
+}

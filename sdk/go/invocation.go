@@ -1,0 +1,326 @@
+package flowfabric
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+)
+
+const (
+	releaseDelay   = 10 * time.Second
+	lingerMinSteps = 50 // with a longer history, a run waits a few times the cost of a replay before it is suspended
+	lingerPerStep  = 100 * time.Microsecond
+)
+
+// An invocation is the state machine of one call of a task function. Whenever all branches are waiting, it does the
+// first of these things that applies:
+//
+//  1. It abandons the operations whose contexts have ended.
+//  2. It delivers the outcome with the lowest seq. Every invocation of a run therefore sees the same outcomes in the
+//     same order.
+//  3. It has the server record which operations receive a cancellation request.
+//  4. It starts new work. This comes after all deliveries, so a branch that lost a race never starts anything again.
+//  5. It suspends the run, if no step is executing and no response is outstanding.
+//
+// There is no way to know when the user's own goroutines are waiting, so their operations are served at once.
+//
+// Methods expect mu to be held unless they take it themselves. It may be held while taking the worker's locks.
+type invocation struct {
+	worker *Worker
+	task   *definition
+	claim  *claimedRun
+	ctx    context.Context // ends with the invocation
+	cancel context.CancelCauseFunc
+
+	mu               sync.Mutex
+	history          history
+	pending          []*operation // not delivered yet, oldest first
+	withdrawals      []*command   // not sent yet, so that a failing attempt leaves its waits open for the next one
+	cancellation     *cancellation
+	branches         []*branch // unfinished, oldest first
+	runnable         []*branch
+	current          *branch // the branch that is executing
+	joins            []*join
+	finishedBranches int
+	delivered        int // the highest seq that task code has received
+	outstanding      int // attempts and requests in progress
+	barriers         int // requests that need a response before new work starts
+	revisions        int // requests that may replace outcomes, so that none can be delivered
+	activeAt         time.Time
+	watch            watchState
+	output           outputState
+	warnings         []string
+	ending
+}
+
+// update takes the lock, applies a change and reacts to it.
+func (inv *invocation) update(change func()) {
+	inv.mu.Lock()
+	defer inv.mu.Unlock()
+	change()
+	inv.advance()
+}
+
+func (inv *invocation) notify() { inv.update(func() {}) }
+
+func (inv *invocation) advance() {
+	for inv.outcome == "" && inv.advanceOnce() {
+	}
+	if inv.outcome != "" {
+		inv.resumeBranch()
+	}
+}
+
+// advanceOnce returns true if there may be more to do.
+func (inv *invocation) advanceOnce() bool {
+	if inv.afterDrain != nil {
+		if !slices.ContainsFunc(inv.pending, (*operation).isAttempting) {
+			inv.afterDrain()
+		}
+		return false
+	}
+	inv.resumeBranch()
+	if inv.revisions > 0 {
+		return false
+	}
+	ops, isSettled := inv.pending, inv.current == nil
+	if !isSettled {
+		ops = filter(ops, func(op *operation) bool { return op.branch == nil })
+	}
+	if inv.abandonCancelled(ops, isSettled) {
+		return true
+	}
+	if isSettled || slices.ContainsFunc(ops, func(op *operation) bool { return op.ctx.Err() == nil }) {
+		inv.sendWithdrawals()
+	}
+	if isSettled {
+		inv.cancellation.noteBranches()
+	}
+	if next := inv.nextOutcome(ops); next != nil {
+		return inv.deliver(next)
+	}
+	if inv.barriers > 0 || inv.cancellation.send(ops) {
+		return false
+	}
+	if isSettled && inv.failure != nil && !inv.cancellation.hasCleanup() {
+		inv.drain(inv.reportFailure)
+		return true
+	}
+	for _, op := range ops {
+		inv.start(op)
+	}
+	inv.suspendOrWatch(ops, isSettled)
+	return false
+}
+
+// nextOutcome returns the operation that must be delivered before any other, if that is known.
+func (inv *invocation) nextOutcome(ops []*operation) (next *operation) {
+	for _, op := range ops {
+		if op.isUnordered && op.err == nil && (!op.steps[0].isUnstarted() || inv.mayStart(op)) {
+			inv.start(op)
+			if next == nil {
+				next = op
+			}
+		}
+	}
+	if next != nil {
+		return next
+	}
+	first := unknownPosition
+	for _, op := range ops {
+		if position := op.position(); position < first {
+			next, first = op, position
+		}
+	}
+	return next
+}
+
+func (inv *invocation) deliver(op *operation) bool {
+	position := op.position()
+	if position == unknownPosition {
+		return false
+	}
+	// A step that finished earlier may not have been reported yet.
+	if position/2 > inv.history.seen && len(inv.pending) > 1 && op.branch != nil {
+		if inv.barriers == 0 {
+			inv.refreshInBackground(func() {})
+		}
+		return false
+	}
+	inv.delivered = max(inv.delivered, position/2)
+	for _, s := range op.steps {
+		op.outcomes = append(op.outcomes, s.wireStep)
+	}
+	if op.record != nil {
+		inv.cancellation.noteDelivery(op)
+	}
+	inv.close(op)
+	return true
+}
+
+// close wakes the goroutine that waits for the operation.
+func (inv *invocation) close(op *operation) {
+	inv.pending, op.isClosed = remove(inv.pending, op), true
+	if op.attempt != nil {
+		op.attempt.abandon()
+	}
+	if op.branch == nil {
+		close(op.done)
+	} else {
+		inv.runnable = append(inv.runnable, op.branch)
+	}
+}
+
+// mayStart is asked again just before a function is called, because its attempt may have waited for a slot.
+func (inv *invocation) mayStart(op *operation) bool {
+	return !op.isClosed && op.err == nil && op.ctx.Err() == nil && inv.afterDrain == nil && !inv.cancellation.holds(op)
+}
+
+func (inv *invocation) start(op *operation) {
+	if !inv.mayStart(op) {
+		return
+	}
+	for _, s := range op.dueSteps() {
+		s.isBusy = true
+		inv.outstanding++
+		if op.function != nil {
+			inv.startAttempt(op)
+			continue
+		}
+		cmd := *op.commandFor(s)
+		cmd.stepID, cmd.StartedAfter = s.stepID, pointer(inv.delivered)
+		if cmd.Type == "charge" {
+			cmd.Name = "" // The server derives it from the unit.
+		}
+		inv.post(&cmd, func(result *commandResult) {
+			op.fail(result.rejection(), inv.history.seen)
+			inv.finishWork(s)
+		})
+	}
+}
+
+func (inv *invocation) finishWork(s *step) {
+	s.isBusy, inv.activeAt = false, time.Now()
+	inv.outstanding--
+}
+
+func (inv *invocation) suspendOrWatch(ops []*operation, isSettled bool) {
+	attempts := len(filter(ops, (*operation).isAttempting))
+	if attempts == len(ops) || (attempts == 0 && inv.outstanding > 0 && isSettled) {
+		return
+	}
+	if inv.outstanding > 0 || !isSettled || inv.isPinned() {
+		inv.watchEvents()
+		return
+	}
+	children := maxSteps
+	for _, op := range ops {
+		if op.kind == "child" && op.err == nil {
+			children = min(children, op.neededSteps())
+		}
+	}
+	if count := len(inv.history.steps); count >= lingerMinSteps && (children == 1 || children == maxSteps) {
+		if left := time.Duration(count)*lingerPerStep - time.Since(inv.activeAt); left > 0 {
+			time.AfterFunc(left, inv.notify)
+			inv.watchEvents()
+			return
+		}
+	}
+	inv.worker.histories.put(inv.claim, &inv.history)
+	inv.end(OutcomeSuspended, &command{Type: "suspend", After: inv.history.seen, Children: children,
+		CancelSeen: inv.cancellation != nil, KnownSteps: inv.history.countKnown()})
+}
+
+// isPinned reports whether a suspension would change what the program does.
+func (inv *invocation) isPinned() bool {
+	return slices.ContainsFunc(inv.joins, func(j *join) bool { return hasDeadline(j.ctx) }) ||
+		slices.ContainsFunc(inv.pending, func(op *operation) bool {
+			// A step that a cancellation holds back although its retry is due would wake the run at once.
+			return op.branch == nil || hasDeadline(op.ctx) || op.ctx.Err() != nil ||
+				(op.err == nil && op.steps[0].State == "ready")
+		})
+}
+
+// post sends a command and records what its result reveals. It then calls onResult with the lock held.
+func (inv *invocation) post(cmd *command, onResult func(*commandResult)) {
+	cmd.Lease = inv.claim.Lease
+	value := cmd.value
+	inv.worker.commands.add(&queuedCommand{inv, cmd.encode(), inv.outcome != "", func(result *commandResult) {
+		inv.receiveCancel(result.CancelRequested)
+		if result.isLeaseLost() {
+			inv.lose()
+		}
+		if result.Step != nil {
+			if result.Saved {
+				result.Step.Value = value
+			}
+			inv.history.record(*result.Step)
+		}
+		onResult(result)
+	}})
+}
+
+// holdBack starts no new work until the returned function is called.
+func (inv *invocation) holdBack() func() {
+	inv.barriers++
+	return func() { inv.barriers-- }
+}
+
+func (inv *invocation) refreshInBackground(then func()) {
+	resume := inv.holdBack()
+	go func() {
+		inv.refresh()
+		inv.update(func() {
+			resume()
+			then()
+		})
+	}()
+}
+
+// refresh reads the steps that the invocation hasn't seen, and ends the invocation if it can't. It takes the lock.
+func (inv *invocation) refresh() {
+	inv.mu.Lock()
+	defer inv.mu.Unlock()
+	for more := true; more && inv.outcome == ""; {
+		body := marshal(map[string]any{"run": inv.claim.Run, "lease": inv.claim.Lease, "after": inv.history.seen})
+		var page stepPage
+		inv.mu.Unlock()
+		err := inv.worker.client.call(inv.ctx, request{path: "/v1/worker/steps", body: body, persist: true}, &page)
+		inv.mu.Lock()
+		if err != nil {
+			inv.release(releaseDelay)
+		}
+		inv.history.record(page.Steps...)
+		for _, s := range page.Steps {
+			inv.history.markSeen(s.Seq)
+		}
+		more = page.More
+	}
+}
+
+func (inv *invocation) logger() *slog.Logger {
+	return inv.worker.client.logger.With("task", inv.claim.Task, "run_id", inv.claim.Run)
+}
+
+func (inv *invocation) warnOnce(message string, args ...any) {
+	if !slices.Contains(inv.warnings, message) {
+		inv.warnings = append(inv.warnings, message)
+		inv.logger().Warn(message, args...)
+	}
+}
+
+func hasDeadline(ctx context.Context) bool {
+	_, ok := ctx.Deadline()
+	return ok
+}
+
+func filter[T any](items []T, keep func(T) bool) (kept []T) {
+	for _, item := range items {
+		if keep(item) {
+			kept = append(kept, item)
+		}
+	}
+	return kept
+}

@@ -1,0 +1,213 @@
+package flowfabric
+
+// This file has the messages of doc/reference/worker-protocol.md.
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"strconv"
+	"time"
+)
+
+const longPoll = 20 * time.Second
+
+type stepID struct {
+	Name string `json:"name,omitempty"`
+	Key  string `json:"key,omitempty"`
+}
+
+type wireError struct {
+	Type     string          `json:"type"`
+	Message  string          `json:"message"`
+	Details  json.RawMessage `json:"details,omitempty"`
+	Original *wireError      `json:"original,omitempty"`
+}
+
+type wireStep struct {
+	stepID
+	Kind        string          `json:"kind"`
+	State       string          `json:"state"` // empty until the server knows the step
+	Seq         int             `json:"seq"`   // zero until the step has finished
+	Attempts    int             `json:"attempts"`
+	Child       string          `json:"child"`
+	Error       *wireError      `json:"error"`
+	Value       json.RawMessage `json:"value"`
+	ValueText   json.RawMessage `json:"value_text"`
+	ValueBase64 json.RawMessage `json:"value_base64"`
+}
+
+func (s *wireStep) value() json.RawMessage { return storedJSON(s.Value, s.ValueText, s.ValueBase64) }
+
+type stepPage struct {
+	ID       string     `json:"id"`
+	Last     int        `json:"last"`
+	Steps    []wireStep `json:"steps"`
+	Complete bool       `json:"complete"`
+	More     bool       `json:"more"`
+}
+
+type claimRequest struct {
+	Worker    string   `json:"worker,omitempty"`
+	RequestID string   `json:"request_id"`
+	Max       int      `json:"max"`
+	WaitMS    int64    `json:"wait_ms,omitempty"`
+	LeaseMS   int64    `json:"lease_ms"`
+	Queues    []string `json:"queues"`
+	Tasks     []string `json:"tasks"`
+	Idle      bool     `json:"idle"`
+}
+
+type claimedRun struct {
+	Run               string            `json:"run"`
+	Lease             string            `json:"lease"`
+	Task              string            `json:"task"`
+	Queue             string            `json:"queue"`
+	Key               string            `json:"key"`
+	Tags              map[string]string `json:"tags"`
+	Input             json.RawMessage   `json:"input"`
+	InputText         json.RawMessage   `json:"input_text"`
+	InputBase64       json.RawMessage   `json:"input_base64"`
+	Attempt           int               `json:"attempt"`
+	Retried           int               `json:"retried"`
+	ScheduledFor      int64             `json:"scheduled_for"`
+	Trace             string            `json:"trace"`
+	Parent            string            `json:"parent"`
+	Batch             json.RawMessage   `json:"batch"`
+	Emitted           int               `json:"emitted"`
+	IdempotencyPrefix string            `json:"idempotency_prefix"`
+	CancelRequested   string            `json:"cancel_requested"`
+	AloneMS           int64             `json:"alone_ms"`
+	History           *stepPage         `json:"history"`
+}
+
+type runningStep struct {
+	stepID
+	Lease        string `json:"lease,omitempty"`
+	Attempt      int    `json:"attempt"`
+	TookMS       int64  `json:"took_ms"`
+	StartedAfter int    `json:"started_after"`
+}
+
+type openOperation struct {
+	stepID
+	Ordinal  int      `json:"ordinal"`
+	Children []string `json:"children,omitempty"`
+}
+
+// runFields are the fields that a submission and a child run have in common.
+type runFields struct {
+	Task        string            `json:"task,omitempty"`
+	Queue       string            `json:"queue,omitempty"`
+	Priority    int               `json:"priority,omitempty"`
+	Tags        map[string]string `json:"tags,omitempty"`
+	Limits      []string          `json:"limits,omitzero"`
+	ExtraLimits []string          `json:"extra_limits,omitempty"`
+	Share       string            `json:"share,omitempty"`
+	Definition  string            `json:"definition,omitempty"`
+	Trace       string            `json:"trace,omitempty"`
+}
+
+// command has the fields of every type of command. Pointers mark the fields for which zero differs from absent.
+type command struct {
+	Type  string `json:"type"`
+	Lease string `json:"lease"`
+	stepID
+	runFields
+	StartedAfter *int            `json:"started_after,omitempty"`
+	Attempt      int             `json:"attempt,omitempty"`
+	TookMS       int64           `json:"took_ms,omitempty"`
+	Late         bool            `json:"late,omitempty"`
+	Error        *wireError      `json:"error,omitempty"`
+	Final        bool            `json:"final,omitempty"`
+	Retries      *int            `json:"retries,omitempty"`
+	Backoff      map[string]any  `json:"backoff,omitempty"`
+	RetryAfterMS *int64          `json:"retry_after_ms,omitempty"`
+	Signal       string          `json:"signal,omitempty"`
+	Question     string          `json:"question,omitempty"`
+	DurationMS   *int64          `json:"duration_ms,omitempty"`
+	Until        int64           `json:"until,omitempty"`
+	Detached     bool            `json:"detached,omitempty"`
+	Unit         string          `json:"unit,omitempty"`
+	Amount       int64           `json:"amount,omitempty"`
+	Text         string          `json:"text,omitempty"`
+	ID           string          `json:"id,omitempty"`
+	Position     int             `json:"position,omitempty"`
+	Percent      *int            `json:"percent,omitempty"`
+	Message      string          `json:"message,omitempty"`
+	After        int             `json:"after,omitempty"`
+	Open         []openOperation `json:"open,omitempty"`
+	Cancellation string          `json:"cancellation,omitempty"`
+	Spread       bool            `json:"spread,omitempty"`
+	Children     int             `json:"children,omitempty"`
+	CancelSeen   bool            `json:"cancel_seen,omitempty"`
+	KnownSteps   int             `json:"known_steps,omitempty"`
+	Cancelled    string          `json:"cancelled,omitempty"`
+	Unused       []stepID        `json:"unused,omitempty"`
+	DelayMS      int64           `json:"delay_ms,omitempty"`
+	Running      []runningStep   `json:"running,omitempty"`
+
+	value, values, input json.RawMessage
+}
+
+func (c *command) encode() []byte {
+	return withField(withField(withField(marshal(c), "value", c.value), "values", c.values), "input", c.input)
+}
+
+type commandError struct {
+	Code      string `json:"code"`
+	Field     string `json:"field"`
+	Message   string `json:"message"`
+	Retryable bool   `json:"retryable"`
+}
+
+type commandResult struct {
+	Error           *commandError `json:"error"`
+	Step            *wireStep     `json:"step"`
+	Steps           []wireStep    `json:"steps"`
+	Saved           bool          `json:"saved"`
+	Acquired        bool          `json:"acquired"`
+	Started         bool          `json:"started"`
+	State           string        `json:"state"`
+	Action          string        `json:"action"`
+	CancelRequested string        `json:"cancel_requested"`
+}
+
+func (r *commandResult) isLeaseLost() bool { return r.Error != nil && r.Error.Code == "lease_lost" }
+
+// rejection doesn't count a lost lease, which is never the task's error.
+func (r *commandResult) rejection() error {
+	if r.Error == nil || r.isLeaseLost() {
+		return nil
+	}
+	return &Error{Code: r.Error.Code, Field: r.Error.Field, Message: r.Error.Message}
+}
+
+func pointer[T any](value T) *T { return &value }
+
+// milliseconds rounds up, so that a short duration doesn't become "none".
+func milliseconds(d time.Duration) int64 {
+	if d%time.Millisecond > 0 {
+		return d.Milliseconds() + 1
+	}
+	return d.Milliseconds()
+}
+
+func durationText(d time.Duration) string {
+	if d == 0 {
+		return ""
+	}
+	return strconv.FormatInt(milliseconds(d), 10) + "ms"
+}
+
+func timeOf(unixMS int64) time.Time {
+	if unixMS == 0 {
+		return time.Time{}
+	}
+	return time.UnixMilli(unixMS)
+}
+
+func sha256Hex(text string) string {
+	sum := sha256.Sum256([]byte(text))
+	return hex.EncodeToString(sum[:])
+}

@@ -1,0 +1,94 @@
+package flowfabric
+
+import "errors"
+
+type queuedCommand struct {
+	inv      *invocation
+	body     []byte
+	isEnding bool                 // the invocation is over, so its slot can be filled
+	onResult func(*commandResult) // called with the invocation's lock held
+}
+
+func (c *queuedCommand) cost() (items, bytes int) { return 1, len(c.body) }
+
+// sendCommands claims runs for the slots that the batch frees, which saves a round trip while there is a backlog.
+func (w *Worker) sendCommands(batch []*queuedCommand) {
+	var claim *claimRequest
+	w.mu.Lock()
+	used := w.usedSlots
+	for _, cmd := range batch {
+		if cmd.isEnding {
+			w.freeSlot(cmd.inv)
+		}
+	}
+	if w.hasBacklog && w.usedSlots < used {
+		claim = w.reserve()
+	}
+	w.mu.Unlock()
+	w.sendBatch(batch, claim)
+}
+
+func (w *Worker) sendBatch(batch []*queuedCommand, claim *claimRequest) {
+	for failures := 0; len(batch) > 0; failures++ {
+		if failures > 0 {
+			claim = nil
+			pause(w.alive, retryDelay(failures))
+		}
+		bodies := make([][]byte, len(batch))
+		for i, cmd := range batch {
+			bodies[i] = cmd.body
+		}
+		body := withField(marshal(map[string]any{"worker": w.id, "claim": claim}), "commands", jsonArray(bodies))
+		var response struct {
+			Results []commandResult `json:"results"`
+			Runs    []*claimedRun   `json:"runs"`
+		}
+		req := request{path: "/v1/worker/commands", body: body, persist: true, hasResults: true}
+		err := w.client.call(w.alive, req, &response)
+		w.accept(claim, response.Runs)
+		if err != nil {
+			w.handleFailedBatch(batch, claim != nil, err)
+			return
+		}
+		batch = applyResults(batch, response.Results)
+	}
+}
+
+func (w *Worker) handleFailedBatch(batch []*queuedCommand, hadClaim bool, err error) {
+	failure := &commandError{Code: "lease_lost"} // The worker has stopped.
+	if rejection := (*Error)(nil); errors.As(err, &rejection) {
+		if hadClaim || len(batch) > 1 {
+			// One command can make the server or a proxy reject the whole request, so find it.
+			w.sendBatch(batch[:len(batch)/2], nil)
+			w.sendBatch(batch[len(batch)/2:], nil)
+			return
+		}
+		failure = &commandError{Code: rejection.Code, Field: rejection.Field, Message: rejection.Message}
+	}
+	results := make([]commandResult, len(batch))
+	for i := range results {
+		results[i].Error = failure
+	}
+	applyResults(batch, results)
+}
+
+// applyResults returns the commands to send again. An invocation advances only once it has all of its results.
+func applyResults(batch []*queuedCommand, results []commandResult) (again []*queuedCommand) {
+	last := make(map[*invocation]int, len(batch))
+	for i, cmd := range batch {
+		last[cmd.inv] = i
+	}
+	for i, cmd := range batch {
+		cmd.inv.mu.Lock()
+		if i >= len(results) || (results[i].Error != nil && results[i].Error.Retryable) {
+			again = append(again, cmd)
+		} else {
+			cmd.onResult(&results[i])
+		}
+		if last[cmd.inv] == i {
+			cmd.inv.advance()
+		}
+		cmd.inv.mu.Unlock()
+	}
+	return again
+}

@@ -1,0 +1,242 @@
+package flowfabric
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+)
+
+// RunOptions overrides the options of a task for one run.
+type RunOptions struct {
+	Queue       string
+	Priority    int // from 0 to 9000; a run with a higher priority starts first
+	Tags        map[string]string
+	Limits      []string // replaces the task's limits, unless it is nil
+	ExtraLimits []string // applies in addition to the task's limits
+	Share       string   // the group for fair scheduling, such as a tenant
+}
+
+func (o *RunOptions) fields(task *definition) (runFields, error) {
+	return runFields{Task: task.name, Definition: task.hash, Queue: o.Queue, Priority: o.Priority, Tags: o.Tags,
+		Limits: o.Limits, ExtraLimits: o.ExtraLimits, Share: o.Share}, checkRange("Priority", o.Priority, 0, 9000)
+}
+
+// SubmitOptions configures a submission.
+type SubmitOptions struct {
+	RunOptions
+	// Key makes the submission idempotent. Submitting the same task and key again returns the existing run.
+	Key string
+	// Delay is how long to wait before the run can start.
+	Delay time.Duration
+	// OnConflict decides what happens if another run holds the key.
+	OnConflict Conflict
+	// UniqueUntil is when the run releases its key. By default it holds the key for 24 hours, and until it finishes.
+	UniqueUntil UniqueUntil
+	// Debounce delays the run. Until it starts, each submission with its key replaces the input and restarts the delay.
+	Debounce time.Duration
+	// MaxWait is the longest that Debounce delays the run.
+	MaxWait time.Duration
+	// Signal goes to the unfinished run that has the key. If there is none, the same commit starts one.
+	Signal *StartSignal
+}
+
+// Conflict decides what happens to a submission whose key another run holds.
+type Conflict string
+
+// These are the ways to resolve a conflict.
+const (
+	ConflictUseExisting Conflict = "use_existing" // returns that run; this is the default
+	ConflictReplace     Conflict = "replace"      // cancels that run and creates a new one
+	ConflictReject      Conflict = "reject"       // returns ErrDuplicate
+)
+
+// UniqueUntil is the point at which a run releases its key.
+type UniqueUntil string
+
+// A run can release its key when it starts or when it finishes. See also [UniqueFor].
+const (
+	UntilStarted  UniqueUntil = "started"
+	UntilFinished UniqueUntil = "finished"
+)
+
+// UniqueFor releases the key this long after the submission.
+func UniqueFor(d time.Duration) UniqueUntil { return UniqueUntil(cmp.Or(durationText(d), "0ms")) }
+
+// Submission is one run of [Task.SubmitMany].
+type Submission[In any] struct {
+	Input   In
+	Options *SubmitOptions
+}
+
+type wireSubmission struct {
+	runFields
+	Key         string      `json:"key,omitempty"`
+	Delay       string      `json:"delay,omitempty"`
+	OnConflict  Conflict    `json:"on_conflict,omitempty"`
+	UniqueUntil UniqueUntil `json:"unique_until,omitempty"`
+	Debounce    string      `json:"debounce,omitempty"`
+	MaxWait     string      `json:"max_wait,omitempty"`
+	RequestID   string      `json:"request_id"`
+
+	input, signal json.RawMessage
+}
+
+// Submit creates a run, and returns once the run is stored. The options may be nil. Concurrent calls share a commit.
+//
+// If ctx ends or the error is [ErrUnavailable], the run may still have been created. Set a Key to retry safely.
+func (t *Task[In, Out]) Submit(ctx context.Context, client *Client, input In, options *SubmitOptions) (*Run[Out], error) {
+	runs, err := t.SubmitMany(ctx, client, []Submission[In]{{input, options}})
+	if items, ok := err.(ItemErrors); ok {
+		err = items[0]
+	}
+	return runs[0], err
+}
+
+// Run submits a run and waits for its result. Inside a task, use [Task.RunChild] instead.
+func (t *Task[In, Out]) Run(ctx context.Context, client *Client, input In, options *SubmitOptions) (result Out, err error) {
+	run, err := t.Submit(ctx, client, input, options)
+	if err != nil {
+		return result, err
+	}
+	return run.Result(ctx)
+}
+
+// SubmitMany submits any number of runs in batches, and returns them in order. Each submission succeeds or fails on its
+// own. If some fail, their runs are nil and the error is [ItemErrors].
+func (t *Task[In, Out]) SubmitMany(ctx context.Context, client *Client, items []Submission[In]) ([]*Run[Out], error) {
+	runs, activity := make([]*Run[Out], len(items)), &Activity{Kind: ActivitySubmit, Task: t.def.name}
+	return runs, client.observe(ctx, activity, func(ctx context.Context) error {
+		errs := make(ItemErrors, len(items))
+		var queued []*submission
+		for i, item := range items {
+			fields, err := client.prepareSubmission(t.def, &item.Input, orZero(item.Options), activity)
+			if errs[i] = err; err == nil {
+				body := withField(withField(marshal(fields), "signal", fields.signal), "input", fields.input)
+				queued = append(queued, &submission{ctx: ctx, index: i, body: body, hasKey: fields.Key != "", done: make(chan struct{})})
+			}
+		}
+		client.submissions.add(queued...)
+		for _, s := range queued {
+			if errs[s.index] = s.wait(); errs[s.index] == nil {
+				runs[s.index] = &Run[Out]{runRef{client: client, id: s.id, isDuplicate: s.isDuplicate}}
+			}
+		}
+		return errs.orNil()
+	})
+}
+
+func (c *Client) prepareSubmission(task *definition, input any, o SubmitOptions, activity *Activity) (*wireSubmission, error) {
+	fields, err := o.fields(task)
+	err = cmp.Or(err, checkText("Key", o.Key, 0, 256), checkDuration("Debounce", o.Debounce), checkDuration("MaxWait", o.MaxWait))
+	if err != nil {
+		return nil, err
+	}
+	fields.Trace = cmp.Or(activity.TraceParents...)
+	s := &wireSubmission{runFields: fields, Key: o.Key, Delay: durationText(max(0, o.Delay)), OnConflict: o.OnConflict,
+		UniqueUntil: o.UniqueUntil, Debounce: durationText(o.Debounce), MaxWait: durationText(o.MaxWait), RequestID: newRequestID()}
+	if signal := o.Signal; signal != nil {
+		value, err := c.codec.encode("Signal", signal.value, maxMessageValue)
+		if err = cmp.Or(err, checkText("Signal", signal.name, 1, 128), checkText("Signal.Key", signal.Key, 0, 256)); err != nil {
+			return nil, err
+		}
+		s.signal = withField(marshalFields(map[string]any{"name": signal.name, "key": signal.Key, "by": signal.By}), "value", value)
+	}
+	s.input, err = c.codec.encode("input", input, maxValueBytes)
+	return s, err
+}
+
+type submission struct {
+	ctx    context.Context
+	index  int
+	body   []byte
+	hasKey bool
+
+	done        chan struct{}
+	id          string
+	isDuplicate bool
+	err         error
+}
+
+// cost keeps batches with keys small, because each claim reads the rest of such a batch to keep it in order.
+func (s *submission) cost() (items, bytes int) {
+	if s.hasKey {
+		return 10, len(s.body)
+	}
+	return 1, len(s.body)
+}
+
+func (s *submission) wait() error {
+	select {
+	case <-s.done:
+	case <-s.ctx.Done():
+		if !isClosed(s.done) {
+			return s.ctx.Err()
+		}
+	}
+	return s.err
+}
+
+func (c *Client) sendSubmissions(batch []*submission) {
+	batch = slices.DeleteFunc(batch, func(s *submission) bool { return s.ctx.Err() != nil })
+	if len(batch) == 0 {
+		return
+	}
+	bodies := make([][]byte, len(batch))
+	for i, s := range batch {
+		bodies[i] = s.body
+	}
+	var response struct {
+		Runs []struct {
+			ID      string     `json:"id"`
+			Created bool       `json:"created"`
+			Error   *errorBody `json:"error"`
+		}
+	}
+	body := slices.Concat([]byte(`{"runs":`), jsonArray(bodies), []byte("}"))
+	err := c.call(c.open, request{path: "/v1/runs/batch", body: body}, &response)
+	var rejection *Error
+	switch {
+	case errors.As(err, &rejection) && len(batch) > 1 && (rejection.status == 400 || rejection.status == 413):
+		// A proxy may have a lower size limit than the server, and one caller's input must not fail the others.
+		c.sendSubmissions(slices.Clip(batch[:len(batch)/2]))
+		c.sendSubmissions(batch[len(batch)/2:])
+		return
+	case errors.Is(err, ErrUnavailable):
+		batch = append(batch, c.submissions.takeAll()...)
+	case err == nil && len(response.Runs) != len(batch):
+		err = new(errorBody).toError(http.StatusOK)
+	}
+	for i, s := range batch {
+		if s.err = err; err == nil {
+			run := response.Runs[i]
+			if s.id, s.isDuplicate = run.ID, !run.Created && s.hasKey; run.ID == "" {
+				s.err = cmp.Or(run.Error, new(errorBody)).toError(http.StatusBadRequest)
+			}
+		}
+		close(s.done)
+	}
+}
+
+var lastRequestID struct {
+	sync.Mutex
+	tick int64 // milliseconds, followed by a counter of 12 bits
+}
+
+// newRequestID returns increasing version 7 UUIDs. The server makes such an ID the run's ID, and stores nothing extra.
+func newRequestID() string {
+	lastRequestID.Lock()
+	tick := max(lastRequestID.tick+1, time.Now().UnixMilli()<<12)
+	lastRequestID.tick = tick
+	lastRequestID.Unlock()
+	var random [8]byte
+	rand.Read(random[:])
+	random[0] = random[0]&0x3f | 0x80
+	return fmt.Sprintf("%08x-%04x-7%03x-%x-%x", tick>>28, tick>>12&0xffff, tick&0xfff, random[:2], random[2:])
+}

@@ -1,0 +1,241 @@
+package flowfabric
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"math"
+	"reflect"
+	"time"
+)
+
+// Task is a named function that can be run. Its input and result are stored as JSON. Use struct{} if it has none.
+type Task[In, Out any] struct{ def *definition }
+
+// AnyTask is a [Task] of any types.
+type AnyTask interface {
+	Name() string
+	definition() *definition
+}
+
+// TaskOptions configures a task. The options apply to every run of the task, however it is submitted.
+type TaskOptions struct {
+	Queue     string        // defaults to the task's name
+	Retries   int           // of the run and of each step; by default there are none
+	Backoff   Backoff       // the delays between attempts
+	Timeout   time.Duration // limits each attempt of the run
+	Deadline  time.Duration // limits the whole run, from its submission
+	Retention time.Duration // how long finished runs are stored
+
+	Limits  []string          // names of concurrency and rate limits
+	LimitBy map[string]string // {"tenant": "/tenant"} gives each run the limit "tenant:VALUE" from that JSON pointer
+	Share   string            // the group for fair scheduling
+	Budget  map[string]int64  // the most that a run may Charge of each unit
+
+	// Schedules create runs whose input is the zero value.
+	Schedules []Schedule
+	// CancelOnce delivers a cancellation request only once, and lets later steps run without Cleanup.
+	CancelOnce bool
+	// Version marks a new definition of the task when neither its options nor its input type have changed.
+	Version string
+}
+
+// Schedule is a recurring time.
+type Schedule struct {
+	Cron string `json:"cron"`           // such as "0 9 * * mon-fri"
+	Zone string `json:"zone,omitempty"` // such as "Europe/Berlin"; defaults to UTC
+}
+
+// definition is a task without its types. A remote task has only a name.
+type definition struct {
+	name, hash   string
+	options      TaskOptions
+	batch        *wireBatch
+	inputSchema  map[string]any
+	afterFailure *definition
+	decodeInput  func(codec, json.RawMessage) (any, error)
+	call         func(context.Context, any) (json.RawMessage, error)
+	callBatch    func(context.Context, []any) ([]json.RawMessage, ItemErrors, error)
+}
+
+type wireBatch struct {
+	Size   int   `json:"size"`
+	WaitMS int64 `json:"wait_ms"`
+}
+
+type wireTask struct {
+	Name         string            `json:"name"`
+	Definition   string            `json:"definition"`
+	Queue        string            `json:"queue"`
+	Retries      int               `json:"retries"`
+	Backoff      map[string]any    `json:"backoff,omitempty"`
+	TimeoutMS    int64             `json:"timeout_ms,omitempty"`
+	DeadlineMS   int64             `json:"deadline_ms,omitempty"`
+	RetentionMS  int64             `json:"retention_ms,omitempty"`
+	Limits       []string          `json:"limits,omitempty"`
+	LimitBy      map[string]string `json:"limit_by,omitempty"`
+	Share        string            `json:"share,omitempty"`
+	Budget       map[string]int64  `json:"budget,omitempty"`
+	Schedules    []Schedule        `json:"schedules,omitempty"`
+	Batch        *wireBatch        `json:"batch,omitempty"`
+	InputSchema  map[string]any    `json:"input_schema,omitempty"`
+	Cancellation string            `json:"cancellation,omitempty"`
+	AfterFailure bool              `json:"after_failure,omitempty"`
+}
+
+// NewTask defines a task. The options may be nil, and [Client.StartWorker] reports invalid ones.
+//
+// fn is called again from the start after each wait, retry or crash. Put side effects, and anything that decides which
+// steps follow, in a [Step]. A function without steps is an ordinary background job.
+func NewTask[In, Out any](name string, options *TaskOptions, fn func(context.Context, In) (Out, error)) *Task[In, Out] {
+	def := newDefinition[In](name, orZero(options), nil)
+	def.call = func(ctx context.Context, input any) (json.RawMessage, error) {
+		result, err := fn(ctx, *input.(*In))
+		if err != nil {
+			return nil, err
+		}
+		return encodeResult(ctx, "result", result)
+	}
+	return &Task[In, Out]{def}
+}
+
+// NewJob is [NewTask] for a function without a result.
+func NewJob[In any](name string, options *TaskOptions, fn func(context.Context, In) error) *Task[In, struct{}] {
+	return NewTask(name, options, func(ctx context.Context, input In) (struct{}, error) {
+		return struct{}{}, fn(ctx, input)
+	})
+}
+
+// Remote refers to a task by its name, so that you can submit it or run it as a child without importing its function.
+// The task may be written in another language. The JSON fields of In are the named arguments of a Python task.
+func Remote[In, Out any](name string) *Task[In, Out] { return &Task[In, Out]{&definition{name: name}} }
+
+// BatchOptions configures a batch task.
+type BatchOptions struct {
+	Size int           // the most runs in a batch
+	Wait time.Duration // how long a run waits for its batch to fill; defaults to one second
+	TaskOptions
+}
+
+// NewBatchTask defines a task whose function receives the inputs of several runs at once. It can't use steps.
+//
+// fn returns either no results or one for each input. To fail and retry only some of the runs, return [ItemErrors].
+// Any other error fails all of them.
+func NewBatchTask[In, Out any](name string, options BatchOptions, fn func(context.Context, []In) ([]Out, error)) *Task[In, Out] {
+	batch := &wireBatch{options.Size, milliseconds(cmp.Or(options.Wait, time.Second))}
+	def := newDefinition[In](name, options.TaskOptions, batch)
+	def.callBatch = func(ctx context.Context, items []any) ([]json.RawMessage, ItemErrors, error) {
+		inputs := make([]In, len(items))
+		for i, item := range items {
+			inputs[i] = *item.(*In)
+		}
+		results, err := fn(ctx, inputs)
+		stored, errs := make([]json.RawMessage, len(items)), make(ItemErrors, len(items))
+		if err != nil && !errors.As(err, &errs) {
+			return nil, nil, err
+		}
+		if len(errs) != len(items) || (len(results) != 0 && len(results) != len(items)) {
+			return nil, nil, invalid("result", "the batch has %d items; return one result or error for each", len(items))
+		}
+		for i, result := range results {
+			if errs[i] == nil {
+				stored[i], errs[i] = encodeResult(ctx, "result", result)
+			}
+		}
+		return stored, errs, nil
+	}
+	return &Task[In, Out]{def}
+}
+
+// FailedRun is the input of the handler that [Task.AfterFailure] sets.
+type FailedRun struct {
+	RunID       string          `json:"run_id"`
+	Key         string          `json:"key"`
+	Status      Status          `json:"status"`
+	Input       json.RawMessage `json:"input"` // not decoded, because the run may have failed for its input
+	ErrorType   string          `json:"error_type"`
+	Message     string          `json:"message"`
+	Interrupted []string        `json:"interrupted"` // steps whose effects may have happened without being saved
+}
+
+// AfterFailure sets a handler for each run of t that fails, times out or is cancelled, even while no worker is
+// running. The handler is a run of the task NAME.after_failure, with steps and with t's queue, retries and backoff.
+//
+// Call it before you use the task. It returns t.
+func (t *Task[In, Out]) AfterFailure(fn func(context.Context, FailedRun) error) *Task[In, Out] {
+	o := t.def.options
+	inherited := TaskOptions{Queue: o.Queue, Retries: o.Retries, Backoff: o.Backoff, Retention: o.Retention, Version: o.Version}
+	t.def.afterFailure = NewJob(t.def.name+".after_failure", &inherited, fn).def
+	t.def.updateHash()
+	return t
+}
+
+// Name returns the task's name.
+func (t *Task[In, Out]) Name() string { return t.def.name }
+
+func (t *Task[In, Out]) definition() *definition {
+	if t == nil {
+		return nil
+	}
+	return t.def
+}
+
+func newDefinition[In any](name string, options TaskOptions, batch *wireBatch) *definition {
+	options.Queue = cmp.Or(options.Queue, name)
+	def := &definition{name: name, options: options, batch: batch, inputSchema: schemaOf(reflect.TypeFor[In]())}
+	def.decodeInput = func(c codec, data json.RawMessage) (any, error) {
+		input := new(In)
+		return input, c.decode("input", data, input)
+	}
+	def.updateHash()
+	return def
+}
+
+func (d *definition) updateHash() {
+	fields, _ := d.registration() // StartWorker reports the error.
+	d.hash = sha256Hex(string(marshal(fields)) + d.options.Version)[:24]
+}
+
+func (d *definition) registration() (wireTask, error) {
+	o := &d.options
+	backoff, err := o.Backoff.policy()
+	task := wireTask{
+		Name: d.name, Definition: d.hash, Queue: o.Queue, Retries: o.Retries, Backoff: backoff,
+		TimeoutMS: milliseconds(o.Timeout), DeadlineMS: milliseconds(o.Deadline), RetentionMS: milliseconds(o.Retention),
+		Limits: o.Limits, LimitBy: o.LimitBy, Share: o.Share, Budget: o.Budget, Schedules: o.Schedules,
+		Batch: d.batch, InputSchema: d.inputSchema, AfterFailure: d.afterFailure != nil,
+	}
+	if o.CancelOnce {
+		task.Cancellation = "once"
+	}
+	return task, cmp.Or(err, checkRange("Retries", o.Retries, 0, math.MaxInt32), checkDuration("Timeout", o.Timeout),
+		checkDuration("Deadline", o.Deadline), checkDuration("Retention", o.Retention))
+}
+
+// definitionsOf includes the tasks' failure handlers.
+func definitionsOf(tasks []AnyTask) (map[string]*definition, error) {
+	if len(tasks) == 0 {
+		return nil, invalid("Tasks", "is empty; list at least one task")
+	}
+	byName := map[string]*definition{}
+	for i, task := range tasks {
+		if task == nil || task.definition() == nil || task.definition().decodeInput == nil {
+			return nil, invalid("Tasks", "entry %d has no function; create it with NewTask", i)
+		}
+		for def := task.definition(); def != nil; def = def.afterFailure {
+			if byName[def.name] != nil {
+				return nil, invalid("Tasks", "two tasks are named %q; rename one", def.name)
+			}
+			byName[def.name] = def
+		}
+	}
+	return byName, nil
+}
+
+func orZero[T any](options *T) (value T) {
+	if options != nil {
+		value = *options
+	}
+	return value
+}

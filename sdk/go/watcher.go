@@ -1,0 +1,146 @@
+package flowfabric
+
+// This file keeps one request open for the events of running invocations: finished waits, due retries and cancellations.
+
+import (
+	"context"
+	"slices"
+	"time"
+)
+
+const (
+	inspectInterval = 250 * time.Millisecond
+	stallWarning    = 10 * time.Second
+	maxLeases       = 10_000
+)
+
+type watchState struct {
+	isLoaded  bool
+	isOld     bool // it has been inspected before; most runs end sooner, and are never watched
+	isWatched bool
+	retrying  []stepID // as listed in the open request
+	reported  int      // the highest seq that an event has reported
+}
+
+type watchedRun struct {
+	Lease      string   `json:"lease"`
+	After      int      `json:"after"`
+	CancelSeen bool     `json:"cancel_seen"`
+	Retrying   []stepID `json:"retrying,omitempty"`
+}
+
+type runEvent struct {
+	Type, Lease, Reason string
+	Step                *wireStep
+}
+
+// watchEvents makes sure that the open request covers the invocation as it is now.
+func (inv *invocation) watchEvents() {
+	if !inv.watch.isWatched || !slices.Equal(inv.watch.retrying, inv.retryingSteps()) {
+		inv.watch.isWatched = true
+		wake(inv.worker.rewatch)
+	}
+}
+
+func (inv *invocation) retryingSteps() (ids []stepID) {
+	for _, op := range inv.pending {
+		if s := op.steps[0]; s.State == "retrying" || s.State == "throttled" {
+			ids = append(ids, s.stepID)
+		}
+	}
+	return ids
+}
+
+func (w *Worker) inspectRuns() {
+	for pause(w.alive, inspectInterval) {
+		for _, inv := range w.heldRuns() {
+			inv.mu.Lock()
+			if inv.watch.isLoaded && inv.watch.isOld && inv.outcome == "" {
+				inv.watchEvents()
+				inv.warnIfStalled()
+			}
+			inv.watch.isOld = true
+			inv.mu.Unlock()
+		}
+	}
+}
+
+func (inv *invocation) warnIfStalled() {
+	switch {
+	case inv.outstanding > 0 || time.Since(inv.activeAt) < stallWarning:
+	case inv.current != nil && len(inv.branches)-len(inv.joins) > 1:
+		inv.warnOnce("a branch is blocked outside a step, which holds up the other branches; don't wait for them with " +
+			"channels or mutexes")
+	case inv.cancellation == nil && inv.isPinned():
+		inv.warnOnce("a waiting run can't be suspended and occupies a slot; use flowfabric.Go instead of a goroutine, " +
+			"and flowfabric.WithTimeout instead of a context deadline")
+	}
+}
+
+func (w *Worker) watchRuns() {
+	for w.alive.Err() == nil {
+		ctx, cancel := context.WithCancel(w.alive)
+		done := make(chan struct{})
+		go func() {
+			defer close(done)
+			for ctx.Err() == nil && w.pollEvents(ctx) {
+			}
+		}()
+		select {
+		case <-w.rewatch:
+			pause(w.alive, 5*time.Millisecond) // Each restart costs a connection, so changes share one.
+		case <-w.alive.Done():
+		}
+		cancel()
+		<-done
+		select {
+		case <-w.rewatch:
+		default:
+		}
+	}
+}
+
+// pollEvents returns false if there is nothing to watch.
+func (w *Worker) pollEvents(ctx context.Context) bool {
+	var runs []watchedRun
+	for _, inv := range w.heldRuns() {
+		inv.mu.Lock()
+		if inv.watch.isWatched && inv.outcome == "" && len(runs) < maxLeases {
+			inv.watch.retrying = inv.retryingSteps()
+			after := max(inv.history.seen, inv.watch.reported)
+			runs = append(runs, watchedRun{inv.claim.Lease, after, inv.cancellation != nil, inv.watch.retrying})
+		}
+		inv.mu.Unlock()
+	}
+	if len(runs) == 0 {
+		return false
+	}
+	body := marshal(map[string]any{"worker": w.id, "wait_ms": milliseconds(longPoll), "runs": runs})
+	var response struct{ Events []runEvent }
+	if w.client.call(ctx, request{path: "/v1/worker/events", body: body, wait: longPoll, persist: true}, &response) != nil {
+		pause(ctx, time.Second)
+	}
+	byLease := map[string][]runEvent{}
+	for _, event := range response.Events {
+		byLease[event.Lease] = append(byLease[event.Lease], event)
+	}
+	for lease, events := range byLease {
+		if inv := w.heldRun(lease); inv != nil {
+			inv.update(func() { inv.receiveEvents(events) })
+		}
+	}
+	return true
+}
+
+func (inv *invocation) receiveEvents(events []runEvent) {
+	for _, event := range events {
+		inv.receiveCancel(event.Reason)
+		if event.Type == "lost" {
+			inv.lose()
+		}
+		if event.Step != nil {
+			inv.watch.reported = max(inv.watch.reported, event.Step.Seq)
+			inv.history.record(*event.Step)
+		}
+	}
+}

@@ -1,0 +1,229 @@
+package flowfabric
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"flowfabric/internal/embedded"
+)
+
+const shutdownPatience = 5 * time.Second
+
+// WorkerConfig configures a worker. Only Tasks is required.
+type WorkerConfig struct {
+	Tasks  []AnyTask
+	Limits []Limit
+	// Queues defaults to the queues of the tasks.
+	Queues []string
+	// Concurrency is how many runs execute at once. Suspended runs don't count. It defaults to 100.
+	Concurrency int
+	// Lease is how long runs stay with a worker that has stopped responding. It defaults to 15 seconds.
+	Lease time.Duration
+	// Grace is how long running work may take to finish when the worker stops, when its run is asked to cancel, or
+	// when another branch fails the run. It defaults to 30 seconds.
+	Grace time.Duration
+	// App names the application, so that the server can remove the schedules of tasks that it no longer defines.
+	App string
+	// OnFailure is called in a new goroutine after each failed attempt of a step or a run.
+	OnFailure func(context.Context, FailedAttempt)
+}
+
+// Limit is a concurrency or rate limit across all workers. Tasks, runs and steps refer to it by name.
+type Limit struct {
+	Name    string
+	Each    bool                  // applies the limit separately to each key, as in "tenant:acme"
+	Running int                   // the most runs or steps that execute at once
+	Open    int                   // the most runs that have started and not finished, including suspended ones
+	Per     map[time.Duration]int // the most starts in each window, such as {time.Minute: 500}
+}
+
+func (l Limit) registration() map[string]any {
+	fields := map[string]any{"name": l.Name, "running": l.Running, "open": l.Open}
+	if l.Each {
+		fields["name"] = l.Name + ":*"
+	}
+	var windows []string
+	for _, window := range slices.Sorted(maps.Keys(l.Per)) {
+		size := strings.TrimSuffix(fmt.Sprintf("%.3f", window.Seconds()), ".000")
+		windows = append(windows, fmt.Sprintf("%ss=%d", size, l.Per[window]))
+		fields["per"] = strings.Join(windows, ",")
+	}
+	return fields
+}
+
+// Worker executes runs in this process.
+type Worker struct {
+	id           string
+	client       *Client
+	config       WorkerConfig
+	tasks        map[string]*definition
+	registration []byte
+	values       context.Context // the values that task functions inherit
+
+	// These end in this order.
+	claiming, grace, alive         context.Context
+	stopClaiming, endGrace, finish context.CancelFunc
+	stopped                        chan struct{}
+
+	dispatcher
+	commands    batcher[*queuedCommand]
+	histories   historyCache
+	stragglers  stragglers
+	rewatch     chan struct{}
+	activeHooks atomic.Int64
+	loops       sync.WaitGroup
+}
+
+// StartWorker registers the tasks and starts to execute their runs in the background. When ctx ends, the worker stops
+// gracefully, as with [Worker.Stop]. Task functions inherit the values of ctx, but not its cancellation.
+func (c *Client) StartWorker(ctx context.Context, config WorkerConfig) (*Worker, error) {
+	w, err := c.newWorker(ctx, config)
+	if err != nil {
+		return nil, err
+	}
+	if err := w.register(ctx); err != nil {
+		return nil, err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.isClosing {
+		return nil, ErrClosed
+	}
+	c.workers = append(c.workers, w)
+	w.claiming, w.stopClaiming = context.WithCancel(ctx)
+	w.grace, w.endGrace = context.WithCancel(context.Background())
+	w.alive, w.finish = context.WithCancel(context.Background())
+	for _, loop := range []func(){w.claimRuns, w.sendHeartbeats, w.watchRuns, w.inspectRuns} {
+		w.loops.Add(1)
+		go func() {
+			defer w.loops.Done()
+			loop()
+		}()
+	}
+	context.AfterFunc(w.claiming, w.shutDown)
+	return w, nil
+}
+
+func (c *Client) newWorker(ctx context.Context, config WorkerConfig) (*Worker, error) {
+	config.Concurrency = cmp.Or(config.Concurrency, 100)
+	config.Lease, config.Grace = cmp.Or(config.Lease, 15*time.Second), cmp.Or(config.Grace, 30*time.Second)
+	tasks, err := definitionsOf(config.Tasks)
+	err = cmp.Or(err, checkRange("Concurrency", config.Concurrency, 1, 10_000),
+		checkRange("Lease", config.Lease, time.Second, 24*time.Hour), checkDuration("Grace", config.Grace))
+	if err != nil {
+		return nil, err
+	}
+	host, _ := os.Hostname()
+	w := &Worker{
+		id:     fmt.Sprintf("%.200s/%d/%.8s", strings.Join(strings.Fields(host), ""), os.Getpid(), strings.ToLower(rand.Text())),
+		client: c, config: config, tasks: tasks, values: context.WithoutCancel(ctx),
+		stopped: make(chan struct{}), rewatch: make(chan struct{}, 1),
+	}
+	w.commands.send = w.sendCommands
+	w.initDispatcher()
+	w.registration, err = w.encodeRegistration(host)
+	return w, err
+}
+
+func (w *Worker) encodeRegistration(host string) ([]byte, error) {
+	var tasks []wireTask
+	for _, name := range slices.Sorted(maps.Keys(w.tasks)) {
+		task, err := w.tasks[name].registration()
+		if err != nil {
+			return nil, fmt.Errorf("task %q: %w", name, err)
+		}
+		tasks = append(tasks, task)
+	}
+	var limits []map[string]any
+	for _, limit := range w.config.Limits {
+		limits = append(limits, limit.registration())
+	}
+	machine, processStart := embedded.ProcessIdentity(w.client.embedded != nil)
+	return marshalFields(map[string]any{
+		"protocol": 1, "worker": w.id, "sdk": "go/" + Version, "app": w.config.App,
+		"host": host, "pid": os.Getpid(), "machine": machine, "process_start": processStart,
+		"slots": w.config.Concurrency, "lease_ms": milliseconds(w.config.Lease),
+		"queues": w.config.Queues, "tasks": tasks, "limits": limits,
+	}), nil
+}
+
+func (w *Worker) register(ctx context.Context) error {
+	var response struct{ Features, Warnings []string }
+	err := w.client.call(ctx, request{path: "/v1/worker/register", body: w.registration}, &response)
+	if rejection := (*Error)(nil); errors.As(err, &rejection) {
+		var index uint
+		if _, problem := fmt.Sscanf(rejection.Field, "tasks[%d]", &index); problem == nil && index < uint(len(w.tasks)) {
+			return fmt.Errorf("task %q: %w", slices.Sorted(maps.Keys(w.tasks))[index], err)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	if !slices.Contains(response.Features, "step_lifecycle") {
+		w.leave()
+		return &Error{Code: "schema_upgrade_required",
+			Message: "the server is too old for a Go worker; upgrade ff-server, then run `ff schema upgrade`"}
+	}
+	for _, warning := range response.Warnings {
+		w.client.logger.Warn(warning)
+	}
+	return nil
+}
+
+// ID returns the name by which `ff workers` and the console show the worker.
+func (w *Worker) ID() string { return w.id }
+
+// Stopped returns a channel that is closed once the worker has stopped.
+func (w *Worker) Stopped() <-chan struct{} { return w.stopped }
+
+// Stop stops claiming runs and waits for the running ones. After the grace period, or when ctx ends, it cancels the
+// remaining functions and releases their runs to other workers. That uses none of their retries.
+//
+// Stop returns once the worker has stopped. If ctx has ended by then, it returns the context's error.
+func (w *Worker) Stop(ctx context.Context) error {
+	w.stopClaiming()
+	defer context.AfterFunc(ctx, w.endGrace)()
+	<-w.stopped
+	return ctx.Err()
+}
+
+func (w *Worker) shutDown() {
+	pollUntil(w.grace, w.config.Grace, func() bool { return len(w.heldRuns()) == 0 })
+	releaseAll := func() bool {
+		for _, inv := range w.heldRuns() {
+			inv.update(func() { inv.release(0) })
+		}
+		return w.isIdle() && w.commands.isIdle() && w.activeHooks.Load() == 0
+	}
+	pollUntil(w.alive, shutdownPatience, releaseAll)
+	w.finish()
+	w.loops.Wait()
+	w.leave()
+	w.client.mu.Lock()
+	w.client.workers = remove(w.client.workers, w)
+	w.client.mu.Unlock()
+	close(w.stopped)
+}
+
+// leave ignores errors, because the registration also expires by itself.
+func (w *Worker) leave() {
+	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
+	defer cancel()
+	_ = w.client.post(ctx, "/v1/worker/leave", map[string]any{"worker": w.id}, nil)
+}
+
+// pollUntil is used only at shutdown and after a crash.
+func pollUntil(ctx context.Context, atMost time.Duration, condition func() bool) {
+	for start := time.Now(); !condition() && time.Since(start) < atMost && pause(ctx, 2*time.Millisecond); {
+	}
+}

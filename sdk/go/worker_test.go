@@ -1,0 +1,189 @@
+package flowfabric_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	ff "flowfabric"
+	"flowfabric/flowfabrictest"
+)
+
+func succeed(context.Context) error { return nil }
+
+func TestInvalidWorkerConfig(t *testing.T) {
+	client, task := flowfabrictest.New(t).Client, job("a", nil, succeed)
+	for text, config := range map[string]ff.WorkerConfig{
+		"is empty":        {},
+		"has no function": workerFor(ff.Remote[int, int]("a")),
+		"two tasks":       workerFor(task, task),
+		"Concurrency":     {Tasks: []ff.AnyTask{task}, Concurrency: -1},
+		"but is 15ns":     {Tasks: []ff.AnyTask{task}, Lease: 15},
+		"Timeout":         workerFor(job("b", &ff.TaskOptions{Timeout: -1}, succeed)),
+		`task "b"`:        workerFor(task, job("b", &ff.TaskOptions{Schedules: []ff.Schedule{{Cron: "never"}}}, succeed)),
+	} {
+		matches(t, errorOf(client.StartWorker(t.Context(), config)), ff.ErrInvalid, text)
+	}
+}
+
+func TestWorkerFinishesItsRunsWhenItsContextEnds(t *testing.T) {
+	type key struct{}
+	workerCtx, cancel := context.WithCancel(context.WithValue(t.Context(), key{}, "inherited"))
+	defer cancel()
+	task := ff.NewTask("job", nil, func(ctx context.Context, _ int) (any, error) {
+		cancel()
+		time.Sleep(50 * time.Millisecond)
+		return ctx.Value(key{}), ctx.Err()
+	})
+	client := flowfabrictest.New(t).Client
+	runs := must(task.SubmitMany(t.Context(), client, make([]ff.Submission[int], 2)))
+	<-must(client.StartWorker(workerCtx, ff.WorkerConfig{Tasks: []ff.AnyTask{task}, Concurrency: 1, Grace: time.Hour})).Stopped()
+	equal(t, must(runs[0].Result(t.Context())), "inherited")
+	reaches(t, runs[1], ff.StatusQueued)
+}
+
+func TestWaitingForAnotherRunFreesTheSlot(t *testing.T) {
+	env, inner := flowfabrictest.New(t), job("inner", nil, succeed)
+	outer := job("outer", nil, func(ctx context.Context) error { return errorOf(inner.Run(ctx, env.Client, none{}, nil)) })
+	env.StartWorker(ff.WorkerConfig{Tasks: []ff.AnyTask{inner, outer}, Concurrency: 1})
+	must(outer.Run(t.Context(), env.Client, none{}, nil))
+}
+
+func TestCancelEndsTheContextAndStartsAfterFailure(t *testing.T) {
+	var j journal
+	task := ff.NewJob("job", nil, func(ctx context.Context, _ int) error {
+		j.add("started")
+		<-ctx.Done()
+		j.add(context.Cause(ctx))
+		return nil
+	}).AfterFailure(func(ctx context.Context, run ff.FailedRun) error {
+		return j.step(ctx, fmt.Sprintf("undo %s %s %s %s", run.Key, run.Status, run.Input, run.Message))
+	})
+	run := must(task.Submit(t.Context(), flowfabrictest.New(t, task).Client, 7, &ff.SubmitOptions{Key: "k"}))
+	j.await(t, "started")
+	check(run.Cancel(t.Context(), "obsolete"))
+	check(run.Cancel(t.Context(), "again"))
+	matches(t, errorOf(run.Result(t.Context())), nil, "cancelled: obsolete")
+	j.await(t, "interrupted")
+	j.await(t, "undo k cancelled 7 obsolete")
+}
+
+func TestBatchRetriesOnlyFailedItems(t *testing.T) {
+	var j journal
+	options := ff.BatchOptions{Size: 4, TaskOptions: ff.TaskOptions{Retries: 1}}
+	task := ff.NewBatchTask("batch", options, func(ctx context.Context, items []int) ([]int, error) {
+		j.add(items)
+		matches(t, j.step(ctx, "step"), ff.ErrInvalid, "batch")
+		if len(items) == 1 {
+			panic("poison")
+		}
+		return items, ff.ItemErrors{nil, errDeclined, nil}
+	})
+	env := flowfabrictest.New(t, task)
+	runs := must(ff.Remote[any, int]("batch").SubmitMany(t.Context(), env.Client,
+		[]ff.Submission[any]{{Input: "text"}, {Input: 1}, {Input: 2}, {Input: 3}}))
+	env.Advance(time.Hour)
+	matches(t, errorOf(runs[0].Result(t.Context())), nil, "cannot decode")
+	matches(t, errorOf(runs[2].Result(t.Context())), nil, "poison")
+	equal(t, must(runs[3].Result(t.Context())), 3)
+	equal(t, j.String(), "[1 2 3], [2]")
+}
+
+func TestScheduleFollowsItsZone(t *testing.T) {
+	var j journal
+	options := &ff.TaskOptions{Schedules: []ff.Schedule{{Cron: "0 9 * * mon-fri", Zone: "Europe/Berlin"}}}
+	task := job("report", options, func(ctx context.Context) error {
+		j.add(ff.CurrentRun(ctx).ScheduledFor.UTC().Format("Mon 15:04"))
+		return nil
+	})
+	friday := time.Date(2030, time.March, 29, 0, 0, 0, 0, time.UTC)
+	flowfabrictest.NewWithConfig(t, flowfabrictest.Config{Now: friday, Worker: workerFor(task)}).Advance(4 * day)
+	equal(t, j.String(), "Fri 08:00, Mon 07:00")
+}
+
+func TestLimitByAndDeadline(t *testing.T) {
+	options := &ff.TaskOptions{LimitBy: map[string]string{"tenant": "/0"}, Deadline: day}
+	task := ff.NewJob("sync", options, func(ctx context.Context, _ [1]string) error { return ff.Sleep(ctx, "nap", 2*day) })
+	env := flowfabrictest.New(t)
+	env.StartWorker(ff.WorkerConfig{Tasks: []ff.AnyTask{task}, Limits: []ff.Limit{{Name: "tenant", Each: true, Open: 1}}})
+	submit := func(tenant string) *ff.Run[none] {
+		return must(task.Submit(t.Context(), env.Client, [1]string{tenant}, nil))
+	}
+	first := submit("a")
+	reaches(t, first, ff.StatusSleeping)
+	reaches(t, submit("a"), ff.StatusThrottled)
+	reaches(t, submit("b"), ff.StatusSleeping)
+	env.Advance(day)
+	reaches(t, first, ff.StatusTimedOut)
+}
+
+func TestOldWorkerLeavesNewInputForANewWorker(t *testing.T) {
+	old := ff.NewJob("job", nil, func(context.Context, struct{ ID int }) error { return errDeclined })
+	current := ff.NewJob("job", nil, func(context.Context, struct{ ID string }) error { return nil })
+	env := flowfabrictest.New(t)
+	worker := env.StartWorker(workerFor(old))
+	run := must(current.Submit(t.Context(), env.Client, struct{ ID string }{"a"}, nil))
+	env.Advance(0)
+	check(worker.Stop(t.Context()))
+	env.StartWorker(workerFor(current))
+	env.Advance(time.Hour)
+	reaches(t, run, ff.StatusCompleted)
+}
+
+func chargeThenSleep[T any](j *journal, receipt T) *ff.Task[none, none] {
+	return job("order", nil, func(ctx context.Context) error {
+		if _, err := ff.Step(ctx, "charge", func(context.Context) (T, error) { j.add("charge"); return receipt, nil }); err != nil {
+			j.add("refund")
+		}
+		return ff.Sleep(ctx, "nap", day)
+	})
+}
+
+func TestChangedResultTypeFailsTheRunWithoutCompensation(t *testing.T) {
+	var j journal
+	env, old := flowfabrictest.New(t), chargeThenSleep(&j, "text")
+	worker := env.StartWorker(workerFor(old))
+	run := must(old.Submit(t.Context(), env.Client, none{}, nil))
+	reaches(t, run, ff.StatusSleeping)
+	check(worker.Stop(t.Context()))
+	worker = env.StartWorker(workerFor(chargeThenSleep(&j, 7)))
+	env.Advance(day)
+	matches(t, errorOf(run.Result(t.Context())), ff.ErrInvalid, "charge: cannot decode")
+	check(worker.Stop(t.Context()))
+	env.StartWorker(workerFor(old))
+	check(run.Retry(t.Context(), nil))
+	reaches(t, run, ff.StatusCompleted)
+	equal(t, j.String(), "charge")
+}
+
+func TestMiddlewareAndFailureHook(t *testing.T) {
+	var j journal
+	record := func(ctx context.Context, activity *ff.Activity, next func(context.Context) error) error {
+		if activity.Step == "skipped" {
+			return nil
+		}
+		err := next(ctx)
+		j.add(activity.Kind, ":", activity.Outcome, ":", err != nil)
+		return nil
+	}
+	task := job("job", nil, func(ctx context.Context) error {
+		check(ff.Sleep(ctx, "nap", day))
+		matches(t, ff.Do(ctx, "skipped", succeed), nil, "middleware returned nil")
+		return ff.Do(ctx, "charge", func(context.Context) error { return errDeclined })
+	})
+	hook := func(_ context.Context, failure ff.FailedAttempt) {
+		j.add("hook:", failure.Step, ":", errors.Is(failure.Err, errDeclined) && !failure.WillRetry)
+		panic("a hook changes nothing")
+	}
+	env := flowfabrictest.NewWithConfig(t, flowfabrictest.Config{Client: ff.Config{Middleware: []ff.Middleware{record}},
+		Worker: ff.WorkerConfig{Tasks: []ff.AnyTask{task}, OnFailure: hook}})
+	must(task.Submit(t.Context(), env.Client, none{}, nil))
+	env.Advance(day)
+	eventually(t, "all entries", func() bool { return strings.Count(j.String(), ", ") >= 6 })
+	equal(t, slices.Sorted(strings.SplitSeq(j.String(), ", ")), []string{"hook::true", "hook:charge:true", "hook:skipped:false",
+		"invocation:failed:true", "invocation:suspended:false", "step::true", "submit::false"})
+}

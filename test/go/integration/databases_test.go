@@ -1,0 +1,98 @@
+package integration
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"flowfabric"
+	"flowfabric/flowfabrictest"
+
+	"github.com/jackc/pgx/v5"
+	_ "github.com/jackc/pgx/v5/stdlib"
+)
+
+var welcome = flowfabric.NewTask("welcome", nil, func(ctx context.Context, email string) (string, error) {
+	greeting, err := flowfabric.Step(ctx, "greet", func(context.Context) (string, error) { return "hello " + email, nil })
+	return greeting, errors.Join(err, flowfabric.Sleep(ctx, "nap", 10*time.Millisecond))
+})
+
+func openWithWorker(t *testing.T, variable string) *flowfabric.Client {
+	client := must(flowfabric.Open(os.Getenv(variable), nil))
+	t.Cleanup(func() { client.Close() })
+	must(client.StartWorker(t.Context(), workerFor(welcome)))
+	return client
+}
+
+func signUp(ctx context.Context, db *pgx.Conn, client *flowfabric.Client, email string) error {
+	return pgx.BeginFunc(ctx, db, func(tx pgx.Tx) error {
+		if _, err := tx.Exec(ctx, "INSERT INTO users (email) VALUES ($1)", email); err != nil {
+			return err
+		}
+		_, err := welcome.SubmitTx(ctx, client, flowfabric.PgxTx(tx), email, &flowfabric.SubmitOptions{Key: email})
+		return err
+	})
+}
+
+func TestValkey(t *testing.T) {
+	equal(t, must(welcome.Run(t.Context(), openWithWorker(t, "VALKEY_URL"), "ann", nil)), "hello ann")
+}
+
+func TestTransactions(t *testing.T) {
+	ctx, client, url := t.Context(), openWithWorker(t, "POSTGRES_URL"), os.Getenv("POSTGRES_URL")
+	conn, db := must(pgx.Connect(ctx, url)), must(sql.Open("pgx", url))
+	defer conn.Close(ctx)
+	defer db.Close()
+	must(conn.Exec(ctx, "CREATE TABLE users (email text)"))
+	check(signUp(ctx, conn, client, "ann"))
+
+	rolledBack := must(db.Begin())
+	must(welcome.SubmitTx(ctx, client, flowfabric.SQLTx(rolledBack), "rolled back", nil))
+	check(rolledBack.Rollback())
+	outer := must(conn.Begin(ctx))
+	savepoint := must(outer.Begin(ctx))
+	must(welcome.SubmitTx(ctx, client, flowfabric.PgxTx(savepoint), "rolled back", nil))
+	check(savepoint.Rollback(ctx))
+	check(outer.Commit(ctx))
+
+	open := must(db.Begin())
+	tx := flowfabric.SQLTx(open)
+	isInvalid := func(_ *flowfabric.Run[string], err error) {
+		t.Helper()
+		if !errors.Is(err, flowfabric.ErrInvalid) {
+			t.Error("expected ErrInvalid, got", err)
+		}
+	}
+	for _, options := range []flowfabric.RunOptions{{Priority: -1}, {Share: "a b"}, {Limits: []string{"a b"}},
+		{Queue: strings.Repeat("q", 500)}, {Tags: map[string]string{"a": "\x00"}}} {
+		isInvalid(welcome.SubmitTx(ctx, client, tx, "", &flowfabric.SubmitOptions{RunOptions: options}))
+	}
+	isInvalid(welcome.SubmitTx(ctx, client, tx, "", &flowfabric.SubmitOptions{Debounce: time.Second}))
+	isInvalid(welcome.SubmitTx(ctx, client, tx, strings.Repeat("x", 1<<20-1), nil))
+	isInvalid(welcome.SubmitTx(ctx, flowfabrictest.New(t).Client, tx, "", nil))
+	other := must(pgx.Connect(ctx, strings.TrimSuffix(url, "postgres")+"template1"))
+	defer other.Close(ctx)
+	isInvalid(welcome.SubmitTx(ctx, client, flowfabric.PgxTx(must(other.Begin(ctx))), "", nil))
+
+	tags := map[string]string{"plan": "pro's"}
+	duplicate := must(welcome.SubmitTx(ctx, client, tx, "again", &flowfabric.SubmitOptions{Key: "ann"}))
+	delayed := must(welcome.SubmitTx(ctx, client, tx, "later",
+		&flowfabric.SubmitOptions{Delay: 100 * 24 * time.Hour, RunOptions: flowfabric.RunOptions{Tags: tags}}))
+	plain := must(welcome.SubmitTx(ctx, client, tx, "bob\x00'", nil))
+	id := plain.ID()
+	check(open.Commit())
+	equal(t, must(duplicate.Result(ctx)), "hello ann")
+	equal(t, must(plain.Result(ctx)), "hello bob\x00'")
+	equal(t, plain.ID(), id)
+	reaches(t, delayed, flowfabric.StatusScheduled)
+	equal(t, must(delayed.Describe(ctx)).Tags, tags)
+	count := 0
+	for _, err := range client.Runs(ctx, flowfabric.RunFilter{}) {
+		count = must(count+1, err)
+	}
+	equal(t, count, 3)
+}

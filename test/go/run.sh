@@ -1,0 +1,58 @@
+#!/bin/sh
+# Tests the Go SDK under the race detector. FF and FFSERVER name the programs.
+# usage: run.sh FOLDER lint|tests|integration|scenarios|programs|sagas|behavior_tables|install [ARGS]
+set -eu
+SOURCE_DIR=$(cd "$(dirname "$0")/../.." && pwd)
+mkdir -p "$1"
+folder=$(cd "$1" && pwd) part=$2 sdk=$SOURCE_DIR/sdk/go conformance=$SOURCE_DIR/sdk/conformance here=$SOURCE_DIR/test/go
+shift 2
+# shellcheck source=env.inc
+. "$here/env.inc"
+export SOURCE_DIR FLOWFABRIC_SERVER="$FFSERVER" PYTHONPATH="$SOURCE_DIR/sdk/python:$conformance" PYTHONDONTWRITEBYTECODE=1
+# Every part uses the same flags, so that the standard library is compiled once. The race detector needs cgo.
+export GOFLAGS="$GOFLAGS -race" GORACE='halt_on_error=1 atexit_sleep_ms=0' CGO_ENABLED=1 CC=cc
+driver=$folder/conformance
+flock "$folder/.lock" go -C "$sdk" build -o "$driver" ./internal/conformance
+
+fail() {
+  echo "$1" >&2
+  exit 1
+}
+
+lint() {
+  unformatted=$(gofmt -l "$sdk" "$here" "$SOURCE_DIR/bench/peers/go")
+  [ -z "$unformatted" ] || fail "run gofmt -w on $unformatted"
+  [ "$(go -C "$sdk" list -m all)" = flowfabric ] || fail 'the SDK must need only the standard library'
+  [ -z "$(go -C "$sdk" list -f '{{join .CgoFiles " "}}' ./...)" ] || fail 'the SDK must not use cgo'
+  python3 "$here/snippets.py"
+  cd "$here/integration"
+  go vet ./... flowfabric/...
+  CGO_ENABLED=0 go build -race=false -o "$folder/staticcheck" honnef.co/go/tools/cmd/staticcheck
+  "$folder/staticcheck" ./... flowfabric/...
+  [ -n "${FF_SOAK:-}" ] || return 0
+  go -C "$SOURCE_DIR/bench/peers/go" vet .
+  for system in darwin windows; do CGO_ENABLED=0 GOOS=$system go -C "$sdk" build -race=false ./...; done
+}
+
+# mixed HARNESS PYTHON_DRIVER [ARGS]: Go workers alternate with a Python and a TypeScript worker.
+mixed() {
+  harness=$1 python_driver=$2
+  shift 2
+  "$SOURCE_DIR/test/typescript/run.sh" "$folder/../typescript" build
+  python3 "$conformance/$harness" "$@" "$driver" "$part" -- python3 "$conformance/$python_driver" -- "$driver" "$part" \
+    -- "$("$SOURCE_DIR/tool/node-path")/node" "$folder/../typescript/out/test/drivers/$part.js"
+}
+
+case $part in
+  lint) lint ;;
+  tests) go -C "$sdk" test -count=1 -vet=off -timeout=25m "$@" ./... ;;
+  integration) python3 "$here/with_databases.py" go -C "$here/integration" test -count=1 -vet=off -timeout=25m "$@" ./... ;;
+  scenarios) mixed run.py driver.py "$@" ;;
+  programs)
+    python3 "$conformance/random_programs.py" "$@" "$driver" programs
+    mixed random_programs.py program_driver.py --mode suspended --mode faults --seed 20000 "$@" ;;
+  sagas) python3 "$conformance/saga_programs.py" "$@" "$driver" sagas ;;
+  behavior_tables) python3 "$conformance/behavior_tables.py" "$@" "$driver" sagas ;;
+  install) "$here/install.sh" ;;
+  *) fail "run.sh: unknown part '$part'" ;;
+esac
