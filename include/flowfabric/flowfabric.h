@@ -23,6 +23,7 @@
 #include "flowfabric/message.h"
 #include "flowfabric/metrics.h"
 #include "flowfabric/operate.h"
+#include "flowfabric/publish.h"
 #include "flowfabric/quota.h"
 #include "flowfabric/read.h"
 #include "flowfabric/run.h"

@@ -192,6 +192,9 @@ struct ff_command_options {
   bool crashed;                    /* release: the process that executed the run has died */
   struct ff_str value_types FF_JSON; /* JSON that is stored with the command's value */
 
+  /* wait: the published event to wait for. An absent subject means the subject of the run. */
+  struct ff_str event, subject;
+
   /* deliver_cancel, which also uses `after` */
   struct ff_open_operations open; /* oldest first */
   struct ff_str cancellation;     /* `all` or `once`; absent = that of the task */

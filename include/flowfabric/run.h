@@ -41,6 +41,7 @@ struct ff_describe_run_result {
   struct ff_str result_encoding;
   struct ff_run_ancestors ancestors FF_OMIT_EMPTY; /* the nearest 16, ending with the parent */
   int64_t expires_at; /* the run times out unless it is first claimed before this time; 0 = never */
+  struct ff_id event; /* the published event that last started or woke the run, or its parent */
 };
 FF_OPERATION(describe_run, .summary = "Returns a run with its status, input and result",
              .class = "read", .scopes = "read", .credentials = "work", .required = "execution_id",

@@ -52,6 +52,7 @@ struct ff_task_options {
   bool no_history; /* a run that completes on its first invocation stores no events or result, and is deleted soon */
   bool after_failure; /* a run that fails, times out or is cancelled starts a run of the task NAME.after_failure */
   struct ff_pairs limit_by; /* names of limits, each with a JSON pointer to its key in the run's input */
+  struct ff_strs on, cancel_on; /* the published events that start and cancel its runs, at most 16 of each */
 };
 struct ff_task_options_list {
   const struct ff_task_options *items;

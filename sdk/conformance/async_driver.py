@@ -4,7 +4,7 @@ import asyncio
 import os
 from typing import Any
 
-from driver import app, deliver, happen, timed_call
+from driver import app, deliver, happen, publish, timed_call
 from flowfabric import AsyncTask, StepFailed
 
 
@@ -35,6 +35,13 @@ async def do(task: AsyncTask, entry: dict[str, Any]) -> Any:
             return "failed"
     if "sleep" in entry:
         return await task.sleep(entry["sleep"], entry["ms"] / 1000)
+    if "publish" in entry:
+        return await task.step(entry["publish"], publish, entry)
+    if "listen" in entry:
+        try:
+            return await task.listen(entry["listen"], subject=entry.get("subject"), timeout=entry["ms"] / 1000)
+        except TimeoutError:
+            return "timeout"
     if "signal" in entry:
         try:
             return await task.signal(entry["signal"], timeout=entry["ms"] / 1000)
@@ -47,7 +54,7 @@ async def do(task: AsyncTask, entry: dict[str, Any]) -> Any:
 app.tasks.clear()  # in place of the other one
 
 
-@app.task(retries=3)
+@app.task(retries=3, on="play.requested", cancel_on="play.cancelled")
 async def play(task: AsyncTask, script: list[dict[str, Any]]) -> list[Any]:
     given: list[Any] = []
     for i in range(0, len(script), 2):

@@ -5,10 +5,14 @@ import os
 import time
 from typing import Any
 
-from flowfabric import App, StepFailed, Task
+from flowfabric import App, StepFailed, Task, current_step
 
 app = App(os.environ["FF_URL"])
 effects = os.open(os.environ["EFFECTS"], os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o600)
+
+
+def publish(entry: dict[str, Any]) -> None:
+    app.publish(entry["publish"], entry.get("data"), subject=entry.get("subject"), key=current_step().idempotency_key)
 
 
 def happen(entry: dict[str, Any]) -> Any:
@@ -79,6 +83,13 @@ def do(task: Task, entry: dict[str, Any]) -> Any:
             return "failed"
     if "sleep" in entry:
         return task.sleep(entry["sleep"], entry["ms"] / 1000)
+    if "publish" in entry:
+        return task.step(entry["publish"], publish, entry)
+    if "listen" in entry:
+        try:
+            return task.listen(entry["listen"], subject=entry.get("subject"), timeout=entry["ms"] / 1000)
+        except TimeoutError:
+            return "timeout"
     if "signal" in entry:
         try:
             return task.signal(entry["signal"], timeout=entry["ms"] / 1000)
@@ -88,7 +99,7 @@ def do(task: Task, entry: dict[str, Any]) -> Any:
     return list(parts.values())
 
 
-@app.task(retries=3)
+@app.task(retries=3, on="play.requested", cancel_on="play.cancelled")
 def play(task: Task, script: list[dict[str, Any]]) -> list[Any]:
     return [do(task, entry) for entry in script]
 

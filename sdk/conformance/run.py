@@ -88,7 +88,7 @@ def plan_of(scenario: dict[str, Any]) -> Plan:
 def play(world: World, scenario: dict[str, Any]) -> list[str]:
     world.proxy.plan = plan_of(scenario)
     text = scenario.get("text") or json.dumps({"script": scenario["script"]})
-    run = world.submit(text, scenario.get("policy"), scenario.get("lane", "play"))
+    run = world.submit(text, scenario.get("policy"), scenario.get("lane", "play"), scenario.get("subject"))
     for name, value in scenario.get("signals", []):
         world.signal(run, name, value)
     messages = MessageChecks(world, scenario, run)

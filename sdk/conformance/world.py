@@ -106,10 +106,10 @@ class World:
         outcome = next(iter(body), "")  # "Created" and the like, with the rest inside
         return body[outcome] if isinstance(body, dict) and outcome[:1].isupper() else body
 
-    def submit(self, text: str, policy: Any, lane: str | None) -> str:
+    def submit(self, text: str, policy: Any, lane: str | None, subject: str | None = None) -> str:
         """text: the input, sent as it is written. Without a lane it is for who knows the kind."""
         rules = {"retry_policy": {"max_retries": 3}, "auto_reclaim_delay_ms": 0, **(policy or {})}
-        about = json.dumps({"kind": "play", "policy": rules, "lane": lane})
+        about = json.dumps({"kind": "play", "policy": rules, "lane": lane, **({"subject": subject} if subject else {})})
         return str(self.ask("/v1/runs", f'{about[:-1]}, "input": {text}}}')["id"])
 
     def signal(self, run: str, name: str, value: Any) -> None:

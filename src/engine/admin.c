@@ -199,7 +199,7 @@ enum ff_rc run_scanner_run(struct engine *e, const void *args, void *result,
   bool cancels = asked & SCANNER_BIT(SCANNER_CANCELS);
   bool schedules = asked & SCANNER_BIT(SCANNER_SCHEDULES);
   bool sweep = which >= SCANNER_DEDUP && which <= SCANNER_WORKERS;
-  bool due = !unblock && !cancels && !schedules && !sweep;
+  bool due = !unblock && !cancels && !schedules && !sweep && which != SCANNER_EVENTS;
   int64_t now = store_now(e);
   if (asked & SCANNERS_CASCADE) atomic_store(&e->duties.flow_work, true);
   if (all || due) out->processed += scan_due(e, run, now, &out->errors);
@@ -207,6 +207,7 @@ enum ff_rc run_scanner_run(struct engine *e, const void *args, void *result,
   if (which == SCANNER_PURGE) out->processed += scan_retention(e, now, &out->errors);
   if (cancels) out->processed += scan_cancels(e, true, now, &out->errors);
   if (schedules) out->processed += scan_schedules(e, now, &out->errors);
+  if (asked & SCANNER_BIT(SCANNER_EVENTS)) out->processed += scan_events(e, now, &out->errors);
   if (unblock) out->processed += scan_unblock(e, now, &out->errors);
   if (all || sweep) out->processed += scan_sweep(e, run, now, &out->errors);
   return FF_OK;

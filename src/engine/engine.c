@@ -294,6 +294,7 @@ static enum ff_rc engine_boot(struct engine *e, struct ff_str url, struct ff_err
   if (e->clock) e->store->traits.shared = false; /* others would not have the clock */
   e->is_remote = e->store->traits.remote && !e->options.manual && !e->clock;
   TRY(config_make(e, error));
+  if (!e->store->traits.remote || e->clock) e->config.newest_event = &e->duties.events.newest;
   TRY(e->store->vtable->migrate(e->store, &applied, error));
   TRY(settle_partitions(e, reads_only, error));
   TRY(time_open(e, error));
@@ -317,6 +318,7 @@ static enum ff_rc engine_boot(struct engine *e, struct ff_str url, struct ff_err
   atomic_store(&d->flow_work, !e->options.open.no_scanners && (d->scanning & SCANNERS_CASCADE));
   atomic_store(&d->next_cancel, 0);
   atomic_store(&d->next_schedule, engine_scans(e, SCANNER_SCHEDULES) ? 0 : INT64_MAX);
+  atomic_store(&d->events.due_at, engine_scans(e, SCANNER_EVENTS) ? 0 : INT64_MAX);
   d->next_poll = store_now(e) + interval_shortest_ms(e, UINT32_MAX, POLL_MS);
   d->retention.due_at = store_now(e) + POLL_MS; /* short-lived programs skip it */
   d->next_sweep = store_now(e) + interval_shortest_ms(e, SCANNERS_SWEEP, SWEEP_MS);

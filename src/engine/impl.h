@@ -9,6 +9,7 @@
 
 #include "base/scanners.def"
 #include "engine/background/poll.h"
+#include "engine/background/scan_events.h"
 #include "engine/background/scan_retention.h"
 #include "engine/executor/pools.h"
 #include "engine/executor/queue.h"
@@ -145,6 +146,7 @@ struct duties {
   int64_t next_poll;                           /* store time; poll_due.c */
   struct claim_poll claim_poll;
   struct retention_scan retention;
+  struct event_scan events;
   /* tidying up in the store */
   _Atomic bool housekeeping;
   int64_t tidy_at;         /* engine time; owned by the thread that runs duties, as the next */

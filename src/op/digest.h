@@ -8,5 +8,7 @@
 
 /* 64 lowercase hex digits. */
 struct ff_str sha256_hex(struct arena *, struct ff_str text);
+/* The first 128 bits, as a version 8 UUID. */
+struct uuid sha256_uuid(struct ff_str text);
 
 #endif

@@ -70,6 +70,7 @@ struct overlay_watch {
   void (*falls_due)(void *user, int64_t at);      /* a budget, a quota, a flow */
   void (*owes)(void *user, int64_t at);           /* a flow owes its members a cancel, from then on */
   void (*schedules)(void *user, int64_t at);      /* a schedule is due then, by the clock */
+  void (*events)(void *user, int64_t at);         /* the scanner of published events has work then */
 };
 void overlay_watch(struct overlay *, const struct overlay_watch *);
 

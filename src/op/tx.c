@@ -14,6 +14,8 @@
 #include "op/limit/queue.h"
 #include "op/limit/step_slots.h"
 #include "op/budget/quota.h"
+#include "op/publish/listener.h"
+#include "op/publish/subject.h"
 
 int64_t tx_now(const struct tx *tx) { return tx->overlay->time.now; }
 int64_t tx_clock(const struct tx *tx, int64_t time) {
@@ -27,6 +29,7 @@ int64_t tx_stood_still_ms(const struct tx *tx, int64_t *awake_from) {
   return tx->overlay->time.still_ms;
 }
 const struct op_config *tx_config(const struct tx *tx) { return tx->overlay->config; }
+int64_t tx_newest_event(const struct tx *tx) { return tx->newest_event; }
 int tx_format(const struct tx *tx) { return tx->format ? tx->format : RECORD_FORMAT; }
 int config_format(const struct op_config *config) {
   int format = config->raised_format ? *config->raised_format : 0;
@@ -248,6 +251,14 @@ static void queue_changed(const struct overlay *o, const struct queue *before,
   if (text_present(before->closed_by) && !after->shut) o->watch->opened(o->watch->user, after);
 }
 
+static void event_published(const struct overlay *o, const struct published_event *event) {
+  _Atomic int64_t *newest = o->config->newest_event;
+  int64_t seen = newest ? *newest : INT64_MAX;
+  while (seen < event->position && !atomic_compare_exchange_weak(newest, &seen, event->position)) {
+  }
+  if (o->watch) o->watch->events(o->watch->user, event->published_at);
+}
+
 static void take_slot(struct tx *tx, struct slot *s) {
   struct overlay *o = tx->overlay;
   if (s->collides) { /* written as an insert, which the store rejects, so the batch runs again */
@@ -285,6 +296,9 @@ static void take_slot(struct tx *tx, struct slot *s) {
     o->watch->owes(o->watch->user, ((const struct cancel_backlog *)after)->due_at);
   if (s->kind == RECORD_KIND_schedule && o->watch && after)
     o->watch->schedules(o->watch->user, ((const struct schedule *)after)->due_at);
+  if (s->kind == RECORD_KIND_published_event && after) event_published(o, after);
+  if (s->kind == RECORD_KIND_event_listener && o->watch && after)
+    o->watch->events(o->watch->user, ((const struct event_listener *)after)->check_at);
   if (s->kind == RECORD_KIND_budget && o->watch && after)
     o->watch->falls_due(o->watch->user, ((const struct budget *)after)->next_due_at);
   if (s->kind == RECORD_KIND_quota && o->watch && after)
@@ -350,8 +364,12 @@ static enum ff_rc follow_executions(struct tx *tx) {
     const struct slot *s = tx->staged.items[i];
     const struct execution *before = s->current;
     struct execution *after = s->staged;
+    if (s->kind == RECORD_KIND_step && listener_follow(tx, s->current, s->staged) == FF_MISS)
+      worst = FF_MISS;
     if (s->kind != RECORD_KIND_execution) continue;
     if (after && after->no_history) no_history_follow(tx, before, after);
+    if (after && (after->tags.len || after->has_subject_run || (!before && tx->newest_event)))
+      if (subject_follow(tx, before, after) == FF_MISS) worst = FF_MISS;
     if (give_slot_back(tx, before, after) == FF_MISS) worst = FF_MISS;
     if ((before && before->place.len) || (after && after->place.len))
       if (queue_follow(tx, before, after) == FF_MISS) worst = FF_MISS;
@@ -410,6 +428,7 @@ enum ff_rc overlay_run(struct overlay *o, const struct overlay_run *run, uint32_
                        bool *wrote, struct ff_error *e) {
   struct tx tx = {.overlay = o, .run = run};
   if (o->config && o->config->raised_format) tx.format = *o->config->raised_format;
+  if (o->config && o->config->newest_event) tx.newest_event = *o->config->newest_event;
   *wrote = false;
   enum ff_rc rc = run_once(&tx, run->result, result_size, e);
 #ifdef FF_DEBUG_PURITY

@@ -41,6 +41,8 @@ struct op_config {
   uint32_t cascade_steps;        /* of one transaction, 16..4,096 (256) */
   bool rivals; /* others write at the same time: who rests on a row that he has read writes it */
   const _Atomic int *raised_format; /* points to the store's trait; NULL means RECORD_FORMAT */
+  /* The position of the newest published event. NULL if other engines can publish too. */
+  _Atomic int64_t *newest_event;
 };
 
 #define RETENTION_DEFAULT_MS INT64_C(86400000)
@@ -65,6 +67,8 @@ int64_t tx_from_clock(const struct tx *, int64_t clock);
  * lease_over_at. */
 int64_t tx_stood_still_ms(const struct tx *, int64_t *awake_from);
 const struct op_config *tx_config(const struct tx *);
+/* The value of op_config.newest_event, or 0. */
+int64_t tx_newest_event(const struct tx *);
 /* The format that every engine on this store understands (store/format.h). It costs no read. */
 int tx_format(const struct tx *);
 /* False while engines of format 7 may share the store. Write nothing that they would misread then. */
@@ -251,6 +255,13 @@ TX_KIND(task_stats)
 TX_KIND(quota)
 TX_KIND(quota_window)
 TX_KIND(quota_admission)
+TX_KIND(published_event)
+TX_KIND(event_topic)
+TX_KIND(event_delivery)
+TX_KIND(event_receipt)
+TX_KIND(event_listener)
+TX_KIND(subject_run)
+TX_KIND(event_subscription)
 #undef TX_KIND
 
 #endif

@@ -108,6 +108,13 @@
 #define F_quota_window(type, name, flags, words) POSITION(quota_window, name),
 #define F_quota_admission(type, name, flags, words) POSITION(quota_admission, name),
 #define F_schedule(type, name, flags, words) POSITION(schedule, name),
+#define F_published_event(type, name, flags, words) POSITION(published_event, name),
+#define F_event_topic(type, name, flags, words) POSITION(event_topic, name),
+#define F_event_delivery(type, name, flags, words) POSITION(event_delivery, name),
+#define F_event_receipt(type, name, flags, words) POSITION(event_receipt, name),
+#define F_event_listener(type, name, flags, words) POSITION(event_listener, name),
+#define F_subject_run(type, name, flags, words) POSITION(subject_run, name),
+#define F_event_subscription(type, name, flags, words) POSITION(event_subscription, name),
 #define F_kind_key(type, name, flags, words) POSITION(kind_key, name),
 #define F_tag_row(type, name, flags, words) POSITION(tag_row, name),
 #define F_submission(type, name, flags, words) POSITION(submission, name),
@@ -172,6 +179,13 @@ RECORD_KINDS(X)
 #define R_quota_window(...) ROW(quota_window, __VA_ARGS__)
 #define R_quota_admission(...) ROW(quota_admission, __VA_ARGS__)
 #define R_schedule(...) ROW(schedule, __VA_ARGS__)
+#define R_published_event(...) ROW(published_event, __VA_ARGS__)
+#define R_event_topic(...) ROW(event_topic, __VA_ARGS__)
+#define R_event_delivery(...) ROW(event_delivery, __VA_ARGS__)
+#define R_event_receipt(...) ROW(event_receipt, __VA_ARGS__)
+#define R_event_listener(...) ROW(event_listener, __VA_ARGS__)
+#define R_subject_run(...) ROW(subject_run, __VA_ARGS__)
+#define R_event_subscription(...) ROW(event_subscription, __VA_ARGS__)
 #define R_kind_key(...) ROW(kind_key, __VA_ARGS__)
 #define R_tag_row(...) ROW(tag_row, __VA_ARGS__)
 #define R_submission(...) ROW(submission, __VA_ARGS__)

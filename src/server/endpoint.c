@@ -14,6 +14,7 @@ static bool has_token(struct ff_str query) {
 
 static const struct endpoint *find_path(struct ff_str path) {
   static const char worker[] = "/v1/worker/", runs[] = "/v1/runs/", tasks[] = "/v1/tasks";
+  static const char publish[] = "/v1/publish";
   if (path.len >= sizeof worker && memcmp(path.ptr, worker, sizeof worker - 1) == 0) {
     for (const struct endpoint *e = worker_endpoints; e->path; e++)
       if (text_equal_c(path, e->path)) return e;
@@ -22,6 +23,9 @@ static const struct endpoint *find_path(struct ff_str path) {
       if (route_matches(e->path, path)) return e;
   } else if (path.len >= sizeof tasks - 1 && memcmp(path.ptr, tasks, sizeof tasks - 1) == 0) {
     for (const struct endpoint *e = task_endpoints; e->path; e++)
+      if (route_matches(e->path, path)) return e;
+  } else if (path.len >= sizeof publish - 1 && memcmp(path.ptr, publish, sizeof publish - 1) == 0) {
+    for (const struct endpoint *e = published_endpoints; e->path; e++)
       if (route_matches(e->path, path)) return e;
   }
   return NULL;

@@ -38,6 +38,12 @@ static bool authorize_registration(struct connection *c, struct ff_register_task
   args->keep_limits = request_lacks(c, SCOPE_ADMIN, text, sizeof text) != NULL;
   args->keep_schedules = request_lacks(c, SCOPE_SUBMIT, text, sizeof text) != NULL;
   for (size_t i = 0; args->keep_schedules && i < args->tasks.count; i++) {
+    const struct ff_task_options *options = &args->options.items[i];
+    if (options->on.count || options->cancel_on.count) {
+      answer_refuse(c, 403, "this token lacks the scope submit, which `on` and `cancel_on` need",
+                    "");
+      return false;
+    }
     if (!args->tasks.items[i].schedules.count) continue;
     answer_refuse(c, 403, "this token lacks the scope submit, which a task with a schedule needs",
                   "");

@@ -176,6 +176,7 @@ static void put_details(struct wanted *w, struct buffer *out) {
       ",\"max_attempts\":" COUNT ",\"throttled_by\":" TEXT ",\"child_count\":" COUNT
       ",\"expires_at\":" COUNT
       ",\"flow\":" TEXT ",\"priority\":" COUNT ",\"retained_until\":" COUNT ",\"share\":" TEXT
+      ",\"subject\":" TEXT ",\"event\":" TEXT
       ",\"worker\":" TEXT ",\"limits\":" LIST_OF(TEXT) ",\"ancestors\":" LIST_OF(OBJECT(
           "\"id\":" TEXT ",\"task\":" TEXT ",\"key\":" TEXT)));
 }
@@ -268,6 +269,7 @@ void openapi_runs_schemas(struct wanted *w, struct buffer *out) {
   buffer_append_c(out, ",\"result\":{},\"result_types\":{}"
                        ",\"result_base64\":" OCTETS ",\"result_size\":" COUNT
                        ",\"reason\":" TEXT ",\"tries\":" COUNT ",\"signal\":" TEXT
+                       ",\"event\":" TEXT ",\"subject\":" TEXT
                        ",\"question\":" TEXT ",\"by\":" TEXT ",\"child\":" TEXT
                        ",\"comment\":" TEXT
                        ",\"kind\":" TEXT ",\"status\":" TEXT ",\"attempts\":" COUNT

@@ -62,6 +62,7 @@ struct run_request {
   const struct run_route *route;
   struct ff_str run;  /* the id or the key of the path; absent: it has none */
   struct ff_str kind; /* of runs with that key */
+  struct ff_str subject; /* of a submitted run; it becomes a tag */
   void *args;         /* of the operation, but for the execution */
   uint64_t wait_ms;   /* 0: it does not */
   bool plain;         /* its input is plain text: the result is, too, unless the worker says otherwise */
@@ -98,6 +99,7 @@ bool run_write_types(struct buffer *out, const char *name, struct ff_str encodin
 /* Appends the field `original` to an error object, unless it would equal the error's own type and message. */
 void run_write_original_error(struct buffer *out, struct ff_str type, struct ff_str message);
 void run_write_input(struct buffer *, struct ff_bytes, struct ff_str encoding);
+void run_write_event_value(struct buffer *, struct ff_bytes, struct ff_str encoding);
 void run_write_result(struct buffer *, struct ff_bytes, struct ff_str encoding, bool plain);
 bool run_is_plain(struct ff_str encoding);
 /* These three write a whole object. */

@@ -6,6 +6,7 @@
 #include "base/ids/ids.h"
 #include "base/json/json_scan.h"
 #include "flowfabric/lifecycle.h"
+#include "flowfabric/publish.h"
 #include "op/value_types.h"
 #include "op/values.h"
 #include "wire/meant.h"
@@ -197,6 +198,14 @@ static bool set_tags(const struct reading *r, const struct run_member *m, struct
   return true;
 }
 
+static void append_tag(const struct reading *r, struct ff_pairs *tags, struct ff_str key,
+                       struct ff_str value) {
+  struct ff_pair *all = ARENA_ARRAY(r->arena, struct ff_pair, tags->count + 1);
+  if (tags->count) memcpy(all, tags->items, tags->count * sizeof *all);
+  all[tags->count] = (struct ff_pair){key, value};
+  *tags = (struct ff_pairs){all, tags->count + 1};
+}
+
 static bool add_tag(const struct reading *r, const struct run_member *m, struct ff_str text) {
   struct ff_pairs *tags = argument_at(r, m->argument);
   const char *equals = text.len ? memchr(text.ptr, '=', text.len) : NULL;
@@ -204,11 +213,7 @@ static bool add_tag(const struct reading *r, const struct run_member *m, struct 
     return refuse(r, run_member_name(m), "expected KEY=VALUE, got `%.*s`", shown_length(text),
                   text.ptr);
   size_t key_len = (size_t)(equals - text.ptr);
-  struct ff_pair *all = ARENA_ARRAY(r->arena, struct ff_pair, tags->count + 1);
-  if (tags->count) memcpy(all, tags->items, tags->count * sizeof *all);
-  all[tags->count] =
-      (struct ff_pair){text_of(text.ptr, key_len), text_of(equals + 1, text.len - key_len - 1)};
-  *tags = (struct ff_pairs){all, tags->count + 1};
+  append_tag(r, tags, text_of(text.ptr, key_len), text_of(equals + 1, text.len - key_len - 1));
   return true;
 }
 
@@ -301,6 +306,7 @@ static const struct run_member *given_alias(const struct run_request *request,
 
 static bool set_text(const struct reading *r, const struct run_member *m, struct ff_str text) {
   struct ff_str *value = *m->argument ? argument_at(r, m->argument) : &r->out->kind;
+  if (strcmp(m->name, "subject") == 0) value = &r->out->subject;
   const struct run_member *alias = value->ptr ? given_alias(r->out, m) : NULL;
   if (alias && !text_equal(*value, text))
     return refuse(r, run_member_name(m),
@@ -509,6 +515,7 @@ static bool choose_kind(const struct reading *r) {
   submit->key_by_kind = submit->offer_by_kind = submit->with_status = true;
   if (r->out->signal_key.ptr) submit->request_id = signal_request_id(r->out->signal_key, r->arena);
   if (run_request_apply_start(r->out, r->arena, r->error) != FF_OK) return false;
+  if (r->out->subject.len) append_tag(r, &submit->tags, TEXT_LIT(FF_SUBJECT_TAG), r->out->subject);
   if (text_present(submit->idempotency_key) && !submit->idempotency_key.len)
     return refuse(r, TEXT_LIT("key"), "must not be empty; omit the field if the run has no key");
   return submit->execution_kind.len ||

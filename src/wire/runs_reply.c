@@ -3,6 +3,7 @@
  */
 #include "base/ids/ids.h"
 #include "base/json/json_scan.h"
+#include "op/publish/wait_name.h"
 #include "op/run/no_history.h"
 #include "op/run/original_error.h"
 #include "op/value_types.h"
@@ -115,6 +116,11 @@ bool run_write_types(struct buffer *out, const char *name, struct ff_str encodin
 void run_write_input(struct buffer *out, struct ff_bytes payload, struct ff_str encoding) {
   put_payload(out, "input", "text", payload, encoding, false);
   if (payload.ptr) run_write_types(out, "input_types", encoding);
+}
+
+void run_write_event_value(struct buffer *out, struct ff_bytes value, struct ff_str encoding) {
+  put_payload(out, "value", "value", value, encoding, false);
+  if (value.ptr) run_write_types(out, "value_types", encoding);
 }
 
 void run_write_result(struct buffer *out, struct ff_bytes payload, struct ff_str encoding,
@@ -270,7 +276,10 @@ static void put_step(struct buffer *out, const struct ff_step *s,
   if (!s->result.ptr) write_number(out, "result_size", s->result_size);
   write_text(out, "reason", s->reason);
   write_number(out, "tries", s->tries);
-  write_text(out, "signal", s->signal);
+  struct awaited_event event = awaited_event_of(s->signal);
+  if (!event.name.len) write_text(out, "signal", s->signal);
+  write_text(out, "event", event.name);
+  write_text(out, "subject", event.subject);
   write_text(out, "question", s->question);
   write_text(out, "by", s->sender);
   write_text(out, "comment", detail->comment);

@@ -65,6 +65,8 @@ static const struct read_field task_fields[] = {
     {"cancellation", READ_TEXT, AT(options.cancellation)},
     {"after_failure", READ_BOOL, AT(options.after_failure)},
     {"limit_by", READ_PAIRS, AT(options.limit_by), .max = NAMES_MAX},
+    {"on", READ_TEXTS, AT(options.on), .max = NAMES_MAX},
+    {"cancel_on", READ_TEXTS, AT(options.cancel_on), .max = NAMES_MAX},
 };
 OBJECT(task, false);
 #undef S
@@ -303,6 +305,8 @@ struct command_body {
     .of = &running_object) \
   X(late, READ_BOOL, AT(options.late)) \
   X(crashed, READ_BOOL, AT(options.crashed)) \
+  X(event, READ_TEXT, AT(options.event))     \
+  X(subject, READ_TEXT, AT(options.subject)) \
   X(value_types, READ_JSON, AT(options.value_types)) \
   X(input_types, READ_JSON, AT(options.value_types)) \
   X(open, READ_OBJECTS, AT(options.open), .max = FF_STEPS_MAX, .of = &operation_object) \
@@ -323,7 +327,7 @@ OBJECT(command, true, offsetof(S, given), true, offsetof(S, error));
 #define STEP (F(key) | F(started_after))
 #define OPTIONS \
   (F(running) | F(late) | F(crashed) | F(value_types) | F(input_types) | F(open) | \
-   F(cancellation) | F(spread))
+   F(cancellation) | F(spread) | F(event) | F(subject))
 static const struct {
   uint64_t required, optional;
 } command_shapes[FF_command_type_COUNT] = {
@@ -333,7 +337,8 @@ static const struct {
                                                 F(retry_after_ms) | F(final) | F(took_ms) |
                                                 F(input)},
     [FF_command_type_acquire] = {F(name), STEP | F(limits) | F(attempt)},
-    [FF_command_type_wait] = {F(name), STEP | F(signal) | F(question) | F(duration_ms) | F(until)},
+    [FF_command_type_wait] = {F(name), STEP | F(signal) | F(question) | F(duration_ms) | F(until) |
+                                           F(event) | F(subject)},
     [FF_command_type_withdraw] = {F(name), STEP | F(running)},
     [FF_command_type_start_child] = {F(name) | F(task),
                                      STEP | F(input) | F(queue) | F(priority) | F(tags) |

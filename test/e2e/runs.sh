@@ -119,7 +119,7 @@ refuse 422 '{"kind": "x", "timeout": "3s"}' 'timeout: unknown field; did you mea
 refuse 422 '{"kind": "x", "policy": {"timeout": 3}}' \
   'policy.timeout: unknown field; did you mean policy.timeout_policy?'
 refuse 422 '{"kind": "x", "zzz": 1}' \
-  'zzz: unknown field; valid fields are task, input, text, queue, key, priority, limits, share, delay, start_at, expires, policy, wait, tags, request_id, on_conflict, unique_until, debounce, max_wait, signal and others'
+  'zzz: unknown field; valid fields are task, input, text, queue, key, priority, limits, share, delay, start_at, expires, policy, wait, tags, subject, request_id, on_conflict, unique_until, debounce, max_wait and others'
 refuse 422 '{"kind": "x", "retries": 3}' 'retries: unknown field; did you mean policy.retry_policy.max_retries?'
 refuse 422 '{"kind": "x", "key": ""}' 'key: must not be empty; omit the field if the run has no key'
 refuse 422 '{"kind": "x", "kind": "y"}' 'kind: appears more than once'

@@ -16,6 +16,7 @@ HOUR_MS = 3_600_000
 KIB, MIB = 1 << 10, 1 << 20
 ROUTES = ["register", "claim", "steps", "commands", "events", "heartbeat", "leave"]
 FEATURES = ["expiry", "step_lifecycle", "after_failure", "limit_by", "value_types", "exposed_values", "requests"]
+FEATURES += ["events"]
 numbers = itertools.count()
 
 
@@ -256,6 +257,7 @@ def access(server: Server) -> None:
     assert register("work", running=2).json["warnings"]
     assert register("read+submit+work+admin", running=2).json["warnings"] == []
     assert register("work", running=2, schedules=[{"cron": "0 0 29 2 *"}]).status == 403
+    assert register("work", running=2, on=["a"]).status == register("work", running=2, cancel_on=["a"]).status == 403
     assert server.operation("list_schedules")["schedules"] == []
     assert register("work+submit", running=2, schedules=[{"cron": "0 0 29 2 *"}]).status == 200
     assert len(server.operation("list_schedules")["schedules"]) == 1

@@ -20,6 +20,7 @@ from ._definition.definition import (
     check_share,
     positive_ms,
 )
+from ._definition.events import check_subscriptions
 from ._definition.isolation import check_isolation, check_process_options
 from ._definition.limits import check_count, check_limit_by, check_limit_names, check_limit_parameters, limit_fields
 from ._definition.names import check_name, check_queue, choose_queue, choose_queues, lane_of
@@ -53,6 +54,7 @@ F = TypeVar("F", bound=Callable[[FailedAttempt], object])
 H = TypeVar("H", bound=Handler[..., Any])
 
 apps_with_schedules: "weakref.WeakSet[App]" = weakref.WeakSet()  # a TestApp starts them without waiting for a call
+apps_with_subscriptions: "weakref.WeakSet[App]" = weakref.WeakSet()  # a TestApp starts them before any app publishes
 
 
 class Define(Protocol):
@@ -130,6 +132,8 @@ class App(AppClient):
         limits: Collection[str] = (),
         limit_by: Mapping[str, str] | None = None,
         share: str | None = None,
+        on: str | Collection[str] = (),
+        cancel_on: str | Collection[str] = (),
         cancellation: Literal["once", "all"] | None = None,
         retention: Duration | None = None,
         history: bool = True,
@@ -155,6 +159,8 @@ class App(AppClient):
         limits: Collection[str] = (),
         limit_by: Mapping[str, str] | None = None,
         share: str | None = None,
+        on: str | Collection[str] = (),
+        cancel_on: str | Collection[str] = (),
         retention: Duration | None = None,
         capture_logs: bool = False,
         isolation: Literal["process"] | None = None,
@@ -175,6 +181,8 @@ class App(AppClient):
         limits: Collection[str] = (),
         limit_by: Mapping[str, str] | None = None,
         share: str | None = None,
+        on: str | Collection[str] = (),
+        cancel_on: str | Collection[str] = (),
         cancellation: Literal["once", "all"] | None = None,
         retention: Duration | None = None,
         history: bool = True,
@@ -208,6 +216,10 @@ class App(AppClient):
             limit_by: Limits whose keys come from each run's input, as JSON pointers. With `{"tenant": "/tenant"}`, a
                 run whose argument `tenant` is `"acme"` gets the limit `tenant:acme`, however it was submitted.
             share: The group, such as a tenant, that fair scheduling counts the runs toward.
+            on: The name of a published event, or up to 16 names. Each such event starts a run, and the fields of the
+                event's value are the run's arguments.
+            cancel_on: The name of a published event, or up to 16 names. Each such event asks the task's earlier runs
+                with the same subject to cancel.
             cancellation: Where `Run.cancel(ask=True)` raises `CancelAsked`. With `"once"`, the default, the oldest open
                 wait or the next step raises it, and later steps run. If that ends a branch, the other branches get it
                 too. A step that starts while an exception is being handled never raises it. With `"all"`, every open
@@ -251,6 +263,8 @@ class App(AppClient):
             "limits": check_limit_names(limits),
             "limit_by": check_limit_by(limit_by, limits),
             "share": check_share(share),
+            "on": check_subscriptions(on, "on"),
+            "cancel_on": check_subscriptions(cancel_on, "cancel_on"),
             "cancellation": check_cancellation(cancellation),
             "budget": check_budget(budget or {}),
             "batch_size": 0 if batch is None else check_count(batch, "batch", 100, MAX_BATCH),
@@ -280,6 +294,8 @@ class App(AppClient):
                 self, function, called, definition.policy(), options, definition.budget, definition=definition
             )
             self.tasks.add(handler)
+            if definition.on:
+                apps_with_subscriptions.add(self)
             return handler
 
         return define(function) if function else define
@@ -519,6 +535,12 @@ class App(AppClient):
     def connect(self) -> Client:
         """Return the low-level client that the SDK uses internally. Applications do not need to call this."""
         return self.stand_in.work_for(self) if self.stand_in else self.client
+
+    def _connect_to_publish(self) -> Client:
+        for app in list(apps_with_subscriptions) if self.stand_in else ():
+            if app.stand_in is self.stand_in:
+                app.connect()
+        return self.connect()
 
     def _result_type(self, task: str) -> Any:
         return self.tasks[task].signature.returns if task in self.tasks else Any

@@ -110,6 +110,29 @@ class AsyncTask(BaseTask):
         return value
 
     @overload
+    async def listen(self, name: str, /, *, subject: str | None = None, timeout: Duration | None = None) -> Any: ...
+    @overload
+    async def listen(
+        self, name: str, kind: type[R], /, *, subject: str | None = None, timeout: Duration | None = None
+    ) -> R: ...
+    @overload
+    async def listen(
+        self, name: str, kind: object, /, *, subject: str | None = None, timeout: Duration | None = None
+    ) -> Any: ...
+    async def listen(
+        self, name: str, kind: Any = Any, /, *, subject: str | None = None, timeout: Duration | None = None
+    ) -> Any:
+        """Wait for a published event, and return its value converted to `kind`. See `Task.listen`.
+
+        Raises:
+            TimeoutError: No event was published within `timeout`.
+        """
+        pending = self._calls.listen(self._options.key, name, kind, subject, timeout)
+        value = await self._wait(pending)
+        self._branches.note_signal(pending.operation)
+        return value
+
+    @overload
     async def signals(self, name: str, /) -> list[Any]: ...
     @overload
     async def signals(self, name: str, kind: type[R], /) -> list[R]: ...
@@ -232,5 +255,6 @@ class AsyncTask(BaseTask):
             raise asyncio.CancelledError from None
 
 
+signal_waits.add(AsyncTask.listen.__code__)
 signal_waits.add(AsyncTask.signal.__code__)
 signal_waits.add(AsyncTask.request.__code__)

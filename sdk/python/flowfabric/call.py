@@ -6,6 +6,7 @@ import json
 from collections.abc import Callable, Collection, Mapping
 from typing import Any, Generic, TypeVar
 
+from ._definition.events import SUBJECT_TAG
 from ._definition.start_window import Expiry
 from .errors import BadValue, FlowFabricError
 
@@ -29,6 +30,7 @@ class Options:
     debounce: str | None = None
     max_wait: str | None = None
     transaction: Any = None
+    subject: str | None = None
     start_at_ms: int | None = None
     expiry: Expiry | None = None
 
@@ -46,6 +48,9 @@ class Options:
         """The options that decide what happens if another run holds the key."""
         names = ("on_conflict", "unique_until", "debounce", "max_wait")
         return {name: value for name in names if (value := getattr(self, name))}
+
+    def all_tags(self) -> dict[str, str]:
+        return {**self.tags, SUBJECT_TAG: self.subject} if self.subject else dict(self.tags)
 
 
 def check_limits(limits: Any, field: str = "limits") -> None:
@@ -96,7 +101,7 @@ class Call(Generic[R]):
             "task": self.task,
             "queue": options.lane,
             "priority": min(max(options.priority, 0), MAX_PRIORITY),
-            "tags": dict(options.tags),
+            "tags": options.all_tags(),
             "policy": policy,
             "extra_limits": list(dict.fromkeys(options.extra_limits)) if options.limits is None else None,
             "definition": self.definition,
@@ -129,7 +134,7 @@ class Call(Generic[R]):
             "input_payload": base64.b64encode(self.input.encode()).decode(),
             "payload_encoding": "json",
             "priority": self.options.priority,
-            "tags": dict(self.options.tags),
+            "tags": self.options.all_tags(),
             "policy": json.dumps({**fields.get("policy", {}), **limits}),
         }
 

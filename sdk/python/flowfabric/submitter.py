@@ -13,6 +13,7 @@ from ._client.submission import submit_calls
 from ._codec.encode import to_json
 from ._codec.signature import Signature
 from ._codec.values import json_text
+from ._definition.events import check_subject
 from ._definition.names import choose_queue
 from ._definition.start_window import read_expiry, read_time
 from ._transport.client import Client
@@ -74,6 +75,7 @@ class Submitter(Generic[P, R]):
         limits: Collection[str] | None = None,
         extra_limits: Collection[str] | None = None,
         share: str | None = None,
+        subject: str | None = None,
         on_conflict: Literal["use_existing", "replace", "reject"] | None = None,
         unique_until: Duration | None = None,
         debounce: Duration | None = None,
@@ -97,6 +99,7 @@ class Submitter(Generic[P, R]):
             limits: Replaces the task's limits. If a non-empty list leaves out one of them, a warning is logged once.
             extra_limits: Limits that apply in addition to the task's, such as `["tenant:acme"]`.
             share: The fair scheduling group to use instead of the task's.
+            subject: What the run is about, such as `"user-7"`. `Task.listen` and `cancel_on` match events by it.
             on_conflict: What happens if another run holds the key. `"use_existing"`, the default, returns that run.
                 `"replace"` cancels it if it is unfinished, and creates a run. `"reject"` raises `DuplicateRun`.
             unique_until: When the run releases its key: `"started"`, `"finished"` or a duration after submission.
@@ -129,6 +132,7 @@ class Submitter(Generic[P, R]):
         changes["unique_until"] = release_time(unique_until)
         changes["start_at_ms"] = None if start_at is None else read_time(start_at, "start_at")
         changes["expiry"] = None if expires is None else read_expiry(expires)
+        changes["subject"] = check_subject(subject)
         changed = copy.copy(self)
         changed._options = dataclasses.replace(self._options, **{k: v for k, v in changes.items() if v is not None})
         return changed

@@ -7,6 +7,7 @@ from typing import Any, Generic, Literal, NoReturn, ParamSpec, TypeVar, cast, ov
 
 from ._codec.signature import return_type
 from ._definition.definition import check_flag, positive_ms
+from ._definition.events import SUBJECT_TAG
 from ._definition.limits import check_limit_names
 from .call import Call
 from .context import running_step
@@ -72,6 +73,11 @@ class BaseTask:
     def tags(self) -> dict[str, str]:
         """The run's tags."""
         return dict(self._claim.get("tags", {}))
+
+    @property
+    def subject(self) -> str:
+        """The subject of the event that started the run, or from `Handler.options`. Empty if the run has none."""
+        return self.tags.get(SUBJECT_TAG, "")
 
     @property
     def scheduled_for(self) -> datetime.datetime | None:
@@ -245,6 +251,37 @@ class Task(BaseTask):
         if saved := self._replay(name, "signal"):
             return signal_value(saved, kind)
         return self._wait(self._calls.signal(self._options.key, name, kind, timeout))
+
+    @overload
+    def listen(self, name: str, /, *, subject: str | None = None, timeout: Duration | None = None) -> Any: ...
+    @overload
+    def listen(
+        self, name: str, kind: type[R], /, *, subject: str | None = None, timeout: Duration | None = None
+    ) -> R: ...
+    @overload
+    def listen(
+        self, name: str, kind: object, /, *, subject: str | None = None, timeout: Duration | None = None
+    ) -> Any: ...
+    def listen(
+        self, name: str, kind: Any = Any, /, *, subject: str | None = None, timeout: Duration | None = None
+    ) -> Any:
+        """Suspend the run until `App.publish` publishes an event with this name and subject, and return its value.
+
+        You get the oldest match that was published since the run was created, and that the run has not taken yet. Every
+        listening run gets the event. Events are stored for 7 days.
+
+        Args:
+            name: The name of the event. It also identifies the wait within the run, so use `options(key=…)` in a loop.
+            kind: The type to convert the value to, such as a dataclass. By default, you get the plain JSON value.
+            subject: Defaults to the run's `subject`. Pass `""` for events without a subject.
+            timeout: How long to wait. Defaults to no limit.
+
+        Raises:
+            TimeoutError: No event was published within `timeout`.
+            BadValue: An argument is invalid, or the value does not match `kind`. If the latter error leaves the task,
+                the run skips the event and keeps waiting.
+        """
+        return self._wait(self._calls.listen(self._options.key, name, kind, subject, timeout))
 
     @overload
     def signals(self, name: str, /) -> list[Any]: ...

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
-from flowfabric.app import apps_with_schedules
+from flowfabric.app import apps_with_schedules, apps_with_subscriptions
 from flowfabric.pytest_plugin import flowfabric_app as flowfabric_app  # pytest finds it in a package that is installed
 
 Start = Callable[[str], "subprocess.Popen[str]"]
@@ -18,6 +18,7 @@ Start = Callable[[str], "subprocess.Popen[str]"]
 def forget_other_schedules() -> None:
     """`flowfabric_app` fires the schedules of every app in the process, and these tests define many unrelated apps."""
     apps_with_schedules.clear()
+    apps_with_subscriptions.clear()
 
 
 @pytest.fixture

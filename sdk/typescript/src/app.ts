@@ -10,6 +10,7 @@ import {
   type SchemaOutput,
 } from "./client/contract.js";
 import { BadValue } from "./client/errors.js";
+import type { PublishOptions } from "./client/events.js";
 import { TaskHandle } from "./client/handle.js";
 import type { FailedAttempt } from "./client/hooks.js";
 import type { RunDefaults } from "./client/run-options.js";
@@ -62,6 +63,7 @@ export class App extends Client {
     super(new Server(store, options.token ?? process.env.FF_API_TOKEN, {}, options.clientCertificate), options);
     (this.connection.transport as Server).onWarning = (message) => this.connection.hooks.warn(message);
     this.#catalog = { app: options.name, tasks: new Map(), limits: new Map() };
+    this.connection.currentRunId = () => scopes.getStore()?.task.id;
     this.connection.whileWaiting = (wait) => {
       const run = scopes.getStore()?.run;
       return run ? run.host.lendSlot(run, wait) : wait();
@@ -130,6 +132,12 @@ export class App extends Client {
     const fields = { name: each ? `${name}:*` : name, running, open, per: windows.join() || undefined };
     this.#catalog.limits.set(fields.name, fields);
     this.#updateWorkers();
+  }
+
+  /** @internal A task that was defined after a worker started must be subscribed before the event is stored. */
+  override async publish(name: string, value?: unknown, options?: PublishOptions): Promise<string> {
+    await this.registered;
+    return super.publish(name, value, options);
   }
 
   /** Calls `hook` after each failed attempt of a step or a run in this process. Its own errors are only logged. */

@@ -1,5 +1,6 @@
 import { checkContract, CONTRACT_OPTIONS, type ContractOptions, type TaskSpec } from "./client/contract.js";
 import { BadValue } from "./client/errors.js";
+import { subscriptions } from "./client/events.js";
 import { checkChoice, checkCount, checkOptions, encode, milliseconds, optionalMs } from "./client/values.js";
 import type { Duration, Schema } from "./client/values.js";
 import type { Backoff, BatchOptions, RetryOptions, TaskOptions } from "./options.js";
@@ -21,7 +22,8 @@ export function define(name: string, options: AnyOptions, handler: Handler, isBa
     throw new BadValue("task", "expected a name and a handler", 'use a call such as app.task("order", handler)');
   }
   const ownOptions = isBatch ? ["size", "wait"] : ["schedule", "budget", "cancellation"];
-  checkOptions(options, [...OPTIONS, ...WORKER_OPTIONS, ...CONTRACT_OPTIONS, ...ownOptions, "limitBy", "history"]);
+  const features = ["limitBy", "history", "on", "cancelOn"];
+  checkOptions(options, [...OPTIONS, ...WORKER_OPTIONS, ...CONTRACT_OPTIONS, ...ownOptions, ...features]);
   checkContract(options);
   if (options.isolation !== undefined && options.isolation !== "process") {
     const problem = `"${String(options.isolation)}" is not a kind of isolation`;
@@ -47,6 +49,8 @@ export function define(name: string, options: AnyOptions, handler: Handler, isBa
     input_schema: jsonSchemaOf(schema),
     cancellation: options.cancellation === "once" ? "once" : undefined, // older servers reject the field
     limit_by: limitByField(options.limitBy),
+    on: subscriptions(options.on, "on"),
+    cancel_on: subscriptions(options.cancelOn, "cancelOn"),
     after_failure: undefined as true | undefined,
   };
   const hash = sha256(JSON.stringify([fields, options.version])).slice(0, 24);

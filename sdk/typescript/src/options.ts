@@ -42,6 +42,10 @@ export interface TaskOptions extends RetryOptions {
   budget?: Record<string, number>;
   /** Starts a run at these times. Its input is an empty object. */
   schedule?: Schedule | readonly Schedule[];
+  /** Up to 16 names of published events. Each such event starts a run, with the event's value as its input. */
+  on?: string | readonly string[];
+  /** Up to 16 names of published events. Each such event asks the earlier runs with its subject to cancel. */
+  cancelOn?: string | readonly string[];
   /**
    * Where a cancellation request is thrown. With `"all"`, the default, every open wait and later step throws it, unless
    * it is marked `cleanup`. With `"once"`, the oldest one throws it, and the steps that its branch starts then run.
@@ -107,6 +111,9 @@ export interface StepOptions extends WaitOptions, RetryOptions {
 
 /** Options of a wait for a signal or an approval. */
 export type SignalOptions = WaitOptions & { timeout?: Duration };
+
+/** Options of `task.listen`. `subject` defaults to the run's subject, and `""` matches events without one. */
+export type ListenOptions = SignalOptions & { subject?: string };
 
 /** Options of a child run. */
 export type ChildOptions = WaitOptions & RunOptions;

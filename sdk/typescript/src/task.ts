@@ -1,6 +1,7 @@
 import { type AnySignals, type IfDeclared, parseWith, type SchemaOutput, type SignalName } from "./client/contract.js";
 import { packFor, signalSchema, type TaskSpec } from "./client/contract.js";
-import { BadValue, BudgetExceeded, type StepFailed } from "./client/errors.js";
+import { BadValue, BudgetExceeded, needsNewerServer, type StepFailed } from "./client/errors.js";
+import { checkEventName, checkSubject, MAX_EVENT_NAME_BYTES, SUBJECT_TAG } from "./client/events.js";
 import { childFields, childSpec, type ChildTask } from "./client/handle.js";
 import { markHandled } from "./client/hooks.js";
 import { RUN_OPTIONS, type RunOptions } from "./client/run-options.js";
@@ -8,7 +9,7 @@ import { hasExpiry, unsupportedExpiry } from "./client/start-window.js";
 import { checkCount, checkOptions, checkText, encode, milliseconds, optionalMs, validate } from "./client/values.js";
 import type { Duration, Schema, Stored } from "./client/values.js";
 import { RETRY_OPTIONS } from "./definition.js";
-import type { ChildOptions, GroupOptions, SignalOptions, StartOptions } from "./options.js";
+import type { ChildOptions, GroupOptions, ListenOptions, SignalOptions, StartOptions } from "./options.js";
 import type { Step, StepOptions, WaitOptions } from "./options.js";
 import { endSuccessfully, rejectValue } from "./runtime/ending.js";
 import { ExposedValues } from "./runtime/exposed-values.js";
@@ -82,6 +83,11 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json"> {
     return scopes.run(this.#scope, handler, this, input);
   }
 
+  /** The subject of the event that started the run, or of its submission. Empty if the run has none. */
+  get subject(): string {
+    return this.tags[SUBJECT_TAG] ?? "";
+  }
+
   /** Aborted when the worker no longer holds the run, because it was cancelled, timed out or was released. */
   get abortSignal(): AbortSignal {
     this.#run.hasAbortSignal = true;
@@ -141,6 +147,27 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json"> {
         this.#open(requestStepName("reply", name), { key, cleanup: true }, [], () => reply),
       ),
     );
+  }
+
+  /**
+   * Waits for a published event and returns its value. You get the oldest match since the run was created that the run
+   * has not taken yet. An event that doesn't fit `schema` is skipped. Throws `TimeoutError`.
+   */
+  listen<T = unknown>(name: string, options: ListenOptions & { schema?: Schema<unknown, T> } = {}): Promise<T> {
+    const { subject, timeout, schema } = options;
+    const fields = () => {
+      if (!this.#run.host.features.has("events")) throw needsNewerServer("task.listen");
+      return { event: name, subject: checkSubject(subject), duration_ms: optionalMs(timeout, "timeout", true) };
+    };
+    const read = (step: SavedStep) => {
+      const reject = (error: unknown) => rejectValue(this.#run, error, { name: step.name, key: step.key }).then(never);
+      return schema ? validate(schema, valueOf(step), name).catch(reject) : valueOf<T>(step);
+    };
+    return this.#open(listenStepName(name), options, ["subject", "timeout", "schema"], () => {
+      checkEventName(name);
+      const traits = { returnsUnread: true, mayWaitForever: timeout === undefined };
+      return { ...this.#command<T>("signal", "wait", fields, read), ...traits };
+    });
   }
 
   /** Waits until a person answers the question, and returns whether it was approved. Throws `TimeoutError`. */
@@ -382,6 +409,11 @@ type Read<T> = (step: SavedStep) => T | PromiseLike<T>;
 type ReadChild<T> = (step: SavedStep, spec: TaskSpec) => T | PromiseLike<T>;
 
 const resultOf = <R>(step: SavedStep, spec: TaskSpec) => parseWith<R>(spec.result, valueOf(step), "result");
+
+/** Every SDK must use this format. */
+function listenStepName(event: string): string {
+  return `event ${Buffer.byteLength(`event ${event}`) > MAX_EVENT_NAME_BYTES ? sha256(event) : event}`;
+}
 
 /** The step key of a child of `task.all`. Every SDK must use this format. */
 function childKey(scope: string, index: number): string {

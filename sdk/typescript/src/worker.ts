@@ -67,6 +67,8 @@ const NEW_OPTIONS: Record<string, string> = {
   cancellation: "cancellation",
   after_failure: "afterFailure",
   limit_by: "limitBy",
+  on: "on",
+  cancel_on: "cancelOn",
 };
 
 const PROCESS_OPTIONS = ["module", "maxRunsPerProcess", "maxMemoryPerProcess"];

@@ -208,6 +208,7 @@ static const struct duty {
     {cascade_left, run_cascades, BY_HAND | STOPS},
     {cancels_left, run_cancels, LOOKS | BY_HAND | STOPS},
     {schedules_left, run_schedules, LOOKS | BY_HAND | STOPS},
+    {scan_events_left_ms, scan_events_page, LOOKS | BY_HAND | STOPS},
     {unblock_left, run_unblock, LOOKS | BY_HAND},
     {sweep_left, run_sweep, LOOKS},
     {scan_retention_left_ms, scan_retention_page, LOOKS},

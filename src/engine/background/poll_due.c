@@ -3,8 +3,9 @@
  */
 #include "engine/impl.h"
 
-#define SCANNERS_TIMED \
-  (SCANNERS_DUE | SCANNER_BIT(SCANNER_SUBMISSIONS) | SCANNER_BIT(SCANNER_SCHEDULES))
+#define SCANNERS_TIMED                                                                \
+  (SCANNERS_DUE | SCANNER_BIT(SCANNER_SUBMISSIONS) | SCANNER_BIT(SCANNER_SCHEDULES) | \
+   SCANNER_BIT(SCANNER_EVENTS))
 
 /* Every index that scan_due and scan_schedules read must be listed here. */
 static const struct due_index {
@@ -22,6 +23,9 @@ static const struct due_index {
     {INDEX_task_backlog_due, SCANNER_BIT(SCANNER_QUOTAS), false},
     {INDEX_submission_due, SCANNER_BIT(SCANNER_SUBMISSIONS), true},
     {INDEX_schedule_due, SCANNER_BIT(SCANNER_SCHEDULES), true},
+    {INDEX_delivery_by_age, SCANNER_BIT(SCANNER_EVENTS), false},
+    {INDEX_listener_due, SCANNER_BIT(SCANNER_EVENTS), false},
+    {INDEX_published_by_position, SCANNER_BIT(SCANNER_EVENTS), false},
 };
 
 enum { PROBES_MAX = ARRAY_LEN(due_indexes) + FF_lifecycle_phase_COUNT };
@@ -30,6 +34,11 @@ enum { PROBES_MAX = ARRAY_LEN(due_indexes) + FF_lifecycle_phase_COUNT };
 static void schedule_scan(struct engine *e, const struct due_index *source, int64_t at,
                           int64_t now) {
   if (at == PROBE_NOTHING) return;
+  if (source->scanners == SCANNER_BIT(SCANNER_EVENTS)) {
+    if (source->index == INDEX_published_by_position) at = event_expires_at(at);
+    scan_events_hint(e, at > now ? at : now);
+    return;
+  }
   if (source->index == INDEX_schedule_due) {
     schedules_hint(e, at > 0 ? at : 0);
     return;

@@ -45,7 +45,7 @@ static void count_execution(struct sample *s, const struct ff_execution *x, stru
   if (x->created_at < s->oldest) s->oldest = x->created_at;
 }
 
-enum { OTHERS = 3 }; /* how many of the parts are read more seldom */
+enum { OTHERS = 4 }; /* how many of the parts are read more seldom */
 
 static void begin_part(struct sample *s, uint32_t part) {
   s->part = part;
@@ -138,6 +138,16 @@ static enum ff_rc read_cancels(struct engine *e, struct sample *s, struct arena 
   return FF_OK;
 }
 
+static enum ff_rc read_events(struct engine *e, struct sample *s, struct arena *arena, bool *more) {
+  struct find_undelivered_args args = {sizeof args};
+  struct find_undelivered_result oldest;
+  struct ff_error error;
+  (void)s, (void)more;
+  TRY(read_step(e, OP_find_undelivered, &args, &oldest, arena, &error));
+  metric_set(METRIC_oldest_undelivered, 0, 0, (uint64_t)oldest.age_ms);
+  return FF_OK;
+}
+
 static enum ff_rc read_room(struct engine *e, struct sample *s, struct arena *arena, bool *more) {
   struct store_use use;
   struct ff_error error;
@@ -174,7 +184,7 @@ static enum ff_rc read_executions(struct engine *e, struct sample *s, struct are
 
 static enum ff_rc (*const parts[])(struct engine *, struct sample *, struct arena *,
                                    bool *more) = {read_workers, read_cancels, read_room,
-                                                  read_lanes, read_executions};
+                                                  read_events, read_lanes, read_executions};
 
 /* ---- when ---- */
 

@@ -153,6 +153,7 @@ static enum ff_rc check_secrets(struct doctor *d, struct ff_error *error) {
 static int64_t next_look(const struct engine *e, int scanner) {
   if (scanner == SCANNER_CANCELS) return atomic_load(&e->duties.next_cancel);
   if (scanner == SCANNER_SCHEDULES) return atomic_load(&e->duties.next_schedule);
+  if (scanner == SCANNER_EVENTS) return atomic_load(&e->duties.events.due_at);
   if (scanner == SCANNER_UNBLOCK) return atomic_load(&e->duties.next_unblock);
   if (scanner != SCANNER_PURGE && (SCANNERS_SWEEP & SCANNER_BIT(scanner)))
     return atomic_load(&e->duties.next_sweep);
@@ -226,6 +227,19 @@ static enum ff_rc check_cancels(struct doctor *d, struct ff_error *error) {
     SAY(d, warn, "cancelled flows that still have runs to cancel: %u%s, for example %s", stuck,
         or_more(stuck), id.text);
   else SAY(d, ok, "no flow cancellation is overdue");
+  return FF_OK;
+}
+
+static enum ff_rc check_events(struct doctor *d, struct ff_error *error) {
+  struct find_undelivered_args args = {sizeof args};
+  struct find_undelivered_result oldest;
+  TRY(read_step(d->e, OP_find_undelivered, &args, &oldest, d->arena, error));
+  if (oldest.age_ms > LATE_MS)
+    SAY(d, warn,
+        "event %s is still undelivered after %lld s; check that a server runs the scanner "
+        "published_events, and read its log",
+        oldest.event.text, (long long)(oldest.age_ms / 1000));
+  else SAY(d, ok, "no published event is overdue");
   return FF_OK;
 }
 
@@ -394,7 +408,8 @@ static const struct {
               {"lanes", check_lanes},       {"workers", check_workers},
               {"limits", check_limits},     {"rows", check_rows},
               {"submissions", check_submissions},
-              {"zones", check_zones},       {"tasks", check_tasks}};
+              {"zones", check_zones},       {"tasks", check_tasks},
+              {"events", check_events}};
 
 enum ff_rc doctor_run(struct engine *e, const void *args, void *result, struct ff_error *error) {
   struct ff_check items[ARRAY_LEN(checks)];

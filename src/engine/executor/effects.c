@@ -19,6 +19,11 @@ static void schedules(void *user, int64_t at) {
   if (at && at < b->effects.next_schedule_at) b->effects.next_schedule_at = at;
 }
 
+static void events_due(void *user, int64_t at) {
+  struct batch *b = user;
+  if (at && at < b->effects.next_event_at) b->effects.next_event_at = at;
+}
+
 static void falls_due(void *user, int64_t at) {
   struct batch *b = user;
   if (at && at < b->effects.next_due_at) b->effects.next_due_at = at;
@@ -74,6 +79,7 @@ void effects_clear(struct effects *x) {
   *x = (struct effects){.next_due_at = INT64_MAX,
                         .next_cancel_at = INT64_MAX,
                         .next_schedule_at = INT64_MAX,
+                        .next_event_at = INT64_MAX,
                         .ready_before = x->ready_before};
 }
 
@@ -85,6 +91,7 @@ void effects_follow(struct batch *b) {
                                     .left = left,
                                     .falls_due = falls_due,
                                     .owes = owes,
+                                    .events = events_due,
                                     .schedules = schedules};
   overlay_watch(b->overlay, &b->watch);
 }
@@ -188,6 +195,7 @@ void effects_publish(struct engine *e, const struct effects *x) {
   scan_hint(e, x->left_work ? 0 : x->next_due_at);
   cancels_hint(e, x->next_cancel_at);
   schedules_hint(e, x->next_schedule_at);
+  scan_events_hint(e, x->next_event_at);
   if (x->registered) unblock_hint(e, store_now(e));
   else if (x->blocked) unblock_hint(e, store_now(e) + interval_ms(e, SCANNER_UNBLOCK));
   if (!x->wrote) return;

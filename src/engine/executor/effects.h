@@ -28,6 +28,7 @@ struct effects {
   int64_t next_due_at;      /* the earliest time at which anything it changed falls due */
   int64_t next_cancel_at;   /* the same of flows that owe a cancel */
   int64_t next_schedule_at; /* the same of schedules, by the clock */
+  int64_t next_event_at;    /* the same of published events and their listeners */
   bool wrote;
   bool left_work;  /* a cascade goes on after the commit */
   bool registered; /* a worker */

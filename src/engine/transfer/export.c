@@ -174,6 +174,9 @@ static enum ff_rc put_parts(struct export *x, struct exec_id id, const struct ex
   TRY(put_range(x, INDEX_sent_key_by_execution, PART(sent_key), NULL, NULL, e));
   TRY(put_one(x, RECORD_KIND_restart, PART(restart), e));
   TRY(put_range(x, INDEX_tag_row_by_execution, PART(tag_row), NULL, NULL, e));
+  if (of->has_subject_run) TRY(put_one(x, RECORD_KIND_subject_run, PART(subject_run), e));
+  if (of->has_listened)
+    TRY(put_range(x, INDEX_listener_by_execution, PART(event_listener), NULL, NULL, e));
   TRY(put_range(x, INDEX_waitpoint_by_execution, PART(waitpoint), NULL, NULL, e));
   TRY(put_range(x, INDEX_signal_by_execution, PART(signal), NULL, NULL, e));
   TRY(put_range(x, INDEX_signal_dedup_by_execution, PART(signal_dedup), NULL, NULL, e));

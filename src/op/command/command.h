@@ -51,6 +51,7 @@ extern const struct command_code command_save_step, command_fail_step, command_a
     command_log, command_emit, command_progress, command_start_step, command_deliver_cancel;
 extern const struct command_code command_expose, command_take_request, command_reply;
 void command_declare_expose(struct declare *, const struct ff_command *, struct exec_id);
+extern const struct command_code command_listen; /* a wait for a published event */
 
 /* Checks `args` of another operation and remembers them. They must live in the check's arena. */
 enum ff_rc command_delegate(struct command_check *, enum op_id, const void *args) MUST_USE;

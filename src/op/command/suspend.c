@@ -5,6 +5,7 @@
  * makes it ready writes that record too. A wake-up therefore either is seen here or finds the run suspended.
  */
 #include "op/command/command.h"
+#include "op/publish/wait_name.h"
 #include "op/run/cause.h"
 
 /* What a run waits for, in ascending order of interest to a person. */
@@ -72,6 +73,7 @@ static struct ff_str explain(struct arena *arena, const struct execution *x,
     return arena_printf(arena, "waiting for an answer: " TEXT_FMT, TEXT_ARG(s->question));
   if (p->rank == RANK_SIGNAL && s->takes_request)
     return arena_printf(arena, "waiting for request \"" TEXT_FMT "\"", TEXT_ARG(s->signal));
+  if (p->rank == RANK_SIGNAL && s->listens) return awaited_event_explain(arena, s->signal);
   if (p->rank == RANK_SIGNAL)
     return arena_printf(arena, "waiting for signal \"" TEXT_FMT "\"", TEXT_ARG(s->signal));
   if (p->children)

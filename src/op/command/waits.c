@@ -11,6 +11,8 @@
 /* ---- wait ---- */
 
 static enum ff_rc wait_check(struct command_check *k) {
+  if (text_present(k->options->event) || text_present(k->options->subject))
+    return command_listen.check(k);
   const struct ff_command *a = k->args;
   struct ff_await_step_args *wait = ARENA_NEW(k->arena, struct ff_await_step_args);
   if (a->has_duration_ms && a->until)
@@ -32,6 +34,7 @@ static enum ff_rc wait_check(struct command_check *k) {
 }
 
 static enum ff_rc wait_run(struct command_call *c) {
+  if (text_present(c->options->event)) return command_listen.run(c);
   struct ff_await_step_args wait = *(const struct ff_await_step_args *)c->prep->delegate_args;
   struct ff_await_step_result waited = {0};
   bool sleeps = !text_nonempty(wait.signal);

@@ -12,6 +12,7 @@
 #include "op/execution/tag_rows.h"
 #include "op/flow/flow.h"
 #include "op/limit/place.h"
+#include "op/publish/subject.h"
 #include "op/run/expiry.h"
 #include "op/run/submit.h"
 #include "op/task/task.h"
@@ -75,6 +76,7 @@ enum ff_rc create_check(const struct op_config *config, const struct ff_create_e
   TRY(text_check(a->creator_identity, "creator_identity", NAME_MAX_BYTES, e));
   TRY(text_check(a->idempotency_key, "idempotency_key", NAME_MAX_BYTES, e));
   TRY(check_tags(a->tags, e));
+  if (a->tags.count) TRY(subject_check_tags(config, a->tags, e));
   if (a->input_payload.len > config->max_input_payload_bytes) {
     enum ff_rc rc = error_field(e, FF_CODE_payload_too_large, "input_payload",
                                 "%zu bytes exceeds the limit of %llu; store the input elsewhere "

@@ -2,9 +2,10 @@
  * What retention and the due index need: purge_execution, list_due, refresh_due.
  *
  * A purge removes an execution and all that hangs on it, re-checking phase and time in its own
- * transaction, so that a replay in between wins (L-180). Published events stay (L-181).
+ * transaction, so that a replay in between wins (L-180). History entries stay (L-181).
  */
 #include "op/step/child.h"
+#include "op/publish/listener.h"
 #include "op/stream/run_stream.h"
 #include "op/due/walk.h"
 #include "op/execution/tag_rows.h"
@@ -240,6 +241,7 @@ static enum ff_rc delete_all(struct tx *tx, const struct execution *x) {
   bool archived = x->total_attempt_count > 1;
   enum ff_rc worst = load_attachments(tx, x, &at);
   if (archived) tx_note(open_attempts(tx, x, &scan), &worst);
+  tx_note(listeners_delete(tx, x), &worst);
   if (x->tag_rows) tx_note(tag_rows_open(tx, x, &tags), &worst);
   TRY(worst);
   if (x->tag_rows) TRY(delete_all_of(tx, &tags, RECORD_KIND_tag_row));

@@ -6,6 +6,7 @@
  */
 #include "op/claim/candidates.h"
 #include "op/flow/edge.h"
+#include "op/publish/wait_name.h"
 #include "op/query/read.h"
 #include "op/run/cause.h"
 #include "op/run/status.h"
@@ -605,6 +606,7 @@ static enum ff_rc mention_unread_signal(struct inquiry *q) {
     const struct mail *signal = record;
     if (!signal) break;
     if (!signal->seq) continue; /* only marks a question that is over */
+    if (awaited_event_of(signal->name).name.len) continue; /* a withdrawn listen returned it */
     struct ff_blocker *b = blocker(q, "unread_signal");
     b->id = signal->name;
     b->current = x->mail_count;

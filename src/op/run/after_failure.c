@@ -126,6 +126,8 @@ enum ff_rc after_failure_start(struct tx *tx, struct execution *x,
   TRY(policy_parse(args.policy, arena, &prep.policy, NULL));
   struct execution *handler = tx_insert_new_execution(tx, &key);
   handler->detached_from = x->id;
+  handler->last_event_partition = x->last_event_partition;
+  handler->last_event = x->last_event;
   x->after_failure_id = key.id;
   return create_fill(tx, handler, &args, &prep, NULL);
 }

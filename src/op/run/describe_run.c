@@ -120,6 +120,8 @@ static enum ff_rc describe_run(struct tx *tx, const void *args, const void *prep
   r->outcome = FF_outcome_ok;
   r->payload_encoding = x->payload_encoding;
   r->expires_at = x->start_by;
+  if (!uuid_is_nil(x->last_event))
+    exec_id_format_plain((struct exec_id){x->last_event_partition, x->last_event}, &r->event);
   TRY(read_view("describe_run", x, tx_arena(tx), &r->execution, e));
   enum ff_rc worst = run_view_details(tx, x, &r->details);
   tx_note(queue_shown_state(tx, x, &r->execution.public_state), &worst);

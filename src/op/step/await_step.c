@@ -4,6 +4,7 @@
  * What is waited for, and until when, is kept with the step by the first call. What ends the wait writes it there in
  * the commit that lets the execution go on, so that every later pass finds the same.
  */
+#include "op/publish/listener.h"
 #include "op/step/child_cancel.h"
 #include "op/step/open_steps.h"
 
@@ -117,6 +118,10 @@ void step_wake_any(struct tx *tx, struct execution *x) {
 static bool is_sleep(const struct step *s) { return !text_nonempty(s->signal); }
 
 enum ff_rc step_time_is_over(struct tx *tx, struct execution *x, struct step *s) {
+  if (s->listens) {
+    TRY(listener_take_at_timeout(tx, x, s));
+    if (s->saved) return FF_OK;
+  }
   if (s->asked_children) cancel_record_end(tx, x, s);
   else step_end(tx, x, s, is_sleep(s) ? FF_step_state_done : FF_step_state_timed_out);
   return step_note_lapse(tx, x, s);

@@ -69,6 +69,8 @@ static enum ff_rc add_child(struct tx *tx, struct step_call *c, const struct sta
                        &create.policy.place, e));
   TRY(create_fill(tx, x, &args, &create, e));
   c->x->child_count += c->x->child_count < UINT32_MAX;
+  x->last_event_partition = c->x->last_event_partition;
+  x->last_event = c->x->last_event;
   if (detached) {
     x->detached_from = c->x->id;
     return FF_OK;

@@ -5,6 +5,7 @@
 
 #include "base/json/json.h"
 #include "op/limit/place.h"
+#include "op/publish/subscriptions.h"
 #include "op/run/after_failure.h"
 #include "op/task/limit_by.h"
 #include "op/task/lines.h"
@@ -152,6 +153,8 @@ static struct ff_str hash_definition(struct arena *arena, const struct task_defi
   if (d->cancels_once || d->after_failure || d->limit_by.len)
     all = arena_printf(arena, TEXT_FMT "\r%d %d\r" TEXT_FMT, TEXT_ARG(all), d->cancels_once,
                        d->after_failure, TEXT_ARG(d->limit_by));
+  if (d->subscriptions.len)
+    all = arena_printf(arena, TEXT_FMT "\r" TEXT_FMT, TEXT_ARG(all), TEXT_ARG(d->subscriptions));
   return arena_printf(arena, "%016llx", (unsigned long long)hash_fnv1a64(all.ptr, all.len));
 }
 
@@ -165,6 +168,7 @@ static enum ff_rc parse_options(const struct ff_task_options *in, struct arena *
                        out->name.len);
   out->cancels_once = text_equal_c(in->cancellation, "once");
   out->after_failure = in->after_failure;
+  TRY(subscriptions_parse(in, arena, &out->subscriptions, e));
   return limit_by_parse(in->limit_by, place_limits(out->place, arena).count, arena, &out->limit_by,
                         e);
 }

@@ -3,6 +3,7 @@
  */
 #include "op/task/deploy.h"
 
+#include "op/publish/subscriptions.h"
 #include "op/task/hold.h"
 #include "op/task/limits.h"
 #include "op/task/lines.h"
@@ -123,9 +124,9 @@ static struct schedule_starts starts_of(struct schedule_starts all, struct ff_st
   return (struct schedule_starts){all.items, count};
 }
 
-/* If other running apps define a task with this name, the schedules of their current versions stay too. */
+/* If other running apps define a task with this name, their current schedules and subscriptions stay too. */
 static enum ff_rc add_schedules_of_other_apps(struct deploy *d, const struct registered_task *task,
-                                              struct ff_str *wanted) {
+                                              struct ff_str *wanted, struct ff_str *events) {
   struct current_app other = {0};
   for (size_t i = 0; i < d->roster.count; i++) {
     const struct roster_entry *entry = &d->roster.items[i];
@@ -140,6 +141,8 @@ static enum ff_rc add_schedules_of_other_apps(struct deploy *d, const struct reg
     if (!definition) continue;
     for (struct ff_str rest = definition->schedules, line; lines_next(&rest, &line);)
       *wanted = lines_prepend(tx_arena(d->tx), *wanted, line);
+    for (struct ff_str rest = definition->subscriptions, line; lines_next(&rest, &line);)
+      *events = lines_prepend(tx_arena(d->tx), *events, line);
   }
   return FF_OK;
 }
@@ -165,7 +168,9 @@ static enum ff_rc settle_task(struct deploy *d, struct ff_str name, struct curre
                    (task->orphaned || was_replaced(d));
   if (current->keeps_schedules && !task->dropped) return worst;
   struct ff_str wanted = task->dropped ? (struct ff_str){0} : current->schedules;
-  TRY(add_schedules_of_other_apps(d, task, &wanted));
+  struct ff_str events = task->dropped ? (struct ff_str){0} : current->subscriptions;
+  TRY(add_schedules_of_other_apps(d, task, &wanted, &events));
+  tx_note(subscriptions_follow(d->tx, task, events), &worst);
   tx_note(schedules_follow(d->tx, task, wanted, starts_of(d->starts, name), d->error), &worst);
   return worst;
 }

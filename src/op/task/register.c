@@ -179,13 +179,17 @@ static enum ff_rc store_definition(struct registration *r, const struct task_def
   struct task_definition next = *given;
   next.app = absent_if_empty(r->args->app);
   /* Moving the task to an app that doesn't define it would remove its schedules. */
-  if (r->args->keep_schedules && task->schedule_slots) next.app = stored ? stored->app : task->app;
+  if (r->args->keep_schedules && (task->schedule_slots || task->subscriptions.len))
+    next.app = stored ? stored->app : task->app;
   next.keeps_schedules = r->args->keep_schedules && (!stored || stored->keeps_schedules);
   if (r->args->keep_schedules) next.schedules = stored ? stored->schedules : (struct ff_str){0};
-  if (next.keeps_schedules && task->schedule_slots)
+  if (r->args->keep_schedules)
+    next.subscriptions = stored ? stored->subscriptions : (struct ff_str){0};
+  if (next.keeps_schedules && (task->schedule_slots || task->subscriptions.len))
     add_warning(r, arena_printf(tx_arena(tx),
-                                "the schedules of task \"" TEXT_FMT "\" were not removed, because "
+                                "the %s of task \"" TEXT_FMT "\" were not removed, because "
                                 "this worker's token lacks the submit scope",
+                                task->schedule_slots ? "schedules" : "subscriptions",
                                 TEXT_ARG(task->name)));
   if (stored && record_equal(RECORD_KIND_task_definition, stored, &next)) return FF_OK;
   struct task_definition *d =
@@ -288,13 +292,14 @@ static enum ff_rc offer_features(struct registration *r, struct ff_error *e) {
 #define FEATURE(name) {name, sizeof name - 1}
       FEATURE("expiry"),   FEATURE("step_lifecycle"), FEATURE("after_failure"),
       FEATURE("limit_by"), FEATURE("value_types"),    FEATURE("exposed_values"),
-      FEATURE("requests")
+      FEATURE("requests"), FEATURE("events")
 #undef FEATURE
   };
   for (size_t i = 0; i < r->args->tasks.count; i++) {
     const struct task_definition *d = &r->prep->definitions[i];
     if (d->after_failure) TRY(tx_require_format(r->tx, 8, "after_failure", e));
     if (d->limit_by.len) TRY(tx_require_format(r->tx, 8, "limit_by", e));
+    if (d->subscriptions.len) TRY(tx_require_format(r->tx, 8, "subscribing to an event", e));
   }
   if (tx_format_raised(r->tx))
     r->result->features = (struct ff_strs){features, ARRAY_LEN(features)};

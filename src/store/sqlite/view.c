@@ -30,6 +30,13 @@ bool sqlite_has_view(enum record_kind kind) {
     case RECORD_KIND_pending_cancel:
     case RECORD_KIND_budget_dedup:
     case RECORD_KIND_submission:
+    case RECORD_KIND_published_event:
+    case RECORD_KIND_event_topic:
+    case RECORD_KIND_event_delivery:
+    case RECORD_KIND_event_receipt:
+    case RECORD_KIND_event_listener:
+    case RECORD_KIND_subject_run:
+    case RECORD_KIND_event_subscription:
     case RECORD_KIND_quota_window:
     case RECORD_KIND_quota_admission: return false;
     default: return true;

@@ -20,6 +20,7 @@ from ..hooks import Middleware
 from ..run import Run
 from ..submitter import Submitter
 from .finding import RunPages, find_run_id
+from .publishing import publish_event
 
 if TYPE_CHECKING:
     from ..descriptions import RunDescription
@@ -67,6 +68,32 @@ class AppClient:
         """The async form of `find`."""
         client = self.connect()
         return await client.aperform(self._find(client, key))
+
+    def publish(self, name: str, value: Any = None, *, subject: str | None = None, key: str | None = None) -> str:
+        """Publish an event, and return its ID as soon as it is stored. The event needs no receivers.
+
+        It starts the tasks that name it in `on`, wakes the runs that wait for it in `Task.listen`, and cancels runs by
+        `cancel_on`. In a task, publish inside a step and pass `current_step().idempotency_key` as the key.
+
+        Args:
+            name: The event's name, such as `"user.created"`, at most 128 bytes.
+            value: At most 64 KiB of JSON.
+            subject: What the event is about, such as `"user-7"`, at most 256 bytes.
+            key: An idempotency key. For 7 days, the same name, subject and key return the first event's ID.
+
+        Raises:
+            BadValue: An argument is invalid. Nothing is published.
+        """
+        return self._connect_to_publish().perform(publish_event(name, value, subject, key))
+
+    async def apublish(
+        self, name: str, value: Any = None, *, subject: str | None = None, key: str | None = None
+    ) -> str:
+        """The async form of `publish`."""
+        return await self._connect_to_publish().aperform(publish_event(name, value, subject, key))
+
+    def _connect_to_publish(self) -> Client:
+        return self.connect()
 
     def runs(
         self,

@@ -39,6 +39,8 @@ class Definition:
     batch_wait_ms: int = 0
     cancellation: str | None = None
     limit_by: Mapping[str, str] = dataclasses.field(default_factory=dict)
+    on: tuple[str, ...] = ()
+    cancel_on: tuple[str, ...] = ()
     record_inputs: bool = False  # only the worker needs it, so it is not part of the hash
     capture_logs: bool = False  # likewise
     is_isolated: bool = False  # likewise
@@ -112,6 +114,8 @@ class Definition:
                 "cancellation": self.cancellation,
                 "limit_by": dict(sorted(self.limit_by.items())),
                 "after_failure": self.failure_handler is not None,
+                "on": list(self.on),
+                "cancel_on": list(self.cancel_on),
                 "input_schema": self._input_schema(),
             }
             fields = {name: value for name, value in fields.items() if value}

@@ -9,6 +9,7 @@ from collections import deque
 from collections.abc import Callable, Collection, Mapping
 from typing import Protocol
 
+from ..errors import UPGRADE_ADVICE, FlowFabricError
 from .commands import error_of
 from .history import Fields, Step, StepId
 
@@ -86,6 +87,17 @@ class Request(Operation):
         machine.request(
             self._command, self.id, self._fields, lambda result: self.check_result(machine, result), self._value
         )
+
+
+class Listen(Request):
+    """A wait for a published event."""
+
+    def check_result(self, machine: Machine, result: Fields) -> None:
+        if "unknown field" in result.get("error", {}).get("message", ""):
+            problem = "the server does not support task.listen"
+            machine.resolve_with_error(self, FlowFabricError(problem, code="old_server", advice=UPGRADE_ADVICE))
+        else:
+            super().check_result(machine, result)
 
 
 class Charge(Request):

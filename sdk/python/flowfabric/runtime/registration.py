@@ -16,7 +16,7 @@ from .history import Fields
 log = logging.getLogger("flowfabric")
 
 PROTOCOL = 1
-NEWER_OPTIONS = ("cancellation", "limit_by", "after_failure")
+NEWER_OPTIONS = ("cancellation", "limit_by", "after_failure", "cancel_on", "on")
 
 
 def new_worker_id() -> str:

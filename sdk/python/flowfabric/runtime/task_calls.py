@@ -11,6 +11,7 @@ from .._codec.decode import from_json
 from .._codec.encode import to_json
 from .._codec.signature import return_type
 from .._codec.values import ENCODER, dump_json
+from .._definition.events import check_event_name, check_subject, listen_step_name
 from .._definition.limits import check_count
 from .._definition.start_window import unsupported_expiry_error
 from .._telemetry.log_capture import capture_print_and_logging
@@ -23,7 +24,7 @@ from ..retries import RetryOptions
 from .cause import SAVED_FIELDS, restore_cause
 from .exposed_values import ExposedValues
 from .history import Fields, Step, StepId
-from .operations import Charge, Children, ChildStart, FunctionStep, Operation, Request
+from .operations import Charge, Children, ChildStart, FunctionStep, Listen, Operation, Request
 from .session import Session
 from .step_attempt import StepCall
 from .unscoped_children import child_key
@@ -127,6 +128,25 @@ class Calls:
             if wait.step.state == "timed_out":
                 raise TimeoutError(f"timed out waiting for the signal or approval {name!r}")
             return signal_value(finished(wait.step), kind)
+
+        return Pending(wait, read)
+
+    def listen(self, key: str, name: str, kind: Any, subject: str | None, timeout: Duration | None) -> Pending:
+        step_name = listen_step_name(check_event_name(name))
+        fields: Fields = {"event": name}
+        if self._check_place(step_name, key):
+            if isinstance(kind, str | int | float | datetime.timedelta):
+                raise BadValue("kind", f"expected a type, got {kind!r}", "pass subject= and timeout= by name")
+            if subject is not None:
+                fields["subject"] = check_subject(subject)
+            if timeout is not None:
+                fields["duration_ms"] = milliseconds(timeout, "timeout", may_be_negative=True)
+        wait = Listen("signal", step_name, key, "wait", fields)
+
+        def read() -> Any:
+            if wait.step.state == "timed_out":
+                raise TimeoutError(f"timed out waiting for the event {name!r}")
+            return signal_value(finished(wait.step), kind, step_name)
 
         return Pending(wait, read)
 
@@ -355,9 +375,9 @@ def finished(step: Step) -> Step:
     return step
 
 
-def signal_value(step: Step, kind: Any) -> Any:
+def signal_value(step: Step, kind: Any, field: str = "") -> Any:
     try:
-        return step.value(kind, f"signal {step.id[0]}")
+        return step.value(kind, field or f"signal {step.id[0]}")
     except BadValue as problem:
         vars(problem)["_signal_wait"] = step.id
         raise

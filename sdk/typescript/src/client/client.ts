@@ -2,6 +2,7 @@ import { Connection, openTransport, type Transport } from "./connection.js";
 import { type Contract, type SchemaInput, type SchemaOutput, specOf } from "./contract.js";
 import { describeRun, queryString, type RunDescription, type RunStatus } from "./descriptions.js";
 import { BadValue } from "./errors.js";
+import { publish, type PublishOptions } from "./events.js";
 import { childSpec, type ChildTask, TaskHandle } from "./handle.js";
 import { Hooks, type Logger, type Middleware } from "./hooks.js";
 import { relay } from "./relay.js";
@@ -83,6 +84,14 @@ export class Client {
     const [spec, id, options] = typeof first === "string" ? [undefined, first, second] : [specOf(first), second, third];
     if (typeof id !== "string") throw new BadValue("id", "it is missing", "pass the ID of a run");
     return new Run<unknown, unknown>(this.connection, id, { spec, token: (options as RunAccess | undefined)?.token });
+  }
+
+  /**
+   * Publishes an event, and resolves with its ID once it is stored. It starts, wakes and cancels runs through `on`,
+   * `task.listen` and `cancelOn`. In a handler, publish inside a step, with the step's `idempotencyKey` as `key`.
+   */
+  publish(name: string, value?: unknown, options: PublishOptions = {}): Promise<string> {
+    return publish(this.connection, name, value, options);
   }
 
   /** Yields the matching runs, newest first. */

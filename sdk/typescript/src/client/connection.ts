@@ -79,6 +79,8 @@ const ADVICE: Record<number, string> = {
 export class Connection {
   /** Wraps each wait for another run. A worker uses it to lend the waiting run's slot. */
   whileWaiting = <T>(wait: () => Promise<T>): Promise<T> => wait();
+  /** The run whose handler is making the call. */
+  currentRunId = (): string | undefined => undefined;
   readonly longPolls = new LongPolls();
   #submissions = this.#newBatcher();
 

@@ -2,6 +2,7 @@ import type { Connection } from "./connection.js";
 import type { Activity } from "./activity.js";
 import { type AnySignals, type Contract, type SignalInput, type SignalName } from "./contract.js";
 import { packFor, signalSchema, specOf, type TaskSpec } from "./contract.js";
+import { withSubject } from "./events.js";
 import type { OrmTransaction, Transaction } from "./orms.js";
 import { findRun, Run } from "./run.js";
 import { DEFAULT_OPTIONS, RUN_OPTIONS, type RunDefaults, type RunOptions, withDefaults } from "./run-options.js";
@@ -101,8 +102,9 @@ export class TaskHandle<in Input = unknown, out Result = unknown, Signals = AnyS
         throw new BadValue("startAt", "cannot be combined with delay or debounce", "remove one of the options");
       }
       const { uniqueUntil: until } = options;
+      const tags = Object.keys(activity.tags).length > 0 ? { ...activity.tags, ...options.tags } : options.tags;
       const fields = Object.assign(runFields(spec, options), {
-        tags: Object.keys(activity.tags).length > 0 ? { ...activity.tags, ...options.tags } : options.tags,
+        tags: withSubject(tags, options.subject),
         key: options.key,
         delay: delayText(options.delay),
         on_conflict: options.onConflict,
@@ -131,7 +133,8 @@ export const childSpec = <Input, Result>(child: ChildTask<Input, Result>): TaskS
 
 /** The fields of a child run, with the options that its task derives from the input. */
 export function childFields(spec: TaskSpec, input: unknown, options: RunOptions) {
-  return runFields(spec, spec.defaults ? withDefaults(spec.defaults(input), options) : options);
+  const merged = spec.defaults ? withDefaults(spec.defaults(input), options) : options;
+  return { ...runFields(spec, merged), tags: withSubject(merged.tags, merged.subject) };
 }
 
 /** The fields that a submission and a child run have in common. */

@@ -20,6 +20,7 @@ export type { Duration, Json, NotJson, Rich, Schema, Stored, ValueMode } from ".
 export type { OrmTransaction, Transaction } from "./orms.js";
 export type { ScheduleDescription, ScheduleOptions } from "./schedules.js";
 export type { TokenSource } from "./run-token.js";
+export type { PublishOptions } from "./events.js";
 export type { RunEvent, RunSnapshot } from "./watch.js";
 export type { StoredError } from "./errors.js";
 export type { RequestOptions, ValueOptions } from "./run-messages.js";

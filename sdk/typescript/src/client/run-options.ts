@@ -9,6 +9,8 @@ export interface RunOptions {
   /** From 0 to 9000. Runs with a higher priority start first. */
   priority?: number;
   tags?: Record<string, string>;
+  /** What the run is about, such as `"user-7"`. `task.listen` and `cancelOn` match published events by it. */
+  subject?: string;
   /** Replaces the task's concurrency and rate limits. */
   limits?: readonly string[];
   /** Applies in addition to the task's limits. */
@@ -37,7 +39,17 @@ export interface RunDefaults extends RunOptions {
   maxWait?: Duration;
 }
 
-export const RUN_OPTIONS = ["queue", "priority", "tags", "limits", "extraLimits", "share", "startAt", "expires"];
+export const RUN_OPTIONS = [
+  "queue",
+  "priority",
+  "tags",
+  "subject",
+  "limits",
+  "extraLimits",
+  "share",
+  "startAt",
+  "expires",
+];
 export const DEFAULT_OPTIONS = [...RUN_OPTIONS, "key", "delay", "onConflict", "uniqueUntil", "debounce", "maxWait"];
 
 /** The call's own options win, unless they are undefined. Tags are merged by name. */

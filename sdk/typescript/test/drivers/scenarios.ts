@@ -13,6 +13,8 @@ type Entry =
   | { sleep: string; ms: number }
   | { expose: string; number: number }
   | { request: string; key: string; ms: number }
+  | { publish: string; subject?: string; data?: unknown }
+  | { listen: string; subject?: string; ms: number }
   | { signal: string; ms: number }
   | { webhooks: string; keys: string[] }
   | { timed_child: string; queue: string; start_at: number; expires_ms: number }
@@ -74,6 +76,12 @@ async function perform(task: Task, entry: Entry): Promise<unknown> {
     if ("sleep" in entry) return await task.sleep(entry.sleep, entry.ms);
     if ("expose" in entry) return task.expose(entry.expose, entry.number);
     if ("request" in entry) return await serve(task, entry);
+    if ("publish" in entry) {
+      return await task.step(entry.publish, async (step) => {
+        await app.publish(entry.publish, entry.data, { subject: entry.subject, key: step.idempotencyKey });
+      });
+    }
+    if ("listen" in entry) return await task.listen(entry.listen, { subject: entry.subject, timeout: entry.ms });
     if ("signal" in entry) return await task.signal(entry.signal, { timeout: entry.ms });
   } catch (error) {
     if (error instanceof StepFailed) return "failed";
@@ -86,7 +94,7 @@ async function perform(task: Task, entry: Entry): Promise<unknown> {
 
 const play: TaskHandle<{ script: Entry[] }> = app.task(
   "play",
-  { retries: 3 },
+  { retries: 3, on: "play.requested", cancelOn: "play.cancelled" },
   async (task, input: { script: unknown }) => {
     const results = [];
     for (const entry of input.script as Entry[]) results.push((await perform(task, entry)) ?? null);

@@ -1,0 +1,32 @@
+"""Publishes an event."""
+
+import os
+
+from .._codec.values import dump_json
+from .._definition.events import check_event_name, check_subject, check_text
+from .._telemetry.tracing import current_traceparent
+from .._transport.connection import Request
+from .._transport.exchange import Exchange, json_body
+from ..context import running_task
+from ..errors import BadValue
+
+MAX_VALUE_BYTES = 65_536
+MAX_KEY_BYTES = 256
+
+
+def publish_event(name: str, value: object, subject: str | None, key: str | None) -> Exchange[str]:
+    task = running_task.get()
+    fields = {
+        "name": check_event_name(name),
+        "subject": check_subject(subject),
+        "key": None if key is None else check_text(key, "key", 1, MAX_KEY_BYTES, "delivery-41"),
+        "request_id": os.urandom(16).hex(),
+        "trace": current_traceparent(),
+        "run": task.run_id() if task else None,
+    }
+    encoded = dump_json(value, "value").encode()
+    if len(encoded) > MAX_VALUE_BYTES:
+        problem = f"the value is {len(encoded):,} bytes of JSON, and the limit is {MAX_VALUE_BYTES:,}"
+        raise BadValue("value", problem, "store the data elsewhere and publish a reference to it")
+    response = yield Request("POST", "/v1/publish", b'%s,"value":%s}' % (json_body(fields)[:-1], encoded))
+    return str(response["id"])

@@ -1,0 +1,48 @@
+/*
+ * The wait command with the field `event`: opens a wait for a published event.
+ */
+#include "op/command/command.h"
+#include "op/publish/listener.h"
+#include "op/publish/subject.h"
+#include "op/publish/wait_name.h"
+
+static enum ff_rc check(struct command_check *k) {
+  const struct ff_command *a = k->args;
+  TRY(step_check_name(a->name, a->key, k->e));
+  TRY(event_check_name(k->options->event, "event", k->e));
+  TRY(event_check_subject(k->options->subject, k->e));
+  if (a->signal.len || a->question.len || a->until)
+    return error_field(k->e, FF_CODE_invalid_input, "event",
+                       "cannot be combined with signal, question or until");
+  return format_require(config_format(k->config), 8, "listening for an event", k->e);
+}
+
+static enum ff_rc open_wait(struct command_call *c) {
+  const struct ff_command *a = c->args;
+  struct awaited_event event = {c->options->event, c->options->subject};
+  if (!text_present(event.subject)) event.subject = subject_of_run(tx_arena(c->tx), c->x);
+  step_call_write(&c->step, a->name, a->key, command_started_after(c), 0);
+  struct step *wait = c->step.step;
+  wait->state = FF_step_state_waiting;
+  wait->signal = awaited_event_signal(tx_arena(c->tx), event);
+  wait->listens = c->x->has_listened = 1;
+  wait->asked_at = tx_now(c->tx);
+  if (a->has_duration_ms)
+    wait->due_at = command_time_after(c->tx, a->duration_ms > 0 ? (uint64_t)a->duration_ms : 0);
+
+  /* The mailbox has the events that withdrawn waits have returned, which are the oldest. */
+  TRY(step_take_buffered(c->tx, c->x, wait));
+  if (wait->saved) return FF_OK;
+  if (a->has_duration_ms && a->duration_ms <= 0) return step_time_is_over(c->tx, c->x, wait);
+  TRY(listener_take_ready(c->tx, c->x, wait));
+  step_track(c->x, wait);
+  return FF_OK;
+}
+
+static enum ff_rc run(struct command_call *c) {
+  TRY(command_begin_step(c, c->args->name, FF_step_kind_signal));
+  if (!c->step.stored) TRY(open_wait(c));
+  return command_report_step(c, c->args->name);
+}
+
+const struct command_code command_listen = {check, run};

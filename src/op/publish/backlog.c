@@ -1,0 +1,95 @@
+/*
+ * The reads of the event scanner: list_event_work and find_undelivered.
+ */
+#include "op/publish/event.h"
+
+/* ---- list_event_work ---- */
+
+static enum ff_rc list_deliveries(struct tx *tx, struct uuid after_topic,
+                                  struct list_event_work_result *r) {
+  struct event_delivery from = {.partition = event_topic_key(tx_config(tx), after_topic).partition,
+                                .topic = after_topic,
+                                .position = INT64_MAX};
+  struct uuid busy_topic = {{0}};
+  struct tx_scan scan;
+  TRY(tx_scan_open(tx, INDEX_walk_event_delivery, &from, !uuid_is_nil(after_topic), EVENT_WORK_PAGE,
+                   &scan));
+  for (uint32_t seen = 1; seen <= EVENT_WORK_PAGE; seen++) {
+    const void *record = NULL;
+    TRY(tx_scan_next(&scan, &record));
+    const struct event_delivery *d = record;
+    if (!d) break;
+    if (seen == EVENT_WORK_PAGE) r->last_topic = d->topic;
+    /* Events that wait for one with many receivers would only take from its part of the commit. */
+    if (uuid_equal(d->topic, busy_topic)) continue;
+    if (!uuid_is_nil(d->after_id)) busy_topic = d->topic;
+    r->deliveries.items[r->deliveries.count++] = d;
+  }
+  return FF_OK;
+}
+
+static int64_t listener_due_at(const void *record) {
+  return ((const struct event_listener *)record)->check_at;
+}
+
+static int64_t event_due_at(const void *record) {
+  return event_expires_at(((const struct published_event *)record)->position);
+}
+
+static enum ff_rc list_due(struct tx *tx, enum index_id index, int64_t (*due_at)(const void *),
+                           struct event_work *out, int64_t *next_due_at) {
+  const void *first = arena_zalloc(tx_arena(tx), record_infos[index_infos[index].kind].size);
+  struct tx_scan scan;
+  TRY(tx_scan_open(tx, index, first, false, 1, &scan));
+  while (out->count < EVENT_WORK_PAGE) {
+    const void *record = NULL;
+    TRY(tx_scan_next(&scan, &record));
+    if (!record) break;
+    if (due_at(record) > tx_now(tx)) {
+      if (due_at(record) < *next_due_at) *next_due_at = due_at(record);
+      break;
+    }
+    out->items[out->count++] = record;
+  }
+  return FF_OK;
+}
+
+static enum ff_rc list_work(struct tx *tx, const void *args, const void *prep, void *result,
+                            struct ff_error *e) {
+  const struct list_event_work_args *a = args;
+  struct list_event_work_result *r = result;
+  (void)prep, (void)e;
+  r->next_due_at = INT64_MAX;
+  if (!tx_format_raised(tx)) return FF_OK;
+  r->deliveries.items = ARENA_ARRAY(tx_arena(tx), const void *, EVENT_WORK_PAGE);
+  r->listeners.items = ARENA_ARRAY(tx_arena(tx), const void *, EVENT_WORK_PAGE);
+  r->expired.items = ARENA_ARRAY(tx_arena(tx), const void *, EVENT_WORK_PAGE);
+  enum ff_rc worst = list_deliveries(tx, a->after_topic, r);
+  tx_note(list_due(tx, INDEX_listener_due, listener_due_at, &r->listeners, &r->next_due_at),
+          &worst);
+  tx_note(list_due(tx, INDEX_published_by_position, event_due_at, &r->expired, &r->next_due_at),
+          &worst);
+  return worst;
+}
+
+const struct op_code op_code_list_event_work = {0, NULL, NULL, list_work};
+
+/* ---- find_undelivered ---- */
+
+static enum ff_rc find_undelivered(struct tx *tx, const void *args, const void *prep, void *result,
+                                   struct ff_error *e) {
+  struct find_undelivered_result *r = result;
+  struct tx_scan scan;
+  const void *record = NULL;
+  (void)args, (void)prep, (void)e;
+  if (!tx_format_raised(tx)) return FF_OK;
+  TRY(tx_scan_open(tx, INDEX_delivery_by_age, &(struct event_delivery){0}, false, 1, &scan));
+  TRY(tx_scan_next(&scan, &record));
+  const struct event_delivery *oldest = record;
+  if (!oldest) return FF_OK;
+  exec_id_format_plain((struct exec_id){oldest->partition, oldest->event}, &r->event);
+  r->age_ms = tx_now(tx) > oldest->published_at ? tx_now(tx) - oldest->published_at : 0;
+  return FF_OK;
+}
+
+const struct op_code op_code_find_undelivered = {0, NULL, NULL, find_undelivered};

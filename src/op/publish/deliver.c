@@ -1,0 +1,200 @@
+/*
+ * deliver_event: cancels, starts and wakes the next receivers of one event.
+ *
+ * The effects and the delivery's cursor change in the same commit. Each receiver therefore gets the
+ * event exactly once, however many engines deliver it and whenever they crash.
+ */
+#include "op/limit/place.h"
+#include "op/publish/listener.h"
+#include "op/task/lines.h"
+#include "op/task/task.h"
+
+/* Fair scheduling lets other runs take turns with this share, however long its backlog is. */
+#define LOOP_SHARE "event-loop"
+
+struct pass {
+  struct tx *tx;
+  const struct published_event *event;
+  struct event_delivery *delivery;
+  uint32_t budget; /* receivers that this commit can still handle */
+  struct ff_error *error;
+};
+
+static void move_cursor(struct pass *p, int64_t position, uint16_t partition, struct uuid id) {
+  p->delivery->after_position = position;
+  p->delivery->after_partition = partition;
+  p->delivery->after_id = id;
+}
+
+static void finish_stage(struct pass *p) {
+  p->delivery->stage++;
+  move_cursor(p, 0, 0, (struct uuid){{0}});
+}
+
+/* ---- cancel_on ---- */
+
+static enum ff_rc cancel_run(struct pass *p, const struct subject_run *entry) {
+  struct execution key = {.partition = entry->partition, .id = entry->execution_id};
+  const struct execution *x = NULL;
+  enum ff_rc rc = tx_get_execution(p->tx, &key, &x);
+  if (!x) return rc == FF_UNREADABLE ? FF_OK : rc; /* a corrupt run must not block the others */
+  if (x->lifecycle_phase == FF_lifecycle_phase_terminal || x->cancel_asked.len) return FF_OK;
+  rc = event_record_receipt(p->tx, p->event, EFFECT_CANCELLED, execution_id_of(x), entry->task);
+  tx_note(
+      execution_ask_to_cancel(p->tx, x, p->event->name, TEXT_LIT("event"), FF_revoked_by_operator),
+      &rc);
+  return rc;
+}
+
+static enum ff_rc cancel_runs(struct pass *p) {
+  const struct event_delivery *d = p->delivery;
+  struct subject_run from = {.topic = d->topic,
+                             .position = d->after_position,
+                             .partition = d->after_partition,
+                             .execution_id = d->after_id};
+  struct tx_scan scan;
+  enum ff_rc worst = FF_OK;
+  bool has_cancelled = false;
+  TRY(tx_scan_open(p->tx, INDEX_subject_run_by_topic, &from, true, p->budget, &scan));
+  for (const void *record = NULL; p->budget; p->budget--) {
+    TRY(tx_scan_next(&scan, &record));
+    const struct subject_run *entry = record;
+    if (!entry || entry->position >= d->position) {
+      finish_stage(p);
+      break;
+    }
+    move_cursor(p, entry->position, entry->partition, entry->execution_id);
+    if (!lines_contain(d->cancels, entry->task)) continue;
+    tx_note(cancel_run(p, entry), &worst);
+    has_cancelled = true;
+  }
+  /* Scans omit the steps that this operation has changed, so the later stages need a new pass. */
+  if (has_cancelled) p->budget = 0;
+  return worst;
+}
+
+/* ---- on ---- */
+
+/* The run counts as created just after the event. */
+static void position_run(struct pass *p, struct execution *x) {
+  const struct published_event *event = p->event;
+  bool has_total_order = tx_config(p->tx)->newest_event != NULL;
+  x->event_position = has_total_order ? event->position : event_position_at(event->published_at);
+  x->topic = event->topic;
+  x->topic_position = event->position;
+  x->last_event_partition = event->partition;
+  x->last_event = event->id;
+}
+
+static enum ff_rc start_run(struct pass *p, struct ff_str task) {
+  struct tx *tx = p->tx;
+  const struct published_event *event = p->event;
+  struct ff_pair tags[] = {{TEXT_LIT("event"), event->name},
+                           {TEXT_LIT(FF_SUBJECT_TAG), event->subject}};
+  struct ff_create_execution_args args = {.size = sizeof args,
+                                          .execution_kind = task,
+                                          .input_payload = event->value,
+                                          .payload_encoding = event->encoding,
+                                          .tags = {tags, event->subject.len ? 2 : 1}};
+  struct create_prep prep = {.lane = TEXT_LIT("default"),
+                             .offered = true,
+                             .without_lane = true,
+                             .was_accepted = true,
+                             .kind = task,
+                             .trace = event->trace};
+  /* A submit without a key uses the same partition, which keeps ties in the order of creation. */
+  struct exec_id id = {partition_of_lane(prep.lane, tx_config(tx)->flow_partitions),
+                       tx_mint_uuid(tx)};
+  struct ff_error closed = {.rc = FF_OK};
+  enum ff_rc rc = create_check_lane(tx, prep.lane, &closed);
+  tx_note(task_check_queue(tx, &prep, &closed), &rc);
+  if (closed.rc != FF_OK) return event_record_receipt(tx, event, EFFECT_SKIPPED, id, task);
+  TRY(rc);
+
+  TRY(policy_parse(args.policy, tx_arena(tx), &prep.policy, p->error));
+  if (event->in_loop)
+    TRY(place_override((struct ff_strs){0}, TEXT_LIT(LOOP_SHARE), tx_arena(tx), &prep.policy.place,
+                       p->error));
+  struct execution *x =
+      tx_insert_new_execution(tx, &(struct execution){.partition = id.partition, .id = id.uuid});
+  position_run(p, x);
+  TRY(create_fill(tx, x, &args, &prep, p->error));
+  return event_record_receipt(tx, event, EFFECT_STARTED, id, task);
+}
+
+static enum ff_rc start_runs(struct pass *p) {
+  enum ff_rc worst = FF_OK;
+  for (struct ff_str task; p->budget && lines_next(&p->delivery->starts, &task); p->budget--)
+    tx_note(start_run(p, task), &worst);
+  if (!p->delivery->starts.len) finish_stage(p);
+  return worst;
+}
+
+/* ---- listen ---- */
+
+static enum ff_rc wake_runs(struct pass *p) {
+  const struct event_delivery *d = p->delivery;
+  struct event_listener from = {.channel = p->event->channel,
+                                .position = d->after_position,
+                                .partition = d->after_partition,
+                                .execution_id = d->after_id};
+  struct tx_scan scan;
+  enum ff_rc worst = FF_OK;
+  TRY(tx_scan_open(p->tx, INDEX_listener_open, &from, true, p->budget, &scan));
+  for (const void *record = NULL; p->budget; p->budget--) {
+    TRY(tx_scan_next(&scan, &record));
+    const struct event_listener *listener = record;
+    if (!listener || listener->position >= d->position) {
+      finish_stage(p);
+      break;
+    }
+    move_cursor(p, listener->position, listener->partition, listener->execution_id);
+    tx_note(listener_deliver(p->tx, listener, p->event), &worst);
+  }
+  return worst;
+}
+
+/* ---- the operation ---- */
+
+static struct event_delivery previous_key(const struct event_delivery *d) {
+  return (struct event_delivery){
+      .partition = d->partition, .topic = d->topic, .position = d->previous};
+}
+
+/* The ranges are not declared, because they must be read after the previous delivery has ended. */
+static void declare(struct declare *d, const void *args, const void *prep) {
+  const struct event_delivery *listed = ((const struct deliver_event_args *)args)->item.listed;
+  struct event_delivery previous = previous_key(listed);
+  struct published_event event = {.partition = listed->partition, .id = listed->event};
+  (void)prep;
+  declare_get(d, RECORD_KIND_event_delivery, listed);
+  declare_get(d, RECORD_KIND_event_delivery, &previous);
+  declare_get(d, RECORD_KIND_published_event, &event);
+}
+
+static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *result,
+                      struct ff_error *e) {
+  const struct event_work_item *item = &((const struct deliver_event_args *)args)->item;
+  struct event_delivery before = previous_key(item->listed);
+  const struct event_delivery *stored = NULL;
+  const struct event_delivery *previous = NULL;
+  struct pass p = {.tx = tx, .budget = item->limit, .error = e};
+  (void)prep, (void)result;
+  TRY(tx_get_event_delivery(tx, item->listed, &stored));
+  TRY(tx_get_event_delivery(tx, &before, &previous));
+  if (!stored || previous) return FF_OK;
+  TRY(event_find(tx, (struct exec_id){stored->partition, stored->event}, &p.event));
+  if (!p.event) {
+    tx_delete_event_delivery(tx, stored);
+    return FF_OK;
+  }
+  struct event_delivery *d = p.delivery = tx_edit_event_delivery(tx, stored);
+  if (d->stage == DELIVERY_CANCELS && !d->cancels.len) finish_stage(&p);
+  if (d->stage == DELIVERY_CANCELS) TRY(cancel_runs(&p));
+  if (d->stage == DELIVERY_STARTS && p.budget) TRY(start_runs(&p));
+  if (d->stage == DELIVERY_WAKES && p.budget) TRY(wake_runs(&p));
+  if (d->stage >= DELIVERY_DONE) tx_delete_event_delivery(tx, d);
+  return FF_OK;
+}
+
+const struct op_code op_code_deliver_event = {0, NULL, declare, run};

@@ -1,0 +1,83 @@
+/*
+ * The subjects of runs: see subject.h.
+ */
+#include "op/publish/subject.h"
+
+static struct ff_str find_subject(struct ff_pairs tags) {
+  for (size_t i = tags.count; i > 0; i--)
+    if (text_equal(tags.items[i - 1].key, TEXT_LIT(FF_SUBJECT_TAG))) return tags.items[i - 1].value;
+  return TEXT_LIT("");
+}
+
+enum ff_rc subject_check_tags(const struct op_config *config, struct ff_pairs tags,
+                              struct ff_error *e) {
+  struct ff_str subject = find_subject(tags);
+  if (!subject.len) return FF_OK;
+  TRY(event_check_subject(subject, e));
+  return format_require(config_format(config), 8, "a run with a subject", e);
+}
+
+/* Saves most runs with tags from decoding them. */
+static bool mentions_subject(struct ff_str tags) {
+  struct ff_str key = TEXT_LIT(FF_SUBJECT_TAG);
+  for (size_t i = 0; i + key.len <= tags.len; i++)
+    if (tags.ptr[i] == key.ptr[0] && text_equal(text_of(tags.ptr + i, key.len), key)) return true;
+  return false;
+}
+
+struct ff_str subject_of_run(struct arena *arena, const struct execution *x) {
+  return mentions_subject(x->tags) ? find_subject(tags_decode(arena, x->tags)) : TEXT_LIT("");
+}
+
+int64_t run_position_in(const struct execution *x, struct uuid topic) {
+  if (x->topic_position && uuid_equal(x->topic, topic)) return x->topic_position;
+  return x->event_position ? x->event_position : event_position_at(x->created_at);
+}
+
+/* The creation time orders a run, unless events were published in the same millisecond. */
+static enum ff_rc position_new_run(struct tx *tx, struct execution *x, struct uuid topic) {
+  if (x->topic_position) return FF_OK; /* an event has started it */
+  if (tx_newest_event(tx) > event_position_at(x->created_at))
+    x->event_position = tx_newest_event(tx);
+  if (uuid_is_nil(topic)) return FF_OK;
+  struct event_topic key = event_topic_key(tx_config(tx), topic);
+  const struct event_topic *stored = NULL;
+  TRY(tx_get_event_topic(tx, &key, &stored));
+  if (!stored || stored->position <= run_position_in(x, topic)) return FF_OK;
+  x->topic = topic;
+  x->topic_position = stored->position;
+  return FF_OK;
+}
+
+/* A nil topic removes the run from the index. */
+static enum ff_rc index_run(struct tx *tx, struct execution *x, struct uuid topic) {
+  struct subject_run key = {.partition = x->partition, .execution_id = x->id};
+  const struct subject_run *stored = NULL;
+  if (x->has_subject_run) TRY(tx_get_subject_run(tx, &key, &stored));
+  x->has_subject_run = !uuid_is_nil(topic);
+  if (!x->has_subject_run) {
+    if (stored) tx_delete_subject_run(tx, stored);
+    return FF_OK;
+  }
+  struct subject_run *entry =
+      stored ? tx_edit_subject_run(tx, stored) : tx_insert_new_subject_run(tx, &key);
+  entry->topic = topic;
+  entry->position = run_position_in(x, topic);
+  entry->task = x->execution_kind;
+  return FF_OK;
+}
+
+static bool is_finished(const struct execution *x) {
+  return x->lifecycle_phase == FF_lifecycle_phase_terminal;
+}
+
+enum ff_rc subject_follow(struct tx *tx, const struct execution *before, struct execution *after) {
+  struct uuid topic = {{0}};
+  if (before && before->tags.ptr == after->tags.ptr && is_finished(before) == is_finished(after))
+    return FF_OK;
+  if (!tx_format_raised(tx)) return FF_OK;
+  struct ff_str subject = is_finished(after) ? TEXT_LIT("") : subject_of_run(tx_arena(tx), after);
+  if (subject.len) topic = event_topic_id(tx_arena(tx), TEXT_LIT(""), subject);
+  if (!before) TRY(position_new_run(tx, after, topic));
+  return subject.len || after->has_subject_run ? index_run(tx, after, topic) : FF_OK;
+}

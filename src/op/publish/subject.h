@@ -1,0 +1,23 @@
+/*
+ * The subject of a run, and the run's position among published events.
+ *
+ * The subject is the tag FF_SUBJECT_TAG, so every way of creating a run can set it. While a run
+ * with a subject is unfinished, a subject_run record lets cancel_on find it.
+ */
+#ifndef OP_PUBLISH_SUBJECT_H
+#define OP_PUBLISH_SUBJECT_H
+
+#include "op/publish/event.h"
+
+/* Checks the subject among the tags of a new run, if there is one. */
+enum ff_rc subject_check_tags(const struct op_config *config, struct ff_pairs tags,
+                              struct ff_error *e) MUST_USE;
+/* Empty if the run has none. */
+struct ff_str subject_of_run(struct arena *arena, const struct execution *x);
+/* The events of the topic up to this position were published before the run was created. */
+int64_t run_position_in(const struct execution *x, struct uuid topic);
+/* Updates the records of a run that an operation has created (`before` is NULL) or changed. */
+enum ff_rc subject_follow(struct tx *tx, const struct execution *before,
+                          struct execution *after) MUST_USE;
+
+#endif

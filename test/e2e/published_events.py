@@ -1,0 +1,359 @@
+"""Published events through HTTP, the worker protocol and ff. FF_SOAK selects the full sizes.
+
+usage: published_events.py STORE [CHECK...]     STORE is sqlite, postgres or valkey
+"""
+
+from __future__ import annotations
+
+import contextlib
+import http.client
+import itertools
+import json
+import os
+import pathlib
+import re
+import statistics
+import sys
+import tempfile
+import time
+from concurrent.futures import ThreadPoolExecutor
+from typing import TYPE_CHECKING, Any
+from unittest import mock
+
+from private_servers import Postgres, Valkey, check, ff, ff_output, running, serving, until
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+
+    from rolling import Server
+
+IS_SOAK = bool(os.environ.get("FF_SOAK"))
+BATCH = 250
+HOUR_MS = 3_600_000
+
+
+class Store:
+    """A database on which the checks start and stop engines."""
+
+    def __init__(self, work: pathlib.Path, database: Postgres | Valkey | None) -> None:
+        self.work, self.database = work, database
+        self.url = database.url if database else f"sqlite:{work}/events.db"
+
+    @contextlib.contextmanager
+    def engine(self, *, delivers: bool = True) -> Iterator[Server]:
+        """One server."""
+        settings = {} if delivers else {"FF_PUBLISHED_EVENTS_INTERVAL_S": "0"}
+        with mock.patch.dict(os.environ, settings), serving(self.url, self.work) as server:
+            yield server
+
+    @contextlib.contextmanager
+    def engines(self) -> Iterator[list[Server]]:
+        """Two servers, if the store can have them."""
+        with contextlib.ExitStack() as stack:
+            yield [stack.enter_context(self.engine()) for _ in range(2 if self.database else 1)]
+
+
+def post(server: Server, path: str, **body: Any) -> Any:
+    """A request that must succeed."""
+    status, response = server.ask("POST", f"/v1/{path}", json.dumps(body))
+    assert status in (200, 201), response
+    return response
+
+
+def get(server: Server, path: str) -> Any:
+    """A request that must succeed."""
+    status, response = server.ask("GET", f"/v1/{path}")
+    assert status == 200, response
+    return response
+
+
+def read_metric(server: Server, series: str) -> float:
+    """The value of one series."""
+    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", server.port, timeout=120)) as connection:
+        connection.request("GET", "/metrics")
+        return float(re.findall(rf"\n{re.escape(series)} (\S+)", connection.getresponse().read().decode())[0])
+
+
+def read_pages(server: Server, path: str, field: str) -> list[Any]:
+    """The items of all pages."""
+    page = get(server, path)
+    items: list[Any] = page[field]
+    while "next" in page:
+        page = get(server, f"{path}&after={page['next']}")
+        items += page[field]
+    return items
+
+
+def receivers(server: Server, event: str) -> list[Any]:
+    """All receivers so far."""
+    return read_pages(server, f"published/{event}?limit={BATCH}", "receivers")
+
+
+def is_delivered(server: Server, event: str) -> bool:
+    """Whether the event has reached all its receivers."""
+    return bool(get(server, f"published/{event}?limit=1")["delivered"])
+
+
+def await_delivery(server: Server, event: str) -> None:
+    """A large delivery can take minutes under sanitizers."""
+    deadline = time.monotonic() + 600
+    while not is_delivered(server, event):
+        assert time.monotonic() < deadline, f"event {event} was not delivered"
+        time.sleep(0.02)
+
+
+def claim(server: Server, queue: str) -> list[Any]:
+    """The next runs of the queue."""
+    return list(post(server, "worker/claim", worker="w", lease_ms=HOUR_MS, queues=[queue], max=BATCH)["runs"])
+
+
+def apply(server: Server, runs: Sequence[Any], *commands: dict[str, Any]) -> list[Any]:
+    """Sends the commands for each run."""
+    batch = [{"lease": run["lease"], **command} for run in runs for command in commands]
+    results: list[Any] = post(server, "worker/commands", worker="w", commands=batch)["results"]
+    assert not [result for result in results if "error" in result], results
+    return results
+
+
+def listen(event: str, key: int = 0, **fields: Any) -> dict[str, Any]:
+    """The command that opens a wait."""
+    return {"type": "wait", "name": "listen", "key": str(key), "event": event, **fields}
+
+
+def start_runs(server: Server, queue: str, subjects: Sequence[str]) -> list[Any]:
+    """Submits and claims a run for each subject."""
+    post(server, "runs/batch", runs=[{"task": queue, "queue": queue, "subject": subject} for subject in subjects])
+    runs: list[Any] = []
+    until(lambda: runs.extend(claim(server, queue)) or len(runs) == len(subjects))
+    return runs
+
+
+def add_listeners(server: Server, event: str, subjects: Sequence[str], waits: int = 1) -> None:
+    """Suspended runs, in a queue that has the event's name."""
+    for first in range(0, len(subjects), BATCH):
+        runs = start_runs(server, event, subjects[first : first + BATCH])
+        apply(server, runs, *(listen(event, key) for key in range(waits)), {"type": "suspend"})
+    server.call("run_scanner", name="published_events")
+
+
+def routes(store: Store) -> None:
+    """The limits of each field, paging, and the command line."""
+    largest = {"name": "n" * 128, "subject": "s" * 256, "key": "k" * 256, "value": "v" * 65_534}
+    invalid = [(field, text + "x") for field, text in largest.items()]
+    invalid += [("name", ""), ("name", "a\tb"), ("subject", "\n"), ("run", "7"), ("data", "1")]
+    with store.engine() as server:
+        before = get(server, "published")
+        for field, text in invalid:
+            status, error = server.ask("POST", "/v1/publish", json.dumps({**largest, field: text}))
+            assert (status in (400, 422), error["context"]["field"]) == (True, field), error
+        for path, field in (("?limit=0", "limit"), ("?after=1_", "after"), ("?x=1", "query"), ("/7", "event")):
+            status, error = server.ask("GET", f"/v1/published{path}")
+            assert (status, error["context"]["field"]) == (400, field), error
+        assert get(server, "published") == before
+        first = post(server, "publish", **largest)["id"]
+        assert post(server, "publish", **largest) == {"id": first, "created": False}
+        assert get(server, f"published/{first}").items() >= largest.items()
+        assert server.ask("GET", f"/v1/published/{first[:-12]}{'0' * 12}")[1]["code"] == "event_not_found"
+
+        command = ("--url", f"http://127.0.0.1:{server.port}", "publish")
+        ids = [ff_output(*command, name, "[1]", "--subject", subject) for name, subject in ("ax", "ay", "bx", "ax")]
+        assert get(server, f"published/{ids[0]}")["value"] == [1]
+        assert ff(*command).returncode == 2
+        for query, expected in (("name=a", (3, 1, 0)), ("subject=x", (3, 2, 0)), ("name=a&subject=x", (3, 0))):
+            listed = read_pages(server, f"published?limit=1&{query}", "events")
+            assert [event["id"] for event in listed] == [ids[n] for n in expected]
+
+
+def lagging_delivery(store: Store) -> None:
+    """An event that was stored in time beats the timeout, and a backlog takes effect in order."""
+    task = {"name": "drip", "on": ["joined"], "cancel_on": ["left"]}
+    with store.engine(delivers=False) as server:
+        post(server, "worker/register", protocol=1, worker="drips", lease_ms=HOUR_MS, tasks=[task])
+        (run,) = start_runs(server, "lag", ["ann"])
+        post(server, "publish", name="paid", subject="ann", value=5)
+        assert apply(server, [run], listen("paid", duration_ms=1))[0]["step"]["state"] == "waiting"
+        until(lambda: get(server, f"runs/{run['run']}/steps")["steps"][0]["status"] != "waiting")
+        (step,) = get(server, f"runs/{run['run']}/steps")["steps"]
+        assert (step["result"], step["event"], step["subject"]) == (5, "paid", "ann")
+        events = [post(server, "publish", name=name, subject="ann")["id"] for name in ("joined", "left", "joined")]
+        assert read_metric(server, "ff_published_events_total") == 4
+        assert read_metric(server, "ff_oldest_undelivered_event_seconds") > 0
+    with store.engine() as server:
+        await_delivery(server, events[-1])
+        (first,), (cancelled,), (second,) = (receivers(server, event) for event in events)
+        assert (cancelled["effect"], cancelled["run"]) == ("cancelled", first["run"])
+        shown = get(server, f"runs/{second['run']}")
+        assert (shown["status"], shown["subject"], shown["event"]) == ("queued", "ann", events[-1])
+        assert read_metric(server, 'ff_published_event_receivers_total{effect="started"}') == 2
+
+
+def moving(store: Store) -> None:
+    """Listeners and undelivered events move to another store."""
+    with store.engine(delivers=False) as server:
+        add_listeners(server, "moved", ["eve"])
+        event = post(server, "publish", name="moved", subject="eve", value=1)["id"]
+    target = f"sqlite:{store.work}/moved.db"
+    ff_output("move", "-y", store.url, target)
+    with serving(target, store.work) as server:
+        await_delivery(server, event)
+        assert [run["history"]["steps"][0]["value"] for run in claim(server, "moved")] == [1]
+
+
+def races(store: Store) -> None:
+    """Waits open on one engine while both engines publish. Every run gets every event, in the same order."""
+    count = 40 if IS_SOAK else 8
+    with store.engines() as servers, ThreadPoolExecutor(8) as pool:
+        runs = start_runs(servers[0], "race", ["shared"] * 4)
+        for n in range(0, count, 2):
+            calls = [pool.submit(apply, servers[0], [run], listen("n", n), listen("n", n + 1)) for run in runs]
+            for i in (0, 1):
+                calls.append(pool.submit(post, servers[-i], "publish", name="n", subject="shared", value=n + i))
+            for call in calls:
+                call.result()
+        published = [event["id"] for event in get(servers[0], "published?subject=shared")["events"]][::-1]
+        assert len(published) == count
+        until(lambda: len(receivers(servers[0], published[-1])) == len(runs))
+        for run in runs:
+            steps = sorted(get(servers[0], f"runs/{run['run']}/steps")["steps"], key=lambda step: int(step["key"]))
+            assert [step["by"] for step in steps] == published
+
+
+def kill_during_delivery(store: Store, event: str | None, received: int, value: int) -> tuple[str, int]:
+    """Publishes unless there is an event, and kills the engines. Returns the event and its number of receivers."""
+    with store.engines() as servers:
+        event = event or str(post(servers[0], "publish", name="crowd", value=value)["id"])
+        deadline = time.monotonic() + 600
+        while not received and not get(servers[0], f"published/{event}?limit=1")["receivers"]:
+            assert time.monotonic() < deadline, "the delivery did not start"
+        for server in servers:
+            assert server.process
+            server.process.kill()
+    with store.engine(delivers=False) as server:
+        return event, len(receivers(server, event))
+
+
+def check_received_once(server: Server, count: int, value: int) -> None:
+    """Each run has two open waits, so a repeated delivery would complete the second."""
+    woken: set[str] = set()
+
+    def check_batch() -> bool:
+        while runs := claim(server, "crowd"):
+            for run in runs:
+                assert [step.get("value") for step in run["history"]["steps"]] == [*range(value + 1), None], run
+                woken.add(run["run"])
+            apply(server, runs, listen("crowd", value + 2), {"type": "suspend", "after": value + 1})
+        return len(woken) == count
+
+    until(check_batch)
+
+
+def submit_ms(server: Server) -> float:
+    """The latency of one submit."""
+    began = time.perf_counter()
+    post(server, "runs", task="bystander", queue="bystander")
+    return (time.perf_counter() - began) * 1000
+
+
+def compare_latency(server: Server, count: int, value: int) -> None:
+    """Prints the latency of submits before and during a delivery."""
+    server.call("run_scanner", name="published_events")
+    idle = [submit_ms(server) for _ in range(500 if IS_SOAK else 10)]
+    began = time.monotonic()
+    event = post(server, "publish", name="crowd", value=value)["id"]
+    busy: list[float] = []
+    while not busy or not is_delivered(server, event):
+        busy += [submit_ms(server) for _ in range(10)]
+    print(f"  delivered to {count:,} listeners in {time.monotonic() - began:.2f} s")
+    for label, times in (("idle", idle), ("during delivery", busy)):
+        median, mean, p99 = statistics.median(times), statistics.mean(times), sorted(times)[len(times) * 99 // 100]
+        print(f"  submit, {label}: median {median:.2f} ms, mean {mean:.2f} ms, p99 {p99:.2f} ms of {len(times)}")
+
+
+def crashes(store: Store) -> None:
+    """Every listener gets the event exactly once. A kill counts only if it left the delivery unfinished."""
+    count, kills_wanted = (10_000, 5) if IS_SOAK else (350, 1)
+    with store.engine() as server:
+        add_listeners(server, "crowd", [""] * count, waits=2)
+    kills = value = 0
+    while kills < kills_wanted:
+        assert value < 50, "every delivery finished before the kill"
+        event, received = kill_during_delivery(store, None, 0, value)
+        while received < count and (kills := kills + 1) < kills_wanted:
+            event, received = kill_during_delivery(store, event, received, value)
+        with store.engines() as servers:
+            await_delivery(servers[0], event)
+            assert len(receivers(servers[0], event)) == count
+            check_received_once(servers[-1], count, value)
+        value += 1
+    with store.engine() as server:
+        compare_latency(server, count, value)
+
+
+def read_counter(store: Store, server: Server) -> int:
+    """The bytes that Valkey has sent, or that the engine has read from SQLite's files and its sockets."""
+    assert server.process
+    if isinstance(store.database, Valkey):
+        return int(re.findall(r"total_net_output_bytes:(\d+)", store.database.ask("INFO stats"))[0])
+    return int(re.findall(r"rchar: (\d+)", pathlib.Path(f"/proc/{server.process.pid}/io").read_text())[0])
+
+
+def count_rows(database: Postgres) -> int:
+    """The rows that PostgreSQL has read from the tables of events. A session reports them before it exits."""
+    sessions = "SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'client backend'"
+    until(lambda: database.sql(sessions) == "1")
+    tables = "relname ~ '^(event_|published_|subject_|step$)'"
+    return int(database.sql(f"SELECT sum(seq_tup_read + idx_tup_fetch) FROM pg_stat_user_tables WHERE {tables}"))
+
+
+def measure_publish(store: Store, subjects: Sequence[str]) -> list[int]:
+    """The reads for each publish and its delivery. Each has a new engine, so that no cache hides them."""
+    costs = []
+    for subject in subjects:
+        rows = count_rows(store.database) if isinstance(store.database, Postgres) else 0
+        with store.engine(delivers=False) as server:
+            before = read_counter(store, server)
+            event = post(server, "publish", name="lonely", subject=subject)["id"]
+            server.call("run_scanner", name="published_events")
+            read = read_counter(store, server) - before
+            assert len(receivers(server, event)) == 1
+        costs.append(count_rows(store.database) - rows if isinstance(store.database, Postgres) else read)
+    return costs
+
+
+def cost(store: Store) -> None:
+    """Runs that listen for the same name with other subjects don't make a publish more expensive."""
+    sizes = (0, 10_000, 100_000) if IS_SOAK else (0, 30, 300)
+    unit = "rows" if isinstance(store.database, Postgres) else "bytes"
+    costs = []
+    for previous, size in itertools.pairwise(sizes):
+        subjects = [f"user-{n}" for n in range(previous, size)]
+        with store.engine() as server:
+            apply(server, claim(server, "lonely"), {"type": "finish"})
+            add_listeners(server, "lonely", subjects)
+        costs.append(measure_publish(store, subjects[:2]))
+        print(f"  a publish among {size:,} listeners reads {min(costs[-1]):,} {unit}")
+    assert 0 < min(costs[1]) <= 3 * max(costs[0]), costs  # background work adds to some of them
+
+
+def main(kind: str, *names: str) -> None:
+    """The checks share one store."""
+    in_order = (cost, routes, lagging_delivery, races, crashes, moving)
+    checks = [one for one in in_order if one.__name__ in names or not names]
+    assert checks
+    with tempfile.TemporaryDirectory() as folder:
+        work = pathlib.Path(folder)
+        work.chmod(0o755)
+        check.alone(folder)
+        database = None if kind == "sqlite" else Postgres(work) if kind == "postgres" else Valkey(work)
+        with running(database) if database else contextlib.nullcontext():
+            for one in checks:
+                try:
+                    one(Store(work, database))
+                except Exception:
+                    print((work / "server.log").read_text(errors="replace")[-3000:])
+                    raise
+                print(f"ok {one.__name__} on {kind}", flush=True)
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])
