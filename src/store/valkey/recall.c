@@ -35,6 +35,20 @@ static bool is_watching(struct valkey_session *c, int64_t *now) {
   return true;
 }
 
+/* A cached run proves that its steps have no rows if it has no steps, or if they are packed. */
+static bool recall_absent_step(struct valkey_session *c, struct arena *arena,
+                               struct record_get *get) {
+  if (get->kind != RECORD_KIND_step || !get->likely_absent) return false;
+  const struct step *step = get->key;
+  struct execution key = {.partition = step->partition, .id = step->execution_id};
+  const void *cached = NULL;
+  if (!recall_row(c->recall, RECORD_KIND_execution, &key, 0, arena, &cached)) return false;
+  const struct execution *run = cached;
+  get->record = NULL;
+  return run && run->generation == step->generation &&
+         (!run->step_count || text_present(run->packed_steps));
+}
+
 bool valkey_recall(struct valkey_session *c, struct arena *arena, struct record_get *gets,
                    uint32_t get_count, struct record_scan *scans, uint32_t scan_count,
                    int64_t *now) {
@@ -43,6 +57,7 @@ bool valkey_recall(struct valkey_session *c, struct arena *arena, struct record_
     if (!recall_scan(c->recall, &scans[i], arena)) return false;
   for (uint32_t i = 0; i < get_count; i++) {
     gets[i].unreadable = NULL;
+    if (recall_absent_step(c, arena, &gets[i])) continue;
     if (!recall_row(c->recall, gets[i].kind, gets[i].key, 0, arena, &gets[i].record)) return false;
   }
   for (uint32_t i = 0; i < get_count; i++) remember(c, gets[i].kind, gets[i].key, gets[i].record);
