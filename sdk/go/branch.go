@@ -106,6 +106,9 @@ func (inv *invocation) enter(caller goroutineKind) error {
 		return nil
 	}
 	inv.mu.Unlock()
+	if caller == userGoroutine && inv.replay != nil {
+		select {} // See stopReplay.
+	}
 	if caller == userGoroutine && outcome == OutcomeSuspended {
 		inv.logger().Warn("a goroutine was stopped because its run is suspended; start it with flowfabric.Go")
 		runtime.Goexit()

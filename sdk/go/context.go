@@ -53,6 +53,7 @@ func (s scope) checkInTask(name string, caller goroutineKind) error {
 type RunInfo struct {
 	ID, Task, Queue, Key string
 	Parent               string // the ID of the run that started this one
+	Subject              string // of the event that started the run, or from RunOptions
 	Tags                 map[string]string
 	Attempt              int       // counted from 0
 	ScheduledFor         time.Time // set if a schedule created the run
@@ -66,7 +67,7 @@ func CurrentRun(ctx context.Context) RunInfo {
 	}
 	c := inv.claim
 	return RunInfo{ID: c.Run, Task: c.Task, Queue: c.Queue, Key: c.Key, Parent: c.Parent, Tags: maps.Clone(c.Tags),
-		Attempt: c.Attempt, ScheduledFor: timeOf(c.ScheduledFor)}
+		Subject: c.Tags[subjectTag], Attempt: c.Attempt, ScheduledFor: timeOf(c.ScheduledFor)}
 }
 
 // StepInfo describes the step that a context belongs to.

@@ -64,6 +64,7 @@ type wireRun struct {
 	Error        *wireError      `json:"error"`
 	Result       json.RawMessage `json:"result"`
 	ResultBase64 json.RawMessage `json:"result_base64"`
+	IsDiscarded  bool            `json:"result_discarded"`
 	CreatedAt    int64           `json:"created_at"`
 	StartedAt    int64           `json:"started_at"`
 	FinishedAt   int64           `json:"finished_at"`
@@ -153,23 +154,34 @@ func (c *Client) Runs(ctx context.Context, filter RunFilter) iter.Seq2[RunDescri
 	for name, value := range filter.Tags {
 		query = append(query, "tag", name+"="+value)
 	}
-	return func(yield func(RunDescription, error) bool) {
-		for after := ""; ; {
-			var page struct {
-				Runs []wireRun
-				Next string
-			}
-			path := "/v1/runs" + queryString(append(slices.Clip(query), "after", after)...)
-			if err := c.call(ctx, request{path: path}, &page); err != nil {
-				yield(RunDescription{}, err)
+	return paginate(func(after string) (runs []RunDescription, next string, err error) {
+		var page struct {
+			Runs []wireRun
+			Next string
+		}
+		err = c.call(ctx, request{path: "/v1/runs" + queryString(append(slices.Clip(query), "after", after)...)}, &page)
+		for _, run := range page.Runs {
+			runs = append(runs, run.description())
+		}
+		return runs, page.Next, err
+	})
+}
+
+func paginate[T any](readPage func(cursor string) (items []T, next string, err error)) iter.Seq2[T, error] {
+	return func(yield func(T, error) bool) {
+		for cursor := ""; ; {
+			items, next, err := readPage(cursor)
+			if err != nil {
+				var zero T
+				yield(zero, err)
 				return
 			}
-			for _, run := range page.Runs {
-				if !yield(run.description(), nil) {
+			for _, item := range items {
+				if !yield(item, nil) {
 					return
 				}
 			}
-			if after = page.Next; after == "" {
+			if cursor = next; cursor == "" {
 				return
 			}
 		}

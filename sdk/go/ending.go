@@ -74,6 +74,7 @@ func (inv *invocation) rejectValue(err error, s *wireStep) {
 		return
 	}
 	inv.failure = err
+	inv.replay.note(VerdictUndecodable, orZero(s).Name, err.Error())
 	if s != nil && s.Kind != "signal" {
 		inv.drain(inv.reportFailure)
 		return
@@ -114,7 +115,9 @@ func (inv *invocation) failureCommand(err error) *command {
 
 // end stops the invocation, and sends the command that ends its lease.
 func (inv *invocation) end(outcome Outcome, cmd *command) {
-	if inv.outcome == "" {
+	if inv.replay != nil {
+		inv.stopReplay()
+	} else if inv.outcome == "" {
 		cmd.Running = runningSteps(inv.pending...)
 		for _, unsent := range inv.withdrawals {
 			cmd.Running = append(cmd.Running, unsent.Running...)

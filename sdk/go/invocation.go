@@ -33,6 +33,7 @@ type invocation struct {
 	claim  *claimedRun
 	ctx    context.Context // ends with the invocation
 	cancel context.CancelCauseFunc
+	replay *replay // set in a check
 
 	mu               sync.Mutex
 	history          history
@@ -87,7 +88,7 @@ func (inv *invocation) advanceOnce() bool {
 	}
 	ops, isSettled := inv.pending, inv.current == nil
 	if !isSettled {
-		ops = filter(ops, func(op *operation) bool { return op.branch == nil })
+		ops = filter(ops, (*operation).isInUserGoroutine)
 	}
 	if inv.abandonCancelled(ops, isSettled) {
 		return true
@@ -100,6 +101,10 @@ func (inv *invocation) advanceOnce() bool {
 	}
 	if next := inv.nextOutcome(ops); next != nil {
 		return inv.deliver(next)
+	}
+	if inv.replay != nil {
+		inv.stopReplayWhenIdle(isSettled)
+		return false
 	}
 	if inv.barriers > 0 || inv.cancellation.send(ops) {
 		return false
@@ -175,7 +180,8 @@ func (inv *invocation) close(op *operation) {
 
 // mayStart is asked again just before a function is called, because its attempt may have waited for a slot.
 func (inv *invocation) mayStart(op *operation) bool {
-	return !op.isClosed && op.err == nil && op.ctx.Err() == nil && inv.afterDrain == nil && !inv.cancellation.holds(op)
+	return !op.isClosed && op.err == nil && op.ctx.Err() == nil &&
+		inv.afterDrain == nil && inv.replay == nil && !inv.cancellation.holds(op)
 }
 
 func (inv *invocation) start(op *operation) {
@@ -245,6 +251,10 @@ func (inv *invocation) isPinned() bool {
 
 // post sends a command and records what its result reveals. It then calls onResult with the lock held.
 func (inv *invocation) post(cmd *command, onResult func(*commandResult)) {
+	if inv.replay != nil {
+		onResult(&commandResult{})
+		return
+	}
 	cmd.Lease = inv.claim.Lease
 	value := cmd.value
 	inv.worker.commands.add(&queuedCommand{inv, cmd.encode(), inv.outcome != "", func(result *commandResult) {

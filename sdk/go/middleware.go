@@ -17,6 +17,7 @@ type Middleware func(ctx context.Context, activity *Activity, next func(context.
 type Activity struct {
 	Kind          ActivityKind
 	Task          string
+	Event         string // set instead of Task if the submission publishes an event
 	RunID         string // empty for a submission; the first run of a batch
 	Step, StepKey string
 	Attempt       int // counted from 0

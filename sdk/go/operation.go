@@ -86,6 +86,9 @@ func (inv *invocation) open(op *operation) error {
 		case s == nil:
 			added++
 		case s.Kind != op.kind && s.State != "withdrawn":
+			if s.State != "" {
+				inv.replay.note(VerdictChanged, op.name, fmt.Sprintf("the code uses the %s %q as a %s", s.Kind, op.name, op.kind))
+			}
 			return invalid(op.name, "this run already has a %s with that name; use a different name", s.Kind)
 		case s.uses > 0 && (!op.isShared || op.isUnordered):
 			return invalid(op.name, "this name was used twice with the key %q; give each call its own WithKey", key)
@@ -148,6 +151,8 @@ func (op *operation) neededSteps() int {
 }
 
 func (op *operation) isAttempting() bool { return op.attempt != nil }
+
+func (op *operation) isInUserGoroutine() bool { return op.branch == nil }
 
 func (op *operation) isBusy() bool {
 	return slices.ContainsFunc(op.steps, func(s *step) bool { return s.isBusy })

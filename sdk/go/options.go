@@ -24,6 +24,7 @@ type callOptions struct {
 	run         RunOptions
 	detached    bool
 	concurrency int
+	subject     *string
 }
 
 func applyOptions(options []Option, allowed ...string) (applied callOptions, err error) {
@@ -73,7 +74,7 @@ func WithBackoff(backoff Backoff) Option {
 	}}
 }
 
-// WithTimeout limits each attempt of a step, or the wait for a signal or an approval. Unlike [context.WithTimeout], it
+// WithTimeout limits each attempt of a step, or the wait for any kind of message. Unlike [context.WithTimeout], it
 // lets a step be retried and a waiting run be suspended.
 func WithTimeout(timeout time.Duration) Option {
 	return setter("WithTimeout", func(o *callOptions) { o.timeout = &timeout })
@@ -90,7 +91,7 @@ func AtMostOnce() Option {
 	return setter("AtMostOnce", func(o *callOptions) { o.atMostOnce = true })
 }
 
-// WithRunOptions sets the queue, priority, tags, limits or share of child runs.
+// WithRunOptions sets the queue, the priority and other options of child runs.
 func WithRunOptions(options RunOptions) Option {
 	return setter("WithRunOptions", func(o *callOptions) { o.run = options })
 }

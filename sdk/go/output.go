@@ -17,6 +17,7 @@ const (
 
 type outputState struct {
 	counts      map[string]int
+	exposed     map[string]exposure
 	recent      []*sentEmit // sent again if a database failover loses some of them
 	recentBytes int
 }

@@ -18,7 +18,7 @@ type stepID struct {
 }
 
 type wireError struct {
-	Type     string          `json:"type"`
+	Type     string          `json:"type,omitempty"`
 	Message  string          `json:"message"`
 	Details  json.RawMessage `json:"details,omitempty"`
 	Original *wireError      `json:"original,omitempty"`
@@ -75,6 +75,7 @@ type claimedRun struct {
 	Parent            string            `json:"parent"`
 	Batch             json.RawMessage   `json:"batch"`
 	Emitted           int               `json:"emitted"`
+	ExposedAfter      int               `json:"exposed_after"`
 	IdempotencyPrefix string            `json:"idempotency_prefix"`
 	CancelRequested   string            `json:"cancel_requested"`
 	AloneMS           int64             `json:"alone_ms"`
@@ -106,6 +107,15 @@ type runFields struct {
 	Share       string            `json:"share,omitempty"`
 	Definition  string            `json:"definition,omitempty"`
 	Trace       string            `json:"trace,omitempty"`
+	Policy      runPolicy         `json:"policy,omitzero"`
+}
+
+type runPolicy struct {
+	DelayUntil    int64    `json:"delay_until,omitempty"`
+	StartBy       int64    `json:"start_by,omitempty"`
+	StartWithinMS int64    `json:"start_within_ms,omitempty"`
+	Limits        []string `json:"limits,omitzero"`
+	Share         string   `json:"share,omitempty"`
 }
 
 // command has the fields of every type of command. Pointers mark the fields for which zero differs from absent.
@@ -125,6 +135,10 @@ type command struct {
 	RetryAfterMS *int64          `json:"retry_after_ms,omitempty"`
 	Signal       string          `json:"signal,omitempty"`
 	Question     string          `json:"question,omitempty"`
+	Event        string          `json:"event,omitempty"`
+	Subject      *string         `json:"subject,omitempty"`
+	Request      string          `json:"request,omitempty"`
+	Wait         string          `json:"wait,omitempty"`
 	DurationMS   *int64          `json:"duration_ms,omitempty"`
 	Until        int64           `json:"until,omitempty"`
 	Detached     bool            `json:"detached,omitempty"`
@@ -200,11 +214,27 @@ func durationText(d time.Duration) string {
 	return strconv.FormatInt(milliseconds(d), 10) + "ms"
 }
 
-func timeOf(unixMS int64) time.Time {
-	if unixMS == 0 {
+func timeOf(ms int64) time.Time {
+	if ms == 0 {
 		return time.Time{}
 	}
-	return time.UnixMilli(unixMS)
+	return time.UnixMilli(ms)
+}
+
+// unixMS returns zero only for the zero time.
+func unixMS(t time.Time) int64 {
+	if t.IsZero() {
+		return 0
+	}
+	return max(1, t.UnixMilli())
+}
+
+// prefixedName returns the name that every SDK gives to the step of a request, a reply or an event.
+func prefixedName(prefix, name string, maxBytes int) string {
+	if len(name) > maxBytes {
+		name = sha256Hex(name)
+	}
+	return prefix + " " + name
 }
 
 func sha256Hex(text string) string {

@@ -126,6 +126,10 @@ func (r *Run[Out]) Result(ctx context.Context) (result Out, err error) {
 	})
 	switch {
 	case err != nil:
+	case run.IsDiscarded:
+		if _, isIgnored := any(result).(struct{}); !isIgnored {
+			err = &Error{Code: "result_discarded", Message: "the run completed, but its task has NoHistory and stores no result"}
+		}
 	case run.Status == StatusCompleted:
 		err = client.codec.decode("result", storedJSON(run.Result, run.ResultBase64), &result)
 	case run.Status == StatusFailed && run.Error != nil:

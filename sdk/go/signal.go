@@ -12,7 +12,7 @@ import (
 //	const paid = flowfabric.Signal[Payment]("paid")
 type Signal[T any] string
 
-// SignalOptions configures the sending of a signal.
+// SignalOptions configures the sending of a signal or a request.
 type SignalOptions struct {
 	Key string // a second signal with the same key is ignored
 	By  string // the sender, which is shown with the step
@@ -66,6 +66,9 @@ func (s Signal[T]) Send(ctx context.Context, run AnyRun, value T, options *Signa
 }
 
 // StartSignal is the signal of a submission. See [SubmitOptions].
+//
+// For a webhook, set its Key to the ID of the delivery. A repeat within seven days then sends nothing, starts nothing
+// and returns the run that received the first signal, even if that run has finished.
 type StartSignal struct {
 	name  string
 	value any

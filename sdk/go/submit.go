@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"sync"
@@ -21,11 +22,32 @@ type RunOptions struct {
 	Limits      []string // replaces the task's limits, unless it is nil
 	ExtraLimits []string // applies in addition to the task's limits
 	Share       string   // the group for fair scheduling, such as a tenant
+	Subject     string   // selects the events that the run listens to and is cancelled by
+
+	// StartAt is the time before which the run doesn't start.
+	StartAt time.Time
+	// ExpiresAt makes the run time out if it hasn't started by then.
+	ExpiresAt time.Time
+	// ExpiresIn is like ExpiresAt, but counts from when the run is due.
+	ExpiresIn time.Duration
 }
 
 func (o *RunOptions) fields(task *definition) (runFields, error) {
-	return runFields{Task: task.name, Definition: task.hash, Queue: o.Queue, Priority: o.Priority, Tags: o.Tags,
-		Limits: o.Limits, ExtraLimits: o.ExtraLimits, Share: o.Share}, checkRange("Priority", o.Priority, 0, 9000)
+	fields := runFields{
+		Task: task.name, Definition: task.hash, Queue: o.Queue, Priority: o.Priority, Tags: o.Tags,
+		Limits: o.Limits, ExtraLimits: o.ExtraLimits, Share: o.Share,
+		Policy: runPolicy{DelayUntil: unixMS(o.StartAt), StartBy: unixMS(o.ExpiresAt), StartWithinMS: milliseconds(o.ExpiresIn)},
+	}
+	if o.Subject != "" {
+		fields.Tags = map[string]string{}
+		maps.Copy(fields.Tags, o.Tags)
+		fields.Tags[subjectTag] = o.Subject
+	}
+	if !o.ExpiresAt.IsZero() && (o.ExpiresIn != 0 || o.ExpiresAt.Before(o.StartAt)) {
+		return fields, invalid("ExpiresAt", "must not be before StartAt or be combined with ExpiresIn, but is %v", o.ExpiresAt)
+	}
+	return fields, cmp.Or(checkRange("Priority", o.Priority, 0, 9000), checkText("Subject", o.Subject, 0, 256),
+		checkDuration("ExpiresIn", o.ExpiresIn))
 }
 
 // SubmitOptions configures a submission.
@@ -137,6 +159,9 @@ func (c *Client) prepareSubmission(task *definition, input any, o SubmitOptions,
 	err = cmp.Or(err, checkText("Key", o.Key, 0, 256), checkDuration("Debounce", o.Debounce), checkDuration("MaxWait", o.MaxWait))
 	if err != nil {
 		return nil, err
+	}
+	if !o.StartAt.IsZero() && (o.Delay != 0 || o.Debounce != 0) {
+		return nil, invalid("StartAt", "cannot be combined with Delay or Debounce; remove one of them")
 	}
 	fields.Trace = cmp.Or(activity.TraceParents...)
 	s := &wireSubmission{runFields: fields, Key: o.Key, Delay: durationText(max(0, o.Delay)), OnConflict: o.OnConflict,

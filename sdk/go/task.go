@@ -35,8 +35,14 @@ type TaskOptions struct {
 
 	// Schedules create runs whose input is the zero value.
 	Schedules []Schedule
+	// On names events that each start a run, with the event's value as its input. See Event.
+	On []string
+	// CancelOn names events that ask the runs with the event's subject to cancel.
+	CancelOn []string
 	// CancelOnce delivers a cancellation request only once, and lets later steps run without Cleanup.
 	CancelOnce bool
+	// NoHistory makes jobs cheaper. A run that completes stores no result, and is deleted after five minutes.
+	NoHistory bool
 	// Version marks a new definition of the task when neither its options nor its input type have changed.
 	Version string
 }
@@ -82,6 +88,9 @@ type wireTask struct {
 	InputSchema  map[string]any    `json:"input_schema,omitempty"`
 	Cancellation string            `json:"cancellation,omitempty"`
 	AfterFailure bool              `json:"after_failure,omitempty"`
+	NoHistory    bool              `json:"no_history,omitempty"`
+	On           []string          `json:"on,omitempty"`
+	CancelOn     []string          `json:"cancel_on,omitempty"`
 }
 
 // NewTask defines a task. The options may be nil, and [Client.StartWorker] reports invalid ones.
@@ -203,8 +212,8 @@ func (d *definition) registration() (wireTask, error) {
 	task := wireTask{
 		Name: d.name, Definition: d.hash, Queue: o.Queue, Retries: o.Retries, Backoff: backoff,
 		TimeoutMS: milliseconds(o.Timeout), DeadlineMS: milliseconds(o.Deadline), RetentionMS: milliseconds(o.Retention),
-		Limits: o.Limits, LimitBy: o.LimitBy, Share: o.Share, Budget: o.Budget, Schedules: o.Schedules,
-		Batch: d.batch, InputSchema: d.inputSchema, AfterFailure: d.afterFailure != nil,
+		Limits: o.Limits, LimitBy: o.LimitBy, Share: o.Share, Budget: o.Budget, Schedules: o.Schedules, NoHistory: o.NoHistory,
+		Batch: d.batch, InputSchema: d.inputSchema, AfterFailure: d.afterFailure != nil, On: o.On, CancelOn: o.CancelOn,
 	}
 	if o.CancelOnce {
 		task.Cancellation = "once"

@@ -12,7 +12,10 @@ import (
 	"time"
 )
 
-const maxSQLInputBytes = 1 << 20
+const (
+	maxSQLInputBytes = 1 << 20
+	expiryFormat     = 8
+)
 
 // Tx is an open transaction on the PostgreSQL database of the store. Create it with [SQLTx] or [PgxTx].
 type Tx struct {
@@ -70,6 +73,11 @@ func (tx *Tx) submit(ctx context.Context, s *wireSubmission, run *runRef) error 
 	if err != nil {
 		return err
 	}
+	if s.Policy.StartBy != 0 || s.Policy.StartWithinMS != 0 {
+		if err := run.client.checkExpirySupport(ctx); err != nil {
+			return err
+		}
+	}
 	// Every argument is text, because drivers differ in how they encode JSON and intervals.
 	query := `SELECT ` + schema + `.submit($1::text, $2::text, lane => $3::text, delay => NULLIF($4::text, '')::interval,
 		priority => $5::text::int4, key => NULLIF($6::text, ''), tags => $7::text::jsonb, policy => $8::text::jsonb)::text`
@@ -84,6 +92,18 @@ func (tx *Tx) submit(ctx context.Context, s *wireSubmission, run *runRef) error 
 	}
 	run.id, run.uncommitted = shortID(reply.ID), &uncommittedRun{s.Task, s.Key, shortID(reply.Previous)}
 	return nil
+}
+
+// checkExpirySupport is needed because older servers would ignore the expiry, and see the run only after the commit.
+func (c *Client) checkExpirySupport(ctx context.Context) (err error) {
+	store := orZero(c.store.Load())
+	if store.Format < expiryFormat {
+		err = c.post(ctx, "/v1/ops/capabilities", nil, &store)
+	}
+	if err == nil && store.Format < expiryFormat {
+		err = invalid("options", "this store doesn't support expiry; upgrade ff-server, then run `ff schema upgrade`")
+	}
+	return err
 }
 
 // shortID converts an ID from the form in SQL to the form in /v1/runs.
@@ -106,11 +126,12 @@ func sqlArguments(s *wireSubmission) ([]any, error) {
 			return nil, err
 		}
 	}
+	s.Policy.Limits, s.Policy.Share = s.Limits, s.Share
 	policy := marshal(struct {
-		runFields
+		runPolicy
 		Options runFields `json:"submit_options"`
 		Reply   string    `json:"reply"`
-	}{runFields{Limits: s.Limits, Share: s.Share}, runFields{Definition: s.Definition, Trace: s.Trace, ExtraLimits: s.ExtraLimits}, "json"})
+	}{s.Policy, runFields{Definition: s.Definition, Trace: s.Trace, ExtraLimits: s.ExtraLimits}, "json"})
 	return []any{s.Task, string(s.input), cmp.Or(s.Queue, "default"), s.Delay, strconv.Itoa(s.Priority), s.Key,
 		string(marshal(tags)), string(policy)}, nil
 }
@@ -119,6 +140,7 @@ type storeIdentity struct {
 	DatabaseID string `json:"database_id"`
 	Schema     string `json:"sql_schema"`
 	Family     string `json:"family"`
+	Format     int    `json:"store_format"`
 }
 
 // storeSchema checks that the transaction is on the store's database. URLs can't show that, because one may name a

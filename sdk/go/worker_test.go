@@ -93,6 +93,14 @@ func TestBatchRetriesOnlyFailedItems(t *testing.T) {
 	equal(t, j.String(), "[1 2 3], [2]")
 }
 
+func TestDiscardedResultIsNotMistakenForZero(t *testing.T) {
+	options := &ff.TaskOptions{NoHistory: true}
+	ping, count := job("ping", options, succeed), ff.NewTask("count", options, func(context.Context, int) (int, error) { return 7, nil })
+	client := flowfabrictest.New(t, ping, count).Client
+	must(ping.Run(t.Context(), client, none{}, nil))
+	matches(t, errorOf(count.Run(t.Context(), client, 0, nil)), nil, "NoHistory")
+}
+
 func TestScheduleFollowsItsZone(t *testing.T) {
 	var j journal
 	options := &ff.TaskOptions{Schedules: []ff.Schedule{{Cron: "0 9 * * mon-fri", Zone: "Europe/Berlin"}}}

@@ -47,7 +47,8 @@ case $part in
   lint) lint ;;
   tests) go -C "$sdk" test -count=1 -vet=off -timeout=25m "$@" ./... ;;
   integration) python3 "$here/with_databases.py" go -C "$here/integration" test -count=1 -vet=off -timeout=25m "$@" ./... ;;
-  scenarios) mixed run.py driver.py "$@" ;;
+  scenarios)
+    for file in scenarios client_scenarios event_scenarios; do mixed run.py driver.py --file $file.json "$@"; done ;;
   programs)
     python3 "$conformance/random_programs.py" "$@" "$driver" programs
     mixed random_programs.py program_driver.py --mode suspended --mode faults --seed 20000 "$@" ;;

@@ -83,6 +83,8 @@ func TestTransactions(t *testing.T) {
 	delayed := must(welcome.SubmitTx(ctx, client, tx, "later",
 		&flowfabric.SubmitOptions{Delay: 100 * 24 * time.Hour, RunOptions: flowfabric.RunOptions{Tags: tags}}))
 	plain := must(welcome.SubmitTx(ctx, client, tx, "bob\x00'", nil))
+	expired := must(welcome.SubmitTx(ctx, client, tx, "never",
+		&flowfabric.SubmitOptions{RunOptions: flowfabric.RunOptions{Queue: "unserved", ExpiresIn: time.Millisecond}}))
 	id := plain.ID()
 	check(open.Commit())
 	equal(t, must(duplicate.Result(ctx)), "hello ann")
@@ -90,9 +92,10 @@ func TestTransactions(t *testing.T) {
 	equal(t, plain.ID(), id)
 	reaches(t, delayed, flowfabric.StatusScheduled)
 	equal(t, must(delayed.Describe(ctx)).Tags, tags)
+	reaches(t, expired, flowfabric.StatusTimedOut)
 	count := 0
 	for _, err := range client.Runs(ctx, flowfabric.RunFilter{}) {
 		count = must(count+1, err)
 	}
-	equal(t, count, 3)
+	equal(t, count, 4)
 }

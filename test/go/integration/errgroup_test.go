@@ -64,6 +64,14 @@ func TestGroupMovesToAnotherWorkerWithoutItsCompensation(t *testing.T) {
 	equal(t, j.String(), "charge, "+ff.ErrInterrupted.Error())
 }
 
+func TestCheckShowsNoErrorToAGroup(t *testing.T) {
+	var j journal
+	env, _, task, _ := startGroup(t, &j)
+	equal(t, must(env.Client.Check(t.Context(), ff.CheckOptions{Tasks: []ff.AnyTask{task}}))[0].Verdict, ff.VerdictOK)
+	time.Sleep(50 * time.Millisecond)
+	equal(t, j.String(), "charge")
+}
+
 func TestGroupReceivesACancellationRequest(t *testing.T) {
 	var j journal
 	_, _, _, run := startGroup(t, &j)

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"strconv"
+	"sync"
 	"time"
 
 	"flowfabric"
@@ -21,11 +22,14 @@ func main() {
 	drivers[os.Args[1]]()
 }
 
+var client = sync.OnceValue(func() *flowfabric.Client {
+	return must(flowfabric.Open(os.Getenv("FF_URL"), &flowfabric.Config{Logger: slog.New(slog.DiscardHandler)}))
+})
+
 func startWorker(ctx context.Context, config flowfabric.WorkerConfig) *flowfabric.Worker {
 	config.Concurrency, _ = strconv.Atoi(os.Getenv("SLOTS"))
 	config.Lease = must(time.ParseDuration(os.Getenv("LEASE_S") + "s"))
-	client := must(flowfabric.Open(os.Getenv("FF_URL"), &flowfabric.Config{Logger: slog.New(slog.DiscardHandler)}))
-	return must(client.StartWorker(ctx, config))
+	return must(client().StartWorker(ctx, config))
 }
 
 func must[T any](value T, err error) T {

@@ -19,16 +19,20 @@ type script struct {
 
 type entry struct {
 	script
+	featureEntry
 	Step, Sleep, Signal, Children, Fails string
 	Value                                any
 	Gate                                 bool
 	MS, Count                            int
 }
 
+var playTask = flowfabric.Remote[script, []any]("play")
+
 func serveScenarios() {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
-	task := flowfabric.NewTask("play", &flowfabric.TaskOptions{Retries: 3}, play)
+	options := &flowfabric.TaskOptions{Retries: 3, On: []string{"play.requested"}, CancelOn: []string{"play.cancelled"}}
+	task := flowfabric.NewTask("play", options, play)
 	<-startWorker(ctx, flowfabric.WorkerConfig{Tasks: []flowfabric.AnyTask{task}, Grace: time.Second}).Stopped()
 }
 
@@ -41,7 +45,7 @@ func play(ctx context.Context, input script) ([]any, error) {
 		}
 		result, err := e.perform(ctx)
 		switch {
-		case isStepError(err) && e.Step != "":
+		case isStepError(err) && e.Children == "":
 			result = "failed"
 		case errors.Is(err, flowfabric.ErrTimeout):
 			result = "timeout"
@@ -61,8 +65,10 @@ func (e entry) perform(ctx context.Context) (any, error) {
 		return nil, flowfabric.Sleep(ctx, e.Sleep, ms(e.MS))
 	case e.Signal != "":
 		return flowfabric.Signal[any](e.Signal).Wait(ctx, flowfabric.WithTimeout(ms(e.MS)))
+	case e.Children != "":
+		return playTask.RunChildren(ctx, e.Children, slices.Repeat([]script{e.script}, e.Count))
 	}
-	return flowfabric.Remote[script, any]("play").RunChildren(ctx, e.Children, slices.Repeat([]script{e.script}, e.Count))
+	return e.performFeature(ctx)
 }
 
 func (e entry) recordEffect(context.Context) (any, error) {
