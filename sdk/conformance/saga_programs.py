@@ -119,7 +119,8 @@ class Performance:
     async def _wait_for_status(self, run_id: str) -> str:
         delays_s = self._delays_s()
         while (status := (await self._stage.request(f"runs/{run_id}"))["status"]) not in FINAL_STATUSES:
-            self.seen.status = status
+            if run_id == self._run:
+                self.seen.status = status
             await asyncio.sleep(next(delays_s))
         self._ledger.read()
         return str(status)
