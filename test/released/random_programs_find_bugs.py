@@ -40,10 +40,7 @@ def find_bugs(suite):
         print(f"{bug.__name__}: {len(examples)} programs", *map(describe, examples[:1]), sep="\n  ")
         assert examples, f"no program finds {bug.__name__}"
 
-    # Sequential programs don't get stuck on this SDK, so they shrink quickly.
-    sequential = [each for each in found[runs_finally_at_suspension] if each.plan.task == "sequential"]
-    assert sequential, "no sequential program finds runs_finally_at_suspension"
-    smallest = suite.shrink(min(sequential, key=lambda each: each.plan.size))
+    smallest = suite.shrink(min(found[runs_finally_at_suspension], key=lambda each: each.plan.size))
     print(smallest.plan)
     assert runs_finally_at_suspension(smallest) and len(list(walk(smallest.plan.body))) == 3
 

@@ -6,17 +6,18 @@ usage: sdk_tests.py RELEASE python|typescript [FILE ...]
 The tests come from git. sdk_tests_excluded.txt lists those that don't apply, each with a reason.
 """
 
+import json
 import os
 import re
 import shutil
 import subprocess
 import sys
 import tempfile
+import venv
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
-NEEDS_LIBRARIES = 5  # pytest's status if a whole file skips itself
 
 
 def read_exclusions(release: str, suffix: str) -> list[str]:
@@ -46,21 +47,35 @@ def replace(folder: Path, path: str) -> None:
     shutil.copytree(ROOT / path, folder / path)
 
 
+def install_libraries() -> Path:
+    """Returns an interpreter that has the third-party libraries, without which some test files skip themselves."""
+    folder = ROOT / "build/released-libraries"
+    if not (folder / "bin/pip").exists():
+        venv.create(folder, with_pip=True, clear=True)
+    pip = [folder / "bin/pip", "install", "--quiet", "--no-compile", "--disable-pip-version-check"]
+    subprocess.run([*pip, "-r", ROOT / "sdk/python/tests/libraries.txt"], check=True)
+    return folder / "bin/python"
+
+
+def read_dev_dependencies(sdk: Path) -> dict[str, str]:
+    return json.loads((sdk / "package.json").read_text())["devDependencies"]
+
+
 def run_python(release: str, folder: Path, wanted: list[str]) -> int:
     replace(folder, "sdk/python/flowfabric")
     tests, exclusions = folder / "sdk/python/tests", read_exclusions(release, ".py")
-    command = [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", "-o", "faulthandler_timeout=300"]
+    command = ["-m", "pytest", "-q", "-p", "no:cacheprovider", "-o", "faulthandler_timeout=300"]
     command += ["--rootdir=.", *(f"--deselect={test}" for test in exclusions if "::" in test)]
     if release == "6aa13a2f":
         shutil.copy(HERE / "ignore_wording.py", tests.parent)
         command += ["-p", "ignore_wording"]
     environment = {**os.environ, "PYTHONPATH": str(tests.parent)}
-    failed = []
+    failed, with_libraries = [], install_libraries()
     for file in choose_files(tests, "test_*.py", exclusions, wanted):
         print(file, flush=True)
+        python = with_libraries if "importorskip(" in (tests / file).read_text() else sys.executable
         # Each file has its own process, because the test fixture fires the schedules of every app in the process.
-        status = subprocess.call([*command, file], cwd=tests, env=environment)
-        if status not in (0, NEEDS_LIBRARIES):
+        if subprocess.call([python, *command, file], cwd=tests, env=environment):
             failed.append(file)
     print(f"Files with failures: {', '.join(failed) or 'none'}")
     return bool(failed)
@@ -75,18 +90,22 @@ def run_typescript(release: str, folder: Path, wanted: list[str]) -> int:
     for name in "src", "scripts":
         replace(folder, f"sdk/typescript/{name}")
     sdk, exclusions = folder / "sdk/typescript", read_exclusions(release, ".ts")
+    current = read_dev_dependencies(ROOT / "sdk/typescript")
+    dropped = [f"{name}@{version}" for name, version in read_dev_dependencies(sdk).items() if name not in current]
     for name in "package.json", "package-lock.json", *(file.name for file in ROOT.glob("sdk/typescript/tsconfig*")):
         shutil.copy(ROOT / "sdk/typescript" / name, sdk)
     files = choose_files(sdk / "test", "*.test.ts", exclusions, wanted)
     for file, _, test in (exclusion.partition("::") for exclusion in exclusions):
         source = sdk / "test" / file
         if test:
-            text, count = re.subn(rf"\b(test|it)(\(\s*[\"`]{re.escape(test)})", r"\1.skip\2", source.read_text())
+            # A skipped test would still have to compile.
+            whole_test, line = rf'^test\("{re.escape(test)}.*?^}}\);$', rf"^ +{re.escape(test)}.*?$"
+            text, count = re.subn(f"(?ms){whole_test}|{line}", "", source.read_text())
             assert count, f"cannot exclude {test!r} from {file}"
             source.write_text(text)
-    subprocess.run(["npm", "ci", "--ignore-scripts", "--prefer-offline"], cwd=sdk, check=True)
+    subprocess.run(["npm", "install", "--ignore-scripts", "--prefer-offline", *dropped], cwd=sdk, check=True)
     subprocess.run(["node", "scripts/build.js"], cwd=sdk, check=True)
-    type_status = subprocess.call(["node_modules/.bin/tsc"], cwd=sdk)
+    type_status = subprocess.call(["node_modules/.bin/tsc", "--noUnusedLocals", "false"], cwd=sdk)
     compiled = [f"out/test/{file.removesuffix('.ts')}.js" for file in files]
     return subprocess.call(["node", "--test", "--test-reporter=spec", *compiled], cwd=sdk) or type_status
 
