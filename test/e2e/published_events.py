@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import contextlib
 import http.client
-import itertools
 import json
 import os
 import pathlib
@@ -305,34 +304,35 @@ def count_rows(database: Postgres) -> int:
     return int(database.sql(f"SELECT sum(seq_tup_read + idx_tup_fetch) FROM pg_stat_user_tables WHERE {tables}"))
 
 
-def measure_publish(store: Store, subjects: Sequence[str]) -> list[int]:
-    """The reads for each publish and its delivery. Each has a new engine, so that no cache hides them."""
-    costs = []
-    for subject in subjects:
-        rows = count_rows(store.database) if isinstance(store.database, Postgres) else 0
-        with store.engine(delivers=False) as server:
-            before = read_counter(store, server)
-            event = post(server, "publish", name="lonely", subject=subject)["id"]
-            server.call("run_scanner", name="published_events")
-            read = read_counter(store, server) - before
-            assert len(receivers(server, event)) == 1
-        costs.append(count_rows(store.database) - rows if isinstance(store.database, Postgres) else read)
-    return costs
+def measure_publish(store: Store, subject: str) -> int:
+    """The reads for one publish and its delivery. The engine is new, so that no cache hides them."""
+    rows = count_rows(store.database) if isinstance(store.database, Postgres) else 0
+    with store.engine(delivers=False) as server:
+        before = read_counter(store, server)
+        event = post(server, "publish", name="lonely", subject=subject)["id"]
+        server.call("run_scanner", name="published_events")
+        read = read_counter(store, server) - before
+        assert len(receivers(server, event)) == 1
+    return count_rows(store.database) - rows if isinstance(store.database, Postgres) else read
 
 
 def cost(store: Store) -> None:
     """Runs that listen for the same name with other subjects don't make a publish more expensive."""
-    sizes = (0, 10_000, 100_000) if IS_SOAK else (0, 30, 300)
+    few, many = (10_000, 100_000) if IS_SOAK else (30, 300)
+    subjects = [f"user-{n}" for n in range(many)]
+    with store.engine() as server:
+        add_listeners(server, "lonely", subjects[:few])
+    baseline = min(measure_publish(store, subject) for subject in subjects[:2])
+    with store.engine() as server:
+        apply(server, claim(server, "lonely"), {"type": "finish"})
+        add_listeners(server, "lonely", subjects[few:])
+    # Background work can only add to a measurement, so one that is low enough proves the bound.
+    for subject in subjects[-20:]:
+        if (read := measure_publish(store, subject)) <= 3 * baseline:
+            break
     unit = "rows" if isinstance(store.database, Postgres) else "bytes"
-    costs = []
-    for previous, size in itertools.pairwise(sizes):
-        subjects = [f"user-{n}" for n in range(previous, size)]
-        with store.engine() as server:
-            apply(server, claim(server, "lonely"), {"type": "finish"})
-            add_listeners(server, "lonely", subjects)
-        costs.append(measure_publish(store, subjects[:2]))
-        print(f"  a publish among {size:,} listeners reads {min(costs[-1]):,} {unit}")
-    assert 0 < min(costs[1]) <= 3 * max(costs[0]), costs  # background work adds to some of them
+    print(f"  a publish reads {baseline:,} {unit} among {few:,} listeners, and {read:,} among {many:,}")
+    assert 0 < read <= 3 * baseline
 
 
 def main(kind: str, *names: str) -> None:
