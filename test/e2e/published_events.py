@@ -109,7 +109,9 @@ def claim(server: Server, queue: str) -> list[Any]:
 def apply(server: Server, runs: Sequence[Any], *commands: dict[str, Any]) -> list[Any]:
     """Sends the commands for each run."""
     batch = [{"lease": run["lease"], **command} for run in runs for command in commands]
-    results: list[Any] = post(server, "worker/commands", worker="w", commands=batch)["results"]
+    results: list[Any] = []
+    for first in range(0, len(batch), 60):  # larger requests cost the server more for each command
+        results += post(server, "worker/commands", worker="w", commands=batch[first : first + 60])["results"]
     assert not [result for result in results if "error" in result], results
     return results
 
