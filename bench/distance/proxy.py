@@ -50,11 +50,15 @@ class Proxy:
     def count_connections(self) -> int:
         return int(self._call("count_connections"))
 
+    def take_statement_count(self) -> int:
+        """Returns the number of statements since the last call."""
+        return int(self._call("take_statement_count"))
+
     def measure_statement_rate(self, seconds: float) -> float:
         started = time.monotonic()
-        self._call("take_statement_count")
+        self.take_statement_count()
         time.sleep(seconds)
-        return int(self._call("take_statement_count")) / (time.monotonic() - started)
+        return self.take_statement_count() / (time.monotonic() - started)
 
     def _call(self, method: str, *args: object) -> Any:
         self._control.send((method, args))

@@ -113,10 +113,19 @@ static bool has_lost_steps(const struct command_call *c) {
   return known && (known > c->x->step_count || c->args->after > c->x->steps_saved);
 }
 
+/* A dry run doesn't see the wait that the same request opens, so it would ask for no open steps. Each run of the
+ * request would then need a round trip of its own. */
+static void prefetch_open_steps(struct command_call *c) {
+  struct step from = step_key_of(c->x, TEXT_LIT(""), TEXT_LIT(""));
+  struct tx_scan ignored;
+  (void)!tx_scan_open(c->tx, INDEX_step_open, &from, false, c->x->open_steps + 1, &ignored);
+}
+
 static enum ff_rc run(struct command_call *c) {
   struct suspension_plan p = {.has_news = false};
   TRY(command_begin(c));
   struct execution *x = c->x;
+  prefetch_open_steps(c);
   enum ff_rc worst = check_finished(c, &p);
   tx_note(check_open(c, &p), &worst);
   TRY(worst);
