@@ -7,6 +7,8 @@ import { describeAccess, logOut, may, needsLogin, scopes, storedToken } from './
 import { atLeast } from './lib/format';
 import { link, route } from './lib/route';
 import { ApprovalsPage } from './pages/approvals';
+import { EventPage } from './pages/events/event';
+import { EventsPage } from './pages/events/list';
 import { FlowPage } from './pages/flows/flow';
 import { FlowsPage } from './pages/flows/list';
 import { LoginPage } from './pages/login';
@@ -38,6 +40,7 @@ const SECTIONS: Section[] = [
   { path: 'runs', list: RunsPage, detail: RunPage, menu: ['Runs', 'list'] },
   { path: 'tasks', list: TasksPage, detail: TaskPage, menu: ['Tasks', 'code'] },
   { path: 'approvals', list: ApprovalsPage, menu: ['Approvals', 'approval'] },
+  { path: 'events', list: EventsPage, detail: EventPage, menu: ['Events', 'bell'] },
   { path: 'schedules', list: SchedulesPage, menu: ['Schedules', 'calendar'] },
   { path: 'queues', list: QueuesPage, menu: ['Queues & limits', 'layers'] },
   { path: 'workers', list: WorkersPage, menu: ['Workers', 'server'] },

@@ -49,6 +49,9 @@ export interface RunDetails extends Run {
   limits?: string[];
   share?: string;
   worker?: string;
+  subject?: string;
+  /** The ID of the published event that last started or woke the run. */
+  event?: string;
 }
 
 export interface Step {
@@ -62,6 +65,9 @@ export interface Step {
   attempts?: number;
   error?: Failure;
   signal?: string;
+  /** The name and subject of the published event that it listens for. `by` is then the ID of the event. */
+  event?: string;
+  subject?: string;
   question?: string;
   by?: string;
   comment?: string;

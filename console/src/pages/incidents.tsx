@@ -24,6 +24,7 @@ import { Card, Empty, Loaded, Note } from '../ui/layout';
 import { StatusBadge } from '../ui/status';
 import { RelativeTime } from '../ui/time';
 import { ErrorDetails } from '../ui/value';
+import { describeLoop, loopTasks, useLoops, type EventDetails } from './events/data';
 import { useParentIncidents } from './incident-families';
 import { EditLimitDialog } from './queues/limits';
 import { BulkDialog } from './runs/bulk';
@@ -210,6 +211,23 @@ function NewestError({ filter }: { filter: Filter }) {
   );
 }
 
+function loopRow(event: EventDetails): Row {
+  const [task] = loopTasks(event);
+  return {
+    status: 'retrying',
+    label: 'Event loop',
+    title: describeLoop(event),
+    href: link('events', event.id),
+    detail: `${count(event.depth + 1)} events in a row`,
+    at: event.published_at,
+    remedy: task && (
+      <ActionButton scope="operate" subject={task} action={() => setTaskPaused(task, true)} done={`Paused ${task}`}>
+        Pause first task
+      </ActionButton>
+    ),
+  };
+}
+
 function IncidentRow({ row }: { row: Row }) {
   const [expanded, setExpanded] = useState(false);
   return (
@@ -240,7 +258,7 @@ function IncidentRow({ row }: { row: Row }) {
 
 export function Incidents({ overview }: { overview: Overview }) {
   const [expanded, setExpanded] = useState(false);
-  const groups = groupRows(overview, useParentIncidents(overview.incidents ?? []));
+  const groups = [useLoops().map(loopRow), ...groupRows(overview, useParentIncidents(overview.incidents ?? []))];
   const rows = groups.flatMap((group) =>
     expanded || group.length === ROWS_OF_EACH_CAUSE + 1 ? group : group.slice(0, ROWS_OF_EACH_CAUSE),
   );

@@ -35,6 +35,8 @@ interface Schedule {
 
 interface ScheduleDetails {
   schedule: Record<string, unknown>;
+  dynamic?: boolean;
+  extra_limits?: string[];
   skips: { at: number; reason: string; from: number; until: number; count: number }[];
 }
 
@@ -82,10 +84,12 @@ function SkipsDialog({ schedule }: { schedule: Schedule }) {
 
 function EditDialog({ schedule }: { schedule: Schedule }) {
   const save = async (field: (name: string) => string) => {
-    const stored = (await loadDetails(schedule)).schedule;
+    const { schedule: stored, dynamic, extra_limits } = await loadDetails(schedule);
     const kept = Object.fromEntries(KEPT_FIELDS.map((name) => [name, stored[name]]));
     await call('put_schedule', {
       ...kept,
+      dynamic,
+      extra_limits,
       ...identify(schedule),
       expression: field('expression').trim(),
       zone: field('zone').trim() || undefined,
@@ -229,17 +233,24 @@ const columnsFor = (all: Schedule[]): Column<Schedule>[] => [
   { name: 'Actions', cell: (schedule) => <Buttons schedule={schedule} />, class: 'actions' },
 ];
 
+async function listSchedules(args: object, abort: AbortSignal) {
+  type Listed = { schedules: Schedule[]; orphaned?: string[]; next_cursor?: string };
+  const { schedules, orphaned = [], next_cursor } = await call<Listed>('list_schedules', args, abort);
+  return {
+    schedules: schedules.map((one) => ({ ...one, orphaned: orphaned.includes(one.name) })),
+    more: Boolean(next_cursor),
+  };
+}
+
+const keyOf = ({ namespace, name }: Schedule) => `${namespace}/${name}`;
+
+/** Thousands of dynamic schedules must not hide the others. */
 async function loadSchedules(abort: AbortSignal) {
-  const page = await call<{ schedules: Schedule[]; orphaned?: string[]; next_cursor?: string }>(
-    'list_schedules',
-    { limit: 1000 },
-    abort,
-  );
-  const schedules = page.schedules.map((schedule) => ({
-    ...schedule,
-    orphaned: Boolean(page.orphaned?.includes(schedule.name)),
-  }));
-  return { schedules, more: Boolean(page.next_cursor) };
+  const first = await listSchedules({ limit: 1000 }, abort);
+  if (!first.more) return first;
+  const others = await listSchedules({ limit: 1000, omit: 'dynamic' }, abort);
+  const all = new Map([...others.schedules, ...first.schedules].map((one) => [keyOf(one), one]));
+  return { schedules: [...all.values()].slice(0, 1000), more: true };
 }
 
 export function SchedulesPage() {
@@ -251,19 +262,16 @@ export function SchedulesPage() {
           {({ schedules, more }) => (
             <>
               {schedules.length ? (
-                <Table
-                  label="Schedules"
-                  rows={schedules}
-                  columns={columnsFor(schedules)}
-                  rowKey={(row) => `${row.namespace}/${row.name}`}
-                />
+                <Table label="Schedules" rows={schedules} columns={columnsFor(schedules)} rowKey={keyOf} />
               ) : (
                 <Empty>
                   No schedules yet. To run a task every night, for example:{' '}
                   <code>ff schedule put report '30 2 * * *' report</code>
                 </Empty>
               )}
-              {more && <Note>Showing the first 1,000 schedules. The command below lists all of them.</Note>}
+              {more && (
+                <Note>Showing 1,000 schedules, with dynamic ones last. The command below lists all of them.</Note>
+              )}
             </>
           )}
         </Loaded>

@@ -165,7 +165,7 @@ test('a schedule is run, edited, paused and resumed, and shows its last outcome'
     priority: 7,
     input_payload: btoa('7'),
   };
-  await server.call('put_schedule', { ...definition, expression: '0 2 29 2 *' });
+  await server.call('put_schedule', { ...definition, expression: '0 2 29 2 *', dynamic: true, extra_limits: ['x'] });
   await ui.open('schedules');
   const row = ui.row('weekly');
   await ui.press('Run now weekly');
@@ -182,7 +182,8 @@ test('a schedule is run, edited, paused and resumed, and shows its last outcome'
   await ui.confirm('Save');
   await ui.shows('Feb 29, 09:15 GMT+9', row);
   await ui.shows('Failed', row);
-  const { schedule } = await server.call('get_schedule', { name: 'weekly' });
+  const { schedule, dynamic, extra_limits } = await server.call('get_schedule', { name: 'weekly' });
+  assert.deepEqual([dynamic, extra_limits], [true, ['x']]);
   assert.deepEqual({ ...schedule, ...definition }, schedule);
   await ui.press('Pause… weekly');
   await ui.fill('Reason', 'new disk');

@@ -97,10 +97,10 @@ function entriesOf({ run, events, steps, attempts }: RunData, answers: Answered[
   const fromEvents = events.filter((event) => event.lease_event !== 'renewed' && !event.tag_key).map(describe);
   const fromSteps = steps
     .filter((step) => step.kind === 'signal')
-    .flatMap(({ name, question, signal, status, result, by, comment, started_at, finished_at }): Entry[] => {
-      const awaited = `${takesRequest({ name, signal }) ? 'Request' : 'Signal'} ${signal}`;
+    .flatMap(({ name, question, event, signal, status, result, by, comment, started_at, finished_at }): Entry[] => {
+      const awaited = event ? `Event ${event}` : `${takesRequest({ name, signal }) ? 'Request' : 'Signal'} ${signal}`;
       const answer = !question ? `${awaited} received` : isYes(result) ? 'Approved' : 'Rejected';
-      const detail = [by && `by ${by}`, comment].filter(Boolean).join(' · ');
+      const detail = [by && !event && `by ${by}`, comment].filter(Boolean).join(' · ');
       return [
         question ? { at: started_at!, text: 'Approval requested', detail: firstLine(question) } : [],
         status === 'completed' ? { at: finished_at!, text: answer, detail } : [],

@@ -6,7 +6,7 @@ import { runPath } from '../../api/runs';
 import type { Failure, Step } from '../../api/types';
 import { errorLine, stepName } from '../../lib/format';
 import { rawFields, splitJson } from '../../lib/json';
-import { runLink } from '../../lib/route';
+import { link, runLink } from '../../lib/route';
 import { isFinished } from '../../lib/status';
 import { DialogButton } from '../../ui/actions';
 import { Alert, Card, Facts, Loaded } from '../../ui/layout';
@@ -190,7 +190,12 @@ export function StepInspector({ data, step, logs }: { data: RunData; step: Step;
           ],
           [takesRequest(step) ? 'Request' : 'Signal', !step.question && step.signal],
           ['Question', step.question],
-          [step.question ? 'Answered by' : 'Sent by', step.by],
+          [step.question ? 'Answered by' : 'Sent by', !step.event && step.by],
+          [
+            'Event',
+            step.event && <a href={link('events', step.by, step.by ? {} : { name: step.event })}>{step.event}</a>,
+          ],
+          ['Subject', step.subject],
           ['Comment', step.comment],
         ]}
       />

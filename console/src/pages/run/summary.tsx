@@ -156,6 +156,8 @@ export function Summary({ data }: { data: RunData }) {
     ['Task', run.task && <a href={link('tasks', run.task)}>{taskName(run)}</a>],
     ['Queue', run.queue && run.queue !== run.task && <a href={runsLink({ queue: run.queue })}>{run.queue}</a>],
     ...useFailureHandlerLinks(run),
+    ['Subject', run.subject && <a href={link('events', '', { subject: run.subject })}>{run.subject}</a>],
+    ['Last event', run.event && <a href={link('events', run.event)}>View event</a>],
     ['Created', <Time at={run.created_at} />],
     ['Time', <TimeSpent data={data} />],
     ['Attempt', run.attempt > 0 && attemptLabel({ ...run, step: undefined })],

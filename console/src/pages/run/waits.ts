@@ -56,6 +56,7 @@ export function describeWait(at: number, steps: Step[]): Wait {
     ({ started_at = Infinity, finished_at = Infinity }) => started_at <= at && at <= finished_at,
   );
   const signal = open.find((step) => step.signal);
+  const event = open.find((step) => step.event)?.event;
   const retrying = open.find(
     ({ kind, status, attempts = 0 }) => kind === 'step' && (status === 'retrying' || attempts > 1),
   );
@@ -63,6 +64,7 @@ export function describeWait(at: number, steps: Step[]): Wait {
   const sleep = open.find((step) => step.kind === 'sleep');
   if (open.some((step) => step.question)) return { text: 'Awaiting approval' };
   if (signal) return { text: `Awaiting ${takesRequest(signal) ? 'request' : 'signal'} ${signal.signal}` };
+  if (event) return { text: `Awaiting event ${event}` };
   if (open.some((step) => step.kind === 'child')) return { text: 'Waiting for child runs' };
   if (retrying) {
     const name = stepName(retrying);
