@@ -363,7 +363,7 @@ class App(AppClient):
             name: The schedule's name, at most 256 bytes, such as `"digest:user-7"`.
             cron: A cron expression such as `"0 9 * * *"`, or an interval such as `"every 90s"`.
             call: The task and its arguments, such as `digest.call(user)`. Its options can set the queue, priority,
-                tags, limits and share. In everything else, the runs follow the task's current definition.
+                tags, subject, limits and share. In everything else, the runs follow the task's current definition.
             zone: The IANA time zone of the expression.
             overlap: What to do if the previous run is unfinished.
             missed: Which times to catch up on after no server was running.

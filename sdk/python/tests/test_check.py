@@ -177,6 +177,21 @@ def test_requests_and_exposed_values(flowfabric_app: TestApp) -> None:
     assert (result.verdict, result.step) == ("changed", "reply add")
 
 
+def test_published_events(flowfabric_app: TestApp) -> None:
+    def onboard(task: Task) -> None:
+        assert task.subject == "ann"
+        task.listen("ordered", int)
+        task.listen("paid")
+
+    flowfabric_app.task(name="order", on="joined")(onboard)
+    flowfabric_app.publish("joined", {}, subject="ann")
+    flowfabric_app.publish("ordered", 5, subject="ann")
+    flowfabric_app.advance()
+    assert check_with(flowfabric_app, onboard).verdict == "ok"
+    assert check_with(flowfabric_app, lambda task: task.listen("ordered", list)).verdict == "undecodable"
+    assert check_with(flowfabric_app, lambda task: task.listen("ordered")).step == "event paid"
+
+
 def test_selection(flowfabric_app: TestApp, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("flowfabric._check.histories.PAGE_RUNS", 2)
     app, task, runs = flowfabric_app, flowfabric_app.task(order), []

@@ -33,11 +33,11 @@ def test_a_schedule_for_each_user() -> None:
 def test_runs_follow_the_current_definition(flowfabric_app: TestApp) -> None:
     app = flowfabric_app
     old = app.task(name="digest", queue="old", limits=["old"])(lambda task: None)
-    app.schedule("daily", "@daily", old.options(tags={"user": "7"}, extra_limits=["user:7"], priority=3).call())
+    app.schedule("daily", "@daily", old.options(subject="7", extra_limits=["user:7"], priority=3).call())
     del app.tasks["digest"]
     app.task(name="digest", queue="new", limits=["new"], retries=1, backoff=["0s"])(lambda task: 1 / task.attempt)
     app.advance("1d")
-    [run] = app.runs(tags={"user": "7", "schedule": "daily"})
+    [run] = app.runs(tags={"ff.subject": "7", "schedule": "daily"})
     seen = app.client.request("GET", f"/v1/runs/{run.id}")
     assert [seen[field] for field in ("queue", "limits", "priority", "result")] == ["new", ["new", "user:7"], 3, 1]
 

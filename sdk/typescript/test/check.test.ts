@@ -114,6 +114,19 @@ void test("requests and exposed values", async (context) => {
   assert.deepEqual([result!.verdict, result!.step], ["undecodable", "request add"]);
 });
 
+void test("published events", async (context) => {
+  const { app, next, clock } = await setUp(context);
+  const onboard = (schema: z.ZodType) => async (task: Task) => {
+    await task.listen("ordered", { schema });
+    await task.listen(`paid by ${task.subject}`);
+  };
+  await app.task("onboard", onboard(z.number())).submit(undefined, { subject: "ann" });
+  await app.publish("ordered", 5, { subject: "ann" });
+  await clock.advance();
+  next.task("onboard", onboard(z.string()));
+  assert.deepEqual([(await app.check())[0]!.verdict, (await next.check())[0]!.verdict], ["ok", "undecodable"]);
+});
+
 void test("selection, pages, and a job without steps", async (context) => {
   const { app, orders, clock } = await setUp(context);
   const large = app.task("large", async (task) => {

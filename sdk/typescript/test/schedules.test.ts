@@ -10,13 +10,13 @@ void test("a schedule for each user", async (context) => {
   const app = new App("unused.db");
   const sent: unknown[] = [];
   const digest = app.task("digest", { values: "rich" }, (task, topics: Set<string>) => {
-    sent.push([topics, task.tags.user, task.scheduledFor?.toISOString()]);
+    sent.push([topics, task.subject, task.scheduledFor?.toISOString()]);
   });
   const clock = await TestApp.start(app, { now: new Date("2030-01-01") });
   context.after(() => clock.close());
   const options = {
     zone: "Europe/Berlin",
-    tags: { user: "ada" },
+    subject: "ada",
     limits: ["mail"],
     extraLimits: ["user:ada"],
     share: "a",

@@ -16,7 +16,7 @@ from ..schedule import Schedule
 from ..submitter import Submitter
 
 PAGE_SCHEDULES = 500
-RUN_OPTIONS = ("lane", "priority", "tags", "limits", "extra_limits", "share")  # all others apply to a single run
+RUN_OPTIONS = ("lane", "priority", "tags", "limits", "extra_limits", "share", "subject")  # the others are for one run
 DEFAULT_OPTIONS = Options(lane="")
 
 

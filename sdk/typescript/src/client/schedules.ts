@@ -11,7 +11,7 @@ import { checkOptions, checkText, type Duration, durationText, validate, withFie
 /** Options of `app.schedule`. The runs follow the task's current definition in everything that you don't set here. */
 export interface ScheduleOptions extends Pick<
   RunOptions,
-  "queue" | "priority" | "tags" | "limits" | "extraLimits" | "share"
+  "queue" | "priority" | "tags" | "limits" | "extraLimits" | "share" | "subject"
 > {
   /** The IANA time zone of the expression. Defaults to UTC. */
   zone?: string;
@@ -37,7 +37,8 @@ export interface ScheduleDescription {
 type WireSchedule = { name: string; expression: string; zone?: string; execution_kind?: string };
 type Page = { schedules: (WireSchedule & { paused_at?: number; next_at?: number })[]; next_cursor?: string };
 
-const OPTIONS = ["queue", "priority", "tags", "limits", "extraLimits", "share", "zone", "overlap", "missed", "jitter"];
+const OPTIONS_OF_RUNS = ["queue", "priority", "tags", "limits", "extraLimits", "share", "subject"];
+const OPTIONS = [...OPTIONS_OF_RUNS, "zone", "overlap", "missed", "jitter"];
 
 export async function putSchedule(
   connection: Connection,
