@@ -54,7 +54,7 @@ class Customer:
     def submit(self, task, arguments, **options):
         body = {"task": f"{task}-{self.language}", "key": self.key, "input": {"key": self.key, **arguments}}
         run = self.write("submit", lambda: self.request("/v1/runs", {"queue": self.language, **body, **options}))
-        self._acknowledge(run["id"])
+        self.acknowledge(run["id"])
         return run
 
     def submit_in_transaction(self, task, commits):
@@ -65,7 +65,7 @@ class Customer:
             {"COMMIT" if commits else "ROLLBACK"}"""
         self.write("transaction", lambda: self._execute_sql(sql))
         if commits:
-            self._acknowledge(self.write("creation after commit", self._wait_for_creation)["id"])
+            self.acknowledge(self.write("creation after commit", self._wait_for_creation)["id"])
         else:
             self.record("rollback")
 
@@ -94,6 +94,12 @@ class Customer:
 
     def read_value(self, name):
         return self.request(f"{self._path}/values/{name}").get("value")
+
+    def publish(self, name, value):
+        """Publishes twice, as a webhook that is delivered again does."""
+        body = {"name": name, "value": value, "subject": self.key, "key": json.dumps(value)}
+        for _ in range(2):
+            self.write("publish", lambda: self.request("/v1/publish", body))
 
     def write(self, name, call):
         """Repeats an idempotent call only if a failover may have lost it. Any other acknowledged write must last."""
@@ -167,7 +173,7 @@ class Customer:
                     yield message
                     message = {}
 
-    def _acknowledge(self, run_id):
+    def acknowledge(self, run_id):
         self._path = f"/v1/runs/{run_id}"
         self.workload.acknowledged.append(self)
 

@@ -177,6 +177,23 @@ def digest(customer):
     customer.wait_for_runs(tag, all_completed)
 
 
+@scenario(weight=2, needs_upgrade=True)
+def member(customer):
+    """Published events start a run, wake it twice and ask it to cancel."""
+    tag = f"ff.subject={customer.key}"
+    customer.publish(f"joined-{customer.language}", {"key": customer.key})
+    customer.publish("visited", "early")  # usually before the run listens
+    customer.wait_for_runs(tag, lambda runs: any(run["status"] == "awaiting_signal" for run in runs))
+    customer.publish("visited", "late")
+    customer.publish("left", None)
+    runs = customer.wait_for_runs(tag, all_completed)
+    assert len(runs) == 1, f"one event started {len(runs)} runs"
+    customer.acknowledge(runs[0]["id"])
+    result = customer.wait_for_result()
+    assert (result.get("visits"), result.get("reason")) == (["early", "late"], "left"), f"wrong result: {result}"
+    customer.record("outcome", step="greet", token=result["greeting"])
+
+
 def all_completed(runs):
     return all(run["status"] == "completed" for run in runs)
 

@@ -30,4 +30,16 @@ define("ticket", { isolation: "process", limitBy: { tenant: "/tenant" } }, (task
   sideEffect(task, key, "render", { limit: `tenant:${tenant}` }),
 );
 
+define("member", { on: "joined-node", cancelOn: "left" }, async (task, { key }) => {
+  const greeting = await sideEffect(task, key, "greet", { cleanup: true });
+  const visits = [];
+  for (const number of [0, 1]) visits.push(await task.listen("visited", { key: number, cleanup: true }));
+  try {
+    return { "extra visit": await task.listen("visited") };
+  } catch (error) {
+    if (!(error instanceof CancelRequested)) throw error;
+    return { greeting, visits, reason: error.message };
+  }
+});
+
 exports.app = app;

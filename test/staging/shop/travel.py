@@ -42,3 +42,14 @@ def notify(task, failure):
 @define("ticket", isolation="process", limit_by={"tenant": "/tenant"})
 def ticket(task, key, tenant):
     return side_effect(task, key, "render", f"tenant:{tenant}")
+
+
+@define("member", on="joined-python", cancel_on="left")
+def member(task, key):
+    protected = task.options(cleanup=True)  # so that the result is the same whenever the cancellation arrives
+    greeting = side_effect(protected, key, "greet")
+    visits = [protected.options(key=number).listen("visited") for number in range(2)]
+    try:
+        return {"extra visit": task.listen("visited")}
+    except CancelRequested as request:
+        return {"greeting": greeting, "visits": visits, "reason": request.reason}
