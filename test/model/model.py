@@ -315,7 +315,8 @@ class Model:
 
     def check_replays(self, verdicts: dict[str, str], journal: list[tuple[Any, ...]], listing: Listing) -> None:
         """Unchanged code raises only in a run that has yet to receive the failure of its child."""
-        started = {run.id for run in self.unfinished() if run.has_started}
+        # A stopping worker can claim a run and release it without calling its function.
+        started = {run.id for run in self.unfinished() if run.has_started or "started_at" in self.listing[run.id]}
         require(verdicts.keys() == started, "check", f"checked {verdicts} instead of {started}")
         for run in map(self.find, verdicts):
             self.features.add("check")
