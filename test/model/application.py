@@ -4,7 +4,7 @@ import itertools
 from typing import Any
 
 from conversation import ANSWERS
-from flowfabric import App, NonRetryable, StepFailed, Task, current_task
+from flowfabric import App, CancelAsked, NonRetryable, StepFailed, Task, current_task
 from model import BATCH_SIZE, VERSIONS
 
 CHILD_PROGRAMS = (["fail"], ["sleep"], ["receive"])  # by position in the parent
@@ -26,7 +26,7 @@ class Application:
         settings = {"queue": queue, "retention": retention, "retries": 2, "backoff": ["1h"]}
         settings["history"] = version.history
 
-        @app.task(name=self.prefix + "job", **settings)
+        @app.task(name=self.prefix + "job", on=self.prefix + "start", cancel_on=self.prefix + "stop", **settings)
         def job(task: Task, label: int, program: list[str], start: int = 0) -> dict[str, Any]:
             return self.run_program(task, job, label, program, start)
 
@@ -80,6 +80,10 @@ class Application:
                     case "receive":
                         value = task.options(key=position).signal("message", int)
                         self.journal.append(("receive", task.id, name, value))
+                    case "listen":
+                        self.journal.append(("listen", task.id))
+                        value = task.options(key=position).listen(self.prefix + "news")
+                        self.journal.append(("hear", task.id, name, value["label"]))
                     case "child":
                         child = task.start(name, job.call(label, CHILD_PROGRAMS[position % 3]))
                         self.journal.append(("child", task.id, name, child.id))
@@ -89,6 +93,9 @@ class Application:
                         task.continue_as_new(label, program, position + 1)
                     case _:
                         steps[name] = task.step(name, self.run_step, task.id, name, instruction)
+            except CancelAsked:
+                self.journal.append(("cancel", task.id))
+                raise
             except StepFailed:
                 task.emit(f"{name} failed")
                 self.expose(task, f"{name} failed")

@@ -12,6 +12,7 @@ const calls = {
   signal: (id, value) => client.run(id).signal("message", value),
   schedule: (name, cron, task, input, options) => client.schedule(name, cron, client.remote(task), input, options),
   unschedule: (name) => client.unschedule(name).then(() => []),
+  publish: async (name, value, options) => [{ id: await client.publish(name, value, options) }],
   cancel: (id) => client.run(id).cancel(),
   retry: (id, fresh) => client.run(id).retry({ fresh }),
 };

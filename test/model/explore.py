@@ -20,7 +20,7 @@ FEATURES = (
     *("start_at", "expiry", "signal_key"),
     *("duplicate", "unique_until", "debounce", "replace", "reject", "batch", "limit", "delay"),
     *("signal", "stream", "value", "request", "continue_as_new"),
-    *("retry", "rerun", "fresh", "bulk_retry", "cancel", "pause", "deploy", "retention", "check"),
+    *("retry", "rerun", "fresh", "bulk_retry", "cancel", "pause", "deploy", "retention", "check", "event"),
     *(*SQL_ROUTES, "rollback"),
 )
 HISTORIES_PER_STORE = 250  # the names of tasks, queues and limits are never deleted

@@ -13,6 +13,7 @@ from typing import Any
 CLIENT_ROUTES = ("python", "typescript", "http", "ff")
 SQL_ROUTES = ("transaction", "sql")
 INSTRUCTIONS = ("step", "flaky", "fail", "sleep", "receive", "child", "continue")  # see application.py
+SUBJECTS = (None, "ann", "ann", "bob")
 INVALID_OPTIONS = {
     "share": "two words",
     "limits": ["two words"],
@@ -53,6 +54,7 @@ class Submit(Action):
     signal_key: str | None = None
     queue: str | None = None
     limited: bool = False
+    subject: str | None = None
     invalid: str | None = None
     rollback: bool = False
 
@@ -71,6 +73,15 @@ class Signal(Action):
 @dataclass(frozen=True)
 class SendRequest(Action):
     target: int = 0
+
+
+@dataclass(frozen=True)
+class Publish(Action):
+    name: str = "news"  # which runs listen for; `start` starts a job, and `stop` cancels jobs
+    subject: str | None = None
+    key: str | None = None
+    route: str = "http"
+    program: Program = ()
 
 
 @dataclass(frozen=True)
@@ -136,7 +147,14 @@ class Generator:
     def program(self, task: str = "job") -> Program:
         if task == "batch":
             return self.sometimes(0.3, ("flaky",), ("fail",)) or ()
-        return tuple(self.random.choices(INSTRUCTIONS, (2, 1, 2, 2, 3, 1, 2), k=self.random.randrange(4)))
+        program = self.random.choices(INSTRUCTIONS, (2, 1, 2, 2, 3, 1, 2), k=self.random.randrange(4))
+        return tuple("listen" if one == "receive" and self.extra_random.random() < 0.25 else one for one in program)
+
+    def publish(self) -> Publish:
+        choice = self.extra_random.choice
+        name, key = choice(("start", "start", "news", "news", "news", "stop")), choice((None, "key"))
+        program = choice(((), ("listen",), ("listen", "continue", "listen"), ("sleep", "listen", "fail")))
+        return Publish(name, choice(SUBJECTS), key, choice(CLIENT_ROUTES), program)
 
     def key_options(self) -> dict[str, Any]:
         until = self.sometimes(0.5, "started", "finished", "finished", 2)
@@ -170,6 +188,7 @@ class Generator:
             key=key,
             queue=self.sometimes(0.2, "old", "new"),
             limited=self.chance(0.25),
+            subject=None if key is None else self.extra_random.choice(SUBJECTS),
             invalid=self.sometimes(0.07, *INVALID_OPTIONS),
             rollback=route in SQL_ROUTES and self.chance(0.2),
             **options,
@@ -199,4 +218,6 @@ class Generator:
             actions.insert(self.random.randrange(len(actions)), SendRequest(self.random.randrange(6)))
         for version in (1, 2, 1):  # nor does a check
             actions.insert(self.extra_random.randrange(len(actions)), Check(version))
+        for _ in range(length // 8):
+            actions.insert(self.extra_random.randrange(len(actions)), self.publish())
         return actions

@@ -10,10 +10,11 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 from conversation import Conversation
-from history import SQL_ROUTES, Program, Submit
+from history import SQL_ROUTES, Program, Publish, Submit
 
 HOUR = 3_600_000
 KEY_WINDOW = 24 * HOUR
+EVENT_WINDOW = 7 * 24 * HOUR
 SIGNAL_KEY_WINDOW = 7 * 24 * HOUR
 NO_HISTORY_RETENTION = HOUR // 12
 SCHEDULE_PERIOD = 12 * HOUR
@@ -47,6 +48,7 @@ PROMISES = {
     "no-history": "Only a plain run that completes at once loses its result (guides/jobs-without-history.md).",
     "signals": "Acknowledged signals are read once and in order (guides/waiting.md).",
     "signal-key": "A repeated signal key returns the first receiver and changes nothing (guides/webhooks.md).",
+    "events": "An event starts, wakes or cancels each of its receivers once (guides/published-events.md).",
     "stream": "A reader ends with what the final attempt emitted (guides/streaming.md).",
     "values": "An exposed value is the newest one, whatever was replayed (guides/requests.md).",
     "requests": "Requests are taken once and in order, and the first answer is final (guides/requests.md).",
@@ -80,6 +82,8 @@ class Request(NamedTuple):
     @property
     def is_plain(self) -> bool:
         """Such a run is submitted without the tag, so that history=False can apply to it."""
+        if self.action.subject or self.action.route == "event":  # both are stored as tags
+            return False
         return self.action.route != "http" and not self.key and not self.program  # children and schedules are "http"
 
 
@@ -91,6 +95,13 @@ class Response(NamedTuple):
 class Message(NamedTuple):
     value: int
     start: Request | None = None  # of a signal with start
+
+
+class Event(NamedTuple):
+    id: str
+    action: Publish
+    label: int
+    at: int
 
 
 @dataclass(eq=False)
@@ -110,6 +121,10 @@ class Run:
     saved: dict[str, Any] = field(default_factory=dict)
     unread: list[Message] = field(default_factory=list)
     conversation: Conversation = field(default_factory=Conversation)
+    news: list[Event] = field(default_factory=list)  # of any subject, published since its creation and not taken
+    is_listening: bool = False
+    is_asked: bool = False  # to cancel, by an event
+    has_cleaned_up: bool = False  # that has withdrawn its wait, so only a fresh retry is modeled
     has_started: bool = False
     hands_over: bool = True  # its unread signals with start; false while the one that started it is unread
     has_regained_key: bool = False  # from a newer run, through a retry
@@ -151,6 +166,7 @@ class Model:
         self.version = 1
         self.paused: set[str] = set()
         self.schedule: Request | None = None
+        self.events: list[Event] = []
         self.schedule_at = 0
         self.listing: Listing = {}
         self.features: set[str] = set()  # that have taken effect
@@ -261,9 +277,66 @@ class Model:
         require(response.run_id == receiver.id, "signal-key", f"{receiver} has received the signal, got {response}")
         return True
 
+    # ---- published events ----
+
+    def stopped_by(self, action: Publish) -> list[Run]:
+        runs = [run for run in self.unfinished() if run.task == "job" and run.request.action.subject == action.subject]
+        return runs if action.name == "stop" and action.subject else []
+
+    def can_predict(self, action: Publish) -> bool:
+        """A graceful cancellation is modeled only where it takes effect at once."""
+        is_worked = self.workers and not self.paused
+        at_rest = ("awaiting_signal", "sleeping", "retrying")
+        started = [run for run in self.stopped_by(action) if run.has_started]
+        return all(is_worked and self.listing[run.id]["status"] in at_rest for run in started)
+
+    def publish(self, event_id: str, action: Publish, label: int) -> None:
+        event = Event(event_id, action, label, self.now)
+        identity = action.name, action.subject, action.key
+        twins = [one for one in self.events if (one.action.name, one.action.subject, one.action.key) == identity]
+        if action.key and twins and (event.id == twins[-1].id or self.now < twins[-1].at + EVENT_WINDOW):
+            require(event.id == twins[-1].id, "events", f"a repeat of {action} created another event")
+            return
+        require(all(event.id != one.id for one in self.events), "events", f"{action} returned an earlier event")
+        self.events.append(event)
+        for run in self.stopped_by(action):
+            self.features.add("event")
+            run.is_asked = True
+            if not run.has_started:
+                self.finish(run, "cancelled")
+        if action.name == "start":
+            self.features.add("event")
+            self.create(Request(Submit(route="event", subject=action.subject), event.label, action.program))
+        for run in self.runs if action.name == "news" else ():
+            run.news.append(event)
+
+    def news_for(self, run: Run, taken: int | None = None) -> list[Event]:
+        """An event that has outlived its window counts only if the run has `taken` it."""
+        events = [event for event in run.news if event.action.subject == run.request.action.subject]
+        return [event for event in events if self.now < event.at + EVENT_WINDOW or event.label == taken]
+
+    def on_listen(self, run: Run) -> None:
+        run.is_listening = True
+
+    def on_hear(self, run: Run, name: str, label: int) -> None:
+        run.is_listening = False
+        if name not in run.saved:
+            self.features.add("event")
+            events = self.news_for(run, label)
+            require(events, "events", f"{run} got the event {label}, but has none to take")
+            run.saved[name] = events[0].label
+            run.news.remove(events[0])
+        require(label == run.saved[name], "events", f"{run} got the event {label} instead of {run.saved[name]}")
+
+    def on_cancel(self, run: Run) -> None:
+        require(run.is_asked, "events", f"{run} was asked to cancel")
+        run.has_cleaned_up = True
+        self.finish(run, "cancelled")
+
     # ---- operators, deploys and time ----
 
     def finish(self, run: Run, outcome: str) -> None:
+        run.is_asked = run.is_listening = False
         run.outcome, run.finished_at, run.is_open, run.is_verified = outcome, self.now, False, False
         for child in self.unfinished():
             if child.parent is run:
@@ -284,6 +357,7 @@ class Model:
         run.expires_at = None
         run.is_discarded = False
         if fresh:
+            run.has_cleaned_up = False
             run.saved, run.unread, run.hands_over = {}, [], True
             run.conversation.restart(is_fresh_retry=True)
         run.resumes_with_parent = False
@@ -480,6 +554,7 @@ class Model:
             promise = "outcome" if status in FINISHED else "stays-finished"
             require(status == run.outcome, promise, f"{run} should be {run.outcome or 'unfinished'}: {seen}")
             return
+        require(not run.is_asked, "events", f"{run} was not cancelled: {seen}")
         has_timer = self.now < seen.get("resumes_at", 0) <= self.now + 2 * HOUR
         reasons = {
             "scheduled": seen.get("resumes_at") == max(run.due_at, self.now + 1),
@@ -488,7 +563,7 @@ class Model:
             "throttled": run.request.action.limited and self.is_limit_full("job", "batch"),
             "sleeping": has_timer,
             "retrying": has_timer,
-            "awaiting_signal": not run.unread,
+            "awaiting_signal": not (self.news_for(run) if run.is_listening else run.unread),
             "awaiting_children": any(child.parent is run for child in self.unfinished()),
         }
         promise = "signals" if status == "awaiting_signal" else "progress"
@@ -500,7 +575,11 @@ class Model:
 
     def check_options(self, run: Run, seen: dict[str, Any]) -> None:
         request = run.request
-        if not run.parent and not request.is_plain:
+        tags = seen.get("tags", {})
+        require(tags.get("ff.subject") == request.action.subject, "last-input", f"{run} has another subject: {seen}")
+        if request.action.route == "event":
+            require(tags.get("event", "").endswith("start"), "events", f"{run} is {seen}")
+        elif not run.parent and not request.is_plain:
             require(seen.get("tags", {}).get("app.label") == str(request.label), "last-input", f"{run} is {seen}")
         if queue := request.queue:
             require(seen["queue"] == queue, "last-input", f"{run} is in the queue {seen['queue']} instead of {queue}")

@@ -9,7 +9,7 @@ import history
 from application import Application
 from deployment import Deployment, Rejected, poll
 from model import FINISHED, HOUR, SCHEDULE_PERIOD, VERSIONS, Listing, Message, Model, Request, Response, Run, Violation
-from routes import ROUTES, plain_ids
+from routes import ROUTES, input_of, plain_ids
 
 HEARTBEAT = 12 * HOUR
 
@@ -67,9 +67,12 @@ class Player:
                 model.features = features
                 return
             waiting = [run for run in model.unfinished() if model.listing[run.id]["status"] == "awaiting_signal"]
+            subjects = dict.fromkeys(run.request.action.subject for run in waiting if run.is_listening)
             for run in waiting:
-                self.send_signal(run, "http")
+                if not run.is_listening:
+                    self.send_signal(run, "http")
             self.settle()
+            yield from (history.Publish(subject=subject) for subject in subjects)
             yield from [] if waiting else [history.Advance(3)]
         raise Violation("progress", f"{model.unfinished()[0]} never finishes")
 
@@ -186,6 +189,17 @@ class Player:
             self.model.features.add("request")
 
     @perform.register
+    def _(self, action: history.Publish) -> None:
+        if not self.model.can_predict(action):
+            return
+        request = Request(history.Submit(), next(self.labels), action.program)
+        options = {name: value for name in ("subject", "key") if (value := getattr(action, name))}
+        event_id = plain_ids(self.routes[action.route].publish(self.prefix + action.name, input_of(request), options))
+        self.model.publish(event_id, action, request.label)
+        if not any(self.deployment.request(f"/v1/published/{event_id}")["delivered"] for _ in poll(self.timeout_s)):
+            raise Violation("events", f"{action} was not delivered")
+
+    @perform.register
     def _(self, action: history.Cancel) -> None:
         if run := choose(self.model.unfinished(), action.target):
             with must_succeed(run):
@@ -197,7 +211,7 @@ class Player:
     def _(self, action: history.Retry) -> None:
         outcomes = ("completed",) if action.completed else ("failed", "cancelled", "timed_out")
         run = choose([run for run in self.model.stored() if run.outcome in outcomes and not run.parent], action.target)
-        if run:
+        if run and (action.fresh or not run.has_cleaned_up):
             with contextlib.suppress(Rejected) if self.model.rival(run) else must_succeed(run):
                 self.routes[action.route].retry(run.id, action.fresh)
                 self.model.retry(run, action.fresh)
@@ -206,6 +220,8 @@ class Player:
     @perform.register
     def _(self, action: history.BulkRetry) -> None:
         """Pauses the task meanwhile, because the command would otherwise race with the runs that it restarts."""
+        if any(run.has_cleaned_up for run in self.model.stored()):
+            return
         pauses = [] if action.task in self.model.paused else [history.TogglePause(action.task)]
         for pause in pauses:
             self.perform(pause)

@@ -41,6 +41,8 @@ class Route:
         """With the names of the HTTP API."""
         action = request.action
         options = {"key": request.key, "tags": None if request.is_plain else {"app.label": str(request.label)}}
+        if action.subject:
+            options["tags"]["ff.subject"] = action.subject
         options["queue"] = action.queue and self.prefix + action.queue
         options["limits"] = action.limited and [self.prefix + "limit"]
         for name in ("on_conflict", "unique_until", "debounce", "max_wait", "delay", "expires"):
@@ -81,6 +83,9 @@ class Http(Route):
     def unschedule(self, name: str) -> None:
         assert self.deployment.request("/v1/unschedule", {"name": name})["deleted"]
 
+    def publish(self, name: str, value: object, options: dict[str, str]) -> str:
+        return self.deployment.request("/v1/publish", {"name": name, "value": value, **options})["id"]
+
 
 class CommandLine(Route):
     def time(self, epoch_ms: int) -> Any:
@@ -112,6 +117,10 @@ class CommandLine(Route):
 
     def unschedule(self, name: str) -> None:
         self.deployment.ff("schedule", "delete", name)
+
+    def publish(self, name: str, value: object, options: dict[str, str]) -> str:
+        flags = [f"--{option}={text}" for option, text in options.items()]
+        return self.deployment.ff("publish", name, json.dumps(value), *flags)
 
 
 class Python(Route):
@@ -155,6 +164,9 @@ class Python(Route):
     def unschedule(self, name: str) -> None:
         assert self.application.apps[1].unschedule(name)
 
+    def publish(self, name: str, value: object, options: dict[str, str]) -> str:
+        return self.application.apps[1].publish(name, value, **options)
+
 
 class TypeScript(Route):
     def call(self, *request: Any) -> list[str]:
@@ -188,6 +200,9 @@ class TypeScript(Route):
 
     def unschedule(self, name: str) -> None:
         self.call("unschedule", name)
+
+    def publish(self, name: str, value: object, options: dict[str, str]) -> str:
+        return self.call("publish", name, value, options)[0]
 
 
 class Transaction(Route):
