@@ -405,13 +405,21 @@ void connection_advance(struct connection *c) {
   if (c->state != CONNECTION_CALL) connection_close(c);
 }
 
+/* A claim can't be ended while it is reading the store. Until it is ended, it can take a run and so drop its expiry. */
+static void end_wait_again_soon(struct loop *loop) {
+  enum { AGAIN_MS = 2 };
+  if (loop->tick_ms > loop->now_ms + AGAIN_MS) loop->tick_ms = loop->now_ms + AGAIN_MS;
+}
+
 void connection_gone(struct connection *c) {
   const struct backend *b = &c->loop->server->options.backend;
   bool looks = c->request.route == ROUTE_OVERVIEW || c->request.route == ROUTE_CHANGES;
+  bool is_claim = c->request.waits && c->request.endpoint && c->request.endpoint->abandoned;
   c->gone = true;
   if (c->state != CONNECTION_CALL) return;
   if (looks) overview_forget(c->loop->server->overview, c->exchange);
-  else if (b->end_wait) (void)b->end_wait(b->user, c->exchange);
+  else if (b->end_wait && !b->end_wait(b->user, c->exchange) && is_claim)
+    end_wait_again_soon(c->loop);
 }
 
 void connection_answered(struct connection *c, struct exchange *x) {
