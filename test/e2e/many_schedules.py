@@ -98,6 +98,7 @@ def check_store(work: pathlib.Path, database: Postgres | Valkey, protocol: str) 
             return ""
 
         deploy({"name": "removed", "schedules": [{"cron": "@yearly"}]})
+        request("/v1/schedule", {"name": "first", "cron": "@yearly", "task": "digest"})  # the engine samples each queue
         before = check_cheap(f"idle for {IDLE_S} s", stay_idle, "")
         with ThreadPoolExecutor(WRITERS) as pool:
             list(pool.map(create_schedules, [server.port] * WRITERS, range(WRITERS)))
