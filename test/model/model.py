@@ -124,7 +124,6 @@ class Run:
     news: list[Event] = field(default_factory=list)  # of any subject, published since its creation and not taken
     is_listening: bool = False
     is_asked: bool = False  # to cancel, by an event
-    has_cleaned_up: bool = False  # that has withdrawn its wait, so only a fresh retry is modeled
     has_started: bool = False
     hands_over: bool = True  # its unread signals with start; false while the one that started it is unread
     has_regained_key: bool = False  # from a newer run, through a retry
@@ -330,7 +329,6 @@ class Model:
 
     def on_cancel(self, run: Run) -> None:
         require(run.is_asked, "events", f"{run} was asked to cancel")
-        run.has_cleaned_up = True
         self.finish(run, "cancelled")
 
     # ---- operators, deploys and time ----
@@ -357,7 +355,6 @@ class Model:
         run.expires_at = None
         run.is_discarded = False
         if fresh:
-            run.has_cleaned_up = False
             run.saved, run.unread, run.hands_over = {}, [], True
             run.conversation.restart(is_fresh_retry=True)
         run.resumes_with_parent = False

@@ -211,7 +211,7 @@ class Player:
     def _(self, action: history.Retry) -> None:
         outcomes = ("completed",) if action.completed else ("failed", "cancelled", "timed_out")
         run = choose([run for run in self.model.stored() if run.outcome in outcomes and not run.parent], action.target)
-        if run and (action.fresh or not run.has_cleaned_up):
+        if run:
             with contextlib.suppress(Rejected) if self.model.rival(run) else must_succeed(run):
                 self.routes[action.route].retry(run.id, action.fresh)
                 self.model.retry(run, action.fresh)
@@ -220,8 +220,6 @@ class Player:
     @perform.register
     def _(self, action: history.BulkRetry) -> None:
         """Pauses the task meanwhile, because the command would otherwise race with the runs that it restarts."""
-        if any(run.has_cleaned_up for run in self.model.stored()):
-            return
         pauses = [] if action.task in self.model.paused else [history.TogglePause(action.task)]
         for pause in pauses:
             self.perform(pause)

@@ -389,3 +389,21 @@ def test_invalid_options_are_rejected(app: TestApp) -> None:
     rule: Any = "never"
     with pytest.raises(BadValue, match="cancellation: 'never' is not valid"):
         app.task(cancellation=rule)
+
+
+def test_a_retry_reopens_the_wait_that_received_the_request(app: TestApp) -> None:
+    calls = []
+
+    @app.task()
+    def reopened(task: Task) -> int:
+        task.step("before", calls.append, 1)
+        return task.signal("go", int)
+
+    run = reopened.submit()
+    until(lambda: run.status == "awaiting_signal")
+    run.cancel(ask=True)
+    with pytest.raises(RunCancelled):
+        run.result()
+    run.retry()
+    run.signal("go", 7)
+    assert (run.result(), calls) == (7, [1])

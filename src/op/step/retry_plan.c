@@ -112,6 +112,18 @@ static void clear_unfinished(struct retry_plan *p) {
   }
 }
 
+/* deliver_cancel withdraws its receivers before it writes their records, so clear_withdrawn misses them. */
+static void clear_cancelled_waits(struct retry_plan *p) {
+  const struct step **steps = p->steps.items;
+  uint64_t seen = UINT64_MAX; /* the last seq that the task received before the cancellation */
+  for (uint32_t i = 0; i < p->steps.count; i++)
+    if (p->fates[i] && text_equal_c(steps[i]->name, CANCEL_RECORD_NAME) && steps[i]->behind < seen)
+      seen = steps[i]->behind;
+  for (uint32_t i = 0; i < p->steps.count; i++)
+    if (!p->fates[i] && steps[i]->state == FF_step_state_withdrawn && steps[i]->saved > seen)
+      p->fates[i] = STEP_RETRIED;
+}
+
 enum ff_rc retry_check_options(const struct ff_replay_execution_args *a, struct ff_error *e) {
   bool from = text_nonempty(a->from_step);
   if (a->fresh + a->keep + from > 1)
@@ -133,5 +145,6 @@ enum ff_rc retry_plan_make(struct tx *tx, const struct execution *x,
   if (a->fresh || a->keep) return FF_OK;
   TRY(text_nonempty(a->from_step) ? plan_from_step(p, a, e) : plan_without_failures(p, e));
   clear_unfinished(p);
+  clear_cancelled_waits(p);
   return FF_OK;
 }
