@@ -104,13 +104,13 @@ void openapi_worker(struct buffer *out) {
 
 void openapi_worker_schemas(struct buffer *out) {
   buffer_append_c(
-      out,
-      ",\"worker_step\":" OBJECT(
-          "\"name\":" TEXT ",\"key\":" TEXT ",\"kind\":" TEXT ",\"state\":" TEXT ",\"seq\":" COUNT
-          "," VALUE("value") ",\"error\":" OBJECT(
-              "\"type\":" TEXT ",\"message\":" TEXT ",\"details\":{},\"original\":" OBJECT(
-                  "\"type\":" TEXT ",\"message\":" TEXT)) ",\"attempts\":" COUNT ",\"child\":" TEXT
-                                                          ",\"due_at\":" COUNT));
+      out, ",\"worker_step\":" OBJECT(
+               "\"name\":" TEXT ",\"key\":" TEXT ",\"kind\":" TEXT ",\"state\":" TEXT
+               ",\"seq\":" COUNT "," VALUE("value") ",\"error\":" OBJECT(
+                   "\"type\":" TEXT ",\"message\":" TEXT ",\"details\":{},\"original\":" OBJECT(
+                       "\"type\":" TEXT
+                       ",\"message\":" TEXT)) ",\"attempts\":" COUNT ",\"child\":" TEXT
+                                              ",\"due_at\":" COUNT ",\"subject\":" TEXT));
   buffer_append_c(
       out, ",\"worker_run\":" OBJECT(
                "\"run\":" TEXT ",\"lease\":" TEXT ",\"task\":" TEXT ",\"queue\":" TEXT

@@ -3,6 +3,7 @@
  */
 #include "base/ids/ids.h"
 #include "base/json/json_scan.h"
+#include "op/publish/wait_name.h"
 #include "op/values.h"
 #include "wire/json_writer.h"
 #include "wire/lease_text.h"
@@ -97,6 +98,7 @@ static void write_step(struct buffer *out, const struct ff_history_step *s) {
   if (s->state != FF_history_state_completed) write_number(out, "attempts", s->attempts);
   if (s->child_execution_id.text[0]) write_run_id(out, "child", &s->child_execution_id);
   if (!s->seq && s->due_at > 0) write_number(out, "due_at", (uint64_t)s->due_at);
+  if (!s->seq) write_text(out, "subject", awaited_event_of(s->signal).subject);
   buffer_append_char(out, '}');
 }
 

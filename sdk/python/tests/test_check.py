@@ -14,7 +14,7 @@ from typing import Any
 
 import pytest
 from flowfabric import App, AsyncTask, BadValue, CancelAsked, CheckResult, RunNotFound, StepFailed, Task, TestApp
-from flowfabric._check import checker
+from flowfabric._check import checker, commands
 from flowfabric._embedded.embedded import start, use
 from helpers import until
 
@@ -47,6 +47,38 @@ def reorders(task: Task, cents: int, added: int = 0) -> None:
     task.options(key=7).step("mail", sys.exit)
     task.step("charge", lambda: sys.exit())
     task.signal("shipped")
+
+
+@pytest.mark.parametrize(("stored", "same"), [("7", ["7"]), ("", [""]), (None, [None, "own"])])
+def test_the_subject_of_an_open_listen(flowfabric_app: TestApp, stored: str | None, same: list[str | None]) -> None:
+    def version(subject: str | None) -> Callable[..., Any]:
+        return lambda task: [task.listen("paid", subject=subject), task.signal("shipped")]
+
+    flowfabric_app.task(name="order")(version(stored)).options(subject="own").submit()
+    flowfabric_app.advance()
+    for subject in "7", "", None, "own":
+        result = check_with(flowfabric_app, version(subject))
+        assert (result.verdict, result.step) == (("ok", None) if subject in same else ("changed", "event paid"))
+    flowfabric_app.publish("paid", subject=same[-1] or "")
+    flowfabric_app.advance()
+    assert check_with(flowfabric_app, version("other")).verdict == "ok"
+
+
+def test_debug_names_events_and_requests(
+    flowfabric_app: TestApp, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
+) -> None:
+    @flowfabric_app.task
+    async def waits(task: AsyncTask) -> None:
+        await asyncio.gather(task.listen("paid"), task.request("add"), task.signal("request review"))
+
+    run = waits.submit()
+    flowfabric_app.advance()
+    monkeypatch.setattr(commands, "load", lambda *_: flowfabric_app)
+    assert commands.main("debug", ["shop:app", run.id]) == 0
+    output, warnings = capfd.readouterr()
+    assert "code outside steps runs" in warnings
+    for wait in 'event "paid"', 'request "add"', 'signal "request review"':
+        assert f"stopped: {wait} waiting" in output
 
 
 def test_verdicts(flowfabric_app: TestApp) -> None:

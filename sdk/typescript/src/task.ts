@@ -166,7 +166,8 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json"> {
     return this.#open(listenStepName(name), options, ["subject", "timeout", "schema"], () => {
       checkEventName(name);
       const traits = { returnsUnread: true, mayWaitForever: timeout === undefined };
-      return { ...this.#command<T>("signal", "wait", fields, read), ...traits };
+      const plan = this.#command<T>("signal", "wait", fields, read);
+      return { ...plan, ...traits, takes: "event", subject: subject ?? this.subject };
     });
   }
 

@@ -27,6 +27,22 @@ async function setUp(context: TestContext) {
   return { app, next, orders, clock };
 }
 
+void test("the subject of an open listen", async (context) => {
+  const { app, next, clock } = await setUp(context);
+  const version = (subject?: string) => (task: Task) => task.listen("paid", { subject }).then(() => task.signal("go"));
+  const verdictWith = async (subject?: string) => {
+    next.task("pay", version(subject));
+    return (await next.check())[0]?.verdict;
+  };
+  await app.task("pay", version()).submit(undefined, { subject: "7" });
+  await clock.advance();
+  for (const subject of [undefined, "7"]) assert.equal(await verdictWith(subject), "ok");
+  for (const subject of ["", "user-7"]) assert.equal(await verdictWith(subject), "changed");
+  await app.publish("paid", 1, { subject: "7" });
+  await clock.advance();
+  assert.equal(await verdictWith("user-7"), "ok");
+});
+
 void test("verdicts, with no step, hook or write", async (context) => {
   const { next, orders, clock } = await setUp(context);
   const run = await orders.submit();
@@ -156,10 +172,13 @@ void test("the commands", async (context) => {
       await task.step("mail", () => note("mailed"), { key: 7 });
       await task.signal("shipped");
     });
+    app.task("waits", (task) => Promise.all([task.listen("paid"), task.request("add")]));
     app.task("hangs", () => new Promise(() => {}));`,
   );
   const [orders, hangs] = [project.app.task("order", order), project.app.task("hangs", order)];
+  const waits = project.app.task("waits", (task) => Promise.all([task.listen("paid"), task.request("add")]));
   const worker = await project.app.worker();
+  await reaches(await waits.submit(undefined, { key: "waiting" }), "awaiting_signal");
   await reaches(await hangs.submit(), "awaiting_signal");
   for (const key of ["blocks", "fine"]) await reaches(await orders.submit(undefined, { key }), "awaiting_signal");
   await worker.stop();
@@ -174,7 +193,8 @@ void test("the commands", async (context) => {
   ]);
   await expect("check tasks.mjs --limit 1", 0, /Raise --limit/);
   await expect("debug tasks.mjs fine", 0, /step "charge" completed "receipt.*stopped: signal "shipped" waiting/s);
-  await expect("debug tasks.mjs missing", 2, /not found/);
+  await expect("debug tasks.mjs waiting", 0, /stopped: event "paid" waiting.*stopped: request "add" waiting/s);
+  await expect("debug tasks.mjs missing", 2, /code outside steps runs.*not found/s);
   await expect("check missing.mjs", 2, /is not a file/);
   await project.flowfabric("debug tasks.mjs fine --inspect 0").prints("Debugger listening on ws://127.0.0.1:");
   assert.deepEqual(project.notes(), []);

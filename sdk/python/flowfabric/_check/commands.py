@@ -75,6 +75,7 @@ def check(options: argparse.Namespace) -> list[CheckResult]:
 
 
 def debug(options: argparse.Namespace) -> CheckResult:
+    say("code outside steps runs during this replay, including its side effects. Step functions are not called.")
     checker = load(options.app, "python -m flowfabric debug shop:app RUN")._checker()
     stored = checker.read(options.run, options.task)
     task = checker.find_task(stored.get("task", ""))
@@ -114,7 +115,10 @@ def describe_step(replay: Replay, step_id: StepId) -> str:
     detail = (step.error or {}).get("message", "").partition("\n")[0]
     if step.state == "completed":
         detail = "" if step.kind == "sleep" else shorten(step.value(Any, step_id[0]))
-    return f"{step.kind} {label_of(step_id)} {step.state} {detail}"
+    kind, (name, key) = step.kind, step_id
+    if kind == "signal" and (step_id in replay.subjects or step_id in replay.request_waits):
+        kind, _, name = name.partition(" ")  # "event NAME" or "request NAME"
+    return f"{kind} {label_of((name, key))} {step.state} {detail}"
 
 
 def show_ending(replay: Replay) -> None:

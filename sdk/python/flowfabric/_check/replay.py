@@ -1,23 +1,29 @@
 """An invocation that delivers a run's stored outcomes, starts no operation and sends no command.
 
-It relies only on what all operations have in common, so a new kind of step needs no code here.
+Replaying relies only on what all operations have in common, so a new kind of step needs no code here.
 """
 
 import contextlib
 from collections.abc import Callable, Iterator
 from typing import Any
 
+from .._definition.events import SUBJECT_TAG
 from ..errors import FlowFabricError
 from ..runtime.cancellation import Cancellation
 from ..runtime.history import Fields, Step, StepId
 from ..runtime.invocation import Host, Invocation
-from ..runtime.operations import Operation
+from ..runtime.operations import Listen, Operation
+from ..runtime.requests import RequestWait
 
 
 class ReplayedStep(Step):
     """Remembers that its value could not be decoded, even if the task function catches that error."""
 
     decode_error: Exception | None = None
+
+    def __init__(self, fields: Fields) -> None:
+        super().__init__(fields)
+        self.subject: str = fields.get("subject", "")  # of an open wait for an event
 
     def value(self, annotation: Any, where: str) -> Any:
         with self._decoding():
@@ -50,6 +56,8 @@ class Replay(Invocation):
         self.steps = [ReplayedStep(fields) for fields in history.get("steps", ())]
         self.ending_fields: Fields = {}
         self.stopped_at: list[StepId] = []
+        self.subjects: dict[StepId, str] = {}  # that the code listens for
+        self.request_waits: set[StepId] = set()
         for step in self.steps:
             self.history.record(step)
         self.history.mark_seen(history.get("last", 0))
@@ -63,6 +71,11 @@ class Replay(Invocation):
         return [step_id for step_id in self._used if step_id not in self.history.steps]
 
     def open(self, operation: Operation, **options: Any) -> None:
+        if isinstance(operation, Listen):
+            default = self.claim.get("tags", {}).get(SUBJECT_TAG, "")
+            self.subjects[operation.id] = default if operation.subject is None else operation.subject
+        elif isinstance(operation, RequestWait):
+            self.request_waits.add(operation.id)
         try:
             super().open(operation, **options)
         except FlowFabricError:

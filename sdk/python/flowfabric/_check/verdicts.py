@@ -12,7 +12,7 @@ Finding: TypeAlias = tuple[Verdict, str | None, str]  # with the step and the me
 
 
 def result_of(replay: Replay) -> CheckResult:
-    finding = find_error(replay) or find_change(replay)
+    finding = find_error(replay) or find_change(replay) or find_changed_subject(replay)
     finding = find_undecodable(replay, has_diverged=bool(finding)) or finding or ("ok", None, "")
     return CheckResult(replay.run_id, replay.claim["task"], *finding)
 
@@ -48,6 +48,15 @@ def find_change(replay: Replay) -> Finding | None:
     step, new = skipped[0], replay.new_steps()
     message = f"the code does not reach the {'saved' if step.seq else 'open'} step {label_of(step.id)}"
     return "changed", step.id[0], f"{message}, and stops at the new step {label_of(new[0])}" if new else message
+
+
+def find_changed_subject(replay: Replay) -> Finding | None:
+    for step in replay.steps:
+        subject = replay.subjects.get(step.id, step.subject)
+        if step.state == "waiting" and subject != step.subject:
+            stored = f'the open step {label_of(step.id)} still waits for "{step.subject}"'
+            return "changed", step.id[0], f'the code listens for the subject "{subject}", but {stored}'
+    return None
 
 
 def label_of(step_id: StepId) -> str:

@@ -92,6 +92,10 @@ class Request(Operation):
 class Listen(Request):
     """A wait for a published event."""
 
+    def __init__(self, name: str, key: str, fields: Fields, subject: str | None) -> None:
+        super().__init__("signal", name, key, "wait", fields)
+        self.subject = subject  # `fields` omits it if the step already exists
+
     def check_result(self, machine: Machine, result: Fields) -> None:
         if "unknown field" in result.get("error", {}).get("message", ""):
             problem = "the server does not support task.listen"

@@ -141,7 +141,7 @@ class Calls:
                 fields["subject"] = check_subject(subject)
             if timeout is not None:
                 fields["duration_ms"] = milliseconds(timeout, "timeout", may_be_negative=True)
-        wait = Listen("signal", step_name, key, "wait", fields)
+        wait = Listen(step_name, key, fields, subject)
 
         def read() -> Any:
             if wait.step.state == "timed_out":

@@ -34,7 +34,8 @@ export class Replay extends Invocation {
   undecodable?: { step?: string; error: unknown };
   /** A stored step, and the kind that the handler used it as. */
   conflict?: { step: SavedStep; kind: string };
-  readonly reached = new Set<SavedStep>();
+  /** The steps that the handler used, and how. */
+  readonly reached = new Map<SavedStep, Plan>();
 
   constructor(
     readonly stored: StoredRun,
@@ -81,7 +82,7 @@ export class Replay extends Invocation {
       read: (first, steps) => this.#read(plan, first, steps),
     };
     const operation = super.open(name, keys, replayed, isCleanup);
-    for (const step of operation.steps) this.reached.add(step);
+    for (const step of operation.steps) this.reached.set(step, plan);
     return operation;
   }
 

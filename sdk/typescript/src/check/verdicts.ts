@@ -9,8 +9,8 @@ import type { CheckResult } from "./types.js";
 type Finding = Pick<CheckResult, "verdict" | "step" | "message">;
 
 export function resultOf(replay: Replay): CheckResult {
-  const finding = findUndecodable(replay) ?? findError(replay) ?? findChange(replay) ?? { verdict: "ok", message: "" };
-  return { runId: replay.stored.run, task: replay.definition.name, ...finding };
+  const finding = findUndecodable(replay) ?? findError(replay) ?? findChange(replay) ?? findChangedSubject(replay);
+  return { runId: replay.stored.run, task: replay.definition.name, ...(finding ?? { verdict: "ok", message: "" }) };
 }
 
 export const labelOf = ({ name, key }: { name: string; key: string }) => (key ? `"${name}" (key ${key})` : `"${name}"`);
@@ -32,6 +32,16 @@ function findError(replay: Replay): Finding | undefined {
   return isKnown && replay.skippedSteps.length === 0 ? undefined : { verdict: "raises", message: describeError(error) };
 }
 
+function findChangedSubject({ stored, history, reached }: Replay): Finding | undefined {
+  for (const { name, key = "", state, subject = "" } of stored.history?.steps ?? []) {
+    const wanted = reached.get(history.step(name, key))?.subject ?? subject;
+    if (state !== "waiting" || wanted === subject) continue;
+    const problem = `the open step ${labelOf({ name, key })} still waits for "${subject}"`;
+    return { verdict: "changed", step: name, message: `the code listens for the subject "${wanted}", but ${problem}` };
+  }
+  return undefined;
+}
+
 function findChange({ conflict, skippedSteps: [skipped], reached }: Replay): Finding | undefined {
   if (conflict) {
     const { step, kind } = conflict;
@@ -42,7 +52,7 @@ function findChange({ conflict, skippedSteps: [skipped], reached }: Replay): Fin
     };
   }
   if (!skipped) return undefined;
-  const added = [...reached].find(({ state }) => state === "absent");
+  const added = [...reached.keys()].find(({ state }) => state === "absent");
   const problem = `the code does not reach the ${skipped.seq ? "saved" : "open"} step ${labelOf(skipped)}`;
   const message = added ? `${problem}, and stops at the new step ${labelOf(added)}` : problem;
   return { verdict: "changed", step: skipped.name, message };

@@ -3,6 +3,7 @@
 import { importApp } from "../app-module.js";
 import type { App } from "../app.js";
 import type { Checker } from "../check/checker.js";
+import type { Replay } from "../check/replay.js";
 import { labelOf, resultOf } from "../check/verdicts.js";
 import { FlowFabricError } from "../client/errors.js";
 import { describeError } from "../runtime/failure.js";
@@ -24,10 +25,12 @@ function printable(text: string): string {
 const show = (text: string) => console.log(printable(text));
 const shorten = (json = "") => (json.length > MAX_SHOWN ? `${json.slice(0, MAX_SHOWN)}…` : json);
 
-function describeStep(step: SavedStep): string {
+function describeStep(replay: Replay, step: SavedStep): string {
   if (step.state === "absent") return `step ${labelOf(step)} is not saved`;
   const detail = step.state === "completed" ? shorten(step.json) : (step.error?.message?.split("\n")[0] ?? "");
-  return `${step.kind} ${labelOf(step)} ${step.state} ${detail}`;
+  const takes = replay.reached.get(step)?.takes;
+  const name = takes ? step.name.slice(takes.length + 1) : step.name;
+  return `${takes ?? step.kind} ${labelOf({ ...step, name })} ${step.state} ${detail}`;
 }
 
 async function check(checker: Checker): Promise<CheckReport> {
@@ -54,18 +57,21 @@ async function debug(checker: Checker, run: string): Promise<CheckReport> {
   const { stored } = replay;
   show(`run ${stored.run} of ${stored.task} is ${stored.status}`);
   show(`input ${shorten(JSON.stringify(readValue(stored, "input") ?? null))}`);
-  replay.onStep = (step) => show(describeStep(step));
+  replay.onStep = (step) => show(describeStep(replay, step));
   await replay.play();
   if (replay.thrown || replay.failure) show(`raised ${describeError(replay.thrown?.error ?? replay.failure)}`);
   else if (replay.outcome === "completed") show(`returned ${shorten(replay.result)}`);
   else if (replay.outcome === "continued") show(`continued as new with ${shorten(replay.result)}`);
-  else for (const step of replay.reached) if (!step.seq) show(`stopped: ${describeStep(step)}`);
+  else for (const step of replay.reached.keys()) if (!step.seq) show(`stopped: ${describeStep(replay, step)}`);
   const { verdict, message } = resultOf(replay);
   show(`verdict: ${verdict}  ${verdict === "raises" ? "" : message}`);
   return { status: Number(verdict !== "ok") };
 }
 
 async function main(): Promise<CheckReport> {
+  if (job.run !== undefined) {
+    say("code outside steps runs during this replay, including its side effects. Step functions are not called.");
+  }
   try {
     const checker = ((await importApp(job.module)) as App).checker();
     return await (job.run === undefined ? check(checker) : debug(checker, job.run));

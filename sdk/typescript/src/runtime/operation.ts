@@ -23,6 +23,10 @@ export interface Plan<T = unknown> {
   returnsUnread?: boolean;
   /** It is a wait without a timeout. */
   mayWaitForever?: boolean;
+  /** What a step of the kind `signal` takes in place of a signal. The step's name starts with this word. */
+  takes?: "event" | "request";
+  /** The subject of that event. */
+  subject?: string;
 }
 
 /**

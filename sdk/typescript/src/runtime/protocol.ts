@@ -3,7 +3,7 @@
 import type { RunDescription, StepDescription } from "../client/descriptions.js";
 
 type StepFields = Pick<StepDescription, "name" | "key" | "seq" | "attempts" | "child" | "error">;
-export type WireStep = StepFields & { kind?: string; state: string; value_types?: unknown };
+export type WireStep = StepFields & { kind?: string; state: string; subject?: string; value_types?: unknown };
 export type StepPage = { last?: number; steps?: WireStep[]; more?: boolean };
 
 export type Registration = { warnings?: string[]; features?: string[] };

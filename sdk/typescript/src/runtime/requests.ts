@@ -53,6 +53,7 @@ export function planRequest<T>(
   });
   return {
     kind: "signal",
+    takes: "request",
     returnsUnread: true,
     mayWaitForever: timeout === undefined,
     perform: async (step) => {
