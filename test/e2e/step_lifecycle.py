@@ -262,7 +262,7 @@ def failure_handlers(server):
     assert handler.claim()["input"]["run_id"] == expired
     server.submit(worker.name, policy={"timeout_policy": {"attempt_timeout_ms": 1}})
     worker.claim()
-    assert handler.claim()["input"]["message"] == "attempt_timeout"
+    assert handler.claim()["input"]["message"] == "the last attempt exceeded its timeout"
 
     start = {"type": "start_step", "name": "wire"}
     worker.apply(begin(worker)[1], start, {"type": "release"})

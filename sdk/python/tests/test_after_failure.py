@@ -45,6 +45,7 @@ def test_it_runs_once_for_each_ending_without_a_result(app: TestApp) -> None:
     ]
     expected = FailedRun(runs["fail"].id, "fail", "failed", {"how": "fail"}, "ValueError", "card declined", [])
     assert failures[0] == expected
+    assert failures[2].message == "the run did not finish before its deadline"
     assert (failures[1].message, undo.name) == ("unwanted", "order.after_failure")
 
 

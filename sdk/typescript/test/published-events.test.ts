@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
-import { App, TestApp } from "flowfabric";
+import { App, contract, TestApp } from "flowfabric";
 import { z } from "zod";
 import { collect } from "./helpers.js";
 
@@ -69,6 +69,12 @@ test("invalid arguments are rejected before anything is sent", async () => {
   const app = new App("never-opened.db");
   const bad = (field: string) => ({ name: "BadValue", field });
   await assert.rejects(app.publish(""), bad("name"));
+  await assert.rejects(
+    app.publish("a", {}, "ann" as never),
+    /options: expected an object, got the string "ann".*subject/,
+  );
+  await assert.rejects(app.publish("a", 1, { values: {} as never }), /values: an object is not valid/);
+  assert.throws(() => contract("a", { values: { total: z.number() } as never }), /don't declare exposed values/);
   await assert.rejects(app.publish("a", 1, { subject: "a\nb" }), bad("subject"));
   await assert.rejects(app.publish("a", 1, { key: "" }), bad("key"));
   await assert.rejects(app.publish("a", "x".repeat(65_535)), bad("value"));

@@ -643,12 +643,15 @@ static enum ff_rc why_run(struct tx *tx, const void *args, const void *prep, voi
   r->lane_state = lane ? lane->lane_state : FF_lane_state_active;
   TRY(explain_status(&q));
   mention_expiry(&q);
+  /* Invalid events and signals share one counter. */
+  const char *one = q.x->has_listened ? "event or signal was" : "signal was";
+  const char *several = q.x->has_listened ? "events or signals were" : "signals were";
   if (q.x->signals_set_aside && q.x->lifecycle_phase != FF_lifecycle_phase_terminal)
     r->sentence = arena_printf(tx_arena(tx),
-                               "%.*s; %u invalid signal%s set aside (see the steps named "
+                               "%.*s; %u invalid %s set aside (see the steps named "
                                "\"rejected signal\")",
                                TEXT(r->sentence), q.x->signals_set_aside,
-                               q.x->signals_set_aside == 1 ? " was" : "s were");
+                               q.x->signals_set_aside == 1 ? one : several);
   return mention_unread_signal(&q);
 }
 

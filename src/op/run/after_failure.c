@@ -57,11 +57,20 @@ static void write_input(struct buffer *out, const struct execution *x, struct ff
   if (types.len) buffer_printf(out, ",\"input_types\":" TEXT_FMT, TEXT_ARG(types));
 }
 
+static struct ff_str describe_timeout(struct ff_str reason) {
+  if (text_equal_c(reason, "attempt_timeout"))
+    return TEXT_LIT("the last attempt exceeded its timeout");
+  if (text_equal_c(reason, "execution_deadline"))
+    return TEXT_LIT("the run did not finish before its deadline");
+  return reason;
+}
+
 static void write_error(struct buffer *out, const struct execution *x) {
   struct original_error error = {{NULL, 0}, x->cancellation_reason};
   if (x->terminal_outcome != FF_terminal_outcome_cancelled)
     error = original_error(x->failure_category, x->failure_reason);
-  if (x->terminal_outcome == FF_terminal_outcome_expired) error.message = x->failure_reason;
+  if (x->terminal_outcome == FF_terminal_outcome_expired)
+    error.message = describe_timeout(x->failure_reason);
   write_text_or_null(out, "error_type", error.type);
   buffer_append_c(out, ",\"message\":");
   json_write_text(out, error.message);

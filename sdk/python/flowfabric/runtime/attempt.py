@@ -280,7 +280,8 @@ def reject(session: Session, run: Invocation, problem: BaseException, step: Fiel
             session.services.reports.report_failure(run.claim, None, problem, True)
         elif "action" in result:
             waits = "The run waits for a worker with another version of the task"
-            then = "The signal was set aside" if result["action"] == "set_aside" else waits
+            noun = "event" if step.get("name", "").startswith("event ") else "signal"
+            then = f"The {noun} was set aside" if result["action"] == "set_aside" else waits
             message = "run %s of task %s cannot decode a value: %s. %s."
             log.warning(message, run.run_id, run.claim["task"], problem, then, extra=log_fields(run.claim))
 

@@ -90,6 +90,10 @@ export function type<T, Values extends ValueMode = "json">(): Schema<T, Stored<T
 }
 
 export function checkContract({ input, result, events, signals = {}, values, defaults }: ContractOptions): void {
+  if (values && typeof values === "object") {
+    const advice = "contracts don't declare exposed values, so type them with run.value<T>(name)";
+    throw new BadValue("values", 'expected "json" or "rich", got an object', advice);
+  }
   checkChoice(values, "values", ["json", "rich"]);
   const declared = Object.entries({ input, result, events }).filter(([, schema]) => schema !== undefined);
   const ofSignals = Object.entries(signals).map(([name, schema]) => [`signals.${name}`, schema] as const);

@@ -170,6 +170,10 @@ export function durationText(duration: Duration | undefined, field: string): str
 
 /** Rejects misspelled options, which the compiler misses in JavaScript and in objects that are not literals. */
 export function checkOptions(options: object, known: readonly string[]): void {
+  if (typeof options === "string" && options !== "") {
+    const problem = `expected an object, got the string ${JSON.stringify(String(options).slice(0, 60))}`;
+    throw new BadValue("options", problem, `pass an object with any of ${known.join(", ")}`);
+  }
   for (const name in options) {
     if (!known.includes(name))
       throw new BadValue(name, "this call has no such option", `use one of ${known.join(", ")}`);
@@ -178,7 +182,8 @@ export function checkOptions(options: object, known: readonly string[]): void {
 
 export function checkChoice(choice: string | undefined, field: string, known: readonly string[]): void {
   if (choice === undefined || known.includes(choice)) return;
-  throw new BadValue(field, `"${choice}" is not valid`, `use ${known.map((one) => `"${one}"`).join(" or ")}`);
+  const shown = choice && typeof choice === "object" ? "an object" : `"${choice}"`;
+  throw new BadValue(field, `${shown} is not valid`, `use ${known.map((one) => `"${one}"`).join(" or ")}`);
 }
 
 export function checkCount(count: number | undefined, field: string, least: number, most = 2 ** 32 - 1): number {
