@@ -29,7 +29,7 @@ static const struct cli_group groups[] = {
       &cli_verb_unblock, &cli_verb_revoke, &cli_verb_reclaim}},
     {"Signals and approvals",
      {&cli_verb_suspended, &cli_verb_approve, &cli_verb_send, &cli_verb_request, &cli_verb_signal,
-      &cli_verb_resume, &cli_verb_publish, &cli_verb_token, &cli_verb_secret}},
+      &cli_verb_resume, &cli_verb_publish, &cli_verb_published, &cli_verb_token, &cli_verb_secret}},
     {"Steps in shell scripts",
      {&cli_verb_step, &cli_verb_sleep, &cli_verb_ask, &cli_verb_receive}},
     {"Flows and schedules",

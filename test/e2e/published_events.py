@@ -165,6 +165,45 @@ def routes(store: Store) -> None:
             assert [event["id"] for event in listed] == [ids[n] for n in expected]
 
 
+def loops(store: Store) -> None:
+    """`ff doctor` reports a loop, and `ff published` shows its events, causes and runs."""
+    task = {"name": "echo", "on": ["ping"], "cancel_on": ["ping"]}
+    with store.engine() as server:
+        url = ("--url", f"http://127.0.0.1:{server.port}")
+        post(server, "worker/register", protocol=1, worker="echoes", lease_ms=HOUR_MS, tasks=[task])
+        first = post(server, "publish", name="ping", subject="net")["id"]
+        await_delivery(server, first)
+        assert "no published event is overdue" in ff(*url, "doctor").stdout
+        run = receivers(server, first)[0]["run"]
+        add_listeners(server, "ping", ["net"])
+        second = post(server, "publish", name="ping", subject="net", run=run)["id"]
+        await_delivery(server, second)
+        assert f'"ping" in a loop of events; see `ff published {second}`' in ff(*url, "doctor").stdout
+
+        command = (*url, "published")
+        rows = [line.split()[:5] for line in ff_output(*command, "--name", "ping").splitlines()[1:]]
+        assert rows == [[second, "ping", "yes", "net", "echo"], [first, "ping", "no", "net", "-"]]
+        page = ff(*command, "--subject", "net", "-n", "1", "-o", "json")
+        assert [event["id"] for event in json.loads(page.stdout)] == [second]
+        assert "more events" in page.stderr
+        shown = " ".join(ff_output(*command, second, "-o", "wide").split())
+        for part in f"publisher's run {run}", "started echo", f"{run} cancelled echo", "woken ping", f"{first} ping":
+            assert part in shown, shown
+        assert ff(*command, first[:-12] + "0" * 12).returncode == 3
+        for words in (["ping"], [first, "--name", "ping"], ["-n", "1001"]):
+            assert ff(*command, *words).returncode == 2
+
+
+def invalid_value(store: Store) -> None:
+    """`ff why` mentions an event that a worker could not decode."""
+    with store.engine() as server:
+        add_listeners(server, "odd", ["odd"])
+        await_delivery(server, post(server, "publish", name="odd", subject="odd")["id"])
+        (run,) = claim(server, "odd")
+        apply(server, [run], {"type": "reject", "name": "listen", "key": "0", "message": "not a number"})
+        assert "1 invalid event" in ff_output("--url", f"http://127.0.0.1:{server.port}", "why", run["run"])
+
+
 def lagging_delivery(store: Store) -> None:
     """An event that was stored in time beats the timeout, and a backlog takes effect in order."""
     task = {"name": "drip", "on": ["joined"], "cancel_on": ["left"]}
@@ -339,7 +378,7 @@ def cost(store: Store) -> None:
 
 def main(kind: str, *names: str) -> None:
     """The checks share one store."""
-    in_order = (cost, routes, lagging_delivery, races, crashes, moving)
+    in_order = (cost, routes, loops, invalid_value, lagging_delivery, races, crashes, moving)
     checks = [one for one in in_order if one.__name__ in names or not names]
     assert checks
     with tempfile.TemporaryDirectory() as folder:

@@ -13,6 +13,7 @@
 #include "store/format.h"
 
 #include "flowfabric/limit.h"
+#include "flowfabric/publish.h"
 #include "flowfabric/signal.h"
 #include "flowfabric/worker.h"
 
@@ -23,6 +24,8 @@
 #define LANES_MAX 10000
 #define WORKERS_MAX 1000
 #define LIMITS_PAGE 1000
+#define EVENTS_PAGE 1000
+#define LOOP_RECENT_MS 600000
 #define MIB 1048576.0
 #define NEARLY_FULL 0.9
 
@@ -230,6 +233,23 @@ static enum ff_rc check_cancels(struct doctor *d, struct ff_error *error) {
   return FF_OK;
 }
 
+static enum ff_rc check_event_loops(struct doctor *d, struct ff_error *error) {
+  struct ff_list_published_events_args args = {.size = sizeof args, .limit = EVENTS_PAGE};
+  struct ff_list_published_events_result newest;
+  TRY(read_step(d->e, OP_list_published_events, &args, &newest, d->arena, error));
+  int64_t since = store_now(d->e) - LOOP_RECENT_MS;
+  for (size_t i = 0; i < newest.events.count; i++) {
+    const struct ff_published_event *event = &newest.events.items[i];
+    if (!event->loop || event->published_at < since) continue;
+    SAY(d, warn,
+        "task " TEXT_FMT " recently published \"" TEXT_FMT "\" in a loop of events; see "
+        "`ff published %s`, and pause the task if the loop is a mistake",
+        TEXT_ARG(event->cause_task), TEXT_ARG(event->name), event->id.text);
+    break;
+  }
+  return FF_OK;
+}
+
 static enum ff_rc check_events(struct doctor *d, struct ff_error *error) {
   struct find_undelivered_args args = {sizeof args};
   struct find_undelivered_result oldest;
@@ -240,7 +260,7 @@ static enum ff_rc check_events(struct doctor *d, struct ff_error *error) {
         "published_events, and read its log",
         oldest.event.text, (long long)(oldest.age_ms / 1000));
   else SAY(d, ok, "no published event is overdue");
-  return FF_OK;
+  return oldest.age_ms > LATE_MS ? FF_OK : check_event_loops(d, error);
 }
 
 /* What SQL has handed in, and nobody could take. */
