@@ -91,6 +91,11 @@ void valkey_recall_loaded(struct valkey_session *c, const struct record_get *get
     }
     if (s->count > s->limit) s->count = s->limit, s->complete = false;
   }
+  /* The cache never answers these scans, so the next such claim will load again anyway. */
+  for (uint32_t i = 0; i < scan_count; i++)
+    if (scans[i].index == INDEX_execution_claim_request ||
+        scans[i].index == INDEX_execution_offered)
+      c->load_ahead = 0;
 }
 
 void valkey_recall_expects(struct valkey_session *c, const struct store_group *g) {
