@@ -117,7 +117,7 @@ enum ff_rc api_dispatch(struct ff_engine *e, enum op_id op, const void *args, vo
   return rc;
 }
 
-/* Results that have grown since a release, with their size then, for callers whose arguments don't state it. */
+/* Results that have grown since a release, with their first size, for callers whose arguments don't state it. */
 static const uint32_t released_result_size[OP_COUNT] = {
     [OP_claim_task] = 920,      [OP_claim_tasks] = 32,
     [OP_claim_execution] = 744, [OP_claim_resumed_execution] = 744,
@@ -125,7 +125,7 @@ static const uint32_t released_result_size[OP_COUNT] = {
     [OP_renew_many] = 24,       [OP_observe_signals] = 24,
     [OP_list_quota_policies] = 40, [OP_capabilities] = 72, [OP_fail_step] = 336,
     [OP_describe_run] = 1192,
-    [OP_get_schedule] = offsetof(struct ff_get_schedule_result, extra_limits),
+    [OP_get_schedule] = 408,
     [OP_list_workers] = 40,     [OP_list_schedules] = 40,
     [OP_query_executions] = 40, [OP_list_steps] = 48,
     [OP_read_run_stream] = 32,  [OP_apply_commands] = 48,
