@@ -23,6 +23,8 @@ EACH = [
     errors.StepFailed("charge", "declined", "ValueError"),
     errors.BudgetExceeded("tokens", 11, 10),
     errors.CancelAsked("asked"),
+    errors.RequestRejected("add", "sold out"),
+    errors.RequestUnanswered("the run has finished", code="request_unanswered"),
 ]
 
 
