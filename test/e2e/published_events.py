@@ -110,8 +110,8 @@ def apply(server: Server, runs: Sequence[Any], *commands: dict[str, Any]) -> lis
     """Sends the commands for each run."""
     batch = [{"lease": run["lease"], **command} for run in runs for command in commands]
     results: list[Any] = []
-    for first in range(0, len(batch), 60):  # larger requests cost the server more for each command
-        results += post(server, "worker/commands", worker="w", commands=batch[first : first + 60])["results"]
+    for first in range(0, len(batch), 900):
+        results += post(server, "worker/commands", worker="w", commands=batch[first : first + 900])["results"]
     assert not [result for result in results if "error" in result], results
     return results
 
