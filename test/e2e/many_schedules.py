@@ -15,7 +15,7 @@ from distance.statements import PARSERS, count_statements
 from private_servers import Postgres, Valkey, ff, run_cases, running, serving
 
 IS_SOAK = bool(os.environ.get("FF_SOAK"))
-SCHEDULES, IDLE_S = (100_000, 20) if IS_SOAK else (1200, 2)
+SCHEDULES, IDLE_S = (100_000, 60) if IS_SOAK else (1200, 2)  # some background work repeats every minute
 MARK = "marked-schedule"  # a tag, so it occurs once in each row and in no index
 WRITERS = 32
 
@@ -98,7 +98,6 @@ def check_store(work: pathlib.Path, database: Postgres | Valkey, protocol: str) 
             return ""
 
         deploy({"name": "removed", "schedules": [{"cron": "@yearly"}]})
-        request("/v1/schedule", {"name": "first", "cron": "@yearly", "task": "digest"})  # the engine samples each queue
         before = check_cheap(f"idle for {IDLE_S} s", stay_idle, "")
         with ThreadPoolExecutor(WRITERS) as pool:
             list(pool.map(create_schedules, [server.port] * WRITERS, range(WRITERS)))
