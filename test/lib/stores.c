@@ -338,7 +338,8 @@ void test_store_place(size_t index, const char *label, const char *query, char *
 void test_store_hide(char *text) {
   static const char shown[] = "cursor=hex:0";
   char *location = text ? strstr(text, " sql_schema=") : NULL;
-  if (location) *location = '\0'; /* the last fields of capabilities, which only PostgreSQL has */
+  const char *rest = location ? strstr(location, " store_format=") : NULL;
+  if (rest) memmove(location, rest, strlen(rest) + 1); /* only PostgreSQL has these capabilities */
   while (text && (text = strstr(text, shown)) != NULL) {
     text += sizeof shown - 1;
     if (*text) *text = '_';

@@ -64,6 +64,7 @@ static void *filled(struct world *w, enum record_kind kind, enum filling how) {
     if (!(f->flags & FIELD_KEY)) continue;
     void *at = (uint8_t *)record + f->offset;
     if (f->type == FIELD_UUID) *(struct uuid *)at = uuid_of((uint32_t)how);
+    if (f->type == FIELD_U32 && info->key_count == 1 && how != FILL_LARGEST) *(uint32_t *)at = how;
     if (f->type == FIELD_TEXT && how != FILL_LARGEST)
       *(struct ff_str *)at = arena_printf(&w->arena, "k%d", (int)how);
   }
