@@ -15,7 +15,8 @@ from typing import Any
 from ledger import Ledger
 from run import split_commands
 from saga_generator import HASTY, Block, Node
-from saga_programs import FINAL_STATUSES, PATIENCE_S, SLOTS, submission, wait_for_driver
+from saga_programs import FINAL_STATUSES, SLOTS, submission, wait_for_driver
+from seeded_options import PATIENCE_S
 from stage import RequestFailed, Stage
 
 NOTICE_S = 2.5  # a worker hears of a request within two seconds; on a busy machine the check is only weaker
