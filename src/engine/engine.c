@@ -509,6 +509,7 @@ void call_free_async(struct call *c) {
   wait_fini(c);
   values_free(*(struct ff_memory **)c->out);
   values_free(c->args_memory);
+  caller_release(c->caller);
   arena_fini(&c->arena);
   free(c);
 }
@@ -531,7 +532,7 @@ void call_defer(struct engine *e, struct call *c) {
   if (for_service) service_wake(e);
 }
 
-void call_run_deferred(struct engine *e, struct call *c) {
+static void run_deferred(struct engine *e, struct call *c) {
   if (search_takes(e, c)) return;
   if (op_watches(c->op)) {
     wait_begin_look(e, c);
@@ -552,6 +553,12 @@ void call_run_deferred(struct engine *e, struct call *c) {
   pthread_mutex_unlock(&e->lock);
 }
 
+void call_run_deferred(struct engine *e, struct call *c) {
+  const struct caller *previous = caller_swap(c->caller);
+  run_deferred(e, c);
+  caller_swap(previous);
+}
+
 static size_t align_up(size_t size) { return (size + 15) & ~(size_t)15; }
 
 /* One block: the call, its arguments, its result. */
@@ -566,6 +573,7 @@ static struct call *call_new_async(const struct engine *e, enum op_id op, const 
                                                       &c->args_memory);
   time_args_move(e, op, (char *)c + args_at);
   c->op = op;
+  c->caller = caller_retain(caller_current());
   c->done = done;
   c->user = user;
   c->error.retry_after_ms = -1;

@@ -8,6 +8,7 @@
 #ifndef OP_OVERLAY_H
 #define OP_OVERLAY_H
 
+#include "base/caller.h"
 #include "op/op.h"
 #include "op/stats/stats.h"
 #include "record/access.h"
@@ -48,6 +49,7 @@ struct overlay_run {
   const struct op_code *code;
   const void *args, *prep;
   void *result;
+  const struct caller *caller;
   uint64_t seed;     /* the same for every run of this call */
   uint32_t sequence; /* orders what is minted within a ms */
   uint32_t company;  /* operations of the batch that are to run, this one included */

@@ -4,6 +4,7 @@
  * In debug builds (FF_DEBUG_PURITY) every operation runs twice and the write sets are compared:
  * "pure", made executable.
  */
+#include "op/access/access.h"
 #include "op/answers.h"
 #include "op/claim/set_keep.h"
 #include "op/contention.h"
@@ -29,6 +30,7 @@ int64_t tx_stood_still_ms(const struct tx *tx, int64_t *awake_from) {
   return tx->overlay->time.still_ms;
 }
 const struct op_config *tx_config(const struct tx *tx) { return tx->overlay->config; }
+const struct caller *tx_caller(const struct tx *tx) { return tx->run->caller; }
 int64_t tx_newest_event(const struct tx *tx) { return tx->newest_event; }
 int tx_format(const struct tx *tx) { return tx->format ? tx->format : RECORD_FORMAT; }
 int config_format(const struct op_config *config) {

@@ -12,8 +12,11 @@ void token_digest(struct ff_str token, uint8_t out[32]) {
 }
 
 static void add(struct auth *a, const uint8_t digest[32], unsigned granted) {
+  char actor[sizeof "token:12345678"] = "token:";
+  hex_encode(digest, 4, actor + strlen(actor));
   a->tokens = heap_realloc(a->tokens, (a->count + 1) * sizeof *a->tokens);
   a->tokens[a->count].scopes = granted;
+  a->tokens[a->count].caller = caller_new(&(struct caller){.actor = ff_text(actor)});
   memcpy(a->tokens[a->count++].digest, digest, 32);
 }
 
@@ -44,20 +47,24 @@ bool auth_add_digest(struct auth *a, struct ff_str line) {
 }
 
 void auth_fini(struct auth *a) {
+  for (size_t i = 0; i < a->count; i++) caller_release(a->tokens[i].caller);
   if (a->tokens) secret_wipe(a->tokens, a->count * sizeof *a->tokens);
   free(a->tokens);
   *a = (struct auth){0};
 }
 
 /* Every token is compared, whatever the others said (AU-1). */
-unsigned auth_scopes(const struct auth *a, struct ff_str header) {
+unsigned auth_scopes(const struct auth *a, struct ff_str header, const struct caller **caller) {
   uint8_t digest[32];
   unsigned granted = 0;
   if (header.len < 8 || !http_same(text_of(header.ptr, 7), "bearer ")) return 0;
   struct ff_str token = text_of(header.ptr + 7, header.len - 7);
   while (token.len && *token.ptr == ' ') token.ptr++, token.len--; /* one blank or more (RFC 9110 §11.4) */
   token_digest(token, digest);
-  for (size_t i = 0; i < a->count; i++)
-    if (secret_equal(digest, a->tokens[i].digest, 32)) granted |= a->tokens[i].scopes;
+  for (size_t i = 0; i < a->count; i++) {
+    if (!secret_equal(digest, a->tokens[i].digest, 32)) continue;
+    granted |= a->tokens[i].scopes;
+    *caller = a->tokens[i].caller;
+  }
   return granted;
 }

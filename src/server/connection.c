@@ -81,6 +81,7 @@ static void destroy(struct connection *c) {
   events_close(c);
   runs_close(c);
   endpoint_state_free(c);
+  caller_release(c->request.caller);
   buffer_fini(&c->body);
   buffer_fini(&c->target);
   buffer_fini(&c->out);
@@ -123,7 +124,9 @@ static bool has_to_wait(struct connection *c, long n) {
 }
 
 static void reset_request(struct connection *c) {
+  caller_release(c->request.caller);
   memset(&c->request, 0, sizeof c->request);
+  c->request.caller = &caller_anonymous;
   c->request.started_us = clock_monotonic_us();
   c->in_seen = 0;
 }

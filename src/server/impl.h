@@ -79,6 +79,7 @@ struct request {
   bool accepts_text; /* /v1/changes: Accept is text/plain */
   bool by_token; /* nobody has shown a bearer token: the waitpoint token must do */
   unsigned scopes;
+  const struct caller *caller; /* holds a reference; NULL only if authentication is off */
   size_t body_max;
   bool waits;    /* its call may wait for something to happen */
   int64_t started_us;

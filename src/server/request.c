@@ -224,12 +224,14 @@ static bool judge_token(struct connection *c, const struct http_head *h) {
   struct ff_str header = http_header(h, "authorization", &many);
   if (auth->count == 0) {
     r->scopes = SCOPE_ALL;
+    r->caller = NULL;
     return true;
   }
   if (r->route == ROUTE_HEALTH || r->route == ROUTE_READY || r->route == ROUTE_METRICS) return true;
   if (r->route == ROUTE_CONSOLE) return true; /* it asks for the token itself */
   if (r->endpoint && r->by_token) return true; /* the engine verifies the run token */
-  r->scopes = many ? 0 : auth_scopes(auth, header);
+  r->scopes = many ? 0 : auth_scopes(auth, header, &r->caller);
+  caller_retain(r->caller);
   r->by_token = !header.ptr && r->op && takes_waitpoint_token(r->op);
   if (r->scopes || r->by_token) return true;
   return refuse(c, 401, "missing or invalid Authorization header",
@@ -388,8 +390,10 @@ void request_call(struct connection *c, const void *args) {
   if (c->request.waits) room_leave(c);
   c->exchange = x;
   c->state = CONNECTION_CALL;
-  if (s->options.backend.call(s->options.backend.user, op, args, exchange_done, x, &e) == FF_OK)
-    return;
+  const struct caller *previous = caller_swap(c->request.caller);
+  enum ff_rc rc = s->options.backend.call(s->options.backend.user, op, args, exchange_done, x, &e);
+  caller_swap(previous);
+  if (rc == FF_OK) return;
   x->to_us = x->from_us;
   trace_call(c, x, e.code);
   free(x);

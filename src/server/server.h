@@ -20,6 +20,7 @@
 #define SERVER_SERVER_H
 
 #include "base/base.h"
+#include "base/caller.h"
 #include "base/error.h"
 #include "base/net/local_address.h"
 #include "base/os/socket.h"
@@ -56,6 +57,7 @@ enum scope {
 struct token {
   uint8_t digest[32]; /* SHA-256 of the token */
   unsigned scopes;
+  const struct caller *caller;
 };
 struct auth {
   struct token *tokens;
@@ -65,8 +67,8 @@ struct auth {
 void auth_add_token(struct auth *, struct ff_str token);
 /* Adds `scope[+scope…]:<64 hex digits>`; false when it is not of that form. */
 bool auth_add_digest(struct auth *, struct ff_str line) MUST_USE;
-/* The scopes of an Authorization header, 0 when no token is that one. */
-unsigned auth_scopes(const struct auth *, struct ff_str header);
+/* Returns the scopes of an Authorization header and sets *caller, or returns 0 if no token matches. */
+unsigned auth_scopes(const struct auth *, struct ff_str header, const struct caller **caller);
 void auth_fini(struct auth *);
 /* The name of the first of these scopes; the scope of a name, 0 for none. */
 const char *scope_name(unsigned any);

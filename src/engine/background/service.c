@@ -27,9 +27,11 @@ bool engine_in_callback(void) { return calling_back; }
 static void answer(struct engine *e, struct call *c) {
   gate_leave_async(e, c);
   if (c->rc == FF_OK) time_result(e, c->op, c->out);
+  const struct caller *previous = caller_swap(c->caller);
   calling_back = true;
   c->done(c->user, c->rc, c->rc == FF_OK ? c->out : NULL, c->rc == FF_OK ? NULL : &c->error);
   calling_back = false;
+  caller_swap(previous);
   call_free_async(c);
 }
 

@@ -147,6 +147,7 @@ static void run_request(struct batch *b, struct call *call, struct request *r, i
                             .args = r->args,
                             .prep = r->prep,
                             .result = r->result,
+                            .caller = r->caller,
                             .seed = r->seed,
                             .sequence = r->sequence,
                             .company = b->pending_count,

@@ -52,6 +52,7 @@ struct request *call_request(struct engine *e, struct call *call, enum op_id op,
   error_none(&r->error);
   r->op = op;
   r->args = args;
+  r->caller = caller_current();
   uint64_t n = __atomic_fetch_add(&e->seed_count, 1, __ATOMIC_RELAXED);
   r->seed = hash_mix64(e->seed + (n + 1) * 0x9e3779b97f4a7c15u);
   r->sequence = (uint32_t)n;

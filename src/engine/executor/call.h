@@ -27,6 +27,7 @@
 struct request {
   enum op_id op;
   const void *args;
+  const struct caller *caller; /* the current one when the request was created */
   void *prep;
   void *result; /* in the batch arena, until the call is finished */
   enum ff_rc rc;
@@ -61,6 +62,7 @@ struct call {
   struct call *next, *previous; /* in the list of the place where it is */
   enum op_id op;
   const void *args;
+  const struct caller *caller;   /* of an async call, which holds a reference */
   size_t async_bytes;            /* counted in engine.async_bytes */
   struct ff_memory *args_memory; /* what the copied arguments of an async call point to */
   void *out;                     /* the caller's result, or one of ours for async calls */

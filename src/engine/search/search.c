@@ -307,7 +307,9 @@ static enum ff_rc answer_words(struct engine *e, struct question *q, struct answ
   if (s->setting == OFF)
     return error_set(error, FF_CODE_unavailable, "search is disabled by FF_SEARCH=off");
   pthread_mutex_lock(&s->lock);
+  const struct caller *caller = caller_swap(NULL); /* all callers share the index */
   enum ff_rc rc = catch_up(e, error);
+  caller_swap(caller);
   if (rc == FF_OK) rc = choose_way(e, q, error);
   if (rc == FF_OK) rc = find_page(e, q, a, error);
   a->view.behind_ms = (uint64_t)s->follower.behind_ms;
@@ -364,7 +366,9 @@ static struct call *next_call(struct engine *e) {
 
 static void answer_calls(struct engine *e) {
   for (struct call *c; (c = next_call(e));) {
+    caller_swap(c->caller);
     c->rc = search_run(e, c->args, c->out, &c->error);
+    caller_swap(NULL);
     pthread_mutex_lock(&e->lock);
     call_answered(e, c);
     pthread_mutex_unlock(&e->lock);
