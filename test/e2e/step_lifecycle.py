@@ -252,7 +252,8 @@ def failure_handlers(server):
     error = {"type": "ValueError", "message": 'ValueError: bad\n  File "shop.py"'}
     finish = {"type": "finish", "error": error, "running": [{"name": "charge"}]}
     worker.apply(lease, finish, finish)
-    [handling] = handler.post("claim", **handler.claim_fields(max=5, queues=[worker.name, "default"]))["runs"]
+    # The claim must wait, because on PostgreSQL it skips the handler's row while retention has that row locked.
+    handling = handler.claim(max=5, queues=[worker.name, "default"])
     facts = {"run_id": run, "key": "order-7", "status": "failed", "input": {"cents": 42}}
     assert handling["input"] == {**facts, "error_type": "ValueError", "message": "bad", "interrupted": ["charge"]}
 
