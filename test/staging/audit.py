@@ -2,7 +2,8 @@
 
 A worker that has lost its lease can still execute a step, because steps run at least once. The checks therefore count
 *accepted* executions, whose call returned or whose result was reused. That proves that the worker held the lease for
-the whole execution, however slow the machine was.
+the whole execution, however slow the machine was. The exception is a late result, which a worker saves after it has
+lost its lease. The call then doesn't return, and another execution may already have started.
 """
 
 import collections
@@ -12,6 +13,7 @@ from types import SimpleNamespace
 
 LIMITS = json.loads((Path(__file__).parent / "shop/limits.json").read_text())
 MAX_STATEMENTS_PER_IDLE_CLIENT = 0.5  # a second; polling for each client takes at least 1
+STALLING_PHASES = {"freeze", "silence", "failover", "shard_failover", "home_failover", "migration"}
 
 
 def overlaps_loss(entries, began, ended):
@@ -19,13 +21,25 @@ def overlaps_loss(entries, began, ended):
 
 
 def list_accepted(entries):
-    """Returns the accepted executions in order, each with `may_be_lost`."""
+    """Returns the accepted executions in order, each with `accepted_at`, `may_be_lost` and `may_be_late`."""
     accepted_at = {}
     for result in entries["result"]:
         accepted_at.setdefault(result.token, result.at)
         accepted_at.setdefault(result.saved, result.at)
+    returned = {result.token for result in entries["result"]}
+    stalls = [phase for phase in entries["phase"] if phase.name in STALLING_PHASES]
+
+    def may_be_late(one):
+        is_stalled = any(one.asked <= stall.at and stall.began <= accepted_at[one.token] for stall in stalls)
+        return is_stalled and one.token not in returned
+
     return [
-        SimpleNamespace(**vars(one), may_be_lost=overlaps_loss(entries, one.asked, accepted_at[one.token]))
+        SimpleNamespace(
+            **vars(one),
+            accepted_at=accepted_at[one.token],
+            may_be_lost=overlaps_loss(entries, one.asked, accepted_at[one.token]),
+            may_be_late=may_be_late(one),
+        )
         for one in sorted(entries["execution"], key=lambda one: one.began)
         if one.token in accepted_at
     ]
@@ -35,7 +49,8 @@ def find_peak_usage(entries):
     """Returns the largest set of concurrent executions for each limit."""
     holders, peaks = collections.defaultdict(list), collections.defaultdict(list)
     for one in list_accepted(entries):
-        if one.limit and not overlaps_loss(entries, one.asked, one.began):  # a failover can lose a step's slot
+        # A failover can lose a step's slot.
+        if one.limit and not one.may_be_late and not overlaps_loss(entries, one.asked, one.began):
             holders[one.limit] = [other for other in holders[one.limit] if other.at > one.began] + [one]
             peaks[one.limit] = max(peaks[one.limit], holders[one.limit], key=len)
     return peaks
@@ -48,9 +63,11 @@ def check_clients(entries):
 
 def check_repeats(entries):
     """No saved step repeats"""
-    saved = {}
+    saved, received = {}, {result.token: result.saved for result in entries["result"]}
     for one in list_accepted(entries):
         if first := saved.get((one.key, one.step)):
+            if first.may_be_late and one.asked < first.accepted_at and received.get(one.token) == first.token:
+                continue  # the late result arrived during the second execution, and the run used it
             yield f"step {one.step} of {one.key} was saved by {first.pod} and ran again on {one.pod}"
         elif not one.may_be_lost:
             saved[one.key, one.step] = one

@@ -26,11 +26,17 @@ LOST_AND_REPEATED = accepted("x", 11) + LOSS + accepted("y", 30)
 CANCELLED_AFTER_PAYING = [("cancellation", {"key": "a"}), *accepted("x", 0)]
 FAILURE = [("failure", {"key": "a"})]
 SECOND_WIRE = execution("y", 30, step="wire")
+FREEZE = [("phase", {"name": "freeze", "began": 1, "at": 6})]
+REPEATED = accepted("y", 5, saved="x")
 CASES = {
     "a stuck run": ([("problem", {"message": "stuck"})], audit.check_clients),
     "a step saved twice": (accepted("x", 0) + accepted("y", 5), audit.check_repeats),
     "a saved step that ran again": (accepted("x", 0) + accepted("y", 5, saved="x"), audit.check_repeats),
     "a replicated step that ran again": (accepted("x", 0) + LOSS + accepted("y", 15), audit.check_repeats),
+    "a late result": (execution("x", 0) + FREEZE + REPEATED, None),
+    "an overlooked result without a stall": (execution("x", 0) + REPEATED, audit.check_repeats),
+    "an acknowledged step that ran again in a stall": (accepted("x", 0) + FREEZE + REPEATED, audit.check_repeats),
+    "a late result that ran again": (execution("x", 0) + FREEZE + REPEATED + accepted("z", 9), audit.check_repeats),
     "a lost step that ran again": (LOST_AND_REPEATED, None),
     "a worker without its lease": (accepted("x", 0, limit="tenant:1") + execution("y", 1, limit="tenant:1"), None),
     "another run's result": (accepted("x", 0) + accepted("y", 0, "b", saved="x"), audit.check_results),
