@@ -34,6 +34,7 @@ type invocation struct {
 	ctx    context.Context // ends with the invocation
 	cancel context.CancelCauseFunc
 	replay *replay // set in a check
+	sender int     // all commands go through one sender, which keeps them in order
 
 	mu               sync.Mutex
 	history          history
@@ -257,7 +258,7 @@ func (inv *invocation) post(cmd *command, onResult func(*commandResult)) {
 	}
 	cmd.Lease = inv.claim.Lease
 	value := cmd.value
-	inv.worker.commands.add(&queuedCommand{inv, cmd.encode(), inv.outcome != "", func(result *commandResult) {
+	inv.worker.senders[inv.sender].add(&queuedCommand{inv, cmd.encode(), inv.outcome != "", func(result *commandResult) {
 		inv.receiveCancel(result.CancelRequested)
 		if result.isLeaseLost() {
 			inv.lose()

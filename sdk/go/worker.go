@@ -76,7 +76,7 @@ type Worker struct {
 	stopped                        chan struct{}
 
 	dispatcher
-	commands    batcher[*queuedCommand]
+	senders     [2]batcher[*queuedCommand]
 	histories   historyCache
 	stragglers  stragglers
 	rewatch     chan struct{}
@@ -129,7 +129,7 @@ func (c *Client) newWorker(ctx context.Context, config WorkerConfig) (*Worker, e
 		client: c, config: config, tasks: tasks, values: context.WithoutCancel(ctx),
 		stopped: make(chan struct{}), rewatch: make(chan struct{}, 1),
 	}
-	w.commands.send = w.sendCommands
+	w.senders[0].send, w.senders[1].send = w.sendCommands, w.sendCommands
 	w.initDispatcher()
 	w.registration, err = w.encodeRegistration(host)
 	return w, err
@@ -203,7 +203,7 @@ func (w *Worker) shutDown() {
 		for _, inv := range w.heldRuns() {
 			inv.update(func() { inv.release(0) })
 		}
-		return w.isIdle() && w.commands.isIdle() && w.activeHooks.Load() == 0
+		return w.isIdle() && w.senders[0].isIdle() && w.senders[1].isIdle() && w.activeHooks.Load() == 0
 	}
 	pollUntil(w.alive, shutdownPatience, releaseAll)
 	w.finish()

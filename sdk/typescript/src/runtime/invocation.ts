@@ -78,6 +78,8 @@ export class Invocation {
   isInHandler = false;
   /** Call it when the handler of a finished invocation can do no more. */
   onHandlerStopped?: () => void;
+  /** Replaces the host's sender. All commands go through one sender, which keeps them in order. */
+  sender?: Host["sender"];
 
   readonly #uses = new Map<SavedStep, number>();
   readonly #signalWaits: Operation[] = [];
@@ -210,7 +212,7 @@ export class Invocation {
     const { lease } = this.claim;
     const field = type === "start_child" || type === "continue_as_new" ? "input" : type === "emit" ? "values" : "value";
     const body = withField(JSON.stringify({ type, lease, ...fields }), field, json);
-    return new Promise((resolve) => this.host.sender.add({ body, ends, resolve }));
+    return new Promise((resolve) => (this.sender ?? this.host.sender).add({ body, ends, resolve }));
   }
 
   /** Sends a command. If the lease is lost, the invocation ends and the result is empty. */
