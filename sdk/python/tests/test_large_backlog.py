@@ -24,5 +24,5 @@ def test_each_run_keeps_its_commands_in_order(monkeypatch: pytest.MonkeyPatch, t
     runs = job.submit_many(job.call(number) for number in range(300))
     with app.worker(concurrency=128, lease="1h"):
         assert [[event.value for event in run.stream()] for run in runs] == [[number] for number in range(300)]
-    app.close()
+    app.client.close()
     assert (sorted(started), len(senders)) == (list(range(300)), 2)
