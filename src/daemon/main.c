@@ -87,7 +87,7 @@ static int reject_option(const char *argument, bool lacks_value) {
 
 static int list_routes(void) {
   size_t count;
-  const struct route *routes = route_all(&count);
+  const struct route *routes = route_table(&count);
   for (size_t i = 0; i < count; i++)
     printf("%-4s %s -> %s\n", routes[i].method, routes[i].path, routes[i].op);
   return 0;

@@ -17,6 +17,7 @@
 #include "engine/background/stats.h"
 #include "engine/composite/tasks.h"
 #include "engine/executor/waiters.h"
+#include "engine/shards/hooks.h"
 #include "op/execution/execution.h"
 
 #include <pthread.h>
@@ -215,11 +216,21 @@ struct engine {
   _Atomic int64_t commits_end_until; /* engine_now, when the store is asked again (ping) */
   struct test_clock *clock;          /* NULL: there is none */
   struct search *search;
+  struct shards *router; /* set in the front of a sharded store, which borrows home's store */
+  struct shard *shard;   /* set in its members */
 };
 
 /* ---- engine.c ---- */
 /* Gives the configuration the stored partition counts where it has none; the others must be equal. */
 enum ff_rc settle_partitions(struct engine *, bool compare, struct ff_error *) MUST_USE;
+/* The steps of engine_open. The engine has no threads before it starts. Close it after an error. */
+struct engine *engine_new(const struct engine_options *);
+enum ff_rc engine_boot(struct engine *, struct ff_str url, struct ff_error *) MUST_USE;
+enum ff_rc engine_start(struct engine *, struct ff_error *) MUST_USE;
+/* The steps of engine_call_async. An error frees the call. */
+struct call *call_new_async(const struct engine *, enum op_id, const void *args, engine_done_fn *,
+                            void *user);
+enum ff_rc call_start_async(struct engine *, struct call *, struct ff_error *) MUST_USE;
 int64_t engine_now(const struct engine *);
 void engine_log(const struct engine *, enum ff_log_level, const char *format, ...)
     __attribute__((format(printf, 3, 4)));

@@ -82,7 +82,7 @@ enum ff_rc test_clock_open(struct engine *e, struct ff_str url, struct ff_error 
 }
 
 void test_clock_close(struct engine *e) {
-  if (!e->clock) return;
+  if (!e->clock || config_is_shard(&e->config)) return; /* a shard uses the clock of home */
   pthread_mutex_destroy(&e->clock->lock);
   free(e->clock->held);
   free(e->clock);

@@ -12,6 +12,7 @@
 #include "op/execution/idempotency.h"
 #include "op/next.h"
 #include "op/publish/steps.h"
+#include "op/shard/steps.h"
 #include "op/stats/steps.h"
 #include "op/steps.def"
 #include "op/tx.h"
@@ -75,6 +76,7 @@ struct acquire_args {
   struct ff_strs kinds; /* also what was submitted for these without a lane */
   bool batches; /* a batch counts as one towards max, so there may be up to 1,000 tasks; up to 10,000 lanes and kinds */
   bool invocations; /* return `invocations` instead of `kept` */
+  bool only_repeats; /* claim nothing new, but return what this request ID has already claimed */
 };
 struct acquire_result {
   struct ff_memory *memory;

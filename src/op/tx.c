@@ -12,6 +12,7 @@
 #include "op/overlay_impl.h"
 #include "op/packed_steps.h"
 #include "op/run/no_history.h"
+#include "op/shard/definitions.h"
 #include "op/limit/queue.h"
 #include "op/limit/step_slots.h"
 #include "op/budget/quota.h"
@@ -394,6 +395,7 @@ static enum ff_rc run_once(struct tx *tx, void *result, uint32_t result_size, st
   memset(result, 0, result_size);
   enum ff_rc rc = tx->run->code->run(tx, tx->run->args, tx->run->prep, result, e);
   bool stands = rc == FF_OK || (rc != FF_MISS && tx->commit_on_error);
+  if (stands && tx_config(tx) && config_is_home(tx_config(tx))) TRY(definitions_stamp(tx));
   return stands && follow_executions(tx) == FF_MISS ? FF_MISS : rc;
 }
 

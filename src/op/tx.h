@@ -43,7 +43,26 @@ struct op_config {
   const _Atomic int *raised_format; /* points to the store's trait; NULL means RECORD_FORMAT */
   /* The position of the newest published event. NULL if other engines can publish too. */
   _Atomic int64_t *newest_event;
+  /* Of a sharded store, and otherwise 0. The index of home is shard_count. */
+  uint32_t shard_count, shard_index;
 };
+
+static inline bool config_is_shard(const struct op_config *c) {
+  return c->shard_index < c->shard_count;
+}
+static inline bool config_is_home(const struct op_config *c) {
+  return c->shard_count && c->shard_index == c->shard_count;
+}
+/* Whether the runs of that partition are in this store. */
+static inline bool config_owns(const struct op_config *c, uint16_t partition) {
+  return !c->shard_count || partition % c->shard_count == c->shard_index;
+}
+/* The partition itself, or in a shard a nearby one that the shard owns. */
+static inline uint16_t config_own_partition(const struct op_config *c, uint16_t partition) {
+  if (!config_is_shard(c)) return partition;
+  uint32_t own = partition - partition % c->shard_count + c->shard_index;
+  return (uint16_t)(own < c->flow_partitions ? own : c->shard_index);
+}
 
 #define RETENTION_DEFAULT_MS INT64_C(86400000)
 #define FAILED_RETENTION_DEFAULT_MS (14 * RETENTION_DEFAULT_MS)

@@ -35,6 +35,7 @@ struct store_traits {
   enum ff_backend backend;
   uint32_t writers;    /* writer sessions that make sense (SQLite and memory: 1) */
   bool shared;            /* others may write it behind this engine's back: what falls due must be looked for */
+  uint32_t wanted_shards; /* the URL's parameter `shards`, or 0 */
   bool near;           /* a load is no trip */
   bool remote;         /* every call is a round trip over a network */
   bool recalls;        /* has sessions of the kind STORE_RECALLER */
@@ -224,6 +225,7 @@ struct store_options {
   uint32_t readers; /* reader sessions, 0 = 4 */
   bool upgrades;    /* the schema may change so that older programs have to stop */
   bool keeps_schema; /* a file whose schema would have to change does not open for writing */
+  uint32_t shard_count, shard_index; /* opens that shard (shard_layout.h), unless the count is 0 */
   bool visitor;     /* no engine: copies the store and goes; others() does not count it */
   /* What an operator must know and no call answers; any thread. NULL = nobody listens. */
   void (*warn)(void *user, const char *text);

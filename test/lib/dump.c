@@ -151,6 +151,10 @@ void engine_dump(struct engine *e, struct buffer *out) {
       INDEX_walk_registered_task, INDEX_walk_task_definition, INDEX_walk_task_app,
       INDEX_walk_task_backlog};
   const struct op_config *config = engine_config(e);
+  if (e->router) {
+    for (uint32_t i = 0; i <= config->shard_count; i++) engine_dump(shards_member(e, i), out);
+    return;
+  }
   uint32_t budgets = config->budget_partitions, quotas = config->quota_partitions;
   struct dumper d = {.out = out};
   struct ff_error error;

@@ -133,7 +133,7 @@ static void a_reader_takes_every_route(void **state) {
                                        "GET /v1/runs/7.01234567-89ab-7cde-8f00-000000000002/steps",
                                        "GET /v1/runs"};
   size_t count;
-  const struct route *routes = route_all(&count);
+  const struct route *routes = route_table(&count);
   (void)state;
   put_work_under_way();
   for (size_t i = 0; i < ARRAY_LEN(others); i++) {

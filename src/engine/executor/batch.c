@@ -165,6 +165,7 @@ static void run_request(struct batch *b, struct call *call, struct request *r, i
   e->counts.operations++;
   if (r->op == OP_set_lane_state && r->wrote) b->effects.retry_all = true;
   if (r->op == OP_register_worker && r->wrote) b->effects.registered = true;
+  if (r->op == OP_copy_definitions && r->wrote) b->effects.retry_all = b->effects.registered = true;
   if (r->op == OP_store_tasks && r->wrote) b->effects.retry_all = true;
 }
 
@@ -470,6 +471,9 @@ void batch_end(struct batch *b) {
     count_batch(b->overlay);
     stats_collect(e, b->overlay);
   }
+  if (e->shard && wrote && rc == FF_OK &&
+      (group.outcome == STORE_APPLIED || group.outcome == STORE_UNKNOWN))
+    shard_committed(e->shard, &group.changes, &b->effects);
   effects_on_watches(e, &group);
   uint32_t calls = b->calls.count;
   reply(b);

@@ -51,6 +51,7 @@ struct request *call_request(struct engine *e, struct call *call, enum op_id op,
   memset(r, 0, offsetof(struct request, error));
   error_none(&r->error);
   r->op = op;
+  if (op == OP_acquire) call->acquire.only_repeats = call->only_repeats;
   r->args = args;
   r->caller = caller_current();
   uint64_t n = __atomic_fetch_add(&e->seed_count, 1, __ATOMIC_RELAXED);

@@ -73,6 +73,8 @@ struct call {
   struct request one;          /* the usual single request */
   uint64_t one_prep[48];       /* its prep when it fits */
   struct acquire_args acquire; /* of the claim forms */
+  bool only_repeats;           /* for `acquire` */
+  void (*work)(void *user);    /* runs instead of a direct composite */
   bool blocking;               /* a thread sleeps in `park` */
   bool missed;                 /* in the pass under way: its later requests run dry */
   bool polled;                 /* tries for all waiting claims like it */

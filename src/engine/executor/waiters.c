@@ -345,7 +345,15 @@ static struct call *find_by_user(struct engine *e, const void *user) {
   return NULL;
 }
 
+void watch_end_early(struct engine *e, struct call *call) {
+  pthread_mutex_lock(&e->lock);
+  call->deadline = 0;
+  if (call->state == CALL_WAITING) time_out(e, call);
+  pthread_mutex_unlock(&e->lock);
+}
+
 bool engine_end_wait(struct engine *e, const void *user) {
+  if (e->router) return shards_end_wait(e->router, user);
   pthread_mutex_lock(&e->lock);
   struct call *call = find_by_user(e, user);
   bool found = call != NULL;

@@ -74,14 +74,18 @@ static struct execution request_key(const struct acquire_args *a) {
   return (struct execution){.claim_request_id = a->request_id};
 }
 
-static void acquire_declare(struct declare *d, const void *args, const void *prep) {
-  const struct acquire_args *a = args;
-  (void)prep;
+static void declare_eligible(struct declare *d, const struct acquire_args *a) {
   for (size_t i = 0; i < a->lane_ids.count; i++)
     candidates_declare(d, a->lane_ids.items[i], &a->capabilities, a->max);
   candidates_declare_kinds(d, a->kinds, &a->capabilities, a->max);
   task_claim_declare(d, a->kinds);
   declare_claim(d, (uint32_t)a->max);
+}
+
+static void acquire_declare(struct declare *d, const void *args, const void *prep) {
+  const struct acquire_args *a = args;
+  (void)prep;
+  if (!a->only_repeats) declare_eligible(d, a);
   if (!text_nonempty(a->request_id)) return;
   struct execution from = request_key(a);
   declare_scan(d, INDEX_execution_claim_request, &from, false, a->max);
@@ -351,6 +355,7 @@ static enum ff_rc acquire_run(struct tx *tx, const void *args, const void *prep,
   struct chosen chosen = {.items = arena_alloc(tx_arena(tx), most_tasks(a) * sizeof *chosen.items)};
   if (text_nonempty(a->request_id)) TRY(choose_claimed(tx, a, &chosen));
   bool repeated = chosen.count > 0;
+  if (!repeated && a->only_repeats) return FF_OK;
   if (!repeated)
     TRY(choose_eligible(tx, a, &chosen, e));
   else if (chosen.count == 1)

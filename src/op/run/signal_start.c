@@ -144,6 +144,8 @@ static enum ff_rc move_to_next_run(struct tx *tx, struct execution *x,
   struct exec_id holder = {0};
   struct execution *next = NULL;
   TRY(decode_submit(tx, restart, &s));
+  /* A run that was moved into a sharded store can be in another shard than its key. */
+  if (!config_owns(tx_config(tx), s.prep->key.partition)) return FF_OK;
   TRY(submit_find_holder(&s, &holder));
   if (uuid_is_nil(holder.uuid)) {
     TRY(submit_create(&s, tx_mint_uuid(tx), &next));

@@ -33,7 +33,7 @@ enum ff_rc submit_find_holder(const struct submit *s, struct exec_id *id) {
   bool held = false;
   if (!s->prep->key.key.len) return FF_OK;
   TRY(key_find(s->tx, &s->prep->key, &entry));
-  struct exec_id holder = {s->prep->key.partition, entry.execution_id};
+  struct exec_id holder = {entry.run_partition, entry.execution_id};
   if (entry.record) {
     TRY(key_holds(s->tx, &s->prep->key, &entry, &held));
     /* Retention may have deleted the run, and its creation time with it. */
@@ -165,7 +165,7 @@ static enum ff_rc replace_previous(const struct submit *s, struct exec_id holder
   struct ff_id id;
   bool is_held = !uuid_is_nil(holder.uuid);
   TRY(key_find(s->tx, &s->prep->key, &entry));
-  if (!is_held) holder = (struct exec_id){s->prep->key.partition, entry.execution_id};
+  if (!is_held) holder = (struct exec_id){entry.run_partition, entry.execution_id};
   if (!uuid_is_nil(holder.uuid)) TRY(get_run(s->tx, holder, &x));
   if (!x) return FF_OK;
   if (!is_held || x->lifecycle_phase == FF_lifecycle_phase_terminal) {

@@ -140,6 +140,7 @@ static enum ff_rc find_by_lane(struct finding *f) {
   for (uint32_t p = 0; p < partitions; p++) {
     if (!entries[p]) continue;
     struct execution at = {.partition = (uint16_t)p, .id = entries[p]->execution_id};
+    if (entries[p]->run_partition >= 0) at.partition = (uint16_t)entries[p]->run_partition;
     tx_note(tx_get_execution(f->tx, &at, &of[p]), &worst);
   }
   TRY(worst);
