@@ -127,7 +127,9 @@ static void expire_waiters(struct engine *e) {
 static void run_duties(struct engine *e) {
   store_time_wakes(&e->store->time, store_boot_ms(e->store));
   time_keep(e);
+  test_clock_lock_duties(e);
   (void)duties_run(e, store_now(e));
+  test_clock_unlock_duties(e);
 }
 
 /* The thread that runs the duties detects a paused process by waking up late. */

@@ -4,7 +4,7 @@
  * Each member has a thread for these duties, so an unreachable member delays neither the duties of
  * other shards nor any scanner.
  */
-#include "engine/shards/shards.h"
+#include "engine/shards/claims.h"
 
 enum { PROBE_INTERVAL_MS = 200 };
 
@@ -24,13 +24,24 @@ void shard_note_error(struct shard *shard, const struct ff_error *error) {
     shard_duty_due(shard, &shard->probe_at, now);
 }
 
+bool shards_are_all_down(const struct shards *shards) {
+  for (uint32_t i = 0; i < shards->count; i++)
+    if (!shard_is_down(&shards->members[i])) return false;
+  return true;
+}
+
 static void probe(struct shard *shard) {
   struct ff_ping_args args = {.size = sizeof args};
   struct ff_ping_result result = {0};
   struct ff_error error;
-  if (read_call(shard->engine, OP_ping, &args, &result, &error) == FF_OK)
-    shard->down_since = INT64_MAX;
-  else shard->probe_at = engine_now(shard->engine) + PROBE_INTERVAL_MS;
+  if (read_call(shard->engine, OP_ping, &args, &result, &error) != FF_OK) {
+    shard->probe_at = engine_now(shard->engine) + PROBE_INTERVAL_MS;
+    return;
+  }
+  /* It may have missed a pause or a deploy. */
+  if (!shard_is_down(shard->shards->home)) definitions_check(shard);
+  shard->down_since = INT64_MAX;
+  claim_waits_hinted(shard);
 }
 
 /* ---- the duties ---- */
@@ -75,7 +86,9 @@ static int64_t run_round(struct engine *e, struct background_thread *thread) {
 
 enum ff_rc shard_start_duties(struct shard *shard, struct ff_error *error) {
   struct engine *e = shard->engine;
-  if (e->options.manual || background_start(e, &shard->thread, run_round)) return FF_OK;
+  if (e->options.manual) return FF_OK;
+  bool has_timer = shard != shard->shards->home || claim_waits_start(shard->shards);
+  if (has_timer && background_start(e, &shard->thread, run_round)) return FF_OK;
   return error_set(error, FF_CODE_resource_exhausted,
                    "cannot start a shard's background thread; check the process's limits on "
                    "threads and memory");
@@ -94,10 +107,11 @@ bool shards_are_busy(struct shard *member) {
 
 void shard_committed(struct shard *shard, const struct record_changes *changes,
                      const struct effects *effects) {
-  (void)effects;
+  claim_waits_committed(shard, effects);
   definitions_committed(shard, changes);
 }
 
 void shard_hinted(struct shard *shard, const struct store_hint *hint) {
+  claim_waits_hinted(shard);
   definitions_hinted(shard, hint);
 }

@@ -8,6 +8,7 @@
 #include "op/shard/definitions.h"
 
 #include "engine/shards/shards.h"
+#include "op/signal/keystore.h"
 
 enum {
   PAGE_ROWS = 500,
@@ -127,6 +128,7 @@ static void check_within(struct shard *shard, int64_t delay_ms) {
 enum ff_rc shard_copy_definitions(struct shard *shard, struct ff_error *error) {
   bool is_current = false;
   enum ff_rc rc = FF_OK;
+  const struct caller *caller = caller_swap(NULL); /* a copy includes other callers' changes */
   for (int attempt = 0; attempt < ATTEMPTS_MAX && rc == FF_OK && !is_current; attempt++) {
     struct copy copy = {.shard = shard, .error = error};
     arena_init(&copy.arena);
@@ -135,6 +137,7 @@ enum ff_rc shard_copy_definitions(struct shard *shard, struct ff_error *error) {
     buffer_fini(&copy.changes);
     arena_fini(&copy.arena);
   }
+  caller_swap(caller);
   check_within(shard, is_current ? CHECK_INTERVAL_MS : RETRY_MS);
   if (rc != FF_OK || is_current) return rc;
   return error_set(error, FF_CODE_retry_exhausted,
@@ -144,13 +147,13 @@ enum ff_rc shard_copy_definitions(struct shard *shard, struct ff_error *error) {
 
 /* ---- routes ---- */
 
-static enum ff_rc copy_job(struct route_part *part) {
+enum ff_rc definitions_copy_job(struct route_part *part) {
   return shard_copy_definitions(part->shard, &part->error);
 }
 
 enum ff_rc route_copy_definitions(struct routed_call *call) {
   for (uint32_t i = 0; i < call->shards->count; i++)
-    route_job(call, &call->shards->members[i], copy_job);
+    route_job(call, &call->shards->members[i], definitions_copy_job);
   return route_then(call, route_check);
 }
 
@@ -162,6 +165,44 @@ static enum ff_rc copy_after_change(struct routed_call *call) {
 enum ff_rc route_definition(struct routed_call *call) {
   route_send(call, call->shards->home, call->op, call->args);
   return route_then(call, copy_after_change);
+}
+
+/* A seed replaces the store's random key if that has signed nothing, which only the shards know. */
+static enum ff_rc report_key_use(struct route_part *part) {
+  static const struct definition_kind keys = {.kind = RECORD_KIND_token_key};
+  struct shard *home = part->shard;
+  struct arena *arena = &part->call->arena;
+  struct record_get get = {.kind = keys.kind, .key = &(struct token_key){.kid = TEXT_LIT("k1")}};
+  struct read_loads loads = {.gets = &get, .get_count = 1};
+  struct ff_str stamps;
+  TRY(read_stamps(home, arena, &stamps, &part->error));
+  TRY(fetch(home, &loads, arena, &part->error));
+  const struct token_key *key = get.record;
+  if (!key || key->expires_at != KEY_UNUSED) return FF_OK;
+  for (struct shard *shard = home->shards->members; shard < home; shard++) {
+    TRY(fetch(shard, &loads, arena, &part->error));
+    key = get.record;
+    if (!key || key->expires_at == KEY_UNUSED) continue;
+    struct definition_change change = {&keys, key, key};
+    struct copy_definitions_args args = {stamps, stamps, &change, 1};
+    struct copy_definitions_result result;
+    TRY(run_step(home->engine, OP_copy_definitions, &args, &result, &part->error));
+    if (result.is_applied) break;
+    return error_set(&part->error, FF_CODE_retry_exhausted,
+                     "the call conflicted with a concurrent write; retry it");
+  }
+  return FF_OK;
+}
+
+static enum ff_rc seed_at_home(struct routed_call *call) {
+  TRY(route_check(call));
+  return route_definition(call);
+}
+
+enum ff_rc route_seed_waitpoint_hmac_secret(struct routed_call *call) {
+  TRY(engine_check_writable(call->shards->front, &call->error));
+  route_job(call, call->shards->home, report_key_use);
+  return route_then(call, seed_at_home);
 }
 
 /* ---- in the background ---- */
@@ -192,5 +233,3 @@ void definitions_hinted(struct shard *shard, const struct store_hint *hint) {
     check_all_within(shard->shards, hint->was_deaf ? 0 : CHECK_AFTER_HINT_MS);
   else if (hint->was_deaf) check_within(shard, 0);
 }
-
-enum ff_rc route_registration(struct routed_call *call) { return route_definition(call); }

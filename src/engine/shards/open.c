@@ -1,7 +1,7 @@
 /*
  * Opens, steps and closes the members of a sharded store.
  */
-#include "engine/shards/shards.h"
+#include "engine/shards/claims.h"
 #include "store/calls.h"
 #include "store/format.h"
 
@@ -50,6 +50,7 @@ static struct engine *new_shard_engine(const struct engine *home, uint32_t index
 static struct shards *new_shards(struct engine *home) {
   struct shards *shards = heap_zalloc(sizeof *shards);
   pthread_mutex_init(&shards->lock, NULL);
+  claim_waits_init(shards);
   shards->count = home->config.shard_count;
   shards->home = &shards->members[shards->count];
   shards->next_placement = (uint32_t)home->seed; /* a short-lived program places only one run */
@@ -98,6 +99,7 @@ bool shards_step(struct shards *shards, int64_t now) {
     struct engine *e = shards->members[i].engine;
     if (e->slots.batches[0].loaded) return engine_step(e, now);
   }
+  if (claim_waits_check(shards)) return true;
   for (uint32_t i = 0; i < members; i++) {
     struct shard *shard = &shards->members[shards->next_step++ % members];
     if (engine_step(shard->engine, now) || shard_run_duty(shard)) return true;
@@ -125,6 +127,7 @@ bool shards_quiesce(struct shards *shards, int64_t grace_ms) {
 /* The threads of one member call the others, so all of them stop before any member is freed. */
 static void stop_threads(struct shards *shards) {
   (void)shards_quiesce(shards, INT64_MAX / 4096);
+  claim_waits_stop(shards);
   for (uint32_t i = 0; i <= shards->count; i++) background_stop(&shards->members[i].thread);
   for (uint32_t i = 0; i <= shards->count; i++) {
     struct engine *e = shards->members[i].engine;
@@ -143,6 +146,7 @@ void shards_close(struct shards *shards) {
   }
   for (uint32_t i = 0; i <= shards->count; i++) engine_close(shards->members[i].engine);
   routes_drop(shards);
+  claim_waits_fini(shards);
   shards->front->store = NULL;
   shards->front->router = NULL;
   pthread_mutex_destroy(&shards->lock);

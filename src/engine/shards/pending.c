@@ -9,18 +9,6 @@
                      "%s is not supported on a store with shards", op_infos[call->op].name);     \
   }
 
-/* Workers and batches */
-PENDING(items)
-PENDING(seed_waitpoint_hmac_secret)
-PENDING(claim)
-PENDING(apply_commands)
-PENDING(complete_and_claim)
-PENDING(read_open_histories)
-PENDING(watch_runs)
-PENDING(renew_worker)
-PENDING(retire_worker)
-PENDING(heartbeat_worker)
-
 /* Reads of all shards */
 PENDING(all)
 PENDING(doctor)

@@ -5,7 +5,7 @@
  * Home's service thread makes all callbacks, so they never overlap. A blocking call runs its parts
  * in turn on the caller's thread, except for those that wait for a change.
  */
-#include "engine/shards/shards.h"
+#include "engine/shards/claims.h"
 
 #include <stdlib.h>
 
@@ -57,6 +57,15 @@ enum ff_rc route_check(struct routed_call *call) {
   return FF_OK;
 }
 
+enum ff_rc route_check_reachable(struct routed_call *call) {
+  if (shards_are_all_down(call->shards)) return route_check(call);
+  for (uint32_t i = 0; i <= call->shards->count; i++) {
+    const struct route_part *part = call->parts[i];
+    if (part && part->rc != FF_OK && !shard_is_down(part->shard)) return route_adopt(call, part);
+  }
+  return FF_OK;
+}
+
 enum ff_rc route_adopt(struct routed_call *call, const struct route_part *part) {
   if (part->rc != FF_OK) call->error = part->error;
   else memcpy(call->result, part->result, op_infos[call->op].result_size);
@@ -92,6 +101,7 @@ static struct routed_call *new_call(struct shards *shards, enum op_id op, const 
   struct routed_call *call = heap_alloc(sizeof *call);
   *call = (struct routed_call){
       .shards = shards, .op = op, .args = args, .then = routes[op], .done = done, .user = user};
+  call->caller = caller_retain(caller_current());
   error_none(&call->error);
   arena_init(&call->arena);
   call->result = arena_zalloc(&call->arena, op_infos[op].result_size);
@@ -120,6 +130,7 @@ static void free_call(struct routed_call *call) {
   shards->busy_calls -= counts_as_busy(call->op);
   for (struct route_part *part = call->started; part; part = part->next)
     values_free(*(struct ff_memory **)part->result);
+  caller_release(call->caller);
   values_free(call->args_memory);
   arena_fini(&call->arena);
   free(call);
@@ -148,8 +159,10 @@ bool shards_end_wait(struct shards *shards, const void *user) {
     call->is_wait_over = true;
     end_watches(call);
   }
+  bool is_found = call != NULL, is_claim = call && !op_watches(call->op);
   pthread_mutex_unlock(&shards->lock);
-  return call != NULL;
+  if (is_claim) claim_waits_check(shards);
+  return is_found;
 }
 
 void routes_end_waits(struct shards *shards) {
@@ -160,6 +173,7 @@ void routes_end_waits(struct shards *shards) {
       end_watches(call);
     }
   pthread_mutex_unlock(&shards->lock);
+  claim_waits_check(shards);
 }
 
 /* ---- parts ---- */
@@ -314,8 +328,13 @@ static void post_callback(struct routed_call *call) {
 
 static void release(struct routed_call *call) {
   if (--call->pending) return;
-  if (!call->done) park_wake(&call->park, WAKE_DONE);
-  else if (run_stages(call)) post_callback(call);
+  if (!call->done) {
+    park_wake(&call->park, WAKE_DONE);
+    return;
+  }
+  const struct caller *previous = caller_swap(call->caller);
+  if (run_stages(call)) post_callback(call);
+  caller_swap(previous);
 }
 
 void route_suspend(struct routed_call *call) {

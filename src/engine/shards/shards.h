@@ -91,6 +91,7 @@ struct routed_call {
   struct park park;
   engine_done_fn *done; /* NULL for a blocking call */
   void *user;
+  const struct caller *caller;
   struct ff_memory *args_memory;
   struct routed_call *next, **link;
 };
@@ -108,6 +109,8 @@ enum ff_rc route_then(struct routed_call *call, route_fn *next) MUST_USE;
 enum ff_rc route_race(struct routed_call *call, route_fn *next) MUST_USE;
 /* Returns the first error among call->parts. It can also serve as the last stage. */
 enum ff_rc route_check(struct routed_call *call) MUST_USE;
+/* The same, but ignores the members that are down, unless every shard is. */
+enum ff_rc route_check_reachable(struct routed_call *call) MUST_USE;
 /* Makes the result or error of the part that of the call. */
 enum ff_rc route_adopt(struct routed_call *call, const struct route_part *part) MUST_USE;
 /* Passes the whole call to one member. */
@@ -149,6 +152,7 @@ struct shard *shard_next(struct shards *shards);
 route_fn route_copy_definitions;
 /* Brings the copies of one shard up to date. Blocks. */
 enum ff_rc shard_copy_definitions(struct shard *shard, struct ff_error *error) MUST_USE;
+route_job_fn definitions_copy_job;
 /* The duty that finishes interrupted changes, and the hooks that make it due. */
 void definitions_check(struct shard *shard);
 void definitions_committed(struct shard *shard, const struct record_changes *changes);
@@ -168,5 +172,6 @@ void shard_duty_due(struct shard *shard, _Atomic int64_t *due_at, int64_t at);
 static inline bool shard_is_down(const struct shard *shard) {
   return shard->down_since != INT64_MAX;
 }
+bool shards_are_all_down(const struct shards *shards);
 
 #endif

@@ -305,7 +305,7 @@ enum ff_rc store_memory_open(struct ff_str name, const struct store_options *opt
   m->store.traits.wanted_shards = shards;
   struct arena arena;
   arena_init(&arena);
-  if (name.len && options->shard_count)
+  if (options->shard_count)
     name = arena_printf(&arena, TEXT_FMT "?%u", TEXT_ARG(name), options->shard_index);
   m->data = data_take(name, m->visitor);
   arena_fini(&arena);
