@@ -152,7 +152,7 @@ struct ff_issue_grant_and_claim_result {
 FF_OPERATION(issue_grant_and_claim, .summary = "Claims a specific run as an operator",
              .class = "write", .scopes = "admin", .credentials = "admin", .audit = "always",
              .required = "execution_id lane_id lease_duration_ms", .outcomes = "claimed",
-             .compatibility = "grants", .route = "run");
+             .compatibility = "grants", .route = "admission");
 
 /*
  * Works like renew, but takes a fence instead of a handle (L-35).

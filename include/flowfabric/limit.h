@@ -52,7 +52,7 @@ struct ff_set_limit_result {
 };
 FF_OPERATION(set_limit, .summary = "Creates or changes a named concurrency or rate limit",
              .class = "write", .scopes = "admin", .audit = "always", .required = "limit",
-             .outcomes = "created updated already_satisfied", .route = "custom");
+             .outcomes = "created updated already_satisfied", .route = "definition");
 
 /*
  * Deletes the definition of a limit, which unblocks the runs that are waiting for it.
@@ -71,7 +71,7 @@ struct ff_delete_limit_result {
 };
 FF_OPERATION(delete_limit, .summary = "Deletes a named limit", .class = "write", .scopes = "admin",
              .audit = "always", .required = "limit", .outcomes = "already_satisfied deleted",
-             .route = "custom");
+             .route = "definition");
 
 struct ff_limit {
   struct ff_str limit FF_ALWAYS;

@@ -32,7 +32,7 @@ struct ff_create_quota_policy_result {
 };
 FF_OPERATION(create_quota_policy, .summary = "Creates a quota", .class = "write", .scopes = "admin",
              .audit = "always", .required = "quota_policy_id",
-             .outcomes = "created already_satisfied", .route = "custom");
+             .outcomes = "created already_satisfied", .route = "definition");
 
 /* Replaces all four numbers (doc/guides/operations.md, QP-1 … QP-4). Raised limits act at once, lowered ones on
  * the next claim, never on running work. outcome updated. Errors: invalid_input,
@@ -49,7 +49,7 @@ struct ff_update_quota_policy_result {
 };
 FF_OPERATION(update_quota_policy, .summary = "Replaces the limits of a quota", .class = "write",
              .scopes = "admin", .audit = "always", .required = "quota_policy_id",
-             .outcomes = "updated", .route = "custom");
+             .outcomes = "updated", .route = "definition");
 
 /* Removes a quota (doc/guides/operations.md, QP-11, QP-12): it holds nothing back any more, waiting work is
  * claimable again. Defined anew under the same id it counts what still runs. outcome: deleted,
@@ -65,7 +65,7 @@ struct ff_delete_quota_policy_result {
 };
 FF_OPERATION(delete_quota_policy, .summary = "Deletes a quota and unblocks the runs waiting for it",
              .class = "write", .scopes = "admin", .audit = "always", .required = "quota_policy_id",
-             .outcomes = "already_satisfied deleted", .route = "custom");
+             .outcomes = "already_satisfied deleted", .route = "definition");
 
 /*
  * Asks for an execution to be let in (QU-1 … QU-14): what claims do by themselves, for schedulers that
@@ -90,7 +90,7 @@ struct ff_check_admission_result {
 FF_OPERATION(check_admission, .summary = "Admits a run if its quota has capacity", .class = "write",
              .scopes = "admin", .audit = "always", .required = "quota_policy_id execution_id",
              .outcomes = "admitted already_admitted rate_exceeded concurrency_exceeded",
-             .route = "custom");
+             .route = "admission");
 
 /* Gives an admission back (QU-30 … QU-32): the slot is free, the start still counts for the rate.
  * outcome released, also when there was nothing. */
@@ -104,7 +104,7 @@ struct ff_release_admission_result {
 };
 FF_OPERATION(release_admission, .summary = "Releases the quota slot that a run holds",
              .class = "write", .scopes = "admin", .audit = "always",
-             .required = "quota_policy_id execution_id", .outcomes = "released", .route = "custom");
+             .required = "quota_policy_id execution_id", .outcomes = "released", .route = "run");
 
 /* The limits of a quota and how many slots are taken. outcome: ok, none (unknown). */
 struct ff_read_quota_policy_limits_args {

@@ -54,7 +54,7 @@ struct ff_issue_claim_grant_result {
 FF_OPERATION(issue_claim_grant, .summary = "Allows a worker to claim a specific run",
              .class = "write", .scopes = "admin", .credentials = "admin", .audit = "always",
              .required = "execution_id lane_id worker_id worker_instance_id grant_ttl_ms",
-             .outcomes = "granted", .compatibility = "grants", .route = "run");
+             .outcomes = "granted", .compatibility = "grants", .route = "admission");
 
 /* The claim cycle of a scheduler: grants the first eligible execution the worker covers.
  * outcome: granted, no_work. */

@@ -11,6 +11,7 @@
 #include "flowfabric/flowfabric.h"
 #include "op/execution/idempotency.h"
 #include "op/next.h"
+#include "op/permit/steps.h"
 #include "op/publish/steps.h"
 #include "op/shard/steps.h"
 #include "op/stats/steps.h"

@@ -18,6 +18,8 @@
 #include "op/budget/quota.h"
 #include "op/publish/listener.h"
 #include "op/publish/subject.h"
+#include "op/permit/notices.h"
+#include "op/permit/quota_permits.h"
 
 int64_t tx_now(const struct tx *tx) { return tx->overlay->time.now; }
 int64_t tx_clock(const struct tx *tx, int64_t time) {
@@ -359,6 +361,19 @@ static enum ff_rc give_slot_back(struct tx *tx, const struct execution *before,
   return quota_follow(tx, before);
 }
 
+/* On a sharded store, other members must learn of changes to budgets and to the slots of quotas. */
+static enum ff_rc follow_permits(struct tx *tx) {
+  enum ff_rc worst = FF_OK;
+  for (uint32_t i = 0; i < tx->staged.count; i++) {
+    const struct slot *s = tx->staged.items[i];
+    if (s->kind == RECORD_KIND_budget && config_is_home(tx_config(tx)))
+      if (notice_follow_budget(tx, s->current, s->staged) == FF_MISS) worst = FF_MISS;
+    if (s->kind == RECORD_KIND_quota && config_is_shard(tx_config(tx)))
+      if (quota_permits_follow(tx, s->current, s->staged) == FF_MISS) worst = FF_MISS;
+  }
+  return worst;
+}
+
 /* What its change means for the quota, the limits and the requirement set of each execution, also of those that a quota
  * lets go meanwhile. What cannot be read must not keep work from ending. */
 static enum ff_rc follow_executions(struct tx *tx) {
@@ -381,7 +396,7 @@ static enum ff_rc follow_executions(struct tx *tx) {
     if (after && after->required_capabilities.len)
       if (set_follow(tx, before, after) == FF_MISS) worst = FF_MISS;
   }
-  return worst;
+  return tx_config(tx)->shard_count && follow_permits(tx) == FF_MISS ? FF_MISS : worst;
 }
 
 static enum ff_rc run_once(struct tx *tx, void *result, uint32_t result_size, struct ff_error *e) {

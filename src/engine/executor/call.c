@@ -103,6 +103,7 @@ void call_conclude(struct engine *e, struct call *call, struct arena *arena) {
   if (call->internal) {
     if (call->out && last->rc == FF_OK)
       memcpy(call->out, last->result, op_infos[last->op].result_size);
+    if (call->copy_texts && last->rc == FF_OK) call->copy_texts(call->out, call->user);
     return;
   }
   void *view = last->result;

@@ -87,6 +87,7 @@ struct call {
   struct park park;
   struct batch *batch; /* WAKE_LEAD */
   session_job_fn *job; /* instead of requests, with `user` */
+  void (*copy_texts)(void *out, void *user); /* of an internal call, while they are still valid */
   engine_done_fn *done;
   void *user;
   struct kept_link *kept; /* what holds the answers of batches that took effect in part */

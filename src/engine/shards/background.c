@@ -5,6 +5,7 @@
  * other shards nor any scanner.
  */
 #include "engine/shards/claims.h"
+#include "engine/shards/permits.h"
 
 enum { PROBE_INTERVAL_MS = 200 };
 
@@ -52,6 +53,8 @@ static const struct shard_duty {
 } duties[] = {
     {offsetof(struct shard, probe_at), probe},
     {offsetof(struct shard, copy_at), definitions_check},
+    {offsetof(struct shard, exchange_at), permits_exchange},
+    {offsetof(struct shard, heartbeat_at), permits_heartbeat},
 };
 
 static _Atomic int64_t *due_time(struct shard *shard, const struct shard_duty *duty) {
@@ -109,9 +112,11 @@ void shard_committed(struct shard *shard, const struct record_changes *changes,
                      const struct effects *effects) {
   claim_waits_committed(shard, effects);
   definitions_committed(shard, changes);
+  permits_committed(shard, changes);
 }
 
 void shard_hinted(struct shard *shard, const struct store_hint *hint) {
   claim_waits_hinted(shard);
   definitions_hinted(shard, hint);
+  permits_hinted(shard, hint);
 }

@@ -3,6 +3,7 @@
  */
 #include "engine/shards/claims.h"
 
+#include "engine/shards/permits.h"
 #include "engine/shards/split.h"
 
 /* The claim operations give their common arguments the same names. */
@@ -93,11 +94,32 @@ static uint32_t fallbacks_of(const struct claim *claim) {
   return shards;
 }
 
-static route_fn after_attempt;
+static route_fn after_attempt, try_next_or_wait;
+
+static enum ff_rc await_permits(struct route_part *part) {
+  struct claim *claim = part->call->state;
+  permits_await_grant(part->call->shards, claim->grants_before);
+  if (claim->grants_before == part->call->shards->permit_grants)
+    claim->permit_repeats = PERMIT_REPEATS_MAX;
+  else
+    claim->tried = 0;
+  claim->grants_before = part->call->shards->permit_grants;
+  return FF_OK;
+}
+
+/* The caller may conclude that the queue is empty, so first fetch the permits that the claim has requested. */
+static enum ff_rc finish_empty(struct routed_call *call) {
+  struct claim *claim = call->state;
+  if (claim->deadline || claim->commands || claim->permit_repeats++ >= PERMIT_REPEATS_MAX ||
+      !permits_may_arrive(call->shards, claim->grants_before))
+    return finish(call);
+  route_job(call, call->shards->home, await_permits);
+  return route_then(call, try_next_or_wait);
+}
 
 static enum ff_rc try_target(struct routed_call *call) {
   struct claim *claim = call->state;
-  if (!claim->target) return finish(call);
+  if (!claim->target) return finish_empty(call);
   send_claim(claim, claim->target, false);
   return route_then(call, after_attempt);
 }
@@ -143,6 +165,7 @@ static enum ff_rc after_lookups(struct routed_call *call) {
 enum ff_rc claim_start(struct routed_call *call) {
   struct claim *claim = call->state;
   struct shards *shards = call->shards;
+  claim->grants_before = shards->permit_grants;
   claim_join_group(claim);
   (void)claim_choose_target(claim, fallbacks_of(claim));
   bool is_outage = shards_are_all_down(shards); /* the lookups then return the store's error */

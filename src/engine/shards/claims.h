@@ -31,6 +31,7 @@ struct claim {
   struct shard *target;
   uint64_t target_changes; /* the group's count for the target when it was chosen */
   uint32_t tried;          /* a bit for each shard */
+  uint32_t grants_before, permit_repeats; /* see permits.h */
   bool was_woken;
 };
 

@@ -2,6 +2,7 @@
  * Opens, steps and closes the members of a sharded store.
  */
 #include "engine/shards/claims.h"
+#include "engine/shards/permits.h"
 #include "store/calls.h"
 #include "store/format.h"
 
@@ -64,6 +65,7 @@ static struct shards *new_shards(struct engine *home) {
     shard->index = i;
     shard->down_since = shard->probe_at = shard->copy_at = INT64_MAX;
     shard->engine = i < shards->count ? new_shard_engine(home, i) : home;
+    permits_open(shard);
     shard->engine->shard = shard;
   }
   return shards;
@@ -129,6 +131,7 @@ static void stop_threads(struct shards *shards) {
   (void)shards_quiesce(shards, INT64_MAX / 4096);
   claim_waits_stop(shards);
   for (uint32_t i = 0; i <= shards->count; i++) background_stop(&shards->members[i].thread);
+  for (uint32_t i = 0; i < shards->count; i++) permits_finish(&shards->members[i]);
   for (uint32_t i = 0; i <= shards->count; i++) {
     struct engine *e = shards->members[i].engine;
     background_stop(e->is_remote ? &e->service.scanner : &e->service.thread);
@@ -145,6 +148,7 @@ void shards_close(struct shards *shards) {
     e->shard = NULL;
   }
   for (uint32_t i = 0; i <= shards->count; i++) engine_close(shards->members[i].engine);
+  for (uint32_t i = 0; i <= shards->count; i++) permits_close(&shards->members[i]);
   routes_drop(shards);
   claim_waits_fini(shards);
   shards->front->store = NULL;

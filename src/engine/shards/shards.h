@@ -24,6 +24,8 @@ struct shard {
   /* Engine times. INT64_MAX means never. */
   _Atomic int64_t down_since, probe_at;
   _Atomic int64_t copy_at;
+  _Atomic int64_t exchange_at, heartbeat_at;
+  struct permit_exchange *exchange;
 };
 
 struct shards {
@@ -31,6 +33,7 @@ struct shards {
   uint32_t count;                       /* without home */
   struct shard members[SHARDS_MAX + 1]; /* the shards, and then home */
   struct shard *home;
+  _Atomic uint32_t permit_steps, permit_grants, budget_notices; /* counted by permits.c */
   _Atomic uint32_t next_placement;
   _Atomic uint32_t busy_calls; /* routed writes that are not suspended, for the test clock */
   uint32_t next_step;          /* of a manual engine */

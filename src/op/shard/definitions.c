@@ -4,6 +4,7 @@
 #include "op/shard/definitions.h"
 
 #include "op/claim/admission.h"
+#include "op/permit/bounds.h"
 #include "op/schedule/schedule.h"
 #include "op/signal/keystore.h"
 #include "op/task/hold.h"
@@ -157,6 +158,8 @@ const struct definition_kind definition_kinds[] = {
     {RECORD_KIND_token_key, NULL, NULL, NULL},
     {RECORD_KIND_lane, is_configured_lane, lanes_equal, apply_lane},
     {RECORD_KIND_lane_share, has_weight, weights_equal, apply_weight},
+    {RECORD_KIND_named_limit, limit_has_bounds, limit_bounds_equal, limit_copy_bounds},
+    {RECORD_KIND_quota, quota_has_bounds, quota_bounds_equal, quota_copy_bounds},
     {RECORD_KIND_registered_task, NULL, NULL, apply_task},
     {RECORD_KIND_task_definition, NULL, NULL, NULL},
     {RECORD_KIND_event_subscription, NULL, NULL, NULL},
