@@ -25,6 +25,7 @@ struct claim *claim_new(struct routed_call *call, enum op_id op, void *args) {
   struct ff_str *queue = ARENA_NEW(&call->arena, struct ff_str);
   *claim = (struct claim){
       .call = call, .op = op, .args = args, .finish = adopt_runs, .queues = {queue, 1}, .max = 1};
+  claim->grants_before = call->shards->permit_grants;
   read_argument(claim, "lane_id", queue, sizeof *queue);
   read_argument(claim, "lane_ids", &claim->queues, sizeof claim->queues);
   read_argument(claim, "kinds", &claim->tasks, sizeof claim->tasks);
@@ -165,7 +166,6 @@ static enum ff_rc after_lookups(struct routed_call *call) {
 enum ff_rc claim_start(struct routed_call *call) {
   struct claim *claim = call->state;
   struct shards *shards = call->shards;
-  claim->grants_before = shards->permit_grants;
   claim_join_group(claim);
   (void)claim_choose_target(claim, fallbacks_of(claim));
   bool is_outage = shards_are_all_down(shards); /* the lookups then return the store's error */

@@ -2,6 +2,7 @@
  * The calls of a worker that concern several of its runs: commands, watches and heartbeats.
  */
 #include "engine/shards/claims.h"
+#include "engine/shards/permits.h"
 #include "engine/shards/split.h"
 
 /* The worker must drop a run whose lease could not be renewed for its whole duration. Repeating
@@ -59,7 +60,7 @@ static enum ff_rc merge_commands(struct routed_call *call) {
   result->steps.count = steps.len / sizeof *result->steps.items;
   result->steps.items = steps.len ? arena_copy(&call->arena, steps.ptr, steps.len) : NULL;
   buffer_fini(&steps);
-  return FF_OK;
+  return route_fetch_step_permits(call, slots, claim->grants_before);
 }
 
 enum ff_rc route_apply_commands(struct routed_call *call) {
