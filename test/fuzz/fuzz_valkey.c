@@ -134,7 +134,7 @@ static void put_execution(const struct valkey_store *s, const struct execution *
   struct buffer row;
   buffer_init(&row);
   buffer_append(&row, "\0\0\0\0\0\0\0\1stamped!", VALKEY_HEADER);
-  valkey_row_encode(&valkey_schema(s)->layouts, RECORD_KIND_execution, x, &row);
+  valkey_row_encode(&valkey_schema(s)->layouts, RECORD_KIND_execution, x, true, &row);
   put_text(row.ptr, row.len);
   buffer_fini(&row);
 }

@@ -5,6 +5,7 @@
  * it names fails, and the server skips everything behind it, the COMMIT too: that is a conflict. A
  * connection that broke when COMMIT may have arrived leaves the outcome unknown.
  */
+#include "record/tag_events.h"
 #include "store/postgres/postgres.h"
 
 /* A statement carries at most so many rows, and about so many bytes. */
@@ -189,6 +190,29 @@ static enum postgres_shape_id events_shape(const struct store_group *g) {
   return shape;
 }
 
+/* The events are encoded in c->out[0]. Returns false if none of them can share a row. */
+static bool add_tag_events(struct postgres_session *c, const struct event *const *events,
+                           uint32_t count) {
+  enum { OID_INT2 = 21 };
+  if (c->store->base.traits.raised_format < TAG_EVENTS_FORMAT) return false;
+  const int16_t *plan = tag_events_plan(events, count, &c->scratch);
+  if (!plan) return false;
+  struct buffer *rows = &c->out[0], *array = &c->out[1];
+  buffer_clear(array);
+  postgres_put_array(array, postgres_row_oid(c, RECORD_KIND_event, POSTGRES_ROW), count);
+  memcpy(rows->ptr, array->ptr, array->len);
+  buffer_clear(array);
+  postgres_put_array(array, OID_INT2, count);
+  for (uint32_t i = 0; i < count; i++) {
+    uint16_t earlier = __builtin_bswap16((uint16_t)plan[i]);
+    postgres_put_i32(array, sizeof earlier);
+    buffer_append(array, &earlier, sizeof earlier);
+  }
+  struct postgres_param params[] = {{array->ptr, array->len}, {rows->ptr, rows->len}};
+  (void)postgres_pipe_add(c, POSTGRES_ST_FIXED(POSTGRES_LOG_TAGS), params, ARRAY_LEN(params));
+  return true;
+}
+
 static void add_events(struct postgres_session *c, const struct store_group *g) {
   struct buffer *b = &c->out[0];
   enum postgres_shape_id shape = events_shape(g);
@@ -198,7 +222,8 @@ static void add_events(struct postgres_session *c, const struct store_group *g) 
   for (uint32_t i = 0; i < g->changes.event_count; i++) {
     postgres_put_row(c, b, RECORD_KIND_event, shape, g->changes.events[i], 0);
     if (++rows < ROWS_MAX && b->len < BYTES_MAX && i + 1 < g->changes.event_count) continue;
-    add_rows(c, RECORD_KIND_event, shape, rows, &head);
+    if (shape != POSTGRES_ROW || !add_tag_events(c, g->changes.events + (i + 1 - rows), rows))
+      add_rows(c, RECORD_KIND_event, shape, rows, &head);
     keep_head(b);
     rows = 0;
   }

@@ -75,5 +75,6 @@ void postgres_columns(struct buffer *out, enum record_kind kind, const char *ali
   if (!l->log) buffer_printf(out, "%s.\"version\",", alias);
   for (unsigned i = 0; i < l->hot_count; i++)
     buffer_printf(out, "%s%s.\"%s\"", i ? "," : "", alias, l->hot[i]->name);
+  if (l->log) buffer_printf(out, ",%s." POSTGRES_EARLIER_TAGS, alias);
   if (record_infos[kind].has_cold) buffer_printf(out, ",%s.\"cold\"", alias);
 }

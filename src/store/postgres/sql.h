@@ -32,6 +32,13 @@ void postgres_horizon_hold(const char *schema, struct buffer *out);
 /* The first half of the keys of such locks. */
 int32_t postgres_horizon_class(const char *schema);
 
+/* ---- tag_events.c ---- */
+#define POSTGRES_EARLIER_TAGS "earlier_tags" /* a column of the table event */
+/* $1 is the result of tag_events_plan, and $2 has all the events. */
+void postgres_tag_events_insert(const char *schema, struct buffer *out);
+/* What follows FROM in the view of events. */
+void postgres_tag_events_source(const char *schema, struct buffer *out);
+
 /* ---- sql.c ---- */
 #define POSTGRES_GUESS_MS 2000 /* a guess of the time may be so far behind when it is proven */
 enum postgres_kind_statement {
@@ -74,6 +81,7 @@ enum postgres_fixed_statement {
   POSTGRES_SUBTREES, /* these three: admission_sql.c */
   POSTGRES_RESERVE,
   POSTGRES_MERGE,
+  POSTGRES_LOG_TAGS,
   POSTGRES_LOG_END,
   POSTGRES_LOG_HORIZON,
   POSTGRES_LOG_READ,

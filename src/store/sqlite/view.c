@@ -6,6 +6,7 @@
  * out. Every connection holds the views in memory, parsed, so they are short, and what only the engine
  * understands has none.
  */
+#include "record/worker_instance.h"
 #include "store/sql.h"
 #include "store/sqlite/connection.h"
 
@@ -70,6 +71,8 @@ static void append_field(enum record_kind kind, const struct field *f, struct bu
   else if (sql_is_time(f))
     buffer_printf(out, "strftime('%%Y-%%m-%%dT%%H:%%M:%%fZ',nullif(%s,0)/1000.0,'unixepoch')",
                   column);
+  else if (field_is_worker_instance(f))
+    buffer_append_c(out, "CAST(" SQL_WORKER_INSTANCE_ID " AS TEXT)"); /* keeps the affinity */
   else buffer_append_c(out, column);
   buffer_printf(out, " AS %s", f->name);
 }

@@ -160,6 +160,9 @@ static inline struct valkey_session *valkey_session_of(struct store_session *s) 
 static inline const struct valkey_schema *valkey_schema(const struct valkey_store *s) {
   return atomic_load(&s->schema);
 }
+static inline bool valkey_is_compact(const struct valkey_store *s) {
+  return s->base.traits.raised_format >= 8;
+}
 /* The server's time when no clock was given. */
 static inline int64_t valkey_clock(const struct valkey_store *s, int64_t server_ms) {
   return s->clock_ms ? s->clock_ms(s->clock_user) : server_ms;

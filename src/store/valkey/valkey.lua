@@ -28,6 +28,7 @@ local function id_of(number) return struct.pack('>I8', number) end
 
 -- Ids and rows in turn, of at most so many events from an id up to the last. Only a log that was
 -- copied has ids without an event; what is left out there stands in gaps: its end, its begin.
+-- The event of a tag may have no row of its own (record/tag_events.h).
 local function events_from(log, gaps, id, count, last, out)
   local first = #out
   while #out - first < 2 * count and id <= last do
@@ -35,18 +36,19 @@ local function events_from(log, gaps, id, count, last, out)
     local to = math.min(id + count - (#out - first) / 2 - 1, id + CHUNK - 1, last)
     for i = id, to do names[#names + 1] = id_of(i) end
     local found = redis.call('HMGET', log, unpack(names))
-    local at = 1
-    while at <= #names and found[at] do
-      out[#out + 1] = names[at]
-      out[#out + 1] = found[at]
-      at = at + 1
+    for i = 1, #names do
+      if found[i] then
+        out[#out + 1] = names[i]
+        out[#out + 1] = found[i]
+      end
     end
-    id = id + at - 1
-    if at <= #names then
-      local gap = redis.call('ZRANGEBYLEX', gaps, '(' .. id_of(id + 1), '+', 'LIMIT', 0, 1)[1]
-      local behind, from = id + 1, nil
-      if gap then behind, from = struct.unpack('>I8I8', gap) end
-      id = gap and from <= id and behind > id and behind or id + 1
+    id = to + 1
+    if not found[#names] then
+      local gap = redis.call('ZRANGEBYLEX', gaps, '(' .. id_of(id), '+', 'LIMIT', 0, 1)[1]
+      if gap then
+        local behind, from = struct.unpack('>I8I8', gap)
+        if from <= to then id = math.max(id, behind) end
+      end
     end
   end
   return out
@@ -94,11 +96,13 @@ local function append(keys, args, at, count, last)
   for from = 1, count, CHUNK / 4 do
     local rows, members = {}, {}
     for i = from, math.min(from + CHUNK / 4 - 1, count) do
-      local id = id_of(last + i)
-      rows[#rows + 1] = id
-      rows[#rows + 1] = args[at + 1]
-      members[#members + 1] = '0'
-      members[#members + 1] = args[at] .. id .. '\0\8'
+      if args[at + 1] ~= '' then
+        local id = id_of(last + i)
+        rows[#rows + 1] = id
+        rows[#rows + 1] = args[at + 1]
+        members[#members + 1] = '0'
+        members[#members + 1] = args[at] .. id .. '\0\8'
+      end
       at = at + 2
     end
     redis.call('HSET', keys[3], unpack(rows))
