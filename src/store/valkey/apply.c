@@ -359,21 +359,23 @@ static void put_events(struct apply *a, struct valkey_words *list) {
 
 /* Writes the watched VALKEY_CLASH, which ends the transaction, when one of them is there. The same command goes
  * into the transaction: a server that refuses this one refuses that too, and so all. */
-static uint32_t put_absences(struct apply *a) {
+static bool put_absences(struct apply *a) {
   struct valkey_session *c = a->c;
   struct ff_str clash = c->store->names.fixed[VALKEY_CLASH];
-  uint32_t count = 0;
-  for (struct valkey_row *row = a->touched; row; row = row->next_touched) {
-    if (!row->unseen) continue;
-    if (!count++) {
-      valkey_word_c(&c->words, "BITOP");
-      valkey_word_c(&c->words, "OR");
-      valkey_word(&c->words, clash.ptr, clash.len);
-    }
+  const struct valkey_row *row = a->touched;
+  while (row && !row->unseen) row = row->next_touched;
+  if (!row && !c->rows.assumed) return false;
+  valkey_word_c(&c->words, "BITOP");
+  valkey_word_c(&c->words, "OR");
+  valkey_word(&c->words, clash.ptr, clash.len);
+  for (; row; row = row->next_touched)
+    if (row->unseen) valkey_word(&c->words, row->key.ptr, row->key.len);
+  for (row = c->rows.assumed; row; row = row->next_assumed)
     valkey_word(&c->words, row->key.ptr, row->key.len);
-  }
-  if (count) valkey_words_flush(&c->words, &c->request);
-  return count > 0;
+  valkey_words_flush(&c->words, &c->request);
+  valkey_command(&c->request, "DEL", clash.ptr, NULL); /* it has a copy of any row that exists */
+  a->before += 2;
+  return true;
 }
 
 /* The server gives up waiting before we give up the connection. */
@@ -524,7 +526,6 @@ static enum ff_rc put_transaction(struct apply *a, struct valkey_words *list, st
   buffer_clear(&c->request);
   a->before = c->hopes ? valkey_alone_guard(c) : 0;
   a->commands = put_absences(a);
-  a->before += a->commands;
   valkey_command(&c->request, "MULTI", NULL);
   if (a->commands) {
     const char *clash = n[VALKEY_CLASH].ptr;

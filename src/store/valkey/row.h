@@ -95,11 +95,13 @@ struct valkey_row {
   uint64_t version;      /* then */
   const void *record;    /* what it becomes; NULL = it goes */
   struct valkey_row *next_touched;
+  struct valkey_row *next_assumed;
 };
 struct valkey_rows {
   struct arena arena;
   struct valkey_row **buckets;
   uint32_t bucket_count, count;
+  struct valkey_row *assumed; /* reported as absent without a load, so the commit must check them */
 };
 void valkey_rows_init(struct valkey_rows *);
 void valkey_rows_fini(struct valkey_rows *);

@@ -116,6 +116,7 @@ struct valkey_store {
   struct valkey_wire *guard; /* keeps engines out (others) */
   struct valkey_line line;
   _Atomic int64_t contended_until_us; /* monotonic (contention.h) */
+  _Atomic int64_t assumes_from_us;    /* monotonic; until then, rows that are likely absent are loaded */
   atomic_bool cannot_merge;
   _Atomic uint32_t slow_fetches; /* consecutive small fetches that took as long as a network does */
 };
