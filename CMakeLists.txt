@@ -225,7 +225,7 @@ function(ff_store_module name)
     return()
   endif()
   ff_module(${name} flowfabric-${name} ${sources} src/store/answer.c src/store/format.c src/store/hints.c src/store/log_cursor.c
-   src/store/mark_value.c src/store/pack.c src/store/recall.c src/store/sql.c)
+   src/store/mark_value.c src/store/pack.c src/store/recall.c src/store/sql.c src/store/btree.c src/store/slab.c)
   target_link_libraries(ff_module_${name} PRIVATE ${ARGN})
 endfunction()
 

@@ -21,6 +21,7 @@ bool postgres_default_is_null(const struct field *f);
 void postgres_default(struct buffer *out, const struct field *f);
 /* A function's argument that names the sequence of event ids. */
 void postgres_event_sequence(const char *schema, struct buffer *out);
+void postgres_sequence(const char *schema, const char *sequence, struct buffer *out);
 /* Keys of advisory locks: writers of events, engines, who migrates. */
 int64_t postgres_lock_key(const char *schema, const char *what);
 
@@ -78,8 +79,12 @@ enum postgres_fixed_statement {
   POSTGRES_PROVE_REST, /* guess.c */
   POSTGRES_PROVE_RANGE,
   POSTGRES_CHANGED, /* one more change of what is counted */
-  POSTGRES_SUBTREES, /* these three: admission_sql.c */
+  POSTGRES_SUBTREES, /* up to POSTGRES_MERGE: admission_sql.c */
   POSTGRES_RESERVE,
+  POSTGRES_TREE_ADVANCE,
+  POSTGRES_TREE_START,
+  POSTGRES_TREE_ADVANCE_OWNED,
+  POSTGRES_TREE_VERIFY,
   POSTGRES_MERGE,
   POSTGRES_LOG_TAGS,
   POSTGRES_LOG_END,
