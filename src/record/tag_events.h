@@ -1,7 +1,7 @@
 /*
  * Lets a store save the events of several tags in one row.
  *
- * A new run has one event for each tag. Those events differ only in their ID and their tag, and each has all the tags in
+ * A new run has one event for each tag. Those events differ only in their ID and their tag, and each has all tags in
  * the field `tags`. A store can therefore save just the last event, with the number of earlier ones. Every event still
  * uses up an ID, so cursors and IDs are the same as with separate rows.
  *

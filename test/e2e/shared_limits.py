@@ -6,6 +6,7 @@ usage: shared_limits.py postgres|valkey [CASE ...]
 
 import collections
 import contextlib
+import itertools
 import os
 import pathlib
 import random
@@ -182,6 +183,34 @@ def a_stalled_claim_holds_only_its_own_run(database, servers):
     assert [task["execution_id"] for task in claim(servers[1], "stalled", 3)] == [runs[0]]
 
 
+def one_busy_engine_is_interrupted_by_another(database, servers):
+    """The large batches make the first engine cache the tree, until the second one changes it."""
+    servers[0].call("set_limit", limit="desk:*", running=1)
+    started, batches, size = [], 2 * SCALE, 24
+    numbers, few_at_once = itertools.count(1), threading.Semaphore(2)
+
+    def run_batch(server, dice):
+        policies = [{"limits": [f"desk:{dice.randrange(500)}"], "share": f"s{n % 3}"} for n in range(size)]
+        submit_many(server, "busy", policies)
+        left = size
+        while left:
+            tasks = next(filter(None, (claim(server, "busy", left, 500) for _ in range(200))), None)
+            assert tasks, "the remaining runs never start"
+            started.extend(task["execution_id"] for task in tasks)
+            server.call("complete_many", items=[{"handle": task["handle"]} for task in tasks])
+            left -= len(tasks)
+
+    def client(_, dice):
+        for _ in range(batches):
+            with few_at_once:
+                run_batch(servers[1 if next(numbers) % 60 == 20 else 0], dice)
+
+    run_clients(database, servers, client)
+    assert len(set(started)) == len(started) == CLIENTS * batches * size
+    assert not claim(servers[1], "busy")
+
+
+POSTGRES_CASES = [a_stalled_claim_holds_only_its_own_run, one_busy_engine_is_interrupted_by_another]
 CASES = [
     a_rate_admits_exactly_its_count,
     shares_follow_their_weights,
@@ -197,7 +226,7 @@ def main():
         check.alone(folder)
         on_postgres = sys.argv[1] == "postgres"
         database = Postgres(work) if on_postgres else Valkey(work)
-        cases = [a_stalled_claim_holds_only_its_own_run, *CASES] if on_postgres else CASES
+        cases = [*POSTGRES_CASES, *CASES] if on_postgres else CASES
         stack.enter_context(running(database))
         servers = [stack.enter_context(serving(database.url, work)) for _ in range(ENGINES)]
         for case in [globals()[name] for name in sys.argv[2:]] or cases:

@@ -35,8 +35,8 @@ static const char replace_views[] =
     "    END;\n"
     "  END LOOP;\n";
 
-/* A new table gets the privileges that a role has on all the existing tables, and likewise a new view or sequence. A privilege on
- * only some of them does not spread. The owner matters if a superuser runs the upgrade. */
+/* A new table gets the privileges that a role has on all the existing tables, and likewise a new view or sequence.
+ * A privilege on only some of them does not spread. The owner matters if a superuser runs the upgrade. */
 static const char adopt_relations[] =
     "  FOR item IN SELECT oid::regclass AS name,relkind,relowner FROM pg_class "
     "WHERE relnamespace=home AND relkind IN ('r','v','c','S') AND oid<>ALL(existing) AND "

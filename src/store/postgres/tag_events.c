@@ -16,8 +16,9 @@ void postgres_tag_events_insert(const char *schema, struct buffer *out) {
   postgres_event_sequence(schema, out);
   buffer_append_c(out, ") AS id FROM l,unnest($1::int2[],$2::");
   postgres_table(out, schema, type, "");
-  buffer_append_c(out, "[]) r(earlier)),ids AS MATERIALIZED (SELECT max(id)-min(id)<count(*) "
-                       "AS consecutive FROM numbered) INSERT INTO ");
+  buffer_append_c(out,
+                  "[]) r(earlier)),ids AS MATERIALIZED (SELECT max(id)-min(id)<count(*) "
+                  "AS consecutive FROM numbered) INSERT INTO ");
   postgres_table(out, schema, "event", "");
   buffer_append_c(out, "(event_id," POSTGRES_EARLIER_TAGS);
   for (unsigned i = 0; i < shape->count; i++) buffer_printf(out, ",\"%s\"", shape->fields[i]->name);
