@@ -182,7 +182,7 @@ static void answer_read(struct world *w) {
   put_execution(w->store, &w->execution);
   PUT("*2\r\n");
   put_event(w->session, &w->event);
-  valkey_event_encode(w->session, &w->event);
+  valkey_event_encode(w->session, &w->event, 0);
   PUT("*1\r\n");
   put_text(w->session->body.ptr, w->session->body.len);
   PUT("*4\r\n:7\r\n:0\r\n");
