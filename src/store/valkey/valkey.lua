@@ -26,29 +26,28 @@ end
 
 local function id_of(number) return struct.pack('>I8', number) end
 
--- Ids and rows in turn, of at most so many events from an id up to the last. Only a log that was
--- copied has ids without an event; what is left out there stands in gaps: its end, its begin.
--- The event of a tag may have no row of its own (record/tag_events.h).
+-- Ids and rows in turn, of at most so many events from an id up to the last. Erased events leave ids
+-- without a row. So does a copied log, whose ranges of such ids stand in gaps: the end, the begin.
 local function events_from(log, gaps, id, count, last, out)
-  local first = #out
-  while #out - first < 2 * count and id <= last do
+  local full, missing = #out + 2 * count, 0
+  while #out < full and id <= last do
     local names = {}
-    local to = math.min(id + count - (#out - first) / 2 - 1, id + CHUNK - 1, last)
+    local to = math.min(id + (full - #out) / 2 + missing - 1, id + CHUNK - 1, last)
     for i = id, to do names[#names + 1] = id_of(i) end
     local found = redis.call('HMGET', log, unpack(names))
-    for i = 1, #names do
-      if found[i] then
-        out[#out + 1] = names[i]
-        out[#out + 1] = found[i]
+    for at = 1, #names do
+      if not found[at] then missing = missing + 1
+      elseif #out < full then
+        out[#out + 1] = names[at]
+        out[#out + 1] = found[at]
       end
     end
-    id = to + 1
-    if not found[#names] then
-      local gap = redis.call('ZRANGEBYLEX', gaps, '(' .. id_of(id), '+', 'LIMIT', 0, 1)[1]
-      if gap then
-        local behind, from = struct.unpack('>I8I8', gap)
-        if from <= to then id = math.max(id, behind) end
-      end
+    id = found[#names] and to + 1 or to
+    if id == to then
+      local gap = redis.call('ZRANGEBYLEX', gaps, '(' .. id_of(id + 1), '+', 'LIMIT', 0, 1)[1]
+      local behind, from = id + 1, nil
+      if gap then behind, from = struct.unpack('>I8I8', gap) end
+      id = gap and from <= id and behind > id and behind or id + 1
     end
   end
   return out
@@ -92,6 +91,7 @@ end
 -- Who watches these learns of every apply (valkey_alone.c).
 local function note_apply(applies, head) redis.call('ZADD', head, redis.call('INCR', applies), 'n') end
 
+-- An empty row uses up its id, because a later row stands for that event (record/tag_events.h).
 local function append(keys, args, at, count, last)
   for from = 1, count, CHUNK / 4 do
     local rows, members = {}, {}
