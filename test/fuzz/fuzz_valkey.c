@@ -140,7 +140,7 @@ static void put_execution(const struct valkey_store *s, const struct execution *
 }
 
 static void put_event(struct valkey_session *c, const struct event *event) {
-  valkey_event_encode(c, event);
+  valkey_event_encode(c, event, 0);
   put_text("\0\0\0\0\0\0\0\7", 8);
   put_text(c->body.ptr, c->body.len);
 }
