@@ -9,6 +9,7 @@
 #include "flowfabric/calendar.h"
 #include "flowfabric/engine.h"
 #include "flowfabric/error.h"
+#include "flowfabric/erase.h"
 #include "flowfabric/events.h"
 #include "flowfabric/flow.h"
 #include "flowfabric/flow_cancel.h"

@@ -174,6 +174,19 @@ func (r *Run[Out]) RequestCancel(ctx context.Context, reason string) error {
 	return r.cancel(ctx, reason, true)
 }
 
+// Erase permanently deletes the run, its descendants and their failure handlers' runs, and frees its key. It needs the
+// scope admin, and can be repeated. If any of those runs, or the parent or flow, is unfinished, nothing is erased and
+// the error has the code execution_not_terminal.
+func (r *Run[Out]) Erase(ctx context.Context) error {
+	const wait = 10 * time.Minute // On SQLite, an erasure reads the whole file.
+	id, err := r.r.committedID(ctx)
+	if err != nil {
+		return err
+	}
+	body := marshalFields(map[string]any{"execution_id": id})
+	return r.r.client.call(ctx, request{path: "/v1/ops/erase_run", body: body, wait: wait}, nil)
+}
+
 func (r *Run[Out]) cancel(ctx context.Context, reason string, ask bool) error {
 	err := r.r.post(ctx, "/cancel", map[string]any{"reason": reason, "ask": ask}, nil)
 	if hasCode(err, "execution_not_active") {

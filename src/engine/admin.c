@@ -205,6 +205,7 @@ enum ff_rc run_scanner_run(struct engine *e, const void *args, void *result,
   if (all || due) out->processed += scan_due(e, run, now, &out->errors);
   if (which == SCANNER_DEPENDENCIES) out->processed += scan_untold_ends(e, &out->errors);
   if (which == SCANNER_PURGE) out->processed += scan_retention(e, now, &out->errors);
+  if (which == SCANNER_PURGE) erasures_resume(e);
   if (cancels) out->processed += scan_cancels(e, true, now, &out->errors);
   if (schedules) out->processed += scan_schedules(e, now, &out->errors);
   if (asked & SCANNER_BIT(SCANNER_EVENTS)) out->processed += scan_events(e, now, &out->errors);

@@ -535,7 +535,8 @@ void call_free_async(struct call *c) {
 
 /* True if the service thread has to run the call. Lock held. */
 static bool assign_deferred(struct engine *e, struct call *c) {
-  if (e->is_remote && call_pools_offer(e, c)) return false;
+  bool may_take_long = e->is_remote || (op_erases(c->op) && !e->options.manual);
+  if (may_take_long && call_pools_offer(e, c)) return false;
   list_push(&e->service.deferred, c);
   return true;
 }

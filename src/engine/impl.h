@@ -15,6 +15,7 @@
 #include "engine/executor/queue.h"
 #include "engine/executor/slots.h"
 #include "engine/background/stats.h"
+#include "engine/composite/erase.h"
 #include "engine/composite/tasks.h"
 #include "engine/executor/waiters.h"
 #include "engine/shards/hooks.h"
@@ -212,6 +213,7 @@ struct engine {
   struct counts counts;
   struct sample sample;
   struct pending_stats stats;
+  _Atomic uint32_t erasures_running;
   _Atomic int64_t newest_run;        /* see op/run/order.h */
   _Atomic int64_t commits_end_until; /* engine_now, when the store is asked again (ping) */
   struct test_clock *clock;          /* NULL: there is none */

@@ -9,6 +9,7 @@
 #define OP_OP_H
 
 #include "flowfabric/flowfabric.h"
+#include "op/erase/steps.h"
 #include "op/execution/idempotency.h"
 #include "op/next.h"
 #include "op/permit/steps.h"
@@ -60,6 +61,11 @@ struct op_info {
   uint32_t args_size, result_size;
 };
 extern const struct op_info op_infos[OP_ALL_COUNT];
+
+/* These operations read a whole SQLite file, which can take minutes. */
+static inline bool op_erases(enum op_id op) {
+  return op == OP_erase_run || op == OP_erase_subject || op == OP_finish_erasures;
+}
 
 /* How long a public operation asks to wait for something to happen; 0: it does not. */
 int64_t op_wait_ms(enum op_id op, const void *args);

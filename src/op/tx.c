@@ -80,6 +80,12 @@ struct uuid tx_mint_uuid(struct tx *tx) {
 
 /* ---- reads ---- */
 
+/* A run that is being erased is absent for every read. Writes see it, because its ID is still taken. */
+static inline bool is_hidden(const struct tx *tx, const struct slot *s) {
+  return tx->run->read_only && s->kind == RECORD_KIND_execution && s->current &&
+         ((const struct execution *)s->current)->erasing;
+}
+
 enum ff_rc tx_get(struct tx *tx, enum record_kind kind, const void *key, const void **out) {
   struct slot *s = overlay_slot(tx->overlay, kind, key);
   *out = NULL;
@@ -89,6 +95,7 @@ enum ff_rc tx_get(struct tx *tx, enum record_kind kind, const void *key, const v
     tx->unreadable = s->unreadable;
     return FF_UNREADABLE;
   }
+  if (is_hidden(tx, s)) return FF_OK;
   *out = s->how == STAGED_NONE ? s->current : s->how == STAGED_DELETE ? NULL : s->staged;
   return FF_OK;
 }
@@ -133,7 +140,7 @@ const void *tx_scan_next_loaded(struct tx_scan *scan) {
     bool live = e->slot->current == e->record;
     if (!live && scan->position == r->first_live) r->first_live++;
     scan->position++;
-    if (!live || e->slot->how != STAGED_NONE) continue;
+    if (!live || e->slot->how != STAGED_NONE || is_hidden(scan->tx, e->slot)) continue;
     scan->served++;
     return e->record;
   }

@@ -113,6 +113,7 @@
 #define F_event_delivery(type, name, flags, words) POSITION(event_delivery, name),
 #define F_event_receipt(type, name, flags, words) POSITION(event_receipt, name),
 #define F_event_listener(type, name, flags, words) POSITION(event_listener, name),
+#define F_erasure(type, name, flags, words) POSITION(erasure, name),
 #define F_subject_run(type, name, flags, words) POSITION(subject_run, name),
 #define F_event_subscription(type, name, flags, words) POSITION(event_subscription, name),
 #define F_kind_key(type, name, flags, words) POSITION(kind_key, name),
@@ -184,6 +185,7 @@ RECORD_KINDS(X)
 #define R_event_delivery(...) ROW(event_delivery, __VA_ARGS__)
 #define R_event_receipt(...) ROW(event_receipt, __VA_ARGS__)
 #define R_event_listener(...) ROW(event_listener, __VA_ARGS__)
+#define R_erasure(...) ROW(erasure, __VA_ARGS__)
 #define R_subject_run(...) ROW(subject_run, __VA_ARGS__)
 #define R_event_subscription(...) ROW(event_subscription, __VA_ARGS__)
 #define R_kind_key(...) ROW(kind_key, __VA_ARGS__)

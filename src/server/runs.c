@@ -213,7 +213,8 @@ static void match_prefix(struct connection *c) {
 static void found(struct connection *c, const struct ff_find_executions_result *r) {
   struct ff_error e;
   if (!r->execution_ids.count) { /* a token that cannot list runs must not guess their ids */
-    if (c->run->sees) match_prefix(c);
+    /* The key of an erased run may be the start of an unrelated ID. */
+    if (c->run->sees && c->run->request.route->name != RUN_erase) match_prefix(c);
     else end_missing(c);
     return;
   }
@@ -406,6 +407,10 @@ static void acted(struct connection *c, const void *result) {
       break;
     case RUN_schedule: run_write_scheduled(&run->body, result); break;
     case RUN_unschedule: run_write_unscheduled(&run->body, result); break;
+    case RUN_erase:
+      buffer_printf(&run->body, "{\"erased\":%u}",
+                    ((const struct ff_erase_run_result *)result)->erased);
+      break;
     case RUN_list: run_write_list(&run->body, result); break;
     case RUN_batch: run_write_batch(&run->body, &run->request, result); break;
     case RUN_counts: run_write_counts(&run->body, result, run->more_hits); break;

@@ -127,6 +127,18 @@ MUST_USE static inline enum ff_rc store_trim_log(struct store_session *session, 
   return rc;
 }
 
+MUST_USE static inline enum ff_rc store_delete_events(struct store_session *session,
+                                                      const uint64_t *ids, uint32_t count,
+                                                      struct ff_error *e) {
+  return store_of(session)->vtable->delete_events(session, ids, count, e);
+}
+
+MUST_USE static inline enum ff_rc store_clear_scratch(struct store_session *session,
+                                                      struct ff_error *e) {
+  const struct store_vtable *vtable = store_of(session)->vtable;
+  return vtable->clear_scratch ? vtable->clear_scratch(session, e) : FF_OK;
+}
+
 MUST_USE static inline enum ff_rc store_restore_log(struct store_session *session,
                                                     const struct event *const *events,
                                                     uint32_t count, uint64_t end,

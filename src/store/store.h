@@ -5,7 +5,8 @@
  * A store knows records, indexes and logs (src/record); it knows nothing of leases, lanes or any
  * operation. It never retries, never sleeps on a caller's behalf except for the medium itself, and
  * knows no time but its clock's; the store's time is made of it in calls.h. Every entry of the vtable
- * but `probe` is mandatory. test/store states this contract as tests; every store passes all of them.
+ * but `probe` and `clear_scratch` is mandatory.
+ * test/store states this contract as tests; every store passes all of them.
  */
 #ifndef STORE_STORE_H
 #define STORE_STORE_H
@@ -152,6 +153,15 @@ struct store_vtable {
   enum ff_rc (*trim_log)(struct store_session *, int64_t before, uint64_t keep, uint32_t limit,
                          uint32_t *removed, struct ff_error *);
 
+  /* Deletes the events with these ids, if they exist. None may be the newest event of the log. Writer
+   * session, outside a transaction. */
+  enum ff_rc (*delete_events)(struct store_session *, const uint64_t *ids, uint32_t count,
+                              struct ff_error *);
+
+  /* Removes the copies of rows that earlier commits have left outside the records. NULL if there are
+   * none. Writer session, outside a transaction. */
+  enum ff_rc (*clear_scratch)(struct store_session *, struct ff_error *);
+
   /* For copies of whole stores: appends events with the ids they carry, ascending and above every id
    * given before; later ones get higher ids still. In an empty log what lies below the first counts
    * as trimmed. No events, in an empty log: all ids up to `end` were given and trimmed. All or
@@ -264,6 +274,9 @@ enum ff_rc store_sqlite_restore(struct store *, struct store *source,
                                 struct ff_error *) MUST_USE;
 /* Is every page and every index as it should be? False too when progress says so. */
 bool store_sqlite_sound(struct store *, store_backup_progress_fn *progress, void *user) MUST_USE;
+/* Removes the bytes of deleted rows from the file and its write-ahead log. It reads the whole file, while reads and
+ * commits continue. store_busy if another process keeps a transaction open. Any thread. */
+enum ff_rc store_sqlite_scrub(struct store *, struct ff_error *) MUST_USE;
 bool store_is_sqlite_file(const struct store *);
 
 /* For stores, when they are opened. */

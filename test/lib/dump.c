@@ -142,7 +142,7 @@ void engine_dump(struct engine *e, struct buffer *out) {
   static const enum index_id whole[] = {
       INDEX_token_key_by_kid,   INDEX_lane_by_id,         INDEX_walk_execution,
       INDEX_idempotency_expiry, INDEX_kind_key_expiry,    INDEX_flow_all,
-      INDEX_cascade_backlog_due, INDEX_walk_shared_policy,
+      INDEX_cascade_backlog_due, INDEX_walk_shared_policy, INDEX_walk_erasure,
       INDEX_pending_cancel_group_due, INDEX_cancel_backlog_due, INDEX_event_by_id,
       INDEX_budget_dedup_expiry, INDEX_limit_by_name, INDEX_walk_queue, INDEX_walk_lane_share,
       INDEX_walk_published_event, INDEX_walk_event_topic, INDEX_walk_event_delivery,

@@ -7,6 +7,7 @@ import random
 import threading
 import time
 
+from . import erasure  # noqa: F401 (registers its scenario)
 from .customer import Customer
 from .scenarios import SCENARIOS
 

@@ -420,6 +420,24 @@ static void each_tag_has_a_cursor(struct world *w) {
   assert_false(read_log(w, cursor, 1).dropped);
 }
 
+static void deleted_events_are_skipped(struct world *w) {
+  append_many(w, 12, CLOCK_START);
+  const struct event **all = read_log(w, log_beginning(w), 100).events;
+  uint64_t ids[8] = {all[0]->event_id, all[10]->event_id};
+  for (uint32_t i = 2; i < 8; i++) ids[i] = all[i]->event_id;
+  for (int repeat = 0; repeat < 2; repeat++) OK(store_delete_events(w->writer, ids, 8, &w->error));
+  OK(store_clear_scratch(w->writer, &w->error));
+  static const int remaining[] = {1, 8, 9, 11};
+  struct log_page page = {.next = log_beginning(w)};
+  for (size_t i = 0; i < ARRAY_LEN(remaining); i++) {
+    page = read_log(w, page.next, 1);
+    assert_int_equal(page.count, 1);
+    assert_int_equal(page.events[0]->event_id, all[remaining[i]]->event_id);
+    assert_false(page.dropped);
+  }
+  assert_int_equal(trim(w, INT64_MAX, 0, 100), 4);
+}
+
 const struct conformance_check checks_log[] = {
     {"each tag has a cursor", each_tag_has_a_cursor, ON_ALL},
     {"order of appending (SU-1, SU-3)", order_of_appending, ON_ALL},
@@ -432,6 +450,7 @@ const struct conformance_check checks_log[] = {
     {"dropped when nothing is left (SU-17)", dropped_when_nothing_is_left, ON_ALL},
     {"ids are never reused (SR-14)", ids_are_never_reused, ON_ALL},
     {"a tailing reader misses nothing (SU-2)", a_tailing_reader_misses_nothing, ON_ALL},
+    {"deleted events are skipped", deleted_events_are_skipped, ON_ALL},
     {"restored events keep their ids", restored_events_keep_their_ids, ON_ALL},
     {"a restored end is the end", a_restored_end_is_the_end, ON_ALL},
     {"refused groups leave no gap (SU-1)", refused_groups_leave_no_gap, ON_ALL},

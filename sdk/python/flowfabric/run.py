@@ -34,6 +34,7 @@ if TYPE_CHECKING:
 R = TypeVar("R")
 T = TypeVar("T")
 ROUND_MS = 20_000  # the duration of one long poll
+ERASE_WAIT_MS = 600_000  # on SQLite, an erasure reads the whole file
 HINT_MS = 5000  # of the first one, after which the log says if no worker is running
 
 log = logging.getLogger("flowfabric")
@@ -288,6 +289,21 @@ class Run(Generic[R]):
     async def acancel(self, reason: str = "", *, ask: bool = False) -> None:
         """The async form of `cancel`."""
         await self._aperform(self._cancel(reason, ask))
+
+    def erase(self) -> None:
+        """Permanently delete the run, its descendants and their `after_failure` runs, with all of their data.
+
+        The run's key becomes free. Erasing the run again succeeds. On a server, this needs the scope `admin`.
+
+        Raises:
+            FlowFabricError: One of those runs, or the run's parent or flow, has not finished. The code is
+                `execution_not_terminal`, and nothing was erased.
+        """
+        self._perform(self._erase())
+
+    async def aerase(self) -> None:
+        """The async form of `erase`."""
+        await self._aperform(self._erase())
 
     def retry(self, from_step: str | None = None, *, from_key: str | None = None, fresh: bool = False) -> None:
         """Start a finished run again under the same ID. Completed steps are skipped, and failed steps run again.
@@ -549,6 +565,9 @@ class Run(Generic[R]):
             raise FlowFabricError(
                 said, code=problem.code, field="run", advice="call run.result() to get its outcome"
             ) from None
+
+    def _erase(self) -> Exchange[None]:
+        yield from call_operation("erase_run", waiting_ms=ERASE_WAIT_MS, execution_id=self.id)
 
     def _retry(self, from_step: str | None, from_key: str | None, fresh: bool) -> Exchange[None]:
         fields = {"from_step": from_step, "from_key": from_key, "fresh": fresh or None, "request_id": uuid.uuid4().hex}

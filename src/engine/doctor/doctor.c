@@ -33,6 +33,7 @@ struct doctor {
   struct engine *e;
   struct arena *arena;
   struct ff_check *check; /* the one that is being made */
+  struct ff_worker_details workers;
   struct find_overdue_result overdue;
   struct ff_lanes lanes;
 };
@@ -362,6 +363,7 @@ static enum ff_rc check_workers(struct doctor *d, struct ff_error *error) {
   struct ff_str first = {0};
   uint32_t deserted = 0;
   TRY(read_step(d->e, OP_list_workers, &args, &found, d->arena, error));
+  d->workers = found.details;
   TRY(count_active_runs(d, (struct ff_str){0}, d->arena, &runs, error));
   struct coverage coverage = {&found, runs.groups, d->overdue.now - LATE_MS};
   for (size_t i = 0; i < d->lanes.count && i < PAGE; i++) {
@@ -377,6 +379,34 @@ static enum ff_rc check_workers(struct doctor *d, struct ff_error *error) {
         TEXT_FMT, deserted, TEXT_ARG(first));
   else SAY(d, ok, "%zu registered; no queue has waited a minute for one", found.workers.count);
   return FF_OK;
+}
+
+/* Both lists are sorted. Returns NULL if they have no name in common. */
+static const struct ff_str *first_common_name(struct ff_strs a, struct ff_strs b) {
+  for (size_t i = 0, k = 0; i < a.count && k < b.count;) {
+    int order = text_compare(a.items[i], b.items[k]);
+    if (!order) return &a.items[i];
+    if (order < 0) i++;
+    else k++;
+  }
+  return NULL;
+}
+
+static void warn_of_shared_task(struct doctor *d) {
+  for (size_t i = 0; i < d->workers.count; i++) {
+    const struct ff_worker_detail *a = &d->workers.items[i];
+    for (const struct ff_worker_detail *b = d->workers.items; a->app.len && b < a; b++) {
+      if (!b->app.len || text_equal(a->app, b->app)) continue;
+      const struct ff_str *task = first_common_name(a->tasks, b->tasks);
+      if (!task) continue;
+      SAY(d, warn,
+          TEXT_FMT "; the apps \"" TEXT_FMT "\" and \"" TEXT_FMT "\" both define the task \""
+          TEXT_FMT "\" and take each other's runs; rename one task, unless it is moving between "
+          "the apps",
+          TEXT_ARG(d->check->detail), TEXT_ARG(b->app), TEXT_ARG(a->app), TEXT_ARG(*task));
+      return;
+    }
+  }
 }
 
 /* Schedules that outlived their task fire for ever, and nothing executes their runs. */
@@ -397,6 +427,7 @@ static enum ff_rc check_tasks(struct doctor *d, struct ff_error *error) {
         schedules.orphaned.count, TEXT_ARG(schedules.orphaned.items[0]));
   else SAY(d, ok, "%zu registered, %zu paused", found.tasks.count, paused);
   if (paused) d->check->status = FF_check_status_warn;
+  warn_of_shared_task(d);
   return FF_OK;
 }
 

@@ -93,6 +93,17 @@ static enum ff_rc catch_up(struct engine *e, struct ff_error *error) {
   return FF_OK;
 }
 
+enum ff_rc search_erase(struct engine *e, struct ff_error *error) {
+  struct search *s = e->search;
+  if (!search_file_exists(s->path)) return FF_OK;
+  pthread_mutex_lock(&s->lock);
+  enum ff_rc rc = open_index(e, error);
+  if (rc == FF_OK) rc = follower_remove_deleted(&s->follower, error);
+  if (rc == FF_OK) rc = search_scrub(s->follower.file, error);
+  pthread_mutex_unlock(&s->lock);
+  return rc;
+}
+
 /* ---- what is asked for ---- */
 
 struct question {
@@ -224,7 +235,7 @@ struct answer {
 
 static bool suits(const struct question *q, const struct execution *x) {
   const struct ff_search_args *a = &q->args;
-  return x && q->states >> execution_public_state(x) & 1 &&
+  return x && !x->erasing && q->states >> execution_public_state(x) & 1 &&
          (!text_present(a->lane_id) || text_equal(a->lane_id, x->lane_id)) &&
          (!text_present(a->execution_kind) || text_equal(a->execution_kind, x->execution_kind));
 }

@@ -31,7 +31,7 @@ enum ff_rc child_mark_cleared(struct tx *tx, const struct step *s) {
 
 bool child_restarts(const struct execution *child, bool step_is_repeated) {
   bool cleared = step_is_repeated || child->parent_generation & CHILD_CLEARED;
-  return uuid_is_nil(child->parent_id) ||
+  return uuid_is_nil(child->parent_id) || child->erasing ||
          (cleared && child->terminal_outcome == FF_terminal_outcome_success);
 }
 

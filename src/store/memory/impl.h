@@ -206,6 +206,8 @@ enum ff_rc memory_read_log(struct store_session *, struct arena *, struct ff_byt
                            struct ff_bytes *next, bool *dropped, struct ff_error *);
 enum ff_rc memory_restore_log(struct store_session *, const struct event *const *events,
                               uint32_t count, uint64_t end, struct ff_error *);
+enum ff_rc memory_delete_events(struct store_session *session, const uint64_t *ids,
+                                uint32_t count, struct ff_error *e);
 enum ff_rc memory_trim_log(struct store_session *, int64_t before, uint64_t keep, uint32_t limit,
                            uint32_t *removed, struct ff_error *);
 

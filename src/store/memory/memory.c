@@ -253,6 +253,7 @@ static const struct store_vtable memory_vtable = {
     .apply = memory_apply,
     .read_log = memory_read_log,
     .trim_log = memory_trim_log,
+    .delete_events = memory_delete_events,
     .restore_log = memory_restore_log,
     .others = memory_others,
     .room = store_unlimited,

@@ -195,3 +195,25 @@ enum ff_rc postgres_restore_log(struct store_session *session, const struct even
   postgres_rollback(c);
   return rc;
 }
+
+enum ff_rc postgres_delete_events(struct store_session *session, const uint64_t *ids,
+                                  uint32_t count, struct ff_error *e) {
+  struct postgres_session *c = postgres_session_of(session);
+  struct buffer *array = &c->out[0];
+  INVARIANT(c->writer && !c->in_transaction);
+  TRY(postgres_session_ready(c, e));
+  buffer_clear(array);
+  postgres_put_array(array, 20 /* int8 */, count);
+  for (uint32_t i = 0; i < count; i++) {
+    postgres_put_i32(array, 8);
+    postgres_put_i64(array, (int64_t)ids[i]);
+  }
+  struct postgres_param param = {array->ptr, array->len};
+  postgres_pipe_begin(c);
+  (void)postgres_pipe_add(c, POSTGRES_ST_FIXED(POSTGRES_LOG_DELETE), &param, 1);
+  enum ff_rc rc = postgres_pipe_run(c) ? FF_OK : failure(c, "delete events", e);
+  bool lost = c->pipe.lost;
+  postgres_pipe_clear(c);
+  if (lost) postgres_session_drop(c);
+  return rc;
+}

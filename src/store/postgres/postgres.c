@@ -103,6 +103,7 @@ static const struct store_vtable vtable = {
     .apply = postgres_apply,
     .read_log = postgres_read_log,
     .trim_log = postgres_trim_log,
+    .delete_events = postgres_delete_events,
     .restore_log = postgres_restore_log,
     .others = postgres_others,
     .room = postgres_room,

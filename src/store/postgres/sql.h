@@ -91,6 +91,7 @@ enum postgres_fixed_statement {
   POSTGRES_LOG_HORIZON,
   POSTGRES_LOG_READ,
   POSTGRES_LOG_TRIM,
+  POSTGRES_LOG_DELETE,
   POSTGRES_LOG_RESTORE,
   POSTGRES_LOG_RESUME, /* ids go on behind those that were restored */
   POSTGRES_FIXED_STATEMENTS

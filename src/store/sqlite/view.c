@@ -30,6 +30,7 @@ bool sqlite_has_view(enum record_kind kind) {
     case RECORD_KIND_cancel_backlog:
     case RECORD_KIND_pending_cancel:
     case RECORD_KIND_budget_dedup:
+    case RECORD_KIND_erasure:
     case RECORD_KIND_submission:
     case RECORD_KIND_published_event:
     case RECORD_KIND_event_topic:

@@ -138,3 +138,38 @@ enum ff_rc valkey_restore_log(struct valkey_session *c, const struct event *cons
                    "%s: the event log already has ids above %llu; restore into an empty store",
                    c->store->target.shown, (unsigned long long)(count ? events[0]->event_id : end));
 }
+
+/* ---- erasing ---- */
+
+enum ff_rc valkey_delete_events(struct store_session *session, const uint64_t *ids,
+                                uint32_t count, struct ff_error *e) {
+  struct valkey_session *c = valkey_session_of(session);
+  int64_t ignored;
+  valkey_line_enter(c);
+  enum ff_rc rc = valkey_session_ready(c, e);
+  if (!rc) {
+    arena_reset(&c->scratch);
+    valkey_log_call(c->store, VALKEY_DELETE_EVENTS, &c->words);
+    for (uint32_t i = 0; i < count; i++) valkey_word_id(&c->words, ids[i]);
+    rc = change_log(c, "delete events", &ignored, e);
+  }
+  valkey_line_leave(c, !rc);
+  return rc;
+}
+
+/* BITOP copies a row to VALKEY_CLASH when a commit wrongly assumes that the row is absent (apply.c). */
+enum ff_rc valkey_clear_scratch(struct store_session *session, struct ff_error *e) {
+  struct valkey_session *c = valkey_session_of(session);
+  struct ff_str clash = c->store->names.fixed[VALKEY_CLASH];
+  int64_t ignored;
+  valkey_line_enter(c);
+  enum ff_rc rc = valkey_session_ready(c, e);
+  if (!rc) {
+    arena_reset(&c->scratch);
+    valkey_word_c(&c->words, "DEL");
+    valkey_word(&c->words, clash.ptr, clash.len);
+    rc = change_log(c, "delete a scratch key", &ignored, e);
+  }
+  valkey_line_leave(c, !rc);
+  return rc;
+}

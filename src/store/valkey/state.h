@@ -33,6 +33,7 @@ enum valkey_function {
   VALKEY_RESERVE_RUNS,
   VALKEY_READ_SUBTREES,
   VALKEY_APPLY_MERGED,
+  VALKEY_DELETE_EVENTS,
   VALKEY_FUNCTIONS
 };
 struct valkey_library {

@@ -196,6 +196,19 @@ local function trim_log(keys, args)
   return removed
 end
 
+-- keys: as of trim_log; args: the ids
+local function delete_events(keys, args)
+  for _, id in ipairs(args) do
+    local row, member = redis.call('HMGET', keys[2], id)[1], id .. '\0\8'
+    if row then
+      redis.call('HDEL', keys[2], id)
+      redis.call('ZREM', keys[5], string.sub(row, 11, 10 + struct.unpack('>H', row, 9)) .. member)
+      for k = 6, #keys do redis.call('ZREM', keys[k], member) end
+    end
+  end
+  return 1
+end
+
 -- Appends events with the ids they carry; without any, ids go on behind the end. In an empty log what
 -- lies below the first, or up to the end, counts as trimmed.
 -- keys: as of trim_log, the count of applies and the number of the last one

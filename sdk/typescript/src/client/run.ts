@@ -19,6 +19,7 @@ import { clearTimeout, setTimeout } from "./timers.js";
 import { checkOptions, type Duration, durationText, optionalMs } from "./values.js";
 import { type RunSnapshot, watchRun } from "./watch.js";
 
+const ERASE_WAIT_MS = 600_000; // On SQLite, an erasure reads the whole file.
 const POLL_MS = 20_000;
 const FIRST_POLL_MS = 5000;
 const LAST_RESPONSE_MS = 2000; // how long after a timeout the last response may still arrive
@@ -147,6 +148,16 @@ export class Run<out Result = unknown, Signals = AnySignals, out Event = unknown
     await this.#connection.post(await this.#path("/cancel"), { reason, ...options }).catch(async (error: unknown) => {
       if (!hasCode(error, "execution_not_active") || (await this.describe()).status !== "cancelled") throw error;
     });
+  }
+
+  /**
+   * Permanently deletes the run, its descendants and their `afterFailure` runs, and frees its key. It needs the scope
+   * `admin`. If any of those runs, or the parent or flow, is unfinished, it throws `execution_not_terminal`.
+   */
+  async erase(): Promise<void> {
+    await this.#path(""); // A run from a transaction gets its final ID here.
+    const body = JSON.stringify({ execution_id: this.id });
+    await this.#connection.call({ path: "/v1/ops/erase_run", body, waitMs: ERASE_WAIT_MS });
   }
 
   /** Starts a finished run again. It reuses its completed steps, except those from `fromStep` on, or all if `fresh`. */
