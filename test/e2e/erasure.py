@@ -20,7 +20,7 @@ from unittest import mock
 
 from flowfabric import App, Task
 from http_api import ALL_SCOPES, Server, wait_for
-from marked_workload import TIMEOUT, Workload
+from marked_workload import SCHEDULE, TIMEOUT, Workload
 from private_servers import Postgres, Valkey, ff_output, run_cases, running
 from store_dumps import Dump, dump_files, dump_postgres, dump_valkey, find_markers
 
@@ -31,8 +31,9 @@ SQLITE = "sqlite:app.db"
 
 
 @contextlib.contextmanager
-def serving(work: pathlib.Path, url: str = SQLITE, **environment: str) -> Iterator[Server]:
-    server = Server(work, url, FF_SEARCH="payloads", **environment)
+def serving(work: pathlib.Path, url: str = SQLITE, resume_interval_s: int = 0) -> Iterator[Server]:
+    """By default, no background pass helps an erasure along."""
+    server = Server(work, url, FF_SEARCH="payloads", FF_RETENTION_TRIMMER_INTERVAL_S=str(resume_interval_s))
     try:
         wait_for(lambda: server.request("GET", "/readyz").status == 200)
         yield server
@@ -84,7 +85,7 @@ def check_erasure(workload: Workload, servers: list[Server], dump: Callable[[], 
     for each in servers:
         wait_for(lambda each=each: search(each, workload.mark("result")))
 
-    app_of(server).unschedule(workload.mark("schedulename"))
+    app_of(server).unschedule(SCHEDULE)
     assert erase(server, "--subject", workload.mark("subject")) == {"erased": int(workload.has_format_8)}
     erase(server, "--tag", f"customer={workload.mark('tag')}", "--yes")
     left = find_markers(dump(), [*markers, workload.prefix])
@@ -100,12 +101,12 @@ def check_shared_store(work: pathlib.Path, url: str, dump: Callable[[], Dump]) -
     with serving(work, url) as first, serving(work, url) as second:
         bystander = cancelled_run(first, input="bystander", tags={"customer": "other"})
         workload = Workload(app_of(first))
-        workload.run()
+        runs = workload.run()
         check_erasure(workload, [second, first], dump)
         assert [run["id"] for run in first.ok("GET", "/v1/runs")["runs"]] == [bystander]
         assert len(first.operation("subscribe_completion", from_start=True, limit=100)["events"]) == 1
-        workload = Workload(app_of(first))  # the same keys, on the engine that has cached them
-        assert all(run.status != "queued" for run in workload.run())
+        again = Workload(app_of(first)).run()  # the same keys, on the engine that has cached them
+        assert not {run.id for run in again} & {run.id for run in runs}
 
 
 def sqlite(work: pathlib.Path) -> None:
@@ -145,7 +146,7 @@ def valkey(work: pathlib.Path) -> None:
     database = Valkey(work)
     with running(database):
         check_shared_store(work, database.url, lambda: dump_valkey(database))
-        with serving(work, database.url, FF_RETENTION_TRIMMER_INTERVAL_S="0") as server:
+        with serving(work, database.url) as server:
             server.operation("erase_run", execution_id=cancelled_run(server), defer=True)
             assert database.ask("SET {ff}/clash copyofarow") == "+OK\r\n"  # as after a duplicate insert
             server.operation("finish_erasures")
@@ -191,7 +192,7 @@ def rebalanced_pages(work: pathlib.Path) -> None:
 
 
 def blocked_by_a_reader_and_killed(work: pathlib.Path) -> None:
-    with serving(work, FF_RETENTION_TRIMMER_INTERVAL_S="1") as server:
+    with serving(work, resume_interval_s=1) as server:
         run = cancelled_run(server, input="private")
         with contextlib.closing(sqlite3.connect(f"file:{work}/app.db?mode=ro", uri=True)) as reader:
             wait_for(lambda: reader.execute("SELECT 1 FROM execution").fetchall())

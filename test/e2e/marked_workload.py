@@ -25,7 +25,8 @@ LABELS = [
 ]
 # These need store format 8.
 NEWER_VALUES = ["exposed", "request", "reply", "rejection", "event", "handlerresult", "scheduleinput"]
-NEWER_LABELS = ["subject", "eventkey", "requestkey", "schedulename", "derivedlimit"]
+NEWER_LABELS = ["subject", "eventkey", "requestkey", "derivedlimit"]
+SCHEDULE = "reminder"  # not a marker, because audit records keep the names of schedules
 TIMEOUT = "120s"
 
 
@@ -171,7 +172,7 @@ class Workload:
             self.app.publish("checked_out", mark("event"), subject=mark("subject"), key=mark("eventkey"))
             run.result(TIMEOUT)
             reminder = self.app.remote("remind").options(tags=self.tags).call(text=mark("scheduleinput"))
-            self.app.schedule(mark("schedulename"), "0 0 29 2 *", reminder)
+            self.app.schedule(SCHEDULE, "0 0 29 2 *", reminder)
             return [run]
 
         return scenario

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import socket
 from typing import IO, TYPE_CHECKING, Any
 
@@ -17,7 +18,12 @@ READ_COMMANDS = {b"string": [b"GET"], b"hash": [b"HGETALL"], b"zset": [b"ZRANGE"
 
 def dump_files(folder: pathlib.Path) -> Dump:
     """Read every file in the folder."""
-    return {file.name: file.read_bytes() for file in folder.iterdir() if file.is_file()}
+    dump: Dump = {}
+    for file in folder.iterdir():
+        if file.is_file():
+            with contextlib.suppress(FileNotFoundError):  # a journal that was just deleted
+                dump[file.name] = file.read_bytes()
+    return dump
 
 
 def dump_postgres(postgres: Postgres) -> Dump:
