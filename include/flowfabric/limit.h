@@ -105,7 +105,7 @@ struct ff_list_limits_result {
   struct ff_str next_cursor; /* absent = the last page */
 };
 FF_OPERATION(list_limits, .summary = "Lists named limits and their current usage", .class = "read",
-             .scopes = "read", .route = "custom");
+             .scopes = "read", .route = "all");
 
 /*
  * Sets the weight of a share: the number of turns that it gets for each turn of a share with the default weight.

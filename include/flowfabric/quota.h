@@ -121,7 +121,7 @@ struct ff_read_quota_policy_limits_result {
 FF_OPERATION(read_quota_policy_limits,
              .summary = "Returns the limits of a quota and the slots in use", .class = "read",
              .scopes = "read", .required = "quota_policy_id", .outcomes = "none ok",
-             .route = "custom");
+             .route = "all");
 
 /* The quotas that are defined, as list_budgets lists budgets (doc/guides/operations.md, QP-5). Errors:
  * invalid_input. */
@@ -156,7 +156,7 @@ struct ff_list_quota_policies_result {
   struct ff_full_windows full_windows; /* of the quotas of this page */
 };
 FF_OPERATION(list_quota_policies, .summary = "Lists quotas", .class = "read", .scopes = "read",
-             .route = "custom");
+             .route = "all");
 
 /* Does for the quotas of a partition what time has made due, and counts their slots again.
  * partition: `{q:N}`. At most 100 quotas a call, behind cursor, a policy id; next_cursor absent = all

@@ -372,7 +372,7 @@ struct ff_engine_stats_result {
   struct ff_pairs stats;
 };
 FF_OPERATION(engine_stats, .summary = "Returns the internal counters of this engine",
-             .class = "admin", .runs_in = "engine", .scopes = "read", .route = "custom");
+             .class = "admin", .runs_in = "engine", .scopes = "read", .route = "all");
 
 struct ff_check {
   struct ff_str name FF_ALWAYS;
@@ -394,7 +394,7 @@ struct ff_doctor_result {
   struct ff_checks checks;
 };
 FF_OPERATION(doctor, .summary = "Runs health checks on the store and its workload",
-             .class = "admin", .runs_in = "engine", .scopes = "read admin", .route = "custom");
+             .class = "admin", .runs_in = "engine", .scopes = "read admin", .route = "all");
 
 #ifdef __cplusplus
 }

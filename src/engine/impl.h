@@ -220,6 +220,7 @@ struct engine {
   struct search *search;
   struct shards *router; /* set in the front of a sharded store, which borrows home's store */
   struct shard *shard;   /* set in its members */
+  struct engine *viewed_home; /* set in its view (shards/view.h) */
 };
 
 /* ---- engine.c ---- */
@@ -355,6 +356,7 @@ enum ff_rc subscribe_begin(struct engine *, struct call *, struct ff_error *) MU
 enum ff_rc subscribe_look(struct engine *, struct call *, bool *over, struct ff_error *) MUST_USE;
 struct ff_str subscribe_position(const struct call *); /* a cursor */
 void subscribe_end(struct call *);
+void subscribe_note_skipped(struct engine *, const struct ff_error *why); /* a corrupt event */
 
 /* ---- scan.c ---- */
 enum scanner_id {
@@ -516,6 +518,7 @@ void time_args_move(const struct engine *, enum op_id, void *args);
 void time_result(const struct engine *, enum op_id, void *result);
 
 /* Direct composites (admin.c, doctor.c, retention.c). */
+enum { TRIM_BATCH_DEFAULT = 20 };
 enum ff_rc trim_retention_run(struct engine *, const void *args, void *result,
                               struct ff_error *) MUST_USE;
 enum ff_rc capabilities_run(struct engine *, const void *args, void *result,

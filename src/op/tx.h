@@ -189,6 +189,7 @@ const void *tx_next_staged(const struct tx *, enum record_kind, uint32_t *positi
 
 /* ---- declaring: what can be read off the arguments, loaded before the first run ---- */
 struct declare;
+const struct op_config *declare_config(const struct declare *);
 void declare_get(struct declare *, enum record_kind, const void *key);
 /* For a row that usually doesn't exist. Some stores then check that in the commit instead of loading it. */
 void declare_get_absent(struct declare *, enum record_kind, const void *key);
@@ -278,6 +279,7 @@ TX_KIND(quota_admission)
 TX_KIND(published_event)
 TX_KIND(event_topic)
 TX_KIND(event_delivery)
+TX_KIND(event_relay)
 TX_KIND(event_receipt)
 TX_KIND(event_listener)
 TX_KIND(subject_run)

@@ -111,6 +111,7 @@
 #define F_published_event(type, name, flags, words) POSITION(published_event, name),
 #define F_event_topic(type, name, flags, words) POSITION(event_topic, name),
 #define F_event_delivery(type, name, flags, words) POSITION(event_delivery, name),
+#define F_event_relay(type, name, flags, words) POSITION(event_relay, name),
 #define F_event_receipt(type, name, flags, words) POSITION(event_receipt, name),
 #define F_event_listener(type, name, flags, words) POSITION(event_listener, name),
 #define F_erasure(type, name, flags, words) POSITION(erasure, name),
@@ -183,6 +184,7 @@ RECORD_KINDS(X)
 #define R_published_event(...) ROW(published_event, __VA_ARGS__)
 #define R_event_topic(...) ROW(event_topic, __VA_ARGS__)
 #define R_event_delivery(...) ROW(event_delivery, __VA_ARGS__)
+#define R_event_relay(...) ROW(event_relay, __VA_ARGS__)
 #define R_event_receipt(...) ROW(event_receipt, __VA_ARGS__)
 #define R_event_listener(...) ROW(event_listener, __VA_ARGS__)
 #define R_erasure(...) ROW(erasure, __VA_ARGS__)

@@ -99,6 +99,9 @@ struct store_use {
   char eviction[32];    /* the policy by which the server may delete our records, or "" */
   const char *risk;     /* what it may lose as it is set up, or NULL */
   char slowdown[256];   /* what is making it slower, or "" */
+  char node[272];       /* in a cluster: the address of its primary; else "" */
+  uint32_t slot;        /* in a cluster: its hash slot */
+  uint32_t primaries;   /* in a cluster: how many there are */
 };
 
 /* What a store knows about the cause of one of its errors. */

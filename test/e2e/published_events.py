@@ -1,6 +1,6 @@
 """Published events through HTTP, the worker protocol and ff. FF_SOAK selects the full sizes.
 
-usage: published_events.py STORE [CHECK...]     STORE is sqlite, postgres or valkey
+usage: published_events.py STORE [CHECK...]     STORE is sqlite, postgres, valkey or sharded
 """
 
 from __future__ import annotations
@@ -386,6 +386,8 @@ def main(kind: str, *names: str) -> None:
         work.chmod(0o755)
         check.alone(folder)
         database = None if kind == "sqlite" else Postgres(work) if kind == "postgres" else Valkey(work)
+        if database and kind == "sharded":
+            database.url += "?shards=3"
         with running(database) if database else contextlib.nullcontext():
             for one in checks:
                 try:

@@ -71,7 +71,7 @@ struct page {
   bool dropped;
 };
 
-static void note_event(struct engine *e, const struct ff_error *why) {
+void subscribe_note_skipped(struct engine *e, const struct ff_error *why) {
   uint32_t noted = unreadable_note(e, why);
   e->unreadable.events += noted;
   metric_add(METRIC_unreadable_events, 0, 0, noted);
@@ -84,7 +84,7 @@ static bool pass_over(struct engine *e, const struct ff_error *why, struct arena
   uint64_t event_id;
   if (!row || !parse_u64(ff_text(row), &event_id) || !event_id) return false;
   *from = log_cursor_mint(arena, e->store->traits.backend, event_id);
-  note_event(e, why);
+  subscribe_note_skipped(e, why);
   return true;
 }
 
@@ -161,8 +161,20 @@ static enum ff_rc read_rare(struct engine *e, const struct call *call, struct ar
   reader_give(e, session);
   if (rc != FF_OK) service_waited(e, began_us, error);
   for (uint32_t i = 0; rc == FF_OK && i < scan.unreadable_count; i++)
-    note_event(e, scan.unreadable[i]);
+    subscribe_note_skipped(e, scan.unreadable[i]);
   return rc;
+}
+
+/* The cursor after each event of a sharded store's page. NULL for other stores. */
+static const struct ff_bytes *sharded_cursors(const struct page *page, struct arena *arena) {
+  if (!log_cursor_is_sharded(page->next.len)) return NULL;
+  struct ff_bytes *cursors = ARENA_ARRAY(arena, struct ff_bytes, page->count + 1);
+  struct ff_bytes cursor = page->next;
+  for (uint32_t i = page->count; i-- > 0;) {
+    cursors[i] = cursor;
+    cursor = log_cursor_rewind(arena, cursor, page->events[i]->event_id);
+  }
+  return cursors;
 }
 
 /* Every item begins with its cursor. What lies behind the last one that fits is left to the next
@@ -172,12 +184,14 @@ static void view_page(struct engine *e, struct call *call, const struct page *pa
   size_t size = feed_item_size(call->op);
   char *items = arena_alloc(arena, size * (page->count + 1));
   struct ff_bytes last = page->next;
+  const struct ff_bytes *cursors = sharded_cursors(page, arena);
   uint32_t i = 0;
   for (; i < page->count && view->events.count < call->feed->args.limit; i++) {
     char *item = items + size * view->events.count;
     if (!feed_view(call->op, &call->feed->args.filter, page->events[i], arena, item)) continue;
     struct ff_bytes cursor =
-        log_cursor_mint(arena, e->store->traits.backend, page->events[i]->event_id);
+        cursors ? cursors[i]
+                : log_cursor_mint(arena, e->store->traits.backend, page->events[i]->event_id);
     memcpy(item, &cursor, sizeof cursor);
     view->events.count++;
     last = cursor;

@@ -441,7 +441,7 @@ static void sent(void *user) {
 
 static bool answers_somebody(const struct batch *b) {
   for (const struct call *c = b->calls.first; c; c = c->next)
-    if (!c->internal && !c->waits) return true;
+    if (c->acknowledges || (!c->internal && !c->waits)) return true;
   return false;
 }
 

@@ -52,6 +52,7 @@ static const struct shard_duty {
   void (*run)(struct shard *shard);
 } duties[] = {
     {offsetof(struct shard, probe_at), probe},
+    {offsetof(struct shard, relays.due_at), relay_run},
     {offsetof(struct shard, copy_at), definitions_check},
     {offsetof(struct shard, exchange_at), permits_exchange},
     {offsetof(struct shard, heartbeat_at), permits_heartbeat},

@@ -14,6 +14,8 @@ struct shards;
 struct engine *engine_front(struct engine *e);
 /* Member 0 to config.shard_count of the engine's store. An ordinary engine is its only member. */
 struct engine *shards_member(const struct engine *e, uint32_t index);
+/* The members that a view reads. NULL after the last, and for any other engine. */
+struct engine *view_member(const struct engine *e, uint32_t index);
 
 /* Steps of engine_boot. If there is a layout, reading it makes the engine home. */
 enum ff_rc shards_create_layout(struct engine *e, struct ff_error *error) MUST_USE;

@@ -3,6 +3,7 @@
  */
 #include "engine/shards/claims.h"
 #include "engine/shards/permits.h"
+#include "engine/shards/view.h"
 #include "store/calls.h"
 #include "store/format.h"
 
@@ -67,6 +68,7 @@ static struct shards *new_shards(struct engine *home) {
     shard->engine = i < shards->count ? new_shard_engine(home, i) : home;
     permits_open(shard);
     shard->engine->shard = shard;
+    shard->relays.due_at = relay_first_due_at(home, i);
   }
   return shards;
 }
@@ -78,6 +80,7 @@ static enum ff_rc start_members(struct shards *shards, struct ff_str url, struct
   for (uint32_t i = 0; i < shards->count && is_writable; i++)
     TRY(shard_copy_definitions(&shards->members[i], error));
   for (uint32_t i = 0; i <= shards->count; i++) TRY(engine_start(shards->members[i].engine, error));
+  TRY(view_open(shards, error));
   for (uint32_t i = 0; i <= shards->count; i++) TRY(shard_start_duties(&shards->members[i], error));
   return FF_OK;
 }
@@ -96,6 +99,7 @@ enum ff_rc shards_open(struct engine *home, struct ff_str url, struct engine **f
 /* A batch that is loaded goes first, so that every other step may call any member and block. */
 bool shards_step(struct shards *shards, int64_t now) {
   uint32_t members = shards->count + 1;
+  shards->view.engine->step_now = now;
   for (uint32_t i = 0; i < members; i++) shards->members[i].engine->step_now = now;
   for (uint32_t i = 0; i < members; i++) {
     struct engine *e = shards->members[i].engine;
@@ -106,7 +110,7 @@ bool shards_step(struct shards *shards, int64_t now) {
     struct shard *shard = &shards->members[shards->next_step++ % members];
     if (engine_step(shard->engine, now) || shard_run_duty(shard)) return true;
   }
-  return false;
+  return engine_step(shards->view.engine, now);
 }
 
 /* ---- closing ---- */
@@ -132,6 +136,7 @@ static void stop_threads(struct shards *shards) {
   claim_waits_stop(shards);
   for (uint32_t i = 0; i <= shards->count; i++) background_stop(&shards->members[i].thread);
   for (uint32_t i = 0; i < shards->count; i++) permits_finish(&shards->members[i]);
+  view_close(shards);
   for (uint32_t i = 0; i <= shards->count; i++) {
     struct engine *e = shards->members[i].engine;
     background_stop(e->is_remote ? &e->service.scanner : &e->service.thread);
@@ -141,11 +146,13 @@ static void stop_threads(struct shards *shards) {
 
 void shards_close(struct shards *shards) {
   if (!shards->front->options.manual) stop_threads(shards);
+  else view_close(shards);
   for (uint32_t i = 0; i <= shards->count; i++) {
     struct engine *e = shards->members[i].engine;
     if (e->listening) e->store->vtable->unlisten(e->store, e);
     e->listening = false;
     e->shard = NULL;
+    arena_fini(&shards->members[i].relays.arena);
   }
   for (uint32_t i = 0; i <= shards->count; i++) engine_close(shards->members[i].engine);
   for (uint32_t i = 0; i <= shards->count; i++) permits_close(&shards->members[i]);

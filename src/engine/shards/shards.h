@@ -10,6 +10,7 @@
 #define ENGINE_SHARDS_SHARDS_H
 
 #include "engine/impl.h"
+#include "engine/shards/relay.h"
 #include "op_routes.h" /* generated: OP_ROUTES */
 #include "store/shard_layout.h"
 
@@ -21,6 +22,7 @@ struct shard {
   struct shards *shards;
   struct engine *engine;
   uint32_t index; /* shards.count for home */
+  struct relay_pass relays;
   /* Engine times. INT64_MAX means never. */
   _Atomic int64_t down_since, probe_at;
   _Atomic int64_t copy_at;
@@ -34,6 +36,7 @@ struct shards {
   struct shard members[SHARDS_MAX + 1]; /* the shards, and then home */
   struct shard *home;
   _Atomic uint32_t permit_steps, permit_grants, budget_notices; /* counted by permits.c */
+  struct shard view; /* not a member, but a part can be sent to it (view.h) */
   _Atomic uint32_t next_placement;
   _Atomic uint32_t busy_calls; /* routed writes that are not suspended, for the test clock */
   uint32_t next_step;          /* of a manual engine */

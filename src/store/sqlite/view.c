@@ -35,6 +35,7 @@ bool sqlite_has_view(enum record_kind kind) {
     case RECORD_KIND_published_event:
     case RECORD_KIND_event_topic:
     case RECORD_KIND_event_delivery:
+    case RECORD_KIND_event_relay:
     case RECORD_KIND_event_receipt:
     case RECORD_KIND_event_listener:
     case RECORD_KIND_subject_run:
