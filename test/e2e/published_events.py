@@ -365,7 +365,8 @@ def cost(store: Store) -> None:
         add_listeners(server, "lonely", subjects[:few])
     baseline = min(measure_publish(store, subject) for subject in subjects[:2])
     with store.engine() as server:
-        apply(server, claim(server, "lonely"), {"type": "finish"})
+        while woken := claim(server, "lonely"):
+            apply(server, woken, {"type": "finish"})
         add_listeners(server, "lonely", subjects[few:])
     # Background work can only add to a measurement, so one that is low enough proves the bound.
     for subject in subjects[-20:]:

@@ -13,7 +13,7 @@ from unittest import mock
 
 from private_servers import Postgres, Valkey, ff, ff_output, run_cases, running, serving, until
 from published_events import HOUR_MS, apply, claim, get, listen, post, read_pages
-from sharded_reads import call_pages, claim_all, submit_keyed
+from sharded_reads import MONTHS_AWAY, call_pages, claim_all, submit_keyed
 
 if TYPE_CHECKING:
     import pathlib
@@ -68,7 +68,7 @@ class Policies(Work):
             post(server, "runs", task=self.name, queue=self.name, key=str(n), definition=self.name, policy=policy)
 
     def resume(self, server: Server) -> None:
-        apply(server, claim_all(server, self.name, RUNS), {"type": "fail", "error": {"type": "E", "message": "no"}})
+        apply(server, claim_all(server, self.name, RUNS), {**FINISH, "error": {"type": "E", "message": "no"}})
         failed = get(server, f"runs?task={self.name}&status=failed")["runs"]
         assert sorted(run["key"] for run in failed) == ["0", "2", "4"]
         apply(server, claim_all(server, self.name, RUNS // 2), FINISH)
@@ -136,7 +136,7 @@ class Scheduled(Work):
         server.call("set_task_state", name=self.name, state="paused")
         for n in range(RUNS):
             fields = {"lane_id": self.name, "execution_kind": self.name}
-            server.call("put_schedule", name=f"{self.name}-{n}", expression="@every 1000h", **fields)
+            server.call("put_schedule", name=f"{self.name}-{n}", expression=MONTHS_AWAY, **fields)
             server.call("run_schedule", name=f"{self.name}-{n}")
         assert not claim(server, self.name)
 
@@ -171,7 +171,7 @@ class Listening(Work):
 
 def read_everything(server: Server) -> dict[str, Any]:
     """What must not depend on the kind of store."""
-    runs = [(run["id"], run["task"], run["created_at"]) for run in read_pages(server, "runs?limit=100", "runs")]
+    runs = [(run["id"], run.get("task"), run["created_at"]) for run in read_pages(server, "runs?limit=100", "runs")]
     events = server.call("list_events", execution_id=runs[-1][0])["events"]
     return {
         "runs": runs,

@@ -8,6 +8,7 @@ from __future__ import annotations
 import contextlib
 import functools
 import json
+import time
 import uuid
 from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING, Any
@@ -22,6 +23,7 @@ if TYPE_CHECKING:
     from rolling import Server
 
 SLOTS = 16384
+MONTHS_AWAY = f"0 0 1 {(time.gmtime().tm_mon + 5) % 12 + 1} *"
 
 
 def partition_of(run: str) -> int:
@@ -88,8 +90,8 @@ def check_other_lists(server: Server) -> None:
     """Schedules, flows and approvals."""
     names = [f"s{n}" for n in range(9)]
     flows = [str(uuid.uuid5(uuid.NAMESPACE_OID, name)) for name in names]
-    for name, flow in zip(names, flows):
-        server.call("put_schedule", name=name, expression="@every 1000h", lane_id="rare")
+    for name, flow in zip(names, flows, strict=True):
+        server.call("put_schedule", name=name, expression=MONTHS_AWAY, lane_id="rare")
         server.call("create_flow", flow_id=flow, flow_kind="dag", namespace="n")
     assert [schedule["name"] for schedule in call_pages(server, "list_schedules", "schedules", limit=2)] == names
     for newest_first in (False, True):
@@ -170,15 +172,16 @@ def lost_shard(work: pathlib.Path) -> None:
             assert findings(server)["shards"].startswith(f"warn: 127.0.0.1:{nodes[0].port} has 3 of the 4 shards")
             tasks = [{"name": "started", "on": ["news"]}, {"name": "doomed", "cancel_on": ["news"]}]
             post(server, "worker/register", protocol=1, worker="tasks", lease_ms=HOUR_MS, tasks=tasks)
-            submit_keyed(server, "doomed", 8, subject="ann")
-            ids = submit_keyed(server, "listens", 8, subject="ann")
+            submit_keyed(server, "doomed", 8, subject="bob")
+            ids = submit_keyed(server, "listens", 8, subject="bob")
             assert {partition_of(run) % 4 for run in ids} == {0, 1, 2, 3}
             apply(server, claim_all(server, "listens", 8), *(listen("news", n) for n in range(71)))
             nodes[1].stop()
             for path in ("runs", "published"):
-                assert server.ask("GET", f"/v1/{path}")[0] == 503
+                assert server.ask("GET", f"/v1/{path}")[1]["code"] == "transport"
             assert findings(server)["store"].startswith("fail: shard 3: ")
-            events = [post(server, "publish", name="news", subject="ann", value=n)["id"] for n in range(70)]
+            # The topic of this subject is in a reachable shard.
+            events = [post(server, "publish", name="news", subject="bob", value=n)["id"] for n in range(70)]
             assert server.process
             server.process.kill()
         nodes[1].start()

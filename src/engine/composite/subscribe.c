@@ -226,7 +226,7 @@ static enum ff_rc look_once(struct engine *e, struct call *call, bool rare, bool
 
 enum ff_rc subscribe_look(struct engine *e, struct call *call, bool *over,
                           struct ff_error *error) {
-  bool more = true, has_index = index_is_rare(feed_index(call->op));
+  bool more = true, has_index = index_is_rare(feed_index(call->op)) && !e->viewed_home;
   *over = false;
   for (int pages = 0; more && pages < PAGES_MAX; pages++)
     TRY(look_once(e, call, has_index && pages, over, &more, error));
