@@ -230,7 +230,8 @@ def interruptions(work: pathlib.Path) -> None:
     first, second = Valkey(work), Valkey(work)
     source, target = f"{first.url}?shards=2", f"{second.url}?shards=3"
     with running(first), running(second):
-        ff("--url", target, "doctor")
+        with serving(target, work) as server:
+            server.call("run_scanner")
         with serving(source, work) as server:
             ids = submit_keyed(server, "large", 40, input="x" * 150_000)
             assert "stop it first" in ff("move", "-y", source, target).stderr

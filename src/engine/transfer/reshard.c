@@ -7,6 +7,7 @@
 #include "engine/transfer/export.h"
 #include "op/budget/budget.h"
 #include "op/limit/queue.h"
+#include "op/permit/permit.h"
 
 enum { DUE_NOW = 1 }; /* makes the first engine that opens the store review the row */
 
@@ -125,7 +126,7 @@ void reshard_observe(struct reshard *r, enum record_kind kind, const void *recor
 static bool convert_setting(const struct target *t, void *row) {
   const struct setting *setting = row;
   (void)t;
-  return !has_prefix(setting->name, "shards.") && !has_prefix(setting->name, "permits/");
+  return !has_prefix(setting->name, "shards.");
 }
 
 static bool convert_event(const struct target *t, void *row) {
@@ -143,7 +144,7 @@ static bool convert_key(const struct target *t, void *row) {
 
 static bool convert_limit(const struct target *t, void *row) {
   struct named_limit *limit = row;
-  if (has_prefix(limit->name, "#")) return false; /* the permits of a quota */
+  if (limit_is_internal(limit->name)) return false;
   *limit = (struct named_limit){.head = limit->head,
                                 .name = limit->name,
                                 .defined_at = limit->defined_at,

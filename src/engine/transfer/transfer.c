@@ -7,6 +7,7 @@
 #include "base/net/password.h"
 #include "engine/shards/union.h"
 #include "engine/transfer/sharded.h"
+#include "op/permit/permit.h"
 #include "store/calls.h"
 #include "store/file_use.h"
 #include "store/format.h"
@@ -148,11 +149,13 @@ enum ff_rc transfer_alone(struct transfer_side *s, struct ff_error *e) {
 
 /* What an engine makes by itself in a store that is new. Without work a secret has signed nothing. */
 static const enum record_kind opening[] = {RECORD_KIND_setting, RECORD_KIND_token_key,
-                                           RECORD_KIND_lane};
+                                           RECORD_KIND_lane, RECORD_KIND_named_limit};
 
 static bool is_of_opening(enum record_kind kind, const void *record) {
   if (kind == RECORD_KIND_lane)
     return ((const struct lane *)record)->lane_state == FF_lane_state_active;
+  if (kind == RECORD_KIND_named_limit)
+    return limit_is_internal(((const struct named_limit *)record)->name);
   return kind == RECORD_KIND_setting || kind == RECORD_KIND_token_key;
 }
 
