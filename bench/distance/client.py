@@ -32,7 +32,7 @@ class Client:
             if body is None:
                 self.connection.request("GET", path)
             else:
-                self.connection.request("POST", path, json.dumps(body).encode())
+                self.connection.request("POST", path, json.dumps(body).encode(), {"Content-Type": "application/json"})
             response = self.connection.getresponse()
             text = response.read().decode()
         except (OSError, http.client.HTTPException) as error:
