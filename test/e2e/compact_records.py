@@ -181,7 +181,9 @@ def postgres_upgrade(work):
         assert previous_ff("--url", postgres.url, "schema").returncode == 0
         query("CREATE VIEW own AS SELECT name, s.result, json, step_count FROM v_step s, v_policy, v_execution")
         query("CREATE VIEW own_events AS SELECT * FROM v_event")
+        query("CREATE ROLE engine; GRANT USAGE ON ALL SEQUENCES IN SCHEMA flowfabric TO engine")
         share_with_previous_release(postgres.url, work)
+        assert query("SELECT has_sequence_privilege('engine', 'queue_version', 'USAGE')") == "t"
         check_views(postgres.url, work, query)
         assert query("SELECT count(*), count(DISTINCT json), (SELECT count(*) FROM policy) FROM v_policy") == "4|1|2"
         assert query("SELECT count(DISTINCT name) FROM own") == "3"
