@@ -73,14 +73,35 @@ int64_t relay_first_due_at(const struct engine *home, uint32_t member) {
   return scans && member < home->config.shard_count ? 0 : INT64_MAX;
 }
 
+/* Returns 0 if the shard is unreachable. An outdated mark can only postpone a copy. */
+static int64_t read_erasure_mark(struct shard *shard, struct arena *arena) {
+  struct setting key = {.name = TEXT_LIT(ERASURE_MARK_SETTING)};
+  struct record_get get = {.kind = RECORD_KIND_setting, .key = &key};
+  struct ff_error error;
+  if (shard_is_down(shard)) return 0;
+  if (fetch(shard, (struct read_loads){.gets = &get, .get_count = 1}, arena, &error) == FF_OK)
+    return erasure_mark_of(get.record);
+  shard_note_error(shard, &error);
+  return 0;
+}
+
+/* The first load only saves an idle shard from reading the marks. */
+static enum ff_rc load_confirmed_page(struct shard *shard, struct ff_error *e) {
+  struct relay_pass *pass = &shard->relays;
+  TRY(load_page(shard, &pass->after, false, &pass->arena, &pass->page, e));
+  if (!pass->page.count) return FF_OK;
+  for (uint32_t i = 0; i < shard->shards->count; i++)
+    pass->erasure_marks[i] = read_erasure_mark(&shard->shards->members[i], &pass->arena);
+  TRY(load_page(shard, &pass->after, false, &pass->arena, &pass->page, e));
+  /* A read can return a commit that a failover will lose. */
+  return apply_page(shard, OP_confirm_events, &pass->page, e);
+}
+
 static void begin_page(struct shard *shard) {
   struct relay_pass *pass = &shard->relays;
   struct ff_error error;
   arena_reset(&pass->arena);
-  enum ff_rc rc = load_page(shard, &pass->after, false, &pass->arena, &pass->page, &error);
-  /* A read can return a commit that a failover will lose. */
-  if (rc == FF_OK && pass->page.count)
-    rc = apply_page(shard, OP_confirm_events, &pass->page, &error);
+  enum ff_rc rc = load_confirmed_page(shard, &error);
   pass->pending = other_shards(shard) & ~pass->failed;
   if (rc == FF_OK && pass->page.count && pass->pending) {
     record_copy_key(RECORD_KIND_event_relay, pass->page.relays[pass->page.count - 1], &pass->after);
@@ -109,6 +130,7 @@ void relay_run(struct shard *shard) {
   } else if (pass->pending) {
     uint32_t target = (uint32_t)__builtin_ctz(pass->pending);
     pass->pending &= ~(1U << target);
+    pass->page.erasure_mark = pass->erasure_marks[target];
     if (!try_page(&shard->shards->members[target], OP_copy_events, &pass->page))
       pass->failed |= 1U << target;
   } else {

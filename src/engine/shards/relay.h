@@ -8,6 +8,7 @@
 #define ENGINE_SHARDS_RELAY_H
 
 #include "op/publish/steps.h"
+#include "store/shard_layout.h"
 
 struct engine;
 struct shard;
@@ -18,6 +19,7 @@ struct relay_pass {
   struct event_relay after;
   struct arena arena;
   struct relayed_events page;
+  int64_t erasure_marks[SHARDS_MAX];
   uint32_t pending; /* a bit for each shard that is still to get the page */
   uint32_t failed;  /* a bit for each shard that has missed a page, and must not get later ones */
 };

@@ -2,7 +2,7 @@
  * The steps of erase_subject. They delete the events that a subject has now, oldest
  * first. Events that are published meanwhile stay, so a busy publisher can't prolong the erasure.
  */
-#include "op/publish/event.h"
+#include "op/publish/relay.h"
 
 enum { EVENTS_PER_COMMIT = 50, RECEIPTS_PER_EVENT = 100 };
 
@@ -82,6 +82,7 @@ static enum ff_rc erase_page(struct tx *tx, const void *args, const void *prep, 
     }
     tx_note(delete_event(tx, event, r, e), &worst);
   }
+  if (r->deleted) tx_note(erasure_mark_raise(tx, erasure->partition, erasure->position), &worst);
   return worst;
 }
 

@@ -1,5 +1,5 @@
 /*
- * What publish_event needs to know from the other shards of a sharded store.
+ * What the operations on published events need on a sharded store.
  */
 #ifndef OP_PUBLISH_RELAY_H
 #define OP_PUBLISH_RELAY_H
@@ -14,5 +14,12 @@ struct publish_context {
 
 /* `prep` is that of a prepared publish_event. */
 void publish_set_context(void *prep, const struct publish_context *context);
+
+/* A shard's erasure mark keeps a slow engine from copying an erased event again. It is at least the
+ * position of every erased event, and each erasure raises it. An event up to the mark is copied only
+ * if its relay was read after the mark, because an event is erased only once its relay is gone. */
+#define ERASURE_MARK_SETTING "shards.erased_events"
+int64_t erasure_mark_of(const struct setting *stored);
+enum ff_rc erasure_mark_raise(struct tx *tx, uint16_t partition, int64_t position) MUST_USE;
 
 #endif

@@ -60,6 +60,7 @@ struct relayed_events {
   const struct event_relay **relays;
   const struct published_event **events; /* NULL for an event that has been deleted */
   uint32_t count;
+  int64_t erasure_mark; /* of the target, from before the relays were read (relay.h) */
 };
 #define RELAY_STEP(name)          \
   struct name##_args {            \
