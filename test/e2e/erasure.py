@@ -97,11 +97,18 @@ def check_erasure(workload: Workload, servers: list[Server], dump: Callable[[], 
             wait_for(lambda e=each, p=path: workload.prefix not in json.dumps(e.ok("GET", f"/v1/{p}")))
 
 
-def check_shared_store(work: pathlib.Path, url: str, dump: Callable[[], Dump]) -> None:
+def check_shared_store(
+    work: pathlib.Path, url: str, dump: Callable[[], Dump], is_settled: Callable[[], bool] = lambda: True
+) -> None:
     with serving(work, url) as first, serving(work, url) as second:
         bystander = cancelled_run(first, input="bystander", tags={"customer": "other"})
         workload = Workload(app_of(first))
         runs = workload.run()
+        keyed = {"lane_id": "unserved", "idempotency_key": workload.mark("key"), "tags": workload.tags}
+        first.operation("submit", **keyed)  # the key belongs to the queue
+        assert first.ff("cancel", "--queue", "unserved", "--yes").returncode == 0
+        with workload.app.worker():
+            wait_for(is_settled)
         check_erasure(workload, [second, first], dump)
         assert [run["id"] for run in first.ok("GET", "/v1/runs")["runs"]] == [bystander]
         assert len(first.operation("subscribe_completion", from_start=True, limit=100)["events"]) == 1
@@ -151,6 +158,18 @@ def valkey(work: pathlib.Path) -> None:
             assert database.ask("SET {ff}/clash copyofarow") == "+OK\r\n"  # as after a duplicate insert
             server.operation("finish_erasures")
             assert not find_markers(dump_valkey(database), ["copyofarow"])
+
+
+def shards(work: pathlib.Path) -> None:
+    database = Valkey(work)
+
+    def shards_hold_permits() -> bool:
+        """A limit key that is on loan to a shard counts as in use."""
+        return database.ask("KEYS {ff/*named_limit*private*").split()[0] != "*0"
+
+    with running(database):
+        url = f"{database.url}?shards=3"
+        check_shared_store(work, url, lambda: dump_valkey(database), is_settled=lambda: not shards_hold_permits())
 
 
 def valkey_of_previous_release(work: pathlib.Path) -> None:
@@ -259,5 +278,5 @@ def large_run(work: pathlib.Path) -> None:
 if __name__ == "__main__":
     logging.getLogger("flowfabric").setLevel(logging.CRITICAL)  # the workload fails on purpose
     os.dup2(os.open(os.devnull, os.O_RDONLY), 0)  # `ff` must not find a terminal to ask at
-    STORES = [sqlite, sqlite_of_previous_release, postgres, valkey, valkey_of_previous_release]
+    STORES = [sqlite, sqlite_of_previous_release, postgres, valkey, shards, valkey_of_previous_release]
     run_cases([*STORES, rebalanced_pages, blocked_by_a_reader_and_killed, route_and_command, large_run])
