@@ -112,7 +112,7 @@ class Limited(Work):
 
 
 class Metered(Work):
-    """A running run holds a quota, and a budget is partly spent."""
+    """A running run holds a quota, and all runs name a budget."""
 
     def start(self, server: Server) -> None:
         quota = budget = str(uuid.uuid5(uuid.NAMESPACE_OID, self.name))
@@ -183,6 +183,20 @@ def read_everything(server: Server) -> dict[str, Any]:
     }
 
 
+def when_idle(*args: str) -> str:
+    """Runs ff once the store has noticed that its server has stopped. Returns the error, or an empty string."""
+    errors: list[str] = []
+
+    def attempt() -> bool:
+        done = ff(*args)
+        errors.append(f"status {done.returncode}: {done.stderr}" if done.returncode else "")
+        return "stop it first" not in errors[-1]
+
+    until(attempt)
+    print(errors[-1], end="")
+    return errors[-1]
+
+
 def tour(work: pathlib.Path) -> None:
     """At each stop the runs of the previous store finish, and new ones start."""
     valkey, postgres = Valkey(work), Postgres(work)
@@ -202,10 +216,10 @@ def tour(work: pathlib.Path) -> None:
         for stop, (how, url) in enumerate(stops):
             print(how, url, flush=True)
             if how == "move":
-                ff_output("move", "-y", source, url)
+                assert not when_idle("move", "-y", source, url)
                 assert "moved" in ff("--url", source, "list").stderr
             elif how == "restore":
-                ff_output("--url", source, "backup", f"{work}/{stop}.backup")
+                assert not when_idle("--url", source, "backup", f"{work}/{stop}.backup")
                 ff_output("--url", url, "restore", f"{work}/{stop}.backup")
             source = url.partition("&shards")[0]
             with serving(source, work) as server:
@@ -238,19 +252,19 @@ def interruptions(work: pathlib.Path) -> None:
             ff_output("--url", source, "export", ids[0], f"{work}/run.jsonl")
         assert "shards" in ff("move", "-y", source, f"{second.url}?shards=4").stderr
 
-        occupied = f"{first.url}?prefix=occupied&shards=5"
+        occupied = f"{first.url}?prefix=occupied&shards=16"
         ff_output("--url", occupied, "import", f"{work}/run.jsonl")
-        assert "not empty" in ff("move", "-y", source, occupied).stderr
+        assert "not empty" in when_idle("move", "-y", source, occupied)
         with serving(occupied, work) as server:
             apply(server, claim_all(server, "large", 1), FINISH)
             assert get(server, f"runs/{ids[0]}")["status"] == "completed"
 
         second.ask("CONFIG SET maxmemory 5mb")
-        assert "memory" in ff("move", "-y", source, target).stderr
+        assert "memory" in when_idle("move", "-y", source, target)
         second.ask("CONFIG SET maxmemory 0")
         for url in (source, target):
             assert "move" in ff("--url", url, "list").stderr
-        until(lambda: ff("move", "-y", source, target).returncode == 0)
+        assert not when_idle("move", "-y", source, target)
         assert listed_ids(target) == sorted(run[-36:] for run in ids)
 
 

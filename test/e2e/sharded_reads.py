@@ -104,6 +104,16 @@ def check_other_lists(server: Server) -> None:
         assert (len(page["approvals"]), page["more"]) == (limit, limit < 9)
 
 
+def check_throttled(server: Server) -> None:
+    """Every shard has its own nodes for the same limit and share, and only some shards hold the slots."""
+    server.call("set_limit", limit="gpu", running=2)
+    ids = [post(server, "runs", task="gpu", queue="gpu", limits=["gpu"], share=f"s{n % 2}")["id"] for n in range(9)]
+    waiting = set(ids) - {run["run"] for run in claim_all(server, "gpu", 2)}
+    assert {run["id"] for run in read_pages(server, "runs?throttled_by=gpu&limit=2", "runs")} == waiting
+    for run in waiting:
+        assert "2 of 2 running" in ff_output("--url", f"http://127.0.0.1:{server.port}", "why", run)
+
+
 def check_feed(server: Server) -> None:
     """A subscription resumes after any event, and a commit in any shard ends its wait."""
     subscribe = functools.partial(server.call, "subscribe_completion")
@@ -144,7 +154,7 @@ def one_server(work: pathlib.Path) -> None:
     """Each check builds on the runs of the previous ones."""
     valkey = Valkey(work)
     with running(valkey), serving(f"{valkey.url}?shards=3", work) as server:
-        for one in (check_paging, check_other_lists, check_feed, check_totals):
+        for one in (check_paging, check_other_lists, check_throttled, check_feed, check_totals):
             one(server)
 
 
