@@ -43,4 +43,21 @@ static inline bool caller_is_limited(const struct caller *caller) {
 }
 bool caller_in_group(const struct caller *, struct ff_str group);
 
+/* ---- caller_limits.c ---- */
+bool names_match(struct ff_strs patterns, struct ff_str name);
+bool names_match_all(struct ff_strs patterns);
+bool name_limits_allow_task(const struct name_limits *, struct ff_str task);
+/* These are all true for an unlimited caller. */
+bool caller_allows_run(const struct caller *, struct ff_str task, struct ff_str queue);
+/* In at least one queue. */
+bool caller_allows_task(const struct caller *, struct ff_str task);
+/* In every queue, so the task's own queue need not be looked up. */
+bool caller_owns_task(const struct caller *, struct ff_str task);
+/* For at least one task. */
+bool caller_allows_queue(const struct caller *, struct ff_str queue);
+/* For every task. */
+bool caller_owns_queue(const struct caller *, struct ff_str queue);
+bool caller_allows_event(const struct caller *, struct ff_str event);
+bool callers_have_same_limits(const struct caller *, const struct caller *);
+
 #endif

@@ -44,8 +44,8 @@ static const struct cli_group groups[] = {
      {&cli_verb_tail, &cli_verb_replay, &cli_verb_ops, &cli_verb_call,
       &cli_verb_capabilities, &cli_verb_bench}},
     {"Setup and help",
-     {&cli_verb_init, &cli_verb_profiles, &cli_verb_mcp, &cli_verb_completion, &cli_verb_version,
-      &cli_verb_help}},
+     {&cli_verb_init, &cli_verb_profiles, &cli_verb_access, &cli_verb_mcp, &cli_verb_completion,
+      &cli_verb_version, &cli_verb_help}},
 };
 
 const struct cli_group *cli_groups(size_t *count) {

@@ -50,6 +50,7 @@ struct overlay_run {
   const void *args, *prep;
   void *result;
   const struct caller *caller;
+  enum op_id op;     /* selects the rule for a limited caller */
   uint64_t seed;     /* the same for every run of this call */
   uint32_t sequence; /* orders what is minted within a ms */
   uint32_t company;  /* operations of the batch that are to run, this one included */

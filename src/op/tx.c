@@ -415,7 +415,10 @@ static enum ff_rc run_once(struct tx *tx, void *result, uint32_t result_size, st
   tx->unreadable = NULL;
   tx->graph = NULL;
   memset(result, 0, result_size);
+  enum ff_rc allowed = caller_is_limited(tx->run->caller) ? access_apply_rule(tx, e) : FF_OK;
+  if (allowed != FF_OK && allowed != FF_MISS) return allowed;
   enum ff_rc rc = tx->run->code->run(tx, tx->run->args, tx->run->prep, result, e);
+  if (allowed == FF_MISS) return FF_MISS; /* it ran only to load its records in the same round */
   bool stands = rc == FF_OK || (rc != FF_MISS && tx->commit_on_error);
   if (stands && tx_config(tx) && config_is_home(tx_config(tx))) TRY(definitions_stamp(tx));
   return stands && follow_executions(tx) == FF_MISS ? FF_MISS : rc;

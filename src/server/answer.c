@@ -274,7 +274,9 @@ static void tell_commit(struct connection *c, struct ff_read_config_result *r) {
 
 void answer_hide(const struct connection *c, const struct exchange *x) {
   unsigned sees = access_of(x->op).sees;
-  if (sees && !(c->request.scopes & sees)) wire_hide_credentials(x->op->result, (void *)x->result);
+  char text[80];
+  if (sees && c->request.caller && request_lacks(c, sees, text, sizeof text))
+    wire_hide_credentials(x->op->result, (void *)x->result);
 }
 
 bool answer_prepare_result(struct connection *c, const struct exchange *x) {

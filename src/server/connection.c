@@ -257,7 +257,8 @@ static void give_back_input(struct connection *c) {
 
 static void whole_body(struct connection *c, struct ff_str body) {
   c->deadline_ms = 0;
-  request_run(c, body);
+  if (c->request.credential.state == CREDENTIAL_VALID) request_run(c, body);
+  else identity_end_request(c);
   if (body.len <= LOOP_KEEP) {
     arena_reset(&c->loop->arena);
     return;
@@ -434,6 +435,12 @@ void connection_answered(struct connection *c, struct exchange *x) {
     if (c->request.endpoint && c->request.endpoint->abandoned) c->request.endpoint->abandoned(c, x);
     trace_end(c, 0);
     connection_close(c);
+    return;
+  }
+  if (c->request.credential.state != CREDENTIAL_VALID && (c->request.waits || c->stream)) {
+    if (c->request.endpoint && c->request.endpoint->abandoned) c->request.endpoint->abandoned(c, x);
+    identity_end_request(c);
+    connection_advance(c);
     return;
   }
   size_t size = x->rc == FF_OK && x->result->memory ? os_allocation_size(x->result->memory) : 0;

@@ -8,6 +8,7 @@
 #define SERVER_IMPL_H
 
 #include "base/net/channel.h"
+#include "server/access/identity.h"
 #include "server/server.h"
 #include "server/spans.h"
 #include "wire/http.h"
@@ -48,6 +49,7 @@ enum route_kind {
   ROUTE_METRICS,
   ROUTE_OPENAPI,
   ROUTE_TOKEN,
+  ROUTE_WHOAMI,
   ROUTE_CONSOLE, /* a file of it, or without one the way to a page */
   ROUTE_PRIVATE_CONSOLE, /* POST /v1/console */
   ROUTE_OPERATION, /* POST /v1/ops/… */
@@ -80,6 +82,7 @@ struct request {
   bool by_token; /* nobody has shown a bearer token: the waitpoint token must do */
   unsigned scopes;
   const struct caller *caller; /* holds a reference; NULL only if authentication is off */
+  struct credential credential;
   size_t body_max;
   bool waits;    /* its call may wait for something to happen */
   int64_t started_us;
@@ -150,6 +153,7 @@ struct loop {
   int64_t date_s, now_ms;
   int64_t tick_ms; /* when it looks at deadlines next, at the latest */
   uint64_t id_seed;
+  struct access_policy *policy; /* holds a reference; NULL without an access file */
 };
 
 struct metrics;
@@ -304,8 +308,6 @@ struct ff_str console_strip_base(const struct server_options *, struct ff_str ta
 void console_answer(struct connection *);
 
 /* ---- request.c ---- */
-/* What keeps the asker from what asks for these scopes; NULL: nothing does. */
-const char *request_lacks(const struct connection *, unsigned asks, char *text, size_t size);
 /* A fresh X-Request-Id. */
 void request_mint_id(struct loop *, char *out);
 /* Calls the operation of the request; when the engine does not take it, answers. */

@@ -160,6 +160,7 @@ static void *loop_run(void *user) {
     int64_t left_ms = loop->tick_ms > loop->now_ms ? loop->tick_ms - loop->now_ms : 0;
     size_t n = os_poller_wait(loop->poller, events, timed ? (int)left_ms : -1);
     loop->now_ms = now_ms();
+    identity_refresh(loop);
     for (size_t i = 0; i < n; i++) look_at(loop, &events[i]);
     take_answers(loop);
     if (loop->now_ms >= loop->tick_ms || loop->server->draining) tick(loop);
@@ -182,6 +183,7 @@ static bool loop_init(struct loop *loop, struct server *s) {
 }
 
 static void loop_fini(struct loop *loop) {
+  access_policy_release(loop->policy);
   os_poller_close(loop->poller);
   os_wakeup_close(loop->wake);
   arena_fini(&loop->arena);

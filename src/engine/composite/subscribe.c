@@ -5,6 +5,7 @@
  * waits it remembers how far it has looked, so that what the filter leaves out is read once.
  */
 #include "engine/impl.h"
+#include "op/access/access.h"
 #include "op/query/feed.h"
 #include "store/calls.h"
 #include "store/log_cursor.h"
@@ -69,6 +70,7 @@ struct page {
   uint32_t count, limit;
   struct ff_bytes next;
   bool dropped;
+  bool *is_hidden; /* for each event; NULL if the caller sees all */
 };
 
 void subscribe_note_skipped(struct engine *e, const struct ff_error *why) {
@@ -177,6 +179,26 @@ static const struct ff_bytes *sharded_cursors(const struct page *page, struct ar
   return cursors;
 }
 
+/* Marks the events of runs that a limited caller cannot see. An event does not name its task. */
+static enum ff_rc hide_other_runs(struct engine *e, struct page *page, struct arena *arena,
+                                  struct ff_error *error) {
+  if (!caller_is_limited(caller_current()) || !page->count) return FF_OK;
+  struct read_loads runs = {.gets = ARENA_ARRAY(arena, struct record_get, page->count),
+                            .get_count = page->count};
+  int64_t now;
+  for (uint32_t i = 0; i < page->count; i++) {
+    struct execution *key = ARENA_NEW(arena, struct execution);
+    key->partition = page->events[i]->partition;
+    key->id = page->events[i]->execution_id;
+    runs.gets[i] = (struct record_get){.kind = RECORD_KIND_execution, .key = key};
+  }
+  TRY(reader_fetch(e, &runs, arena, &now, error));
+  page->is_hidden = ARENA_ARRAY(arena, bool, page->count);
+  for (uint32_t i = 0; i < page->count; i++)
+    page->is_hidden[i] = !caller_sees_run(caller_current(), runs.gets[i].record);
+  return FF_OK;
+}
+
 /* Every item begins with its cursor. What lies behind the last one that fits is left to the next
  * call. */
 static void view_page(struct engine *e, struct call *call, const struct page *page,
@@ -188,6 +210,7 @@ static void view_page(struct engine *e, struct call *call, const struct page *pa
   uint32_t i = 0;
   for (; i < page->count && view->events.count < call->feed->args.limit; i++) {
     char *item = items + size * view->events.count;
+    if (page->is_hidden && page->is_hidden[i]) continue;
     if (!feed_view(call->op, &call->feed->args.filter, page->events[i], arena, item)) continue;
     struct ff_bytes cursor =
         cursors ? cursors[i]
@@ -211,6 +234,7 @@ static enum ff_rc look_once(struct engine *e, struct call *call, bool rare, bool
   arena_init(&arena);
   enum ff_rc rc = rare ? read_rare(e, call, &arena, &page, error)
                        : read_page(e, w, &arena, &page, error);
+  if (rc == FF_OK) rc = hide_other_runs(e, &page, &arena, error);
   if (rc == FF_OK) {
     view_page(e, call, &page, &arena, &view);
     *over = view.events.count || view.dropped;

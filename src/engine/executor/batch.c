@@ -148,6 +148,7 @@ static void run_request(struct batch *b, struct call *call, struct request *r, i
                             .prep = r->prep,
                             .result = r->result,
                             .caller = r->caller,
+                            .op = r->op,
                             .seed = r->seed,
                             .sequence = r->sequence,
                             .company = b->pending_count,

@@ -160,6 +160,7 @@ enum ff_rc read_step(struct engine *e, enum op_id op, const void *args, void *re
                             .prep = prep,
                             .result = result,
                             .caller = caller_current(),
+                            .op = op,
                             .read_only = true};
   if (service_store_silent(error)) return FF_TRANSPORT;
   int64_t began_us = clock_monotonic_us();

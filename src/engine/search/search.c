@@ -8,6 +8,7 @@
 #include "engine/search/search.h"
 
 #include "base/thread.h"
+#include "op/access/access.h"
 #include "store/calls.h"
 
 #include <stdlib.h>
@@ -235,7 +236,8 @@ struct answer {
 
 static bool suits(const struct question *q, const struct execution *x) {
   const struct ff_search_args *a = &q->args;
-  return x && !x->erasing && q->states >> execution_public_state(x) & 1 &&
+  return caller_sees_run(caller_current(), x) && !x->erasing &&
+         q->states >> execution_public_state(x) & 1 &&
          (!text_present(a->lane_id) || text_equal(a->lane_id, x->lane_id)) &&
          (!text_present(a->execution_kind) || text_equal(a->execution_kind, x->execution_kind));
 }

@@ -228,7 +228,9 @@ static bool take_step(struct shard *shard) {
   struct ff_error error;
   pthread_mutex_lock(&x->step_lock);
   x->is_stepping = true;
+  const struct caller *caller = caller_swap(NULL); /* an exchange serves all callers */
   bool failed = run_phase(shard, &error) != FF_OK;
+  caller_swap(caller);
   if (failed) {
     x->phase = PHASE_REPORT;
     x->is_wanted = true;

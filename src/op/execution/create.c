@@ -5,6 +5,7 @@
  * never registers a lane: that is a step of its own before this one (OC-1), and op_create_needs says
  * which.
  */
+#include "op/access/access.h"
 #include "op/execution/create.h"
 #include "op/execution/policy_record.h"
 #include "op/execution/rewrite.h"
@@ -371,12 +372,15 @@ static enum ff_rc create_run(struct tx *tx, const void *args, const void *prep, 
   if (with_key) TRY(key_find(tx, &key, &earlier));
   if (earlier.record) TRY(key_holds(tx, &key, &earlier, &held));
   if (held) {
-    answer(r, FF_outcome_duplicate, (struct exec_id){earlier.run_partition, earlier.execution_id});
+    struct exec_id holder = {earlier.run_partition, earlier.execution_id};
+    TRY(access_check_duplicate(tx, holder, e));
+    answer(r, FF_outcome_duplicate, holder);
     return FF_OK;
   }
   struct execution at = {.partition = id.partition, .id = id.uuid};
   TRY(tx_get_execution(tx, &at, &existing));
   if (existing) {
+    TRY(access_check_duplicate(tx, id, e));
     answer(r, FF_outcome_duplicate, id);
     return FF_OK;
   }

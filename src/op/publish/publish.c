@@ -2,6 +2,7 @@
  * publish_event: stores an event, and a delivery that lists its subscribers. It reads no listener,
  * so its cost doesn't depend on their number.
  */
+#include "op/access/access.h"
 #include "op/digest.h"
 #include "op/publish/relay.h"
 #include "op/task/lines.h"
@@ -72,7 +73,7 @@ static enum ff_rc record_cause(struct tx *tx, struct published_event *event,
   const struct execution *x = p->context.run;
   const struct published_event *cause = p->context.cause;
   if (!uuid_is_nil(key.id)) TRY(tx_get_execution(tx, &key, &x));
-  if (!x) return FF_OK;
+  if (!access_sees_run(tx, x)) return FF_OK;
   event->run_partition = x->partition;
   event->run_id = x->id;
   event->run_task = x->execution_kind;

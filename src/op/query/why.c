@@ -4,6 +4,7 @@
  * Judges with the predicates of the claim path: the candidate walk for the place in the lane, the
  * lane's gate, admission, the due times, the suspension's own bindings. Writes nothing.
  */
+#include "op/access/access.h"
 #include "op/claim/candidates.h"
 #include "op/flow/edge.h"
 #include "op/publish/wait_name.h"
@@ -97,7 +98,7 @@ static enum ff_rc list_capabilities(struct inquiry *q, struct ff_str *who) {
     const struct worker *w = record;
     if (!w) break;
     if (!worker_is_live(w, tx_now(q->tx)) || !worker_can_take(w, q->x)) continue;
-    if (++capable > CAPABLE_MAX) continue;
+    if (++capable > CAPABLE_MAX || !access_controls_worker(q->tx, w)) continue;
     struct ff_blocker *b = blocker(q, "worker");
     b->id = w->worker_instance_id;
     b->until = w->expires_at;
@@ -217,11 +218,11 @@ static enum ff_rc count_ahead(struct inquiry *q) {
   struct candidates walk;
   const struct execution *next = NULL;
   TRY(candidates_open_all(q->tx, q->x->lane_id, AHEAD_FIRST, &walk));
-  for (;;) {
+  for (uint32_t seen = 0;; seen++) {
     TRY(candidates_next(&walk, &next));
     if (!next || !candidate_runs_before(next, q->x)) return FF_OK;
-    if (q->r->ahead == AHEAD_MAX) break;
-    q->r->ahead++;
+    if (seen == AHEAD_MAX) break;
+    q->r->ahead += access_sees_run(q->tx, next);
   }
   q->r->ahead_or_more = true;
   return FF_OK;
@@ -431,6 +432,7 @@ static enum ff_rc describe_upstream(struct inquiry *q, const struct edge *edge,
   if (rc != FF_OK && rc != FF_UNREADABLE) return rc;
   const char *state = rc == FF_UNREADABLE ? "unreadable" : "purged";
   if (up) state = ff_word(FF_WORD_public_state, execution_public_state(up));
+  if (up && !access_sees_run(q->tx, up)) state = "hidden";
   b->detail = arena_printf(tx_arena(q->tx), "%s%s", state,
                            edge->applied_at ? "" : ", edge not applied");
   return FF_OK;

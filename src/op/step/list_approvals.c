@@ -1,6 +1,7 @@
 /*
  * list_approvals: the questions that steps have asked and the approvals at waitpoints, pending or answered.
  */
+#include "op/access/access.h"
 #include "op/step/step.h"
 
 #include <stdlib.h>
@@ -41,7 +42,7 @@ static const struct execution *run_of(struct listing *l, uint16_t partition, str
   const struct execution *x = NULL;
   tx_note(tx_get_execution(l->tx, &(struct execution){.partition = partition, .id = id}, &x),
           &l->worst);
-  return x;
+  return access_sees_run(l->tx, x) ? x : NULL;
 }
 
 static struct ff_approval *add(struct listing *l, const struct execution *x) {
@@ -83,7 +84,7 @@ static enum ff_rc add_steps(struct listing *l) {
           : tx_scan_open(l->tx, INDEX_step_asked, &from, false, l->limit + 1, &scan));
   for (uint32_t examined = 0, found = 0;; examined++) {
     const void *record = NULL;
-    TRY(tx_scan_next(&scan, &record));
+    TRY(access_scan_next(&scan, &record));
     const struct step *s = record;
     bool listed = s && s->question.len && s->state != FF_step_state_withdrawn;
     bool more = s && (examined == EXAMINED_MAX || (listed && found == l->limit));
@@ -131,7 +132,7 @@ static enum ff_rc add_waitpoints(struct listing *l) {
           : tx_scan_open(l->tx, INDEX_execution_held, &waiting, false, rows, &scan));
   for (uint32_t found = 0;; found++) {
     const void *record = NULL;
-    TRY(tx_scan_next(&scan, &record));
+    TRY(access_scan_next(&scan, &record));
     l->more |= record && found == l->limit;
     if (!record || found == l->limit) return FF_OK;
     const struct execution *x = record;
