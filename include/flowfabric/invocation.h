@@ -136,7 +136,8 @@ struct ff_command {
 
   /* The text for log, and the message for progress and reject. */
   struct ff_str text;
-  struct ff_str id; /* log; for reply, the name of the wait that took the request */
+  /* log; for reply, the name of the wait that took the request; for reject, a missing encryption key */
+  struct ff_str id;
   bool has_percent;
   uint32_t percent;
 

@@ -301,6 +301,7 @@ struct command_body {
   X(delay_ms, READ_U64, AT(command.delay_ms)) \
   X(request, READ_TEXT, AT(command.signal))                                                \
   X(wait, READ_TEXT, AT(command.id))                                                       \
+  X(missing_key, READ_TEXT, AT(command.id))                                                \
   X(running, READ_OBJECTS, AT(options.running), .max = FF_RUNNING_STEPS_MAX, \
     .of = &running_object) \
   X(late, READ_BOOL, AT(options.late)) \
@@ -360,7 +361,7 @@ static const struct {
                                        F(value_types)},
     [FF_command_type_continue_as_new] = {0, F(input) | F(definition) | F(running) | F(input_types)},
     [FF_command_type_release] = {0, F(delay_ms) | F(running) | F(crashed)},
-    [FF_command_type_reject] = {0, F(message) | F(name) | F(key) | F(running)},
+    [FF_command_type_reject] = {0, F(message) | F(name) | F(key) | F(running) | F(missing_key)},
     [FF_command_type_start_step] = {F(name), STEP | F(attempt)},
     [FF_command_type_deliver_cancel] = {0, F(after) | F(open) | F(cancellation) | F(spread) |
                                                F(running)},

@@ -7,6 +7,7 @@
  * is looked up.
  */
 #include "engine/search/search.h"
+#include "op/encrypted.h"
 #include "op/run/cause.h"
 #include "store/calls.h"
 #include "store/log_cursor.h"
@@ -60,8 +61,13 @@ static bool is_secret(struct ff_pairs tags) {
   return false;
 }
 
+/* Ciphertext would fill the index with random words. */
+static void put_unless_encrypted(struct ff_str text, struct buffer *out) {
+  if (!value_is_encrypted(text)) words_fold(text, out);
+}
+
 static void put_payload(struct ff_bytes payload, struct buffer *out) {
-  words_fold(text_cut(text_of(payload.ptr, payload.len), TEXT_MAX), out);
+  put_unless_encrypted(text_cut(text_of(payload.ptr, payload.len), TEXT_MAX), out);
 }
 
 /* What lies in records of its own, in the order of the rows that have any. */
@@ -92,7 +98,7 @@ static void write_doc(const struct search_follower *f, const struct execution *x
   words_mark(WORDS_END, text_of(&end, 1), out);
   words_mark(WORDS_ID_TAIL,
              text_of((const char *)x->id.b + sizeof x->id.b - ID_TAIL_BYTES, ID_TAIL_BYTES), out);
-  for (size_t i = 0; i < ARRAY_LEN(texts); i++) words_fold(texts[i], out);
+  for (size_t i = 0; i < ARRAY_LEN(texts); i++) put_unless_encrypted(texts[i], out);
   if (cause_applies(x)) {
     words_fold(x->cause_type, out);
     words_fold(x->cause_message, out);

@@ -6,6 +6,7 @@
  */
 #include "op/access/access.h"
 #include "op/claim/candidates.h"
+#include "op/encrypted.h"
 #include "op/flow/edge.h"
 #include "op/publish/wait_name.h"
 #include "op/query/read.h"
@@ -121,7 +122,8 @@ static const char *past_tense(uint8_t public_state) {
 
 static enum ff_rc why_ended(struct inquiry *q) {
   struct ff_str why = q->x->failure_reason.len ? q->x->failure_reason : q->x->cancellation_reason;
-  if (why.len && memchr(why.ptr, '\n', why.len)) why = error_summary(why);
+  if (value_is_encrypted(why) || (why.len && memchr(why.ptr, '\n', why.len)))
+    why = error_summary(why);
   if (!why.len && q->r->public_state == FF_public_state_skipped)
     why = TEXT_LIT("its dependencies did not complete");
   struct ff_str how = text_equal_c(why, "max_reclaims_exceeded")
@@ -529,6 +531,13 @@ static void say_other_definition(struct inquiry *q) {
   struct ff_blocker *b = blocker(q, "definition");
   b->id = x->definition;
   b->detail = x->rejected_by;
+  struct ff_str key = hold_missing_key(x);
+  if (key.len) {
+    SAY(q, definition, deadline,
+        "waiting for a worker of task \"%.*s\" that has the encryption key \"%.*s\"%s%.*s",
+        TEXT(x->execution_kind), TEXT(key), deadline ? "; times out" : "", TEXT(when));
+    return;
+  }
   SAY(q, definition, deadline,
       "waiting for a worker with another definition of task \"%.*s\", because a worker could not "
       "decode %s%s%.*s",
