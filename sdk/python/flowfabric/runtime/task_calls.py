@@ -14,6 +14,7 @@ from .._codec.values import ENCODER, dump_json
 from .._definition.events import check_event_name, check_subject, listen_step_name
 from .._definition.limits import check_count
 from .._definition.start_window import unsupported_expiry_error
+from .._encryption.commands import LIMIT_POINTERS, MAX_TEXT_BYTES
 from .._telemetry.log_capture import capture_print_and_logging
 from .._telemetry.log_context import log_fields
 from ..call import Call
@@ -260,7 +261,7 @@ class Calls:
         return ContinueAsNew(self.session.definition.signature.pack_json(args, kwargs))
 
     def emit(self, value: object) -> None:
-        text = dump_json(value, "event")
+        text = self.session.invocation.keys.check_message_size(dump_json(value, "event"), "event")
         if len(text) > MAX_EVENT_BYTES // 4 and (size := len(text.encode())) > MAX_EVENT_BYTES:
             problem = f"the value is {size:,} bytes of JSON, and the limit is {MAX_EVENT_BYTES:,}"
             raise BadValue("event", problem, "split it into several events")
@@ -278,7 +279,8 @@ class Calls:
 
     def write_log(self, text: str, on_sent: Callable[[], None] | None = None) -> None:
         text = text.encode(errors="replace").decode()
-        pieces = [text[first : first + LOG_PIECE] for first in range(0, len(text), LOG_PIECE)]
+        length = MAX_TEXT_BYTES // 4 if self.session.invocation.keys.encrypts else LOG_PIECE
+        pieces = [text[first : first + length] for first in range(0, len(text), length)]
         for number, piece in enumerate(pieces, 1):
             self._post("log", {"text": piece, "id": self._line_id(piece)}, on_sent if number == len(pieces) else None)
 
@@ -344,6 +346,8 @@ class Calls:
     def _child_fields(self, call: Call[Any]) -> Fields:
         if call.options.expiry and not self.session.invocation.has_expiry:
             raise unsupported_expiry_error()
+        if call.limit_pointers and self.session.invocation.keys.encrypts:
+            return {**traced_child_fields(call), LIMIT_POINTERS: call.limit_pointers}
         return traced_child_fields(call)
 
     def _check_child(self, name: str, key: str, call: object) -> None:
