@@ -4,6 +4,7 @@ import { BadValue, BudgetExceeded, needsNewerServer, type StepFailed } from "./c
 import { checkEventName, checkSubject, MAX_EVENT_NAME_BYTES, SUBJECT_TAG } from "./client/events.js";
 import { childFields, childSpec, type ChildTask } from "./client/handle.js";
 import { markHandled } from "./client/hooks.js";
+import { limitPointers } from "./client/limit-keys.js";
 import { RUN_OPTIONS, type RunOptions } from "./client/run-options.js";
 import { hasExpiry, unsupportedExpiry } from "./client/start-window.js";
 import { checkCount, checkOptions, checkText, encode, milliseconds, optionalMs, validate } from "./client/values.js";
@@ -20,6 +21,7 @@ import { StepEvents } from "./runtime/recent-emits.js";
 import { planRequest, requestStepName, type TaskRequest } from "./runtime/requests.js";
 import { type Scope, scopes } from "./runtime/scope.js";
 import { planStep } from "./runtime/step-attempt.js";
+import { LIMIT_POINTERS } from "./runtime/worker-keys.js";
 
 /** A child run that has started. */
 export interface Child<Result> {
@@ -258,7 +260,8 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json"> {
     return this.#open("continueAsNew", {}, [], () => {
       const { hash, spec } = this.#run.definition;
       const { json, types } = packFor(spec, input, "input");
-      void endSuccessfully(this.#run, "continue_as_new", { definition: hash, input_types: types }, json);
+      const fields = { definition: hash, input_types: types, [LIMIT_POINTERS]: limitPointers(spec) };
+      void endSuccessfully(this.#run, "continue_as_new", fields, json);
       return { kind: "step", keys: [], perform: never, read: never };
     });
   }
@@ -266,6 +269,7 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json"> {
   /** Appends a value of up to 64 KiB to the run's stream. Concurrent branches must emit inside steps. */
   emit(value: Event): void {
     const json = encode(value, "event", 65_536) ?? "null";
+    this.#run.host.keys.checkMessageSize(json, "event");
     const scope = this.#currentScope();
     const [step, position] = [scope.step, scope.emitted++];
     if (step) (scope.events ??= new StepEvents()).add(json);
@@ -281,7 +285,8 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json"> {
 
   /** Writes a line to the run's log. A line that a later invocation writes again is stored once. */
   log(message: string): void {
-    for (const [text] of `${message}\n`.replace(/\p{Surrogate}/gu, "\ufffd").matchAll(/.{1,16000}/gsu)) {
+    const pieces = this.#run.host.keys.encrypts ? /.{1,12000}/gsu : /.{1,16000}/gsu;
+    for (const [text] of `${message}\n`.replace(/\p{Surrogate}/gu, "\ufffd").matchAll(pieces)) {
       const content = this.#currentScope().step ? crypto.randomUUID() : sha256(text);
       this.#report(this.#runs, "log", { text, id: `${content}/${this.#count(content)}` });
     }
@@ -320,7 +325,7 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json"> {
   #childFields(spec: TaskSpec, input: unknown, options: RunOptions) {
     const fields = childFields(spec, input, options);
     if (hasExpiry(fields.policy) && !this.#run.host.features.has("expiry")) throw unsupportedExpiry();
-    return fields;
+    return { ...fields, [LIMIT_POINTERS]: limitPointers(spec) };
   }
 
   #child<T>(spec: TaskSpec, input: unknown, options: StartOptions, read: ReadChild<T>): Plan<T> {

@@ -5,6 +5,7 @@ import type { Hooks } from "../client/hooks.js";
 import type { Definition } from "../definition.js";
 import { IsolatedRun, type Job } from "../isolation/isolated-run.js";
 import { type PoolOptions, ProcessPool } from "../isolation/pool.js";
+import { endUndecryptable } from "./ending.js";
 import { type Pulse, SlotHealth } from "./health.js";
 import { HistoryCache } from "./history.js";
 import { type Host, Invocation, RELEASE_DELAY_MS, type Runs } from "./invocation.js";
@@ -16,6 +17,7 @@ import { type Claim, Sender } from "./sender.js";
 import { Stragglers } from "./stragglers.js";
 import { clearInterval, now, setImmediate, setInterval } from "./timers.js";
 import { Watcher } from "./watcher.js";
+import type { WorkerKeys } from "./worker-keys.js";
 
 const TICK_MS = 250;
 const CLAIMS_AHEAD = 16; // announced in advance, so that most claims don't wake the heartbeat thread
@@ -40,6 +42,7 @@ export class Dispatcher implements Host {
   readonly context = new AsyncResource("flowfabric.worker");
   readonly sender = new Sender(this);
   readonly watcher = new Watcher(this);
+  readonly endUndecryptable = endUndecryptable;
   readonly histories = new HistoryCache();
   readonly runningSteps = new RunningSteps((page) => this.heartbeat.postMessage({ page }));
   readonly stragglers: Stragglers;
@@ -68,6 +71,7 @@ export class Dispatcher implements Host {
   constructor(
     readonly call: Call,
     readonly hooks: Hooks,
+    readonly keys: WorkerKeys,
     private readonly tasks: ReadonlyMap<string, Definition>,
     readonly settings: Settings,
     private readonly heartbeat: Thread,
