@@ -124,6 +124,9 @@ func (r *Run[Out]) Result(ctx context.Context) (result Out, err error) {
 		}
 		return run.Status.Finished(), err
 	})
+	if err == nil && run.Status != StatusCompleted {
+		err = client.codec.decryptFailure(&run)
+	}
 	switch {
 	case err != nil:
 	case run.IsDiscarded:
@@ -131,7 +134,7 @@ func (r *Run[Out]) Result(ctx context.Context) (result Out, err error) {
 			err = &Error{Code: "result_discarded", Message: "the run completed, but its task has NoHistory and stores no result"}
 		}
 	case run.Status == StatusCompleted:
-		err = client.codec.decode("result", storedJSON(run.Result, run.ResultBase64), &result)
+		err = client.codec.decodeStored("result", storedJSON(run.Result, run.ResultBase64), &result)
 	case run.Status == StatusFailed && run.Error != nil:
 		err = &RunError{run.ID, run.Status, run.Error.failure()}
 	default:

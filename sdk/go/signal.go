@@ -57,7 +57,7 @@ func (s Signal[T]) Drain(ctx context.Context, options ...Option) ([]T, error) {
 // Send stores a signal for the run until the run waits for it. The options may be nil.
 func (s Signal[T]) Send(ctx context.Context, run AnyRun, value T, options *SignalOptions) error {
 	r, o := run.ref(), orZero(options)
-	body, err := r.client.codec.encode("value", &value, maxMessageValue)
+	body, err := r.client.codec.encodeStored("value", &value, maxMessageValue, nil)
 	if err = cmp.Or(err, checkText("name", string(s), 1, 128)); err != nil {
 		return err
 	}

@@ -122,6 +122,7 @@ func ContinueAsNew(ctx context.Context, input any) error {
 		return err
 	}
 	cmd := &command{Type: "continue_as_new", runFields: runFields{Definition: inv.task.hash}, input: data}
+	cmd.limitBy = inv.task.options.LimitBy
 	inv.endSuccessfully(OutcomeContinued, cmd)
 	inv.mu.Unlock()
 	return inv.enter(caller)

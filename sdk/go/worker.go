@@ -139,6 +139,11 @@ func (w *Worker) encodeRegistration(host string) ([]byte, error) {
 	var tasks []wireTask
 	for _, name := range slices.Sorted(maps.Keys(w.tasks)) {
 		task, err := w.tasks[name].registration()
+		task.Definition = w.client.codec.definitionHash(task.Definition)
+		if len(task.On) > 0 && len(task.LimitBy) > 0 && w.client.codec.encrypts {
+			err = invalid("LimitBy", "the server cannot read a limit's key in an encrypted event; "+
+				"move LimitBy to another task, and start that task as a child")
+		}
 		if err != nil {
 			return nil, fmt.Errorf("task %q: %w", name, err)
 		}
