@@ -390,6 +390,7 @@ if(TARGET ff)
   ff_test(go/scenarios "e2e;long" 1800 ${go} scenarios --name ${go_scenarios})
   ff_test(go/programs "e2e;long" 1800 ${go} programs --count ${go_programs})
   ff_test(go/sagas "e2e;long" 1800 ${go} sagas --count ${go_programs})
+  ff_test(encryption/sdks e2e 1800 ${CMAKE_CURRENT_SOURCE_DIR}/encryption/run.sh ${CMAKE_BINARY_DIR})
 endif()
 
 # ---- random histories through every route, checked against a model of the documentation ----

@@ -14,6 +14,7 @@ from .crowd import idle_crowd
 from .databases import DATABASES
 from .deployment import Deployment
 from .disruptions import DISRUPTIONS, raise_format, roll_out, wait_for_recovery
+from .encryption import FIRST_KEYS, rotate_key
 from .ledger import Ledger
 from .machine import Machine
 from .releases import current_release, previous_release
@@ -35,7 +36,7 @@ def parse_options():
 
         parser.add_argument(flag, type=number, default=default, metavar="N", help=f"{description} (default: {default})")
 
-    names = ["upgrade", *DISRUPTIONS]
+    names = ["upgrade", *DISRUPTIONS, "rekey"]
     parser.add_argument("--store", choices=DATABASES, default="postgres", help="the database (default: postgres)")
     parser.add_argument("--long", action="store_true", help="use more pods, clients and rounds, and add a rollback")
     parser.add_argument("--only", nargs="*", choices=names, default=names, help="the disruptions (default: all)")
@@ -69,6 +70,8 @@ def stay_calm(_workload):
 
 def run_shop(machine, ledger, options):
     tested = previous_release() if options.previous else current_release(uses_pooler=not options.direct)
+    rotates_key = "rekey" in options.only and not options.previous
+    tested.environment |= FIRST_KEYS if rotates_key else {}
     first = previous_release() if "upgrade" in options.only and not options.previous else tested
     deployment = Deployment(DATABASES[options.store](machine, options.delay), first, options.pods)
     workload = Workload(deployment, ledger, options.seed, options.rate)
@@ -90,6 +93,8 @@ def run_shop(machine, ledger, options):
             run_phase(workload, "calm", stay_calm)
             for name in choices.sample(names, len(names)):
                 run_phase(workload, name, DISRUPTIONS[name], choices)
+            if rotates_key:
+                run_phase(workload, "rekey", rotate_key, wait_for_recovery)
     workload.check_all_completed()
 
 
