@@ -22,12 +22,14 @@ READS = re.compile(r"/v1/ops/(read|get|list|describe)_")
 LISTENING = re.compile(r" listening .* port=(\d+)")
 LEASE_S = 6  # a shorter lease can expire on a busy machine, and then a step runs again
 OUTAGE_S = 7  # longer than the lease
+SHARDS = f"?shards={count}" if (count := os.environ.get("CONFORMANCE_SHARDS")) else ""
 
 
 class World:
     def __init__(self, folder: Path, drivers: Sequence[list[str]], store: str = "sqlite") -> None:
+        store = "valkey" if SHARDS else store
         self._database = None if store == "sqlite" else Database(store, folder)
-        self._store_url = self._database.url if self._database else f"sqlite:{folder}/store.db"
+        self._store_url = self._database.url + SHARDS if self._database else f"sqlite:{folder}/store.db"
         self._folder = folder
         self._token = secrets.token_hex(16)
         self._drivers = itertools.cycle(drivers)
