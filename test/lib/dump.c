@@ -2,7 +2,7 @@
  * Every record of a store as text: what parity means. Goes through the vtable like
  * anybody else, by a reader of the engine's: a new connection takes a server longer than a dump.
  */
-#include "engine/impl.h"
+#include "engine/shards/shards.h"
 #include "op/execution/execution.h"
 #include "store/calls.h"
 #include "test/lib/script.h"
@@ -152,7 +152,7 @@ void engine_dump(struct engine *e, struct buffer *out) {
       INDEX_walk_task_backlog};
   const struct op_config *config = engine_config(e);
   if (e->router) {
-    for (uint32_t i = 0; i <= config->shard_count; i++) engine_dump(shards_member(e, i), out);
+    engine_dump(e->router->view.engine, out);
     return;
   }
   uint32_t budgets = config->budget_partitions, quotas = config->quota_partitions;

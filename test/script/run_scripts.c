@@ -13,6 +13,7 @@
 #include "test/lib/script.h"
 #include "test/lib/servers.h"
 #include "test/lib/stores.h"
+#include "test/script/sharded.h"
 
 #include <dirent.h>
 #include <stdio.h>
@@ -67,16 +68,8 @@ static bool servers; /* the run without them has been over HTTP already */
 
 static bool sharded;
 
-static bool run_sharded(const char *path) {
-  struct script *s = script_open("memory:?shards=3", "memory");
-  bool ok = s && script_run_file(s, path);
-  if (s && show) printf("%s", buffer_text(script_transcript(s)).ptr);
-  script_close(s);
-  return ok;
-}
-
 static bool run_file(const char *path) {
-  if (sharded) return run_sharded(path);
+  if (sharded) return run_sharded(path, show);
   struct outcome outcomes[TEST_STORES + 1];
   size_t count = chosen_count + !servers;
   bool ok = true;
@@ -130,7 +123,7 @@ int main(int argc, char **argv) {
       char path[1024];
       snprintf(path, sizeof path, "%s/%s", argv[i], names[k]->d_name);
       /* What is large is so to cross limits of ours, not of a store. */
-      bool large = servers && strstr(names[k]->d_name, "_large.ff");
+      bool large = (servers || sharded) && strstr(names[k]->d_name, "_large.ff");
       if (!large && seen++ % parts == part) run_file(path) ? passed++ : failed++;
       free(names[k]);
     }

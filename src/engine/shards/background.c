@@ -20,9 +20,11 @@ void shard_duty_due(struct shard *shard, _Atomic int64_t *due_at, int64_t at) {
 
 void shard_note_error(struct shard *shard, const struct ff_error *error) {
   int64_t never = INT64_MAX, now = engine_now(shard->engine);
-  if (error->rc != FF_TRANSPORT || !shard->engine->store->time.unreachable) return;
-  if (atomic_compare_exchange_strong(&shard->down_since, &never, now))
-    shard_duty_due(shard, &shard->probe_at, now);
+  if (error->rc != FF_TRANSPORT || shard > shard->shards->home || shard_is_down(shard)) return;
+  /* After a failed commit, the probe decides. */
+  if (shard->engine->store->time.unreachable)
+    atomic_compare_exchange_strong(&shard->down_since, &never, now);
+  shard_duty_due(shard, &shard->probe_at, now);
 }
 
 bool shards_are_all_down(const struct shards *shards) {
@@ -31,16 +33,28 @@ bool shards_are_all_down(const struct shards *shards) {
   return true;
 }
 
+/* Leases survive an outage of the whole store, although its shards return one after another. */
+static void restart_outages(struct shards *shards) {
+  for (struct shard *shard = shards->members; shard < shards->home; shard++) {
+    int64_t since = shard->down_since;
+    if (since != INT64_MAX)
+      atomic_compare_exchange_strong(&shard->down_since, &since, engine_now(shard->engine));
+  }
+}
+
 static void probe(struct shard *shard) {
   struct ff_ping_args args = {.size = sizeof args};
   struct ff_ping_result result = {0};
   struct ff_error error;
   if (read_call(shard->engine, OP_ping, &args, &result, &error) != FF_OK) {
+    shard_note_error(shard, &error);
     shard->probe_at = engine_now(shard->engine) + PROBE_INTERVAL_MS;
     return;
   }
+  if (!shard_is_down(shard)) return;
   /* It may have missed a pause or a deploy. */
   if (!shard_is_down(shard->shards->home)) definitions_check(shard);
+  if (shards_are_all_down(shard->shards)) restart_outages(shard->shards);
   shard->down_since = INT64_MAX;
   claim_waits_hinted(shard);
 }

@@ -48,6 +48,7 @@ struct shard *shard_of_fields(struct shards *shards, const struct ff_struct *typ
 }
 
 struct shard *shard_next(struct shards *shards) {
+  if (shards->fixed_placement) return shards->fixed_placement;
   for (uint32_t tried = 1;; tried++) {
     struct shard *shard = &shards->members[shards->next_placement++ % shards->count];
     if (!shard_is_down(shard) || tried == shards->count) return shard;

@@ -38,6 +38,7 @@ struct shards {
   _Atomic uint32_t permit_steps, permit_grants, budget_notices; /* counted by permits.c */
   struct shard view; /* not a member, but a part can be sent to it (view.h) */
   _Atomic uint32_t next_placement;
+  struct shard *fixed_placement; /* replaces the rotation, for tests that depend on order */
   _Atomic uint32_t busy_calls; /* routed writes that are not suspended, for the test clock */
   uint32_t next_step;          /* of a manual engine */
   struct claim_waits *claim_waits;
