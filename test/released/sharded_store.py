@@ -5,6 +5,7 @@ FF and FFSERVER name today's programs. With FF_SOAK, the SDK runs all scenarios 
 """
 
 import os
+import socket
 import subprocess
 import sys
 import tempfile
@@ -40,6 +41,13 @@ def check_engine(previous: Path, url: str) -> None:
         assert reason in rejected.stderr, rejected
 
 
+def check_hash_tags(url: str) -> None:
+    """The tags are computed instead of stored, so other tags would hide the runs of existing stores."""
+    with socket.create_connection(("127.0.0.1", int(url.rpartition(":")[2]))) as connection:
+        connection.sendall(b"EXISTS {ff/0/402}/schema {ff/1/406}/schema {ff/2/273}/schema\r\n")
+        assert connection.makefile("rb").readline() == b":3\r\n"
+
+
 def check_sdk(previous: Path) -> None:
     suite = previous / "sdk/conformance"
     settings = {
@@ -60,6 +68,7 @@ def main() -> None:
         valkey.start()
         try:
             check_engine(previous, valkey.url)
+            check_hash_tags(valkey.url)
         finally:
             valkey.stop()
     check_sdk(previous)

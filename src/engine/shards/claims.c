@@ -102,8 +102,7 @@ static enum ff_rc await_permits(struct route_part *part) {
   permits_await_grant(part->call->shards, claim->grants_before);
   if (claim->grants_before == part->call->shards->permit_grants)
     claim->permit_repeats = PERMIT_REPEATS_MAX;
-  else
-    claim->tried = 0;
+  else claim->tried = 0;
   claim->grants_before = part->call->shards->permit_grants;
   return FF_OK;
 }
