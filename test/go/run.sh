@@ -59,7 +59,9 @@ case $part in
   tests) go -C "$sdk" test -count=1 -vet=off -timeout=25m "$@" ./... ;;
   integration) python3 "$here/with_databases.py" go -C "$here/integration" test -count=1 -vet=off -timeout=25m "$@" ./... ;;
   scenarios)
-    for file in scenarios client_scenarios event_scenarios; do mixed run.py driver.py --file $file.json "$@"; done ;;
+    for file in scenarios client_scenarios event_scenarios; do
+      mixed run.py driver.py --limited --file $file.json "$@"
+    done ;;
   programs)
     python3 "$conformance/random_programs.py" "$@" "$driver" programs
     mixed random_programs.py program_driver.py --mode suspended --mode faults --seed 20000 "$@" ;;

@@ -19,6 +19,7 @@ from .ledger import Ledger
 from .machine import Machine
 from .releases import current_release, previous_release
 from .report import print_report
+from .tokens import rotate_token
 from .workload import Workload
 
 LONG = {"pods": 8, "idle_clients": 300, "rounds": 15, "rate": 4}
@@ -36,7 +37,7 @@ def parse_options():
 
         parser.add_argument(flag, type=number, default=default, metavar="N", help=f"{description} (default: {default})")
 
-    names = ["upgrade", *DISRUPTIONS, "rekey"]
+    names = ["upgrade", *DISRUPTIONS, "rekey", "tokens"]
     parser.add_argument("--store", choices=DATABASES, default="postgres", help="the database (default: postgres)")
     parser.add_argument("--long", action="store_true", help="use more pods, clients and rounds, and add a rollback")
     parser.add_argument("--only", nargs="*", choices=names, default=names, help="the disruptions (default: all)")
@@ -95,6 +96,8 @@ def run_shop(machine, ledger, options):
                 run_phase(workload, name, DISRUPTIONS[name], choices)
             if rotates_key:
                 run_phase(workload, "rekey", rotate_key, wait_for_recovery)
+        if "tokens" in options.only and not options.previous:
+            run_phase(workload, "tokens", rotate_token)
     workload.check_all_completed()
 
 
