@@ -70,6 +70,7 @@ static const struct shard_duty {
     {offsetof(struct shard, copy_at), definitions_check},
     {offsetof(struct shard, exchange_at), permits_exchange},
     {offsetof(struct shard, heartbeat_at), permits_heartbeat},
+    {offsetof(struct shard, reservations_end_at), permits_end_reservations},
 };
 
 static _Atomic int64_t *due_time(struct shard *shard, const struct shard_duty *duty) {

@@ -10,6 +10,7 @@
 
 enum {
   RETRY_MS = 500,
+  TEST_RESERVATION_MS = 250,
   HEARTBEAT_MS = 60000,
   PROMPTS_MAX = 4 * PERMIT_PAGE, /* home repeats the ones that are dropped */
   GRANT_ROUNDS = 40,             /* enough for the audit of a new store and a recall */
@@ -45,7 +46,7 @@ void permits_open(struct shard *shard) {
   pthread_mutex_init(&x->step_lock, NULL);
   pthread_mutex_init(&x->prompts_lock, NULL);
   arena_init(&x->arena);
-  shard->exchange_at = INT64_MAX;
+  shard->exchange_at = shard->reservations_end_at = INT64_MAX;
   shard->heartbeat_at = shard == shard->shards->home ? INT64_MAX : engine_now(front) + HEARTBEAT_MS;
 }
 
@@ -67,7 +68,11 @@ void permits_wake(struct shard *shard) {
 }
 
 static void note_limit(struct shard *shard, const struct named_limit *l) {
-  if (!l || !l->next_due_at || l->next_due_at > store_now(shard->engine)) return;
+  if (!l || !l->next_due_at) return;
+  if (shard->engine->clock && shard != shard->shards->home)
+    shard_duty_due(shard, &shard->reservations_end_at,
+                   engine_now(shard->engine) + TEST_RESERVATION_MS);
+  if (l->next_due_at > store_now(shard->engine)) return;
   permits_wake(shard);
   if (shard == shard->shards->home && limit_is_notice(l->name)) shard->shards->budget_notices++;
 }
@@ -81,6 +86,14 @@ void permits_committed(struct shard *shard, const struct record_changes *changes
   for (uint32_t i = 0; i < changes->merge_count; i++)
     if (changes->merges[i].kind == RECORD_KIND_named_limit)
       note_limit(shard, changes->merges[i].record);
+}
+
+/* With a test clock, reservations end in real time. */
+void permits_end_reservations(struct shard *shard) {
+  struct end_reservations_args args = {sizeof args};
+  struct end_reservations_result result;
+  if (run_step(shard->engine, OP_end_reservations, &args, &result, NULL) != FF_OK)
+    shard_duty_due(shard, &shard->reservations_end_at, engine_now(shard->engine) + RETRY_MS);
 }
 
 /* Even an empty exchange reveals that one side has lost commits. */

@@ -16,6 +16,7 @@ void permits_close(struct shard *shard);
 /* The duties and hooks of background.c. */
 void permits_exchange(struct shard *shard);
 void permits_heartbeat(struct shard *shard);
+void permits_end_reservations(struct shard *shard);
 void permits_committed(struct shard *shard, const struct record_changes *changes);
 void permits_hinted(struct shard *shard, const struct store_hint *hint);
 /* A limit of this member is due. */

@@ -26,7 +26,7 @@ struct shard {
   /* Engine times. INT64_MAX means never. */
   _Atomic int64_t down_since, probe_at;
   _Atomic int64_t copy_at;
-  _Atomic int64_t exchange_at, heartbeat_at;
+  _Atomic int64_t exchange_at, heartbeat_at, reservations_end_at;
   struct permit_exchange *exchange;
 };
 

@@ -212,6 +212,8 @@ static enum ff_rc view(struct tx *tx, const struct named_limit *l, struct ff_lim
                            .open = l->open,
                            .waits = l->closes,
                            .room_at = l->closes ? l->next_due_at : 0};
+  if (l->closes && l->permits.len) /* home is also due for other reasons */
+    out->room_at = windows_free_at(bounds->per, l->starts, tx_now(tx), 0);
   if (bounds->max_running > 0) out->max_running = (uint32_t)bounds->max_running;
   if (bounds->max_open > 0) out->max_open = (uint32_t)bounds->max_open;
   if (!found && limit_base(l->name).len == l->name.len) { /* it counts all keys of a name */

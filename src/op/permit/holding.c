@@ -208,6 +208,21 @@ static void return_spares(const struct tx *tx, struct holding *h, const struct n
   h->return_at = 0;
 }
 
+enum ff_rc holdings_end_reservations(struct tx *tx) {
+  struct tx_scan scan;
+  TRY(tx_scan_open(tx, INDEX_limit_due, &(struct named_limit){0}, false, PERMIT_PAGE, &scan));
+  for (;;) {
+    const void *record = NULL;
+    struct holding h;
+    TRY(tx_scan_next(&scan, &record));
+    if (!record) return FF_OK;
+    TRY(load(tx, record, &h));
+    if (!h.sharers || !has_spares(&h, record)) continue;
+    h.reserved_until = h.return_at = tx_now(tx);
+    store(tx, tx_edit_named_limit(tx, record), &h);
+  }
+}
+
 /* ---- exchanging ---- */
 
 /* Opens nodes and invites steps as far as the permits allow. The others request permits again. */

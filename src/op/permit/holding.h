@@ -50,6 +50,9 @@ enum ff_rc holding_note_blocked(struct tx *, struct ff_str place, struct ff_str 
 void holding_count(struct tx *, struct named_limit *, const struct named_limit *bounds,
                    struct limit_change);
 
+/* Makes the spare permits that other shards wait for due now. A test clock stands still, so it never would. */
+enum ff_rc holdings_end_reservations(struct tx *) MUST_USE;
+
 /* Home wants a report, and the permits that the shard can spare. */
 enum ff_rc holding_prompt(struct tx *, struct ff_str name) MUST_USE;
 /* Settles the limit, and adds it to the report if home needs to know. `audits` adds it if it has any state. */

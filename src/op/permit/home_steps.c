@@ -92,7 +92,8 @@ static enum ff_rc lend_run(struct tx *tx, const void *args, const void *prep, vo
   }
   permit_state_encode(tx, channel, &report->sequence, sizeof report->sequence);
   *reply = *report;
-  TRY(update_audit(tx, seen > report->previous || seen < report->accepted, &audit, reply));
+  bool lost_commits = seen != report->accepted && seen < report->first_unanswered;
+  TRY(update_audit(tx, lost_commits, &audit, reply));
   reply->audit = audit.id;
   reply->items = ARENA_ARRAY(tx_arena(tx), struct permit_item, report->count + 1);
   for (uint32_t i = 0; i < report->count; i++) {

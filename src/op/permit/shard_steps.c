@@ -1,5 +1,5 @@
 /*
- * A shard's two steps in an exchange of permits: report_permits and accept_permits.
+ * A shard's steps in the permit protocol. An exchange begins with report_permits and ends with accept_permits.
  *
  * The shard accepts only the reply to its latest report, and only once. A newer report states what the shard holds
  * without the earlier grant, so home takes that grant back.
@@ -17,6 +17,7 @@ struct channel {
   int64_t busy_until;    /* other engines leave the exchange this much time */
   int64_t unanswered;    /* consecutive reports without a reply */
   int64_t audit, auditing;
+  int64_t first_unanswered;
 };
 
 static enum ff_rc load_channel(struct tx *tx, const struct named_limit **row, struct channel *c) {
@@ -75,12 +76,13 @@ static enum ff_rc begin_exchange(struct tx *tx, struct channel *c, struct permit
   struct named_limit *row = NULL;
   TRY(permit_edit_limit(tx, TEXT_LIT(PERMIT_CHANNEL), &row));
   report->shard = tx_config(tx)->shard_index;
-  report->previous = c->sequence;
   report->accepted = c->accepted;
   report->audit = c->audit;
   if (c->sequence < c->home_sequence) c->sequence = c->home_sequence;
   if (c->sequence < tx_now(tx) * SEQUENCES_PER_MS) c->sequence = tx_now(tx) * SEQUENCES_PER_MS;
   report->sequence = ++c->sequence;
+  if (!c->unanswered) c->first_unanswered = c->sequence;
+  report->first_unanswered = c->first_unanswered;
   c->unanswered += c->unanswered < BACKOFF_DOUBLINGS;
   row->next_due_at = c->busy_until;
   permit_state_encode(tx, row, c, sizeof *c);
@@ -162,3 +164,13 @@ static enum ff_rc accept_run(struct tx *tx, const void *args, const void *prep, 
 }
 
 const struct op_code op_code_accept_permits = {0, NULL, accept_declare, accept_run};
+
+/* ---- end_reservations ---- */
+
+static enum ff_rc end_run(struct tx *tx, const void *args, const void *prep, void *result,
+                          struct ff_error *e) {
+  (void)args, (void)prep, (void)result, (void)e;
+  return holdings_end_reservations(tx);
+}
+
+const struct op_code op_code_end_reservations = {0, NULL, NULL, end_run};

@@ -1,5 +1,5 @@
 /*
- * The messages of the permit protocol, as the arguments and results of its four steps.
+ * The messages of the permit protocol, as the arguments and results of its steps.
  *
  * An exchange is report_permits on a shard, lend_permits at home, and accept_permits on the shard.
  */
@@ -30,7 +30,8 @@ struct permit_message {
   struct permit_item *items;
   uint32_t count, shard;
   int64_t sequence;           /* of the report; 0 if there is nothing to send */
-  int64_t previous, accepted; /* of the shard's previous report, and of the last one whose reply it applied */
+  int64_t accepted; /* of the last report whose reply the shard has applied */
+  int64_t first_unanswered; /* of the first report after that */
   int64_t audit;              /* the shard's current audit in a report, and home's in a reply */
   struct ff_str audit_cursor; /* the last limit that the audit has covered; absent once it has covered all */
   int64_t superseded_by;      /* home ignored the report, because it has seen this sequence number */
@@ -57,6 +58,12 @@ struct accept_permits_args {
   struct permit_message reply;
 };
 struct accept_permits_result {
+  struct ff_memory *memory;
+};
+struct end_reservations_args {
+  uint32_t size;
+};
+struct end_reservations_result {
   struct ff_memory *memory;
 };
 struct review_loans_args {
