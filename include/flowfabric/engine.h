@@ -175,7 +175,8 @@ FF_API void ff_clear(void *result);
  *   .scopes          the token scopes that may call it over HTTP: read, submit, work, operate, admin or any
  *   .route           where a sharded store runs it: run, flow, home, all or another route of doc/internals/shards.md
  *   .credentials     the scope that sees handles, lease IDs and tokens in the result; caller if every caller does
- *   .audit           always logs the caller; override does so for the source operator_override, which needs admin
+ *   .audit           always adds it to the audit log (audit.h); submission does so if FF_AUDIT is all; override
+ *                    does so for the source operator_override, which needs admin
  *   .required        the arguments that have no default
  *   .outcomes        the values of the result's field `outcome`
  *   .empty_outcomes  further outcomes, which come without any other field

@@ -228,7 +228,7 @@ struct ff_set_flow_tag_result {
   uint8_t outcome;
 };
 FF_OPERATION(set_flow_tag, .summary = "Sets a tag on a flow", .class = "write", .scopes = "submit",
-             .required = "flow_id key", .outcomes = "ok", .route = "flow");
+             .required = "flow_id key", .outcomes = "ok", .route = "flow", .audit = "always");
 
 /* All or nothing (FT-5). count = how many tags were given. Errors: as above, and no tags. */
 struct ff_set_flow_tags_args {
@@ -241,7 +241,7 @@ struct ff_set_flow_tags_result {
   uint32_t count;
 };
 FF_OPERATION(set_flow_tags, .summary = "Sets several tags on a flow atomically", .class = "write",
-             .scopes = "submit", .required = "flow_id tags", .route = "flow");
+             .scopes = "submit", .required = "flow_id tags", .route = "flow", .audit = "always");
 
 /* outcome: ok, none (no such tag or flow). Errors: invalid_input. */
 struct ff_get_flow_tag_args {

@@ -4,6 +4,7 @@
 #ifndef FLOWFABRIC_FLOWFABRIC_H
 #define FLOWFABRIC_FLOWFABRIC_H
 
+#include "flowfabric/audit.h"
 #include "flowfabric/base.h"
 #include "flowfabric/budget.h"
 #include "flowfabric/calendar.h"

@@ -195,6 +195,7 @@ struct ff_command_options {
 
   /* wait: the published event to wait for. An absent subject means the subject of the run. */
   struct ff_str event, subject;
+  struct ff_strs approvers FF_OMIT_EMPTY; /* wait: as in await_step */
 
   /* deliver_cancel, which also uses `after` */
   struct ff_open_operations open; /* oldest first */

@@ -48,7 +48,7 @@ struct ff_create_execution_result {
 };
 FF_OPERATION(create_execution, .summary = "Creates a run with an ID that the caller chooses",
              .class = "composite", .scopes = "submit", .required = "execution_id",
-             .outcomes = "created duplicate", .route = "run");
+             .outcomes = "created duplicate", .route = "run", .audit = "submission");
 
 /* The members a policy can have, those of inner objects by their path: `retry_policy.max_retries`. Operations ignore
  * others (HT-7); a program whose users write policies can tell them of a slip. Static data, any thread. */
@@ -82,7 +82,8 @@ struct ff_create_executions_result {
   struct ff_create_slots slots;
 };
 FF_OPERATION(create_executions, .summary = "Creates up to 1,000 runs in one transaction",
-             .class = "composite", .runs_in = "engine", .scopes = "submit", .route = "items");
+             .class = "composite", .runs_in = "engine", .scopes = "submit", .route = "items",
+             .audit = "submission");
 
 /* ---------------------------------------------------------------- claiming */
 
@@ -560,7 +561,8 @@ struct ff_change_priority_result {
   struct ff_id execution_id FF_ALWAYS;
 };
 FF_OPERATION(change_priority, .summary = "Changes the priority of a run", .class = "write",
-             .scopes = "submit", .required = "execution_id", .outcomes = "changed", .route = "run");
+             .scopes = "submit", .required = "execution_id", .outcomes = "changed", .route = "run",
+             .audit = "always");
 
 /* Runs an ended execution again with fresh retry and reclaim budgets. outcome replayed. Its steps (step.h)
  * are kept when they were good; failed ones are cleared and run again. When others were begun behind a failed one (a

@@ -69,7 +69,8 @@ struct ff_send_request_result {
 };
 FF_OPERATION(send_request, .summary = "Sends a request to a run, which can reply to it",
              .class = "write", .scopes = "submit", .required = "execution_id name",
-             .outcomes = "duplicate accepted resumed already_terminal", .route = "run");
+             .outcomes = "duplicate accepted resumed already_terminal", .route = "run",
+             .audit = "always");
 
 /*
  * Returns the reply to a request, and waits up to max_wait_ms (at most one hour) for it.

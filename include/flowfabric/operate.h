@@ -6,6 +6,7 @@
 #define FLOWFABRIC_OPERATE_H
 
 #include "flowfabric/read.h"
+#include "flowfabric/step.h"
 
 #ifdef __cplusplus
 extern "C" {
@@ -184,6 +185,7 @@ struct ff_list_approvals_result {
   struct ff_memory *memory;
   struct ff_approvals approvals;
   bool more;
+  struct ff_wait_access_list access FF_OMIT_EMPTY; /* one for each approval */
 };
 FF_OPERATION(list_approvals, .summary = "Lists pending or answered approvals", .class = "read",
              .scopes = "read", .route = "all");

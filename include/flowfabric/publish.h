@@ -40,7 +40,7 @@ struct ff_publish_event_result {
 };
 FF_OPERATION(publish_event, .summary = "Publishes an event that starts, wakes or cancels runs",
              .class = "write", .scopes = "submit", .required = "name",
-             .outcomes = "created duplicate", .route = "custom");
+             .outcomes = "created duplicate", .route = "custom", .audit = "submission");
 
 struct ff_published_event {
   struct ff_id id;

@@ -418,7 +418,8 @@ struct ff_set_execution_tag_result {
   uint8_t outcome;
 };
 FF_OPERATION(set_execution_tag, .summary = "Sets a tag on a run", .class = "write",
-             .scopes = "submit", .required = "execution_id key", .outcomes = "ok", .route = "run");
+             .scopes = "submit", .required = "execution_id key", .outcomes = "ok", .route = "run",
+             .audit = "always");
 
 /* All or nothing (L-173). count = how many tags were given. Errors: invalid_input (empty),
  * execution_not_found, invalid_tag_key. */
@@ -432,7 +433,8 @@ struct ff_set_execution_tags_result {
   uint32_t count;
 };
 FF_OPERATION(set_execution_tags, .summary = "Sets several tags on a run atomically",
-             .class = "write", .scopes = "submit", .required = "execution_id tags", .route = "run");
+             .class = "write", .scopes = "submit", .required = "execution_id tags", .route = "run",
+             .audit = "always");
 
 /* outcome: ok, none (no such tag or execution). */
 struct ff_get_execution_tag_args {

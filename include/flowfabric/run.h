@@ -68,7 +68,7 @@ struct ff_signal_run_result {
 FF_OPERATION(signal_run, .summary = "Sends a named signal to a run, and returns the run",
              .class = "composite", .runs_in = "engine", .scopes = "admin", .credentials = "work",
              .required = "execution_id name", .outcomes = "duplicate accepted resumed",
-             .route = "run");
+             .route = "run", .audit = "always");
 
 struct ff_submit_list {
   const struct ff_submit_args *items;
@@ -97,7 +97,8 @@ struct ff_submit_many_result {
   struct ff_submit_slots slots;
 };
 FF_OPERATION(submit_many, .summary = "Submits up to 1,000 runs in one transaction",
-             .class = "composite", .runs_in = "engine", .scopes = "submit", .route = "items");
+             .class = "composite", .runs_in = "engine", .scopes = "submit", .route = "items",
+             .audit = "submission");
 
 #ifdef __cplusplus
 }

@@ -288,7 +288,7 @@ struct ff_deliver_signal_result {
 FF_OPERATION(deliver_signal, .summary = "Delivers a signal to a waitpoint", .class = "write",
              .scopes = "submit",
              .required = "execution_id waitpoint_id signal_name waitpoint_token",
-             .outcomes = "duplicate accepted", .route = "run");
+             .outcomes = "duplicate accepted", .route = "run", .audit = "always");
 
 struct ff_signal_list {
   const struct ff_deliver_signal_args *items;
@@ -318,7 +318,8 @@ struct ff_deliver_signals_result {
   struct ff_signal_slots slots;
 };
 FF_OPERATION(deliver_signals, .summary = "Delivers up to 1,000 signals in one transaction",
-             .class = "write", .runs_in = "engine", .scopes = "submit", .route = "items");
+             .class = "write", .runs_in = "engine", .scopes = "submit", .route = "items",
+             .audit = "always");
 
 /* An operator's approval or rejection, without a token. The same outcomes; a repeat with
  * the same name and suffix is a duplicate. Errors: invalid_input (also lane_mismatch),

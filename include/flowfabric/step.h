@@ -18,6 +18,8 @@ extern "C" {
 #define FF_STEP_NAME_MAX 128 /* bytes of UTF-8 without NUL; at least 1 */
 #define FF_STEP_KEY_MAX 256  /* bytes of UTF-8 without NUL */
 #define FF_STEPS_MAX 10000   /* per execution and generation */
+#define FF_APPROVERS_MAX 32 /* of one question */
+#define FF_APPROVER_MAX_BYTES 320
 
 /* A saved step. */
 struct ff_step {
@@ -178,6 +180,9 @@ struct ff_await_step_args {
    * the outcome is accepted and the run is not suspended. */
   uint64_t news;
   uint32_t children; /* with `news`: also resume when this many more children have finished; 0 = ignore children */
+  /* Only these may answer the question: user:EMAIL, group:NAME or token:NAME. Cannot be combined with `stay` or `news`.
+   * With approvers, `signal` defaults to `name`. Omit it, so that a server without this field rejects the call. */
+  struct ff_strs approvers FF_OMIT_EMPTY;
 };
 struct ff_await_step_result {
   struct ff_memory *memory;
@@ -221,7 +226,7 @@ struct ff_send_signal_result {
 };
 FF_OPERATION(send_signal, .summary = "Sends a named signal to a run, buffering it if necessary",
              .class = "write", .scopes = "submit", .required = "execution_id name",
-             .outcomes = "duplicate accepted resumed", .route = "run");
+             .outcomes = "duplicate accepted resumed", .route = "run", .audit = "always");
 
 /*
  * Starts a child run as a step of this run and extends the lease, in one commit. The child's ID is derived from the
@@ -396,6 +401,14 @@ struct ff_step_details {
   const struct ff_step_detail *items;
   size_t count;
 };
+struct ff_wait_access {
+  struct ff_str actor;                    /* the authenticated sender of the signal or answer */
+  struct ff_strs approvers FF_OMIT_EMPTY; /* empty if any caller may answer */
+};
+struct ff_wait_access_list {
+  const struct ff_wait_access *items;
+  size_t count;
+};
 struct ff_list_steps_result {
   struct ff_memory *memory;
   struct ff_steps steps;
@@ -404,6 +417,7 @@ struct ff_list_steps_result {
   struct ff_str cancel_asked; /* as in save_step */
   /* One for each step. Empty unless a step has error details, or is throttled or ready for its first attempt. */
   struct ff_step_details details FF_OMIT_EMPTY;
+  struct ff_wait_access_list access FF_OMIT_EMPTY; /* one for each step; empty unless a step has either field */
 };
 FF_OPERATION(list_steps, .summary = "Lists the steps of a run", .class = "read",
              .scopes = "read work", .required = "execution_id", .route = "run");

@@ -288,8 +288,10 @@ static void read_levels(struct config *c) {
 
 static void read_log(struct config *c) {
   static const char *const formats[] = {"text", "json", NULL};
+  static const char *const audit_modes[] = {"changes", "all", NULL};
   read_levels(c);
   c->log.json = word(c, "FF_LOG_FORMAT", formats, 0) == 1;
+  c->server.audits_all = word(c, "FF_AUDIT", audit_modes, 0) == 1;
   c->log.out = stderr;
   c->log.journal = log_is_journal(fileno(stderr));
 }
@@ -526,7 +528,7 @@ static const char *const known[] = {SCANNERS(X) SCANNERS_GONE(V)
     "FF_API_TOKEN_HASHES", "FF_ALLOW_UNAUTHENTICATED", "FF_CORS_ORIGINS", "FF_MAX_CONNECTIONS",
     "FF_MAX_EVENT_STREAMS", "FF_ACCESS_FILE",
     "FF_WORKER_THREADS", "FF_SHUTDOWN_GRACE_MS", "FF_LOG", "FF_LOG_FORMAT", "FF_MODULE_DIR",
-    "FF_METRICS", "FF_CONSOLE", "FF_BASE_PATH",
+    "FF_METRICS", "FF_CONSOLE", "FF_BASE_PATH", "FF_AUDIT", "FF_AUDIT_RETENTION_MS",
     "FF_MAX_CONCURRENT_STREAM_OPS", "FF_MAX_CONCURRENT_TAIL", "FF_WAITPOINT_HMAC_GRACE_MS",
     "FF_TLS", "FF_CLUSTER", "FF_TLS_CERT", "FF_TLS_KEY", "FF_TLS_CA",
     "FF_OUTBOX_RETENTION_MS", "FF_RETENTION_MS", "FF_AUTO_RECLAIM_DELAY_MS", "FF_URL",

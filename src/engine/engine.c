@@ -3,6 +3,7 @@
  *
  * Owns the log. The work is in batch.c, call.c, read.c, wait.c, scan.c and service.c.
  */
+#include "engine/audit.h"
 #include "engine/composite/commands.h"
 #include "engine/impl.h"
 #include "store/calls.h"
@@ -147,6 +148,7 @@ static enum ff_rc config_make(struct engine *e, struct ff_error *error) {
                        o->cascade_steps);
   e->config.cascade_steps = o->cascade_steps;
   TRY(gate_configure(e, error));
+  TRY(audit_configure(&e->config, error));
   TRY(intervals_read(e, error));
   TRY(reclaim_delay(o, &e->config.auto_reclaim_delay_ms, error));
   return renewed_events(&e->config.lease_renewed_events, error);
@@ -463,7 +465,7 @@ static enum ff_rc run_direct(struct engine *e, enum op_id op, const void *args, 
   while (composites[op].ahead && composites[op].ahead(e)) {
   }
   if (composites[op].direct)
-    rc = composites[op].direct(e, args, result, error);
+    rc = audit_run_direct(e, op, args, result, error);
   else
     rc = read_call(e, op, args, result, error);
   gate_leave(e);
@@ -567,7 +569,7 @@ static void run_deferred(struct engine *e, struct call *c) {
   if (c->work)
     c->work(c->user);
   else if (composites[c->op].direct)
-    c->rc = composites[c->op].direct(e, c->args, c->out, &c->error);
+    c->rc = audit_run_direct(e, c->op, c->args, c->out, &c->error);
   else
     c->rc = read_call(e, c->op, c->args, c->out, &c->error);
   pthread_mutex_lock(&e->lock);

@@ -9,6 +9,7 @@
 #define OP_OP_H
 
 #include "flowfabric/flowfabric.h"
+#include "op/audit/steps.h"
 #include "op/erase/steps.h"
 #include "op/execution/idempotency.h"
 #include "op/next.h"

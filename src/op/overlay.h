@@ -58,6 +58,7 @@ struct overlay_run {
   bool contended; /* it has lost a race, or loads without end */
   bool hurried;   /* it has few loads left */
   bool dry; /* only finds out what it reads: nothing is taken over, the answer is FF_MISS */
+  const struct audit_action *audit; /* recorded if the operation writes; NULL = not audited */
 };
 enum ff_rc overlay_run(struct overlay *, const struct overlay_run *, uint32_t result_size,
                        bool *wrote, struct ff_error *);

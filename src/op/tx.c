@@ -6,6 +6,7 @@
  */
 #include "op/access/access.h"
 #include "op/answers.h"
+#include "op/audit/audit.h"
 #include "op/claim/set_keep.h"
 #include "op/contention.h"
 #include "op/flow/flow.h"
@@ -419,6 +420,7 @@ static enum ff_rc run_once(struct tx *tx, void *result, uint32_t result_size, st
   if (allowed != FF_OK && allowed != FF_MISS) return allowed;
   enum ff_rc rc = tx->run->code->run(tx, tx->run->args, tx->run->prep, result, e);
   if (allowed == FF_MISS) return FF_MISS; /* it ran only to load its records in the same round */
+  if (rc == FF_OK && tx->run->audit) rc = audit_record(tx, tx->run->audit, result);
   bool stands = rc == FF_OK || (rc != FF_MISS && tx->commit_on_error);
   if (stands && tx_config(tx) && config_is_home(tx_config(tx))) TRY(definitions_stamp(tx));
   return stands && follow_executions(tx) == FF_MISS ? FF_MISS : rc;

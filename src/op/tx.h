@@ -38,6 +38,9 @@ struct op_config {
   int64_t failed_retention_ms;   /* of failed and expired ones; 0 = retention_ms */
   int64_t auto_reclaim_delay_ms; /* INT64_MAX = off (5,000) */
   bool lease_renewed_events;     /* FF_LEASE_RENEWED_EVENTS */
+  bool audits_submissions;       /* FF_AUDIT=all */
+  bool audit_is_off;             /* FF_AUDIT_RETENTION_MS=0 */
+  int64_t audit_retention_ms;    /* 0 = as saved in the store (op/audit/retention.c) */
   uint32_t cascade_steps;        /* of one transaction, 16..4,096 (256) */
   bool rivals; /* others write at the same time: who rests on a row that he has read writes it */
   const _Atomic int *raised_format; /* points to the store's trait; NULL means RECORD_FORMAT */
@@ -245,6 +248,7 @@ TX_KIND(step_result)
 TX_KIND(mail)
 TX_KIND(exposed_value)
 TX_KIND(inbound_request)
+TX_KIND(audit_entry)
 TX_KIND(sent_key)
 TX_KIND(erasure)
 TX_KIND(restart)

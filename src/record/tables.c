@@ -87,6 +87,7 @@
 #define F_mail(type, name, flags, words) POSITION(mail, name),
 #define F_exposed_value(type, name, flags, words) POSITION(exposed_value, name),
 #define F_inbound_request(type, name, flags, words) POSITION(inbound_request, name),
+#define F_audit_entry(type, name, flags, words) POSITION(audit_entry, name),
 #define F_sent_key(type, name, flags, words) POSITION(sent_key, name),
 #define F_step_output(type, name, flags, words) POSITION(step_output, name),
 #define F_step_log(type, name, flags, words) POSITION(step_log, name),
@@ -160,6 +161,7 @@ RECORD_KINDS(X)
 #define R_mail(...) ROW(mail, __VA_ARGS__)
 #define R_exposed_value(...) ROW(exposed_value, __VA_ARGS__)
 #define R_inbound_request(...) ROW(inbound_request, __VA_ARGS__)
+#define R_audit_entry(...) ROW(audit_entry, __VA_ARGS__)
 #define R_sent_key(...) ROW(sent_key, __VA_ARGS__)
 #define R_step_output(...) ROW(step_output, __VA_ARGS__)
 #define R_step_log(...) ROW(step_log, __VA_ARGS__)

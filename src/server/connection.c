@@ -7,6 +7,7 @@
 #include "op/values.h"
 #include "base/os/memory.h"
 #include "base/os/poller.h"
+#include "server/audit_log.h"
 #include "server/endpoint.h"
 
 #include <stdlib.h>
@@ -431,6 +432,7 @@ void connection_answered(struct connection *c, struct exchange *x) {
   c->exchange = NULL;
   if (!c->stream) pool_leave(c);
   trace_call(c, x, x->error.code);
+  audit_log_end_call(c, x, x->rc == FF_OK ? NULL : &x->error);
   if (c->channel.fd < 0) {
     if (c->request.endpoint && c->request.endpoint->abandoned) c->request.endpoint->abandoned(c, x);
     trace_end(c, 0);

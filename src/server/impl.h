@@ -31,9 +31,7 @@ struct exchange {
   struct connection *connection; /* NULL: it has been answered without */
   const struct ff_operation *op;
   int64_t from_us, to_us; /* in the engine; of a request that is traced */
-  bool is_audited;
-  const char *subject;    /* the argument that names whom an audited call is about; NULL: none */
-  char subject_id[72];
+  struct audited_call *audit; /* audit_log.h; NULL: the call is not audited */
   enum ff_rc rc;
   struct ff_error error;
   union {
@@ -79,6 +77,7 @@ struct request {
   char origin[256]; /* Access-Control-Allow-Origin, "" for none */
   bool head_only, keep_alive, takes_body;
   bool accepts_text; /* /v1/changes: Accept is text/plain */
+  bool has_audit_line;
   bool by_token; /* nobody has shown a bearer token: the waitpoint token must do */
   unsigned scopes;
   const struct caller *caller; /* holds a reference; NULL only if authentication is off */
@@ -181,6 +180,8 @@ struct server {
   size_t octets_max, space_max, memory_max; /* the last two: what the process may have, 0 = there is no limit */
   _Atomic int64_t looked_ms;
   _Atomic bool is_short;
+  _Atomic uint32_t denials; /* in the current window (audit_log.c) */
+  _Atomic int64_t denials_since_ms;
   _Atomic uint32_t late;      /* exchanges whose connection has been answered without */
   _Atomic int64_t asked_ms;   /* when a request came last */
   _Atomic bool leaving, draining, stopping; /* one after the other */

@@ -7,6 +7,7 @@
 #include "op/describe.h"
 #include "op/op.h"
 #include "op/values.h"
+#include "server/audit_log.h"
 #include "server/compat/named_routes.h"
 #include "server/endpoint.h"
 #include "server/local_gate.h"
@@ -358,22 +359,6 @@ static void exchange_done(void *user, enum ff_rc rc, void *result, const struct 
   loop_give_back(x->loop, x);
 }
 
-/* The first id among the arguments. */
-static void note_subject(struct exchange *x, const void *args) {
-  const struct ff_struct *s = x->op->args;
-  if (!x->is_audited) return;
-  for (uint32_t i = 0; i < s->field_count && !x->subject; i++) {
-    const struct ff_field *f = &s->fields[i];
-    size_t len = strlen(f->name);
-    struct ff_str text;
-    if (f->type != FF_FIELD_TEXT || len < 3 || strcmp(f->name + len - 3, "_id") != 0) continue;
-    memcpy(&text, (const char *)args + f->offset, sizeof text);
-    if (!text.len || strcmp(f->name, "request_id") == 0) continue;
-    snprintf(x->subject_id, sizeof x->subject_id, TEXT_FMT, TEXT_ARG(text));
-    x->subject = f->name;
-  }
-}
-
 void request_call(struct connection *c, const void *args) {
   struct server *s = c->loop->server;
   const struct ff_operation *op = c->request.op;
@@ -383,8 +368,7 @@ void request_call(struct connection *c, const void *args) {
   x->connection = c;
   x->op = op;
   c->request.waits = op_wait_ms((enum op_id)(op - ff_operations(&(size_t){0})), args) > 0;
-  x->is_audited = access_of_call(op, args).audit == AUDIT_TOLD;
-  note_subject(x, args);
+  audit_log_begin_call(c, x, args);
   if (c->request.trace.sampled) x->from_us = clock_monotonic_us();
   if (c->request.waits) room_leave(c);
   c->exchange = x;
@@ -397,6 +381,7 @@ void request_call(struct connection *c, const void *args) {
   if (rc == FF_OK) return;
   x->to_us = x->from_us;
   trace_call(c, x, e.code);
+  audit_log_end_call(c, x, &e);
   free(x);
   c->exchange = NULL;
   if (c->request.endpoint) {

@@ -10,6 +10,7 @@
 #include "base/os/poller.h"
 #include "base/os/wakeup.h"
 #include "base/thread.h"
+#include "server/audit_log.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -119,6 +120,7 @@ static void look_at_call(struct loop *loop, struct connection *c) {
 static void tick(struct loop *loop) {
   bool draining = loop->server->draining;
   loop->tick_ms = loop->now_ms + TICK_MS;
+  if (loop->server->denials) audit_log_suppressed(loop);
   if (draining) stop_listening(loop);
   else listen_again(loop, true);
   for (struct connection *c = loop->connections, *next; c; c = next) {
@@ -156,7 +158,7 @@ static void *loop_run(void *user) {
   struct loop *loop = user;
   struct os_event events[OS_POLLER_EVENTS_MAX];
   while (!loop->server->stopping || loop->count || loop->server->late) {
-    bool timed = loop->count || !loop->accepting;
+    bool timed = loop->count || !loop->accepting || loop->server->denials;
     int64_t left_ms = loop->tick_ms > loop->now_ms ? loop->tick_ms - loop->now_ms : 0;
     size_t n = os_poller_wait(loop->poller, events, timed ? (int)left_ms : -1);
     loop->now_ms = now_ms();
@@ -165,6 +167,7 @@ static void *loop_run(void *user) {
     take_answers(loop);
     if (loop->now_ms >= loop->tick_ms || loop->server->draining) tick(loop);
   }
+  audit_log_suppressed(loop);
   return NULL;
 }
 

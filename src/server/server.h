@@ -82,7 +82,7 @@ unsigned scope_named(struct ff_str name);
 unsigned scopes_parse(struct ff_str names);
 
 /* What an operation needs, from its declaration (FF_OPERATION). */
-enum audit { AUDIT_QUIET, AUDIT_TOLD, AUDIT_OVERRIDE };
+enum audit { AUDIT_QUIET, AUDIT_TOLD, AUDIT_OVERRIDE, AUDIT_SUBMISSION };
 struct access {
   uint8_t asks; /* any one of these scopes may call it */
   uint8_t sees; /* is shown what proves ownership; 0: there is nothing of that in its answer */
@@ -127,6 +127,7 @@ struct server_options {
   const char *base_path; /* such as /ff: requests may start with it; NULL = none */
   bool is_private; /* listens on a Unix socket of its user, and offers POST /v1/console */
   bool no_metrics; /* /metrics answers 404 */
+  bool audits_all; /* FF_AUDIT=all */
   bool overview;   /* /v1/overview and /v1/changes are there */
   bool metrics_only; /* everything but /metrics and /healthz does; any Host may ask */
   uint32_t threads, connections;

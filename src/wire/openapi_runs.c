@@ -209,6 +209,7 @@ static void put_operating(struct buffer *out) {
       ",\"run_approvals\":" OBJECT("\"more\":" YES ",\"approvals\":" LIST_OF(OBJECT(
           "\"run\":" TEXT ",\"task\":" TEXT ",\"run_key\":" TEXT ",\"name\":" TEXT ",\"key\":" TEXT
           ",\"question\":" TEXT ",\"asked_at\":" COUNT ",\"due_at\":" COUNT ",\"answer\":" TEXT
+          ",\"actor\":" TEXT ",\"approvers\":" LIST_OF(TEXT)
           ",\"by\":" TEXT ",\"comment\":" TEXT ",\"answered_at\":" COUNT))));
 }
 
@@ -274,7 +275,7 @@ void openapi_runs_schemas(struct wanted *w, struct buffer *out) {
                        ",\"reason\":" TEXT ",\"tries\":" COUNT ",\"signal\":" TEXT
                        ",\"event\":" TEXT ",\"subject\":" TEXT
                        ",\"question\":" TEXT ",\"by\":" TEXT ",\"child\":" TEXT
-                       ",\"comment\":" TEXT
+                       ",\"comment\":" TEXT ",\"actor\":" TEXT ",\"approvers\":" LIST_OF(TEXT)
                        ",\"kind\":" TEXT ",\"status\":" TEXT ",\"attempts\":" COUNT
                        ",\"seq\":" COUNT ",\"error\":" REF("run_error") ",\"started_at\":" COUNT
                        ",\"finished_at\":" COUNT ",\"due_at\":" COUNT

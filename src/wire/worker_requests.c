@@ -308,6 +308,7 @@ struct command_body {
   X(crashed, READ_BOOL, AT(options.crashed)) \
   X(event, READ_TEXT, AT(options.event))     \
   X(subject, READ_TEXT, AT(options.subject)) \
+  X(approvers, READ_TEXTS, AT(options.approvers), .max = FF_APPROVERS_MAX) \
   X(value_types, READ_JSON, AT(options.value_types)) \
   X(input_types, READ_JSON, AT(options.value_types)) \
   X(open, READ_OBJECTS, AT(options.open), .max = FF_STEPS_MAX, .of = &operation_object) \
@@ -328,7 +329,7 @@ OBJECT(command, true, offsetof(S, given), true, offsetof(S, error));
 #define STEP (F(key) | F(started_after))
 #define OPTIONS \
   (F(running) | F(late) | F(crashed) | F(value_types) | F(input_types) | F(open) | \
-   F(cancellation) | F(spread) | F(event) | F(subject))
+   F(cancellation) | F(spread) | F(event) | F(subject) | F(approvers))
 static const struct {
   uint64_t required, optional;
 } command_shapes[FF_command_type_COUNT] = {
@@ -339,7 +340,7 @@ static const struct {
                                                 F(input)},
     [FF_command_type_acquire] = {F(name), STEP | F(limits) | F(attempt)},
     [FF_command_type_wait] = {F(name), STEP | F(signal) | F(question) | F(duration_ms) | F(until) |
-                                           F(event) | F(subject)},
+                                           F(event) | F(subject) | F(approvers)},
     [FF_command_type_withdraw] = {F(name), STEP | F(running)},
     [FF_command_type_start_child] = {F(name) | F(task),
                                      STEP | F(input) | F(queue) | F(priority) | F(tags) |
@@ -393,6 +394,9 @@ static enum ff_rc check_contradictions(const struct command_body *b, struct ff_e
                        "send only one of value, error and cancelled");
   if (b->given & F(duration_ms) && b->given & F(until))
     return error_field(e, FF_CODE_invalid_input, "until", "send only one of duration_ms and until");
+  if (b->given & F(approvers) && !b->options.approvers.count)
+    return error_field(e, FF_CODE_invalid_input, "approvers",
+                       "must not be empty; omit it to let any caller answer");
   return FF_OK;
 }
 

@@ -177,7 +177,7 @@ ROUTES = {
 }
 
 # Such routes whose operations have the rule DENY.
-DENIED_ROUTES = {"DELETE /v1/runs/{run}": "erase_run"}
+DENIED_ROUTES = {"DELETE /v1/runs/{run}": "erase_run", "GET /v1/audit": "list_audit_entries"}
 
 TOOLS = {
     **each("list_tasks search_runs get_statistics", listing()),

@@ -21,7 +21,7 @@ static const struct {
     [SCOPES] = {"scopes", SCOPE_NAMES " any", true, "read"},
     [ROUTE] = {"route", NULL, false, "run"},
     [CREDENTIALS] = {"credentials", SCOPE_NAMES " caller", false, NULL},
-    [AUDIT] = {"audit", "always override", false, NULL},
+    [AUDIT] = {"audit", "always override submission", false, NULL},
     [OUTCOMES] = {"outcomes", NULL, true, NULL},
     [EMPTY_OUTCOMES] = {"empty_outcomes", NULL, true, NULL},
     [REQUIRED] = {"required", NULL, true, NULL},

@@ -67,6 +67,7 @@ static const char *scope_mask(struct model *model, const char *list) {
 
 static const char *audit_mode(const struct operation *op) {
   if (!op->places[AUDIT]) return "AUDIT_QUIET";
+  if (strcmp(op->values[AUDIT], "submission") == 0) return "AUDIT_SUBMISSION";
   return strcmp(op->values[AUDIT], "always") == 0 ? "AUDIT_TOLD" : "AUDIT_OVERRIDE";
 }
 

@@ -153,6 +153,7 @@ static void run_request(struct batch *b, struct call *call, struct request *r, i
                             .sequence = r->sequence,
                             .company = b->pending_count,
                             .dry = call->missed,
+                            .audit = r->audit,
                             .contended = r->tries > 0 || round >= LATE_ROUND,
                             .hurried = round >= LAST_ROUNDS,
                             .read_only = info->how == OP_HOW_READER};

@@ -4,6 +4,7 @@
  * Argument checks run here, in the caller's thread, before anything is loaded. Answers are made by
  * the leader after the commit.
  */
+#include "engine/audit.h"
 #include "engine/impl.h"
 
 void list_push(struct call_list *list, struct call *call) {
@@ -65,7 +66,7 @@ struct request *call_request(struct engine *e, struct call *call, enum op_id op,
   return r;
 }
 
-enum ff_rc call_prepare(struct engine *e, struct call *call, struct ff_error *error) {
+static enum ff_rc build_requests(struct engine *e, struct call *call, struct ff_error *error) {
   enum ff_rc (*build)(struct engine *, struct call *, struct ff_error *) =
       composites[call->op].build;
   if (build) return build(e, call, error);
@@ -73,6 +74,12 @@ enum ff_rc call_prepare(struct engine *e, struct call *call, struct ff_error *er
   struct request *r = call_request(e, call, call->op, call->args);
   if (r->refused && error) *error = r->error;
   return r->rc;
+}
+
+enum ff_rc call_prepare(struct engine *e, struct call *call, struct ff_error *error) {
+  TRY(build_requests(e, call, error));
+  audit_mark_requests(e, call);
+  return FF_OK;
 }
 
 void call_answered(struct engine *e, struct call *call) {

@@ -38,6 +38,7 @@ struct request {
   bool done, wrote;
   /* an earlier one of the call without which this one fails too (OC-1: lane, then create) */
   const struct request *needs, *needs_too;
+  const struct audit_action *audit; /* engine/audit.h */
   bool refused;  /* by its argument checks: it never runs */
   bool settled;  /* by an earlier batch of a call that runs again in part */
   bool optional; /* its error does not end the call (slots of many-forms, lane registration) */

@@ -94,6 +94,7 @@ static const struct residence residences[RECORD_KIND_COUNT] = {
     [RECORD_KIND_quota_admission] = {RESIDES_IN_SHARD,
                                      offsetof(struct quota_admission, execution_partition)},
     [RECORD_KIND_task_stats] = {RESIDES_IN_ANY, .combine = combine_stats},
+    [RECORD_KIND_audit_entry] = {RESIDES_IN_ANY},
     [RECORD_KIND_schedule] = {RESIDES_MIRRORED},
     [RECORD_KIND_published_event] = {RESIDES_REPLICATED},
     [RECORD_KIND_event_topic] = {RESIDES_REPLICATED, .combine = combine_topics},

@@ -292,11 +292,10 @@ static struct ff_neighbors list_neighbors(struct tx *tx, const struct roster *ot
 static enum ff_rc offer_features(struct registration *r, struct ff_error *e) {
   static const struct ff_str features[] = {
 #define FEATURE(name) {name, sizeof name - 1}
-      FEATURE("expiry"),        FEATURE("step_lifecycle"),
-      FEATURE("after_failure"), FEATURE("limit_by"),
-      FEATURE("value_types"),   FEATURE("exposed_values"),
-      FEATURE("requests"),      FEATURE("events"),
-      FEATURE("encryption")
+      FEATURE("expiry"),   FEATURE("step_lifecycle"), FEATURE("after_failure"),
+      FEATURE("limit_by"), FEATURE("value_types"),    FEATURE("exposed_values"),
+      FEATURE("requests"), FEATURE("events"),         FEATURE("encryption"),
+      FEATURE("approvers")
 #undef FEATURE
   };
   for (size_t i = 0; i < r->args->tasks.count; i++) {

@@ -175,7 +175,8 @@ void identity_answer(struct connection *c) {
   buffer_clear(body);
   buffer_append_char(body, '{');
   if (c->request.route == ROUTE_TOKEN) {
-    buffer_printf(body, "\"required\":%s", caller ? "true" : "false");
+    bool is_required = caller || c->loop->server->options.auth->count;
+    buffer_printf(body, "\"required\":%s", is_required ? "true" : "false");
   } else {
     write_text(body, "actor", caller_actor(caller));
     write_open(body, "groups", '[');

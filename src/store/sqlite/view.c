@@ -23,6 +23,7 @@ bool sqlite_has_view(enum record_kind kind) {
     case RECORD_KIND_requirement_set:
     case RECORD_KIND_setting:
     case RECORD_KIND_token_key:
+    case RECORD_KIND_audit_entry:
     case RECORD_KIND_signal_dedup:
     case RECORD_KIND_suspend_replay:
     case RECORD_KIND_cascade_backlog:
