@@ -95,8 +95,10 @@ type StepDescription struct {
 	Result      json.RawMessage // nil if it is larger than 64 KiB
 	Attempts    int
 	Failure     Failure
-	Child       string // the ID of the child run
-	By, Comment string // of the signal or the answer
+	Child       string   // the ID of the child run
+	By, Comment string   // of the signal or the answer
+	Actor       string   // the authenticated sender, such as "user:ada@example.com"
+	Approvers   []string // see [WithApprovers]
 
 	StartedAt, FinishedAt, DueAt time.Time
 }

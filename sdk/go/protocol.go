@@ -137,6 +137,7 @@ type command struct {
 	RetryAfterMS *int64          `json:"retry_after_ms,omitempty"`
 	Signal       string          `json:"signal,omitempty"`
 	Question     string          `json:"question,omitempty"`
+	Approvers    []string        `json:"approvers,omitempty"`
 	Event        string          `json:"event,omitempty"`
 	Subject      *string         `json:"subject,omitempty"`
 	Request      string          `json:"request,omitempty"`

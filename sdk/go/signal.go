@@ -25,11 +25,18 @@ func (s Signal[T]) Wait(ctx context.Context, options ...Option) (T, error) {
 }
 
 func waitForSignal[T any](ctx context.Context, name, question string, options []Option) (value T, err error) {
-	o, err := applyOptions(options, "WithTimeout")
+	allowed := []string{"WithTimeout"}
+	if question != "" {
+		allowed = append(allowed, "WithApprovers")
+	}
+	o, err := applyOptions(options, allowed...)
+	if err == nil && o.approvers != nil {
+		err = checkServerHasApprovers(ctx, name)
+	}
 	if err != nil {
 		return value, err
 	}
-	cmd := &command{Type: "wait", Signal: name, Question: question, DurationMS: o.timeoutMS()}
+	cmd := &command{Type: "wait", Signal: name, Question: question, Approvers: o.approvers, DurationMS: o.timeoutMS()}
 	return await[T](ctx, commandOperation("signal", name, o.key, cmd))
 }
 

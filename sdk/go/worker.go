@@ -68,6 +68,7 @@ type Worker struct {
 	config       WorkerConfig
 	tasks        map[string]*definition
 	registration []byte
+	hasApprovers atomic.Bool     // the server lists this feature
 	values       context.Context // the values that task functions inherit
 
 	// These end in this order.
@@ -179,6 +180,7 @@ func (w *Worker) register(ctx context.Context) error {
 		return &Error{Code: "schema_upgrade_required",
 			Message: "the server is too old for a Go worker; upgrade ff-server, then run `ff schema upgrade`"}
 	}
+	w.hasApprovers.Store(slices.Contains(response.Features, "approvers"))
 	for _, warning := range response.Warnings {
 		w.client.logger.Warn(warning)
 	}

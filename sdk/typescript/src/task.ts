@@ -1,3 +1,4 @@
+import { checkApprovers } from "./approvers.js";
 import { type AnySignals, type IfDeclared, parseWith, type SchemaOutput, type SignalName } from "./client/contract.js";
 import { packFor, signalSchema, type TaskSpec } from "./client/contract.js";
 import { BadValue, BudgetExceeded, needsNewerServer, type StepFailed } from "./client/errors.js";
@@ -10,6 +11,7 @@ import { hasExpiry, unsupportedExpiry } from "./client/start-window.js";
 import { checkCount, checkOptions, checkText, encode, milliseconds, optionalMs, validate } from "./client/values.js";
 import type { Duration, Schema, Stored } from "./client/values.js";
 import { RETRY_OPTIONS } from "./definition.js";
+import type { ApprovalOptions } from "./options.js";
 import type { ChildOptions, GroupOptions, ListenOptions, SignalOptions, StartOptions } from "./options.js";
 import type { Step, StepOptions, WaitOptions } from "./options.js";
 import { endSuccessfully, rejectValue } from "./runtime/ending.js";
@@ -174,7 +176,7 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json"> {
   }
 
   /** Waits until a person answers the question, and returns whether it was approved. Throws `TimeoutError`. */
-  approval(name: string, question: string, options: SignalOptions = {}): Promise<boolean> {
+  approval(name: string, question: string, options: ApprovalOptions = {}): Promise<boolean> {
     const isYes = (step: SavedStep) => YES.includes(String(valueOf(step)).trim().toLowerCase());
     return this.#waitForSignal(name, options, question, isYes);
   }
@@ -315,11 +317,17 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json"> {
     return { kind, perform: async (step) => this.#run.request(type, step, fields(), json), read: (step) => read(step) };
   }
 
-  #waitForSignal<T>(name: string, options: SignalOptions, question: string | undefined, read: Read<T>): Promise<T> {
-    const fields = () => ({ signal: name, question, duration_ms: optionalMs(options.timeout, "timeout", true) });
+  #waitForSignal<T>(name: string, options: ApprovalOptions, question: string | undefined, read: Read<T>): Promise<T> {
+    const { approvers } = options;
+    const fields = () => {
+      if (approvers !== undefined) checkApprovers(approvers);
+      if (approvers && !this.#run.host.features.has("approvers")) throw needsNewerServer("approvers");
+      return { signal: name, question, approvers, duration_ms: optionalMs(options.timeout, "timeout", true) };
+    };
     const traits = { returnsUnread: question === undefined, mayWaitForever: options.timeout === undefined };
     const plan = { ...this.#command("signal", "wait", fields, read), ...traits };
-    return this.#open(name, options, ["timeout", "schema"], () => plan);
+    const allowed = question === undefined ? ["timeout", "schema"] : ["timeout", "schema", "approvers"];
+    return this.#open(name, options, allowed, () => plan);
   }
 
   #childFields(spec: TaskSpec, input: unknown, options: RunOptions) {

@@ -118,6 +118,7 @@ class Invocation:
         self._abandoned_attempts: list[Fields] = []  # running entries that have not been sent
         self.has_lifecycle = "step_lifecycle" in host.features
         self.has_expiry = "expiry" in host.features
+        self.has_approvers = "approvers" in host.features
         self._prepare_cancellation()
 
     def set_cancellation_rule(self, rule: str) -> None:

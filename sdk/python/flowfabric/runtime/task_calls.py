@@ -11,6 +11,7 @@ from .._codec.decode import from_json
 from .._codec.encode import to_json
 from .._codec.signature import return_type
 from .._codec.values import ENCODER, dump_json
+from .._definition.approvers import check_approvers
 from .._definition.events import check_event_name, check_subject, listen_step_name
 from .._definition.limits import check_count
 from .._definition.start_window import unsupported_expiry_error
@@ -115,8 +116,8 @@ class Calls:
         wait = Request("sleep", name, key, "wait", fields)
         return Pending(wait, lambda: finished(wait.step) and None)
 
-    def signal(self, key: str, name: str, kind: Any, timeout: Duration | None, question: str | None = None) -> Pending:
-        fields: Fields = {"signal": name} if question is None else {"signal": name, "question": question}
+    def signal(self, key: str, name: str, kind: Any, timeout: Duration | None, asks: Fields | None = None) -> Pending:
+        fields: Fields = {"signal": name, **asks} if asks else {"signal": name}
         is_new = self._check_place(name, key)
         if is_new and timeout is not None:
             fields["duration_ms"] = milliseconds(timeout, "timeout", may_be_negative=True)
@@ -151,10 +152,17 @@ class Calls:
 
         return Pending(wait, read)
 
-    def approval(self, key: str, name: str, question: str, timeout: Duration | None) -> Pending:
+    def approval(self, key: str, name: str, question: str, timeout: Duration | None, approvers: object) -> Pending:
         if not isinstance(question, str):
             raise BadValue("question", f"expected a string, got {question!r}", 'use a value such as "Ship it?"')
-        wait = self.signal(key, name, Any, timeout, question)
+        asks: Fields = {"question": question}
+        if approvers is not None:
+            asks["approvers"] = check_approvers(approvers)
+            invocation = self.session.invocation
+            if not invocation.has_approvers and (name, key) not in invocation.history.steps:
+                problem = f"the approval {name!r} has approvers, which the server does not support"
+                raise FlowFabricError(problem, code="config", field="approvers", advice=UPGRADE_ADVICE)
+        wait = self.signal(key, name, Any, timeout, asks)
 
         def read() -> bool:
             answer = wait.read()
