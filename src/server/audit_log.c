@@ -97,6 +97,9 @@ static const struct ff_struct *find_list(const struct ff_struct *fields, const v
 void audit_log_begin_call(const struct connection *c, struct exchange *x, const void *args) {
   const struct server_options *options = &c->loop->server->options;
   enum op_id op = id_of(x->op);
+  /* An embedded server's log file is never rotated, so it must not grow with every message. */
+  bool is_message = op == OP_send_signal || op == OP_signal_run || op == OP_send_request;
+  if (is_message && options->is_private) return;
   /* Reads on other routes can take several calls, so audit_log_response logs them. */
   bool is_read = c->request.route == ROUTE_OPERATION && is_logged_read(c);
   if (!options->log->out || !(is_read || audit_applies(op, args, options->audits_all))) return;
