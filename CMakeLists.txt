@@ -273,6 +273,7 @@ if(FF_STATIC) # `ff ff-server …`: both carry the same libraries, which are mos
   target_compile_definitions(ff PRIVATE FF_HAS_SERVER)
   target_link_libraries(ff PRIVATE ff_server_main ff_server_parts)
   include(cmake/static_stores.cmake)
+  include(cmake/static_notices.cmake)
 endif()
 
 ff_hot(ff_base ff_record ff_store)
