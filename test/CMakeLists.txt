@@ -64,7 +64,7 @@ read_test_list(linux_only_tests linux_only.txt "^[^#]")
 
 # A fresh clone has no recorded durations. These start first, in this order, so that short tests fill up the end.
 set(long_tests
-  staging/postgres staging/valkey
+  staging/postgres staging/valkey staging/cluster
   sdk/rust sdk/python/t-z sdk/python/l-s sdk/python/d-k sdk/python/a-c sdk/python/package
   console/pages integrations/django integrations/pydantic_ai integrations/agent_frameworks
   typescript/nextjs typescript/stacks
@@ -498,13 +498,13 @@ if(TARGET ff)
   if(FF_SOAK)
     set(staging_size --long)
   endif()
-  foreach(store postgres valkey)
+  foreach(store postgres valkey cluster)
     ff_test(staging/${store} long 1800 python3 -B -m staging --store ${store} ${staging_size})
   endforeach()
-  set_tests_properties(staging/postgres staging/valkey PROPERTIES PROCESSORS 3 RESOURCE_LOCK staging)
+  set_tests_properties(staging/postgres staging/valkey staging/cluster PROPERTIES PROCESSORS 3 RESOURCE_LOCK staging)
   ff_test(staging/checks unit 300 python3 -B -m pytest -q -p no:cacheprovider ${CMAKE_CURRENT_SOURCE_DIR}/staging)
   ff_test(staging/bench e2e 900 python3 -B -m distance --scale 0.01 --delay 5)
-  set_property(TEST staging/postgres staging/valkey staging/checks staging/bench APPEND PROPERTY ENVIRONMENT
+  set_property(TEST staging/postgres staging/valkey staging/cluster staging/checks staging/bench APPEND PROPERTY ENVIRONMENT
     "PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR}:${CMAKE_SOURCE_DIR}/bench")
 endif()
 

@@ -13,7 +13,7 @@ from pathlib import Path
 from .crowd import idle_crowd
 from .databases import DATABASES
 from .deployment import Deployment
-from .disruptions import DISRUPTIONS, raise_format, roll_out, wait_for_recovery
+from .disruptions import DISRUPTIONS, list_disruptions, raise_format, roll_out, wait_for_recovery
 from .encryption import FIRST_KEYS, rotate_key
 from .ledger import Ledger
 from .machine import Machine
@@ -40,7 +40,7 @@ def parse_options():
     names = ["upgrade", *DISRUPTIONS, "rekey", "tokens"]
     parser.add_argument("--store", choices=DATABASES, default="postgres", help="the database (default: postgres)")
     parser.add_argument("--long", action="store_true", help="use more pods, clients and rounds, and add a rollback")
-    parser.add_argument("--only", nargs="*", choices=names, default=names, help="the disruptions (default: all)")
+    parser.add_argument("--only", nargs="*", choices=names, help="the disruptions (default: all that suit the store)")
     parser.add_argument("--previous", action="store_true", help="test the previous release alone, without an upgrade")
     parser.add_argument("--direct", action="store_true", help="connect the engines to PostgreSQL without PgBouncer")
     parser.add_argument("--keep", action="store_true", help="keep the ledger and the logs even if the test passes")
@@ -53,7 +53,12 @@ def parse_options():
     add_number("--patience", 240, 1, 3600, "seconds until a run or a process counts as stuck")
     if parser.parse_args().long:
         parser.set_defaults(**LONG)
-    return parser.parse_args()
+    suitable = [*list_disruptions(parser.parse_args().store), "rekey", "tokens"]
+    parser.set_defaults(only=suitable)
+    options = parser.parse_args()
+    if unsuitable := [name for name in options.only if name not in suitable]:
+        parser.error(f"--store {options.store} has no disruption '{unsuitable[0]}'; choose from {', '.join(suitable)}")
+    return options
 
 
 def run_phase(workload, name, action, *args):
