@@ -11,7 +11,7 @@ from xml.etree import ElementTree
 
 SKIPS = Path(__file__).resolve().parent.parent / "skips.txt"
 SKIP_LINE = re.compile(
-    r"\[  SKIPPED \] \w+\b(?![: ])"  # cmocka, but not its summary
+    r"\[  SKIPPED \] (?!.* test\(s\))"  # cmocka, but not its summary
     r"|SKIPPED \[\d+\] "  # pytest -rs
     r"|(\N{INFORMATION SOURCE}|#) (skipped|todo) [1-9]"  # node --test
     r"|test result: .*; [1-9]\d* ignored;"  # cargo test
