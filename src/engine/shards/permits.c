@@ -161,6 +161,7 @@ static enum ff_rc commit_step(struct permit_exchange *x, struct shard *member, e
   struct permit_message result = {0};
   struct call call = {
       .op = OP_run_scanner, .out = &result, .copy_texts = copy_message, .user = &x->arena};
+  call.acknowledges = true; /* a step that changes nothing may report an unreplicated commit */
   arena_init(&call.arena);
   call_reserve(&call, 1);
   const struct request *request = call_request(member->engine, &call, op, args);
