@@ -144,7 +144,8 @@ class Customer:
                 if message.get("event") == "end":
                     return [event["value"] for event in self.events]
                 if message.get("event") == "failure":
-                    assert self.workload.wait_out_loss(began), f"the stream failed: {message['data']}"
+                    may_diverge = self.workload.wait_out_loss(began) or began <= self.workload.unreplicated_reads_until
+                    assert may_diverge, f"the stream failed: {message['data']}"
                     self.events, cursor, began = [], None, time.monotonic()
                     break
                 cursor = message.get("id", cursor)

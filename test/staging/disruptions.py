@@ -2,6 +2,7 @@
 
 import contextlib
 import itertools
+import math
 import time
 from concurrent.futures import ThreadPoolExecutor
 
@@ -141,15 +142,19 @@ def failover(workload, _random):
     workload.join(clients)
 
 
+def crash_primary(workload, node):
+    workload.unreplicated_reads_until = math.inf
+    workload.deployment.database.fail_over(node, UNREPLICATED_S)
+    workload.unreplicated_reads_until = time.monotonic()
+
+
 def shard_failover(workload, random):
-    cluster = workload.deployment.database
-    owners = cluster.find_owners()
-    cluster.fail_over(random.choice([node for node in owners.values() if node != owners[HOME_TAG]]), UNREPLICATED_S)
+    owners = workload.deployment.database.find_owners()
+    crash_primary(workload, random.choice([node for node in owners.values() if node != owners[HOME_TAG]]))
 
 
 def home_failover(workload, _random):
-    cluster = workload.deployment.database
-    cluster.fail_over(cluster.find_owners()[HOME_TAG], UNREPLICATED_S)
+    crash_primary(workload, workload.deployment.database.find_owners()[HOME_TAG])
 
 
 def migration(workload, random):
