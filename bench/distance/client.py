@@ -20,8 +20,7 @@ class RequestFailed(Exception):
 class Client:
     """One connection to a port of 127.0.0.1."""
 
-    def __init__(self, port: int, timeout_s: float = 120, token: str = "") -> None:
-        self.token = token
+    def __init__(self, port: int, timeout_s: float = 120) -> None:
         self.connection = http.client.HTTPConnection("127.0.0.1", port, timeout=timeout_s)
 
     def close(self) -> None:
@@ -29,13 +28,11 @@ class Client:
 
     def request(self, path: str, body: object = None) -> Any:
         """Sends a POST if there is a body, and otherwise a GET."""
-        headers = {"Authorization": f"Bearer {self.token}"} if self.token else {}
         try:
             if body is None:
-                self.connection.request("GET", path, headers=headers)
+                self.connection.request("GET", path)
             else:
-                headers["Content-Type"] = "application/json"
-                self.connection.request("POST", path, json.dumps(body).encode(), headers)
+                self.connection.request("POST", path, json.dumps(body).encode())
             response = self.connection.getresponse()
             text = response.read().decode()
         except (OSError, http.client.HTTPException) as error:
@@ -60,8 +57,8 @@ def is_ready(port: int) -> bool:
 class Worker(Client):
     """Submits and executes the runs of one task. The limit of a `tenant` always has free slots."""
 
-    def __init__(self, port: int, task: str = "job", tenant: str = "", token: str = "") -> None:
-        super().__init__(port, token=token)
+    def __init__(self, port: int, task: str = "job", tenant: str = "") -> None:
+        super().__init__(port)
         self._id = str(uuid.uuid4())
         self._task = task
         self._submission = {"task": task, "limits": [f"tenant:{tenant}"]} if tenant else {"task": task}

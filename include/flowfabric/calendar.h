@@ -101,8 +101,7 @@ struct ff_put_schedule_result {
 };
 FF_OPERATION(put_schedule, .summary = "Creates or replaces a schedule", .class = "write",
              .runs_in = "engine", .scopes = "submit", .audit = "always",
-             .required = "name expression", .outcomes = "created updated already_set",
-             .route = "schedule_definition");
+             .required = "name expression", .outcomes = "created updated already_set");
 
 struct ff_schedule {
   struct ff_str namespace_, name, expression, zone, lane_id, execution_kind;
@@ -154,7 +153,7 @@ struct ff_get_schedule_result {
   bool dynamic FF_OMIT_EMPTY;
 };
 FF_OPERATION(get_schedule, .summary = "Returns a schedule and its skipped occurrences",
-             .class = "read", .scopes = "read", .required = "name", .route = "schedule");
+             .class = "read", .scopes = "read", .required = "name");
 
 /*
  * Lists schedules, sorted by name. `limit` is the page size: 0 = 100, and values above 1,000 act as 1,000. With `task`
@@ -175,7 +174,7 @@ struct ff_list_schedules_result {
   struct ff_strs orphaned;   /* the schedules on this page whose task no running worker defines (task.h) */
 };
 FF_OPERATION(list_schedules, .summary = "Lists schedules, ordered by name", .class = "read",
-             .scopes = "read", .route = "all");
+             .scopes = "read");
 
 /*
  * Pauses a schedule. A run that has already started continues.
@@ -195,7 +194,7 @@ struct ff_pause_schedule_result {
 };
 FF_OPERATION(pause_schedule, .summary = "Pauses a schedule so that it starts no runs",
              .class = "write", .scopes = "submit", .audit = "always", .required = "name",
-             .outcomes = "updated already_set", .route = "schedule");
+             .outcomes = "updated already_set");
 
 /*
  * Resumes a paused schedule. With make_up, also creates runs for the last 1,000 times that fell in the pause. Those
@@ -216,7 +215,7 @@ struct ff_resume_schedule_result {
 };
 FF_OPERATION(resume_schedule, .summary = "Resumes a schedule and optionally catches up on its runs",
              .class = "write", .scopes = "submit", .audit = "always", .required = "name",
-             .outcomes = "resumed already_satisfied", .route = "schedule");
+             .outcomes = "resumed already_satisfied");
 
 /*
  * Starts a run immediately, even if the schedule is paused or has a run in progress.
@@ -235,8 +234,7 @@ struct ff_run_schedule_result {
   struct ff_id execution_id;
 };
 FF_OPERATION(run_schedule, .summary = "Starts a run of a schedule immediately", .class = "write",
-             .scopes = "submit", .audit = "always", .required = "name", .outcomes = "created",
-             .route = "schedule");
+             .scopes = "submit", .audit = "always", .required = "name", .outcomes = "created");
 
 /*
  * Creates a run for each scheduled time in the range `from <= t < until` that has no run in the store. A run that was
@@ -258,7 +256,7 @@ struct ff_backfill_schedule_result {
 FF_OPERATION(backfill_schedule,
              .summary = "Creates the missing runs of a schedule for a past period",
              .class = "write", .scopes = "submit", .audit = "always", .required = "name from until",
-             .outcomes = "accepted", .route = "schedule");
+             .outcomes = "accepted");
 
 /* Deletes a schedule, but not its runs. Outcomes: deleted; already_satisfied (no such schedule). */
 struct ff_delete_schedule_args {
@@ -272,7 +270,7 @@ struct ff_delete_schedule_result {
 };
 FF_OPERATION(delete_schedule, .summary = "Deletes a schedule without affecting its runs",
              .class = "write", .scopes = "submit", .audit = "always", .required = "name",
-             .outcomes = "deleted already_satisfied", .route = "schedule_definition");
+             .outcomes = "deleted already_satisfied");
 
 #ifdef __cplusplus
 }

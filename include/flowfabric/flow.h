@@ -30,8 +30,7 @@ struct ff_create_flow_result {
   struct ff_id flow_id FF_ALWAYS;
 };
 FF_OPERATION(create_flow, .summary = "Creates a flow", .class = "write", .scopes = "submit",
-             .required = "flow_id flow_kind namespace", .outcomes = "created already_satisfied",
-             .route = "flow", .audit = "submission");
+             .required = "flow_id flow_kind namespace", .outcomes = "created already_satisfied");
 
 /* Makes an execution a member of a flow, for life. Joining alone changes nothing for the
  * execution: it is claimable as before. outcome: added, already_member. Errors, first one first:
@@ -50,7 +49,7 @@ struct ff_add_execution_to_flow_result {
 };
 FF_OPERATION(add_execution_to_flow, .summary = "Adds a run to a flow", .class = "write",
              .scopes = "submit", .required = "flow_id execution_id",
-             .outcomes = "added already_member", .route = "flow", .audit = "submission");
+             .outcomes = "added already_member");
 
 /* Draws an edge: the downstream needs the upstream. No execution changes before the edge is
  * applied. A repeat after a lost reply gives stale_graph_revision, and with the right revision
@@ -80,7 +79,7 @@ struct ff_stage_dependency_edge_result {
 FF_OPERATION(stage_dependency_edge, .summary = "Adds a dependency between two runs in a flow",
              .class = "write", .scopes = "submit",
              .required = "flow_id edge_id upstream_execution_id downstream_execution_id",
-             .outcomes = "staged", .route = "flow", .audit = "submission");
+             .outcomes = "staged");
 
 /* Says when the edges towards a downstream are enough: all of them (the default), any, or k.
  * Only before the first of them is staged. policy: {"kind":"all_of"},
@@ -101,7 +100,7 @@ struct ff_set_edge_group_policy_result {
 FF_OPERATION(set_edge_group_policy,
              .summary = "Sets whether all, any or k dependencies must succeed", .class = "write",
              .scopes = "submit", .required = "flow_id downstream_execution_id policy",
-             .outcomes = "set already_set", .route = "flow", .audit = "submission");
+             .outcomes = "set already_set");
 
 /* Arms a staged edge: a downstream that waits for work waits for the upstream from now on; one
  * that runs only remembers, until it calls wait_children. An upstream that has ended already resolves
@@ -125,7 +124,7 @@ struct ff_apply_dependency_to_child_result {
 FF_OPERATION(apply_dependency_to_child, .summary = "Makes a run wait for a staged dependency",
              .class = "write", .scopes = "submit",
              .required = "flow_id edge_id upstream_execution_id downstream_execution_id",
-             .outcomes = "applied already_applied", .route = "flow", .audit = "submission");
+             .outcomes = "applied already_applied");
 
 /* ---------------------------------------------------------------- looking and repairing */
 
@@ -147,7 +146,7 @@ FF_OPERATION(resolve_dependency, .summary = "Resolves a dependency whose upstrea
              .class = "write", .scopes = "admin", .audit = "always",
              .required = "flow_id edge_id upstream_execution_id downstream_execution_id "
                          "upstream_outcome",
-             .outcomes = "satisfied impossible already_resolved", .route = "flow");
+             .outcomes = "satisfied impossible already_resolved");
 
 /* Judges an execution by its dependencies and nothing else (FR-19): one that is delayed can
  * be eligible here. Errors: invalid_input. */
@@ -161,7 +160,7 @@ struct ff_evaluate_flow_eligibility_result {
 };
 FF_OPERATION(evaluate_flow_eligibility,
              .summary = "Reports whether the dependencies of a run are met", .class = "read",
-             .scopes = "read", .required = "execution_id", .route = "run");
+             .scopes = "read", .required = "execution_id");
 
 /* Releases an execution whose dependencies are satisfied and that is blocked all the same, which only
  * a record changed by hand can be. outcome promoted. Errors, first one first: invalid_input,
@@ -177,7 +176,7 @@ struct ff_promote_blocked_to_eligible_result {
 };
 FF_OPERATION(promote_blocked_to_eligible, .summary = "Unblocks a run whose dependencies are met",
              .class = "write", .scopes = "admin", .audit = "always", .required = "execution_id",
-             .outcomes = "promoted", .route = "run");
+             .outcomes = "promoted");
 
 /* ---------------------------------------------------------------- a whole graph */
 
@@ -239,7 +238,7 @@ FF_OPERATION(create_flow_graph,
              .summary = "Creates a flow with its runs and dependencies in one call",
              .class = "composite", .scopes = "submit",
              .required = "flow_id flow_kind namespace members",
-             .outcomes = "created already_satisfied", .route = "flow", .audit = "submission");
+             .outcomes = "created already_satisfied");
 
 #ifdef __cplusplus
 }

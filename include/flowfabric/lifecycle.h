@@ -48,7 +48,7 @@ struct ff_create_execution_result {
 };
 FF_OPERATION(create_execution, .summary = "Creates a run with an ID that the caller chooses",
              .class = "composite", .scopes = "submit", .required = "execution_id",
-             .outcomes = "created duplicate", .route = "run", .audit = "submission");
+             .outcomes = "created duplicate");
 
 /* The members a policy can have, those of inner objects by their path: `retry_policy.max_retries`. Operations ignore
  * others (HT-7); a program whose users write policies can tell them of a slip. Static data, any thread. */
@@ -82,8 +82,7 @@ struct ff_create_executions_result {
   struct ff_create_slots slots;
 };
 FF_OPERATION(create_executions, .summary = "Creates up to 1,000 runs in one transaction",
-             .class = "composite", .runs_in = "engine", .scopes = "submit", .route = "items",
-             .audit = "submission");
+             .class = "composite", .runs_in = "engine", .scopes = "submit");
 
 /* ---------------------------------------------------------------- claiming */
 
@@ -147,7 +146,7 @@ struct ff_claim_result {
 FF_OPERATION(claim, .summary = "Claims the next ready run in a queue", .class = "composite",
              .runs_in = "engine", .scopes = "work", .credentials = "work",
              .required = "lane_id worker_id worker_instance_id lease_ttl_ms", .outcomes = "claimed",
-             .empty_outcomes = "none", .route = "claim");
+             .empty_outcomes = "none");
 
 /* claim over several lanes in the given order, answering the task with its payload and tags (U-30).
  * Same outcomes and errors. */
@@ -170,7 +169,7 @@ struct ff_claim_task_result {
 FF_OPERATION(claim_task, .summary = "Claims a run from several queues, with its input and tags",
              .class = "composite", .runs_in = "engine", .scopes = "work", .credentials = "work",
              .required = "lane_ids worker_id worker_instance_id lease_ttl_ms",
-             .outcomes = "claimed", .empty_outcomes = "none", .route = "claim");
+             .outcomes = "claimed", .empty_outcomes = "none");
 
 /* claim_task for up to `max` tasks at once: fewer when fewer are eligible, never an error for none. A task that has to
  * run alone comes alone; 16 MiB of payloads end a claim. max_wait_ms: for the first. outcome: claimed, none. */
@@ -193,7 +192,7 @@ struct ff_claim_tasks_result {
 FF_OPERATION(claim_tasks, .summary = "Claims several runs in one call", .class = "composite",
              .runs_in = "engine", .scopes = "work", .credentials = "work",
              .required = "max lane_ids worker_id worker_instance_id lease_ttl_ms",
-             .outcomes = "none claimed", .route = "claim");
+             .outcomes = "none claimed");
 
 /* ---------------------------------------------------------------- holding
  * Errors of every call with a handle: handle_from_other_backend, corruption (`handle_codec:
@@ -215,7 +214,7 @@ struct ff_renew_result {
   struct ff_str cancel_asked; /* why the execution is to end; absent = it is not (cancel_execution) */
 };
 FF_OPERATION(renew, .summary = "Extends a lease, identified by its handle", .class = "write",
-             .scopes = "work", .required = "handle", .outcomes = "renewed ok", .route = "run");
+             .scopes = "work", .required = "handle", .outcomes = "renewed ok");
 
 struct ff_handles {
   const struct ff_handle *items;
@@ -250,7 +249,7 @@ struct ff_renew_many_result {
   struct ff_strs cancel_asked FF_OMIT_EMPTY; /* as in renew, one for each slot; empty if no run is asked to end */
 };
 FF_OPERATION(renew_many, .summary = "Extends up to 1,000 leases in one transaction",
-             .class = "write", .runs_in = "engine", .scopes = "work", .route = "items");
+             .class = "write", .runs_in = "engine", .scopes = "work");
 
 /* Reports progress; does not renew (L-102). outcome updated. */
 struct ff_progress_args {
@@ -265,7 +264,7 @@ struct ff_progress_result {
   uint8_t outcome;
 };
 FF_OPERATION(progress, .summary = "Reports the progress of a run", .class = "write",
-             .scopes = "work", .required = "handle", .outcomes = "updated", .route = "run");
+             .scopes = "work", .required = "handle", .outcomes = "updated");
 
 /* ---------------------------------------------------------------- ending */
 
@@ -284,7 +283,7 @@ struct ff_complete_result {
   uint8_t public_state; /* completed */
 };
 FF_OPERATION(complete, .summary = "Completes a run and stores its result", .class = "write",
-             .scopes = "work", .required = "handle", .outcomes = "completed", .route = "run");
+             .scopes = "work", .required = "handle", .outcomes = "completed");
 
 struct ff_complete_item {
   struct ff_handle handle;
@@ -314,7 +313,7 @@ struct ff_complete_many_result {
   struct ff_complete_slots slots;
 };
 FF_OPERATION(complete_many, .summary = "Completes up to 1,000 runs in one transaction",
-             .class = "write", .runs_in = "engine", .scopes = "work", .route = "items");
+             .class = "write", .runs_in = "engine", .scopes = "work");
 
 /* complete, then claim_task in the same transaction. The completion stands even when nothing is found; an
  * error of the completion is the call's error and nothing is claimed. outcome: claimed, none. Does not wait. */
@@ -339,7 +338,7 @@ struct ff_complete_and_claim_result {
 FF_OPERATION(complete_and_claim, .summary = "Completes a run and claims the next one",
              .class = "composite", .runs_in = "engine", .scopes = "work", .credentials = "work",
              .required = "handle lane_ids worker_id worker_instance_id lease_ttl_ms",
-             .outcomes = "claimed", .empty_outcomes = "none", .route = "custom");
+             .outcomes = "claimed", .empty_outcomes = "none");
 
 /* Ends the attempt with a failure; the stored retry policy decides. outcome:
  * retry_scheduled, terminal_failed. */
@@ -359,7 +358,7 @@ struct ff_fail_result {
 };
 FF_OPERATION(fail, .summary = "Fails an attempt; the retry policy decides what follows",
              .class = "write", .scopes = "work", .required = "handle",
-             .outcomes = "retry_scheduled terminal_failed", .route = "run");
+             .outcomes = "retry_scheduled terminal_failed");
 
 struct ff_fail_item {
   struct ff_handle handle;
@@ -390,7 +389,7 @@ struct ff_fail_many_result {
   struct ff_fail_slots slots;
 };
 FF_OPERATION(fail_many, .summary = "Fails up to 1,000 attempts in one transaction",
-             .class = "write", .runs_in = "engine", .scopes = "work", .route = "items");
+             .class = "write", .runs_in = "engine", .scopes = "work");
 
 /* The worker gives up for good (L-125). outcome cancelled. */
 struct ff_cancel_args {
@@ -403,8 +402,7 @@ struct ff_cancel_result {
   uint8_t outcome;
 };
 FF_OPERATION(cancel, .summary = "Cancels a run as the worker that holds its lease",
-             .class = "write", .scopes = "work", .required = "handle", .outcomes = "cancelled",
-             .route = "run");
+             .class = "write", .scopes = "work", .required = "handle", .outcomes = "cancelled");
 
 /* The worker gives the execution back until a time; the same attempt goes on later (L-120 …
  * L-123). outcome delayed. */
@@ -419,7 +417,7 @@ struct ff_delay_result {
 };
 FF_OPERATION(delay, .summary = "Releases a run until a given time, keeping its attempt",
              .class = "write", .scopes = "work", .required = "handle delay_until",
-             .outcomes = "delayed", .route = "run");
+             .outcomes = "delayed");
 
 /* The worker waits for the flow's children; the same attempt goes on when they are done (L-122).
  * Without unfinished children it is eligible at once. outcome moved. */
@@ -432,8 +430,7 @@ struct ff_wait_children_result {
   uint8_t outcome, public_state;
 };
 FF_OPERATION(wait_children, .summary = "Releases a run until its children in the flow finish",
-             .class = "write", .scopes = "work", .required = "handle", .outcomes = "moved",
-             .route = "run");
+             .class = "write", .scopes = "work", .required = "handle", .outcomes = "moved");
 
 /* Cancels an execution in any non-terminal state. source: operator_override (default), flow_cascade,
  * system_timeout need no fence; lease_holder and custom sources need it while it is active. outcome cancelled, also
@@ -455,7 +452,7 @@ struct ff_cancel_execution_result {
 };
 FF_OPERATION(cancel_execution, .summary = "Cancels a run that has not finished", .class = "write",
              .scopes = "submit", .audit = "always", .required = "execution_id",
-             .outcomes = "cancelled cancellation_scheduled", .route = "run");
+             .outcomes = "cancelled cancellation_scheduled");
 
 /* ---------------------------------------------------------------- losing the lease, reclaim */
 
@@ -475,7 +472,7 @@ struct ff_revoke_lease_result {
 };
 FF_OPERATION(revoke_lease, .summary = "Revokes the lease that a worker holds on a run",
              .class = "write", .scopes = "admin", .credentials = "admin", .audit = "always",
-             .required = "execution_id", .outcomes = "revoked already_satisfied", .route = "run");
+             .required = "execution_id", .outcomes = "revoked already_satisfied");
 
 /* Marks a due lease expired (L-130, L-64). outcome: marked_expired, already_satisfied (reason).
  * Never an error for state. */
@@ -491,7 +488,7 @@ struct ff_mark_lease_expired_if_due_result {
 FF_OPERATION(mark_lease_expired_if_due,
              .summary = "Marks a lease as expired if its expiry time has passed", .class = "write",
              .scopes = "admin", .audit = "always", .required = "execution_id",
-             .outcomes = "already_satisfied", .empty_outcomes = "marked_expired", .route = "run");
+             .outcomes = "already_satisfied", .empty_outcomes = "marked_expired");
 
 /* Returns a lease lost for the configured delay to the queue. Work whose lease expired a second time waits
  * for a while more, which grows with each time, so that work that kills its workers and what they held
@@ -509,7 +506,7 @@ struct ff_auto_reclaim_result {
 };
 FF_OPERATION(auto_reclaim, .summary = "Returns a run whose lease was lost to its queue",
              .class = "write", .scopes = "admin", .audit = "always", .required = "execution_id",
-             .outcomes = "not_reclaimable reclaim_cap_exceeded reclaimed not_due", .route = "run");
+             .outcomes = "not_reclaimable reclaim_cap_exceeded reclaimed not_due");
 
 /* Applies a due attempt timeout or execution deadline (L-149 … L-150a). outcome: expired
  * (from_phase), retry_scheduled, not_due, already_terminal, not_found. */
@@ -527,8 +524,7 @@ struct ff_expire_execution_result {
 };
 FF_OPERATION(expire_execution, .summary = "Enforces an attempt timeout or deadline that has passed",
              .class = "write", .scopes = "admin", .audit = "always", .required = "execution_id",
-             .outcomes = "retry_scheduled not_due expired already_terminal not_found",
-             .route = "run");
+             .outcomes = "retry_scheduled not_due expired already_terminal not_found");
 
 /* Makes a due delayed execution eligible (L-148). outcome: promoted, not_yet_due, cleaned
  * (reason: not_found, not_runnable, not_delayed). */
@@ -543,7 +539,7 @@ struct ff_promote_delayed_result {
 };
 FF_OPERATION(promote_delayed, .summary = "Makes a delayed run ready once its delay has passed",
              .class = "write", .scopes = "admin", .audit = "always", .required = "execution_id",
-             .outcomes = "cleaned", .empty_outcomes = "promoted not_yet_due", .route = "run");
+             .outcomes = "cleaned", .empty_outcomes = "promoted not_yet_due");
 
 /* ---------------------------------------------------------------- operator changes */
 
@@ -561,8 +557,7 @@ struct ff_change_priority_result {
   struct ff_id execution_id FF_ALWAYS;
 };
 FF_OPERATION(change_priority, .summary = "Changes the priority of a run", .class = "write",
-             .scopes = "submit", .required = "execution_id", .outcomes = "changed", .route = "run",
-             .audit = "always");
+             .scopes = "submit", .required = "execution_id", .outcomes = "changed");
 
 /* Runs an ended execution again with fresh retry and reclaim budgets. outcome replayed. Its steps (step.h)
  * are kept when they were good; failed ones are cleared and run again. When others were begun behind a failed one (a
@@ -587,7 +582,7 @@ struct ff_replay_execution_result {
 };
 FF_OPERATION(replay_execution, .summary = "Retries a failed run or reruns a finished one",
              .class = "write", .scopes = "operate", .audit = "always", .required = "execution_id",
-             .outcomes = "replayed", .route = "run");
+             .outcomes = "replayed");
 
 /* Removes ended executions whose retention is over, oldest first. lane empty = every lane;
  * namespace absent = any. outcome ok, count = how many were removed. */
@@ -606,7 +601,7 @@ struct ff_trim_retention_result {
 };
 FF_OPERATION(trim_retention, .summary = "Deletes finished runs whose retention period has passed",
              .class = "composite", .runs_in = "engine", .scopes = "admin", .audit = "always",
-             .outcomes = "ok", .route = "custom");
+             .outcomes = "ok");
 
 #ifdef __cplusplus
 }

@@ -69,8 +69,7 @@ struct ff_submit_result {
   uint8_t status FF_ENUM(run_status); /* `none` if with_status is not set or the run was deleted */
 };
 FF_OPERATION(submit, .summary = "Creates a run and generates its ID", .class = "composite",
-             .scopes = "submit", .outcomes = "created duplicate", .route = "custom",
-             .audit = "submission");
+             .scopes = "submit", .outcomes = "created duplicate");
 
 #ifdef __cplusplus
 }

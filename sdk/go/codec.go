@@ -13,25 +13,9 @@ const (
 )
 
 // codec converts every input, result, signal and event between its Go value and its stored form.
-//
-// Callers use encodeStored and decodeStored. An invocation works with plain JSON from encode and decode, and encrypts and
-// decrypts whole commands and steps.
-type codec struct{ keyring }
+type codec struct{}
 
-func (c codec) encodeStored(field string, value any, maxBytes int, limitBy map[string]string) (json.RawMessage, error) {
-	data, err := c.encode(field, value, maxBytes)
-	return c.encrypt(data, hints{limitBy: limitBy}), err
-}
-
-func (c codec) decodeStored(field string, stored json.RawMessage, target any) error {
-	data, err := c.decrypt(field, stored)
-	if err != nil {
-		return err
-	}
-	return c.decode(field, data, target)
-}
-
-func (c codec) encode(field string, value any, maxBytes int) (json.RawMessage, error) {
+func (codec) encode(field string, value any, maxBytes int) (json.RawMessage, error) {
 	var buffer bytes.Buffer
 	encoder := json.NewEncoder(&buffer)
 	encoder.SetEscapeHTML(false)
@@ -39,13 +23,9 @@ func (c codec) encode(field string, value any, maxBytes int) (json.RawMessage, e
 		return nil, invalid(field, "cannot encode a %T as JSON: %v", value, err)
 	}
 	data := bytes.TrimSuffix(buffer.Bytes(), []byte("\n"))
-	size, unit := len(data), "bytes"
-	if c.encrypts {
-		size, unit = c.overhead+base64URL.EncodedLen(size), "bytes when encrypted"
-	}
-	if size > maxBytes {
-		return nil, invalid(field, "has %d %s, and the limit is %d; store large data elsewhere and pass its location",
-			size, unit, maxBytes)
+	if len(data) > maxBytes {
+		return nil, invalid(field, "has %d bytes, and the limit is %d; store large data elsewhere and pass its location",
+			len(data), maxBytes)
 	}
 	if !utf8.Valid(data) {
 		return nil, invalid(field, "the JSON of a %T is not valid UTF-8", value)

@@ -25,7 +25,6 @@ type callOptions struct {
 	detached    bool
 	concurrency int
 	subject     *string
-	approvers   []string
 }
 
 func applyOptions(options []Option, allowed ...string) (applied callOptions, err error) {

@@ -11,7 +11,6 @@ import time
 from distance.client import Client, RequestFailed
 
 from .deployment import LANGUAGES
-from .encryption import decrypt
 
 FINISHED = ("completed", "failed", "cancelled", "expired", "skipped")
 RETRY_S = 0.25
@@ -30,7 +29,6 @@ class Customer:
         self.patience_s = workload.machine.patience_s
         self.expected_status = "completed"
         self.events = []  # what the stream shows now
-        self.used_keys = []  # the encryption key of each value that it has received
         self._path = f"/v1/runs/{key}"
 
     def record(self, kind, **fields):
@@ -47,7 +45,7 @@ class Customer:
         while True:
             try:
                 with contextlib.closing(Client(self.port)) as client:
-                    return decrypt(client.request(path, body), self.used_keys)
+                    return client.request(path, body)
             except RequestFailed as error:
                 if not error.is_retryable or time.monotonic() > deadline:
                     raise
@@ -144,12 +142,11 @@ class Customer:
                 if message.get("event") == "end":
                     return [event["value"] for event in self.events]
                 if message.get("event") == "failure":
-                    may_diverge = self.workload.wait_out_loss(began) or began <= self.workload.unreplicated_reads_until
-                    assert may_diverge, f"the stream failed: {message['data']}"
+                    assert self.workload.wait_out_loss(began), f"the stream failed: {message['data']}"
                     self.events, cursor, began = [], None, time.monotonic()
                     break
                 cursor = message.get("id", cursor)
-                self._apply_event(decrypt(json.loads(message["data"]), self.used_keys))
+                self._apply_event(json.loads(message["data"]))
             time.sleep(4 * RETRY_S)
 
     def _apply_event(self, event):

@@ -11,7 +11,6 @@ from dataclasses import dataclass
 
 from peers.servers import is_listening, postgres_program, valkey_program
 
-from .cluster import Cluster
 from .container import Container
 from .machine import clean_environment
 
@@ -59,9 +58,6 @@ class Database:
 
     def url(self, clients, prefers_pooler):
         return self.url_format.format(self.endpoint(clients, prefers_pooler).port)
-
-    def measure_statement_rate(self, prefers_pooler, seconds):
-        return self.endpoint("servers", prefers_pooler).measure_statement_rate(seconds)
 
     def ensure_replica(self):
         if not self._replica:
@@ -190,4 +186,4 @@ def read_output(process):
     return process.stdout.strip()
 
 
-DATABASES = {database.name: database for database in (Postgres, Valkey, Cluster)}
+DATABASES = {database.name: database for database in (Postgres, Valkey)}

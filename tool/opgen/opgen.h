@@ -59,7 +59,6 @@ enum property {
   EMPTY_OUTCOMES,
   REQUIRED,
   COMPATIBILITY,
-  ROUTE,
   PROPERTY_COUNT
 };
 
@@ -129,6 +128,6 @@ struct output {
   const char *name;
   void (*write)(struct model *, FILE *);
 };
-extern const struct output outputs[5];
+extern const struct output outputs[4];
 
 #endif

@@ -15,7 +15,6 @@ import { startHeartbeat } from "./runtime/heartbeat.js";
 import { joinProcess } from "./runtime/process.js";
 import { type Call, type Registration, WAIT_MS } from "./runtime/protocol.js";
 import { type MemorySize, processLimits, Retirement, type Supervision } from "./runtime/recycling.js";
-import { WorkerKeys } from "./runtime/worker-keys.js";
 import type { Server } from "./server.js";
 
 export const VERSION = "0.2.0";
@@ -125,8 +124,7 @@ export function createWorker(connection: Connection, { app, tasks, limits }: Cat
     register().catch(() => undefined);
   });
   const onJoin = (address: object) => heartbeat.postMessage({ address });
-  const keys = new WorkerKeys(connection.keys.entries());
-  const dispatcher = new Dispatcher(call, hooks, keys, tasks, settings, heartbeat, pulse);
+  const dispatcher = new Dispatcher(call, hooks, tasks, settings, heartbeat, pulse);
   let leaveProcess: (() => void) | undefined;
   let isAwaited = false;
 
@@ -147,7 +145,6 @@ export function createWorker(connection: Connection, { app, tasks, limits }: Cat
     const rich =
       !features.includes("value_types") && [...tasks.values()].find(({ options }) => options.values === "rich");
     if (rich) throw needsNewerServer(`values of task "${rich.name}"`);
-    if (keys.encrypts && !features.includes("encryption")) throw needsNewerServer("encryptionKeys");
     for (const warning of warnings ?? []) hooks.warn(warning);
     if (leaveProcess) dispatcher.restartClaim();
   }

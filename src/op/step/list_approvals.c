@@ -1,8 +1,7 @@
 /*
  * list_approvals: the questions that steps have asked and the approvals at waitpoints, pending or answered.
  */
-#include "op/access/access.h"
-#include "op/step/approvers.h"
+#include "op/step/step.h"
 
 #include <stdlib.h>
 
@@ -13,17 +12,12 @@ enum {
   QUESTION_MAX_BYTES = 1024
 };
 
-struct item {
-  struct ff_approval approval; /* first, for compare */
-  struct ff_wait_access access;
-};
-
 /* Each source adds up to `limit` items, which are then merged. */
 struct listing {
   struct tx *tx;
   bool answered, more;
   uint32_t limit, count;
-  struct item *items;
+  struct ff_approval *items;
   enum ff_rc worst;
 };
 
@@ -47,11 +41,11 @@ static const struct execution *run_of(struct listing *l, uint16_t partition, str
   const struct execution *x = NULL;
   tx_note(tx_get_execution(l->tx, &(struct execution){.partition = partition, .id = id}, &x),
           &l->worst);
-  return access_sees_run(l->tx, x) ? x : NULL;
+  return x;
 }
 
 static struct ff_approval *add(struct listing *l, const struct execution *x) {
-  struct ff_approval *item = &l->items[l->count++].approval;
+  struct ff_approval *item = &l->items[l->count++];
   *item = (struct ff_approval){.task = x->execution_kind, .run_key = x->idempotency_key};
   exec_id_format(execution_id_of(x), &item->execution_id);
   return item;
@@ -78,7 +72,6 @@ static void add_step(struct listing *l, const struct step *s) {
   item->answered_at = s->answered_at;
   item->answer = answer_of(s);
   item->by = s->sender;
-  l->items[l->count - 1].access = step_view_access(tx_arena(l->tx), s);
   item->comment = s->comment;
 }
 
@@ -90,7 +83,7 @@ static enum ff_rc add_steps(struct listing *l) {
           : tx_scan_open(l->tx, INDEX_step_asked, &from, false, l->limit + 1, &scan));
   for (uint32_t examined = 0, found = 0;; examined++) {
     const void *record = NULL;
-    TRY(access_scan_next(&scan, &record));
+    TRY(tx_scan_next(&scan, &record));
     const struct step *s = record;
     bool listed = s && s->question.len && s->state != FF_step_state_withdrawn;
     bool more = s && (examined == EXAMINED_MAX || (listed && found == l->limit));
@@ -125,7 +118,6 @@ static void add_answer(struct listing *l, const struct signal *s) {
   item->answered_at = s->answered_at;
   item->answer = s->signal_name;
   item->by = s->source_identity;
-  l->items[l->count - 1].access.actor = s->actor;
   item->comment = s->comment;
 }
 
@@ -139,7 +131,7 @@ static enum ff_rc add_waitpoints(struct listing *l) {
           : tx_scan_open(l->tx, INDEX_execution_held, &waiting, false, rows, &scan));
   for (uint32_t found = 0;; found++) {
     const void *record = NULL;
-    TRY(access_scan_next(&scan, &record));
+    TRY(tx_scan_next(&scan, &record));
     l->more |= record && found == l->limit;
     if (!record || found == l->limit) return FF_OK;
     const struct execution *x = record;
@@ -174,18 +166,6 @@ static int compare(const void *left, const void *right) {
   return order ? order : text_compare(a->by, b->by);
 }
 
-static void split_items(const struct listing *l, struct ff_list_approvals_result *r) {
-  uint32_t count = l->count < l->limit ? l->count : l->limit;
-  struct ff_approval *approvals = ARENA_ARRAY(tx_arena(l->tx), struct ff_approval, count + 1);
-  struct ff_wait_access *access = ARENA_ARRAY(tx_arena(l->tx), struct ff_wait_access, count + 1);
-  for (uint32_t i = 0; i < count; i++) {
-    approvals[i] = l->items[i].approval;
-    access[i] = l->items[i].access;
-  }
-  r->approvals = (struct ff_approvals){approvals, count};
-  r->access = (struct ff_wait_access_list){access, count};
-}
-
 static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *result,
                       struct ff_error *e) {
   const struct ff_list_approvals_args *a = args;
@@ -193,11 +173,11 @@ static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *r
   struct listing l = {.tx = tx, .answered = text_equal_c(a->state, "answered")};
   (void)e;
   l.limit = !a->limit ? PAGE_DEFAULT : a->limit < PAGE_MAX ? a->limit : PAGE_MAX;
-  l.items = ARENA_ARRAY(tx_arena(tx), struct item, 2 * l.limit);
+  l.items = ARENA_ARRAY(tx_arena(tx), struct ff_approval, 2 * l.limit);
   tx_note(a->execution_id.ptr ? add_answers_of_run(&l, prep) : add_steps(&l), &l.worst);
   if (!a->execution_id.ptr) tx_note(add_waitpoints(&l), &l.worst);
   qsort(l.items, l.count, sizeof *l.items, compare);
-  split_items(&l, r);
+  r->approvals = (struct ff_approvals){l.items, l.count < l.limit ? l.count : l.limit};
   r->more = l.more || l.count > l.limit;
   return l.worst;
 }

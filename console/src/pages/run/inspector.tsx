@@ -4,7 +4,6 @@ import { call, decodeBase64, request } from '../../api/http';
 import { REFRESH, useQuery } from '../../api/live';
 import { runPath } from '../../api/runs';
 import type { Failure, Step } from '../../api/types';
-import { describeSender } from '../../lib/actor';
 import { errorLine, stepName } from '../../lib/format';
 import { rawFields, splitJson } from '../../lib/json';
 import { link, runLink } from '../../lib/route';
@@ -162,7 +161,7 @@ export function StepInspector({ data, step, logs }: { data: RunData; step: Step;
         </a>
       )}
       {approval && approval !== run.approvals![0] && (
-        <ApprovalButtons approval={{ run, step: approval, question: approval.question, approvers: step.approvers }} />
+        <ApprovalButtons approval={{ run, step: approval, question: approval.question }} />
       )}
       {isFinished(run.status) && (
         <DialogButton scope="operate" dialog={<RetryDialog run={run} from={step} />}>
@@ -191,8 +190,7 @@ export function StepInspector({ data, step, logs }: { data: RunData; step: Step;
           ],
           [takesRequest(step) ? 'Request' : 'Signal', !step.question && step.signal],
           ['Question', step.question],
-          ['Approvers', step.approvers?.join(', ')],
-          [step.question ? 'Answered by' : 'Sent by', !step.event && describeSender(step)],
+          [step.question ? 'Answered by' : 'Sent by', !step.event && step.by],
           [
             'Event',
             step.event && <a href={link('events', step.by, step.by ? {} : { name: step.event })}>{step.event}</a>,

@@ -1,7 +1,6 @@
 // The top of the run page: one sentence about the run's status, the way forward, and the run's details.
 import { call } from '../../api/http';
 import { REFRESH, useQuery } from '../../api/live';
-import { isUnlimited } from '../../api/session';
 import type { RunDetails, Step } from '../../api/types';
 import { now } from '../../lib/clock';
 import { capitalize, count, duration, errorLine, firstLine, stepName, taskName, workerName } from '../../lib/format';
@@ -12,7 +11,7 @@ import { CopyButton } from '../../ui/copy';
 import { Facts, type Fact } from '../../ui/layout';
 import { RunId } from '../../ui/run-id';
 import { formatTime, RelativeTime, Time } from '../../ui/time';
-import { ApprovalButtons, approversOf, awaitsFlowApproval, FLOW_QUESTION } from '../approve';
+import { ApprovalButtons, awaitsFlowApproval, FLOW_QUESTION } from '../approve';
 import { EditLimitDialog } from '../queues/limits';
 import { attemptLabel } from '../runs/table';
 import { useFailureHandlerLinks } from './after-failure';
@@ -111,8 +110,7 @@ function Remedy({ data: { run, execution, steps, input } }: { data: RunData }) {
       {label}
     </a>
   );
-  const approvers = approversOf(approval, steps);
-  if (approval) return <ApprovalButtons approval={{ run, step: approval, question: approval.question, approvers }} />;
+  if (approval) return <ApprovalButtons approval={{ run, step: approval, question: approval.question }} />;
   if (awaitsFlowApproval(execution))
     return <ApprovalButtons approval={{ run, execution, question: flowQuestion(input) }} />;
   if (failedChild) return button(runLink(failedChild), 'View failed child');
@@ -141,7 +139,7 @@ interface Spend {
 function useCosts(run: RunDetails): Fact[] {
   const { data } = useQuery(
     `${run.id} ${run.finished_at}`,
-    async (abort) => (isUnlimited() ? call<{ spends: Spend[] }>('list_spend', { execution_id: run.id }, abort) : null),
+    (abort) => call<{ spends: Spend[] }>('list_spend', { execution_id: run.id }, abort),
     isFinished(run.status) ? REFRESH.onAction : REFRESH.often,
   );
   return (data?.spends ?? []).map((spend) => [
@@ -165,7 +163,6 @@ export function Summary({ data }: { data: RunData }) {
     ['Attempt', run.attempt > 0 && attemptLabel({ ...run, step: undefined })],
     ['Priority', run.priority],
     ['Limits', run.limits?.join(', ')],
-    ['Approvers', approversOf(run.approvals?.[0], data.steps)?.join(', ')],
     [
       'Progress',
       progress && !isFinished(run.status) && (

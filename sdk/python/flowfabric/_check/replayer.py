@@ -7,7 +7,6 @@ import copy
 import threading
 from typing import Any, cast
 
-from .._encryption.keyring import Keyring
 from ..context import running_task
 from ..handler import Handler
 from ..runtime.attempt import Attempt
@@ -40,8 +39,7 @@ class Replayer:
     features = AllFeatures()
     grace_s = 0.0
 
-    def __init__(self, keys: Keyring) -> None:
-        self.keys = keys
+    def __init__(self) -> None:
         self.pool = Pool()
         self._loop: EventLoop | None = None
 

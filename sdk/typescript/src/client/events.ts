@@ -45,8 +45,7 @@ export async function publish(connection: Connection, name: string, value: unkno
   checkOptions(options, ["subject", "key", "values"]);
   checkChoice(options.values, "values", ["json", "rich"]);
   if (options.key !== undefined) checkText(options.key, "key", 1, 256);
-  const packed = pack(value, "value", { values: options.values, maxBytes: 65_536 });
-  const { json, types } = await connection.keys.encryptMessage(packed, "value");
+  const { json, types } = pack(value, "value", { values: options.values, maxBytes: 65_536 });
   const fields = {
     name: checkEventName(name),
     subject: checkSubject(options.subject),
