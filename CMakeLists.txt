@@ -225,7 +225,7 @@ function(ff_store_module name)
     return()
   endif()
   ff_module(${name} flowfabric-${name} ${sources} src/store/answer.c src/store/format.c src/store/hints.c src/store/log_cursor.c
-   src/store/mark_value.c src/store/pack.c src/store/recall.c src/store/sql.c)
+   src/store/mark_value.c src/store/pack.c src/store/recall.c src/store/sql.c src/store/btree.c src/store/slab.c)
   target_link_libraries(ff_module_${name} PRIVATE ${ARGN})
 endfunction()
 
@@ -273,6 +273,7 @@ if(FF_STATIC) # `ff ff-server …`: both carry the same libraries, which are mos
   target_compile_definitions(ff PRIVATE FF_HAS_SERVER)
   target_link_libraries(ff PRIVATE ff_server_main ff_server_parts)
   include(cmake/static_stores.cmake)
+  include(cmake/static_notices.cmake)
 endif()
 
 ff_hot(ff_base ff_record ff_store)

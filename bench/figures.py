@@ -59,4 +59,5 @@ BLOCKS: dict[str, Callable[[Rows], str]] = {
     "retention": table_of(
         minute="Minute", runs="Stored runs", tables="Tables, MB", indexes="Indexes, MB", p50="Claim, ms", p99="p99, ms"
     ),
+    "shards": table_of(measure="Cost of a run", ordinary="No shards", sharded="3 shards", gain="Median ratio"),
 }

@@ -30,7 +30,7 @@ from peers import report, servers
 
 SHAPES = ("typical", "plain", "no history")
 # The stored bytes and round trips of a typical run that --check allows, plus TOLERANCE. Lower them after a saving.
-BUDGETS = {"SQLite": (2740, 0), "PostgreSQL": (3670, 12), "Valkey": (5230, 15)}
+BUDGETS = {"SQLite": (2400, 0), "PostgreSQL": (3540, 11), "Valkey": (4650, 11)}
 TOLERANCE = 0.1
 CHECKED_RUNS = 384
 IN_FLIGHT = 64
@@ -54,8 +54,8 @@ class Workload:
 
         self._order = order
 
-    async def execute(self, runs: int) -> None:
-        slots = asyncio.Semaphore(IN_FLIGHT)
+    async def execute(self, runs: int, in_flight: int = IN_FLIGHT) -> None:
+        slots = asyncio.Semaphore(in_flight)
 
         async def execute_one() -> None:
             async with slots:
@@ -120,11 +120,11 @@ def log_bytes(store: str, url: str) -> int:
 
 
 @contextlib.contextmanager
-def working(folder: Path, store_url: str, shape: str) -> Iterator[Workload]:
+def working(folder: Path, store_url: str, shape: str, in_flight: int = IN_FLIGHT) -> Iterator[Workload]:
     """A long lease keeps renewals out of the figures on a slow machine. The host's name is stored in several rows."""
     with servers.flowfabric_server(folder, store_url) as server, mock.patch("socket.gethostname", lambda: "vm"):
         workload = Workload(server.url, shape)
-        worker = workload.app.worker(concurrency=IN_FLIGHT + 100, lease="1h", loop=asyncio.get_running_loop())
+        worker = workload.app.worker(concurrency=in_flight + 100, lease="1h", loop=asyncio.get_running_loop())
         with contextlib.closing(workload.app.client), worker:
             yield workload
 

@@ -27,6 +27,7 @@ if(FF_TEST_NEXT)
 endif()
 add_custom_command(OUTPUT ${made}/operations.stamp VERBATIM
   BYPRODUCTS ${made}/op_table.h ${made}/op_fields.h ${made}/op_access.h ${made}/op_shapes.h
+             ${made}/op_routes.h
   DEPENDS ${opgen} ${opgen_folder}/released.txt ${declarations}
   COMMAND ${opgen} ${made} ${opgen_folder}/released.txt ${declarations}
   COMMAND ${CMAKE_COMMAND} -E touch ${made}/operations.stamp)

@@ -64,7 +64,7 @@ read_test_list(linux_only_tests linux_only.txt "^[^#]")
 
 # A fresh clone has no recorded durations. These start first, in this order, so that short tests fill up the end.
 set(long_tests
-  staging/postgres staging/valkey
+  staging/postgres staging/valkey staging/cluster
   sdk/rust sdk/python/t-z sdk/python/l-s sdk/python/d-k sdk/python/a-c sdk/python/package
   console/pages integrations/django integrations/pydantic_ai integrations/agent_frameworks
   typescript/nextjs typescript/stacks
@@ -197,6 +197,9 @@ if(NOT FF_FUZZ)
       get_filename_component(name ${script} NAME_WE)
       ff_test(script/${name} script 400 run_scripts ${script})
     endforeach()
+    ff_test(shards/scripts script 1800 run_scripts --shards ${CMAKE_CURRENT_SOURCE_DIR}/script)
+    ff_test(shards/permits script 400
+      run_scripts --shards ${CMAKE_CURRENT_SOURCE_DIR}/script/shards/permits.ff)
     set(over_tls smoke claim_wait create_executions_bytes list_executions signal stream tail worker)
     list(TRANSFORM over_tls REPLACE "(.+)" "${CMAKE_CURRENT_SOURCE_DIR}/script/\\1.ff")
     ff_test(script/over_tls script 400 run_scripts --tls ${over_tls})
@@ -308,6 +311,16 @@ if(TARGET ff)
   set(program_driver python3 ${CMAKE_SOURCE_DIR}/sdk/conformance/program_driver.py)
   ff_test(sdk/random_programs "e2e;long" 1200 python3 ${CMAKE_SOURCE_DIR}/sdk/conformance/random_programs.py
     --count ${random_programs} ${program_driver} -- ${program_driver})
+  set(sharded_scenarios "^(steps|lost|server killed between|webhooks)")
+  if(FF_SOAK)
+    set(sharded_scenarios .)
+  endif()
+  math(EXPR sharded_programs "${random_programs} / 6")
+  ff_test(sdk/scenarios_on_shards "e2e;long" 1200 env CONFORMANCE_SHARDS=3 python3 ${CMAKE_SOURCE_DIR}/sdk/conformance/run.py
+    --name ${sharded_scenarios} python3 ${CMAKE_SOURCE_DIR}/sdk/conformance/driver.py)
+  ff_test(sdk/programs_on_shards "e2e;long" 1200 env CONFORMANCE_SHARDS=3
+    python3 ${CMAKE_SOURCE_DIR}/sdk/conformance/random_programs.py --count ${sharded_programs} ${program_driver})
+  list(APPEND python_tests sdk/scenarios_on_shards sdk/programs_on_shards)
   set(sagas 300)
   if(FF_SOAK)
     set(sagas 10000)
@@ -390,6 +403,7 @@ if(TARGET ff)
   ff_test(go/scenarios "e2e;long" 1800 ${go} scenarios --name ${go_scenarios})
   ff_test(go/programs "e2e;long" 1800 ${go} programs --count ${go_programs})
   ff_test(go/sagas "e2e;long" 1800 ${go} sagas --count ${go_programs})
+  ff_test(encryption/sdks e2e 1800 ${CMAKE_CURRENT_SOURCE_DIR}/encryption/run.sh ${CMAKE_BINARY_DIR})
 endif()
 
 # ---- random histories through every route, checked against a model of the documentation ----
@@ -398,9 +412,9 @@ if(TARGET ff)
   target_link_libraries(model_server PRIVATE ff_server_parts ff_tls ff_program ff_options -fno-lto -Wl,--wrap=store_open)
   add_dependencies(tests model_server)
   add_dependencies(tests-unsanitized model_server)
-  set(histories postgres=16 valkey=10 sqlite=14)
+  set(histories postgres=16 valkey=10 sqlite=14 shards=8)
   if(FF_SOAK)
-    set(histories postgres=3000 valkey=3000 sqlite=4000)
+    set(histories postgres=3000 valkey=3000 sqlite=4000 shards=2000)
   endif()
   ff_test(model "e2e;long" 1800 ${CMAKE_CURRENT_SOURCE_DIR}/model/run.sh ${CMAKE_BINARY_DIR} ${histories} --pairs)
 endif()
@@ -440,6 +454,7 @@ if(TARGET ff)
     string(REPLACE ";" _ name "${suite}")
     ff_test(released/${name}_tests released 3600 python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/released/sdk_tests.py ${suite})
   endforeach()
+  ff_test(released/sharded_store "released;long" 1800 python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/released/sharded_store.py)
   ff_test(released/random_programs_find_bugs released 1200
     python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/released/random_programs_find_bugs.py)
   ff_test(released/sagas_find_bugs released 1800 python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/released/sagas_find_bugs.py)
@@ -483,13 +498,13 @@ if(TARGET ff)
   if(FF_SOAK)
     set(staging_size --long)
   endif()
-  foreach(store postgres valkey)
+  foreach(store postgres valkey cluster)
     ff_test(staging/${store} long 1800 python3 -B -m staging --store ${store} ${staging_size})
   endforeach()
-  set_tests_properties(staging/postgres staging/valkey PROPERTIES PROCESSORS 3 RESOURCE_LOCK staging)
+  set_tests_properties(staging/postgres staging/valkey staging/cluster PROPERTIES PROCESSORS 3 RESOURCE_LOCK staging)
   ff_test(staging/checks unit 300 python3 -B -m pytest -q -p no:cacheprovider ${CMAKE_CURRENT_SOURCE_DIR}/staging)
   ff_test(staging/bench e2e 900 python3 -B -m distance --scale 0.01 --delay 5)
-  set_property(TEST staging/postgres staging/valkey staging/checks staging/bench APPEND PROPERTY ENVIRONMENT
+  set_property(TEST staging/postgres staging/valkey staging/cluster staging/checks staging/bench APPEND PROPERTY ENVIRONMENT
     "PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR}:${CMAKE_SOURCE_DIR}/bench")
 endif()
 

@@ -20,7 +20,8 @@ class RequestFailed(Exception):
 class Client:
     """One connection to a port of 127.0.0.1."""
 
-    def __init__(self, port: int, timeout_s: float = 120) -> None:
+    def __init__(self, port: int, timeout_s: float = 120, token: str = "") -> None:
+        self.token = token
         self.connection = http.client.HTTPConnection("127.0.0.1", port, timeout=timeout_s)
 
     def close(self) -> None:
@@ -28,11 +29,13 @@ class Client:
 
     def request(self, path: str, body: object = None) -> Any:
         """Sends a POST if there is a body, and otherwise a GET."""
+        headers = {"Authorization": f"Bearer {self.token}"} if self.token else {}
         try:
             if body is None:
-                self.connection.request("GET", path)
+                self.connection.request("GET", path, headers=headers)
             else:
-                self.connection.request("POST", path, json.dumps(body).encode())
+                headers["Content-Type"] = "application/json"
+                self.connection.request("POST", path, json.dumps(body).encode(), headers)
             response = self.connection.getresponse()
             text = response.read().decode()
         except (OSError, http.client.HTTPException) as error:
@@ -57,8 +60,8 @@ def is_ready(port: int) -> bool:
 class Worker(Client):
     """Submits and executes the runs of one task. The limit of a `tenant` always has free slots."""
 
-    def __init__(self, port: int, task: str = "job", tenant: str = "") -> None:
-        super().__init__(port)
+    def __init__(self, port: int, task: str = "job", tenant: str = "", token: str = "") -> None:
+        super().__init__(port, token=token)
         self._id = str(uuid.uuid4())
         self._task = task
         self._submission = {"task": task, "limits": [f"tenant:{tenant}"]} if tenant else {"task": task}

@@ -70,7 +70,7 @@ DISTANT = [replace(engine, serve=DISTANT_SERVERS[engine.serve]) for engine in EN
 NO_HISTORY = [
     replace(engine, history=False)
     for engine in ENGINES
-    if engine.store == "PostgreSQL" and engine.adapter in ("flowfabric", "pgqueuer", "graphile-worker")
+    if engine.store == "PostgreSQL" and engine.adapter in ("flowfabric", "pgqueuer", "graphile-worker", "river")
 ]
 
 # Each key is an option of the command and a section of bench/results.json.

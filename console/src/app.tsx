@@ -3,15 +3,17 @@ import type { FunctionComponent } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
 import { connectionLost } from './api/http';
 import { overview } from './api/live';
-import { describeAccess, logOut, may, needsLogin, scopes, storedToken } from './api/session';
+import { describeAccess, identity, isUnlimited, logOut, may, mayReadAudit, needsLogin } from './api/session';
+import { scopes, signedInUser, signInProblem, storedToken } from './api/session';
 import { atLeast } from './lib/format';
 import { link, route } from './lib/route';
 import { ApprovalsPage } from './pages/approvals';
+import { AuditPage } from './pages/audit';
 import { EventPage } from './pages/events/event';
 import { EventsPage } from './pages/events/list';
 import { FlowPage } from './pages/flows/flow';
 import { FlowsPage } from './pages/flows/list';
-import { LoginPage } from './pages/login';
+import { LoginPage, SignInProblemPage } from './pages/login';
 import { OverviewPage } from './pages/overview';
 import { QueuesPage } from './pages/queues/page';
 import { RunPage } from './pages/run/page';
@@ -33,6 +35,8 @@ interface Section {
   /** The page for `#/path/subject`. */
   detail?: FunctionComponent;
   menu?: [label: string, icon: IconName];
+  /** Whether the user may open it. By default, every reader may. */
+  isAllowed?: () => boolean;
 }
 
 const SECTIONS: Section[] = [
@@ -44,8 +48,9 @@ const SECTIONS: Section[] = [
   { path: 'schedules', list: SchedulesPage, menu: ['Schedules', 'calendar'] },
   { path: 'queues', list: QueuesPage, menu: ['Queues & limits', 'layers'] },
   { path: 'workers', list: WorkersPage, menu: ['Workers', 'server'] },
-  { path: 'system', list: SystemPage, menu: ['System', 'pulse'] },
-  { path: 'flows', list: FlowsPage, detail: FlowPage },
+  { path: 'audit', list: AuditPage, menu: ['Audit log', 'shield'], isAllowed: mayReadAudit },
+  { path: 'system', list: SystemPage, menu: ['System', 'pulse'], isAllowed: isUnlimited },
+  { path: 'flows', list: FlowsPage, detail: FlowPage, isAllowed: isUnlimited },
 ];
 
 function Navigation() {
@@ -54,8 +59,9 @@ function Navigation() {
   return (
     <nav aria-label="Main">
       {SECTIONS.map(
-        ({ path, menu }) =>
-          menu && (
+        ({ path, menu, isAllowed }) =>
+          menu &&
+          isAllowed?.() !== false && (
             <a key={path} href={link(path)} aria-current={path === current ? 'page' : undefined}>
               <Icon name={menu[1]} />
               {menu[0]} {path === 'approvals' && pending > 0 && <span class="count">{atLeast(pending, more)}</span>}
@@ -77,16 +83,49 @@ const NotFoundPage = () => (
 const NoAccessPage = () => (
   <Page title="No access">
     <Alert>
-      The console needs the scope read, and this token has only {scopes.value?.join(', ')}. Log out, and then log in
-      with a token that has the role viewer, operator or administrator.
+      {signedInUser()
+        ? 'The console needs the scope read, and none of your groups has it. Ask an administrator for access.'
+        : `The console needs the scope read, and this token has only ${scopes.value?.join(', ')}. Log out, and then log in ` +
+          'with a token that has the role viewer, operator or administrator.'}
     </Alert>
   </Page>
 );
 
+const RestrictedPage = () => (
+  <Page title="No access">
+    <Alert>
+      {isUnlimited()
+        ? 'This page needs the administrator role.'
+        : 'This page covers the whole store, and your access is limited to certain tasks or queues.'}
+    </Alert>
+  </Page>
+);
+
+function choosePage(page: string, subject: string): FunctionComponent {
+  const section = SECTIONS.find(({ path }) => path === page);
+  if (!may('read')) return NoAccessPage;
+  if (section?.isAllowed?.() === false) return RestrictedPage;
+  return (subject ? section?.detail : section?.list) ?? NotFoundPage;
+}
+
+function Account() {
+  const name = signedInUser() ?? identity.value?.actor;
+  return (
+    <p class="account">
+      <strong class="truncate" title={name}>
+        {name}
+      </strong>
+      <span>
+        {describeAccess()}
+        {!isUnlimited() && ' (limited)'}
+      </span>
+    </p>
+  );
+}
+
 function Frame() {
   const { page, subject } = route.value;
-  const section = SECTIONS.find(({ path }) => path === page);
-  const Content = may('read') ? ((subject ? section?.detail : section?.list) ?? NotFoundPage) : NoAccessPage;
+  const Content = choosePage(page, subject);
   const isFirstPage = useRef(true);
   const focusHeading = () => document.querySelector('h1')?.focus({ preventScroll: true });
   useEffect(() => {
@@ -112,9 +151,9 @@ function Frame() {
         <Content />
       </main>
       <footer class="preferences">
-        {storedToken() && <p>{describeAccess()}</p>}
+        {(storedToken() || signedInUser()) && <Account />}
         <TimePreference />
-        {storedToken() && <button onClick={logOut}>Log out</button>}
+        {storedToken() && !signedInUser() && <button onClick={logOut}>Log out</button>}
       </footer>
       <DialogHost />
     </div>
@@ -128,7 +167,13 @@ export const App = () => (
         Connection lost. Reconnecting…
       </p>
     )}
-    {needsLogin.value ? <LoginPage /> : scopes.value && <Frame />}
+    {signInProblem.value ? (
+      <SignInProblemPage problem={signInProblem.value} />
+    ) : needsLogin.value ? (
+      <LoginPage />
+    ) : (
+      scopes.value && <Frame />
+    )}
     <Toast />
   </>
 );

@@ -55,7 +55,8 @@ struct ff_create_budget_result {
   struct ff_id budget_id FF_ALWAYS;
 };
 FF_OPERATION(create_budget, .summary = "Creates a budget", .class = "composite", .scopes = "admin",
-             .audit = "always", .required = "budget_id", .outcomes = "created already_satisfied");
+             .audit = "always", .required = "budget_id", .outcomes = "created already_satisfied",
+             .route = "budget");
 
 /* Replaces the limits of the listed dimensions, at least one, adds new ones (at most 64 limited in
  * all), leaves the others (BU-14 … BU-16). A raised or lifted limit of the dimension that breached
@@ -73,7 +74,7 @@ struct ff_update_budget_limits_result {
 };
 FF_OPERATION(update_budget_limits, .summary = "Changes the limits of a budget", .class = "write",
              .scopes = "admin", .audit = "always", .required = "budget_id limits",
-             .outcomes = "updated");
+             .outcomes = "updated", .route = "budget");
 
 /* Sets all usage to 0, ends exhaustion, begins a new epoch of ledgers (BU-60 … BU-65). outcome
  * reset. next_reset_at: ms, 0 = never by itself. Errors: budget_not_found. */
@@ -87,7 +88,8 @@ struct ff_reset_budget_result {
   int64_t next_reset_at;
 };
 FF_OPERATION(reset_budget, .summary = "Resets the usage of a budget to zero", .class = "write",
-             .scopes = "admin", .audit = "always", .required = "budget_id", .outcomes = "reset");
+             .scopes = "admin", .audit = "always", .required = "budget_id", .outcomes = "reset",
+             .route = "budget");
 
 /* Removes a budget with its usage (doc/guides/operations.md, QP-6 … QP-10): work that waited for it is
  * claimable again, later charges are those to a budget nobody has defined. Under the same id it can be
@@ -104,7 +106,7 @@ struct ff_delete_budget_result {
 };
 FF_OPERATION(delete_budget, .summary = "Deletes a budget and unblocks the runs waiting for it",
              .class = "write", .scopes = "admin", .audit = "always", .required = "budget_id",
-             .outcomes = "already_satisfied deleted");
+             .outcomes = "already_satisfied deleted", .route = "budget");
 
 /* The definition and what has happened to it (BU-70). usage lists the dimensions something was
  * reported of, limits those that are listed, both in byte order. Times are ms, 0 = never. exhausted:
@@ -127,7 +129,7 @@ struct ff_get_budget_status_result {
   int64_t breached_at, last_reset_at, next_reset_at, created_at;
 };
 FF_OPERATION(get_budget_status, .summary = "Returns a budget with its usage and breaches",
-             .class = "read", .scopes = "read", .required = "budget_id");
+             .class = "read", .scopes = "read", .required = "budget_id", .route = "home");
 
 /* The budgets that are defined, in the order of their partitions and ids (doc/guides/operations.md, QP-5).
  * cursor: the last budget id of the page before. limit 0 = empty page, at most 1,000. Errors:
@@ -154,7 +156,8 @@ struct ff_list_budgets_result {
   struct ff_budget_entries budgets;
   struct ff_str next_cursor;
 };
-FF_OPERATION(list_budgets, .summary = "Lists budgets", .class = "read", .scopes = "read");
+FF_OPERATION(list_budgets, .summary = "Lists budgets", .class = "read", .scopes = "read",
+             .route = "home");
 
 /* The figures that admission looks at (BU-71 … BU-73): limits has the keys `hard:NAME` and `soft:NAME`, usage the
  * dimensions with a hard limit above 0; values in decimal digits. An unknown budget gives empty
@@ -169,7 +172,7 @@ struct ff_read_budget_usage_and_limits_result {
 };
 FF_OPERATION(read_budget_usage_and_limits,
              .summary = "Returns the usage and limits that admission checks use", .class = "read",
-             .scopes = "read", .required = "budget_id");
+             .scopes = "read", .required = "budget_id", .route = "home");
 
 /*
  * Charges a budget in the name of a worker. The handle must be of this store; its lease is not
@@ -200,7 +203,7 @@ struct ff_report_usage_result {
 };
 FF_OPERATION(report_usage, .summary = "Charges usage to a budget as a worker", .class = "write",
              .scopes = "work", .required = "handle budget_id",
-             .outcomes = "ok already_applied soft_breach hard_breach");
+             .outcomes = "ok already_applied soft_breach hard_breach", .route = "budget");
 
 /* The same without a worker. */
 struct ff_report_usage_admin_args {
@@ -217,7 +220,7 @@ struct ff_report_usage_admin_result {
 };
 FF_OPERATION(report_usage_admin, .summary = "Charges usage to a budget as an operator",
              .class = "write", .scopes = "work", .required = "budget_id",
-             .outcomes = "ok already_applied soft_breach hard_breach");
+             .outcomes = "ok already_applied soft_breach hard_breach", .route = "budget");
 
 /* The same for an execution, which need not exist (BU-40 … BU-42): release_budget can give
  * the recorded amounts back. idempotency_key is a dedup_key. */
@@ -235,7 +238,7 @@ struct ff_record_spend_result {
 };
 FF_OPERATION(record_spend, .summary = "Charges a refundable amount to a budget for a run",
              .class = "write", .scopes = "work", .required = "budget_id execution_id",
-             .outcomes = "ok already_applied soft_breach hard_breach");
+             .outcomes = "ok already_applied soft_breach hard_breach", .route = "budget");
 
 /* The usage of an execution, by budget: the amounts that its workers have reported or that were spent for it, less
  * those given back. scope_type and scope_id are those of the budget, absent when nobody has defined it. At most 256.
@@ -258,7 +261,7 @@ struct ff_list_spend_result {
   struct ff_spends spends;
 };
 FF_OPERATION(list_spend, .summary = "Lists what a run has charged to each budget", .class = "read",
-             .scopes = "read", .required = "execution_id");
+             .scopes = "read", .required = "execution_id", .route = "home");
 
 /* Gives back what record_spend has recorded for this execution since the latest reset (BU-50 …
  * BU-54). outcome ok, also when there was nothing. */
@@ -272,7 +275,7 @@ struct ff_release_budget_result {
 };
 FF_OPERATION(release_budget, .summary = "Refunds what record_spend charged for a run",
              .class = "write", .scopes = "admin", .audit = "always",
-             .required = "budget_id execution_id", .outcomes = "ok");
+             .required = "budget_id execution_id", .outcomes = "ok", .route = "budget");
 
 /* Checks breached_at of the budgets of a partition that reset only by hand: it finds nothing to
  * mend, for every operation keeps it true. partition: `{b:N}`. At most 1,000 budgets a call, behind
@@ -289,7 +292,7 @@ struct ff_reconcile_budget_counters_result {
 };
 FF_OPERATION(reconcile_budget_counters, .summary = "Checks and repairs the budgets in a partition",
              .class = "write", .scopes = "admin", .audit = "always", .required = "partition",
-             .compatibility = "repair");
+             .compatibility = "repair", .route = "home");
 
 #ifdef __cplusplus
 }

@@ -101,7 +101,8 @@ struct ff_put_schedule_result {
 };
 FF_OPERATION(put_schedule, .summary = "Creates or replaces a schedule", .class = "write",
              .runs_in = "engine", .scopes = "submit", .audit = "always",
-             .required = "name expression", .outcomes = "created updated already_set");
+             .required = "name expression", .outcomes = "created updated already_set",
+             .route = "schedule_definition");
 
 struct ff_schedule {
   struct ff_str namespace_, name, expression, zone, lane_id, execution_kind;
@@ -153,7 +154,7 @@ struct ff_get_schedule_result {
   bool dynamic FF_OMIT_EMPTY;
 };
 FF_OPERATION(get_schedule, .summary = "Returns a schedule and its skipped occurrences",
-             .class = "read", .scopes = "read", .required = "name");
+             .class = "read", .scopes = "read", .required = "name", .route = "schedule");
 
 /*
  * Lists schedules, sorted by name. `limit` is the page size: 0 = 100, and values above 1,000 act as 1,000. With `task`
@@ -174,7 +175,7 @@ struct ff_list_schedules_result {
   struct ff_strs orphaned;   /* the schedules on this page whose task no running worker defines (task.h) */
 };
 FF_OPERATION(list_schedules, .summary = "Lists schedules, ordered by name", .class = "read",
-             .scopes = "read");
+             .scopes = "read", .route = "all");
 
 /*
  * Pauses a schedule. A run that has already started continues.
@@ -194,7 +195,7 @@ struct ff_pause_schedule_result {
 };
 FF_OPERATION(pause_schedule, .summary = "Pauses a schedule so that it starts no runs",
              .class = "write", .scopes = "submit", .audit = "always", .required = "name",
-             .outcomes = "updated already_set");
+             .outcomes = "updated already_set", .route = "schedule");
 
 /*
  * Resumes a paused schedule. With make_up, also creates runs for the last 1,000 times that fell in the pause. Those
@@ -215,7 +216,7 @@ struct ff_resume_schedule_result {
 };
 FF_OPERATION(resume_schedule, .summary = "Resumes a schedule and optionally catches up on its runs",
              .class = "write", .scopes = "submit", .audit = "always", .required = "name",
-             .outcomes = "resumed already_satisfied");
+             .outcomes = "resumed already_satisfied", .route = "schedule");
 
 /*
  * Starts a run immediately, even if the schedule is paused or has a run in progress.
@@ -234,7 +235,8 @@ struct ff_run_schedule_result {
   struct ff_id execution_id;
 };
 FF_OPERATION(run_schedule, .summary = "Starts a run of a schedule immediately", .class = "write",
-             .scopes = "submit", .audit = "always", .required = "name", .outcomes = "created");
+             .scopes = "submit", .audit = "always", .required = "name", .outcomes = "created",
+             .route = "schedule");
 
 /*
  * Creates a run for each scheduled time in the range `from <= t < until` that has no run in the store. A run that was
@@ -256,7 +258,7 @@ struct ff_backfill_schedule_result {
 FF_OPERATION(backfill_schedule,
              .summary = "Creates the missing runs of a schedule for a past period",
              .class = "write", .scopes = "submit", .audit = "always", .required = "name from until",
-             .outcomes = "accepted");
+             .outcomes = "accepted", .route = "schedule");
 
 /* Deletes a schedule, but not its runs. Outcomes: deleted; already_satisfied (no such schedule). */
 struct ff_delete_schedule_args {
@@ -270,7 +272,7 @@ struct ff_delete_schedule_result {
 };
 FF_OPERATION(delete_schedule, .summary = "Deletes a schedule without affecting its runs",
              .class = "write", .scopes = "submit", .audit = "always", .required = "name",
-             .outcomes = "deleted already_satisfied");
+             .outcomes = "deleted already_satisfied", .route = "schedule_definition");
 
 #ifdef __cplusplus
 }

@@ -168,13 +168,15 @@ FF_API void ff_clear(void *result);
  * store_read_only, unavailable (the engine is closing, or was opened before a fork).
  *
  * The properties after the name are strings, and lists are separated by spaces. The compiler ignores them. The build
- * derives the operation table, the access rules and openapi.json from them. The first three are mandatory.
+ * derives the operation table, the access rules and openapi.json from them. The first four are mandatory.
  *
  *   .summary         one line of up to 60 characters, shown by `ff ops`
  *   .class           write, read, wait, composite or admin (enum ff_operation_class)
  *   .scopes          the token scopes that may call it over HTTP: read, submit, work, operate, admin or any
+ *   .route           where a sharded store runs it: run, flow, home, all or another route of doc/internals/shards.md
  *   .credentials     the scope that sees handles, lease IDs and tokens in the result; caller if every caller does
- *   .audit           always logs the caller; override does so for the source operator_override, which needs admin
+ *   .audit           always adds it to the audit log (audit.h); submission does so if FF_AUDIT is all; override
+ *                    does so for the source operator_override, which needs admin
  *   .required        the arguments that have no default
  *   .outcomes        the values of the result's field `outcome`
  *   .empty_outcomes  further outcomes, which come without any other field

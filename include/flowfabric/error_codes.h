@@ -99,6 +99,7 @@
   X(schema_upgrade_required, FF_CONFLICT, FF_CLASS_TERMINAL)                   \
   X(result_discarded, FF_CONFLICT, FF_CLASS_TERMINAL)                          \
   X(stream_diverged, FF_CONFLICT, FF_CLASS_TERMINAL)                           \
-  X(event_not_found, FF_NOT_FOUND, FF_CLASS_TERMINAL)
+  X(event_not_found, FF_NOT_FOUND, FF_CLASS_TERMINAL)                          \
+  X(forbidden, FF_VALIDATION, FF_CLASS_TERMINAL)
 
 #endif

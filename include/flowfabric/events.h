@@ -83,7 +83,7 @@ struct ff_subscribe_lease_history_result {
   bool dropped;
 };
 FF_OPERATION(subscribe_lease_history, .summary = "Subscribes to lease events", .class = "wait",
-             .runs_in = "engine", .scopes = "read", .credentials = "work");
+             .runs_in = "engine", .scopes = "read", .credentials = "work", .route = "all");
 
 /* An execution entered its terminal phase: one event each time, also after a replay. */
 struct ff_completion_event {
@@ -112,7 +112,7 @@ struct ff_subscribe_completion_result {
   bool dropped;
 };
 FF_OPERATION(subscribe_completion, .summary = "Subscribes to events for finished runs",
-             .class = "wait", .runs_in = "engine", .scopes = "read");
+             .class = "wait", .runs_in = "engine", .scopes = "read", .route = "all");
 
 /* A signal was delivered: accepted, or seen before. */
 struct ff_signal_delivery_event {
@@ -144,7 +144,7 @@ struct ff_subscribe_signal_delivery_result {
   bool dropped;
 };
 FF_OPERATION(subscribe_signal_delivery, .summary = "Subscribes to signal deliveries",
-             .class = "wait", .runs_in = "engine", .scopes = "read");
+             .class = "wait", .runs_in = "engine", .scopes = "read", .route = "all");
 
 /* A tag of an execution was set or took another value. */
 struct ff_instance_tag_event {
@@ -172,7 +172,7 @@ struct ff_subscribe_instance_tags_result {
   bool dropped;
 };
 FF_OPERATION(subscribe_instance_tags, .summary = "Subscribes to events for the tags of runs",
-             .class = "wait", .runs_in = "engine", .scopes = "read");
+             .class = "wait", .runs_in = "engine", .scopes = "read", .route = "all");
 
 #ifdef __cplusplus
 }

@@ -30,7 +30,8 @@ struct ff_create_flow_result {
   struct ff_id flow_id FF_ALWAYS;
 };
 FF_OPERATION(create_flow, .summary = "Creates a flow", .class = "write", .scopes = "submit",
-             .required = "flow_id flow_kind namespace", .outcomes = "created already_satisfied");
+             .required = "flow_id flow_kind namespace", .outcomes = "created already_satisfied",
+             .route = "flow", .audit = "submission");
 
 /* Makes an execution a member of a flow, for life. Joining alone changes nothing for the
  * execution: it is claimable as before. outcome: added, already_member. Errors, first one first:
@@ -49,7 +50,7 @@ struct ff_add_execution_to_flow_result {
 };
 FF_OPERATION(add_execution_to_flow, .summary = "Adds a run to a flow", .class = "write",
              .scopes = "submit", .required = "flow_id execution_id",
-             .outcomes = "added already_member");
+             .outcomes = "added already_member", .route = "flow", .audit = "submission");
 
 /* Draws an edge: the downstream needs the upstream. No execution changes before the edge is
  * applied. A repeat after a lost reply gives stale_graph_revision, and with the right revision
@@ -79,7 +80,7 @@ struct ff_stage_dependency_edge_result {
 FF_OPERATION(stage_dependency_edge, .summary = "Adds a dependency between two runs in a flow",
              .class = "write", .scopes = "submit",
              .required = "flow_id edge_id upstream_execution_id downstream_execution_id",
-             .outcomes = "staged");
+             .outcomes = "staged", .route = "flow", .audit = "submission");
 
 /* Says when the edges towards a downstream are enough: all of them (the default), any, or k.
  * Only before the first of them is staged. policy: {"kind":"all_of"},
@@ -100,7 +101,7 @@ struct ff_set_edge_group_policy_result {
 FF_OPERATION(set_edge_group_policy,
              .summary = "Sets whether all, any or k dependencies must succeed", .class = "write",
              .scopes = "submit", .required = "flow_id downstream_execution_id policy",
-             .outcomes = "set already_set");
+             .outcomes = "set already_set", .route = "flow", .audit = "submission");
 
 /* Arms a staged edge: a downstream that waits for work waits for the upstream from now on; one
  * that runs only remembers, until it calls wait_children. An upstream that has ended already resolves
@@ -124,7 +125,7 @@ struct ff_apply_dependency_to_child_result {
 FF_OPERATION(apply_dependency_to_child, .summary = "Makes a run wait for a staged dependency",
              .class = "write", .scopes = "submit",
              .required = "flow_id edge_id upstream_execution_id downstream_execution_id",
-             .outcomes = "applied already_applied");
+             .outcomes = "applied already_applied", .route = "flow", .audit = "submission");
 
 /* ---------------------------------------------------------------- looking and repairing */
 
@@ -146,7 +147,7 @@ FF_OPERATION(resolve_dependency, .summary = "Resolves a dependency whose upstrea
              .class = "write", .scopes = "admin", .audit = "always",
              .required = "flow_id edge_id upstream_execution_id downstream_execution_id "
                          "upstream_outcome",
-             .outcomes = "satisfied impossible already_resolved");
+             .outcomes = "satisfied impossible already_resolved", .route = "flow");
 
 /* Judges an execution by its dependencies and nothing else (FR-19): one that is delayed can
  * be eligible here. Errors: invalid_input. */
@@ -160,7 +161,7 @@ struct ff_evaluate_flow_eligibility_result {
 };
 FF_OPERATION(evaluate_flow_eligibility,
              .summary = "Reports whether the dependencies of a run are met", .class = "read",
-             .scopes = "read", .required = "execution_id");
+             .scopes = "read", .required = "execution_id", .route = "run");
 
 /* Releases an execution whose dependencies are satisfied and that is blocked all the same, which only
  * a record changed by hand can be. outcome promoted. Errors, first one first: invalid_input,
@@ -176,7 +177,7 @@ struct ff_promote_blocked_to_eligible_result {
 };
 FF_OPERATION(promote_blocked_to_eligible, .summary = "Unblocks a run whose dependencies are met",
              .class = "write", .scopes = "admin", .audit = "always", .required = "execution_id",
-             .outcomes = "promoted");
+             .outcomes = "promoted", .route = "run");
 
 /* ---------------------------------------------------------------- a whole graph */
 
@@ -238,7 +239,7 @@ FF_OPERATION(create_flow_graph,
              .summary = "Creates a flow with its runs and dependencies in one call",
              .class = "composite", .scopes = "submit",
              .required = "flow_id flow_kind namespace members",
-             .outcomes = "created already_satisfied");
+             .outcomes = "created already_satisfied", .route = "flow", .audit = "submission");
 
 #ifdef __cplusplus
 }

@@ -43,7 +43,7 @@ struct ff_cancel_flow_result {
 FF_OPERATION(cancel_flow, .summary = "Cancels a flow and, depending on the policy, its runs",
              .class = "composite", .runs_in = "engine", .scopes = "submit", .audit = "always",
              .required = "flow_id cancellation_policy",
-             .outcomes = "cancelled cancellation_scheduled partially_cancelled");
+             .outcomes = "cancelled cancellation_scheduled partially_cancelled", .route = "flow");
 
 /* The same without waiting, for callers that cancel owed members themselves: each with
  * cancel_execution, then ack_cancel_member. outcome: cancelled; already_terminal (nothing changed: the
@@ -63,7 +63,8 @@ struct ff_cancel_flow_header_result {
 FF_OPERATION(cancel_flow_header,
              .summary = "Cancels a flow and leaves its runs for the caller to cancel",
              .class = "composite", .runs_in = "engine", .scopes = "submit", .audit = "always",
-             .required = "flow_id cancellation_policy", .outcomes = "cancelled already_terminal");
+             .required = "flow_id cancellation_policy", .outcomes = "cancelled already_terminal",
+             .route = "flow");
 
 /* Says that an owed member has been seen to (FB-1, FB-2): it is owed no more if it has ended or is
  * gone; one that lives stays owed. outcome ok, always. Errors: invalid_input. */
@@ -77,7 +78,7 @@ struct ff_ack_cancel_member_result {
 };
 FF_OPERATION(ack_cancel_member, .summary = "Acknowledges the cancellation of one run in a flow",
              .class = "write", .scopes = "admin", .audit = "always",
-             .required = "flow_id execution_id", .outcomes = "ok");
+             .required = "flow_id execution_id", .outcomes = "ok", .route = "flow");
 
 /* Waits until a flow is gone, or cancelled with no member owed (FX-20). outcome: ok, timed_out. Errors:
  * invalid_input. */
@@ -91,7 +92,8 @@ struct ff_wait_for_flow_cancellation_result {
   uint8_t outcome;
 };
 FF_OPERATION(wait_for_flow_cancellation, .summary = "Waits until a flow and its runs are cancelled",
-             .class = "wait", .scopes = "read", .required = "flow_id", .outcomes = "ok timed_out");
+             .class = "wait", .scopes = "read", .required = "flow_id", .outcomes = "ok timed_out",
+             .route = "flow");
 
 #ifdef __cplusplus
 }

@@ -58,7 +58,7 @@ struct ff_describe_flow_result {
 };
 FF_OPERATION(describe_flow, .summary = "Returns a flow with the outcomes and waits of its runs",
              .class = "read", .scopes = "read", .required = "flow_id", .outcomes = "ok",
-             .empty_outcomes = "none");
+             .empty_outcomes = "none", .route = "flow");
 
 /* The flows of a partition in id order; of all partitions, one after the other, when it is absent
  * (FQ-5 … FQ-9). newest_first: of all partitions together, against the order of their creation; not
@@ -85,7 +85,7 @@ struct ff_list_flows_result {
   struct ff_str next_cursor;
 };
 FF_OPERATION(list_flows, .summary = "Lists the flows in one partition or in all partitions",
-             .class = "read", .scopes = "read");
+             .class = "read", .scopes = "read", .route = "all");
 
 /* The members of a flow and the edges between them, for drawing it. level: how long the longest way to a member is
  * from one that waits for no other; each edge leads to a higher one. An edge names its ends by their places in
@@ -125,7 +125,7 @@ struct ff_read_flow_graph_result {
 };
 FF_OPERATION(read_flow_graph, .summary = "Returns the runs, levels and dependencies of a flow",
              .class = "read", .scopes = "read", .required = "flow_id", .outcomes = "ok",
-             .empty_outcomes = "none");
+             .empty_outcomes = "none", .route = "flow");
 
 /* The members of a flow in the order of their ids (U-52). last_outcome: how the member ended last,
  * also when its execution has been purged; none = alive. cursor: an execution id, exclusive. limit 0
@@ -150,7 +150,7 @@ struct ff_list_flow_members_result {
   struct ff_str next_cursor;
 };
 FF_OPERATION(list_flow_members, .summary = "Lists the runs in a flow", .class = "read",
-             .scopes = "read", .required = "flow_id");
+             .scopes = "read", .required = "flow_id", .route = "flow");
 
 /* A dependency: the downstream needs the upstream. */
 struct ff_edge {
@@ -183,7 +183,7 @@ struct ff_list_edges_result {
   struct ff_str next_cursor;
 };
 FF_OPERATION(list_edges, .summary = "Lists the dependencies of a flow or of one run",
-             .class = "read", .scopes = "read", .required = "flow_id");
+             .class = "read", .scopes = "read", .required = "flow_id", .route = "flow");
 
 /* outcome: ok, none (unknown, or of another flow). Errors: invalid_input. */
 struct ff_describe_edge_args {
@@ -197,7 +197,7 @@ struct ff_describe_edge_result {
 };
 FF_OPERATION(describe_edge, .summary = "Returns one dependency of a flow", .class = "read",
              .scopes = "read", .required = "flow_id edge_id", .outcomes = "ok",
-             .empty_outcomes = "none");
+             .empty_outcomes = "none", .route = "flow");
 
 /* The flow an execution is a member of. outcome: ok, none (unknown execution, or of no flow).
  * Errors: invalid_input. */
@@ -213,7 +213,7 @@ struct ff_resolve_execution_flow_id_result {
 FF_OPERATION(resolve_execution_flow_id,
              .summary = "Returns the ID of the flow that a run belongs to", .class = "read",
              .scopes = "read", .required = "execution_id", .outcomes = "ok",
-             .empty_outcomes = "none");
+             .empty_outcomes = "none", .route = "run");
 
 /* ---------------------------------------------------------------- tags
  * Keys and limits are those of execution tags. The last write wins, also on a cancelled flow. */
@@ -228,7 +228,7 @@ struct ff_set_flow_tag_result {
   uint8_t outcome;
 };
 FF_OPERATION(set_flow_tag, .summary = "Sets a tag on a flow", .class = "write", .scopes = "submit",
-             .required = "flow_id key", .outcomes = "ok");
+             .required = "flow_id key", .outcomes = "ok", .route = "flow", .audit = "always");
 
 /* All or nothing (FT-5). count = how many tags were given. Errors: as above, and no tags. */
 struct ff_set_flow_tags_args {
@@ -241,7 +241,7 @@ struct ff_set_flow_tags_result {
   uint32_t count;
 };
 FF_OPERATION(set_flow_tags, .summary = "Sets several tags on a flow atomically", .class = "write",
-             .scopes = "submit", .required = "flow_id tags");
+             .scopes = "submit", .required = "flow_id tags", .route = "flow", .audit = "always");
 
 /* outcome: ok, none (no such tag or flow). Errors: invalid_input. */
 struct ff_get_flow_tag_args {
@@ -255,7 +255,7 @@ struct ff_get_flow_tag_result {
 };
 FF_OPERATION(get_flow_tag, .summary = "Returns one tag of a flow", .class = "read",
              .scopes = "read", .required = "flow_id key", .outcomes = "ok",
-             .empty_outcomes = "none");
+             .empty_outcomes = "none", .route = "flow");
 
 /* outcome: ok, none (no such flow). Errors: invalid_input. */
 struct ff_get_flow_tags_args {
@@ -268,7 +268,7 @@ struct ff_get_flow_tags_result {
   struct ff_pairs tags; /* sorted */
 };
 FF_OPERATION(get_flow_tags, .summary = "Returns all tags of a flow", .class = "read",
-             .scopes = "read", .required = "flow_id", .outcomes = "none ok");
+             .scopes = "read", .required = "flow_id", .outcomes = "none ok", .route = "flow");
 
 #ifdef __cplusplus
 }

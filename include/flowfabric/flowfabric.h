@@ -4,11 +4,13 @@
 #ifndef FLOWFABRIC_FLOWFABRIC_H
 #define FLOWFABRIC_FLOWFABRIC_H
 
+#include "flowfabric/audit.h"
 #include "flowfabric/base.h"
 #include "flowfabric/budget.h"
 #include "flowfabric/calendar.h"
 #include "flowfabric/engine.h"
 #include "flowfabric/error.h"
+#include "flowfabric/erase.h"
 #include "flowfabric/events.h"
 #include "flowfabric/flow.h"
 #include "flowfabric/flow_cancel.h"

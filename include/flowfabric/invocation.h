@@ -136,7 +136,8 @@ struct ff_command {
 
   /* The text for log, and the message for progress and reject. */
   struct ff_str text;
-  struct ff_str id; /* log; for reply, the name of the wait that took the request */
+  /* log; for reply, the name of the wait that took the request; for reject, a missing encryption key */
+  struct ff_str id;
   bool has_percent;
   uint32_t percent;
 
@@ -194,6 +195,7 @@ struct ff_command_options {
 
   /* wait: the published event to wait for. An absent subject means the subject of the run. */
   struct ff_str event, subject;
+  struct ff_strs approvers FF_OMIT_EMPTY; /* wait: as in await_step */
 
   /* deliver_cancel, which also uses `after` */
   struct ff_open_operations open; /* oldest first */
@@ -286,7 +288,7 @@ struct ff_apply_commands_result {
 };
 FF_OPERATION(apply_commands, .summary = "Applies commands and claims runs in one transaction",
              .class = "composite", .runs_in = "engine", .scopes = "work", .credentials = "work",
-             .outcomes = "none claimed");
+             .outcomes = "none claimed", .route = "custom");
 
 /*
  * Returns the finished steps of a run whose seq is above `after`, with their values, in pages of up to 1,000 steps or
@@ -306,7 +308,7 @@ struct ff_read_history_result {
   struct ff_history history;
 };
 FF_OPERATION(read_history, .summary = "Returns the steps of a run in order of completion",
-             .class = "read", .scopes = "read work");
+             .class = "read", .scopes = "read work", .route = "run");
 
 /* A run as a claim would return it, for replaying it without a lease. */
 struct ff_run_history {
@@ -347,7 +349,7 @@ struct ff_read_run_history_result {
   struct ff_run_history page;
 };
 FF_OPERATION(read_run_history, .summary = "Returns a run with its input and steps, for replaying",
-             .class = "read", .scopes = "read", .required = "execution_id");
+             .class = "read", .scopes = "read", .required = "execution_id", .route = "run");
 
 /*
  * Returns the histories of up to 1,000 runs, in the given order. It omits runs that don't exist, haven't started or
@@ -364,7 +366,7 @@ struct ff_read_open_histories_result {
   struct ff_run_histories runs;
 };
 FF_OPERATION(read_open_histories, .summary = "Returns the histories of started, unfinished runs",
-             .class = "read", .scopes = "read");
+             .class = "read", .scopes = "read", .route = "custom");
 
 struct ff_watched_run {
   struct ff_handle handle;
@@ -404,7 +406,7 @@ struct ff_watch_runs_result {
   struct ff_run_events events;
 };
 FF_OPERATION(watch_runs, .summary = "Waits for events of the runs that a worker holds",
-             .class = "wait", .scopes = "work");
+             .class = "wait", .scopes = "work", .route = "custom");
 
 #ifdef __cplusplus
 }

@@ -48,7 +48,7 @@ struct ff_create_execution_result {
 };
 FF_OPERATION(create_execution, .summary = "Creates a run with an ID that the caller chooses",
              .class = "composite", .scopes = "submit", .required = "execution_id",
-             .outcomes = "created duplicate");
+             .outcomes = "created duplicate", .route = "run", .audit = "submission");
 
 /* The members a policy can have, those of inner objects by their path: `retry_policy.max_retries`. Operations ignore
  * others (HT-7); a program whose users write policies can tell them of a slip. Static data, any thread. */
@@ -82,7 +82,8 @@ struct ff_create_executions_result {
   struct ff_create_slots slots;
 };
 FF_OPERATION(create_executions, .summary = "Creates up to 1,000 runs in one transaction",
-             .class = "composite", .runs_in = "engine", .scopes = "submit");
+             .class = "composite", .runs_in = "engine", .scopes = "submit", .route = "items",
+             .audit = "submission");
 
 /* ---------------------------------------------------------------- claiming */
 
@@ -146,7 +147,7 @@ struct ff_claim_result {
 FF_OPERATION(claim, .summary = "Claims the next ready run in a queue", .class = "composite",
              .runs_in = "engine", .scopes = "work", .credentials = "work",
              .required = "lane_id worker_id worker_instance_id lease_ttl_ms", .outcomes = "claimed",
-             .empty_outcomes = "none");
+             .empty_outcomes = "none", .route = "claim");
 
 /* claim over several lanes in the given order, answering the task with its payload and tags (U-30).
  * Same outcomes and errors. */
@@ -169,7 +170,7 @@ struct ff_claim_task_result {
 FF_OPERATION(claim_task, .summary = "Claims a run from several queues, with its input and tags",
              .class = "composite", .runs_in = "engine", .scopes = "work", .credentials = "work",
              .required = "lane_ids worker_id worker_instance_id lease_ttl_ms",
-             .outcomes = "claimed", .empty_outcomes = "none");
+             .outcomes = "claimed", .empty_outcomes = "none", .route = "claim");
 
 /* claim_task for up to `max` tasks at once: fewer when fewer are eligible, never an error for none. A task that has to
  * run alone comes alone; 16 MiB of payloads end a claim. max_wait_ms: for the first. outcome: claimed, none. */
@@ -192,7 +193,7 @@ struct ff_claim_tasks_result {
 FF_OPERATION(claim_tasks, .summary = "Claims several runs in one call", .class = "composite",
              .runs_in = "engine", .scopes = "work", .credentials = "work",
              .required = "max lane_ids worker_id worker_instance_id lease_ttl_ms",
-             .outcomes = "none claimed");
+             .outcomes = "none claimed", .route = "claim");
 
 /* ---------------------------------------------------------------- holding
  * Errors of every call with a handle: handle_from_other_backend, corruption (`handle_codec:
@@ -214,7 +215,7 @@ struct ff_renew_result {
   struct ff_str cancel_asked; /* why the execution is to end; absent = it is not (cancel_execution) */
 };
 FF_OPERATION(renew, .summary = "Extends a lease, identified by its handle", .class = "write",
-             .scopes = "work", .required = "handle", .outcomes = "renewed ok");
+             .scopes = "work", .required = "handle", .outcomes = "renewed ok", .route = "run");
 
 struct ff_handles {
   const struct ff_handle *items;
@@ -249,7 +250,7 @@ struct ff_renew_many_result {
   struct ff_strs cancel_asked FF_OMIT_EMPTY; /* as in renew, one for each slot; empty if no run is asked to end */
 };
 FF_OPERATION(renew_many, .summary = "Extends up to 1,000 leases in one transaction",
-             .class = "write", .runs_in = "engine", .scopes = "work");
+             .class = "write", .runs_in = "engine", .scopes = "work", .route = "items");
 
 /* Reports progress; does not renew (L-102). outcome updated. */
 struct ff_progress_args {
@@ -264,7 +265,7 @@ struct ff_progress_result {
   uint8_t outcome;
 };
 FF_OPERATION(progress, .summary = "Reports the progress of a run", .class = "write",
-             .scopes = "work", .required = "handle", .outcomes = "updated");
+             .scopes = "work", .required = "handle", .outcomes = "updated", .route = "run");
 
 /* ---------------------------------------------------------------- ending */
 
@@ -283,7 +284,7 @@ struct ff_complete_result {
   uint8_t public_state; /* completed */
 };
 FF_OPERATION(complete, .summary = "Completes a run and stores its result", .class = "write",
-             .scopes = "work", .required = "handle", .outcomes = "completed");
+             .scopes = "work", .required = "handle", .outcomes = "completed", .route = "run");
 
 struct ff_complete_item {
   struct ff_handle handle;
@@ -313,7 +314,7 @@ struct ff_complete_many_result {
   struct ff_complete_slots slots;
 };
 FF_OPERATION(complete_many, .summary = "Completes up to 1,000 runs in one transaction",
-             .class = "write", .runs_in = "engine", .scopes = "work");
+             .class = "write", .runs_in = "engine", .scopes = "work", .route = "items");
 
 /* complete, then claim_task in the same transaction. The completion stands even when nothing is found; an
  * error of the completion is the call's error and nothing is claimed. outcome: claimed, none. Does not wait. */
@@ -338,7 +339,7 @@ struct ff_complete_and_claim_result {
 FF_OPERATION(complete_and_claim, .summary = "Completes a run and claims the next one",
              .class = "composite", .runs_in = "engine", .scopes = "work", .credentials = "work",
              .required = "handle lane_ids worker_id worker_instance_id lease_ttl_ms",
-             .outcomes = "claimed", .empty_outcomes = "none");
+             .outcomes = "claimed", .empty_outcomes = "none", .route = "custom");
 
 /* Ends the attempt with a failure; the stored retry policy decides. outcome:
  * retry_scheduled, terminal_failed. */
@@ -358,7 +359,7 @@ struct ff_fail_result {
 };
 FF_OPERATION(fail, .summary = "Fails an attempt; the retry policy decides what follows",
              .class = "write", .scopes = "work", .required = "handle",
-             .outcomes = "retry_scheduled terminal_failed");
+             .outcomes = "retry_scheduled terminal_failed", .route = "run");
 
 struct ff_fail_item {
   struct ff_handle handle;
@@ -389,7 +390,7 @@ struct ff_fail_many_result {
   struct ff_fail_slots slots;
 };
 FF_OPERATION(fail_many, .summary = "Fails up to 1,000 attempts in one transaction",
-             .class = "write", .runs_in = "engine", .scopes = "work");
+             .class = "write", .runs_in = "engine", .scopes = "work", .route = "items");
 
 /* The worker gives up for good (L-125). outcome cancelled. */
 struct ff_cancel_args {
@@ -402,7 +403,8 @@ struct ff_cancel_result {
   uint8_t outcome;
 };
 FF_OPERATION(cancel, .summary = "Cancels a run as the worker that holds its lease",
-             .class = "write", .scopes = "work", .required = "handle", .outcomes = "cancelled");
+             .class = "write", .scopes = "work", .required = "handle", .outcomes = "cancelled",
+             .route = "run");
 
 /* The worker gives the execution back until a time; the same attempt goes on later (L-120 …
  * L-123). outcome delayed. */
@@ -417,7 +419,7 @@ struct ff_delay_result {
 };
 FF_OPERATION(delay, .summary = "Releases a run until a given time, keeping its attempt",
              .class = "write", .scopes = "work", .required = "handle delay_until",
-             .outcomes = "delayed");
+             .outcomes = "delayed", .route = "run");
 
 /* The worker waits for the flow's children; the same attempt goes on when they are done (L-122).
  * Without unfinished children it is eligible at once. outcome moved. */
@@ -430,7 +432,8 @@ struct ff_wait_children_result {
   uint8_t outcome, public_state;
 };
 FF_OPERATION(wait_children, .summary = "Releases a run until its children in the flow finish",
-             .class = "write", .scopes = "work", .required = "handle", .outcomes = "moved");
+             .class = "write", .scopes = "work", .required = "handle", .outcomes = "moved",
+             .route = "run");
 
 /* Cancels an execution in any non-terminal state. source: operator_override (default), flow_cascade,
  * system_timeout need no fence; lease_holder and custom sources need it while it is active. outcome cancelled, also
@@ -452,7 +455,7 @@ struct ff_cancel_execution_result {
 };
 FF_OPERATION(cancel_execution, .summary = "Cancels a run that has not finished", .class = "write",
              .scopes = "submit", .audit = "always", .required = "execution_id",
-             .outcomes = "cancelled cancellation_scheduled");
+             .outcomes = "cancelled cancellation_scheduled", .route = "run");
 
 /* ---------------------------------------------------------------- losing the lease, reclaim */
 
@@ -472,7 +475,7 @@ struct ff_revoke_lease_result {
 };
 FF_OPERATION(revoke_lease, .summary = "Revokes the lease that a worker holds on a run",
              .class = "write", .scopes = "admin", .credentials = "admin", .audit = "always",
-             .required = "execution_id", .outcomes = "revoked already_satisfied");
+             .required = "execution_id", .outcomes = "revoked already_satisfied", .route = "run");
 
 /* Marks a due lease expired (L-130, L-64). outcome: marked_expired, already_satisfied (reason).
  * Never an error for state. */
@@ -488,7 +491,7 @@ struct ff_mark_lease_expired_if_due_result {
 FF_OPERATION(mark_lease_expired_if_due,
              .summary = "Marks a lease as expired if its expiry time has passed", .class = "write",
              .scopes = "admin", .audit = "always", .required = "execution_id",
-             .outcomes = "already_satisfied", .empty_outcomes = "marked_expired");
+             .outcomes = "already_satisfied", .empty_outcomes = "marked_expired", .route = "run");
 
 /* Returns a lease lost for the configured delay to the queue. Work whose lease expired a second time waits
  * for a while more, which grows with each time, so that work that kills its workers and what they held
@@ -506,7 +509,7 @@ struct ff_auto_reclaim_result {
 };
 FF_OPERATION(auto_reclaim, .summary = "Returns a run whose lease was lost to its queue",
              .class = "write", .scopes = "admin", .audit = "always", .required = "execution_id",
-             .outcomes = "not_reclaimable reclaim_cap_exceeded reclaimed not_due");
+             .outcomes = "not_reclaimable reclaim_cap_exceeded reclaimed not_due", .route = "run");
 
 /* Applies a due attempt timeout or execution deadline (L-149 … L-150a). outcome: expired
  * (from_phase), retry_scheduled, not_due, already_terminal, not_found. */
@@ -524,7 +527,8 @@ struct ff_expire_execution_result {
 };
 FF_OPERATION(expire_execution, .summary = "Enforces an attempt timeout or deadline that has passed",
              .class = "write", .scopes = "admin", .audit = "always", .required = "execution_id",
-             .outcomes = "retry_scheduled not_due expired already_terminal not_found");
+             .outcomes = "retry_scheduled not_due expired already_terminal not_found",
+             .route = "run");
 
 /* Makes a due delayed execution eligible (L-148). outcome: promoted, not_yet_due, cleaned
  * (reason: not_found, not_runnable, not_delayed). */
@@ -539,7 +543,7 @@ struct ff_promote_delayed_result {
 };
 FF_OPERATION(promote_delayed, .summary = "Makes a delayed run ready once its delay has passed",
              .class = "write", .scopes = "admin", .audit = "always", .required = "execution_id",
-             .outcomes = "cleaned", .empty_outcomes = "promoted not_yet_due");
+             .outcomes = "cleaned", .empty_outcomes = "promoted not_yet_due", .route = "run");
 
 /* ---------------------------------------------------------------- operator changes */
 
@@ -557,7 +561,8 @@ struct ff_change_priority_result {
   struct ff_id execution_id FF_ALWAYS;
 };
 FF_OPERATION(change_priority, .summary = "Changes the priority of a run", .class = "write",
-             .scopes = "submit", .required = "execution_id", .outcomes = "changed");
+             .scopes = "submit", .required = "execution_id", .outcomes = "changed", .route = "run",
+             .audit = "always");
 
 /* Runs an ended execution again with fresh retry and reclaim budgets. outcome replayed. Its steps (step.h)
  * are kept when they were good; failed ones are cleared and run again. When others were begun behind a failed one (a
@@ -582,7 +587,7 @@ struct ff_replay_execution_result {
 };
 FF_OPERATION(replay_execution, .summary = "Retries a failed run or reruns a finished one",
              .class = "write", .scopes = "operate", .audit = "always", .required = "execution_id",
-             .outcomes = "replayed");
+             .outcomes = "replayed", .route = "run");
 
 /* Removes ended executions whose retention is over, oldest first. lane empty = every lane;
  * namespace absent = any. outcome ok, count = how many were removed. */
@@ -601,7 +606,7 @@ struct ff_trim_retention_result {
 };
 FF_OPERATION(trim_retention, .summary = "Deletes finished runs whose retention period has passed",
              .class = "composite", .runs_in = "engine", .scopes = "admin", .audit = "always",
-             .outcomes = "ok");
+             .outcomes = "ok", .route = "custom");
 
 #ifdef __cplusplus
 }

@@ -52,7 +52,7 @@ struct ff_set_limit_result {
 };
 FF_OPERATION(set_limit, .summary = "Creates or changes a named concurrency or rate limit",
              .class = "write", .scopes = "admin", .audit = "always", .required = "limit",
-             .outcomes = "created updated already_satisfied");
+             .outcomes = "created updated already_satisfied", .route = "definition");
 
 /*
  * Deletes the definition of a limit, which unblocks the runs that are waiting for it.
@@ -70,7 +70,8 @@ struct ff_delete_limit_result {
   uint8_t outcome;
 };
 FF_OPERATION(delete_limit, .summary = "Deletes a named limit", .class = "write", .scopes = "admin",
-             .audit = "always", .required = "limit", .outcomes = "already_satisfied deleted");
+             .audit = "always", .required = "limit", .outcomes = "already_satisfied deleted",
+             .route = "definition");
 
 struct ff_limit {
   struct ff_str limit FF_ALWAYS;
@@ -104,7 +105,7 @@ struct ff_list_limits_result {
   struct ff_str next_cursor; /* absent = the last page */
 };
 FF_OPERATION(list_limits, .summary = "Lists named limits and their current usage", .class = "read",
-             .scopes = "read");
+             .scopes = "read", .route = "all");
 
 /*
  * Sets the weight of a share: the number of turns that it gets for each turn of a share with the default weight.
@@ -124,7 +125,7 @@ struct ff_set_share_result {
 };
 FF_OPERATION(set_share, .summary = "Sets the weight of a share in fair scheduling",
              .class = "write", .scopes = "admin", .audit = "always", .required = "lane_id weight",
-             .outcomes = "updated");
+             .outcomes = "updated", .route = "definition");
 
 #ifdef __cplusplus
 }

@@ -42,7 +42,7 @@ struct ff_read_values_result {
   bool finished; /* the run has finished */
 };
 FF_OPERATION(read_values, .summary = "Reads the values that a run exposes", .class = "wait",
-             .scopes = "read", .required = "execution_id");
+             .scopes = "read", .required = "execution_id", .route = "run");
 
 /*
  * Sends a request, which is stored until the run takes it. Its name and key identify it within the
@@ -69,7 +69,8 @@ struct ff_send_request_result {
 };
 FF_OPERATION(send_request, .summary = "Sends a request to a run, which can reply to it",
              .class = "write", .scopes = "submit", .required = "execution_id name",
-             .outcomes = "duplicate accepted resumed already_terminal");
+             .outcomes = "duplicate accepted resumed already_terminal", .route = "run",
+             .audit = "always");
 
 /*
  * Returns the reply to a request, and waits up to max_wait_ms (at most one hour) for it.
@@ -95,7 +96,7 @@ struct ff_read_reply_result {
 };
 FF_OPERATION(read_reply, .summary = "Waits for the reply to a request", .class = "wait",
              .scopes = "read", .required = "execution_id name idempotency_key",
-             .outcomes = "ok rejected closed timed_out not_found");
+             .outcomes = "ok rejected closed timed_out not_found", .route = "run");
 
 #ifdef __cplusplus
 }

@@ -6,6 +6,7 @@
 #define FLOWFABRIC_OPERATE_H
 
 #include "flowfabric/read.h"
+#include "flowfabric/step.h"
 
 #ifdef __cplusplus
 extern "C" {
@@ -43,7 +44,7 @@ struct ff_count_runs_result {
   struct ff_strs more; /* the statuses that may have more runs than were counted */
 };
 FF_OPERATION(count_runs, .summary = "Counts runs by status, task, queue and error type",
-             .class = "read", .scopes = "read");
+             .class = "read", .scopes = "read", .route = "all");
 
 /* In kept_steps, all steps with this name. In repeated_steps, one step. */
 struct ff_planned_step {
@@ -94,7 +95,7 @@ struct ff_preview_retry_result {
   bool uncertain; /* a run lost its lease, so a step that had just started may repeat without being listed */
 };
 FF_OPERATION(preview_retry, .summary = "Reports which steps a retry would keep and repeat",
-             .class = "read", .scopes = "read", .required = "execution_id");
+             .class = "read", .scopes = "read", .required = "execution_id", .route = "run");
 
 /*
  * Ends the backoff of a run whose status is `retrying`, and of its steps. The attempt counts as usual.
@@ -113,7 +114,7 @@ struct ff_retry_now_result {
 };
 FF_OPERATION(retry_now, .summary = "Ends the backoff of a run that is retrying", .class = "write",
              .scopes = "operate", .audit = "always", .required = "execution_id",
-             .outcomes = "promoted");
+             .outcomes = "promoted", .route = "run");
 
 #define FF_STEP_INPUT_MAX 65536 /* bytes */
 struct ff_step_attempt {
@@ -150,7 +151,7 @@ struct ff_list_step_attempts_result {
   struct ff_step_attempts attempts;
 };
 FF_OPERATION(list_step_attempts, .summary = "Lists the earlier attempts of a step", .class = "read",
-             .scopes = "read", .required = "execution_id");
+             .scopes = "read", .required = "execution_id", .route = "run");
 
 struct ff_approval {
   struct ff_id execution_id;
@@ -184,9 +185,10 @@ struct ff_list_approvals_result {
   struct ff_memory *memory;
   struct ff_approvals approvals;
   bool more;
+  struct ff_wait_access_list access FF_OMIT_EMPTY; /* one for each approval */
 };
 FF_OPERATION(list_approvals, .summary = "Lists pending or answered approvals", .class = "read",
-             .scopes = "read");
+             .scopes = "read", .route = "all");
 
 #ifdef __cplusplus
 }

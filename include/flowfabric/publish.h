@@ -40,7 +40,7 @@ struct ff_publish_event_result {
 };
 FF_OPERATION(publish_event, .summary = "Publishes an event that starts, wakes or cancels runs",
              .class = "write", .scopes = "submit", .required = "name",
-             .outcomes = "created duplicate");
+             .outcomes = "created duplicate", .route = "custom", .audit = "submission");
 
 struct ff_published_event {
   struct ff_id id;
@@ -76,7 +76,7 @@ struct ff_list_published_events_result {
   struct ff_str next_cursor; /* absent on the last page */
 };
 FF_OPERATION(list_published_events, .summary = "Lists published events, newest first",
-             .class = "read", .scopes = "read");
+             .class = "read", .scopes = "read", .route = "all");
 
 struct ff_event_receiver {
   struct ff_str effect; /* started, skipped, cancelled or woken */
@@ -111,7 +111,7 @@ struct ff_describe_published_event_result {
   struct ff_str next_cursor; /* absent on the last page */
 };
 FF_OPERATION(describe_published_event, .summary = "Returns a published event with its receivers",
-             .class = "read", .scopes = "read", .required = "event");
+             .class = "read", .scopes = "read", .required = "event", .route = "all");
 
 #ifdef __cplusplus
 }

@@ -32,7 +32,7 @@ struct ff_create_quota_policy_result {
 };
 FF_OPERATION(create_quota_policy, .summary = "Creates a quota", .class = "write", .scopes = "admin",
              .audit = "always", .required = "quota_policy_id",
-             .outcomes = "created already_satisfied");
+             .outcomes = "created already_satisfied", .route = "definition");
 
 /* Replaces all four numbers (doc/guides/operations.md, QP-1 … QP-4). Raised limits act at once, lowered ones on
  * the next claim, never on running work. outcome updated. Errors: invalid_input,
@@ -49,7 +49,7 @@ struct ff_update_quota_policy_result {
 };
 FF_OPERATION(update_quota_policy, .summary = "Replaces the limits of a quota", .class = "write",
              .scopes = "admin", .audit = "always", .required = "quota_policy_id",
-             .outcomes = "updated");
+             .outcomes = "updated", .route = "definition");
 
 /* Removes a quota (doc/guides/operations.md, QP-11, QP-12): it holds nothing back any more, waiting work is
  * claimable again. Defined anew under the same id it counts what still runs. outcome: deleted,
@@ -65,7 +65,7 @@ struct ff_delete_quota_policy_result {
 };
 FF_OPERATION(delete_quota_policy, .summary = "Deletes a quota and unblocks the runs waiting for it",
              .class = "write", .scopes = "admin", .audit = "always", .required = "quota_policy_id",
-             .outcomes = "already_satisfied deleted");
+             .outcomes = "already_satisfied deleted", .route = "definition");
 
 /*
  * Asks for an execution to be let in (QU-1 … QU-14): what claims do by themselves, for schedulers that
@@ -89,7 +89,8 @@ struct ff_check_admission_result {
 };
 FF_OPERATION(check_admission, .summary = "Admits a run if its quota has capacity", .class = "write",
              .scopes = "admin", .audit = "always", .required = "quota_policy_id execution_id",
-             .outcomes = "admitted already_admitted rate_exceeded concurrency_exceeded");
+             .outcomes = "admitted already_admitted rate_exceeded concurrency_exceeded",
+             .route = "admission");
 
 /* Gives an admission back (QU-30 … QU-32): the slot is free, the start still counts for the rate.
  * outcome released, also when there was nothing. */
@@ -103,7 +104,7 @@ struct ff_release_admission_result {
 };
 FF_OPERATION(release_admission, .summary = "Releases the quota slot that a run holds",
              .class = "write", .scopes = "admin", .audit = "always",
-             .required = "quota_policy_id execution_id", .outcomes = "released");
+             .required = "quota_policy_id execution_id", .outcomes = "released", .route = "run");
 
 /* The limits of a quota and how many slots are taken. outcome: ok, none (unknown). */
 struct ff_read_quota_policy_limits_args {
@@ -119,7 +120,8 @@ struct ff_read_quota_policy_limits_result {
 };
 FF_OPERATION(read_quota_policy_limits,
              .summary = "Returns the limits of a quota and the slots in use", .class = "read",
-             .scopes = "read", .required = "quota_policy_id", .outcomes = "none ok");
+             .scopes = "read", .required = "quota_policy_id", .outcomes = "none ok",
+             .route = "all");
 
 /* The quotas that are defined, as list_budgets lists budgets (doc/guides/operations.md, QP-5). Errors:
  * invalid_input. */
@@ -153,7 +155,8 @@ struct ff_list_quota_policies_result {
   struct ff_str next_cursor;
   struct ff_full_windows full_windows; /* of the quotas of this page */
 };
-FF_OPERATION(list_quota_policies, .summary = "Lists quotas", .class = "read", .scopes = "read");
+FF_OPERATION(list_quota_policies, .summary = "Lists quotas", .class = "read", .scopes = "read",
+             .route = "all");
 
 /* Does for the quotas of a partition what time has made due, and counts their slots again.
  * partition: `{q:N}`. At most 100 quotas a call, behind cursor, a policy id; next_cursor absent = all
@@ -170,7 +173,7 @@ struct ff_reconcile_quota_counters_result {
 FF_OPERATION(reconcile_quota_counters,
              .summary = "Verifies the slot counts of the quotas in a partition",
              .class = "composite", .scopes = "admin", .audit = "always", .required = "partition",
-             .compatibility = "repair");
+             .compatibility = "repair", .route = "custom");
 
 #ifdef __cplusplus
 }

@@ -96,7 +96,7 @@ struct ff_describe_execution_result {
 };
 FF_OPERATION(describe_execution, .summary = "Returns the full details of a run", .class = "read",
              .scopes = "read", .credentials = "work", .required = "execution_id", .outcomes = "ok",
-             .empty_outcomes = "none");
+             .empty_outcomes = "none", .route = "run");
 
 /* The public state alone (L-162). outcome: ok, none. */
 struct ff_read_execution_state_args {
@@ -109,7 +109,7 @@ struct ff_read_execution_state_result {
   uint8_t public_state;
 };
 FF_OPERATION(read_execution_state, .summary = "Returns the state of a run", .class = "read",
-             .scopes = "read", .required = "execution_id", .outcomes = "none ok");
+             .scopes = "read", .required = "execution_id", .outcomes = "none ok", .route = "run");
 
 /* The whole state vector; the three times are decimal text (L-162, RC-31). outcome: ok, none. */
 struct ff_read_execution_info_args {
@@ -130,7 +130,8 @@ struct ff_read_execution_info_result {
   struct ff_str blocking_detail;
 };
 FF_OPERATION(read_execution_info, .summary = "Returns the state, timestamps and attempt of a run",
-             .class = "read", .scopes = "read", .required = "execution_id", .outcomes = "none ok");
+             .class = "read", .scopes = "read", .required = "execution_id", .outcomes = "none ok",
+             .route = "run");
 
 /* The input, kind and tags that the worker of an execution is given (L-164). Missing: invalid_input
  * `read_execution_context: execution not found: <id>`. */
@@ -145,7 +146,7 @@ struct ff_read_execution_context_result {
   struct ff_pairs tags;
 };
 FF_OPERATION(read_execution_context, .summary = "Returns the input, task name and tags of a run",
-             .class = "read", .scopes = "read", .required = "execution_id");
+             .class = "read", .scopes = "read", .required = "execution_id", .route = "run");
 
 /* The index of the latest attempt (L-165). Missing: invalid_input naming the operation. */
 struct ff_read_current_attempt_index_args {
@@ -158,7 +159,7 @@ struct ff_read_current_attempt_index_result {
 };
 FF_OPERATION(read_current_attempt_index,
              .summary = "Returns the zero-based index of the current attempt", .class = "read",
-             .scopes = "read", .required = "execution_id");
+             .scopes = "read", .required = "execution_id", .route = "run");
 
 /* How many attempts there were (L-165). Missing: invalid_input naming the operation. */
 struct ff_read_total_attempt_count_args {
@@ -170,7 +171,7 @@ struct ff_read_total_attempt_count_result {
   uint32_t count;
 };
 FF_OPERATION(read_total_attempt_count, .summary = "Returns the number of attempts of a run",
-             .class = "read", .scopes = "read", .required = "execution_id");
+             .class = "read", .scopes = "read", .required = "execution_id", .route = "run");
 
 /* One attempt (RC-2). previous_attempt_index counts only with has_previous. */
 struct ff_attempt {
@@ -205,7 +206,7 @@ struct ff_list_attempts_result {
 };
 FF_OPERATION(list_attempts, .summary = "Lists the attempts of a run", .class = "read",
              .scopes = "read", .credentials = "work", .required = "execution_id",
-             .outcomes = "none ok");
+             .outcomes = "none ok", .route = "run");
 
 /* The result (L-166). outcome: ok (payload, possibly empty), none. Errors: result_discarded. */
 struct ff_get_execution_result_args {
@@ -220,7 +221,7 @@ struct ff_get_execution_result_result {
 };
 FF_OPERATION(get_execution_result, .summary = "Returns the result of a run", .class = "read",
              .scopes = "read", .required = "execution_id", .outcomes = "ok",
-             .empty_outcomes = "none");
+             .empty_outcomes = "none", .route = "run");
 
 /* The named scalar fields as text; a name without a value is left out (L-167). Errors:
  * invalid_input `partition mismatch`. */
@@ -235,7 +236,7 @@ struct ff_read_exec_core_fields_result {
 };
 FF_OPERATION(read_exec_core_fields, .summary = "Returns the named fields of a run as strings",
              .class = "read", .scopes = "read", .credentials = "work",
-             .required = "partition execution_id");
+             .required = "partition execution_id", .route = "run");
 
 /* The namespace alone (L-168). outcome: ok, none. */
 struct ff_get_execution_namespace_args {
@@ -249,7 +250,7 @@ struct ff_get_execution_namespace_result {
 };
 FF_OPERATION(get_execution_namespace, .summary = "Returns the namespace of a run", .class = "read",
              .scopes = "read", .required = "execution_id", .outcomes = "ok",
-             .empty_outcomes = "none");
+             .empty_outcomes = "none", .route = "run");
 
 /* The executions of one partition in id order (L-175). limit 0 gives an empty page, above 1,000
  * acts as 1,000; next_cursor "" = last page. */
@@ -265,7 +266,8 @@ struct ff_list_executions_result {
   struct ff_str next_cursor;
 };
 FF_OPERATION(list_executions, .summary = "Lists the runs in a partition, ordered by ID",
-             .class = "read", .scopes = "read", .credentials = "work", .required = "partition");
+             .class = "read", .scopes = "read", .credentials = "work", .required = "partition",
+             .route = "partition");
 
 /* Executions by filter, in creation order or against it; all pages of a walk go the same way.
  * Absent members do not filter. Examines at most 10,000 executions a call, so a page may be short or
@@ -309,7 +311,7 @@ struct ff_query_executions_result {
   struct ff_run_details_list details FF_OMIT_EMPTY; /* with_details: one for each execution, in the same order */
 };
 FF_OPERATION(query_executions, .summary = "Lists runs by queue, task, state, tag, flow and time",
-             .class = "read", .scopes = "read", .credentials = "work");
+             .class = "read", .scopes = "read", .credentials = "work", .route = "all");
 
 /* Executions in which all these words stand, the newest first: in kinds, lanes, keys, tags, namespaces and errors, and
  * with FF_SEARCH=payloads in inputs and results, too, unless they have the tag `ff.secret`. Large and small letters are
@@ -335,7 +337,7 @@ struct ff_search_result {
   bool payloads;
 };
 FF_OPERATION(search, .summary = "Searches runs for words", .class = "read", .runs_in = "engine",
-             .scopes = "read", .credentials = "work");
+             .scopes = "read", .credentials = "work", .route = "all");
 
 /* Waits until the execution is terminal, or (until_change) its version differs from after_version.
  * Answers at once when it already is. timeout_ms at most 3,600,000. outcome: ok, none (does not
@@ -354,7 +356,8 @@ struct ff_wait_execution_result {
 };
 FF_OPERATION(wait_execution, .summary = "Waits until a run finishes or changes", .class = "wait",
              .runs_in = "engine", .scopes = "read", .credentials = "work",
-             .required = "execution_id", .outcomes = "ok timed_out", .empty_outcomes = "none");
+             .required = "execution_id", .outcomes = "ok timed_out", .empty_outcomes = "none",
+             .route = "run");
 
 /* One event of an execution: what one operation did to it (RC-4, RC-20). */
 struct ff_event {
@@ -398,7 +401,8 @@ struct ff_list_events_result {
   bool more;
 };
 FF_OPERATION(list_events, .summary = "Lists the events of a run", .class = "read", .scopes = "read",
-             .credentials = "work", .required = "execution_id", .outcomes = "none ok");
+             .credentials = "work", .required = "execution_id", .outcomes = "none ok",
+             .route = "all");
 
 /* ---------------------------------------------------------------- tags
  * Keys match ^[a-z][a-z0-9_]*\.[a-z0-9_][a-z0-9_.]*$ , also for get: invalid_input `invalid tag
@@ -414,7 +418,8 @@ struct ff_set_execution_tag_result {
   uint8_t outcome;
 };
 FF_OPERATION(set_execution_tag, .summary = "Sets a tag on a run", .class = "write",
-             .scopes = "submit", .required = "execution_id key", .outcomes = "ok");
+             .scopes = "submit", .required = "execution_id key", .outcomes = "ok", .route = "run",
+             .audit = "always");
 
 /* All or nothing (L-173). count = how many tags were given. Errors: invalid_input (empty),
  * execution_not_found, invalid_tag_key. */
@@ -428,7 +433,8 @@ struct ff_set_execution_tags_result {
   uint32_t count;
 };
 FF_OPERATION(set_execution_tags, .summary = "Sets several tags on a run atomically",
-             .class = "write", .scopes = "submit", .required = "execution_id tags");
+             .class = "write", .scopes = "submit", .required = "execution_id tags", .route = "run",
+             .audit = "always");
 
 /* outcome: ok, none (no such tag or execution). */
 struct ff_get_execution_tag_args {
@@ -442,7 +448,7 @@ struct ff_get_execution_tag_result {
 };
 FF_OPERATION(get_execution_tag, .summary = "Returns one tag of a run", .class = "read",
              .scopes = "read", .required = "execution_id key", .outcomes = "ok",
-             .empty_outcomes = "none");
+             .empty_outcomes = "none", .route = "run");
 
 /* outcome: ok, none. */
 struct ff_get_execution_tags_args {
@@ -455,7 +461,7 @@ struct ff_get_execution_tags_result {
   struct ff_pairs tags;
 };
 FF_OPERATION(get_execution_tags, .summary = "Returns all tags of a run", .class = "read",
-             .scopes = "read", .required = "execution_id", .outcomes = "none ok");
+             .scopes = "read", .required = "execution_id", .outcomes = "none ok", .route = "run");
 
 #ifdef __cplusplus
 }

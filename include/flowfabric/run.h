@@ -45,7 +45,7 @@ struct ff_describe_run_result {
 };
 FF_OPERATION(describe_run, .summary = "Returns a run with its status, input and result",
              .class = "read", .scopes = "read", .credentials = "work", .required = "execution_id",
-             .outcomes = "ok", .empty_outcomes = "none");
+             .outcomes = "ok", .empty_outcomes = "none", .route = "run");
 
 /* Sends a signal as send_signal does, and returns the run as describe_run does, in one transaction. This saves round
  * trips to a distant database. It both writes and reads, so over /v1/ops it needs the scope admin.
@@ -67,7 +67,8 @@ struct ff_signal_run_result {
 };
 FF_OPERATION(signal_run, .summary = "Sends a named signal to a run, and returns the run",
              .class = "composite", .runs_in = "engine", .scopes = "admin", .credentials = "work",
-             .required = "execution_id name", .outcomes = "duplicate accepted resumed");
+             .required = "execution_id name", .outcomes = "duplicate accepted resumed",
+             .route = "run", .audit = "always");
 
 struct ff_submit_list {
   const struct ff_submit_args *items;
@@ -96,7 +97,8 @@ struct ff_submit_many_result {
   struct ff_submit_slots slots;
 };
 FF_OPERATION(submit_many, .summary = "Submits up to 1,000 runs in one transaction",
-             .class = "composite", .runs_in = "engine", .scopes = "submit");
+             .class = "composite", .runs_in = "engine", .scopes = "submit", .route = "items",
+             .audit = "submission");
 
 #ifdef __cplusplus
 }

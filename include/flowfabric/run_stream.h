@@ -39,7 +39,7 @@ struct ff_emit_events_result {
   struct ff_str cancel_asked; /* as in save_step */
 };
 FF_OPERATION(emit_events, .summary = "Appends events to the stream of a run", .class = "write",
-             .scopes = "work", .required = "handle");
+             .scopes = "work", .required = "handle", .route = "run");
 
 struct ff_stream_event {
   uint64_t id; /* consecutive, from 1 */
@@ -81,7 +81,7 @@ struct ff_read_run_stream_result {
   struct ff_str progress_message;
 };
 FF_OPERATION(read_run_stream, .summary = "Reads the stream of a run, waiting for new events",
-             .class = "wait", .scopes = "read", .required = "execution_id");
+             .class = "wait", .scopes = "read", .required = "execution_id", .route = "run");
 
 /* Creates a token that grants read access to the stream and the status of one run. It is signed with
  * the current secret for waitpoint tokens, and is not stored. It stops working after ttl_ms (default
@@ -100,7 +100,7 @@ struct ff_create_run_token_result {
 };
 FF_OPERATION(create_run_token, .summary = "Creates a token that can read the stream of one run",
              .class = "write", .scopes = "read", .credentials = "caller",
-             .required = "execution_id");
+             .required = "execution_id", .route = "run");
 
 #ifdef __cplusplus
 }

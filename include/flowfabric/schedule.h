@@ -32,7 +32,7 @@ struct ff_scan_eligible_executions_result {
   struct ff_execution_refs executions;
 };
 FF_OPERATION(scan_eligible_executions, .summary = "Lists the ready runs in a queue, in claim order",
-             .class = "read", .scopes = "read", .required = "lane_id");
+             .class = "read", .scopes = "read", .required = "lane_id", .route = "all");
 
 /* Grants an eligible execution to a worker (S-10 … S-19). outcome granted. Errors: execution_not_found,
  * execution_not_eligible, grant_already_exists, execution_not_in_eligible_set, invalid_capabilities,
@@ -54,7 +54,7 @@ struct ff_issue_claim_grant_result {
 FF_OPERATION(issue_claim_grant, .summary = "Allows a worker to claim a specific run",
              .class = "write", .scopes = "admin", .credentials = "admin", .audit = "always",
              .required = "execution_id lane_id worker_id worker_instance_id grant_ttl_ms",
-             .outcomes = "granted", .compatibility = "grants");
+             .outcomes = "granted", .compatibility = "grants", .route = "admission");
 
 /* The claim cycle of a scheduler: grants the first eligible execution the worker covers.
  * outcome: granted, no_work. */
@@ -74,7 +74,7 @@ struct ff_claim_for_worker_result {
 FF_OPERATION(claim_for_worker, .summary = "Grants a worker the next run that it can execute",
              .class = "composite", .scopes = "work", .credentials = "work",
              .required = "lane_id worker_id worker_instance_id grant_ttl_ms",
-             .outcomes = "granted no_work", .compatibility = "grants");
+             .outcomes = "granted no_work", .compatibility = "grants", .route = "claim");
 
 /* Keeps an execution from workers until what it needs is there (S-20 … S-22). outcome: blocked, rejected (message:
  * invalid_blocking_reason, execution_not_found, execution_not_active, execution_not_eligible). */
@@ -90,7 +90,7 @@ struct ff_block_execution_for_admission_result {
 };
 FF_OPERATION(block_execution_for_admission, .summary = "Blocks a run because of a budget or quota",
              .class = "write", .scopes = "admin", .audit = "always", .required = "execution_id",
-             .outcomes = "blocked rejected", .compatibility = "grants");
+             .outcomes = "blocked rejected", .compatibility = "grants", .route = "run");
 
 /* The same for the reason of a scheduler (L-152, L-153). outcome: blocked, rejected (message). */
 struct ff_block_route_args {
@@ -105,7 +105,7 @@ struct ff_block_route_result {
 };
 FF_OPERATION(block_route, .summary = "Blocks a run that no worker has the capabilities for",
              .class = "write", .scopes = "admin", .audit = "always", .required = "execution_id",
-             .outcomes = "blocked rejected", .compatibility = "grants");
+             .outcomes = "blocked rejected", .compatibility = "grants", .route = "run");
 
 /* Lifts a budget, quota or route block (FU-1 … FU-5). outcome unblocked. Errors:
  * invalid_blocking_reason, execution_not_found, execution_not_eligible. */
@@ -119,7 +119,8 @@ struct ff_unblock_execution_result {
 };
 FF_OPERATION(unblock_execution, .summary = "Removes a budget, quota or routing block from a run",
              .class = "write", .scopes = "admin", .audit = "always",
-             .required = "execution_id expected_blocking_reason", .outcomes = "unblocked");
+             .required = "execution_id expected_blocking_reason", .outcomes = "unblocked",
+             .route = "run");
 
 /* Keeps an eligible execution from workers until release_hold (S-26). reason absent = paused_by_operator.
  * outcome: held, already_held. Errors: invalid_blocking_reason, execution_not_found, execution_not_eligible. */
@@ -135,7 +136,7 @@ struct ff_place_hold_result {
 };
 FF_OPERATION(place_hold, .summary = "Puts a run on hold so that workers cannot claim it",
              .class = "write", .scopes = "admin", .audit = "always", .required = "execution_id",
-             .outcomes = "held already_held");
+             .outcomes = "held already_held", .route = "run");
 
 /* Gives it back to them (S-25). outcome released. Errors: invalid_blocking_reason, execution_not_found,
  * execution_not_eligible. */
@@ -150,7 +151,7 @@ struct ff_release_hold_result {
 };
 FF_OPERATION(release_hold, .summary = "Releases a run from a hold", .class = "write",
              .scopes = "admin", .audit = "always", .required = "execution_id",
-             .outcomes = "released");
+             .outcomes = "released", .route = "run");
 
 struct ff_lane {
   struct ff_str lane_id FF_ALWAYS;
@@ -174,7 +175,8 @@ struct ff_list_lanes_result {
   struct ff_lanes lanes;
   struct ff_str next_cursor;
 };
-FF_OPERATION(list_lanes, .summary = "Lists all queues", .class = "read", .scopes = "read");
+FF_OPERATION(list_lanes, .summary = "Lists all queues", .class = "read", .scopes = "read",
+             .route = "custom");
 
 /* outcome: ok, none. */
 struct ff_describe_lane_args {
@@ -187,7 +189,8 @@ struct ff_describe_lane_result {
   struct ff_lane lane FF_ALWAYS;
 };
 FF_OPERATION(describe_lane, .summary = "Returns the state of a queue", .class = "read",
-             .scopes = "read", .required = "lane_id", .outcomes = "ok", .empty_outcomes = "none");
+             .scopes = "read", .required = "lane_id", .outcomes = "ok", .empty_outcomes = "none",
+             .route = "custom");
 
 /* Whether a lane takes work and gives it to workers (LN-10 … LN-13). outcome: set (previous_state), already_set.
  * Errors: lane_not_found, invalid_input (unknown state word). */
@@ -203,7 +206,7 @@ struct ff_set_lane_state_result {
 };
 FF_OPERATION(set_lane_state, .summary = "Pauses, drains, disables or resumes a queue",
              .class = "write", .scopes = "operate", .audit = "always", .required = "lane_id state",
-             .outcomes = "set already_set");
+             .outcomes = "set already_set", .route = "lane");
 
 /* Adds a lane to the registry (LN-2); create_execution does it by itself. outcome: registered,
  * already_registered. */
@@ -218,7 +221,8 @@ struct ff_register_lane_result {
   uint8_t outcome;
 };
 FF_OPERATION(register_lane, .summary = "Registers a queue", .class = "write", .scopes = "admin",
-             .audit = "always", .required = "lane_id", .outcomes = "registered already_registered");
+             .audit = "always", .required = "lane_id", .outcomes = "registered already_registered",
+             .route = "lane");
 
 /* ---------------------------------------------------------------- administration */
 
@@ -233,7 +237,7 @@ struct ff_ping_result {
   uint8_t outcome; /* ok */
 };
 FF_OPERATION(ping, .summary = "Checks that the store is reachable", .class = "read",
-             .scopes = "read", .outcomes = "ok");
+             .scopes = "read", .outcomes = "ok", .route = "custom");
 
 /* The store's clock (L-168). */
 struct ff_server_time_ms_args {
@@ -244,7 +248,7 @@ struct ff_server_time_ms_result {
   int64_t now_ms;
 };
 FF_OPERATION(server_time_ms, .summary = "Returns the current time of the store's clock",
-             .class = "read", .scopes = "any");
+             .class = "read", .scopes = "any", .route = "any");
 
 /* Describes this instance and the flagged operations that it offers, as name and "true" or "false"
  * (CP-2 … CP-5). No I/O. */
@@ -261,7 +265,7 @@ struct ff_capabilities_result {
   uint32_t store_format; /* the format that every engine on the store supports; 0 from engines before format 8 */
 };
 FF_OPERATION(capabilities, .summary = "Returns the engine's identity and supported features",
-             .class = "admin", .runs_in = "engine", .scopes = "any");
+             .class = "admin", .runs_in = "engine", .scopes = "any", .route = "home");
 
 /* Brings the schema up to date (CP-7); ff_open has done it already. outcome: applied, none. */
 struct ff_prepare_args {
@@ -274,7 +278,7 @@ struct ff_prepare_result {
 };
 FF_OPERATION(prepare, .summary = "Upgrades the schema of the store", .class = "admin",
              .runs_in = "engine", .scopes = "admin", .audit = "always", .outcomes = "applied",
-             .empty_outcomes = "none");
+             .empty_outcomes = "none", .route = "custom");
 
 /* The deployment's fixed facts and this instance's settings as name and value (U-72). */
 struct ff_read_config_args {
@@ -285,7 +289,7 @@ struct ff_read_config_result {
   struct ff_pairs config;
 };
 FF_OPERATION(read_config, .summary = "Returns the settings of the deployment and of this engine",
-             .class = "read", .runs_in = "engine", .scopes = "read");
+             .class = "read", .runs_in = "engine", .scopes = "read", .route = "home");
 
 struct ff_scanner {
   struct ff_str name FF_ALWAYS;
@@ -306,7 +310,7 @@ struct ff_list_scanners_result {
   struct ff_scanners scanners;
 };
 FF_OPERATION(list_scanners, .summary = "Lists the background scanners and their statistics",
-             .class = "admin", .runs_in = "engine", .scopes = "read");
+             .class = "admin", .runs_in = "engine", .scopes = "read", .route = "custom");
 
 /* Runs one cycle of a scanner now, also in an engine without scanners. name empty = all but those that
  * an interval of 0 has turned off. Errors:
@@ -320,7 +324,8 @@ struct ff_run_scanner_result {
   uint32_t processed, errors;
 };
 FF_OPERATION(run_scanner, .summary = "Runs one cycle of a background scanner immediately",
-             .class = "admin", .runs_in = "engine", .scopes = "admin", .audit = "always");
+             .class = "admin", .runs_in = "engine", .scopes = "admin", .audit = "always",
+             .route = "custom");
 
 /*
  * Moves the test clock: everything that time does happens at once and in its order. Only an engine on `memory:` that
@@ -352,7 +357,8 @@ struct ff_advance_clock_result {
   uint64_t stops;
 };
 FF_OPERATION(advance_clock, .summary = "Advances the test clock and processes work that is due",
-             .class = "admin", .runs_in = "engine", .scopes = "admin", .audit = "always");
+             .class = "admin", .runs_in = "engine", .scopes = "admin", .audit = "always",
+             .route = "home");
 
 /* Executor counters since ff_open, as name and value, for doctor, bench and tests: batches,
  * operations, rounds, re-runs, conflicts, unreadable_rows (stored rows that do not parse and were
@@ -366,7 +372,7 @@ struct ff_engine_stats_result {
   struct ff_pairs stats;
 };
 FF_OPERATION(engine_stats, .summary = "Returns the internal counters of this engine",
-             .class = "admin", .runs_in = "engine", .scopes = "read");
+             .class = "admin", .runs_in = "engine", .scopes = "read", .route = "all");
 
 struct ff_check {
   struct ff_str name FF_ALWAYS;
@@ -388,7 +394,7 @@ struct ff_doctor_result {
   struct ff_checks checks;
 };
 FF_OPERATION(doctor, .summary = "Runs health checks on the store and its workload",
-             .class = "admin", .runs_in = "engine", .scopes = "read admin");
+             .class = "admin", .runs_in = "engine", .scopes = "read admin", .route = "all");
 
 #ifdef __cplusplus
 }

@@ -38,7 +38,7 @@ struct ff_create_waitpoint_result {
 };
 FF_OPERATION(create_waitpoint, .summary = "Creates a waitpoint before the run suspends on it",
              .class = "write", .scopes = "work", .credentials = "work",
-             .required = "handle waitpoint_key expires_in_ms");
+             .required = "handle waitpoint_key expires_in_ms", .route = "run");
 
 /* Closes a waitpoint that no suspension uses; signals to it are refused from then on (T-14).
  * outcome: closed, already_closed. Errors: invalid_input, waitpoint_not_found,
@@ -54,7 +54,7 @@ struct ff_close_waitpoint_result {
 };
 FF_OPERATION(close_waitpoint, .summary = "Closes a waitpoint that no suspension uses",
              .class = "write", .scopes = "work", .required = "execution_id waitpoint_id",
-             .outcomes = "closed already_closed");
+             .outcomes = "closed already_closed", .route = "run");
 
 /* Closes an unused waitpoint whose time is over (T-10 … T-13); engines do so by themselves.
  * outcome: expired (closed as never_committed), not_yet_due, cleaned (missing, active or closed:
@@ -70,7 +70,7 @@ struct ff_expire_pending_waitpoint_result {
 FF_OPERATION(expire_pending_waitpoint,
              .summary = "Closes a waitpoint that expired before it was used", .class = "write",
              .scopes = "admin", .audit = "always", .required = "execution_id waitpoint_id",
-             .outcomes = "expired not_yet_due cleaned");
+             .outcomes = "expired not_yet_due cleaned", .route = "run");
 
 /* A waitpoint that accepts signals (RC-7). Never its token. */
 struct ff_pending_waitpoint {
@@ -103,7 +103,7 @@ struct ff_list_pending_waitpoints_result {
 };
 FF_OPERATION(list_pending_waitpoints,
              .summary = "Lists the waitpoints of a run that accept signals", .class = "read",
-             .scopes = "read", .required = "execution_id");
+             .scopes = "read", .required = "execution_id", .route = "run");
 
 /* The token of a waitpoint that accepts signals, for operators: do not keep or log it.
  * When the grace of its kid is over, one under the current kid. Absent: no such waitpoint in that
@@ -120,7 +120,7 @@ struct ff_read_waitpoint_token_result {
 };
 FF_OPERATION(read_waitpoint_token, .summary = "Returns the token of a waitpoint to an operator",
              .class = "read", .scopes = "admin", .credentials = "admin", .audit = "always",
-             .required = "partition waitpoint_id");
+             .required = "partition waitpoint_id", .route = "partition");
 
 /* ---------------------------------------------------------------- suspending */
 
@@ -196,7 +196,7 @@ struct ff_suspend_result {
 FF_OPERATION(suspend, .summary = "Suspends a run until signals satisfy a condition",
              .class = "write", .scopes = "work", .credentials = "work",
              .required = "handle suspension_id resume_condition reason_code",
-             .outcomes = "suspended already_satisfied");
+             .outcomes = "suspended already_satisfied", .route = "run");
 
 /* suspend for callers without a handle. The same outcomes and errors; a partial or absent
  * fence is invalid_input. */
@@ -219,7 +219,7 @@ struct ff_suspend_by_triple_result {
 FF_OPERATION(suspend_by_triple, .summary = "Suspends a run, identified by its fence",
              .class = "write", .scopes = "work", .credentials = "work",
              .required = "execution_id suspension_id resume_condition reason_code",
-             .outcomes = "suspended already_satisfied", .compatibility = "fences");
+             .outcomes = "suspended already_satisfied", .compatibility = "fences", .route = "run");
 
 /* One waitpoint of the older form. */
 struct ff_waitpoint_spec {
@@ -248,7 +248,7 @@ struct ff_suspend_waitpoints_result {
 FF_OPERATION(suspend_waitpoints,
              .summary = "Suspends a run until any waitpoint is signaled (legacy)", .class = "write",
              .scopes = "work", .credentials = "work", .required = "handle waitpoints",
-             .outcomes = "suspended", .compatibility = "fences");
+             .outcomes = "suspended", .compatibility = "fences", .route = "run");
 
 /* ---------------------------------------------------------------- signals */
 
@@ -288,7 +288,7 @@ struct ff_deliver_signal_result {
 FF_OPERATION(deliver_signal, .summary = "Delivers a signal to a waitpoint", .class = "write",
              .scopes = "submit",
              .required = "execution_id waitpoint_id signal_name waitpoint_token",
-             .outcomes = "duplicate accepted");
+             .outcomes = "duplicate accepted", .route = "run", .audit = "always");
 
 struct ff_signal_list {
   const struct ff_deliver_signal_args *items;
@@ -318,7 +318,8 @@ struct ff_deliver_signals_result {
   struct ff_signal_slots slots;
 };
 FF_OPERATION(deliver_signals, .summary = "Delivers up to 1,000 signals in one transaction",
-             .class = "write", .runs_in = "engine", .scopes = "submit");
+             .class = "write", .runs_in = "engine", .scopes = "submit", .route = "items",
+             .audit = "always");
 
 /* An operator's approval or rejection, without a token. The same outcomes; a repeat with
  * the same name and suffix is a duplicate. Errors: invalid_input (also lane_mismatch),
@@ -345,7 +346,7 @@ FF_OPERATION(deliver_approval_signal,
              .summary = "Approves or rejects a request as an operator, with no token",
              .class = "write", .scopes = "operate", .audit = "always",
              .required = "execution_id waitpoint_id lane_id signal_name",
-             .outcomes = "duplicate accepted");
+             .outcomes = "duplicate accepted", .route = "run");
 
 /* The signals that ended the last suspension of this attempt, in order of arrival; empty while it is open, and
  * when no signal ended it. 8 MiB of payloads end an answer. Any handle of the attempt. Errors:
@@ -361,7 +362,7 @@ struct ff_observe_signals_result {
   uint64_t next; /* there are more behind these; 0 = there are none */
 };
 FF_OPERATION(observe_signals, .summary = "Returns the signals that ended the last suspension",
-             .class = "read", .scopes = "work", .required = "handle");
+             .class = "read", .scopes = "work", .required = "handle", .route = "run");
 
 /* ---------------------------------------------------------------- ends of suspensions */
 
@@ -380,7 +381,7 @@ struct ff_resume_execution_result {
 };
 FF_OPERATION(resume_execution, .summary = "Resumes a suspended run as an operator",
              .class = "write", .scopes = "admin", .audit = "always", .required = "execution_id",
-             .outcomes = "resumed");
+             .outcomes = "resumed", .route = "run");
 
 /* Applies the timeout of a suspension; engines do so by themselves. outcome: expired
  * (behavior_applied), already_satisfied (reason says why there is nothing to do). Errors:
@@ -397,7 +398,7 @@ struct ff_expire_suspension_result {
 };
 FF_OPERATION(expire_suspension, .summary = "Ends a suspension that has timed out", .class = "write",
              .scopes = "admin", .audit = "always", .required = "execution_id",
-             .outcomes = "already_satisfied expired");
+             .outcomes = "already_satisfied expired", .route = "run");
 
 /* A suspended execution (WL-10). */
 struct ff_suspended_entry {
@@ -425,7 +426,7 @@ struct ff_list_suspended_result {
   struct ff_str next_cursor; /* absent on the last page */
 };
 FF_OPERATION(list_suspended, .summary = "Lists suspended runs, ordered by timeout", .class = "read",
-             .scopes = "read", .required = "partition");
+             .scopes = "read", .required = "partition", .route = "partition");
 
 /* ---------------------------------------------------------------- keys of tokens */
 
@@ -447,7 +448,8 @@ struct ff_seed_waitpoint_hmac_secret_result {
 FF_OPERATION(seed_waitpoint_hmac_secret,
              .summary = "Installs the first secret for signing waitpoint tokens", .class = "admin",
              .scopes = "admin", .audit = "always", .required = "kid secret_hex",
-             .outcomes = "seeded already_seeded");
+             .outcomes = "seeded already_seeded",
+             .route = "custom");
 
 /* The answer of one replica of the key store; error.rc FF_OK: outcome is rotated or noop. */
 struct ff_rotation {
@@ -479,7 +481,8 @@ struct ff_rotate_waitpoint_hmac_secret_all_result {
 };
 FF_OPERATION(rotate_waitpoint_hmac_secret_all,
              .summary = "Rotates the secret that signs waitpoint tokens", .class = "admin",
-             .scopes = "admin", .audit = "always", .required = "new_kid new_secret_hex");
+             .scopes = "admin", .audit = "always", .required = "new_kid new_secret_hex",
+             .route = "definition");
 
 /* A former kid whose tokens still verify. */
 struct ff_waitpoint_kid {
@@ -501,7 +504,7 @@ struct ff_list_waitpoint_hmac_kids_result {
 };
 FF_OPERATION(list_waitpoint_hmac_kids,
              .summary = "Lists the key IDs of the secrets that verify tokens", .class = "admin",
-             .runs_in = "reader", .scopes = "read");
+             .runs_in = "reader", .scopes = "read", .route = "home");
 
 #ifdef __cplusplus
 }

@@ -67,7 +67,7 @@ struct ff_read_stats_result {
   struct ff_stats_buckets queue_delay_histogram, duration_histogram; /* of the total; each bound is twice the last */
 };
 FF_OPERATION(read_stats, .summary = "Returns counts and latencies for each task over a period",
-             .class = "read", .runs_in = "engine", .scopes = "read");
+             .class = "read", .runs_in = "engine", .scopes = "read", .route = "all");
 
 #ifdef __cplusplus
 }

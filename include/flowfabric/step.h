@@ -18,6 +18,8 @@ extern "C" {
 #define FF_STEP_NAME_MAX 128 /* bytes of UTF-8 without NUL; at least 1 */
 #define FF_STEP_KEY_MAX 256  /* bytes of UTF-8 without NUL */
 #define FF_STEPS_MAX 10000   /* per execution and generation */
+#define FF_APPROVERS_MAX 32 /* of one question */
+#define FF_APPROVER_MAX_BYTES 320
 
 /* A saved step. */
 struct ff_step {
@@ -98,7 +100,7 @@ struct ff_save_step_result {
 };
 FF_OPERATION(save_step, .summary = "Saves the result of a step so that it is reused",
              .class = "write", .scopes = "work", .required = "handle name",
-             .outcomes = "created duplicate terminal_failed");
+             .outcomes = "created duplicate terminal_failed", .route = "run");
 
 /*
  * Records a failed attempt of a step. Retrying a step doesn't use one of the run's retries.
@@ -138,7 +140,7 @@ struct ff_fail_step_result {
 };
 FF_OPERATION(fail_step, .summary = "Records a failed attempt of a step, which may be retried",
              .class = "write", .scopes = "work", .required = "handle name",
-             .outcomes = "duplicate retry_scheduled terminal_failed delayed");
+             .outcomes = "duplicate retry_scheduled terminal_failed delayed", .route = "run");
 
 /*
  * Waits for a time, a signal or the answer to a question. An answer is also a signal. A suspended run uses no worker,
@@ -178,6 +180,9 @@ struct ff_await_step_args {
    * the outcome is accepted and the run is not suspended. */
   uint64_t news;
   uint32_t children; /* with `news`: also resume when this many more children have finished; 0 = ignore children */
+  /* Only these may answer the question: user:EMAIL, group:NAME or token:NAME. Cannot be combined with `stay` or `news`.
+   * With approvers, `signal` defaults to `name`. Omit it, so that a server without this field rejects the call. */
+  struct ff_strs approvers FF_OMIT_EMPTY;
 };
 struct ff_await_step_result {
   struct ff_memory *memory;
@@ -189,7 +194,7 @@ struct ff_await_step_result {
 };
 FF_OPERATION(await_step, .summary = "Waits in a step for a timer, a signal or an approval",
              .class = "write", .scopes = "work", .required = "handle name",
-             .outcomes = "created duplicate cancelled delayed accepted");
+             .outcomes = "created duplicate cancelled delayed accepted", .route = "run");
 
 /*
  * Sends a named signal to a run. Each signal is consumed by one step. The call needs only write permission, not a
@@ -221,7 +226,7 @@ struct ff_send_signal_result {
 };
 FF_OPERATION(send_signal, .summary = "Sends a named signal to a run, buffering it if necessary",
              .class = "write", .scopes = "submit", .required = "execution_id name",
-             .outcomes = "duplicate accepted resumed");
+             .outcomes = "duplicate accepted resumed", .route = "run", .audit = "always");
 
 /*
  * Starts a child run as a step of this run and extends the lease, in one commit. The child's ID is derived from the
@@ -262,7 +267,7 @@ struct ff_start_child_result {
 };
 FF_OPERATION(start_child, .summary = "Starts a child run as a step of the current run",
              .class = "composite", .scopes = "work", .required = "handle name",
-             .outcomes = "created duplicate");
+             .outcomes = "created duplicate", .route = "run");
 
 /*
  * Suspends the run until the child of the named step has finished. Without a name, suspends the run until at most
@@ -288,7 +293,7 @@ struct ff_await_children_result {
 };
 FF_OPERATION(await_children, .summary = "Suspends a run until its child runs have finished",
              .class = "write", .scopes = "work", .required = "handle",
-             .outcomes = "delayed satisfied");
+             .outcomes = "delayed satisfied", .route = "run");
 
 /*
  * Continues as new: ends this invocation and restarts the run under the same ID, which keeps the history of an endless
@@ -311,7 +316,8 @@ struct ff_begin_again_result {
   uint32_t generation;
 };
 FF_OPERATION(begin_again, .summary = "Restarts a run with new input and no saved steps",
-             .class = "write", .scopes = "work", .required = "handle", .outcomes = "created");
+             .class = "write", .scopes = "work", .required = "handle", .outcomes = "created",
+             .route = "run");
 
 /* A step that is waiting for a signal or an answer. list_waits returns the longest-waiting steps first. */
 struct ff_wait {
@@ -335,7 +341,7 @@ struct ff_list_waits_result {
   bool more;
 };
 FF_OPERATION(list_waits, .summary = "Lists steps that are waiting for a signal or an approval",
-             .class = "read", .scopes = "read");
+             .class = "read", .scopes = "read", .route = "all");
 
 /*
  * Finds the runs that were submitted with an idempotency key, in any queue. Pass execution_kind to find only the runs
@@ -355,7 +361,7 @@ struct ff_find_executions_result {
   struct ff_strs execution_ids;
 };
 FF_OPERATION(find_executions, .summary = "Finds the runs submitted with an idempotency key",
-             .class = "read", .scopes = "read", .required = "idempotency_key");
+             .class = "read", .scopes = "read", .required = "idempotency_key", .route = "all");
 
 /* Returns one step with its result. Outcomes: ok, not_found. Errors: invalid_input, execution_not_found. */
 struct ff_read_step_args {
@@ -370,7 +376,8 @@ struct ff_read_step_result {
   uint32_t step_count; /* number of steps in the run, including unfinished steps */
 };
 FF_OPERATION(read_step, .summary = "Returns one step of a run and its result", .class = "read",
-             .scopes = "read work", .required = "name execution_id", .outcomes = "ok not_found");
+             .scopes = "read work", .required = "name execution_id", .outcomes = "ok not_found",
+             .route = "run");
 
 /*
  * Lists the steps of a run, sorted by name and key, in pages of up to 1 MiB.
@@ -394,6 +401,14 @@ struct ff_step_details {
   const struct ff_step_detail *items;
   size_t count;
 };
+struct ff_wait_access {
+  struct ff_str actor;                    /* the authenticated sender of the signal or answer */
+  struct ff_strs approvers FF_OMIT_EMPTY; /* empty if any caller may answer */
+};
+struct ff_wait_access_list {
+  const struct ff_wait_access *items;
+  size_t count;
+};
 struct ff_list_steps_result {
   struct ff_memory *memory;
   struct ff_steps steps;
@@ -402,9 +417,10 @@ struct ff_list_steps_result {
   struct ff_str cancel_asked; /* as in save_step */
   /* One for each step. Empty unless a step has error details, or is throttled or ready for its first attempt. */
   struct ff_step_details details FF_OMIT_EMPTY;
+  struct ff_wait_access_list access FF_OMIT_EMPTY; /* one for each step; empty unless a step has either field */
 };
 FF_OPERATION(list_steps, .summary = "Lists the steps of a run", .class = "read",
-             .scopes = "read work", .required = "execution_id");
+             .scopes = "read work", .required = "execution_id", .route = "run");
 
 #ifdef __cplusplus
 }

@@ -50,7 +50,7 @@ struct ff_append_frame_result {
   uint64_t summary_version;          /* deltas applied so far, this one included; 0 = not a summary */
 };
 FF_OPERATION(append_frame, .summary = "Appends a frame to the output stream of an attempt",
-             .class = "write", .scopes = "work", .required = "handle");
+             .class = "write", .scopes = "work", .required = "handle", .route = "run");
 
 /* A frame to append: members as in append_frame. */
 struct ff_frame_input {
@@ -90,7 +90,7 @@ struct ff_append_frames_result {
   struct ff_frame_slots slots;
 };
 FF_OPERATION(append_frames, .summary = "Appends several frames atomically", .class = "write",
-             .scopes = "work", .required = "handle");
+             .scopes = "work", .required = "handle", .route = "run");
 
 /* One frame of a stream. */
 struct ff_frame {
@@ -129,7 +129,8 @@ struct ff_read_stream_result {
   struct ff_str closed_reason; /* ST-73: more may be added */
 };
 FF_OPERATION(read_stream, .summary = "Reads frames from the output stream of an attempt",
-             .class = "read", .scopes = "read", .required = "execution_id count_limit from to");
+             .class = "read", .scopes = "read", .required = "execution_id count_limit from to",
+             .route = "run");
 
 /* The frames of an attempt behind `after`, in order, at most count_limit (1 … 10,000). When there are
  * none and the stream is open it waits up to block_ms (at most 30,000; 0 = not at all) for one, or for
@@ -155,7 +156,7 @@ struct ff_tail_stream_result {
 };
 FF_OPERATION(tail_stream, .summary = "Waits for new frames in the output stream of an attempt",
              .class = "wait", .runs_in = "engine", .scopes = "read",
-             .required = "execution_id count_limit after");
+             .required = "execution_id count_limit after", .route = "run");
 
 /* The document that an attempt's summary frames have made, whatever has been trimmed and whether or not
  * the attempt has ended, until the execution is purged. Keys in byte order; never contains the string
@@ -175,7 +176,8 @@ struct ff_read_summary_result {
   int64_t first_applied_ms, last_updated_ms;
 };
 FF_OPERATION(read_summary, .summary = "Returns the document built from summary frames",
-             .class = "read", .scopes = "read", .required = "execution_id", .outcomes = "none ok");
+             .class = "read", .scopes = "read", .required = "execution_id", .outcomes = "none ok",
+             .route = "run");
 
 #ifdef __cplusplus
 }

@@ -69,7 +69,8 @@ struct ff_submit_result {
   uint8_t status FF_ENUM(run_status); /* `none` if with_status is not set or the run was deleted */
 };
 FF_OPERATION(submit, .summary = "Creates a run and generates its ID", .class = "composite",
-             .scopes = "submit", .outcomes = "created duplicate");
+             .scopes = "submit", .outcomes = "created duplicate", .route = "custom",
+             .audit = "submission");
 
 #ifdef __cplusplus
 }

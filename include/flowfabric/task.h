@@ -118,7 +118,8 @@ struct ff_register_tasks_result {
 };
 FF_OPERATION(register_tasks, .summary = "Registers a worker with its task definitions",
              .class = "composite", .runs_in = "engine", .scopes = "admin",
-             .required = "worker_instance_id liveness_ttl_ms", .outcomes = "registered refreshed");
+             .required = "worker_instance_id liveness_ttl_ms", .outcomes = "registered refreshed",
+             .route = "registration");
 
 struct ff_lost_lease {
   uint32_t index; /* in the list of leases */
@@ -150,7 +151,8 @@ struct ff_renew_worker_result {
 };
 FF_OPERATION(renew_worker, .summary = "Keeps a worker live and extends its leases",
              .class = "write", .runs_in = "engine", .scopes = "work",
-             .required = "worker_instance_id", .outcomes = "refreshed not_registered");
+             .required = "worker_instance_id", .outcomes = "refreshed not_registered",
+             .route = "custom");
 
 /*
  * Removes a worker from the registry. With `crashed`, also returns the worker's runs to their queues without waiting
@@ -176,7 +178,8 @@ struct ff_retire_worker_result {
 };
 FF_OPERATION(retire_worker, .summary = "Removes a worker, and requeues its runs if it crashed",
              .class = "composite", .runs_in = "engine", .scopes = "work",
-             .required = "worker_instance_id", .outcomes = "marked not_registered");
+             .required = "worker_instance_id", .outcomes = "marked not_registered",
+             .route = "custom");
 
 /* A definition that has live workers. */
 struct ff_task_deployment {
@@ -217,7 +220,7 @@ struct ff_list_tasks_result {
   struct ff_str next_cursor; /* absent on the last page */
 };
 FF_OPERATION(list_tasks, .summary = "Lists the registered tasks", .class = "read",
-             .scopes = "read");
+             .scopes = "read", .route = "home");
 
 /*
  * Pauses or resumes a task. No worker claims the runs of a paused task, whichever queue they are in. Runs that are
@@ -238,7 +241,7 @@ struct ff_set_task_state_result {
 };
 FF_OPERATION(set_task_state, .summary = "Pauses or resumes a task", .class = "write",
              .scopes = "operate", .audit = "always", .required = "name state",
-             .outcomes = "set already_set");
+             .outcomes = "set already_set", .route = "definition");
 
 #ifdef __cplusplus
 }

@@ -59,7 +59,7 @@ struct ff_why_result {
   struct ff_blockers blockers;
 };
 FF_OPERATION(why, .summary = "Explains why a run is not running", .class = "read", .scopes = "read",
-             .required = "execution_id", .outcomes = "none ok");
+             .required = "execution_id", .outcomes = "none ok", .route = "custom");
 
 #ifdef __cplusplus
 }

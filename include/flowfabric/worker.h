@@ -58,7 +58,8 @@ struct ff_register_worker_result {
 };
 FF_OPERATION(register_worker, .summary = "Registers a worker", .class = "write", .scopes = "work",
              .required = "worker_id worker_instance_id liveness_ttl_ms",
-             .outcomes = "registered refreshed");
+             .outcomes = "registered refreshed",
+             .route = "registration");
 
 /* Says that a registered worker is still there (WR-5). outcome: refreshed (next_expiry_ms),
  * not_registered (unknown, or no longer live: register again). Errors: invalid_input. */
@@ -73,7 +74,7 @@ struct ff_heartbeat_worker_result {
 };
 FF_OPERATION(heartbeat_worker, .summary = "Records that a registered worker is still alive",
              .class = "write", .scopes = "work", .required = "worker_instance_id",
-             .outcomes = "refreshed not_registered");
+             .outcomes = "refreshed not_registered", .route = "custom");
 
 /* Removes a worker from the registry (WR-6, WR-7). Its leases and grants end by their own clocks.
  * outcome: marked, not_registered. Errors: invalid_input (reason longer than 256 bytes or with
@@ -88,7 +89,7 @@ struct ff_mark_worker_dead_result {
 };
 FF_OPERATION(mark_worker_dead, .summary = "Removes a worker from the registry", .class = "write",
              .scopes = "work", .required = "worker_instance_id",
-             .outcomes = "not_registered marked");
+             .outcomes = "not_registered marked", .route = "definition");
 
 /* The live workers of a namespace in the order of their instance ids; of all namespaces in the order
  * (namespace, instance id) when it is absent (WR-9). after: the cursor of the page before. limit 0 =
@@ -106,7 +107,7 @@ struct ff_list_workers_result {
   struct ff_worker_details details; /* one for each worker, in the same order */
 };
 FF_OPERATION(list_workers, .summary = "Lists the registered workers that are alive",
-             .class = "read", .scopes = "read");
+             .class = "read", .scopes = "read", .route = "home");
 
 /* A lease whose time is over (WR-20); its worker may still be at work and does not know. */
 struct ff_expired_lease {
@@ -144,7 +145,7 @@ struct ff_list_expired_leases_result {
   struct ff_lease_cursor cursor;
 };
 FF_OPERATION(list_expired_leases, .summary = "Lists expired leases", .class = "read",
-             .scopes = "read", .credentials = "work");
+             .scopes = "read", .credentials = "work", .route = "all");
 
 #ifdef __cplusplus
 }

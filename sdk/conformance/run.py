@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Runs the scenarios with one or several drivers (README.md). Needs Python alone, and an ff-server.
 
-usage: run.py [--file SCENARIOS] [--name PATTERN] DRIVER … [-- DRIVER …]
+usage: run.py [--limited] [--file SCENARIOS] [--name PATTERN] DRIVER … [-- DRIVER …]
 """
 
 import itertools
@@ -114,6 +114,8 @@ def split_commands(words: list[str]) -> list[list[str]]:
 
 def main(words: list[str]) -> int:
     wanted, file = "", "scenarios.json"
+    if is_limited := words[:1] == ["--limited"]:
+        words = words[1:]
     if words[:1] == ["--file"]:
         file, words = words[1], words[2:]
     if words[:1] == ["--name"]:
@@ -125,7 +127,7 @@ def main(words: list[str]) -> int:
     for scenario in json.loads((HERE / file).read_text(encoding="utf-8")):
         if re.search(wanted, scenario["name"]):
             store = scenario.get("store", "sqlite")
-            with tempfile.TemporaryDirectory() as folder, World(Path(folder), drivers, store) as world:
+            with tempfile.TemporaryDirectory() as folder, World(Path(folder), drivers, store, is_limited) as world:
                 problems = play(world, scenario)
             print(f"{'failed' if problems else 'ok':7}{scenario['name']}", *problems, sep="\n       ", flush=True)
             failed += bool(problems)

@@ -2,6 +2,7 @@
 
 import base64
 import contextlib
+import hashlib
 import http.client
 import itertools
 import json
@@ -18,18 +19,22 @@ from child_processes import DEADLINE_S, driver_launch, wait_for_exit
 from databases import Database
 from proxy import Proxy
 
+LIMITED_ENTRY = {"name": "driver", "scopes": "read+submit+work+operate", "tasks": ["play"], "events": ["*"]}
 READS = re.compile(r"/v1/ops/(read|get|list|describe)_")
 LISTENING = re.compile(r" listening .* port=(\d+)")
 LEASE_S = 6  # a shorter lease can expire on a busy machine, and then a step runs again
 OUTAGE_S = 7  # longer than the lease
+SHARDS = f"?shards={count}" if (count := os.environ.get("CONFORMANCE_SHARDS")) else ""
 
 
 class World:
-    def __init__(self, folder: Path, drivers: Sequence[list[str]], store: str = "sqlite") -> None:
+    def __init__(self, folder: Path, drivers: Sequence[list[str]], store: str, is_limited: bool) -> None:
+        store = "valkey" if SHARDS else store
         self._database = None if store == "sqlite" else Database(store, folder)
-        self._store_url = self._database.url if self._database else f"sqlite:{folder}/store.db"
+        self._store_url = self._database.url + SHARDS if self._database else f"sqlite:{folder}/store.db"
         self._folder = folder
         self._token = secrets.token_hex(16)
+        self._limited_token = secrets.token_hex(16) if is_limited else ""
         self._drivers = itertools.cycle(drivers)
         self.proxy = Proxy()
 
@@ -123,11 +128,16 @@ class World:
 
     def _start_server(self) -> None:
         settings = {"FF_API_TOKEN": self._token}
+        if self._limited_token:
+            hashes, path = [hashlib.sha256(self._limited_token.encode()).hexdigest()], self._folder / "access.json"
+            path.write_text(json.dumps({"tokens": [{**LIMITED_ENTRY, "hashes": hashes}]}), encoding="utf-8")
+            settings["FF_ACCESS_FILE"] = str(path)
         self._server, self.proxy.server = start_server(self._store_url, self._folder / "log", settings)
 
     def _start_driver(self) -> None:
         url = f"http://127.0.0.1:{self.proxy.port}"
-        settings = {"FF_URL": url, "FF_API_TOKEN": self._token, "EFFECTS": str(self._folder / "effects")}
+        token = self._limited_token or self._token
+        settings = {"FF_URL": url, "FF_API_TOKEN": token, "EFFECTS": str(self._folder / "effects")}
         settings["LEASE_S"] = str(LEASE_S)
         command, environment = driver_launch(next(self._drivers), settings)
         self._driver = subprocess.Popen(command, env=environment)

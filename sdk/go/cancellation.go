@@ -155,7 +155,7 @@ func (c *cancellation) receiveRecords(candidates []*operation, result *commandRe
 		inv.logger().Warn("cannot deliver a cancellation request, so the run will be invoked again", "error", err)
 		inv.release(releaseDelay)
 	}
-	inv.history.record(result.Steps...)
+	inv.record(result.Steps...)
 	if slices.ContainsFunc(result.Steps, func(s wireStep) bool { return s.Name == cancelRecordName }) {
 		apply()
 	} else {

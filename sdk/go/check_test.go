@@ -75,3 +75,27 @@ func TestCheckReadsLongHistoriesAndDoesNotRepeatJobs(t *testing.T) {
 	env.Advance(day)
 	reaches(t, run, ff.StatusCompleted)
 }
+
+func TestCheckComparesTheSubjectsOfOpenListens(t *testing.T) {
+	const paid = ff.Event[int]("paid")
+	listener := func(options ...ff.Option) *ff.Task[none, none] {
+		return job("order", nil, func(ctx context.Context) error {
+			return errors.Join(errorOf(paid.Listen(ctx, options...)), errorOf(proceed.Wait(ctx)))
+		})
+	}
+	env := flowfabrictest.New(t, listener())
+	must(listener().Submit(t.Context(), env.Client, none{}, &ff.SubmitOptions{RunOptions: ff.RunOptions{Subject: "a"}}))
+	env.Advance(0)
+	verdict := func(options ...ff.Option) string {
+		result := must(env.Client.Check(t.Context(), ff.CheckOptions{Tasks: []ff.AnyTask{listener(options...)}}))[0]
+		return strings.TrimSpace(fmt.Sprintln(result.Verdict, result.Message))
+	}
+	equal(t, verdict(), "ok")
+	equal(t, verdict(ff.WithSubject("a")), "ok")
+	for _, other := range []string{"b", ""} {
+		equal(t, verdict(ff.WithSubject(other)),
+			`changed the code listens for the subject "`+other+`", but the open step "event paid" still waits for "a"`)
+	}
+	must(paid.Publish(t.Context(), env.Client, 1, &ff.PublishOptions{Subject: "a"}))
+	eventually(t, "the end of the wait", func() bool { return verdict(ff.WithSubject("b")) == "ok" })
+}

@@ -85,7 +85,8 @@ func (t *Task[In, Out]) RunChildren(ctx context.Context, name string, inputs []I
 func (t *Task[In, Out]) childCommand(ctx context.Context, field string, input In, o *callOptions) (*command, error) {
 	data, err := scopeOf(ctx).codec().encode(field, &input, maxValueBytes)
 	fields, problem := o.run.fields(t.def)
-	return &command{Type: "start_child", runFields: fields, Detached: o.detached, input: data}, cmp.Or(err, problem)
+	cmd := &command{Type: "start_child", runFields: fields, Detached: o.detached, input: data, limitBy: t.def.options.LimitBy}
+	return cmd, cmp.Or(err, problem)
 }
 
 // childKey must match the other SDKs byte for byte, and encoding/json escapes more characters than they do.

@@ -26,6 +26,9 @@ type Config struct {
 	// Transport sends the requests to an http:// or https:// URL. Set it for mutual TLS, for example. The default
 	// honors HTTPS_PROXY, and also trusts the certificate authorities in the PEM file that FF_TLS_CA names.
 	Transport http.RoundTripper
+	// EncryptionKeys encrypts the values that the client and its workers store. The first key encrypts, and all keys
+	// decrypt. If it is nil, the keys come from the environment variable FF_ENCRYPTION_KEYS.
+	EncryptionKeys []EncryptionKey
 	// Logger defaults to slog.Default().
 	Logger *slog.Logger
 	// Middleware wraps submissions, invocations and steps. The first entry is the outermost.
@@ -72,6 +75,9 @@ func open(store string, config Config, serverEnv []string) (*Client, error) {
 	}
 	c.submissions.send = c.sendSubmissions
 	var err error
+	if c.codec.keyring, err = loadKeyring(config.EncryptionKeys); err != nil {
+		return nil, err
+	}
 	switch scheme, _, _ := strings.Cut(strings.ToLower(store), ":"); {
 	case store == "":
 		err = invalid("store", "is empty; pass a file name or a URL")

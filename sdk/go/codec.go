@@ -13,9 +13,25 @@ const (
 )
 
 // codec converts every input, result, signal and event between its Go value and its stored form.
-type codec struct{}
+//
+// Callers use encodeStored and decodeStored. An invocation works with plain JSON from encode and decode, and encrypts and
+// decrypts whole commands and steps.
+type codec struct{ keyring }
 
-func (codec) encode(field string, value any, maxBytes int) (json.RawMessage, error) {
+func (c codec) encodeStored(field string, value any, maxBytes int, limitBy map[string]string) (json.RawMessage, error) {
+	data, err := c.encode(field, value, maxBytes)
+	return c.encrypt(data, hints{limitBy: limitBy}), err
+}
+
+func (c codec) decodeStored(field string, stored json.RawMessage, target any) error {
+	data, err := c.decrypt(field, stored)
+	if err != nil {
+		return err
+	}
+	return c.decode(field, data, target)
+}
+
+func (c codec) encode(field string, value any, maxBytes int) (json.RawMessage, error) {
 	var buffer bytes.Buffer
 	encoder := json.NewEncoder(&buffer)
 	encoder.SetEscapeHTML(false)
@@ -23,9 +39,13 @@ func (codec) encode(field string, value any, maxBytes int) (json.RawMessage, err
 		return nil, invalid(field, "cannot encode a %T as JSON: %v", value, err)
 	}
 	data := bytes.TrimSuffix(buffer.Bytes(), []byte("\n"))
-	if len(data) > maxBytes {
-		return nil, invalid(field, "has %d bytes, and the limit is %d; store large data elsewhere and pass its location",
-			len(data), maxBytes)
+	size, unit := len(data), "bytes"
+	if c.encrypts {
+		size, unit = c.overhead+base64URL.EncodedLen(size), "bytes when encrypted"
+	}
+	if size > maxBytes {
+		return nil, invalid(field, "has %d %s, and the limit is %d; store large data elsewhere and pass its location",
+			size, unit, maxBytes)
 	}
 	if !utf8.Valid(data) {
 		return nil, invalid(field, "the JSON of a %T is not valid UTF-8", value)

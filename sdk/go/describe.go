@@ -71,7 +71,8 @@ type wireRun struct {
 	ResumesAt    int64           `json:"resumes_at"`
 }
 
-func (r *wireRun) description() RunDescription {
+func (r *wireRun) description(c codec) RunDescription {
+	_ = c.decryptFailure(r) // The description shows the error.
 	d := r.RunDescription
 	d.Failure, d.ResumesAt = r.Error.failure(), timeOf(r.ResumesAt)
 	d.CreatedAt, d.StartedAt, d.FinishedAt = timeOf(r.CreatedAt), timeOf(r.StartedAt), timeOf(r.FinishedAt)
@@ -82,7 +83,7 @@ func (r *wireRun) description() RunDescription {
 func (r *Run[Out]) Describe(ctx context.Context) (RunDescription, error) {
 	var run wireRun
 	err := r.r.call(ctx, request{path: "?input=false"}, &run)
-	return run.description(), err
+	return run.description(r.r.client.codec), err
 }
 
 // StepDescription is a step, a wait or a child of a run.
@@ -94,8 +95,10 @@ type StepDescription struct {
 	Result      json.RawMessage // nil if it is larger than 64 KiB
 	Attempts    int
 	Failure     Failure
-	Child       string // the ID of the child run
-	By, Comment string // of the signal or the answer
+	Child       string   // the ID of the child run
+	By, Comment string   // of the signal or the answer
+	Actor       string   // the authenticated sender, such as "user:ada@example.com"
+	Approvers   []string // see [WithApprovers]
 
 	StartedAt, FinishedAt, DueAt time.Time
 }
@@ -119,12 +122,13 @@ func (r *Run[Out]) Steps(ctx context.Context) ([]StepDescription, error) {
 			return nil, err
 		}
 		for _, s := range page.Steps {
-			last = s.StepDescription
-			last.Failure, last.Result = s.Error.failure(), nil
-			last.StartedAt, last.FinishedAt, last.DueAt = timeOf(s.StartedAt), timeOf(s.FinishedAt), timeOf(s.DueAt)
-			if err := r.r.client.codec.decode(s.Name, s.Result, &last.Result); err != nil {
+			result, err := r.r.client.codec.decryptStep(s.Name, s.Result, s.Error)
+			if err != nil {
 				return nil, err
 			}
+			last = s.StepDescription
+			last.Failure, last.Result = s.Error.failure(), result
+			last.StartedAt, last.FinishedAt, last.DueAt = timeOf(s.StartedAt), timeOf(s.FinishedAt), timeOf(s.DueAt)
 			steps = append(steps, last)
 		}
 		more = page.More
@@ -161,7 +165,7 @@ func (c *Client) Runs(ctx context.Context, filter RunFilter) iter.Seq2[RunDescri
 		}
 		err = c.call(ctx, request{path: "/v1/runs" + queryString(append(slices.Clip(query), "after", after)...)}, &page)
 		for _, run := range page.Runs {
-			runs = append(runs, run.description())
+			runs = append(runs, run.description(c.codec))
 		}
 		return runs, page.Next, err
 	})

@@ -53,7 +53,7 @@ func (w *Worker) claimRuns() {
 		claim := w.reserve()
 		w.mu.Unlock()
 		if claim != nil {
-			w.accept(claim, w.sendClaim(claim))
+			w.accept(claim, w.sendClaim(claim), 0)
 			continue
 		}
 		select {
@@ -92,7 +92,7 @@ func (w *Worker) reserve() *claimRequest {
 		Queues: slices.Concat(w.queues[first:], w.queues[:first]), Tasks: w.taskNames, Idle: w.usedSlots == 0}
 }
 
-func (w *Worker) accept(claim *claimRequest, runs []*claimedRun) {
+func (w *Worker) accept(claim *claimRequest, runs []*claimedRun, sender int) {
 	if claim == nil {
 		return
 	}
@@ -113,10 +113,11 @@ func (w *Worker) accept(claim *claimRequest, runs []*claimedRun) {
 	defer w.mu.Unlock()
 	w.reserved -= claim.Max
 	w.hasBacklog = len(groups) >= claim.Max
-	for _, group := range groups {
+	for index, group := range groups {
 		s := &slot{}
 		w.changeSlot(s, len(group), 0)
 		for _, inv := range group {
+			inv.sender = w.chooseSender(sender, index, len(groups))
 			w.held[inv.claim.Lease], w.slots[inv] = inv, s
 		}
 		if group[0].claim.AloneMS > 0 {

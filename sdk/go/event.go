@@ -21,7 +21,7 @@ type PublishOptions struct {
 // publish inside a step, and use the step's idempotency key as the Key.
 func (e Event[T]) Publish(ctx context.Context, client *Client, value T, options *PublishOptions) (id string, err error) {
 	o := orZero(options)
-	data, err := client.codec.encode("value", &value, maxMessageValue)
+	data, err := client.codec.encodeStored("value", &value, maxMessageValue, nil)
 	err = cmp.Or(err, checkText("name", string(e), 1, 128),
 		checkText("Subject", o.Subject, 0, 256), checkText("Key", o.Key, 0, 256))
 	if err != nil {

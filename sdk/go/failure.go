@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	maxMessageBytes = 60_000
+	maxMessageBytes = 48_000 // fits into 64 KiB when encrypted
 	maxCauses       = 16
 	maxCauseBytes   = 2000
 )

@@ -34,6 +34,7 @@ type invocation struct {
 	ctx    context.Context // ends with the invocation
 	cancel context.CancelCauseFunc
 	replay *replay // set in a check
+	sender int     // all commands go through one sender, which keeps them in order
 
 	mu               sync.Mutex
 	history          history
@@ -256,17 +257,17 @@ func (inv *invocation) post(cmd *command, onResult func(*commandResult)) {
 		return
 	}
 	cmd.Lease = inv.claim.Lease
-	value := cmd.value
-	inv.worker.commands.add(&queuedCommand{inv, cmd.encode(), inv.outcome != "", func(result *commandResult) {
+	value, body := cmd.value, inv.worker.client.codec.encryptCommand(inv.claim.Run, cmd).encode()
+	inv.worker.senders[inv.sender].add(&queuedCommand{inv, body, inv.outcome != "", func(result *commandResult) {
 		inv.receiveCancel(result.CancelRequested)
 		if result.isLeaseLost() {
 			inv.lose()
 		}
-		if result.Step != nil {
-			if result.Saved {
-				result.Step.Value = value
-			}
+		if result.Step != nil && result.Saved {
+			result.Step.Value = value
 			inv.history.record(*result.Step)
+		} else if result.Step != nil {
+			inv.record(*result.Step)
 		}
 		onResult(result)
 	}})
@@ -302,7 +303,7 @@ func (inv *invocation) refresh() {
 		if err != nil {
 			inv.release(releaseDelay)
 		}
-		inv.history.record(page.Steps...)
+		inv.record(page.Steps...)
 		for _, s := range page.Steps {
 			inv.history.markSeen(s.Seq)
 		}

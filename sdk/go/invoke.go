@@ -21,20 +21,26 @@ func (w *Worker) newInvocation(claim *claimedRun) *invocation {
 // load reads the saved steps and decodes the input. It returns false if that has ended the invocation.
 func (inv *invocation) load() (input any, ok bool) {
 	if page := inv.claim.History; page != nil {
-		known := inv.worker.histories.take(inv.claim)
+		known, record := inv.worker.histories.take(inv.claim), inv.history.record // The cache has decrypted steps.
 		if page.Complete {
-			known = *page
+			known, record = *page, inv.record
 		}
 		inv.update(func() {
-			inv.history.record(known.Steps...)
+			record(known.Steps...)
 			inv.history.markSeen(known.Last)
 		})
 		if !page.Complete {
 			inv.refresh()
 		}
 	}
+	data, err := inv.worker.client.codec.decryptInput(inv.claim.Task, inv.claim.Input)
+	if err != nil {
+		inv.update(func() { inv.endUndecryptable(err) })
+		return nil, false
+	}
+	inv.warnOfHiddenLimitKeys()
 	decode := func() (err error) {
-		data := storedJSON(inv.claim.Input, inv.claim.InputText, inv.claim.InputBase64)
+		data = storedJSON(data, inv.claim.InputText, inv.claim.InputBase64)
 		input, err = inv.task.decodeInput(inv.worker.client.codec, data)
 		return err
 	}

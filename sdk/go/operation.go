@@ -103,6 +103,7 @@ func (inv *invocation) open(op *operation) error {
 		op.steps = append(op.steps, s)
 	}
 	op.ordinal, op.unfinished = op.steps[0].uses-1, slices.Clone(op.steps)
+	inv.compareSubject(op)
 	inv.cancellation.applyRecord(op)
 	inv.pending = append(inv.pending, op)
 	return nil

@@ -25,6 +25,7 @@ type callOptions struct {
 	detached    bool
 	concurrency int
 	subject     *string
+	approvers   []string
 }
 
 func applyOptions(options []Option, allowed ...string) (applied callOptions, err error) {

@@ -30,6 +30,7 @@ type wireStep struct {
 	State       string          `json:"state"` // empty until the server knows the step
 	Seq         int             `json:"seq"`   // zero until the step has finished
 	Attempts    int             `json:"attempts"`
+	Subject     string          `json:"subject"` // of an open wait for an event
 	Child       string          `json:"child"`
 	Error       *wireError      `json:"error"`
 	Value       json.RawMessage `json:"value"`
@@ -69,6 +70,7 @@ type claimedRun struct {
 	InputText         json.RawMessage   `json:"input_text"`
 	InputBase64       json.RawMessage   `json:"input_base64"`
 	Attempt           int               `json:"attempt"`
+	Limits            []string          `json:"limits"`
 	Retried           int               `json:"retried"`
 	ScheduledFor      int64             `json:"scheduled_for"`
 	Trace             string            `json:"trace"`
@@ -135,6 +137,7 @@ type command struct {
 	RetryAfterMS *int64          `json:"retry_after_ms,omitempty"`
 	Signal       string          `json:"signal,omitempty"`
 	Question     string          `json:"question,omitempty"`
+	Approvers    []string        `json:"approvers,omitempty"`
 	Event        string          `json:"event,omitempty"`
 	Subject      *string         `json:"subject,omitempty"`
 	Request      string          `json:"request,omitempty"`
@@ -149,6 +152,7 @@ type command struct {
 	Position     int             `json:"position,omitempty"`
 	Percent      *int            `json:"percent,omitempty"`
 	Message      string          `json:"message,omitempty"`
+	MissingKey   string          `json:"missing_key,omitempty"`
 	After        int             `json:"after,omitempty"`
 	Open         []openOperation `json:"open,omitempty"`
 	Cancellation string          `json:"cancellation,omitempty"`
@@ -162,6 +166,7 @@ type command struct {
 	Running      []runningStep   `json:"running,omitempty"`
 
 	value, values, input json.RawMessage
+	limitBy              map[string]string // of the task that gets the input
 }
 
 func (c *command) encode() []byte {

@@ -1,6 +1,7 @@
 package flowfabric
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,9 +13,10 @@ const replayTimeLimit = 10 * time.Second
 
 // A replay makes an invocation deliver the stored outcomes of a run, without starting or sending anything.
 type replay struct {
-	finding CheckResult // an undecodable value, or a step that is used as another kind
-	newStep string      // the first step that the code is waiting for and the run doesn't have
-	quiet   *time.Timer
+	finding        CheckResult // an undecodable value, or a step that is used as another kind
+	newStep        string      // the first step that the code is waiting for and the run doesn't have
+	changedSubject CheckResult // reported only if nothing else is wrong
+	quiet          *time.Timer
 }
 
 func (c *checker) replay(ctx context.Context, run *storedRun) CheckResult {
@@ -84,6 +86,20 @@ func (r *replay) note(verdict Verdict, step, message string) {
 	}
 }
 
+// compareSubject notes if the code listens for another subject than the open wait does, which would keep the old one.
+func (inv *invocation) compareSubject(op *operation) {
+	s := op.steps[0]
+	if inv.replay == nil || op.kind != "signal" || s.State != "waiting" {
+		return
+	}
+	cmd := op.commandFor(s)
+	subject := *cmp.Or(cmd.Subject, pointer(inv.claim.Tags[subjectTag]))
+	if cmd.Event != "" && subject != s.Subject && inv.replay.changedSubject.Verdict == "" {
+		message := fmt.Sprintf("the code listens for the subject %q, but the open step %q still waits for %q", subject, s.Name, s.Subject)
+		inv.replay.changedSubject = CheckResult{Verdict: VerdictChanged, Step: s.Name, Message: message}
+	}
+}
+
 func (inv *invocation) verdict(run *storedRun) CheckResult {
 	if inv.replay.finding.Verdict != "" {
 		return inv.replay.finding
@@ -99,7 +115,7 @@ func (inv *invocation) verdict(run *storedRun) CheckResult {
 		}
 	}
 	if len(skipped) == 0 {
-		return CheckResult{Verdict: VerdictOK}
+		return cmp.Or(inv.replay.changedSubject, CheckResult{Verdict: VerdictOK})
 	}
 	message := fmt.Sprintf("the code doesn't reach the stored step %q", skipped[0].Name)
 	if inv.replay.newStep != "" {

@@ -28,7 +28,7 @@ func requestStep(prefix, name string) string { return prefixedName(prefix, name,
 // finished.
 func (r Request[In, Out]) Send(ctx context.Context, run AnyRun, value In, options *SignalOptions) (reply Out, err error) {
 	ref, o := run.ref(), orZero(options)
-	body, err := ref.client.codec.encode("value", &value, maxMessageValue)
+	body, err := ref.client.codec.encodeStored("value", &value, maxMessageValue, nil)
 	if err = cmp.Or(err, checkText("name", string(r), 1, 128)); err != nil {
 		return reply, err
 	}
@@ -42,10 +42,10 @@ func (r Request[In, Out]) Send(ctx context.Context, run AnyRun, value In, option
 		err := ref.call(ctx, req, &response)
 		return response.Status != "pending", err
 	})
-	switch {
+	switch err = cmp.Or(err, ref.client.codec.decryptText("reply", &response.Reason)); {
 	case err != nil:
 	case response.Status == "replied":
-		err = ref.client.codec.decode("reply", response.Value, &reply)
+		err = ref.client.codec.decodeStored("reply", response.Value, &reply)
 	case response.Status == "rejected":
 		err = fmt.Errorf("%w: %s", ErrRequestRejected, response.Reason)
 	default:

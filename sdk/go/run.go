@@ -124,6 +124,9 @@ func (r *Run[Out]) Result(ctx context.Context) (result Out, err error) {
 		}
 		return run.Status.Finished(), err
 	})
+	if err == nil && run.Status != StatusCompleted {
+		err = client.codec.decryptFailure(&run)
+	}
 	switch {
 	case err != nil:
 	case run.IsDiscarded:
@@ -131,7 +134,7 @@ func (r *Run[Out]) Result(ctx context.Context) (result Out, err error) {
 			err = &Error{Code: "result_discarded", Message: "the run completed, but its task has NoHistory and stores no result"}
 		}
 	case run.Status == StatusCompleted:
-		err = client.codec.decode("result", storedJSON(run.Result, run.ResultBase64), &result)
+		err = client.codec.decodeStored("result", storedJSON(run.Result, run.ResultBase64), &result)
 	case run.Status == StatusFailed && run.Error != nil:
 		err = &RunError{run.ID, run.Status, run.Error.failure()}
 	default:
@@ -172,6 +175,19 @@ func (r *Run[Out]) Cancel(ctx context.Context, reason string) error {
 // return [ErrCancelRequested], unless they use [Cleanup].
 func (r *Run[Out]) RequestCancel(ctx context.Context, reason string) error {
 	return r.cancel(ctx, reason, true)
+}
+
+// Erase permanently deletes the run, its descendants and their failure handlers' runs, and frees its key. It needs the
+// scope admin, and can be repeated. If any of those runs, or the parent or flow, is unfinished, nothing is erased and
+// the error has the code execution_not_terminal.
+func (r *Run[Out]) Erase(ctx context.Context) error {
+	const wait = 10 * time.Minute // On SQLite, an erasure reads the whole file.
+	id, err := r.r.committedID(ctx)
+	if err != nil {
+		return err
+	}
+	body := marshalFields(map[string]any{"execution_id": id})
+	return r.r.client.call(ctx, request{path: "/v1/ops/erase_run", body: body, wait: wait}, nil)
 }
 
 func (r *Run[Out]) cancel(ctx context.Context, reason string, ask bool) error {

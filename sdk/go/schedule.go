@@ -25,7 +25,7 @@ func (t *Task[In, Out]) Schedule(ctx context.Context, client *Client, input In, 
 		return invalid("options", "StartAt and ExpiresAt don't apply to a schedule; remove them")
 	}
 	run, problem := o.fields(t.def)
-	data, err := client.codec.encode("input", &input, maxValueBytes)
+	data, err := client.codec.encodeStored("input", &input, maxValueBytes, t.def.options.LimitBy)
 	if err = cmp.Or(err, problem, checkText("Name", o.Name, 1, 256), checkDuration("Jitter", o.Jitter)); err != nil {
 		return err
 	}

@@ -11,6 +11,20 @@ type queuedCommand struct {
 
 func (c *queuedCommand) cost() (items, bytes int) { return 1, len(c.body) }
 
+// chooseSender divides a large backlog between two senders, so that the worker executes one half while the other half
+// commits. The sender that has claimed the runs keeps as many as fill half of the slots.
+func (w *Worker) chooseSender(claimer, index, claimed int) int {
+	const minShare = 64 // fewer runs are not worth a commit of their own
+	switch half := min(w.config.Concurrency, maxClaim) / 2; {
+	case min(half, claimed) < minShare:
+		return 0
+	case index < half:
+		return claimer
+	default:
+		return 1 - claimer
+	}
+}
+
 // sendCommands claims runs for the slots that the batch frees, which saves a round trip while there is a backlog.
 func (w *Worker) sendCommands(batch []*queuedCommand) {
 	var claim *claimRequest
@@ -45,7 +59,7 @@ func (w *Worker) sendBatch(batch []*queuedCommand, claim *claimRequest) {
 		}
 		req := request{path: "/v1/worker/commands", body: body, persist: true, hasResults: true}
 		err := w.client.call(w.alive, req, &response)
-		w.accept(claim, response.Runs)
+		w.accept(claim, response.Runs, batch[0].inv.sender)
 		if err != nil {
 			w.handleFailedBatch(batch, claim != nil, err)
 			return

@@ -25,11 +25,18 @@ func (s Signal[T]) Wait(ctx context.Context, options ...Option) (T, error) {
 }
 
 func waitForSignal[T any](ctx context.Context, name, question string, options []Option) (value T, err error) {
-	o, err := applyOptions(options, "WithTimeout")
+	allowed := []string{"WithTimeout"}
+	if question != "" {
+		allowed = append(allowed, "WithApprovers")
+	}
+	o, err := applyOptions(options, allowed...)
+	if err == nil && o.approvers != nil {
+		err = checkServerHasApprovers(ctx, name)
+	}
 	if err != nil {
 		return value, err
 	}
-	cmd := &command{Type: "wait", Signal: name, Question: question, DurationMS: o.timeoutMS()}
+	cmd := &command{Type: "wait", Signal: name, Question: question, Approvers: o.approvers, DurationMS: o.timeoutMS()}
 	return await[T](ctx, commandOperation("signal", name, o.key, cmd))
 }
 
@@ -57,7 +64,7 @@ func (s Signal[T]) Drain(ctx context.Context, options ...Option) ([]T, error) {
 // Send stores a signal for the run until the run waits for it. The options may be nil.
 func (s Signal[T]) Send(ctx context.Context, run AnyRun, value T, options *SignalOptions) error {
 	r, o := run.ref(), orZero(options)
-	body, err := r.client.codec.encode("value", &value, maxMessageValue)
+	body, err := r.client.codec.encodeStored("value", &value, maxMessageValue, nil)
 	if err = cmp.Or(err, checkText("name", string(s), 1, 128)); err != nil {
 		return err
 	}

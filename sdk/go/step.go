@@ -72,6 +72,7 @@ func sleep(ctx context.Context, name string, cmd *command, options []Option) err
 
 // Approval waits until a person answers the question, and reports whether it was approved. The answer comes from the
 // console, the command line, [Run.Approve] or [Run.Reject]. With [WithTimeout], it can return [ErrTimeout].
+// [WithApprovers] restricts who may answer.
 func Approval(ctx context.Context, name, question string, options ...Option) (bool, error) {
 	answer, err := waitForSignal[any](ctx, name, cmp.Or(question, name), options)
 	word := strings.ToLower(strings.TrimSpace(fmt.Sprint(answer)))
@@ -122,6 +123,7 @@ func ContinueAsNew(ctx context.Context, input any) error {
 		return err
 	}
 	cmd := &command{Type: "continue_as_new", runFields: runFields{Definition: inv.task.hash}, input: data}
+	cmd.limitBy = inv.task.options.LimitBy
 	inv.endSuccessfully(OutcomeContinued, cmd)
 	inv.mu.Unlock()
 	return inv.enter(caller)

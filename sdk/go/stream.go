@@ -73,7 +73,7 @@ func decodeStreamEvent[T any](c codec, message map[string]string) (StreamEvent[T
 	case message["event"] == "end":
 		err = io.EOF
 	default:
-		err = c.decode("event", data.Value, &event.Value)
+		err = c.decodeStored("event", data.Value, &event.Value)
 	}
 	return event, err
 }

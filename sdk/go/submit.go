@@ -163,17 +163,17 @@ func (c *Client) prepareSubmission(task *definition, input any, o SubmitOptions,
 	if !o.StartAt.IsZero() && (o.Delay != 0 || o.Debounce != 0) {
 		return nil, invalid("StartAt", "cannot be combined with Delay or Debounce; remove one of them")
 	}
-	fields.Trace = cmp.Or(activity.TraceParents...)
+	fields.Trace, fields.Definition = cmp.Or(activity.TraceParents...), c.codec.definitionHash(task.hash)
 	s := &wireSubmission{runFields: fields, Key: o.Key, Delay: durationText(max(0, o.Delay)), OnConflict: o.OnConflict,
 		UniqueUntil: o.UniqueUntil, Debounce: durationText(o.Debounce), MaxWait: durationText(o.MaxWait), RequestID: newRequestID()}
 	if signal := o.Signal; signal != nil {
-		value, err := c.codec.encode("Signal", signal.value, maxMessageValue)
+		value, err := c.codec.encodeStored("Signal", signal.value, maxMessageValue, nil)
 		if err = cmp.Or(err, checkText("Signal", signal.name, 1, 128), checkText("Signal.Key", signal.Key, 0, 256)); err != nil {
 			return nil, err
 		}
 		s.signal = withField(marshalFields(map[string]any{"name": signal.name, "key": signal.Key, "by": signal.By}), "value", value)
 	}
-	s.input, err = c.codec.encode("input", input, maxValueBytes)
+	s.input, err = c.codec.encodeStored("input", input, maxValueBytes, task.options.LimitBy)
 	return s, err
 }
 

@@ -78,7 +78,7 @@ func (v Value[T]) read(ctx context.Context, run *runRef, wait time.Duration, tar
 	}
 	path := "/values/" + url.PathEscape(string(v)) + queryString("wait", durationText(wait))
 	if err = run.call(ctx, request{path: path, wait: wait}, &response); err == nil {
-		err = run.client.codec.decode(string(v), response.Value, target)
+		err = run.client.codec.decodeStored(string(v), response.Value, target)
 	}
 	return response.Value != nil, response.Finished, err
 }

@@ -140,7 +140,7 @@ func (inv *invocation) receiveEvents(events []runEvent) {
 		}
 		if event.Step != nil {
 			inv.watch.reported = max(inv.watch.reported, event.Step.Seq)
-			inv.history.record(*event.Step)
+			inv.record(*event.Step)
 		}
 	}
 }

@@ -68,6 +68,7 @@ type Worker struct {
 	config       WorkerConfig
 	tasks        map[string]*definition
 	registration []byte
+	hasApprovers atomic.Bool     // the server lists this feature
 	values       context.Context // the values that task functions inherit
 
 	// These end in this order.
@@ -76,7 +77,7 @@ type Worker struct {
 	stopped                        chan struct{}
 
 	dispatcher
-	commands    batcher[*queuedCommand]
+	senders     [2]batcher[*queuedCommand]
 	histories   historyCache
 	stragglers  stragglers
 	rewatch     chan struct{}
@@ -129,7 +130,7 @@ func (c *Client) newWorker(ctx context.Context, config WorkerConfig) (*Worker, e
 		client: c, config: config, tasks: tasks, values: context.WithoutCancel(ctx),
 		stopped: make(chan struct{}), rewatch: make(chan struct{}, 1),
 	}
-	w.commands.send = w.sendCommands
+	w.senders[0].send, w.senders[1].send = w.sendCommands, w.sendCommands
 	w.initDispatcher()
 	w.registration, err = w.encodeRegistration(host)
 	return w, err
@@ -139,6 +140,11 @@ func (w *Worker) encodeRegistration(host string) ([]byte, error) {
 	var tasks []wireTask
 	for _, name := range slices.Sorted(maps.Keys(w.tasks)) {
 		task, err := w.tasks[name].registration()
+		task.Definition = w.client.codec.definitionHash(task.Definition)
+		if len(task.On) > 0 && len(task.LimitBy) > 0 && w.client.codec.encrypts {
+			err = invalid("LimitBy", "the server cannot read a limit's key in an encrypted event; "+
+				"move LimitBy to another task, and start that task as a child")
+		}
 		if err != nil {
 			return nil, fmt.Errorf("task %q: %w", name, err)
 		}
@@ -174,6 +180,7 @@ func (w *Worker) register(ctx context.Context) error {
 		return &Error{Code: "schema_upgrade_required",
 			Message: "the server is too old for a Go worker; upgrade ff-server, then run `ff schema upgrade`"}
 	}
+	w.hasApprovers.Store(slices.Contains(response.Features, "approvers"))
 	for _, warning := range response.Warnings {
 		w.client.logger.Warn(warning)
 	}
@@ -203,7 +210,7 @@ func (w *Worker) shutDown() {
 		for _, inv := range w.heldRuns() {
 			inv.update(func() { inv.release(0) })
 		}
-		return w.isIdle() && w.commands.isIdle() && w.activeHooks.Load() == 0
+		return w.isIdle() && w.senders[0].isIdle() && w.senders[1].isIdle() && w.activeHooks.Load() == 0
 	}
 	pollUntil(w.alive, shutdownPatience, releaseAll)
 	w.finish()

@@ -195,3 +195,17 @@ func TestMiddlewareAndFailureHook(t *testing.T) {
 	equal(t, slices.Sorted(strings.SplitSeq(j.String(), ", ")), []string{"hook::true", "hook:charge:true", "hook:skipped:false",
 		"invocation:failed:true", "invocation:suspended:false", "step::true", "submit::false"})
 }
+
+func TestLargeBacklogKeepsTheCommandsOfEachRunInOrder(t *testing.T) {
+	env := flowfabrictest.New(t)
+	task := ff.NewJob("job", nil, func(ctx context.Context, _ int) error { return ff.Emit(ctx, "done") })
+	runs := must(task.SubmitMany(t.Context(), env.Client, make([]ff.Submission[int], 300)))
+	env.StartWorker(ff.WorkerConfig{Tasks: []ff.AnyTask{task}, Concurrency: 128}) // enough slots for two senders
+	for _, run := range runs {
+		var values []string
+		for event, err := range ff.Stream[string](t.Context(), run, 0) {
+			values = append(values, must(event, err).Value)
+		}
+		equal(t, values, []string{"done"})
+	}
+}

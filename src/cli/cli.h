@@ -115,7 +115,7 @@ const struct cli_verb *cli_verb_find(const char *name);
 extern const struct cli_option cli_global_options[];
 
 extern const struct cli_verb cli_verb_submit, cli_verb_get, cli_verb_list, cli_verb_events,
-    cli_verb_search, cli_verb_stats,
+    cli_verb_search, cli_verb_stats, cli_verb_erase,
     cli_verb_wait, cli_verb_result, cli_verb_attempts, cli_verb_cancel, cli_verb_replay,
     cli_verb_priority,
     cli_verb_lanes, cli_verb_workers, cli_verb_flow, cli_verb_run, cli_verb_doctor, cli_verb_bench,
@@ -127,10 +127,10 @@ extern const struct cli_verb cli_verb_submit, cli_verb_get, cli_verb_list, cli_v
     cli_verb_tasks, cli_verb_limit, cli_verb_budget, cli_verb_quota, cli_verb_work,
     cli_verb_why, cli_verb_backup, cli_verb_restore, cli_verb_move, cli_verb_dev, cli_verb_init,
     cli_verb_top, cli_verb_profiles, cli_verb_state, cli_verb_input, cli_verb_tags, cli_verb_hold,
-    cli_verb_release_hold, cli_verb_revoke, cli_verb_resume, cli_verb_edge,
+    cli_verb_access, cli_verb_release_hold, cli_verb_revoke, cli_verb_resume, cli_verb_edge,
     cli_verb_leases, cli_verb_claim_test, cli_verb_step, cli_verb_steps,
     cli_verb_sleep, cli_verb_ask, cli_verb_receive, cli_verb_send, cli_verb_schedule,
-    cli_verb_publish, cli_verb_published;
+    cli_verb_audit, cli_verb_publish, cli_verb_published;
 extern const struct cli_verb cli_verb_block, cli_verb_unblock, cli_verb_reclaim, cli_verb_scanners,
     cli_verb_capabilities, cli_verb_config, cli_verb_schema, cli_verb_export, cli_verb_import,
     cli_verb_compact, cli_verb_retry, cli_verb_logs, cli_verb_mcp, cli_verb_open;

@@ -15,7 +15,7 @@
 #include <unistd.h>
 
 int cli_exit_of(const struct ff_error *error) {
-  if (error->code == FF_CODE_unauthorized) return CLI_AUTH;
+  if (error->code == FF_CODE_unauthorized || error->code == FF_CODE_forbidden) return CLI_AUTH;
   switch (error->rc) {
   case FF_OK: return CLI_OK;
   case FF_NOT_FOUND: return CLI_MISSING;

@@ -26,7 +26,7 @@ static const struct cli_group groups[] = {
       &cli_verb_summary, &cli_verb_stream, &cli_verb_value, &cli_verb_tags}},
     {"Control runs",
      {&cli_verb_priority, &cli_verb_hold, &cli_verb_release_hold, &cli_verb_block,
-      &cli_verb_unblock, &cli_verb_revoke, &cli_verb_reclaim}},
+      &cli_verb_unblock, &cli_verb_revoke, &cli_verb_reclaim, &cli_verb_erase}},
     {"Signals and approvals",
      {&cli_verb_suspended, &cli_verb_approve, &cli_verb_send, &cli_verb_request, &cli_verb_signal,
       &cli_verb_resume, &cli_verb_publish, &cli_verb_published, &cli_verb_token, &cli_verb_secret}},
@@ -39,13 +39,14 @@ static const struct cli_group groups[] = {
       &cli_verb_limit, &cli_verb_quota, &cli_verb_budget}},
     {"Manage the store",
      {&cli_verb_doctor, &cli_verb_backup, &cli_verb_restore, &cli_verb_move, &cli_verb_export,
-      &cli_verb_import, &cli_verb_compact, &cli_verb_schema, &cli_verb_config, &cli_verb_scanners}},
+      &cli_verb_import, &cli_verb_compact, &cli_verb_schema, &cli_verb_config, &cli_verb_scanners,
+      &cli_verb_audit}},
     {"Low-level tools",
      {&cli_verb_tail, &cli_verb_replay, &cli_verb_ops, &cli_verb_call,
       &cli_verb_capabilities, &cli_verb_bench}},
     {"Setup and help",
-     {&cli_verb_init, &cli_verb_profiles, &cli_verb_mcp, &cli_verb_completion, &cli_verb_version,
-      &cli_verb_help}},
+     {&cli_verb_init, &cli_verb_profiles, &cli_verb_access, &cli_verb_mcp, &cli_verb_completion,
+      &cli_verb_version, &cli_verb_help}},
 };
 
 const struct cli_group *cli_groups(size_t *count) {

@@ -172,6 +172,8 @@ static enum ff_rc run(struct client *c, enum op_id op, const void *args, void *r
   args = with_request_id(c, info, args, &arena);
   int64_t wait_ms = op_wait_ms(op, args);
   answer.waits = wait_ms > 0;
+  enum { ERASE_WAIT_MS = 600000 };
+  if (op_erases(op)) wait_ms = ERASE_WAIT_MS;
   answer.any_status_is_final = op == OP_ping; /* a health check reports an outage at once */
   memset(result, 0, info->result_size);
   if (wire_args_write(info->args, args, &body, e))

@@ -7,6 +7,7 @@
 #include "base/scanners.def"
 #include "base/net/tls.h"
 #include "base/net/url.h"
+#include "server/access/file.h"
 
 #include <ctype.h>
 #include <stdlib.h>
@@ -154,15 +155,15 @@ static void read_listen(struct config *c) {
     invalid(c, "FF_LISTEN_ADDR", "host:port (none works only with a SQLite file)", value);
   if (strncmp(value, "unix:", strlen("unix:")) == 0 && strchr(value, '/')) {
     c->socket = arena_text(&c->arena, ff_text(value + strlen("unix:"))).ptr;
-    c->server.is_private = !c->auth.count; /* the console would give every token all scopes */
+    c->server.is_private = !auth_is_on(&c->auth); /* the console would give every token all scopes */
   }
   if (c->local_only || c->socket) return;
   if (!server_address(value, &c->server)) {
     invalid(c, "FF_LISTEN_ADDR", "host:port, [IPv6]:port or none", value);
     return;
   }
-  c->server.open_to_all = !is_loopback(&c->server.address) && !c->auth.count;
-  if (c->server.open_to_all && !c->open_to_all)
+  c->server.open_to_all = !is_loopback(&c->server.address) && !auth_is_on(&c->auth);
+  if (c->server.open_to_all && !c->open_to_all && !given("FF_ACCESS_FILE"))
     buffer_printf(&c->problems,
                   "FF_LISTEN_ADDR=%s is not a loopback address and no token is set; set "
                   "FF_API_TOKEN or FF_API_TOKEN_HASHES, or allow access without a token with "
@@ -186,6 +187,14 @@ static void read_certificate(struct config *c) {
   else if (key) invalid(c, "FF_TLS_CERT", "a path, because FF_TLS_KEY is set", NULL);
 }
 
+static void read_access_file(struct config *c) {
+  const char *path = given("FF_ACCESS_FILE");
+  struct ff_error e;
+  if (!path) return;
+  c->auth.file = access_file_open(path, &c->auth, &e);
+  if (!c->auth.file) buffer_printf(&c->problems, "FF_ACCESS_FILE=%s: %s\n", path, e.detail);
+}
+
 static void read_tokens(struct config *c) {
   const char *token = given("FF_API_TOKEN"), *hashes = given("FF_API_TOKEN_HASHES");
   if (token) {
@@ -200,26 +209,13 @@ static void read_tokens(struct config *c) {
       invalid(c, "FF_API_TOKEN_HASHES",
               "SCOPE[+SCOPE…]:<64 hex digits>, … with scopes read, submit, work, admin, operate, "
               "or the roles viewer, operator, administrator", NULL);
+  read_access_file(c);
   const char *open = given("FF_ALLOW_UNAUTHENTICATED");
   c->open_to_all = open && strcmp(open, "1") == 0;
   if (open && !c->open_to_all) invalid(c, "FF_ALLOW_UNAUTHENTICATED", "exactly 1", open);
 }
 
-/* As browsers send it: lower case, and no port that goes without saying. */
-static bool is_origin(const char *o) {
-  static const char host[] = "abcdefghijklmnopqrstuvwxyz0123456789.-_[]:";
-  bool secure = strncmp(o, "https://", 8) == 0;
-  uint64_t port;
-  if (strcmp(o, "*") == 0) return true;
-  if (!secure && strncmp(o, "http://", 7) != 0) return false;
-  o += secure ? 8 : 7;
-  const char *colon = strrchr(o, ':'), *bracket = strrchr(o, ']');
-  if (colon == o || !*o || o[strspn(o, host)] || (*o == '[') != (bracket != NULL)) return false;
-  if (!colon || colon < bracket) return true;
-  if (!bracket && strchr(o, ':') != colon) return false;
-  return parse_u64(ff_text(colon + 1), &port) && port >= 1 && port <= 65535 &&
-         port != (secure ? 443 : 80);
-}
+static bool is_origin(const char *o) { return strcmp(o, "*") == 0 || origin_is_valid(o); }
 
 /* AU-7: some that are none are left out and warned of; without any that is one, boot is refused. */
 static void read_origins(struct config *c) {
@@ -292,8 +288,10 @@ static void read_levels(struct config *c) {
 
 static void read_log(struct config *c) {
   static const char *const formats[] = {"text", "json", NULL};
+  static const char *const audit_modes[] = {"changes", "all", NULL};
   read_levels(c);
   c->log.json = word(c, "FF_LOG_FORMAT", formats, 0) == 1;
+  c->server.audits_all = word(c, "FF_AUDIT", audit_modes, 0) == 1;
   c->log.out = stderr;
   c->log.journal = log_is_journal(fileno(stderr));
 }
@@ -528,9 +526,9 @@ static const char *const known[] = {SCANNERS(X) SCANNERS_GONE(V)
     "FF_SQLITE_POOL_SIZE", "FF_SQLITE_SYNCHRONOUS", "FF_DATA_DIR", "FF_DEV_MODE", "FF_LISTEN_ADDR",
     "FF_LANES", "FF_FLOW_PARTITIONS", "FF_WAITPOINT_HMAC_SECRET", "FF_API_TOKEN",
     "FF_API_TOKEN_HASHES", "FF_ALLOW_UNAUTHENTICATED", "FF_CORS_ORIGINS", "FF_MAX_CONNECTIONS",
-    "FF_MAX_EVENT_STREAMS",
+    "FF_MAX_EVENT_STREAMS", "FF_ACCESS_FILE",
     "FF_WORKER_THREADS", "FF_SHUTDOWN_GRACE_MS", "FF_LOG", "FF_LOG_FORMAT", "FF_MODULE_DIR",
-    "FF_METRICS", "FF_CONSOLE", "FF_BASE_PATH",
+    "FF_METRICS", "FF_CONSOLE", "FF_BASE_PATH", "FF_AUDIT", "FF_AUDIT_RETENTION_MS",
     "FF_MAX_CONCURRENT_STREAM_OPS", "FF_MAX_CONCURRENT_TAIL", "FF_WAITPOINT_HMAC_GRACE_MS",
     "FF_TLS", "FF_CLUSTER", "FF_TLS_CERT", "FF_TLS_KEY", "FF_TLS_CA",
     "FF_OUTBOX_RETENTION_MS", "FF_RETENTION_MS", "FF_AUTO_RECLAIM_DELAY_MS", "FF_URL",

@@ -51,7 +51,7 @@ static void check_spelling(const struct reader *r, const char *name, const char 
 /* Docker Compose passes an unset variable as an empty one, which must not turn off authentication. */
 static bool is_empty_token(const char *name, const char *value) {
   if (strcmp(name, "FF_API_TOKEN_HASHES") == 0) return !value[strspn(value, ", \t\r\n")];
-  return strcmp(name, "FF_API_TOKEN") == 0 && !*value;
+  return (strcmp(name, "FF_API_TOKEN") == 0 || strcmp(name, "FF_ACCESS_FILE") == 0) && !*value;
 }
 
 static bool apply_setting(const struct reader *r, const char *name, const char *value) {

@@ -14,6 +14,7 @@
 #include "daemon/notify.h"
 #include "daemon/users.h"
 #include "flowfabric/schedule.h"
+#include "server/access/file.h"
 #include "wire/compat/named_route.h"
 
 #include <errno.h>
@@ -87,7 +88,7 @@ static int reject_option(const char *argument, bool lacks_value) {
 
 static int list_routes(void) {
   size_t count;
-  const struct route *routes = route_all(&count);
+  const struct route *routes = route_table(&count);
   for (size_t i = 0; i < count; i++)
     printf("%-4s %s -> %s\n", routes[i].method, routes[i].path, routes[i].op);
   return 0;
@@ -122,7 +123,7 @@ static void banners(const struct config *c, const struct ff_engine *engine) {
               is_sqlite ? "SQLite with FF_DEV_MODE=1 is dev-only, not supported in production"
                         : "PostgreSQL with FF_DEV_MODE=1 is dev-only, not supported in production",
               &durability, 1);
-  if (c->auth.count || c->local_only || c->socket) return; /* only the socket's owner can connect */
+  if (auth_is_on(&c->auth) || c->local_only || c->socket) return; /* only the socket's owner can connect */
   struct log_field code = {"code", ff_text("no_token")}; /* ff dev hides these warnings */
   log_write(&c->log, FF_LOG_WARN, "server",
             "no token is set: any client that can connect has admin access", &code, 1);
@@ -294,6 +295,7 @@ static int serve(struct config *c, const char *users) {
   struct ff_error e;
   os_stop_begin(users != NULL);
   if (users && !users_await(users)) return unusable(users);
+  if (c->auth.file && access_file_watch(c->auth.file, &c->log, &e) != FF_OK) return failed("", &e);
   options.log = engine_log;
   options.log_user = &c->log;
   options.dev_mode = c->dev_mode;

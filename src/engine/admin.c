@@ -205,6 +205,7 @@ enum ff_rc run_scanner_run(struct engine *e, const void *args, void *result,
   if (all || due) out->processed += scan_due(e, run, now, &out->errors);
   if (which == SCANNER_DEPENDENCIES) out->processed += scan_untold_ends(e, &out->errors);
   if (which == SCANNER_PURGE) out->processed += scan_retention(e, now, &out->errors);
+  if (which == SCANNER_PURGE) erasures_resume(e);
   if (cancels) out->processed += scan_cancels(e, true, now, &out->errors);
   if (schedules) out->processed += scan_schedules(e, now, &out->errors);
   if (asked & SCANNER_BIT(SCANNER_EVENTS)) out->processed += scan_events(e, now, &out->errors);
@@ -213,22 +214,28 @@ enum ff_rc run_scanner_run(struct engine *e, const void *args, void *result,
   return FF_OK;
 }
 
+/* The view of a sharded store adds the counters of the members to its own. */
+static uint64_t counter_at(const struct engine *e, size_t offset) {
+  uint64_t sum = *(const _Atomic uint64_t *)(const void *)((const char *)e + offset);
+  for (uint32_t i = 0; view_member(e, i); i++) sum += counter_at(view_member(e, i), offset);
+  return sum;
+}
+#define COUNTER(field) number(&arena, counter_at(e, offsetof(struct engine, field)))
+
 enum ff_rc engine_stats_run(struct engine *e, const void *args, void *result,
                             struct ff_error *error) {
   (void)args, (void)error;
   struct arena arena;
   arena_init(&arena);
-  const struct ff_pair pairs[] = {{TEXT_LIT("batches"), number(&arena, e->counts.batches)},
-                                  {TEXT_LIT("conflicts"), number(&arena, e->counts.conflicts)},
-                                  {TEXT_LIT("operations"), number(&arena, e->counts.operations)},
-                                  {TEXT_LIT("reads"), number(&arena, e->counts.reads)},
-                                  {TEXT_LIT("reruns"), number(&arena, e->counts.reruns)},
-                                  {TEXT_LIT("rounds"), number(&arena, e->counts.rounds)},
-                                  {TEXT_LIT("unknown_commits"), number(&arena, e->counts.unknowns)},
-                                  {TEXT_LIT("unreadable_events"),
-                                   number(&arena, e->unreadable.events)},
-                                  {TEXT_LIT("unreadable_rows"),
-                                   number(&arena, e->unreadable.rows)}};
+  const struct ff_pair pairs[] = {{TEXT_LIT("batches"), COUNTER(counts.batches)},
+                                  {TEXT_LIT("conflicts"), COUNTER(counts.conflicts)},
+                                  {TEXT_LIT("operations"), COUNTER(counts.operations)},
+                                  {TEXT_LIT("reads"), COUNTER(counts.reads)},
+                                  {TEXT_LIT("reruns"), COUNTER(counts.reruns)},
+                                  {TEXT_LIT("rounds"), COUNTER(counts.rounds)},
+                                  {TEXT_LIT("unknown_commits"), COUNTER(counts.unknowns)},
+                                  {TEXT_LIT("unreadable_events"), COUNTER(unreadable.events)},
+                                  {TEXT_LIT("unreadable_rows"), COUNTER(unreadable.rows)}};
   struct ff_engine_stats_result view = {.stats = {pairs, ARRAY_LEN(pairs)}};
   return give(OP_engine_stats, &view, result, &arena);
 }

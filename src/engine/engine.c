@@ -3,6 +3,7 @@
  *
  * Owns the log. The work is in batch.c, call.c, read.c, wait.c, scan.c and service.c.
  */
+#include "engine/audit.h"
 #include "engine/composite/commands.h"
 #include "engine/impl.h"
 #include "store/calls.h"
@@ -126,6 +127,8 @@ static enum ff_rc config_make(struct engine *e, struct ff_error *error) {
                                  .flow_partitions = (uint32_t)counts[0],
                                  .budget_partitions = (uint32_t)counts[1],
                                  .quota_partitions = (uint32_t)counts[2],
+                                 .shard_count = e->config.shard_count,
+                                 .shard_index = e->config.shard_index,
                                  .inline_bytes = 256,
                                  .raised_format = &e->store->traits.raised_format,
                                  .retention_ms = o->retention_ms ? o->retention_ms : ended};
@@ -145,6 +148,7 @@ static enum ff_rc config_make(struct engine *e, struct ff_error *error) {
                        o->cascade_steps);
   e->config.cascade_steps = o->cascade_steps;
   TRY(gate_configure(e, error));
+  TRY(audit_configure(&e->config, error));
   TRY(intervals_read(e, error));
   TRY(reclaim_delay(o, &e->config.auto_reclaim_delay_ms, error));
   return renewed_events(&e->config.lease_renewed_events, error);
@@ -239,6 +243,7 @@ static void hinted(void *user, const struct store_hint *hint) {
   if (hint->was_deaf) lanes_doubt(e);
   if (hint->was_deaf) e->service.reconnected = true;
   e->service.hint_count++;
+  if (e->shard) shard_hinted(e->shard, hint);
   /* Only calls that wait care; everything due is found by its time. */
   bool waiting = waiters_count(&e->waiters) > 0;
   if (!atomic_exchange(&e->service.hinted, true) && waiting) service_wake(e);
@@ -278,9 +283,9 @@ static void warn(void *user, const char *text) {
   engine_log(user, FF_LOG_WARN, "%s", text);
 }
 
-static enum ff_rc engine_boot(struct engine *e, struct ff_str url, struct ff_error *error) {
+enum ff_rc engine_boot(struct engine *e, struct ff_str url, struct ff_error *error) {
   bool applied, reads_only = engine_url_says(url, "mode=ro");
-  TRY(test_clock_open(e, url, error));
+  if (!e->shard) TRY(test_clock_open(e, url, error));
   struct store_options so = {.clock_ms = e->options.open.clock_ms,
                              .clock_user = e->options.open.clock_user,
                              .boot_ms = e->options.boot_ms,
@@ -288,6 +293,8 @@ static enum ff_rc engine_boot(struct engine *e, struct ff_str url, struct ff_err
                              .dev_mode = e->options.open.dev_mode,
                              .upgrades = e->options.open.upgrade,
                              .keeps_schema = e->options.open.keep_schema,
+                             .shard_count = e->config.shard_count,
+                             .shard_index = e->config.shard_index,
                              .warn = warn,
                              .warn_user = e};
   TRY(store_open(url, &so, &e->store, error));
@@ -300,17 +307,20 @@ static enum ff_rc engine_boot(struct engine *e, struct ff_str url, struct ff_err
   TRY(time_open(e, error));
   if (!reads_only) TRY(slots_open(e, error));
   TRY(search_configure(e, url, error));
-  if (reads_only) {
-    TRY(check_marks(e, error));
-    e->options.open.no_scanners = true;
-    TRY(hear_others(e, error));
-    return e->options.manual ? FF_OK : service_start(e, error);
-  }
   TRY(check_marks(e, error));
-  TRY(check_deployment(e, error));
+  if (reads_only) e->options.open.no_scanners = true;
+  if (!reads_only) TRY(shards_create_layout(e, error));
+  if (!reads_only) TRY(check_deployment(e, error));
+  if (e->shard) return FF_OK; /* it copies the rest from home */
+  TRY(shards_read_layout(e, error));
+  if (reads_only) return FF_OK;
   TRY(secret_seed(e, error));
-  TRY(lanes_seed(e, error));
+  return lanes_seed(e, error);
+}
+
+enum ff_rc engine_start(struct engine *e, struct ff_error *error) {
   TRY(hear_others(e, error));
+  if (!e->slots.count) return e->options.manual ? FF_OK : service_start(e, error);
   /* Whatever fell due while nobody looked is found by the first cycle. */
   struct duties *d = &e->duties;
   atomic_store(&d->next_due, 0);
@@ -322,15 +332,14 @@ static enum ff_rc engine_boot(struct engine *e, struct ff_str url, struct ff_err
   d->next_poll = store_now(e) + interval_shortest_ms(e, UINT32_MAX, POLL_MS);
   d->retention.due_at = store_now(e) + POLL_MS; /* short-lived programs skip it */
   d->next_sweep = store_now(e) + interval_shortest_ms(e, SCANNERS_SWEEP, SWEEP_MS);
-  if (!e->options.open.no_scanners) intervals_warn(e);
+  if (!e->options.open.no_scanners && !config_is_shard(&e->config)) intervals_warn(e);
   if (e->options.manual) return FF_OK;
   TRY(service_start(e, error));
-  search_start(e);
+  if (!e->shard) search_start(e);
   return FF_OK;
 }
 
-enum ff_rc engine_open(struct ff_str url, const struct engine_options *options, struct engine **out,
-                       struct ff_error *error) {
+struct engine *engine_new(const struct engine_options *options) {
   struct engine *e = heap_zalloc(sizeof *e);
   e->options = *options;
   pthread_mutex_init(&e->queue.lock, NULL);
@@ -348,7 +357,15 @@ enum ff_rc engine_open(struct ff_str url, const struct engine_options *options, 
   atomic_store(&e->sample.next_page, INT64_MAX);
   count_init();
   stats_init(&e->stats);
+  return e;
+}
+
+enum ff_rc engine_open(struct ff_str url, const struct engine_options *options, struct engine **out,
+                       struct ff_error *error) {
+  struct engine *e = engine_new(options);
   enum ff_rc rc = engine_boot(e, url, error);
+  if (rc == FF_OK && config_is_home(&e->config)) return shards_open(e, url, out, error);
+  if (rc == FF_OK) rc = engine_start(e, error);
   *out = rc == FF_OK ? e : NULL;
   if (rc != FF_OK) engine_close(e);
   return rc;
@@ -367,6 +384,7 @@ static bool busy(const struct engine *e) {
 }
 
 bool engine_quiesce(struct engine *e, int64_t grace_ms) {
+  if (e->router) return shards_quiesce(e->router, grace_ms);
   int64_t until = clock_monotonic_us() / 1000 + grace_ms;
   struct park pause = {0};
   pthread_mutex_lock(&e->lock);
@@ -398,6 +416,7 @@ static void drop_calls(struct call_list *list) {
 
 void engine_close(struct engine *e) {
   if (!e) return;
+  if (e->router) shards_close(e->router);
   if (e->service.started) (void)engine_quiesce(e, INT64_MAX / 4096);
   service_stop(e);
   if (!e->options.manual) stats_write_at_close(e);
@@ -433,6 +452,7 @@ void engine_close(struct engine *e) {
 /* ---- calls ---- */
 
 enum ff_rc engine_check_writable(const struct engine *e, struct ff_error *error) {
+  if (e->router) e = shards_member(e, e->config.shard_count);
   if (e->slots.count) return FF_OK;
   return error_set(error, FF_CODE_store_read_only,
                    "the store is read-only because it was opened with mode=ro");
@@ -445,7 +465,7 @@ static enum ff_rc run_direct(struct engine *e, enum op_id op, const void *args, 
   while (composites[op].ahead && composites[op].ahead(e)) {
   }
   if (composites[op].direct)
-    rc = composites[op].direct(e, args, result, error);
+    rc = audit_run_direct(e, op, args, result, error);
   else
     rc = read_call(e, op, args, result, error);
   gate_leave(e);
@@ -484,6 +504,7 @@ static bool runs_direct(enum op_id op) {
 enum ff_rc engine_call(struct engine *e, enum op_id op, const void *args, void *result,
                        struct ff_error *error) {
   memset(result, 0, op_infos[op].result_size);
+  if (e->router) return shards_call(e->router, op, args, result, error);
   TRY(gate_enter_stream(e, op, error));
   struct ff_memory *memory = NULL;
   void *moved = time_args(e, op, args, &memory);
@@ -509,13 +530,15 @@ void call_free_async(struct call *c) {
   wait_fini(c);
   values_free(*(struct ff_memory **)c->out);
   values_free(c->args_memory);
+  caller_release(c->caller);
   arena_fini(&c->arena);
   free(c);
 }
 
 /* True if the service thread has to run the call. Lock held. */
 static bool assign_deferred(struct engine *e, struct call *c) {
-  if (e->is_remote && call_pools_offer(e, c)) return false;
+  bool may_take_long = e->is_remote || (op_erases(c->op) && !e->options.manual);
+  if (may_take_long && call_pools_offer(e, c)) return false;
   list_push(&e->service.deferred, c);
   return true;
 }
@@ -531,7 +554,7 @@ void call_defer(struct engine *e, struct call *c) {
   if (for_service) service_wake(e);
 }
 
-void call_run_deferred(struct engine *e, struct call *c) {
+static void run_deferred(struct engine *e, struct call *c) {
   if (search_takes(e, c)) return;
   if (op_watches(c->op)) {
     wait_begin_look(e, c);
@@ -543,8 +566,10 @@ void call_run_deferred(struct engine *e, struct call *c) {
     call_defer(e, c);
     return;
   }
-  if (composites[c->op].direct)
-    c->rc = composites[c->op].direct(e, c->args, c->out, &c->error);
+  if (c->work)
+    c->work(c->user);
+  else if (composites[c->op].direct)
+    c->rc = audit_run_direct(e, c->op, c->args, c->out, &c->error);
   else
     c->rc = read_call(e, c->op, c->args, c->out, &c->error);
   pthread_mutex_lock(&e->lock);
@@ -552,11 +577,17 @@ void call_run_deferred(struct engine *e, struct call *c) {
   pthread_mutex_unlock(&e->lock);
 }
 
+void call_run_deferred(struct engine *e, struct call *c) {
+  const struct caller *previous = caller_swap(c->caller);
+  run_deferred(e, c);
+  caller_swap(previous);
+}
+
 static size_t align_up(size_t size) { return (size + 15) & ~(size_t)15; }
 
 /* One block: the call, its arguments, its result. */
-static struct call *call_new_async(const struct engine *e, enum op_id op, const void *args,
-                                   engine_done_fn *done, void *user) {
+struct call *call_new_async(const struct engine *e, enum op_id op, const void *args,
+                            engine_done_fn *done, void *user) {
   const struct op_info *info = &op_infos[op];
   size_t args_at = align_up(sizeof(struct call)), out_at = args_at + align_up(info->args_size);
   struct call *c = heap_zalloc(out_at + info->result_size);
@@ -566,6 +597,7 @@ static struct call *call_new_async(const struct engine *e, enum op_id op, const 
                                                       &c->args_memory);
   time_args_move(e, op, (char *)c + args_at);
   c->op = op;
+  c->caller = caller_retain(caller_current());
   c->done = done;
   c->user = user;
   c->error.retry_after_ms = -1;
@@ -590,11 +622,14 @@ static enum ff_rc submit_async(struct engine *e, struct call *c, struct ff_error
   return FF_OK;
 }
 
-enum ff_rc engine_call_async(struct engine *e, enum op_id op, const void *args,
-                             engine_done_fn *done, void *user, struct ff_error *error) {
-  TRY(gate_enter_stream(e, op, error));
-  struct call *c = call_new_async(e, op, args, done, user);
-  enum ff_rc rc = gate_enter_async(e, c, error);
+enum ff_rc call_start_async(struct engine *e, struct call *c, struct ff_error *error) {
+  enum op_id op = c->op;
+  enum ff_rc rc = gate_enter_stream(e, op, error);
+  if (rc != FF_OK) {
+    call_free_async(c);
+    return rc;
+  }
+  rc = gate_enter_async(e, c, error);
   if (rc == FF_OK) rc = submit_async(e, c, error);
   if (rc == FF_OK) return rc;
   gate_leave_async(e, c);
@@ -603,11 +638,18 @@ enum ff_rc engine_call_async(struct engine *e, enum op_id op, const void *args,
   return rc;
 }
 
+enum ff_rc engine_call_async(struct engine *e, enum op_id op, const void *args,
+                             engine_done_fn *done, void *user, struct ff_error *error) {
+  if (e->router) return shards_call_async(e->router, op, args, done, user, error);
+  return call_start_async(e, call_new_async(e, op, args, done, user), error);
+}
+
 /* ---- hand-driven ---- */
 
 bool engine_step(struct engine *e, int64_t now) {
   INVARIANT(e->options.manual);
   e->step_now = now;
+  if (e->router) return shards_step(e->router, now);
   struct batch *b = &e->slots.batches[0];
   if (b->loaded) {
     batch_end(b);

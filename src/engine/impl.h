@@ -15,8 +15,10 @@
 #include "engine/executor/queue.h"
 #include "engine/executor/slots.h"
 #include "engine/background/stats.h"
+#include "engine/composite/erase.h"
 #include "engine/composite/tasks.h"
 #include "engine/executor/waiters.h"
+#include "engine/shards/hooks.h"
 #include "op/execution/execution.h"
 
 #include <pthread.h>
@@ -211,15 +213,27 @@ struct engine {
   struct counts counts;
   struct sample sample;
   struct pending_stats stats;
+  _Atomic uint32_t erasures_running;
   _Atomic int64_t newest_run;        /* see op/run/order.h */
   _Atomic int64_t commits_end_until; /* engine_now, when the store is asked again (ping) */
   struct test_clock *clock;          /* NULL: there is none */
   struct search *search;
+  struct shards *router; /* set in the front of a sharded store, which borrows home's store */
+  struct shard *shard;   /* set in its members */
+  struct engine *viewed_home; /* set in its view (shards/view.h) */
 };
 
 /* ---- engine.c ---- */
 /* Gives the configuration the stored partition counts where it has none; the others must be equal. */
 enum ff_rc settle_partitions(struct engine *, bool compare, struct ff_error *) MUST_USE;
+/* The steps of engine_open. The engine has no threads before it starts. Close it after an error. */
+struct engine *engine_new(const struct engine_options *);
+enum ff_rc engine_boot(struct engine *, struct ff_str url, struct ff_error *) MUST_USE;
+enum ff_rc engine_start(struct engine *, struct ff_error *) MUST_USE;
+/* The steps of engine_call_async. An error frees the call. */
+struct call *call_new_async(const struct engine *, enum op_id, const void *args, engine_done_fn *,
+                            void *user);
+enum ff_rc call_start_async(struct engine *, struct call *, struct ff_error *) MUST_USE;
 int64_t engine_now(const struct engine *);
 void engine_log(const struct engine *, enum ff_log_level, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
@@ -342,6 +356,7 @@ enum ff_rc subscribe_begin(struct engine *, struct call *, struct ff_error *) MU
 enum ff_rc subscribe_look(struct engine *, struct call *, bool *over, struct ff_error *) MUST_USE;
 struct ff_str subscribe_position(const struct call *); /* a cursor */
 void subscribe_end(struct call *);
+void subscribe_note_skipped(struct engine *, const struct ff_error *why); /* a corrupt event */
 
 /* ---- scan.c ---- */
 enum scanner_id {
@@ -503,6 +518,7 @@ void time_args_move(const struct engine *, enum op_id, void *args);
 void time_result(const struct engine *, enum op_id, void *result);
 
 /* Direct composites (admin.c, doctor.c, retention.c). */
+enum { TRIM_BATCH_DEFAULT = 20 };
 enum ff_rc trim_retention_run(struct engine *, const void *args, void *result,
                               struct ff_error *) MUST_USE;
 enum ff_rc capabilities_run(struct engine *, const void *args, void *result,

@@ -33,6 +33,7 @@ struct held {
 
 struct test_clock {
   _Atomic int64_t now;
+  pthread_mutex_t duties; /* see test_clock_lock_duties; taken before engine.lock */
   pthread_mutex_t lock; /* guards the rest; taken behind engine.lock */
   _Atomic bool moving;
   int64_t target, began_us, wait_us;
@@ -75,6 +76,7 @@ enum ff_rc test_clock_open(struct engine *e, struct ff_str url, struct ff_error 
                        "cannot be combined with the clock_ms option; unset one of them");
   e->clock = heap_zalloc(sizeof *e->clock);
   pthread_mutex_init(&e->clock->lock, NULL);
+  pthread_mutex_init(&e->clock->duties, NULL);
   atomic_store(&e->clock->now, start == 1 ? clock_wall_ms() : start);
   e->options.open.clock_ms = read_clock;
   e->options.open.clock_user = e->clock;
@@ -82,8 +84,9 @@ enum ff_rc test_clock_open(struct engine *e, struct ff_str url, struct ff_error 
 }
 
 void test_clock_close(struct engine *e) {
-  if (!e->clock) return;
+  if (!e->clock || config_is_shard(&e->config)) return; /* a shard uses the clock of home */
   pthread_mutex_destroy(&e->clock->lock);
+  pthread_mutex_destroy(&e->clock->duties);
   free(e->clock->held);
   free(e->clock);
 }
@@ -197,6 +200,7 @@ static bool is_abandoned(const struct test_clock *c, const struct call *claim) {
 }
 
 static bool waits(const struct engine *e, uint64_t worker) {
+  if (e->shard) return shards_have_waiting_claim(e->shard, worker);
   const struct call *c = e->waiters.claims.first;
   while (c && (worker_hash(c->acquire.worker_instance_id) != worker || is_abandoned(e->clock, c)))
     c = c->next;
@@ -206,6 +210,7 @@ static bool waits(const struct engine *e, uint64_t worker) {
 /* Both locks held. */
 static bool somebody_comes(struct engine *e, struct test_clock *c) {
   if (!c->claimable || !c->wait_us) return false;
+  if (e->shard && shards_have_waiting_claim(e->shard, 0)) c->had_workers = true;
   if (e->waiters.claims.first || is_over(c->began_us, COME_US)) c->had_workers = true;
   if (!c->had_workers) return true;
   for (uint32_t i = 0; i < WORKERS; i++) {
@@ -228,7 +233,7 @@ static bool work_is_done(struct engine *e, struct test_clock *c) {
   bool done = !atomic_load(&e->queue.active_calls);
   pthread_mutex_lock(&c->lock);
   for (uint32_t i = 0; i < c->held_count && done; i++) done = may_pass(c, &c->held[i]);
-  done = done && !somebody_comes(e, c);
+  done = done && !somebody_comes(e, c) && !(e->shard && shards_are_busy(e->shard));
   pthread_mutex_unlock(&c->lock);
   pthread_mutex_unlock(&e->lock);
   return done;
@@ -258,6 +263,7 @@ static void renew(struct engine *e, struct test_clock *c, const struct held *hel
                               .lane_id = TEXT_LIT("default"), /* renew ignores these two */
                               .worker_instance_id = TEXT_LIT("")};
   handle_encode(&lease, e->config.backend, FF_handle_kind_fresh, &args.handle);
+  if (e->shard) e = shards_member(e, held->execution.partition % e->config.shard_count);
   bool renewed = run_step(e, OP_renew, &args, &result, NULL) == FF_OK;
   pthread_mutex_lock(&c->lock);
   struct held *h = held_find(c, held->execution);
@@ -268,7 +274,17 @@ static void renew(struct engine *e, struct test_clock *c, const struct held *hel
 
 /* ---- moving ---- */
 
-bool test_clock_moves(const struct engine *e) { return e->clock && atomic_load(&e->clock->moving); }
+bool test_clock_moves(const struct engine *e) {
+  return e->clock && !config_is_shard(&e->config) && atomic_load(&e->clock->moving);
+}
+
+void test_clock_lock_duties(struct engine *e) {
+  if (e->clock && config_is_shard(&e->config)) pthread_mutex_lock(&e->clock->duties);
+}
+
+void test_clock_unlock_duties(struct engine *e) {
+  if (e->clock && config_is_shard(&e->config)) pthread_mutex_unlock(&e->clock->duties);
+}
 
 static void arrive(struct engine *e, struct test_clock *c) {
   pthread_mutex_lock(&e->lock);
@@ -286,7 +302,12 @@ static bool move(struct engine *e, struct test_clock *c) {
   bool is_done = work_is_done(e, c); /* first, because the last work may make something due */
   int64_t now = c->now, left = duties_stop_ms(e, now), next = c->target;
   if (left <= 0) return true;
-  if (!is_done) return false;
+  for (uint32_t i = 0; i < e->config.shard_count; i++) {
+    int64_t shard_left = duties_stop_ms(shards_member(e, i), now);
+    if (shard_left <= 0 || now == c->target) duties_wake(shards_member(e, i));
+    if (shard_left < left) left = shard_left;
+  }
+  if (!is_done || left <= 0) return false;
   if (now == c->target) {
     arrive(e, c);
     return false;
@@ -306,8 +327,13 @@ void test_clock_stopped(struct engine *e, int64_t now) {
 }
 
 void test_clock_go_on(struct engine *e) {
-  for (int i = 0; i < MOVES && test_clock_moves(e) && move(e, e->clock); i++)
+  for (int i = 0; i < MOVES && test_clock_moves(e); i++) {
+    pthread_mutex_lock(&e->clock->duties);
+    bool has_duties = move(e, e->clock);
+    pthread_mutex_unlock(&e->clock->duties);
+    if (!has_duties) return;
     (void)duties_run(e, store_now(e));
+  }
 }
 
 /* ---- advance_clock ---- */

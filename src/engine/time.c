@@ -20,7 +20,7 @@ int64_t store_now(const struct engine *e) {
 }
 
 int64_t store_clock_ahead(const struct engine *e) {
-  const struct store_time *t = &e->store->time;
+  const struct store_time *t = &(e->viewed_home ? e->viewed_home : e)->store->time;
   return t->given ? 0 : store_time_ahead(t);
 }
 

@@ -17,7 +17,7 @@ struct ff_count_next_result {
   struct ff_str note;
 };
 FF_OPERATION(count_next, .summary = "Counts in what the next format adds", .class = "write",
-             .scopes = "work", .required = "execution_id");
+             .scopes = "work", .required = "execution_id", .route = "run");
 
 struct ff_count_indexed_args {
   uint32_t size;
@@ -28,7 +28,7 @@ struct ff_count_indexed_result {
   uint32_t count;
 };
 FF_OPERATION(count_indexed, .summary = "Counts the runs of a queue with the next format's index",
-             .class = "read", .scopes = "read", .required = "lane_id");
+             .class = "read", .scopes = "read", .required = "lane_id", .route = "all");
 
 #endif
 #endif

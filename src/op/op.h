@@ -9,9 +9,13 @@
 #define OP_OP_H
 
 #include "flowfabric/flowfabric.h"
+#include "op/audit/steps.h"
+#include "op/erase/steps.h"
 #include "op/execution/idempotency.h"
 #include "op/next.h"
+#include "op/permit/steps.h"
 #include "op/publish/steps.h"
+#include "op/shard/steps.h"
 #include "op/stats/steps.h"
 #include "op/steps.def"
 #include "op/tx.h"
@@ -59,6 +63,11 @@ struct op_info {
 };
 extern const struct op_info op_infos[OP_ALL_COUNT];
 
+/* These operations read a whole SQLite file, which can take minutes. */
+static inline bool op_erases(enum op_id op) {
+  return op == OP_erase_run || op == OP_erase_subject || op == OP_finish_erasures;
+}
+
 /* How long a public operation asks to wait for something to happen; 0: it does not. */
 int64_t op_wait_ms(enum op_id op, const void *args);
 
@@ -75,6 +84,7 @@ struct acquire_args {
   struct ff_strs kinds; /* also what was submitted for these without a lane */
   bool batches; /* a batch counts as one towards max, so there may be up to 1,000 tasks; up to 10,000 lanes and kinds */
   bool invocations; /* return `invocations` instead of `kept` */
+  bool only_repeats; /* claim nothing new, but return what this request ID has already claimed */
 };
 struct acquire_result {
   struct ff_memory *memory;

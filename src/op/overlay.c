@@ -208,6 +208,8 @@ void overlay_declare(struct overlay *o, const struct op_code *code, const void *
   if (code->declare) code->declare(&d, args, prep);
 }
 
+const struct op_config *declare_config(const struct declare *d) { return d->overlay->config; }
+
 void declare_get(struct declare *d, enum record_kind kind, const void *key) {
   overlay_want(d->overlay, overlay_slot(d->overlay, kind, key));
 }

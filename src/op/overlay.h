@@ -8,6 +8,7 @@
 #ifndef OP_OVERLAY_H
 #define OP_OVERLAY_H
 
+#include "base/caller.h"
 #include "op/op.h"
 #include "op/stats/stats.h"
 #include "record/access.h"
@@ -48,6 +49,8 @@ struct overlay_run {
   const struct op_code *code;
   const void *args, *prep;
   void *result;
+  const struct caller *caller;
+  enum op_id op;     /* selects the rule for a limited caller */
   uint64_t seed;     /* the same for every run of this call */
   uint32_t sequence; /* orders what is minted within a ms */
   uint32_t company;  /* operations of the batch that are to run, this one included */
@@ -55,6 +58,7 @@ struct overlay_run {
   bool contended; /* it has lost a race, or loads without end */
   bool hurried;   /* it has few loads left */
   bool dry; /* only finds out what it reads: nothing is taken over, the answer is FF_MISS */
+  const struct audit_action *audit; /* recorded if the operation writes; NULL = not audited */
 };
 enum ff_rc overlay_run(struct overlay *, const struct overlay_run *, uint32_t result_size,
                        bool *wrote, struct ff_error *);

@@ -4,18 +4,23 @@
  * In debug builds (FF_DEBUG_PURITY) every operation runs twice and the write sets are compared:
  * "pure", made executable.
  */
+#include "op/access/access.h"
 #include "op/answers.h"
+#include "op/audit/audit.h"
 #include "op/claim/set_keep.h"
 #include "op/contention.h"
 #include "op/flow/flow.h"
 #include "op/overlay_impl.h"
 #include "op/packed_steps.h"
 #include "op/run/no_history.h"
+#include "op/shard/definitions.h"
 #include "op/limit/queue.h"
 #include "op/limit/step_slots.h"
 #include "op/budget/quota.h"
 #include "op/publish/listener.h"
 #include "op/publish/subject.h"
+#include "op/permit/notices.h"
+#include "op/permit/quota_permits.h"
 
 int64_t tx_now(const struct tx *tx) { return tx->overlay->time.now; }
 int64_t tx_clock(const struct tx *tx, int64_t time) {
@@ -29,6 +34,7 @@ int64_t tx_stood_still_ms(const struct tx *tx, int64_t *awake_from) {
   return tx->overlay->time.still_ms;
 }
 const struct op_config *tx_config(const struct tx *tx) { return tx->overlay->config; }
+const struct caller *tx_caller(const struct tx *tx) { return tx->run->caller; }
 int64_t tx_newest_event(const struct tx *tx) { return tx->newest_event; }
 int tx_format(const struct tx *tx) { return tx->format ? tx->format : RECORD_FORMAT; }
 int config_format(const struct op_config *config) {
@@ -75,6 +81,12 @@ struct uuid tx_mint_uuid(struct tx *tx) {
 
 /* ---- reads ---- */
 
+/* A run that is being erased is absent for every read. Writes see it, because its ID is still taken. */
+static inline bool is_hidden(const struct tx *tx, const struct slot *s) {
+  return tx->run->read_only && s->kind == RECORD_KIND_execution && s->current &&
+         ((const struct execution *)s->current)->erasing;
+}
+
 enum ff_rc tx_get(struct tx *tx, enum record_kind kind, const void *key, const void **out) {
   struct slot *s = overlay_slot(tx->overlay, kind, key);
   *out = NULL;
@@ -84,6 +96,7 @@ enum ff_rc tx_get(struct tx *tx, enum record_kind kind, const void *key, const v
     tx->unreadable = s->unreadable;
     return FF_UNREADABLE;
   }
+  if (is_hidden(tx, s)) return FF_OK;
   *out = s->how == STAGED_NONE ? s->current : s->how == STAGED_DELETE ? NULL : s->staged;
   return FF_OK;
 }
@@ -128,7 +141,7 @@ const void *tx_scan_next_loaded(struct tx_scan *scan) {
     bool live = e->slot->current == e->record;
     if (!live && scan->position == r->first_live) r->first_live++;
     scan->position++;
-    if (!live || e->slot->how != STAGED_NONE) continue;
+    if (!live || e->slot->how != STAGED_NONE || is_hidden(scan->tx, e->slot)) continue;
     scan->served++;
     return e->record;
   }
@@ -356,6 +369,19 @@ static enum ff_rc give_slot_back(struct tx *tx, const struct execution *before,
   return quota_follow(tx, before);
 }
 
+/* On a sharded store, other members must learn of changes to budgets and to the slots of quotas. */
+static enum ff_rc follow_permits(struct tx *tx) {
+  enum ff_rc worst = FF_OK;
+  for (uint32_t i = 0; i < tx->staged.count; i++) {
+    const struct slot *s = tx->staged.items[i];
+    if (s->kind == RECORD_KIND_budget && config_is_home(tx_config(tx)))
+      if (notice_follow_budget(tx, s->current, s->staged) == FF_MISS) worst = FF_MISS;
+    if (s->kind == RECORD_KIND_quota && config_is_shard(tx_config(tx)))
+      if (quota_permits_follow(tx, s->current, s->staged) == FF_MISS) worst = FF_MISS;
+  }
+  return worst;
+}
+
 /* What its change means for the quota, the limits and the requirement set of each execution, also of those that a quota
  * lets go meanwhile. What cannot be read must not keep work from ending. */
 static enum ff_rc follow_executions(struct tx *tx) {
@@ -378,7 +404,7 @@ static enum ff_rc follow_executions(struct tx *tx) {
     if (after && after->required_capabilities.len)
       if (set_follow(tx, before, after) == FF_MISS) worst = FF_MISS;
   }
-  return worst;
+  return tx_config(tx)->shard_count && follow_permits(tx) == FF_MISS ? FF_MISS : worst;
 }
 
 static enum ff_rc run_once(struct tx *tx, void *result, uint32_t result_size, struct ff_error *e) {
@@ -390,8 +416,13 @@ static enum ff_rc run_once(struct tx *tx, void *result, uint32_t result_size, st
   tx->unreadable = NULL;
   tx->graph = NULL;
   memset(result, 0, result_size);
+  enum ff_rc allowed = caller_is_limited(tx->run->caller) ? access_apply_rule(tx, e) : FF_OK;
+  if (allowed != FF_OK && allowed != FF_MISS) return allowed;
   enum ff_rc rc = tx->run->code->run(tx, tx->run->args, tx->run->prep, result, e);
+  if (allowed == FF_MISS) return FF_MISS; /* it ran only to load its records in the same round */
+  if (rc == FF_OK && tx->run->audit) rc = audit_record(tx, tx->run->audit, result);
   bool stands = rc == FF_OK || (rc != FF_MISS && tx->commit_on_error);
+  if (stands && tx_config(tx) && config_is_home(tx_config(tx))) TRY(definitions_stamp(tx));
   return stands && follow_executions(tx) == FF_MISS ? FF_MISS : rc;
 }
 

@@ -38,12 +38,34 @@ struct op_config {
   int64_t failed_retention_ms;   /* of failed and expired ones; 0 = retention_ms */
   int64_t auto_reclaim_delay_ms; /* INT64_MAX = off (5,000) */
   bool lease_renewed_events;     /* FF_LEASE_RENEWED_EVENTS */
+  bool audits_submissions;       /* FF_AUDIT=all */
+  bool audit_is_off;             /* FF_AUDIT_RETENTION_MS=0 */
+  int64_t audit_retention_ms;    /* 0 = as saved in the store (op/audit/retention.c) */
   uint32_t cascade_steps;        /* of one transaction, 16..4,096 (256) */
   bool rivals; /* others write at the same time: who rests on a row that he has read writes it */
   const _Atomic int *raised_format; /* points to the store's trait; NULL means RECORD_FORMAT */
   /* The position of the newest published event. NULL if other engines can publish too. */
   _Atomic int64_t *newest_event;
+  /* Of a sharded store, and otherwise 0. The index of home is shard_count. */
+  uint32_t shard_count, shard_index;
 };
+
+static inline bool config_is_shard(const struct op_config *c) {
+  return c->shard_index < c->shard_count;
+}
+static inline bool config_is_home(const struct op_config *c) {
+  return c->shard_count && c->shard_index == c->shard_count;
+}
+/* Whether the runs of that partition are in this store. */
+static inline bool config_owns(const struct op_config *c, uint16_t partition) {
+  return !c->shard_count || partition % c->shard_count == c->shard_index;
+}
+/* The partition itself, or in a shard a nearby one that the shard owns. */
+static inline uint16_t config_own_partition(const struct op_config *c, uint16_t partition) {
+  if (!config_is_shard(c)) return partition;
+  uint32_t own = partition - partition % c->shard_count + c->shard_index;
+  return (uint16_t)(own < c->flow_partitions ? own : c->shard_index);
+}
 
 #define RETENTION_DEFAULT_MS INT64_C(86400000)
 #define FAILED_RETENTION_DEFAULT_MS (14 * RETENTION_DEFAULT_MS)
@@ -170,6 +192,7 @@ const void *tx_next_staged(const struct tx *, enum record_kind, uint32_t *positi
 
 /* ---- declaring: what can be read off the arguments, loaded before the first run ---- */
 struct declare;
+const struct op_config *declare_config(const struct declare *);
 void declare_get(struct declare *, enum record_kind, const void *key);
 /* For a row that usually doesn't exist. Some stores then check that in the commit instead of loading it. */
 void declare_get_absent(struct declare *, enum record_kind, const void *key);
@@ -225,7 +248,9 @@ TX_KIND(step_result)
 TX_KIND(mail)
 TX_KIND(exposed_value)
 TX_KIND(inbound_request)
+TX_KIND(audit_entry)
 TX_KIND(sent_key)
+TX_KIND(erasure)
 TX_KIND(restart)
 TX_KIND(schedule)
 TX_KIND(kind_key)
@@ -258,6 +283,7 @@ TX_KIND(quota_admission)
 TX_KIND(published_event)
 TX_KIND(event_topic)
 TX_KIND(event_delivery)
+TX_KIND(event_relay)
 TX_KIND(event_receipt)
 TX_KIND(event_listener)
 TX_KIND(subject_run)

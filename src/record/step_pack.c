@@ -69,7 +69,7 @@ struct ff_str step_pack_encode(const struct step_pack *pack, struct arena *arena
   buffer_init(&out);
   for (uint32_t i = 0; fits && i < pack->count; i++) {
     buffer_append_char(&out, i ? ',' : '[');
-    fits = append_step(&out, pack->steps[i]) && out.len < STEP_PACK_MAX_BYTES;
+    fits = append_step(&out, pack->steps[pack->count - 1 - i]) && out.len < STEP_PACK_MAX_BYTES;
   }
   buffer_append_char(&out, ']');
   struct ff_str text = fits ? arena_text(arena, buffer_text(&out)) : (struct ff_str){0};
@@ -106,10 +106,10 @@ static bool read_steps(const struct execution *x, struct arena *arena, struct st
     if (!read_item(array, &item)) return false;
     struct step *s = arena_alloc(arena, sizeof *s);
     expand(&item, x->partition, x->id, s);
-    out->steps[out->count] = s;
-    for (uint32_t i = 0; i < out->count; i++)
-      if (compare_keys(&out->steps[i], &out->steps[out->count]) == 0) return false;
-    out->count++;
+    size_t at = list->count - ++out->count;
+    out->steps[at] = s;
+    for (size_t i = at + 1; i < list->count; i++)
+      if (compare_keys(&out->steps[i], &out->steps[at]) == 0) return false;
   }
   return true;
 }

@@ -87,6 +87,7 @@
 #define F_mail(type, name, flags, words) POSITION(mail, name),
 #define F_exposed_value(type, name, flags, words) POSITION(exposed_value, name),
 #define F_inbound_request(type, name, flags, words) POSITION(inbound_request, name),
+#define F_audit_entry(type, name, flags, words) POSITION(audit_entry, name),
 #define F_sent_key(type, name, flags, words) POSITION(sent_key, name),
 #define F_step_output(type, name, flags, words) POSITION(step_output, name),
 #define F_step_log(type, name, flags, words) POSITION(step_log, name),
@@ -111,8 +112,10 @@
 #define F_published_event(type, name, flags, words) POSITION(published_event, name),
 #define F_event_topic(type, name, flags, words) POSITION(event_topic, name),
 #define F_event_delivery(type, name, flags, words) POSITION(event_delivery, name),
+#define F_event_relay(type, name, flags, words) POSITION(event_relay, name),
 #define F_event_receipt(type, name, flags, words) POSITION(event_receipt, name),
 #define F_event_listener(type, name, flags, words) POSITION(event_listener, name),
+#define F_erasure(type, name, flags, words) POSITION(erasure, name),
 #define F_subject_run(type, name, flags, words) POSITION(subject_run, name),
 #define F_event_subscription(type, name, flags, words) POSITION(event_subscription, name),
 #define F_kind_key(type, name, flags, words) POSITION(kind_key, name),
@@ -158,6 +161,7 @@ RECORD_KINDS(X)
 #define R_mail(...) ROW(mail, __VA_ARGS__)
 #define R_exposed_value(...) ROW(exposed_value, __VA_ARGS__)
 #define R_inbound_request(...) ROW(inbound_request, __VA_ARGS__)
+#define R_audit_entry(...) ROW(audit_entry, __VA_ARGS__)
 #define R_sent_key(...) ROW(sent_key, __VA_ARGS__)
 #define R_step_output(...) ROW(step_output, __VA_ARGS__)
 #define R_step_log(...) ROW(step_log, __VA_ARGS__)
@@ -182,8 +186,10 @@ RECORD_KINDS(X)
 #define R_published_event(...) ROW(published_event, __VA_ARGS__)
 #define R_event_topic(...) ROW(event_topic, __VA_ARGS__)
 #define R_event_delivery(...) ROW(event_delivery, __VA_ARGS__)
+#define R_event_relay(...) ROW(event_relay, __VA_ARGS__)
 #define R_event_receipt(...) ROW(event_receipt, __VA_ARGS__)
 #define R_event_listener(...) ROW(event_listener, __VA_ARGS__)
+#define R_erasure(...) ROW(erasure, __VA_ARGS__)
 #define R_subject_run(...) ROW(subject_run, __VA_ARGS__)
 #define R_event_subscription(...) ROW(event_subscription, __VA_ARGS__)
 #define R_kind_key(...) ROW(kind_key, __VA_ARGS__)

@@ -25,3 +25,17 @@ bool server_address(const char *text, struct server_options *o) {
   snprintf(host, sizeof host, "%.*s", (int)(len - 2u * brackets), text + brackets);
   return resolve(host, colon + 1, o);
 }
+
+bool origin_is_valid(const char *o) {
+  static const char host[] = "abcdefghijklmnopqrstuvwxyz0123456789.-_[]:";
+  bool secure = strncmp(o, "https://", 8) == 0;
+  uint64_t port;
+  if (!secure && strncmp(o, "http://", 7) != 0) return false;
+  o += secure ? 8 : 7;
+  const char *colon = strrchr(o, ':'), *bracket = strrchr(o, ']');
+  if (colon == o || !*o || o[strspn(o, host)] || (*o == '[') != (bracket != NULL)) return false;
+  if (!colon || colon < bracket) return true;
+  if (!bracket && strchr(o, ':') != colon) return false;
+  return parse_u64(ff_text(colon + 1), &port) && port >= 1 && port <= 65535 &&
+         port != (secure ? 443 : 80);
+}

@@ -3,7 +3,7 @@
  */
 #include "base/json/json.h"
 #include "flowfabric/schedule.h"
-#include "flowfabric/signal.h"
+#include "server/audit_log.h"
 #include "server/endpoint.h"
 
 #include <inttypes.h>
@@ -36,6 +36,7 @@ static void count_request(const struct connection *c, int status) {
 static void log_request(struct connection *c, int status) {
   const struct log *log = c->loop->server->options.log;
   const struct request *r = &c->request;
+  audit_log_response(c, status);
   if (r->route == ROUTE_METRICS) return;
   trace_end(c, status);
   count_request(c, status);
@@ -186,35 +187,6 @@ void answer_bad_argument(struct connection *c, const struct ff_error *e) {
   answer_begin(c, 400, buffer_text(body), "");
 }
 
-/* M-40: which kid, on how many partitions; never its secret. */
-static void audit_rotation(const struct connection *c, const struct ff_rotation *r) {
-  char rotated[16], failed[16], duration[24];
-  bool fine = r->error.rc == FF_OK;
-  snprintf(rotated, sizeof rotated, "%u", fine ? r->partition_count : 0);
-  snprintf(failed, sizeof failed, "%u", fine ? 0 : r->partition_count);
-  snprintf(duration, sizeof duration, "%" PRId64,
-           (clock_monotonic_us() - c->request.started_us) / 1000);
-  struct log_field fields[] = {{"peer", ff_text(c->peer)},   {"request_id", ff_text(c->request.id)},
-                               {"new_kid", r->new_kid},      {"rotated", ff_text(rotated)},
-                               {"failed", ff_text(failed)},  {"duration_ms", ff_text(duration)}};
-  log_write(c->loop->server->options.log, FF_LOG_INFO, "audit",
-            fine ? "waitpoint_hmac_rotation_complete" : "waitpoint_hmac_rotation_failed", fields,
-            ARRAY_LEN(fields));
-}
-
-/* M-40 */
-static void audit(const struct connection *c, const struct exchange *x) {
-  const struct log *log = c->loop->server->options.log;
-  const struct ff_rotate_waitpoint_hmac_secret_all_result *r = (const void *)x->result;
-  bool rotates = strcmp(x->op->name, "rotate_waitpoint_hmac_secret_all") == 0;
-  struct log_field fields[] = {{"peer", ff_text(c->peer)},
-                               {"request_id", ff_text(c->request.id)},
-                               {x->subject, ff_text(x->subject_id)}};
-  if (x->rc != FF_OK || !x->is_audited) return;
-  for (size_t i = 0; rotates && i < r->entries.count; i++) audit_rotation(c, &r->entries.items[i]);
-  if (!rotates) log_write(log, FF_LOG_INFO, "audit", x->op->name, fields, x->subject ? 3 : 2);
-}
-
 /* `schema_upgrade`: it waits for the word; `schema_too_new`: it is beyond this program. */
 const char *answer_reason(const struct ff_error *e) {
   const char *waits_for = ff_error_context_get(e, "waits_for");
@@ -274,7 +246,9 @@ static void tell_commit(struct connection *c, struct ff_read_config_result *r) {
 
 void answer_hide(const struct connection *c, const struct exchange *x) {
   unsigned sees = access_of(x->op).sees;
-  if (sees && !(c->request.scopes & sees)) wire_hide_credentials(x->op->result, (void *)x->result);
+  char text[80];
+  if (sees && c->request.caller && request_lacks(c, sees, text, sizeof text))
+    wire_hide_credentials(x->op->result, (void *)x->result);
 }
 
 bool answer_prepare_result(struct connection *c, const struct exchange *x) {
@@ -291,7 +265,6 @@ void answer_result(struct connection *c, struct exchange *x) {
     return;
   }
   if (c->request.endpoint) {
-    audit(c, x);
     if (x->rc == FF_OK) c->request.endpoint->answered(c, x);
     else c->request.endpoint->failed(c, &x->error);
     return;
@@ -300,7 +273,6 @@ void answer_result(struct connection *c, struct exchange *x) {
     answer_metrics(c); /* also when the engine tells nothing any more */
     return;
   }
-  audit(c, x);
   if (c->run) {
     if (x->rc == FF_OK) runs_answered(c, x);
     else runs_failed(c, &x->error);

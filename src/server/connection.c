@@ -7,6 +7,7 @@
 #include "op/values.h"
 #include "base/os/memory.h"
 #include "base/os/poller.h"
+#include "server/audit_log.h"
 #include "server/endpoint.h"
 
 #include <stdlib.h>
@@ -81,6 +82,7 @@ static void destroy(struct connection *c) {
   events_close(c);
   runs_close(c);
   endpoint_state_free(c);
+  caller_release(c->request.caller);
   buffer_fini(&c->body);
   buffer_fini(&c->target);
   buffer_fini(&c->out);
@@ -123,7 +125,9 @@ static bool has_to_wait(struct connection *c, long n) {
 }
 
 static void reset_request(struct connection *c) {
+  caller_release(c->request.caller);
   memset(&c->request, 0, sizeof c->request);
+  c->request.caller = &caller_anonymous;
   c->request.started_us = clock_monotonic_us();
   c->in_seen = 0;
 }
@@ -254,7 +258,8 @@ static void give_back_input(struct connection *c) {
 
 static void whole_body(struct connection *c, struct ff_str body) {
   c->deadline_ms = 0;
-  request_run(c, body);
+  if (c->request.credential.state == CREDENTIAL_VALID) request_run(c, body);
+  else identity_end_request(c);
   if (body.len <= LOOP_KEEP) {
     arena_reset(&c->loop->arena);
     return;
@@ -427,10 +432,17 @@ void connection_answered(struct connection *c, struct exchange *x) {
   c->exchange = NULL;
   if (!c->stream) pool_leave(c);
   trace_call(c, x, x->error.code);
+  audit_log_end_call(c, x, x->rc == FF_OK ? NULL : &x->error);
   if (c->channel.fd < 0) {
     if (c->request.endpoint && c->request.endpoint->abandoned) c->request.endpoint->abandoned(c, x);
     trace_end(c, 0);
     connection_close(c);
+    return;
+  }
+  if (c->request.credential.state != CREDENTIAL_VALID && (c->request.waits || c->stream)) {
+    if (c->request.endpoint && c->request.endpoint->abandoned) c->request.endpoint->abandoned(c, x);
+    identity_end_request(c);
+    connection_advance(c);
     return;
   }
   size_t size = x->rc == FF_OK && x->result->memory ? os_allocation_size(x->result->memory) : 0;

@@ -27,6 +27,8 @@ static const struct endpoint *find_path(struct ff_str path) {
   } else if (path.len >= sizeof publish - 1 && memcmp(path.ptr, publish, sizeof publish - 1) == 0) {
     for (const struct endpoint *e = published_endpoints; e->path; e++)
       if (route_matches(e->path, path)) return e;
+  } else if (text_equal_c(path, audit_endpoints[0].path)) {
+    return audit_endpoints;
   }
   return NULL;
 }

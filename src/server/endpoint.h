@@ -26,7 +26,7 @@ struct endpoint {
 
 /* Each list ends with an endpoint without a path. */
 extern const struct endpoint worker_endpoints[], run_stream_endpoints[], task_endpoints[];
-extern const struct endpoint published_endpoints[];
+extern const struct endpoint published_endpoints[], audit_endpoints[];
 
 /* False if no endpoint has this path. Otherwise it fills in the request, or only `allow` if the
  * method is wrong. */

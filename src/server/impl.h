@@ -8,6 +8,7 @@
 #define SERVER_IMPL_H
 
 #include "base/net/channel.h"
+#include "server/access/identity.h"
 #include "server/server.h"
 #include "server/spans.h"
 #include "wire/http.h"
@@ -30,9 +31,7 @@ struct exchange {
   struct connection *connection; /* NULL: it has been answered without */
   const struct ff_operation *op;
   int64_t from_us, to_us; /* in the engine; of a request that is traced */
-  bool is_audited;
-  const char *subject;    /* the argument that names whom an audited call is about; NULL: none */
-  char subject_id[72];
+  struct audited_call *audit; /* audit_log.h; NULL: the call is not audited */
   enum ff_rc rc;
   struct ff_error error;
   union {
@@ -48,6 +47,7 @@ enum route_kind {
   ROUTE_METRICS,
   ROUTE_OPENAPI,
   ROUTE_TOKEN,
+  ROUTE_WHOAMI,
   ROUTE_CONSOLE, /* a file of it, or without one the way to a page */
   ROUTE_PRIVATE_CONSOLE, /* POST /v1/console */
   ROUTE_OPERATION, /* POST /v1/ops/… */
@@ -77,8 +77,11 @@ struct request {
   char origin[256]; /* Access-Control-Allow-Origin, "" for none */
   bool head_only, keep_alive, takes_body;
   bool accepts_text; /* /v1/changes: Accept is text/plain */
+  bool has_audit_line;
   bool by_token; /* nobody has shown a bearer token: the waitpoint token must do */
   unsigned scopes;
+  const struct caller *caller; /* holds a reference; NULL only if authentication is off */
+  struct credential credential;
   size_t body_max;
   bool waits;    /* its call may wait for something to happen */
   int64_t started_us;
@@ -149,6 +152,7 @@ struct loop {
   int64_t date_s, now_ms;
   int64_t tick_ms; /* when it looks at deadlines next, at the latest */
   uint64_t id_seed;
+  struct access_policy *policy; /* holds a reference; NULL without an access file */
 };
 
 struct metrics;
@@ -176,6 +180,8 @@ struct server {
   size_t octets_max, space_max, memory_max; /* the last two: what the process may have, 0 = there is no limit */
   _Atomic int64_t looked_ms;
   _Atomic bool is_short;
+  _Atomic uint32_t denials; /* in the current window (audit_log.c) */
+  _Atomic int64_t denials_since_ms;
   _Atomic uint32_t late;      /* exchanges whose connection has been answered without */
   _Atomic int64_t asked_ms;   /* when a request came last */
   _Atomic bool leaving, draining, stopping; /* one after the other */
@@ -303,8 +309,6 @@ struct ff_str console_strip_base(const struct server_options *, struct ff_str ta
 void console_answer(struct connection *);
 
 /* ---- request.c ---- */
-/* What keeps the asker from what asks for these scopes; NULL: nothing does. */
-const char *request_lacks(const struct connection *, unsigned asks, char *text, size_t size);
 /* A fresh X-Request-Id. */
 void request_mint_id(struct loop *, char *out);
 /* Calls the operation of the request; when the engine does not take it, answers. */

@@ -16,8 +16,24 @@
 #define LOOK_MS 1000
 #define SILENCE_MS 5000 /* a window that hears nothing for much longer knows that the server is gone */
 #define MINUTE_MS 60000
+#define VIEW_IDLE_MS 600000
+
+/* What all callers with the same limits see. Only the thread frees a view. */
+struct view {
+  struct view *next;
+  int64_t used_ms;
+  int64_t looked_ms;     /* 0: never */
+  bool has_failed;       /* that look included `attention.failed` */
+  struct buffer text;    /* as /v1/overview answers it */
+  uint64_t look;         /* overview.changes at its latest change */
+  struct ff_error error; /* of the last look, when it failed */
+  /* the thread's */
+  struct overview_parts parts;
+  uint64_t hash; /* of the text without ages */
+};
 
 struct waiter {
+  struct view *view;
   struct exchange *exchange;
   uint64_t seen;    /* the look it has been told of; 0: none */
   int64_t until_ms; /* then it is told that nothing has changed */
@@ -32,18 +48,42 @@ struct overview {
   struct waiter *waiters;
   size_t waiting, room;
   bool stopping, released; /* released: nobody waits any more */
-  int64_t looked_ms;       /* 0: never */
-  bool has_failed;         /* that look included `attention.failed` */
-  struct buffer text;      /* as /v1/overview answers it */
-  uint64_t look;           /* counts those that found something else */
-  struct ff_error error;   /* of the last look, when it failed */
-  /* the thread's */
-  struct overview_parts parts;
-  struct lane_curves curves;
-  uint64_t hash; /* of the text without ages */
+  struct view *views;
+  uint64_t changes;          /* looks of any view that found something new */
+  struct lane_curves curves; /* the thread's */
 };
 
 static int64_t now_ms(void) { return clock_monotonic_us() / 1000; }
+
+/* ---- views; the lock is held ---- */
+
+static struct view *view_of(struct overview *o, const struct caller *caller) {
+  struct view *v = o->views;
+  while (v && !callers_have_same_limits(v->parts.caller, caller)) v = v->next;
+  if (!v) {
+    v = heap_zalloc(sizeof *v);
+    parts_init(&v->parts, &o->server->options.backend);
+    if (caller_is_limited(caller)) v->parts.caller = caller_retain(caller);
+    v->next = o->views;
+    o->views = v;
+  }
+  v->used_ms = now_ms();
+  return v;
+}
+
+static void free_views(struct overview *o, int64_t unused_since_ms) {
+  for (struct view **link = &o->views, *v; (v = *link);) {
+    if (v->used_ms > unused_since_ms) {
+      link = &v->next;
+      continue;
+    }
+    *link = v->next;
+    caller_release(v->parts.caller);
+    parts_fini(&v->parts);
+    buffer_fini(&v->text);
+    free(v);
+  }
+}
 
 /* ---- looking ---- */
 
@@ -53,8 +93,8 @@ static void put_list(struct buffer *out, const char *name, const struct buffer *
   buffer_append_char(out, ']');
 }
 
-static void write_text(const struct overview *o, bool ages, struct buffer *out) {
-  const struct overview_parts *p = &o->parts;
+static void write_text(const struct overview *o, const struct overview_parts *p, bool ages,
+                       struct buffer *out) {
   struct buffer lanes, without;
   buffer_init(&lanes);
   buffer_init(&without);
@@ -82,26 +122,28 @@ static void write_text(const struct overview *o, bool ages, struct buffer *out) 
 }
 
 /* Ages grow by themselves: they are no change. */
-static void look(struct overview *o, bool with_failed) {
+static void look(struct overview *o, struct view *v, bool with_failed) {
   struct buffer text;
-  bool fine = parts_read(&o->parts, clock_wall_ms(), with_failed);
+  caller_swap(v->parts.caller);
+  bool fine = parts_read(&v->parts, clock_wall_ms(), with_failed);
+  caller_swap(NULL);
   buffer_init(&text);
-  write_text(o, false, &text);
+  write_text(o, &v->parts, false, &text);
   uint64_t hash = hash_fnv1a64(text.ptr, text.len);
   buffer_clear(&text);
-  write_text(o, true, &text);
+  write_text(o, &v->parts, true, &text);
   pthread_mutex_lock(&o->lock);
-  o->looked_ms = now_ms();
-  o->has_failed = with_failed;
-  bool was_fine = o->error.rc == FF_OK;
-  o->error = fine ? (struct ff_error){0} : o->parts.error;
-  bool changed = !o->look || fine != was_fine || (fine && hash != o->hash);
-  if (changed) o->look++;
+  v->looked_ms = now_ms();
+  v->has_failed = with_failed;
+  bool was_fine = v->error.rc == FF_OK;
+  v->error = fine ? (struct ff_error){0} : v->parts.error;
+  bool changed = !v->look || fine != was_fine || (fine && hash != v->hash);
+  if (changed) v->look = ++o->changes;
   if (fine) {
-    struct buffer former = o->text;
-    o->text = text;
+    struct buffer former = v->text;
+    v->text = text;
     text = former;
-    o->hash = hash;
+    v->hash = hash;
   }
   pthread_mutex_unlock(&o->lock);
   buffer_fini(&text);
@@ -111,20 +153,36 @@ static void look(struct overview *o, bool with_failed) {
 
 /* Gives those back that have something to hear, or have waited long enough. */
 static void publish(struct overview *o, int64_t now) {
-  bool fresh = o->looked_ms && now - o->looked_ms < LOOK_MS;
   size_t left = 0;
   for (size_t i = 0; i < o->waiting; i++) {
     struct waiter *w = &o->waiters[i];
-    bool new = fresh && w->seen != o->look && (o->has_failed || !w->wants_failed);
+    struct view *v = w->view;
+    v->used_ms = now;
+    bool fresh = v->looked_ms && now - v->looked_ms < LOOK_MS;
+    bool new = fresh && w->seen != v->look && (v->has_failed || !w->wants_failed);
     if (new || now >= w->until_ms || o->released) loop_give_back(w->exchange->loop, w->exchange);
     else o->waiters[left++] = *w;
   }
   o->waiting = left;
 }
 
+static int64_t due_ms(const struct waiter *w) {
+  const struct view *v = w->view;
+  return !v->looked_ms || (w->wants_failed && !v->has_failed) ? 0 : v->looked_ms + LOOK_MS;
+}
+
+/* The waiter whose view has to be read first, or NULL. */
+static const struct waiter *next_due(const struct overview *o) {
+  const struct waiter *first = NULL;
+  for (size_t i = 0; i < o->waiting; i++)
+    if (!first || due_ms(&o->waiters[i]) < due_ms(first)) first = &o->waiters[i];
+  return first;
+}
+
 static int64_t sleep_ms(const struct overview *o, int64_t now) {
-  int64_t minute = MINUTE_MS - now % MINUTE_MS, next = o->looked_ms + LOOK_MS - now;
-  if (!o->waiting) return minute;
+  int64_t minute = MINUTE_MS - now % MINUTE_MS;
+  const struct waiter *first = next_due(o);
+  int64_t next = first ? due_ms(first) - now : minute;
   return next < 1 ? 1 : next < minute ? next : minute;
 }
 
@@ -133,16 +191,18 @@ static void *run(void *user) {
   pthread_mutex_lock(&o->lock);
   while (!o->stopping) {
     int64_t now = now_ms();
-    bool wanted = o->waiting && (!o->looked_ms || now - o->looked_ms >= LOOK_MS);
+    const struct waiter *first = next_due(o);
+    struct view *wanted = first && due_ms(first) <= now ? first->view : NULL;
     bool with_failed = false;
-    for (size_t i = 0; i < o->waiting; i++) with_failed |= o->waiters[i].wants_failed;
-    wanted |= with_failed && !o->has_failed;
+    for (size_t i = 0; i < o->waiting; i++)
+      with_failed |= o->waiters[i].view == wanted && o->waiters[i].wants_failed;
     pthread_mutex_unlock(&o->lock);
     curves_go_on(&o->curves, now);
-    if (wanted) look(o, with_failed);
+    if (wanted) look(o, wanted, with_failed);
     pthread_mutex_lock(&o->lock);
     now = now_ms();
     publish(o, now);
+    free_views(o, now - VIEW_IDLE_MS);
     int64_t left = sleep_ms(o, now);
     if (o->stopping) break;
     pthread_mutex_unlock(&o->lock);
@@ -159,7 +219,6 @@ struct overview *overview_start(struct server *s) {
   struct overview *o = heap_zalloc(sizeof *o);
   o->server = s;
   pthread_mutex_init(&o->lock, NULL);
-  parts_init(&o->parts, &s->options.backend);
   curves_begin(&o->curves, now_ms());
   if (thread_start(&o->thread, NULL, run, o) == 0) return o;
   pthread_mutex_destroy(&o->lock);
@@ -182,8 +241,7 @@ void overview_stop(struct overview *o) {
   pthread_mutex_unlock(&o->lock);
   park_wake(&o->park, 1);
   pthread_join(o->thread, NULL);
-  parts_fini(&o->parts);
-  buffer_fini(&o->text);
+  free_views(o, INT64_MAX);
   pthread_mutex_destroy(&o->lock);
   free(o->waiters);
   free(o);
@@ -225,7 +283,8 @@ static void wait_for(struct connection *c, uint64_t seen) {
     o->waiters = heap_realloc(o->waiters, o->room * sizeof *o->waiters);
   }
   o->waiters[o->waiting++] =
-      (struct waiter){x, seen, seen ? now_ms() + SILENCE_MS : INT64_MAX, wants_failed(c)};
+      (struct waiter){view_of(o, c->request.caller), x, seen,
+                      seen ? now_ms() + SILENCE_MS : INT64_MAX, wants_failed(c)};
   publish(o, now_ms());
   pthread_mutex_unlock(&o->lock);
   park_wake(&o->park, 1);
@@ -248,8 +307,9 @@ static void answer_overview(struct connection *c) {
   struct ff_error error;
   buffer_clear(body);
   pthread_mutex_lock(&o->lock);
-  error = o->error;
-  buffer_append_text(body, buffer_text(&o->text));
+  const struct view *v = view_of(o, c->request.caller);
+  error = v->error;
+  buffer_append_text(body, buffer_text(&v->text));
   pthread_mutex_unlock(&o->lock);
   if (error.rc == FF_OK && !body->len) /* it was let go before the first look */
     (void)error_set(&error, FF_CODE_unavailable, "the server is shutting down");
@@ -263,15 +323,16 @@ static void write_line(struct connection *c) {
   struct event_stream *s = c->stream;
   struct buffer *out = &c->out;
   pthread_mutex_lock(&o->lock);
+  const struct view *v = view_of(o, c->request.caller);
   buffer_printf(out, "{\"at\":%lld", (long long)clock_wall_ms());
-  if (o->error.rc != FF_OK) {
+  if (v->error.rc != FF_OK) {
     buffer_append_c(out, ",\"error\":");
-    wire_error_write(&o->error, out);
-  } else if (s->look != o->look) {
+    wire_error_write(&v->error, out);
+  } else if (v->look && s->look != v->look) {
     buffer_append_c(out, ",\"overview\":");
-    buffer_append_text(out, buffer_text(&o->text));
+    buffer_append_text(out, buffer_text(&v->text));
   }
-  s->look = o->look;
+  s->look = v->look;
   buffer_append_c(out, "}\n");
   pthread_mutex_unlock(&o->lock);
 }

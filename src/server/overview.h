@@ -37,6 +37,7 @@ void lanes_write(const struct lane_curves *, const struct overview_parts *, bool
 struct skipped_schedule;
 struct overview_parts {
   const struct backend *backend;
+  const struct caller *caller; /* whose limits apply; NULL for all unlimited callers */
   struct ff_error error; /* of the last look, when it failed */
   struct buffer failed, approvals, full, schedules, newest; /* lists without brackets */
   uint32_t approvals_count;                                 /* `approvals` has the first of them */

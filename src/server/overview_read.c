@@ -462,9 +462,11 @@ static bool read_schedules(struct overview_parts *p) {
 static bool refresh_counts(struct overview_parts *p) {
   struct ff_engine_stats_args args = FF_ARGS(engine_stats);
   struct ff_engine_stats_result stats;
-  if (!call(p, "engine_stats", &args, &stats)) return false;
+  const struct caller *caller = caller_swap(NULL);
+  bool fine = call(p, "engine_stats", &args, &stats);
+  caller_swap(caller);
   ff_clear(&stats);
-  return true;
+  return fine;
 }
 
 void parts_init(struct overview_parts *p, const struct backend *backend) {
@@ -485,7 +487,7 @@ bool parts_read(struct overview_parts *p, int64_t now_ms, bool with_failed) {
   if (with_failed && !read_failed(p, now_ms)) return false;
   if (!refresh_counts(p) || !read_newest(p) || !incidents_read(p, now_ms)) return false;
   if (p->known && now_ms < p->rare_at) return true;
-  if (!read_approvals(p) || !read_full(p) || !read_schedules(p)) return false;
+  if (!read_approvals(p) || (!p->caller && !read_full(p)) || !read_schedules(p)) return false;
   p->rare_at = now_ms + RARELY_MS;
   p->known = true;
   return true;

@@ -28,6 +28,9 @@ static struct private_console *start(const struct server_options *parent, struct
   for (size_t i = 0; i < TOKEN_WORDS; i++) random[i] = random_u64();
   hex_encode((const uint8_t *)random, sizeof random, token);
   auth_add_token(&p->auth, ff_text(token));
+  /* Only the store's owner can get this token, so it acts as `local`, which may answer any approval. */
+  caller_release(p->auth.tokens[0].caller);
+  p->auth.tokens[0].caller = NULL;
   bool is_valid = server_address("127.0.0.1:0", &o);
   INVARIANT(is_valid);
   o.backend = parent->backend;

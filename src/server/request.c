@@ -3,8 +3,11 @@
  * then the call (HT-12 is the order).
  */
 #include "flowfabric/schedule.h"
+#include "op/access/access.h"
+#include "op/describe.h"
 #include "op/op.h"
 #include "op/values.h"
+#include "server/audit_log.h"
 #include "server/compat/named_routes.h"
 #include "server/endpoint.h"
 #include "server/local_gate.h"
@@ -88,7 +91,7 @@ static bool same_host(struct ff_str origin, struct ff_str host) {
 /* AU-5 … AU-7; without a token: CF-20. */
 static bool judge_origin(struct connection *c, const struct http_head *h) {
   const struct server_options *o = &c->loop->server->options;
-  bool many, open = o->auth->count == 0, any = is_listed(o->cors_origins, TEXT_LIT("*"));
+  bool many, open = !auth_is_on(o->auth), any = is_listed(o->cors_origins, TEXT_LIT("*"));
   struct ff_str host = http_header(h, "host", NULL), origin = http_header(h, "origin", &many);
   if (many) return refuse(c, 400, "the request has more than one Origin header", "");
   if (o->metrics_only) return true; /* they are nobody's secret */
@@ -114,7 +117,7 @@ static bool is_preflight(struct connection *c, const struct http_head *h) {
   const char *origin = c->request.origin, *methods = "GET,POST,PUT,PATCH,DELETE";
   struct ff_str asked = http_header(h, "access-control-request-headers", NULL);
   struct ff_str headers = ff_text(
-      o->auth->count ? "content-type,authorization," PAGES_SEND : "content-type," PAGES_SEND);
+      auth_is_on(o->auth) ? "content-type,authorization," PAGES_SEND : "content-type," PAGES_SEND);
   char extra[600] = "";
   if (!origins || !origins->count || c->request.route == ROUTE_METRICS) return false;
   if (!text_equal_c(h->method, "OPTIONS") || !http_header(h, "origin", NULL).ptr) return false;
@@ -142,6 +145,7 @@ static const struct {
              {"/metrics", ROUTE_METRICS},
              {"/v1/openapi.json", ROUTE_OPENAPI},
              {"/v1/token", ROUTE_TOKEN},
+             {"/v1/whoami", ROUTE_WHOAMI},
              {"/v1/console", ROUTE_PRIVATE_CONSOLE},
              {"/v1/overview", ROUTE_OVERVIEW},
              {"/v1/changes", ROUTE_CHANGES}};
@@ -217,32 +221,28 @@ static void find_route(struct connection *c, struct ff_str method, struct ff_str
 
 /* ---- judging ---- */
 
-static bool judge_token(struct connection *c, const struct http_head *h) {
-  const struct auth *auth = c->loop->server->options.auth;
-  struct request *r = &c->request;
-  bool many;
-  struct ff_str header = http_header(h, "authorization", &many);
-  if (auth->count == 0) {
-    r->scopes = SCOPE_ALL;
-    return true;
-  }
-  if (r->route == ROUTE_HEALTH || r->route == ROUTE_READY || r->route == ROUTE_METRICS) return true;
-  if (r->route == ROUTE_CONSOLE) return true; /* it asks for the token itself */
-  if (r->endpoint && r->by_token) return true; /* the engine verifies the run token */
-  r->scopes = many ? 0 : auth_scopes(auth, header);
-  r->by_token = !header.ptr && r->op && takes_waitpoint_token(r->op);
-  if (r->scopes || r->by_token) return true;
-  return refuse(c, 401, "missing or invalid Authorization header",
-                "WWW-Authenticate: Bearer\r\n");
+/* Metrics name the tasks and queues of all callers. */
+static bool metrics_need_token(const struct connection *c) {
+  return c->request.route == ROUTE_METRICS && c->loop->policy && c->loop->policy->has_limits;
 }
 
-const char *request_lacks(const struct connection *c, unsigned asks, char *text, size_t size) {
-  bool open = c->loop->server->options.auth->count == 0;
-  if (open && (asks & ~SCOPE_OPERATE) == SCOPE_ADMIN && !c->local)
-    return "remote admin operations need a token; set FF_API_TOKEN on the server";
-  if (c->request.scopes & asks) return NULL;
-  snprintf(text, size, "this token lacks the scope %s", scope_name(asks));
-  return text;
+static bool judge_token(struct connection *c, const struct http_head *h) {
+  struct request *r = &c->request;
+  if (!auth_is_on(c->loop->server->options.auth)) {
+    r->scopes = SCOPE_ALL;
+    r->caller = NULL;
+    return true;
+  }
+  if (r->route == ROUTE_HEALTH || r->route == ROUTE_READY) return true;
+  if (r->route == ROUTE_METRICS && !metrics_need_token(c)) return true;
+  if (r->route == ROUTE_CONSOLE) return true; /* it asks for the token itself */
+  if (r->endpoint && r->by_token) return true; /* the engine verifies the run token */
+  struct denial denial = identity_authenticate(c, h);
+  r->by_token = denial.status == 401 && !http_header(h, "authorization", NULL).ptr && r->op &&
+                takes_waitpoint_token(r->op);
+  if (!denial.status || r->by_token) return true;
+  return refuse(c, denial.status, denial.message,
+                denial.status == 401 ? "WWW-Authenticate: Bearer\r\n" : "");
 }
 
 /* The body can change which scope a call needs, so request_admit checks again. */
@@ -250,11 +250,13 @@ static bool judge_scope(struct connection *c) {
   const struct request *r = &c->request;
   char text[80];
   bool calls = r->route == ROUTE_OPERATION || r->route == ROUTE_RUNS ||
-               r->route == ROUTE_ENDPOINT || is_overview(r->route);
+               r->route == ROUTE_ENDPOINT || is_overview(r->route) || metrics_need_token(c);
   if (!calls || r->by_token) return true;
   unsigned asks = r->endpoint ? r->endpoint_scopes : access_of(r->op).asks;
   if (r->route == ROUTE_RUNS && r->run->name == RUN_retry && r->scopes & SCOPE_READ) return true;
-  const char *why = request_lacks(c, asks, text, sizeof text);
+  const char *why = request_require(c, asks, text, sizeof text);
+  if (!why && r->route == ROUTE_METRICS && caller_is_limited(r->caller))
+    why = "/metrics needs an unlimited token with the scope read";
   return why ? refuse(c, 403, why, "") : true;
 }
 
@@ -357,22 +359,6 @@ static void exchange_done(void *user, enum ff_rc rc, void *result, const struct 
   loop_give_back(x->loop, x);
 }
 
-/* The first id among the arguments. */
-static void note_subject(struct exchange *x, const void *args) {
-  const struct ff_struct *s = x->op->args;
-  if (!x->is_audited) return;
-  for (uint32_t i = 0; i < s->field_count && !x->subject; i++) {
-    const struct ff_field *f = &s->fields[i];
-    size_t len = strlen(f->name);
-    struct ff_str text;
-    if (f->type != FF_FIELD_TEXT || len < 3 || strcmp(f->name + len - 3, "_id") != 0) continue;
-    memcpy(&text, (const char *)args + f->offset, sizeof text);
-    if (!text.len || strcmp(f->name, "request_id") == 0) continue;
-    snprintf(x->subject_id, sizeof x->subject_id, TEXT_FMT, TEXT_ARG(text));
-    x->subject = f->name;
-  }
-}
-
 void request_call(struct connection *c, const void *args) {
   struct server *s = c->loop->server;
   const struct ff_operation *op = c->request.op;
@@ -382,16 +368,20 @@ void request_call(struct connection *c, const void *args) {
   x->connection = c;
   x->op = op;
   c->request.waits = op_wait_ms((enum op_id)(op - ff_operations(&(size_t){0})), args) > 0;
-  x->is_audited = access_of_call(op, args).audit == AUDIT_TOLD;
-  note_subject(x, args);
+  audit_log_begin_call(c, x, args);
   if (c->request.trace.sampled) x->from_us = clock_monotonic_us();
   if (c->request.waits) room_leave(c);
   c->exchange = x;
   c->state = CONNECTION_CALL;
-  if (s->options.backend.call(s->options.backend.user, op, args, exchange_done, x, &e) == FF_OK)
-    return;
+  const struct caller *previous = caller_swap(c->request.caller);
+  enum ff_rc rc = access_check_operation(c->request.caller, op_described_by(op), &e);
+  if (rc == FF_OK)
+    rc = s->options.backend.call(s->options.backend.user, op, args, exchange_done, x, &e);
+  caller_swap(previous);
+  if (rc == FF_OK) return;
   x->to_us = x->from_us;
   trace_call(c, x, e.code);
+  audit_log_end_call(c, x, &e);
   free(x);
   c->exchange = NULL;
   if (c->request.endpoint) {
@@ -420,7 +410,7 @@ static bool is_allowed(struct connection *c, const void *args) {
   char text[80];
   const char *why = NULL;
   if (!c->request.by_token)
-    why = request_lacks(c, access_of_call(c->request.op, args).asks, text, sizeof text);
+    why = request_require(c, access_of_call(c->request.op, args).asks, text, sizeof text);
   if (c->request.by_token && !shows_token(c, args))
     answer_refuse(c, 401, "missing or invalid Authorization header",
                   "WWW-Authenticate: Bearer\r\n");
@@ -487,29 +477,14 @@ static void run_openapi(struct connection *c) {
   answer_begin(c, 200, buffer_text(body), "");
 }
 
-/* What the asker may, for programs that show only that. */
-static void run_token(struct connection *c) {
-  struct buffer *body = &c->loop->scratch;
-  bool open = c->loop->server->options.auth->count == 0;
-  char text[80], between = '[';
-  buffer_clear(body);
-  buffer_printf(body, "{\"required\":%s,\"scopes\":", open ? "false" : "true");
-  for (unsigned scope = SCOPE_READ; scope <= SCOPE_OPERATE; scope *= 2) {
-    if (request_lacks(c, scope, text, sizeof text)) continue;
-    buffer_printf(body, "%c\"%s\"", between, scope_name(scope));
-    between = ',';
-  }
-  buffer_append_c(body, "]}");
-  answer_begin(c, 200, buffer_text(body), "Cache-Control: no-store\r\n");
-}
-
 void request_run(struct connection *c, struct ff_str body) {
   switch (c->request.route) {
     case ROUTE_HEALTH: answer_begin(c, 200, TEXT_LIT("{\"status\":\"ok\"}"), ""); break;
     case ROUTE_READY: run_ready(c); break;
     case ROUTE_METRICS: run_metrics(c); break;
     case ROUTE_OPENAPI: run_openapi(c); break;
-    case ROUTE_TOKEN: run_token(c); break;
+    case ROUTE_TOKEN:
+    case ROUTE_WHOAMI: identity_answer(c); break;
     case ROUTE_CONSOLE: console_answer(c); break;
     case ROUTE_PRIVATE_CONSOLE: private_console_answer(c); break;
     case ROUTE_RUNS: runs_begin(c, body); break;

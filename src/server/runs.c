@@ -213,7 +213,8 @@ static void match_prefix(struct connection *c) {
 static void found(struct connection *c, const struct ff_find_executions_result *r) {
   struct ff_error e;
   if (!r->execution_ids.count) { /* a token that cannot list runs must not guess their ids */
-    if (c->run->sees) match_prefix(c);
+    /* The key of an erased run may be the start of an unrelated ID. */
+    if (c->run->sees && c->run->request.route->name != RUN_erase) match_prefix(c);
     else end_missing(c);
     return;
   }
@@ -274,7 +275,7 @@ static void approve_waitpoint(struct connection *c, const struct ff_execution *x
   struct ff_str by = said->sender.len ? said->sender : TEXT_LIT("api");
   const struct ff_operation *op = ff_operation_find(TEXT_LIT("deliver_approval_signal"));
   char text[80];
-  const char *why = request_lacks(c, access_of(op).asks, text, sizeof text);
+  const char *why = request_require(c, access_of(op).asks, text, sizeof text);
   if (why) {
     runs_close(c);
     answer_refuse(c, 403, why, "");
@@ -406,6 +407,10 @@ static void acted(struct connection *c, const void *result) {
       break;
     case RUN_schedule: run_write_scheduled(&run->body, result); break;
     case RUN_unschedule: run_write_unscheduled(&run->body, result); break;
+    case RUN_erase:
+      buffer_printf(&run->body, "{\"erased\":%u}",
+                    ((const struct ff_erase_run_result *)result)->erased);
+      break;
     case RUN_list: run_write_list(&run->body, result); break;
     case RUN_batch: run_write_batch(&run->body, &run->request, result); break;
     case RUN_counts: run_write_counts(&run->body, result, run->more_hits); break;
@@ -514,18 +519,20 @@ void runs_begin(struct connection *c, struct ff_str body) {
   buffer_init(&run->body);
   if (c->target.len > path.len)
     query = text_of(c->target.ptr + path.len + 1, c->target.len - path.len - 1);
-  run->sees = !request_lacks(c, SCOPE_READ, text, sizeof text);
   bool is_valid = run_request_read(c->request.run, path, query, arena_text(&run->arena, body),
                                    &run->arena, &run->request, &status, &e);
   /* Only the body tells a retry from its preview. */
   unsigned asks = run->request.dry_run ? SCOPE_READ : access_of(c->request.op).asks;
-  const char *lacks = request_lacks(c, asks, text, sizeof text);
+  const char *lacks = request_require(c, asks, text, sizeof text);
+  bool waits = is_valid && (run->request.wait_ms || run->request.route->name == RUN_request);
+  run->sees = !lacks && !(waits ? request_require(c, SCOPE_READ, text, sizeof text)
+                                : request_lacks(c, SCOPE_READ, text, sizeof text));
   if (lacks) {
     runs_close(c);
     answer_refuse(c, 403, lacks, "");
   } else if (!is_valid) {
     end_with_error(c, status, &e);
-  } else if ((run->request.wait_ms || run->request.route->name == RUN_request) && !run->sees) {
+  } else if (waits && !run->sees) {
     runs_close(c);
     answer_refuse(c, 403, "waiting for a run requires a token with the scope read", "");
   } else if (!run->request.run.ptr) {

@@ -10,6 +10,7 @@
 #include "base/os/poller.h"
 #include "base/os/wakeup.h"
 #include "base/thread.h"
+#include "server/audit_log.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -119,6 +120,7 @@ static void look_at_call(struct loop *loop, struct connection *c) {
 static void tick(struct loop *loop) {
   bool draining = loop->server->draining;
   loop->tick_ms = loop->now_ms + TICK_MS;
+  if (loop->server->denials) audit_log_suppressed(loop);
   if (draining) stop_listening(loop);
   else listen_again(loop, true);
   for (struct connection *c = loop->connections, *next; c; c = next) {
@@ -156,14 +158,16 @@ static void *loop_run(void *user) {
   struct loop *loop = user;
   struct os_event events[OS_POLLER_EVENTS_MAX];
   while (!loop->server->stopping || loop->count || loop->server->late) {
-    bool timed = loop->count || !loop->accepting;
+    bool timed = loop->count || !loop->accepting || loop->server->denials;
     int64_t left_ms = loop->tick_ms > loop->now_ms ? loop->tick_ms - loop->now_ms : 0;
     size_t n = os_poller_wait(loop->poller, events, timed ? (int)left_ms : -1);
     loop->now_ms = now_ms();
+    identity_refresh(loop);
     for (size_t i = 0; i < n; i++) look_at(loop, &events[i]);
     take_answers(loop);
     if (loop->now_ms >= loop->tick_ms || loop->server->draining) tick(loop);
   }
+  audit_log_suppressed(loop);
   return NULL;
 }
 
@@ -182,6 +186,7 @@ static bool loop_init(struct loop *loop, struct server *s) {
 }
 
 static void loop_fini(struct loop *loop) {
+  access_policy_release(loop->policy);
   os_poller_close(loop->poller);
   os_wakeup_close(loop->wake);
   arena_fini(&loop->arena);

@@ -8,6 +8,7 @@
  *   connection.c      one connection: head, body, call, answer
  *   request.c         what a request asks for and whether it may
  *   auth.c, scope.c   tokens; what an operation needs
+ *   access/           the access file, and the identity of a request
  *   answer.c, log.c   answers; structured lines
  *   events.c          streams of events
  *   runs.c            /v1/runs: several calls for one answer
@@ -20,6 +21,7 @@
 #define SERVER_SERVER_H
 
 #include "base/base.h"
+#include "base/caller.h"
 #include "base/error.h"
 #include "base/net/local_address.h"
 #include "base/os/socket.h"
@@ -56,24 +58,31 @@ enum scope {
 struct token {
   uint8_t digest[32]; /* SHA-256 of the token */
   unsigned scopes;
+  const struct caller *caller;
 };
 struct auth {
   struct token *tokens;
-  size_t count; /* 0: authentication is off */
+  size_t count;
+  struct access_file *file; /* access/file.h; NULL: there is none */
 };
+static inline bool auth_is_on(const struct auth *a) { return a->count || a->file; }
 /* Adds the token itself, of all scopes. */
 void auth_add_token(struct auth *, struct ff_str token);
 /* Adds `scope[+scope…]:<64 hex digits>`; false when it is not of that form. */
 bool auth_add_digest(struct auth *, struct ff_str line) MUST_USE;
-/* The scopes of an Authorization header, 0 when no token is that one. */
-unsigned auth_scopes(const struct auth *, struct ff_str header);
+/* Hashes the token of an Authorization header. Returns false if it has no bearer token. */
+bool bearer_digest(struct ff_str header, uint8_t digest[32]) MUST_USE;
+/* Returns the scopes of a token without a name and sets *caller, or returns 0 if none matches. */
+unsigned auth_scopes(const struct auth *, const uint8_t digest[32], const struct caller **caller);
 void auth_fini(struct auth *);
 /* The name of the first of these scopes; the scope of a name, 0 for none. */
 const char *scope_name(unsigned any);
 unsigned scope_named(struct ff_str name);
+/* Reads `scope[+scope…]`. Returns 0 if it is invalid. */
+unsigned scopes_parse(struct ff_str names);
 
 /* What an operation needs, from its declaration (FF_OPERATION). */
-enum audit { AUDIT_QUIET, AUDIT_TOLD, AUDIT_OVERRIDE };
+enum audit { AUDIT_QUIET, AUDIT_TOLD, AUDIT_OVERRIDE, AUDIT_SUBMISSION };
 struct access {
   uint8_t asks; /* any one of these scopes may call it */
   uint8_t sees; /* is shown what proves ownership; 0: there is nothing of that in its answer */
@@ -118,6 +127,7 @@ struct server_options {
   const char *base_path; /* such as /ff: requests may start with it; NULL = none */
   bool is_private; /* listens on a Unix socket of its user, and offers POST /v1/console */
   bool no_metrics; /* /metrics answers 404 */
+  bool audits_all; /* FF_AUDIT=all */
   bool overview;   /* /v1/overview and /v1/changes are there */
   bool metrics_only; /* everything but /metrics and /healthz does; any Host may ask */
   uint32_t threads, connections;
@@ -136,6 +146,8 @@ struct server_options {
 
 /* Takes over an address as people write it; false when it is none, or names nobody. */
 bool server_address(const char *text, struct server_options *) MUST_USE;
+/* As browsers send it: in lower case, and without a default port. */
+bool origin_is_valid(const char *origin);
 
 struct server;
 /* Binds, listens, starts the threads. NULL: the error says why. What options point to stays until

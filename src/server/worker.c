@@ -35,7 +35,8 @@ static void respond(struct connection *c, const void *result) {
 /* Responds with 403 and returns false if the token may not register these tasks. */
 static bool authorize_registration(struct connection *c, struct ff_register_tasks_args *args) {
   char text[80];
-  args->keep_limits = request_lacks(c, SCOPE_ADMIN, text, sizeof text) != NULL;
+  args->keep_limits = caller_is_limited(c->request.caller) ||
+                      request_lacks(c, SCOPE_ADMIN, text, sizeof text) != NULL;
   args->keep_schedules = request_lacks(c, SCOPE_SUBMIT, text, sizeof text) != NULL;
   for (size_t i = 0; args->keep_schedules && i < args->tasks.count; i++) {
     const struct ff_task_options *options = &args->options.items[i];

@@ -9,6 +9,7 @@
 #define STORE_CALLS_H
 
 #include "base/metrics.h"
+#include "store/log_cursor.h"
 #include "store/store.h"
 
 #ifdef FF_DEBUG_PURITY
@@ -113,7 +114,8 @@ MUST_USE static inline enum ff_rc store_read_log(struct store_session *session, 
   enum ff_rc rc = store_of(session)->vtable->read_log(session, arena, cursor, limit, events, count,
                                                       next, dropped, e);
   store_counted(METRIC_store_read_log, clock_monotonic_us() - began_us, rc, e);
-  if (STORE_CHECKED && rc == FF_OK) store_check_log(*events, *count, limit);
+  if (STORE_CHECKED && rc == FF_OK && !log_cursor_is_sharded(next->len))
+    store_check_log(*events, *count, limit);
   return rc;
 }
 
@@ -125,6 +127,18 @@ MUST_USE static inline enum ff_rc store_trim_log(struct store_session *session, 
   enum ff_rc rc = store_of(session)->vtable->trim_log(session, before, keep, limit, removed, e);
   store_counted(METRIC_store_trim_log, clock_monotonic_us() - began_us, rc, e);
   return rc;
+}
+
+MUST_USE static inline enum ff_rc store_delete_events(struct store_session *session,
+                                                      const uint64_t *ids, uint32_t count,
+                                                      struct ff_error *e) {
+  return store_of(session)->vtable->delete_events(session, ids, count, e);
+}
+
+MUST_USE static inline enum ff_rc store_clear_scratch(struct store_session *session,
+                                                      struct ff_error *e) {
+  const struct store_vtable *vtable = store_of(session)->vtable;
+  return vtable->clear_scratch ? vtable->clear_scratch(session, e) : FF_OK;
 }
 
 MUST_USE static inline enum ff_rc store_restore_log(struct store_session *session,

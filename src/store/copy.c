@@ -137,8 +137,8 @@ enum ff_rc copy_insert(struct store_session *writer, enum record_kind kind,
 
 /* ---- comparing ---- */
 
-static enum ff_rc differs(const struct copy_job *job, enum record_kind kind, const void *record,
-                          const char *how, struct ff_error *e) {
+enum ff_rc copy_mismatch(const char *target_name, enum record_kind kind, const void *record,
+                         const char *how, struct ff_error *e) {
   struct buffer key;
   buffer_init(&key);
   for (unsigned i = 0; i < record_infos[kind].key_count; i++) {
@@ -146,7 +146,7 @@ static enum ff_rc differs(const struct copy_job *job, enum record_kind kind, con
     buffer_printf(&key, "%s%s=", i ? " " : "", f->name);
     field_print(f, record, &key);
   }
-  enum ff_rc rc = error_set(e, FF_CODE_corruption, "%s: %s %.200s: %s", job->target_name,
+  enum ff_rc rc = error_set(e, FF_CODE_corruption, "%s: %s %.200s: %s", target_name,
                             record_infos[kind].name, key.ptr, how);
   error_context(e, "row", "%s %.200s", record_infos[kind].name, key.ptr);
   buffer_fini(&key);
@@ -186,9 +186,10 @@ static enum ff_rc compare_kind(struct copy_job *job, struct copy_walk *source,
     TRY(copy_walk_step(target, &theirs, e));
     if (!theirs) return report(job, source->kind, job->counts[source->kind] % BATCH_MAX, e);
     if (!*left || !same_key(source->kind, *left, theirs))
-      return differs(job, source->kind, theirs, "does not exist in the source", e);
+      return copy_mismatch(job->target_name, source->kind, theirs, "does not exist in the source",
+                           e);
     if (!record_equal(source->kind, *left, theirs) || !same_version(source->kind, *left, theirs))
-      return differs(job, source->kind, theirs, "differs from the source", e);
+      return copy_mismatch(job->target_name, source->kind, theirs, "differs from the source", e);
     if (++job->counts[source->kind] % BATCH_MAX == 0) TRY(report(job, source->kind, BATCH_MAX, e));
   }
 }
@@ -219,7 +220,7 @@ static enum ff_rc run_kind(struct copy_job *job, enum record_kind kind, struct c
   copy_walk_begin(target, kind);
   TRY(compare_kind(job, source, target, &left, e));
   if (!left) return FF_OK;
-  if (!job->writer) return differs(job, kind, left, "is missing", e);
+  if (!job->writer) return copy_mismatch(job->target_name, kind, left, "is missing", e);
   return insert_rest(job, source, e);
 }
 

@@ -49,6 +49,9 @@ struct copy_job {
  * of each kind, nothing else: a copy that was cut off goes on. conflict/corruption errors name the
  * record that differs. */
 enum ff_rc copy_run(struct copy_job *, struct ff_error *) MUST_USE;
+/* The error for a record of the target, such as one that "is missing". */
+enum ff_rc copy_mismatch(const char *target_name, enum record_kind kind, const void *record,
+                         const char *how, struct ff_error *);
 /* How many records there are of each kind. */
 enum ff_rc copy_count(struct store_session *reader, uint64_t counts[RECORD_KIND_COUNT],
                       struct ff_error *) MUST_USE;

@@ -5,6 +5,7 @@
 
 #include "base/error.h"
 #include "store/calls.h"
+#include "store/shard_layout.h"
 
 static bool has_prefix(struct ff_str name, const char *prefix) {
   return name.len >= strlen(prefix) && memcmp(name.ptr, prefix, strlen(prefix)) == 0;
@@ -13,7 +14,8 @@ static bool has_prefix(struct ff_str name, const char *prefix) {
 bool mark_is(enum record_kind kind, const void *record) {
   if (kind != RECORD_KIND_setting) return false;
   struct ff_str name = ((const struct setting *)record)->name;
-  return has_prefix(name, MARK_PREFIX) || has_prefix(name, ENGINE_ROW_PREFIX);
+  return has_prefix(name, MARK_PREFIX) || has_prefix(name, ENGINE_ROW_PREFIX) ||
+         text_equal_c(name, SHARD_LAYOUT_SETTING);
 }
 
 static enum ff_rc load(struct store_session *session, enum mark_place place, struct arena *arena,

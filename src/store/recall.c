@@ -320,7 +320,42 @@ bool recall_scan(struct recall *r, struct record_scan *s, struct arena *arena) {
   return known;
 }
 
+/* ---- the other ranges of a claim: an entry means that the range is empty ---- */
+
+static const enum index_id claim_ranges[] = {INDEX_execution_offered,
+                                             INDEX_execution_claim_request};
+
+static bool is_claim_range(const struct record_scan *s) {
+  return !s->after && (s->index == claim_ranges[0] || s->index == claim_ranges[1]);
+}
+
+static void name_claim_range(struct name *n, enum index_id index, const void *run) {
+  unsigned parts = index_infos[index].prefix_count;
+  name_begin(n, 1 + index_key_size(index, run, parts) + RECORD_KEY_FIXED_MAX);
+  n->ptr[0] = index == claim_ranges[0] ? RECORD_KIND_COUNT + 1 : RECORD_KIND_COUNT + 2;
+  n->len = 1 + index_key_encode(index, run, parts, n->ptr + 1);
+}
+
+bool recall_claim_range_is_empty(struct recall *r, const struct record_scan *s) {
+  if (!is_claim_range(s)) return false;
+  struct name name;
+  name_claim_range(&name, s->index, s->from);
+  pthread_mutex_lock(&r->lock);
+  bool empty = *find(r, &name, hash_of(&name)) != NULL;
+  pthread_mutex_unlock(&r->lock);
+  name_end(&name);
+  return empty;
+}
+
 /* ---- learning; the lock is held ---- */
+
+static void learn_claim_range(struct recall *r, enum index_id index, const void *run, bool empty) {
+  struct name name;
+  name_claim_range(&name, index, run);
+  if (empty) (void)put(r, &name, RECORD_KIND_execution, NULL);
+  else forget(r, &name);
+  name_end(&name);
+}
 
 static bool learn_row(struct recall *r, enum record_kind kind, const void *key, int64_t epoch,
                       const void *record, bool keep, struct entry **row) {
@@ -381,6 +416,8 @@ static void learn_execution(struct recall *r, const struct record_write *w, bool
   bool eligible = stays && x->eligibility_state == FF_eligibility_state_eligible_now;
   bool leased = applied && stays && x->ownership_state == FF_ownership_state_leased;
   struct name name;
+  for (size_t i = 0; r->keeps_heads && stays && i < ARRAY_LEN(claim_ranges); i++)
+    if (index_matches(claim_ranges[i], x)) learn_claim_range(r, claim_ranges[i], x, false);
   if (w->kind != RECORD_INSERT) {
     name_row(&name, RECORD_KIND_execution, x, 0);
     struct entry *known = *find(r, &name, hash_of(&name));
@@ -404,8 +441,12 @@ void recall_loaded(struct recall *r, const struct record_get *gets, uint32_t get
   for (uint32_t i = 0; i < get_count && epoch >= 0; i++)
     if (is_kept(r, gets[i].kind) && !gets[i].unreadable)
       (void)learn_row(r, gets[i].kind, gets[i].key, epoch, gets[i].record, true, NULL);
-  for (uint32_t i = 0; i < scan_count; i++)
-    if (is_of_ranges(&scans[i])) learn_range(r, &scans[i]);
+  for (uint32_t i = 0; i < scan_count; i++) {
+    const struct record_scan *s = &scans[i];
+    if (is_of_ranges(s)) learn_range(r, s);
+    else if (r->keeps_heads && is_claim_range(s))
+      learn_claim_range(r, s->index, s->from, !s->count && !s->unreadable_count);
+  }
   pthread_mutex_unlock(&r->lock);
 }
 

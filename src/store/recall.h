@@ -28,6 +28,8 @@ bool recall_row(struct recall *, enum record_kind, const void *key, int64_t epoc
                 const void **record);
 /* Was the range empty? */
 bool recall_is_empty(struct recall *, const struct record_scan *);
+/* The same for the other ranges that a claim reads, which are known only with `heads`. */
+bool recall_claim_range_is_empty(struct recall *, const struct record_scan *);
 /* Answers the range as a fetch does. False: too little is known. */
 bool recall_scan(struct recall *, struct record_scan *, struct arena *);
 

@@ -34,6 +34,7 @@ enum statement {
   SET_POSITION,
   FIND_WORDS,
   FIND_ID,
+  LIST,
   FIND_OLD,
   STATEMENTS
 };
@@ -54,6 +55,7 @@ static const char *const texts[STATEMENTS] = {
                     " WHERE words MATCH ?1 AND words.rowid < ?2"
                     " ORDER BY words.rowid DESC LIMIT ?3"),
     [FIND_ID] = "SELECT place, id FROM docs WHERE id >= ?1 AND id < ?2 ORDER BY id DESC LIMIT ?3",
+    [LIST] = "SELECT place, id FROM docs WHERE place > ?1 ORDER BY place LIMIT ?2",
     [FIND_OLD] = ("SELECT place, id FROM docs WHERE purge_at > 0 AND purge_at <= ?1"
                   " ORDER BY purge_at LIMIT ?2")};
 
@@ -181,6 +183,8 @@ enum ff_rc search_file_open(const char *path, uint32_t content, struct search_fi
   return FF_TRANSPORT;
 }
 
+bool search_file_exists(const char *path) { return *path && access(path, F_OK) == 0; }
+
 void search_file_close(struct search_file *f) {
   if (!f) return;
   close_file(f);
@@ -255,6 +259,14 @@ enum ff_rc search_remove(struct search_file *f, struct uuid id, struct ff_error 
   uint64_t version;
   TRY(find_doc(f, id, &place, &version, e));
   return place ? remove_place(f, place, e) : FF_OK;
+}
+
+/* FTS5 deletes a word by storing it again with a marker, which only a rebuild is sure to drop. */
+enum ff_rc search_scrub(struct search_file *f, struct ff_error *e) {
+  int code = run(f->db, "INSERT INTO words(words) VALUES('rebuild'); VACUUM");
+  if (code == SQLITE_OK)
+    code = sqlite3_wal_checkpoint_v2(f->db, "main", SQLITE_CHECKPOINT_TRUNCATE, NULL, NULL);
+  return code == SQLITE_OK ? FF_OK : failed(f, e);
 }
 
 /* Two of one ms may have the same bits: the next place that is free. */
@@ -390,6 +402,14 @@ enum ff_rc search_find_old(struct search_file *f, int64_t now, uint32_t limit,
                            struct search_hit *hits, uint32_t *count, struct ff_error *e) {
   sqlite3_stmt *s = f->statements[FIND_OLD];
   sqlite3_bind_int64(s, 1, now);
+  sqlite3_bind_int64(s, 2, limit);
+  return take_hits(f, s, hits, count, e);
+}
+
+enum ff_rc search_list(struct search_file *f, int64_t after, uint32_t limit,
+                       struct search_hit *hits, uint32_t *count, struct ff_error *e) {
+  sqlite3_stmt *s = f->statements[LIST];
+  sqlite3_bind_int64(s, 1, after);
   sqlite3_bind_int64(s, 2, limit);
   return take_hits(f, s, hits, count, e);
 }

@@ -29,6 +29,7 @@ void search_file_place(struct ff_str url, char out[SEARCH_PATH_MAX]);
  * cannot be used, or was made for another `content`, is made anew: *fresh. Errors: transport. */
 enum ff_rc search_file_open(const char *path, uint32_t content, struct search_file **, bool *fresh,
                             struct ff_error *) MUST_USE;
+bool search_file_exists(const char *path);
 void search_file_close(struct search_file *); /* NULL is fine */
 
 /* What is written takes effect together, at `end`. */
@@ -40,6 +41,8 @@ enum ff_rc search_version(struct search_file *, struct uuid id, uint64_t *versio
 /* Takes the place of what was there of that execution. */
 enum ff_rc search_put(struct search_file *, const struct search_doc *, struct ff_error *) MUST_USE;
 enum ff_rc search_remove(struct search_file *, struct uuid id, struct ff_error *) MUST_USE;
+/* Rewrites the file without any bytes of removed documents. Outside a transaction. */
+enum ff_rc search_scrub(struct search_file *, struct ff_error *) MUST_USE;
 /* Asks again for it later. */
 enum ff_rc search_keep(struct search_file *, struct uuid id, int64_t purge_at, struct ff_error *)
     MUST_USE;
@@ -59,6 +62,9 @@ enum ff_rc search_find(struct search_file *, struct ff_str words, int64_t before
 /* Up to `limit` whose id begins so, the largest first: they are the newest where ids begin with a time. */
 enum ff_rc search_find_id(struct search_file *, const uint8_t *octets, size_t len, uint32_t limit,
                           struct search_hit *, uint32_t *count, struct ff_error *) MUST_USE;
+/* The next documents after a place, oldest first. */
+enum ff_rc search_list(struct search_file *, int64_t after, uint32_t limit, struct search_hit *,
+                       uint32_t *count, struct ff_error *) MUST_USE;
 /* Those that may have been purged by now. */
 enum ff_rc search_find_old(struct search_file *, int64_t now, uint32_t limit, struct search_hit *,
                            uint32_t *count, struct ff_error *) MUST_USE;

@@ -5,7 +5,8 @@
  * A store knows records, indexes and logs (src/record); it knows nothing of leases, lanes or any
  * operation. It never retries, never sleeps on a caller's behalf except for the medium itself, and
  * knows no time but its clock's; the store's time is made of it in calls.h. Every entry of the vtable
- * but `probe` is mandatory. test/store states this contract as tests; every store passes all of them.
+ * but `probe` and `clear_scratch` is mandatory.
+ * test/store states this contract as tests; every store passes all of them.
  */
 #ifndef STORE_STORE_H
 #define STORE_STORE_H
@@ -35,6 +36,7 @@ struct store_traits {
   enum ff_backend backend;
   uint32_t writers;    /* writer sessions that make sense (SQLite and memory: 1) */
   bool shared;            /* others may write it behind this engine's back: what falls due must be looked for */
+  uint32_t wanted_shards; /* the URL's parameter `shards`, or 0 */
   bool near;           /* a load is no trip */
   bool remote;         /* every call is a round trip over a network */
   bool recalls;        /* has sessions of the kind STORE_RECALLER */
@@ -97,6 +99,9 @@ struct store_use {
   char eviction[32];    /* the policy by which the server may delete our records, or "" */
   const char *risk;     /* what it may lose as it is set up, or NULL */
   char slowdown[256];   /* what is making it slower, or "" */
+  char node[272];       /* in a cluster: the address of its primary; else "" */
+  uint32_t slot;        /* in a cluster: its hash slot */
+  uint32_t primaries;   /* in a cluster: how many there are */
 };
 
 /* What a store knows about the cause of one of its errors. */
@@ -150,6 +155,15 @@ struct store_vtable {
    * whatever their age. Ids are never reused afterwards. Writer session, outside a transaction. */
   enum ff_rc (*trim_log)(struct store_session *, int64_t before, uint64_t keep, uint32_t limit,
                          uint32_t *removed, struct ff_error *);
+
+  /* Deletes the events with these ids, if they exist. None may be the newest event of the log. Writer
+   * session, outside a transaction. */
+  enum ff_rc (*delete_events)(struct store_session *, const uint64_t *ids, uint32_t count,
+                              struct ff_error *);
+
+  /* Removes the copies of rows that earlier commits have left outside the records. NULL if there are
+   * none. Writer session, outside a transaction. */
+  enum ff_rc (*clear_scratch)(struct store_session *, struct ff_error *);
 
   /* For copies of whole stores: appends events with the ids they carry, ascending and above every id
    * given before; later ones get higher ids still. In an empty log what lies below the first counts
@@ -224,6 +238,7 @@ struct store_options {
   uint32_t readers; /* reader sessions, 0 = 4 */
   bool upgrades;    /* the schema may change so that older programs have to stop */
   bool keeps_schema; /* a file whose schema would have to change does not open for writing */
+  uint32_t shard_count, shard_index; /* opens that shard (shard_layout.h), unless the count is 0 */
   bool visitor;     /* no engine: copies the store and goes; others() does not count it */
   /* What an operator must know and no call answers; any thread. NULL = nobody listens. */
   void (*warn)(void *user, const char *text);
@@ -262,6 +277,9 @@ enum ff_rc store_sqlite_restore(struct store *, struct store *source,
                                 struct ff_error *) MUST_USE;
 /* Is every page and every index as it should be? False too when progress says so. */
 bool store_sqlite_sound(struct store *, store_backup_progress_fn *progress, void *user) MUST_USE;
+/* Removes the bytes of deleted rows from the file and its write-ahead log. It reads the whole file, while reads and
+ * commits continue. store_busy if another process keeps a transaction open. Any thread. */
+enum ff_rc store_sqlite_scrub(struct store *, struct ff_error *) MUST_USE;
 bool store_is_sqlite_file(const struct store *);
 
 /* For stores, when they are opened. */

@@ -349,6 +349,7 @@ void openapi_write(struct buffer *out) {
   openapi_run_stream(out);
   openapi_worker(out);
   openapi_tasks(out);
+  openapi_audit(out);
   openapi_published(out);
   openapi_overview(out);
   buffer_append_c(out, "},\"components\":{");

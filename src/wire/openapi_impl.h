@@ -52,6 +52,7 @@ void openapi_worker(struct buffer *);
 void openapi_worker_schemas(struct buffer *);
 void openapi_tasks(struct buffer *);
 void openapi_published(struct buffer *);
+void openapi_audit(struct buffer *);
 /* /v1/overview and /v1/changes, likewise. */
 void openapi_overview(struct buffer *);
 void openapi_overview_schemas(struct wanted *, struct buffer *);

@@ -103,6 +103,7 @@ static void put_response(const struct run_route *r, struct buffer *out) {
       [RUN_histories] = {"A page of runs with their steps", "run_histories"},
       [RUN_schedule] = {"The schedule was stored", "run_scheduled"},
       [RUN_unschedule] = {"Whether the schedule existed", "run_unscheduled"},
+      [RUN_erase] = {"The number of runs that were erased", "run_erased"},
       [RUN_list] = {"A page of runs", "run_list"},
       [RUN_request] = {"The status of the request, and its reply", "run_reply"},
       [RUN_values] = {"The exposed values", "run_values"},
@@ -127,10 +128,11 @@ void openapi_runs(struct wanted *w, struct buffer *out) {
     bool first = !i || strcmp(r[-1].path, r->path) != 0;
     bool last = i + 1 == RUNS || strcmp(r[1].path, r->path) != 0;
     bool many = !strstr(r->path, "{run}") && r->name != RUN_submit;
+    const char *method = strcmp(r->method, "GET") == 0 ? "get" : "post";
     buffer_append_char(out, ',');
     if (first) buffer_printf(out, "\"%s\":{", r->path);
     buffer_printf(out, "\"%s\":{\"operationId\":\"%s_run%s\",\"summary\":",
-                  strcmp(r->method, "GET") == 0 ? "get" : "post", r->id, many ? "s" : "");
+                  r->name == RUN_erase ? "delete" : method, r->id, many ? "s" : "");
     json_write_text(out, ff_text(r->about));
     buffer_append_c(out, ",\"tags\":[\"runs\"],");
     put_parameters(r, out);
@@ -207,6 +209,7 @@ static void put_operating(struct buffer *out) {
       ",\"run_approvals\":" OBJECT("\"more\":" YES ",\"approvals\":" LIST_OF(OBJECT(
           "\"run\":" TEXT ",\"task\":" TEXT ",\"run_key\":" TEXT ",\"name\":" TEXT ",\"key\":" TEXT
           ",\"question\":" TEXT ",\"asked_at\":" COUNT ",\"due_at\":" COUNT ",\"answer\":" TEXT
+          ",\"actor\":" TEXT ",\"approvers\":" LIST_OF(TEXT)
           ",\"by\":" TEXT ",\"comment\":" TEXT ",\"answered_at\":" COUNT))));
 }
 
@@ -226,6 +229,7 @@ static void put_parts(struct buffer *out) {
   buffer_append_c(
       out, ",\"run_histories\":" OBJECT("\"runs\":" LIST_OF(REF("worker_run")) ",\"next\":" TEXT)
            ",\"run_scheduled\":" OBJECT("\"created\":" YES ",\"next_at\":" COUNT)
+           ",\"run_erased\":" OBJECT("\"erased\":" COUNT)
            ",\"run_unscheduled\":" OBJECT("\"deleted\":" YES));
   buffer_append_c(
       out, ",\"run_error\":{\"type\":\"object\",\"properties\":{\"type\":" TEXT ",\"message\":" TEXT
@@ -271,7 +275,7 @@ void openapi_runs_schemas(struct wanted *w, struct buffer *out) {
                        ",\"reason\":" TEXT ",\"tries\":" COUNT ",\"signal\":" TEXT
                        ",\"event\":" TEXT ",\"subject\":" TEXT
                        ",\"question\":" TEXT ",\"by\":" TEXT ",\"child\":" TEXT
-                       ",\"comment\":" TEXT
+                       ",\"comment\":" TEXT ",\"actor\":" TEXT ",\"approvers\":" LIST_OF(TEXT)
                        ",\"kind\":" TEXT ",\"status\":" TEXT ",\"attempts\":" COUNT
                        ",\"seq\":" COUNT ",\"error\":" REF("run_error") ",\"started_at\":" COUNT
                        ",\"finished_at\":" COUNT ",\"due_at\":" COUNT

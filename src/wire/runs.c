@@ -56,6 +56,7 @@ bool runs_own(struct ff_str method, struct ff_str path, const struct run_route *
     if (!route_matches(r->path, path)) continue;
     if (!*route) *template = r->path;
     *allow = **allow ? "GET, HEAD, POST" : get ? "GET, HEAD" : r->method;
+    if (r->name == RUN_erase) *allow = "GET, HEAD, DELETE";
     if (text_equal_c(method, r->method) || (head && get)) *route = r;
   }
   return true;

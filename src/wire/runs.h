@@ -104,6 +104,8 @@ void run_write_result(struct buffer *, struct ff_bytes, struct ff_str encoding, 
 bool run_is_plain(struct ff_str encoding);
 /* These three write a whole object. */
 void run_write_steps(struct buffer *, const struct ff_list_steps_result *);
+/* Appends the fields `actor` and `approvers` of the step or approval at this index. */
+void run_write_access(struct buffer *, struct ff_wait_access_list, size_t index);
 void run_write_list(struct buffer *, const struct ff_query_executions_result *);
 void run_write_batch(struct buffer *, const struct run_request *,
                      const struct ff_submit_many_result *);

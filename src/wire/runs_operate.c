@@ -126,6 +126,7 @@ void run_write_approvals(struct buffer *out, const struct ff_list_approvals_resu
     write_time(out, "due_at", a->due_at);
     write_text(out, "answer", a->answer);
     write_text(out, "by", a->by);
+    run_write_access(out, r->access, i);
     write_text(out, "comment", a->comment);
     write_time(out, "answered_at", a->answered_at);
     buffer_append_char(out, '}');

@@ -266,8 +266,24 @@ static const char *step_status(const struct ff_step *s, const struct ff_step_det
   return s->state == FF_step_state_trying ? "retrying" : ff_word(FF_WORD_step_state, s->state);
 }
 
-static void put_step(struct buffer *out, const struct ff_step *s,
-                     const struct ff_step_detail *detail) {
+void run_write_access(struct buffer *out, struct ff_wait_access_list list, size_t index) {
+  if (index >= list.count) return;
+  const struct ff_wait_access *access = &list.items[index];
+  write_text(out, "actor", access->actor);
+  if (!access->approvers.count) return;
+  write_open(out, "approvers", '[');
+  for (size_t i = 0; i < access->approvers.count; i++) {
+    write_item(out);
+    json_write_text(out, access->approvers.items[i]);
+  }
+  buffer_append_char(out, ']');
+}
+
+static void put_step(struct buffer *out, const struct ff_list_steps_result *r, size_t index) {
+  static const struct ff_step_detail no_detail;
+  const struct ff_step *s = &r->steps.items[index];
+  const struct ff_step_detail *detail =
+      index < r->details.count ? &r->details.items[index] : &no_detail;
   buffer_append_char(out, '{');
   write_text(out, "name", s->name);
   write_text(out, "key", s->key);
@@ -282,6 +298,7 @@ static void put_step(struct buffer *out, const struct ff_step *s,
   write_text(out, "subject", event.subject);
   write_text(out, "question", s->question);
   write_text(out, "by", s->sender);
+  run_write_access(out, r->access, index);
   write_text(out, "comment", detail->comment);
   run_write_id(out, "child", ff_text(s->child_execution_id.text));
   write_text(out, "kind", ff_text(step_kind(s)));
@@ -297,11 +314,10 @@ static void put_step(struct buffer *out, const struct ff_step *s,
 }
 
 void run_write_steps(struct buffer *out, const struct ff_list_steps_result *r) {
-  static const struct ff_step_detail none;
   buffer_append_c(out, "{\"steps\":[");
   for (size_t i = 0; i < r->steps.count; i++) {
     if (i) buffer_append_char(out, ',');
-    put_step(out, &r->steps.items[i], i < r->details.count ? &r->details.items[i] : &none);
+    put_step(out, r, i);
   }
   buffer_append_char(out, ']');
   if (r->more) buffer_append_c(out, ",\"more\":true");

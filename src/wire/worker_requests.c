@@ -301,12 +301,14 @@ struct command_body {
   X(delay_ms, READ_U64, AT(command.delay_ms)) \
   X(request, READ_TEXT, AT(command.signal))                                                \
   X(wait, READ_TEXT, AT(command.id))                                                       \
+  X(missing_key, READ_TEXT, AT(command.id))                                                \
   X(running, READ_OBJECTS, AT(options.running), .max = FF_RUNNING_STEPS_MAX, \
     .of = &running_object) \
   X(late, READ_BOOL, AT(options.late)) \
   X(crashed, READ_BOOL, AT(options.crashed)) \
   X(event, READ_TEXT, AT(options.event))     \
   X(subject, READ_TEXT, AT(options.subject)) \
+  X(approvers, READ_TEXTS, AT(options.approvers), .max = FF_APPROVERS_MAX) \
   X(value_types, READ_JSON, AT(options.value_types)) \
   X(input_types, READ_JSON, AT(options.value_types)) \
   X(open, READ_OBJECTS, AT(options.open), .max = FF_STEPS_MAX, .of = &operation_object) \
@@ -327,7 +329,7 @@ OBJECT(command, true, offsetof(S, given), true, offsetof(S, error));
 #define STEP (F(key) | F(started_after))
 #define OPTIONS \
   (F(running) | F(late) | F(crashed) | F(value_types) | F(input_types) | F(open) | \
-   F(cancellation) | F(spread) | F(event) | F(subject))
+   F(cancellation) | F(spread) | F(event) | F(subject) | F(approvers))
 static const struct {
   uint64_t required, optional;
 } command_shapes[FF_command_type_COUNT] = {
@@ -338,7 +340,7 @@ static const struct {
                                                 F(input)},
     [FF_command_type_acquire] = {F(name), STEP | F(limits) | F(attempt)},
     [FF_command_type_wait] = {F(name), STEP | F(signal) | F(question) | F(duration_ms) | F(until) |
-                                           F(event) | F(subject)},
+                                           F(event) | F(subject) | F(approvers)},
     [FF_command_type_withdraw] = {F(name), STEP | F(running)},
     [FF_command_type_start_child] = {F(name) | F(task),
                                      STEP | F(input) | F(queue) | F(priority) | F(tags) |
@@ -360,7 +362,7 @@ static const struct {
                                        F(value_types)},
     [FF_command_type_continue_as_new] = {0, F(input) | F(definition) | F(running) | F(input_types)},
     [FF_command_type_release] = {0, F(delay_ms) | F(running) | F(crashed)},
-    [FF_command_type_reject] = {0, F(message) | F(name) | F(key) | F(running)},
+    [FF_command_type_reject] = {0, F(message) | F(name) | F(key) | F(running) | F(missing_key)},
     [FF_command_type_start_step] = {F(name), STEP | F(attempt)},
     [FF_command_type_deliver_cancel] = {0, F(after) | F(open) | F(cancellation) | F(spread) |
                                                F(running)},
@@ -392,6 +394,9 @@ static enum ff_rc check_contradictions(const struct command_body *b, struct ff_e
                        "send only one of value, error and cancelled");
   if (b->given & F(duration_ms) && b->given & F(until))
     return error_field(e, FF_CODE_invalid_input, "until", "send only one of duration_ms and until");
+  if (b->given & F(approvers) && !b->options.approvers.count)
+    return error_field(e, FF_CODE_invalid_input, "approvers",
+                       "must not be empty; omit it to let any caller answer");
   return FF_OK;
 }
 

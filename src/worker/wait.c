@@ -13,9 +13,12 @@ bool ff_job_wait(struct ff_job *job, const struct ff_await_step_args *wait,
                  struct ff_step_run **step) {
   struct ff_step_run *unused = NULL;
   struct ff_step_run **at = step ? step : &unused;
-  struct ff_await_step_args args = *wait;
+  struct ff_await_step_args args = {0};
   struct ff_await_step_result answer;
   struct ff_error error;
+  /* The struct of a program that was built against a release ends before `approvers`. */
+  bool is_current = (wait->size & 0xffff) >= sizeof args;
+  memcpy(&args, wait, is_current ? sizeof args : offsetof(struct ff_await_step_args, approvers));
   if (!run_begin(job, wait->name, wait->key, at)) return !job_is_over(job);
   struct run *run = (struct run *)(void *)*at;
   args.size = sizeof args;

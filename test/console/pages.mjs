@@ -12,6 +12,7 @@ import './cases/operations.mjs';
 import './cases/dialogs.mjs';
 import './cases/safety.mjs';
 import './cases/events.mjs';
+import './cases/access.mjs';
 import './cases/connection.mjs';
 import { cases, Console, launchBrowser, newProfile, PATIENCE_MS } from './harness.mjs';
 import { Server } from './server.mjs';

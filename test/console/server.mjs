@@ -16,7 +16,7 @@ async function withDeadline(child, awaited) {
   return awaited.finally(() => clearTimeout(timer));
 }
 
-async function stopProcess(child, signal) {
+export async function stopProcess(child, signal) {
   if (!child || child.exitCode !== null || child.signalCode) return;
   const exited = once(child, 'exit');
   child.kill(signal);

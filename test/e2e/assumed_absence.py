@@ -1,10 +1,10 @@
-"""An engine on PostgreSQL assumes that keys and steps are new, and recovers if another engine has stored them."""
+"""An engine assumes that keys and steps are new, and recovers if another engine has stored them."""
 
 import json
 import re
 import urllib.request
 
-from private_servers import Postgres, run_cases, running, serving
+from private_servers import Postgres, Valkey, run_cases, running, serving
 
 
 def post(server, path, **body):
@@ -45,12 +45,19 @@ def check_saved_step(first, second, value):
     assert [(step["name"], step["result"]) for step in steps] == [("charge", value)]
 
 
-def rows_of_another_engine_are_found(work):
-    database = Postgres(work)
+def find_rows_of_another_engine(database, work):
     with running(database), serving(database.url, work) as first, serving(database.url, work) as second:
         check_duplicates(first, second)
         for value in "packed", "too large to be packed" * 100:
             check_saved_step(first, second, value)
 
 
-run_cases([rows_of_another_engine_are_found])
+def on_postgres(work):
+    find_rows_of_another_engine(Postgres(work), work)
+
+
+def on_valkey(work):
+    find_rows_of_another_engine(Valkey(work), work)
+
+
+run_cases([on_postgres, on_valkey])

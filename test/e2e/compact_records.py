@@ -14,6 +14,7 @@ TOOL = pathlib.Path(os.environ["SOURCE_DIR"], "tool/previous-release")
 PREVIOUS = pathlib.Path(subprocess.check_output([TOOL], text=True).strip(), "build/release")
 VALUES = {"reserve": {"text": 'a "quoted" \\ é\n\0'}, "charge 'é'": 42}
 POLICY = {"retry_policy": {"max_retries": 1, "backoff": {"type": "fixed", "delay_ms": 0}}}
+TAGS = {"Zone": "", "a": 'a "quoted" \\ é', "customer": "c1", "region": "eu", "team": "ops", "tier": "1"}
 HOUR_MS = 3_600_000
 numbers = itertools.count()
 
@@ -54,12 +55,19 @@ def command(server, run, kind, **fields):
 
 def start(server, task):
     """Leaves a queued run that has saved VALUES."""
-    run_id = post(server, "runs", task=task, queue=task, key=task, definition="v1", policy=POLICY)["id"]
+    run_id = post(server, "runs", task=task, queue=task, key=task, definition="v1", policy=POLICY, tags=TAGS)["id"]
     run = claim(server, task)
     for name, value in VALUES.items():
         command(server, run, "save_step", name=name, key="1", value=value, took_ms=5)
     command(server, run, "release")
     return run_id
+
+
+def check_events(server, run_id):
+    events = server.call("list_events", execution_id=run_id)["events"]
+    assert [(event["tag_key"], event["tag_value"]) for event in events if event.get("tag_key")] == list(TAGS.items())
+    assert {event["worker_instance_id"] for event in events if event.get("worker_id")} == {"w"}
+    return [event["event_id"] for event in events]
 
 
 def resume(server, task):
@@ -69,6 +77,7 @@ def resume(server, task):
     assert (run["key"], {step["name"]: step["value"] for step in run["history"]["steps"]}) == (task, VALUES)
     assert command(server, run, "save_step", name="large", value="x" * 1024)["step"]["seq"] == 3
     command(server, run, "finish")
+    check_events(server, run["run"])
 
 
 def discards_result(server):
@@ -83,7 +92,13 @@ def check_views(url, work, query):
     steps = "SELECT * FROM v_step WHERE name <> 'large' ORDER BY execution_id, name"
     count_packed = "SELECT (SELECT count(*) FROM v_step) - count(*) FROM step"
     with serving(url, work) as server:
-        start(server, "viewed")
+        run_id = start(server, "viewed")
+        event_ids = check_events(server, run_id)
+    tags = f"SELECT event_id, tag_key, tag_value FROM v_event WHERE event_id >= {event_ids[0]} AND tag_key <> ''"
+    expected = [f"{number}|{key}|{TAGS[key]}" for number, key in zip(event_ids, TAGS, strict=False)]
+    assert query(f"{tags} ORDER BY event_id").splitlines() == expected
+    for view in "v_event", "v_execution":
+        assert query(f"SELECT DISTINCT worker_instance_id FROM {view} WHERE worker_id = 'w'") == "w"
     packed = query(steps)
     assert query(count_packed) == "2"
     fields = "SELECT DISTINCT definition, CAST(step_count AS integer) > 1 AND idempotency_key = execution_kind"
@@ -165,10 +180,22 @@ def postgres_upgrade(work):
     with running(postgres := Postgres(work)):
         assert previous_ff("--url", postgres.url, "schema").returncode == 0
         query("CREATE VIEW own AS SELECT name, s.result, json, step_count FROM v_step s, v_policy, v_execution")
+        query("CREATE VIEW own_events AS SELECT * FROM v_event")
+        query("CREATE ROLE engine; GRANT USAGE ON ALL SEQUENCES IN SCHEMA flowfabric TO engine")
         share_with_previous_release(postgres.url, work)
+        assert query("SELECT has_sequence_privilege('engine', 'queue_version', 'USAGE')") == "t"
         check_views(postgres.url, work, query)
         assert query("SELECT count(*), count(DISTINCT json), (SELECT count(*) FROM policy) FROM v_policy") == "4|1|2"
         assert query("SELECT count(DISTINCT name) FROM own") == "3"
+        assert query("SELECT (SELECT count(*) FROM own_events) - count(*) FROM event") == "8"
+        follow = "SELECT * FROM v_event WHERE event_id > 5 AND event_id <= 9 ORDER BY event_id LIMIT 1"
+        plan = query(f"SET enable_seqscan = off; EXPLAIN {follow}")
+        assert ("Merge Append" in plan, plan.count("Index Cond")) == (True, 4), plan
+        # IDs that aren't consecutive, as with concurrent writers, need a row each.
+        query("ALTER SEQUENCE event_id INCREMENT 2")
+        with serving(postgres.url, work) as server:
+            first, second, *_ = check_events(server, start(server, "spaced"))
+        assert second == first + 2
 
 
 def valkey_upgrade(work):

@@ -5,6 +5,7 @@ from __future__ import annotations
 import concurrent.futures
 import contextlib
 import fcntl
+import hashlib
 import json
 import os
 import pty
@@ -20,6 +21,8 @@ from uuid import uuid4
 from http_api import ALL_SCOPES, Server, run_cases, serving, wait_for
 from operating import AT_ONCE, SLOW, apply, error, fail, failed_family, get, give_up, save, suspend_for_approval
 from worker_protocol import HOUR_MS, Worker
+
+ACTOR = f"token:{hashlib.sha256(ALL_SCOPES.encode()).hexdigest()[:8]}"
 
 
 def on_terminal(server: Server, *arguments: str, columns: int = 200, status: int = 0, **environment: str) -> str:
@@ -265,7 +268,7 @@ def history(server: Server) -> None:
     assert (headings, created) == (["EVENT", "BY", "DETAIL"], ["Created", "-", "-"])
     assert sorted(entries) == [  # entries of one millisecond can be in either order
         ["Approval requested", "-", "Ship [2J it?"],
-        ["Approved", "ann", "checked"],
+        ["Approved", f'{ACTOR} as "ann"', "checked"],
         ["Attempt failed", "-", "-"],
         ["Awaiting approval", "-", "step ship"],
         ["Failed", "-", "KeyError: 'email'"],
@@ -277,7 +280,7 @@ def history(server: Server) -> None:
     spent = r"^time +\S+s queued, \S+s running, \S+s waiting$"
     assert re.search(spent, on_terminal(server, "get", "story"), re.MULTILINE)
     assert rows(on_pipe(server, "events", "story"))[1][2:4] == ["acquired", "0"]
-    assert rows(on_terminal(server, "steps", "story"))[1][-1] == "yes (by ann)"
+    assert rows(on_terminal(server, "steps", "story"))[1][-1] == f'yes (by {ACTOR} as "ann")'
     assert rows(on_pipe(server, "steps", "story"))[1][-1] == "yes"
     assert rows(on_pipe(server, "stats", worker.name, "--period", "1h30m"))[-1][2] == "1"
     assert len(rows(on_pipe(server, "list", "--task", worker.name, "--newer", "1h30m"))) == 2
@@ -296,7 +299,8 @@ def answers(server: Server) -> None:
     senders = [f"user{number}" for number in range(8)]
     shown = {row[2]: row[1] for row in rows(on_terminal(server, "events", "wording"))}
     listed = {entry.get("by"): entry["answer"] for entry in get(server, "approvals", state="answered")["approvals"]}
-    assert [shown[by] for by in senders] == [listed[by].capitalize() for by in senders] == list(meanings.values())
+    in_history = [shown[f'{ACTOR} as "{by}"'] for by in senders]
+    assert in_history == [listed[by].capitalize() for by in senders] == list(meanings.values())
 
 
 def flow_history(server: Server) -> None:
@@ -312,7 +316,7 @@ def flow_history(server: Server) -> None:
     latest = get(server, "approvals", state="answered", limit=1000)["approvals"]
     assert {entry["task"] for entry in latest} == {worker.name}
     shown = [row[1:] for row in rows(on_terminal(server, "events", "deploy"))]
-    assert ["Rejected", "bo", "not today"] in shown
+    assert ["Rejected", f'{ACTOR} as "bo"', "not today"] in shown
     assert ["Awaiting signal or approval", "-", "-"] in shown
 
 

@@ -21,6 +21,7 @@ git -C source add .
 cat >bin/cmake <<'SH'
 #!/bin/sh
 [ "$1" = --build ] || { mkdir -p "$MUTANTS_DIR/build" && cp "$(dirname "$0")/sim" "$MUTANTS_DIR/build"; exit; }
+mkdir -p "$MUTANTS_DIR/build/test" && cp "$(dirname "$0")/sim" "$MUTANTS_DIR/build/test/shards"
 ! grep -q nonsense "$MUTANTS_DIR/tree/rule"
 SH
 printf '#!/bin/sh\ngrep -q right tree/rule\n' >bin/sim

@@ -1,6 +1,6 @@
 """Published events through HTTP, the worker protocol and ff. FF_SOAK selects the full sizes.
 
-usage: published_events.py STORE [CHECK...]     STORE is sqlite, postgres or valkey
+usage: published_events.py STORE [CHECK...]     STORE is sqlite, postgres, valkey or sharded
 """
 
 from __future__ import annotations
@@ -365,7 +365,8 @@ def cost(store: Store) -> None:
         add_listeners(server, "lonely", subjects[:few])
     baseline = min(measure_publish(store, subject) for subject in subjects[:2])
     with store.engine() as server:
-        apply(server, claim(server, "lonely"), {"type": "finish"})
+        while woken := claim(server, "lonely"):
+            apply(server, woken, {"type": "finish"})
         add_listeners(server, "lonely", subjects[few:])
     # Background work can only add to a measurement, so one that is low enough proves the bound.
     for subject in subjects[-20:]:
@@ -386,6 +387,8 @@ def main(kind: str, *names: str) -> None:
         work.chmod(0o755)
         check.alone(folder)
         database = None if kind == "sqlite" else Postgres(work) if kind == "postgres" else Valkey(work)
+        if database and kind == "sharded":
+            database.url += "?shards=3"
         with running(database) if database else contextlib.nullcontext():
             for one in checks:
                 try:

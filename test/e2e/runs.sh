@@ -72,7 +72,7 @@ type_in 409 /order-7/approve -X POST
 has out 'the run is not waiting for an approval'
 type_in 200 "/$order/signals/shipped?by=post" -d ' {"parcel": 42.0} '
 type_in 200 /order-7/steps
-equal "$(without_ids out)" '{"steps":[{"name":"charge","state":"done","result":[1.50],"tries":1,"kind":"step","status":"completed","attempts":1,"seq":1,"started_at":T,"finished_at":T},{"name":"ship","state":"done","result":"yes","signal":"ship","question":"Ship it?","by":"ann","kind":"signal","status":"completed","seq":2,"started_at":T,"finished_at":T}]}'
+equal "$(without_ids out)" '{"steps":[{"name":"charge","state":"done","result":[1.50],"tries":1,"kind":"step","status":"completed","attempts":1,"seq":1,"started_at":T,"finished_at":T},{"name":"ship","state":"done","result":"yes","signal":"ship","question":"Ship it?","by":"ann","actor":"local","kind":"signal","status":"completed","seq":2,"started_at":T,"finished_at":T}]}'
 held=$(handle)
 expect 0 call await_step "{\"handle\":$held,\"name\":\"post\",\"signal\":\"shipped\"}"
 equal "$(json out '["step"]["result"]')" eyJwYXJjZWwiOiA0Mi4wfQ== 'what the signal has brought'

@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
 """Engines on one database merge their changes to the admission tree without exceeding a limit or hiding a run.
 
-usage: shared_limits.py postgres|valkey [CASE ...]
+usage: shared_limits.py postgres|valkey|shards [CASE ...]
 """
 
 import collections
 import contextlib
+import itertools
 import os
 import pathlib
 import random
@@ -87,7 +88,8 @@ def every_run_starts_once_within_its_limits(database, servers):
     bounds = {"api": 5, "user": 1, "team": 3}
     for name, most in bounds.items():
         servers[0].call("set_limit", limit=name if name == "api" else f"{name}:*", running=most)
-    runs_each, started, active, lock = 20 * SCALE, [], collections.Counter(), threading.Lock()
+    runs_each = (8 if sys.argv[1] == "shards" else 20) * SCALE
+    started, active, lock = [], collections.Counter(), threading.Lock()
 
     def submit(server, dice):
         limits = dice.sample(["api", f"user:{dice.randrange(4)}", f"team:{dice.randrange(30)}"], dice.randint(1, 3))
@@ -153,6 +155,23 @@ def a_rate_admits_exactly_its_count(database, servers):
     assert sum(run_clients(database, servers, client)) == 100
 
 
+def shards_use_up_a_rate_together(database, servers):
+    servers[0].call("set_limit", limit="daily", per="1d=50")
+    for _ in range(80):
+        servers[0].call("submit", lane_id="rated", limits=["daily"])
+    started = []
+
+    def client(server, dice):
+        for _ in range(1000):
+            tasks = claim(server, "rated", dice.randint(1, 2), 200)
+            started.extend(tasks)
+            if not tasks and len(started) >= 50:
+                return
+
+    run_clients(database, servers, client)
+    assert len(started) == 50, len(started)
+
+
 def shares_follow_their_weights(database, servers):
     servers[0].call("set_share", lane_id="fair", share="heavy", weight=3)
     for share in "light", "heavy":
@@ -182,9 +201,43 @@ def a_stalled_claim_holds_only_its_own_run(database, servers):
     assert [task["execution_id"] for task in claim(servers[1], "stalled", 3)] == [runs[0]]
 
 
+def one_busy_engine_is_interrupted_by_another(database, servers):
+    """The large batches make the first engine cache the tree, until the second one changes it."""
+    servers[0].call("set_limit", limit="desk:*", running=1)
+    started, batches, size = [], 2 * SCALE, 24
+    numbers, few_at_once = itertools.count(1), threading.Semaphore(2)
+
+    def run_batch(server, dice):
+        policies = [{"limits": [f"desk:{dice.randrange(500)}"], "share": f"s{n % 3}"} for n in range(size)]
+        submit_many(server, "busy", policies)
+        left = size
+        while left:
+            tasks = next(filter(None, (claim(server, "busy", left, 500) for _ in range(200))), None)
+            assert tasks, "the remaining runs never start"
+            started.extend(task["execution_id"] for task in tasks)
+            server.call("complete_many", items=[{"handle": task["handle"]} for task in tasks])
+            left -= len(tasks)
+
+    def client(_, dice):
+        for _ in range(batches):
+            with few_at_once:
+                run_batch(servers[1 if next(numbers) % 60 == 20 else 0], dice)
+
+    run_clients(database, servers, client)
+    assert len(set(started)) == len(started) == CLIENTS * batches * size
+    assert not claim(servers[1], "busy")
+
+
+POSTGRES_CASES = [a_stalled_claim_holds_only_its_own_run, one_busy_engine_is_interrupted_by_another]
 CASES = [
     a_rate_admits_exactly_its_count,
     shares_follow_their_weights,
+    keyed_runs_stay_visible_while_their_queue_empties,
+    every_run_starts_once_within_its_limits,
+]
+# Shares are fair only within a shard, and a claim can be empty while another engine fetches its permit.
+SHARDED_CASES = [
+    shards_use_up_a_rate_together,
     keyed_runs_stay_visible_while_their_queue_empties,
     every_run_starts_once_within_its_limits,
 ]
@@ -197,9 +250,12 @@ def main():
         check.alone(folder)
         on_postgres = sys.argv[1] == "postgres"
         database = Postgres(work) if on_postgres else Valkey(work)
-        cases = [a_stalled_claim_holds_only_its_own_run, *CASES] if on_postgres else CASES
+        cases = [*POSTGRES_CASES, *CASES] if on_postgres else CASES
         stack.enter_context(running(database))
-        servers = [stack.enter_context(serving(database.url, work)) for _ in range(ENGINES)]
+        url = database.url
+        if sys.argv[1] == "shards":
+            url, cases = f"{url}?shards=3", SHARDED_CASES
+        servers = [stack.enter_context(serving(url, work)) for _ in range(ENGINES)]
         for case in [globals()[name] for name in sys.argv[2:]] or cases:
             case(database, servers)
             print(f"ok {case.__name__}")

@@ -134,13 +134,13 @@ static void put_execution(const struct valkey_store *s, const struct execution *
   struct buffer row;
   buffer_init(&row);
   buffer_append(&row, "\0\0\0\0\0\0\0\1stamped!", VALKEY_HEADER);
-  valkey_row_encode(&valkey_schema(s)->layouts, RECORD_KIND_execution, x, &row);
+  valkey_row_encode(&valkey_schema(s)->layouts, RECORD_KIND_execution, x, true, &row);
   put_text(row.ptr, row.len);
   buffer_fini(&row);
 }
 
 static void put_event(struct valkey_session *c, const struct event *event) {
-  valkey_event_encode(c, event);
+  valkey_event_encode(c, event, 0);
   put_text("\0\0\0\0\0\0\0\7", 8);
   put_text(c->body.ptr, c->body.len);
 }
@@ -182,7 +182,7 @@ static void answer_read(struct world *w) {
   put_execution(w->store, &w->execution);
   PUT("*2\r\n");
   put_event(w->session, &w->event);
-  valkey_event_encode(w->session, &w->event);
+  valkey_event_encode(w->session, &w->event, 0);
   PUT("*1\r\n");
   put_text(w->session->body.ptr, w->session->body.len);
   PUT("*4\r\n:7\r\n:0\r\n");

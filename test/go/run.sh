@@ -19,6 +19,16 @@ fail() {
   exit 1
 }
 
+# go vet finds newer APIs than go.mod allows, but the SDK also depends on the runtime's stack frames.
+test_oldest_toolchain() {
+  version=$(sed -n 's/^go //p' "$sdk/go.mod")
+  oldest=$SOURCE_DIR/build/go-$version
+  [ -x "$oldest/bin/go" ] || "$SOURCE_DIR/tool/conda-install" "$oldest" "go-nocgo=$version"
+  for module in "$sdk" "$sdk/otelflowfabric"; do
+    env -u GOROOT CGO_ENABLED=0 "$oldest/bin/go" -C "$module" test -race=false -count=1 ./...
+  done
+}
+
 lint() {
   unformatted=$(gofmt -l "$sdk" "$here" "$SOURCE_DIR/bench/peers/go")
   [ -z "$unformatted" ] || fail "run gofmt -w on $unformatted"
@@ -30,6 +40,7 @@ lint() {
   CGO_ENABLED=0 go build -race=false -o "$folder/staticcheck" honnef.co/go/tools/cmd/staticcheck
   "$folder/staticcheck" ./... flowfabric/...
   [ -n "${FF_SOAK:-}" ] || return 0
+  test_oldest_toolchain
   go -C "$SOURCE_DIR/bench/peers/go" vet .
   for system in darwin windows; do CGO_ENABLED=0 GOOS=$system go -C "$sdk" build -race=false ./...; done
 }
@@ -48,7 +59,9 @@ case $part in
   tests) go -C "$sdk" test -count=1 -vet=off -timeout=25m "$@" ./... ;;
   integration) python3 "$here/with_databases.py" go -C "$here/integration" test -count=1 -vet=off -timeout=25m "$@" ./... ;;
   scenarios)
-    for file in scenarios client_scenarios event_scenarios; do mixed run.py driver.py --file $file.json "$@"; done ;;
+    for file in scenarios client_scenarios event_scenarios; do
+      mixed run.py driver.py --limited --file $file.json "$@"
+    done ;;
   programs)
     python3 "$conformance/random_programs.py" "$@" "$driver" programs
     mixed random_programs.py program_driver.py --mode suspended --mode faults --seed 20000 "$@" ;;

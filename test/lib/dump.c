@@ -2,7 +2,7 @@
  * Every record of a store as text: what parity means. Goes through the vtable like
  * anybody else, by a reader of the engine's: a new connection takes a server longer than a dump.
  */
-#include "engine/impl.h"
+#include "engine/shards/shards.h"
 #include "op/execution/execution.h"
 #include "store/calls.h"
 #include "test/lib/script.h"
@@ -142,7 +142,7 @@ void engine_dump(struct engine *e, struct buffer *out) {
   static const enum index_id whole[] = {
       INDEX_token_key_by_kid,   INDEX_lane_by_id,         INDEX_walk_execution,
       INDEX_idempotency_expiry, INDEX_kind_key_expiry,    INDEX_flow_all,
-      INDEX_cascade_backlog_due, INDEX_walk_shared_policy,
+      INDEX_cascade_backlog_due, INDEX_walk_shared_policy, INDEX_walk_erasure,
       INDEX_pending_cancel_group_due, INDEX_cancel_backlog_due, INDEX_event_by_id,
       INDEX_budget_dedup_expiry, INDEX_limit_by_name, INDEX_walk_queue, INDEX_walk_lane_share,
       INDEX_walk_published_event, INDEX_walk_event_topic, INDEX_walk_event_delivery,
@@ -151,6 +151,10 @@ void engine_dump(struct engine *e, struct buffer *out) {
       INDEX_walk_registered_task, INDEX_walk_task_definition, INDEX_walk_task_app,
       INDEX_walk_task_backlog};
   const struct op_config *config = engine_config(e);
+  if (e->router) {
+    engine_dump(e->router->view.engine, out);
+    return;
+  }
   uint32_t budgets = config->budget_partitions, quotas = config->quota_partitions;
   struct dumper d = {.out = out};
   struct ff_error error;

@@ -138,6 +138,7 @@ bool script_over_http(struct script *s, const char *certificates) {
 const char *script_error(const struct script *s) { return s->error; }
 struct engine *script_engine(struct script *s) { return s->engine; }
 const struct buffer *script_transcript(const struct script *s) { return &s->transcript; }
+void script_look_ahead(struct script *s, FILE *f) { s->stays = !s->http && script_stays_next(f); }
 
 static bool fail(struct script *s, const char *format, ...) __attribute__((format(printf, 2, 3)));
 static bool fail(struct script *s, const char *format, ...) {
@@ -491,8 +492,7 @@ static bool step_call(struct script *s, char *line) {
 /* ---- calls that wait ---- */
 
 static void step_tick(struct script *s) {
-  for (int i = 0; i < 1000 && engine_step(s->engine, s->clock); i++) {
-  }
+  for (int i = 0; i < 1000 && engine_step(s->engine, s->clock); i++) continue;
 }
 
 static void begun_done(void *user, enum ff_rc rc, void *result, const struct ff_error *error) {
@@ -788,7 +788,7 @@ bool script_run_file(struct script *s, const char *path) {
   int number = 0, failures = 0;
   while (fgets(line, sizeof line, f)) {
     number++;
-    s->stays = !s->http && script_stays_next(f); /* over HTTP the end is compared, not each step */
+    script_look_ahead(s, f);
     if (script_line(s, line, number)) continue;
     failures++;
     line[strcspn(line, "\n")] = '\0';

@@ -62,6 +62,8 @@ bool script_over_http(struct script *, const char *certificates) MUST_USE;
 /* Runs one line. False when it failed; the message is in script_error. */
 bool script_line(struct script *, const char *line, int number);
 const char *script_error(const struct script *);
+/* Call before each line of a file, for `stays`. Over HTTP, only the final records are compared. */
+void script_look_ahead(struct script *, FILE *f);
 /* Runs a whole file; prints what failed to standard error. */
 bool script_run_file(struct script *, const char *path);
 struct engine *script_engine(struct script *);

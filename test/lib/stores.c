@@ -226,7 +226,7 @@ static void spoil_row(redisContext *c, const redisReply *key, int64_t from, int6
   if (x && x->created_at >= from && x->created_at < end) {
     x->attempt_state = 77;
     buffer_append(&out, row->str, VALKEY_HEADER);
-    valkey_row_encode(&layouts, RECORD_KIND_execution, x, &out);
+    valkey_row_encode(&layouts, RECORD_KIND_execution, x, false, &out);
     freeReplyObject(checked(
         redisCommand(c, "SET %b %b", key->str, (size_t)key->len, out.ptr, out.len)));
   }

@@ -16,6 +16,7 @@ from typing import Any
 from private_servers import Postgres, Valkey, free_port, running, until
 
 START = 1_893_456_000_000  # 2030-01-01
+SHARDS = 3
 TIMEOUT_S = 120
 IDLE_S = 5  # reconnect well before the server closes an idle connection
 
@@ -40,6 +41,7 @@ class Deployment(contextlib.ExitStack):
         work.chmod(0o755)
         store_url, port = self.start_store(store, work), free_port()
         self.url, self.now = f"http://127.0.0.1:{port}", START
+        self.shards = SHARDS if store == "shards" else 1
         self.prefixes = (f"h{number}-" for number in itertools.count())
         settings = {"FF_STORE_URL": f"memory:model:{store_url}", "FF_TEST_CLOCK": str(START), "FF_DEV_MODE": "1"}
         settings |= {"FF_LISTEN_ADDR": f"127.0.0.1:{port}", "FF_SEARCH": "off", "FF_SHUTDOWN_GRACE_MS": "100"}
@@ -57,7 +59,7 @@ class Deployment(contextlib.ExitStack):
         daemon = Postgres(work) if store == "postgres" else Valkey(work, "--appendonly", "no", "--save", "")
         daemon.command += ["-F"] if store == "postgres" else []
         self.enter_context(running(daemon))
-        return daemon.url
+        return f"{daemon.url}?shards={SHARDS}" if store == "shards" else daemon.url
 
     def spawn(self, command: list[str], **options: Any) -> subprocess.Popen:
         process = self.enter_context(subprocess.Popen(command, **options))

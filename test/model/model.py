@@ -43,7 +43,7 @@ PROMISES = {
     "stays-finished": "A finished run stays finished unless it is retried (reference/guarantees.md).",
     "last-input": "A run has the input and options of its last submission (guides/unique-runs.md).",
     "held": "A delayed, paused or throttled run doesn't start (reference/tasks.md).",
-    "order": "Runs that are submitted together start in order (rules/claim.md).",
+    "order": "Runs that are submitted together start in order within a shard (rules/claim.md).",
     "saved-step": "A saved step or child is not repeated (reference/guarantees.md).",
     "no-history": "Only a plain run that completes at once loses its result (guides/jobs-without-history.md).",
     "signals": "Acknowledged signals are read once and in order (guides/waiting.md).",
@@ -154,8 +154,8 @@ class Run:
 
 
 class Model:
-    def __init__(self, now: int) -> None:
-        self.now = now
+    def __init__(self, now: int, shards: int) -> None:
+        self.now, self.shards = now, shards
         self.runs: list[Run] = []
         self.newest: dict[tuple[str, str | None], Run] = {}  # by task and key
         self.from_sql: dict[tuple[str, str | None], list[tuple[Run, str | None]]] = {}  # with their first queues
@@ -443,10 +443,14 @@ class Model:
             require(not self.is_limit_full("job"), "held", f"{run} started although its limit is full")
         if len(self.workers) == 1 and run.task == "job" and self.is_in_line(run):
             for earlier in filter(self.is_in_line, self.runs[: self.runs.index(run)]):
-                require(earlier.request.action is not run.request.action, "order", f"{run} overtook {earlier}")
+                if self.shard_of(earlier) == self.shard_of(run):
+                    require(earlier.request.action is not run.request.action, "order", f"{run} overtook {earlier}")
         run.has_started = run.is_open = True
         run.expires_at = None
         run.invocations += 1
+
+    def shard_of(self, run: Run) -> int:
+        return int(run.id.partition(".")[0] or 0) % self.shards
 
     def is_in_line(self, run: Run) -> bool:
         action = run.request.action

@@ -35,7 +35,7 @@ class Player:
         self.started_at = self.heartbeat_at = deployment.now
         self.application = Application(deployment.url, self.prefix)
         self.routes = {name: route(deployment, self.application) for name, route in ROUTES.items()}
-        self.model = Model(deployment.now)
+        self.model = Model(deployment.now, deployment.shards)
         self.labels = itertools.count(1)
         self.request_values = itertools.count()
         self.workers = {}

@@ -7,11 +7,13 @@
  * usage: run_scripts [--tls] [--servers [K/N]] [--show] FOLDER|FILE.ff …    Ends with `N passed, N failed`.
  * The reference is compared with the stores that need no server; with --servers, with those that do: they
  * start once for all scripts. --tls: over HTTPS instead of HTTP (HT-1). --show prints transcripts and dumps.
+ * With --shards as the first option, each script runs only on a sharded memory store.
  */
 #include "test/lib/certificates.h"
 #include "test/lib/script.h"
 #include "test/lib/servers.h"
 #include "test/lib/stores.h"
+#include "test/script/sharded.h"
 
 #include <dirent.h>
 #include <stdio.h>
@@ -64,7 +66,10 @@ static bool same(const char *what, const char *path, const char *store, const st
 static size_t chosen[TEST_STORES], chosen_count;
 static bool servers; /* the run without them has been over HTTP already */
 
+static bool sharded;
+
 static bool run_file(const char *path) {
+  if (sharded) return run_sharded(path, show);
   struct outcome outcomes[TEST_STORES + 1];
   size_t count = chosen_count + !servers;
   bool ok = true;
@@ -99,6 +104,8 @@ int main(int argc, char **argv) {
     certificates_open(certificates);
     argv++, argc--;
   }
+  sharded = argc > 1 && strcmp(argv[1], "--shards") == 0;
+  if (sharded) argv++, argc--;
   servers = argc > 1 && strcmp(argv[1], "--servers") == 0;
   int part = 0, parts = 1, seen = 0; /* --servers K/N: every N-th script of a folder, from the K-th */
   if (servers && argc > 2 && sscanf(argv[2], "%d/%d", &part, &parts) == 2) argv++, argc--;
@@ -116,7 +123,7 @@ int main(int argc, char **argv) {
       char path[1024];
       snprintf(path, sizeof path, "%s/%s", argv[i], names[k]->d_name);
       /* What is large is so to cross limits of ours, not of a store. */
-      bool large = servers && strstr(names[k]->d_name, "_large.ff");
+      bool large = (servers || sharded) && strstr(names[k]->d_name, "_large.ff");
       if (!large && seen++ % parts == part) run_file(path) ? passed++ : failed++;
       free(names[k]);
     }

@@ -13,11 +13,13 @@ from pathlib import Path
 from .crowd import idle_crowd
 from .databases import DATABASES
 from .deployment import Deployment
-from .disruptions import DISRUPTIONS, raise_format, roll_out, wait_for_recovery
+from .disruptions import DISRUPTIONS, list_disruptions, raise_format, roll_out, wait_for_recovery
+from .encryption import FIRST_KEYS, rotate_key
 from .ledger import Ledger
 from .machine import Machine
 from .releases import current_release, previous_release
 from .report import print_report
+from .tokens import rotate_token
 from .workload import Workload
 
 LONG = {"pods": 8, "idle_clients": 300, "rounds": 15, "rate": 4}
@@ -35,10 +37,10 @@ def parse_options():
 
         parser.add_argument(flag, type=number, default=default, metavar="N", help=f"{description} (default: {default})")
 
-    names = ["upgrade", *DISRUPTIONS]
+    names = ["upgrade", *DISRUPTIONS, "rekey", "tokens"]
     parser.add_argument("--store", choices=DATABASES, default="postgres", help="the database (default: postgres)")
     parser.add_argument("--long", action="store_true", help="use more pods, clients and rounds, and add a rollback")
-    parser.add_argument("--only", nargs="*", choices=names, default=names, help="the disruptions (default: all)")
+    parser.add_argument("--only", nargs="*", choices=names, help="the disruptions (default: all that suit the store)")
     parser.add_argument("--previous", action="store_true", help="test the previous release alone, without an upgrade")
     parser.add_argument("--direct", action="store_true", help="connect the engines to PostgreSQL without PgBouncer")
     parser.add_argument("--keep", action="store_true", help="keep the ledger and the logs even if the test passes")
@@ -51,7 +53,12 @@ def parse_options():
     add_number("--patience", 240, 1, 3600, "seconds until a run or a process counts as stuck")
     if parser.parse_args().long:
         parser.set_defaults(**LONG)
-    return parser.parse_args()
+    suitable = [*list_disruptions(parser.parse_args().store), "rekey", "tokens"]
+    parser.set_defaults(only=suitable)
+    options = parser.parse_args()
+    if unsuitable := [name for name in options.only if name not in suitable]:
+        parser.error(f"--store {options.store} has no disruption '{unsuitable[0]}'; choose from {', '.join(suitable)}")
+    return options
 
 
 def run_phase(workload, name, action, *args):
@@ -69,6 +76,8 @@ def stay_calm(_workload):
 
 def run_shop(machine, ledger, options):
     tested = previous_release() if options.previous else current_release(uses_pooler=not options.direct)
+    rotates_key = "rekey" in options.only and not options.previous
+    tested.environment |= FIRST_KEYS if rotates_key else {}
     first = previous_release() if "upgrade" in options.only and not options.previous else tested
     deployment = Deployment(DATABASES[options.store](machine, options.delay), first, options.pods)
     workload = Workload(deployment, ledger, options.seed, options.rate)
@@ -90,6 +99,10 @@ def run_shop(machine, ledger, options):
             run_phase(workload, "calm", stay_calm)
             for name in choices.sample(names, len(names)):
                 run_phase(workload, name, DISRUPTIONS[name], choices)
+            if rotates_key:
+                run_phase(workload, "rekey", rotate_key, wait_for_recovery)
+        if "tokens" in options.only and not options.previous:
+            run_phase(workload, "tokens", rotate_token)
     workload.check_all_completed()
 
 

@@ -11,6 +11,7 @@ import time
 from distance.client import Client, RequestFailed
 
 from .deployment import LANGUAGES
+from .encryption import decrypt
 
 FINISHED = ("completed", "failed", "cancelled", "expired", "skipped")
 RETRY_S = 0.25
@@ -29,6 +30,7 @@ class Customer:
         self.patience_s = workload.machine.patience_s
         self.expected_status = "completed"
         self.events = []  # what the stream shows now
+        self.used_keys = []  # the encryption key of each value that it has received
         self._path = f"/v1/runs/{key}"
 
     def record(self, kind, **fields):
@@ -45,7 +47,7 @@ class Customer:
         while True:
             try:
                 with contextlib.closing(Client(self.port)) as client:
-                    return client.request(path, body)
+                    return decrypt(client.request(path, body), self.used_keys)
             except RequestFailed as error:
                 if not error.is_retryable or time.monotonic() > deadline:
                     raise
@@ -142,11 +144,12 @@ class Customer:
                 if message.get("event") == "end":
                     return [event["value"] for event in self.events]
                 if message.get("event") == "failure":
-                    assert self.workload.wait_out_loss(began), f"the stream failed: {message['data']}"
+                    may_diverge = self.workload.wait_out_loss(began) or began <= self.workload.unreplicated_reads_until
+                    assert may_diverge, f"the stream failed: {message['data']}"
                     self.events, cursor, began = [], None, time.monotonic()
                     break
                 cursor = message.get("id", cursor)
-                self._apply_event(json.loads(message["data"]))
+                self._apply_event(decrypt(json.loads(message["data"]), self.used_keys))
             time.sleep(4 * RETRY_S)
 
     def _apply_event(self, event):

@@ -11,6 +11,7 @@ from dataclasses import dataclass
 
 from peers.servers import is_listening, postgres_program, valkey_program
 
+from .cluster import Cluster
 from .container import Container
 from .machine import clean_environment
 
@@ -58,6 +59,9 @@ class Database:
 
     def url(self, clients, prefers_pooler):
         return self.url_format.format(self.endpoint(clients, prefers_pooler).port)
+
+    def measure_statement_rate(self, prefers_pooler, seconds):
+        return self.endpoint("servers", prefers_pooler).measure_statement_rate(seconds)
 
     def ensure_replica(self):
         if not self._replica:
@@ -186,4 +190,4 @@ def read_output(process):
     return process.stdout.strip()
 
 
-DATABASES = {database.name: database for database in (Postgres, Valkey)}
+DATABASES = {database.name: database for database in (Postgres, Valkey, Cluster)}

@@ -17,7 +17,7 @@ CLOCK_ERROR_MS = 1000  # each engine estimates the database's clock
 class Scenario:
     play: Callable
     weight: int
-    stores: tuple = ("postgres", "valkey")
+    stores: tuple = ("postgres", "valkey", "cluster")
     needs_upgrade: bool = False  # it starts only once the previous release has gone and the format is raised
 
 

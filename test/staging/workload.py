@@ -7,6 +7,7 @@ import random
 import threading
 import time
 
+from . import erasure  # noqa: F401 (registers its scenario)
 from .customer import Customer
 from .scenarios import SCENARIOS
 
@@ -21,6 +22,7 @@ class Workload:
         self.seed = seed
         self.is_upgraded = False
         self.acknowledged = []
+        self.unreplicated_reads_until = -math.inf  # unlike a write, a read doesn't wait for a replica
         self._rate = rate
         self._random = random.Random(seed)
         self._counts = collections.Counter()

@@ -367,7 +367,79 @@ static void a_restored_end_is_the_end(struct world *w) {
   assert_int_equal(page.events[0]->event_id, 42);
 }
 
+/* Appends an event for each of these one-letter tags. */
+static const struct event **append_tags(struct world *w, const char *keys) {
+  uint32_t count = (uint32_t)strlen(keys);
+  const struct event **events = ARENA_ARRAY(&w->arena, const struct event *, count);
+  for (uint32_t i = 0; i < count; i++) {
+    struct event *e = event_new(w, execution_new(w, 1), CLOCK_START);
+    e->tags = TEXT_LIT("{\"a\":\"a\",\"b\":\"b\",\"c\":\"c\",\"d\":\"d\",\"e\":\"e\",\"f\":\"f\"}");
+    e->tag_key = e->tag_value = text_of(keys + i, 1);
+    events[i] = e;
+  }
+  assert_int_equal(commit(w, NULL, 0, events, count), STORE_APPLIED);
+  return events;
+}
+
+static void assert_events_from(const void *const *found, uint32_t count,
+                               const struct event **appended, uint32_t first) {
+  for (uint32_t i = 0; i < count; i++) {
+    struct event expected = *appended[first + i];
+    expected.event_id = first + i + 1;
+    assert_true(record_equal(RECORD_KIND_event, found[i], &expected));
+  }
+}
+
+/* A store may save them in fewer rows (record/tag_events.h). */
+static void each_tag_has_a_cursor(struct world *w) {
+  static const enum index_id indexes[] = {INDEX_event_by_id, INDEX_event_by_execution,
+                                          INDEX_event_tags};
+  static const char keys[] = "abcdefacdxab";
+  const struct event **events = append_tags(w, keys);
+  struct ff_bytes cursor = log_beginning(w);
+  for (uint32_t first = 0, left = sizeof keys - 1; left; first++, left--) {
+    struct event from = *events[0];
+    from.event_id = first;
+    for (uint32_t limit = 1; limit <= 5; limit++) {
+      struct log_page page = read_log(w, cursor, limit);
+      assert_int_equal(page.count, left < limit ? left : limit);
+      assert_events_from((const void **)page.events, page.count, events, first);
+      for (size_t i = 0; i < ARRAY_LEN(indexes); i++) {
+        struct record_scan range = scan(w, indexes[i], &from, first > 0, limit);
+        assert_int_equal(range.count, page.count);
+        assert_true(left == limit || range.complete == (left < limit));
+        assert_events_from(range.records, range.count, events, first);
+      }
+    }
+    cursor = read_log(w, cursor, 1).next;
+  }
+  assert_true(same_cursor(cursor, log_end(w)));
+  while (trim(w, CLOCK_START + 1, 0, 1)) continue;
+  for (size_t i = 0; i < ARRAY_LEN(indexes); i++)
+    assert_int_equal(scan(w, indexes[i], events[0], false, 5).count, 0);
+  assert_false(read_log(w, cursor, 1).dropped);
+}
+
+static void deleted_events_are_skipped(struct world *w) {
+  append_many(w, 12, CLOCK_START);
+  const struct event **all = read_log(w, log_beginning(w), 100).events;
+  uint64_t ids[8] = {all[0]->event_id, all[10]->event_id};
+  for (uint32_t i = 2; i < 8; i++) ids[i] = all[i]->event_id;
+  for (int repeat = 0; repeat < 2; repeat++) OK(store_delete_events(w->writer, ids, 8, &w->error));
+  OK(store_clear_scratch(w->writer, &w->error));
+  static const int remaining[] = {1, 8, 9, 11};
+  struct log_page page = {.next = log_beginning(w)};
+  for (size_t i = 0; i < ARRAY_LEN(remaining); i++) {
+    page = read_log(w, page.next, 1);
+    assert_int_equal(page.count, 1);
+    assert_int_equal(page.events[0]->event_id, all[remaining[i]]->event_id);
+    assert_false(page.dropped);
+  }
+  assert_int_equal(trim(w, INT64_MAX, 0, 100), 4);
+}
+
 const struct conformance_check checks_log[] = {
+    {"each tag has a cursor", each_tag_has_a_cursor, ON_ALL},
     {"order of appending (SU-1, SU-3)", order_of_appending, ON_ALL},
     {"pages by cursor (SU-4, SU-5, SU-11)", pages_by_cursor, ON_ALL},
     {"the end of an empty log (SU-10)", the_end_of_an_empty_log, ON_ALL},
@@ -378,6 +450,7 @@ const struct conformance_check checks_log[] = {
     {"dropped when nothing is left (SU-17)", dropped_when_nothing_is_left, ON_ALL},
     {"ids are never reused (SR-14)", ids_are_never_reused, ON_ALL},
     {"a tailing reader misses nothing (SU-2)", a_tailing_reader_misses_nothing, ON_ALL},
+    {"deleted events are skipped", deleted_events_are_skipped, ON_ALL},
     {"restored events keep their ids", restored_events_keep_their_ids, ON_ALL},
     {"a restored end is the end", a_restored_end_is_the_end, ON_ALL},
     {"refused groups leave no gap (SU-1)", refused_groups_leave_no_gap, ON_ALL},

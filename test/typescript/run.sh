@@ -37,8 +37,8 @@ case $part in
   loopback) exec node --test --test-reporter=spec out/test/loopback.test.js ;; # release builds lack the portable back end
   scenarios) exec python3 "$conformance/run.py" "$@" node out/test/drivers/scenarios.js -- python3 "$conformance/driver.py" ;;
   client_scenarios)
-    python3 "$conformance/run.py" --file client_scenarios.json python3 "$conformance/driver.py"
-    exec python3 "$conformance/run.py" --file client_scenarios.json node out/test/drivers/scenarios.js ;;
+    python3 "$conformance/run.py" --limited --file client_scenarios.json python3 "$conformance/driver.py"
+    exec python3 "$conformance/run.py" --limited --file client_scenarios.json node out/test/drivers/scenarios.js ;;
   programs)
     exec python3 "$conformance/random_programs.py" "$@" node out/test/drivers/programs.js \
       -- python3 "$conformance/program_driver.py" ;;

@@ -275,6 +275,8 @@ static const struct rule rules[] = {
     {"stay", ANY, 0, NULL, 0},
     {"news", ANY, 0, NULL, 0},
     {"await_step.children", ANY, 0, NULL, 0},
+    {"await_step.approvers", ANY, 0, NULL, 0},
+    {"list_audit_entries.execution_id", ANY, 0, NULL, 0},
     {"publish_event.name", TEXT, 128, "paid", 0},
     {"publish_event.key", TEXT, 256, NULL, 0},
     {"publish_event.subject", TEXT, 256, NULL, 0},

@@ -133,7 +133,7 @@ static void a_reader_takes_every_route(void **state) {
                                        "GET /v1/runs/7.01234567-89ab-7cde-8f00-000000000002/steps",
                                        "GET /v1/runs"};
   size_t count;
-  const struct route *routes = route_all(&count);
+  const struct route *routes = route_table(&count);
   (void)state;
   put_work_under_way();
   for (size_t i = 0; i < ARRAY_LEN(others); i++) {
@@ -210,8 +210,10 @@ static void overriding(void **state) {
   assert_ask("POST /v1/ops/doctor", AS(READER), "{}", 200, "checks");
   rewind(world.log.out);
   said[fread(said, 1, sizeof said - 1, world.log.out)] = '\0';
-  const char *told = strstr(said, "audit complete_execution ");
-  if (!told || !strstr(told, " execution_id=" HELD)) fail_msg("%s", said);
+  const char *told = strstr(said, " execution_id=" HELD); /* after the lines of the denials */
+  if (!told || !strstr(told, " result=completed ") || !strstr(told, " outcome=ok"))
+    fail_msg("%s", said);
+  assert_non_null(strstr(said, "audit complete_execution "));
   assert_null(strstr(told + 1, "audit"));
   fclose(world.log.out);
   world.log.out = NULL;

@@ -32,11 +32,12 @@ static const char header[] =
     "struct ff_paint_result { struct ff_memory *memory;\n"
     "  uint8_t outcome; struct ff_parts parts; };\n"
     "FF_OPERATION(paint, .summary = \"Paints \" \"a run\", .class = \"write\",\n"
-    "  .scopes = \"work operate\", .audit = \"always\",\n"
+    "  .scopes = \"work operate\", .audit = \"always\", .route = \"home\",\n"
     "  .required = \"namespace\", .outcomes = \"ok\", .empty_outcomes = \"none\");\n"
     "struct ff_look_args { uint32_t size; };\n"
     "struct ff_look_result { struct ff_memory *memory; struct ff_handle handle; };\n"
-    "FF_OPERATION(look, .summary = \"Looks\", .class = \"read\", .scopes = \"any\",\n"
+    "FF_OPERATION(look, .summary = \"Looks\", .class = \"read\", .scopes = \"any\", "
+    ".route = \"custom\",\n"
     "  .credentials = \"admin\");\n";
 
 static struct model parsed;
@@ -113,6 +114,9 @@ static const struct mistake {
 } mistakes[] = {
     {".scopes = \"work operate\", ", "", 11, "paint has no .scopes; add one, such as"},
     {"\"work operate\"", "\" \"", 12, "expected a nonempty string"},
+    {" .route = \"home\",", "", 11, "paint has no .route; add one, such as"},
+    {"\"home\"", "\"run\"", 12, "this route needs the argument `execution_id`"},
+    {"\"home\"", "\"at home\"", 12, "invalid .route \"at home\""},
     {"work operate", "work root", 12, "invalid .scopes \"root\"; choose from: read submit"},
     {",\n  .credentials = \"admin\"", "", 16, "look returns the credential `handle`"},
     {"\"always\"", "\"override\"", 12, "needs the argument `source`"},
@@ -149,7 +153,7 @@ static void replace(char text[TEXT_MAX], const char *good, const char *bad) {
 static void reports_each_mistake_at_its_line(void **state) {
   char text[TEXT_MAX], place[64];
   (void)state;
-  assert_int_equal(COUNT(mistakes), 27);
+  assert_int_equal(COUNT(mistakes), 30);
   for (const struct mistake *m = mistakes; m < mistakes + COUNT(mistakes); m++) {
     replace(text, m->good, m->bad);
     snprintf(place, sizeof place, "paint.h:%d: error: ", m->line);

@@ -41,7 +41,7 @@ static void assert_outcomes(const struct route *r) {
 static void every_row_names_what_exists(void **state) {
   (void)state;
   size_t count;
-  const struct route *routes = route_all(&count);
+  const struct route *routes = route_table(&count);
   assert_true(count >= 35);
   for (size_t i = 0; i < count; i++) {
     const struct route *r = &routes[i];

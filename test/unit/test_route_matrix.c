@@ -134,7 +134,7 @@ static char *body_new(void) {
 /* HT-4, HT-9, HT-10, HT-12; AU-1 … AU-3; U-3 */
 static void every_named_route(void **state) {
   size_t count;
-  const struct route *routes = route_all(&count);
+  const struct route *routes = route_table(&count);
   char *body = body_new();
   (void)state;
   for (size_t i = 0; i < count; i++) {

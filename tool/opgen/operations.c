@@ -19,8 +19,9 @@ static const struct {
     [CLASS] = {"class", "write read wait composite admin", false, "read"},
     [RUNS_IN] = {"runs_in", "transaction reader engine", false, NULL},
     [SCOPES] = {"scopes", SCOPE_NAMES " any", true, "read"},
+    [ROUTE] = {"route", NULL, false, "run"},
     [CREDENTIALS] = {"credentials", SCOPE_NAMES " caller", false, NULL},
-    [AUDIT] = {"audit", "always override", false, NULL},
+    [AUDIT] = {"audit", "always override submission", false, NULL},
     [OUTCOMES] = {"outcomes", NULL, true, NULL},
     [EMPTY_OUTCOMES] = {"empty_outcomes", NULL, true, NULL},
     [REQUIRED] = {"required", NULL, true, NULL},
@@ -109,6 +110,19 @@ static void check_outcomes(struct model *model, const struct operation *op) {
                    "unknown outcome \"%s\"; append it to FF_WORDS_outcome in words.h", word);
 }
 
+/* The linker reports a route that doesn't exist. */
+static void check_route(struct model *model, const struct operation *op) {
+  static const char *const needs[][2] = {
+      {"run", "execution_id"}, {"flow", "flow_id"}, {"partition", "partition"}, {"items", "items"}};
+  const char *route = op->values[ROUTE];
+  if (route[strspn(route, "abcdefghijklmnopqrstuvwxyz_")])
+    model_fail(model, op->places[ROUTE], "invalid .route \"%s\"; write one lowercase name", route);
+  if (strcmp(route, "run") == 0 && find_field(model, op->args, "handle")) return;
+  for (size_t i = 0; i < sizeof needs / sizeof *needs; i++)
+    if (strcmp(route, needs[i][0]) == 0 && !find_field(model, op->args, needs[i][1]))
+      model_fail(model, op->places[ROUTE], "this route needs the argument `%s`", needs[i][1]);
+}
+
 static void check_operation(struct model *model, const struct operation *op) {
   for (enum property p = SUMMARY; p < PROPERTY_COUNT; p++)
     if (properties[p].example && !op->places[p])
@@ -123,6 +137,7 @@ static void check_operation(struct model *model, const struct operation *op) {
                  op->args->name->text, word);
   check_outcomes(model, op);
   check_access(model, op);
+  check_route(model, op);
 }
 
 /* `cursor` is the token after FF_OPERATION. */

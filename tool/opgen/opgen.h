@@ -59,6 +59,7 @@ enum property {
   EMPTY_OUTCOMES,
   REQUIRED,
   COMPATIBILITY,
+  ROUTE,
   PROPERTY_COUNT
 };
 
@@ -128,6 +129,6 @@ struct output {
   const char *name;
   void (*write)(struct model *, FILE *);
 };
-extern const struct output outputs[4];
+extern const struct output outputs[5];
 
 #endif

@@ -1,5 +1,5 @@
 /*
- * Prints the generated headers. Three are lists for X-macros, and one defines the field tables.
+ * Prints the generated headers. Four are lists for X-macros, and one defines the field tables.
  */
 #include "opgen.h"
 
@@ -67,6 +67,7 @@ static const char *scope_mask(struct model *model, const char *list) {
 
 static const char *audit_mode(const struct operation *op) {
   if (!op->places[AUDIT]) return "AUDIT_QUIET";
+  if (strcmp(op->values[AUDIT], "submission") == 0) return "AUDIT_SUBMISSION";
   return strcmp(op->values[AUDIT], "always") == 0 ? "AUDIT_TOLD" : "AUDIT_OVERRIDE";
 }
 
@@ -90,7 +91,25 @@ static void write_shapes(struct model *model, FILE *out) {
   fputs("\n", out);
 }
 
+static const char *route_name(const struct operation *op) {
+  return strcmp(op->values[ROUTE], "custom") == 0 ? op->name->text : op->values[ROUTE];
+}
+
+static void write_routes(struct model *model, FILE *out) {
+  fputs("/* X(name, route) */\n#define OP_ROUTES(X)", out);
+  for (const struct operation *op = model->operations; op; op = op->next)
+    fprintf(out, " \\\n  X(%s, %s)", op->name->text, route_name(op));
+  fputs("\n\n/* X(route), once for each */\n#define OP_ROUTE_NAMES(X)", out);
+  for (const struct operation *op = model->operations; op; op = op->next) {
+    const struct operation *first = model->operations;
+    while (strcmp(route_name(first), route_name(op)) != 0) first = first->next;
+    if (first == op) fprintf(out, " \\\n  X(%s)", route_name(op));
+  }
+  fputs("\n", out);
+}
+
 const struct output outputs[] = {{"op_table.h", write_table},
                                  {"op_fields.h", write_fields},
                                  {"op_access.h", write_access},
+                                 {"op_routes.h", write_routes},
                                  {"op_shapes.h", write_shapes}};

@@ -1,7 +1,7 @@
 // FlowFabric, through the TypeScript SDK of this checkout. It stores every result, except with --no-history.
 // The App gets the URL of the database, because its embedded server is quicker to reach than a separate ff-server.
 
-import { rejects } from "node:assert";
+import { ok, strictEqual } from "node:assert";
 import { addSteps, CONCURRENCY, countEvents, handle, inFlight, inputOf, jobs, range, sum, url } from "./workload.js";
 
 const { App } = await import(process.env.PEER_SDK);
@@ -13,12 +13,15 @@ const parent = app.task("parent", async (task, count) =>
   sum(await task.all("children", job, range(count).map(inputOf))),
 );
 const runs = [];
+let storedResults = 0;
 const startWorker = () => app.worker({ concurrency: CONCURRENCY });
 
 /** Without history, it checks that the job completed. The driver checks that each number was handled. */
 async function resultOf([position, run]) {
   if (history) return run.result();
-  await rejects(run.result(), { code: "result_discarded" });
+  const result = await run.result().catch((error) => strictEqual(error.code, "result_discarded"));
+  // The last claim of the warm-up's worker can take runs and release them, after which they are stored in full.
+  ok(result === undefined || ++storedResults <= CONCURRENCY, "the jobs stored their results despite history: false");
   return position;
 }
 

@@ -1,6 +1,7 @@
 // Requests to the server.
 import { signal } from '@preact/signals';
-import { logOut, needsLogin, scopes, storedToken, type Scope } from './session';
+import { identity, logOut, needsLogin, scopes, signedInUser, signInProblem, storedToken } from './session';
+import type { Identity, Scope } from './session';
 
 const script = import.meta.url;
 /** The script is served from `console/` below the API's root, also behind a proxy that adds a path. */
@@ -28,16 +29,20 @@ async function errorFrom(response: Response): Promise<ApiError> {
 export async function request(path: string, options: RequestInit = {}): Promise<Response> {
   const token = storedToken();
   const headers = { ...(token && { Authorization: `Bearer ${token}` }), ...options.headers };
+  // When a session ends, a proxy may redirect to its identity provider, where a script cannot follow.
+  const redirect = signedInUser() ? 'manual' : 'follow';
   let response: Response;
   try {
-    response = await fetch(API_ROOT + path, { ...options, headers });
+    response = await fetch(API_ROOT + path, { ...options, headers, redirect });
   } catch (error) {
     if (options.signal?.aborted) throw error;
     connectionLost.value = true;
     throw new ApiError(0, 'The server is unreachable.');
   }
   connectionLost.value = response.status === 502 || response.status === 504; // a proxy without its server
-  if (response.status === 401 && token === storedToken()) logOut();
+  if (signedInUser() && (response.status === 401 || response.type === 'opaqueredirect'))
+    signInProblem.value = 'Your session has expired. Reload the page to sign in again.';
+  else if (response.status === 401 && token === storedToken()) logOut();
   if (!response.ok) throw await errorFrom(response);
   return response;
 }
@@ -63,7 +68,12 @@ export async function call<T = unknown>(operation: string, args: object = {}, ab
 }
 
 export async function loadScopes(): Promise<void> {
-  scopes.value = (await get<{ scopes: Scope[] }>('v1/token')).scopes;
+  const granted = await get<{ scopes: Scope[] }>('v1/token');
+  identity.value = await get<Identity>('v1/whoami').catch((error: ApiError) => {
+    if (error.status !== 404) throw error;
+    return null; // during an upgrade, an older server can get the request
+  });
+  scopes.value = granted.scopes;
   needsLogin.value = false;
 }
 

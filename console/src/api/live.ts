@@ -4,7 +4,7 @@ import { useEffect, useRef, useState } from 'preact/hooks';
 import { withFullBacklog } from '../lib/backlog';
 import { setServerTime } from '../lib/clock';
 import { connectionLost, readLines } from './http';
-import { needsLogin } from './session';
+import { needsLogin, signInProblem } from './session';
 import type { Overview } from './types';
 
 export const overview = signal<Overview | null>(null);
@@ -43,7 +43,7 @@ async function readChanges(abort: AbortSignal) {
 export function followChanges() {
   effect(() => {
     if (needsLogin.value) overview.value = null; // the next token may not be allowed to read it
-    if (needsLogin.value || !visible.value) return;
+    if (needsLogin.value || signInProblem.value || !visible.value) return;
     const abort = new AbortController();
     queueMicrotask(async () => {
       while (!abort.signal.aborted) {

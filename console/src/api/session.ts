@@ -1,5 +1,6 @@
-// The API token and what it allows. All tabs of a browser share one session.
+// The API token or the signed-in user, and what it allows. All tabs of a browser share one session.
 import { signal } from '@preact/signals';
+import { emailOf } from '../lib/actor';
 
 export type Scope = 'read' | 'submit' | 'work' | 'operate' | 'admin';
 
@@ -10,6 +11,29 @@ export const SESSION_HOURS = 12;
 /** Null until the server has accepted this browser. */
 export const scopes = signal<readonly Scope[] | null>(null);
 export const needsLogin = signal(false);
+/** Why a user behind a proxy cannot continue. Entering a token would not help. */
+export const signInProblem = signal('');
+
+export interface Identity {
+  actor: string;
+  groups?: string[];
+  limited?: boolean;
+}
+
+/** Null with an older server. */
+export const identity = signal<Identity | null>(null);
+/** The address of a user who signed in through a proxy. */
+export const signedInUser = () => emailOf(identity.value?.actor);
+/** False for a caller that is limited to certain tasks, queues or events. */
+export const isUnlimited = () => !identity.value?.limited;
+export const mayReadAudit = () => may('admin') && isUnlimited();
+
+/** Decides only whether to show the buttons. The server enforces the approvers. */
+export function isApprover(approvers: string[] | undefined): boolean {
+  if (!approvers || !identity.value) return true;
+  const { actor, groups = [] } = identity.value;
+  return actor === 'local' || approvers.includes(actor) || groups.some((name) => approvers.includes(`group:${name}`));
+}
 
 export function may(scope: Scope): boolean {
   const granted = scopes.value ?? [];
@@ -40,11 +64,12 @@ export function storeToken(token: string) {
 export function logOut() {
   localStorage.removeItem(SESSION_KEY);
   scopes.value = null;
+  identity.value = null;
   needsLogin.value = true;
 }
 
-/** Tokens have no names, so approvals and signals are signed with the name that the user last entered. */
-export const userName = () => localStorage.getItem(NAME_KEY) ?? '';
+/** Without a signed-in user, approvals and signals are signed with the name that the user last entered. */
+export const userName = () => signedInUser() ?? localStorage.getItem(NAME_KEY) ?? '';
 export const storeUserName = (name: string) => localStorage.setItem(NAME_KEY, name);
 
 /** An embedded server's URL ends in `#token=…&to=/page`. Removes the token from the address bar and the history. */

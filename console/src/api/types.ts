@@ -70,6 +70,8 @@ export interface Step {
   subject?: string;
   question?: string;
   by?: string;
+  actor?: string;
+  approvers?: string[];
   comment?: string;
   child?: string;
   unused?: boolean;
@@ -87,6 +89,8 @@ export interface Answered {
   question?: string;
   answer: 'approved' | 'rejected' | 'timed_out';
   by?: string;
+  actor?: string;
+  approvers?: string[];
   comment?: string;
   answered_at: number;
 }

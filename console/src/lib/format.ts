@@ -1,5 +1,6 @@
 // Formats durations, times, numbers and names.
 import type { Failure, RunName } from '../api/types';
+import { labelEncrypted } from './encrypted';
 
 export const HOUR = 3_600_000;
 export const DAY = 24 * HOUR;
@@ -61,7 +62,7 @@ export const count = (n: number) => n.toLocaleString('en');
 export const atLeast = (n: number, more: boolean | undefined) => count(n) + (more ? '+' : '');
 export const plural = (n: number, one: string, many = `${one}s`) => `${count(n)} ${n === 1 ? one : many}`;
 export const capitalize = (text: string) => text.charAt(0).toUpperCase() + text.slice(1);
-export const firstLine = (text = '') => text.slice(0, 400).split('\n', 1)[0];
+export const firstLine = (text = '') => labelEncrypted(text).slice(0, 400).split('\n', 1)[0];
 
 export function percent(part: number, whole: number): string {
   if (!whole) return '–';

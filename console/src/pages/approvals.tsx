@@ -3,13 +3,14 @@ import { call, decodeBase64, get } from '../api/http';
 import { overview, useQuery } from '../api/live';
 import { describeRun, listAnswers, listRuns, runPath } from '../api/runs';
 import type { Answered, Run, RunName } from '../api/types';
+import { describeSender } from '../lib/actor';
 import { atLeast, plainId, runName, taskName } from '../lib/format';
 import { runLink, runsLink } from '../lib/route';
 import { Card, Empty, Loaded, Note, Page } from '../ui/layout';
 import { StatusBadge } from '../ui/status';
 import { Table, type Column } from '../ui/table';
 import { RelativeTime, Time } from '../ui/time';
-import { ApprovalButtons, FLOW_QUESTION, type Approval } from './approve';
+import { ApprovalButtons, approversOf, FLOW_QUESTION, type Approval } from './approve';
 
 const MAX_PENDING = 100;
 const MAX_ANSWERED = 25;
@@ -31,13 +32,17 @@ const askedAt = ({ step, execution }: Approval) => step?.asked_at ?? execution!.
 
 /** A run can ask for an approval while it is running, so the waits of steps are listed apart from the runs' status. */
 async function loadPending(abort: AbortSignal) {
-  const [{ waits, more }, page] = await Promise.all([
+  const [{ waits, more }, page, listed] = await Promise.all([
     call<{ waits: { execution_id: string }[]; more: boolean }>(
       'list_waits',
       { questions: true, limit: MAX_PENDING },
       abort,
     ),
     listRuns({ status: 'awaiting_approval', order: 'oldest' }, MAX_PENDING, abort),
+    get<{ approvals: Pick<Answered, 'run' | 'name' | 'key' | 'approvers'>[] }>(
+      `v1/approvals?limit=${MAX_PENDING}`,
+      abort,
+    ),
   ]);
   const unlisted = [...new Set(waits.map((wait) => plainId(wait.execution_id)))].filter(
     (id) => !page.runs.some((run) => run.id === id),
@@ -46,11 +51,16 @@ async function loadPending(abort: AbortSignal) {
     ...page.runs,
     ...(await Promise.all(unlisted.map((id) => get<Run>(`${runPath(id)}?input=false`, abort)))),
   ];
+  const listedFor = ({ id }: Run) => listed.approvals.filter(({ run }) => run === id);
   const approvals = await Promise.all(
     runs.map(
       async (run) =>
-        run.approvals?.map((step): Approval => ({ run, step, question: step.question })) ??
-        loadFlowApproval(run, abort),
+        run.approvals?.map((step): Approval => ({
+          run,
+          step,
+          question: step.question,
+          approvers: approversOf(step, listedFor(run)),
+        })) ?? loadFlowApproval(run, abort),
     ),
   );
   const all = approvals.flat().sort((a, b) => askedAt(a) - askedAt(b));
@@ -58,7 +68,7 @@ async function loadPending(abort: AbortSignal) {
 }
 
 function PendingApproval({ approval }: { approval: Approval }) {
-  const { run, step, question } = approval;
+  const { run, step, question, approvers } = approval;
   return (
     <li>
       <div>
@@ -72,6 +82,7 @@ function PendingApproval({ approval }: { approval: Approval }) {
               · Times out <RelativeTime at={step.due_at} />
             </>
           )}
+          {approvers && ` · Approvers: ${approvers.join(', ')}`}
         </small>
       </div>
       <div class="actions">
@@ -110,7 +121,14 @@ const ANSWERED_COLUMNS: Column<Answered>[] = [
     ),
     class: 'fill',
   },
-  { name: 'By', cell: (row) => <div class="truncate name">{row.by}</div> },
+  {
+    name: 'By',
+    cell: (row) => (
+      <div class="truncate audit-name" title={describeSender(row)}>
+        {describeSender(row)}
+      </div>
+    ),
+  },
   { name: 'Answered', cell: (row) => <Time at={row.answered_at} />, class: 'number' },
 ];
 

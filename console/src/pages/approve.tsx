@@ -1,10 +1,11 @@
 // Approves or rejects the approval of a step, or a flow's step that is suspended until it is approved.
 import { call, get, post } from '../api/http';
 import { runPath } from '../api/runs';
-import { may, storeUserName, userName } from '../api/session';
-import type { Execution, Run, RunName } from '../api/types';
+import { isApprover, may, storeUserName } from '../api/session';
+import type { Execution, Run, RunName, Step } from '../api/types';
 import { DAY, firstLine, runName } from '../lib/format';
 import { Dialog, DialogButton, Field } from '../ui/actions';
+import { NameField } from '../ui/name-field';
 
 export const FLOW_QUESTION = 'Allow this run to continue?';
 
@@ -14,7 +15,12 @@ export interface Approval {
   /** Exactly one of `step` and `execution` is set. */
   step?: { name: string; key?: string; asked_at: number; due_at?: number };
   execution?: Execution;
+  approvers?: string[];
 }
+
+/** Looks a pending approval up among the steps or approvals of its run. */
+export const approversOf = (pending: Approval['step'], steps: Pick<Step, 'name' | 'key' | 'approvers'>[]) =>
+  steps.find(({ name, key }) => name === pending?.name && key === pending.key)?.approvers;
 
 /** Has no `Accepted` if the signal was a duplicate. */
 export interface Delivery {
@@ -73,9 +79,7 @@ function AnswerDialog({ approval, verb }: { approval: Approval; verb: 'Approve' 
       onSubmit={(field) => sendAnswer(approval, verb === 'Approve', field('by').trim(), field('comment').trim())}
     >
       <blockquote>{approval.question}</blockquote>
-      <Field label="Your name">
-        <input name="by" defaultValue={userName()} />
-      </Field>
+      <NameField />
       <Field label="Comment" hint="optional">
         <input name="comment" />
       </Field>
@@ -86,6 +90,7 @@ function AnswerDialog({ approval, verb }: { approval: Approval; verb: 'Approve' 
 export function ApprovalButtons({ approval }: { approval: Approval }) {
   const scope = approval.step ? 'submit' : 'operate';
   const subject = `${runName(approval.run)}: ${firstLine(approval.question)}`;
+  if (!isApprover(approval.approvers)) return <span class="muted">You are not an approver</span>;
   if (!may(scope)) return <span class="muted">Needs the operator role</span>;
   return (
     <>

@@ -8,6 +8,21 @@ import { Alert } from '../ui/layout';
 
 const INVALID = 'Invalid token. Check it and try again.';
 
+export const SignInProblemPage = ({ problem }: { problem: string }) => (
+  <main class="login">
+    <div class="card">
+      <h1 class="brand">
+        <Icon name="logo" />
+        FlowFabric
+      </h1>
+      <Alert>{problem}</Alert>
+      <button class="primary" onClick={() => location.reload()}>
+        Reload
+      </button>
+    </div>
+  </main>
+);
+
 export function LoginPage() {
   const [error, setError] = useState('');
   const submit = async (event: JSX.TargetedSubmitEvent<HTMLFormElement>) => {

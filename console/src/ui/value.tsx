@@ -1,6 +1,7 @@
 // Inputs, results and errors. Long ones start folded.
 import { useMemo, useState } from 'preact/hooks';
 import type { Failure } from '../api/types';
+import { labelEncrypted } from '../lib/encrypted';
 import { byteSize, errorLine, firstLine } from '../lib/format';
 import { indentJson, isJson } from '../lib/json';
 import { CopyButton } from './copy';
@@ -14,7 +15,7 @@ export const prettyPrint = (text: string) => (text.length <= MAX_CHARACTERS && i
 /** `text` is null for binary data. */
 export function Value({ text, label }: { text: string | null | undefined; label: string }) {
   const [expanded, setExpanded] = useState(false);
-  const pretty = useMemo(() => prettyPrint(text ?? ''), [text]);
+  const pretty = useMemo(() => labelEncrypted(prettyPrint(text ?? '')), [text]);
   if (!text) return <p class="muted">{text === null ? 'Binary data' : 'None'}</p>;
   const folded = pretty.slice(0, FOLDED_CHARACTERS).split('\n', FOLDED_LINES).join('\n');
   return (
@@ -56,7 +57,7 @@ function Tracebacks({ message, parts }: { message: string; parts: TracebackPart[
 
 /** The error's first line, then its traceback and details as separate blocks. */
 export function ErrorDetails({ error, parts }: { error: Failure; parts?: TracebackPart[] }) {
-  const message = error.message ?? '';
+  const message = labelEncrypted(error.message ?? '');
   const line = firstLine(message);
   const isCut = message.length > line.length && message[line.length] !== '\n';
   const rest = isCut ? message : message.slice(line.length).replace(/^\n+/, '');

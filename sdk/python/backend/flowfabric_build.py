@@ -26,7 +26,8 @@ def build_wheel(wheel_directory: str, config_settings: Settings = None, metadata
     with WheelFile(Path(wheel_directory), read_project(HERE), tag) as wheel:
         for name, content in read_sources("flowfabric").items():
             wheel.add(name, content)
-        for name, content in (read_license() | read_notices(settings.get("programs", ""))).items():
+        notices = read_notices(settings.get("programs") or TREE / "build/static") if programs else {}
+        for name, content in (read_license() | notices).items():
             wheel.add_about(name, content)
         for name, content in programs.items():
             wheel.add_script(name, content)
@@ -66,7 +67,7 @@ def read_license() -> dict[str, bytes]:
     return {"LICENSE": path.read_bytes()} if path.exists() else {}
 
 
-def read_notices(programs_folder: str) -> dict[str, bytes]:
-    """The licenses of the linked libraries, which tool/build-desktop puts beside the programs."""
+def read_notices(programs_folder: str | Path) -> dict[str, bytes]:
+    """The licenses of the linked libraries, which the build puts beside the programs."""
     path = Path(programs_folder, "THIRD-PARTY-NOTICES")
-    return {path.name: path.read_bytes()} if programs_folder and path.exists() else {}
+    return {path.name: path.read_bytes()} if path.exists() else {}

@@ -32,12 +32,18 @@ def main(words: list[str]) -> int:
         from ._check import commands
 
         return commands.main(words[0], words[1:])
+    if words[:1] == ["decrypt"]:
+        from ._encryption import decrypt_command
+
+        return decrypt_command.main(words[1:])
     parser = argparse.ArgumentParser(
         prog="python -m flowfabric",
         description="Run a worker for the tasks of an app, until SIGTERM or Ctrl-C.",
         epilog=f"Example: {USAGE} --threads 16",
     )
-    parser.add_argument("command", choices=["work"], help="start a worker; see also `check --help` and `debug --help`")
+    parser.add_argument(
+        "command", choices=["work"], help="start a worker; see also `check --help`, `debug --help` and `decrypt --help`"
+    )
     parser.add_argument("app", metavar="MODULE:APP", help="the App to load, such as shop:app for `app` in shop.py")
     parser.add_argument(
         "--threads",

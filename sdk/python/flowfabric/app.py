@@ -99,18 +99,28 @@ class App(AppClient):
         token: The API token for a URL. Defaults to the environment variable `FF_API_TOKEN`.
         name: Identifies the application among those that share a store. With a name, the schedules of tasks that you
             remove or rename are deleted on the next deploy.
+        encryption_keys: Keys of 64 hex digits by ID, such as `{"k2": new, "k1": old}`. The first key encrypts the
+            values that the app stores, and all keys decrypt. Defaults to the environment variable `FF_ENCRYPTION_KEYS`.
 
     Attributes:
         tasks: The app's tasks, as a dict of `Handler` objects by name.
 
     Raises:
         FlowFabricError: `store` is neither a file name nor a supported URL.
+        BadValue: An encryption key is invalid.
     """
 
     stand_in: StandIn | None = None  # a TestApp, for one app or for the whole class
 
-    def __init__(self, store: str | os.PathLike[str], *, token: str | None = None, name: str | None = None) -> None:
-        super().__init__(store, token=token)
+    def __init__(
+        self,
+        store: str | os.PathLike[str],
+        *,
+        token: str | None = None,
+        name: str | None = None,
+        encryption_keys: Mapping[str, str] | None = None,
+    ) -> None:
+        super().__init__(store, token=token, encryption_keys=encryption_keys)
         self.tasks = Tasks(None if name is None else check_app_name(name))
 
     @overload
@@ -269,7 +279,11 @@ class App(AppClient):
             "budget": check_budget(budget or {}),
             "batch_size": 0 if batch is None else check_count(batch, "batch", 100, MAX_BATCH),
             "batch_wait_ms": check_batch_wait(batch, batch_wait),
+            "key_ids": self.client.keys.ids,
         }
+        if on and limit_by and self.client.keys.encrypts:
+            advice = "move limit_by to another task, and start that task as a child"
+            raise BadValue("limit_by", "the server cannot read a limit's key in an encrypted event", advice)
 
         def define(function: Callable[..., Any]) -> Handler[..., Any]:
             if not name and isinstance(function, Handler):
@@ -375,8 +389,8 @@ class App(AppClient):
         """
         from ._client.schedules import put_schedule
 
-        exchange = put_schedule(self.tasks, name, call, jitter, cron=cron, zone=zone, overlap=overlap, missed=missed)
-        self.connect().perform(exchange)
+        client, words = self.connect(), {"cron": cron, "zone": zone, "overlap": overlap, "missed": missed}
+        client.perform(put_schedule(client.keys, self.tasks, name, call, jitter, **words))
 
     async def aschedule(
         self,
@@ -392,8 +406,8 @@ class App(AppClient):
         """The async form of `schedule`."""
         from ._client.schedules import put_schedule
 
-        exchange = put_schedule(self.tasks, name, call, jitter, cron=cron, zone=zone, overlap=overlap, missed=missed)
-        await self.connect().aperform(exchange)
+        client, words = self.connect(), {"cron": cron, "zone": zone, "overlap": overlap, "missed": missed}
+        await client.aperform(put_schedule(client.keys, self.tasks, name, call, jitter, **words))
 
     def unschedule(self, name: str) -> bool:
         """Delete a schedule, and return whether it existed. Its runs are not affected.

@@ -162,13 +162,15 @@ class AsyncTask(BaseTask):
         self._branches.note_signal(pending.operation)
         return AsyncTaskRequest(value, steps, self._wait)
 
-    async def approval(self, name: str, question: str, *, timeout: Duration | None = None) -> bool:
+    async def approval(
+        self, name: str, question: str, *, timeout: Duration | None = None, approvers: Iterable[str] | None = None
+    ) -> bool:
         """Wait until a person answers the question, and return whether it was approved. See `Task.approval`.
 
         Raises:
             TimeoutError: No answer arrived within `timeout`.
         """
-        return bool(await self._wait(self._calls.approval(self._options.key, name, question, timeout)))
+        return bool(await self._wait(self._calls.approval(self._options.key, name, question, timeout, approvers)))
 
     async def run(self, name: str, call: Call[R]) -> R:
         """Start a child run and return its result. See `Task.run`.

@@ -78,6 +78,7 @@ class Call(Generic[R]):
     signal: tuple[str, str] | None = None  # for signal with start: the name, and the value as JSON text
     trace: str | None = None  # a W3C traceparent
     signal_key: str | None = None
+    limit_pointers: tuple[str, ...] = ()  # of the task's limit_by, which the server cannot follow in an encrypted input
 
     def __init__(self, submission: Mapping[str, Any] | None = None, returns: Any = None, **attributes: Any) -> None:
         """Takes the attributes by name. `Call(submission, returns)`, with the low-level fields, is a released form."""

@@ -113,6 +113,9 @@ class StepDescription:
         started_at: When the step started, or `None`.
         finished_at: When the step finished, or `None`.
         due_at: When the wait ends or the next attempt is due, or `None`.
+        by: The name that was sent with the signal or answer, or `None`. It is not verified.
+        actor: The authenticated sender, such as `"user:ada@example.com"`, or `None`.
+        approvers: The approvers of an approval. Empty if any caller may answer.
     """
 
     name: str
@@ -126,6 +129,9 @@ class StepDescription:
     started_at: datetime.datetime | None
     finished_at: datetime.datetime | None
     due_at: datetime.datetime | None
+    by: str | None = None
+    actor: str | None = None
+    approvers: tuple[str, ...] = ()
 
 
 @dataclasses.dataclass(frozen=True)
@@ -242,6 +248,9 @@ def read_step(fields: dict[str, Any]) -> StepDescription:
         started_at=read_time(fields, "started_at"),
         finished_at=read_time(fields, "finished_at"),
         due_at=read_time(fields, "due_at"),
+        by=fields.get("by"),
+        actor=fields.get("actor"),
+        approvers=tuple(fields.get("approvers", ())),
     )
 
 

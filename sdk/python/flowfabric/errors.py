@@ -61,6 +61,18 @@ class WouldChange(BadValue):
     """A value matches its annotation, but would be different after a round trip through JSON."""
 
 
+class DecryptionFailed(FlowFabricError):
+    """A value is encrypted with a key that the app does not have, or is damaged. `code` is `decryption_failed`.
+
+    Attributes:
+        missing_key: The ID of the key that the app lacks, or `None` if the value is damaged.
+    """
+
+    def __init__(self, field: str, problem: str, advice: str = "", *, missing_key: str | None = None) -> None:
+        super().__init__(f"cannot decrypt the {field}: {problem}", code="decryption_failed", field=field, advice=advice)
+        self.missing_key = missing_key
+
+
 class RunFailed(FlowFabricError):
     """The run finished without a result. `Run.result` and `Handler.run` raise it.
 

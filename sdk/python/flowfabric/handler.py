@@ -46,6 +46,7 @@ class Handler(Submitter[P, R]):
         definition = definition or Definition(name, options.lane, Signature(function, name), budget=budget)
         super().__init__(app, name, definition.signature, options, policy)
         self.definition = definition
+        self._limit_pointers = tuple(definition.limit_by.values())
         self.function = function
         self.budget = budget
         self.retries: int = policy["retry_policy"]["max_retries"]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import contextlib
 import datetime
 import logging
@@ -16,7 +17,9 @@ from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
 
 from ._client.run_messages import read_value, send_request
 from ._client.run_stream import StreamCursor, aread_stream, read_stream
-from ._codec.values import dump, load
+from ._codec.decode import from_json
+from ._codec.values import dump_json, load_json
+from ._encryption.responses import decrypt_description, decrypt_input, decrypt_step
 from ._transport.client import Client
 from ._transport.connection import Request
 from ._transport.exchange import Exchange, call_operation, json_body, pause
@@ -34,6 +37,7 @@ if TYPE_CHECKING:
 R = TypeVar("R")
 T = TypeVar("T")
 ROUND_MS = 20_000  # the duration of one long poll
+ERASE_WAIT_MS = 600_000  # on SQLite, an erasure reads the whole file
 HINT_MS = 5000  # of the first one, after which the log says if no worker is running
 
 log = logging.getLogger("flowfabric")
@@ -188,12 +192,14 @@ class Run(Generic[R]):
         if timeout is not None:
             refuse_to_block(f"{self!r}.value()", "await run.avalue(…)")
         with self._waiter(waits=timeout is not None) as waiter:
-            return self._client.perform(read_value(self._created_id, waiter, name, kind, timeout), waiter)
+            exchange = read_value(self._client.keys, self._created_id, waiter, name, kind, timeout)
+            return self._client.perform(exchange, waiter)
 
     async def avalue(self, name: str, kind: Any = Any, timeout: Duration | None = None) -> Any:
         """The async form of `value`."""
         with self._waiter(waits=timeout is not None) as waiter:
-            return await self._client.aperform(read_value(self._created_id, waiter, name, kind, timeout), waiter)
+            exchange = read_value(self._client.keys, self._created_id, waiter, name, kind, timeout)
+            return await self._client.aperform(exchange, waiter)
 
     def request(
         self, name: str, value: Any = None, *, key: str | None = None, kind: Any = Any, timeout: Duration | None = "30s"
@@ -216,7 +222,9 @@ class Run(Generic[R]):
         """
         refuse_to_block(f"{self!r}.request()", "await run.arequest(…)")
         with self._waiter() as waiter:
-            exchange = send_request(self._created_id, waiter, name, value, key=key, kind=kind, timeout=timeout)
+            exchange = send_request(
+                self._client.keys, self._created_id, waiter, name, value, key=key, kind=kind, timeout=timeout
+            )
             return self._client.perform(exchange, waiter)
 
     async def arequest(
@@ -224,7 +232,9 @@ class Run(Generic[R]):
     ) -> Any:
         """The async form of `request`. Cancelling it does not withdraw the request."""
         with self._waiter() as waiter:
-            exchange = send_request(self._created_id, waiter, name, value, key=key, kind=kind, timeout=timeout)
+            exchange = send_request(
+                self._client.keys, self._created_id, waiter, name, value, key=key, kind=kind, timeout=timeout
+            )
             return await self._client.aperform(exchange, waiter)
 
     def approve(self, name: str, *, by: str | None = None, comment: str | None = None) -> None:
@@ -289,6 +299,21 @@ class Run(Generic[R]):
         """The async form of `cancel`."""
         await self._aperform(self._cancel(reason, ask))
 
+    def erase(self) -> None:
+        """Permanently delete the run, its descendants and their `after_failure` runs, with all of their data.
+
+        The run's key becomes free. Erasing the run again succeeds. On a server, this needs the scope `admin`.
+
+        Raises:
+            FlowFabricError: One of those runs, or the run's parent or flow, has not finished. The code is
+                `execution_not_terminal`, and nothing was erased.
+        """
+        self._perform(self._erase())
+
+    async def aerase(self) -> None:
+        """The async form of `erase`."""
+        await self._aperform(self._erase())
+
     def retry(self, from_step: str | None = None, *, from_key: str | None = None, fresh: bool = False) -> None:
         """Start a finished run again under the same ID. Completed steps are skipped, and failed steps run again.
 
@@ -342,14 +367,15 @@ class Run(Generic[R]):
         refuse_to_block(f"{self!r}.stream()", "async for event in run.astream()")
         self._client.perform(self._wait_until_created())
         with waiting_for_run():
-            yield from read_stream(self._client, StreamCursor(self.id, position))
+            yield from read_stream(self._client, StreamCursor(self.id, position, self._client.keys))
 
     async def astream(self, after: int | str | None = None) -> AsyncGenerator[StreamEvent, None]:
         """The async form of `stream`, for `async for`."""
         position = stream_position(after)
         await self._client.aperform(self._wait_until_created())
         with waiting_for_run():
-            async with contextlib.aclosing(aread_stream(self._client, StreamCursor(self.id, position))) as events:
+            cursor = StreamCursor(self.id, position, self._client.keys)
+            async with contextlib.aclosing(aread_stream(self._client, cursor)) as events:
                 async for event in events:
                     yield event
 
@@ -417,11 +443,12 @@ class Run(Generic[R]):
     def _describe(self) -> Exchange[RunDescription]:
         from .descriptions import read_run  # slow to import
 
-        return read_run((yield Request("GET", f"/v1/runs/{self.id}?input=false")))
+        fields = yield Request("GET", f"/v1/runs/{self.id}?input=false")
+        return read_run(decrypt_description(self._client.keys, fields))
 
     def _input(self) -> Exchange[Any]:
         fields = yield Request("GET", f"/v1/runs/{self.id}")
-        return fields.get("input", fields.get("text"))
+        return decrypt_input(self._client.keys, fields.get("task", ""), fields.get("input", fields.get("text")))
 
     def _steps(self) -> Exchange[list[StepDescription]]:
         from .descriptions import read_step  # slow to import
@@ -435,7 +462,7 @@ class Run(Generic[R]):
         if any("status" not in step for step in steps):
             raise old_server_error()
         steps.sort(key=lambda step: (step.get("seq", math.inf), step.get("started_at", 0)))
-        return [read_step(step) for step in steps]
+        return [read_step(decrypt_step(self._client.keys, step, "result")) for step in steps]
 
     def _result(self, timeout: Duration | None, waiter: Waiter) -> Exchange[R]:
         over = None if timeout is None else time.monotonic() + milliseconds(timeout, "timeout") / 1000
@@ -490,8 +517,10 @@ class Run(Generic[R]):
         state = ended["public_state"]
         if state == "completed":
             saved = (yield from call_operation("get_execution_result", execution_id=self.id)).body
-            return cast(R, load(saved.get("payload"), self._returns(), f"result of {ended.get('execution_kind', '')}"))
+            result = self._client.keys.decrypt(load_json(base64.b64decode(saved.get("payload") or "")), "result")
+            return cast(R, from_json(result, self._returns(), f"result of {ended.get('execution_kind', '')}"))
         reason = ended.get("failure_reason") or ended.get("cancellation_reason") or state
+        reason = self._client.keys.decrypt_text(reason, "error")
         category = ended.get("failure_category", "")
         error = (yield from self._describe()).error if ended.get("failure_reason") or category else None
         original = (error.type, error.message) if error else None
@@ -514,12 +543,15 @@ class Run(Generic[R]):
         for field, text in (("key", key), ("by", by), ("comment", None if comment == "" else comment)):
             if not isinstance(text, str | None) or text == "":
                 raise BadValue(field, f"expected a non-empty string, got {text!r}", "pass a string or omit it")
+        payload = dump_json(value, f"signal {name}")
+        if not is_answer:  # the console and the audit log show the answer to an approval
+            payload = self._client.keys.encrypt_message(payload, f"signal {name}")
         sent = yield from call_operation(
             "send_signal",
             execution_id=self.id,
             name=name,
             answer=is_answer or None,
-            payload=dump(value, f"signal {name}"),
+            payload=base64.b64encode(payload.encode()).decode(),
             payload_encoding="json",
             sender=by,
             comment=comment or None,
@@ -549,6 +581,9 @@ class Run(Generic[R]):
             raise FlowFabricError(
                 said, code=problem.code, field="run", advice="call run.result() to get its outcome"
             ) from None
+
+    def _erase(self) -> Exchange[None]:
+        yield from call_operation("erase_run", waiting_ms=ERASE_WAIT_MS, execution_id=self.id)
 
     def _retry(self, from_step: str | None, from_key: str | None, fresh: bool) -> Exchange[None]:
         fields = {"from_step": from_step, "from_key": from_key, "fresh": fresh or None, "request_id": uuid.uuid4().hex}

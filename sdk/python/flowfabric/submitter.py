@@ -43,6 +43,8 @@ class Connector(Protocol):
 class Submitter(Generic[P, R]):
     """The base class of `Handler`. Every run that it submits carries `policy`."""
 
+    _limit_pointers: tuple[str, ...] = ()
+
     def __init__(
         self, app: Connector, name: str, signature: Signature, options: Options, policy: Mapping[str, Any]
     ) -> None:
@@ -291,6 +293,7 @@ class Submitter(Generic[P, R]):
             options=self._options,
             policy=self._policy,
             definition=self._definition_hash(),
+            limit_pointers=self._limit_pointers,
             returns=lambda: self.signature.returns,
         )
 

@@ -326,7 +326,9 @@ class Task(BaseTask):
         value = self._wait(steps.decode(wait))
         return TaskRequest(value, steps, lambda reply: self._replay(steps.reply_name, "step") or self._wait(reply))
 
-    def approval(self, name: str, question: str, *, timeout: Duration | None = None) -> bool:
+    def approval(
+        self, name: str, question: str, *, timeout: Duration | None = None, approvers: Iterable[str] | None = None
+    ) -> bool:
         """Suspend the run until a person answers a question. Return `True` if it was approved and `False` if not.
 
         The answer can come from `Run.approve`, `Run.reject`, the command line or the console.
@@ -335,11 +337,13 @@ class Task(BaseTask):
             name: Identifies the approval within the run.
             question: The text that the approver sees, at most 4,096 bytes.
             timeout: How long to wait. Defaults to no limit.
+            approvers: Accept an answer only from these, such as `["group:finance", "user:ada@example.com",
+                "token:bot"]`. By default, any caller that may signal the run can answer.
 
         Raises:
             TimeoutError: No answer arrived within `timeout`.
         """
-        return bool(self._wait(self._calls.approval(self._options.key, name, question, timeout)))
+        return bool(self._wait(self._calls.approval(self._options.key, name, question, timeout, approvers)))
 
     def run(self, name: str, call: Call[R]) -> R:
         """Start a child run, suspend the run until the child has finished, and return the child's result.

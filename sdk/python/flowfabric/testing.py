@@ -69,6 +69,8 @@ class TestApp(App):
     def __init__(self, app: App | None = None, *, start: datetime.datetime | str | None = None) -> None:
         self.tasks = app.tasks if app else Tasks()
         self.client = Client(NotEntered())
+        if app:
+            self.client.keys = app.client.keys
         self._start_ms = None if start is None else epoch_ms(moment(start))
         self._stands_for = app
         self._open = contextlib.ExitStack()
@@ -169,6 +171,7 @@ class TestApp(App):
         start_server = start_memory_server if sys.platform == "linux" else join_memory_server
         client = Client(start_server(opened, settings))
         client.clock_stands = True
+        client.keys = self.client.keys
         opened.callback(client.close)
         return client
 

@@ -19,7 +19,7 @@ from ._definition.registry import Tasks
 from ._transport.client import Client, HungUp
 from ._transport.responses import is_outage
 from .duration import Duration, milliseconds
-from .errors import FlowFabricError
+from .errors import UPGRADE_ADVICE, FlowFabricError
 from .runtime import sigterm
 from .runtime.claims import Slots
 from .runtime.dispatcher import Dispatcher
@@ -232,6 +232,9 @@ class Worker:
         leases = self._leases
         place = self._asks_once.place
         features = register(request, leases.worker_id, leases.lease_ms, slots, self._tasks, self._queues, place)
+        if self._dispatcher.keys.encrypts and "encryption" not in features:
+            problem = "the server does not support encryption"
+            raise FlowFabricError(problem, code="config", field="encryption_keys", advice=UPGRADE_ADVICE)
         self._dispatcher.features = features
         leases.running_steps.set_reported("step_lifecycle" in features)
         self._registered_version = version

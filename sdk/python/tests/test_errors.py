@@ -22,6 +22,7 @@ EACH = [
     errors.RunExpired("0.1", "late", code="run_expired"),
     errors.StepFailed("charge", "declined", "ValueError"),
     errors.BudgetExceeded("tokens", 11, 10),
+    errors.DecryptionFailed("result", "no key", missing_key="k1"),
     errors.CancelAsked("asked"),
     errors.RequestRejected("add", "sold out"),
     errors.RequestUnanswered("the run has finished", code="request_unanswered"),

@@ -5,6 +5,7 @@ from collections.abc import Callable
 from typing import Any
 
 from flowfabric import CancelAsked
+from flowfabric._encryption.keyring import NO_KEYS
 from flowfabric.runtime.commands import Command, Emit
 from flowfabric.runtime.history import History, HistoryCache, Step
 from flowfabric.runtime.invocation import Invocation
@@ -13,6 +14,7 @@ from flowfabric.runtime.operations import Children, ChildStart, FunctionStep, Op
 
 class FakeHost:
     features = ()
+    keys = NO_KEYS
     grace_s = 30.0
 
     def __init__(self) -> None:

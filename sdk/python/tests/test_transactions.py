@@ -405,3 +405,20 @@ def test_a_released_key_gets_a_new_run(shops: dict[str, Shop], url: str, test: s
         with pytest.raises(TimeoutError):
             run.result(0.05)
     assert run.result(60) == "second"
+
+
+@pytest.mark.parametrize("is_atomic", [True, False])
+def test_an_encrypted_input_keeps_its_limit(url: str, tmp_path: Path, is_atomic: bool) -> None:
+    app = App(f"{url}?schema=encrypted" if is_atomic else tmp_path / "shop.db", encryption_keys={"k1": "1a" * 32})
+
+    @app.task(limit_by={"tenant": "/tenant"})
+    def mail(task: Task, tenant: str, to: str) -> str:
+        return to
+
+    with app.worker(), contextlib.ExitStack() as stack:
+        handle, transaction, _ = open_library("session", url, stack)
+        with transaction():
+            run = mail.options(transaction=handle).submit("acme", "ada")
+        assert run.result(120) == "ada"
+    stored = app.connect().request("GET", f"/v1/runs/{run.id}/history")
+    assert (list(stored["input"]), stored["limits"]) == (["$jwe"], ["tenant:acme"])

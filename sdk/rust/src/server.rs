@@ -18,9 +18,10 @@ use crate::address::without_secrets;
 use crate::error::{invalid, transport};
 
 /// Settings in the environment that are meant for other servers.
-const OTHERS: [&str; 9] = [
+const OTHERS: [&str; 10] = [
     "FF_API_TOKEN",
     "FF_API_TOKEN_HASHES",
+    "FF_ACCESS_FILE",
     "FF_LISTEN_ADDR",
     "FF_BACKEND",
     "FF_TLS_CERT",

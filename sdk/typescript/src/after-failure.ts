@@ -4,6 +4,7 @@ import type { Connection } from "./client/connection.js";
 import type { AnySignals } from "./client/contract.js";
 import { BadValue } from "./client/errors.js";
 import { TaskHandle } from "./client/handle.js";
+import type { Keyring } from "./client/keyring.js";
 import { unpack } from "./client/stored-values.js";
 import { define, type Definition, withAfterFailure } from "./definition.js";
 import type { FailedRun } from "./options.js";
@@ -25,12 +26,14 @@ export class DefinedTask<
   Values = "json",
 > extends TaskHandle<Input, Result, Signals, Event> {
   readonly #definition: Definition;
+  readonly #keys: Keyring;
   readonly #install: (definition: Definition) => void;
 
   /** @internal */
   constructor(definition: Definition, connection: Connection, install: (definition: Definition) => void) {
     super(definition.spec, connection);
     this.#definition = definition;
+    this.#keys = connection.keys;
     this.#install = install;
   }
 
@@ -46,7 +49,7 @@ export class DefinedTask<
     const { retries, backoff, noRetry, retention, values, version } = options;
     const call = (task: unknown, input: unknown) => handler(task as never, readFailure(input as WireFailure));
     const inherited = { queue, retries, backoff, noRetry, retention, values, version };
-    this.#install(define(`${name}.after_failure`, inherited, call, false));
+    this.#install(define(`${name}.after_failure`, inherited, call, false, this.#keys));
     const definition = withAfterFailure(this.#definition);
     Object.assign(this.spec, { hash: definition.hash });
     this.#install(definition);

@@ -29,7 +29,7 @@ import type { ClientCertificate } from "./tls.js";
 import { type Catalog, createWorker, type Worker, type WorkerOptions } from "./worker.js";
 
 /** Options of an `App`. */
-export interface AppOptions extends Pick<ClientOptions, "logger"> {
+export interface AppOptions extends Pick<ClientOptions, "logger" | "encryptionKeys"> {
   /** Lets the server remove the schedules of tasks that this app no longer defines. */
   name?: string;
   /** The API token for an `http(s)://` store. Defaults to `FF_API_TOKEN`. */
@@ -59,7 +59,7 @@ export class App extends Client {
 
   /** `store` is a SQLite file, a `postgres://` or `valkey://` URL, or the `http(s)://` URL of an ff-server. */
   constructor(store: string, options: AppOptions = {}) {
-    checkOptions(options, ["name", "token", "clientCertificate", "logger"]);
+    checkOptions(options, ["name", "token", "clientCertificate", "logger", "encryptionKeys"]);
     super(new Server(store, options.token ?? process.env.FF_API_TOKEN, {}, options.clientCertificate), options);
     (this.connection.transport as Server).onWarning = (message) => this.connection.hooks.warn(message);
     this.#catalog = { app: options.name, tasks: new Map(), limits: new Map() };
@@ -207,7 +207,7 @@ export class App extends Client {
     const { name, ...declared } = typeof task === "object" ? task : { name: task };
     const repeated = typeof task === "object" && CONTRACT_OPTIONS.find((option) => option in options);
     if (repeated) throw new BadValue(repeated, `the task "${name}" has a contract`, "set this option in the contract");
-    const definition = define(name, { ...options, ...declared }, handler as never, isBatch);
+    const definition = define(name, { ...options, ...declared }, handler as never, isBatch, this.connection.keys);
     // eslint-disable-next-line @typescript-eslint/unbound-method -- it only marks a stack frame
     const module = callingModule(App.prototype[isBatch ? "batch" : "task"]);
     const warning = this.#origins.record(name, module, String(handler), this.#workers.size > 0);

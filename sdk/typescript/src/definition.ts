@@ -1,6 +1,7 @@
 import { checkContract, CONTRACT_OPTIONS, type ContractOptions, type TaskSpec } from "./client/contract.js";
 import { BadValue } from "./client/errors.js";
 import { subscriptions } from "./client/events.js";
+import type { Keyring } from "./client/keyring.js";
 import { checkChoice, checkCount, checkOptions, encode, milliseconds, optionalMs } from "./client/values.js";
 import type { Duration, Schema } from "./client/values.js";
 import type { Backoff, BatchOptions, RetryOptions, TaskOptions } from "./options.js";
@@ -17,7 +18,7 @@ const WORKER_OPTIONS = ["isolation", "captureLogs"];
 type AnyOptions = TaskOptions & Partial<BatchOptions> & ContractOptions;
 type WithJsonSchema = { jsonSchema?: { input(options: { target: string }): object } };
 
-export function define(name: string, options: AnyOptions, handler: Handler, isBatch: boolean) {
+export function define(name: string, options: AnyOptions, handler: Handler, isBatch: boolean, keys: Keyring) {
   if (typeof name !== "string" || !name || typeof handler !== "function") {
     throw new BadValue("task", "expected a name and a handler", 'use a call such as app.task("order", handler)');
   }
@@ -53,7 +54,11 @@ export function define(name: string, options: AnyOptions, handler: Handler, isBa
     cancel_on: subscriptions(options.cancelOn, "cancelOn"),
     after_failure: undefined as true | undefined,
   };
-  const hash = sha256(JSON.stringify([fields, options.version])).slice(0, 24);
+  if (fields.on && fields.limit_by && keys.encrypts) {
+    const advice = "move limitBy to another task, and start that task as a child";
+    throw new BadValue("limitBy", "the server cannot read a limit's key in an encrypted event", advice);
+  }
+  const hash = sha256(JSON.stringify([fields, options.version, ...keys.ids])).slice(0, 24);
   const spec: TaskSpec = { ...options, name, hash };
   return { name, queue, hash, spec, options, schema, isBatch, fields: { ...fields, definition: hash }, handler };
 }

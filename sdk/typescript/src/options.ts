@@ -112,6 +112,9 @@ export interface StepOptions extends WaitOptions, RetryOptions {
 /** Options of a wait for a signal or an approval. */
 export type SignalOptions = WaitOptions & { timeout?: Duration };
 
+/** Options of `task.approval`. Only the `approvers` may answer: `user:EMAIL`, `group:NAME` or `token:NAME`. */
+export type ApprovalOptions = SignalOptions & { approvers?: readonly string[] };
+
 /** Options of `task.listen`. `subject` defaults to the run's subject, and `""` matches events without one. */
 export type ListenOptions = SignalOptions & { subject?: string };
 

@@ -7,6 +7,8 @@ import { text as readText } from "node:stream/consumers";
 import { urlToHttpOptions } from "node:url";
 import { endpoint, nodeTransport, PATIENCE_MS, type Reply, type Request, type Transport } from "./client/connection.js";
 import { BadValue, FlowFabricError } from "./client/errors.js";
+import { KEYS_VARIABLE, nodeCipher } from "./client/keyring.js";
+import { NodeCipher } from "./node-cipher.js";
 import { PLATFORM_PACKAGE, serverCommand } from "./platform.js";
 import { type Address, connectEmbedded, exchange } from "./socket.js";
 import { type ClientCertificate, hasTlsSettings, tlsAgent, tlsRoute } from "./tls.js";
@@ -47,7 +49,7 @@ export class Server implements Transport {
       throw new BadValue("clientCertificate", "the store is not an https:// URL", "remove this option");
     }
     // The store is not an argument, because every user can read those and it may have a password.
-    this.#options = { cwd: process.cwd(), env: { ...settings, FF_STORE_URL: store } };
+    this.#options = { cwd: process.cwd(), env: { ...settings, FF_STORE_URL: store, [KEYS_VARIABLE]: undefined } };
     if (!/^https?:/i.test(store)) return;
     const { name, headers } = endpoint(store, token);
     const { protocol, hostname, port, path } = urlToHttpOptions(new URL(name));
@@ -121,6 +123,7 @@ export class Server implements Transport {
   }
 }
 
+nodeCipher.create = (key) => new NodeCipher(key);
 nodeTransport.open = (url, token) => (hasTlsSettings(new URL(url)) ? new Server(url, token) : undefined);
 
 function loopbackAddress(url: string, localToken: string): Address {

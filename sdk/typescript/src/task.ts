@@ -1,14 +1,17 @@
+import { checkApprovers } from "./approvers.js";
 import { type AnySignals, type IfDeclared, parseWith, type SchemaOutput, type SignalName } from "./client/contract.js";
 import { packFor, signalSchema, type TaskSpec } from "./client/contract.js";
 import { BadValue, BudgetExceeded, needsNewerServer, type StepFailed } from "./client/errors.js";
 import { checkEventName, checkSubject, MAX_EVENT_NAME_BYTES, SUBJECT_TAG } from "./client/events.js";
 import { childFields, childSpec, type ChildTask } from "./client/handle.js";
 import { markHandled } from "./client/hooks.js";
+import { limitPointers } from "./client/limit-keys.js";
 import { RUN_OPTIONS, type RunOptions } from "./client/run-options.js";
 import { hasExpiry, unsupportedExpiry } from "./client/start-window.js";
 import { checkCount, checkOptions, checkText, encode, milliseconds, optionalMs, validate } from "./client/values.js";
 import type { Duration, Schema, Stored } from "./client/values.js";
 import { RETRY_OPTIONS } from "./definition.js";
+import type { ApprovalOptions } from "./options.js";
 import type { ChildOptions, GroupOptions, ListenOptions, SignalOptions, StartOptions } from "./options.js";
 import type { Step, StepOptions, WaitOptions } from "./options.js";
 import { endSuccessfully, rejectValue } from "./runtime/ending.js";
@@ -20,6 +23,7 @@ import { StepEvents } from "./runtime/recent-emits.js";
 import { planRequest, requestStepName, type TaskRequest } from "./runtime/requests.js";
 import { type Scope, scopes } from "./runtime/scope.js";
 import { planStep } from "./runtime/step-attempt.js";
+import { LIMIT_POINTERS } from "./runtime/worker-keys.js";
 
 /** A child run that has started. */
 export interface Child<Result> {
@@ -172,7 +176,7 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json"> {
   }
 
   /** Waits until a person answers the question, and returns whether it was approved. Throws `TimeoutError`. */
-  approval(name: string, question: string, options: SignalOptions = {}): Promise<boolean> {
+  approval(name: string, question: string, options: ApprovalOptions = {}): Promise<boolean> {
     const isYes = (step: SavedStep) => YES.includes(String(valueOf(step)).trim().toLowerCase());
     return this.#waitForSignal(name, options, question, isYes);
   }
@@ -258,7 +262,8 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json"> {
     return this.#open("continueAsNew", {}, [], () => {
       const { hash, spec } = this.#run.definition;
       const { json, types } = packFor(spec, input, "input");
-      void endSuccessfully(this.#run, "continue_as_new", { definition: hash, input_types: types }, json);
+      const fields = { definition: hash, input_types: types, [LIMIT_POINTERS]: limitPointers(spec) };
+      void endSuccessfully(this.#run, "continue_as_new", fields, json);
       return { kind: "step", keys: [], perform: never, read: never };
     });
   }
@@ -266,6 +271,7 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json"> {
   /** Appends a value of up to 64 KiB to the run's stream. Concurrent branches must emit inside steps. */
   emit(value: Event): void {
     const json = encode(value, "event", 65_536) ?? "null";
+    this.#run.host.keys.checkMessageSize(json, "event");
     const scope = this.#currentScope();
     const [step, position] = [scope.step, scope.emitted++];
     if (step) (scope.events ??= new StepEvents()).add(json);
@@ -281,7 +287,8 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json"> {
 
   /** Writes a line to the run's log. A line that a later invocation writes again is stored once. */
   log(message: string): void {
-    for (const [text] of `${message}\n`.replace(/\p{Surrogate}/gu, "\ufffd").matchAll(/.{1,16000}/gsu)) {
+    const pieces = this.#run.host.keys.encrypts ? /.{1,12000}/gsu : /.{1,16000}/gsu;
+    for (const [text] of `${message}\n`.replace(/\p{Surrogate}/gu, "\ufffd").matchAll(pieces)) {
       const content = this.#currentScope().step ? crypto.randomUUID() : sha256(text);
       this.#report(this.#runs, "log", { text, id: `${content}/${this.#count(content)}` });
     }
@@ -310,17 +317,23 @@ export class Task<Signals = AnySignals, Event = unknown, Values = "json"> {
     return { kind, perform: async (step) => this.#run.request(type, step, fields(), json), read: (step) => read(step) };
   }
 
-  #waitForSignal<T>(name: string, options: SignalOptions, question: string | undefined, read: Read<T>): Promise<T> {
-    const fields = () => ({ signal: name, question, duration_ms: optionalMs(options.timeout, "timeout", true) });
+  #waitForSignal<T>(name: string, options: ApprovalOptions, question: string | undefined, read: Read<T>): Promise<T> {
+    const { approvers } = options;
+    const fields = () => {
+      if (approvers !== undefined) checkApprovers(approvers);
+      if (approvers && !this.#run.host.features.has("approvers")) throw needsNewerServer("approvers");
+      return { signal: name, question, approvers, duration_ms: optionalMs(options.timeout, "timeout", true) };
+    };
     const traits = { returnsUnread: question === undefined, mayWaitForever: options.timeout === undefined };
     const plan = { ...this.#command("signal", "wait", fields, read), ...traits };
-    return this.#open(name, options, ["timeout", "schema"], () => plan);
+    const allowed = question === undefined ? ["timeout", "schema"] : ["timeout", "schema", "approvers"];
+    return this.#open(name, options, allowed, () => plan);
   }
 
   #childFields(spec: TaskSpec, input: unknown, options: RunOptions) {
     const fields = childFields(spec, input, options);
     if (hasExpiry(fields.policy) && !this.#run.host.features.has("expiry")) throw unsupportedExpiry();
-    return fields;
+    return { ...fields, [LIMIT_POINTERS]: limitPointers(spec) };
   }
 
   #child<T>(spec: TaskSpec, input: unknown, options: StartOptions, read: ReadChild<T>): Plan<T> {

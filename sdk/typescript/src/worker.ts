@@ -15,6 +15,7 @@ import { startHeartbeat } from "./runtime/heartbeat.js";
 import { joinProcess } from "./runtime/process.js";
 import { type Call, type Registration, WAIT_MS } from "./runtime/protocol.js";
 import { type MemorySize, processLimits, Retirement, type Supervision } from "./runtime/recycling.js";
+import { WorkerKeys } from "./runtime/worker-keys.js";
 import type { Server } from "./server.js";
 
 export const VERSION = "0.2.0";
@@ -124,7 +125,8 @@ export function createWorker(connection: Connection, { app, tasks, limits }: Cat
     register().catch(() => undefined);
   });
   const onJoin = (address: object) => heartbeat.postMessage({ address });
-  const dispatcher = new Dispatcher(call, hooks, tasks, settings, heartbeat, pulse);
+  const keys = new WorkerKeys(connection.keys.entries());
+  const dispatcher = new Dispatcher(call, hooks, keys, tasks, settings, heartbeat, pulse);
   let leaveProcess: (() => void) | undefined;
   let isAwaited = false;
 
@@ -145,6 +147,7 @@ export function createWorker(connection: Connection, { app, tasks, limits }: Cat
     const rich =
       !features.includes("value_types") && [...tasks.values()].find(({ options }) => options.values === "rich");
     if (rich) throw needsNewerServer(`values of task "${rich.name}"`);
+    if (keys.encrypts && !features.includes("encryption")) throw needsNewerServer("encryptionKeys");
     for (const warning of warnings ?? []) hooks.warn(warning);
     if (leaveProcess) dispatcher.restartClaim();
   }

@@ -184,6 +184,19 @@ for (const [name, version] of Object.entries({ ai6: "v3", ai: "v4" })) {
     assert.deepEqual([keys.length, new Set(keys).size], [2, 1]);
   });
 
+  test("a question doesn't show encrypted arguments", async (context) => {
+    const model = scriptedModel(version, [[calls("refund", { order: 7 })]]);
+    const tools = { refund: ai.tool({ inputSchema, needsApproval: true, execute: () => "sent" }) };
+    const app = new App("unused.db", { encryptionKeys: [["k1", "1a".repeat(32)]] });
+    const support = app.task("support", async (task) => {
+      await ai.generateText({ ...durable(task, { model, tools }), prompt });
+    });
+    const store = await TestApp.start(app);
+    context.after(() => store.close());
+    const questions = Object.keys(await openApprovals(await support.submit(), 1));
+    assert.deepEqual(questions, ["Call refund? Its arguments are encrypted in the run's steps."]);
+  });
+
   test("concurrent conversations keep their own responses", async (context) => {
     const fastIsDone = gate();
     const models = [

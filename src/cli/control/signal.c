@@ -163,8 +163,10 @@ static int count_partitions(struct cli *cli, unsigned *count) {
   struct ff_read_config_result config;
   struct ff_error error;
   char text[32];
+  *count = 0; /* for a limited token, which may not scan partitions */
+  if (ff_read_config(cli->engine, &args, &config, &error) != FF_OK)
+    return error.code == FF_CODE_forbidden ? CLI_OK : cli_fail(cli, &error);
   *count = 256;
-  if (ff_read_config(cli->engine, &args, &config, &error) != FF_OK) return cli_fail(cli, &error);
   for (size_t i = 0; i < config.config.count; i++)
     if (!strcmp(cli_str(config.config.items[i].key, text, sizeof(text)), "num_flow_partitions")) {
       cli_str(config.config.items[i].value, text, sizeof(text));
@@ -213,7 +215,8 @@ const struct cli_verb cli_verb_suspended = {
     .usage = "suspended",
     .examples = "ff suspended\nff suspended -o jsonl",
     .notes = "`ff list --status awaiting_signal,awaiting_approval` selects such runs too. The\n"
-             "low-level state `suspended` covers only runs that wait at a waitpoint.",
+             "low-level state `suspended` covers only runs that wait at a waitpoint. With a\n"
+             "limited token, only `ff list` shows those runs.",
     .run = run_suspended,
     .watches = true,
 };

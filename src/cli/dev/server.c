@@ -56,7 +56,7 @@ static const char *program(char *path, size_t size) {
 /* What our caller has set for other servers must not reach this one, nor its client here. */
 static void set_environment(const struct dev_options *options) {
   static const char *const others[] = {"FF_API_TOKEN", "FF_API_TOKEN_HASHES", "FF_BACKEND",
-                                       "FF_TLS_CERT", "FF_TLS_KEY"};
+                                       "FF_TLS_CERT", "FF_TLS_KEY", "FF_ACCESS_FILE"};
   for (size_t i = 0; i < CLI_COUNT(others); i++) unsetenv(others[i]);
   if (options->lanes) setenv("FF_LANES", options->lanes, 1);
   if (strcmp(options->store_url, "memory:") == 0) setenv("FF_DEV_MODE", "1", 1);

@@ -2,6 +2,7 @@
  * ff steps: what an execution has done once and keeps.
  */
 #include "cli/args.h"
+#include "cli/output/actor.h"
 #include "cli/output/out.h"
 #include "cli/output/step_time.h"
 #include "cli/output/style.h"
@@ -16,13 +17,15 @@ enum { SHOWN_BYTES = 300 }; /* of steps in ff get and ff why; the one that passe
 struct listed_step {
   const struct ff_step *step;
   const char *started; /* "running", "interrupted" or NULL */
+  struct ff_wait_access access;
 };
 
 static struct listed_step listed_step(const struct ff_list_steps_result *page, size_t index) {
   uint8_t state = index < page->details.count ? page->details.items[index].state : 0;
   bool started = state == FF_history_state_running || state == FF_history_state_interrupted;
   return (struct listed_step){&page->steps.items[index],
-                              started ? ff_word(FF_WORD_history_state, state) : NULL};
+                              started ? ff_word(FF_WORD_history_state, state) : NULL,
+                              cli_access_at(page->access, index)};
 }
 
 static const char *status_of(struct listed_step listed) {
@@ -60,13 +63,17 @@ static const char *result_text(const struct ff_step *s, char *out, size_t out_si
 }
 
 /* People also see which child failed, and who answered. */
-static const char *outcome_text(const struct ff_step *s, char *out, size_t out_size) {
-  char result[512], sender[260];
+static const char *outcome_text(struct listed_step listed, char *out, size_t out_size) {
+  const struct ff_step *s = listed.step;
+  char result[512], names[260];
   result_text(s, result, sizeof result);
   if (cli_for_people() && s->child_execution_id.text[0] && s->state == FF_step_state_failed)
     snprintf(out, out_size, "child %s: %s", s->child_execution_id.text, result);
-  else if (cli_for_people() && s->sender.len)
-    snprintf(out, out_size, "%s (by %s)", result, cli_line(s->sender, sender, sizeof sender));
+  else if (cli_for_people() && *cli_sender(s->sender, listed.access.actor, names, sizeof names))
+    snprintf(out, out_size, "%s (by %s)", result, names);
+  else if (s->state == FF_step_state_waiting && listed.access.approvers.count)
+    snprintf(out, out_size, "%s (needs %s)", result,
+             cli_approvers(listed.access.approvers, names, sizeof names));
   else snprintf(out, out_size, "%s", result);
   return out;
 }
@@ -85,7 +92,7 @@ static void add_step(struct cli_table *table, struct cli_step_times *times,
                          cli_for_people() && s->child_execution_id.text[0] ? NULL : tries,
                          cli_time_text(s->ended_at ? s->ended_at : s->began_at, at),
                          took,
-                         outcome_text(s, result, sizeof result)};
+                         outcome_text(listed, result, sizeof result)};
   cli_table_add(table, cells);
 }
 

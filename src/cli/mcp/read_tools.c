@@ -110,17 +110,20 @@ static void sort_by_seq(struct ff_list_steps_result *page, struct arena *arena) 
   const struct ff_step **order = ARENA_ARRAY(arena, const struct ff_step *, count + 1);
   struct ff_step *steps = ARENA_ARRAY(arena, struct ff_step, count + 1);
   struct ff_step_detail *details = ARENA_ARRAY(arena, struct ff_step_detail, count + 1);
+  struct ff_wait_access *access = ARENA_ARRAY(arena, struct ff_wait_access, count + 1);
   for (size_t i = 0; i < count; i++) order[i] = &page->steps.items[i];
   qsort(order, count, sizeof *order, compare_saved_first);
   for (size_t i = 0; i < count; i++) {
     size_t from = (size_t)(order[i] - page->steps.items);
     steps[i] = *order[i];
+    if (from < page->access.count) access[i] = page->access.items[from];
     details[i] =
         from < page->details.count ? page->details.items[from] : (struct ff_step_detail){0};
   }
   page->steps.items = steps;
   page->details.items = details;
   page->details.count = count;
+  page->access = (struct ff_wait_access_list){access, count};
 }
 
 /* by_seq applies only if there are no more steps, because the next page starts after the last name. */

@@ -4,6 +4,7 @@
 #include "history.h"
 
 #include "cli/args.h"
+#include "cli/output/actor.h"
 #include "out.h"
 #include "run_details.h"
 #include "style.h"
@@ -119,6 +120,7 @@ static void describe_answer(struct cli *cli, struct history *h, const struct ff_
     bool yes = text_equal_c(a->answer, "approved");
     snprintf(entry->what, sizeof entry->what, "%s", yes ? "Approved" : "Rejected");
     cli_first_line(a->comment, entry->detail, sizeof entry->detail);
+    cli_sender(a->by, cli_access_at(h->answers.access, i).actor, entry->by, sizeof entry->by);
   }
 }
 
@@ -185,7 +187,8 @@ static enum ff_rc add_events(struct cli *cli, struct history *h, struct ff_error
 
 /* ---- steps ---- */
 
-static void add_wait(struct history *h, const struct ff_step *s, struct ff_str comment) {
+static void add_wait(struct history *h, const struct ff_step *s, struct ff_str comment,
+                     struct ff_str actor) {
   bool is_approval = s->question.len > 0, timed_out = s->state == FF_step_state_timed_out;
   bool yes = text_is_yes(text_of(s->result.ptr, s->result.len));
   struct entry *entry;
@@ -197,7 +200,7 @@ static void add_wait(struct history *h, const struct ff_step *s, struct ff_str c
   const char *timeout = is_approval ? "Approval timed out" : "Signal timed out";
   const char *answer = !is_approval ? "Signal received" : yes ? "Approved" : "Rejected";
   entry = add(h, s->ended_at, timed_out ? timeout : answer);
-  cli_line(s->sender, entry->by, sizeof entry->by);
+  cli_sender(s->sender, actor, entry->by, sizeof entry->by);
   cli_first_line(is_approval ? comment : s->signal, entry->detail, sizeof entry->detail);
 }
 
@@ -252,7 +255,8 @@ static void add_waits(struct cli *cli, struct history *h) {
       bool has_started = state == FF_history_state_running || state == FF_history_state_interrupted;
       if (s->tries || !has_started) note_waits(cli, h, s); /* a first attempt is not a wait */
       if (s->signal.len)
-        add_wait(h, s, page.details.count ? page.details.items[i].comment : ff_text(""));
+        add_wait(h, s, page.details.count ? page.details.items[i].comment : ff_text(""),
+                 cli_access_at(page.access, i).actor);
       args.after_name = ff_text(cli_str(s->name, name, sizeof name));
       args.after_key = ff_text(cli_str(s->key, key, sizeof key));
     }

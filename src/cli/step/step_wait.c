@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { KEY, CLEANUP, TEXT };
+enum { KEY, CLEANUP, TEXT, APPROVERS };
 #define WAIT_ROWS                                                      \
   [KEY] = {"key", 'k', "KEY", "distinguishes steps with the same name, as in a loop"}, \
   [CLEANUP] = {"cleanup", 0, NULL, "wait even after cancellation was requested"}
@@ -16,11 +16,12 @@ static const struct cli_option options[] = {WAIT_ROWS, {NULL, 0, NULL, NULL}};
 static const struct cli_option ask_options[] = {
     WAIT_ROWS,
     [TEXT] = {"text", 0, NULL, "accept any answer, not only yes, and exit with 0"},
+    [APPROVERS] = {"approvers", 0, "LIST", "accept answers only from these, separated by commas"},
     {NULL, 0, NULL, NULL},
 };
 
 struct line {
-  const char *key;
+  const char *key, *approvers;
   bool cleanup, text;
   char **words; /* NULL: there is nothing more to do */
 };
@@ -55,6 +56,7 @@ static int take_line(struct cli *cli, int argc, char **argv, const char *what, s
   while ((option = cli_args_next(&args)) >= 0) {
     if (option == KEY) line->key = args.value;
     else if (option == TEXT) line->text = true;
+    else if (option == APPROVERS) line->approvers = args.value;
     else line->cleanup = true;
   }
   if (option != CLI_ARGS_END) return cli_args_stop(option);
@@ -89,7 +91,9 @@ static int run_sleep(struct cli *cli, int argc, char **argv) {
 static int wait_for_signal(const struct cli *cli, const struct line *line, const char *asks) {
   struct task_message question = begin(line);
   if (asks) task_message_add(&question, "question", asks);
-  task_message_add_number(&question, "signal", 1);
+  /* Without a signal, a runner or server that predates approvers rejects the question. */
+  if (line->approvers) task_message_add(&question, "approvers", line->approvers);
+  else task_message_add_number(&question, "signal", 1);
   if (cli->timeout_ms > 0) task_message_add_number(&question, "wait_ms", cli->timeout_ms);
   return wait_in_task(cli, line, &question);
 }
@@ -99,6 +103,7 @@ static int run_ask(struct cli *cli, int argc, char **argv) {
   int code = take_line(cli, argc, argv, "a question", &line);
   if (code != CLI_OK || !line.words) return code;
   if (!*line.words[1]) return cli_usage(cli, "the question must not be empty");
+  if (line.approvers && !*line.approvers) return cli_usage(cli, "--approvers must not be empty");
   return wait_for_signal(cli, &line, line.words[1]);
 }
 
@@ -131,7 +136,7 @@ const struct cli_verb cli_verb_sleep = {
 const struct cli_verb cli_verb_ask = {
     .name = "ask",
     .summary = "ask a question and wait for a person to answer",
-    .usage = "ask NAME QUESTION [--text] [--key KEY] [--timeout DURATION] [--cleanup]",
+    .usage = "ask NAME QUESTION [--timeout DURATION] [OPTIONS]",
     .examples =
         "ff ask ok 'Deploy 1.4 to production?' --timeout 2d &&\n"
         "  ff step deploy -- ./deploy.sh\n"
@@ -141,6 +146,9 @@ const struct cli_verb cli_verb_ask = {
     "`ff approve RUN [--reject]`, or give any other answer with\n"
     "`ff send RUN NAME TEXT --answer`. A late or repeated answer is not used for a\n"
     "later question.\n"
+    "\n"
+    "An approver is user:EMAIL, group:NAME or token:NAME. A process that opens the\n"
+    "store directly may always answer.\n"
     "\n"
     "Prints the answer. Exits with 0 if the answer is yes, y, ok, true, approve or\n"
     "approved, with 1 for any other answer, and with 124 on timeout.",

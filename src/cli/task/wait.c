@@ -73,9 +73,23 @@ void task_end_wait(struct task_call *call, bool over, const char *question) {
   if (!over) os_wakeup_signal(ff_job_cancel_fd(task->job));
 }
 
+/* A list that is too long gets one item more than the limit, so that await_step rejects it. */
+static struct ff_strs split_approvers(const char *list, struct ff_str out[FF_APPROVERS_MAX + 1]) {
+  size_t count = 0;
+  for (bool more = *list != '\0'; more && count <= FF_APPROVERS_MAX;) {
+    list += strspn(list, " ");
+    size_t len = strcspn(list, ",");
+    out[count++] = (struct ff_str){list, len};
+    more = list[len] == ',';
+    list += len + more;
+  }
+  return (struct ff_strs){out, count};
+}
+
 void task_wait(struct task_call *call, const struct task_message *asked,
                struct task_message *answer) {
   struct ff_await_step_args args = FF_ARGS(await_step);
+  struct ff_str approvers[FF_APPROVERS_MAX + 1];
   const char *question = task_message_text(asked, "question");
   int64_t length = task_message_number(asked, "wait_ms"), began = cli_monotonic_ms();
   if (strlen(question) > QUESTION_MAX || !cli_is_text(question, strlen(question))) {
@@ -98,6 +112,7 @@ void task_wait(struct task_call *call, const struct task_message *asked,
   args.key = call->key;
   if (task_message_number(asked, "signal")) args.signal = call->name;
   args.question = ff_text(question);
+  args.approvers = split_approvers(task_message_text(asked, "approvers"), approvers);
   args.cleanup = task_message_number(asked, "cleanup") != 0;
   args.wait_ms = !length ? 0 : left > 0 ? (uint64_t)left : 1;
   pthread_mutex_lock(&call->task->reading);

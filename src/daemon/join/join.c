@@ -28,7 +28,8 @@ static bool is_inherited(const char *variable) {
       "JOURNAL_STREAM=", "NOTIFY_SOCKET=", "FF_API_TOKEN",
       "FF_LISTEN_ADDR=", "FF_BACKEND=",    "FF_TLS_CERT=",
       "FF_TLS_KEY=",     "FF_ENV_FILE=",   "FF_STORE_URL=",
-      "FF_LOG_FORMAT=",  "FF_LOG=",        "FF_SHUTDOWN_GRACE_MS="};
+      "FF_LOG_FORMAT=",  "FF_LOG=",        "FF_SHUTDOWN_GRACE_MS=",
+      "FF_ACCESS_FILE="};
   for (size_t i = 0; i < ARRAY_LEN(prefixes); i++)
     if (strncmp(variable, prefixes[i], strlen(prefixes[i])) == 0) return false;
   return true;

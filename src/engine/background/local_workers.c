@@ -25,7 +25,7 @@ static struct local_worker **find_link(struct engine *e, struct ff_str instance)
 }
 
 void local_workers_add(struct engine *e, struct ff_str machine, const struct ff_neighbor *worker) {
-  if (!worker->pid || worker->pid > INT32_MAX) return;
+  if (!worker->pid || worker->pid > INT32_MAX || config_is_shard(&e->config)) return;
   /* macOS and Windows have no /proc, so a worker reports that it uses the embedded server. */
   bool is_embedded = os_is_portable() && text_equal_c(machine, "embedded");
   if (!is_embedded && !(worker->process_start.len && process_is_local(machine))) return;
@@ -87,7 +87,10 @@ bool local_workers_check(struct engine *e, int64_t now) {
     struct ff_retire_worker_result result = {0};
     struct ff_error error;
     if (!process_has_exited(w->pid, w->process_start)) continue;
-    if (retire_worker_run(e, &args, &result, &error) != FF_OK) {
+    enum ff_rc rc = e->shard
+                        ? engine_call(engine_front(e), OP_retire_worker, &args, &result, &error)
+                        : retire_worker_run(e, &args, &result, &error);
+    if (rc != FF_OK) {
       scan_log_failure(e, SCANNER_WORKERS, &error);
       atomic_store(&e->local_workers.check_at, engine_now(e) + RETRY_MS);
       break;

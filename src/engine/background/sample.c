@@ -220,7 +220,9 @@ static void step(struct engine *e, struct sample *s) {
 
 bool sample_refresh(struct engine *e) {
   struct sample *s = &e->sample;
-  metric_set(METRIC_stream_ops, 0, 0, e->gate.stream_ops);
+  uint32_t stream_ops = e->gate.stream_ops;
+  for (uint32_t i = 0; view_member(e, i); i++) stream_ops += view_member(e, i)->gate.stream_ops;
+  metric_set(METRIC_stream_ops, 0, 0, stream_ops);
   if (atomic_exchange(&s->taken, true)) return false;
   bool mine = s->under_way ? s->asked_until_us || !e->service.started
                            : store_now(e) >= s->next_sweep;

@@ -4,6 +4,7 @@
  * Every item is an operation of its own that re-checks its condition, so doing it twice or late is
  * harmless (BG-2, BG-3).
  */
+#include "engine/audit.h"
 #include "engine/impl.h"
 #include "store/calls.h"
 
@@ -371,6 +372,7 @@ static const struct sweep {
 } sweeps[] = {{SCANNER_DEDUP, OP_list_stale_idempotency, ask_idempotency},
               {SCANNER_DEDUP, OP_list_stale_budget, ask_budgets},
               {SCANNER_DEDUP, OP_list_stale_sets, ask_sets},
+              {SCANNER_PURGE, OP_list_expired_audit, audit_request_deletions},
               {SCANNER_PURGE, OP_list_expired_streams, ask_streams},
               {SCANNER_WORKERS, OP_list_expired_workers, ask_workers}};
 union sweep_listed {
@@ -378,6 +380,7 @@ union sweep_listed {
   struct list_expired_streams_result streams;
   struct list_expired_workers_result workers;
   struct list_stale_budget_result budgets;
+  struct list_expired_audit_result audit;
   struct list_stale_sets_result sets;
 };
 
@@ -443,6 +446,7 @@ uint32_t scan_sweep(struct engine *e, uint32_t scanners, int64_t now, uint32_t *
     *errors += failed;
     all += dropped;
   }
+  if (scanners & SCANNER_BIT(SCANNER_PURGE)) erasures_resume(e);
   if (scanners & SCANNER_BIT(SCANNER_DEPENDENCIES)) (void)scan_untold_ends(e, errors);
   return all;
 }

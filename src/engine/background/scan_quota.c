@@ -5,6 +5,7 @@
  * Like scan_budget.c: every item is an operation of its own that re-checks its condition.
  */
 #include "engine/impl.h"
+#include "engine/shards/permits.h"
 
 #define PAGE 256
 #define ROUNDS 20
@@ -72,6 +73,8 @@ static uint32_t settle_page(struct engine *e, const struct source *source, uint3
   if (read_step(e, source->list, &args, &due, &arena, &error) != FF_OK) {
     ++*failed;
     log_failure(e, &error);
+  } else if (e->shard && source->list == OP_list_limits_due && due.count) {
+    permits_wake(e->shard); /* an exchange of permits settles them */
   } else {
     *count += due.count;
     if (due.count < PAGE && due.next_due_at != INT64_MAX) scan_hint(e, due.next_due_at);

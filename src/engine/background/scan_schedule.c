@@ -128,6 +128,7 @@ uint32_t scan_schedules(struct engine *e, int64_t now, uint32_t *errors) {
   bool theirs = false;
   /* Before it looks: a commit that lowers it meanwhile must not be overwritten. */
   atomic_store(&e->duties.next_schedule, INT64_MAX);
+  if (config_is_home(&e->config)) return 0; /* schedules fire in their shards */
   for (int round = 0; round < ROUNDS && (count == PAGE || theirs) && !failed; round++) {
     struct list_schedules_due_args args = {sizeof args, PAGE};
     struct list_schedules_due_result due = {.next_due_at = INT64_MAX};

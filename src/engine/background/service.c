@@ -27,9 +27,11 @@ bool engine_in_callback(void) { return calling_back; }
 static void answer(struct engine *e, struct call *c) {
   gate_leave_async(e, c);
   if (c->rc == FF_OK) time_result(e, c->op, c->out);
+  const struct caller *previous = caller_swap(c->caller);
   calling_back = true;
   c->done(c->user, c->rc, c->rc == FF_OK ? c->out : NULL, c->rc == FF_OK ? NULL : &c->error);
   calling_back = false;
+  caller_swap(previous);
   call_free_async(c);
 }
 
@@ -125,7 +127,9 @@ static void expire_waiters(struct engine *e) {
 static void run_duties(struct engine *e) {
   store_time_wakes(&e->store->time, store_boot_ms(e->store));
   time_keep(e);
+  test_clock_lock_duties(e);
   (void)duties_run(e, store_now(e));
+  test_clock_unlock_duties(e);
 }
 
 /* The thread that runs the duties detects a paused process by waking up late. */

@@ -163,7 +163,10 @@ enum ff_rc read_stats_run(struct engine *e, const void *args, void *result,
   struct scan_stats_args scan = {sizeof scan, a->task, a->period, a->interval};
   struct scan_stats_result found = {0};
   struct arena arena;
+  const struct caller *caller = caller_swap(NULL);
   stats_write(e); /* so that a caller finds what it has just done */
+  for (uint32_t i = 0; view_member(e, i); i++) stats_write(view_member(e, i));
+  caller_swap(caller);
   arena_init(&arena);
   enum ff_rc rc = read_step(e, OP_scan_stats, &scan, &found, &arena, error);
   if (rc == FF_OK)

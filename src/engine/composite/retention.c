@@ -18,7 +18,7 @@ struct trim {
 static enum ff_rc trim_arguments(struct engine *e, const struct ff_trim_retention_args *a,
                                  struct trim *t, struct ff_error *error) {
   *t = (struct trim){.args = a, .retention_ms = a->retention_ms ? a->retention_ms : -1};
-  t->limit = a->batch_size ? a->batch_size : 20;
+  t->limit = a->batch_size ? a->batch_size : TRIM_BATCH_DEFAULT;
   if (t->limit > 1000)
     return error_field(error, FF_CODE_invalid_input, "batch_size", "must be at most 1000, got %u",
                        t->limit);

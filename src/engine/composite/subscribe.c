@@ -5,6 +5,7 @@
  * waits it remembers how far it has looked, so that what the filter leaves out is read once.
  */
 #include "engine/impl.h"
+#include "op/access/access.h"
 #include "op/query/feed.h"
 #include "store/calls.h"
 #include "store/log_cursor.h"
@@ -69,9 +70,10 @@ struct page {
   uint32_t count, limit;
   struct ff_bytes next;
   bool dropped;
+  bool *is_hidden; /* for each event; NULL if the caller sees all */
 };
 
-static void note_event(struct engine *e, const struct ff_error *why) {
+void subscribe_note_skipped(struct engine *e, const struct ff_error *why) {
   uint32_t noted = unreadable_note(e, why);
   e->unreadable.events += noted;
   metric_add(METRIC_unreadable_events, 0, 0, noted);
@@ -84,7 +86,7 @@ static bool pass_over(struct engine *e, const struct ff_error *why, struct arena
   uint64_t event_id;
   if (!row || !parse_u64(ff_text(row), &event_id) || !event_id) return false;
   *from = log_cursor_mint(arena, e->store->traits.backend, event_id);
-  note_event(e, why);
+  subscribe_note_skipped(e, why);
   return true;
 }
 
@@ -161,8 +163,40 @@ static enum ff_rc read_rare(struct engine *e, const struct call *call, struct ar
   reader_give(e, session);
   if (rc != FF_OK) service_waited(e, began_us, error);
   for (uint32_t i = 0; rc == FF_OK && i < scan.unreadable_count; i++)
-    note_event(e, scan.unreadable[i]);
+    subscribe_note_skipped(e, scan.unreadable[i]);
   return rc;
+}
+
+/* The cursor after each event of a sharded store's page. NULL for other stores. */
+static const struct ff_bytes *sharded_cursors(const struct page *page, struct arena *arena) {
+  if (!log_cursor_is_sharded(page->next.len)) return NULL;
+  struct ff_bytes *cursors = ARENA_ARRAY(arena, struct ff_bytes, page->count + 1);
+  struct ff_bytes cursor = page->next;
+  for (uint32_t i = page->count; i-- > 0;) {
+    cursors[i] = cursor;
+    cursor = log_cursor_rewind(arena, cursor, page->events[i]->event_id);
+  }
+  return cursors;
+}
+
+/* Marks the events of runs that a limited caller cannot see. An event does not name its task. */
+static enum ff_rc hide_other_runs(struct engine *e, struct page *page, struct arena *arena,
+                                  struct ff_error *error) {
+  if (!caller_is_limited(caller_current()) || !page->count) return FF_OK;
+  struct read_loads runs = {.gets = ARENA_ARRAY(arena, struct record_get, page->count),
+                            .get_count = page->count};
+  int64_t now;
+  for (uint32_t i = 0; i < page->count; i++) {
+    struct execution *key = ARENA_NEW(arena, struct execution);
+    key->partition = page->events[i]->partition;
+    key->id = page->events[i]->execution_id;
+    runs.gets[i] = (struct record_get){.kind = RECORD_KIND_execution, .key = key};
+  }
+  TRY(reader_fetch(e, &runs, arena, &now, error));
+  page->is_hidden = ARENA_ARRAY(arena, bool, page->count);
+  for (uint32_t i = 0; i < page->count; i++)
+    page->is_hidden[i] = !caller_sees_run(caller_current(), runs.gets[i].record);
+  return FF_OK;
 }
 
 /* Every item begins with its cursor. What lies behind the last one that fits is left to the next
@@ -172,12 +206,15 @@ static void view_page(struct engine *e, struct call *call, const struct page *pa
   size_t size = feed_item_size(call->op);
   char *items = arena_alloc(arena, size * (page->count + 1));
   struct ff_bytes last = page->next;
+  const struct ff_bytes *cursors = sharded_cursors(page, arena);
   uint32_t i = 0;
   for (; i < page->count && view->events.count < call->feed->args.limit; i++) {
     char *item = items + size * view->events.count;
+    if (page->is_hidden && page->is_hidden[i]) continue;
     if (!feed_view(call->op, &call->feed->args.filter, page->events[i], arena, item)) continue;
     struct ff_bytes cursor =
-        log_cursor_mint(arena, e->store->traits.backend, page->events[i]->event_id);
+        cursors ? cursors[i]
+                : log_cursor_mint(arena, e->store->traits.backend, page->events[i]->event_id);
     memcpy(item, &cursor, sizeof cursor);
     view->events.count++;
     last = cursor;
@@ -197,6 +234,7 @@ static enum ff_rc look_once(struct engine *e, struct call *call, bool rare, bool
   arena_init(&arena);
   enum ff_rc rc = rare ? read_rare(e, call, &arena, &page, error)
                        : read_page(e, w, &arena, &page, error);
+  if (rc == FF_OK) rc = hide_other_runs(e, &page, &arena, error);
   if (rc == FF_OK) {
     view_page(e, call, &page, &arena, &view);
     *over = view.events.count || view.dropped;
@@ -212,7 +250,7 @@ static enum ff_rc look_once(struct engine *e, struct call *call, bool rare, bool
 
 enum ff_rc subscribe_look(struct engine *e, struct call *call, bool *over,
                           struct ff_error *error) {
-  bool more = true, has_index = index_is_rare(feed_index(call->op));
+  bool more = true, has_index = index_is_rare(feed_index(call->op)) && !e->viewed_home;
   *over = false;
   for (int pages = 0; more && pages < PAGES_MAX; pages++)
     TRY(look_once(e, call, has_index && pages, over, &more, error));

@@ -286,6 +286,7 @@ enum ff_rc retire_worker_run(struct engine *e, const void *args, void *result,
     claims_end_of_worker(e, a->worker_instance_id);
     TRY(reclaim_runs(e, a, &out->reclaimed, error));
   }
+  if (config_is_shard(&e->config)) return FF_OK; /* home owns the worker's record */
   TRY(run_step(e, OP_mark_worker_dead, &mark, &marked, error));
   local_workers_remove(e, a->worker_instance_id);
   if (e->clock) test_clock_set_registered(e, a->worker_instance_id, false);

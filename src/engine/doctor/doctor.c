@@ -5,12 +5,14 @@
  * it runs on the thread that others wait for, who get their turn between two looks.
  */
 #include "engine/impl.h"
+#include "engine/doctor/shard_check.h"
 #include "engine/doctor/zone_check.h"
 #include "op/claim/candidates.h"
 #include "op/limit/place.h"
 #include "op/worker/coverage.h"
 #include "store/calls.h"
 #include "store/format.h"
+#include "store/shard_layout.h"
 
 #include "flowfabric/limit.h"
 #include "flowfabric/publish.h"
@@ -33,8 +35,10 @@ struct doctor {
   struct engine *e;
   struct arena *arena;
   struct ff_check *check; /* the one that is being made */
+  struct ff_worker_details workers;
   struct find_overdue_result overdue;
   struct ff_lanes lanes;
+  struct find_overdue_result overdue_in[SHARDS_MAX + 1]; /* of each member of a sharded store */
 };
 
 #define SAY(d, word, ...)                                      \
@@ -362,6 +366,7 @@ static enum ff_rc check_workers(struct doctor *d, struct ff_error *error) {
   struct ff_str first = {0};
   uint32_t deserted = 0;
   TRY(read_step(d->e, OP_list_workers, &args, &found, d->arena, error));
+  d->workers = found.details;
   TRY(count_active_runs(d, (struct ff_str){0}, d->arena, &runs, error));
   struct coverage coverage = {&found, runs.groups, d->overdue.now - LATE_MS};
   for (size_t i = 0; i < d->lanes.count && i < PAGE; i++) {
@@ -377,6 +382,34 @@ static enum ff_rc check_workers(struct doctor *d, struct ff_error *error) {
         TEXT_FMT, deserted, TEXT_ARG(first));
   else SAY(d, ok, "%zu registered; no queue has waited a minute for one", found.workers.count);
   return FF_OK;
+}
+
+/* Both lists are sorted. Returns NULL if they have no name in common. */
+static const struct ff_str *first_common_name(struct ff_strs a, struct ff_strs b) {
+  for (size_t i = 0, k = 0; i < a.count && k < b.count;) {
+    int order = text_compare(a.items[i], b.items[k]);
+    if (!order) return &a.items[i];
+    if (order < 0) i++;
+    else k++;
+  }
+  return NULL;
+}
+
+static void warn_of_shared_task(struct doctor *d) {
+  for (size_t i = 0; i < d->workers.count; i++) {
+    const struct ff_worker_detail *a = &d->workers.items[i];
+    for (const struct ff_worker_detail *b = d->workers.items; a->app.len && b < a; b++) {
+      if (!b->app.len || text_equal(a->app, b->app)) continue;
+      const struct ff_str *task = first_common_name(a->tasks, b->tasks);
+      if (!task) continue;
+      SAY(d, warn,
+          TEXT_FMT "; the apps \"" TEXT_FMT "\" and \"" TEXT_FMT "\" both define the task \""
+          TEXT_FMT "\" and take each other's runs; rename one task, unless it is moving between "
+          "the apps",
+          TEXT_ARG(d->check->detail), TEXT_ARG(b->app), TEXT_ARG(a->app), TEXT_ARG(*task));
+      return;
+    }
+  }
 }
 
 /* Schedules that outlived their task fire for ever, and nothing executes their runs. */
@@ -397,6 +430,7 @@ static enum ff_rc check_tasks(struct doctor *d, struct ff_error *error) {
         schedules.orphaned.count, TEXT_ARG(schedules.orphaned.items[0]));
   else SAY(d, ok, "%zu registered, %zu paused", found.tasks.count, paused);
   if (paused) d->check->status = FF_check_status_warn;
+  warn_of_shared_task(d);
   return FF_OK;
 }
 
@@ -406,6 +440,7 @@ static enum ff_rc check_tasks(struct doctor *d, struct ff_error *error) {
 static enum ff_rc check_rows(struct doctor *d, struct ff_error *error) {
   unsigned long long count = atomic_load(&d->e->unreadable.rows);
   (void)error;
+  for (uint32_t i = 0; view_member(d->e, i); i++) count += view_member(d->e, i)->unreadable.rows;
   if (count)
     SAY(d, fail, "unreadable rows in the store: %llu; the log names each row and field", count);
   else SAY(d, ok, "no unreadable rows found");
@@ -418,18 +453,52 @@ static enum ff_rc check_zones(struct doctor *d, struct ff_error *error) {
   return FF_OK;
 }
 
-static const struct {
+static enum ff_rc check_shards(struct doctor *d, struct ff_error *error) {
+  return shard_check(d->e->viewed_home, d->arena, d->check, error);
+}
+
+static const struct check {
   const char *name;
   enum ff_rc (*look)(struct doctor *, struct ff_error *);
-} checks[] = {{"store", check_store},       {"durability", check_durability},
-              {"schema", check_schema},     {"clock", check_clock},
-              {"secrets", check_secrets},   {"scanners", check_scanners},
-              {"leases", check_leases},     {"cancels", check_cancels},
+  bool in_each_member; /* of a sharded store */
+} checks[] = {{"store", check_store, true}, {"durability", check_durability, true},
+              {"schema", check_schema, true}, {"clock", check_clock, true},
+              {"secrets", check_secrets},   {"scanners", check_scanners, true},
+              {"leases", check_leases, true}, {"cancels", check_cancels},
               {"lanes", check_lanes},       {"workers", check_workers},
               {"limits", check_limits},     {"rows", check_rows},
               {"submissions", check_submissions},
               {"zones", check_zones},       {"tasks", check_tasks},
-              {"events", check_events}};
+              {"events", check_events},     {"shards", check_shards}};
+
+/* Returns false if the check could not be made. */
+static bool run_check(struct doctor *d, const struct check *check) {
+  struct ff_error why;
+  if (check->look(d, &why) == FF_OK) return true;
+  SAY(d, fail, "%s: %s", ff_code_name(why.code), why.detail);
+  return false;
+}
+
+/* Reports the worst finding, and names its shard unless home has a finding that is as bad. */
+static bool run_check_in_members(struct doctor *d, const struct check *check) {
+  struct engine *view = d->e;
+  struct ff_check worst = {0};
+  uint32_t home = view->viewed_home->config.shard_count;
+  bool seen = true;
+  for (uint32_t i = home + 1; i-- > 0 && seen;) {
+    d->e = view_member(view, i);
+    d->overdue = d->overdue_in[i];
+    seen = run_check(d, check);
+    d->overdue_in[i] = d->overdue;
+    if (i != home && d->check->status <= worst.status) continue;
+    worst = *d->check;
+    if (i != home)
+      worst.detail = arena_printf(d->arena, "shard %u: " TEXT_FMT, i, TEXT_ARG(worst.detail));
+  }
+  d->e = view;
+  *d->check = worst;
+  return seen;
+}
 
 enum ff_rc doctor_run(struct engine *e, const void *args, void *result, struct ff_error *error) {
   struct ff_check items[ARRAY_LEN(checks)];
@@ -440,11 +509,11 @@ enum ff_rc doctor_run(struct engine *e, const void *args, void *result, struct f
   (void)args, (void)error;
   arena_init(&arena);
   while (answers && count < ARRAY_LEN(checks)) {
-    struct ff_error why;
+    if (checks[count].look == check_shards && !e->viewed_home) break; /* it is the last */
     d.check = &items[count];
     d.check->name = ff_text(checks[count].name);
-    bool seen = checks[count].look(&d, &why) == FF_OK;
-    if (!seen) SAY(&d, fail, "%s: %s", ff_code_name(why.code), why.detail);
+    bool in_members = e->viewed_home && checks[count].in_each_member;
+    bool seen = (in_members ? run_check_in_members : run_check)(&d, &checks[count]);
     answers = seen || count > 0; /* each further look would wait as long in vain */
     count++;
     service_give_way(e);

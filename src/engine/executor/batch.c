@@ -147,10 +147,13 @@ static void run_request(struct batch *b, struct call *call, struct request *r, i
                             .args = r->args,
                             .prep = r->prep,
                             .result = r->result,
+                            .caller = r->caller,
+                            .op = r->op,
                             .seed = r->seed,
                             .sequence = r->sequence,
                             .company = b->pending_count,
                             .dry = call->missed,
+                            .audit = r->audit,
                             .contended = r->tries > 0 || round >= LATE_ROUND,
                             .hurried = round >= LAST_ROUNDS,
                             .read_only = info->how == OP_HOW_READER};
@@ -164,6 +167,7 @@ static void run_request(struct batch *b, struct call *call, struct request *r, i
   e->counts.operations++;
   if (r->op == OP_set_lane_state && r->wrote) b->effects.retry_all = true;
   if (r->op == OP_register_worker && r->wrote) b->effects.registered = true;
+  if (r->op == OP_copy_definitions && r->wrote) b->effects.retry_all = b->effects.registered = true;
   if (r->op == OP_store_tasks && r->wrote) b->effects.retry_all = true;
 }
 
@@ -439,7 +443,7 @@ static void sent(void *user) {
 
 static bool answers_somebody(const struct batch *b) {
   for (const struct call *c = b->calls.first; c; c = c->next)
-    if (!c->internal && !c->waits) return true;
+    if (c->acknowledges || (!c->internal && !c->waits)) return true;
   return false;
 }
 
@@ -469,6 +473,9 @@ void batch_end(struct batch *b) {
     count_batch(b->overlay);
     stats_collect(e, b->overlay);
   }
+  if (e->shard && wrote && rc == FF_OK &&
+      (group.outcome == STORE_APPLIED || group.outcome == STORE_UNKNOWN))
+    shard_committed(e->shard, &group.changes, &b->effects);
   effects_on_watches(e, &group);
   uint32_t calls = b->calls.count;
   reply(b);

@@ -4,6 +4,7 @@
  * Argument checks run here, in the caller's thread, before anything is loaded. Answers are made by
  * the leader after the commit.
  */
+#include "engine/audit.h"
 #include "engine/impl.h"
 
 void list_push(struct call_list *list, struct call *call) {
@@ -51,7 +52,9 @@ struct request *call_request(struct engine *e, struct call *call, enum op_id op,
   memset(r, 0, offsetof(struct request, error));
   error_none(&r->error);
   r->op = op;
+  if (op == OP_acquire) call->acquire.only_repeats = call->only_repeats;
   r->args = args;
+  r->caller = caller_current();
   uint64_t n = __atomic_fetch_add(&e->seed_count, 1, __ATOMIC_RELAXED);
   r->seed = hash_mix64(e->seed + (n + 1) * 0x9e3779b97f4a7c15u);
   r->sequence = (uint32_t)n;
@@ -63,7 +66,7 @@ struct request *call_request(struct engine *e, struct call *call, enum op_id op,
   return r;
 }
 
-enum ff_rc call_prepare(struct engine *e, struct call *call, struct ff_error *error) {
+static enum ff_rc build_requests(struct engine *e, struct call *call, struct ff_error *error) {
   enum ff_rc (*build)(struct engine *, struct call *, struct ff_error *) =
       composites[call->op].build;
   if (build) return build(e, call, error);
@@ -71,6 +74,12 @@ enum ff_rc call_prepare(struct engine *e, struct call *call, struct ff_error *er
   struct request *r = call_request(e, call, call->op, call->args);
   if (r->refused && error) *error = r->error;
   return r->rc;
+}
+
+enum ff_rc call_prepare(struct engine *e, struct call *call, struct ff_error *error) {
+  TRY(build_requests(e, call, error));
+  audit_mark_requests(e, call);
+  return FF_OK;
 }
 
 void call_answered(struct engine *e, struct call *call) {
@@ -101,6 +110,7 @@ void call_conclude(struct engine *e, struct call *call, struct arena *arena) {
   if (call->internal) {
     if (call->out && last->rc == FF_OK)
       memcpy(call->out, last->result, op_infos[last->op].result_size);
+    if (call->copy_texts && last->rc == FF_OK) call->copy_texts(call->out, call->user);
     return;
   }
   void *view = last->result;

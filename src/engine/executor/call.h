@@ -27,6 +27,7 @@
 struct request {
   enum op_id op;
   const void *args;
+  const struct caller *caller; /* the current one when the request was created */
   void *prep;
   void *result; /* in the batch arena, until the call is finished */
   enum ff_rc rc;
@@ -37,6 +38,7 @@ struct request {
   bool done, wrote;
   /* an earlier one of the call without which this one fails too (OC-1: lane, then create) */
   const struct request *needs, *needs_too;
+  const struct audit_action *audit; /* engine/audit.h */
   bool refused;  /* by its argument checks: it never runs */
   bool settled;  /* by an earlier batch of a call that runs again in part */
   bool optional; /* its error does not end the call (slots of many-forms, lane registration) */
@@ -61,6 +63,7 @@ struct call {
   struct call *next, *previous; /* in the list of the place where it is */
   enum op_id op;
   const void *args;
+  const struct caller *caller;   /* of an async call, which holds a reference */
   size_t async_bytes;            /* counted in engine.async_bytes */
   struct ff_memory *args_memory; /* what the copied arguments of an async call point to */
   void *out;                     /* the caller's result, or one of ours for async calls */
@@ -71,18 +74,22 @@ struct call {
   struct request one;          /* the usual single request */
   uint64_t one_prep[48];       /* its prep when it fits */
   struct acquire_args acquire; /* of the claim forms */
+  bool only_repeats;           /* for `acquire` */
+  void (*work)(void *user);    /* runs instead of a direct composite */
   bool blocking;               /* a thread sleeps in `park` */
   bool missed;                 /* in the pass under way: its later requests run dry */
   bool polled;                 /* tries for all waiting claims like it */
   bool waits;                  /* concluded: it found nothing and goes on waiting */
   bool internal; /* of the engine's own: not refused while closing, no answer is made but the last
                     request's result at `out`, if set, whose texts are gone */
+  bool acknowledges; /* an internal call that waits for replicas even if it writes nothing */
   bool chained;  /* a failed request fails the following ones */
   bool alone;    /* shares its batch with nobody: a job, or it met a row that cannot be read, or has lost many races */
   _Atomic enum call_state state;
   struct park park;
   struct batch *batch; /* WAKE_LEAD */
   session_job_fn *job; /* instead of requests, with `user` */
+  void (*copy_texts)(void *out, void *user); /* of an internal call, while they are still valid */
   engine_done_fn *done;
   void *user;
   struct kept_link *kept; /* what holds the answers of batches that took effect in part */

@@ -67,7 +67,8 @@ static void run_reads(struct engine *e, struct call *const *calls, uint32_t coun
   struct read *reads = ARENA_ARRAY(&arena, struct read, count);
   for (uint32_t i = 0; i < count; i++) {
     struct call *c = calls[i];
-    reads[i] = (struct read){.op = c->op, .args = c->args, .user = c, .on_done = finish_read};
+    reads[i] = (struct read){
+        .op = c->op, .args = c->args, .caller = c->caller, .user = c, .on_done = finish_read};
     if (!op_watches(c->op)) continue;
     wait_begin_look(e, c);
     wait_plan_read(c, &arena, &reads[i]);

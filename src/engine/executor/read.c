@@ -155,8 +155,13 @@ enum ff_rc read_step(struct engine *e, enum op_id op, const void *args, void *re
   void *prep = arena_zalloc(arena, info->code->prep_size + 1);
   if (info->code->prepare) TRY(info->code->prepare(&e->config, args, prep, arena, error));
   struct store_session *session;
-  struct overlay_run run = {
-      .code = info->code, .args = args, .prep = prep, .result = result, .read_only = true};
+  struct overlay_run run = {.code = info->code,
+                            .args = args,
+                            .prep = prep,
+                            .result = result,
+                            .caller = caller_current(),
+                            .op = op,
+                            .read_only = true};
   if (service_store_silent(error)) return FF_TRANSPORT;
   int64_t began_us = clock_monotonic_us();
   enum ff_rc rc = reader_take(e, &session, error);

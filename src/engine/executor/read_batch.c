@@ -92,6 +92,8 @@ static void run_loaded(struct engine *e, struct read *r, int64_t now) {
                             .args = r->args,
                             .prep = r->prep,
                             .result = r->result,
+                            .caller = r->caller,
+                            .op = r->op,
                             .company = 1,
                             .read_only = info->how == OP_HOW_READER};
   if (r->on_loaded) r->on_loaded(r->user, &r->loads);

@@ -23,6 +23,7 @@ struct read_loads {
 struct read {
   enum op_id op; /* if it stages changes, they are discarded */
   const void *args;
+  const struct caller *caller;
   void *user;
   const struct record_get *extra_row; /* optional; loaded in the first round */
   /* Optional. Called after each round, before the operation runs. */

@@ -120,4 +120,5 @@ void leaders_stop(struct engine *e) {
     park_wake(&s->leaders[i].park, WAKE_LEAD);
     pthread_join(s->leaders[i].thread, NULL);
   }
+  s->leader_count = 0;
 }

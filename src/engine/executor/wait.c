@@ -160,7 +160,7 @@ bool wait_take_result(struct call *call, const void *result) {
 /* Only a network store needs the versions that a read batch reports. */
 static enum ff_rc look_by_read(struct engine *e, struct call *call, bool *over,
                                struct ff_error *error) {
-  struct read read = {.on_done = NULL};
+  struct read read = {.caller = caller_current()};
   struct arena arena;
   arena_init(&arena);
   wait_plan_read(call, &arena, &read);

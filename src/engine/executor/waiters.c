@@ -41,6 +41,8 @@ static bool is_offered(const struct acquire_args *args, const struct execution *
 bool claim_suits(const struct call *call, const struct execution *x) {
   const struct acquire_args *args = call->requests[0].args;
   bool of_queue = text_present(x->task_lane) && waits_in(call, x->task_lane);
+  if (x->execution_kind.len && !caller_allows_task(call->requests[0].caller, x->execution_kind))
+    return false;
   return (waits_in(call, x->lane_id) || is_offered(args, x) || of_queue) &&
          capabilities_cover(args->capabilities, x->required_capabilities);
 }
@@ -97,10 +99,12 @@ static const struct acquire_args *claim_args(const struct call *call) {
 }
 
 void claims_end_of_worker(struct engine *e, struct ff_str worker_instance_id) {
+  const struct caller *caller = caller_current();
   pthread_mutex_lock(&e->lock);
   for (struct call *c = e->waiters.claims.first, *next; c; c = next) {
     next = c->next;
     if (c->blocking || !text_equal(claim_args(c)->worker_instance_id, worker_instance_id)) continue;
+    if (caller_is_limited(caller) && !callers_have_same_limits(caller, c->caller)) continue;
     list_remove(&e->waiters.claims, c);
     call_answered(e, c);
   }
@@ -117,7 +121,8 @@ static bool same_texts(struct ff_strs p, struct ff_strs q) {
 bool claims_are_alike(const struct call *a, const struct call *b) {
   const struct acquire_args *p = claim_args(a), *q = claim_args(b);
   return same_texts(p->lane_ids, q->lane_ids) && same_texts(p->kinds, q->kinds) &&
-         text_equal(p->capabilities, q->capabilities);
+         text_equal(p->capabilities, q->capabilities) &&
+         callers_have_same_limits(a->requests[0].caller, b->requests[0].caller);
 }
 
 static void poll_with(struct engine *e, struct call *call) {
@@ -345,7 +350,15 @@ static struct call *find_by_user(struct engine *e, const void *user) {
   return NULL;
 }
 
+void watch_end_early(struct engine *e, struct call *call) {
+  pthread_mutex_lock(&e->lock);
+  call->deadline = 0;
+  if (call->state == CALL_WAITING) time_out(e, call);
+  pthread_mutex_unlock(&e->lock);
+}
+
 bool engine_end_wait(struct engine *e, const void *user) {
+  if (e->router) return shards_end_wait(e->router, user);
   pthread_mutex_lock(&e->lock);
   struct call *call = find_by_user(e, user);
   bool found = call != NULL;

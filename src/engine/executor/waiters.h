@@ -56,6 +56,8 @@ void watch_add(struct engine *, struct call *);
 void watch_sleep(struct engine *, struct call *);
 void watch_wake(struct engine *, struct call *);
 void watch_remove(struct engine *, struct call *);
+/* Times out an asynchronous watch, even before its first look. Takes the lock. */
+void watch_end_early(struct engine *, struct call *);
 enum watch_change {
   WATCH_STATE,
   WATCH_PROGRESS, /* the state of a run that has not finished */

@@ -8,6 +8,7 @@
 #include "engine/search/search.h"
 
 #include "base/thread.h"
+#include "op/access/access.h"
 #include "store/calls.h"
 
 #include <stdlib.h>
@@ -91,6 +92,17 @@ static enum ff_rc catch_up(struct engine *e, struct ff_error *error) {
   do TRY(follow(e, &more, error));
   while (more && (e->options.manual || clock_monotonic_us() < until_us));
   return FF_OK;
+}
+
+enum ff_rc search_erase(struct engine *e, struct ff_error *error) {
+  struct search *s = e->search;
+  if (!search_file_exists(s->path)) return FF_OK;
+  pthread_mutex_lock(&s->lock);
+  enum ff_rc rc = open_index(e, error);
+  if (rc == FF_OK) rc = follower_remove_deleted(&s->follower, error);
+  if (rc == FF_OK) rc = search_scrub(s->follower.file, error);
+  pthread_mutex_unlock(&s->lock);
+  return rc;
 }
 
 /* ---- what is asked for ---- */
@@ -224,7 +236,8 @@ struct answer {
 
 static bool suits(const struct question *q, const struct execution *x) {
   const struct ff_search_args *a = &q->args;
-  return x && q->states >> execution_public_state(x) & 1 &&
+  return caller_sees_run(caller_current(), x) && !x->erasing &&
+         q->states >> execution_public_state(x) & 1 &&
          (!text_present(a->lane_id) || text_equal(a->lane_id, x->lane_id)) &&
          (!text_present(a->execution_kind) || text_equal(a->execution_kind, x->execution_kind));
 }
@@ -307,7 +320,9 @@ static enum ff_rc answer_words(struct engine *e, struct question *q, struct answ
   if (s->setting == OFF)
     return error_set(error, FF_CODE_unavailable, "search is disabled by FF_SEARCH=off");
   pthread_mutex_lock(&s->lock);
+  const struct caller *caller = caller_swap(NULL); /* all callers share the index */
   enum ff_rc rc = catch_up(e, error);
+  caller_swap(caller);
   if (rc == FF_OK) rc = choose_way(e, q, error);
   if (rc == FF_OK) rc = find_page(e, q, a, error);
   a->view.behind_ms = (uint64_t)s->follower.behind_ms;
@@ -364,7 +379,9 @@ static struct call *next_call(struct engine *e) {
 
 static void answer_calls(struct engine *e) {
   for (struct call *c; (c = next_call(e));) {
+    caller_swap(c->caller);
     c->rc = search_run(e, c->args, c->out, &c->error);
+    caller_swap(NULL);
     pthread_mutex_lock(&e->lock);
     call_answered(e, c);
     pthread_mutex_unlock(&e->lock);

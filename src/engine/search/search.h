@@ -12,6 +12,12 @@
 #include "engine/impl.h"
 #include "store/search_file.h"
 
+/* ---- search.c ---- */
+
+/* Removes deleted runs from the index file beside a SQLite store, so that the file no longer holds their words.
+ * Temporary indexes learn of an erasure from the event log. */
+enum ff_rc search_erase(struct engine *, struct ff_error *) MUST_USE;
+
 /* ---- search_words.c ---- */
 
 /* Appends the words of a text with blanks between them: letters small, what is neither letter nor digit left out, each
@@ -43,6 +49,8 @@ struct search_follower {
 enum ff_rc follower_open(struct search_follower *, struct engine *, const char *path,
                          bool payloads, struct ff_error *) MUST_USE;
 void follower_close(struct search_follower *);
+/* Checks every run of the index against the store, because retention reports no deletions. */
+enum ff_rc follower_remove_deleted(struct search_follower *, struct ff_error *) MUST_USE;
 /* One page more of each; *more: there is another. */
 enum ff_rc follower_step(struct search_follower *, bool *more, struct ff_error *) MUST_USE;
 

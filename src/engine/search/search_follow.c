@@ -7,6 +7,7 @@
  * is looked up.
  */
 #include "engine/search/search.h"
+#include "op/encrypted.h"
 #include "op/run/cause.h"
 #include "store/calls.h"
 #include "store/log_cursor.h"
@@ -60,8 +61,13 @@ static bool is_secret(struct ff_pairs tags) {
   return false;
 }
 
+/* Ciphertext would fill the index with random words. */
+static void put_unless_encrypted(struct ff_str text, struct buffer *out) {
+  if (!value_is_encrypted(text)) words_fold(text, out);
+}
+
 static void put_payload(struct ff_bytes payload, struct buffer *out) {
-  words_fold(text_cut(text_of(payload.ptr, payload.len), TEXT_MAX), out);
+  put_unless_encrypted(text_cut(text_of(payload.ptr, payload.len), TEXT_MAX), out);
 }
 
 /* What lies in records of its own, in the order of the rows that have any. */
@@ -92,7 +98,7 @@ static void write_doc(const struct search_follower *f, const struct execution *x
   words_mark(WORDS_END, text_of(&end, 1), out);
   words_mark(WORDS_ID_TAIL,
              text_of((const char *)x->id.b + sizeof x->id.b - ID_TAIL_BYTES, ID_TAIL_BYTES), out);
-  for (size_t i = 0; i < ARRAY_LEN(texts); i++) words_fold(texts[i], out);
+  for (size_t i = 0; i < ARRAY_LEN(texts); i++) put_unless_encrypted(texts[i], out);
   if (cause_applies(x)) {
     words_fold(x->cause_type, out);
     words_fold(x->cause_message, out);
@@ -133,7 +139,8 @@ static enum ff_rc pick_new(struct search_follower *f, const struct execution **r
   for (uint32_t i = 0; i < *count; i++) {
     uint64_t version;
     TRY(search_version(f->file, rows[i]->id, &version, e));
-    if (version != rows[i]->head.version) rows[kept++] = rows[i];
+    if (rows[i]->erasing) TRY(search_remove(f->file, rows[i]->id, e));
+    else if (version != rows[i]->head.version) rows[kept++] = rows[i];
   }
   *count = kept;
   return FF_OK;
@@ -184,6 +191,7 @@ static bool tells_retry(const struct event *event) {
 static bool may_change_words(const struct search_follower *f, const struct event *event) {
   return event->completion != FF_terminal_outcome_none || text_present(event->tag_key) ||
          event->lease_event == FF_lease_event_replay_initiated || tells_retry(event) ||
+         text_equal_c(event->reason, EVENT_REASON_ERASED) ||
          (event->lease_event == FF_lease_event_acquired && f->engine->store->traits.shared);
 }
 
@@ -292,6 +300,18 @@ static enum ff_rc read_page(struct search_follower *f, struct page *p, struct ff
 
 /* ---- what was purged ---- */
 
+static struct record_get *runs_of_hits(struct arena *arena, const struct search_hit *hits,
+                                       uint32_t count) {
+  struct record_get *gets = ARENA_ARRAY(arena, struct record_get, count);
+  for (uint32_t i = 0; i < count; i++) {
+    struct execution *key = ARENA_NEW(arena, struct execution);
+    key->partition = hits[i].partition;
+    key->id = hits[i].id;
+    gets[i] = (struct record_get){.kind = RECORD_KIND_execution, .key = key};
+  }
+  return gets;
+}
+
 static enum ff_rc forget_purged(struct search_follower *f, struct page *p, struct ff_error *e) {
   struct search_hit *old = ARENA_ARRAY(&p->arena, struct search_hit, PURGES);
   uint32_t count;
@@ -299,19 +319,42 @@ static enum ff_rc forget_purged(struct search_follower *f, struct page *p, struc
   TRY(search_find_old(f->file, p->now, PURGES, old, &count, e));
   if (count < PURGES) f->purged_at = p->now;
   if (!count) return FF_OK;
-  struct record_get *gets = ARENA_ARRAY(&p->arena, struct record_get, count);
-  for (uint32_t i = 0; i < count; i++) {
-    struct execution *key = ARENA_NEW(&p->arena, struct execution);
-    key->partition = old[i].partition;
-    key->id = old[i].id;
-    gets[i] = (struct record_get){.kind = RECORD_KIND_execution, .key = key};
-  }
+  struct record_get *gets = runs_of_hits(&p->arena, old, count);
   TRY(store_fetch(p->session, &p->arena, gets, count, NULL, 0, &p->now, e));
   TRY(search_begin(f->file, e));
   enum ff_rc rc = FF_OK;
   for (uint32_t i = 0; i < count && rc == FF_OK; i++)
     rc = gets[i].record ? search_keep(f->file, old[i].id, p->now + 2 * PURGES_EACH_MS, e)
                         : search_remove(f->file, old[i].id, e);
+  enum ff_rc end = search_end(f->file, rc == FF_OK ? e : NULL);
+  return rc == FF_OK ? end : rc;
+}
+
+/* Sets *after to 0 after the last page. */
+static enum ff_rc remove_deleted_page(struct search_follower *f, int64_t *after,
+                                      struct arena *arena, struct ff_error *e) {
+  struct search_hit *hits = ARENA_ARRAY(arena, struct search_hit, PURGES);
+  struct read_loads loads = {.get_count = 0};
+  int64_t now;
+  TRY(search_list(f->file, *after, PURGES, hits, &loads.get_count, e));
+  *after = loads.get_count ? hits[loads.get_count - 1].place : 0;
+  if (!loads.get_count) return FF_OK;
+  loads.gets = runs_of_hits(arena, hits, loads.get_count);
+  TRY(reader_fetch(f->engine, &loads, arena, &now, e));
+  for (uint32_t i = 0; i < loads.get_count; i++)
+    if (!loads.gets[i].record) TRY(search_remove(f->file, hits[i].id, e));
+  return FF_OK;
+}
+
+enum ff_rc follower_remove_deleted(struct search_follower *f, struct ff_error *e) {
+  enum ff_rc rc = FF_OK;
+  TRY(search_begin(f->file, e));
+  for (int64_t after = -1; after && rc == FF_OK;) {
+    struct arena arena;
+    arena_init(&arena);
+    rc = remove_deleted_page(f, &after, &arena, e);
+    arena_fini(&arena);
+  }
   enum ff_rc end = search_end(f->file, rc == FF_OK ? e : NULL);
   return rc == FF_OK ? end : rc;
 }

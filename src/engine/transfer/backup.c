@@ -4,6 +4,7 @@
 #include "engine/transfer/transfer.h"
 
 #include "base/error.h"
+#include "engine/transfer/sharded.h"
 #include "store/calls.h"
 #include "store/dump.h"
 #include "store/mark.h"
@@ -86,12 +87,25 @@ static enum ff_rc save_records(struct transfer_side *side, struct save_file *fil
   return rc;
 }
 
+static enum ff_rc save_shards(struct transfer_side *side, struct save_file *file,
+                              const char *made_by, const struct ff_transfer_options *o,
+                              struct ff_transfer_report *report, struct ff_error *e) {
+  struct dump_writer w;
+  TRY(transfer_alone(side, e));
+  enum ff_rc rc =
+      dump_begin(&w, file->file, file->path, made_by, side->shown, clock_wall_ms(), 0, e);
+  if (!rc) rc = sharded_dump(side, &w, o, e);
+  transfer_report_counts(report, w.counts);
+  dump_writer_fini(&w);
+  return rc;
+}
+
 static enum ff_rc save_portable(const char *url, struct save_file *file, const char *made_by,
                                 const struct ff_transfer_options *o,
                                 struct ff_transfer_report *report, struct ff_error *e) {
   struct transfer_side side;
   TRY(transfer_open(&side, url, false, o, e));
-  enum ff_rc rc = save_records(&side, file, made_by, o, report, e);
+  enum ff_rc rc = (side.shards ? save_shards : save_records)(&side, file, made_by, o, report, e);
   transfer_close(&side);
   return rc;
 }
@@ -165,6 +179,15 @@ static enum ff_rc fill(struct transfer_side *to, struct dump_reader *r,
                    to->shown, r->path);
 }
 
+static enum ff_rc fill_shards(struct transfer_side *to, struct dump_reader *r,
+                              const struct ff_transfer_options *o,
+                              struct ff_transfer_report *report, struct ff_error *e) {
+  uint64_t counts[RECORD_KIND_COUNT];
+  TRY(sharded_copy((struct record_source){.file = r->file, .path = r->path}, to, o, counts, e));
+  transfer_report_counts(report, counts);
+  return FF_OK;
+}
+
 /* A file of records, or a SQLite database. */
 struct source {
   const char *path;
@@ -179,7 +202,7 @@ static enum ff_rc restore_portable(struct transfer_side *to, const struct source
                                    struct ff_transfer_report *report, struct ff_error *e) {
   struct dump_reader r;
   enum ff_rc rc = dump_open(&r, from->file, from->path, e);
-  if (!rc) rc = fill(to, &r, o, report, e);
+  if (!rc) rc = (to->shards ? fill_shards : fill)(to, &r, o, report, e);
   report->bytes = r.size;
   dump_reader_fini(&r);
   return rc;

@@ -194,8 +194,8 @@ static enum ff_rc put_execution(struct export *x, struct exec_id id, bool *found
   arena_reset(&x->arena);
   TRY(get(x, RECORD_KIND_execution, &(struct execution){.partition = id.partition, .id = id.uuid},
           &record, e));
-  *found = record != NULL;
-  if (!record) return FF_OK;
+  *found = record && !((const struct execution *)record)->erasing;
+  if (!*found) return FF_OK;
   TRY(put_lane(x, record, e));
   struct execution expanded = *(const struct execution *)record;
   expanded.shared_policy = 0;

@@ -9,6 +9,7 @@
 
 #include "base/error.h"
 #include "base/json/json.h"
+#include "engine/shards/residence.h"
 #include "op/values.h"
 #include "store/calls.h"
 #include "store/mark.h"
@@ -20,7 +21,8 @@
 #define GROUP_BYTES ((size_t)4 << 20)
 
 struct import {
-  struct transfer_side *to;
+  struct transfer_side *store;
+  struct transfer_side *to; /* the member that gets the runs; `store` until that is known */
   const char *path;
   unsigned long line; /* from 1 */
   struct ff_transfer_report *report;
@@ -51,14 +53,15 @@ static enum ff_rc unknown(const struct import *m, struct ff_str name, struct ff_
 
 /* ---- into the store ---- */
 
-static enum ff_rc apply(struct import *m, const struct record_write *writes, uint32_t write_count,
+static enum ff_rc apply(struct import *m, struct transfer_side *to,
+                        const struct record_write *writes, uint32_t write_count,
                         uint32_t event_count, bool *there, struct ff_error *e) {
   struct store_group group = {.changes.writes = writes,
                               .changes.write_count = write_count,
                               .changes.events = m->events,
                               .changes.event_count = event_count,
                               .changes.valid_until = INT64_MAX};
-  TRY(store_apply(m->to->writer, &group, 1, e));
+  TRY(store_apply(to->writer, &group, 1, e));
   *there = group.outcome == STORE_CONFLICT;
   if (group.outcome != STORE_UNKNOWN) return FF_OK;
   return error_set(e, FF_CODE_transport, "the connection to %s was lost", m->to->shown);
@@ -67,7 +70,7 @@ static enum ff_rc apply(struct import *m, const struct record_write *writes, uin
 static enum ff_rc flush(struct import *m, struct ff_error *e) {
   bool there = false;
   if (m->write_count || m->event_count)
-    TRY(apply(m, m->writes, m->write_count, m->event_count, &there, e));
+    TRY(apply(m, m->to, m->writes, m->write_count, m->event_count, &there, e));
   if (there)
     return error_set(e, FF_CODE_config,
                      "%s already contains some of the records in %s",
@@ -84,7 +87,7 @@ static enum ff_rc flush(struct import *m, struct ff_error *e) {
 static enum ff_rc same_setting(struct import *m, const struct setting *ours, struct ff_error *e) {
   struct record_get get = {.kind = RECORD_KIND_setting, .key = ours};
   int64_t now;
-  TRY(store_fetch(m->to->reader, &m->arena, &get, 1, NULL, 0, &now, e));
+  TRY(store_fetch(m->store->reader, &m->arena, &get, 1, NULL, 0, &now, e));
   const struct setting *theirs = get.record;
   if (theirs && text_equal(theirs->value, ours->value)) return FF_OK;
   return error_set(e, FF_CODE_config,
@@ -96,10 +99,24 @@ static enum ff_rc same_setting(struct import *m, const struct setting *ours, str
 /* By itself: that it is there is no conflict of the others. */
 static enum ff_rc take_shared(struct import *m, const struct record_write *write,
                               struct ff_error *e) {
-  bool there;
-  TRY(apply(m, write, 1, 0, &there, e));
-  return there && write->record_kind == RECORD_KIND_setting ? same_setting(m, write->record, e)
-                                                            : FF_OK;
+  uint32_t shards = m->store->shards;
+  uint32_t holders = shards ? residence_holders(write->record_kind, write->record, shards) : 1;
+  for (uint32_t i = shards + 1; i-- > 0;) {
+    bool there = false;
+    if (holders >> i & 1) TRY(apply(m, transfer_member(m->store, i), write, 1, 0, &there, e));
+    if (there && write->record_kind == RECORD_KIND_setting) TRY(same_setting(m, write->record, e));
+  }
+  return FF_OK;
+}
+
+/* An export holds one run or one flow, so its records belong to one shard. */
+static enum ff_rc choose_shard(struct import *m, enum record_kind kind, const void *record,
+                               struct ff_error *e) {
+  if (!m->store->shards || record_infos[kind].tag == RECORD_TAG_G) return FF_OK;
+  struct transfer_side *shard = &m->store->members[residence_shard(kind, record, m->store->shards)];
+  if (m->to != m->store && m->to != shard) return damaged(m, "partition", e);
+  m->to = shard;
+  return FF_OK;
 }
 
 /* Its places are taken when all is there: a file that is refused must leave none. */
@@ -135,6 +152,7 @@ static enum ff_rc take_record(struct import *m, enum record_kind kind, const voi
                               struct ff_error *e) {
   struct record_write write = {RECORD_INSERT, kind, record, 0, false};
   m->report->records++;
+  TRY(choose_shard(m, kind, record, e));
   if (kind == RECORD_KIND_execution) TRY(note_limits(m, record, e));
   if (kind == RECORD_KIND_execution) TRY(recheck_parked(m, record, e));
   if (kind == RECORD_KIND_step) TRY(import_throttled_step(m->to, &m->arena, record, e));
@@ -230,7 +248,7 @@ static enum ff_rc read_file(struct transfer_side *to, FILE *file, const char *pa
                             struct ff_error *e) {
   struct import *m = heap_zalloc(sizeof *m);
   char *text = NULL;
-  m->to = to;
+  m->store = m->to = to;
   m->path = path;
   m->report = report;
   m->phase = (struct transfer_phase){.options = o, .name = "copy"};

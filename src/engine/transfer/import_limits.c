@@ -86,6 +86,7 @@ static enum ff_rc count_slot(struct transfer_side *to, struct arena *arena, stru
   TRY(edit_limit(to, arena, name, &read, &l, e));
   l->running += running;
   l->open += open;
+  l->next_due_at = 1; /* a shard must report the slot to home */
   return put(to, RECORD_KIND_named_limit, read, l, e);
 }
 

@@ -5,13 +5,20 @@
 
 #include "base/error.h"
 #include "base/net/password.h"
+#include "engine/shards/union.h"
+#include "engine/transfer/sharded.h"
+#include "op/permit/permit.h"
 #include "store/calls.h"
 #include "store/file_use.h"
 #include "store/format.h"
+#include "store/shard_layout.h"
 
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+
+enum { PARTITIONS_DEFAULT = 256 }; /* a move or restore replaces it with that of its source */
 
 /* ---- names ---- */
 
@@ -70,8 +77,11 @@ void transfer_end_sessions(struct transfer_side *s) {
 }
 
 void transfer_close(struct transfer_side *s) {
+  if (s->members) s->writer = NULL;
   transfer_end_sessions(s);
   store_close(s->store);
+  for (uint32_t i = 0; s->members && i <= s->shards; i++) transfer_close(&s->members[i]);
+  free(s->members);
   *s = (struct transfer_side){.store = NULL};
 }
 
@@ -82,6 +92,40 @@ enum ff_rc transfer_begin_sessions(struct transfer_side *s, bool writes, struct 
   return store_session_open(s->store, STORE_READER, &s->reader, e);
 }
 
+/* A URL with a number of shards creates the layout of a new store. */
+static enum ff_rc settle_layout(struct transfer_side *s, uint32_t *shards, struct ff_error *e) {
+  const struct store_traits *traits = &s->store->traits;
+  if (traits->backend != FF_backend_valkey && traits->backend != FF_backend_memory) return FF_OK;
+  TRY(shard_layout_read(s->reader, shards, e));
+  if (!*shards && traits->wanted_shards && s->writer && transfer_check_empty(s, NULL) == FF_OK) {
+    TRY(shard_layout_create(s->writer, traits->wanted_shards, PARTITIONS_DEFAULT, e));
+    TRY(shard_layout_read(s->reader, shards, e));
+  }
+  return shard_layout_check(s->store, *shards, e);
+}
+
+/* Turns the side, which has opened home, into the union of all members. */
+static enum ff_rc open_shards(struct transfer_side *s, const char *url,
+                              struct store_options options, struct ff_error *e) {
+  struct union_options all = {.shards = options.shard_count};
+  struct transfer_side *members = heap_zalloc((all.shards + 1) * sizeof *members);
+  members[all.shards] = *s;
+  all.members[all.shards] = s->store;
+  s->shards = all.shards;
+  s->members = members;
+  s->store = NULL;
+  s->reader = NULL;
+  for (uint32_t i = 0; i < all.shards; i++) {
+    options.shard_index = i;
+    memcpy(members[i].shown, s->shown, sizeof s->shown);
+    TRY(store_open(ff_text(url), &options, &members[i].store, e));
+    TRY(transfer_begin_sessions(&members[i], s->writer != NULL, e));
+    all.members[i] = members[i].store;
+  }
+  s->store = union_open(&all);
+  return store_session_open(s->store, STORE_READER, &s->reader, e);
+}
+
 enum ff_rc transfer_open(struct transfer_side *s, const char *url, bool writes,
                          const struct ff_transfer_options *o, struct ff_error *e) {
   struct store_options options = {.dev_mode = o->dev_mode, .visitor = true};
@@ -89,6 +133,8 @@ enum ff_rc transfer_open(struct transfer_side *s, const char *url, bool writes,
   transfer_shown(url, s->shown, sizeof s->shown);
   TRY(store_open(ff_text(url), &options, &s->store, e));
   enum ff_rc rc = transfer_begin_sessions(s, writes, e);
+  if (!rc) rc = settle_layout(s, &options.shard_count, e);
+  if (!rc && options.shard_count) rc = open_shards(s, url, options, e);
   if (rc) transfer_close(s);
   return rc;
 }
@@ -103,15 +149,17 @@ enum ff_rc transfer_alone(struct transfer_side *s, struct ff_error *e) {
 
 /* What an engine makes by itself in a store that is new. Without work a secret has signed nothing. */
 static const enum record_kind opening[] = {RECORD_KIND_setting, RECORD_KIND_token_key,
-                                           RECORD_KIND_lane};
+                                           RECORD_KIND_lane, RECORD_KIND_named_limit};
 
 static bool is_of_opening(enum record_kind kind, const void *record) {
   if (kind == RECORD_KIND_lane)
     return ((const struct lane *)record)->lane_state == FF_lane_state_active;
+  if (kind == RECORD_KIND_named_limit)
+    return limit_is_internal(((const struct named_limit *)record)->name);
   return kind == RECORD_KIND_setting || kind == RECORD_KIND_token_key;
 }
 
-enum ff_rc transfer_check_empty(struct transfer_side *s, struct ff_error *e) {
+static enum ff_rc check_member_empty(struct transfer_side *s, struct ff_error *e) {
   unsigned kind;
   uint64_t end = 0;
   TRY(copy_any(s->reader, is_of_opening, &kind, e));
@@ -128,10 +176,18 @@ enum ff_rc transfer_check_empty(struct transfer_side *s, struct ff_error *e) {
                    s->shown);
 }
 
+enum ff_rc transfer_check_empty(struct transfer_side *s, struct ff_error *e) {
+  for (uint32_t i = 0; i <= s->shards; i++) TRY(check_member_empty(transfer_member(s, i), e));
+  return FF_OK;
+}
+
 enum ff_rc transfer_empty(struct transfer_side *s, struct ff_error *e) {
   TRY(transfer_check_empty(s, e));
-  for (size_t i = 0; i < ARRAY_LEN(opening); i++)
-    TRY(copy_remove(s->reader, s->writer, opening[i], e));
+  for (uint32_t index = 0; index <= s->shards; index++) {
+    struct transfer_side *member = transfer_member(s, index);
+    for (size_t i = 0; i < ARRAY_LEN(opening); i++)
+      TRY(copy_remove(member->reader, member->writer, opening[i], e));
+  }
   return FF_OK;
 }
 
@@ -167,6 +223,9 @@ enum ff_rc transfer_copy(struct transfer_side *from, struct transfer_side *to,
                          const uint64_t counts[RECORD_KIND_COUNT],
                          const struct ff_transfer_options *o,
                          const struct ff_transfer_report *report, struct ff_error *e) {
+  uint64_t copied[RECORD_KIND_COUNT];
+  if (from->shards || to->shards)
+    return sharded_copy((struct record_source){.side = from}, to, o, copied, e);
   for (int verify = 0; verify < 2; verify++) {
     struct transfer_phase phase = {o, verify ? "verify" : "copy", 0, report->records};
     struct copy_job job = {.source = from->reader,

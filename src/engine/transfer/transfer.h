@@ -16,7 +16,14 @@ struct transfer_side {
   struct store *store;
   struct store_session *reader, *writer; /* writer: NULL when it is only read */
   char shown[300];                       /* its URL without credentials */
+  /* If it is sharded, `store` and `reader` are the union of its members, and `writer` is home's. */
+  uint32_t shards;
+  struct transfer_side *members; /* the shards, and then home */
 };
+/* For an index from 0 to `shards`. An ordinary store is its own only member. */
+static inline struct transfer_side *transfer_member(struct transfer_side *s, uint32_t index) {
+  return s->shards ? &s->members[index] : s;
+}
 /* Opens, brings the schema up to date, opens sessions. On errors nothing is left open. */
 enum ff_rc transfer_open(struct transfer_side *, const char *url, bool writes,
                          const struct ff_transfer_options *, struct ff_error *) MUST_USE;

@@ -7,6 +7,7 @@
 #include "op/budget/budget.h"
 
 #include "op/flow/cancel.h"
+#include "op/permit/notices.h"
 
 /* What all three have prepared. */
 struct charge_prep {
@@ -153,11 +154,17 @@ static enum ff_rc cancel_flow(struct tx *tx, const struct charge_prep *p, const 
   struct flow_id flow = {0};
   char id[37];
   if (!text_equal_c(b->on_hard_limit, "cancel_flow")) return FF_OK;
+  bool is_home = config_is_home(tx_config(tx));
+  if (is_home && !uuid_is_nil(key.id))
+    return notice_post(tx, (struct notice){NOTICE_BREACH, b->budget_id, p->reporter});
   if (!uuid_is_nil(key.id)) TRY(tx_get_execution(tx, &key, &x));
   if (x && !uuid_is_nil(x->flow_id)) flow = flow_of_member(x);
   else if (text_equal_c(b->scope_type, "flow") && uuid_parse(b->scope_id, &flow.uuid))
     flow.partition = partition_of_uuid(flow.uuid, tx_config(tx)->flow_partitions);
   if (uuid_is_nil(flow.uuid)) return FF_OK;
+  if (is_home)
+    return notice_post(tx,
+                       (struct notice){NOTICE_CANCEL, b->budget_id, {flow.partition, flow.uuid}});
   uuid_format(b->budget_id, id);
   return flow_cancel_begin(tx, flow, arena_printf(tx_arena(tx), "budget %s: hard limit", id));
 }

@@ -7,6 +7,7 @@
  */
 #include "op/budget/budget.h"
 #include "op/limit/queue_budget.h"
+#include "op/permit/notices.h"
 
 /* ---- reset_budget_due ---- */
 
@@ -194,10 +195,12 @@ static enum ff_rc ledger_run(struct tx *tx, const void *args, const void *prep, 
   if (!ledger) return FF_OK;
   r->outcome = FF_outcome_purged;
   bool expired = ledger->expires_at && ledger->expires_at <= tx_now(tx);
-  if (!x || !b || (!b->created_at && ledger->epoch != b->reset_count))
+  bool is_home = config_is_home(tx_config(tx)); /* the run is in a shard */
+  if ((!x && !is_home) || !b || (!b->created_at && ledger->epoch != b->reset_count))
     return tx_delete_budget_ledger(tx, ledger), FF_OK;
   r->outcome = FF_outcome_not_due;
   if (!expired) return FF_OK;
+  if (is_home) TRY(notice_post(tx, (struct notice){NOTICE_LEDGER, a->budget_id, a->execution}));
   struct budget_share share;
   TRY(budget_ledger_decode(ledger, b->reset_count, tx_arena(tx), &share, e));
   budget_ledger_store(tx, tx_edit_budget_ledger(tx, ledger), b, &share);

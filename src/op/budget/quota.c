@@ -9,6 +9,7 @@
 #include "op/claim/admission.h"
 #include "op/claim/candidates.h"
 #include "op/execution/execution.h"
+#include "op/permit/quota_permits.h"
 
 enum {
   SLOTS_AT_ONCE = 64,     /* looked at by one refusal */
@@ -306,7 +307,9 @@ static enum ff_rc judge(struct desk *d, struct quota_answer *a) {
   }
   if (l->cap && !slot) TRY(judge_slots(d, &a->active, &full));
   a->word = full ? QUOTA_CONCURRENCY : guarded ? QUOTA_ALREADY_ADMITTED : QUOTA_ADMITTED;
-  return FF_OK;
+  if (full || !config_is_shard(tx_config(d->tx))) return FF_OK;
+  struct quota_demand demand = {.slot = l->cap && !slot, .start = !guarded, .requests = d->writes};
+  return quota_permits_check(d->tx, d->r, demand, a);
 }
 
 enum ff_rc quota_judge(struct tx *tx, const struct quota_request *r, struct quota_answer *a) {
@@ -348,6 +351,7 @@ static enum ff_rc enter(struct desk *d, bool counts) {
                                       : tx_insert_quota_admission(d->tx, &key);
   if (!a->admitted_at) a->admitted_at = tx_now(d->tx);
   if (counts && r->limits.window_ms) TRY(enter_window(d, a));
+  if (counts && config_is_shard(tx_config(d->tx))) TRY(quota_permits_count_start(d->tx, r));
   if (!r->limits.cap) return FF_OK;
   TRY(tx_get_quota(d->tx, &r->policy, &d->quota));
   struct quota *q = edit_quota(d->tx, &r->policy, d->quota);
@@ -541,6 +545,11 @@ enum ff_rc quota_settle(struct tx *tx, const struct quota *read) {
   /* Nobody has defined it, or does any more, and nothing hangs on it (QP-12). */
   if (!q->created_at && !q->next_due_at && !q->active_concurrency) tx_delete_quota(tx, read);
   return FF_OK;
+}
+
+enum ff_rc quota_unblock_runs(struct tx *tx, struct quota *q) {
+  q->tries = 0;
+  return let_try(tx, q);
 }
 
 void quota_reconsider(struct tx *tx, struct quota *q) {

@@ -58,6 +58,8 @@ enum ff_rc quota_release(struct tx *, const struct quota *key, struct exec_id) M
 /* What time has done: starts that have left their window, slots that nobody uses (QU-22, QU-23), room
  * for those who wait (BG-62). */
 enum ff_rc quota_settle(struct tx *, const struct quota *) MUST_USE;
+/* Unblocks as many runs as the quota has capacity for. */
+enum ff_rc quota_unblock_runs(struct tx *, struct quota *staged) MUST_USE;
 /* It is looked at then, or earlier. */
 void quota_due_by(struct quota *, int64_t at);
 /* More limits than before, or others: who waits is looked at again. */

@@ -5,9 +5,11 @@
  * Three passes in one run: choose (reads), load what the chosen still need, claim (writes). So a
  * missing record costs one round for all of them, and nothing is staged before everything is there.
  */
+#include "op/access/access.h"
 #include "op/answers.h"
 #include "op/claim/candidates.h"
 #include "op/command/history.h"
+#include "op/contention.h"
 #include "op/message/message.h"
 #include "op/step/step.h"
 #include "op/signal/suspension.h"
@@ -20,6 +22,7 @@ enum {
   OF_WORKER_MAX = 10000, /* lanes, and kinds, of a claim through the worker protocol */
   KIND_MAX_BYTES = 256,
   TASKS_MAX = 1000,
+  HIDDEN_MAX = 1000, /* runs of other tasks that a limited caller skips in a queue */
   BYTES_MAX = 16 << 20, /* of large payloads and of signals; one more than that ends a claim */
   BATCH_BYTES_MAX = 64 << 20, /* of all claims of a batch; over it each gets one */
   PAYLOAD_UNKNOWN = 1 << 20,  /* so large each is taken to be before any was loaded; */
@@ -27,7 +30,15 @@ enum {
   REPEATS_PASSED_MAX = 256    /* foreign or dead leases under one request id */
 };
 
+/* How a limited caller gets past the runs of other tasks in a shared queue. */
+struct search_plan {
+  uint32_t hidden_max; /* runs to skip in each queue; 0 for an unlimited caller */
+  bool by_task;        /* use the index by task instead of walking the queue `default` */
+};
+
 struct chosen {
+  struct search_plan plan;
+  bool obstructed; /* a walk gave up among runs that the caller cannot see */
   const struct execution **items;
   const struct claim_batch **batches; /* of each item; NULL unless the claim takes batches */
   uint32_t count;
@@ -74,14 +85,18 @@ static struct execution request_key(const struct acquire_args *a) {
   return (struct execution){.claim_request_id = a->request_id};
 }
 
-static void acquire_declare(struct declare *d, const void *args, const void *prep) {
-  const struct acquire_args *a = args;
-  (void)prep;
+static void declare_eligible(struct declare *d, const struct acquire_args *a) {
   for (size_t i = 0; i < a->lane_ids.count; i++)
     candidates_declare(d, a->lane_ids.items[i], &a->capabilities, a->max);
   candidates_declare_kinds(d, a->kinds, &a->capabilities, a->max);
   task_claim_declare(d, a->kinds);
   declare_claim(d, (uint32_t)a->max);
+}
+
+static void acquire_declare(struct declare *d, const void *args, const void *prep) {
+  const struct acquire_args *a = args;
+  (void)prep;
+  if (!a->only_repeats) declare_eligible(d, a);
   if (!text_nonempty(a->request_id)) return;
   struct execution from = request_key(a);
   declare_scan(d, INDEX_execution_claim_request, &from, false, a->max);
@@ -121,7 +136,7 @@ static enum ff_rc choose_claimed(struct tx *tx, const struct acquire_args *a, st
     if (!record) break;
     const struct execution *x = record;
     if (x->ownership_state == FF_ownership_state_leased && !lease_is_over(tx, x) &&
-        text_equal(x->worker_instance_id, a->worker_instance_id))
+        text_equal(x->worker_instance_id, a->worker_instance_id) && access_sees_run(tx, x))
       insert_claimed(a, out, x);
     else
       passed++;
@@ -150,17 +165,21 @@ static bool asks_for_default(const struct acquire_args *a) {
 
 /* All walks are opened before any is used, so that what they begin with loads in one round. */
 static enum ff_rc open_walks(struct tx *tx, const struct acquire_args *a, struct candidates *walks,
-                             size_t *count, bool *in_queues) {
+                             size_t *count, struct chosen *out) {
   struct let_in **let_in = ARENA_NEW(tx_arena(tx), struct let_in *);
   bool missing = false, repeats = has_repeated_lanes(tx_arena(tx), a->lane_ids);
   for (size_t i = 0; i < a->lane_ids.count; i++) {
     if (repeats && lane_seen_before(a, i)) continue;
     struct ff_str lane = a->lane_ids.items[i];
     struct candidates *walk = &walks[(*count)++];
-    enum ff_rc rc = candidates_open(tx, lane, a->capabilities, a->max, let_in, walk);
+    enum ff_rc rc = FF_OK;
+    if (out->plan.by_task && text_equal_c(lane, "default"))
+      *walk = (struct candidates){.tx = tx, .expect = a->max};
+    else rc = candidates_open(tx, lane, a->capabilities, a->max, let_in, walk);
+    walk->hidden_max = out->plan.hidden_max;
     walk->tasks = true;
     walk->apart = a->apart;
-    *in_queues |= walk->queues != NULL;
+    out->in_queues |= walk->queues != NULL;
     if (rc == FF_UNREADABLE && a->lane_ids.count > 1) continue; /* the other lanes give work */
     if (rc == FF_MISS)
       missing = true;
@@ -168,7 +187,9 @@ static enum ff_rc open_walks(struct tx *tx, const struct acquire_args *a, struct
       return rc;
   }
   struct ff_strs kinds = {0};
-  if (!asks_for_default(a)) TRY(task_claim_kinds(tx, a->lane_ids, a->kinds, &kinds));
+  if (out->plan.by_task || !asks_for_default(a))
+    TRY(task_claim_kinds(tx, a->lane_ids, a->kinds, &kinds));
+  if (out->plan.hidden_max) kinds = access_filter_tasks(tx, kinds);
   if (!kinds.count) return missing ? FF_MISS : FF_OK;
   enum ff_rc rc = candidates_add_kinds(tx, kinds, a->capabilities, let_in, &walks[0]);
   return rc == FF_OK && missing ? FF_MISS : rc;
@@ -210,8 +231,9 @@ static bool room_for_more(const struct tx *tx, const struct chosen *out) {
 static enum ff_rc choose_from_lanes(struct tx *tx, const struct acquire_args *a, struct chosen *out,
                                     struct ff_error *e) {
   struct candidates *walks = ARENA_ARRAY(tx_arena(tx), struct candidates, a->lane_ids.count);
+  uint32_t hidden_max = out->plan.hidden_max;
   size_t count = 0;
-  TRY(open_walks(tx, a, walks, &count, &out->in_queues));
+  TRY(open_walks(tx, a, walks, &count, out));
   out->walks = walks;
   out->by_task = (struct task_claim){.tx = tx,
                                      .worker_instance_id = a->worker_instance_id,
@@ -236,6 +258,21 @@ static enum ff_rc choose_from_lanes(struct tx *tx, const struct acquire_args *a,
       out->alone = walks[i].alone;
     }
     out->cut |= walks[i].cut || out->by_task.moved;
+    out->obstructed |= walks[i].hidden > (walks[i].cut && !walks[i].held_back ? 0 : hidden_max);
+  }
+  return FF_OK;
+}
+
+/* The index by task reaches past any backlog, but it has only the runs that were submitted without a queue. */
+static enum ff_rc choose_within_limits(struct tx *tx, const struct acquire_args *a,
+                                       struct chosen *out, struct ff_error *e) {
+  static const struct search_plan plans[] = {{64, false}, {64, true}, {HIDDEN_MAX, false}};
+  for (size_t i = 0; i < ARRAY_LEN(plans); i++) {
+    if (i) tx_discard(tx);
+    *out = (struct chosen){.plan = plans[i], .items = out->items, .pass = out->pass};
+    TRY(choose_from_lanes(tx, a, out, e));
+    bool is_final = !out->obstructed && (!plans[i].by_task || out->cut);
+    if (out->count || is_final) break;
   }
   return FF_OK;
 }
@@ -267,7 +304,9 @@ static enum ff_rc choose_once(void *user, struct claim_pass *pass) {
   const void *first = tx_missed_first(c->tx);
   if (first && is_equivalent(first, c->args)) return FF_MISS;
   *c->chosen = (struct chosen){.items = c->chosen->items, .pass = pass};
-  enum ff_rc rc = choose_from_lanes(c->tx, c->args, c->chosen, c->error);
+  enum ff_rc rc = caller_is_limited(tx_caller(c->tx))
+                      ? choose_within_limits(c->tx, c->args, c->chosen, c->error)
+                      : choose_from_lanes(c->tx, c->args, c->chosen, c->error);
   if (rc == FF_MISS && c->chosen->in_queues) tx_misses_first(c->tx, c->args);
   if (pass) pass->found = c->chosen->count || c->chosen->cut;
   return rc;
@@ -351,6 +390,7 @@ static enum ff_rc acquire_run(struct tx *tx, const void *args, const void *prep,
   struct chosen chosen = {.items = arena_alloc(tx_arena(tx), most_tasks(a) * sizeof *chosen.items)};
   if (text_nonempty(a->request_id)) TRY(choose_claimed(tx, a, &chosen));
   bool repeated = chosen.count > 0;
+  if (!repeated && a->only_repeats) return FF_OK;
   if (!repeated)
     TRY(choose_eligible(tx, a, &chosen, e));
   else if (chosen.count == 1)

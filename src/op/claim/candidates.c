@@ -5,6 +5,7 @@
  * re-checks nothing because it runs in the same transaction. Rounds of loading stay few: all heads are asked for
  * together, and a head is never read further than the caller needs.
  */
+#include "op/access/access.h"
 #include "op/claim/candidates.h"
 #include "op/command/history.h"
 
@@ -449,6 +450,17 @@ static enum ff_rc serve(struct candidates *c, const struct execution *x, struct 
   return turns ? share_served(c->tx, x->lane_id, TEXT_LIT(""), &ignored) : FF_OK;
 }
 
+static enum ff_rc skip_if_hidden(struct candidates *c, const struct execution *x,
+                                 struct queue_walk *in, bool *skipped) {
+  bool allowed = false;
+  enum ff_rc rc = access_may_claim(c->tx, x, &allowed);
+  if (rc == FF_MISS) return rc;
+  *skipped = !allowed;
+  c->hidden += *skipped;
+  if (*skipped && in) queue_walk_pass(in);
+  return FF_OK;
+}
+
 static enum ff_rc next_admitted(struct candidates *c, const struct execution **out,
                                 struct ff_error *e) {
   for (;;) {
@@ -456,13 +468,14 @@ static enum ff_rc next_admitted(struct candidates *c, const struct execution **o
     bool admitted = false;
     *out = NULL;
     c->cut = c->held_back >= HELD_BACK_MAX;
-    if (c->cut || !task_claim_has_room(c->by_task)) return FF_OK;
+    if (c->cut || !task_claim_has_room(c->by_task) || c->hidden > c->hidden_max) return FF_OK;
     enum ff_rc rc = next_of_lane(c, out, &in);
     if (rc == FF_MISS && c->held_back) want_more(c, true);
     if (rc != FF_OK) return rc;
     if (!*out) return FF_OK;
     bool skipped = false;
-    if (in && c->pass) TRY(claim_pass_filter(c->pass, in, *out, &skipped));
+    if (c->hidden_max) TRY(skip_if_hidden(c, *out, in, &skipped));
+    if (!skipped && in && c->pass) TRY(claim_pass_filter(c->pass, in, *out, &skipped));
     if (skipped) continue;
     enum trial trial = TRIAL_NONE;
     bool good = !spoiled(c, *out);

@@ -30,6 +30,7 @@ struct candidates {
   struct queue_walk *queues;  /* NULL: the lane has none */
   struct queue_walk *offered; /* those of the lane "default", for who claims by kind; NULL likewise */
   int64_t slot_check_at; /* whoever takes one gets a grant that dies then; 0 = a lease */
+  uint32_t hidden, hidden_max; /* runs that a limited caller has skipped; the walk ends above the maximum */
   uint32_t held_back; /* blocked so far */
   bool cut;           /* it ended because it has blocked, or looked into, as many as it may: there may be more */
 };

@@ -6,10 +6,11 @@
 #include "op/message/requests.h"
 #include "op/step/child_cancel.h"
 #include "op/stream/run_stream.h"
+#include "op/task/hold.h"
 #include "op/task/task.h"
 #include "op/value_types.h"
 
-enum { MESSAGE_MAX_BYTES = 65536 };
+enum { MESSAGE_MAX_BYTES = 65536, KEY_ID_MAX_BYTES = 32, UNREGISTERED_DELAY_MS = 10000 };
 
 /* ---- finish ---- */
 
@@ -201,8 +202,18 @@ const struct command_code command_release = {NULL, release_run};
 
 /* ---- reject ---- */
 
+static enum ff_rc check_missing_key(struct ff_str id, struct ff_error *e) {
+  TRY(text_check(id, "missing_key", KEY_ID_MAX_BYTES, e));
+  for (size_t i = 0; i < id.len; i++)
+    if ((unsigned char)id.ptr[i] <= ' ')
+      return error_field(e, FF_CODE_invalid_input, "missing_key",
+                         "must not contain spaces or control characters");
+  return FF_OK;
+}
+
 static enum ff_rc reject_check(struct command_check *k) {
   const struct ff_command *a = k->args;
+  TRY(check_missing_key(a->id, k->e));
   TRY(text_check(a->text, "message", MESSAGE_MAX_BYTES, k->e));
   if (text_nonempty(a->name) || text_nonempty(a->key)) TRY(step_check_name(a->name, a->key, k->e));
   return delegate_failure(k, TEXT_LIT("BadValue"), a->text, true);
@@ -226,10 +237,20 @@ static enum ff_rc can_reopen_wait(struct command_call *c, bool *can) {
   return FF_OK;
 }
 
+static enum ff_rc defer_for_key(struct command_call *c) {
+  bool marked = false;
+  TRY(command_begin(c));
+  TRY(hold_for_key(c->tx, c->x, c->args->id, &marked));
+  c->result->action = FF_reject_action_deferred;
+  release(c->tx, c->x, marked ? 0 : UNREGISTERED_DELAY_MS);
+  return FF_OK;
+}
+
 static enum ff_rc reject_run(struct command_call *c) {
   const struct ff_command *a = c->args;
   struct ff_fail_result failed = {0};
   bool is_signal = text_nonempty(a->name), deferred = false, reopens = false;
+  if (text_nonempty(a->id)) return defer_for_key(c);
   TRY(begin_reject(c));
   if (is_signal) TRY(can_reopen_wait(c, &reopens));
   TRY(task_defer(c->tx, c->x, is_signal, &deferred));

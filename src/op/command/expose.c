@@ -7,6 +7,7 @@
  * replayed, and the position only detects a command that was sent twice.
  */
 #include "op/command/command.h"
+#include "op/encrypted.h"
 #include "op/message/message.h"
 
 enum { DIGESTS_MAX = 32, DIGEST_BYTES = 8 };
@@ -28,9 +29,13 @@ static uint64_t started_after(const struct ff_command *a, const struct execution
   return a->started_after < x->steps_saved ? a->started_after : x->steps_saved;
 }
 
-static void write_digest(struct ff_bytes value, uint8_t out[DIGEST_BYTES]) {
+static void write_digest(struct ff_str value, uint8_t out[DIGEST_BYTES]) {
   uint64_t hash = hash_fnv1a64(value.ptr, value.len);
   for (int i = 0; i < DIGEST_BYTES; i++) out[i] = (uint8_t)(hash >> 8 * i);
+}
+
+static struct ff_strs identities_of_write(const struct command_call *c) {
+  return value_identities(tx_arena(c->tx), text_of(c->args->value.ptr, c->args->value.len));
 }
 
 static bool follows_same_outcome(const struct ff_command *a, const struct execution *x,
@@ -45,14 +50,18 @@ static size_t digests_through(const struct exposed_value *v, uint64_t position) 
 }
 
 /* A new attempt can take another path, and expose "done" where the last one exposed "failed". */
-static bool differs_from_last_attempt(const struct ff_command *a, const struct execution *x,
+static bool differs_from_last_attempt(const struct command_call *c, const struct execution *x,
                                       const struct exposed_value *v) {
   uint8_t digest[DIGEST_BYTES];
-  size_t count = digests_through(v, a->position);
+  size_t count = digests_through(v, c->args->position);
   if (v->attempt_index == x->attempt_index || !count) return false;
-  write_digest(a->value, digest);
   const uint8_t *stored = v->digests.ptr;
-  return memcmp(digest, stored + (count - 1) * DIGEST_BYTES, DIGEST_BYTES) != 0;
+  struct ff_strs identities = identities_of_write(c);
+  for (size_t i = 0; i < identities.count; i++) {
+    write_digest(identities.items[i], digest);
+    if (memcmp(digest, stored + (count - 1) * DIGEST_BYTES, DIGEST_BYTES) == 0) return false;
+  }
+  return true;
 }
 
 static void record_position(struct command_call *c, struct exposed_value *v) {
@@ -63,7 +72,7 @@ static void record_position(struct command_call *c, struct exposed_value *v) {
   const uint8_t *stored = v->digests.ptr;
   uint8_t *digests = arena_alloc(tx_arena(c->tx), (kept + 1) * DIGEST_BYTES);
   if (kept) memcpy(digests, stored + (earlier - kept) * DIGEST_BYTES, kept * DIGEST_BYTES);
-  write_digest(a->value, digests + kept * DIGEST_BYTES);
+  write_digest(identities_of_write(c).items[0], digests + kept * DIGEST_BYTES);
   v->digests = (struct ff_bytes){digests, (kept + 1) * DIGEST_BYTES};
   v->generation = c->x->generation;
   v->attempt_index = c->x->attempt_index;
@@ -73,13 +82,14 @@ static void record_position(struct command_call *c, struct exposed_value *v) {
 
 /* ---- the command ---- */
 
-static bool is_replay(const struct ff_command *a, const struct execution *x,
+static bool is_replay(const struct command_call *c, const struct execution *x,
                       const struct exposed_value *v) {
+  const struct ff_command *a = c->args;
   if (!a->has_started_after)
     return v && v->lease_epoch == x->current_lease_epoch && a->position < v->next_step_position;
   if (started_after(a, x) < x->exposed_after) return true;
   return v && follows_same_outcome(a, x, v) && a->position < v->next_position &&
-         !differs_from_last_attempt(a, x, v);
+         !differs_from_last_attempt(c, x, v);
 }
 
 static enum ff_rc expose_run(struct command_call *c) {
@@ -92,7 +102,7 @@ static enum ff_rc expose_run(struct command_call *c) {
   struct exposed_value key = {
       .partition = read->partition, .execution_id = read->id, .name = a->name};
   TRY(tx_get_exposed_value(c->tx, &key, &stored));
-  if (is_replay(a, read, stored)) return FF_OK;
+  if (is_replay(c, read, stored)) return FF_OK;
   if (!stored && read->value_count >= FF_EXPOSED_VALUES_MAX)
     return error_field(c->e, FF_CODE_invalid_input, "name",
                        "cannot expose \"" TEXT_FMT

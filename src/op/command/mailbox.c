@@ -6,6 +6,7 @@
 #include "base/json/json_scan.h"
 #include "op/command/command.h"
 #include "op/message/requests.h"
+#include "op/step/approvers.h"
 #include "op/values.h"
 
 enum { SIGNALS_EXPECTED = 64, TAKEN_BYTES_MAX = 4 << 20 };
@@ -21,6 +22,7 @@ static struct mail remove_signal(struct execution *x, struct step *s) {
                    .payload = s->result,
                    .encoding = s->result_encoding,
                    .sender = s->sender,
+                   .actor = s->actor,
                    .comment = s->comment,
                    .starts_run = s->starts_run,
                    .sent_at = s->ended_at};
@@ -30,7 +32,7 @@ static struct mail remove_signal(struct execution *x, struct step *s) {
   s->result = (struct ff_bytes){NULL, 0};
   s->result_size = s->mail_seq = 0;
   s->starts_run = 0;
-  s->result_encoding = s->sender = s->comment = (struct ff_str){NULL, 0};
+  s->result_encoding = s->sender = s->actor = s->comment = (struct ff_str){NULL, 0};
   s->answered_at = 0;
   return m;
 }
@@ -40,14 +42,14 @@ enum ff_rc mailbox_put_back(struct tx *tx, struct execution *x, struct step *s) 
   const struct step *next = NULL;
   if (s->takes_request) return request_put_back(tx, x, s);
   TRY(step_find_listener(tx, x, m.name, &next));
-  if (next) return step_take(tx, x, tx_edit_step(tx, next), &m);
+  if (next && !step_has_approvers(next)) return step_take(tx, x, tx_edit_step(tx, next), &m);
   step_buffer_signal(tx, x, &m);
   return FF_OK;
 }
 
-/* The record takes over the wait's seq. A run at the limit of steps only gets the count. */
-static enum ff_rc record_rejected(struct tx *tx, struct execution *x, const struct step *wait,
-                                  const struct mail *m, struct ff_str reason) {
+/* The record takes over the seq of a finished wait. A run at the limit of steps only gets the count. */
+enum ff_rc mailbox_record_rejected(struct tx *tx, struct execution *x, const struct step *wait,
+                                   const struct mail *m, struct ff_str reason) {
   struct ff_str number = arena_printf(tx_arena(tx), "%u", ++x->signals_set_aside);
   struct step key = step_key_of(x, TEXT_LIT("rejected signal"), number);
   const struct step *taken = NULL;
@@ -57,13 +59,14 @@ static enum ff_rc record_rejected(struct tx *tx, struct execution *x, const stru
   x->step_count++;
   step_put_result(tx, x, s, m->payload, m->encoding);
   s->state = FF_step_state_withdrawn;
-  s->saved = wait->saved;
+  s->saved = wait->saved ? wait->saved : ++x->steps_saved;
   s->behind = wait->behind;
   s->attempt_index = x->attempt_index;
   s->began_at = m->sent_at;
   s->ended_at = tx_now(tx);
   s->signal = m->name;
   s->sender = m->sender;
+  s->actor = m->actor;
   s->reason = reason;
   return FF_OK;
 }
@@ -73,7 +76,7 @@ enum ff_rc mailbox_set_aside(struct tx *tx, struct execution *x, struct step *s,
   struct mail m = remove_signal(x, s);
   struct request_answer rejected = {.outcome = FF_outcome_rejected, .reason = reason};
   if (s->takes_request) TRY(request_answer(tx, x, s, rejected));
-  else TRY(record_rejected(tx, x, s, &m, reason));
+  else TRY(mailbox_record_rejected(tx, x, s, &m, reason));
   s->request_key = (struct ff_str){NULL, 0};
   s->state = FF_step_state_waiting;
   s->saved = 0;

@@ -1,6 +1,7 @@
 /*
  * read_run_history and read_open_histories: runs as a claim would return them, without a lease.
  */
+#include "op/access/access.h"
 #include "op/command/history.h"
 #include "op/run/status.h"
 
@@ -95,7 +96,8 @@ static enum ff_rc read_open_histories(struct tx *tx, const void *args, const voi
   for (size_t i = 0; i < count; i++) {
     const struct execution *x = NULL;
     tx_note(read_execution(tx, &list->ids[i], &x), &worst);
-    if (x && x->started_at && x->lifecycle_phase != FF_lifecycle_phase_terminal)
+    if (access_sees_run(tx, x) && x->started_at &&
+        x->lifecycle_phase != FF_lifecycle_phase_terminal)
       tx_note(view_if_small(&reader, x, &items[out->count++]), &worst);
   }
   return worst;

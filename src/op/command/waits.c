@@ -11,6 +11,8 @@
 /* ---- wait ---- */
 
 static enum ff_rc wait_check(struct command_check *k) {
+  if (k->options->approvers.count && !k->args->signal.len)
+    return error_field(k->e, FF_CODE_invalid_input, "approvers", "needs a signal and a question");
   if (text_present(k->options->event) || text_present(k->options->subject))
     return command_listen.check(k);
   const struct ff_command *a = k->args;
@@ -26,6 +28,7 @@ static enum ff_rc wait_check(struct command_check *k) {
       .key = a->key,
       .signal = a->signal,
       .question = a->question,
+      .approvers = k->options->approvers,
       .wait_ms = a->has_duration_ms && !is_over ? (uint64_t)a->duration_ms : 0,
       .until = is_over ? 1 : a->until,
       .cleanup = true,

@@ -3,6 +3,7 @@
  */
 #include "op/command/watch.h"
 
+#include "op/access/access.h"
 #include "op/command/history.h"
 
 enum { EVENTS_MAX = 2000 };
@@ -122,7 +123,8 @@ static enum ff_rc look_at_run(struct look *l, const struct ff_watched_run *w,
   struct fence fence = fence_of_handle(lease);
   const struct execution *x = NULL;
   if (lease->lease_epoch) TRY(tx_get_execution(l->reader.tx, &key, &x));
-  if (!x || !is_held(x, lease->lease_epoch) || !fence_holds(x, &fence)) {
+  if (!access_sees_run(l->reader.tx, x) || !is_held(x, lease->lease_epoch) ||
+      !fence_holds(x, &fence)) {
     add_event(l, FF_run_event_type_lost);
     return FF_OK;
   }

@@ -5,6 +5,7 @@
  * never registers a lane: that is a step of its own before this one (OC-1), and op_create_needs says
  * which.
  */
+#include "op/access/access.h"
 #include "op/execution/create.h"
 #include "op/execution/policy_record.h"
 #include "op/execution/rewrite.h"
@@ -156,8 +157,11 @@ enum ff_rc submit_prepare(const struct op_config *config, const void *args, void
   p->create.id.partition = partition_of_lane(p->create.lane, config->flow_partitions);
   TRY(choose_key(config, submit, &p->create, e));
   if (!text_present(submit->flow_id) && !submit->join) {
-    if (!text_nonempty(a.idempotency_key)) return FF_OK;
-    p->key = name_of_key(&a, &p->create);
+    if (text_nonempty(a.idempotency_key)) p->key = name_of_key(&a, &p->create);
+    /* The router has chosen the shard, so that one queue spreads over all of them. */
+    if (!p->create.key_by_kind)
+      p->create.id.partition = config_own_partition(config, p->create.id.partition);
+    if (!p->key.key.len) return FF_OK;
     p->other = other_name(config, &a, &p->create);
     submission_ids_of(config, &p->key, p->create.lane, &p->from_sql);
     return FF_OK;
@@ -215,8 +219,8 @@ static void create_declare(struct declare *d, const void *args, const void *prep
 
 void submit_declare(struct declare *d, const void *args, const void *prep) {
   const struct submit_prep *p = prep;
-  struct ff_create_execution_args a = submit_as_create(args, 0);
-  declare_common(d, &a, &p->create);
+  create_declare_lane(d, &p->create);
+  if (p->key.key.len) key_declare(d, &p->key);
   if (p->other.key.len) key_declare(d, &p->other);
   submission_declare_ids(d, &p->from_sql);
   request_id_declare(d, args, p);
@@ -345,6 +349,7 @@ void create_remember_key(struct tx *tx, const struct execution *x, const struct 
                          const struct key_entry *found, int64_t window_ms) {
   if (window_ms <= 0) window_ms = DEDUP_WINDOW_DEFAULT_MS;
   key_put(tx, key, found, x->id, add_saturating(tx_now(tx), window_ms));
+  if (!key->of_kind && x->partition != key->partition) key_set_run_partition(tx, key, x->partition);
 }
 
 static void answer(struct ff_create_execution_result *r, enum ff_outcome outcome,
@@ -367,12 +372,15 @@ static enum ff_rc create_run(struct tx *tx, const void *args, const void *prep, 
   if (with_key) TRY(key_find(tx, &key, &earlier));
   if (earlier.record) TRY(key_holds(tx, &key, &earlier, &held));
   if (held) {
-    answer(r, FF_outcome_duplicate, (struct exec_id){id.partition, earlier.execution_id});
+    struct exec_id holder = {earlier.run_partition, earlier.execution_id};
+    TRY(access_check_duplicate(tx, holder, e));
+    answer(r, FF_outcome_duplicate, holder);
     return FF_OK;
   }
   struct execution at = {.partition = id.partition, .id = id.uuid};
   TRY(tx_get_execution(tx, &at, &existing));
   if (existing) {
+    TRY(access_check_duplicate(tx, id, e));
     answer(r, FF_outcome_duplicate, id);
     return FF_OK;
   }
@@ -387,9 +395,8 @@ static enum ff_rc create_run(struct tx *tx, const void *args, const void *prep, 
 
 /* The same kind, key and lane is a repeat, with or without key_by_kind. *first: nil when it is none. What was purged
  * cannot say what it was, and counts as the same. */
-static enum ff_rc find_repeated(struct tx *tx, const struct ff_create_execution_args *a,
-                                const struct submit_prep *p, struct uuid *first) {
-  struct key_name own = name_of_key(a, &p->create);
+static enum ff_rc find_repeated(struct tx *tx, const struct submit_prep *p, struct exec_id *first) {
+  struct key_name own = p->key;
   struct key_entry entry, own_entry;
   const struct execution *x = NULL;
   bool held = false;
@@ -399,19 +406,18 @@ static enum ff_rc find_repeated(struct tx *tx, const struct ff_create_execution_
   if (own_entry.record) TRY(key_holds(tx, &own, &own_entry, &held));
   if (held) return FF_OK;
   TRY(key_holds(tx, &p->other, &entry, &held));
-  struct execution at = {.partition = p->other.partition, .id = entry.execution_id};
+  struct execution at = {.partition = entry.run_partition, .id = entry.execution_id};
   TRY(tx_get_execution(tx, &at, &x));
   bool same = !x || (p->other.of_kind ? text_equal(x->lane_id, p->create.lane)
                                       : text_equal(x->execution_kind, own.kind));
-  if (held && same) *first = entry.execution_id;
+  if (held && same) *first = (struct exec_id){entry.run_partition, entry.execution_id};
   return FF_OK;
 }
 
 enum ff_rc submit_find_elsewhere(const struct submit *s, struct exec_id *found) {
   const struct submit_prep *p = s->prep;
-  struct ff_create_execution_args a = submit_as_create(s->args, 0);
   found->partition = p->other.partition;
-  if (p->other.key.len) TRY(find_repeated(s->tx, &a, p, &found->uuid));
+  if (p->other.key.len) TRY(find_repeated(s->tx, p, found));
   if (!p->from_sql.possible || !uuid_is_nil(found->uuid)) return FF_OK;
   return submission_find(s->tx, &p->key, &p->from_sql, found, s->error);
 }

@@ -116,6 +116,7 @@ int64_t execution_retention_ms(const struct execution *x, const struct op_config
 }
 
 int64_t execution_purge_at(const struct execution *x, const struct op_config *config) {
+  if (x->erasing) return INT64_MAX; /* its erasure deletes more than retention does */
   int64_t at = x->policy_retention_ms >= 0
                    ? x->purge_at
                    : add_saturating(x->completed_at, execution_retention_ms(x, config));
@@ -198,6 +199,7 @@ enum ff_rc execution_load(struct tx *tx, struct exec_id id, const struct executi
                           struct ff_error *e) {
   struct execution key = {.partition = id.partition, .id = id.uuid};
   TRY(tx_get_execution(tx, &key, out));
+  if (*out && (*out)->erasing) *out = NULL;
   if (*out) return FF_OK;
   return error_set(e, FF_CODE_execution_not_found, "not found: execution");
 }

@@ -48,18 +48,20 @@ enum ff_rc key_find(struct tx *tx, const struct key_name *n, struct key_entry *o
   struct kind_key of_kind = kind_key(n);
   const struct idempotency *p = NULL;
   const struct kind_key *k = NULL;
-  *out = (struct key_entry){0};
+  *out = (struct key_entry){.run_partition = n->partition};
   if (n->of_kind) TRY(tx_get_kind_key(tx, &of_kind, &k));
   else TRY(tx_get_idempotency(tx, &plain, &p));
   if (k)
-    *out = (struct key_entry){k, k->execution_id, k->expires_at, k->unique_until, k->unique_at};
-  if (p) *out = (struct key_entry){p, p->execution_id, p->expires_at, 0, 0};
+    *out = (struct key_entry){k, k->execution_id, k->expires_at, k->unique_until, k->unique_at,
+                              n->partition};
+  if (p) *out = (struct key_entry){p, p->execution_id, p->expires_at, 0, 0, n->partition};
+  if (p && p->run_partition >= 0) out->run_partition = (uint16_t)p->run_partition;
   return FF_OK;
 }
 
 enum ff_rc key_holds(struct tx *tx, const struct key_name *n, const struct key_entry *entry,
                      bool *holds) {
-  struct execution key = {.partition = n->partition, .id = entry->execution_id};
+  struct execution key = {.partition = entry->run_partition, .id = entry->execution_id};
   const struct execution *x = NULL;
   struct policy_facts policy;
   bool elapses = entry->unique_until == FF_unique_until_elapsed;
@@ -95,9 +97,15 @@ void key_put(struct tx *tx, const struct key_name *n, const struct key_entry *fo
   } else {
     struct idempotency *entry =
         found->record ? tx_edit_idempotency(tx, found->record) : tx_insert_idempotency(tx, &plain);
+    if (!uuid_equal(entry->execution_id, execution_id)) entry->run_partition = -1;
     entry->execution_id = execution_id;
     entry->expires_at = expires_at;
   }
+}
+
+void key_set_run_partition(struct tx *tx, const struct key_name *n, uint16_t partition) {
+  struct idempotency staged = plain_key(n);
+  tx_edit_idempotency(tx, &staged)->run_partition = partition;
 }
 
 /* ---- drop_idempotency ---- */

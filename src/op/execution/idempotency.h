@@ -14,10 +14,11 @@ struct key_name {
 };
 struct key_entry {
   const void *record; /* NULL = there is none */
-  struct uuid execution_id; /* in the partition of its key */
+  struct uuid execution_id;
   int64_t expires_at;
   uint8_t unique_until; /* of keys by kind: the run's own rule, if it has one */
   int64_t unique_at;
+  uint16_t run_partition; /* that of the key, except for a queue's key that a shard has stored */
 };
 /* Request ids are stored as keys in this namespace (op/run/request_id.c). */
 #define KEY_NAMESPACE_OF_REQUESTS "ff.request_id"
@@ -38,5 +39,7 @@ enum ff_rc key_holds(struct tx *, const struct key_name *, const struct key_entr
  * step. */
 void key_put(struct tx *, const struct key_name *, const struct key_entry *found,
              struct uuid execution_id, int64_t expires_at);
+/* After key_put, for a queue's key whose run is in another partition. */
+void key_set_run_partition(struct tx *, const struct key_name *, uint16_t partition);
 
 #endif

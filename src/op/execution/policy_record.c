@@ -3,24 +3,26 @@
  */
 #include "op/execution/policy_record.h"
 
-enum { SHARED_POLICY_MAX_BYTES = 1024 };
+enum { SHARED_POLICY_MAX_BYTES = 1024, SHARD_BITS = 4 };
 
 /* Returns 0 if the policy is not shared. Limits and shares often name a customer, so they must not outlive the run. */
-static uint32_t shared_id(const struct create_prep *p) {
+static uint32_t shared_id(const struct op_config *config, const struct create_prep *p) {
   if (!p->policy.present || !p->definition.len || p->policy_bytes > SHARED_POLICY_MAX_BYTES)
     return 0;
   if (p->policy.place.len || p->policy.delay_until || p->policy.start_by) return 0;
-  return (uint32_t)hash_mix64(hash_fnv1a64(p->definition.ptr, p->definition.len) + p->policy_bytes);
+  uint64_t hash = hash_mix64(hash_fnv1a64(p->definition.ptr, p->definition.len) + p->policy_bytes);
+  /* A move merges the policies of all shards, so two shards must never choose the same ID. */
+  return (uint32_t)(config->shard_count ? hash << SHARD_BITS | config->shard_index : hash);
 }
 
 void policy_record_declare(struct declare *d, const struct create_prep *p) {
-  struct shared_policy key = {.id = shared_id(p)};
+  struct shared_policy key = {.id = shared_id(declare_config(d), p)};
   if (key.id) declare_get(d, RECORD_KIND_shared_policy, &key);
 }
 
 enum ff_rc policy_record_create(struct tx *tx, struct execution *x, const struct create_prep *p,
                                 struct ff_str json) {
-  struct shared_policy key = {.id = tx_format_raised(tx) ? shared_id(p) : 0};
+  struct shared_policy key = {.id = tx_format_raised(tx) ? shared_id(tx_config(tx), p) : 0};
   const struct shared_policy *shared = NULL;
   if (key.id) TRY(tx_get_shared_policy(tx, &key, &shared));
   if (!key.id || (shared && !text_equal(shared->json, json))) {

@@ -8,6 +8,7 @@
 #include "op/publish/listener.h"
 #include "op/stream/run_stream.h"
 #include "op/due/walk.h"
+#include "op/execution/purge.h"
 #include "op/execution/tag_rows.h"
 #include "op/flow/flow.h"
 #include "op/message/requests.h"
@@ -33,7 +34,7 @@ static void purge_declare(struct declare *d, const void *args, const void *prep)
 
 /* L-151: an override of the policy stands; without one the caller's retention, if any, decides. */
 static bool purge_due(const struct tx *tx, const struct execution *x, int64_t retention_ms) {
-  if (x->lifecycle_phase != FF_lifecycle_phase_terminal) return false;
+  if (x->lifecycle_phase != FF_lifecycle_phase_terminal || x->erasing) return false;
   if (retention_ms < 0 || x->policy_retention_ms >= 0)
     return execution_purge_at(x, tx_config(tx)) <= tx_now(tx);
   return add_saturating(x->completed_at, retention_ms) <= tx_now(tx);
@@ -261,6 +262,20 @@ static enum ff_rc delete_all(struct tx *tx, const struct execution *x) {
   return FF_OK;
 }
 
+enum ff_rc execution_shorten(struct tx *tx, const struct execution *x, bool *shortened) {
+  if (x->has_stream) TRY(shorten_run_stream(tx, x, shortened));
+  return requests_shorten(tx, x, shortened);
+}
+
+enum ff_rc execution_delete(struct tx *tx, const struct execution *x) {
+  enum ff_rc worst = flow_count_purged(tx, x);
+  tx_note(delete_ledgers(tx, x), &worst);
+  tx_note(exposed_values_delete(tx, x), &worst);
+  tx_note(requests_delete(tx, x), &worst);
+  tx_note(delete_all(tx, x), &worst);
+  return worst;
+}
+
 static enum ff_rc purge_run(struct tx *tx, const void *args, const void *prep, void *result,
                             struct ff_error *e) {
   const struct purge_execution_args *a = args;
@@ -285,20 +300,12 @@ static enum ff_rc purge_run(struct tx *tx, const void *args, const void *prep, v
     return FF_OK;
   }
   bool shortened = false;
-  if (a->postpones && x->has_stream) {
+  if (a->postpones && (x->has_stream || x->request_count)) {
     TRY(worst);
-    TRY(shorten_run_stream(tx, x, &shortened));
-  }
-  if (a->postpones && x->request_count) {
-    TRY(worst);
-    TRY(requests_shorten(tx, x, &shortened));
+    TRY(execution_shorten(tx, x, &shortened));
   }
   if (shortened) return FF_OK;
-  tx_note(flow_count_purged(tx, x), &worst); /* the rounds of loading are few */
-  tx_note(delete_ledgers(tx, x), &worst);
-  tx_note(exposed_values_delete(tx, x), &worst);
-  tx_note(requests_delete(tx, x), &worst);
-  tx_note(delete_all(tx, x), &worst);
+  tx_note(execution_delete(tx, x), &worst); /* the rounds of loading are few */
   TRY(worst);
   r->outcome = FF_outcome_purged;
   return FF_OK;

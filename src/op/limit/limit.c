@@ -6,6 +6,7 @@
 #include "op/contention.h"
 #include "op/limit/queue.h"
 #include "op/limit/window.h"
+#include "op/permit/holding.h"
 
 void limit_due_by(struct named_limit *l, int64_t at) {
   if (!l->next_due_at || at < l->next_due_at) l->next_due_at = at;
@@ -20,6 +21,7 @@ enum ff_rc limit_find(struct tx *tx, struct ff_str name, const struct named_limi
     TRY(tx_get_named_limit(tx, &(struct named_limit){.name = all}, &each));
   TRY(rc);
   *bounds = *own && (*own)->defined_at ? *own : each && each->defined_at ? each : NULL;
+  if (limit_is_internal(name)) *bounds = *own;
   return FF_OK;
 }
 
@@ -34,6 +36,10 @@ enum ff_rc limit_ask(struct tx *tx, struct ff_str name, const struct limit_want 
   *free_at = 0;
   TRY(limit_find(tx, name, &own, &bounds));
   if (!bounds) return FF_OK;
+  if (config_is_shard(tx_config(tx))) {
+    if (holding_lacks(own, bounds, w)) *free_at = INT64_MAX;
+    return FF_OK;
+  }
   if (!own) own = &unused;
   bool full = is_full(bounds->max_running, (uint64_t)own->running + w->running) ||
               (w->opens && is_full(bounds->max_open, (uint64_t)own->open + w->open));
@@ -52,11 +58,21 @@ enum ff_rc limit_say(struct tx *tx, struct ff_str name, const struct limit_want 
   TRY(limit_find(tx, name, &own, &bounds));
   struct arena *arena = tx_arena(tx);
   uint32_t running = own ? own->running : 0, open = own ? own->open : 0;
+  bool rate_is_full = true;
+  if (config_is_shard(tx_config(tx))) { /* it knows of other shards only what home has denied it */
+    struct holding h = holding_of(own, bounds);
+    int64_t denied = h.exhausted & holding_lacks(own, bounds, w);
+    if (denied >> PERMIT_RUNNING & 1) running = (uint32_t)bounds->max_running;
+    if (denied >> PERMIT_OPEN & 1) open = (uint32_t)bounds->max_open;
+    rate_is_full = denied >> PERMIT_START & 1;
+    if (denied == 1 << PERMIT_START && h.start_at) *free_at = h.start_at;
+  }
   if (is_full(bounds->max_running, running))
     *words = arena_printf(arena, "%u of %lld running", running, (long long)bounds->max_running);
   else if (w->opens && is_full(bounds->max_open, open))
     *words = arena_printf(arena, "%u of %lld open", open, (long long)bounds->max_open);
-  else *words = windows_print(bounds->per, arena);
+  else if (rate_is_full) *words = windows_print(bounds->per, arena);
+  else *free_at = 0;
   return FF_OK;
 }
 
@@ -68,14 +84,15 @@ static struct named_limit *edit(struct tx *tx, struct ff_str name, const struct 
 }
 
 /* Written each time: a place that comes back at the same moment must see it or be seen. */
-enum ff_rc limit_closes(struct tx *tx, struct ff_str name, int64_t free_at) {
+enum ff_rc limit_closes(struct tx *tx, struct ff_str name, const struct limit_want *want,
+                        int64_t free_at) {
   const struct named_limit *read = NULL;
   TRY(tx_get_named_limit(tx, &(struct named_limit){.name = name}, &read));
   struct named_limit *l = edit(tx, name, read);
   l->closes = 1;
   tx_count(tx, METRIC_limit_full, limit_base(name), 0, 1);
   if (free_at != INT64_MAX) limit_due_by(l, free_at);
-  return FF_OK;
+  return holding_request(tx, l, want);
 }
 
 /* Opens a queue if the limit has capacity for it. Otherwise the limit keeps `closes` set. */
@@ -88,7 +105,7 @@ static enum ff_rc open_if_free(struct tx *tx, struct named_limit *l, const struc
   if (!*full) return queue_open(tx, q);
   l->closes = 1;
   if (free_at && free_at != INT64_MAX) limit_due_by(l, free_at);
-  return rc;
+  return rc == FF_OK ? holding_request(tx, l, &want) : rc;
 }
 
 /* The index scan omits a closed queue that this operation has edited, for example because another limit has just
@@ -136,7 +153,7 @@ static void count(const struct tx *tx, uint32_t *n, int change) {
 
 bool limit_drop_if_unused(struct tx *tx, const struct named_limit *l) {
   bool used = l->defined_at || l->running || l->open || l->closes || l->starts.len ||
-              l->steps_wait || text_present(l->settled_to);
+              l->steps_wait || text_present(l->settled_to) || l->permits.len;
   if (!used) tx_delete(tx, RECORD_KIND_named_limit, l);
   return !used;
 }
@@ -151,7 +168,8 @@ enum ff_rc limit_count(struct tx *tx, struct ff_str name, struct limit_change c)
   INVARIANT(c.running <= 0 || !bounds || !is_full(bounds->max_running, l->running - 1));
   INVARIANT(c.open <= 0 || !bounds || !is_full(bounds->max_open, l->open - 1));
 #endif
-  if (c.starts && bounds && bounds->per.len)
+  if (config_is_shard(tx_config(tx))) holding_count(tx, l, bounds, c);
+  else if (c.starts && bounds && bounds->per.len)
     l->starts = windows_add(bounds->per, l->starts, tx_now(tx), tx_arena(tx));
   if (l->closes && (c.running < 0 || c.open < 0)) TRY(limit_opens(tx, l));
   if (l->steps_wait && (c.running < 0 || c.open < 0)) limit_due_by(l, tx_now(tx));

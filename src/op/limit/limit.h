@@ -27,7 +27,8 @@ enum ff_rc limit_find(struct tx *, struct ff_str name, const struct named_limit 
                       const struct named_limit **bounds) MUST_USE;
 
 /* A claim has found it full and closes a queue until then. */
-enum ff_rc limit_closes(struct tx *, struct ff_str name, int64_t free_at) MUST_USE;
+enum ff_rc limit_closes(struct tx *, struct ff_str name, const struct limit_want *,
+                        int64_t free_at) MUST_USE;
 struct limit_change {
   int running, open; /* 1, 0 or -1 */
   bool starts;
@@ -40,6 +41,10 @@ enum ff_rc limit_count(struct tx *, struct ff_str name, struct limit_change) MUS
 struct ff_set_limit_args;
 bool limit_is_defined_as(const struct named_limit *, const struct ff_set_limit_args *,
                          const void *prep);
+/* Call this after the definition has changed. */
+enum ff_rc limit_reconsider(struct tx *, struct named_limit *staged) MUST_USE;
+/* Does what has become due, and computes the next due time. */
+enum ff_rc limit_settle(struct tx *, struct named_limit *staged) MUST_USE;
 /* The limit falls due at that time, or earlier. */
 void limit_due_by(struct named_limit *, int64_t at);
 /* Deletes a record that says nothing. The starts of a limit without a definition are looked at so often. */

@@ -9,6 +9,7 @@
 #include "op/limit/share.h"
 #include "op/limit/step_slots.h"
 #include "op/limit/window.h"
+#include "op/permit/permit.h"
 
 enum { PAGE_DEFAULT = 100, PAGE_MAX = 1000, KEYS_AT_ONCE = 256, CURSOR_MAX_BYTES = 256 };
 
@@ -79,9 +80,13 @@ bool limit_is_defined_as(const struct named_limit *l, const struct ff_set_limit_
          text_equal(l->per, ((const struct set_prep *)prep)->per);
 }
 
+static bool must_report(const struct tx *tx, const struct named_limit *l) {
+  return config_is_shard(tx_config(tx)) && (l->running || l->open || l->permits.len);
+}
+
 /* Work that waits for one of many keys is looked for behind this commit. */
-static enum ff_rc reconsider(struct tx *tx, struct named_limit *l) {
-  if (l->steps_wait) limit_due_by(l, tx_now(tx));
+enum ff_rc limit_reconsider(struct tx *tx, struct named_limit *l) {
+  if (l->steps_wait || must_report(tx, l)) limit_due_by(l, tx_now(tx));
   if (!text_present(of_each(l->name))) return l->closes ? limit_opens(tx, l) : FF_OK;
   l->settled_to = (struct ff_str){NULL, 0};
   limit_due_by(l, tx_now(tx));
@@ -120,7 +125,7 @@ static enum ff_rc set_run(struct tx *tx, const void *args, const void *prep, voi
   l->max_running = bound(a->running);
   l->max_open = bound(a->open);
   l->per = p->per;
-  return reconsider(tx, l);
+  return limit_reconsider(tx, l);
 }
 
 const struct op_code op_code_set_limit = {sizeof(struct set_prep), set_prepare, set_declare,
@@ -155,7 +160,7 @@ static enum ff_rc delete_run(struct tx *tx, const void *args, const void *prep, 
   l->max_running = l->max_open = -1;
   l->per = (struct ff_str){NULL, 0};
   limit_due_by(l, tx_now(tx));
-  return reconsider(tx, l);
+  return limit_reconsider(tx, l);
 }
 
 const struct op_code op_code_delete_limit = {0, delete_prepare, delete_declare, delete_run};
@@ -176,8 +181,9 @@ static uint32_t page_size(const struct ff_list_limits_args *a) {
 static enum ff_rc list_open(struct tx *tx, const struct ff_list_limits_args *a,
                             struct tx_scan *scan) {
   struct named_limit from = limit_key(text_present(a->cursor) ? a->cursor : TEXT_LIT(""));
-  return tx_scan_open(tx, INDEX_limit_by_name, &from, text_nonempty(a->cursor), page_size(a) + 1,
-                      scan);
+  if (text_compare(from.name, TEXT_LIT(LIMIT_INTERNAL_END)) < 0)
+    from.name = TEXT_LIT(LIMIT_INTERNAL_END);
+  return tx_scan_open(tx, INDEX_limit_by_name, &from, true, page_size(a) + 1, scan);
 }
 
 /* The first of the queues that it has closed. */
@@ -206,6 +212,8 @@ static enum ff_rc view(struct tx *tx, const struct named_limit *l, struct ff_lim
                            .open = l->open,
                            .waits = l->closes,
                            .room_at = l->closes ? l->next_due_at : 0};
+  if (l->closes && l->permits.len) /* home is also due for other reasons */
+    out->room_at = windows_free_at(bounds->per, l->starts, tx_now(tx), 0);
   if (bounds->max_running > 0) out->max_running = (uint32_t)bounds->max_running;
   if (bounds->max_open > 0) out->max_open = (uint32_t)bounds->max_open;
   if (!found && limit_base(l->name).len == l->name.len) { /* it counts all keys of a name */
@@ -291,7 +299,8 @@ static enum ff_rc settle_keys(struct tx *tx, struct named_limit *l, struct ff_st
       l->settled_to = (struct ff_str){NULL, 0};
       return FF_OK;
     }
-    if (key->closes || key->steps_wait) limit_due_by(tx_edit_named_limit(tx, key), tx_now(tx));
+    if (key->closes || key->steps_wait || must_report(tx, key))
+      limit_due_by(tx_edit_named_limit(tx, key), tx_now(tx));
     l->settled_to = key->name;
   }
   limit_due_by(l, tx_now(tx));
@@ -307,6 +316,16 @@ static enum ff_rc forget_starts(struct tx *tx, struct named_limit *l) {
   return FF_OK;
 }
 
+enum ff_rc limit_settle(struct tx *tx, struct named_limit *l) {
+  struct ff_str keys = of_each(l->name);
+  l->next_due_at = 0;
+  if (text_present(keys)) TRY(settle_keys(tx, l, keys));
+  else if (l->closes) TRY(limit_opens(tx, l));
+  if (l->steps_wait) TRY(step_slots_invite(tx, l));
+  if (!l->running && l->starts.len) TRY(forget_starts(tx, l));
+  return FF_OK;
+}
+
 static enum ff_rc settle_run(struct tx *tx, const void *args, const void *prep, void *result,
                              struct ff_error *e) {
   struct named_limit key = limit_key(((const struct settle_limit_args *)args)->name);
@@ -318,12 +337,7 @@ static enum ff_rc settle_run(struct tx *tx, const void *args, const void *prep, 
   if (!read || !read->next_due_at || read->next_due_at > tx_now(tx)) return FF_OK;
   r->outcome = FF_outcome_updated;
   struct named_limit *l = tx_edit_named_limit(tx, read);
-  struct ff_str keys = of_each(l->name);
-  l->next_due_at = 0;
-  if (text_present(keys)) TRY(settle_keys(tx, l, keys));
-  else if (l->closes) TRY(limit_opens(tx, l));
-  if (l->steps_wait) TRY(step_slots_invite(tx, l));
-  if (!l->running && l->starts.len) TRY(forget_starts(tx, l));
+  TRY(limit_settle(tx, l));
   limit_drop_if_unused(tx, l);
   return FF_OK;
 }

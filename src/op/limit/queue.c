@@ -7,6 +7,7 @@
 #include "op/contention.h"
 #include "op/limit/queue_budget.h"
 #include "op/limit/share.h"
+#include "op/permit/holding.h"
 
 /* ---- names and ranks ---- */
 
@@ -285,9 +286,28 @@ enum ff_rc queue_refusal(struct tx *tx, const struct execution *x, struct queue_
   return worst;
 }
 
+/* Requests the permits of the first limit for which the shard has none, so that the caller can try again. */
+static enum ff_rc request_permits(struct tx *tx, const struct execution *x,
+                                  struct queue_refusal *r) {
+  struct ff_str place = x->place;
+  for (struct ff_str part; waits_its_turn(x) && place_next(&place, &part);) {
+    struct limit_want want = limit_wants(queue_stage_of(x), part);
+    int64_t free_at = 0;
+    if (part_is_limit(part)) TRY(limit_ask(tx, part_name(part), &want, &free_at));
+    if (!free_at) continue;
+    if (!r->name.len)
+      *r = (struct queue_refusal){part_name(part), TEXT_LIT("waiting for a permit"), free_at};
+    tx_commit_on_error(tx);
+    TRY(holding_note_blocked(tx, x->place, part));
+    return holding_request_standing(tx, part_name(part), &want);
+  }
+  return FF_OK;
+}
+
 enum ff_rc queue_check_room(struct tx *tx, const struct execution *x, struct ff_error *e) {
   struct queue_refusal r;
   TRY(queue_refusal(tx, x, &r));
+  if (config_is_shard(tx_config(tx))) TRY(request_permits(tx, x, &r));
   if (!r.name.len) return FF_OK;
   return error_set(e, FF_CODE_execution_not_eligible,
                    "the limit " TEXT_FMT " is at capacity: " TEXT_FMT, TEXT_ARG(r.name),

@@ -8,6 +8,7 @@
 
 #include "op/claim/candidate_head.h"
 #include "op/limit/share.h"
+#include "op/permit/holding.h"
 
 enum {
   INSIDE_EXPECTED = 4,
@@ -66,7 +67,7 @@ static struct let_in *let_in_of(struct queue_walk *w, struct ff_str name, bool m
   return *w->let_in = l;
 }
 
-static enum ff_rc ask(struct queue_walk *w, const struct queue *q, int64_t *free_at) {
+static struct limit_want wants_now(struct queue_walk *w, const struct queue *q) {
   struct limit_want want = queue_wants(q);
   struct ff_str name = part_name(queue_name(q));
   const struct let_in *l = let_in_of(w, name, false);
@@ -75,7 +76,12 @@ static enum ff_rc ask(struct queue_walk *w, const struct queue *q, int64_t *free
     want.open = l->taken.open;
     want.started = l->taken.started;
   }
-  return limit_ask(w->tx, name, &want, free_at);
+  return want;
+}
+
+static enum ff_rc ask(struct queue_walk *w, const struct queue *q, int64_t *free_at) {
+  struct limit_want want = wants_now(w, q);
+  return limit_ask(w->tx, part_name(queue_name(q)), &want, free_at);
 }
 
 /* ---- opening ---- */
@@ -165,14 +171,17 @@ static void close_by(struct queue_walk *w, struct branch *b, struct ff_str name)
 
 static enum ff_rc close_full(struct queue_walk *w, struct branch *b, int64_t free_at) {
   struct ff_str name = part_name(queue_name(b->row));
+  struct limit_want want = wants_now(w, b->row);
   close_by(w, b, name);
-  return limit_closes(w->tx, name, free_at);
+  return limit_closes(w->tx, name, &want, free_at);
 }
 
 /* An empty one goes away; one with work that is not to be had now stays. */
 static enum ff_rc close_idle(struct queue_walk *w, struct branch *b) {
   if (b->later) return FF_OK;
   b->gone = b->work.ended && !b->work.passed && !b->keeps;
+  struct ff_str part = queue_name(b->row);
+  if (part_is_limit(part)) TRY(holding_note_unused(w->tx, part_name(part), !b->gone));
   if (b->gone) return queue_remove(w->tx, b->row);
   struct queue *q = tx_edit_queue(w->tx, b->row);
   q->idle = q->shut = 1;

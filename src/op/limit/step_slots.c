@@ -5,6 +5,7 @@
 
 #include "op/limit/limit.h"
 #include "op/step/open_steps.h"
+#include "op/permit/holding.h"
 
 enum {
   INVITATION_MS = 10000, /* how long capacity is reserved for a step whose worker may never come */
@@ -69,16 +70,20 @@ static void move_to_front(const struct tx *tx, struct step *s) {
 
 /* ---- capacity ---- */
 
+static struct limit_want attempt_wants(bool covered, bool has_open_slot, uint32_t ahead) {
+  return (struct limit_want){.opens = !has_open_slot,
+                             .starts = true,
+                             .has_slot = covered,
+                             .running = ahead,
+                             .open = ahead,
+                             .started = ahead};
+}
+
 /* When one more attempt fits after `ahead` others: 0 = now, INT64_MAX = once a slot is returned. The run's own slot
  * covers its steps, but each attempt still counts towards a rate. */
 static enum ff_rc find_capacity(struct tx *tx, struct ff_str name, bool covered, bool has_open_slot,
                                 uint32_t ahead, int64_t *free_at) {
-  struct limit_want want = {.opens = !has_open_slot,
-                            .starts = true,
-                            .has_slot = covered,
-                            .running = ahead,
-                            .open = ahead,
-                            .started = ahead};
+  struct limit_want want = attempt_wants(covered, has_open_slot, ahead);
   return limit_ask(tx, name, &want, free_at);
 }
 
@@ -178,6 +183,7 @@ enum ff_rc step_slots_acquire(struct tx *tx, struct execution *x, struct step *s
   }
   TRY(worst);
   *acquired = !full.len;
+  if (full.len) TRY(holding_note_blocked(tx, place, full));
   return full.len ? throttle(tx, x, s, full) : take_slots(tx, x, s, place);
 }
 
@@ -253,7 +259,9 @@ static enum ff_rc consider(struct tx *tx, struct invitations *v, const struct st
         is_at_front(tx, s); /* a guess, so that one round loads the runs of many steps */
     if (x) loaded = find_open_slot(tx, x, name, &has_open_slot);
     if (loaded != FF_OK) x = NULL;
-    TRY(find_capacity(tx, name, x && run_holds(x, name), has_open_slot, v->ahead, &free_at));
+    struct limit_want want = attempt_wants(x && run_holds(x, name), has_open_slot, v->ahead);
+    TRY(limit_ask(tx, name, &want, &free_at));
+    if (free_at) TRY(holding_request(tx, v->limit, &want));
     v->full = free_at != 0;
     if (free_at && free_at != INT64_MAX) limit_due_by(v->limit, free_at);
     if (free_at) return loaded;

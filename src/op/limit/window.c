@@ -199,16 +199,31 @@ int64_t windows_free_at(struct ff_str per, struct ff_bytes starts, int64_t now, 
 
 struct ff_bytes windows_add(struct ff_str per, struct ff_bytes starts, int64_t now,
                             struct arena *arena) {
+  return windows_add_many(per, starts, now, 1, arena);
+}
+
+struct ff_bytes windows_add_many(struct ff_str per, struct ff_bytes starts, int64_t now,
+                                 uint32_t count, struct arena *arena) {
   uint8_t *kept = arena_alloc(arena, (size_t)BLOCK * WINDOWS_MAX);
   size_t len = 0;
   for (struct window w; len < (size_t)BLOCK * WINDOWS_MAX && next_window(&per, &w); len += BLOCK) {
     load(&w, starts, now);
-    w.starts[0]++;
+    w.starts[0] += count;
     put(kept + len, (uint64_t)w.length_ms, 8);
     put(kept + len + 8, (uint64_t)w.newest, 8);
     for (int i = 0; i < KEPT; i++) put(kept + len + 16 + 4 * i, w.starts[i], 4);
   }
   return (struct ff_bytes){kept, len};
+}
+
+int64_t windows_capacity(struct ff_str per, struct ff_bytes starts, int64_t now) {
+  int64_t least = INT64_MAX;
+  for (struct window w; next_window(&per, &w);) {
+    load(&w, starts, now);
+    int64_t left = (int64_t)w.max - (int64_t)total(&w);
+    if (left < least) least = left;
+  }
+  return least;
 }
 
 bool windows_count_any(struct ff_str per, struct ff_bytes starts, int64_t now) {

@@ -23,6 +23,10 @@ struct ff_str windows_print(struct ff_str per, struct arena *);
 int64_t windows_free_at(struct ff_str per, struct ff_bytes starts, int64_t now, uint32_t more);
 /* The starts with another one, as they are kept. */
 struct ff_bytes windows_add(struct ff_str per, struct ff_bytes starts, int64_t now, struct arena *);
+struct ff_bytes windows_add_many(struct ff_str per, struct ff_bytes starts, int64_t now,
+                                 uint32_t count, struct arena *);
+/* How many more can start now. Negative if a window is over its maximum. */
+int64_t windows_capacity(struct ff_str per, struct ff_bytes starts, int64_t now);
 /* Does any of them still count? */
 bool windows_count_any(struct ff_str per, struct ff_bytes starts, int64_t now);
 

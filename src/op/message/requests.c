@@ -26,7 +26,8 @@ static enum ff_rc complete_wait(struct tx *tx, struct execution *x, struct step 
   struct mail signal = {.seq = request->open_seq,
                         .payload = request->data,
                         .encoding = request->encoding,
-                        .sender = request->sender};
+                        .sender = request->sender,
+                        .actor = request->actor};
   request->taken = true;
   wait->request_key = request->request_key;
   return step_take(tx, x, wait, &signal);

@@ -1,6 +1,7 @@
 /*
  * send_request and read_reply: the caller's side of a request.
  */
+#include "op/access/access.h"
 #include "op/message/requests.h"
 #include "op/value_types.h"
 
@@ -79,6 +80,7 @@ static enum ff_rc send_run(struct tx *tx, const void *args, const void *prep, vo
   request->data = a->payload;
   request->encoding = a->payload_encoding;
   request->sender = a->sender;
+  request->actor = tx_actor(tx);
   x->open_requests++;
   execution_touch(tx, x);
   TRY(request_deliver(tx, x, request));

@@ -105,6 +105,7 @@ static enum ff_rc start_run(struct pass *p, struct ff_str task) {
   /* A submit without a key uses the same partition, which keeps ties in the order of creation. */
   struct exec_id id = {partition_of_lane(prep.lane, tx_config(tx)->flow_partitions),
                        tx_mint_uuid(tx)};
+  if (tx_config(tx)->shard_count) id.partition = event->partition;
   struct ff_error closed = {.rc = FF_OK};
   enum ff_rc rc = create_check_lane(tx, prep.lane, &closed);
   tx_note(task_check_queue(tx, &prep, &closed), &rc);

@@ -2,8 +2,9 @@
  * publish_event: stores an event, and a delivery that lists its subscribers. It reads no listener,
  * so its cost doesn't depend on their number.
  */
+#include "op/access/access.h"
 #include "op/digest.h"
-#include "op/publish/event.h"
+#include "op/publish/relay.h"
 #include "op/task/lines.h"
 #include "op/value_types.h"
 
@@ -13,7 +14,14 @@ struct publish_prep {
   struct event_topic topic;
   struct exec_id id; /* the UUID is nil unless a key or a request ID determines it */
   struct exec_id run;
+  struct publish_context context;
 };
+
+void publish_set_context(void *prep, const struct publish_context *context) {
+  struct publish_prep *p = prep;
+  p->context = *context;
+  p->run = (struct exec_id){0};
+}
 
 static enum ff_rc check_arguments(const struct op_config *config,
                                   const struct ff_publish_event_args *a, struct ff_error *e) {
@@ -59,16 +67,17 @@ static void declare(struct declare *d, const void *args, const void *prep) {
   if (!uuid_is_nil(p->run.uuid)) declare_execution(d, p->run);
 }
 
-static enum ff_rc record_cause(struct tx *tx, struct published_event *event, struct exec_id run) {
-  struct execution key = {.partition = run.partition, .id = run.uuid};
-  const struct execution *x = NULL;
-  const struct published_event *cause = NULL;
-  if (!uuid_is_nil(run.uuid)) TRY(tx_get_execution(tx, &key, &x));
-  if (!x) return FF_OK;
+static enum ff_rc record_cause(struct tx *tx, struct published_event *event,
+                               const struct publish_prep *p) {
+  struct execution key = {.partition = p->run.partition, .id = p->run.uuid};
+  const struct execution *x = p->context.run;
+  const struct published_event *cause = p->context.cause;
+  if (!uuid_is_nil(key.id)) TRY(tx_get_execution(tx, &key, &x));
+  if (!access_sees_run(tx, x)) return FF_OK;
   event->run_partition = x->partition;
   event->run_id = x->id;
   event->run_task = x->execution_kind;
-  TRY(event_find(tx, (struct exec_id){x->last_event_partition, x->last_event}, &cause));
+  if (!cause) TRY(event_find(tx, (struct exec_id){x->last_event_partition, x->last_event}, &cause));
   if (!cause) return FF_OK;
   event->cause_partition = cause->partition;
   event->cause_id = cause->id;
@@ -80,9 +89,21 @@ static enum ff_rc record_cause(struct tx *tx, struct published_event *event, str
   return FF_OK;
 }
 
+/* The relay has no tasks to start, because this shard starts them. */
+static void add_relay(struct tx *tx, const struct event_delivery *delivery) {
+  struct event_relay key = {
+      .partition = delivery->partition, .topic = delivery->topic, .position = delivery->position};
+  struct event_relay *relay = tx_insert_new_event_relay(tx, &key);
+  relay->event = delivery->event;
+  relay->published_at = delivery->published_at;
+  relay->previous = delivery->previous;
+  relay->cancels = delivery->cancels;
+}
+
 /* Every publisher of a topic writes its record, so positions ascend in the order of commits. */
 static enum ff_rc append_to_topic(struct tx *tx, struct published_event *event,
-                                  const struct event_topic *key) {
+                                  const struct publish_prep *p) {
+  const struct event_topic *key = &p->topic;
   const struct event_topic *stored = NULL;
   const struct event_subscription *subscribed = NULL;
   TRY(tx_get_event_topic(tx, key, &stored));
@@ -91,6 +112,7 @@ static enum ff_rc append_to_topic(struct tx *tx, struct published_event *event,
   struct event_topic *topic =
       stored ? tx_edit_event_topic(tx, stored) : tx_insert_event_topic(tx, key);
   int64_t now = later_position(event_position_at(tx_now(tx)), tx_newest_event(tx));
+  now = later_position(now, p->context.newest_position);
   event->topic = key->topic;
   event->position = later_position(now, topic->position) + 1;
 
@@ -103,6 +125,7 @@ static enum ff_rc append_to_topic(struct tx *tx, struct published_event *event,
   if (subscribed) delivery->starts = subscribed->starts;
   if (subscribed && event->subject.len) delivery->cancels = subscribed->cancels;
   topic->position = event->position;
+  if (tx_config(tx)->shard_count) add_relay(tx, delivery);
   return FF_OK;
 }
 
@@ -131,10 +154,10 @@ static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *r
     event->value = a->value;
     event->encoding = a->value_encoding;
   }
-  TRY(record_cause(tx, event, p->run));
+  TRY(record_cause(tx, event, p));
   tx_count(tx, METRIC_events_published, (struct ff_str){0}, 0, 1);
   if (event->in_loop) tx_count(tx, METRIC_events_looped, (struct ff_str){0}, 0, 1);
-  return append_to_topic(tx, event, &p->topic);
+  return append_to_topic(tx, event, p);
 }
 
 const struct op_code op_code_publish_event = {sizeof(struct publish_prep), prepare, declare, run};

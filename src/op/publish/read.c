@@ -1,9 +1,11 @@
 /*
  * list_published_events and describe_published_event.
  */
+#include "op/access/access.h"
 #include "op/publish/event.h"
 
 enum { EVENTS_DEFAULT = 50, RECEIVERS_DEFAULT = 100, PAGE_MAX = 1000, CHAIN_MAX = 16 };
+enum { EXAMINED_MAX = 2000 }; /* for one page, if a limited caller cannot see most events */
 
 /* ---- pages ---- */
 
@@ -45,17 +47,19 @@ static struct exec_id cause_of(const struct published_event *event) {
 static enum ff_rc view_event(struct tx *tx, const struct published_event *event,
                              struct ff_published_event *out) {
   const struct event_delivery *delivery = NULL;
+  bool sees_cause = false;
   TRY(event_find_delivery(tx, event, &delivery));
+  TRY(access_sees_task_name(tx, event->run_task, &sees_cause));
   *out = (struct ff_published_event){.name = event->name,
                                      .subject = event->subject,
                                      .key = event->idempotency_key,
                                      .published_at = event->published_at,
                                      .delivered = !delivery,
-                                     .cause_task = event->run_task,
+                                     .cause_task = sees_cause ? event->run_task : text_of(NULL, 0),
                                      .depth = event->depth,
                                      .loop = event->in_loop};
   exec_id_format_plain(event_id_of(event), &out->id);
-  if (!uuid_is_nil(event->run_id))
+  if (sees_cause && !uuid_is_nil(event->run_id))
     exec_id_format((struct exec_id){event->run_partition, event->run_id}, &out->cause_run);
   if (!uuid_is_nil(event->cause_id)) exec_id_format_plain(cause_of(event), &out->cause_event);
   return FF_OK;
@@ -101,8 +105,9 @@ static enum ff_rc list_run(struct tx *tx, const void *args, const void *prep, vo
     TRY(tx_scan_next(&scan, &record));
     const struct published_event *event = record;
     if (!event) return worst;
-    if (r->events.count == limit) break;
-    tx_note(view_event(tx, event, &items[r->events.count++]), &worst);
+    if (r->events.count == limit || scan.served > EXAMINED_MAX) break;
+    if (caller_allows_event(tx_caller(tx), event->name))
+      tx_note(view_event(tx, event, &items[r->events.count++]), &worst);
     last = (struct cursor){event->position, event_id_of(event)};
   }
   r->next_cursor = cursor_format(arena, last);
@@ -140,7 +145,7 @@ static enum ff_rc list_chain(struct tx *tx, const struct published_event *event,
   out->items = items;
   while (out->count < CHAIN_MAX) {
     TRY(event_find(tx, cause_of(event), &event));
-    if (!event) break;
+    if (!event || !caller_allows_event(tx_caller(tx), event->name)) break;
     tx_note(view_event(tx, event, &items[out->count++]), &worst);
   }
   return worst;
@@ -160,7 +165,7 @@ static enum ff_rc list_receivers(struct tx *tx, const struct describe_prep *p,
   r->receivers.items = items;
   TRY(tx_scan_open(tx, INDEX_receipt_by_event, &from, true, p->limit + 1, &scan));
   for (const void *record = NULL;;) {
-    TRY(tx_scan_next(&scan, &record));
+    TRY(access_scan_next(&scan, &record));
     const struct event_receipt *receipt = record;
     if (!receipt || receipt->effect >= EFFECT_COUNT) return FF_OK;
     if (r->receivers.count == p->limit) break;
@@ -182,7 +187,7 @@ static enum ff_rc describe_run(struct tx *tx, const void *args, const void *prep
   const struct published_event *event = NULL;
   (void)args;
   if (tx_format_raised(tx)) TRY(event_find(tx, p->id, &event));
-  if (!event)
+  if (!event || !caller_allows_event(tx_caller(tx), event->name))
     return error_field(e, FF_CODE_event_not_found, "event",
                        "no event has this ID; events are deleted after 7 days");
   r->value = event->value;

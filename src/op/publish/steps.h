@@ -55,4 +55,23 @@ EVENT_WORK_STEP(check_listener)
 EVENT_WORK_STEP(purge_event)
 #undef EVENT_WORK_STEP
 
+/* Within a topic they are in order, and the target already has all earlier events. */
+struct relayed_events {
+  const struct event_relay **relays;
+  const struct published_event **events; /* NULL for an event that has been deleted */
+  uint32_t count;
+  int64_t erasure_mark; /* of the target, from before the relays were read (relay.h) */
+};
+#define RELAY_STEP(name)          \
+  struct name##_args {            \
+    struct relayed_events events; \
+  };                              \
+  struct name##_result {          \
+    struct ff_memory *memory;     \
+  };
+RELAY_STEP(confirm_events)
+RELAY_STEP(copy_events)
+RELAY_STEP(delete_relays)
+#undef RELAY_STEP
+
 #endif

@@ -1,6 +1,7 @@
 /*
  * Filters that name few enough runs to load and sort them all: a search, the start of an ID, and recent failures.
  */
+#include "op/access/access.h"
 #include "op/query/query.h"
 
 #include <ctype.h>
@@ -72,7 +73,7 @@ static enum ff_rc add_by_id_prefix(struct tx *tx, struct ff_str text, struct run
       rc = tx_scan_next(&scan, &record);
       const struct execution *x = record;
       if (rc != FF_OK || !x || !has_prefix(x->id, &prefix)) break;
-      out->items[out->count++] = x;
+      if (access_sees_run(tx, x)) out->items[out->count++] = x;
     }
     tx_note(rc, &worst);
   }

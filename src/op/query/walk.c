@@ -6,6 +6,7 @@
  * walked in step, and the first to arrive answers. Who waits, or runs, has an index in another order: a short one is
  * read whole and sorted, and a long one of ready runs is merged from its groups (ready_groups.c).
  */
+#include "op/access/access.h"
 #include "op/execution/tag_rows.h"
 #include "op/limit/queue.h"
 #include "op/query/query.h"
@@ -69,7 +70,8 @@ static enum ff_rc row_matches(struct tx *tx, const struct ff_query_executions_ar
                               const struct query_prep *p, const struct execution *x, bool *match,
                               struct ff_error *e) {
   bool ended = a->ended_from || a->ended_to;
-  TRY(state_matches(tx, p->states, x, match));
+  *match = access_sees_run(tx, x);
+  if (*match) TRY(state_matches(tx, p->states, x, match));
   if (!*match) return FF_OK;
   *match = false;
   if (text_present(a->namespace_) && !text_equal(a->namespace_, x->namespace_)) return FF_OK;

@@ -4,7 +4,9 @@
  * Judges with the predicates of the claim path: the candidate walk for the place in the lane, the
  * lane's gate, admission, the due times, the suspension's own bindings. Writes nothing.
  */
+#include "op/access/access.h"
 #include "op/claim/candidates.h"
+#include "op/encrypted.h"
 #include "op/flow/edge.h"
 #include "op/publish/wait_name.h"
 #include "op/query/read.h"
@@ -97,7 +99,7 @@ static enum ff_rc list_capabilities(struct inquiry *q, struct ff_str *who) {
     const struct worker *w = record;
     if (!w) break;
     if (!worker_is_live(w, tx_now(q->tx)) || !worker_can_take(w, q->x)) continue;
-    if (++capable > CAPABLE_MAX) continue;
+    if (++capable > CAPABLE_MAX || !access_controls_worker(q->tx, w)) continue;
     struct ff_blocker *b = blocker(q, "worker");
     b->id = w->worker_instance_id;
     b->until = w->expires_at;
@@ -120,7 +122,8 @@ static const char *past_tense(uint8_t public_state) {
 
 static enum ff_rc why_ended(struct inquiry *q) {
   struct ff_str why = q->x->failure_reason.len ? q->x->failure_reason : q->x->cancellation_reason;
-  if (why.len && memchr(why.ptr, '\n', why.len)) why = error_summary(why);
+  if (value_is_encrypted(why) || (why.len && memchr(why.ptr, '\n', why.len)))
+    why = error_summary(why);
   if (!why.len && q->r->public_state == FF_public_state_skipped)
     why = TEXT_LIT("its dependencies did not complete");
   struct ff_str how = text_equal_c(why, "max_reclaims_exceeded")
@@ -217,11 +220,11 @@ static enum ff_rc count_ahead(struct inquiry *q) {
   struct candidates walk;
   const struct execution *next = NULL;
   TRY(candidates_open_all(q->tx, q->x->lane_id, AHEAD_FIRST, &walk));
-  for (;;) {
+  for (uint32_t seen = 0;; seen++) {
     TRY(candidates_next(&walk, &next));
     if (!next || !candidate_runs_before(next, q->x)) return FF_OK;
-    if (q->r->ahead == AHEAD_MAX) break;
-    q->r->ahead++;
+    if (seen == AHEAD_MAX) break;
+    q->r->ahead += access_sees_run(q->tx, next);
   }
   q->r->ahead_or_more = true;
   return FF_OK;
@@ -431,6 +434,7 @@ static enum ff_rc describe_upstream(struct inquiry *q, const struct edge *edge,
   if (rc != FF_OK && rc != FF_UNREADABLE) return rc;
   const char *state = rc == FF_UNREADABLE ? "unreadable" : "purged";
   if (up) state = ff_word(FF_WORD_public_state, execution_public_state(up));
+  if (up && !access_sees_run(q->tx, up)) state = "hidden";
   b->detail = arena_printf(tx_arena(q->tx), "%s%s", state,
                            edge->applied_at ? "" : ", edge not applied");
   return FF_OK;
@@ -527,6 +531,13 @@ static void say_other_definition(struct inquiry *q) {
   struct ff_blocker *b = blocker(q, "definition");
   b->id = x->definition;
   b->detail = x->rejected_by;
+  struct ff_str key = hold_missing_key(x);
+  if (key.len) {
+    SAY(q, definition, deadline,
+        "waiting for a worker of task \"%.*s\" that has the encryption key \"%.*s\"%s%.*s",
+        TEXT(x->execution_kind), TEXT(key), deadline ? "; times out" : "", TEXT(when));
+    return;
+  }
   SAY(q, definition, deadline,
       "waiting for a worker with another definition of task \"%.*s\", because a worker could not "
       "decode %s%s%.*s",

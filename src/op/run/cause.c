@@ -3,6 +3,7 @@
  */
 #include "op/run/cause.h"
 
+#include "op/encrypted.h"
 #include "op/limit/queue.h"
 #include "op/step/open_steps.h"
 
@@ -10,6 +11,7 @@ enum { SUMMARY_MAX_BYTES = 300 };
 #define STEP_FAILED "StepFailed"
 
 struct ff_str error_summary(struct ff_str message) {
+  if (value_is_encrypted(message)) return TEXT_LIT(ENCRYPTED_SUMMARY);
   const char *end = message.len ? memchr(message.ptr, '\n', message.len) : NULL;
   if (end) message.len = (size_t)(end - message.ptr);
   return text_cut(message, SUMMARY_MAX_BYTES);

@@ -1,6 +1,7 @@
 /*
  * describe_run, and the details of a run that it shares with query_executions.
  */
+#include "op/access/access.h"
 #include "op/limit/queue.h"
 #include "op/run/cause.h"
 #include "op/run/no_history.h"
@@ -101,7 +102,7 @@ static enum ff_rc list_ancestors(struct tx *tx, const struct execution *x,
   while (out->count < ANCESTORS_MAX && !uuid_is_nil(run_parent(x))) {
     struct execution key = {.partition = x->partition, .id = run_parent(x)};
     enum ff_rc rc = tx_get_execution(tx, &key, &x);
-    if (!x) return rc == FF_MISS ? rc : FF_OK;
+    if (!access_sees_run(tx, x)) return rc == FF_MISS ? rc : FF_OK;
     struct ff_run_ancestor *ancestor = &items[ANCESTORS_MAX - ++out->count];
     *ancestor = (struct ff_run_ancestor){.task = x->execution_kind, .key = x->idempotency_key};
     exec_id_format(execution_id_of(x), &ancestor->execution_id);

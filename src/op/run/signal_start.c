@@ -5,6 +5,7 @@
  * A signal can arrive after the task function has last read its mailbox. The commit that completes such a run therefore
  * starts the next one, from the latest submission, and moves the unread signals to it.
  */
+#include "op/access/access.h"
 #include "op/run/submit.h"
 #include "op/step/step.h"
 #include "op/values.h"
@@ -20,6 +21,7 @@ static void add_to_new_run(struct tx *tx, struct execution *x, const struct mail
   m->payload = signal->payload;
   m->encoding = signal->encoding;
   m->sender = signal->sender;
+  m->actor = signal->actor;
   m->sent_at = signal->sent_at;
   m->starts_run = 1;
   x->mail_count++;
@@ -31,6 +33,7 @@ static struct mail signal_of(const struct submit *s) {
                        .payload = s->args->signal_payload,
                        .encoding = s->args->signal_encoding,
                        .sender = s->args->signal_sender,
+                       .actor = tx_actor(s->tx),
                        .sent_at = tx_now(s->tx)};
 }
 
@@ -47,7 +50,9 @@ static enum ff_rc send_to(struct tx *tx, struct exec_id id, const struct mail *s
                                      .sender = signal->sender,
                                      .idempotency_key = idempotency_key};
   struct ff_send_signal_result sent = {0};
-  return signal_send(tx, id, &send, true, &sent, e);
+  /* Only a stored signal has a position. */
+  struct signal_origin origin = {.starts_run = true, .moved = signal->seq ? signal : NULL};
+  return signal_send(tx, id, &send, origin, &sent, e);
 }
 
 /* The arguments for a later run. Dates would be out of date by then, and the signal is in the mailbox. */
@@ -144,6 +149,8 @@ static enum ff_rc move_to_next_run(struct tx *tx, struct execution *x,
   struct exec_id holder = {0};
   struct execution *next = NULL;
   TRY(decode_submit(tx, restart, &s));
+  /* A run that was moved into a sharded store can be in another shard than its key. */
+  if (!config_owns(tx_config(tx), s.prep->key.partition)) return FF_OK;
   TRY(submit_find_holder(&s, &holder));
   if (uuid_is_nil(holder.uuid)) {
     TRY(submit_create(&s, tx_mint_uuid(tx), &next));

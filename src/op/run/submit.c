@@ -7,6 +7,7 @@
  */
 #include "op/run/submit.h"
 
+#include "op/access/access.h"
 #include "op/run/expiry.h"
 #include "op/run/status.h"
 
@@ -33,7 +34,7 @@ enum ff_rc submit_find_holder(const struct submit *s, struct exec_id *id) {
   bool held = false;
   if (!s->prep->key.key.len) return FF_OK;
   TRY(key_find(s->tx, &s->prep->key, &entry));
-  struct exec_id holder = {s->prep->key.partition, entry.execution_id};
+  struct exec_id holder = {entry.run_partition, entry.execution_id};
   if (entry.record) {
     TRY(key_holds(s->tx, &s->prep->key, &entry, &held));
     /* Retention may have deleted the run, and its creation time with it. */
@@ -165,9 +166,9 @@ static enum ff_rc replace_previous(const struct submit *s, struct exec_id holder
   struct ff_id id;
   bool is_held = !uuid_is_nil(holder.uuid);
   TRY(key_find(s->tx, &s->prep->key, &entry));
-  if (!is_held) holder = (struct exec_id){s->prep->key.partition, entry.execution_id};
+  if (!is_held) holder = (struct exec_id){entry.run_partition, entry.execution_id};
   if (!uuid_is_nil(holder.uuid)) TRY(get_run(s->tx, holder, &x));
-  if (!x) return FF_OK;
+  if (!access_sees_run(s->tx, x)) return FF_OK;
   if (!is_held || x->lifecycle_phase == FF_lifecycle_phase_terminal) {
     tx_edit_execution(s->tx, x)->replaced = 1;
     return FF_OK;
@@ -221,8 +222,10 @@ static enum ff_rc submit_run(struct tx *tx, const void *args, const void *prep, 
   const struct submit s = {tx, args, prep, e};
   struct exec_id earlier = {0}, holder = {0};
   TRY(request_id_find(&s, &earlier));
+  TRY(access_check_duplicate(tx, earlier, e));
   if (!uuid_is_nil(earlier.uuid)) return return_existing(&s, earlier, result);
   TRY(submit_find_holder(&s, &holder));
+  TRY(access_check_duplicate(tx, holder, e));
   if (uuid_is_nil(holder.uuid) || s.args->on_conflict == FF_on_conflict_replace)
     return create_new(&s, holder, result);
   TRY(use_holder(&s, holder));

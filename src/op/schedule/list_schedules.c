@@ -1,6 +1,7 @@
 /*
  * get_schedule, list_schedules: what schedules are, and which of their times made no run.
  */
+#include "op/access/access.h"
 #include "op/schedule/schedule.h"
 
 #include "base/json/json.h"
@@ -181,7 +182,7 @@ static enum ff_rc list_run(struct tx *tx, const void *args, const void *prep, vo
   const struct schedule *last = &p->from;
   for (uint32_t examined = 0;; examined++) {
     const void *record = NULL;
-    TRY(tx_scan_next(&scan, &record));
+    TRY(access_scan_next(&scan, &record));
     const struct schedule *s = record;
     if (!s || (text_present(a->namespace_) && !text_equal(s->namespace_, a->namespace_))) break;
     if (examined == p->limit) {

@@ -4,7 +4,9 @@
  * The next time comes as an argument: the engine reads zone rules, no operation does. Who puts the
  * same definition again, or at the same moment as others, changes nothing.
  */
+#include "op/encrypted.h"
 #include "op/schedule/schedule.h"
+#include "op/task/limit_by.h"
 #include "op/task/lines.h"
 #include "op/task/task.h"
 
@@ -12,7 +14,7 @@
 
 struct put_prep {
   struct schedule key; /* first: schedule_declare */
-  struct ff_str lane, tags, extra_limits;
+  struct ff_str lane, tags, extra_limits, place;
   uint64_t jitter_ms;
 };
 
@@ -51,6 +53,7 @@ static enum ff_rc check_runs(const struct op_config *config, const struct ff_put
     p->extra_limits = lines_join(arena, a->extra_limits);
   }
   p->lane = create.lane;
+  p->place = create.policy.place;
   p->tags = tags_encode(arena, a->tags);
   return FF_OK;
 }
@@ -105,6 +108,15 @@ static void define(struct schedule *s, const struct ff_put_schedule_args *a,
   s->revision++;
 }
 
+/* When the schedule fires, there is no caller to report the error to. */
+static enum ff_rc check_encrypted_input(struct tx *tx, const struct ff_put_schedule_args *a,
+                                        const struct put_prep *p, struct ff_error *e) {
+  struct ff_str input = text_of(a->input_payload.ptr, a->input_payload.len);
+  const struct registered_task *task = NULL;
+  if (value_is_encrypted(input)) TRY(task_find(tx, a->execution_kind, &task));
+  return task ? limit_by_check_encrypted(tx_arena(tx), task->limit_by, input, p->place, e) : FF_OK;
+}
+
 static enum ff_rc store_run(struct tx *tx, const void *args, const void *prep, void *result,
                             struct ff_error *e) {
   const struct store_schedule_args *a = args;
@@ -115,6 +127,7 @@ static enum ff_rc store_run(struct tx *tx, const void *args, const void *prep, v
   int64_t now = tx_clock(tx, tx_now(tx));
   TRY(tx_get_schedule(tx, &p->key, &stored));
   if (a->put->dynamic) TRY(schedule_check_undeclared(stored, e));
+  TRY(check_encrypted_input(tx, a->put, p, e));
   if (stored && same(stored, a->put, p)) {
     r->outcome = FF_outcome_already_set;
     r->next_at = schedule_shown(tx, stored->next_at);

@@ -4,6 +4,7 @@
  * Only read_waitpoint_token answers a token. Nothing here writes.
  */
 #include "flowfabric/signal.h"
+#include "op/access/access.h"
 #include "op/query/read.h"
 #include "op/signal/suspension.h"
 
@@ -150,6 +151,11 @@ static enum ff_rc token_run(struct tx *tx, const void *args, const void *prep, v
   TRY(waitpoint_get(tx, p->partition, p->waitpoint, &w));
   if (!has_token(w, tx_now(tx))) return FF_OK;
   if (p->has_owner && !uuid_equal(w->execution_id, p->owner.uuid)) return FF_OK;
+  if (caller_is_limited(tx_caller(tx))) {
+    const struct execution *x = NULL;
+    TRY(execution_load(tx, (struct exec_id){w->partition, w->execution_id}, &x, e));
+    if (!access_sees_run(tx, x)) return FF_OK;
+  }
   TRY(keystore_load(tx, &keys));
   return waitpoint_token(tx, &keys, w, &r->token, e);
 }

@@ -5,6 +5,7 @@
  * the signal does to the condition, the waitpoint and the execution happens in one transaction.
  */
 #include "flowfabric/signal.h"
+#include "op/access/access.h"
 #include "op/signal/suspend.h"
 
 enum {
@@ -202,6 +203,7 @@ static struct signal *insert_signal(struct tx *tx, struct execution *x, const st
   s->signal_category = d->signal_category;
   s->source_type = d->source_type;
   s->source_identity = d->source_identity;
+  s->actor = tx_actor(tx);
   if (d->correlation_id.len) s->correlation_id = d->correlation_id;
   if (d->idempotency_key.len) s->idempotency_key = d->idempotency_key;
   s->created_at = d->created_at ? d->created_at : tx_now(tx);

@@ -2,6 +2,7 @@
  * scan_stats, the read behind read_stats: sums the rows of one resolution by task, by interval and in total.
  */
 #include "base/time/duration.h"
+#include "op/access/access.h"
 #include "op/execution/execution.h"
 #include "op/stats/stats.h"
 
@@ -68,7 +69,7 @@ static enum ff_rc scan_rows(struct tx *tx, const struct scan_stats_args *a,
                    FIRST_ROWS, &scan));
   for (rows->count = 0; rows->count <= ROWS_MAX; rows->count++) {
     const void *record = NULL;
-    enum ff_rc rc = tx_scan_next(&scan, &record);
+    enum ff_rc rc = access_scan_next(&scan, &record);
     if (rc == FF_MISS) tx_scan_want(&scan, 2 * rows->count);
     if (rc != FF_OK) return rc;
     const struct task_stats *row = record;

@@ -5,6 +5,7 @@
  * the commit that lets the execution go on, so that every later pass finds the same.
  */
 #include "op/publish/listener.h"
+#include "op/step/approvers.h"
 #include "op/step/child_cancel.h"
 #include "op/step/open_steps.h"
 
@@ -139,6 +140,7 @@ void step_forget_wait(struct tx *tx, struct execution *x, const struct step *rea
 
 enum ff_rc step_take(struct tx *tx, struct execution *x, struct step *s, const struct mail *m) {
   s->sender = m->sender;
+  s->actor = m->actor;
   s->comment = m->comment;
   s->mail_seq = m->seq;
   s->starts_run = m->starts_run;
@@ -150,13 +152,18 @@ enum ff_rc step_take(struct tx *tx, struct execution *x, struct step *s, const s
 
 /* ---- the call ---- */
 
+static struct ff_str signal_of(const struct ff_await_step_args *a) {
+  return a->approvers.count && !a->signal.len ? a->name : a->signal;
+}
+
 static enum ff_rc prepare(const struct op_config *config, const void *args, void *prep,
                           struct arena *arena, struct ff_error *e) {
   const struct ff_await_step_args *a = args;
   (void)arena;
   TRY(text_check(a->signal, "signal", SIGNAL_MAX_BYTES, e));
   TRY(text_check(a->question, "question", QUESTION_MAX_BYTES, e));
-  if (text_nonempty(a->question) && !text_nonempty(a->signal))
+  TRY(approvers_check(config, a, e));
+  if (text_nonempty(a->question) && !text_nonempty(signal_of(a)))
     return error_field(e, FF_CODE_invalid_input, "signal",
                        "is required with a question, to carry the answer");
   if (a->wait_ms && a->until)
@@ -164,7 +171,7 @@ static enum ff_rc prepare(const struct op_config *config, const void *args, void
   if (a->until < 0)
     return error_field(e, FF_CODE_invalid_input, "until",
                        "must be a Unix time in milliseconds, got %lld", (long long)a->until);
-  if (!a->wait_ms && !a->until && !text_nonempty(a->signal))
+  if (!a->wait_ms && !a->until && !text_nonempty(signal_of(a)))
     return error_field(e, FF_CODE_invalid_input, "wait_ms",
                        "a sleep needs a duration (wait_ms) or an end time (until)");
   return step_call_prepare(config, &a->handle, a->name, a->key, prep, e);
@@ -189,7 +196,8 @@ static void begin_wait(struct tx *tx, struct step *s, const struct ff_await_step
   int64_t now = tx_now(tx);
   int64_t length = a->wait_ms > INT64_MAX ? INT64_MAX : (int64_t)a->wait_ms;
   s->state = FF_step_state_waiting;
-  s->signal = a->signal;
+  s->signal = signal_of(a);
+  s->approvers = approvers_encode(tx_arena(tx), a->approvers);
   s->question = a->question;
   s->due_at = a->until ? a->until : length ? add_saturating(now, length) : 0;
   s->due_is_date = a->until > now;
@@ -227,7 +235,12 @@ static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *r
   TRY(step_call_read(&c, a->name, a->key, e));
   bool waits = c.stored && c.stored->state == FF_step_state_waiting;
   bool refused = text_nonempty(c.read->cancel_asked) && !a->cleanup;
-  TRY(step_find_mail(tx, c.read, waits ? c.stored->signal : a->signal, &mail));
+  bool has_approvers = waits ? step_has_approvers(c.stored) : a->approvers.count > 0;
+  /* Such a wait of an untracked run could get its answer only through the mailbox. */
+  if (has_approvers && !c.read->steps_tracked && (a->stay || a->news))
+    return error_field(e, FF_CODE_invalid_input, "approvers",
+                       "cannot be combined with stay or news");
+  if (!has_approvers) TRY(step_find_mail(tx, c.read, waits ? c.stored->signal : a->signal, &mail));
   bool late = false;
   if (mail && !c.stored && text_nonempty(a->question)) TRY(is_late(tx, c.read, a->signal, &late));
   step_call_write(&c, a->name, a->key, a->behind, 0);
@@ -236,6 +249,7 @@ static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *r
   if (c.step) {
     r->outcome = FF_outcome_created;
     if (!waits) begin_wait(tx, c.step, a);
+    if (has_approvers) TRY(approvers_set_aside_early(tx, c.x, c.step));
     if (refused) {
       r->outcome = FF_outcome_cancelled;
       c.step->asked_at = 0;

@@ -6,6 +6,7 @@
  * Each child therefore costs one small transaction, a family of any size or depth needs no cascade,
  * and a child never runs before its parent holds the limits that they share.
  */
+#include "op/encrypted.h"
 #include "op/step/child.h"
 #include "op/step/replay_steps.h"
 
@@ -31,7 +32,7 @@ enum ff_rc child_mark_cleared(struct tx *tx, const struct step *s) {
 
 bool child_restarts(const struct execution *child, bool step_is_repeated) {
   bool cleared = step_is_repeated || child->parent_generation & CHILD_CLEARED;
-  return uuid_is_nil(child->parent_id) ||
+  return uuid_is_nil(child->parent_id) || child->erasing ||
          (cleared && child->terminal_outcome == FF_terminal_outcome_success);
 }
 
@@ -53,7 +54,8 @@ static enum ff_rc has_input(struct tx *tx, const struct execution *x, struct ff_
                             bool *same) {
   struct ff_bytes stored = x->payload;
   if (x->payload_external) TRY(view_payload(tx, x, &stored));
-  *same = stored.len == input.len && (!input.len || !memcmp(stored.ptr, input.ptr, input.len));
+  *same = values_are_equal(tx_arena(tx), text_of(stored.ptr, stored.len),
+                           text_of(input.ptr, input.len));
   return FF_OK;
 }
 

@@ -1,7 +1,8 @@
 /*
  * list_approvals: the questions that steps have asked and the approvals at waitpoints, pending or answered.
  */
-#include "op/step/step.h"
+#include "op/access/access.h"
+#include "op/step/approvers.h"
 
 #include <stdlib.h>
 
@@ -12,12 +13,17 @@ enum {
   QUESTION_MAX_BYTES = 1024
 };
 
+struct item {
+  struct ff_approval approval; /* first, for compare */
+  struct ff_wait_access access;
+};
+
 /* Each source adds up to `limit` items, which are then merged. */
 struct listing {
   struct tx *tx;
   bool answered, more;
   uint32_t limit, count;
-  struct ff_approval *items;
+  struct item *items;
   enum ff_rc worst;
 };
 
@@ -41,11 +47,11 @@ static const struct execution *run_of(struct listing *l, uint16_t partition, str
   const struct execution *x = NULL;
   tx_note(tx_get_execution(l->tx, &(struct execution){.partition = partition, .id = id}, &x),
           &l->worst);
-  return x;
+  return access_sees_run(l->tx, x) ? x : NULL;
 }
 
 static struct ff_approval *add(struct listing *l, const struct execution *x) {
-  struct ff_approval *item = &l->items[l->count++];
+  struct ff_approval *item = &l->items[l->count++].approval;
   *item = (struct ff_approval){.task = x->execution_kind, .run_key = x->idempotency_key};
   exec_id_format(execution_id_of(x), &item->execution_id);
   return item;
@@ -72,6 +78,7 @@ static void add_step(struct listing *l, const struct step *s) {
   item->answered_at = s->answered_at;
   item->answer = answer_of(s);
   item->by = s->sender;
+  l->items[l->count - 1].access = step_view_access(tx_arena(l->tx), s);
   item->comment = s->comment;
 }
 
@@ -83,7 +90,7 @@ static enum ff_rc add_steps(struct listing *l) {
           : tx_scan_open(l->tx, INDEX_step_asked, &from, false, l->limit + 1, &scan));
   for (uint32_t examined = 0, found = 0;; examined++) {
     const void *record = NULL;
-    TRY(tx_scan_next(&scan, &record));
+    TRY(access_scan_next(&scan, &record));
     const struct step *s = record;
     bool listed = s && s->question.len && s->state != FF_step_state_withdrawn;
     bool more = s && (examined == EXAMINED_MAX || (listed && found == l->limit));
@@ -118,6 +125,7 @@ static void add_answer(struct listing *l, const struct signal *s) {
   item->answered_at = s->answered_at;
   item->answer = s->signal_name;
   item->by = s->source_identity;
+  l->items[l->count - 1].access.actor = s->actor;
   item->comment = s->comment;
 }
 
@@ -131,7 +139,7 @@ static enum ff_rc add_waitpoints(struct listing *l) {
           : tx_scan_open(l->tx, INDEX_execution_held, &waiting, false, rows, &scan));
   for (uint32_t found = 0;; found++) {
     const void *record = NULL;
-    TRY(tx_scan_next(&scan, &record));
+    TRY(access_scan_next(&scan, &record));
     l->more |= record && found == l->limit;
     if (!record || found == l->limit) return FF_OK;
     const struct execution *x = record;
@@ -166,6 +174,18 @@ static int compare(const void *left, const void *right) {
   return order ? order : text_compare(a->by, b->by);
 }
 
+static void split_items(const struct listing *l, struct ff_list_approvals_result *r) {
+  uint32_t count = l->count < l->limit ? l->count : l->limit;
+  struct ff_approval *approvals = ARENA_ARRAY(tx_arena(l->tx), struct ff_approval, count + 1);
+  struct ff_wait_access *access = ARENA_ARRAY(tx_arena(l->tx), struct ff_wait_access, count + 1);
+  for (uint32_t i = 0; i < count; i++) {
+    approvals[i] = l->items[i].approval;
+    access[i] = l->items[i].access;
+  }
+  r->approvals = (struct ff_approvals){approvals, count};
+  r->access = (struct ff_wait_access_list){access, count};
+}
+
 static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *result,
                       struct ff_error *e) {
   const struct ff_list_approvals_args *a = args;
@@ -173,11 +193,11 @@ static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *r
   struct listing l = {.tx = tx, .answered = text_equal_c(a->state, "answered")};
   (void)e;
   l.limit = !a->limit ? PAGE_DEFAULT : a->limit < PAGE_MAX ? a->limit : PAGE_MAX;
-  l.items = ARENA_ARRAY(tx_arena(tx), struct ff_approval, 2 * l.limit);
+  l.items = ARENA_ARRAY(tx_arena(tx), struct item, 2 * l.limit);
   tx_note(a->execution_id.ptr ? add_answers_of_run(&l, prep) : add_steps(&l), &l.worst);
   if (!a->execution_id.ptr) tx_note(add_waitpoints(&l), &l.worst);
   qsort(l.items, l.count, sizeof *l.items, compare);
-  r->approvals = (struct ff_approvals){l.items, l.count < l.limit ? l.count : l.limit};
+  split_items(&l, r);
   r->more = l.more || l.count > l.limit;
   return l.worst;
 }

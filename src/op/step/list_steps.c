@@ -2,6 +2,7 @@
  * read_step and list_steps: what is kept of the steps of an execution.
  */
 #include "op/query/read.h"
+#include "op/step/approvers.h"
 #include "op/step/running.h"
 
 enum { PAGE_DEFAULT = 100, PAGE_MAX = 1000, PAGE_BYTES = 1 << 20 };
@@ -101,7 +102,8 @@ static enum ff_rc list_run(struct tx *tx, const void *args, const void *prep, vo
   struct step from = step_key_of(x, after ? a->after_name : TEXT_LIT(""), a->after_key);
   struct ff_step *items = ARENA_ARRAY(tx_arena(tx), struct ff_step, limit);
   struct ff_step_detail *details = ARENA_ARRAY(tx_arena(tx), struct ff_step_detail, limit);
-  bool has_details = false;
+  struct ff_wait_access *access = ARENA_ARRAY(tx_arena(tx), struct ff_wait_access, limit);
+  bool has_details = false, has_access = false;
   TRY(tx_scan_open(tx, INDEX_step_by_execution, &from, after, limit + 1, &scan));
   for (;;) {
     const void *record = NULL;
@@ -109,19 +111,22 @@ static enum ff_rc list_run(struct tx *tx, const void *args, const void *prep, vo
     const struct step *s = record;
     if (!s || s->generation != x->generation) break;
     bool omits = a->omit.len && !s->question.len;
-    bytes += (omits ? 0 : s->result.len) + s->details.len;
+    bytes += (omits ? 0 : s->result.len) + s->details.len + s->approvers.len;
     r->more = count == limit || (count && bytes > PAGE_BYTES);
     if (r->more) break;
     details[count] =
         (struct ff_step_detail){(uint8_t)step_shown_state(tx, x, s), s->details, s->comment};
     has_details |= s->details.len || s->comment.len || s->throttled_at || s->started_epoch ||
                    (s->state == FF_step_state_trying && !s->tries);
+    access[count] = step_view_access(tx_arena(tx), s);
+    has_access |= s->actor.len || s->approvers.len;
     view(x, s, &items[count]);
     if (omits) items[count].result = (struct ff_bytes){NULL, 0};
     count++;
   }
   r->steps = (struct ff_steps){items, count};
   if (has_details) r->details = (struct ff_step_details){details, count};
+  if (has_access) r->access = (struct ff_wait_access_list){access, count};
   return FF_OK;
 }
 

@@ -1,6 +1,7 @@
 /*
  * list_waits: the steps that wait for somebody. find_executions: what was submitted under a key.
  */
+#include "op/access/access.h"
 #include "op/execution/submission.h"
 #include "op/query/read.h"
 #include "op/query/run_filter.h"
@@ -28,7 +29,7 @@ static enum ff_rc find_steps(struct tx *tx, const struct ff_list_waits_args *a,
   TRY(tx_scan_open(tx, INDEX_step_asked, &(struct step){0}, false, limit + 1, &scan));
   for (;;) {
     const void *record = NULL;
-    TRY(tx_scan_next(&scan, &record));
+    TRY(access_scan_next(&scan, &record));
     const struct step *s = record;
     if (!s) return FF_OK;
     if (a->questions && !text_nonempty(s->question)) continue;
@@ -56,7 +57,7 @@ static enum ff_rc waits_run(struct tx *tx, const void *args, const void *prep, v
   TRY(worst);
   for (uint32_t i = 0; i < count; i++) {
     const struct execution *x = of[i];
-    bool waits = x && x->lifecycle_phase != FF_lifecycle_phase_terminal &&
+    bool waits = access_sees_run(tx, x) && x->lifecycle_phase != FF_lifecycle_phase_terminal &&
                  found[i]->generation == x->generation;
     if (!waits) continue;
     struct ff_wait *w = &items[shown++];
@@ -98,7 +99,8 @@ static enum ff_rc find_prepare(const struct op_config *config, const void *args,
 /* One that was purged is found no more, though its key may stand. */
 static void add_found(struct finding *f, const struct execution *x) {
   struct ff_str kind = f->a->execution_kind;
-  if (x && (!text_nonempty(kind) || text_equal(kind, x->execution_kind))) f->found[f->count++] = x;
+  if (!access_sees_run(f->tx, x)) return;
+  if (!text_nonempty(kind) || text_equal(kind, x->execution_kind)) f->found[f->count++] = x;
 }
 
 static enum ff_rc find_by_kind(struct finding *f) {
@@ -140,6 +142,7 @@ static enum ff_rc find_by_lane(struct finding *f) {
   for (uint32_t p = 0; p < partitions; p++) {
     if (!entries[p]) continue;
     struct execution at = {.partition = (uint16_t)p, .id = entries[p]->execution_id};
+    if (entries[p]->run_partition >= 0) at.partition = (uint16_t)entries[p]->run_partition;
     tx_note(tx_get_execution(f->tx, &at, &of[p]), &worst);
   }
   TRY(worst);

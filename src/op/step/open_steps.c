@@ -8,6 +8,7 @@
 #include "op/step/open_steps.h"
 
 #include "op/message/requests.h"
+#include "op/step/approvers.h"
 
 enum { TIMERS_EXPECTED = 4 };
 
@@ -254,6 +255,7 @@ enum ff_rc step_find_open_wait(struct tx *tx, const struct execution *x, struct 
 enum ff_rc step_take_buffered(struct tx *tx, struct execution *x, struct step *s) {
   const struct mail *m = NULL;
   if (s->takes_request) return request_take_unread(tx, x, s);
+  if (step_has_approvers(s)) return FF_OK;
   TRY(step_find_mail(tx, x, s->signal, &m));
   if (!m) return FF_OK;
   x->mail_count--;

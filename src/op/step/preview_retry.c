@@ -1,6 +1,7 @@
 /*
  * preview_retry: applies retry_plan_make to a run, and to each child that the run would start again.
  */
+#include "op/access/access.h"
 #include "op/flow/cancel.h"
 #include "op/query/read.h"
 #include "op/run/after_failure.h"
@@ -60,7 +61,7 @@ static enum ff_rc add_child(struct preview *p, const struct visit *parent, const
     add_kept(p, s);
     return FF_OK;
   }
-  bool fits = p->count < RUNS_MAX && parent->depth < DEPTH_MAX;
+  bool fits = p->count < RUNS_MAX && parent->depth < DEPTH_MAX && access_sees_run(p->tx, child);
   if (restarts || !fits) add_repeated(p, s);
   if (child && fits)
     p->visits[p->count++] = (struct visit){child, parent->depth + 1, {.fresh = restarts}};

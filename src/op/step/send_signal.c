@@ -4,6 +4,9 @@
  * It needs no waitpoint and no token: who may send is a matter of the caller's rights. A signal that nobody waits for
  * is kept until a step asks, in the order in which they came.
  */
+#include "op/access/access.h"
+#include "op/audit/audit.h"
+#include "op/step/approvers.h"
 #include "op/step/open_steps.h"
 #include "op/value_types.h"
 
@@ -46,14 +49,24 @@ void step_buffer_signal(struct tx *tx, struct execution *x, const struct mail *m
   kept->payload = m->payload;
   kept->encoding = m->encoding;
   kept->sender = m->sender;
+  kept->actor = m->actor;
   kept->comment = m->comment;
   kept->sent_at = m->sent_at;
   kept->starts_run = m->starts_run;
   x->mail_count++;
 }
 
+/* A submission is not audited, but its signal is if it answers a question. */
+static enum ff_rc audit_answer(struct tx *tx, struct exec_id run, struct ff_str signal) {
+  struct audit_action answer = {.op = OP_send_signal, .subject_field = "execution_id", .run = run};
+  audit_add_detail(&answer, "name", signal);
+  return audit_record(tx, &answer, NULL);
+}
+
 enum ff_rc signal_send(struct tx *tx, struct exec_id id, const struct ff_send_signal_args *a,
-                       bool starts_run, struct ff_send_signal_result *r, struct ff_error *e) {
+                       struct signal_origin origin, struct ff_send_signal_result *r,
+                       struct ff_error *e) {
+  bool starts_run = origin.starts_run;
   const struct execution *read = NULL;
   const struct sent_key *before = NULL;
   const struct step *awaited = NULL;
@@ -65,6 +78,8 @@ enum ff_rc signal_send(struct tx *tx, struct exec_id id, const struct ff_send_si
     return error_set(e, FF_CODE_target_not_signalable, "the run has already finished");
   TRY(steps_fire_due_timers(tx, &read));
   TRY(step_find_listener(tx, read, a->name, &awaited));
+  if (awaited && origin.moved && step_has_approvers(awaited)) awaited = NULL;
+  if (awaited) TRY(approvers_authorize(tx, awaited, e));
   bool waits = awaited != NULL;
   /* Any other signal may be meant for a plain wait that the run has yet to reach. */
   if (a->answer && !waits) TRY(step_reject_late_answer(tx, read, a->name, e));
@@ -81,6 +96,7 @@ enum ff_rc signal_send(struct tx *tx, struct exec_id id, const struct ff_send_si
                       .payload = a->payload,
                       .encoding = a->payload_encoding,
                       .sender = a->sender,
+                      .actor = origin.moved ? origin.moved->actor : tx_actor(tx),
                       .comment = a->comment,
                       .starts_run = starts_run,
                       .sent_at = tx_now(tx)};
@@ -91,6 +107,7 @@ enum ff_rc signal_send(struct tx *tx, struct exec_id id, const struct ff_send_si
   if (waits) {
     execution_wake_for_step(tx, x);
     TRY(step_take(tx, x, tx_edit_step(tx, awaited), &mail));
+    if (starts_run && !origin.moved && awaited->question.len) TRY(audit_answer(tx, id, a->name));
   } else {
     step_buffer_signal(tx, x, &mail);
     if (!x->awaits_open_steps) step_wake_any(tx, x);
@@ -101,7 +118,7 @@ enum ff_rc signal_send(struct tx *tx, struct exec_id id, const struct ff_send_si
 
 static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *result,
                       struct ff_error *e) {
-  return signal_send(tx, *(const struct exec_id *)prep, args, false, result, e);
+  return signal_send(tx, *(const struct exec_id *)prep, args, (struct signal_origin){0}, result, e);
 }
 
 /* Most runs are in their first generation, so their open waits can be loaded together with the run. */

@@ -89,9 +89,14 @@ enum ff_rc step_drop_mail(struct tx *, struct execution *, struct ff_str name) M
 void step_forget_wait(struct tx *, struct execution *, const struct step *);
 /* Something has happened that may end another wait than the one the execution was given back in. */
 void step_wake_any(struct tx *, struct execution *);
-/* send_signal behind its argument checks. starts_run: it is the signal of a submit (op/run/signal_start.c). */
+struct signal_origin {
+  bool starts_run;          /* it is the signal of a submit (op/run/signal_start.c) */
+  const struct mail *moved; /* its record in an earlier run; NULL = the caller is sending it now */
+};
+/* send_signal behind its argument checks. */
 enum ff_rc signal_send(struct tx *, struct exec_id, const struct ff_send_signal_args *,
-                       bool starts_run, struct ff_send_signal_result *, struct ff_error *) MUST_USE;
+                       struct signal_origin, struct ff_send_signal_result *,
+                       struct ff_error *) MUST_USE;
 /* A signal that came: the step has it. */
 enum ff_rc step_take(struct tx *, struct execution *, struct step *, const struct mail *) MUST_USE;
 

@@ -3,6 +3,7 @@
  */
 #include "op/step/step_log.h"
 
+#include "op/encrypted.h"
 #include "op/query/read.h"
 #include "op/run/cause.h"
 #include "op/step/open_steps.h"
@@ -42,7 +43,9 @@ void step_log_input(struct tx *tx, struct execution *x, const struct step *s,
 }
 
 static struct step_log *append_outcome(struct tx *tx, struct execution *x, const struct step *s) {
-  struct ff_str message = text_cut(s->reason, MESSAGE_MAX_BYTES);
+  /* A part of an encrypted message could not be decrypted. */
+  struct ff_str message =
+      value_is_encrypted(s->reason) ? s->reason : text_cut(s->reason, MESSAGE_MAX_BYTES);
   struct step_log *entry = append(tx, x, s, message.len + s->result.len);
   if (!entry) return NULL;
   entry->attempt = s->tries ? s->tries - 1 : 0;

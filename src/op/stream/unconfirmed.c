@@ -3,6 +3,7 @@
  */
 #include "op/stream/unconfirmed.h"
 
+#include "op/encrypted.h"
 #include "op/vec.h"
 
 /* These bound the work of one transaction. */
@@ -83,7 +84,8 @@ enum ff_rc unconfirmed_compare(struct tx *tx, struct execution *x, struct stream
   TRY(find_events(tx, x, s, end - at, &event));
   if (!event) x->emits_unconfirmed = 0;
   for (; event && at < end; at++, event++) {
-    if (at >= position && !text_equal(event->value, values.items[at - position])) {
+    if (at >= position &&
+        !values_are_equal(tx_arena(tx), event->value, values.items[at - position])) {
       *differing_id = event->id;
       break;
     }

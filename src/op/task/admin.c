@@ -1,6 +1,7 @@
 /*
  * list_tasks and set_task_state.
  */
+#include "op/access/access.h"
 #include "op/claim/candidates.h"
 #include "op/task/definition.h"
 #include "op/task/hold.h"
@@ -62,13 +63,13 @@ static enum ff_rc find_page(struct tx *tx, const struct ff_list_tasks_args *a, u
   struct tx_scan scan;
   if (a->name.len) {
     TRY(task_find(tx, a->name, &page[0]));
-    *count = page[0] != NULL;
+    *count = access_sees_task(tx, page[0]);
     return FF_OK;
   }
   TRY(tx_scan_open(tx, INDEX_walk_registered_task, &from, a->cursor.len > 0, limit + 1, &scan));
   while (*count <= limit) {
     const void *record = NULL;
-    TRY(tx_scan_next(&scan, &record));
+    TRY(access_scan_next(&scan, &record));
     if (!record) break;
     page[(*count)++] = record;
   }
@@ -118,7 +119,7 @@ static enum ff_rc set_run(struct tx *tx, const void *args, const void *prep, voi
   bool pauses = text_equal_c(a->state, "paused");
   (void)prep;
   TRY(task_find(tx, a->name, &task));
-  if (!task)
+  if (!access_sees_task(tx, task))
     return error_field(e, FF_CODE_task_not_found, "name", "no worker has registered this task");
   r->outcome = pauses == (task->paused_at != 0) ? FF_outcome_already_set : FF_outcome_set;
   if (r->outcome != FF_outcome_set) return FF_OK;

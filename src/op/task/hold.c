@@ -41,6 +41,25 @@ bool hold_has_taker(const struct roster *roster, const struct registered_task *t
   return false;
 }
 
+/* The first line of rejected_by is a tab and the key's ID, which matches no definition. */
+struct ff_str hold_missing_key(const struct execution *x) {
+  struct ff_str rest = x->rejected_by, line;
+  bool names_key = lines_next(&rest, &line) && line.len && line.ptr[0] == '\t';
+  return names_key ? text_of(line.ptr + 1, line.len - 1) : TEXT_LIT("");
+}
+
+enum ff_rc hold_for_key(struct tx *tx, struct execution *x, struct ff_str key_id, bool *marked) {
+  struct ff_str own, earlier_key, definitions = x->rejected_by;
+  TRY(roster_definition_of(tx, x->worker_instance_id, x->execution_kind, &own));
+  *marked = own.len > 0;
+  if (!*marked) return FF_OK;
+  if (hold_missing_key(x).len) lines_next(&definitions, &earlier_key);
+  definitions = lines_prepend(tx_arena(tx), definitions, own);
+  x->rejected_by = arena_printf(tx_arena(tx), "\t" TEXT_FMT "\n" TEXT_FMT, TEXT_ARG(key_id),
+                                TEXT_ARG(definitions));
+  return FF_OK;
+}
+
 /* ---- parking ---- */
 
 static enum ff_rc edit_backlog(struct tx *tx, struct ff_str name, struct task_backlog **out) {

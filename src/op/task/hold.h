@@ -26,6 +26,13 @@ bool hold_accepts(const struct registered_task *, const struct execution *,
 bool hold_has_taker(const struct roster *, const struct registered_task *,
                     const struct execution *);
 
+/* The worker that holds the run lacks an encryption key. Key IDs are part of a definition's hash, so this marks the
+ * run for other definitions. *marked is false if the worker has registered none. The caller releases the run. */
+enum ff_rc hold_for_key(struct tx *, struct execution *leased, struct ff_str key_id,
+                        bool *marked) MUST_USE;
+/* Empty unless a missing key was the reason for the latest rejection. */
+struct ff_str hold_missing_key(const struct execution *);
+
 enum ff_rc hold_park(struct tx *, const struct execution *read) MUST_USE;
 /* Has the parked runs of the task looked at again. */
 enum ff_rc hold_recheck(struct tx *, struct ff_str task) MUST_USE;

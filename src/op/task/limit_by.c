@@ -5,10 +5,14 @@
 
 #include "base/json/json_scan.h"
 #include "op/digest.h"
+#include "op/encrypted.h"
 #include "op/limit/place.h"
 #include "op/task/lines.h"
 
 enum { POINTER_MAX_BYTES = 256, HASH_DIGITS = 32 };
+
+/* Shared by the accepted runs whose key is hidden in an encrypted input. Workers warn about it. */
+#define UNKNOWN_KEY "$encrypted"
 
 /* ---- definitions ---- */
 
@@ -85,11 +89,41 @@ static struct ff_str find_item(struct arena *arena, struct ff_str container, str
 
 /* ---- runs ---- */
 
+static struct ff_str find_plain_key(struct arena *arena, struct ff_str pointer,
+                                    struct ff_str value) {
+  while (value.len && pointer.len) value = find_item(arena, value, next_token(arena, &pointer));
+  if (!value.len) return TEXT_LIT("null");
+  return value.ptr[0] == '"' ? unquote(arena, value) : value;
+}
+
+/* A submitter that doesn't know the task's definition has to name the limit itself. */
+static enum ff_rc find_encrypted_key(struct arena *arena, struct ff_pair entry, struct ff_str input,
+                                     struct ff_strs named, bool strict, struct ff_str *key,
+                                     struct ff_error *e) {
+  *key = encrypted_limit_key(arena, input, entry.value);
+  for (size_t i = 0; i < named.count && !key->len; i++) {
+    struct ff_str name = named.items[i];
+    if (name.len > entry.key.len && text_equal(limit_base(name), entry.key))
+      *key = text_of(name.ptr + entry.key.len + 1, name.len - entry.key.len - 1);
+  }
+  if (key->len) return FF_OK;
+  *key = TEXT_LIT(UNKNOWN_KEY);
+  if (!strict) return FF_OK;
+  return error_field(e, FF_CODE_invalid_input, "extra_limits",
+                     "the task's limit_by cannot read \"" TEXT_FMT
+                     "\" in an encrypted input; add \"" TEXT_FMT ":KEY\" to the run's extra limits",
+                     TEXT_ARG(entry.value), TEXT_ARG(entry.key));
+}
+
+enum ff_rc limit_by_check_encrypted(struct arena *arena, struct ff_str limit_by,
+                                    struct ff_str input, struct ff_str place, struct ff_error *e) {
+  struct ff_strs named = place_limits(place, arena);
+  for (struct ff_str line, key; lines_next(&limit_by, &line);)
+    TRY(find_encrypted_key(arena, line_pair(line), input, named, true, &key, e));
+  return FF_OK;
+}
+
 static struct ff_str derive_limit(struct arena *arena, struct ff_pair entry, struct ff_str value) {
-  for (struct ff_str pointer = entry.value; value.len && pointer.len;)
-    value = find_item(arena, value, next_token(arena, &pointer));
-  if (!value.len) value = TEXT_LIT("null");
-  if (value.ptr[0] == '"') value = unquote(arena, value);
   if (value.len && value.len <= LIMIT_KEY_MAX && !memchr(value.ptr, '\0', value.len)) {
     struct ff_str name =
         arena_printf(arena, TEXT_FMT ":" TEXT_FMT, TEXT_ARG(entry.key), TEXT_ARG(value));
@@ -110,9 +144,16 @@ enum ff_rc limit_by_apply(struct tx *tx, struct execution *x, struct ff_str limi
   TRY(view_payload(tx, x, &payload));
   if (!json_scan_all(text_of(payload.ptr, payload.len), &input, NULL)) input = TEXT_LIT("null");
   struct ff_strs named = place_limits(x->place, arena);
+  /* A submitter with an older definition cannot know of the limit, and a deploy must not fail its runs.
+   * A TypeScript contract is not such a definition, because it never has limit_by. */
+  bool rejects_unknown = strict && (!x->definition.len || text_equal_c(x->definition, "contract"));
   struct ff_str named_lines = lines_join(arena, named);
   for (struct ff_str line; count < LIMITS_MAX && lines_next(&limit_by, &line); count++) {
-    all[count] = derive_limit(arena, line_pair(line), input);
+    struct ff_pair entry = line_pair(line);
+    struct ff_str key;
+    if (!value_is_encrypted(input)) key = find_plain_key(arena, entry.value, input);
+    else TRY(find_encrypted_key(arena, entry, input, named, rejects_unknown, &key, e));
+    all[count] = derive_limit(arena, entry, key);
     if (!lines_contain(named_lines, all[count])) added[added_count++] = all[count];
   }
   if (strict && named.count + added_count > LIMITS_MAX)

@@ -16,6 +16,9 @@ enum ff_rc limit_by_parse(struct ff_pairs, size_t other_limits, struct arena *, 
  * of its other limits. */
 enum ff_rc limit_by_apply(struct tx *, struct execution *, struct ff_str limit_by, bool strict,
                           struct ff_error *) MUST_USE;
+/* Fails if runs with this encrypted input and place would lack the key of a limit. */
+enum ff_rc limit_by_check_encrypted(struct arena *, struct ff_str limit_by, struct ff_str input,
+                                    struct ff_str place, struct ff_error *) MUST_USE;
 enum ff_rc limit_by_remove(struct arena *, struct execution *, struct ff_error *) MUST_USE;
 
 #endif

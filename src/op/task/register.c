@@ -1,6 +1,7 @@
 /*
  * store_tasks: the transaction behind register_tasks. The engine has checked the schedules and computed their times.
  */
+#include "op/access/access.h"
 #include "op/limit/limit.h"
 #include "op/schedule/schedule.h"
 #include "op/task/definition.h"
@@ -233,6 +234,7 @@ static enum ff_rc report_if_orphan(struct registration *r, const struct roster *
   if (roster_count(roster, s->execution_kind, (struct ff_str){0})) return FF_OK;
   TRY(task_find(r->tx, s->execution_kind, &task));
   if (task && task->app.len) return FF_OK;
+  if (!caller_allows_run(tx_caller(r->tx), s->execution_kind, s->lane_id)) return FF_OK;
   if (task && !task->orphaned) tx_edit_registered_task(r->tx, task)->orphaned = 1;
   if (!s->orphaned) tx_edit_schedule(r->tx, s)->orphaned = 1;
   add_warning(r, arena_printf(tx_arena(r->tx),
@@ -274,13 +276,13 @@ static void report_name_clash(struct registration *r, const struct roster *other
   }
 }
 
-static struct ff_neighbors list_neighbors(struct arena *arena, const struct roster *others,
+static struct ff_neighbors list_neighbors(struct tx *tx, const struct roster *others,
                                           struct ff_str machine) {
-  struct ff_neighbor *items = ARENA_ARRAY(arena, struct ff_neighbor, others->count + 1);
+  struct ff_neighbor *items = ARENA_ARRAY(tx_arena(tx), struct ff_neighbor, others->count + 1);
   size_t count = 0;
   for (size_t i = 0; machine.len && i < others->count; i++) {
     const struct worker *w = others->items[i].worker;
-    if (text_equal(w->machine, machine))
+    if (text_equal(w->machine, machine) && access_controls_worker(tx, w))
       items[count++] = (struct ff_neighbor){w->worker_instance_id, w->pid, w->process_start};
   }
   return (struct ff_neighbors){items, count};
@@ -292,7 +294,8 @@ static enum ff_rc offer_features(struct registration *r, struct ff_error *e) {
 #define FEATURE(name) {name, sizeof name - 1}
       FEATURE("expiry"),   FEATURE("step_lifecycle"), FEATURE("after_failure"),
       FEATURE("limit_by"), FEATURE("value_types"),    FEATURE("exposed_values"),
-      FEATURE("requests"), FEATURE("events")
+      FEATURE("requests"), FEATURE("events"),         FEATURE("encryption"),
+      FEATURE("approvers")
 #undef FEATURE
   };
   for (size_t i = 0; i < r->args->tasks.count; i++) {
@@ -330,7 +333,7 @@ static enum ff_rc register_run(struct tx *tx, const void *args, const void *prep
   for (size_t i = 0; a->keep_limits && i < a->limits.count; i++)
     tx_note(create_limit(&r, &r.prep->limits[i], e), &worst);
   TRY(worst);
-  r.result->neighbors = list_neighbors(tx_arena(tx), &d.roster, a->machine);
+  r.result->neighbors = list_neighbors(tx, &d.roster, a->machine);
   for (size_t i = 0; i < a->tasks.count; i++)
     report_name_clash(&r, &d.roster, a->tasks.items[i].name);
   d.after = store_worker(&r, d.before);

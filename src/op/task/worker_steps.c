@@ -1,6 +1,7 @@
 /*
  * The steps of renew_worker and retire_worker (engine/composite/tasks.c).
  */
+#include "op/access/access.h"
 #include "op/execution/execution.h"
 #include "op/task/roster.h"
 
@@ -45,7 +46,7 @@ static enum ff_rc renew_claim(struct tx *tx, struct ff_str worker, struct ff_str
     const struct execution *x = record;
     if (!x) break;
     if (x->ownership_state != FF_ownership_state_leased || lease_is_over(tx, x) ||
-        !text_equal(x->worker_instance_id, worker))
+        !text_equal(x->worker_instance_id, worker) || !access_sees_run(tx, x))
       continue;
     uint64_t ttl_ms = (uint64_t)(x->lease_expires_at - x->lease_last_renewed_at);
     tx_valid_before(tx, lease_over_at(tx, x));
@@ -89,7 +90,8 @@ static enum ff_rc leases_run(struct tx *tx, const void *args, const void *prep, 
     TRY(tx_scan_next(&scan, &record));
     r->last = record;
     if (!record) break;
-    if (text_equal(r->last->worker_instance_id, a->worker_instance_id))
+    if (text_equal(r->last->worker_instance_id, a->worker_instance_id) &&
+        access_sees_run(tx, r->last))
       r->items[r->count++] = record;
   }
   return FF_OK;

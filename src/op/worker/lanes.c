@@ -3,6 +3,7 @@
  *
  * Global records. Nothing here touches an execution: a paused lane keeps its work as it is (LN-10).
  */
+#include "op/access/access.h"
 #include "op/claim/set_keep.h"
 #include "op/op.h"
 #include "op/task/hold.h"
@@ -57,7 +58,7 @@ static enum ff_rc list_run(struct tx *tx, const void *args, const void *prep, vo
   size_t count = 0;
   for (;;) {
     const void *record = NULL;
-    TRY(tx_scan_next(&scan, &record));
+    TRY(access_scan_next(&scan, &record));
     if (!record) break;
     if (count == limit) {
       r->next_cursor = page[count - 1].lane_id;
@@ -92,6 +93,7 @@ static enum ff_rc describe_run(struct tx *tx, const void *args, const void *prep
   const struct lane *lane = NULL;
   (void)prep, (void)e;
   TRY(tx_get_lane(tx, &(struct lane){.lane_id = a->lane_id}, &lane));
+  if (!access_sees_queue(tx, lane)) lane = NULL;
   r->outcome = lane ? FF_outcome_ok : FF_outcome_none;
   if (lane) r->lane = view_lane(lane);
   return FF_OK;

@@ -5,6 +5,7 @@
  * more: `<instance>` within a namespace, `<instance> <namespace>` over all of them (an instance id
  * has no white space).
  */
+#include "op/access/access.h"
 #include "op/execution/execution.h"
 #include "op/task/lines.h"
 #include "op/worker/worker.h"
@@ -105,11 +106,11 @@ static enum ff_rc list_run(struct tx *tx, const void *args, const void *prep, vo
   size_t count = 0;
   for (uint32_t seen = 1;; seen++) {
     const void *record = NULL;
-    TRY(tx_scan_next(&scan, &record));
+    TRY(access_scan_next(&scan, &record));
     if (!record) break;
     if (worker_is_live(record, tx_now(tx))) {
-      details[count] = view_detail(record, tx_arena(tx));
-      page[count++] = view_worker(record, tx_arena(tx));
+      details[count] = view_detail(access_redact_worker(tx, record), tx_arena(tx));
+      page[count++] = view_worker(access_redact_worker(tx, record), tx_arena(tx));
     }
     if (count < p->limit && seen < WORKERS_EXAMINED_MAX) continue;
     r->cursor = cursor_of(record, p->all, tx_arena(tx));

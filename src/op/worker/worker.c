@@ -179,7 +179,8 @@ static enum ff_rc heartbeat_run(struct tx *tx, const void *args, const void *pre
   (void)args, (void)e;
   TRY(tx_get_worker(tx, prep, &read));
   r->outcome = FF_outcome_not_registered;
-  if (!worker_is_live(read, tx_now(tx))) return FF_OK;
+  /* Home decides when a worker has expired. A shard may only have missed some heartbeats. */
+  if (config_is_shard(tx_config(tx)) ? !read : !worker_is_live(read, tx_now(tx))) return FF_OK;
   struct worker *w = tx_edit_worker(tx, read);
   hear_of(tx, w);
   r->outcome = FF_outcome_refreshed;
@@ -248,6 +249,7 @@ static enum ff_rc stale_run(struct tx *tx, const void *args, const void *prep, v
   const struct worker **items = ARENA_ARRAY(tx_arena(tx), const struct worker *, a->limit);
   struct tx_scan scan;
   (void)prep, (void)e;
+  if (config_is_shard(tx_config(tx))) return FF_OK; /* its workers are copies */
   TRY(tx_scan_open(tx, INDEX_worker_expiry, &(struct worker){0}, false, a->limit, &scan));
   while (r->count < a->limit) {
     const void *record = NULL;

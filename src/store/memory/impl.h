@@ -22,6 +22,7 @@
 
 #define MEMORY_KIND_INDEXES_MAX 24
 #define MEMORY_SLOTS_PER_CHUNK 1024u
+#define MEMORY_GENERATION_SHIFT 48 /* in record_head.store_row */
 #define MEMORY_EVENTS_PER_CHUNK 512u
 
 /* One stored record. Its keys live in the items of the trees, so that leaving an index needs no
@@ -33,6 +34,7 @@ struct memory_row {
   enum record_kind kind;
   bool gone;           /* deleted and kept: its key is in `gone`, not in `primaries` */
   bool used;           /* sqlite/recent.c: since it was last looked at for leaving */
+  uint16_t generation; /* tells it from an earlier row with the same key and version; 0 = not tracked */
   uint64_t written;    /* sqlite/recent.c: the redo log's entry that holds it, 0 = read from the tables */
   uint64_t born;       /* sqlite/recent.c: the entry that inserted it, 0 = not known */
   struct packed *data; /* NULL while absent */
@@ -97,6 +99,7 @@ struct memory_data {
   struct btree event_rings;         /* the newest event by the prefix of event_by_execution */
   struct memory_stage *stages;
   uint32_t stage_capacity;
+  uint32_t generations;
   bool keeps_absent; /* rows stay when they are deleted */
   size_t data_bytes; /* of all packed records but events */
 
@@ -206,6 +209,8 @@ enum ff_rc memory_read_log(struct store_session *, struct arena *, struct ff_byt
                            struct ff_bytes *next, bool *dropped, struct ff_error *);
 enum ff_rc memory_restore_log(struct store_session *, const struct event *const *events,
                               uint32_t count, uint64_t end, struct ff_error *);
+enum ff_rc memory_delete_events(struct store_session *session, const uint64_t *ids,
+                                uint32_t count, struct ff_error *e);
 enum ff_rc memory_trim_log(struct store_session *, int64_t before, uint64_t keep, uint32_t limit,
                            uint32_t *removed, struct ff_error *);
 

@@ -1,6 +1,6 @@
 /*
  * The event log of the memory store: events by id in chunks, ids ascending and never given twice.
- * Only a log that was copied from another store has ids without an event.
+ * Erasure and copies from another store leave ids without an event.
  */
 #include "store/log_cursor.h"
 #include "store/memory/impl.h"
@@ -201,6 +201,35 @@ enum ff_rc memory_trim_log(struct store_session *session, int64_t before, uint64
   while (*removed < limit && d->event_next - d->event_first > keep &&
          trim_oldest(d, before))
     ++*removed;
+  pthread_rwlock_unlock(&d->lock);
+  return FF_OK;
+}
+
+static void delete_event(struct memory_data *d, struct memory_event *e) {
+  struct memory_event *previous = e->ring->value;
+  while (previous->next != e) previous = previous->next;
+  previous->next = e->next;
+  if (previous == e) btree_remove(&d->event_rings, e->ring);
+  else if (e->ring->value == e) e->ring->value = previous;
+  for (size_t i = 0; i < RARE_EVENTS; i++) {
+    struct btree *tree = &d->indexes[rare_events[i]];
+    struct memory_key id;
+    memory_key_index(&id, rare_events[i], &(struct event){.event_id = e->event_id}, 1);
+    struct btree_item *item = btree_find(tree, id.ptr, id.len);
+    if (item) btree_remove(tree, item);
+    memory_key_fini(&id);
+  }
+  *place(d, e->event_id) = NULL;
+  memory_event_free(d, e);
+}
+
+enum ff_rc memory_delete_events(struct store_session *session, const uint64_t *ids,
+                                uint32_t count, struct ff_error *e) {
+  struct memory_data *d = ((struct memory_session *)session)->store->data;
+  (void)e;
+  pthread_rwlock_wrlock(&d->lock);
+  for (uint32_t i = 0; i < count; i++)
+    if (event_of(d, ids[i])) delete_event(d, event_of(d, ids[i]));
   pthread_rwlock_unlock(&d->lock);
   return FF_OK;
 }

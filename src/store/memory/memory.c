@@ -8,6 +8,7 @@
 #include "store/memory/impl.h"
 
 #include "base/error.h"
+#include "store/shard_layout.h"
 
 #include <stdlib.h>
 
@@ -252,6 +253,7 @@ static const struct store_vtable memory_vtable = {
     .apply = memory_apply,
     .read_log = memory_read_log,
     .trim_log = memory_trim_log,
+    .delete_events = memory_delete_events,
     .restore_log = memory_restore_log,
     .others = memory_others,
     .room = store_unlimited,
@@ -263,16 +265,26 @@ static const struct store_vtable memory_vtable = {
     .notify = memory_notify,
 };
 
+static enum ff_rc cut_parameters(struct ff_str *name, uint32_t *shards, struct ff_error *e) {
+  const struct ff_str key = TEXT_LIT("?shards=");
+  const char *query = name->len ? memchr(name->ptr, '?', name->len) : NULL;
+  if (!query) return FF_OK;
+  size_t len = name->len - (size_t)(query - name->ptr);
+  name->len -= len;
+  if (len > key.len && memcmp(query, key.ptr, key.len) == 0 &&
+      shard_count_parse(text_of(query + key.len, len - key.len), shards))
+    return FF_OK;
+  return error_field(e, FF_CODE_config, "url",
+                     "a memory: URL takes no parameters except shards (" SHARD_COUNT_RANGE
+                     "), got `%.*s`",
+                     len < 64 ? (int)len : 64, query);
+}
+
 enum ff_rc store_memory_open(struct ff_str name, const struct store_options *options,
                              struct store **out, struct ff_error *e) {
-  const char *question = name.len ? memchr(name.ptr, '?', name.len) : NULL;
+  uint32_t shards = 0;
   *out = NULL;
-  if (question)
-    return error_field(e, FF_CODE_config, "url", "a memory: URL takes no parameters, got `%.*s`",
-                       (int)(name.len - (size_t)(question - name.ptr)) < 64
-                           ? (int)(name.len - (size_t)(question - name.ptr))
-                           : 64,
-                       question);
+  TRY(cut_parameters(&name, &shards, e));
   struct memory_store *m = heap_zalloc(sizeof *m);
   m->store.vtable = &memory_vtable;
   m->store.traits = (struct store_traits){.backend = FF_backend_memory,
@@ -291,7 +303,13 @@ enum ff_rc store_memory_open(struct ff_str name, const struct store_options *opt
   m->store.traits.recalls = m->faults.recalls;
   if (m->faults.writers) m->store.traits.writers = m->faults.writers;
   m->visitor = options->visitor;
+  m->store.traits.wanted_shards = shards;
+  struct arena arena;
+  arena_init(&arena);
+  if (options->shard_count)
+    name = arena_printf(&arena, TEXT_FMT "?%u", TEXT_ARG(name), options->shard_index);
   m->data = data_take(name, m->visitor);
+  arena_fini(&arena);
   *out = &m->store;
   return FF_OK;
 }

@@ -8,7 +8,7 @@
 
 const void *memory_row_read(const struct memory_row *row, struct arena *arena) {
   struct record_head *head = pack_read(row->kind, row->data, arena);
-  head->store_row = row->number;
+  head->store_row = (uint64_t)row->generation << MEMORY_GENERATION_SHIFT | row->number;
   return head;
 }
 

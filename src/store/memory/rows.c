@@ -6,6 +6,7 @@
  * conflict), then carried out; nothing can fail in between. Runs under the exclusive lock.
  */
 #include "store/memory/impl.h"
+#include "record/admission.h"
 
 #include <stdlib.h>
 
@@ -262,8 +263,8 @@ struct memory_row *memory_row_locate(struct memory_data *d, enum record_kind kin
   struct memory_row *row = NULL;
   struct memory_key key;
   memory_key_record(&key, kind, record);
-  if (head->store_row > 0 && head->store_row <= d->slot_count)
-    row = *slot_of(d, (uint32_t)head->store_row);
+  uint32_t number = (uint32_t)head->store_row;
+  if (number > 0 && number <= d->slot_count) row = *slot_of(d, number);
   if (!row || row->kind != kind || !row_has_key(row, &key)) {
     const struct btree_item *item = btree_find(&d->primaries[kind], key.ptr, key.len);
     if (!item) item = find_gone(d, kind, &key);
@@ -275,6 +276,12 @@ struct memory_row *memory_row_locate(struct memory_data *d, enum record_kind kin
 
 /* ---- groups ---- */
 
+/* Nodes and limits are deleted and created again all the time, and their versions then start over. */
+static bool was_replaced(const struct memory_row *row, const struct record_head *loaded) {
+  uint64_t generation = loaded->store_row >> MEMORY_GENERATION_SHIFT;
+  return row->generation && generation && generation != row->generation;
+}
+
 static bool stage_write(struct memory_data *d, const struct record_write *w,
                         struct memory_stage *s) {
   *s = (struct memory_stage){.write = w};
@@ -285,6 +292,7 @@ static bool stage_write(struct memory_data *d, const struct record_write *w,
   } else {
     s->row = memory_row_locate(d, w->record_kind, w->record);
     if (!s->row || s->row->version == 0 || s->row->version != w->base_version) return false;
+    if (was_replaced(s->row, w->record)) return false;
   }
   s->former_version = s->row->version;
   s->row->version = w->kind == RECORD_DELETE ? 0 : ((const struct record_head *)w->record)->version;
@@ -316,6 +324,8 @@ void memory_group_enter(struct memory_data *d, struct memory_stage *stages, uint
   for (uint32_t i = 0; i < count; i++) {
     struct memory_stage *s = &stages[i];
     s->row->stage = i;
+    if (!d->keeps_absent && s->write->kind == RECORD_INSERT && record_is_of_admission(s->row->kind))
+      s->row->generation = (uint16_t)(d->generations++ % UINT16_MAX + 1);
     if (s->data) {
       row_store(d, s->row, s->write->record, s->data);
     } else {

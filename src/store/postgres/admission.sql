@@ -2,6 +2,9 @@
 -- the rules. Each change has the row that the engine loaded (`base`, with version 0 if there was none) and the row that it
 -- wants (`ours`). admission_sql.c replaces the words between at signs. valkey/contention.lua has the same rules.
 
+-- Counts the commits that change the tree (tree_owner.c). Unlike a row, a sequence makes no commit wait for another.
+CREATE SEQUENCE IF NOT EXISTS @schema@.queue_version;
+
 -- Adds the starts that `ours` has beyond `base` to the stored rate windows. Returns NULL if they don't fit.
 -- A window has 148 bytes: its duration, the number of its newest slice, and 33 counts (op/limit/window.c).
 CREATE OR REPLACE FUNCTION @schema@.merge_starts(base bytea, ours bytea, stored bytea, per text) RETURNS bytea
@@ -220,7 +223,9 @@ BEGIN
     ours := jsonb_populate_record(NULL::named_limit, limits -> i -> 1);
     SELECT * INTO stored FROM named_limit WHERE name = ours.name;
     IF NOT FOUND THEN stored.version := 0; stored.running := 0; stored.open := 0; stored.closes := 0; END IF;
-    contended := stored.version <> base.version OR ours.running < 0 OR ours.open < 0;
+    -- The tree's owner counts versions from 1, so a row that it has recreated can have the same version.
+    contended := stored.version <> base.version OR (FOUND AND stored IS DISTINCT FROM base) OR
+                 ours.running < 0 OR ours.open < 0;
     ours.running := greatest(0, stored.running + ours.running - base.running);
     ours.open := greatest(0, stored.open + ours.open - base.open);
 

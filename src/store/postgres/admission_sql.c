@@ -5,8 +5,9 @@
 #include "store/postgres/sql.h"
 
 #define COUNT_FIELD(type, name, flags, words) +1 /* NOLINT(bugprone-macro-parentheses) */
+/* The exception is named_limit.permits, which only sharded stores set. */
 _Static_assert(0 RECORD_named_limit(COUNT_FIELD) RECORD_queue(COUNT_FIELD)
-                       RECORD_lane_share(COUNT_FIELD) == 33,
+                       RECORD_lane_share(COUNT_FIELD) == 34,
                "admission.sql must merge every field of limits, nodes and shares");
 
 /* A word that is not listed here names the alias of a record in subtrees_template. */
@@ -18,6 +19,7 @@ static void append_placeholder(const char *schema, struct ff_str word, struct bu
     buffer_append_i64(out, postgres_lock_key(schema, "queues"));
   else if (text_equal_c(word, "lock_class"))
     buffer_append_i64(out, postgres_lock_key(schema, "merges") & INT32_MAX);
+  else if (text_equal_c(word, "version")) postgres_sequence(schema, "queue_version", out);
   else if (text_equal_c(word, "node")) postgres_columns(out, RECORD_KIND_queue, "(n.node)");
   else if (text_equal_c(word, "own")) postgres_columns(out, RECORD_KIND_named_limit, "own");
   else if (text_equal_c(word, "keys")) postgres_columns(out, RECORD_KIND_named_limit, "keys");
@@ -77,8 +79,25 @@ static const char merge_template[] =
     "SELECT @schema@.merge_admission($1::int4[],$2::int4[],$3::jsonb,$4::jsonb,$5::jsonb,"
     "$6::int8,$7::int8)";
 
+#define UNLESS_TREE_CHANGED \
+  " THEN true ELSE @schema@.raise_conflict('another engine changed the cached limits') END"
+
+static const char *const templates[] = {
+    [POSTGRES_SUBTREES] = subtrees_template,
+    [POSTGRES_RESERVE] = reserve_template,
+    [POSTGRES_TREE_ADVANCE] =
+        "SELECT nextval(@version@) FROM pg_advisory_xact_lock_shared(@tree_lock@)",
+    [POSTGRES_TREE_START] =
+        "SELECT nextval(@version@) FROM pg_try_advisory_xact_lock(@tree_lock@) got WHERE got",
+    [POSTGRES_TREE_ADVANCE_OWNED] =
+        ("SELECT CASE WHEN got AND nextval(@version@)=$1::int8+1" UNLESS_TREE_CHANGED
+         " FROM pg_try_advisory_xact_lock(@tree_lock@) got"),
+    [POSTGRES_TREE_VERIFY] =
+        ("SELECT CASE WHEN pg_sequence_last_value(@version@)=$1::int8" UNLESS_TREE_CHANGED),
+    [POSTGRES_MERGE] = merge_template,
+};
+
 void postgres_admission_sql(const char *schema, enum postgres_fixed_statement which,
                             struct buffer *out) {
-  if (which == POSTGRES_SUBTREES) expand(schema, subtrees_template, out);
-  else expand(schema, which == POSTGRES_RESERVE ? reserve_template : merge_template, out);
+  expand(schema, templates[which], out);
 }

@@ -5,6 +5,7 @@
  * it names fails, and the server skips everything behind it, the COMMIT too: that is a conflict. A
  * connection that broke when COMMIT may have arrived leaves the outcome unknown.
  */
+#include "record/tag_events.h"
 #include "store/postgres/postgres.h"
 
 /* A statement carries at most so many rows, and about so many bytes. */
@@ -189,6 +190,29 @@ static enum postgres_shape_id events_shape(const struct store_group *g) {
   return shape;
 }
 
+/* The events are encoded in c->out[0]. Returns false if none of them can share a row. */
+static bool add_tag_events(struct postgres_session *c, const struct event *const *events,
+                           uint32_t count) {
+  enum { OID_INT2 = 21 };
+  if (c->store->base.traits.raised_format < TAG_EVENTS_FORMAT) return false;
+  const int16_t *plan = tag_events_plan(events, count, &c->scratch);
+  if (!plan) return false;
+  struct buffer *rows = &c->out[0], *array = &c->out[1];
+  buffer_clear(array);
+  postgres_put_array(array, postgres_row_oid(c, RECORD_KIND_event, POSTGRES_ROW), count);
+  memcpy(rows->ptr, array->ptr, array->len);
+  buffer_clear(array);
+  postgres_put_array(array, OID_INT2, count);
+  for (uint32_t i = 0; i < count; i++) {
+    uint16_t earlier = __builtin_bswap16((uint16_t)plan[i]);
+    postgres_put_i32(array, sizeof earlier);
+    buffer_append(array, &earlier, sizeof earlier);
+  }
+  struct postgres_param params[] = {{array->ptr, array->len}, {rows->ptr, rows->len}};
+  (void)postgres_pipe_add(c, POSTGRES_ST_FIXED(POSTGRES_LOG_TAGS), params, ARRAY_LEN(params));
+  return true;
+}
+
 static void add_events(struct postgres_session *c, const struct store_group *g) {
   struct buffer *b = &c->out[0];
   enum postgres_shape_id shape = events_shape(g);
@@ -198,7 +222,8 @@ static void add_events(struct postgres_session *c, const struct store_group *g) 
   for (uint32_t i = 0; i < g->changes.event_count; i++) {
     postgres_put_row(c, b, RECORD_KIND_event, shape, g->changes.events[i], 0);
     if (++rows < ROWS_MAX && b->len < BYTES_MAX && i + 1 < g->changes.event_count) continue;
-    add_rows(c, RECORD_KIND_event, shape, rows, &head);
+    if (shape != POSTGRES_ROW || !add_tag_events(c, g->changes.events + (i + 1 - rows), rows))
+      add_rows(c, RECORD_KIND_event, shape, rows, &head);
     keep_head(b);
     rows = 0;
   }
@@ -304,13 +329,6 @@ static bool is_empty(const struct store_group *g) {
   return !g->changes.write_count && !g->changes.event_count && !g->changes.merge_count;
 }
 
-/* The format was raised during the batch, so the batch has neither locked the admission tree nor prepared a merge. */
-static bool writes_unlocked_tree(const struct postgres_session *c, const struct store_group *g) {
-  for (uint32_t i = 0; c->recalls && !c->queues && i < g->changes.write_count; i++)
-    if (record_is_of_admission(g->changes.writes[i].record_kind)) return true;
-  return false;
-}
-
 static void queue_commit(struct postgres_session *c) {
   c->unreplicated = false;
   (void)postgres_pipe_add(c, POSTGRES_ST_FIXED(POSTGRES_COMMIT), NULL, 0);
@@ -324,6 +342,7 @@ static enum ff_rc prove_alone(struct postgres_session *c, struct store_group *g,
   g->outcome = STORE_APPLIED;
   postgres_pipe_begin(c);
   uint32_t clock = c->guessed ? postgres_prove(c, g) : UINT32_MAX;
+  postgres_tree_add_version(c);
   c->unreplicated = false;
   if (g->acknowledges) {
     (void)postgres_pipe_add(c, POSTGRES_ST_FIXED(POSTGRES_REPLICATED), NULL, 0);
@@ -349,7 +368,7 @@ static enum ff_rc prove_alone(struct postgres_session *c, struct store_group *g,
 
 /* The usual case: one group, whose conflict undoes the whole transaction. */
 static enum ff_rc apply_one(struct postgres_session *c, struct store_group *g, struct ff_error *e) {
-  if (too_late(c, g) || writes_unlocked_tree(c, g)) {
+  if (too_late(c, g)) {
     g->outcome = STORE_CONFLICT;
     return FF_OK;
   }
@@ -358,8 +377,11 @@ static enum ff_rc apply_one(struct postgres_session *c, struct store_group *g, s
   uint32_t clock = c->guessed ? postgres_prove(c, g) : UINT32_MAX;
   struct store_group sorted = *g;
   if (c->guess_count > 1) sorted.changes.writes = postgres_in_order(c, g);
+  struct store_group tree = {.changes = postgres_tree_take_writes(c, &sorted.changes)};
   add_group(c, &sorted);
-  /* After all other writes, so that the holder of the merge's locks never waits for a row. */
+  /* After all other writes, so that the holder of the tree's locks never waits for a row. */
+  postgres_tree_add_version(c);
+  if (tree.changes.write_count) add_group(c, &tree);
   bool merges = g->changes.merge_count > 0;
   uint32_t merge = merges ? postgres_merge_add(c, &g->changes) : 0;
   add_deadline(c, g);
@@ -367,6 +389,7 @@ static enum ff_rc apply_one(struct postgres_session *c, struct store_group *g, s
   g->outcome = STORE_APPLIED;
   bool ok = postgres_pipe_run(c);
   if (ok) take_clock(c, clock);
+  if (ok) postgres_tree_read_version(c);
   g->limit_due = ok && merges && *PQgetvalue(postgres_pipe_result(c, merge), 0, 0);
   bool outrun = postgres_absence_refuted(c) || (merges && !c->pipe.lost);
   TRY(conclude(c, g, 1, ok, e));
@@ -406,6 +429,7 @@ static enum ff_rc apply_many(struct postgres_session *c, struct store_group *gro
     if (rc) return rc;
   }
   postgres_pipe_begin(c);
+  postgres_tree_add_version(c);
   queue_commit(c);
   bool ok = postgres_pipe_run(c);
   return conclude(c, groups, count, ok, e);
@@ -440,15 +464,21 @@ enum ff_rc postgres_apply(struct store_session *session, struct store_group *gro
   INVARIANT(c->writer && (group_count == 1 || !c->recalls));
   enum ff_rc rc = FF_OK;
   arena_reset(&c->scratch);
-  bool takes_turn = c->guess_count > 0, turn = !takes_turn || postgres_turn_take(c);
+  bool takes_turn = c->guess_count > 0;
+  bool turn =
+      postgres_tree_before_apply(c, groups, group_count) && (!takes_turn || postgres_turn_take(c));
+  bool used_cache = c->guessed || c->tree.role == TREE_OWNER;
   if (!turn) groups->outcome = STORE_OUTRUN;
-  else if (group_count == 1 && is_empty(groups) && !c->guessed && !groups->acknowledges)
+  else if (group_count == 1 && is_empty(groups) && !used_cache && !groups->acknowledges)
     groups->outcome = STORE_APPLIED;
   else if (group_count) rc = apply_groups(c, groups, group_count, e);
   if (takes_turn && turn) postgres_turn_end(c);
-  if (c->recalls) postgres_learn_applied(c, groups, !rc && groups->outcome == STORE_APPLIED);
+  if (c->tree.sent && groups->outcome == STORE_CONFLICT) groups->outcome = STORE_OUTRUN;
+  bool applied = c->recalls && !rc && groups->outcome == STORE_APPLIED;
+  if (c->recalls) postgres_learn_applied(c, groups, applied);
   postgres_rollback(c);
   postgres_tree_turn_end(c);
+  postgres_tree_end_batch(c, applied ? &groups->changes : NULL);
   postgres_free_forgotten(c);
   return rc;
 }

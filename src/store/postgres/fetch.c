@@ -125,7 +125,8 @@ static bool needs_transaction(const struct fetch *f) {
 
 static bool asks_for_queues(const struct fetch *f) {
   uint32_t i = 0, k = 0;
-  if (f->c->recalls && store_merges(&f->c->store->base)) return false;
+  if (f->c->recalls && f->c->store->base.traits.raised_format >= ADMISSION_MERGE_FORMAT)
+    return false;
   while (i < f->get_count && !record_is_of_admission(f->gets[i].kind)) i++;
   while (k < f->scan_count && !record_is_of_admission(index_infos[f->scans[k].index].kind)) k++;
   return i < f->get_count || k < f->scan_count;
@@ -303,10 +304,9 @@ static enum progress run_all(struct fetch *f, int64_t *now, struct ff_error *e) 
 }
 
 #define TRIES 3
-enum ff_rc postgres_fetch(struct store_session *session, struct arena *arena,
-                          struct record_get *gets, uint32_t get_count, struct record_scan *scans,
-                          uint32_t scan_count, int64_t *now, struct ff_error *e) {
-  struct postgres_session *c = postgres_session_of(session);
+static enum ff_rc load(struct postgres_session *c, struct arena *arena, struct record_get *gets,
+                       uint32_t get_count, struct record_scan *scans, uint32_t scan_count,
+                       int64_t *now, struct ff_error *e) {
   if (!c->writer && get_count + scan_count == 0 && c->store->clock_ms) {
     *now = postgres_clock(c->store, 0);
     return FF_OK;
@@ -353,4 +353,40 @@ enum ff_rc postgres_fetch(struct store_session *session, struct arena *arena,
     if (handed_out) c->doomed = true;
   }
   return rc;
+}
+
+enum ff_rc postgres_fetch(struct store_session *session, struct arena *arena,
+                          struct record_get *gets, uint32_t get_count, struct record_scan *scans,
+                          uint32_t scan_count, int64_t *now, struct ff_error *e) {
+  struct postgres_session *c = postgres_session_of(session);
+  struct tree_cache *cache = postgres_tree_before_fetch(c, gets, get_count, scans, scan_count);
+  if (!cache) return load(c, arena, gets, get_count, scans, scan_count, now, e);
+  struct record_get *missed_gets = ARENA_ARRAY(arena, struct record_get, get_count + 1);
+  struct record_scan *missed_scans = ARENA_ARRAY(arena, struct record_scan, scan_count + 1);
+  uint32_t *origins = ARENA_ARRAY(arena, uint32_t, get_count + scan_count + 1);
+  uint32_t get_misses = 0, scan_misses = 0;
+  for (uint32_t i = 0; i < get_count; i++) {
+    if (tree_cache_get(cache, &gets[i], arena)) continue;
+    origins[get_misses] = i;
+    missed_gets[get_misses++] = gets[i];
+  }
+  for (uint32_t i = 0; i < scan_count; i++) {
+    if (tree_cache_scan(cache, &scans[i], arena)) continue;
+    origins[get_misses + scan_misses] = i;
+    missed_scans[scan_misses] = scans[i];
+    missed_scans[scan_misses++].limit += tree_cache_read_ahead(cache, &scans[i]);
+  }
+  TRY(load(c, arena, missed_gets, get_misses, missed_scans, scan_misses, now, e));
+  for (uint32_t i = 0; i < get_misses; i++) {
+    tree_cache_add_get(cache, &missed_gets[i]);
+    gets[origins[i]] = missed_gets[i];
+  }
+  for (uint32_t i = 0; i < scan_misses; i++) {
+    struct record_scan *loaded = &missed_scans[i], *asked = &scans[origins[get_misses + i]];
+    tree_cache_add_scan(cache, loaded);
+    loaded->limit = asked->limit;
+    if (loaded->count > asked->limit) loaded->count = asked->limit, loaded->complete = false;
+    *asked = *loaded;
+  }
+  return FF_OK;
 }

@@ -14,12 +14,28 @@ static const char list_indexes[] =
     "p.index_relid=c.oid AND p.datname=current_database()) FROM pg_index x JOIN pg_class c ON "
     "c.oid=x.indexrelid JOIN pg_namespace n ON n.oid=c.relnamespace WHERE n.nspname=$1";
 
-void postgres_index_ddl(const char *schema, enum index_id index, bool concurrently,
-                        struct buffer *out) {
-  const struct index_info *info = &index_infos[index];
-  if (!index_is_kept(index)) return;
+static const char *const tag_indexes[] = {"event_earlier_tag_1", "event_earlier_tag_2",
+                                          "event_earlier_tag_3"};
+_Static_assert(ARRAY_LEN(tag_indexes) == TAG_EVENTS_EARLIER_MAX, "each distance has an index");
+
+static const char *name_of(unsigned index) {
+  return index < INDEX_COUNT ? index_infos[index].name : tag_indexes[index - INDEX_COUNT];
+}
+
+static bool is_kept(unsigned index) { return index >= INDEX_COUNT || index_is_kept(index); }
+
+void postgres_index_ddl(const char *schema, unsigned index, bool concurrently, struct buffer *out) {
+  if (!is_kept(index)) return;
   buffer_printf(out, "CREATE INDEX %s \"%s\" ON ", concurrently ? "CONCURRENTLY" : "IF NOT EXISTS",
-                info->name);
+                name_of(index));
+  if (index >= INDEX_COUNT) {
+    unsigned distance = index - INDEX_COUNT + 1;
+    postgres_table(out, schema, "event", "");
+    buffer_printf(out, "((event_id-%u)) WHERE " POSTGRES_EARLIER_TAGS ">=%u;\n", distance,
+                  distance);
+    return;
+  }
+  const struct index_info *info = &index_infos[index];
   postgres_table(out, schema, record_infos[info->kind].name,
                  postgres_index_is_aside(index) ? "_fixed" : "");
   buffer_append_char(out, '(');
@@ -36,9 +52,9 @@ void postgres_index_ddl(const char *schema, enum index_id index, bool concurrent
   buffer_append_c(out, ";\n");
 }
 
-static enum index_state state_of(const PGresult *indexes, enum index_id index) {
+static enum index_state state_of(const PGresult *indexes, unsigned index) {
   for (int row = 0; row < PQntuples(indexes); row++) {
-    if (strcmp(PQgetvalue(indexes, row, 0), index_infos[index].name) != 0) continue;
+    if (strcmp(PQgetvalue(indexes, row, 0), name_of(index)) != 0) continue;
     if (PQgetvalue(indexes, row, 1)[0] == 't') return VALID;
     return PQgetvalue(indexes, row, 2)[0] == 't' ? BUILDING : ABANDONED;
   }
@@ -46,7 +62,7 @@ static enum index_state state_of(const PGresult *indexes, enum index_id index) {
 }
 
 /* Uses a connection of its own, because it disables the timeouts. */
-static enum ff_rc build_index(struct postgres_store *s, enum index_id index, enum index_state state,
+static enum ff_rc build_index(struct postgres_store *s, unsigned index, enum index_state state,
                               struct ff_error *e) {
   struct buffer sql;
   PGconn *conn;
@@ -54,14 +70,14 @@ static enum ff_rc build_index(struct postgres_store *s, enum index_id index, enu
   if (state == BUILDING)
     return error_set(e, FF_CODE_store_busy,
                      "%s: another session is building the index %s; retry when it has finished",
-                     s->target.shown, index_infos[index].name);
+                     s->target.shown, name_of(index));
   TRY(postgres_connect(s, &conn, e));
   buffer_init(&sql);
   if (!postgres_link(conn)->pooled)
     rc = postgres_run(s, conn, "SET statement_timeout=0;SET lock_timeout=0", DOING, NULL, e);
   if (!rc && state == ABANDONED) {
     buffer_append_c(&sql, "DROP INDEX CONCURRENTLY ");
-    postgres_table(&sql, s->target.schema, index_infos[index].name, "");
+    postgres_table(&sql, s->target.schema, name_of(index), "");
     rc = postgres_run(s, conn, sql.ptr, DOING, NULL, e);
     buffer_clear(&sql);
   }
@@ -78,9 +94,9 @@ enum ff_rc postgres_build_indexes(struct postgres_store *s, PGconn *conn, bool *
   PGresult *indexes;
   enum ff_rc rc = FF_OK;
   TRY(postgres_query(s, conn, list_indexes, params, "list the indexes", &indexes, e));
-  for (enum index_id index = 0; index < INDEX_COUNT && !rc; index++) {
+  for (unsigned index = 0; index < POSTGRES_INDEXES && !rc; index++) {
     enum index_state state = state_of(indexes, index);
-    if (!index_is_kept(index) || state == VALID) continue;
+    if (!is_kept(index) || state == VALID) continue;
     rc = build_index(s, index, state, e);
     *applied |= !rc;
   }

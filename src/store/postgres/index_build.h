@@ -6,17 +6,24 @@
 #ifndef STORE_POSTGRES_INDEX_BUILD_H
 #define STORE_POSTGRES_INDEX_BUILD_H
 
+#include "record/tag_events.h"
 #include "store/postgres/connection.h"
 
 /* Equal entries are only dead versions of one row, so deduplicating them would be wasted work. */
 #define INDEX_STORAGE " WITH (deduplicate_items=off)"
+
+/* The indexes of enum index_id are followed by those that the view of events needs (tag_events.c). */
+enum { POSTGRES_INDEXES = INDEX_COUNT + TAG_EVENTS_EARLIER_MAX };
+static inline enum record_kind postgres_index_kind(unsigned index) {
+  return index < INDEX_COUNT ? index_infos[index].kind : RECORD_KIND_event;
+}
 
 /* Call it outside a transaction. Sets *applied if it builds an index. */
 enum ff_rc postgres_build_indexes(struct postgres_store *s, PGconn *conn, bool *applied,
                                   struct ff_error *e) MUST_USE;
 
 /* Appends the statement that creates an index. */
-void postgres_index_ddl(const char *schema, enum index_id index, bool concurrently,
+void postgres_index_ddl(const char *schema, unsigned index, bool concurrently,
                         struct buffer *out);
 
 #endif

@@ -5,7 +5,7 @@
  * its horizon only (horizon.c). Rolled-back transactions leave gaps. What was lost to a reader is
  * told by the highest id ever trimmed.
  */
-#include "store/log_cursor.h"
+#include "store/event_rows.h"
 #include "store/postgres/postgres.h"
 
 #include <unistd.h>
@@ -32,18 +32,17 @@ static enum ff_rc take(struct log_read *r, const PGresult *rows, uint64_t horizo
   uint64_t trimmed = (uint64_t)postgres_get_i64(PQgetvalue(rows, 0, 0));
   r->dropped = !r->from_start && r->after < trimmed;
   if (r->from_start && r->after < trimmed) r->after = trimmed;
-  r->events = ARENA_ARRAY(r->arena, const struct event *, PQntuples(rows));
-  for (int i = 0; i < PQntuples(rows) && !PQgetisnull(rows, i, 1); i++) {
+  event_rows_begin_page(r, (size_t)PQntuples(rows));
+  for (int i = 0; i < PQntuples(rows) && !PQgetisnull(rows, i, 1) && r->count < r->limit; i++) {
     const void *record;
+    enum ff_rc rc = postgres_row_load(rows, i, 1, RECORD_KIND_event, false, r->arena, &record, e);
+    if (!rc) rc = event_row_add_to_page(record, horizon, r, e);
     if ((uint64_t)postgres_get_i64(PQgetvalue(rows, i, 1)) > horizon) {
-      r->held = !i;
+      r->held = !r->count;
       break;
     }
-    enum ff_rc rc = postgres_row_load(rows, i, 1, RECORD_KIND_event, false, r->arena, &record, e);
     if (rc) return rc;
-    r->events[r->count++] = record;
   }
-  if (r->count) r->after = r->events[r->count - 1]->event_id;
   return FF_OK;
 }
 
@@ -194,5 +193,27 @@ enum ff_rc postgres_restore_log(struct store_session *session, const struct even
   c->in_transaction = !ok && !lost;
   if (lost) postgres_session_drop(c);
   postgres_rollback(c);
+  return rc;
+}
+
+enum ff_rc postgres_delete_events(struct store_session *session, const uint64_t *ids,
+                                  uint32_t count, struct ff_error *e) {
+  struct postgres_session *c = postgres_session_of(session);
+  struct buffer *array = &c->out[0];
+  INVARIANT(c->writer && !c->in_transaction);
+  TRY(postgres_session_ready(c, e));
+  buffer_clear(array);
+  postgres_put_array(array, 20 /* int8 */, count);
+  for (uint32_t i = 0; i < count; i++) {
+    postgres_put_i32(array, 8);
+    postgres_put_i64(array, (int64_t)ids[i]);
+  }
+  struct postgres_param param = {array->ptr, array->len};
+  postgres_pipe_begin(c);
+  (void)postgres_pipe_add(c, POSTGRES_ST_FIXED(POSTGRES_LOG_DELETE), &param, 1);
+  enum ff_rc rc = postgres_pipe_run(c) ? FF_OK : failure(c, "delete events", e);
+  bool lost = c->pipe.lost;
+  postgres_pipe_clear(c);
+  if (lost) postgres_session_drop(c);
   return rc;
 }

@@ -56,13 +56,17 @@ static void append_quoted(struct buffer *out, const struct buffer *name) {
   buffer_append_char(out, '\'');
 }
 
-void postgres_event_sequence(const char *schema, struct buffer *out) {
+void postgres_sequence(const char *schema, const char *sequence, struct buffer *out) {
   struct buffer name;
   buffer_init(&name);
-  postgres_table(&name, schema, "event", "_id");
+  postgres_table(&name, schema, sequence, "");
   append_quoted(out, &name);
   buffer_append_c(out, "::regclass");
   buffer_fini(&name);
+}
+
+void postgres_event_sequence(const char *schema, struct buffer *out) {
+  postgres_sequence(schema, "event_id", out);
 }
 
 int64_t postgres_lock_key(const char *schema, const char *what) {
@@ -75,5 +79,6 @@ void postgres_columns(struct buffer *out, enum record_kind kind, const char *ali
   if (!l->log) buffer_printf(out, "%s.\"version\",", alias);
   for (unsigned i = 0; i < l->hot_count; i++)
     buffer_printf(out, "%s%s.\"%s\"", i ? "," : "", alias, l->hot[i]->name);
+  if (l->log) buffer_printf(out, ",%s." POSTGRES_EARLIER_TAGS, alias);
   if (record_infos[kind].has_cold) buffer_printf(out, ",%s.\"cold\"", alias);
 }

@@ -17,6 +17,7 @@ static void session_close(struct store_session *session) {
   if (!c) return;
   if (c->writer) postgres_presence_close(c->store, c->conn);
   postgres_session_drop(c); /* the server ends what was open */
+  postgres_tree_end_batch(c, NULL);
   postgres_writes_no_more(c);
   for (size_t i = 0; i < ARRAY_LEN(c->out); i++) buffer_fini(&c->out[i]);
   buffer_fini(&c->guesses);
@@ -78,6 +79,7 @@ static void close_store(struct store *store) {
   postgres_vacuum_fini(&s->vacuum);
   hints_free(s->hints);
   recall_free(s->recall);
+  tree_cache_fini(&s->tree.cache);
   PQfinish(s->spare);
   postgres_guard_close(s);
   pthread_mutex_destroy(&s->presence.lock);
@@ -101,6 +103,7 @@ static const struct store_vtable vtable = {
     .apply = postgres_apply,
     .read_log = postgres_read_log,
     .trim_log = postgres_trim_log,
+    .delete_events = postgres_delete_events,
     .restore_log = postgres_restore_log,
     .others = postgres_others,
     .room = postgres_room,
@@ -140,6 +143,7 @@ static enum ff_rc open_store(struct ff_str url, const struct store_options *opti
   os_cond_init(&s->turn_ended);
   postgres_vacuum_init(&s->vacuum);
   s->recall = recall_new(false);
+  tree_cache_init(&s->tree.cache);
   atomic_store(&s->changes, -1);
   atomic_store(&s->looked_us, clock_monotonic_us());
   s->hints = hints_new(&s->base, &postgres_hints_link, s->target.shown, s->target.schema);

@@ -23,6 +23,8 @@ enum ff_rc postgres_apply(struct store_session *, struct store_group *groups, ui
 enum ff_rc postgres_read_log(struct store_session *, struct arena *, struct ff_bytes cursor,
                              uint32_t limit, const struct event ***events, uint32_t *count,
                              struct ff_bytes *next, bool *dropped, struct ff_error *);
+enum ff_rc postgres_delete_events(struct store_session *session, const uint64_t *ids,
+                                  uint32_t count, struct ff_error *e);
 enum ff_rc postgres_trim_log(struct store_session *, int64_t before, uint64_t keep, uint32_t limit,
                              uint32_t *removed, struct ff_error *);
 enum ff_rc postgres_restore_log(struct store_session *, const struct event *const *events,

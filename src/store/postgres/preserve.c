@@ -35,14 +35,14 @@ static const char replace_views[] =
     "    END;\n"
     "  END LOOP;\n";
 
-/* A new table gets the privileges that a role has on all the existing tables, and likewise a new view. A privilege on
- * only some of them does not spread. The owner matters if a superuser runs the upgrade. */
+/* A new table gets the privileges that a role has on all the existing tables, and likewise a new view or sequence.
+ * A privilege on only some of them does not spread. The owner matters if a superuser runs the upgrade. */
 static const char adopt_relations[] =
     "  FOR item IN SELECT oid::regclass AS name,relkind,relowner FROM pg_class "
-    "WHERE relnamespace=home AND relkind IN ('r','v','c') AND oid<>ALL(existing) AND "
+    "WHERE relnamespace=home AND relkind IN ('r','v','c','S') AND oid<>ALL(existing) AND "
     "xmin=pg_current_xact_id()::xid LOOP\n"
     "    models:=ARRAY(SELECT oid FROM pg_class WHERE oid=ANY(existing) AND relkind=item.relkind "
-    "AND relname IN (SELECT CASE relkind WHEN 'v' THEN 'v_'||t ELSE t END "
+    "AND relname IN (SELECT CASE relkind WHEN 'v' THEN 'v_'||t WHEN 'S' THEN t||'_id' ELSE t END "
     "FROM unnest(tables) t));\n"
     "    FOR shared IN SELECT a.grantee,a.privilege_type FROM pg_class c,aclexplode(c.relacl) a "
     "WHERE c.oid=ANY(models) AND a.grantee<>owner GROUP BY 1,2 "

@@ -1,6 +1,7 @@
 /*
  * Ranges of indexes: what a load asks for, and what comes back.
  */
+#include "store/event_rows.h"
 #include "store/postgres/transaction.h"
 
 void postgres_ranges_init(struct postgres_ranges *r, struct postgres_session *c,
@@ -109,18 +110,20 @@ static enum ff_rc read_scan(struct postgres_ranges *r, uint32_t scan, struct ff_
   if (s->reservation) postgres_reservation_read(rows, s->reservation);
   if (s->subtrees || s->reservation) end = row;
   uint32_t found = (uint32_t)(end - row);
+  enum record_kind kind = index_infos[s->index].kind;
+  bool truncated = false;
   store_scan_reset(s);
   for (; row < end && s->count < s->limit; row++) {
     const void *record = NULL;
     struct ff_error why;
     enum ff_rc rc = FF_OK;
-    if (!postgres_row_load(rows, row, a->place > 0, index_infos[s->index].kind, is_claim(r, s),
-                           r->arena, &record, &why))
-      store_scan_push(s, record, r->arena);
-    else rc = store_scan_step_over(s, &why, r->arena, e);
+    if (postgres_row_load(rows, row, a->place > 0, kind, is_claim(r, s), r->arena, &record, &why))
+      rc = store_scan_step_over(s, &why, r->arena, e);
+    else if (kind != RECORD_KIND_event) store_scan_push(s, record, r->arena);
+    else rc = event_row_add_to_scan(record, s, r->arena, &truncated, e);
     if (rc) return rc;
   }
-  s->complete = row == end && found < s->limit + r->extra[scan];
+  s->complete = !truncated && row == end && found < s->limit + r->extra[scan];
   return FF_OK;
 }
 

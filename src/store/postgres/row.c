@@ -5,6 +5,7 @@
  * Reading is strict (CV-8): a column of the wrong size, out of range or with an unknown word is
  * corruption that names the kind and the field, never a default. U64 keeps its two's complement.
  */
+#include "record/worker_instance.h"
 #include "store/postgres/session.h"
 #include "store/sql.h"
 
@@ -73,8 +74,7 @@ static size_t set_number(char *at, const struct field *f, int64_t n) {
 
 /* A value's length and the value; `room` bytes are kept in front of it. A row has dozens: each is one
  * append. Answers where they begin. */
-static size_t put_value(struct buffer *b, size_t room, const struct field *f, const void *record) {
-  const void *at = field_at(f, record);
+static size_t put_value(struct buffer *b, size_t room, const struct field *f, const void *at) {
   const struct ff_bytes *octets = at; /* a text has the same layout */
   size_t start = b->len;
   bool null = is_null(f, at);
@@ -94,7 +94,7 @@ static size_t put_value(struct buffer *b, size_t room, const struct field *f, co
 }
 
 void postgres_put_field(struct buffer *b, const struct field *f, const void *record) {
-  (void)put_value(b, 0, f, record);
+  (void)put_value(b, 0, f, field_at(f, record));
 }
 
 struct postgres_param postgres_param_of(struct buffer *b, const struct field *f,
@@ -134,8 +134,9 @@ static void put_empty(struct buffer *b, Oid type) {
   set_i32(at, -1);
 }
 
-static void put_column(struct buffer *b, const struct field *f, const void *record) {
-  size_t start = put_value(b, 4, f, record);
+static void put_column(struct buffer *b, const struct field *f, const void *record, bool compact) {
+  const void *at = field_at(f, record);
+  size_t start = put_value(b, 4, f, compact ? worker_instance_shorten(f, at) : at);
   set_i32(b->ptr + start, (int32_t)postgres_type_oid(f));
 }
 
@@ -175,10 +176,10 @@ void postgres_put_row(struct postgres_session *c, struct buffer *b, enum record_
     return;
   }
   size_t start = row_open(b, s->count + !l->log + s->cold + postgres_shape_changes(shape));
-  bool lean = postgres_shape_is_lean(shape);
+  bool lean = postgres_shape_is_lean(shape), compact = c->store->base.traits.raised_format >= 8;
   for (unsigned i = 0; i < s->count; i++) {
     if (s->empty >> i & 1) put_empty(b, postgres_type_oid(s->fields[i]));
-    else put_column(b, s->fields[i], record);
+    else put_column(b, s->fields[i], record, compact);
   }
   if (!l->log) put_big(b, lean, ((const struct record_head *)record)->version);
   if (s->cold) put_cold(c, b, kind, record);
@@ -249,6 +250,7 @@ static const char *load_field(struct cell cell, const struct field *f, void *rec
     return (f->flags & FIELD_OPT) || (text && !(f->flags & FIELD_KEY)) ? NULL : "is NULL";
   if (f->type == FIELD_TEXT) {
     *(struct ff_str *)at = arena_text(arena, text_of(cell.value, cell.len));
+    worker_instance_restore(f, at);
     return NULL;
   }
   if (f->type == FIELD_BYTES) {
@@ -299,6 +301,12 @@ enum ff_rc postgres_row_load(const PGresult *r, int row, int column, enum record
     rc = load_fields(&cells, kind, ~l->fresh, record, arena, e);
   }
   if (rc) return rc;
+  if (l->log) {
+    struct cell earlier_tags = next_cell(&cells);
+    int64_t count;
+    if (get_number(earlier_tags.value, (int)earlier_tags.len, OID_INT2, &count))
+      head->store_row = (uint64_t)count;
+  }
   struct cell cold = {NULL, 0};
   if (record_infos[kind].has_cold && (!fresh || rest.value)) cold = next_cell(&cells);
   const char *bad = "cold";

@@ -16,9 +16,12 @@
 #include <stdlib.h>
 
 /* Rows come and go: dead ones are cleared away early, or the heads of the indexes fill with them. */
-#define STORAGE                                                                          \
-  " WITH (autovacuum_vacuum_scale_factor=0.02,autovacuum_vacuum_threshold=2000,"         \
-  "autovacuum_vacuum_insert_scale_factor=0.2,autovacuum_analyze_scale_factor=0.1)"
+#define AUTOVACUUM                                                        \
+  "autovacuum_vacuum_scale_factor=0.02,autovacuum_vacuum_threshold=2000," \
+  "autovacuum_vacuum_insert_scale_factor=0.2,autovacuum_analyze_scale_factor=0.1"
+#define STORAGE " WITH (" AUTOVACUUM ")"
+/* A run is updated several times. An update that fits in the same page logs less, and a step's writes no index. */
+#define RUN_STORAGE " WITH (fillfactor=85," AUTOVACUUM ")"
 
 /* Engines queue behind a migration that waits for a table, so it waits briefly and then lets them catch up. */
 #define BRIEF_LOCK_WAIT "SET LOCAL lock_timeout=250;"
@@ -54,50 +57,75 @@ static bool is_indexed(const struct field *f) {
   return false;
 }
 
-/* An update within a page logs only the part of the row from its first change, so these come last, after `cold`. */
-static bool changes_with_each_step(enum record_kind kind, const struct field *f) {
-  return kind == RECORD_KIND_execution &&
-         (f->offset == offsetof(struct execution, last_mutation_at) ||
-          f->offset == offsetof(struct execution, packed_steps));
+static const struct field earlier_tags = {
+    .name = POSTGRES_EARLIER_TAGS, .type = FIELD_U8, .flags = FIELD_OPT};
+
+/* The order of the columns in a new table.
+ *
+ * An update reads every indexed column of the old and the new row. That is fastest before the first column that can be
+ * NULL or has no fixed width. An update within a page logs only the bytes from its first change to its last, so the
+ * columns that a step changes are together, and a run's input comes after them. */
+enum column_group {
+  COLUMNS_KEY,
+  COLUMNS_FIXED_WIDTH,
+  COLUMNS_INDEXED,
+  COLUMNS_OTHER, /* `cold` follows */
+  COLUMNS_OF_STEP,
+  COLUMNS_INPUT,
+  COLUMN_GROUPS
+};
+
+static enum column_group column_group(enum record_kind kind, const struct field *f) {
+  if (kind == RECORD_KIND_execution) {
+    if (f->offset == offsetof(struct execution, payload)) return COLUMNS_INPUT;
+    if (f->offset == offsetof(struct execution, last_mutation_at) ||
+        f->offset == offsetof(struct execution, packed_steps))
+      return COLUMNS_OF_STEP;
+  }
+  if (f->flags & FIELD_KEY) return COLUMNS_KEY;
+  if (!postgres_default_is_null(f)) return COLUMNS_FIXED_WIDTH;
+  return is_indexed(f) ? COLUMNS_INDEXED : COLUMNS_OTHER;
 }
 
-/* The server walks to a column from the row's start unless all before it have one width and none is
- * NULL, and an update looks at every column that an index rests on, in the old row and the new one. */
-static unsigned column_rank(const struct field *f) {
-  bool fixed = f->type != FIELD_TEXT && f->type != FIELD_BYTES && !(f->flags & FIELD_OPT);
-  if (f->flags & FIELD_KEY) return 0;
-  if (is_indexed(f)) return fixed ? 1 : f->flags & FIELD_OPT ? 3 : 2;
-  return fixed ? 4 : 5;
+/* The types are in the order of their alignment, which avoids padding. */
+static void append_column_group(enum record_kind kind, enum column_group group,
+                                struct buffer *out) {
+  static const char *const types[] = {"int8", "uuid", "int4", "int2", "text", "bytea"};
+  const struct postgres_layout *l = postgres_layout(kind);
+  for (size_t type = 0; type < ARRAY_LEN(types); type++) {
+    for (unsigned i = 0; i < l->hot_count; i++) {
+      const struct field *f = l->hot[i];
+      if (strcmp(postgres_type(f), types[type]) != 0 || column_group(kind, f) != group) continue;
+      buffer_append_c(out, ",\n  ");
+      append_column(f, false, out);
+    }
+  }
 }
-#define COLUMN_RANKS 6
 
 static void table_ddl(const char *schema, enum record_kind kind, struct buffer *out) {
-  static const char version[] = ",\n  \"version\" int8 NOT NULL";
   const struct record_info *info = &record_infos[kind];
   const struct postgres_layout *l = postgres_layout(kind);
-  const char *glue = "(";
+  unsigned versioned = kind == RECORD_KIND_execution ? COLUMNS_OF_STEP : COLUMNS_FIXED_WIDTH;
   buffer_append_c(out, "CREATE TABLE IF NOT EXISTS ");
   postgres_table(out, schema, info->name, "");
-  for (unsigned rank = 0; rank < COLUMN_RANKS; rank++) {
-    for (unsigned i = 0; i < l->hot_count; i++) {
-      if (column_rank(l->hot[i]) != rank || changes_with_each_step(kind, l->hot[i])) continue;
-      buffer_append_c(out, glue);
-      append_column(l->hot[i], false, out);
-      glue = ",\n  ";
-    }
-    if (rank == 0 && !l->log && kind != RECORD_KIND_execution) buffer_append_c(out, version);
+  for (unsigned i = 0; i < info->key_count; i++) {
+    buffer_append_c(out, i ? ",\n  " : "(");
+    append_column(&info->fields[i], false, out);
   }
-  if (info->has_cold) buffer_append_c(out, ",\n  \"cold\" text");
-  if (kind == RECORD_KIND_execution) buffer_append_c(out, version);
-  for (unsigned i = 0; i < l->hot_count; i++) {
-    if (!changes_with_each_step(kind, l->hot[i])) continue;
+  for (unsigned group = COLUMNS_KEY + 1; group < COLUMN_GROUPS; group++) {
+    if (group == versioned && !l->log) buffer_append_c(out, ",\n  \"version\" int8 NOT NULL");
+    append_column_group(kind, group, out);
+    if (group == COLUMNS_OTHER && info->has_cold) buffer_append_c(out, ",\n  \"cold\" text");
+  }
+  if (l->log) {
     buffer_append_c(out, ",\n  ");
-    append_column(l->hot[i], false, out);
+    append_column(&earlier_tags, false, out);
   }
   buffer_printf(out, ",\n  CONSTRAINT \"%s_key\" PRIMARY KEY (", info->name);
   for (unsigned i = 0; i < info->key_count; i++)
     buffer_printf(out, "%s\"%s\"", i ? "," : "", info->fields[i].name);
-  buffer_append_c(out, ")" INDEX_STORAGE ")" STORAGE ";\n");
+  buffer_printf(out, ")" INDEX_STORAGE ")%s;\n",
+                kind == RECORD_KIND_execution ? RUN_STORAGE : STORAGE);
   if (!l->log) return;
   buffer_append_c(out, "CREATE SEQUENCE IF NOT EXISTS ");
   postgres_table(out, schema, info->name, "_id");
@@ -163,9 +191,9 @@ static void schema_ddl(const char *schema, const PGresult *there, struct buffer 
     postgres_view_ddl(schema, (enum record_kind)kind, derived);
   }
   aside_ddl(schema, tables);
-  for (unsigned index = 0; index < INDEX_COUNT; index++)
-    if (!there || !is_there(there, 'r', record_infos[index_infos[index].kind].name))
-      postgres_index_ddl(schema, (enum index_id)index, false, derived);
+  for (unsigned index = 0; index < POSTGRES_INDEXES; index++)
+    if (!there || !is_there(there, 'r', record_infos[postgres_index_kind(index)].name))
+      postgres_index_ddl(schema, index, false, derived);
   if (!there) postgres_fill_aside(schema, derived);
   postgres_horizon_ddl(schema, derived);
   postgres_conflict_ddl(schema, derived);
@@ -360,6 +388,8 @@ static enum ff_rc columns_sql(struct postgres_store *s, PGconn *conn, const char
       if (!has_column(r, table, l->hot[i]->name))
         add_column(s->target.schema, table, l->hot[i], sql);
     }
+    if (l->log && !has_column(r, table, earlier_tags.name))
+      add_column(s->target.schema, table, &earlier_tags, sql);
     if (!record_infos[kind].has_cold || has_column(r, table, "cold")) continue;
     buffer_append_c(sql, "ALTER TABLE ");
     postgres_table(sql, s->target.schema, table, "");

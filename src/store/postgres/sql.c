@@ -567,8 +567,14 @@ static void fixed_sql(const char *schema, unsigned which, struct buffer *out) {
     buffer_append_c(out, " SET changes=changes+1");
   } else if (which >= POSTGRES_SUBTREES && which <= POSTGRES_MERGE) {
     postgres_admission_sql(schema, which, out);
+  } else if (which == POSTGRES_LOG_TAGS) {
+    postgres_tag_events_insert(schema, out);
   } else if (which == POSTGRES_LOG_TRIM) {
     trim_sql(schema, out);
+  } else if (which == POSTGRES_LOG_DELETE) {
+    buffer_append_c(out, "DELETE FROM ");
+    postgres_table(out, schema, "event", "");
+    buffer_append_c(out, " WHERE event_id=ANY($1::int8[])");
   } else if (which == POSTGRES_LOG_RESTORE || which == POSTGRES_LOG_RESUME) {
     restore_sql(schema, which == POSTGRES_LOG_RESUME, out);
   } else if (which == POSTGRES_LOG_READ) {

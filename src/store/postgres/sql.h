@@ -21,6 +21,7 @@ bool postgres_default_is_null(const struct field *f);
 void postgres_default(struct buffer *out, const struct field *f);
 /* A function's argument that names the sequence of event ids. */
 void postgres_event_sequence(const char *schema, struct buffer *out);
+void postgres_sequence(const char *schema, const char *sequence, struct buffer *out);
 /* Keys of advisory locks: writers of events, engines, who migrates. */
 int64_t postgres_lock_key(const char *schema, const char *what);
 
@@ -31,6 +32,13 @@ void postgres_horizon_ddl(const char *schema, struct buffer *out);
 void postgres_horizon_hold(const char *schema, struct buffer *out);
 /* The first half of the keys of such locks. */
 int32_t postgres_horizon_class(const char *schema);
+
+/* ---- tag_events.c ---- */
+#define POSTGRES_EARLIER_TAGS "earlier_tags" /* a column of the table event */
+/* $1 is the result of tag_events_plan, and $2 has all the events. */
+void postgres_tag_events_insert(const char *schema, struct buffer *out);
+/* What follows FROM in the view of events. */
+void postgres_tag_events_source(const char *schema, struct buffer *out);
 
 /* ---- sql.c ---- */
 #define POSTGRES_GUESS_MS 2000 /* a guess of the time may be so far behind when it is proven */
@@ -71,13 +79,19 @@ enum postgres_fixed_statement {
   POSTGRES_PROVE_REST, /* guess.c */
   POSTGRES_PROVE_RANGE,
   POSTGRES_CHANGED, /* one more change of what is counted */
-  POSTGRES_SUBTREES, /* these three: admission_sql.c */
+  POSTGRES_SUBTREES, /* up to POSTGRES_MERGE: admission_sql.c */
   POSTGRES_RESERVE,
+  POSTGRES_TREE_ADVANCE,
+  POSTGRES_TREE_START,
+  POSTGRES_TREE_ADVANCE_OWNED,
+  POSTGRES_TREE_VERIFY,
   POSTGRES_MERGE,
+  POSTGRES_LOG_TAGS,
   POSTGRES_LOG_END,
   POSTGRES_LOG_HORIZON,
   POSTGRES_LOG_READ,
   POSTGRES_LOG_TRIM,
+  POSTGRES_LOG_DELETE,
   POSTGRES_LOG_RESTORE,
   POSTGRES_LOG_RESUME, /* ids go on behind those that were restored */
   POSTGRES_FIXED_STATEMENTS

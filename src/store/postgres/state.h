@@ -13,6 +13,7 @@
 #include "store/format.h"
 #include "store/hints.h"
 #include "store/postgres/sql.h"
+#include "store/postgres/tree_cache.h"
 #include "store/recall.h"
 #include "store/server_clock.h"
 
@@ -74,6 +75,30 @@ struct postgres_absence {
   _Atomic int64_t rows_paused_us[RECORD_KIND_COUNT], ranges_paused_us;
 };
 
+/* See tree_owner.c. The writer whose turn it is uses the first four fields, and turn_lock guards the others. */
+struct postgres_tree {
+  struct tree_cache cache;
+  int64_t cleared_us; /* monotonic */
+  int64_t version;    /* the number that the owner drew last */
+  uint32_t history;   /* the store's, when the ownership began */
+  bool owned, turn_taken;
+  uint32_t merging;          /* this engine's unfinished commits that don't own the tree */
+  int64_t window_start;      /* the number of the first commit that is being counted */
+  uint32_t commits, changes; /* in that window */
+  uint64_t owned_commits;
+  uint32_t doublings;
+};
+
+/* How one batch uses the tree. */
+struct postgres_tree_use {
+  enum { TREE_UNUSED, TREE_SHARER, TREE_OWNER } role;
+  bool changes;   /* its commit must draw a number */
+  bool merging;   /* it is counted in postgres_tree.merging */
+  bool sent;      /* the owner's check was sent */
+  uint32_t entry; /* the statement that draws the number */
+  int64_t drawn;
+};
+
 struct postgres_store {
   struct store base; /* first: the vtable casts back */
   struct postgres_target target;
@@ -102,6 +127,7 @@ struct postgres_store {
   struct postgres_session *applying; /* those that rest on guesses of executions */
   struct postgres_session *_Atomic tree_turn; /* tree_turn.c; changed under turn_lock */
   _Atomic int64_t tree_costly_until_us;       /* monotonic */
+  struct postgres_tree tree;
   struct postgres_vacuum vacuum;
   atomic_bool pooled; /* a pooler in transaction mode was found, or the URL says so */
   atomic_bool was_read_only; /* a write has been rejected for that reason */
@@ -154,6 +180,7 @@ struct postgres_session {
   struct buffer held; /* what this transaction of a recaller has locked (held.c) */
   uint32_t held_count;
   bool held_unseen; /* a scan of this transaction may have locked more than it has answered */
+  struct postgres_tree_use tree;
   int64_t large_prefetch_us; /* the duration of its last prefetch of the tree, or 0 if that was small */
   uint32_t failures;      /* attempts to connect in a row that failed */
   int64_t retry_at_us;    /* not before then, monotonic */

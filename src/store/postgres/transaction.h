@@ -37,6 +37,23 @@ void postgres_tree_measure(struct postgres_session *, const struct record_scan *
                            int64_t took_us);
 void postgres_tree_turn_end(struct postgres_session *);
 
+/* ---- tree_owner.c, in the order of a batch ---- */
+/* Returns the cache if the batch may use it. This can wait for another writer's batch. */
+struct tree_cache *postgres_tree_before_fetch(struct postgres_session *, const struct record_get *,
+                                              uint32_t get_count, const struct record_scan *,
+                                              uint32_t scan_count);
+/* Returns false if the batch must run again, because the ownership has begun or ended meanwhile. */
+bool postgres_tree_before_apply(struct postgres_session *, const struct store_group *,
+                                uint32_t count);
+/* For an owner, queues the locks on waiting runs, and removes and returns the writes to the tree. Those must follow
+ * postgres_tree_add_version. */
+struct record_changes postgres_tree_take_writes(struct postgres_session *, struct record_changes *);
+/* Queues the statement that advances or checks the tree's version, if the batch needs one. */
+void postgres_tree_add_version(struct postgres_session *);
+void postgres_tree_read_version(struct postgres_session *);
+/* Call it outside a transaction. `applied` is NULL unless the commit is known to have succeeded. */
+void postgres_tree_end_batch(struct postgres_session *, const struct record_changes *applied);
+
 /* ---- range.c ---- */
 struct postgres_answer {
   uint32_t entry; /* the statement */

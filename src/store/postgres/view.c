@@ -5,6 +5,7 @@
  * Generated from the record tables; the engine itself never reads a view. Secret fields are left
  * out.
  */
+#include "record/worker_instance.h"
 #include "store/postgres/sql.h"
 #include "store/sql.h"
 
@@ -22,7 +23,7 @@ static void append_field(enum record_kind kind, const struct field *f, struct bu
     snprintf(column, sizeof column, "\"%s\"", f->name);
   if (f->type == FIELD_ENUM && !cold) sql_append_words(column, f->words, out);
   else if (time) buffer_printf(out, "to_timestamp(nullif(%s,0)/1000.0)", column);
-  else buffer_append_c(out, column);
+  else buffer_append_c(out, field_is_worker_instance(f) ? SQL_WORKER_INSTANCE_ID : column);
   buffer_printf(out, " AS \"%s\"", f->name);
 }
 
@@ -91,6 +92,7 @@ void postgres_view_ddl(const char *schema, enum record_kind kind, struct buffer 
   buffer_append_c(out, " FROM ");
   if (kind == RECORD_KIND_policy) append_all_policies(schema, out);
   else if (kind == RECORD_KIND_step) append_all_steps(schema, out);
+  else if (kind == RECORD_KIND_event) postgres_tag_events_source(schema, out);
   else postgres_table(out, schema, info->name, "");
   buffer_append_c(out, ";\n");
 }

@@ -176,7 +176,8 @@ enum ff_rc store_sqlite_compact(struct store *store, store_backup_progress_fn *p
   TRY(check_room(s, e));
   sqlite3_progress_handler(s->db, LOOK_OPS, look_in, &watcher);
   int code = sqlite3_exec(
-      s->db, "PRAGMA temp_store=FILE;PRAGMA auto_vacuum=INCREMENTAL;VACUUM", NULL, NULL, NULL);
+      s->db, "PRAGMA temp_store=FILE;PRAGMA auto_vacuum=INCREMENTAL;VACUUM;" SQLITE_SET_ZEROED,
+      NULL, NULL, NULL);
   sqlite3_progress_handler(s->db, 0, NULL, NULL);
   TRY(copied(s, s->db, code, watcher.stopped, e));
   /* Who reads the file at this moment keeps it long until the next checkpoint. */

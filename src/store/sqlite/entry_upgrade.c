@@ -58,8 +58,9 @@ enum ff_rc entry_layout_save(struct sqlite_session *session, struct ff_error *e)
   arena_fini(&arena);
   if (rc || is_saved) return rc;
   int code = sqlite_write_beside(session, insert_own_description);
-  return code ? sqlite_error(session->store, NULL, code, "save the layout of the redo log", e)
-              : FF_OK;
+  return code
+             ? sqlite_error(session->store, session->db, code, "save the layout of the redo log", e)
+             : FF_OK;
 }
 
 /* ---- converting ---- */

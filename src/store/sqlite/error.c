@@ -46,8 +46,9 @@ static int quota_reached(sqlite3 *db) {
 enum ff_rc sqlite_error(struct sqlite_store *s, sqlite3 *db, int code, const char *doing,
                         struct ff_error *e) {
   int extended = db ? sqlite3_extended_errcode(db) : code;
-  if ((extended & 0xff) != (code & 0xff)) extended = code;
-  const char *text = db ? sqlite3_errmsg(db) : sqlite3_errstr(code);
+  bool is_latest = db && (extended & 0xff) == (code & 0xff); /* a rollback replaces the error */
+  if (!is_latest) extended = code;
+  const char *text = is_latest ? sqlite3_errmsg(db) : sqlite3_errstr(code);
   if (extended == SQLITE_IOERR_SHORT_READ) text = "the file is truncated";
   int quota = extended == SQLITE_IOERR_WRITE && db ? quota_reached(db) : 0;
   enum ff_rc rc = error_set(e, quota ? FF_CODE_store_full : sqlite_code(extended),

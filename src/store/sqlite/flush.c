@@ -155,6 +155,17 @@ void sqlite_tables_give(struct sqlite_store *s) {
   pthread_mutex_unlock(&s->flusher->tables);
 }
 
+enum ff_rc sqlite_wipe_redo(struct store_session *writer, struct ff_error *e) {
+  struct sqlite_store *s = sqlite_session_of(writer)->store;
+  struct sqlite_flusher *f = s->flusher;
+  if (!f->redo) return FF_OK;
+  lock_tables(f);
+  enum ff_rc rc = flush_locked(s, true, e);
+  if (!rc) rc = redo_wipe(f->redo, e);
+  pthread_mutex_unlock(&f->tables);
+  return rc;
+}
+
 /* ---- the queue ---- */
 
 enum ff_rc sqlite_flush_log(struct sqlite_store *s, struct sqlite_entry *entry, bool *certain,

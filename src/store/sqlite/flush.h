@@ -74,6 +74,8 @@ enum ff_rc sqlite_flush(struct sqlite_store *s, struct ff_error *e);
 enum ff_rc sqlite_tables_take(struct sqlite_store *s, struct sqlite_session **out,
                               struct ff_error *e) MUST_USE;
 void sqlite_tables_give(struct sqlite_store *s);
+/* Syncs the tables and overwrites the redo log. The writer session keeps new entries out meanwhile. */
+enum ff_rc sqlite_wipe_redo(struct store_session *writer, struct ff_error *e) MUST_USE;
 /* For apply, before an entry is in memory: puts it on the medium. A failure that is certain has put nothing there. */
 enum ff_rc sqlite_flush_log(struct sqlite_store *s, struct sqlite_entry *entry, bool *certain,
                             struct ff_error *e) MUST_USE;

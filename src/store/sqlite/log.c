@@ -173,3 +173,22 @@ enum ff_rc sqlite_restore_log(struct store_session *session, const struct event 
   sqlite_tables_give(s);
   return rc;
 }
+
+enum ff_rc sqlite_delete_events(struct store_session *session, const uint64_t *ids,
+                                uint32_t count, struct ff_error *e) {
+  struct sqlite_store *s = sqlite_session_of(session)->store;
+  struct sqlite_session *c;
+  INVARIANT(sqlite_session_of(session)->writer);
+  TRY(sqlite_tables_take(s, &c, e));
+  if (s->target.memory) pthread_mutex_lock(&s->memory_lock);
+  sqlite_checkpoint_if_long(c);
+  enum ff_rc rc = sqlite_begin_write(c, e);
+  for (uint32_t i = 0; i < count && !rc; i++)
+    rc = sqlite_mark_set(c, SQLITE_FIXED_EVENT_DELETE, ids[i], e);
+  if (!rc) rc = sqlite_commit(c, e);
+  sqlite_rollback(c);
+  if (s->target.memory) pthread_mutex_unlock(&s->memory_lock);
+  if (!rc) sqlite_recent_restart_log(s->recent, s->recent->rows->event_next - 1);
+  sqlite_tables_give(s);
+  return rc;
+}

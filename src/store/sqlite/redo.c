@@ -145,19 +145,24 @@ static enum ff_rc take_back(struct redo *r, struct redo_file *f, int code, struc
   return rc;
 }
 
-/* Room up to `end`, taken from the file system before an entry needs it. */
-static int extend(struct redo *r, struct redo_file *f, uint64_t end) {
-  if (end <= f->size) return SQLITE_OK;
-  end = round_up(end, STEP_BYTES);
+static int write_zeros(struct redo *r, struct redo_file *f, uint64_t at, uint64_t end) {
   memset(r->piece, 0, REDO_PIECE);
-  for (uint64_t at = f->size; at < end;) {
+  while (at < end) {
     size_t n = end - at < REDO_PIECE ? (size_t)(end - at) : REDO_PIECE;
     int code = f->file->pMethods->xWrite(f->file, r->piece, (int)n, (sqlite3_int64)at);
     if (code) return code;
     at += n;
   }
-  f->size = end;
   return SQLITE_OK;
+}
+
+/* Room up to `end`, taken from the file system before an entry needs it. */
+static int extend(struct redo *r, struct redo_file *f, uint64_t end) {
+  if (end <= f->size) return SQLITE_OK;
+  end = round_up(end, STEP_BYTES);
+  int code = write_zeros(r, f, f->size, end);
+  if (!code) f->size = end;
+  return code;
 }
 
 static struct redo_file *file_for_next(struct redo *r) {
@@ -217,6 +222,24 @@ enum ff_rc redo_append(struct redo *r, struct ff_bytes entry, uint64_t *sequence
   f->last = r->next;
   *sequence = r->next++;
   return FF_OK;
+}
+
+static enum ff_rc wipe_both(struct redo *r, uint64_t from, uint64_t to, struct ff_error *e) {
+  for (struct redo_file *f = r->files; f < r->files + 2; f++) {
+    int code = write_zeros(r, f, from, to < f->size ? to : f->size);
+    if (!code) code = redo_sync(f);
+    if (code && !sqlite_write_refused(code)) r->failed = code;
+    if (code) return redo_error(f, code, "overwrite the redo log", e);
+  }
+  return FF_OK;
+}
+
+/* The first pages go last. Their salt keeps recovery from mistaking an old payload for an entry. */
+enum ff_rc redo_wipe(struct redo *r, struct ff_error *e) {
+  INVARIANT(redo_size(r) == 0);
+  r->files[0].end = r->files[1].end = 0;
+  TRY(wipe_both(r, REDO_PAGE, UINT64_MAX, e));
+  return wipe_both(r, 0, REDO_PAGE, e);
 }
 
 bool redo_usable(const struct redo *r) { return !r->failed; }

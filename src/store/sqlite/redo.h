@@ -51,6 +51,9 @@ bool redo_usable(const struct redo *r);
 /* Everything up to `sequence` is in the tables for good: its space may be written again. */
 void redo_release(struct redo *r, uint64_t sequence);
 
+/* Overwrites both files with zeros. Every entry must have been released. Only for the thread that appends. */
+enum ff_rc redo_wipe(struct redo *r, struct ff_error *e) MUST_USE;
+
 /* Bytes of entries that are not released. */
 uint64_t redo_size(const struct redo *r);
 

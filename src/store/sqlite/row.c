@@ -4,6 +4,7 @@
  * Reading is strict (CV-8): a column of the wrong type, out of range or with an unknown word is
  * corruption that names the kind and the field, never a default.
  */
+#include "record/worker_instance.h"
 #include "store/sql.h"
 #include "store/sqlite/connection.h"
 
@@ -185,7 +186,7 @@ static inline void bind(struct sqlite_prepared *p, int at, const struct field *f
                         const void *record) {
   const void *where = field_at(f, record);
   if (is_text(f)) {
-    bind_octets(p, at, f, where);
+    bind_octets(p, at, f, worker_instance_shorten(f, where));
   } else if (f->type != FIELD_UUID) {
     bind_number(p, at, f, where);
   } else if ((f->flags & FIELD_OPT) && uuid_is_nil(*(const struct uuid *)where)) {
@@ -236,6 +237,7 @@ static const char *load_text(sqlite3_value *v, const struct field *f, void *at,
   if (len && memchr(text, 0, len)) return "contains a NUL byte";
   if (f->flags & FIELD_KEY && len == 0) *(struct ff_str *)at = TEXT_LIT("");
   else *(struct ff_str *)at = arena_text(arena, text_of(len ? text : "", len));
+  worker_instance_restore(f, at);
   return NULL;
 }
 

@@ -234,6 +234,7 @@ static enum ff_rc bring_up(struct sqlite_store *s, bool *applied, struct ff_erro
   if (!rc && fit == STORE_ADDS) {
     int code = sqlite3_exec(s->db, "BEGIN IMMEDIATE", NULL, NULL, NULL);
     if (!code) code = migrate_statements(s->db, &tables, &indexes, &views, wanted);
+    if (!code && !generation) code = sqlite3_exec(s->db, SQLITE_SET_ZEROED, NULL, NULL, NULL);
     if (!code) code = sqlite3_exec(s->db, "COMMIT", NULL, NULL, NULL);
     if (code) rc = sqlite_error(s, s->db, code, "create the schema", e);
     if (!sqlite3_get_autocommit(s->db)) sqlite3_exec(s->db, "ROLLBACK", NULL, NULL, NULL);

@@ -25,6 +25,9 @@
 #define SQLITE_META_EVENT_MARK "event_mark"
 /* The one of the last redo log entry whose changes the tables have. */
 #define SQLITE_META_REDO_MARK "redo_mark"
+/* The file has this row if every deletion since its creation or last VACUUM used secure_delete. */
+#define SQLITE_META_ZEROED "deletions_zeroed"
+#define SQLITE_SET_ZEROED "INSERT OR IGNORE INTO meta VALUES('" SQLITE_META_ZEROED "',1)"
 
 /* When the tables are brought up to date: at the latest so long after an apply, earlier when so much
  * has come together. When there is much to do they are later: what is created, claimed and completed
@@ -127,6 +130,7 @@ enum sqlite_fixed_statement {
   SQLITE_FIXED_TRIM_BOUND,
   SQLITE_FIXED_TRIM,
   SQLITE_FIXED_TRIM_DELETE,
+  SQLITE_FIXED_EVENT_DELETE,
   SQLITE_FIXED_MARK_SET,
   SQLITE_FIXED_REDO_MARK,
   SQLITE_FIXED_REDO_SET,

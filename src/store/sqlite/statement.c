@@ -207,6 +207,7 @@ static void fixed_sql(enum sqlite_fixed_statement which, struct buffer *out) {
                                 "',?)ON CONFLICT(name)DO UPDATE SET value=excluded.value",
       [SQLITE_FIXED_REDO_SET] = "INSERT INTO meta(name,value)VALUES('" SQLITE_META_REDO_MARK
                                 "',?)ON CONFLICT(name)DO UPDATE SET value=excluded.value",
+      [SQLITE_FIXED_EVENT_DELETE] = "DELETE FROM event WHERE event_id=?",
       [SQLITE_FIXED_TRIM_DELETE] = "DELETE FROM event WHERE event_id<=?",
   };
   if (which == SQLITE_FIXED_LOG_READ) {

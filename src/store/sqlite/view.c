@@ -6,6 +6,7 @@
  * out. Every connection holds the views in memory, parsed, so they are short, and what only the engine
  * understands has none.
  */
+#include "record/worker_instance.h"
 #include "store/sql.h"
 #include "store/sqlite/connection.h"
 
@@ -22,6 +23,7 @@ bool sqlite_has_view(enum record_kind kind) {
     case RECORD_KIND_requirement_set:
     case RECORD_KIND_setting:
     case RECORD_KIND_token_key:
+    case RECORD_KIND_audit_entry:
     case RECORD_KIND_signal_dedup:
     case RECORD_KIND_suspend_replay:
     case RECORD_KIND_cascade_backlog:
@@ -29,10 +31,12 @@ bool sqlite_has_view(enum record_kind kind) {
     case RECORD_KIND_cancel_backlog:
     case RECORD_KIND_pending_cancel:
     case RECORD_KIND_budget_dedup:
+    case RECORD_KIND_erasure:
     case RECORD_KIND_submission:
     case RECORD_KIND_published_event:
     case RECORD_KIND_event_topic:
     case RECORD_KIND_event_delivery:
+    case RECORD_KIND_event_relay:
     case RECORD_KIND_event_receipt:
     case RECORD_KIND_event_listener:
     case RECORD_KIND_subject_run:
@@ -70,6 +74,8 @@ static void append_field(enum record_kind kind, const struct field *f, struct bu
   else if (sql_is_time(f))
     buffer_printf(out, "strftime('%%Y-%%m-%%dT%%H:%%M:%%fZ',nullif(%s,0)/1000.0,'unixepoch')",
                   column);
+  else if (field_is_worker_instance(f))
+    buffer_append_c(out, "CAST(" SQL_WORKER_INSTANCE_ID " AS TEXT)"); /* keeps the affinity */
   else buffer_append_c(out, column);
   buffer_printf(out, " AS %s", f->name);
 }

@@ -9,6 +9,7 @@
  * have arrived leaves the outcome unknown. What becomes of the indexes follows from the row as it
  * was loaded, which the header proves to be still there, and the row as it will be.
  */
+#include "record/tag_events.h"
 #include "store/valkey/valkey.h"
 
 #define COMMAND_WORDS_MAX 4000 /* what the server's Lua may unpack */
@@ -16,6 +17,7 @@
 struct apply {
   struct valkey_session *c;
   const struct store_group *group;
+  const int16_t *tag_plan; /* see tag_events_plan */
   struct valkey_row *touched, **last;
   uint32_t count;
   bool conflict;
@@ -174,6 +176,42 @@ static void put_count(struct valkey_words *list, struct ff_str key, uint64_t n) 
   valkey_word_number(list, (int64_t)n);
 }
 
+static void put_patch(struct apply *a, const struct valkey_row *row, size_t from, size_t to) {
+  struct valkey_session *c = a->c;
+  valkey_word_c(&c->words, "SETRANGE");
+  valkey_word(&c->words, row->key.ptr, row->key.len);
+  valkey_word_number(&c->words, (int64_t)from);
+  valkey_word(&c->words, c->body.ptr + from, to - from);
+  valkey_words_flush(&c->words, &c->request);
+  a->commands++;
+}
+
+/* Writes c->body without the bytes at its start that are unchanged, which shortens the server's log. Only an active run
+ * is patched, because SETRANGE reserves spare memory until the row is replaced. */
+static bool patch_run(struct apply *a, const struct valkey_row *row, size_t tail) {
+  enum { UNCHANGED_BYTES_MIN = 300 }; /* fewer don't pay for two commands */
+  struct valkey_session *c = a->c;
+  if (!a->plain || row->kind != RECORD_KIND_execution || tail < UNCHANGED_BYTES_MIN) return false;
+  const struct execution *before = row->value.ptr ? row->loaded : NULL, *after = row->record;
+  if (!before || after->ownership_state != FF_ownership_state_leased) return false;
+  struct ff_str stored = row->value;
+  if (stored.len == VALKEY_HEADER) {
+    /* The cache has only the record. If it is active, this process has written it, and can encode it again. */
+    if (before->ownership_state != FF_ownership_state_leased) return false;
+    buffer_clear(&c->low);
+    buffer_append_text(&c->low, stored);
+    tail = valkey_row_encode(&valkey_schema(c->store)->layouts, row->kind, before, false, &c->low);
+    stored = buffer_text(&c->low); /* exact up to its tail, and at least as long as the row */
+  }
+  if (stored.len > c->body.len) return false;
+  size_t same = VALKEY_HEADER;
+  while (same < tail && same < stored.len && stored.ptr[same] == c->body.ptr[same]) same++;
+  if (same < UNCHANGED_BYTES_MIN) return false;
+  put_patch(a, row, 0, VALKEY_HEADER);
+  put_patch(a, row, same, c->body.len);
+  return true;
+}
+
 static void put_sets(struct apply *a, struct valkey_words *list) {
   struct valkey_session *c = a->c;
   const struct ff_str *n = c->store->names.fixed;
@@ -186,7 +224,9 @@ static void put_sets(struct apply *a, struct valkey_words *list) {
     if (list->count + 4 > COMMAND_WORDS_MAX) put_command(a, "MSET", text_of(NULL, 0), list);
     buffer_clear(&c->body);
     put_header(c, row->version);
-    valkey_row_encode(&valkey_schema(c->store)->layouts, row->kind, row->record, &c->body);
+    size_t tail = valkey_row_encode(&valkey_schema(c->store)->layouts, row->kind, row->record,
+                                    valkey_is_compact(c->store), &c->body);
+    if (patch_run(a, row, tail)) continue;
     valkey_word(list, row->key.ptr, row->key.len);
     valkey_word(list, c->body.ptr, c->body.len);
   }
@@ -228,13 +268,18 @@ static enum ff_rc put_entries(struct apply *a, struct ff_error *e) {
   return rc;
 }
 
+static int earlier_tags(const struct apply *a, uint32_t event) {
+  return a->tag_plan ? a->tag_plan[event] : 0;
+}
+
 /* Which of the events, whose ids the server gives, have entries in other indexes. */
-static void put_rare(struct valkey_session *c, const struct store_group *g) {
+static void put_rare(struct apply *a, const struct store_group *g) {
+  struct valkey_session *c = a->c;
   uint32_t count = 0;
   for (int put = 0; put < 2; put++) {
     if (put) valkey_word_number(&c->words, count);
     for (uint32_t i = 0; i < g->changes.event_count; i++)
-      for (size_t r = 0; r < RARE_EVENTS; r++) {
+      for (size_t r = 0; r < RARE_EVENTS && earlier_tags(a, i) != TAG_EVENT_OMITTED; r++) {
         if (!index_matches(rare_events[r], g->changes.events[i])) continue;
         struct ff_str index = c->store->names.indexes[rare_events[r]];
         count += !put;
@@ -277,8 +322,9 @@ static void put_call(struct apply *a) {
   for (struct valkey_row *row = a->touched; row; row = row->next_touched)
     valkey_word(w, row->value.ptr ? row->value.ptr : "", row->value.ptr ? VALKEY_HEADER : 0);
   if (fence) valkey_word(w, "", 0);
-  for (uint32_t i = 0; i < g->changes.event_count; i++) valkey_put_event(c, g->changes.events[i]);
-  if (g->changes.event_count) put_rare(c, g);
+  for (uint32_t i = 0; i < g->changes.event_count; i++)
+    valkey_put_event(c, g->changes.events[i], earlier_tags(a, i));
+  if (g->changes.event_count) put_rare(a, g);
 }
 
 /* Ids go on from where the log ended when it was watched. */
@@ -289,8 +335,10 @@ static void put_events(struct apply *a, struct valkey_words *list) {
   uint64_t last = c->link.alone.last_event;
   struct valkey_words *members = &c->adds[INDEX_event_by_execution];
   for (uint32_t i = 0; i < g->changes.event_count; i++) {
-    valkey_event_encode(c, g->changes.events[i]);
-    valkey_word_id(list, ++last);
+    last++;
+    if (earlier_tags(a, i) == TAG_EVENT_OMITTED) continue;
+    valkey_event_encode(c, g->changes.events[i], earlier_tags(a, i));
+    valkey_word_id(list, last);
     valkey_word(list, c->body.ptr, c->body.len);
     valkey_event_tail(&c->low, last);
     valkey_word(members, "0", 1);
@@ -311,21 +359,23 @@ static void put_events(struct apply *a, struct valkey_words *list) {
 
 /* Writes the watched VALKEY_CLASH, which ends the transaction, when one of them is there. The same command goes
  * into the transaction: a server that refuses this one refuses that too, and so all. */
-static uint32_t put_absences(struct apply *a) {
+static bool put_absences(struct apply *a) {
   struct valkey_session *c = a->c;
   struct ff_str clash = c->store->names.fixed[VALKEY_CLASH];
-  uint32_t count = 0;
-  for (struct valkey_row *row = a->touched; row; row = row->next_touched) {
-    if (!row->unseen) continue;
-    if (!count++) {
-      valkey_word_c(&c->words, "BITOP");
-      valkey_word_c(&c->words, "OR");
-      valkey_word(&c->words, clash.ptr, clash.len);
-    }
+  const struct valkey_row *row = a->touched;
+  while (row && !row->unseen) row = row->next_touched;
+  if (!row && !c->rows.assumed) return false;
+  valkey_word_c(&c->words, "BITOP");
+  valkey_word_c(&c->words, "OR");
+  valkey_word(&c->words, clash.ptr, clash.len);
+  for (; row; row = row->next_touched)
+    if (row->unseen) valkey_word(&c->words, row->key.ptr, row->key.len);
+  for (row = c->rows.assumed; row; row = row->next_assumed)
     valkey_word(&c->words, row->key.ptr, row->key.len);
-  }
-  if (count) valkey_words_flush(&c->words, &c->request);
-  return count > 0;
+  valkey_words_flush(&c->words, &c->request);
+  valkey_command(&c->request, "DEL", clash.ptr, NULL); /* it has a copy of any row that exists */
+  a->before += 2;
+  return true;
 }
 
 /* The server gives up waiting before we give up the connection. */
@@ -476,7 +526,6 @@ static enum ff_rc put_transaction(struct apply *a, struct valkey_words *list, st
   buffer_clear(&c->request);
   a->before = c->hopes ? valkey_alone_guard(c) : 0;
   a->commands = put_absences(a);
-  a->before += a->commands;
   valkey_command(&c->request, "MULTI", NULL);
   if (a->commands) {
     const char *clash = n[VALKEY_CLASH].ptr;
@@ -587,6 +636,8 @@ static enum ff_rc send_group(struct apply *a, struct store_group *g, struct ff_e
   bool done = false;
   buffer_init(&list.text);
   c->stamp = hash_mix64(++c->stamps);
+  if (valkey_is_compact(c->store))
+    a->tag_plan = tag_events_plan(g->changes.events, g->changes.event_count, &c->scratch);
   a->merges = g->changes.merge_count || c->reserved;
   a->conflict |= (a->merges && c->recalled) || !valkey_merges_fit(c->store, &g->changes);
   bool may_be_alone = !a->merges && (!c->contends || c->recalled);

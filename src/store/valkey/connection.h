@@ -43,6 +43,9 @@ enum ff_rc valkey_connect_to(struct valkey_store *s, const struct valkey_node *n
 /* The node that serves the slot, asking others when it is not known. */
 enum ff_rc valkey_route_find(struct valkey_store *s, struct valkey_node *out,
                              struct ff_error *e) MUST_USE;
+/* Fills in the node and the number of primaries. */
+enum ff_rc valkey_route_describe(struct valkey_store *s, struct valkey_wire *w, struct arena *arena,
+                                 struct store_use *out, struct ff_error *e) MUST_USE;
 /* A connection that is let in and has its database. */
 enum ff_rc valkey_connect(struct valkey_store *s, struct valkey_wire **out,
                           struct ff_error *e) MUST_USE;

@@ -138,13 +138,17 @@ local function plan_limit(schema, change)
   change.bounds = ours
   local name = ours.defined_at == 0 and string.match(ours.name, '^[^:]*:')
   if name then change.bounds = load_record(schema.named_limit, name .. '*\0') end
-  for _, counter in ipairs({'running', 'open'}) do
+  -- On a shard, the bounds are the permits that it holds (op/permit/holding.h).
+  local held = {string.match(ours.permits or '', '^(%d+) (%d+)')}
+  for i, counter in ipairs({'running', 'open'}) do
     if ours[counter] >= 2 ^ 31 then ours[counter], change.contended = ours[counter] - 2 ^ 32, true end
     ours[counter] = math.max(0, stored[counter] + ours[counter] - base[counter])
     local most = change.bounds['max_' .. counter]
+    if most >= 0 and held[i] then most = math.min(most, tonumber(held[i])) end
     if change.contended and most >= 0 and ours[counter] > math.max(most, stored[counter]) then return false end
   end
   if not change.contended then return true end
+  if ours.permits ~= base.permits or string.sub(ours.name, 1, 1) == '#' then return false end
   for _, field in ipairs(schema.named_limit.fields) do
     if not MERGED_FIELDS[field[1]] and stored[field[1]] ~= base[field[1]] then return false end
   end

@@ -6,6 +6,7 @@
  * was loaded. What a writer loads it remembers until its apply (rows.c). Nothing is locked:
  * headers decide.
  */
+#include "store/event_rows.h"
 #include "store/valkey/valkey.h"
 
 struct fetch {
@@ -367,15 +368,17 @@ static enum ff_rc read_pairs(struct fetch *f, struct record_scan *s, uint32_t as
                              const struct valkey_reply *pairs, struct ff_error *e) {
   enum ff_rc rc = FF_OK;
   uint32_t rows = (pairs->count - at) / 2;
+  bool truncated = false;
   store_scan_reset(s);
   for (; at + 1 < pairs->count && !rc && s->count < s->limit; at += 2) {
     struct ff_error why;
     struct event *event = NULL;
     uint64_t id = valkey_event_id(pairs->items[at]);
     (void)!valkey_event_load(f->c->store, id, pairs->items[at + 1], f->arena, &event, &why);
-    rc = push(f, s, event, &why, e);
+    if (event) rc = event_row_add_to_scan(event, s, f->arena, &truncated, e);
+    else rc = store_scan_step_over(s, &why, f->arena, e);
   }
-  s->complete = rows < asked && at + 1 >= pairs->count;
+  s->complete = !truncated && rows < asked && at + 1 >= pairs->count;
   return rc;
 }
 

@@ -4,7 +4,7 @@
  * A group's events get their ids inside its function call, so no reader can pass an id that comes
  * later, and a refused group leaves no gap.
  */
-#include "store/log_cursor.h"
+#include "store/event_rows.h"
 #include "store/valkey/valkey.h"
 
 /* ---- reading ---- */
@@ -25,14 +25,13 @@ static enum ff_rc take(struct valkey_session *c, struct log_read *r,
     r->dropped = !r->from_start;
     r->after = (uint64_t)trimmed->integer;
   }
-  r->events = ARENA_ARRAY(r->arena, const struct event *, answer->count / 2 + 1);
-  for (uint32_t i = 2; i + 1 < answer->count; i += 2) {
+  event_rows_begin_page(r, answer->count / 2);
+  for (uint32_t i = 2; i + 1 < answer->count && r->count < r->limit; i += 2) {
     struct event *event;
     enum ff_rc rc = valkey_event_load(c->store, valkey_event_id(answer->items[i]),
                                       answer->items[i + 1], r->arena, &event, e);
     if (rc) return rc;
-    r->events[r->count++] = event;
-    r->after = event->event_id;
+    TRY(event_row_add_to_page(event, UINT64_MAX, r, e));
   }
   return FF_OK;
 }
@@ -125,7 +124,7 @@ enum ff_rc valkey_restore_log(struct valkey_session *c, const struct event *cons
   valkey_word_number(&c->words, count);
   for (uint32_t i = 0; i < count; i++) {
     valkey_word_id(&c->words, events[i]->event_id);
-    valkey_put_event(c, events[i]);
+    valkey_put_event(c, events[i], 0);
   }
   for (uint32_t i = 0; i < count; i++)
     for (uint32_t r = 0; r < RARE_EVENTS; r++) {
@@ -138,4 +137,39 @@ enum ff_rc valkey_restore_log(struct valkey_session *c, const struct event *cons
   return error_set(e, FF_CODE_invalid_input,
                    "%s: the event log already has ids above %llu; restore into an empty store",
                    c->store->target.shown, (unsigned long long)(count ? events[0]->event_id : end));
+}
+
+/* ---- erasing ---- */
+
+enum ff_rc valkey_delete_events(struct store_session *session, const uint64_t *ids,
+                                uint32_t count, struct ff_error *e) {
+  struct valkey_session *c = valkey_session_of(session);
+  int64_t ignored;
+  valkey_line_enter(c);
+  enum ff_rc rc = valkey_session_ready(c, e);
+  if (!rc) {
+    arena_reset(&c->scratch);
+    valkey_log_call(c->store, VALKEY_DELETE_EVENTS, &c->words);
+    for (uint32_t i = 0; i < count; i++) valkey_word_id(&c->words, ids[i]);
+    rc = change_log(c, "delete events", &ignored, e);
+  }
+  valkey_line_leave(c, !rc);
+  return rc;
+}
+
+/* BITOP copies a row to VALKEY_CLASH when a commit wrongly assumes that the row is absent (apply.c). */
+enum ff_rc valkey_clear_scratch(struct store_session *session, struct ff_error *e) {
+  struct valkey_session *c = valkey_session_of(session);
+  struct ff_str clash = c->store->names.fixed[VALKEY_CLASH];
+  int64_t ignored;
+  valkey_line_enter(c);
+  enum ff_rc rc = valkey_session_ready(c, e);
+  if (!rc) {
+    arena_reset(&c->scratch);
+    valkey_word_c(&c->words, "DEL");
+    valkey_word(&c->words, clash.ptr, clash.len);
+    rc = change_log(c, "delete a scratch key", &ignored, e);
+  }
+  valkey_line_leave(c, !rc);
+  return rc;
 }

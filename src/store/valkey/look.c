@@ -232,6 +232,7 @@ enum ff_rc valkey_room(struct store *store, struct store_use *out, struct ff_err
   if (!rc) look_at_room(valkey_text(replies[0]), out);
   if (!rc && !s->target.wait_replicas) look_at_replicas(valkey_text(replies[0]), out);
   if (!rc) check_changed_settings(s, valkey_text(replies[0]), ask_appendfsync(s, w, &arena), out);
+  if (!rc && s->cluster) rc = valkey_route_describe(s, w, &arena, out, e);
   buffer_fini(&request);
   arena_fini(&arena);
   valkey_wire_close(w);

@@ -5,17 +5,23 @@
  * as each one was their own, what they have read and written is still so, and a batch that needs nothing else
  * goes to the server once. The watch is the proof: when somebody else has applied, the transaction does
  * nothing, everything is forgotten, and the batch runs again on what is loaded.
+ *
+ * The ID and the key of a new run can't be in the cache. They are assumed to be absent, and the commit checks that.
  */
 #include "store/valkey/session.h"
 
 /* What the apply compares and takes out of the indexes. */
 static void remember(struct valkey_session *c, enum record_kind kind, const void *key,
-                     const void *record) {
+                     const void *record, bool assumed) {
   struct ff_str name = valkey_row_key(&c->store->names, kind, key, &c->scratch);
   struct valkey_row *row = valkey_rows_at(&c->rows, kind, name);
   uint8_t *header = record ? ARENA_ARRAY(&c->replies, uint8_t, VALKEY_HEADER) : NULL;
   uint64_t version = record ? ((const struct record_head *)record)->version : 0;
   for (unsigned i = 0; header && i < 8; i++) header[i] = (uint8_t)(version >> (56 - 8 * i));
+  if (assumed && !row->known) {
+    row->next_assumed = c->rows.assumed;
+    c->rows.assumed = row;
+  }
   row->known = true;
   row->value = text_of((const char *)header, record ? VALKEY_HEADER : 0);
   row->loaded = record;
@@ -49,21 +55,48 @@ static bool recall_absent_step(struct valkey_session *c, struct arena *arena,
          (!run->step_count || text_present(run->packed_steps));
 }
 
+/* A wrong assumption repeats the batch and empties the cache, so duplicates stop the assuming for a while. */
+static void pause_assuming(struct valkey_store *s) {
+  enum { PAUSE_US = 10000000 };
+  s->assumes_from_us = clock_monotonic_us() + PAUSE_US;
+}
+
+static bool is_assumable(const struct record_get *get) {
+  return get->likely_absent && get->kind != RECORD_KIND_step;
+}
+
+/* A claim that joins a submission has been waiting, so it has already found its ranges empty. */
+static bool recall_range(struct valkey_session *c, struct arena *arena, struct record_scan *scan,
+                         bool submits) {
+  if (!submits || !recall_claim_range_is_empty(c->recall, scan))
+    return recall_scan(c->recall, scan, arena);
+  store_scan_reset(scan);
+  scan->complete = true;
+  return true;
+}
+
 bool valkey_recall(struct valkey_session *c, struct arena *arena, struct record_get *gets,
                    uint32_t get_count, struct record_scan *scans, uint32_t scan_count,
                    int64_t *now) {
   if (!is_watching(c, now)) return false;
+  bool *assumed = ARENA_ARRAY(&c->scratch, bool, get_count + 1), submits = false;
+  for (uint32_t i = 0; i < get_count; i++) submits |= is_assumable(&gets[i]);
+  submits = submits && clock_monotonic_us() >= c->store->assumes_from_us;
   for (uint32_t i = 0; i < scan_count; i++)
-    if (!recall_scan(c->recall, &scans[i], arena)) return false;
+    if (!recall_range(c, arena, &scans[i], submits)) return false;
   for (uint32_t i = 0; i < get_count; i++) {
     gets[i].unreadable = NULL;
     if (recall_absent_step(c, arena, &gets[i])) continue;
-    if (!recall_row(c->recall, gets[i].kind, gets[i].key, 0, arena, &gets[i].record)) return false;
+    if (recall_row(c->recall, gets[i].kind, gets[i].key, 0, arena, &gets[i].record)) continue;
+    if (!submits || !is_assumable(&gets[i])) return false;
+    gets[i].record = NULL;
+    assumed[i] = true;
   }
-  for (uint32_t i = 0; i < get_count; i++) remember(c, gets[i].kind, gets[i].key, gets[i].record);
+  for (uint32_t i = 0; i < get_count; i++)
+    remember(c, gets[i].kind, gets[i].key, gets[i].record, assumed[i]);
   for (uint32_t i = 0; i < scan_count; i++)
     for (uint32_t k = 0; k < scans[i].count; k++)
-      remember(c, RECORD_KIND_execution, scans[i].records[k], scans[i].records[k]);
+      remember(c, RECORD_KIND_execution, scans[i].records[k], scans[i].records[k], false);
   return c->link.alone.opened = c->recalled = true;
 }
 
@@ -83,6 +116,8 @@ void valkey_recall_loaded(struct valkey_session *c, const struct record_get *get
                           uint32_t get_count, struct record_scan *scans, uint32_t scan_count) {
   if (!c->recall) return;
   recall_loaded(c->recall, gets, get_count, scans, scan_count, 0);
+  for (uint32_t i = 0; i < get_count; i++)
+    if (gets[i].record && is_assumable(&gets[i])) pause_assuming(c->store);
   for (uint32_t i = 0; i < scan_count; i++) {
     struct record_scan *s = &scans[i];
     if (comes_back(s) && !s->complete) {
@@ -91,7 +126,7 @@ void valkey_recall_loaded(struct valkey_session *c, const struct record_get *get
     }
     if (s->count > s->limit) s->count = s->limit, s->complete = false;
   }
-  /* The cache never answers these scans, so the next such claim will load again anyway. */
+  /* The cache answers these scans only beside a submission, so the next such claim will load again anyway. */
   for (uint32_t i = 0; i < scan_count; i++)
     if (scans[i].index == INDEX_execution_claim_request ||
         scans[i].index == INDEX_execution_offered)
@@ -117,6 +152,7 @@ void valkey_recall_applied(struct valkey_session *c, const struct store_group *g
     if (!known) recall_applied(c->recall, g, true, 0);
     c->link.alone.known += g->changes.write_count || g->changes.event_count;
   } else {
+    if (c->rows.assumed) pause_assuming(c->store);
     recall_forget_all(c->recall);
     c->load_ahead = 0;
   }
@@ -124,15 +160,24 @@ void valkey_recall_applied(struct valkey_session *c, const struct store_group *g
 
 enum ff_rc valkey_recall_prove(struct valkey_session *c, struct store_group *g,
                                struct ff_error *e) {
-  const struct valkey_reply *applies;
+  const struct valkey_reply *replies[2];
   g->outcome = STORE_CONFLICT;
   if (!valkey_line_take(c) || !c->link.wire) return FF_OK;
   buffer_clear(&c->request);
   valkey_command(&c->request, "GET", c->store->names.fixed[VALKEY_APPLIES].ptr, NULL);
-  if (!valkey_session_exchange(c, &c->scratch, &applies, 1)) {
+  bool assumes = c->rows.assumed != NULL;
+  if (assumes) {
+    valkey_word_c(&c->words, "EXISTS");
+    for (const struct valkey_row *row = c->rows.assumed; row; row = row->next_assumed)
+      valkey_word(&c->words, row->key.ptr, row->key.len);
+    valkey_words_flush(&c->words, &c->request);
+  }
+  if (!valkey_session_exchange(c, &c->scratch, replies, assumes ? 2 : 1)) {
     valkey_session_drop(c);
     return FF_OK;
   }
-  if (valkey_alone_still(c, applies)) g->outcome = STORE_APPLIED;
+  const struct valkey_reply *applies = replies[0];
+  bool are_absent = !assumes || (valkey_is(replies[1], VALKEY_INTEGER, 0) && !replies[1]->integer);
+  if (are_absent && valkey_alone_still(c, applies)) g->outcome = STORE_APPLIED;
   return applies->type == VALKEY_ERROR ? valkey_error(c->store, applies, "read", e) : FF_OK;
 }

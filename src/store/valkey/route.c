@@ -174,3 +174,33 @@ enum ff_rc valkey_connect(struct valkey_store *s, struct valkey_wire **out, stru
   }
   return rc;
 }
+
+/* A primary has one entry for each of its ranges of slots. */
+static uint32_t count_primaries(const struct valkey_reply *slots, const struct valkey_node *asked,
+                                struct arena *arena) {
+  struct valkey_node *nodes = ARENA_ARRAY(arena, struct valkey_node, slots->count + 1);
+  uint32_t count = 0;
+  for (uint32_t i = 0; valkey_is(slots, VALKEY_ARRAY, i + 1); i++) {
+    const struct valkey_node *node = &nodes[count], *first = nodes;
+    if (!take_node(valkey_item(slots->items[i], 2), asked, &nodes[count])) continue;
+    while (first->port != node->port || strcmp(first->host, node->host) != 0) first++;
+    count += first == node;
+  }
+  return count;
+}
+
+enum ff_rc valkey_route_describe(struct valkey_store *s, struct valkey_wire *w, struct arena *arena,
+                                 struct store_use *out, struct ff_error *e) {
+  struct valkey_node node;
+  struct buffer request;
+  const struct valkey_reply *slots;
+  TRY(valkey_route_find(s, &node, e));
+  snprintf(out->node, sizeof out->node, "%s:%u", node.host, node.port);
+  out->slot = slot_of(s);
+  buffer_init(&request);
+  valkey_command(&request, "CLUSTER", "SLOTS", NULL);
+  enum ff_rc rc = valkey_ask(s, w, &request, arena, &slots, 1, "read the cluster's slots", e);
+  if (!rc) out->primaries = count_primaries(slots, &node, arena);
+  buffer_fini(&request);
+  return rc;
+}

@@ -6,6 +6,8 @@
  */
 #include "store/valkey/row.h"
 
+#include "record/worker_instance.h"
+
 /* ---- writing ---- */
 
 #define VARINT_MAX 10u
@@ -45,20 +47,53 @@ static void put_field(struct buffer *b, uint8_t number, const struct field *f, c
   if (bytes.len) buffer_append(b, bytes.ptr, bytes.len);
 }
 
-void valkey_row_encode(const struct valkey_layouts *layouts, enum record_kind kind,
-                       const void *record, struct buffer *out) {
+/* A run's fields are stored in this order, so that most updates leave the start of the row unchanged. */
+enum run_section { RUN_SUBMITTED, RUN_STATE, RUN_TAIL };
+
+static enum run_section section_of(const struct field *f) {
+  switch (f->offset) {
+    case offsetof(struct execution, worker_instance_id):
+    case offsetof(struct execution, last_mutation_at):
+    case offsetof(struct execution, packed_steps):
+    case offsetof(struct execution, step_count):
+    case offsetof(struct execution, step_bytes):
+    case offsetof(struct execution, steps_saved): return RUN_TAIL;
+    case offsetof(struct execution, tags): return RUN_SUBMITTED;
+    default: return f->flags & (FIELD_FIXED | FIELD_COLD) ? RUN_SUBMITTED : RUN_STATE;
+  }
+}
+
+static void put_nth_field(const struct valkey_layouts *layouts, enum record_kind kind, unsigned n,
+                          const void *record, bool compact, struct buffer *out) {
+  const struct field *f = &record_infos[kind].fields[n];
+  const void *at = (const uint8_t *)record + f->offset;
+  if (compact && f->type == FIELD_TEXT) at = worker_instance_shorten(f, at);
+  put_field(out, layouts->kinds[kind].number_of[n], f, at);
+}
+
+size_t valkey_row_encode(const struct valkey_layouts *layouts, enum record_kind kind,
+                         const void *record, bool compact, struct buffer *out) {
   const struct record_info *info = &record_infos[kind];
-  const struct valkey_layout *l = &layouts->kinds[kind];
+  unsigned state[VALKEY_FIELDS_MAX], tail[VALKEY_FIELDS_MAX], state_count = 0, tail_count = 0;
   bool cold = !record_cold_is_default(kind, record);
   for (unsigned i = 0; i < info->field_count; i++) {
     const struct field *f = &info->fields[i];
     if ((f->flags & FIELD_COLD) && !cold) continue;
     /* An absent text of a key is kept as an empty one, as SQL stores do. */
     if (!(f->flags & FIELD_KEY) && field_is_default(f, record)) continue;
-    put_field(out, l->number_of[i], f, (const uint8_t *)record + f->offset);
+    enum run_section section = kind == RECORD_KIND_execution ? section_of(f) : RUN_SUBMITTED;
+    if (section == RUN_STATE) state[state_count++] = i;
+    else if (section == RUN_TAIL) tail[tail_count++] = i;
+    else put_nth_field(layouts, kind, i, record, compact, out);
   }
+  for (unsigned i = 0; i < state_count; i++)
+    put_nth_field(layouts, kind, state[i], record, compact, out);
+  size_t tail_offset = out->len;
+  for (unsigned i = 0; i < tail_count; i++)
+    put_nth_field(layouts, kind, tail[i], record, compact, out);
   const struct ff_bytes *unknown = &((const struct record_head *)record)->unknown;
   if (unknown->len) buffer_append(out, unknown->ptr, unknown->len);
+  return tail_offset;
 }
 
 /* ---- reading ---- */
@@ -142,7 +177,10 @@ static const char *get_value(struct reader *r, const struct field *f, void *at) 
       memcpy(at, r->next, sizeof(struct uuid));
       r->next += sizeof(struct uuid);
       return NULL;
-    case FIELD_TEXT: return get_octets(r, true, at) ? NULL : bad;
+    case FIELD_TEXT:
+      if (!get_octets(r, true, at)) return bad;
+      worker_instance_restore(f, at);
+      return NULL;
     case FIELD_BYTES: return get_octets(r, false, at) ? NULL : bad;
   }
   return bad;

@@ -30,9 +30,10 @@ struct valkey_schema {
   char mark[17]; /* "" = none */
   struct valkey_schema *older;
 };
-/* The fields of a record behind whatever is in `out`. */
-void valkey_row_encode(const struct valkey_layouts *, enum record_kind, const void *record,
-                       struct buffer *out);
+/* Appends the fields of a record. `compact` needs format 8. The fields that a run's steps change come last, and the
+ * result is their offset in `out`. The bytes before it don't depend on `compact` in a run. */
+size_t valkey_row_encode(const struct valkey_layouts *, enum record_kind, const void *record,
+                         bool compact, struct buffer *out);
 /* A record in the arena with that version; corruption naming field and row. */
 enum ff_rc valkey_row_decode(const struct valkey_layouts *, enum record_kind, uint64_t version,
                              struct ff_str body, struct arena *arena, const void **out,
@@ -94,11 +95,13 @@ struct valkey_row {
   uint64_t version;      /* then */
   const void *record;    /* what it becomes; NULL = it goes */
   struct valkey_row *next_touched;
+  struct valkey_row *next_assumed;
 };
 struct valkey_rows {
   struct arena arena;
   struct valkey_row **buckets;
   uint32_t bucket_count, count;
+  struct valkey_row *assumed; /* reported as absent without a load, so the commit must check them */
 };
 void valkey_rows_init(struct valkey_rows *);
 void valkey_rows_fini(struct valkey_rows *);

@@ -28,6 +28,7 @@ void valkey_rows_fini(struct valkey_rows *r) { arena_fini(&r->arena); }
 void valkey_rows_reset(struct valkey_rows *r) {
   arena_reset(&r->arena);
   r->buckets = NULL;
+  r->assumed = NULL;
   r->bucket_count = r->count = 0;
 }
 

@@ -10,7 +10,8 @@
 
 static const char *const names[VALKEY_FUNCTIONS] = {
     "fetch",   "apply",         "read_log",     "trim_log",      "restore_log",
-    "migrate", "reserve_range", "reserve_runs", "read_subtrees", "apply_merged"};
+    "migrate", "reserve_range", "reserve_runs", "read_subtrees", "apply_merged",
+    "delete_events"};
 
 static struct ff_str body(void) {
   return text_of((const char *)valkey_lua_text, sizeof valkey_lua_text - 1);

@@ -9,10 +9,11 @@
 /* ---- event.c: events as the log has them ---- */
 /* Some answer named this event as the last one. */
 void valkey_saw(struct valkey_store *s, uint64_t last_event);
-/* The two words of an event: what its index entry begins with, and its row. */
-void valkey_put_event(struct valkey_session *c, const struct event *event);
+/* The two words of an event: what its index entry begins with, and its row. `earlier` is its number in
+ * tag_events_plan, and the row is empty if the event is omitted. */
+void valkey_put_event(struct valkey_session *c, const struct event *event, int earlier);
 /* The same in c->low and c->body. */
-void valkey_event_encode(struct valkey_session *c, const struct event *event);
+void valkey_event_encode(struct valkey_session *c, const struct event *event, int earlier);
 enum ff_rc valkey_event_load(struct valkey_store *s, uint64_t event_id,
                              const struct valkey_reply *row, struct arena *arena,
                              struct event **out, struct ff_error *e) MUST_USE;

@@ -33,6 +33,7 @@ enum valkey_function {
   VALKEY_RESERVE_RUNS,
   VALKEY_READ_SUBTREES,
   VALKEY_APPLY_MERGED,
+  VALKEY_DELETE_EVENTS,
   VALKEY_FUNCTIONS
 };
 struct valkey_library {
@@ -116,6 +117,7 @@ struct valkey_store {
   struct valkey_wire *guard; /* keeps engines out (others) */
   struct valkey_line line;
   _Atomic int64_t contended_until_us; /* monotonic (contention.h) */
+  _Atomic int64_t assumes_from_us;    /* monotonic; until then, rows that are likely absent are loaded */
   atomic_bool cannot_merge;
   _Atomic uint32_t slow_fetches; /* consecutive small fetches that took as long as a network does */
 };
@@ -159,6 +161,9 @@ static inline struct valkey_session *valkey_session_of(struct store_session *s) 
 }
 static inline const struct valkey_schema *valkey_schema(const struct valkey_store *s) {
   return atomic_load(&s->schema);
+}
+static inline bool valkey_is_compact(const struct valkey_store *s) {
+  return s->base.traits.raised_format >= 8;
 }
 /* The server's time when no clock was given. */
 static inline int64_t valkey_clock(const struct valkey_store *s, int64_t server_ms) {

@@ -9,6 +9,7 @@
 
 #include "base/error.h"
 #include "base/net/url.h"
+#include "store/shard_layout.h"
 
 #define PORT_DEFAULT 6379
 
@@ -35,7 +36,7 @@ static bool take_number(struct ff_str value, uint64_t min, uint64_t max, uint64_
 static bool take_prefix(struct ff_str value, char out[VALKEY_PREFIX_MAX + 1]) {
   static const char good[] =
       "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-.:";
-  return url_decode(value, out, VALKEY_PREFIX_MAX + 1) && out[0] &&
+  return url_decode(value, out, VALKEY_URL_PREFIX_MAX + 1) && out[0] &&
          strspn(out, good) == strlen(out);
 }
 
@@ -66,6 +67,8 @@ static const char *take_value(struct ff_str key, struct ff_str value, struct val
     t->writers = (uint32_t)n;
     return ok ? NULL : "from 1 to 8";
   }
+  if (text_equal_c(key, "shards"))
+    return shard_count_parse(value, &t->shards) ? NULL : SHARD_COUNT_RANGE;
   if (text_equal_c(key, "timeout_ms")) {
     bool ok = take_number(value, 100, 3600000, &n);
     t->timeout_ms = (int64_t)n;
@@ -100,7 +103,7 @@ static enum ff_rc take_query(struct ff_str query, struct valkey_target *t, struc
                          value.len ? value.ptr : "");
     return error_field(e, FF_CODE_config, "url",
                        "valkey: unknown parameter `%.*s`; use prefix, mode, writers, timeout_ms, "
-                       "wait, tls, tls_insecure, tls_ca, tls_cert or tls_key",
+                       "shards, wait, tls, tls_insecure, tls_ca, tls_cert or tls_key",
                        shown, key.ptr);
   }
   return FF_OK;
@@ -182,4 +185,17 @@ enum ff_rc valkey_target_parse(struct ff_str url, struct valkey_target *out, str
     snprintf(out->shown, sizeof out->shown, "valkey %s:%u/%u", out->host, out->port,
              out->database);
   return rc;
+}
+
+/* A new cluster gives each primary one range of slots. The salt moves the tag close to the middle
+ * of the shard's range, because arbitrary tags would often share a primary. */
+void valkey_target_select_shard(struct valkey_target *t, uint32_t index, uint32_t count) {
+  enum { SLOTS = 16384, TOLERANCE = 64 };
+  uint32_t middle = (2 * index + 1) * SLOTS / (2 * count);
+  size_t end = strlen(t->prefix);
+  for (uint32_t salt = 0;; salt++) {
+    snprintf(t->prefix + end, sizeof t->prefix - end, "/%u/%u", index, salt);
+    uint32_t slot = hash_crc16_xmodem(t->prefix, strlen(t->prefix)) % SLOTS;
+    if (slot >= middle && slot < middle + TOLERANCE) return;
+  }
 }

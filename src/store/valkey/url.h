@@ -6,7 +6,8 @@
 
 #include "store/store.h"
 
-#define VALKEY_PREFIX_MAX 64
+#define VALKEY_URL_PREFIX_MAX 64
+#define VALKEY_PREFIX_MAX (VALKEY_URL_PREFIX_MAX + 24) /* with the suffix of a shard */
 
 struct valkey_target {
   char host[256], user[128], password[512];
@@ -16,7 +17,7 @@ struct valkey_target {
   char ca_file[512], cert_file[512], key_file[512];
   char prefix[VALKEY_PREFIX_MAX + 1]; /* the hash tag */
   char shown[400];                    /* host:port/database, for messages; no secret in it */
-  uint32_t writers;
+  uint32_t writers, shards;
   int64_t timeout_ms;
   bool read_only;
   bool wait_aof;
@@ -31,5 +32,7 @@ struct valkey_node {
 /* Connects to nothing. */
 enum ff_rc valkey_target_parse(struct ff_str url, struct valkey_target *out,
                                struct ff_error *e) MUST_USE;
+/* Changes the prefix to the hash tag of a shard. Stored keys depend on the result. */
+void valkey_target_select_shard(struct valkey_target *, uint32_t index, uint32_t count);
 
 #endif

@@ -85,6 +85,8 @@ static const struct store_vtable vtable = {
     .apply = valkey_apply,
     .read_log = valkey_read_log,
     .trim_log = trim_log,
+    .delete_events = valkey_delete_events,
+    .clear_scratch = valkey_clear_scratch,
     .restore_log = restore_log,
     .others = valkey_others,
     .room = valkey_room,
@@ -120,6 +122,9 @@ static enum ff_rc open_store(struct ff_str url, const struct store_options *opti
   if (rc) return rc;
   struct valkey_store *s = heap_zalloc(sizeof *s);
   network_store_init(&s->base, &vtable, FF_backend_valkey, target.writers, options);
+  if (options->shard_count)
+    valkey_target_select_shard(&target, options->shard_index, options->shard_count);
+  s->base.traits.wanted_shards = target.shards;
   s->target = target;
   s->clock_ms = options->clock_ms;
   s->clock_user = options->clock_user;

@@ -26,23 +26,24 @@ end
 
 local function id_of(number) return struct.pack('>I8', number) end
 
--- Ids and rows in turn, of at most so many events from an id up to the last. Only a log that was
--- copied has ids without an event; what is left out there stands in gaps: its end, its begin.
+-- Ids and rows in turn, of at most so many events from an id up to the last. Erased events leave ids
+-- without a row. So does a copied log, whose ranges of such ids stand in gaps: the end, the begin.
 local function events_from(log, gaps, id, count, last, out)
-  local first = #out
-  while #out - first < 2 * count and id <= last do
+  local full, missing = #out + 2 * count, 0
+  while #out < full and id <= last do
     local names = {}
-    local to = math.min(id + count - (#out - first) / 2 - 1, id + CHUNK - 1, last)
+    local to = math.min(id + (full - #out) / 2 + missing - 1, id + CHUNK - 1, last)
     for i = id, to do names[#names + 1] = id_of(i) end
     local found = redis.call('HMGET', log, unpack(names))
-    local at = 1
-    while at <= #names and found[at] do
-      out[#out + 1] = names[at]
-      out[#out + 1] = found[at]
-      at = at + 1
+    for at = 1, #names do
+      if not found[at] then missing = missing + 1
+      elseif #out < full then
+        out[#out + 1] = names[at]
+        out[#out + 1] = found[at]
+      end
     end
-    id = id + at - 1
-    if at <= #names then
+    id = found[#names] and to + 1 or to
+    if id == to then
       local gap = redis.call('ZRANGEBYLEX', gaps, '(' .. id_of(id + 1), '+', 'LIMIT', 0, 1)[1]
       local behind, from = id + 1, nil
       if gap then behind, from = struct.unpack('>I8I8', gap) end
@@ -90,15 +91,18 @@ end
 -- Who watches these learns of every apply (valkey_alone.c).
 local function note_apply(applies, head) redis.call('ZADD', head, redis.call('INCR', applies), 'n') end
 
+-- An empty row uses up its id, because a later row stands for that event (record/tag_events.h).
 local function append(keys, args, at, count, last)
   for from = 1, count, CHUNK / 4 do
     local rows, members = {}, {}
     for i = from, math.min(from + CHUNK / 4 - 1, count) do
-      local id = id_of(last + i)
-      rows[#rows + 1] = id
-      rows[#rows + 1] = args[at + 1]
-      members[#members + 1] = '0'
-      members[#members + 1] = args[at] .. id .. '\0\8'
+      if args[at + 1] ~= '' then
+        local id = id_of(last + i)
+        rows[#rows + 1] = id
+        rows[#rows + 1] = args[at + 1]
+        members[#members + 1] = '0'
+        members[#members + 1] = args[at] .. id .. '\0\8'
+      end
       at = at + 2
     end
     redis.call('HSET', keys[3], unpack(rows))
@@ -190,6 +194,19 @@ local function trim_log(keys, args)
     end
   end
   return removed
+end
+
+-- keys: as of trim_log; args: the ids
+local function delete_events(keys, args)
+  for _, id in ipairs(args) do
+    local row, member = redis.call('HMGET', keys[2], id)[1], id .. '\0\8'
+    if row then
+      redis.call('HDEL', keys[2], id)
+      redis.call('ZREM', keys[5], string.sub(row, 11, 10 + struct.unpack('>H', row, 9)) .. member)
+      for k = 6, #keys do redis.call('ZREM', keys[k], member) end
+    end
+  end
+  return 1
 end
 
 -- Appends events with the ids they carry; without any, ids go on behind the end. In an empty log what

@@ -10,7 +10,7 @@ static const struct route routes[] = {
 #undef ROUTE
 };
 
-const struct route *route_all(size_t *count) {
+const struct route *route_table(size_t *count) {
   *count = ARRAY_LEN(routes);
   return routes;
 }

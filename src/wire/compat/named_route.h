@@ -24,7 +24,7 @@ struct route {
 const struct route *route_find(struct ff_str method, struct ff_str path, char *allow, size_t size);
 /* The second row with the same method and path, or NULL. */
 const struct route *route_second(const struct route *);
-const struct route *route_all(size_t *count);
+const struct route *route_table(size_t *count);
 /* Whether the response is a stream of events (events.h). */
 bool route_is_stream(const struct route *);
 

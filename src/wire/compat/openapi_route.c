@@ -295,7 +295,7 @@ static bool stands_before(const struct route *routes, size_t i, bool method) {
 /* All methods of a path in one object; a pair of rows is one route. */
 void openapi_routes(struct wanted *w, struct buffer *out) {
   size_t count;
-  const struct route *routes = route_all(&count);
+  const struct route *routes = route_table(&count);
   for (size_t i = 0; i < count; i++) {
     if (stands_before(routes, i, false)) continue;
     buffer_printf(out, ",\"%s\":{", routes[i].path);

@@ -99,7 +99,7 @@ job('approve', async ({ ui, server }) => {
   await ui.shows('Known customer', ui.row('order-1005', ui.card('Recently answered')).filter({ hasText: 'Approved' }));
   await until('the order ships', async () => (await server.run('order-1005')).result?.status === 'shipped');
   await ui.open('runs/order-1005');
-  await ui.shows('Approved by Ann · Known customer', ui.card('History'));
+  await ui.shows(/Approved by token:\w{8} as “Ann” · Known customer/, ui.card('History'));
 });
 
 job('pause a queue', async ({ ui, server }) => {

@@ -24,7 +24,7 @@ test('a late answer is not applied to the next approval', async ({ ui, server })
   await ui.press('Reject release-1: Second?');
   await ui.confirm('Reject');
   await ui.open('runs/release-1');
-  await ui.shows('Rejected by Ann', ui.card('History'));
+  await ui.shows(/Rejected by token:\w{8} as “Ann”/, ui.card('History'));
 });
 
 test('an approval that needs two people counts each name once', async ({ ui, server }) => {
@@ -42,8 +42,8 @@ test('an approval that needs two people counts each name once', async ({ ui, ser
   await until('the run resumes', async () => (await server.status('book')) === 'queued');
   await ui.shows('Proofread', ui.row('Bob', ui.card('Recently answered')).filter({ hasText: 'book' }));
   await ui.visit('runs/book');
-  await ui.shows(/^Approved by Ann$/, ui.card('History'));
-  await ui.shows('Approved by Bob · Proofread', ui.card('History'));
+  await ui.shows(/^Approved by token:\w{8} as “Ann”$/, ui.card('History'));
+  await ui.shows(/Approved by token:\w{8} as “Bob” · Proofread/, ui.card('History'));
 });
 
 test('the history reads an answer as the task does', async ({ ui, server }) => {
@@ -51,8 +51,8 @@ test('the history reads an answer as the task does', async ({ ui, server }) => {
   await server.request(`runs/${id}/signals/ship?by=Ann`, 'false');
   await server.request(`runs/${id}/signals/ship?by=Bob`, '"OK"');
   await ui.open(`runs/${id}`);
-  await ui.shows('Rejected by Ann', ui.card('History'));
-  await ui.shows('Approved by Bob', ui.card('History'));
+  await ui.shows(/Rejected by token:\w{8} as “Ann”/, ui.card('History'));
+  await ui.shows(/Approved by token:\w{8} as “Bob”/, ui.card('History'));
 });
 
 test('all pending approvals are counted and listed', async ({ ui, server }) => {

@@ -182,7 +182,7 @@ test('a run follows a signal, a cancellation and a retry without a reload', asyn
   await ui.fill('Your name', 'Ann');
   await ui.confirm('Send');
   await ui.shows(/waiting for a worker/);
-  await ui.shows('Signal paid received by Ann', ui.card('History'));
+  await ui.shows(/Signal paid received by token:\w{8} as “Ann”/, ui.card('History'));
   await ui.press('Cancel run…');
   await ui.fill('Reason', 'sold out');
   await ui.confirm('Cancel 1 run');

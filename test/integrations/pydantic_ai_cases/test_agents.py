@@ -448,3 +448,20 @@ def test_the_usage_of_concurrent_delegates_is_the_same_in_every_invocation(flowf
 
     finish(submit(record_usage), flowfabric_app)
     assert seen == [(40, 4, 2, {"searches": 2})] * 2
+
+
+def test_a_question_does_not_show_encrypted_arguments() -> None:
+    agent = durable(scripted(("refund", {"order": 7})), Tool(refund, requires_approval=True))
+    encrypting = App("unused.db", encryption_keys={"k1": "1a" * 32})
+
+    @encrypting.task
+    async def support(task: AsyncTask) -> str:
+        return (await agent.run("go")).output
+
+    with TestApp(encrypting) as test:
+        run = support.submit()
+        wait_for(run, test, "awaiting_approval")
+        [approval] = run.describe().approvals
+        assert approval.question == "Call refund? Its arguments are encrypted in the run's steps."
+        run.approve(approval.name)
+        assert finish(run, test) == "refunded 7"

@@ -2,6 +2,7 @@
 import { call } from '../../api/http';
 import { overview, REFRESH, useQuery } from '../../api/live';
 import { setQueueState } from '../../api/runs';
+import { isUnlimited } from '../../api/session';
 import { duration } from '../../lib/format';
 import { runsLink } from '../../lib/route';
 import { statusLabel, type Status } from '../../lib/status';
@@ -121,9 +122,13 @@ export function QueuesPage() {
           <Note>The backlog is too large to count, so its figures are lower bounds.</Note>
         )}
       </Card>
-      <Limits />
-      <Budgets />
-      <Quotas />
+      {isUnlimited() && (
+        <>
+          <Limits />
+          <Budgets />
+          <Quotas />
+        </>
+      )}
     </Page>
   );
 }

@@ -1,8 +1,11 @@
 // Who did what to a run, and when.
 import { call } from '../../api/http';
 import { REFRESH, useQuery } from '../../api/live';
+import { mayReadAudit } from '../../api/session';
 import type { Answered, RunEvent, Step } from '../../api/types';
+import { describeSender } from '../../lib/actor';
 import { count, firstLine, runName, workerName } from '../../lib/format';
+import { link } from '../../lib/route';
 import { statusLabel } from '../../lib/status';
 import { Card, Note } from '../../ui/layout';
 import { formatTime } from '../../ui/time';
@@ -48,8 +51,12 @@ const isAcceptedSignal = (event: RunEvent) => ['satisfied', 'buffered'].includes
 function useAnswers({ run, events }: RunData): Answered[] {
   const signals = events.filter(isAcceptedSignal).length;
   const args = { execution_id: run.id, state: 'answered', limit: MAX_ANSWERS };
-  const load = async (abort: AbortSignal) =>
-    signals ? (await call<{ approvals: Answered[] }>('list_approvals', args, abort)).approvals : [];
+  const load = async (abort: AbortSignal) => {
+    if (!signals) return [];
+    type Result = { approvals: Answered[]; access?: { actor?: string }[] };
+    const { approvals, access } = await call<Result>('list_approvals', args, abort);
+    return approvals.map((answer, i) => ({ ...answer, actor: access?.[i]?.actor }));
+  };
   return useQuery(`${run.id} ${signals}`, load, REFRESH.onAction).data ?? [];
 }
 
@@ -57,7 +64,8 @@ function describeEvent(event: RunEvent, answers: Answered[]): Entry {
   const { at, reason = '', lease_event, source_identity } = event;
   const found = isAcceptedSignal(event) && answers.find((one) => one.answered_at === at && one.by === source_identity);
   if (found) {
-    const detail = [found.by && `by ${found.by}`, found.comment].filter(Boolean).join(' · ');
+    const by = describeSender(found);
+    const detail = [by && `by ${by}`, found.comment].filter(Boolean).join(' · ');
     return { at, text: statusLabel(found.answer), detail };
   }
   const signal = event.signal_delivery === 'none' ? 'none' : `signal_${event.signal_delivery}`;
@@ -97,7 +105,9 @@ function entriesOf({ run, events, steps, attempts }: RunData, answers: Answered[
   const fromEvents = events.filter((event) => event.lease_event !== 'renewed' && !event.tag_key).map(describe);
   const fromSteps = steps
     .filter((step) => step.kind === 'signal')
-    .flatMap(({ name, question, event, signal, status, result, by, comment, started_at, finished_at }): Entry[] => {
+    .flatMap((step): Entry[] => {
+      const { name, question, event, signal, status, result, comment, started_at, finished_at } = step;
+      const by = describeSender(step);
       const awaited = event ? `Event ${event}` : `${takesRequest({ name, signal }) ? 'Request' : 'Signal'} ${signal}`;
       const answer = !question ? `${awaited} received` : isYes(result) ? 'Approved' : 'Rejected';
       const detail = [by && !event && `by ${by}`, comment].filter(Boolean).join(' · ');
@@ -116,7 +126,10 @@ export function History({ data }: { data: RunData }) {
   const answers = useAnswers(data);
   const cleared = useClearedBackoffs(data);
   return (
-    <Card title="History">
+    <Card
+      title="History"
+      tools={mayReadAudit() && <a href={link('audit', '', { run: data.run.id })}>View in audit log</a>}
+    >
       <ol class="history" tabIndex={0} aria-label="Events">
         {entriesOf(data, answers, cleared).map(({ at, text, detail }) => (
           <li>

@@ -4,6 +4,7 @@ import { call, decodeBase64, request } from '../../api/http';
 import { REFRESH, useQuery } from '../../api/live';
 import { runPath } from '../../api/runs';
 import type { Failure, Step } from '../../api/types';
+import { describeSender } from '../../lib/actor';
 import { errorLine, stepName } from '../../lib/format';
 import { rawFields, splitJson } from '../../lib/json';
 import { link, runLink } from '../../lib/route';
@@ -161,7 +162,7 @@ export function StepInspector({ data, step, logs }: { data: RunData; step: Step;
         </a>
       )}
       {approval && approval !== run.approvals![0] && (
-        <ApprovalButtons approval={{ run, step: approval, question: approval.question }} />
+        <ApprovalButtons approval={{ run, step: approval, question: approval.question, approvers: step.approvers }} />
       )}
       {isFinished(run.status) && (
         <DialogButton scope="operate" dialog={<RetryDialog run={run} from={step} />}>
@@ -190,7 +191,8 @@ export function StepInspector({ data, step, logs }: { data: RunData; step: Step;
           ],
           [takesRequest(step) ? 'Request' : 'Signal', !step.question && step.signal],
           ['Question', step.question],
-          [step.question ? 'Answered by' : 'Sent by', !step.event && step.by],
+          ['Approvers', step.approvers?.join(', ')],
+          [step.question ? 'Answered by' : 'Sent by', !step.event && describeSender(step)],
           [
             'Event',
             step.event && <a href={link('events', step.by, step.by ? {} : { name: step.event })}>{step.event}</a>,

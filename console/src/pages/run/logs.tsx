@@ -4,6 +4,7 @@ import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { call } from '../../api/http';
 import { usePolling } from '../../api/live';
 import type { Run } from '../../api/types';
+import { labelEncrypted } from '../../lib/encrypted';
 import { count, plural } from '../../lib/format';
 import { isFinished } from '../../lib/status';
 import { parseAnsi } from '../../lib/text';
@@ -59,7 +60,7 @@ async function* readFrames(execution_id: string, cursor: Cursor, last: number, a
 function appendFrames(lines: LogLine[], frames: Frame[], attempt: number): LogLine[] {
   const all = [...lines];
   for (const frame of frames) {
-    for (const text of frameText(frame).match(/[^\n]*\n|[^\n]+/g) ?? []) {
+    for (const text of labelEncrypted(frameText(frame)).match(/[^\n]*\n|[^\n]+/g) ?? []) {
       const last = all.at(-1);
       if (last?.attempt === attempt && !last.text.endsWith('\n') && last.text.length < MAX_LINE_LENGTH)
         all[all.length - 1] = { ...last, text: last.text + text };

@@ -1,9 +1,10 @@
 // Sends a signal to a run's steps, or to the waitpoint at which the run is suspended.
 import { useState } from 'preact/hooks';
 import { call, encodeBase64 } from '../../api/http';
-import { may, storeUserName, userName } from '../../api/session';
+import { may, storeUserName } from '../../api/session';
 import type { Execution } from '../../api/types';
 import { Dialog, Field } from '../../ui/actions';
+import { NameField } from '../../ui/name-field';
 import { describeDelivery, type Delivery } from '../approve';
 import type { RunData } from './data';
 import { takesRequest } from './waits';
@@ -66,9 +67,7 @@ export function SignalDialog({ data: { execution, steps } }: { data: RunData }) 
       <Field label="Payload" hint="JSON or text">
         <textarea name="payload" rows={4} />
       </Field>
-      <Field label="Your name" hint="optional">
-        <input name="by" defaultValue={userName()} />
-      </Field>
+      <NameField hint="optional" />
     </Dialog>
   );
 }

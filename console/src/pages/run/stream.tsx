@@ -4,6 +4,7 @@ import { call, readLines } from '../../api/http';
 import { usePolling } from '../../api/live';
 import { runPath } from '../../api/runs';
 import type { Run } from '../../api/types';
+import { labelEncrypted } from '../../lib/encrypted';
 import { count, stepName } from '../../lib/format';
 import { rawFields } from '../../lib/json';
 import { isFinished } from '../../lib/status';
@@ -37,7 +38,13 @@ function applyLines(previous: StreamEvent[], lines: string[]): StreamEvent[] {
     const source = stepName({ name: step, key });
     const isString = typeof value === 'string';
     if (reset) events = events.filter((event) => event.source !== source || event.id < discard_from);
-    else events.push({ id, source, isString, text: isString ? value : (rawFields(json).get('value') ?? 'null') });
+    else
+      events.push({
+        id,
+        source,
+        isString,
+        text: isString ? value : labelEncrypted(rawFields(json).get('value') ?? 'null'),
+      });
   }
   let size = 0;
   const overflow = events.findLastIndex((event) => (size += event.text.length) > MAX_CHARACTERS);

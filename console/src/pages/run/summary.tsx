@@ -1,6 +1,7 @@
 // The top of the run page: one sentence about the run's status, the way forward, and the run's details.
 import { call } from '../../api/http';
 import { REFRESH, useQuery } from '../../api/live';
+import { isUnlimited } from '../../api/session';
 import type { RunDetails, Step } from '../../api/types';
 import { now } from '../../lib/clock';
 import { capitalize, count, duration, errorLine, firstLine, stepName, taskName, workerName } from '../../lib/format';
@@ -11,7 +12,7 @@ import { CopyButton } from '../../ui/copy';
 import { Facts, type Fact } from '../../ui/layout';
 import { RunId } from '../../ui/run-id';
 import { formatTime, RelativeTime, Time } from '../../ui/time';
-import { ApprovalButtons, awaitsFlowApproval, FLOW_QUESTION } from '../approve';
+import { ApprovalButtons, approversOf, awaitsFlowApproval, FLOW_QUESTION } from '../approve';
 import { EditLimitDialog } from '../queues/limits';
 import { attemptLabel } from '../runs/table';
 import { useFailureHandlerLinks } from './after-failure';
@@ -110,7 +111,8 @@ function Remedy({ data: { run, execution, steps, input } }: { data: RunData }) {
       {label}
     </a>
   );
-  if (approval) return <ApprovalButtons approval={{ run, step: approval, question: approval.question }} />;
+  const approvers = approversOf(approval, steps);
+  if (approval) return <ApprovalButtons approval={{ run, step: approval, question: approval.question, approvers }} />;
   if (awaitsFlowApproval(execution))
     return <ApprovalButtons approval={{ run, execution, question: flowQuestion(input) }} />;
   if (failedChild) return button(runLink(failedChild), 'View failed child');
@@ -139,7 +141,7 @@ interface Spend {
 function useCosts(run: RunDetails): Fact[] {
   const { data } = useQuery(
     `${run.id} ${run.finished_at}`,
-    (abort) => call<{ spends: Spend[] }>('list_spend', { execution_id: run.id }, abort),
+    async (abort) => (isUnlimited() ? call<{ spends: Spend[] }>('list_spend', { execution_id: run.id }, abort) : null),
     isFinished(run.status) ? REFRESH.onAction : REFRESH.often,
   );
   return (data?.spends ?? []).map((spend) => [
@@ -163,6 +165,7 @@ export function Summary({ data }: { data: RunData }) {
     ['Attempt', run.attempt > 0 && attemptLabel({ ...run, step: undefined })],
     ['Priority', run.priority],
     ['Limits', run.limits?.join(', ')],
+    ['Approvers', approversOf(run.approvals?.[0], data.steps)?.join(', ')],
     [
       'Progress',
       progress && !isFinished(run.status) && (

@@ -2,7 +2,7 @@
 import { useState } from 'preact/hooks';
 import { REFRESH, useQuery } from '../../api/live';
 import { countRuns, listRuns, type RunPage, type StatusCounts } from '../../api/runs';
-import { may } from '../../api/session';
+import { isUnlimited, may } from '../../api/session';
 import type { Run } from '../../api/types';
 import {
   checkQuery,
@@ -161,9 +161,11 @@ export function RunsPage() {
       )}
       <CreatedMenu filter={filter} />
       <OrderMenu filter={filter} />
-      <a class="button" href={link('flows')}>
-        Flows
-      </a>
+      {isUnlimited() && (
+        <a class="button" href={link('flows')}>
+          Flows
+        </a>
+      )}
     </>
   );
   const clearLink = query.size > 0 && <a href={link('runs')}>Clear filter</a>;

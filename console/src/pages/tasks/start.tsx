@@ -4,6 +4,7 @@ import { post } from '../../api/http';
 import { REFRESH, useQuery } from '../../api/live';
 import { findTask } from '../../api/runs';
 import type { RunDetails } from '../../api/types';
+import { labelEncrypted } from '../../lib/encrypted';
 import { runName } from '../../lib/format';
 import { isJson, joinFields } from '../../lib/json';
 import { navigate, runLink } from '../../lib/route';
@@ -68,6 +69,9 @@ export function StartRunDialog({ task, original }: { task: string; original?: Or
     >
       {original && (
         <p class="warning">This starts a new run. Every step runs again, and the original run is not changed.</p>
+      )}
+      {labelEncrypted(initial) !== initial && (
+        <p class="warning">The input is encrypted. If you replace it, the new input is stored unencrypted.</p>
       )}
       <Loaded query={definition}>
         {() =>

@@ -64,6 +64,7 @@ func New(store string, env []string, logger *slog.Logger) (*Server, error) {
 	dir, _ := os.Getwd()
 	// The store is not an argument, because every user can read those and it may have a password.
 	env = slices.Concat(os.Environ(), env, []string{"FF_STORE_URL=" + store})
+	env = slices.DeleteFunc(env, func(entry string) bool { return strings.HasPrefix(entry, "FF_ENCRYPTION_KEYS=") })
 	return &Server{program: program, dir: dir, env: env, logger: logger, joining: make(chan struct{}, 1)}, nil
 }
 

@@ -12,7 +12,7 @@ from .._definition.limits import check_count
 from .._definition.registry import Tasks
 from .._transport.client import Client
 from ..check_result import CheckResult
-from ..errors import BadValue, RunNotFound, TaskEnded
+from ..errors import BadValue, DecryptionFailed, RunNotFound, TaskEnded
 from ..handler import Handler
 from ..run import Run
 from ..runtime.attempt import release
@@ -32,7 +32,8 @@ class Checker:
         self.undefined: collections.Counter[str] = collections.Counter()  # the runs that were left out, by task
         self._client = client
         self._tasks = tasks
-        self._replayer = Replayer()
+        self.keys = client.keys
+        self._replayer = Replayer(self.keys)
 
     def check(self, task: object, run: object, limit: int) -> list[CheckResult]:
         check_count(limit, "limit", 1000)
@@ -80,7 +81,10 @@ class Checker:
 
     def _replay(self, stored: Fields, is_named: bool) -> CheckResult:
         task, replayer = self.find_task(stored.get("task", "")), self._replayer
-        replay, threads = replayer.prepare(stored), list[int]()
+        try:
+            replay, threads = replayer.prepare(stored), list[int]()
+        except DecryptionFailed as problem:
+            return CheckResult(stored["run"], task.name, "undecodable", None, str(problem))
         done: concurrent.futures.Future[None] = concurrent.futures.Future()
 
         def call_function() -> None:
@@ -101,7 +105,7 @@ class Checker:
         if threads and not concurrent.futures.wait([done], 0.1).done:
             interrupt(threads[0])
         replayer.close()
-        self._replayer = Replayer()
+        self._replayer = Replayer(self.keys)
         return CheckResult(replay.run_id, task.name, "raises", None, f"the code takes over {TIME_LIMIT_S:g} s")
 
 

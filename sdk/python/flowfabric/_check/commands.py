@@ -12,7 +12,7 @@ from typing import Any
 from ..check_result import CheckResult
 from ..errors import FlowFabricError
 from ..runtime.failure import is_sdk_file, members_of
-from ..runtime.history import StepId, read_value
+from ..runtime.history import StepId
 from ..runtime.reload import load
 from ..runtime.supervised import say
 from .replay import Replay
@@ -80,9 +80,9 @@ def debug(options: argparse.Namespace) -> CheckResult:
     stored = checker.read(options.run, options.task)
     task = checker.find_task(stored.get("task", ""))
     show(f"run {stored['run']} of {task.name} is {stored['status']}")
-    show(f"input {shorten(read_value(stored, 'input'))}")
-    with contextlib.closing(Replayer()) as replayer:
+    with contextlib.closing(Replayer(checker.keys)) as replayer:
         replay = replayer.prepare(stored)
+        show(f"input {shorten(replay.input)}")
         replay.on_step = lambda step_id: show(describe_step(replay, step_id))
         replayer.run(task, replay)
     if isinstance(replay.error, KeyboardInterrupt):

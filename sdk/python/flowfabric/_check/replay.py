@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from .._definition.events import SUBJECT_TAG
+from .._encryption.responses import decrypt_step
 from ..errors import FlowFabricError
 from ..runtime.cancellation import Cancellation
 from ..runtime.history import Fields, Step, StepId
@@ -53,7 +54,8 @@ class Replay(Invocation):
     def __init__(self, stored: Fields, host: Host) -> None:
         super().__init__({**stored, "lease": ""}, host)
         history = stored.get("history", {})
-        self.steps = [ReplayedStep(fields) for fields in history.get("steps", ())]
+        self.input = self.read_input()  # raises DecryptionFailed before the function is called
+        self.steps = [ReplayedStep(decrypt_step(self.keys, fields)) for fields in history.get("steps", ())]
         self.ending_fields: Fields = {}
         self.stopped_at: list[StepId] = []
         self.subjects: dict[StepId, str] = {}  # that the code listens for

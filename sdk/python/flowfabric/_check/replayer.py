@@ -7,6 +7,7 @@ import copy
 import threading
 from typing import Any, cast
 
+from .._encryption.keyring import Keyring
 from ..context import running_task
 from ..handler import Handler
 from ..runtime.attempt import Attempt
@@ -39,7 +40,8 @@ class Replayer:
     features = AllFeatures()
     grace_s = 0.0
 
-    def __init__(self) -> None:
+    def __init__(self, keys: Keyring) -> None:
+        self.keys = keys
         self.pool = Pool()
         self._loop: EventLoop | None = None
 

@@ -11,6 +11,7 @@ from .._codec.remote import RemoteSignature
 from .._definition.names import check_name
 from .._embedded.database_urls import is_database_url, parse_database_url
 from .._embedded.location import Place, Url, uses_join
+from .._encryption.keyring import load_keyring
 from .._transport.client import Client
 from .._transport.exchange import Exchange, call_operation
 from .._transport.urls import is_meant_as_url
@@ -31,8 +32,15 @@ R = TypeVar("R")
 class AppClient:
     """The base class of `App`."""
 
-    def __init__(self, store: str | os.PathLike[str], *, token: str | None = None) -> None:
+    def __init__(
+        self,
+        store: str | os.PathLike[str],
+        *,
+        token: str | None = None,
+        encryption_keys: Mapping[str, str] | None = None,
+    ) -> None:
         self.client = Client(place_of(store, token))
+        self.client.keys = load_keyring(encryption_keys)
 
     def __reduce__(self) -> NoReturn:
         raise BadValue(
@@ -84,13 +92,15 @@ class AppClient:
         Raises:
             BadValue: An argument is invalid. Nothing is published.
         """
-        return self._connect_to_publish().perform(publish_event(name, value, subject, key))
+        client = self._connect_to_publish()
+        return client.perform(publish_event(client.keys, name, value, subject, key))
 
     async def apublish(
         self, name: str, value: Any = None, *, subject: str | None = None, key: str | None = None
     ) -> str:
         """The async form of `publish`."""
-        return await self._connect_to_publish().aperform(publish_event(name, value, subject, key))
+        client = self._connect_to_publish()
+        return await client.aperform(publish_event(client.keys, name, value, subject, key))
 
     def _connect_to_publish(self) -> Client:
         return self.connect()
@@ -122,7 +132,7 @@ class AppClient:
         """
         client, pages = self.connect(), RunPages(text_filters(task, parent, queue, key), status, tags, limit)
         while pages.has_more:
-            for description in client.perform(pages.read_next()):
+            for description in client.perform(pages.read_next(client.keys)):
                 yield self._listed_run(client, description)
 
     async def aruns(
@@ -139,7 +149,7 @@ class AppClient:
         """The async form of `runs`, for `async for`."""
         client, pages = self.connect(), RunPages(text_filters(task, parent, queue, key), status, tags, limit)
         while pages.has_more:
-            for description in await client.aperform(pages.read_next()):
+            for description in await client.aperform(pages.read_next(client.keys)):
                 yield self._listed_run(client, description)
 
     @overload

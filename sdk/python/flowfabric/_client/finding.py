@@ -7,6 +7,8 @@ import urllib.parse
 from collections.abc import Collection, Mapping
 from typing import TYPE_CHECKING, Any
 
+from .._encryption.keyring import Keyring
+from .._encryption.responses import decrypt_description
 from .._transport.connection import Request
 from .._transport.exchange import Exchange, call_operation
 from ..call import is_list_of_strings
@@ -70,7 +72,7 @@ class RunPages:
         self._after: list[tuple[str, str]] = []
         self.has_more = limit != 0
 
-    def read_next(self) -> Exchange[list[RunDescription]]:
+    def read_next(self, keys: Keyring) -> Exchange[list[RunDescription]]:
         """A page can be empty even if more follow."""
         from ..descriptions import read_run  # slow to import
 
@@ -81,4 +83,4 @@ class RunPages:
             self._remaining -= len(page["runs"])
         self._after = [("after", page.get("next", ""))]
         self.has_more = bool(page.get("next")) and self._remaining != 0
-        return [read_run(run) for run in page["runs"]]
+        return [read_run(decrypt_description(keys, run)) for run in page["runs"]]

@@ -4,6 +4,7 @@ import os
 
 from .._codec.values import dump_json
 from .._definition.events import check_event_name, check_subject, check_text
+from .._encryption.keyring import Keyring
 from .._telemetry.tracing import current_traceparent
 from .._transport.connection import Request
 from .._transport.exchange import Exchange, json_body
@@ -14,7 +15,7 @@ MAX_VALUE_BYTES = 65_536
 MAX_KEY_BYTES = 256
 
 
-def publish_event(name: str, value: object, subject: str | None, key: str | None) -> Exchange[str]:
+def publish_event(keys: Keyring, name: str, value: object, subject: str | None, key: str | None) -> Exchange[str]:
     task = running_task.get()
     fields = {
         "name": check_event_name(name),
@@ -24,7 +25,7 @@ def publish_event(name: str, value: object, subject: str | None, key: str | None
         "trace": current_traceparent(),
         "run": task.run_id() if task else None,
     }
-    encoded = dump_json(value, "value").encode()
+    encoded = keys.encrypt_message(dump_json(value, "value"), "value").encode()
     if len(encoded) > MAX_VALUE_BYTES:
         problem = f"the value is {len(encoded):,} bytes of JSON, and the limit is {MAX_VALUE_BYTES:,}"
         raise BadValue("value", problem, "store the data elsewhere and publish a reference to it")

@@ -10,6 +10,7 @@ from urllib.parse import quote
 from .._codec.decode import from_json
 from .._codec.message import check_text, dump_message
 from .._definition.step_limits import MAX_KEY_BYTES
+from .._encryption.keyring import Keyring
 from .._transport.connection import Request
 from .._transport.exchange import Exchange, call_operation
 from .._transport.long_polls import Waiter
@@ -21,7 +22,9 @@ POLL_MS = 20_000
 FindRun = Callable[[float | None], Exchange[str]]  # returns the run's ID once the run exists, or fails at a deadline
 
 
-def read_value(find_run: FindRun, waiter: Waiter, name: str, kind: Any, timeout: Duration | None) -> Exchange[Any]:
+def read_value(
+    keys: Keyring, find_run: FindRun, waiter: Waiter, name: str, kind: Any, timeout: Duration | None
+) -> Exchange[Any]:
     check_text(name, "name")
     if isinstance(kind, str | int | float):
         raise BadValue("kind", f"expected a type, got {kind!r}", f"to wait for the value, pass timeout={kind!r}")
@@ -31,27 +34,36 @@ def read_value(find_run: FindRun, waiter: Waiter, name: str, kind: Any, timeout:
         path = f"/v1/runs/{run_id}/values/{quote(name, safe='')}?wait={wait_ms}ms"
         found = yield Request("GET", path, waiting_ms=wait_ms)
         if "value" in found:
-            return from_json(found["value"], kind, f"value {name}")
+            return from_json(keys.decrypt(found["value"], f"value {name}"), kind, f"value {name}")
         if timeout is None or found.get("finished"):
             return None
     raise TimeoutError(f"run {run_id} has not exposed {name!r} yet: {(yield from explain(run_id))}")
 
 
 def send_request(
-    find_run: FindRun, waiter: Waiter, name: str, value: object, *, key: str | None, kind: Any, timeout: Duration | None
+    keys: Keyring,
+    find_run: FindRun,
+    waiter: Waiter,
+    name: str,
+    value: object,
+    *,
+    key: str | None,
+    kind: Any,
+    timeout: Duration | None,
 ) -> Exchange[Any]:
     """Each poll sends the whole request, so it is stored again if a database failover has lost it."""
     check_text(name, "name")
     key = uuid.uuid4().hex if key is None else check_text(key, "key", MAX_KEY_BYTES)
-    body, deadline = dump_message(value, f"request {name}").encode(), deadline_after(timeout)
+    body = keys.encrypt_message(dump_message(value, f"request {name}"), f"request {name}").encode()
+    deadline = deadline_after(timeout)
     run_id = yield from find_run(deadline)
     for wait_ms in polls_until(deadline, waiter):
         path = f"/v1/runs/{run_id}/requests/{quote(name, safe='')}?key={quote(key, safe='')}&wait={wait_ms}ms"
         reply = yield Request("POST", path, body, wait_ms)
         if reply["status"] == "replied":
-            return from_json(reply.get("value"), kind, f"reply to {name}")
+            return from_json(keys.decrypt(reply.get("value"), "reply"), kind, f"reply to {name}")
         if reply["status"] == "rejected":
-            raise RequestRejected(name, reply.get("reason", ""))
+            raise RequestRejected(name, keys.decrypt_text(reply.get("reason", ""), "reply"))
         if reply["status"] == "unanswered":
             raise RequestUnanswered(reply["reason"], code="request_unanswered", field=name)
     problem = f"run {run_id} has not replied to {name!r} yet: {(yield from explain(run_id))}"

@@ -8,6 +8,7 @@ import time
 from collections.abc import AsyncGenerator, Generator, Iterator
 from typing import TYPE_CHECKING
 
+from .._encryption.keyring import NO_KEYS, Keyring
 from .._transport.client import Client
 from .._transport.connection import Request, complete
 from .._transport.reconnect import backoff_delays
@@ -21,8 +22,9 @@ if TYPE_CHECKING:
 class StreamCursor:
     """The position in a stream, and the parser of one connection's bytes."""
 
-    def __init__(self, run_id: str, after: int) -> None:
+    def __init__(self, run_id: str, after: int, keys: Keyring = NO_KEYS) -> None:
         self.has_ended = False
+        self._keys = keys
         self._run_id = run_id
         self._after = str(after)  # later ID-DIGEST, with which the server detects events that a failover lost
         self._verifies = True
@@ -63,7 +65,9 @@ class StreamCursor:
             elif kind == b"failure":
                 raise error_of(json.loads(data), 400)
             elif kind == b"message" and data:
-                event = read_event(json.loads(data))
+                fields = json.loads(data)
+                fields["value"] = self._keys.decrypt(fields.get("value"), "event")
+                event = read_event(fields)
                 self._after = next((value.strip().decode() for name, _, value in lines if name == b"id"), str(event.id))
                 self._delays = backoff_delays()
                 yield event

@@ -6,6 +6,7 @@ import re
 from typing import Any
 
 from .._definition.registry import Tasks
+from .._encryption.keyring import Keyring
 from .._transport.connection import Request
 from .._transport.exchange import Exchange, call_operation
 from ..call import Call, Options
@@ -20,7 +21,9 @@ RUN_OPTIONS = ("lane", "priority", "tags", "limits", "extra_limits", "share", "s
 DEFAULT_OPTIONS = Options(lane="")
 
 
-def put_schedule(tasks: Tasks, name: str, call: Call[Any], jitter: Duration | None, **words: str) -> Exchange[None]:
+def put_schedule(
+    keys: Keyring, tasks: Tasks, name: str, call: Call[Any], jitter: Duration | None, **words: str
+) -> Exchange[None]:
     check_schedule_name(tasks, name)
     for field, word in words.items():
         check_string(word, field)
@@ -29,7 +32,8 @@ def put_schedule(tasks: Tasks, name: str, call: Call[Any], jitter: Duration | No
     fields = {"name": name, **words, **overrides_of(call, tasks)}
     if jitter is not None:
         fields["jitter"] = f"{milliseconds(jitter, 'jitter')}ms"
-    yield from post("/v1/schedule", f'{json.dumps(fields)[:-1]},"input":{call.input}}}')
+    stored_input = keys.encrypt(call.input, pointers=call.limit_pointers)
+    yield from post("/v1/schedule", f'{json.dumps(fields)[:-1]},"input":{stored_input}}}')
 
 
 def delete_schedule(tasks: Tasks, name: str) -> Exchange[bool]:

@@ -7,6 +7,7 @@ import time
 from collections.abc import Iterable, Iterator
 from typing import Any, TypeVar
 
+from .._encryption.keyring import Keyring
 from .._transport.client import Client
 from .._transport.connection import Request
 from .._transport.exchange import Exchange
@@ -32,12 +33,19 @@ def submit_calls(client: Client, calls: list[Call[R]], transaction: Any = None) 
         if call.options is not checked or call.signal:
             check_options(call, transaction)
             checked = call.options
+    if client.keys.encrypts:
+        calls = [encrypt_call(client.keys, call) for call in calls]
     if transaction is not None:
         from .transactions import submit_in_transaction  # many programs never need it
 
         return (yield from submit_in_transaction(client, calls, transaction, send_calls))
     run_ids = yield from send_calls(calls)
     return [Run(client, run_id, call.returns) for run_id, call in zip(run_ids, calls, strict=True)]
+
+
+def encrypt_call(keys: Keyring, call: Call[R]) -> Call[R]:
+    signal = call.signal and (call.signal[0], keys.encrypt_message(call.signal[1], f"signal {call.signal[0]}"))
+    return Call(**{**vars(call), "input": keys.encrypt(call.input, pointers=call.limit_pointers), "signal": signal})
 
 
 def check_options(call: Call[Any], transaction: Any) -> None:

@@ -5,12 +5,22 @@ import re
 from collections.abc import Callable
 from typing import Any
 
+MAX_DIGITS = 4300
+
 
 def loads(text: str, parse_int: Callable[[str], Any] | None = None) -> Any:
     try:
         return json.loads(text, parse_int=parse_int)
     except RecursionError:
         return parse_without_recursion(text, json.JSONDecoder(parse_int=parse_int))
+
+
+def parse_json(text: str) -> Any:
+    """Python rejects an integer of thousands of digits. It becomes a string, so that the other values still arrive."""
+    try:
+        return loads(text)
+    except ValueError:
+        return loads(text, parse_int=lambda digits: int(digits) if len(digits) <= MAX_DIGITS else digits)
 
 
 def parse_without_recursion(text: str, decoder: json.JSONDecoder) -> Any:

@@ -41,6 +41,7 @@ class Definition:
     limit_by: Mapping[str, str] = dataclasses.field(default_factory=dict)
     on: tuple[str, ...] = ()
     cancel_on: tuple[str, ...] = ()
+    key_ids: tuple[str, ...] = ()  # part of the hash, so that the server can tell which workers lack a key
     record_inputs: bool = False  # only the worker needs it, so it is not part of the hash
     capture_logs: bool = False  # likewise
     is_isolated: bool = False  # likewise
@@ -56,6 +57,7 @@ class Definition:
         """The handler must run however the task's run ended, so it has no timeout, deadline or limits."""
         handler = Definition(signature.name, self.queue, signature, self.retry, retention_ms=self.retention_ms)
         handler.record_inputs, handler.capture_logs = self.record_inputs, self.capture_logs
+        handler.key_ids = self.key_ids
         self.failure_handler, self._fields = handler, None
         return handler
 
@@ -119,7 +121,7 @@ class Definition:
                 "input_schema": self._input_schema(),
             }
             fields = {name: value for name, value in fields.items() if value}
-            digest = hashlib.sha256(json.dumps([fields, self._named_classes()]).encode())
+            digest = hashlib.sha256(json.dumps([fields, self._named_classes(), *self.key_ids]).encode())
             self._fields = {**fields, "definition": digest.hexdigest()[:24]}
         return self._fields
 

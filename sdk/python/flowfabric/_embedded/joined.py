@@ -51,10 +51,10 @@ class Joined:
 
     def _join(self) -> None:
         command, pipe = [*server_command(), "--join"], subprocess.PIPE
+        environment = {**os.environ, **self._settings}
+        environment.pop("FF_ENCRYPTION_KEYS", None)
         try:
-            process = subprocess.Popen(
-                command, env={**os.environ, **self._settings}, stdin=pipe, stdout=pipe, stderr=pipe, **NO_TERMINAL
-            )
+            process = subprocess.Popen(command, env=environment, stdin=pipe, stdout=pipe, stderr=pipe, **NO_TERMINAL)
         except OSError as problem:
             raise ServerAway(f"cannot start {command[0]} ({problem.strerror})") from None
         assert process.stdin and process.stdout and process.stderr

@@ -6,6 +6,7 @@ import time
 from typing import Any, NamedTuple, NoReturn, TypeVar
 
 from .._embedded.location import InUse, Place, Url
+from .._encryption.keyring import NO_KEYS
 from .._util.forks import begin_anew_in_children
 from ..errors import BadValue, FlowFabricError, ServerAway
 from .connection import Connection, Request, Response, complete
@@ -68,6 +69,7 @@ class Client:
         self.timeout_s = timeout_s
         self.patience_s = patience_s  # for a server that is unavailable or overloaded
         self.hung_up = False
+        self.keys = NO_KEYS  # of the app
         self.clock_stands = False  # of a TestApp
         self.capabilities: dict[str, Any] | None = None  # cached by the code that needs them
         self.begin_anew()

@@ -2,7 +2,7 @@
 
 from typing import Any, NamedTuple
 
-from .._codec.deep_json import loads
+from .._codec.deep_json import parse_json
 from ..errors import AlreadyAnswered, DuplicateRun, FlowFabricError, RunNotFound, ServerAway
 
 ADVICE = {
@@ -17,8 +17,6 @@ ERROR_CLASSES = {"execution_not_found": RunNotFound, "waitpoint_closed": Already
 
 NESTED_SDK_FIELDS = ("signal.key", "policy.start_by", "policy.start_within_ms")
 
-MAX_DIGITS = 4300
-
 FIELD_NAMES = {"idempotency_key": "key", "lane_id": "lane"}  # the server's names, and the SDK's
 
 
@@ -27,14 +25,6 @@ class Answer(NamedTuple):
 
     outcome: str  # "Created", "Duplicate" …, or "Ok" if the operation has only one
     body: dict[str, Any]
-
-
-def parse_json(text: str) -> Any:
-    """Python rejects an integer of thousands of digits. It becomes a string, so that the other values still arrive."""
-    try:
-        return loads(text)
-    except ValueError:
-        return loads(text, parse_int=lambda digits: int(digits) if len(digits) <= MAX_DIGITS else digits)
 
 
 def read_json(status: int, text: bytes) -> Any:

@@ -20,7 +20,7 @@ from .frameworks import framework_of_task
 from .results import Enqueued, import_task, read_result
 
 SHARED_TASK = "django.task"
-OPTIONS = ("STORE", "TOKEN", "TASK_DEFAULTS", "TASK_OPTIONS")
+OPTIONS = ("STORE", "TOKEN", "ENCRYPTION_KEYS", "TASK_DEFAULTS", "TASK_OPTIONS")
 TASK_OPTIONS = ("retries", "backoff", "no_retry", "timeout", "deadline", "limits", "share", "retention", "isolation")
 
 
@@ -35,9 +35,10 @@ class Project:
         self._task_options: Mapping[str, Mapping[str, Any]] = options.get("TASK_OPTIONS", {})
         self._lock = threading.Lock()
         try:
-            self.app = App(options["STORE"], token=options.get("TOKEN"))
+            self.app = App(options["STORE"], token=options.get("TOKEN"), encryption_keys=options.get("ENCRYPTION_KEYS"))
         except FlowFabricError as error:
-            raise ImproperlyConfigured(f'{setting}["STORE"]: {error}') from error
+            option = "ENCRYPTION_KEYS" if error.field.upper().endswith("ENCRYPTION_KEYS") else "STORE"
+            raise ImproperlyConfigured(f'{setting}["{option}"]: {error}') from error
         check_task_options(self._defaults, f'{setting}["TASK_DEFAULTS"]')
         check_names(self._task_options, None, f'{setting}["TASK_OPTIONS"]')
         for path, overrides in self._task_options.items():

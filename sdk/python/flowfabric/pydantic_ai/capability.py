@@ -33,6 +33,7 @@ from pydantic_ai.models import Model, ModelRequestContext
 from pydantic_ai.tools import AgentDepsT
 
 from .. import Duration, current_task, milliseconds
+from ..context import running_task
 from .backend import StepBackend, StepOptions, async_task, check_options, is_in_step, is_in_task, step_tokens
 from .step_keys import MAX_NAME_BYTES, calling_tool, keys_of, shorten
 
@@ -179,6 +180,8 @@ async def emit_text(events: AsyncIterable[AgentStreamEvent]) -> AsyncIterator[Ag
 
 
 def approval_question(tool: str, arguments: dict[str, Any]) -> str:
+    if (running := running_task.get()) and running.encrypts_values():  # a question is stored as plain text
+        return f"Call {tool}? Its arguments are encrypted in the run's steps."
     question = f"Call {tool} with {json.dumps(arguments, ensure_ascii=False)}?".encode(errors="backslashreplace")
     if len(question) <= MAX_QUESTION_BYTES:
         return question.decode()

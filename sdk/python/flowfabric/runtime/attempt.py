@@ -6,14 +6,15 @@ from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any
 
 from .._codec.values import dump_json
+from .._encryption.commands import LIMIT_POINTERS
 from .._telemetry.log_context import log_fields
 from ..context import running_task
-from ..errors import BadValue, CancelAsked, TaskEnded
+from ..errors import BadValue, CancelAsked, DecryptionFailed, TaskEnded
 from ..hooks import Outcome
 from ..task import Task
 from .commands import error_of
 from .failure import failed_step_fields, failure_fields, is_final, members_of, reason_of
-from .history import Fields, read_value
+from .history import Fields
 from .invocation import Invocation
 from .observation import Observation, is_observed
 from .session import Session
@@ -100,9 +101,14 @@ class Attempt:
         for run in self._session.runs:
             if run.is_ended:
                 continue
+            if definition.limit_by:
+                warn_of_hidden_limit_keys(run)
             try:
-                self._args, self._kwargs = definition.signature.unpack(read_value(run.claim, "input"))
+                self._args, self._kwargs = definition.signature.unpack(run.read_input())
                 definition.signature.returns  # noqa: B018 (an annotation that cannot be resolved raises here)
+            except DecryptionFailed as problem:
+                with run.lock:
+                    run.end_undecryptable(problem)
             except BadValue as problem:
                 reject(self._session, run, problem, {})
             except BaseException as problem:
@@ -154,7 +160,9 @@ class Attempt:
         if asked := [member for member in members if isinstance(member, CancelAsked)]:
             self._end_after_cleanup(run, lambda: end(run, "finish", {"cancelled": asked[0].reason or "cancelled"}))
         elif isinstance(members[0], ContinueAsNew) and len(members) == 1:
-            fields = {"definition": self._session.definition.hash()}
+            fields: Fields = {"definition": self._session.definition.hash()}
+            if run.keys.encrypts:
+                fields[LIMIT_POINTERS] = self._session.definition.limit_by.values()
             self._end_successfully(run, "continue_as_new", fields, members[0].input_text)
         elif step_id := undecodable_signal(members):
             step = {"name": step_id[0], "key": step_id[1]}
@@ -247,6 +255,14 @@ class Attempt:
         except RecursionError:  # the details came from a child in another language
             del fields["error"]["details"]
             run.end("finish", fields, None, recorded)
+
+
+def warn_of_hidden_limit_keys(run: Invocation) -> None:
+    for limit in run.claim.get("limits", ()):
+        if limit.endswith(":$encrypted"):
+            message = "run %s counts toward the shared limit %s, because its key is hidden in the encrypted input. %s"
+            advice = "Submit runs with the task's current definition, or name the limit in extra_limits."
+            log.warning(message, run.run_id, limit, advice, extra=log_fields(run.claim))
 
 
 def invocation_outcome(session: Session, problem: BaseException | None) -> Outcome:

@@ -24,7 +24,7 @@ from .job import IsolatedRun, Job
 from .leases import Leases
 from .link import Link
 from .recycling import Recycling
-from .sender import Sender
+from .senders import Senders
 from .session import Session
 from .stragglers import Straggler
 
@@ -63,7 +63,7 @@ class Dispatcher(BaseHost):
         self._queues: Collection[str] = ()
         self._leases = leases
         self._slots = slots  # keyed by uses_async_slot
-        self._sender = Sender(self._link, leases.worker_id, self)
+        self._sender = Senders(self._link, leases.worker_id, self)
         self._lock = threading.Lock()
         self._has_capacity = threading.Condition(self._lock)
         self._has_fewer_runs = threading.Condition(self._lock)
@@ -237,6 +237,7 @@ class Dispatcher(BaseHost):
             is_stopping = self._is_stopping
             if not is_stopping:
                 self._queued.extend(jobs)
+                self._sender.assign([run.lease for run in invocations], source.slots.capacity)
             admitted = self._admit()
         self._start(admitted)
         release(unknown, UNKNOWN_TASK_DELAY_MS)
@@ -449,6 +450,7 @@ class Dispatcher(BaseHost):
         with self._lock:
             _, job = self._held.pop(invocation.lease, (None, None))
             self._leases.update(self._held, dropped=[invocation.lease])
+            self._sender.forget([invocation.lease])
             if job and job.running:
                 limits = [*job.limits(), *(name for one in list(job.running) if one is not job for name in one.limits)]
                 self.stragglers.add(Straggler(job, invocation.run_id, None, limits, lambda: bool(job.running)))
@@ -526,4 +528,5 @@ class Dispatcher(BaseHost):
                 if entry := self._timeouts.pop(lease, None):
                     self.running_steps.remove(entry)
             self._leases.update(self._held, dropped=leases)
+            self._sender.forget(leases)
             self._has_fewer_runs.notify_all()

@@ -25,6 +25,7 @@ class ExposedValues:
     def expose(self, name: str, value: object) -> None:
         text = dump_message(value, f"value {check_text(name, 'name')}")
         invocation, step = self._session.invocation, running_step.get()
+        invocation.keys.check_message_size(text, f"value {name}")
         with invocation.lock:
             if name not in self._writes and len(self._writes) >= MAX_NAMES:
                 problem = f"cannot expose {name!r}, because the run already has {MAX_NAMES} values"

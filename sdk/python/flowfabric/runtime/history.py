@@ -10,6 +10,9 @@ from .._codec.decode import from_json
 from .._codec.deep_json import loads
 from .._codec.unsaved import MARKER, load_partly
 from .._codec.values import load_json, load_step
+from .._encryption.keyring import Keyring
+from .._encryption.responses import decrypt_step
+from ..errors import DecryptionFailed
 
 StepId: TypeAlias = tuple[str, str]  # name and key
 Fields: TypeAlias = dict[str, Any]  # a JSON object of the protocol
@@ -61,6 +64,21 @@ class Step:
         if MARKER in self._text:
             return load_partly(loads(self._text), annotation, where)
         return load_step(self._text, annotation, where)
+
+
+class UndecryptableStep(Step):
+    """Ends the invocation that receives it, and never becomes part of a history."""
+
+    def __init__(self, fields: Fields, problem: DecryptionFailed) -> None:
+        super().__init__(fields)
+        self.problem = problem
+
+
+def read_step(keys: Keyring, fields: Fields, text: str | None = None) -> Step:
+    try:
+        return Step(decrypt_step(keys, fields), text)
+    except DecryptionFailed as problem:
+        return UndecryptableStep(fields, problem)
 
 
 class History:

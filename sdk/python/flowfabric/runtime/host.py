@@ -5,16 +5,17 @@ from collections.abc import Callable, Collection
 from typing import TYPE_CHECKING
 
 from .._transport.client import Client, HungUp
-from ..errors import FlowFabricError
+from ..errors import DecryptionFailed, FlowFabricError
 from ..hooks import Hooks
 from .attempt import release
-from .history import Fields, HistoryCache, Step
+from .history import Fields, HistoryCache, Step, UndecryptableStep, read_step
 from .invocation import Invocation
 from .link import Link
 from .pool import Pool
 from .reports import Reports
 from .session import StepTracker
 from .stragglers import Stragglers
+from .undecryptable import end_undecryptable
 from .watcher import Watcher
 
 if TYPE_CHECKING:
@@ -41,6 +42,7 @@ class BaseHost:
         loop: "asyncio.AbstractEventLoop | None",
     ) -> None:
         self.client = client
+        self.keys = client.keys
         self.hooks = hooks
         self.running_steps = running_steps
         self.grace_s = grace_s
@@ -58,6 +60,9 @@ class BaseHost:
     def refresh(self, invocation: Invocation) -> None:
         self.pool.run(lambda: invocation.receive_steps(self._read_steps(invocation), is_refresh=True))
 
+    def end_undecryptable(self, invocation: Invocation, problem: DecryptionFailed) -> None:
+        end_undecryptable(invocation, problem, self.pool, self.reports)
+
     def _list_invocations(self) -> list[Invocation]:
         """The invocations to watch for events."""
         raise NotImplementedError
@@ -66,7 +71,7 @@ class BaseHost:
         sent = invocation.claim["history"]
         cached = self._cache.take(invocation.run_id, sent.get("id", ""))
         if sent.get("complete"):
-            steps = [Step(fields) for fields in sent.pop("steps", ())]
+            steps = [read_step(self.keys, fields) for fields in sent.pop("steps", ())]
         else:
             invocation.history = cached or invocation.history
             steps = self._read_steps(invocation)
@@ -74,6 +79,9 @@ class BaseHost:
         with invocation.lock:
             history.id = sent.get("id", "")
             for step in steps:
+                if isinstance(step, UndecryptableStep):
+                    self.end_undecryptable(invocation, step.problem)
+                    return
                 history.record(step)
             history.mark_seen(max([sent.get("last", 0), *(step.seq for step in steps)]))
             invocation.is_loading = False
@@ -85,7 +93,7 @@ class BaseHost:
         try:
             while True:
                 page = self._link.request("steps", fields)
-                steps += map(Step, page.get("steps", ()))
+                steps += [read_step(self.keys, step) for step in page.get("steps", ())]
                 if not page.get("more"):
                     return steps
                 fields["after"] = steps[-1].seq

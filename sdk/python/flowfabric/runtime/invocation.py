@@ -20,15 +20,18 @@ import math
 import threading
 import time
 from collections.abc import Callable, Collection
-from typing import Protocol
+from typing import Any, Protocol
 
 from .._definition.step_limits import MAX_STEPS, check_name_and_key, check_step_count
+from .._encryption.commands import encrypt_command
+from .._encryption.keyring import Keyring
+from .._encryption.responses import decrypt_input
 from .._telemetry.log_context import log_fields
 from ..context import StepInfo
-from ..errors import CancelAsked, FlowFabricError
+from ..errors import CancelAsked, DecryptionFailed, FlowFabricError
 from .cancellation import CANCEL_STEP, Cancellation, cancel_step_id, is_implied_cleanup
 from .commands import Command, Emit, RecentEmits, StepEvents, error_of
-from .history import Fields, History, Step, StepId
+from .history import Fields, History, Step, StepId, UndecryptableStep, read_step, read_value
 from .interruptions import Interruptions
 from .operations import FunctionStep, Operation
 
@@ -45,11 +48,13 @@ class Host(Protocol):
 
     features: Collection[str]
     grace_s: float
+    keys: Keyring
 
     def send(self, command: Command) -> None: ...
     def send_event(self, lease: str, source: object, value: str, new_command: Callable[[], Emit]) -> None: ...
     def watch(self, invocation: "Invocation") -> None: ...
     def refresh(self, invocation: "Invocation") -> None: ...
+    def end_undecryptable(self, invocation: "Invocation", problem: DecryptionFailed) -> None: ...
     def may_linger(self) -> bool: ...
     def forget(self, invocation: "Invocation") -> None: ...
 
@@ -99,6 +104,7 @@ class Invocation:
         self.lock = threading.Lock()
         self.history = History()
         self.retrying: set[StepId] = set()  # steps that wait to become ready
+        self.keys = host.keys
         self._host = host
         self._used: dict[StepId, int] = {}  # how many operations the function has opened on each step
         self._pending: dict[Operation, None] = {}  # open operations, oldest first
@@ -112,12 +118,38 @@ class Invocation:
         self._abandoned_attempts: list[Fields] = []  # running entries that have not been sent
         self.has_lifecycle = "step_lifecycle" in host.features
         self.has_expiry = "expiry" in host.features
+        self.has_approvers = "approvers" in host.features
         self._prepare_cancellation()
 
     def set_cancellation_rule(self, rule: str) -> None:
         """Called before the task function."""
         self._cancellation_rule = rule
         self._prepare_cancellation()
+
+    @property
+    def has_encryption(self) -> bool:
+        """Whether the server can leave a run for a worker with other keys."""
+        return "encryption" in self._host.features
+
+    def read_input(self) -> Any:
+        return decrypt_input(self.keys, self.claim.get("task", ""), read_value(self.claim, "input"))
+
+    def end_undecryptable(self, problem: DecryptionFailed) -> None:
+        self._host.end_undecryptable(self, problem)
+
+    def send_command(
+        self,
+        kind: str,
+        fields: Fields | None,
+        on_result: Callable[[Fields], None],
+        value: str | None = None,
+        *,
+        is_last: bool = False,
+    ) -> None:
+        """Every command that has a value or an error must pass through here, or through `emit`."""
+        if self.keys.encrypts:
+            fields, value = encrypt_command(self.keys, self.run_id, kind, fields, value)
+        self._host.send(Command(kind, self.lease, on_result, fields, value=value, is_last=is_last))
 
     # ---- calls from the task function ----
 
@@ -265,7 +297,7 @@ class Invocation:
                 self._note(result)
             on_result(result)
 
-        self._host.send(Command(kind, self.lease, receive, fields, value=value))
+        self.send_command(kind, fields, receive, value)
 
     def emit(self, value: str, step: StepInfo | None) -> None:
         if step:
@@ -291,6 +323,8 @@ class Invocation:
             if result.get("error", {}).get("field") != "position" or not self._resend_events(step, position):
                 self._check_events(result)
 
+        if self.keys.encrypts:
+            value = self.keys.encrypt(value, compared_as=None if step else f"{self.run_id}\0emit\0{position}")
         self._host.send_event(self.lease, step, value, new_command)
 
     def end(
@@ -306,7 +340,7 @@ class Invocation:
         self.is_ended = True
         if (self._executing or self._abandoned_attempts) and self.has_lifecycle:
             fields = {**(fields or {}), "running": self._running_entries()}
-        self._host.send(Command(kind, self.lease, on_result or self.check_ending, fields, value=value, is_last=True))
+        self.send_command(kind, fields, on_result or self.check_ending, value, is_last=True)
         self._notify()
 
     def withdraw_all(self) -> None:
@@ -453,7 +487,7 @@ class Invocation:
         def delivered(result: Fields) -> None:
             cancellation.is_delivering = False
             for fields in result.get("steps", ()):
-                self._record(Step(fields))
+                self._record(read_step(self.keys, fields))
             records = {one: record for one in offered if (record := steps.get(cancel_step_id(one)))}
             if not records and self.history.last == last:  # for example, the run has reached its limit of steps
                 records = dict.fromkeys(offered[:1] if is_first else offered, self._unsaved_cancel_record())
@@ -660,18 +694,18 @@ class Invocation:
                     return
                 on_result(result)
                 if "step" in result:
-                    self._record(Step(result["step"], value if result.get("saved") else None))
+                    self._record(read_step(self.keys, result["step"], value if result.get("saved") else None))
                 self._notify()
 
         self._unanswered += 1
-        self._host.send(Command(kind, self.lease, receive, fields, value=value))
+        self.send_command(kind, fields, receive, value)
 
     def _save_late(self, fields: Fields, value: str | None) -> None:
         """The step's events go with its result, because the end of its stream was lost with the lease."""
         events = self._step_events.get((fields["name"], fields["key"]), StepEvents()).values
         if self.has_lifecycle and events is not None:
             fields = {**fields, "late": True, "values": [*map(json.loads, events)]}
-            self._host.send(Command("save_step", self.lease, lambda _: None, fields, value=value))
+            self.send_command("save_step", fields, lambda _: None, value)
 
     # ---- news from the server; these are thread-safe ----
 
@@ -742,6 +776,9 @@ class Invocation:
             self._notify()
 
     def _record(self, step: Step) -> None:
+        if isinstance(step, UndecryptableStep):
+            self.end_undecryptable(step.problem)
+            return
         if step.id in self._used and step.id not in self.history.steps:
             self._new_steps -= 1
         if self._step_events and step.seq:

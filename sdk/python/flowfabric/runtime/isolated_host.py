@@ -22,6 +22,7 @@ from typing import Any
 from .._definition.isolation import ProcessOptions, importing
 from .._definition.registry import Tasks
 from .._embedded.location import place_from
+from .._encryption.keyring import Keyring
 from .._telemetry.log_context import add_context_to_log_records
 from .._transport.client import Client
 from ..errors import FlowFabricError
@@ -233,8 +234,11 @@ def main(terms: dict[str, Any]) -> None:
     channel.send(("ready", ENCODER.encode([*app.tasks])))
     host = None
     while not (host and host.is_retiring) and (job := channel.jobs.get()):
-        _, claims, features, may_linger, place = job
-        host = host or IsolatedHost(channel, app.tasks, Client(place_from(place)), terms)
+        _, claims, features, may_linger, place, keys = job
+        if host is None:
+            client = Client(place_from(place))
+            client.keys = Keyring(keys)  # the module may have read other keys than the worker has registered
+            host = IsolatedHost(channel, app.tasks, client, terms)
         host.features = features
         host.execute(claims, may_linger)
     if host:

@@ -105,7 +105,8 @@ class IsolatedProcess:
         now = time.monotonic()
         self._watch_at = now + WATCH_AFTER_S
         self._expire_at = now + max(claim.get("timeout_ms", math.inf) for claim in claims) / 1000 + EXPIRE_AFTER_S
-        self._writer.write(encode(("run", claims, [*self._worker.features], self._worker.may_linger(), place)))
+        worker = self._worker
+        self._writer.write(encode(("run", claims, [*worker.features], worker.may_linger(), place, worker.keys.entries)))
 
     def kill(self) -> None:
         self.must_die = True
@@ -208,7 +209,7 @@ class IsolatedProcess:
         with run.lock:
             if not run.is_ended:
                 fields = {"name": info.name, "key": info.key, **step.timeout_fields}
-                self._worker.send(Command("fail_step", run.lease, recorded, fields))
+                run.send_command("fail_step", fields, recorded)
 
     def _finish_job(self, job: Job) -> None:
         for step in self._steps.values():

@@ -85,7 +85,8 @@ class RequestSteps:
         return Pending(None, lambda: value)
 
     def reply(self, value: object) -> Pending:
-        return self._answer(lambda: ({}, dump_message(value, f"reply to {self._name}")))
+        keys, field = self._calls.session.invocation.keys, f"reply to {self._name}"
+        return self._answer(lambda: ({}, keys.check_message_size(dump_message(value, field), field)))
 
     def reject(self, reason: str) -> Pending:
         return self._answer(lambda: ({"error": {"message": check_text(reason, "reason", MAX_VALUE_BYTES)}}, None))

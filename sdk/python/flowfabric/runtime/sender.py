@@ -62,6 +62,9 @@ class Sender:
         self._thread.join(timeout_s)
         return not self._thread.is_alive()
 
+    def is_current_thread(self) -> bool:
+        return threading.current_thread() is self._thread
+
     def send(self, command: Command) -> None:
         with self._lock:
             if self._open_emits:

@@ -66,6 +66,9 @@ class Session:
         """None for a batch of several runs."""
         return self.runs[0].run_id if len(self.runs) == 1 else None
 
+    def encrypts_values(self) -> bool:
+        return self.invocation.keys.encrypts
+
     def task_name(self) -> str:
         return self.definition.name
 

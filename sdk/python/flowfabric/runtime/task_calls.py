@@ -11,9 +11,11 @@ from .._codec.decode import from_json
 from .._codec.encode import to_json
 from .._codec.signature import return_type
 from .._codec.values import ENCODER, dump_json
+from .._definition.approvers import check_approvers
 from .._definition.events import check_event_name, check_subject, listen_step_name
 from .._definition.limits import check_count
 from .._definition.start_window import unsupported_expiry_error
+from .._encryption.commands import LIMIT_POINTERS, MAX_TEXT_BYTES
 from .._telemetry.log_capture import capture_print_and_logging
 from .._telemetry.log_context import log_fields
 from ..call import Call
@@ -114,8 +116,8 @@ class Calls:
         wait = Request("sleep", name, key, "wait", fields)
         return Pending(wait, lambda: finished(wait.step) and None)
 
-    def signal(self, key: str, name: str, kind: Any, timeout: Duration | None, question: str | None = None) -> Pending:
-        fields: Fields = {"signal": name} if question is None else {"signal": name, "question": question}
+    def signal(self, key: str, name: str, kind: Any, timeout: Duration | None, asks: Fields | None = None) -> Pending:
+        fields: Fields = {"signal": name, **asks} if asks else {"signal": name}
         is_new = self._check_place(name, key)
         if is_new and timeout is not None:
             fields["duration_ms"] = milliseconds(timeout, "timeout", may_be_negative=True)
@@ -150,10 +152,17 @@ class Calls:
 
         return Pending(wait, read)
 
-    def approval(self, key: str, name: str, question: str, timeout: Duration | None) -> Pending:
+    def approval(self, key: str, name: str, question: str, timeout: Duration | None, approvers: object) -> Pending:
         if not isinstance(question, str):
             raise BadValue("question", f"expected a string, got {question!r}", 'use a value such as "Ship it?"')
-        wait = self.signal(key, name, Any, timeout, question)
+        asks: Fields = {"question": question}
+        if approvers is not None:
+            asks["approvers"] = check_approvers(approvers)
+            invocation = self.session.invocation
+            if not invocation.has_approvers and (name, key) not in invocation.history.steps:
+                problem = f"the approval {name!r} has approvers, which the server does not support"
+                raise FlowFabricError(problem, code="config", field="approvers", advice=UPGRADE_ADVICE)
+        wait = self.signal(key, name, Any, timeout, asks)
 
         def read() -> bool:
             answer = wait.read()
@@ -260,7 +269,7 @@ class Calls:
         return ContinueAsNew(self.session.definition.signature.pack_json(args, kwargs))
 
     def emit(self, value: object) -> None:
-        text = dump_json(value, "event")
+        text = self.session.invocation.keys.check_message_size(dump_json(value, "event"), "event")
         if len(text) > MAX_EVENT_BYTES // 4 and (size := len(text.encode())) > MAX_EVENT_BYTES:
             problem = f"the value is {size:,} bytes of JSON, and the limit is {MAX_EVENT_BYTES:,}"
             raise BadValue("event", problem, "split it into several events")
@@ -278,7 +287,8 @@ class Calls:
 
     def write_log(self, text: str, on_sent: Callable[[], None] | None = None) -> None:
         text = text.encode(errors="replace").decode()
-        pieces = [text[first : first + LOG_PIECE] for first in range(0, len(text), LOG_PIECE)]
+        length = MAX_TEXT_BYTES // 4 if self.session.invocation.keys.encrypts else LOG_PIECE
+        pieces = [text[first : first + length] for first in range(0, len(text), length)]
         for number, piece in enumerate(pieces, 1):
             self._post("log", {"text": piece, "id": self._line_id(piece)}, on_sent if number == len(pieces) else None)
 
@@ -344,6 +354,8 @@ class Calls:
     def _child_fields(self, call: Call[Any]) -> Fields:
         if call.options.expiry and not self.session.invocation.has_expiry:
             raise unsupported_expiry_error()
+        if call.limit_pointers and self.session.invocation.keys.encrypts:
+            return {**traced_child_fields(call), LIMIT_POINTERS: call.limit_pointers}
         return traced_child_fields(call)
 
     def _check_child(self, name: str, key: str, call: object) -> None:

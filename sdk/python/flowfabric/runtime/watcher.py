@@ -7,7 +7,7 @@ from collections.abc import Callable, Collection
 
 from .._transport.client import HungUp
 from ..errors import FlowFabricError
-from .history import Fields, Step, StepId
+from .history import Fields, StepId, read_step
 from .invocation import Invocation
 from .link import Link
 
@@ -115,7 +115,7 @@ def deliver(invocations: Collection[Invocation], response: Fields) -> None:
     for event in response.get("events", ()):
         invocation = by_lease[event["lease"]]
         if event["type"] == "step":
-            invocation.receive_steps([Step(event["step"])])
+            invocation.receive_steps([read_step(invocation.keys, event["step"])])
         elif event["type"] == "cancel":
             invocation.receive_cancel(event.get("reason", ""))
         elif event["type"] == "lost":

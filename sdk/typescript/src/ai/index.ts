@@ -4,6 +4,7 @@ import { BadValue, StepFailed, TimeoutError } from "../client/errors.js";
 import { checkOptions, checkText, type Duration, optionalMs } from "../client/values.js";
 import type { StepOptions } from "../options.js";
 import { sha256 } from "../runtime/history.js";
+import { scopes } from "../runtime/scope.js";
 import type { Task } from "../task.js";
 import { type CallOptions, collect, countTokens, fromSaved, type Model, type Response } from "./model.js";
 import { streamParts, toSaved, toStepError } from "./model.js";
@@ -164,7 +165,7 @@ class Conversation {
     if (Object.hasOwn(approvals, name) && approvals[name]) return approvals[name];
     if (!needsApproval) return undefined;
     return async (input) =>
-      (needsApproval === true || (await needsApproval(input, call))) && `Call ${name} with ${JSON.stringify(input)}?`;
+      (needsApproval === true || (await needsApproval(input, call))) && defaultQuestion(name, input);
   }
 
   /** Each call has an approval name of its own, so that an answer can never apply to another call. */
@@ -204,4 +205,10 @@ async function lastValue(result: unknown): Promise<unknown> {
   let last: unknown;
   for await (last of result as AsyncIterable<unknown>);
   return last;
+}
+
+/** A question is stored as plain text, so it must not repeat encrypted values. */
+function defaultQuestion(tool: string, input: unknown): string {
+  if (scopes.getStore()?.run.host.keys.encrypts) return `Call ${tool}? Its arguments are encrypted in the run's steps.`;
+  return `Call ${tool} with ${JSON.stringify(input)}?`;
 }

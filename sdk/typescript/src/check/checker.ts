@@ -1,7 +1,8 @@
 // Selects the runs to check, and replays each within the time limit.
 
 import type { Connection } from "../client/connection.js";
-import { BadValue, RunNotFound } from "../client/errors.js";
+import { inInput, inStep } from "../client/encrypted-parts.js";
+import { BadValue, DecryptionFailed, RunNotFound } from "../client/errors.js";
 import { checkCount, checkOptions, checkText } from "../client/values.js";
 import type { Definition } from "../definition.js";
 import { clearTimeout, now, setTimeout } from "../runtime/timers.js";
@@ -33,14 +34,24 @@ export class Checker {
     checkCount(limit, "limit", 1);
     const name = task === undefined ? task : this.#findTask(typeof task === "string" ? task : task?.name).name;
     if (run === undefined) return this.#checkOpenRuns(name, limit);
-    const { stored } = await this.prepare(typeof run === "string" ? run : run?.id, name);
+    const stored = await this.#read(typeof run === "string" ? run : run?.id, name);
     return [await this.#checkRun(stored, true)];
   }
 
   async prepare(run: string, task?: string): Promise<Replay> {
+    return this.#toReplay(await this.#read(run, task));
+  }
+
+  #read(run: string, task?: string): Promise<StoredRun> {
     checkText(run, "run", 1);
-    const stored = await readRun(this.connection, run, task);
-    return new Replay(stored, this.#findTask(stored.task));
+    return readRun(this.connection, run, task);
+  }
+
+  async #toReplay(stored: StoredRun): Promise<Replay> {
+    const definition = this.#findTask(stored.task);
+    const steps = stored.history?.steps ?? [];
+    await this.connection.keys.decrypt([...inInput(stored), ...steps.flatMap((step) => inStep(step, "value"))]);
+    return new Replay(stored, definition);
   }
 
   #findTask(name = ""): Definition {
@@ -77,7 +88,13 @@ export class Checker {
   }
 
   async #replay(stored: StoredRun, isNamed: boolean): Promise<CheckResult> {
-    const replay = new Replay(stored, this.#findTask(stored.task));
+    let replay: Replay;
+    try {
+      replay = await this.#toReplay(stored);
+    } catch (error) {
+      if (!(error instanceof DecryptionFailed)) throw error;
+      return { runId: stored.run, task: stored.task, verdict: "undecodable", message: error.message };
+    }
     // The handler of a task without steps is its side effect, which a check must not repeat unasked.
     const onlyInput = !stored.history?.steps?.length && !isNamed;
     if (!this.blocking.includes(stored.run) && (await this.#playInTime(replay, onlyInput))) return resultOf(replay);

@@ -17,6 +17,7 @@ const ignore = () => undefined;
 /** No step executes, so only these parts of a worker are needed. */
 const HOST = {
   hooks: new Hooks({ warn: ignore }),
+  keys: { checkMessageSize: ignore }, // the checker has decrypted the run
   settings: { graceMs: 0 },
   features: { has: () => true },
   histories: { put: ignore },

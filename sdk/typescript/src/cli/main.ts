@@ -5,9 +5,10 @@ import { FlowFabricError } from "../client/errors.js";
 import { VERSION } from "../worker.js";
 import { check, debug } from "./check.js";
 import { type Command, say, UsageError } from "./command.js";
+import { decrypt } from "./decrypt.js";
 import { work } from "./work.js";
 
-const COMMANDS = new Map<string, Command>(Object.entries({ work, check, debug }));
+const COMMANDS = new Map<string, Command>(Object.entries({ work, check, debug, decrypt }));
 
 const HELP = `Usage: flowfabric COMMAND [options]
 

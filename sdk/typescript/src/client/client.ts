@@ -1,10 +1,12 @@
 import { Connection, openTransport, type Transport } from "./connection.js";
 import { type Contract, type SchemaInput, type SchemaOutput, specOf } from "./contract.js";
 import { describeRun, queryString, type RunDescription, type RunStatus } from "./descriptions.js";
+import { decryptDescription } from "./encrypted-parts.js";
 import { BadValue } from "./errors.js";
 import { publish, type PublishOptions } from "./events.js";
 import { childSpec, type ChildTask, TaskHandle } from "./handle.js";
 import { Hooks, type Logger, type Middleware } from "./hooks.js";
+import { type EncryptionKeys, loadKeyring } from "./keyring.js";
 import { relay } from "./relay.js";
 import { findRun, Run } from "./run.js";
 import type { TokenSource } from "./run-token.js";
@@ -21,6 +23,8 @@ import { checkOptions } from "./values.js";
 export interface ClientOptions {
   /** The server's API token. */
   token?: string;
+  /** Encrypts the values that are stored, as in `[["k2", newKey], ["k1", oldKey]]`. Defaults to `FF_ENCRYPTION_KEYS`. */
+  encryptionKeys?: EncryptionKeys;
   /** Defaults to `console`. */
   logger?: Logger;
   /** Defaults to the global `fetch`. */
@@ -55,7 +59,7 @@ export class Client {
   constructor(server: string | Transport, options?: ClientOptions);
   constructor(server: string | Transport, options: ClientOptions = {}) {
     const transport = typeof server === "object" ? server : openTransport(server, options.token, options.fetch);
-    this.connection = new Connection(transport, new Hooks(options.logger));
+    this.connection = new Connection(transport, new Hooks(options.logger), loadKeyring(options.encryptionKeys));
   }
 
   /** Refers to a task that is defined elsewhere, by contract or name. The fields of `Input` are a Python task's named arguments. */
@@ -104,7 +108,7 @@ export class Client {
     for (let left = limit; left !== 0;) {
       const path = `/v1/runs${queryString({ ...query, after, limit: String(Math.min(left, 200)) })}`;
       const page = await this.connection.call<{ runs: object[]; next?: string }>({ path });
-      yield* page.runs.map(describeRun);
+      for (const run of page.runs) yield describeRun(await decryptDescription(this.connection.keys, run));
       if (!page.next) return;
       [after, left] = [page.next, left - page.runs.length];
     }
@@ -147,7 +151,7 @@ export class Client {
 
   /** Answers a browser's request for a run's status or stream, if it has that run's token. Use it as a GET route. */
   relay(request: Request): Promise<Response> {
-    return relay(this.connection.transport, request);
+    return relay(this.connection, request);
   }
 
   /** Adds middleware around every submission, invocation and step attempt. The first one added is the outermost. */

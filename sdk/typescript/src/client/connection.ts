@@ -9,6 +9,7 @@ import {
   ServerAway,
 } from "./errors.js";
 import type { Hooks } from "./hooks.js";
+import type { Keyring } from "./keyring.js";
 import { LongPolls, type Turn } from "./long-polls.js";
 import { clearTimeout, setTimeout } from "./timers.js";
 
@@ -87,6 +88,7 @@ export class Connection {
   constructor(
     public transport: Transport,
     readonly hooks: Hooks,
+    readonly keys: Keyring,
   ) {}
 
   /** Resolves with the run's ID. Submissions that share a batch succeed or fail on their own. */

@@ -61,7 +61,7 @@ export interface Contract<
 }
 
 /** What a handle knows about its task. `hash` identifies the definition that submits a run. */
-export type TaskSpec = Contract & { readonly hash?: string };
+export type TaskSpec = Contract & { readonly hash?: string; readonly limitBy?: Record<string, string> };
 
 export const CONTRACT_OPTIONS = ["input", "result", "signals", "events", "values", "defaults"];
 

@@ -52,6 +52,9 @@ export interface StepDescription {
   error?: StoredError;
   /** The sender of the signal or the answer. */
   by?: string;
+  /** The authenticated sender, such as `user:ada@example.com`. `by` is only the name that it sent. */
+  actor?: string;
+  approvers?: string[];
   comment?: string;
   /** The ID of the child run. */
   child?: string;
@@ -87,7 +90,8 @@ export type StreamEvent<T = unknown> = { id: number; step?: string; key?: string
 
 const RUN_FIELDS = `id task status queue key tags attempt parent progress error approvals why reason
   created_at started_at finished_at resumes_at expires_at retained_until`.split(/\s+/);
-const STEP_FIELDS = "name key kind status seq result attempts error by comment child started_at finished_at due_at";
+const STEP_FIELDS =
+  "name key kind status seq result attempts error by actor approvers comment child started_at finished_at due_at";
 
 export const describeRun = (fields: object) => fromWire(fields, RUN_FIELDS) as RunDescription;
 export const describeStep = (fields: object) => fromWire(fields, STEP_FIELDS.split(" ")) as StepDescription;

@@ -29,6 +29,18 @@ export class BadValue extends FlowFabricError {
   }
 }
 
+/** A value is encrypted with a key that the app does not have, or is damaged. `code` is `decryption_failed`. */
+export class DecryptionFailed extends FlowFabricError {
+  /** The ID of the key that the app lacks. Undefined if the value is damaged. */
+  readonly missingKey?: string;
+
+  /** @internal */
+  constructor(field: string, problem: string, advice: string, missingKey?: string) {
+    super(`cannot decrypt the ${field}: ${problem}`, { code: "decryption_failed", field, advice });
+    this.missingKey = missingKey;
+  }
+}
+
 /** The server was unreachable for 30 seconds, or its certificate is not trusted. The request may have taken effect. */
 export class ServerAway extends FlowFabricError {}
 
@@ -101,6 +113,7 @@ export function nameErrors(classes: Record<string, { prototype: Error }>): void 
 
 nameErrors({ FlowFabricError, BadValue, ServerAway, TimeoutError, DuplicateRun, RunNotFound, AlreadyAnswered });
 nameErrors({ Failure, RunFailed, CancelRequested, BudgetExceeded, StepFailed, RequestRejected, RequestUnanswered });
+nameErrors({ DecryptionFailed });
 
 /** An option needs a feature that the server, or the format of its store, does not have. */
 export const needsNewerServer = (option: string) =>

@@ -45,7 +45,8 @@ export async function publish(connection: Connection, name: string, value: unkno
   checkOptions(options, ["subject", "key", "values"]);
   checkChoice(options.values, "values", ["json", "rich"]);
   if (options.key !== undefined) checkText(options.key, "key", 1, 256);
-  const { json, types } = pack(value, "value", { values: options.values, maxBytes: 65_536 });
+  const packed = pack(value, "value", { values: options.values, maxBytes: 65_536 });
+  const { json, types } = await connection.keys.encryptMessage(packed, "value");
   const fields = {
     name: checkEventName(name),
     subject: checkSubject(options.subject),

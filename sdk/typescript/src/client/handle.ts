@@ -3,6 +3,7 @@ import type { Activity } from "./activity.js";
 import { type AnySignals, type Contract, type SignalInput, type SignalName } from "./contract.js";
 import { packFor, signalSchema, specOf, type TaskSpec } from "./contract.js";
 import { withSubject } from "./events.js";
+import { limitPointers } from "./limit-keys.js";
 import type { OrmTransaction, Transaction } from "./orms.js";
 import { findRun, Run } from "./run.js";
 import { DEFAULT_OPTIONS, RUN_OPTIONS, type RunDefaults, type RunOptions, withDefaults } from "./run-options.js";
@@ -76,10 +77,12 @@ export class TaskHandle<in Input = unknown, out Result = unknown, Signals = AnyS
     if (signalKey !== undefined) checkText(signalKey, "signalKey", 1, 256);
     const [packed, schema] = [packFor(this.spec, value, "value"), signalSchema(this.spec, name)];
     if (schema) await validate(schema, restore(packed, "value"), "value");
+    const { keys } = this.#connection;
+    const { json, types } = keys.encrypts ? await keys.encryptMessage(packed, "value") : packed;
     return this.#submit(
       input,
       rest,
-      withField(JSON.stringify({ name, key: signalKey, value_types: packed.types }), "value", packed.json),
+      withField(JSON.stringify({ name, key: signalKey, value_types: types }), "value", json),
     );
   }
 
@@ -93,9 +96,11 @@ export class TaskHandle<in Input = unknown, out Result = unknown, Signals = AnyS
     const activity: Activity = { kind: "submit", task: this.name, attempt: 0, tags: {} };
     return this.#connection.hooks.observe(activity, async () => {
       const { transaction, signal } = ownOptions;
-      const { json: input, types } = packFor(spec, value, "input", transaction && MAX_SQL_INPUT_BYTES);
+      const packed = packFor(spec, value, "input", transaction && MAX_SQL_INPUT_BYTES);
       const requestId = newRequestId();
-      if (spec.input) await validate(spec.input, restore({ json: input, types }, "input"), "input");
+      if (spec.input) await validate(spec.input, restore(packed, "input"), "input");
+      const { keys } = this.#connection;
+      const { json: input, types } = keys.encrypts ? await keys.encrypt(packed, limitPointers(spec)) : packed;
       const options = spec.defaults ? withDefaults(spec.defaults(value), ownOptions) : ownOptions;
       checkOptions(options, transaction ? SQL_OPTIONS : SUBMIT_OPTIONS);
       if (options.startAt && (options.delay || options.debounce)) {

@@ -24,5 +24,6 @@ export type { PublishOptions } from "./events.js";
 export type { RunEvent, RunSnapshot } from "./watch.js";
 export type { StoredError } from "./errors.js";
 export type { RequestOptions, ValueOptions } from "./run-messages.js";
-export { AlreadyAnswered, RequestRejected, RequestUnanswered, RunNotFound } from "./errors.js";
+export type { EncryptionKeys } from "./keyring.js";
+export { AlreadyAnswered, DecryptionFailed, RequestRejected, RequestUnanswered, RunNotFound } from "./errors.js";
 export { BadValue, DuplicateRun, Failure, FlowFabricError, RunFailed, ServerAway, TimeoutError } from "./errors.js";

@@ -1,7 +1,9 @@
 // Forwards a browser's requests for the status and the stream of a run, so that it needn't reach the server itself.
 
-import type { Chunks, Transport } from "./connection.js";
+import type { Chunks, Connection } from "./connection.js";
 import { queryString } from "./descriptions.js";
+import { inValue } from "./encrypted-parts.js";
+import type { Keyring } from "./keyring.js";
 
 const TOKEN_ROUTE = /\/v1\/runs\/\d+\.[\da-f-]{36}(\/stream)?$/;
 /** `no-transform` and `X-Accel-Buffering` stop compression and proxies from holding events back. */
@@ -11,7 +13,7 @@ const HEADERS = { "cache-control": "no-store, no-transform", "x-accel-buffering"
  * The transport has this process's own credentials. Only requests with a run token are forwarded, because the server
  * then checks that token instead. Nothing is retried here, since the browser's client does that.
  */
-export async function relay(transport: Transport, request: Request): Promise<Response> {
+export async function relay({ transport, keys }: Connection, request: Request): Promise<Response> {
   const { pathname, searchParams } = new URL(request.url);
   const [route, isStream] = TOKEN_ROUTE.exec(pathname) ?? [];
   if (!route || request.method !== "GET") return errorResponse(404, "only a run's status and stream are relayed");
@@ -29,7 +31,25 @@ export async function relay(transport: Transport, request: Request): Promise<Res
     signal: reader.signal,
   });
   const headers = { ...HEADERS, "content-type": chunks ? "text/event-stream" : "application/json" };
-  return new Response(chunks ? toStream(chunks, stop) : text, { status, headers });
+  const events = chunks && keys.ids.length > 0 ? decryptEvents(chunks, keys) : chunks;
+  return new Response(events ? toStream(events, stop) : text, { status, headers });
+}
+
+/** A browser must not have the keys. An event that cannot be decrypted is passed on, and its reader reports that. */
+async function* decryptEvents(chunks: Chunks, keys: Keyring): Chunks {
+  const decryptLine = async (line: string) => {
+    const event = line.startsWith("data: ") ? (JSON.parse(line.slice(6)) as object) : {};
+    const parts = inValue(event, "value", "event");
+    await keys.decrypt(parts).catch(() => undefined);
+    return parts.length > 0 ? `data: ${JSON.stringify(event)}\n` : `${line}\n`;
+  };
+  const decoder = new TextDecoder();
+  let incomplete = "";
+  for await (const chunk of chunks) {
+    const lines = (incomplete + decoder.decode(chunk, { stream: true })).split("\n");
+    incomplete = lines.pop()!;
+    if (lines.length > 0) yield new TextEncoder().encode((await Promise.all(lines.map(decryptLine))).join(""));
+  }
 }
 
 function errorResponse(status: number, error: string, code?: string): Response {

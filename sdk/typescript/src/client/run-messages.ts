@@ -1,7 +1,9 @@
 // The caller's side of exposed values and requests.
 
 import { packFor, type TaskSpec } from "./contract.js";
+import { inText, inValue } from "./encrypted-parts.js";
 import { RequestRejected, RequestUnanswered, TimeoutError } from "./errors.js";
+import type { Keyring } from "./keyring.js";
 import { unpack } from "./stored-values.js";
 import { checkOptions, checkText, type Duration, milliseconds, optionalMs } from "./values.js";
 
@@ -30,6 +32,7 @@ export type Response = { value?: unknown; value_types?: unknown; finished?: bool
 
 export interface Target {
   spec?: TaskSpec;
+  keys: Keyring;
   poll(poll: Poll): Promise<Response>;
 }
 
@@ -41,6 +44,7 @@ export async function readValue(run: Target, name: string, options: ValueOptions
   const poll = { suffix: `/values/${encodeURIComponent(name)}`, deadline, signal: options.signal };
   for (;;) {
     const found = await run.poll(poll);
+    await run.keys.decrypt(inValue(found, "value", `value ${name}`));
     if ("value" in found) return unpack(found.value, found.value_types, name);
     if (deadline === undefined || found.finished) return undefined;
     if (Date.now() >= deadline) throw timedOut(`the run has not exposed "${name}" yet`);
@@ -53,12 +57,15 @@ export async function sendRequest(run: Target, name: string, value: unknown, opt
   checkText(name, "name", 1, 128);
   checkText(key, "key", 1, 256);
   checkOptions(options, ["key", "timeout", "signal"]);
-  const { json: body = "", types } = packFor(run.spec, value, "value", MAX_MESSAGE_BYTES);
-  const query = { key, value_types: types && JSON.stringify(types) };
+  const packed = packFor(run.spec, value, "value", MAX_MESSAGE_BYTES);
+  const { json: body = "", types } = await run.keys.encryptMessage(packed, "value");
+  const query = { key, value_types: types ? JSON.stringify(types) : undefined };
   const deadline = Date.now() + milliseconds(timeout, "timeout");
   const poll = { suffix: `/requests/${encodeURIComponent(name)}`, query, body, deadline, signal };
   do {
-    const { status, reason = "", ...reply } = await run.poll(poll);
+    const reply = await run.poll(poll);
+    await run.keys.decrypt([...inValue(reply, "value", "reply"), ...inText(reply, "reason", "reply")]);
+    const { status, reason = "" } = reply;
     if (status === "replied") return unpack(reply.value, reply.value_types, "reply");
     if (status === "rejected") throw new RequestRejected(reason, { code: "request_rejected", field: name });
     if (status === "unanswered") throw new RequestUnanswered(reason, { code: "request_unanswered", field: name });

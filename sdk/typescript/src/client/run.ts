@@ -11,14 +11,23 @@ import {
 } from "./contract.js";
 import { describePreview, describeRun, describeStep, fromWire, queryString } from "./descriptions.js";
 import type { RetryPreview, RunDescription, StepDescription, StreamEvent } from "./descriptions.js";
+import { decryptDescription, inFailure, inInput, inStep, inValue } from "./encrypted-parts.js";
 import { BadValue, FlowFabricError, hasCode, RunFailed, RunNotFound, ServerAway, TimeoutError } from "./errors.js";
 import { restore, unpack } from "./stored-values.js";
-import { type Poll, readValue, type RequestOptions, sendRequest, type ValueOptions } from "./run-messages.js";
+import {
+  type Poll,
+  readValue,
+  type RequestOptions,
+  sendRequest,
+  type Target,
+  type ValueOptions,
+} from "./run-messages.js";
 import { RunToken, type TokenSource } from "./run-token.js";
 import { clearTimeout, setTimeout } from "./timers.js";
 import { checkOptions, type Duration, durationText, optionalMs } from "./values.js";
 import { type RunSnapshot, watchRun } from "./watch.js";
 
+const ERASE_WAIT_MS = 600_000; // On SQLite, an erasure reads the whole file.
 const POLL_MS = 20_000;
 const FIRST_POLL_MS = 5000;
 const LAST_RESPONSE_MS = 2000; // how long after a timeout the last response may still arrive
@@ -63,6 +72,7 @@ export class Run<out Result = unknown, Signals = AnySignals, out Event = unknown
           const message = `run ${this.id} completed, but its task has history: false. Remove it to read results.`;
           throw new FlowFabricError(message, { code: "result_discarded", field: "history" });
         }
+        await this.#connection.keys.decrypt(run.status in ENDINGS ? inFailure(run) : inValue(run, "result"));
         if (run.status === "completed") return parseWith<Result>(this.#origin.spec?.result, resultOf(run), "result");
         const ending = (ENDINGS as Record<string, string>)[run.status];
         const error = (run.status === "failed" && run.error) || { message: run.reason ?? run.status };
@@ -85,6 +95,7 @@ export class Run<out Result = unknown, Signals = AnySignals, out Event = unknown
   async input(): Promise<unknown> {
     if (this.#origin.token) throw new BadValue("token", "a run token cannot read the input", "use an API token");
     const run = await this.#connection.call<Record<string, unknown>>({ path: await this.#path("") });
+    await this.#connection.keys.decrypt(inInput(run));
     return "input" in run ? unpack(run.input, run.input_types, "input") : (run.text ?? run.input_base64);
   }
 
@@ -93,7 +104,8 @@ export class Run<out Result = unknown, Signals = AnySignals, out Event = unknown
     const steps: StepDescription[] = [];
     for (let more = true; more;) {
       const path = await this.#path("/steps", { after: steps.at(-1)?.name, after_key: steps.at(-1)?.key });
-      const page = await this.#connection.call<{ steps: object[]; more?: boolean }>({ path });
+      const page = await this.#connection.call<{ steps: { name: string }[]; more?: boolean }>({ path });
+      await this.#connection.keys.decrypt(page.steps.flatMap((step) => inStep(step, "result")));
       steps.push(...page.steps.map(describeStep));
       more = page.more ?? false;
     }
@@ -109,10 +121,11 @@ export class Run<out Result = unknown, Signals = AnySignals, out Event = unknown
     const packed = packFor(spec, value, "value");
     const schema = spec && signalSchema(spec, name);
     if (schema) await parseWith(schema, restore(packed, "value"), "value");
-    const value_types = packed.types && JSON.stringify(packed.types);
+    const { json, types } = await this.#connection.keys.encryptMessage(packed, "value");
+    const value_types = types ? JSON.stringify(types) : undefined;
     const query = { key: options.key ?? crypto.randomUUID(), by: options.by, value_types };
     const path = await this.#path(`/signals/${encodeURIComponent(name)}`, query);
-    await this.#connection.call({ path, body: packed.json ?? "" });
+    await this.#connection.call({ path, body: json ?? "" });
   }
 
   /**
@@ -120,7 +133,7 @@ export class Run<out Result = unknown, Signals = AnySignals, out Event = unknown
    * With `timeout`, it waits for a first value or the end of the run, or throws `TimeoutError`.
    */
   async value<T = unknown>(name: string, options: ValueOptions = {}): Promise<T | undefined> {
-    return (await readValue({ poll: (poll) => this.#pollMessage(poll) }, name, options)) as T | undefined;
+    return (await readValue(this.#messageTarget(), name, options)) as T | undefined;
   }
 
   /**
@@ -128,8 +141,7 @@ export class Run<out Result = unknown, Signals = AnySignals, out Event = unknown
    * without replying, or `TimeoutError`, which doesn't withdraw the request.
    */
   async request<Reply = unknown>(name: string, value?: unknown, options: RequestOptions = {}): Promise<Reply> {
-    const { spec } = this.#origin;
-    return (await sendRequest({ spec, poll: (poll) => this.#pollMessage(poll) }, name, value, options)) as Reply;
+    return (await sendRequest(this.#messageTarget(), name, value, options)) as Reply;
   }
 
   /** Answers the approval `name` with yes. If it is not open, the answer is stored and a warning is logged. */
@@ -147,6 +159,16 @@ export class Run<out Result = unknown, Signals = AnySignals, out Event = unknown
     await this.#connection.post(await this.#path("/cancel"), { reason, ...options }).catch(async (error: unknown) => {
       if (!hasCode(error, "execution_not_active") || (await this.describe()).status !== "cancelled") throw error;
     });
+  }
+
+  /**
+   * Permanently deletes the run, its descendants and their `afterFailure` runs, and frees its key. It needs the scope
+   * `admin`. If any of those runs, or the parent or flow, is unfinished, it throws `execution_not_terminal`.
+   */
+  async erase(): Promise<void> {
+    await this.#path(""); // A run from a transaction gets its final ID here.
+    const body = JSON.stringify({ execution_id: this.id });
+    await this.#connection.call({ path: "/v1/ops/erase_run", body, waitMs: ERASE_WAIT_MS });
   }
 
   /** Starts a finished run again. It reuses its completed steps, except those from `fromStep` on, or all if `fresh`. */
@@ -185,7 +207,8 @@ export class Run<out Result = unknown, Signals = AnySignals, out Event = unknown
   }
 
   async #describe(limits: Limits): Promise<RunDescription> {
-    return describeRun(await this.#read("", this.#token ? {} : { input: "false" }, limits));
+    const run = await this.#read<object>("", this.#token ? {} : { input: "false" }, limits);
+    return describeRun(await decryptDescription(this.#connection.keys, run));
   }
 
   /** Requests one of the routes that accept a run token. */
@@ -212,6 +235,7 @@ export class Run<out Result = unknown, Signals = AnySignals, out Event = unknown
         if (type === "end") return;
         if (type === "failure" && this.#token?.canRenewAfter(toError(data))) break;
         if (type === "failure") throw toError(data);
+        await this.#connection.keys.decrypt(inValue(data, "value", "event"));
         const event = fromWire(data) as StreamEvent<T>;
         if (!event.reset) event.value = await parseWith<T>(this.#origin.spec?.events, event.value, "event");
         [after, failures] = [id ?? String(event.id), 0];
@@ -248,6 +272,10 @@ export class Run<out Result = unknown, Signals = AnySignals, out Event = unknown
     return this.#connection.transport.isolatesRequests
       ? request(waitMs)
       : this.#connection.longPolls.poll(waitMs, request);
+  }
+
+  #messageTarget(): Target {
+    return { spec: this.#origin.spec, keys: this.#connection.keys, poll: (poll) => this.#pollMessage(poll) };
   }
 
   async #pollMessage<T>({ suffix, query, body, deadline, signal }: Poll): Promise<T> {

@@ -4,6 +4,7 @@ import type { Connection } from "./connection.js";
 import { packFor, type TaskSpec } from "./contract.js";
 import { BadValue, FlowFabricError } from "./errors.js";
 import { childFields } from "./handle.js";
+import { limitPointers } from "./limit-keys.js";
 import type { RunOptions } from "./run-options.js";
 import { restore } from "./stored-values.js";
 import { checkOptions, checkText, type Duration, durationText, validate, withField } from "./values.js";
@@ -53,8 +54,9 @@ export async function putSchedule(
   const { zone, overlap, missed } = options;
   const policy = limits === undefined && share === undefined ? undefined : { limits, share };
   const timing = { cron, zone, overlap, missed, jitter: durationText(options.jitter, "jitter") };
-  const fields = { name, ...timing, task, queue, priority, tags, policy, extra_limits, input_types: packed.types };
-  const body = withField(JSON.stringify(fields), "input", packed.json);
+  const { json, types } = await connection.keys.encrypt(packed, limitPointers(spec));
+  const fields = { name, ...timing, task, queue, priority, tags, policy, extra_limits, input_types: types };
+  const body = withField(JSON.stringify(fields), "input", json);
   await connection.call({ path: "/v1/schedule", body }).catch(throwAsBadValue);
 }
 

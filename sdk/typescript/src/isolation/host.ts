@@ -4,6 +4,7 @@
 import { AsyncResource } from "node:async_hooks";
 import type { Hooks } from "../client/hooks.js";
 import type { Definition } from "../definition.js";
+import { endUndecryptable } from "../runtime/ending.js";
 import { HistoryCache, stepId } from "../runtime/history.js";
 import { type Command, type Host, Invocation, type Runs } from "../runtime/invocation.js";
 import { invoke } from "../runtime/invoke.js";
@@ -13,6 +14,7 @@ import { type RunningStep, RunningSteps } from "../runtime/running-steps.js";
 import { Stragglers } from "../runtime/stragglers.js";
 import { setImmediate, setInterval, setTimeout } from "../runtime/timers.js";
 import { Watcher } from "../runtime/watcher.js";
+import { WorkerKeys } from "../runtime/worker-keys.js";
 import type { Channel, Order } from "./messages.js";
 
 const TICK_MS = 250;
@@ -39,10 +41,13 @@ class IsolatedHost implements Host {
   readonly context = new AsyncResource("flowfabric.worker");
   readonly sender = { add: (command: Command) => this.#send(command) };
   readonly watcher = new Watcher(this);
+  readonly endUndecryptable = endUndecryptable;
   readonly histories = new HistoryCache();
   readonly runningSteps = { add: (step: RunningStep) => this.#noteStep(step) };
   readonly stragglers = new Stragglers();
   readonly settings: { graceMs: number };
+  /** Those of the worker, because the module may have read other keys than the worker has registered. */
+  keys!: WorkerKeys;
   features: ReadonlySet<string> = new Set();
   readonly #watchdogNotes = new RunningSteps((page) => this.channel.share(page));
   readonly #callbacks = new Map<number, (result: Result) => void>();
@@ -61,7 +66,8 @@ class IsolatedHost implements Host {
     setInterval(() => this.running().forEach((run) => this.watcher.watch(run)), TICK_MS);
   }
 
-  async execute({ claims, features }: Order & { type: "run" }): Promise<void> {
+  async execute({ claims, features, keys }: Order & { type: "run" }): Promise<void> {
+    this.keys ??= new WorkerKeys(keys);
     this.features = new Set(features);
     const runs = claims.map((claim) => new Invocation(claim, this.tasks.get(claim.task)!, this)) as Runs;
     for (const run of runs) this.held.set(run.claim.lease, run);

@@ -82,7 +82,7 @@ export class IsolatedProcess {
     const claims = job.map(({ claim, timeLeftMs }) => {
       return claim.timeout_ms === undefined ? claim : { ...claim, timeout_ms: timeLeftMs };
     });
-    this.#send({ type: "run", claims, features: [...this.host.features] });
+    this.#send({ type: "run", claims, features: [...this.host.features], keys: this.host.keys.entries() });
   }
 
   kill(): void {

@@ -4,6 +4,7 @@
 // synchronously, so that the worker hears of a step before that step can block the process.
 
 import type { AppModule } from "../app-module.js";
+import type { EncryptionKeys } from "../client/keyring.js";
 import type { ClaimedRun } from "../runtime/protocol.js";
 import type { RunningStep } from "../runtime/running-steps.js";
 
@@ -16,7 +17,7 @@ export const IS_IMPORTING = Symbol.for("flowfabric.importing");
 export type Terms = { module: AppModule; graceMs: number; workerPid: number };
 
 export type Order =
-  | { type: "run"; claims: ClaimedRun[]; features: string[] }
+  | { type: "run"; claims: ClaimedRun[]; features: string[]; keys: EncryptionKeys }
   /** Answers the `command` or `call` with this ID. */
   | { type: "result"; id: number; value?: unknown; error?: string }
   | { type: "exit" };

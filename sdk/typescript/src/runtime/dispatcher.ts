@@ -5,6 +5,7 @@ import type { Hooks } from "../client/hooks.js";
 import type { Definition } from "../definition.js";
 import { IsolatedRun, type Job } from "../isolation/isolated-run.js";
 import { type PoolOptions, ProcessPool } from "../isolation/pool.js";
+import { endUndecryptable } from "./ending.js";
 import { type Pulse, SlotHealth } from "./health.js";
 import { HistoryCache } from "./history.js";
 import { type Host, Invocation, RELEASE_DELAY_MS, type Runs } from "./invocation.js";
@@ -16,10 +17,13 @@ import { type Claim, Sender } from "./sender.js";
 import { Stragglers } from "./stragglers.js";
 import { clearInterval, now, setImmediate, setInterval } from "./timers.js";
 import { Watcher } from "./watcher.js";
+import type { WorkerKeys } from "./worker-keys.js";
 
 const TICK_MS = 250;
 const CLAIMS_AHEAD = 16; // announced in advance, so that most claims don't wake the heartbeat thread
 const RELEASE_WAIT_MS = 5000;
+const MAX_CLAIM = 1000;
+const MIN_SHARE = 64; // fewer runs are not worth a commit of their own
 
 export interface Settings {
   queues?: readonly string[];
@@ -38,6 +42,7 @@ export class Dispatcher implements Host {
   readonly context = new AsyncResource("flowfabric.worker");
   readonly sender = new Sender(this);
   readonly watcher = new Watcher(this);
+  readonly endUndecryptable = endUndecryptable;
   readonly histories = new HistoryCache();
   readonly runningSteps = new RunningSteps((page) => this.heartbeat.postMessage({ page }));
   readonly stragglers: Stragglers;
@@ -45,6 +50,7 @@ export class Dispatcher implements Host {
   features: ReadonlySet<string> = new Set();
   /** Set if a supervisor can replace this process. */
   retirement?: Retirement;
+  readonly #secondSender = new Sender(this);
   /** The first run of a batch holds the slot. */
   readonly #slots = new Set<Invocation>();
   /** For each claim in flight, the slots that it may fill. */
@@ -65,6 +71,7 @@ export class Dispatcher implements Host {
   constructor(
     readonly call: Call,
     readonly hooks: Hooks,
+    readonly keys: WorkerKeys,
     private readonly tasks: ReadonlyMap<string, Definition>,
     readonly settings: Settings,
     private readonly heartbeat: Thread,
@@ -89,7 +96,8 @@ export class Dispatcher implements Host {
     this.restartClaim();
     await until(() => this.held.size === 0, graceMs);
     for (const run of this.held.values()) run.release();
-    const isIdle = () => this.held.size + this.#reserved.size + this.hooks.active === 0 && !this.sender.isBusy;
+    const isSending = () => this.sender.isBusy || this.#secondSender.isBusy;
+    const isIdle = () => this.held.size + this.#reserved.size + this.hooks.active === 0 && !isSending();
     await until(isIdle, RELEASE_WAIT_MS);
     await this.processes?.stop(RELEASE_WAIT_MS);
     clearInterval(this.#ticker);
@@ -112,7 +120,7 @@ export class Dispatcher implements Host {
   freeSlots(runs: Invocation[]): Claim | undefined {
     for (const run of runs) this.#slots.delete(run);
     this.retirement?.checkLimits();
-    return this.#hasBacklog ? this.#reserve() : undefined;
+    return this.#hasBacklog ? this.#reserve(runs[0]?.sender === this.#secondSender) : undefined;
   }
 
   forget(run: Invocation): void {
@@ -165,11 +173,11 @@ export class Dispatcher implements Host {
     this.heartbeat.postMessage({ leases: [...this.held.keys()], claims: [...this.#reserved.keys(), ...next] });
   }
 
-  #reserve(): Claim | undefined {
+  #reserve(bySecondSender = false): Claim | undefined {
     const reserved = [...this.#reserved.values()].reduce((sum, slots) => sum + slots, 0);
     const used = this.#slots.size + this.stragglers.occupiedSlots + (this.processes?.lingering ?? 0);
     const free = Math.min(this.settings.slots - used, this.retirement?.runsLeft ?? Infinity);
-    const max = Math.min(free - reserved, 1000);
+    const max = Math.min(free - reserved, MAX_CLAIM);
     if (max <= 0 || this.#solo || this.#isStopping || this.pulse.hasGivenUp || this.tasks.size === 0) return undefined;
     const tasks = [...this.tasks.values()];
     const queues = this.settings.queues ?? [...new Set(tasks.map(({ queue }) => queue))];
@@ -189,7 +197,7 @@ export class Dispatcher implements Host {
       this.#isHeartbeatStale = true;
       this.#hasBacklog = runs.length >= max;
       const isUnwanted = isCancelled || this.#isStopping || this.pulse.hasGivenUp;
-      if (runs.length > 0) this.context.runInAsyncScope(() => this.#accept(runs, isUnwanted));
+      if (runs.length > 0) this.context.runInAsyncScope(() => this.#accept(runs, isUnwanted, bySecondSender));
       setImmediate(() => void this.#claimIfFree());
     };
     return { fields, accept };
@@ -211,7 +219,7 @@ export class Dispatcher implements Host {
     claim.accept(response?.runs ?? [], signal.aborted);
   }
 
-  #accept(claimed: ClaimedRun[], isUnwanted: boolean): void {
+  #accept(claimed: ClaimedRun[], isUnwanted: boolean, bySecondSender: boolean): void {
     const calls = new Map<unknown, Runs>();
     for (const claim of claimed) {
       const definition = this.tasks.get(claim.task);
@@ -223,7 +231,20 @@ export class Dispatcher implements Host {
       if (!definition || isUnwanted) run.release(definition ? 0 : RELEASE_DELAY_MS);
       else if (!calls.get(group)?.push(run)) calls.set(group, [run]);
     }
+    this.#divideBetweenSenders([...calls.values()], bySecondSender);
     for (const runs of calls.values()) void this.#start(runs);
+  }
+
+  /**
+   * With a large backlog, the worker executes one half of its runs while the other half commits. The sender that has
+   * claimed the runs keeps as many as fill half of the slots.
+   */
+  #divideBetweenSenders(calls: Runs[], bySecondSender: boolean): void {
+    const half = Math.min(this.settings.slots, MAX_CLAIM) >> 1;
+    if (Math.min(half, calls.length) < MIN_SHARE) return;
+    for (const run of (bySecondSender ? calls.slice(0, half) : calls.slice(half)).flat()) {
+      if (!(run instanceof IsolatedRun)) run.sender = this.#secondSender;
+    }
   }
 
   async #start(runs: Runs): Promise<void> {

@@ -1,10 +1,11 @@
 // Reports to the server how a handler has ended.
 
 import { BadValue, BudgetExceeded, CancelRequested, FlowFabricError, hasCode, StepFailed } from "../client/errors.js";
+import type { DecryptionFailed } from "../client/errors.js";
 import { pack } from "../client/stored-values.js";
 import { describeError, failureFields, reportFailure } from "./failure.js";
 import { failedSteps } from "./history.js";
-import type { Invocation } from "./invocation.js";
+import { type Invocation, RELEASE_DELAY_MS } from "./invocation.js";
 
 export function complete(run: Invocation, result: unknown): void {
   try {
@@ -52,6 +53,17 @@ export async function endWithError(run: Invocation, error: unknown, isShared = f
 /** The input or a signal does not fit its schema. The server knows whether another definition might accept it. */
 export async function rejectValue(run: Invocation, error: unknown, wait?: object): Promise<void> {
   if (!run.outcome) await fail(run, error, "reject", { message: describeError(error), ...wait });
+}
+
+/** Leaves the run for a worker that has the key, or fails it if the value is damaged. Running steps are saved first. */
+export async function endUndecryptable(run: Invocation, error: DecryptionFailed): Promise<void> {
+  const drained = run.drain(Infinity);
+  if (drained) await drained;
+  if (run.outcome) return;
+  if (!error.missingKey) return fail(run, error, "finish", failureFields(error, [], true));
+  run.host.hooks.warn(`run ${run.claim.run} is left for another worker: ${error.message}`);
+  if (run.host.features.has("encryption")) await run.end("interrupted", "reject", { missing_key: error.missingKey });
+  else run.release(RELEASE_DELAY_MS);
 }
 
 async function fail(run: Invocation, error: unknown, type: "finish" | "reject", fields: object): Promise<void> {

@@ -18,9 +18,10 @@ export class ExposedValues {
   constructor(private readonly runs: Runs) {}
 
   expose(scope: Scope, name: string, value: unknown): void {
-    const { claim, definition, delivered } = this.runs[0];
+    const { claim, definition, delivered, host } = this.runs[0];
     checkText(name, "name", 1, 128);
     const { json = "null", types } = packFor(definition.spec, value, name, MAX_MESSAGE_BYTES);
+    host.keys.checkMessageSize(json, name);
     let writes = this.#writes.get(name);
     if (!writes && this.#writes.size >= MAX_NAMES) {
       const problem = `cannot expose "${name}", because the run already has ${MAX_NAMES} values`;

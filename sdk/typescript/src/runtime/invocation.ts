@@ -10,8 +10,10 @@
 // 4. It suspends the run, if no step is executing and no response is outstanding.
 
 import type { Outcome } from "../client/activity.js";
-import { BadValue, CancelRequested, FlowFabricError } from "../client/errors.js";
+import { inStep } from "../client/encrypted-parts.js";
+import { BadValue, CancelRequested, DecryptionFailed, FlowFabricError } from "../client/errors.js";
 import type { Hooks } from "../client/hooks.js";
+import type { Encrypted } from "../client/keyring.js";
 import { withField } from "../client/values.js";
 import type { Definition } from "../definition.js";
 import { CANCEL_STEP, Cancellation } from "./cancellation.js";
@@ -22,6 +24,7 @@ import { RecentEmits } from "./recent-emits.js";
 import { runningEntry, type RunningStep, type StepTracker } from "./running-steps.js";
 import type { Stragglers } from "./stragglers.js";
 import { clearTimeout, MAX_TIMER_MS, now, setImmediate, setTimeout } from "./timers.js";
+import type { WorkerKeys } from "./worker-keys.js";
 
 const MAX_STEPS = 10_000;
 const LINGER_MIN_STEPS = 50; // with a longer history, a run waits a few times the cost of a replay before it suspends
@@ -38,6 +41,7 @@ export type Command = { body: string; ends?: Invocation; resolve(result: Command
 export interface Host {
   readonly call: Call;
   readonly hooks: Hooks;
+  readonly keys: WorkerKeys;
   readonly settings: { graceMs: number };
   readonly sender: { add(command: Command): void };
   readonly watcher: { watch(run: Invocation): void };
@@ -48,6 +52,7 @@ export interface Host {
   readonly stragglers: Stragglers;
   /** If it exists, the host kills the process at the step's timeout, and sends `fail_step` with these fields. */
   enforceTimeout?(step: RunningStep, fields: object): void;
+  endUndecryptable(run: Invocation, error: DecryptionFailed): Promise<void>;
   forget(run: Invocation): void;
   lendSlot<T>(run: Invocation, wait: () => Promise<T>): Promise<T>;
 }
@@ -78,6 +83,8 @@ export class Invocation {
   isInHandler = false;
   /** Call it when the handler of a finished invocation can do no more. */
   onHandlerStopped?: () => void;
+  /** Replaces the host's sender. All commands go through one sender, which keeps them in order. */
+  sender?: Host["sender"];
 
   readonly #uses = new Map<SavedStep, number>();
   readonly #signalWaits: Operation[] = [];
@@ -108,7 +115,7 @@ export class Invocation {
     if (!history || this.outcome) return;
     const cached = this.host.histories.take(run, history.id);
     this.history = (history.complete ? undefined : cached) ?? new History(history.id);
-    for (const step of history.steps ?? []) this.history.record(step);
+    for (const step of history.steps ?? []) if (this.decrypt(inStep(step, "value"))) this.history.record(step);
     if (!history.complete) await this.refresh();
     this.history.markSeen(history.last);
   }
@@ -207,10 +214,11 @@ export class Invocation {
 
   /** Sends a command, and returns its result as it is. `json` is its `value`, `values` or `input`. */
   send(type: string, fields: object, json?: string, ends?: Invocation): Promise<CommandResult> {
-    const { lease } = this.claim;
+    const { lease, run } = this.claim;
+    if (this.host.keys.encrypts) [fields, json] = this.host.keys.encryptCommand(run, type, fields, json);
     const field = type === "start_child" || type === "continue_as_new" ? "input" : type === "emit" ? "values" : "value";
     const body = withField(JSON.stringify({ type, lease, ...fields }), field, json);
-    return new Promise((resolve) => this.host.sender.add({ body, ends, resolve }));
+    return new Promise((resolve) => (this.sender ?? this.host.sender).add({ body, ends, resolve }));
   }
 
   /** Sends a command. If the lease is lost, the invocation ends and the result is empty. */
@@ -275,8 +283,20 @@ export class Invocation {
   }
 
   receiveStep(step: WireStep, json?: string): void {
-    this.history.record(step, json);
+    if (this.decrypt(inStep(step, "value"))) this.history.record(step, json);
     this.notify();
+  }
+
+  /** If it returns false, the invocation starts and delivers nothing more. The handler never sees the error. */
+  decrypt(parts: Encrypted[]): boolean {
+    try {
+      this.host.keys.decryptNow(parts);
+      return true;
+    } catch (error) {
+      if (!(error instanceof DecryptionFailed)) throw error;
+      void this.host.endUndecryptable(this, error);
+      return false;
+    }
   }
 
   /** Reads the steps after those that the invocation has seen. If that is impossible, the invocation ends. */

@@ -1,5 +1,6 @@
 // Calls a handler for one run, or for the runs of a batch.
 
+import { inInput } from "../client/encrypted-parts.js";
 import { BadValue } from "../client/errors.js";
 import type { Activity } from "../client/activity.js";
 import { packFor, type TaskSpec } from "../client/contract.js";
@@ -17,6 +18,7 @@ const LONG_WAIT_MS = 300_000;
 /** The middleware sees the invocation end even if the handler never returns. */
 export function invoke(runs: Runs): void {
   const { hooks } = runs[0].host;
+  for (const run of runs) if (run.decrypt(inInput(run.claim))) warnOfHiddenLimitKey(run);
   if (runs.every(({ outcome }) => outcome)) return;
   if (runs[0].definition.options.captureLogs) captureConsole();
   connectSentry(hooks);
@@ -34,6 +36,13 @@ export function invoke(runs: Runs): void {
     if (worst?.outcome === "failed") throw worst.failure;
   };
   hooks.observe(activity, work).catch(() => undefined);
+}
+
+function warnOfHiddenLimitKey({ claim, host }: Invocation): void {
+  const limit = claim.limits?.find((name) => name.endsWith(":$encrypted"));
+  if (!limit) return;
+  const problem = `run ${claim.run} counts toward the shared limit ${limit}, because its key is hidden in the encrypted input`;
+  host.hooks.warn(`${problem}. Submit runs with the task's current definition, or name the limit in extraLimits.`);
 }
 
 /** A claim has no timestamps, so every sleep and signal wait counts as long, and the run's age comes from its ID. */

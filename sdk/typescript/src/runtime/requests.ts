@@ -43,6 +43,7 @@ export function planRequest<T>(
     reply: (reply) =>
       answer(() => {
         const { json, types } = packFor(run.definition.spec, reply, "reply", MAX_MESSAGE_BYTES);
+        run.host.keys.checkMessageSize(json, "reply");
         return [{ value_types: types }, json];
       }),
     reject: (reason) =>

@@ -1,0 +1,67 @@
+/*
+ * Erasure: permanently deleting a customer's runs and published events. See doc/guides/erasure.md.
+ */
+#ifndef FLOWFABRIC_ERASE_H
+#define FLOWFABRIC_ERASE_H
+
+#include "flowfabric/engine.h"
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+/*
+ * Deletes a finished run, its descendants and their after_failure runs, with everything that is
+ * stored about them. One commit hides the runs and frees their keys. If the call fails after that
+ * commit, the retention scanner finishes the erasure. Repeating the call is safe.
+ *
+ * Errors: execution_not_terminal (one of the runs, the parent or the flow is unfinished, and
+ * nothing has changed); schema_upgrade_required.
+ */
+struct ff_erase_run_args {
+  uint32_t size;
+  struct ff_str execution_id;
+  bool dry_run; /* only check and count the runs */
+  bool defer;   /* return once the runs are hidden, so that one finish_erasures can serve many */
+};
+struct ff_erase_run_result {
+  struct ff_memory *memory;
+  uint32_t erased; /* the number of runs; 0 for a repeated call or an unknown ID */
+};
+FF_OPERATION(erase_run, .summary = "Erases a finished run and its descendants",
+             .class = "composite", .runs_in = "engine", .scopes = "admin", .audit = "always",
+             .route = "run", .required = "execution_id");
+
+/*
+ * Deletes the published events that have this subject, after delivering any that are pending. The
+ * runs that received them keep their copies. Repeating the call is safe.
+ *
+ * Errors: schema_upgrade_required.
+ */
+struct ff_erase_subject_args {
+  uint32_t size;
+  struct ff_str subject;
+};
+struct ff_erase_subject_result {
+  struct ff_memory *memory;
+  uint32_t erased; /* the number of events that this call deleted */
+};
+FF_OPERATION(erase_subject, .summary = "Erases the published events of a subject",
+             .class = "composite", .runs_in = "engine", .scopes = "admin", .audit = "always",
+             .route = "custom", .required = "subject");
+
+/* Finishes every erasure that was deferred or interrupted. */
+struct ff_finish_erasures_args {
+  uint32_t size;
+};
+struct ff_finish_erasures_result {
+  struct ff_memory *memory;
+  uint32_t finished; /* the number of runs and subjects */
+};
+FF_OPERATION(finish_erasures, .summary = "Finishes deferred and interrupted erasures",
+             .class = "composite", .runs_in = "engine", .scopes = "admin", .route = "custom");
+
+#ifdef __cplusplus
+}
+#endif
+#endif

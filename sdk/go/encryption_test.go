@@ -1,0 +1,55 @@
+package flowfabric_test
+
+// test/encryption in the repository's root has what all SDKs must do alike.
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	ff "flowfabric"
+)
+
+var testKey = ff.EncryptionKey{ID: "k1", Key: strings.Repeat("1a", 32)}
+
+func TestInvalidEncryptionKeysAreRejectedAndNotShown(t *testing.T) {
+	for _, listed := range []string{"KEY", "k1:KEY0", "k1:", "k1:KEY,k1:KEY", "none:KEY", "k1:KEY,none:", "KEY:k1"} {
+		t.Setenv("FF_ENCRYPTION_KEYS", strings.ReplaceAll(listed, "KEY", testKey.Key))
+		_, err := ff.Open("unused.db", nil)
+		matches(t, err, ff.ErrInvalid, "FF_ENCRYPTION_KEYS")
+		equal(t, strings.Contains(fmt.Sprint(err, ff.Config{EncryptionKeys: []ff.EncryptionKey{testKey}}), "1a1a"), false)
+	}
+}
+
+func TestEncryptedValuesNeedTheKeyAndCountWithTheirStoredSize(t *testing.T) {
+	folder := must(os.MkdirTemp("", "encrypted"))
+	defer os.RemoveAll(folder) // t.TempDir would fail the test if the exiting server wrote another file.
+	ctx, store := t.Context(), filepath.Join(folder, "test.db")
+	client, keyless := must(ff.Open(store, &ff.Config{EncryptionKeys: []ff.EncryptionKey{testKey}})), must(ff.Open(store, nil))
+	defer client.Close()
+	defer keyless.Close()
+	fits := strings.Repeat("x", 48_900)
+	talk := job("talk", nil, func(ctx context.Context) error {
+		matches(t, ff.Emit(ctx, fits+fits[:300]), ff.ErrInvalid, "bytes when encrypted")
+		check(ff.Emit(ctx, fits))
+		return errDeclined
+	})
+	must(client.StartWorker(ctx, workerFor(talk)))
+	run := must(talk.Submit(ctx, client, none{}, nil))
+	matches(t, errorOf(run.Result(ctx)), errDeclined, "card declined")
+	var events []string
+	for event, err := range ff.Stream[string](ctx, run, 0) {
+		events = append(events, must(event, err).Value)
+	}
+	equal(t, events, []string{fits})
+
+	run = must(talk.Find(ctx, keyless, run.ID()))
+	matches(t, errorOf(run.Result(ctx)), ff.ErrDecryptionFailed, `encryption key "k1"`)
+	reaches(t, run, ff.StatusFailed)
+
+	limited := job("limited", &ff.TaskOptions{On: []string{"signup"}, LimitBy: map[string]string{"tenant": "/id"}}, succeed)
+	matches(t, errorOf(client.StartWorker(ctx, workerFor(limited))), ff.ErrInvalid, "encrypted event")
+}

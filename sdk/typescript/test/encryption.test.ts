@@ -1,0 +1,92 @@
+// Keys, sizes, callers and browsers. test/encryption in the repository's root has what all SDKs must do alike.
+
+import assert from "node:assert/strict";
+import { test, type TestContext } from "node:test";
+import { inspect } from "node:util";
+import { App, Client, contract, type EncryptionKeys, TestApp, type } from "flowfabric";
+import { CompactEncrypt } from "jose";
+import { collect } from "./helpers.js";
+
+const KEY = "1a".repeat(32);
+const encryptionKeys: EncryptionKeys = [["k1", KEY]];
+const ROUTE = "http://127.0.0.1/api"; // never opened
+const MISSING = { name: "DecryptionFailed", code: "decryption_failed", missingKey: "k1" };
+
+async function start(context: TestContext, ...clients: Client[]) {
+  const app = new App("unused.db", { encryptionKeys, logger: { warn() {} } });
+  const store = await TestApp.start(app, { clients });
+  context.after(() => store.close());
+  return app;
+}
+
+test("invalid keys are rejected, and no key is ever shown", () => {
+  const entries = [["k1", KEY.slice(1)], ["k1"], [KEY, "k1"], ["none", KEY]];
+  const lists = [...entries.map((entry) => [entry]), [...encryptionKeys, ...encryptionKeys], KEY, { k1: KEY }];
+  for (const keys of lists) {
+    const isSafe = (error: Error) => error.name === "BadValue" && !error.message.includes("1a1a");
+    assert.throws(() => new Client(ROUTE, { encryptionKeys: keys as never }), isSafe);
+  }
+  const app = new App("unused.db", { encryptionKeys });
+  assert.doesNotMatch(inspect(app, { depth: 10 }), /1a ?1a/);
+  assert.throws(() => app.task("a", { on: "signup", limitBy: { tenant: "/id" } }, () => 1), /encrypted event/);
+});
+
+test("a client with only WebCrypto exchanges rich values with a worker, and keeps its order", async (context) => {
+  const web = (await import(new URL("../../dist/esm/client/index.js", import.meta.url).href)) as {
+    Client: typeof Client;
+  };
+  const [encrypt, decrypt] = [
+    context.mock.method(crypto.subtle, "encrypt"),
+    context.mock.method(crypto.subtle, "decrypt"),
+  ];
+  const client = new web.Client(ROUTE, { encryptionKeys });
+  const app = await start(context, client);
+  const echo = contract("echo", { input: type<unknown>(), values: "rich" });
+  app.task(echo, async (task, input) => [input, await task.signal("go")]);
+  const inputs = ["x".repeat(500_000), new Set(["ü"]), "last"];
+  const [run] = await client.remote(echo).submitMany(inputs.map((input) => ({ input, options: { key: "one" } })));
+  await run!.signal("go", new Date(5));
+  assert.deepEqual(await run!.result(), [inputs[0], new Date(5)]);
+  assert.deepEqual([encrypt.mock.callCount(), decrypt.mock.callCount()], [6, 2]);
+});
+
+test("a browser reads the stream through the relay, and a caller without the key cannot", async (context) => {
+  const keyless = new Client(ROUTE);
+  const app = await start(context, keyless);
+  const words = ["ü".repeat(24_000), "a\nb", "ü".repeat(24_000)];
+  const chat = app.task("chat", (task) => {
+    assert.throws(() => task.emit("x".repeat(49_200)), /bytes when encrypted, and the limit is 65536/);
+    words.forEach((word) => task.emit(word));
+    throw new RangeError("secret");
+  });
+  const run = await chat.submit();
+  await assert.rejects(run.result(), { errorType: "RangeError", message: "secret" });
+  const token = await run.token();
+  const browserOf = (server: Client) =>
+    new Client(ROUTE, { fetch: (url, options) => server.relay(new Request(url, options)) }).run(run.id, { token });
+  assert.deepEqual(
+    await collect(browserOf(app).stream()),
+    words.map((value, at) => ({ id: at + 1, value })),
+  );
+  await assert.rejects(collect(browserOf(keyless).stream()), MISSING);
+  await assert.rejects(keyless.run(run.id).result(), MISSING);
+  assert.equal((await keyless.run(run.id).describe()).error?.type, "RangeError");
+});
+
+test("a value from another JOSE library is decrypted, and an envelope inside a value is not", async (context) => {
+  const keyless = new Client(ROUTE);
+  const app = await start(context, keyless);
+  const echo = app.task("echo", (task, input: { $jwe: string }) => task.step("copy", () => input));
+  const header = { kid: "k1", enc: "A256GCM", alg: "dir" };
+  const $jwe = await new CompactEncrypt(Buffer.from("42")).setProtectedHeader(header).encrypt(Buffer.from(KEY, "hex"));
+  assert.equal(await app.run((await keyless.remote("echo").submit({ $jwe })).id).result(), 42);
+  assert.deepEqual(await echo.run({ $jwe }), { $jwe });
+});
+
+test("a contract has to name the limit that the server cannot read", async (context) => {
+  const app = await start(context);
+  const report = contract("report", { input: type<{ tenant: string }>() });
+  await app.task(report, { limitBy: { tenant: "/tenant" } }, () => undefined).run({ tenant: "acme" });
+  await assert.rejects(app.remote(report).submit({ tenant: "acme" }), /add "tenant:KEY"/);
+  await app.remote(report).run({ tenant: "acme" }, { extraLimits: ["tenant:acme"] });
+});

@@ -1,0 +1,91 @@
+/*
+ * The engine's part of the audit log: see audit.h.
+ */
+#include "engine/audit.h"
+
+#include "engine/impl.h"
+#include "op/audit/audit.h"
+
+#include <stdlib.h>
+
+/* The action of the composite that this thread is running, until a commit has stored it. */
+static _Thread_local struct audit_action *unrecorded;
+
+enum ff_rc audit_configure(struct op_config *config, struct ff_error *error) {
+  struct ff_str mode = ff_text(getenv("FF_AUDIT"));
+  struct ff_str retention = ff_text(getenv("FF_AUDIT_RETENTION_MS"));
+  config->audits_submissions = text_equal_c(mode, "all");
+  if (mode.len && !config->audits_submissions && !text_equal_c(mode, "changes"))
+    return error_field(error, FF_CODE_config, "FF_AUDIT", "must be changes or all, got \"%.64s\"",
+                       mode.ptr);
+  if (!retention.len) return FF_OK;
+  if (!parse_i64(retention, &config->audit_retention_ms) || config->audit_retention_ms < 0)
+    return error_field(error, FF_CODE_config, "FF_AUDIT_RETENTION_MS",
+                       "must be a number of milliseconds, or 0 to store no entries, got \"%.64s\"",
+                       retention.ptr);
+  config->audit_is_off = config->audit_retention_ms == 0;
+  return FF_OK;
+}
+
+static void mark_request(struct call *call, struct request *request, enum op_id op,
+                         const void *args) {
+  struct audit_action *action = ARENA_NEW(&call->arena, struct audit_action);
+  audit_describe(op, args, &call->arena, action);
+  request->audit = action;
+}
+
+void audit_mark_requests(const struct engine *e, struct call *call) {
+  if (!audit_applies(call->op, call->args, e->config.audits_submissions)) return;
+  /* Home has only an inactive copy of a schedule, so the schedule's shard stores the entry. */
+  bool defines_schedule = call->op == OP_put_schedule || call->op == OP_delete_schedule;
+  if (defines_schedule && config_is_home(&e->config)) return;
+  for (uint32_t i = 0; i < call->request_count; i++) {
+    struct request *request = &call->requests[i];
+    bool is_implicit = request->op == OP_register_lane && call->op != OP_register_lane;
+    if (request->refused || is_implicit) continue;
+    if (audit_applies(request->op, request->args, e->config.audits_submissions))
+      mark_request(call, request, request->op, request->args);
+    else if (i + 1 == call->request_count) mark_request(call, request, call->op, call->args);
+  }
+}
+
+enum ff_rc audit_run_direct(struct engine *e, enum op_id op, const void *args, void *result,
+                            struct ff_error *error) {
+  struct audit_action *outer = unrecorded;
+  struct audit_action action;
+  struct arena arena;
+  bool is_maintenance = op == OP_run_scanner || op == OP_prepare;
+  arena_init(&arena);
+  unrecorded = NULL;
+  if (!is_maintenance && audit_applies(op, args, e->config.audits_submissions)) {
+    audit_describe(op, args, &arena, &action);
+    unrecorded = &action;
+  }
+  enum ff_rc rc = composites[op].direct(e, args, result, error);
+  unrecorded = outer;
+  arena_fini(&arena);
+  return rc;
+}
+
+void audit_begin_internal(struct call *call) {
+  if (!unrecorded) return;
+  unrecorded->shared_id = call->request_count > 1 ? call->requests[0].seed | 1U : 0;
+  for (uint32_t i = 0; i < call->request_count; i++) call->requests[i].audit = unrecorded;
+}
+
+void audit_end_internal(const struct call *call) {
+  for (uint32_t i = 0; unrecorded && i < call->request_count; i++)
+    if (call->requests[i].rc == FF_OK && call->requests[i].wrote) unrecorded = NULL;
+}
+
+void audit_request_deletions(struct engine *e, struct call *call, const void *listed) {
+  static const struct save_audit_retention_args save = {sizeof save};
+  const struct list_expired_audit_result *expired = listed;
+  call_reserve(call, expired->count + 1);
+  if (expired->retention_changed) call_request(e, call, OP_save_audit_retention, &save);
+  for (uint32_t i = 0; i < expired->count; i++) {
+    struct drop_audit_entry_args *drop = ARENA_NEW(&call->arena, struct drop_audit_entry_args);
+    drop->entry = expired->items[i];
+    call_request(e, call, OP_drop_audit_entry, drop);
+  }
+}

@@ -1,0 +1,272 @@
+/*
+ * An erasure takes these steps:
+ *
+ * 1. One commit marks the runs or the subject, and writes an `erasure` record for each.
+ * 2. Their records, log events and search words are deleted, a page at a time.
+ * 3. The bytes that the deletions have left behind are removed from the store's files.
+ * 4. The `erasure` records are deleted.
+ *
+ * Steps 2 to 4 handle all `erasure` records and can be repeated. So any engine can finish an
+ * erasure after a crash, and several engines can do so concurrently.
+ */
+#include "engine/composite/erase.h"
+
+#include "engine/search/search.h"
+#include "op/vec.h"
+#include "store/calls.h"
+
+enum { ERASURES_PER_PAGE = 32, EVENTS_PER_RUN = 128, DELIVERY_ATTEMPTS = 100 };
+
+struct erasures {
+  const struct erasure **items;
+  uint32_t count, capacity;
+};
+
+/* The members of a sharded store are numbered from 0, which is `e`, to shard_count. */
+static struct engine *member(struct engine *e, uint32_t number) {
+  uint32_t index = (e->config.shard_index + number) % (e->config.shard_count + 1);
+  return number ? shards_member(engine_front(e), index) : e;
+}
+
+static enum ff_rc check_open(const struct engine *e, struct ff_error *error) {
+  if (!atomic_load(&e->gate.closing)) return FF_OK;
+  return error_set(error, FF_CODE_unavailable, "the engine is closing; the erasure resumes later");
+}
+
+/* A row that can't be read would be left behind, so it is an error. */
+static enum ff_rc fetch_ranges(struct engine *e, struct record_scan *scans, uint32_t count,
+                               struct arena *arena, struct ff_error *error) {
+  struct read_loads loads = {.scans = scans, .scan_count = count};
+  int64_t now = 0;
+  if (count) TRY(reader_fetch(e, &loads, arena, &now, error));
+  for (uint32_t i = 0; i < count; i++) {
+    if (!scans[i].unreadable_count) continue;
+    if (error) *error = *scans[i].unreadable[0];
+    return scans[i].unreadable[0]->rc;
+  }
+  return FF_OK;
+}
+
+static enum ff_rc list_erasures(struct engine *e, uint32_t most, struct arena *arena,
+                                struct erasures *out, struct ff_error *error) {
+  static const struct erasure first;
+  for (bool more = true; more && out->count < most;) {
+    struct record_scan scan = {.index = INDEX_walk_erasure,
+                               .from = out->count ? out->items[out->count - 1] : &first,
+                               .after = out->count > 0,
+                               .limit = SWEEP_BATCH};
+    TRY(fetch_ranges(e, &scan, 1, arena, error));
+    for (uint32_t i = 0; i < scan.count; i++) VEC_PUSH(arena, *out, scan.records[i]);
+    more = scan.count && !scan.complete;
+  }
+  return FF_OK;
+}
+
+static struct erasures page_at(struct erasures all, uint32_t first) {
+  uint32_t left = all.count - first;
+  return (struct erasures){.items = all.items + first,
+                           .count = left < ERASURES_PER_PAGE ? left : ERASURES_PER_PAGE};
+}
+
+/* Applies erase_run_page or end_erasure to every erasure of a page, in one commit. */
+static enum ff_rc apply_step(struct engine *e, enum op_id op, struct erasures page, bool *wrote,
+                             struct ff_error *error) {
+  struct call call = {.op = OP_run_scanner};
+  TRY(check_open(e, error));
+  arena_init(&call.arena);
+  call_reserve(&call, page.count);
+  for (uint32_t i = 0; i < page.count; i++) call_request(e, &call, op, &page.items[i]);
+  enum ff_rc rc = internal_run(e, &call, error);
+  *wrote = false;
+  for (uint32_t i = 0; i < page.count && rc == FF_OK; i++) {
+    *wrote |= call.requests[i].wrote;
+    rc = call.requests[i].rc;
+    if (rc != FF_OK && error) *error = call.requests[i].error;
+  }
+  arena_fini(&call.arena);
+  return rc;
+}
+
+/* ---- the event log and the files ---- */
+
+struct writer_job {
+  VEC(uint64_t) event_ids;
+  enum ff_rc rc;
+  struct ff_error *error;
+};
+
+static void delete_events_job(struct store_session *writer, void *user) {
+  struct writer_job *job = user;
+  job->rc = store_delete_events(writer, job->event_ids.items, job->event_ids.count, job->error);
+}
+
+static void clear_scratch_job(struct store_session *writer, void *user) {
+  struct writer_job *job = user;
+  job->rc = store_clear_scratch(writer, job->error);
+}
+
+static enum ff_rc delete_log_events(struct engine *e, struct erasures page, bool *more,
+                                    struct ff_error *error) {
+  struct record_scan scans[ERASURES_PER_PAGE];
+  struct writer_job job = {.error = error};
+  struct arena arena;
+  uint32_t count = 0;
+  arena_init(&arena);
+  for (uint32_t i = 0; i < page.count; i++) {
+    const struct erasure *run = page.items[i];
+    if (run->is_subject || !run->position) continue;
+    struct event from = {.execution_created_at = run->position,
+                         .partition = run->partition,
+                         .execution_id = run->id};
+    scans[count++] = (struct record_scan){.index = INDEX_event_by_execution,
+                                          .from = arena_copy(&arena, &from, sizeof from),
+                                          .limit = EVENTS_PER_RUN};
+  }
+  job.rc = fetch_ranges(e, scans, count, &arena, error);
+  for (uint32_t i = 0; i < count && job.rc == FF_OK; i++)
+    for (uint32_t k = 0; k < scans[i].count; k++)
+      VEC_PUSH(&arena, job.event_ids, ((const struct event *)scans[i].records[k])->event_id);
+  *more = job.event_ids.count > 0;
+  if (*more) executor_run_job(e, delete_events_job, &job);
+  arena_fini(&arena);
+  return job.rc;
+}
+
+static enum ff_rc scrub_store(struct engine *e, struct ff_error *error) {
+  struct writer_job job = {.error = error};
+  for (uint32_t i = 0; i <= e->config.shard_count && job.rc == FF_OK; i++)
+    executor_run_job(member(e, i), clear_scratch_job, &job);
+  TRY(job.rc);
+  return store_is_sqlite_file(e->store) ? store_sqlite_scrub(e->store, error) : FF_OK;
+}
+
+/* ---- finishing ---- */
+
+/* An acknowledged event must reach its receivers, because it may cancel the customer's runs. */
+static enum ff_rc delete_published(struct engine *e, const struct erasure *subject,
+                                   uint32_t *deleted, struct ff_error *error) {
+  struct erase_subject_page_args args = {subject};
+  struct erase_subject_page_result page = {0};
+  for (uint32_t stalls = 0, errors = 0; !page.is_done;) {
+    if (stalls == DELIVERY_ATTEMPTS || errors)
+      return error_set(error, FF_CODE_store_busy,
+                       "an event of an erased subject has not been delivered yet, so the erasure "
+                       "will finish later; run `ff doctor` if this persists");
+    TRY(check_open(e, error));
+    TRY(run_step(e, OP_erase_subject_page, &args, &page, error));
+    *deleted += page.deleted;
+    if (page.awaits_delivery) (void)scan_events(e, store_now(e), &errors);
+    stalls = page.awaits_delivery && !page.deleted ? stalls + 1 : 0;
+  }
+  return FF_OK;
+}
+
+/* The subject's own shard goes first, because it copies its pending events to the others. */
+static enum ff_rc delete_subject(struct engine *e, const struct erasure *subject, uint32_t *deleted,
+                                 struct ff_error *error) {
+  struct clear_erased_subject_args clear = {subject};
+  struct clear_erased_subject_result cleared;
+  TRY(delete_published(e, subject, deleted, error));
+  for (uint32_t i = 1, copies = 0; i <= e->config.shard_count; i++)
+    TRY(delete_published(member(e, i), subject, &copies, error));
+  return run_step(e, OP_clear_erased_subject, &clear, &cleared, error);
+}
+
+static enum ff_rc forget_names_in_other_members(struct engine *e, const struct erasure *run,
+                                                struct ff_error *error) {
+  struct execution key = {.partition = run->partition, .id = run->id};
+  struct record_get get = {.kind = RECORD_KIND_execution, .key = &key};
+  struct read_loads loads = {.gets = &get, .get_count = 1};
+  struct forget_run_names_result forgotten;
+  struct arena arena;
+  int64_t now = 0;
+  arena_init(&arena);
+  enum ff_rc rc = reader_fetch(e, &loads, &arena, &now, error);
+  const struct execution *x = rc == FF_OK ? get.record : NULL;
+  struct forget_run_names_args args = {x};
+  bool has_names = x && x->erasing && (x->idempotency_key.len || x->place.len);
+  for (uint32_t i = 1; has_names && i <= e->config.shard_count && rc == FF_OK; i++)
+    rc = run_step(member(e, i), OP_forget_run_names, &args, &forgotten, error);
+  arena_fini(&arena);
+  return rc;
+}
+
+static enum ff_rc delete_page(struct engine *e, struct erasures page, struct ff_error *error) {
+  for (uint32_t i = 0; e->config.shard_count && i < page.count; i++)
+    TRY(forget_names_in_other_members(e, page.items[i], error));
+  for (bool more = true; more;) TRY(apply_step(e, OP_erase_run_page, page, &more, error));
+  for (bool more = true; more;) TRY(delete_log_events(e, page, &more, error));
+  for (uint32_t i = 0, deleted = 0; i < page.count; i++)
+    if (page.items[i]->subject.len) TRY(delete_subject(e, page.items[i], &deleted, error));
+  return FF_OK;
+}
+
+static enum ff_rc finish_listed(struct engine *e, struct erasures all, struct ff_error *error) {
+  bool wrote = false;
+  for (uint32_t i = 0; i < all.count; i += ERASURES_PER_PAGE)
+    TRY(delete_page(e, page_at(all, i), error));
+  TRY(search_erase(e, error));
+  TRY(scrub_store(e, error));
+  for (uint32_t i = 0; i < all.count; i += ERASURES_PER_PAGE)
+    TRY(apply_step(e, OP_end_erasure, page_at(all, i), &wrote, error));
+  return FF_OK;
+}
+
+enum ff_rc finish_erasures_run(struct engine *e, const void *args, void *result,
+                               struct ff_error *error) {
+  struct erasures all = {0};
+  struct arena arena;
+  (void)args;
+  TRY(engine_check_writable(e, error));
+  arena_init(&arena);
+  e->erasures_running++;
+  enum ff_rc rc = list_erasures(e, UINT32_MAX, &arena, &all, error);
+  if (rc == FF_OK && all.count) rc = finish_listed(e, all, error);
+  e->erasures_running--;
+  arena_fini(&arena);
+  if (rc == FF_OK && result) ((struct ff_finish_erasures_result *)result)->finished = all.count;
+  return rc;
+}
+
+enum ff_rc erase_run_run(struct engine *e, const void *args, void *result, struct ff_error *error) {
+  const struct ff_erase_run_args *a = args;
+  struct mark_erased_runs_result marked;
+  TRY(engine_check_writable(e, error));
+  TRY(run_step(e, OP_mark_erased_runs, a, &marked, error));
+  if (!a->dry_run && !a->defer) TRY(finish_erasures_run(e, NULL, NULL, error));
+  ((struct ff_erase_run_result *)result)->erased = marked.erase.erased;
+  return FF_OK;
+}
+
+enum ff_rc erase_subject_run(struct engine *e, const void *args, void *result,
+                             struct ff_error *error) {
+  struct mark_erased_subject_result marked;
+  uint32_t deleted = 0;
+  TRY(engine_check_writable(e, error));
+  TRY(run_step(e, OP_mark_erased_subject, args, &marked, error));
+  marked.key.subject = ((const struct ff_erase_subject_args *)args)->subject;
+  TRY(delete_subject(e, &marked.key, &deleted, error));
+  TRY(finish_erasures_run(e, NULL, NULL, error));
+  ((struct ff_erase_subject_result *)result)->erased = deleted;
+  return FF_OK;
+}
+
+/* ---- resuming ---- */
+
+static void log_failure(void *engine, enum ff_rc rc, void *result, const struct ff_error *error) {
+  (void)result;
+  if (rc != FF_OK) scan_log_failure(engine, SCANNER_PURGE, error);
+}
+
+void erasures_resume(struct engine *e) {
+  struct ff_finish_erasures_args args = FF_ARGS(finish_erasures);
+  struct erasures found = {0};
+  struct ff_error error;
+  struct arena arena;
+  if (e->erasures_running || config_format(&e->config) < 8) return;
+  arena_init(&arena);
+  enum ff_rc rc = list_erasures(e, 1, &arena, &found, &error);
+  arena_fini(&arena);
+  if (found.count) rc = engine_call_async(e, OP_finish_erasures, &args, log_failure, e, &error);
+  log_failure(e, rc, NULL, &error);
+}

@@ -1,0 +1,19 @@
+/*
+ * The operations of flowfabric/erase.h.
+ */
+#ifndef ENGINE_COMPOSITE_ERASE_H
+#define ENGINE_COMPOSITE_ERASE_H
+
+#include "engine/engine.h"
+
+enum ff_rc erase_run_run(struct engine *, const void *args, void *result,
+                         struct ff_error *) MUST_USE;
+enum ff_rc erase_subject_run(struct engine *, const void *args, void *result,
+                             struct ff_error *) MUST_USE;
+enum ff_rc finish_erasures_run(struct engine *, const void *args, void *result,
+                               struct ff_error *) MUST_USE;
+
+/* Starts finish_erasures in the background if the store has an unfinished erasure. */
+void erasures_resume(struct engine *);
+
+#endif

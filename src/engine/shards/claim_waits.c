@@ -1,0 +1,349 @@
+/*
+ * Remembers which shards were empty for which claims, and holds the claims that wait.
+ *
+ * Claims for the same queues, tasks and capabilities form a group. A shard counts as empty for a
+ * group until a commit makes work for it, another engine changes the shard, or a second has passed.
+ * One waiting claim then tries the shard, and each claim that is filled wakes two more.
+ */
+#include "engine/shards/claims.h"
+
+#include <stdlib.h>
+
+enum {
+  /* A partial result usually drains a shard, but large inputs also cut a claim short. */
+  AFTER_PARTIAL_MS = 20,
+  WOKEN_MAX = 64
+};
+
+struct supply {
+  int64_t empty_until; /* engine time */
+  uint64_t changes;
+  uint32_t woken;       /* claims that are trying the shard after a wait */
+  uint32_t extra_wakes; /* how many may do so besides the first */
+};
+
+struct claim_group {
+  struct claim_group *next;
+  uint64_t hash;
+  uint64_t names; /* a Bloom filter of its queues and tasks */
+  uint32_t claim_count, next_shard;
+  int64_t used_at;
+  struct claim *waiting, **waiting_end;
+  struct supply supplies[SHARDS_MAX];
+};
+
+struct claim_waits {
+  struct background_thread timer;
+  pthread_mutex_t lock; /* guards the rest; no other lock is taken while it is held */
+  struct claim_group *groups;
+  uint64_t groups_created;
+  int64_t timer_at;
+};
+
+static void check_by(struct claim_waits *waits, int64_t at) {
+  if (at >= waits->timer_at) return;
+  waits->timer_at = at;
+  background_wake(&waits->timer);
+}
+
+/* ---- choosing a shard; the lock is held ---- */
+
+static void set_target(struct claim *claim, uint32_t index) {
+  claim->target = &claim->call->shards->members[index];
+  claim->target_changes = claim->group->supplies[index].changes;
+  claim->tried |= 1U << index;
+  claim->group->next_shard = index + 1;
+}
+
+static bool choose_among(struct claim *claim, uint32_t candidates) {
+  const struct shards *shards = claim->call->shards;
+  for (uint32_t i = 0; i < shards->count; i++) {
+    uint32_t index = (claim->group->next_shard + i) % shards->count;
+    if (!((candidates & ~claim->tried) >> index & 1)) continue;
+    if (shard_is_down(&shards->members[index])) continue;
+    set_target(claim, index);
+    return true;
+  }
+  return false;
+}
+
+static uint32_t shards_with_work(const struct shards *shards, const struct claim_group *group,
+                                 bool is_for_waking) {
+  int64_t now = engine_now(shards->front);
+  uint32_t found = 0;
+  for (uint32_t i = 0; i < shards->count; i++) {
+    const struct supply *supply = &group->supplies[i];
+    if (is_for_waking && supply->woken > supply->extra_wakes) continue;
+    if (supply->empty_until <= now) found |= 1U << i;
+    else if (is_for_waking) check_by(shards->claim_waits, supply->empty_until);
+  }
+  return found;
+}
+
+/* ---- waking; claims are collected under the lock and resumed after it ---- */
+
+static void take_waiting(struct claim_group *group, struct claim **link, struct claim **taken) {
+  struct claim *claim = *link;
+  *link = claim->next_waiting;
+  if (!*link) group->waiting_end = link;
+  claim->next_waiting = *taken;
+  *taken = claim;
+  claim->call->shards->busy_calls++; /* until it has resumed */
+}
+
+static bool is_over(const struct claim *claim) {
+  return claim->call->is_wait_over || claim->deadline <= engine_now(claim->call->shards->front);
+}
+
+static void take_for_work(struct shards *shards, struct claim_group *group, struct claim **taken) {
+  for (struct claim *claim; (claim = group->waiting); take_waiting(group, &group->waiting, taken)) {
+    if (is_over(claim)) continue;
+    if (!choose_among(claim, shards_with_work(shards, group, true))) return;
+    claim->was_woken = true;
+    group->supplies[claim->target->index].woken++;
+  }
+}
+
+static bool unlock_and_resume(struct shards *shards, struct claim *taken) {
+  pthread_mutex_unlock(&shards->claim_waits->lock);
+  bool has_any = taken != NULL;
+  for (struct claim *next; taken; taken = next) {
+    next = taken->next_waiting;
+    route_resume(taken->call);
+    shards->busy_calls--;
+  }
+  return has_any;
+}
+
+static void unlock_and_wake(struct shards *shards, struct claim_group *group) {
+  struct claim *taken = NULL;
+  take_for_work(shards, group, &taken);
+  unlock_and_resume(shards, taken);
+}
+
+/* ---- one claim ---- */
+
+static uint64_t name_bit(struct ff_str name) {
+  return UINT64_C(1) << hash_mix64(hash_fnv1a64(name.ptr, name.len)) % 64;
+}
+
+static void add_names(struct claim_group *group, struct ff_strs names) {
+  group->hash = hash_mix64(group->hash + names.count);
+  for (size_t i = 0; i < names.count; i++) {
+    group->hash = hash_mix64(group->hash + hash_fnv1a64(names.items[i].ptr, names.items[i].len));
+    group->names |= name_bit(names.items[i]);
+  }
+}
+
+void claim_join_group(struct claim *claim) {
+  struct shards *shards = claim->call->shards;
+  struct claim_waits *waits = shards->claim_waits;
+  struct claim_group wanted = {.hash = hash_mix64(2 * (uint64_t)claim->op + claim->apart)};
+  add_names(&wanted, claim->queues);
+  add_names(&wanted, claim->tasks);
+  add_names(&wanted, claim->capabilities);
+  pthread_mutex_lock(&waits->lock);
+  struct claim_group *group = waits->groups;
+  while (group && group->hash != wanted.hash) group = group->next;
+  if (!group) {
+    group = memcpy(heap_alloc(sizeof wanted), &wanted, sizeof wanted);
+    group->next_shard = hash_mix64(shards->front->seed + waits->groups_created++) % shards->count;
+    group->waiting_end = &group->waiting;
+    group->next = waits->groups;
+    waits->groups = group;
+  }
+  group->claim_count++;
+  claim->group = group;
+  pthread_mutex_unlock(&waits->lock);
+}
+
+void claim_leave_group(struct claim *claim) {
+  struct shards *shards = claim->call->shards;
+  struct claim_group *group = claim->group;
+  pthread_mutex_lock(&shards->claim_waits->lock);
+  if (claim->was_woken) { /* it has failed, so another claim takes its turn */
+    group->supplies[claim->target->index].woken--;
+    check_by(shards->claim_waits, 0);
+  }
+  group->used_at = engine_now(shards->front);
+  if (!--group->claim_count) check_by(shards->claim_waits, group->used_at + POLL_MS);
+  pthread_mutex_unlock(&shards->claim_waits->lock);
+}
+
+bool claim_choose_target(struct claim *claim, uint32_t fallbacks) {
+  struct shards *shards = claim->call->shards;
+  claim->target = NULL;
+  pthread_mutex_lock(&shards->claim_waits->lock);
+  bool has_target = choose_among(claim, shards_with_work(shards, claim->group, false)) ||
+                    choose_among(claim, fallbacks);
+  pthread_mutex_unlock(&shards->claim_waits->lock);
+  return has_target;
+}
+
+void claim_report(struct claim *claim, enum claim_yield yield) {
+  struct shards *shards = claim->call->shards;
+  const struct engine *e = claim->target->engine;
+  struct supply *supply = &claim->group->supplies[claim->target->index];
+  if (yield == CLAIM_PARTIAL && (e->options.manual || e->clock)) yield = CLAIM_FULL;
+  pthread_mutex_lock(&shards->claim_waits->lock);
+  supply->woken -= claim->was_woken;
+  if (yield != CLAIM_FULL) supply->extra_wakes = 0;
+  else if (claim->was_woken && supply->extra_wakes < WOKEN_MAX) supply->extra_wakes++;
+  claim->was_woken = false;
+  if (yield == CLAIM_FULL) supply->empty_until = 0;
+  else if (supply->changes == claim->target_changes)
+    supply->empty_until = engine_now(e) + (yield == CLAIM_EMPTY ? POLL_MS : AFTER_PARTIAL_MS);
+  unlock_and_wake(shards, claim->group);
+}
+
+void claim_wait(struct claim *claim) {
+  struct shards *shards = claim->call->shards;
+  struct claim_group *group = claim->group;
+  claim->tried = 0;
+  claim->next_waiting = NULL;
+  pthread_mutex_lock(&shards->claim_waits->lock);
+  if (!is_over(claim)) {
+    route_suspend(claim->call);
+    *group->waiting_end = claim;
+    group->waiting_end = &claim->next_waiting;
+    check_by(shards->claim_waits, claim->deadline);
+  }
+  unlock_and_wake(shards, group);
+}
+
+/* ---- changes ---- */
+
+static uint64_t names_with_work(const struct effects *effects) {
+  uint64_t names = effects->retry_all ? UINT64_MAX : 0;
+  for (const struct ready_work *ready = effects->ready; ready; ready = ready->next) {
+    const struct execution *x = ready->execution;
+    names |= name_bit(x->lane_id);
+    if (x->task_lane.len) names |= name_bit(x->task_lane);
+    if (x->kind_offer) names |= x->execution_kind.len ? name_bit(x->execution_kind) : UINT64_MAX;
+  }
+  return names;
+}
+
+static void note_change(struct supply *supply) {
+  supply->changes++;
+  supply->empty_until = 0;
+}
+
+void claim_waits_committed(struct shard *shard, const struct effects *effects) {
+  struct shards *shards = shard->shards;
+  struct claim *taken = NULL;
+  uint64_t names = names_with_work(effects);
+  if (!names || shard >= shards->home) return;
+  pthread_mutex_lock(&shards->claim_waits->lock);
+  for (struct claim_group *group = shards->claim_waits->groups; group; group = group->next) {
+    if (!(group->names & names)) continue;
+    note_change(&group->supplies[shard->index]);
+    take_for_work(shards, group, &taken);
+  }
+  unlock_and_resume(shards, taken);
+}
+
+void claim_waits_hinted(struct shard *shard) {
+  struct claim_waits *waits = shard->shards->claim_waits;
+  if (shard >= shard->shards->home) return;
+  pthread_mutex_lock(&waits->lock);
+  for (struct claim_group *group = waits->groups; group; group = group->next) {
+    note_change(&group->supplies[shard->index]);
+    if (group->waiting) check_by(waits, 0);
+  }
+  pthread_mutex_unlock(&waits->lock);
+}
+
+void claim_waits_end_worker(struct shards *shards, struct ff_str worker_instance_id) {
+  pthread_mutex_lock(&shards->claim_waits->lock);
+  for (struct claim_group *group = shards->claim_waits->groups; group; group = group->next)
+    for (struct claim *claim = group->waiting; claim; claim = claim->next_waiting)
+      if (text_equal(claim->worker_instance_id, worker_instance_id))
+        claim->call->is_wait_over = true;
+  check_by(shards->claim_waits, 0);
+  pthread_mutex_unlock(&shards->claim_waits->lock);
+}
+
+bool shards_have_waiting_claim(struct shard *member, uint64_t worker) {
+  struct claim_waits *waits = member->shards->claim_waits;
+  bool is_waiting = false;
+  pthread_mutex_lock(&waits->lock);
+  for (const struct claim_group *group = waits->groups; group; group = group->next)
+    for (const struct claim *claim = group->waiting; claim; claim = claim->next_waiting) {
+      struct ff_str id = claim->worker_instance_id;
+      is_waiting |=
+          !claim->call->is_wait_over && (!worker || hash_fnv1a64(id.ptr, id.len) == worker);
+    }
+  pthread_mutex_unlock(&waits->lock);
+  return is_waiting;
+}
+
+/* ---- the timer ---- */
+
+/* Returns when the group has to be checked again. */
+static int64_t check_group(struct shards *shards, struct claim_group *group, struct claim **taken) {
+  int64_t now = engine_now(shards->front);
+  int64_t next = group->claim_count ? INT64_MAX : group->used_at + POLL_MS;
+  take_for_work(shards, group, taken);
+  for (struct claim **link = &group->waiting; *link;) {
+    if (is_over(*link)) {
+      take_waiting(group, link, taken);
+      continue;
+    }
+    if ((*link)->deadline < next) next = (*link)->deadline;
+    link = &(*link)->next_waiting;
+  }
+  for (uint32_t i = 0; group->waiting && i < shards->count; i++) {
+    int64_t until = group->supplies[i].empty_until;
+    if (until > now && until < next) next = until;
+  }
+  return next;
+}
+
+bool claim_waits_check(struct shards *shards) {
+  struct claim_waits *waits = shards->claim_waits;
+  struct claim *taken = NULL;
+  int64_t next = INT64_MAX;
+  pthread_mutex_lock(&waits->lock);
+  for (struct claim_group **link = &waits->groups, *group; (group = *link);) {
+    int64_t at = check_group(shards, group, &taken);
+    if (!group->claim_count && at <= engine_now(shards->front)) {
+      *link = group->next;
+      free(group);
+      continue;
+    }
+    if (at < next) next = at;
+    link = &group->next;
+  }
+  waits->timer_at = next;
+  return unlock_and_resume(shards, taken);
+}
+
+static int64_t run_timer(struct engine *front, struct background_thread *thread) {
+  struct claim_waits *waits = front->router->claim_waits;
+  (void)thread;
+  claim_waits_check(front->router);
+  pthread_mutex_lock(&waits->lock);
+  int64_t at = waits->timer_at, now = engine_now(front);
+  pthread_mutex_unlock(&waits->lock);
+  if (at == INT64_MAX) return UNTIL_WOKEN;
+  return at > now ? at - now : 0;
+}
+
+void claim_waits_init(struct shards *shards) {
+  shards->claim_waits = heap_zalloc(sizeof *shards->claim_waits);
+  pthread_mutex_init(&shards->claim_waits->lock, NULL);
+}
+
+bool claim_waits_start(struct shards *shards) {
+  return background_start(shards->front, &shards->claim_waits->timer, run_timer);
+}
+
+void claim_waits_stop(struct shards *shards) { background_stop(&shards->claim_waits->timer); }
+
+void claim_waits_fini(struct shards *shards) {
+  struct claim_waits *waits = shards->claim_waits;
+  for (struct claim_group *group; (group = waits->groups); free(group)) waits->groups = group->next;
+  pthread_mutex_destroy(&waits->lock);
+  free(waits);
+}

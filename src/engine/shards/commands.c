@@ -1,0 +1,204 @@
+/*
+ * The calls of a worker that concern several of its runs: commands, watches and heartbeats.
+ */
+#include "engine/shards/claims.h"
+#include "engine/shards/permits.h"
+#include "engine/shards/split.h"
+
+/* The worker must drop a run whose lease could not be renewed for its whole duration. Repeating
+ * the run's commands any longer would hold up the commands for the other shards. */
+static bool is_cut_off(const struct shard *shard, const struct ff_handle *handle) {
+  const struct op_config *config = &shard->engine->config;
+  int64_t down_since = shard->down_since;
+  struct handle_body lease;
+  if (down_since == INT64_MAX) return false;
+  if (handle_decode(handle, config->backend, config->flow_partitions, &lease, NULL) != FF_OK)
+    return true;
+  return !shards_are_all_down(shard->shards) &&
+         (uint64_t)(engine_now(shard->engine) - down_since) >= lease.lease_ttl_ms;
+}
+
+/* ---- apply_commands ---- */
+
+/* Appends the steps of the shard's command `own`, which is the call's command `position`. */
+static void move_steps(struct ff_reported_steps *from, uint32_t own, uint32_t position,
+                       struct buffer *steps) {
+  for (; from->count && from->items->command == own; from->items++, from->count--) {
+    struct ff_reported_step step = {position, from->items->step};
+    buffer_append(steps, &step, sizeof step);
+  }
+}
+
+static void merge_command(const struct claim *claim, uint32_t position, uint32_t *merged_counts,
+                          struct ff_command_slot *slot, struct buffer *steps) {
+  const struct split *split = claim->commands;
+  for (uint32_t shard = 0; shard < SHARDS_MAX; shard++) {
+    uint32_t own = merged_counts[shard];
+    if (own == split->counts[shard] || split->positions[shard][own] != position) continue;
+    struct ff_apply_commands_result *applied = claim->applied[shard]->result;
+    *slot = applied->results.items[merged_counts[shard]++];
+    move_steps(&applied->steps, own, position, steps);
+    return;
+  }
+  slot->lease_lost = true;
+  (void)error_set(&slot->error, FF_CODE_lease_expired,
+                  "the run's shard has been unreachable for longer than the lease");
+}
+
+static enum ff_rc merge_commands(struct routed_call *call) {
+  const struct claim *claim = call->state;
+  struct ff_apply_commands_result *result = call->result;
+  size_t count = claim->commands->capacity;
+  struct ff_command_slot *slots = ARENA_ARRAY(&call->arena, struct ff_command_slot, count);
+  uint32_t merged_counts[SHARDS_MAX] = {0};
+  struct buffer steps;
+  if (!claim->max) TRY(route_check(call));
+  if (claim->found) TRY(route_adopt(call, claim->found));
+  buffer_init(&steps);
+  for (uint32_t i = 0; i < count; i++) merge_command(claim, i, merged_counts, &slots[i], &steps);
+  result->results = (struct ff_command_slots){slots, count};
+  result->steps.count = steps.len / sizeof *result->steps.items;
+  result->steps.items = steps.len ? arena_copy(&call->arena, steps.ptr, steps.len) : NULL;
+  buffer_fini(&steps);
+  return route_fetch_step_permits(call, slots, claim->grants_before);
+}
+
+enum ff_rc route_apply_commands(struct routed_call *call) {
+  struct ff_apply_commands_args *bare = route_copy_args(call);
+  struct ff_commands commands = bare->commands;
+  if (!commands.count) return bare->max ? route_claim(call) : route_any(call);
+  TRY(route_validate(call));
+  bare->commands.count = bare->options.count = 0;
+  struct claim *claim = claim_new(call, call->op, bare);
+  struct split *split = claim->commands = split_new(call, commands.count);
+  claim->finish = merge_commands;
+  for (size_t i = 0; i < commands.count; i++) {
+    const struct shard *shard = shard_of_handle(call->shards, &commands.items[i].handle);
+    if (!is_cut_off(shard, &commands.items[i].handle)) split_add(split, shard, i);
+  }
+  for (uint32_t i = 0; i < call->shards->count; i++) {
+    if (!split->counts[i]) continue;
+    struct ff_apply_commands_args *args = route_copy_args(call);
+    SPLIT_LIST(split, i, args->commands);
+    if (args->options.count) SPLIT_LIST(split, i, args->options);
+    if (claim->max) claim->with_commands[i] = args;
+    else claim->applied[i] = route_send(call, &call->shards->members[i], call->op, args);
+  }
+  return route_then(call, claim->max ? claim_start : merge_commands);
+}
+
+/* ---- watch_runs ---- */
+
+static enum ff_rc merge_events(struct routed_call *call) {
+  const struct split *split = call->state;
+  struct ff_run_events *merged = &((struct ff_watch_runs_result *)call->result)->events;
+  size_t total = 0;
+  for (uint32_t i = 0; i < call->shards->count; i++) {
+    const struct route_part *part = call->parts[i];
+    if (part && part->rc == FF_VALIDATION) return route_adopt(call, part);
+    if (part) total += ((const struct ff_watch_runs_result *)part->result)->events.count;
+  }
+  if (!total) return route_check(call);
+  struct ff_run_event *events = ARENA_ARRAY(&call->arena, struct ff_run_event, total);
+  merged->items = events;
+  for (uint32_t i = 0; i < call->shards->count; i++) {
+    const struct ff_watch_runs_result *own = call->parts[i] ? call->parts[i]->result : NULL;
+    for (size_t j = 0; own && j < own->events.count; j++) {
+      events[merged->count] = own->events.items[j];
+      events[merged->count++].run = split->positions[i][own->events.items[j].run];
+    }
+  }
+  return FF_OK;
+}
+
+enum ff_rc route_watch_runs(struct routed_call *call) {
+  struct ff_watched_runs runs = ((const struct ff_watch_runs_args *)call->args)->runs;
+  if (!runs.count || runs.count > FF_WATCHED_RUNS_MAX) return route_any(call);
+  struct split *split = call->state = split_new(call, runs.count);
+  const struct shard *down = NULL;
+  size_t watched = 0;
+  for (size_t i = 0; i < runs.count; i++) {
+    const struct shard *shard = shard_of_handle(call->shards, &runs.items[i].handle);
+    if (shard_is_down(shard)) down = shard;
+    else split_add(split, shard, i), watched++;
+  }
+  if (down && !watched)
+    return error_set(&call->error, FF_CODE_transport, "shard %u is unreachable; retry the call",
+                     down->index);
+  for (uint32_t i = 0; i < call->shards->count; i++) {
+    if (!split->counts[i]) continue;
+    struct ff_watch_runs_args *args = route_copy_args(call);
+    SPLIT_LIST(split, i, args->runs);
+    if (down && args->max_wait_ms > POLL_MS) args->max_wait_ms = POLL_MS;
+    route_send(call, &call->shards->members[i], call->op, args);
+  }
+  return route_race(call, merge_events);
+}
+
+/* ---- heartbeats ---- */
+
+static bool should_ask(const struct shard *member) {
+  return !shard_is_down(member) || shards_are_all_down(member->shards);
+}
+
+/* Home knows whether the worker is registered. While it is down, a shard's copy decides. */
+static enum ff_rc adopt_heartbeat(struct routed_call *call) {
+  const struct route_part *last = NULL;
+  TRY(route_check_reachable(call));
+  for (uint32_t i = 0; i <= call->shards->count; i++)
+    if (call->parts[i] && call->parts[i]->rc == FF_OK) last = call->parts[i];
+  if (last) return route_adopt(call, last);
+  return error_set(&call->error, FF_CODE_transport, "no shard is reachable; retry the call");
+}
+
+enum ff_rc route_heartbeat_worker(struct routed_call *call) {
+  for (struct shard *member = call->shards->members; member <= call->shards->home; member++)
+    if (should_ask(member)) route_send(call, member, call->op, call->args);
+  return route_then(call, adopt_heartbeat);
+}
+
+static enum ff_rc merge_lost_leases(struct routed_call *call) {
+  struct ff_renew_items leases = ((const struct ff_renew_worker_args *)call->args)->leases;
+  const struct split *split = call->state;
+  struct ff_renew_worker_result *result = call->result;
+  bool *is_lost = ARENA_ARRAY(&call->arena, bool, leases.count + 1);
+  TRY(adopt_heartbeat(call));
+  for (uint32_t i = 0; i < call->shards->count; i++) {
+    const struct ff_renew_worker_result *own = call->parts[i] ? call->parts[i]->result : NULL;
+    const uint32_t *positions = split->positions[i];
+    for (size_t j = 0; j < split->counts[i]; j++)
+      is_lost[positions[j]] =
+          is_cut_off(&call->shards->members[i], &leases.items[positions[j]].handle);
+    for (size_t j = 0; own && j < own->lost.count; j++)
+      if (own->lost.items[j].index < split->counts[i])
+        is_lost[positions[own->lost.items[j].index]] = true;
+  }
+  struct ff_lost_lease *lost = ARENA_ARRAY(&call->arena, struct ff_lost_lease, leases.count + 1);
+  result->lost = (struct ff_lost_leases){lost, 0};
+  for (uint32_t i = 0; i < leases.count; i++)
+    if (is_lost[i]) lost[result->lost.count++].index = i;
+  return FF_OK;
+}
+
+enum ff_rc route_renew_worker(struct routed_call *call) {
+  const struct ff_renew_worker_args *a = call->args;
+  struct shards *shards = call->shards;
+  TRY(route_validate(call));
+  struct split *leases = call->state = split_new(call, a->leases.count);
+  struct split *running = split_new(call, a->running.count);
+  for (size_t i = 0; i < a->leases.count; i++)
+    split_add(leases, shard_of_handle(shards, &a->leases.items[i].handle), i);
+  for (size_t i = 0; i < a->running.count; i++)
+    split_add(running, shard_of_handle(shards, &a->running.items[i].handle), i);
+  for (struct shard *member = shards->members; member <= shards->home; member++) {
+    struct ff_renew_worker_args *args = route_copy_args(call);
+    if (member == shards->home) {
+      args->leases.count = args->running.count = args->claims.count = 0;
+    } else {
+      SPLIT_LIST(leases, member->index, args->leases);
+      SPLIT_LIST(running, member->index, args->running);
+    }
+    if (should_ask(member)) route_send(call, member, call->op, args);
+  }
+  return route_then(call, merge_lost_leases);
+}

@@ -1,0 +1,25 @@
+/*
+ * The routes of erasure. engine/composite/erase.c deletes the copies that other members hold.
+ */
+#include "engine/shards/shards.h"
+#include "op/publish/event.h"
+
+enum ff_rc route_erase_subject(struct routed_call *call) {
+  struct ff_str subject = ((const struct ff_erase_subject_args *)call->args)->subject;
+  struct uuid topic = event_topic_id(&call->arena, TEXT_LIT(""), subject);
+  uint16_t partition = event_topic_key(&call->shards->front->config, topic).partition;
+  return route_forward(call, shard_of_partition(call->shards, partition));
+}
+
+static enum ff_rc sum_finished(struct routed_call *call) {
+  struct ff_finish_erasures_result *sum = call->result;
+  TRY(route_check(call));
+  for (uint32_t i = 0; i < call->shards->count; i++)
+    sum->finished += ((const struct ff_finish_erasures_result *)call->parts[i]->result)->finished;
+  return FF_OK;
+}
+
+enum ff_rc route_finish_erasures(struct routed_call *call) {
+  route_scatter(call, call->op, call->args);
+  return route_then(call, sum_finished);
+}

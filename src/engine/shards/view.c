@@ -1,0 +1,116 @@
+/*
+ * Opens the view (view.h), and routes the calls that cover all shards.
+ */
+#include "engine/shards/view.h"
+
+#include "engine/shards/union.h"
+
+static_assert(UNION_MEMBERS_MAX == SHARDS_MAX + 1, "the union has every shard and home");
+
+static int64_t home_time(void *user) { return store_now(((struct shards *)user)->home->engine); }
+
+static void note_skipped_event(void *user, const struct ff_error *why) {
+  subscribe_note_skipped(((struct shards *)user)->view.engine, why);
+}
+
+enum ff_rc view_open(struct shards *shards, struct ff_error *error) {
+  struct engine *home = shards->home->engine;
+  struct engine *e = engine_new(&home->options);
+  struct union_options members = {.shards = shards->count,
+                                  .now_ms = home_time,
+                                  .skipped_event = note_skipped_event,
+                                  .user = shards};
+  for (uint32_t i = 0; i <= shards->count; i++)
+    members.members[i] = shards->members[i].engine->store;
+  /* A down_since of 0 keeps errors from scheduling a probe, which only members have. */
+  shards->view = (struct shard){.shards = shards, .engine = e, .index = shards->count};
+  e->viewed_home = home;
+  e->store = union_open(&members);
+  e->is_remote = home->is_remote;
+  e->config = home->config;
+  e->config.shard_count = e->config.shard_index = 0;
+  e->options.open.no_scanners = true;
+  e->options.open.clock_ms = home_time;
+  e->options.open.clock_user = shards;
+  TRY(search_configure(e, TEXT_LIT(""), error));
+  TRY(engine_start(e, error));
+  if (!e->options.manual) search_start(e);
+  return FF_OK;
+}
+
+void view_close(struct shards *shards) {
+  engine_close(shards->view.engine);
+  shards->view.engine = NULL;
+}
+
+struct engine *view_member(const struct engine *e, uint32_t index) {
+  const struct engine *home = e->viewed_home;
+  return home && index <= home->config.shard_count ? shards_member(home, index) : NULL;
+}
+
+/* ---- reads ---- */
+
+enum ff_rc route_all(struct routed_call *call) { return route_forward(call, &call->shards->view); }
+
+/* Only the view sees a limit's whole usage, but one run should stay explainable in an outage. */
+enum ff_rc route_why(struct routed_call *call) {
+  for (uint32_t i = 0; i <= call->shards->count; i++)
+    if (shard_is_down(&call->shards->members[i])) return route_run(call);
+  return route_all(call);
+}
+
+/* ---- counters of this process ---- */
+
+static enum ff_rc ask_members(struct routed_call *call, route_fn *merge) {
+  route_scatter(call, call->op, call->args);
+  route_send(call, call->shards->home, call->op, call->args);
+  return route_then(call, merge);
+}
+
+static enum ff_rc add_up_scanners(struct routed_call *call) {
+  struct ff_list_scanners_result *result = call->result;
+  struct ff_scanner *sums = ARENA_ARRAY(&call->arena, struct ff_scanner, SCANNER_COUNT);
+  TRY(route_check(call));
+  for (uint32_t member = 0; member <= call->shards->count; member++) {
+    const struct ff_list_scanners_result *part = call->parts[member]->result;
+    for (size_t i = 0; i < SCANNER_COUNT; i++) {
+      const struct ff_scanner *one = &part->scanners.items[i];
+      struct ff_scanner *sum = &sums[i];
+      sum->name = one->name;
+      sum->cycles += one->cycles;
+      sum->processed += one->processed;
+      sum->errors += one->errors;
+      if (one->interval_ms) sum->interval_ms = one->interval_ms;
+      if (one->last_started_at > sum->last_started_at) sum->last_started_at = one->last_started_at;
+    }
+  }
+  result->scanners = (struct ff_scanners){sums, SCANNER_COUNT};
+  return FF_OK;
+}
+
+enum ff_rc route_list_scanners(struct routed_call *call) {
+  return ask_members(call, add_up_scanners);
+}
+
+/* ---- retention ---- */
+
+/* The shards take turns, so that together they delete no more than one batch. */
+static enum ff_rc trim_shards(struct route_part *part) {
+  struct routed_call *call = part->call;
+  struct ff_trim_retention_args *args = route_copy_args(call);
+  struct ff_trim_retention_result *total = call->result;
+  total->outcome = FF_outcome_ok;
+  if (!args->batch_size) args->batch_size = TRIM_BATCH_DEFAULT;
+  for (uint32_t i = 0; i < call->shards->count && args->batch_size; i++) {
+    struct ff_trim_retention_result one;
+    TRY(engine_call(call->shards->members[i].engine, call->op, args, &one, &part->error));
+    total->count += one.count;
+    args->batch_size -= one.count;
+  }
+  return FF_OK;
+}
+
+enum ff_rc route_trim_retention(struct routed_call *call) {
+  route_job(call, &call->shards->view, trim_shards);
+  return route_then(call, route_check);
+}

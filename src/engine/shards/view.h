@@ -1,0 +1,16 @@
+/*
+ * The view: a read-only engine on the union of a sharded store's members (union.h).
+ *
+ * It runs the operations that read all shards, and has the search index, the subscriptions and the
+ * sampled metrics of the whole store. It has no scanners, and uses home's clock.
+ */
+#ifndef ENGINE_SHARDS_VIEW_H
+#define ENGINE_SHARDS_VIEW_H
+
+#include "engine/shards/shards.h"
+
+/* The members must be open. Call view_close also after an error. */
+enum ff_rc view_open(struct shards *shards, struct ff_error *error) MUST_USE;
+void view_close(struct shards *shards);
+
+#endif

@@ -1,0 +1,111 @@
+/*
+ * Validates and enforces the approvers of a question: see approvers.h.
+ */
+#include "op/step/approvers.h"
+
+#include "base/caller.h"
+#include "op/access/access.h"
+#include "op/command/mailbox.h"
+
+enum { SHOWN_MAX_BYTES = 80 };
+/* Without a bound, a caller that may not answer could use up the run's steps. */
+enum { EARLY_ANSWERS_SHOWN = 10 };
+
+static struct ff_str after_prefix(struct ff_str text, const char *prefix) {
+  size_t len = strlen(prefix);
+  if (text.len <= len || memcmp(text.ptr, prefix, len) != 0) return (struct ff_str){0};
+  return text_of(text.ptr + len, text.len - len);
+}
+
+static bool is_approver(struct ff_str text) {
+  for (size_t i = 0; i < text.len; i++)
+    if ((unsigned char)text.ptr[i] < ' ') return false;
+  return after_prefix(text, "user:").len || after_prefix(text, "group:").len ||
+         after_prefix(text, "token:").len;
+}
+
+enum ff_rc approvers_check(const struct op_config *config, const struct ff_await_step_args *a,
+                           struct ff_error *e) {
+  if (!a->approvers.count) return FF_OK;
+  if (a->approvers.count > FF_APPROVERS_MAX)
+    return error_field(e, FF_CODE_invalid_input, "approvers", "must have at most %d items, got %zu",
+                       FF_APPROVERS_MAX, a->approvers.count);
+  for (size_t i = 0; i < a->approvers.count; i++) {
+    TRY(text_check(a->approvers.items[i], "approvers", FF_APPROVER_MAX_BYTES, e));
+    struct ff_str shown = text_cut(a->approvers.items[i], SHOWN_MAX_BYTES);
+    if (!is_approver(a->approvers.items[i]))
+      return error_field(e, FF_CODE_invalid_input, "approvers",
+                         "expected user:EMAIL, group:NAME or token:NAME, got \"" TEXT_FMT "\"",
+                         TEXT_ARG(shown));
+  }
+  if (!a->question.len)
+    return error_field(e, FF_CODE_invalid_input, "approvers", "can be used only with a question");
+  return format_require(config_format(config), 8, "the option `approvers`", e);
+}
+
+static struct ff_str join(struct arena *arena, struct ff_strs items, const char *separator) {
+  struct buffer out;
+  if (!items.count) return (struct ff_str){0};
+  buffer_init(&out);
+  for (size_t i = 0; i < items.count; i++) {
+    if (i) buffer_append_c(&out, separator);
+    buffer_append_text(&out, items.items[i]);
+  }
+  struct ff_str joined = arena_text(arena, buffer_text(&out));
+  buffer_fini(&out);
+  return joined;
+}
+
+struct ff_str approvers_encode(struct arena *arena, struct ff_strs approvers) {
+  return join(arena, approvers, "\n");
+}
+
+static struct ff_strs decode(struct arena *arena, struct ff_str lines) {
+  if (!lines.len) return (struct ff_strs){0};
+  struct ff_str *items = ARENA_ARRAY(arena, struct ff_str, FF_APPROVERS_MAX);
+  size_t count = 0;
+  for (size_t start = 0, end = 0; end <= lines.len && count < FF_APPROVERS_MAX; end++) {
+    if (end < lines.len && lines.ptr[end] != '\n') continue;
+    items[count++] = text_of(lines.ptr + start, end - start);
+    start = end + 1;
+  }
+  return (struct ff_strs){items, count};
+}
+
+struct ff_wait_access step_view_access(struct arena *arena, const struct step *s) {
+  return (struct ff_wait_access){s->actor, decode(arena, s->approvers)};
+}
+
+enum ff_rc approvers_authorize(struct tx *tx, const struct step *wait, struct ff_error *e) {
+  const struct caller *caller = tx_caller(tx);
+  if (!step_has_approvers(wait) || !caller) return FF_OK;
+  struct ff_str actor = tx_actor(tx);
+  struct ff_strs approvers = decode(tx_arena(tx), wait->approvers);
+  for (size_t i = 0; i < approvers.count; i++) {
+    struct ff_str group = after_prefix(approvers.items[i], "group:");
+    if (group.len ? caller_in_group(caller, group) : text_equal(approvers.items[i], actor))
+      return FF_OK;
+  }
+  struct ff_str required = join(tx_arena(tx), approvers, " or ");
+  return error_set(e, FF_CODE_forbidden,
+                   TEXT_FMT " may not answer \"" TEXT_FMT "\"; the answer must come from " TEXT_FMT,
+                   TEXT_ARG(actor), TEXT_ARG(wait->name), TEXT_ARG(required));
+}
+
+enum ff_rc approvers_set_aside_early(struct tx *tx, struct execution *x, const struct step *wait) {
+  struct mail from = {.partition = x->partition, .execution_id = x->id, .name = wait->signal};
+  struct ff_str reason = TEXT_LIT("the question has approvers, and was not open for answers yet");
+  struct tx_scan scan;
+  enum ff_rc worst = FF_OK;
+  if (!x->mail_count) return FF_OK;
+  TRY(tx_scan_open(tx, INDEX_mail_by_name, &from, true, x->mail_count + 1, &scan));
+  for (uint32_t count = 0;; count++) {
+    const void *early = NULL;
+    TRY(tx_scan_next(&scan, &early));
+    if (!early) return worst;
+    if (count < EARLY_ANSWERS_SHOWN)
+      tx_note(mailbox_record_rejected(tx, x, wait, early, reason), &worst);
+    tx_delete_mail(tx, early);
+    x->mail_count--;
+  }
+}

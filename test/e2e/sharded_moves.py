@@ -1,0 +1,272 @@
+"""Moves, backups and exports into and out of sharded stores, with unfinished runs.
+
+usage: sharded_moves.py [CASE...]
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import uuid
+from typing import TYPE_CHECKING, Any
+from unittest import mock
+
+from private_servers import Postgres, Valkey, ff, ff_output, run_cases, running, serving, until
+from published_events import HOUR_MS, apply, claim, get, listen, post, read_pages
+from sharded_reads import MONTHS_AWAY, call_pages, claim_all, submit_keyed
+
+if TYPE_CHECKING:
+    import pathlib
+
+    from rolling import Server
+
+RUNS = 6
+SUSPEND, FINISH = {"type": "suspend"}, {"type": "finish"}
+AWAIT_GO = {"type": "wait", "name": "go", "signal": "go"}
+
+
+class Work:
+    """Runs that start on one store and finish on the next."""
+
+    def __init__(self, stop: int) -> None:
+        self.name = f"{type(self).__name__.lower()}{stop}"
+        self.ids: list[str] = []
+
+    def start(self, server: Server) -> None:
+        """Leaves the runs unfinished."""
+        raise NotImplementedError
+
+    def resume(self, server: Server) -> None:
+        """Finishes the runs."""
+        apply(server, claim_all(server, self.name, RUNS), FINISH)
+
+
+class Keyed(Work):
+    """Keys of a task and of a queue."""
+
+    def submit(self, server: Server) -> list[str]:
+        """Returns the same IDs while the keys hold."""
+        plain = [server.call("submit", lane_id=self.name, idempotency_key=f"{self.name}-{n}") for n in range(RUNS)]
+        return submit_keyed(server, self.name, RUNS) + [run["execution_id"] for run in plain]
+
+    def start(self, server: Server) -> None:
+        self.ids = self.submit(server)
+
+    def resume(self, server: Server) -> None:
+        assert self.submit(server) == self.ids
+        for n, run in enumerate(self.ids[RUNS:]):
+            assert server.call("find_executions", idempotency_key=f"{self.name}-{n}")["execution_ids"] == [run]
+        apply(server, claim_all(server, self.name, 2 * RUNS), FINISH)
+
+
+class Policies(Work):
+    """Policies of the same definition and size compete for one shared record."""
+
+    def start(self, server: Server) -> None:
+        for n in range(RUNS):
+            policy = {"retry_policy": {"max_retries": n % 2, "backoff": {"type": "fixed", "delay_ms": 1}}}
+            post(server, "runs", task=self.name, queue=self.name, key=str(n), definition=self.name, policy=policy)
+
+    def resume(self, server: Server) -> None:
+        apply(server, claim_all(server, self.name, RUNS), {**FINISH, "error": {"type": "E", "message": "no"}})
+        failed = get(server, f"runs?task={self.name}&status=failed")["runs"]
+        assert sorted(run["key"] for run in failed) == ["0", "2", "4"]
+        apply(server, claim_all(server, self.name, RUNS // 2), FINISH)
+
+
+class Parents(Work):
+    """Runs with a saved step, which wait for a child."""
+
+    def start(self, server: Server) -> None:
+        submit_keyed(server, self.name, RUNS)
+        child = {"type": "start_child", "name": "child", "task": "child", "queue": f"{self.name}-child"}
+        saved = {"type": "save_step", "name": "first", "value": 1}
+        apply(server, claim_all(server, self.name, RUNS), saved, child, {**SUSPEND, "after": 1})
+
+    def resume(self, server: Server) -> None:
+        apply(server, claim_all(server, f"{self.name}-child", RUNS), {**FINISH, "value": 2})
+        runs = claim_all(server, self.name, RUNS)
+        assert [[step["value"] for step in run["history"]["steps"]] for run in runs] == [[1, 2]] * RUNS
+        apply(server, runs, FINISH)
+
+
+class Limited(Work):
+    """Two runs hold a limit while they wait for a signal, and the others are throttled."""
+
+    def start(self, server: Server) -> None:
+        server.call("set_limit", limit=f"{self.name}:*", open=2)
+        submit_keyed(server, self.name, RUNS, limits=[f"{self.name}:acme"], share="acme")
+        runs = claim_all(server, self.name, 2)
+        apply(server, runs, AWAIT_GO, SUSPEND)
+        self.ids = [run["run"] for run in runs]
+
+    def resume(self, server: Server) -> None:
+        assert len(get(server, f"runs?task={self.name}&status=throttled")["runs"]) == RUNS - 2
+        assert not claim(server, self.name)
+        for run in self.ids:
+            post(server, f"runs/{run}/signals/go")
+        for _ in range(RUNS // 2):
+            runs = claim_all(server, self.name, 2)
+            assert not claim(server, self.name)
+            apply(server, runs, FINISH)
+
+
+class Metered(Work):
+    """A running run holds a quota, and all runs name a budget."""
+
+    def start(self, server: Server) -> None:
+        quota = budget = str(uuid.uuid5(uuid.NAMESPACE_OID, self.name))
+        server.call("create_quota_policy", quota_policy_id=quota, max_concurrent=1)
+        server.call("create_budget", budget_id=budget, limits=[{"dimension": "tokens", "hard_limit": 10}])
+        submit_keyed(server, self.name, 3, policy={"quota_policy_id": quota, "budget_ids": [budget]})
+        self.ids = [run["run"] for run in claim_all(server, self.name, 1)]
+
+    def resume(self, server: Server) -> None:
+        assert not claim(server, self.name)
+        post(server, f"runs/{self.ids[0]}/cancel")
+        for _ in range(2):
+            apply(server, claim_all(server, self.name, 1), FINISH)
+
+
+class Scheduled(Work):
+    """Schedules of a paused task, each with a run that the task holds back."""
+
+    def start(self, server: Server) -> None:
+        post(server, "worker/register", protocol=1, worker=self.name, lease_ms=HOUR_MS, tasks=[{"name": self.name}])
+        server.call("set_task_state", name=self.name, state="paused")
+        for n in range(RUNS):
+            fields = {"lane_id": self.name, "execution_kind": self.name}
+            server.call("put_schedule", name=f"{self.name}-{n}", expression=MONTHS_AWAY, **fields)
+            server.call("run_schedule", name=f"{self.name}-{n}")
+        assert not claim(server, self.name)
+
+    def resume(self, server: Server) -> None:
+        assert not claim(server, self.name)
+        server.call("set_task_state", name=self.name, state="active")
+        super().resume(server)
+        for n in range(RUNS):
+            server.call("run_schedule", name=f"{self.name}-{n}")
+        super().resume(server)
+
+
+class Listening(Work):
+    """An undelivered event has listeners and a subscribed task."""
+
+    def start(self, server: Server) -> None:
+        task = {"name": f"on-{self.name}", "on": [self.name]}
+        post(server, "worker/register", protocol=1, worker=self.name, lease_ms=HOUR_MS, tasks=[task])
+        submit_keyed(server, self.name, RUNS)
+        apply(server, claim_all(server, self.name, RUNS), listen(self.name, 0), listen(self.name, 1), SUSPEND)
+        post(server, "publish", name=self.name, key="once", value=7)
+
+    def resume(self, server: Server) -> None:
+        assert not post(server, "publish", name=self.name, key="once", value=7)["created"]
+        server.call("run_scanner", name="published_events")
+        runs = claim_all(server, self.name, RUNS)
+        assert [[step.get("value") for step in run["history"]["steps"]] for run in runs] == [[7, None]] * RUNS
+        apply(server, runs, FINISH)
+        (started,) = get(server, f"runs?task=on-{self.name}")["runs"]
+        post(server, f"runs/{started['id']}/cancel")
+
+
+def read_everything(server: Server) -> dict[str, Any]:
+    """What must not depend on the kind of store."""
+    runs = [(run["id"], run.get("task"), run["created_at"]) for run in read_pages(server, "runs?limit=100", "runs")]
+    events = server.call("list_events", execution_id=runs[-1][0])["events"]
+    return {
+        "runs": runs,
+        "events": [{**event, "event_id": None} for event in events],
+        "schedules": call_pages(server, "list_schedules", "schedules", limit=7),
+        "waits": server.call("list_waits"),
+        "published": get(server, "published"),
+        "stats": server.call("read_stats", period="24h")["tasks"],
+    }
+
+
+def when_idle(*args: str) -> str:
+    """Runs ff once the store has noticed that its server has stopped. Returns the error, or an empty string."""
+    errors: list[str] = []
+
+    def attempt() -> bool:
+        done = ff(*args)
+        errors.append(f"status {done.returncode}: {done.stderr}" if done.returncode else "")
+        return "stop it first" not in errors[-1]
+
+    until(attempt)
+    print(errors[-1], end="")
+    return errors[-1]
+
+
+def tour(work: pathlib.Path) -> None:
+    """At each stop the runs of the previous store finish, and new ones start."""
+    valkey, postgres = Valkey(work), Postgres(work)
+    stops = [
+        ("start", f"sqlite:{work}/first.db"),
+        ("move", f"{valkey.url}?prefix=a&shards=3"),
+        ("move", f"{valkey.url}?prefix=b&shards=4"),
+        ("move", postgres.url),
+        ("move", f"{valkey.url}?prefix=c&shards=2"),
+        ("restore", f"{valkey.url}?prefix=d"),
+        ("restore", f"{valkey.url}?prefix=e&shards=3"),
+        ("move", f"sqlite:{work}/last.db"),
+    ]
+    unfinished: list[Work] = []
+    source, before = "", {}
+    with running(valkey), running(postgres), mock.patch.dict(os.environ, FF_PUBLISHED_EVENTS_INTERVAL_S="0"):
+        for stop, (how, url) in enumerate(stops):
+            print(how, url, flush=True)
+            if how == "move":
+                assert not when_idle("move", "-y", source, url)
+                assert "moved" in ff("--url", source, "list").stderr
+            elif how == "restore":
+                assert not when_idle("--url", source, "backup", f"{work}/{stop}.backup")
+                ff_output("--url", url, "restore", f"{work}/{stop}.backup")
+            source = url.partition("&shards")[0]
+            with serving(source, work) as server:
+                assert not before or read_everything(server) == before
+                for one in unfinished:
+                    one.resume(server)
+                statuses = {group["status"] for group in server.call("count_runs")["groups"]}
+                assert statuses <= {"completed", "failed", "cancelled"}, statuses
+                unfinished = [kind(stop) for kind in Work.__subclasses__()]
+                for one in unfinished:
+                    one.start(server)
+                before = read_everything(server)
+
+
+def listed_ids(url: str) -> list[str]:
+    """The runs that `ff list` finds without a server."""
+    return sorted(run["execution_id"][-36:] for run in json.loads(ff_output("--url", url, "-o", "json", "list")))
+
+
+def interruptions(work: pathlib.Path) -> None:
+    """A move rejects unsuitable stores, and resumes after the target has run out of memory."""
+    first, second = Valkey(work), Valkey(work)
+    source, target = f"{first.url}?shards=2", f"{second.url}?shards=3"
+    with running(first), running(second):
+        with serving(target, work) as server:
+            server.call("run_scanner")
+        with serving(source, work) as server:
+            ids = submit_keyed(server, "large", 40, input="x" * 150_000)
+            assert "stop it first" in ff("move", "-y", source, target).stderr
+            ff_output("--url", source, "export", ids[0], f"{work}/run.jsonl")
+        assert "shards" in ff("move", "-y", source, f"{second.url}?shards=4").stderr
+
+        occupied = f"{first.url}?prefix=occupied&shards=16"
+        ff_output("--url", occupied, "import", f"{work}/run.jsonl")
+        assert "not empty" in when_idle("move", "-y", source, occupied)
+        with serving(occupied, work) as server:
+            apply(server, claim_all(server, "large", 1), FINISH)
+            assert get(server, f"runs/{ids[0]}")["status"] == "completed"
+
+        second.ask("CONFIG SET maxmemory 5mb")
+        assert "memory" in when_idle("move", "-y", source, target)
+        second.ask("CONFIG SET maxmemory 0")
+        for url in (source, target):
+            assert "move" in ff("--url", url, "list").stderr
+        assert not when_idle("move", "-y", source, target)
+        assert listed_ids(target) == sorted(run[-36:] for run in ids)
+
+
+if __name__ == "__main__":
+    run_cases([tour, interruptions])

@@ -1,0 +1,78 @@
+#!/usr/bin/env python3
+"""The previous release rejects a sharded store, and its SDK works on one through today's server.
+
+FF and FFSERVER name today's programs. With FF_SOAK, the SDK runs all scenarios of its release.
+"""
+
+import os
+import socket
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+sys.path.insert(0, str(ROOT / "sdk/conformance"))
+
+from databases import Database  # noqa: E402
+
+SCENARIOS = "" if os.environ.get("FF_SOAK") else "^(steps|lost|signals|cancelled)"
+
+
+def submit(program: Path, url: str) -> subprocess.CompletedProcess[str]:
+    command = [str(program), "--url", url, "call", "submit", "lane_id=default"]
+    return subprocess.run(command, capture_output=True, text=True, timeout=300, check=False)
+
+
+def check_engine(previous: Path, url: str) -> None:
+    current, old = Path(os.environ["FF"]), previous / "build/release/ff"
+    for program, query in (current, "?shards=3"), (current, ""), (old, "?prefix=old"):
+        accepted = submit(program, url + query)
+        assert accepted.returncode == 0, accepted
+    for program, query, reason in (
+        (old, "", "upgrade FlowFabric"),
+        (old, "?shards=3", "unknown parameter `shards`"),
+        (current, "?shards=4", "created with 3 shards"),
+        (current, "?shards=17", "from 2 to 16"),
+        (current, "?prefix=old&shards=3", "created with no shards"),
+    ):
+        rejected = submit(program, url + query)
+        assert rejected.returncode != 0, rejected
+        assert reason in rejected.stderr, rejected
+
+
+def check_hash_tags(url: str) -> None:
+    """The tags are computed instead of stored, so other tags would hide the runs of existing stores."""
+    with socket.create_connection(("127.0.0.1", int(url.rpartition(":")[2]))) as connection:
+        connection.sendall(b"EXISTS {ff/0/402}/schema {ff/1/406}/schema {ff/2/273}/schema\r\n")
+        assert connection.makefile("rb").readline() == b":3\r\n"
+
+
+def check_sdk(previous: Path) -> None:
+    suite = previous / "sdk/conformance"
+    settings = {
+        "CONFORMANCE_SHARDS": "3",
+        "FLOWFABRIC_SERVER": os.environ["FFSERVER"],
+        "PYTHONPATH": str(previous / "sdk/python"),
+        "PYTHONDONTWRITEBYTECODE": "1",
+    }
+    runner = [sys.executable, str(ROOT / "sdk/conformance/run.py"), "--file", str(suite / "scenarios.json")]
+    driver = [sys.executable, str(suite / "driver.py")]
+    subprocess.run([*runner, "--name", SCENARIOS, *driver], env=os.environ | settings, check=True)
+
+
+def main() -> None:
+    previous = Path(subprocess.check_output([ROOT / "tool/previous-release"], text=True).strip())
+    with tempfile.TemporaryDirectory() as folder:
+        valkey = Database("valkey", Path(folder))
+        valkey.start()
+        try:
+            check_engine(previous, valkey.url)
+            check_hash_tags(valkey.url)
+        finally:
+            valkey.stop()
+    check_sdk(previous)
+
+
+if __name__ == "__main__":
+    main()

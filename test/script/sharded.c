@@ -1,0 +1,47 @@
+/*
+ * Runs a script on a sharded store: see sharded.h.
+ */
+#include "test/script/sharded.h"
+
+#include "engine/shards/shards.h"
+#include "test/lib/script.h"
+
+#include <stdlib.h>
+
+#define DIFFERS "# differs with shards: "
+#define ORDERED "# ordered with shards\n"
+
+enum { DEFAULT_PARTITION = 7 }; /* of the step `exec` */
+
+static bool run_lines(struct script *script, const char *path, FILE *file) {
+  char *line = NULL;
+  size_t capacity = 0;
+  bool has_passed = true, is_ordered = false, may_differ = false;
+  for (int number = 1; getline(&line, &capacity, file) >= 0; number++) {
+    struct shards *shards = script_engine(script)->router;
+    if (is_ordered) shards->fixed_placement = shard_of_partition(shards, DEFAULT_PARTITION);
+    script_look_ahead(script, file);
+    if (!script_line(script, line, number) && !may_differ) {
+      fprintf(stderr, "%s:%d: [shards] %s\n    %s", path, number, script_error(script), line);
+      has_passed = false;
+    }
+    is_ordered |= strcmp(line, ORDERED) == 0;
+    may_differ = strncmp(line, DIFFERS, strlen(DIFFERS)) == 0;
+  }
+  free(line);
+  return has_passed;
+}
+
+bool run_sharded(const char *path, bool shows_transcript) {
+  FILE *file = fopen(path, "r");
+  if (!file) {
+    fprintf(stderr, "cannot read %s\n", path);
+    return false;
+  }
+  struct script *script = script_open("memory:?shards=3", "memory");
+  bool has_passed = script && run_lines(script, path, file);
+  if (script && shows_transcript) printf("%s", buffer_text(script_transcript(script)).ptr);
+  script_close(script);
+  fclose(file);
+  return has_passed;
+}

@@ -1,0 +1,120 @@
+"""A sharded store on a Valkey Cluster of three primaries, each with a replica that every write waits for."""
+
+import re
+import time
+
+from peers.servers import is_listening, valkey_program
+from valkey_cluster import Node, assign_slots, migrate_slot
+
+PRIMARIES = 3
+HOME_TAG = b"{ff}"
+SERVER_CLIENT = re.compile(rb"^id=(\d+) .* user=servers .* tot-cmds=(\d+)", re.MULTILINE)
+DOCUMENTED_ACL = """on >secret ~{ff}* ~{ff/* &ff_* +@read +@write +@connection +@pubsub +@scripting +@transaction +info
+    +time +config|get +wait +cluster|slots"""
+SETTINGS = {
+    "cluster-node-timeout": 5000,
+    "cluster-require-full-coverage": "no",
+    "cluster-replica-validity-factor": 0,
+    "cluster-allow-replica-migration": "no",
+    "repl-diskless-sync-delay": 0,
+    "repl-ping-replica-period": 1,
+    "repl-timeout": 5,  # replication goes through the proxies, so it also has to recover from silence
+}
+
+
+class Cluster:
+    """Each node announces the port of its own proxy, so clients and replicas reach every node with the delay."""
+
+    name = "cluster"
+
+    def __init__(self, machine, delay_ms):
+        self.machine = machine
+        self._delay_ms = delay_ms
+        self.endpoints = {}  # proxies, by node
+        self._containers = {}
+        nodes = [self._add_node() for _ in range(2 * PRIMARIES)]
+        assign_slots(nodes[:PRIMARIES])
+        self._join(nodes[:PRIMARIES], nodes[PRIMARIES:])
+
+    def url(self, clients, _prefers_pooler):
+        """Each group of clients has its own user, so that its commands can be counted."""
+        port = next(iter(self.endpoints.values())).port
+        return f"valkey://{clients}:secret@127.0.0.1:{port}?shards={PRIMARIES}&wait=1"
+
+    def measure_statement_rate(self, _prefers_pooler, seconds):
+        def count_by_connection():
+            lists = {node: node.call("CLIENT", "LIST") for node in self.endpoints}
+            return {(node, key): int(n) for node, text in lists.items() for key, n in SERVER_CLIENT.findall(text)}
+
+        began, before = time.monotonic(), count_by_connection()
+        assert before, "counting the commands of a connection needs Valkey 8 or later"
+        time.sleep(seconds)
+        commands = sum(count - before.get(connection, 0) for connection, count in count_by_connection().items())
+        return commands / (time.monotonic() - began)
+
+    def find_owners(self):
+        """Returns the primary of each of the store's hash tags."""
+        self._wait_until_healthy()
+        keys = ((key, node) for node in self._list_primaries() for key in node.call("KEYS", "{ff*"))
+        return dict(sorted({re.match(rb"{.*?}", key)[0]: node for key, node in keys}.items()))
+
+    def fail_over(self, primary, unreplicated_s):
+        """Crashes a primary after it has executed writes that its replica lacks. The cluster promotes the replica."""
+        port = str(self.endpoints[primary].port)
+        [replica] = [node for node in self.endpoints if node.read_info().get("master_port") == port]
+        replica.call("CONFIG", "SET", "masterauth", "wrong")  # keeps the replica from reconnecting
+        replica.call("CLIENT", "KILL", "TYPE", "master")
+        time.sleep(unreplicated_s)
+        self._containers[primary].kill()
+        self.machine.wait_until(lambda: replica.read_info()["role"] == "master", "the promotion of the replica")
+        replica.call("CONFIG", "SET", "masterauth", "")
+        self._start(primary)
+        self._wait_until_healthy()
+
+    def migrate(self, tag):
+        """Adds a fourth primary with a replica on the first call. Moves the tag to a primary that has the fewest."""
+        if len(self.endpoints) == 2 * PRIMARIES:
+            self._join([self._add_node()], [self._add_node()])
+        owners = self.find_owners()
+        target = min((node for node in self._list_primaries() if node != owners[tag]), key=[*owners.values()].count)
+        migrate_slot(target.call("CLUSTER", "KEYSLOT", tag), owners[tag], target)
+        assert self.find_owners()[tag] == target, f"{tag} did not move"
+
+    def _add_node(self):
+        node = Node(self.machine.reserve_port(), self.machine.reserve_port())
+        self.endpoints[node] = self.machine.start_proxy(node.port, "", self._delay_ms)
+        self._start(node)
+        return node
+
+    def _start(self, node):
+        name = f"valkey-{node.port}"
+        (self.machine.folder / name).mkdir(exist_ok=True)
+        settings = SETTINGS | {"dir": name, "cluster-announce-port": self.endpoints[node].port}
+        options = [word for setting, value in settings.items() for word in (f"--{setting}", value)]
+        options += [word for user in ("servers", "pods") for word in ("--user", user, *DOCUMENTED_ACL.split())]
+        command = [valkey_program(), *node.options, *options]
+        self._containers[node] = self.machine.start(name, command, lambda: is_listening(node.port))
+
+    def _join(self, primaries, replicas):
+        def know_each_other():
+            views = [node.call("CLUSTER", "NODES") for node in self.endpoints]
+            return all(node_id in view for node_id in ids for view in views)
+
+        ids = [node.read_id() for node in self.endpoints]
+        for node in *primaries, *replicas:
+            for other in self.endpoints.keys() - {node}:
+                node.meet(other)
+        self.machine.wait_until(know_each_other, "the nodes to meet")
+        for primary, replica in zip(primaries, replicas, strict=True):
+            replica.call("CLUSTER", "REPLICATE", primary.read_id())
+        self._wait_until_healthy()
+
+    def _list_primaries(self):
+        return [node for node in self.endpoints if node.read_info()["role"] == "master"]
+
+    def _wait_until_healthy(self):
+        def is_healthy():
+            linked = [node for node in self.endpoints if node.read_info().get("master_link_status") == "up"]
+            return 2 * len(linked) == len(self.endpoints) and all(node.is_serving() for node in self.endpoints)
+
+        self.machine.wait_until(is_healthy, "every primary to have a replica", interval_s=0.3)

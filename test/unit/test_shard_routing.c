@@ -1,0 +1,275 @@
+/*
+ * The router of a sharded store: its layout, placement, claims across shards and engines, copies
+ * that a crash interrupts, and members that are unreachable.
+ */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+#include "engine/shards/shards.h"
+#include "store/memory/impl.h"
+#include "test/lib/script.h"
+
+#define URL "memory:routing?shards=3"
+#define WORKER " worker_id=w worker_instance_id=w lease_ttl_ms=5000 "
+#define CLAIM "claim_task lane_ids=q" WORKER
+#define REGISTER "register_tasks worker_instance_id=w liveness_ttl_ms=600000 "
+
+enum { SHARDS = 3, HOME = SHARDS };
+
+static struct script *first, *second; /* two engines on one store */
+
+static void run(struct script *script, const char *line) {
+  if (!script_line(script, line, 0)) fail_msg("%s\n%s", line, script_error(script));
+}
+
+static int open_engines(void **state) {
+  (void)state;
+  first = script_open(URL, "memory");
+  second = script_open("memory:routing", "memory");
+  assert_true(first && second);
+  run(first, "repeat 3 exec e$i $i 1");
+  run(second, "repeat 3 exec e$i $i 1");
+  run(first, "tick");
+  run(second, "tick");
+  return 0;
+}
+
+static int close_engines(void **state) {
+  (void)state;
+  script_close(first);
+  script_close(second);
+  return 0;
+}
+
+static enum ff_rc fail_to_connect(void *user, struct ff_error *error) {
+  (void)user;
+  return error_set(error, FF_CODE_transport, "connection refused");
+}
+
+static void set_reachable(struct script *script, uint32_t member, bool is_reachable) {
+  struct memory_store *store = (void *)shards_member(script_engine(script), member)->store;
+  store->faults.before_fetch = store->faults.before_apply = is_reachable ? NULL : fail_to_connect;
+}
+
+static uint64_t count_batches(uint32_t member) {
+  return shards_member(script_engine(first), member)->counts.batches;
+}
+
+static void create_one_run_in_each_shard(void) {
+  run(first, "create_execution execution_id=$e0 lane_id=q -> created");
+  run(first, "create_execution execution_id=$e1 lane_id=q -> created");
+  run(first, "create_execution execution_id=$e2 lane_id=q -> created");
+}
+
+static void expect_rejection(const char *url, uint32_t partitions, const char *detail) {
+  struct engine_options options = {.manual = true, .open.flow_partitions = partitions};
+  struct engine *engine;
+  struct ff_error error;
+  assert_int_not_equal(engine_open(ff_text(url), &options, &engine, &error), FF_OK);
+  assert_int_equal(error.code, FF_CODE_config);
+  if (!strstr(error.detail, detail)) fail_msg("%s", error.detail);
+}
+
+static void the_number_of_shards_is_fixed(void **state) {
+  (void)state;
+  assert_int_equal(engine_config(script_engine(second))->shard_count, SHARDS);
+  expect_rejection("memory:routing?shards=4", 0, "created with 3 shards");
+  expect_rejection("memory:new?shards=1", 0, "from 2 to 16");
+  expect_rejection("memory:new?shards=17", 0, "from 2 to 16");
+  expect_rejection("memory:new?shards=3", 2, "at least the number of shards");
+  struct script *other = script_open("memory:ordinary", "memory");
+  expect_rejection("memory:ordinary?shards=2", 0, "created with no shards");
+  script_close(other);
+  other = script_open("memory:largest?shards=16", "memory");
+  run(other, REGISTER "-> registered");
+  run(other, "repeat 16 submit lane_id=q -> created");
+  run(other, "repeat 16 claim_tasks max=9 lane_ids=q" WORKER "request_id=r$i -> tasks.count=1");
+  run(other, "renew_worker worker_instance_id=w -> refreshed");
+  script_close(other);
+}
+
+static void one_queue_spreads_and_repeats_are_recognized(void **state) {
+  uint64_t at_home = count_batches(HOME);
+  (void)state;
+  run(first, "repeat 30 submit lane_id=q request_id=r$i -> created");
+  run(second, "repeat 30 submit lane_id=q request_id=r$i -> duplicate");
+  run(first, "repeat 3 claim_tasks max=30 lane_ids=q" WORKER "-> claimed");
+  run(first, CLAIM "-> none");
+  run(first, "repeat 30 submit lane_id=q execution_kind=t idempotency_key=k$i -> created");
+  run(second, "repeat 30 submit lane_id=q execution_kind=t idempotency_key=k$i -> duplicate");
+  run(second,
+      "repeat 30 submit lane_id=q execution_kind=t idempotency_key=k$i key_by_kind=true "
+      "with_status=true -> duplicate public_state=waiting");
+  run(second, "repeat 30 find_executions idempotency_key=k$i -> execution_ids.count=1");
+  run(second, "repeat 30 submit lane_id=other idempotency_key=k$i -> created");
+  run(first, "repeat 3 claim_tasks max=30 lane_ids=q" WORKER "-> claimed");
+  assert_int_equal(count_batches(HOME), at_home);
+}
+
+static void another_engine_repeats_a_claim(void **state) {
+  (void)state;
+  run(first, "create_execution execution_id=$e1 lane_id=q");
+  run(first, CLAIM "request_id=r -> task.execution_id=$e1");
+  run(first, "repeat 6 submit lane_id=q");
+  run(second, "repeat 3 " CLAIM "request_id=r -> task.execution_id=$e1");
+  run(second, "row execution lifecycle_phase=active -> 1");
+}
+
+static void a_waiting_claim_is_filled_once(void **state) {
+  (void)state;
+  run(second, "begin a " CLAIM "max_wait_ms=30000");
+  run(second, "begin b " CLAIM "max_wait_ms=30000");
+  run(second, "end a -> pending");
+  create_one_run_in_each_shard();
+  run(second, "end a -> claimed");
+  run(second, "end b -> claimed");
+  run(second, "row execution lifecycle_phase=active -> 2");
+}
+
+static void claims_skip_the_shards_that_were_empty(void **state) {
+  (void)state;
+  run(first, "begin a " CLAIM "max_wait_ms=500");
+  uint64_t before = count_batches(0) + count_batches(2) + count_batches(HOME);
+  run(first, "begin b " CLAIM "max_wait_ms=500");
+  run(first, "create_execution execution_id=$e1 lane_id=q");
+  run(first, "end a -> task.execution_id=$e1");
+  run(first, "at 500");
+  run(first, "end b -> none");
+  assert_int_equal(count_batches(0) + count_batches(2) + count_batches(HOME), before);
+}
+
+static void another_engine_finishes_an_interrupted_change(void **state) {
+  (void)state;
+  create_one_run_in_each_shard();
+  set_reachable(first, 1, false);
+  run(first, "set_lane_state lane_id=q state=disabled -> !transport");
+  script_close(first);
+  first = NULL;
+  run(second, "at 2000");
+  run(second, "tick");
+  run(second, CLAIM "-> none");
+  run(second, "set_lane_state lane_id=q state=active -> set");
+  run(second, "repeat 3 " CLAIM "-> claimed");
+}
+
+static void work_continues_without_one_shard(void **state) {
+  (void)state;
+  run(first, "create_execution execution_id=$e1 lane_id=q");
+  run(first, CLAIM "-> claimed");
+  run(first, "save h = task.handle");
+  run(first, "let done = [{\"type\":\"finish\",\"handle\":$h}]");
+  set_reachable(first, 1, false);
+  run(first, CLAIM "request_id=r -> none");
+  run(first, "ping -> ok");
+  run(first, REGISTER "-> registered");
+  run(first, "repeat 6 submit lane_id=q -> created");
+  run(first, "repeat 5 " CLAIM "request_id=r$i -> claimed");
+  run(first,
+      "create_executions items=[{\"execution_id\":\"$e1\"},{\"execution_id\":\"$e2\"}] -> "
+      "slots.0.error~transport slots.1.outcome=created");
+  run(first, "renew_worker worker_instance_id=w leases=[{\"handle\":$h}] -> refreshed -lost");
+  run(first, "apply_commands commands=$done -> !transport");
+  run(first, "at 5000");
+  run(first, "tick");
+  run(first, "renew_worker worker_instance_id=w leases=[{\"handle\":$h}] -> lost.count=1");
+  run(first, "apply_commands commands=$done max=1 lane_ids=q" WORKER
+             "-> claimed results.0.lease_lost=true");
+  run(first, "begin a " CLAIM "max_wait_ms=30000");
+  run(second, "exec late 1 2");
+  run(second, "create_execution execution_id=$late lane_id=q");
+  run(first, "end a -> pending");
+  set_reachable(first, 1, true);
+  run(first, "at 5200");
+  run(first, "end a -> task.execution_id~{fp:1}");
+}
+
+static void work_continues_without_home(void **state) {
+  (void)state;
+  run(first, REGISTER "-> registered");
+  set_reachable(first, HOME, false);
+  create_one_run_in_each_shard();
+  run(first, "repeat 3 " CLAIM "-> claimed");
+  run(first, "renew_worker worker_instance_id=w -> refreshed");
+  run(first, "set_lane_state lane_id=q state=paused -> !transport");
+}
+
+static void leases_survive_an_outage_of_all_shards(void **state) {
+  (void)state;
+  run(first, "create_execution execution_id=$e1 lane_id=q");
+  run(first, CLAIM "-> claimed");
+  run(first, "save h = task.handle");
+  for (uint32_t i = 0; i < SHARDS; i++) set_reachable(first, i, false);
+  run(first, "repeat 2 " CLAIM "-> !transport");
+  run(first, "renew_worker worker_instance_id=w -> !transport");
+  run(first, "ping -> !transport");
+  run(first, "at 9000");
+  set_reachable(first, 0, true);
+  run(first, "tick");
+  run(first, "renew_worker worker_instance_id=w leases=[{\"handle\":$h}] -> -lost");
+}
+
+/* ---- with threads ---- */
+
+enum { THREADS = 4, RUNS = 200 };
+static _Atomic int completions;
+
+/* Returns when the engine closes, which also ends its wait. */
+static void *work(void *engine) {
+  struct ff_claim_args claim = {.lane_id = TEXT_LIT("default"),
+                                .worker_id = TEXT_LIT("w"),
+                                .worker_instance_id = TEXT_LIT("w"),
+                                .lease_ttl_ms = 3600000,
+                                .max_wait_ms = 30000};
+  struct ff_claim_result claimed;
+  struct ff_complete_result completed;
+  while (engine_call(engine, OP_claim, &claim, &claimed, NULL) == FF_OK) {
+    struct ff_complete_args complete = {.handle = claimed.handle};
+    if (claimed.outcome != FF_outcome_claimed) continue;
+    completions += engine_call(engine, OP_complete, &complete, &completed, NULL) == FF_OK;
+  }
+  return NULL;
+}
+
+static void blocking_callers_complete_each_run_once(void **state) {
+  struct engine *engine;
+  pthread_t threads[THREADS];
+  struct ff_submit_result runs[RUNS];
+  (void)state;
+  assert_int_equal(engine_open(TEXT_LIT(URL), &(struct engine_options){0}, &engine, NULL), FF_OK);
+  for (int i = 0; i < THREADS; i++) pthread_create(&threads[i], NULL, work, engine);
+  for (int i = 0; i < RUNS; i++)
+    assert_int_equal(engine_call(engine, OP_submit, FF_WITH(submit), &runs[i], NULL), FF_OK);
+  for (int i = 0; i < RUNS; i++) {
+    struct ff_wait_execution_args wait = {.execution_id = ff_text(runs[i].execution_id.text),
+                                          .timeout_ms = 3600000};
+    struct ff_wait_execution_result result;
+    assert_int_equal(engine_call(engine, OP_wait_execution, &wait, &result, NULL), FF_OK);
+    assert_int_equal(result.execution.public_state, FF_public_state_completed);
+    values_free(result.memory);
+  }
+  assert_true(engine_quiesce(engine, 3600000));
+  for (int i = 0; i < THREADS; i++) pthread_join(threads[i], NULL);
+  engine_close(engine);
+  assert_int_equal(completions, RUNS);
+}
+
+#define WITH_ENGINES(test) cmocka_unit_test_setup_teardown(test, open_engines, close_engines)
+
+int main(void) {
+  const struct CMUnitTest tests[] = {
+      WITH_ENGINES(the_number_of_shards_is_fixed),
+      WITH_ENGINES(one_queue_spreads_and_repeats_are_recognized),
+      WITH_ENGINES(another_engine_repeats_a_claim),
+      WITH_ENGINES(a_waiting_claim_is_filled_once),
+      WITH_ENGINES(claims_skip_the_shards_that_were_empty),
+      WITH_ENGINES(another_engine_finishes_an_interrupted_change),
+      WITH_ENGINES(work_continues_without_one_shard),
+      WITH_ENGINES(work_continues_without_home),
+      WITH_ENGINES(leases_survive_an_outage_of_all_shards),
+      cmocka_unit_test(blocking_callers_complete_each_run_once),
+  };
+  return cmocka_run_group_tests(tests, NULL, NULL);
+}
