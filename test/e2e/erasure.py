@@ -31,9 +31,10 @@ SQLITE = "sqlite:app.db"
 
 
 @contextlib.contextmanager
-def serving(work: pathlib.Path, url: str = SQLITE, resume_interval_s: int = 0) -> Iterator[Server]:
+def serving(work: pathlib.Path, url: str = SQLITE, resume_interval_s: int = 0, **settings: str) -> Iterator[Server]:
     """By default, no background pass helps an erasure along."""
-    server = Server(work, url, FF_SEARCH="payloads", FF_RETENTION_TRIMMER_INTERVAL_S=str(resume_interval_s))
+    settings = {"FF_SEARCH": "payloads", "FF_RETENTION_TRIMMER_INTERVAL_S": str(resume_interval_s), **settings}
+    server = Server(work, url, **settings)
     try:
         wait_for(lambda: server.request("GET", "/readyz").status == 200)
         yield server
@@ -225,6 +226,62 @@ def blocked_by_a_reader_and_killed(work: pathlib.Path) -> None:
         wait_for(lambda: not find_markers(dump_files(work), ["private"]))
 
 
+def change_file(work: pathlib.Path, statement: str) -> None:
+    with contextlib.closing(sqlite3.connect(work / "app.db")) as db, db:
+        assert db.execute(statement).rowcount == 1
+
+
+def corrupt_row_blocks_only_its_run(work: pathlib.Path) -> None:
+    with serving(work) as server:
+        corrupt = cancelled_run(server, input="corruptinput" * 100)
+        runs = [cancelled_run(server, input=f"private{number}", tags={"of": str(number)}) for number in range(4)]
+        server.operation("publish_event", name="left", subject="private4")
+    change_file(work, "UPDATE payload SET version = -1")
+    with serving(work) as server:
+        failure = server.request("DELETE", f"/v1/runs/{corrupt}")
+        assert failure.problem[1] == "corruption", failure.text
+        assert server.ok("DELETE", f"/v1/runs/{runs[0]}") == erase(server, runs[1]) == {"erased": 1}
+        assert erase(server, "--subject", "private4") == {"erased": 1}
+        assert f"cannot finish erasing {corrupt}" in server.ff("erase", "--tag", "of=2", "--yes").stderr
+        markers = [f"private{number}" for number in range(5)]
+        assert list(find_markers(dump_files(work), markers)) == ["private3"]
+        assert server.request("DELETE", f"/v1/runs/{corrupt}").problem[1] == "corruption"
+    change_file(work, "UPDATE erasure SET version = -1")
+    with serving(work) as server:
+        assert "an unknown run" in server.request("DELETE", f"/v1/runs/{runs[3]}").text
+        assert not find_markers(dump_files(work), markers)
+    change_file(work, "UPDATE erasure SET version = 1")
+    change_file(work, "DELETE FROM payload")
+    with serving(work) as server:
+        server.ok("DELETE", f"/v1/runs/{corrupt}")
+        assert not find_markers(dump_files(work), ["corruptinput"])
+
+
+def audited_submission(work: pathlib.Path) -> None:
+    """Its audit entry and its log line outlive the run."""
+    with serving(work, FF_AUDIT="all") as server:
+        run = cancelled_run(server, key="private", input="private", share="private", tags={"of": "private"})
+        erase(server, run)
+        actions = {entry["action"] for entry in server.ok("GET", f"/v1/audit?run={run}")["entries"]}
+        assert actions == {"submit", "cancel_execution", "erase_run"}
+        assert not find_markers(dump_files(work), ["private"])
+
+
+def erasing_a_tag_reads_the_file_once(work: pathlib.Path) -> None:
+    def bytes_read() -> int:
+        return int(pathlib.Path(f"/proc/{server.process.pid}/io").read_text().split()[1])
+
+    with serving(work, FF_SEARCH="off") as server:
+        for _ in range(16):
+            server.submit("unserved", input="x" * 500_000)
+        for _ in range(20):
+            cancelled_run(server, tags={"of": "ann"})
+    with serving(work, FF_SEARCH="off") as server:
+        before, size = bytes_read(), (work / "app.db").stat().st_size
+        assert erase(server, "--tag", "of=ann", "--yes") == {"erased": 20}
+        assert size // 2 < bytes_read() - before < 4 * size
+
+
 def route_and_command(work: pathlib.Path) -> None:
     with serving(work) as server:
         finished = cancelled_run(server, key="first", tags={"of": "ann"})
@@ -279,4 +336,6 @@ if __name__ == "__main__":
     logging.getLogger("flowfabric").setLevel(logging.CRITICAL)  # the workload fails on purpose
     os.dup2(os.open(os.devnull, os.O_RDONLY), 0)  # `ff` must not find a terminal to ask at
     STORES = [sqlite, sqlite_of_previous_release, postgres, valkey, shards, valkey_of_previous_release]
-    run_cases([*STORES, rebalanced_pages, blocked_by_a_reader_and_killed, route_and_command, large_run])
+    FAULTS = [blocked_by_a_reader_and_killed, corrupt_row_blocks_only_its_run]
+    SIZES = [rebalanced_pages, erasing_a_tag_reads_the_file_once, large_run]
+    run_cases([*STORES, *FAULTS, *SIZES, route_and_command, audited_submission])

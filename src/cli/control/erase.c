@@ -91,12 +91,12 @@ static int select_by_name(struct cli *cli, const char *name, struct id_list *ids
 /* ---- erasing ---- */
 
 /* Reports every run that is in the way, and stops at any other error. */
-static int mark_runs(struct cli *cli, struct id_list ids, bool dry_run, size_t *count) {
+static int mark_runs(struct cli *cli, struct id_list ids, bool dry_run, bool defer, size_t *count) {
   int code = CLI_OK;
   *count = 0;
   for (size_t i = 0; i < ids.count; i++) {
     struct ff_erase_run_args args = {FF_SIZES(erase_run), ff_text(ids.items[i].text), dry_run,
-                                     true};
+                                     defer};
     struct ff_erase_run_result result;
     struct ff_error error = {0};
     if (ff_erase_run(cli->engine, &args, &result, &error) == FF_OK) *count += result.erased;
@@ -111,7 +111,7 @@ static int erase_runs(struct cli *cli, struct id_list ids, const char *tag, bool
   struct ff_finish_erasures_args finish = FF_ARGS(finish_erasures);
   struct ff_error error = {0};
   size_t count = 0;
-  int code = mark_runs(cli, ids, true, &count);
+  int code = mark_runs(cli, ids, true, true, &count);
   if (code != CLI_OK) return code;
   if (dry_run) {
     print_selected(cli, ids, "run");
@@ -121,8 +121,11 @@ static int erase_runs(struct cli *cli, struct id_list ids, const char *tag, bool
     code = cli_confirm(cli, "permanently erase %zu run%s with the tag %s, and any descendants",
                        ids.count, plural(ids.count), tag);
   if (code != CLI_OK) return code;
-  code = mark_runs(cli, ids, false, &count);
-  if (ff_finish_erasures(cli->engine, &finish, NULL, &error) != FF_OK) return cli_fail(cli, &error);
+  /* The runs of a tag are finished together, so that a SQLite file is read only once. */
+  code = mark_runs(cli, ids, false, tag != NULL, &count);
+  if (!tag && code != CLI_OK) return code;
+  if (tag && ff_finish_erasures(cli->engine, &finish, NULL, &error) != FF_OK)
+    return cli_fail(cli, &error);
   print_erased(cli, count, "run");
   return code;
 }

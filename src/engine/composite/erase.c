@@ -7,11 +7,13 @@
  * 4. The `erasure` records are deleted.
  *
  * Steps 2 to 4 handle all `erasure` records and can be repeated. So any engine can finish an
- * erasure after a crash, and several engines can do so concurrently.
+ * erasure after a crash, and several engines can do so concurrently. If step 2 fails for one
+ * erasure, as it does for a run with a corrupt row, its record stays and the others finish.
  */
 #include "engine/composite/erase.h"
 
 #include "engine/search/search.h"
+#include "op/erase/family.h"
 #include "op/vec.h"
 #include "store/calls.h"
 
@@ -20,6 +22,14 @@ enum { ERASURES_PER_PAGE = 32, EVENTS_PER_RUN = 128, DELIVERY_ATTEMPTS = 100 };
 struct erasures {
   const struct erasure **items;
   uint32_t count, capacity;
+};
+
+/* One pass over all `erasure` records. */
+struct erasure_pass {
+  const struct erasure *own; /* the run or subject that the caller is erasing; NULL = all */
+  struct arena arena;
+  struct erasures listed, deleted;
+  struct ff_error failure; /* of the first skipped erasure that concerns the caller */
 };
 
 /* The members of a sharded store are numbered from 0, which is `e`, to shard_count. */
@@ -47,16 +57,29 @@ static enum ff_rc fetch_ranges(struct engine *e, struct record_scan *scans, uint
   return FF_OK;
 }
 
-static enum ff_rc list_erasures(struct engine *e, uint32_t most, struct arena *arena,
-                                struct erasures *out, struct ff_error *error) {
+static void note_failure(struct erasure_pass *pass, const char *name, const struct ff_error *why) {
+  if (pass->failure.rc != FF_OK) return;
+  pass->failure = *why;
+  snprintf(pass->failure.detail, sizeof pass->failure.detail,
+           "cannot finish erasing %.50s, but other erasures are not affected: %.140s", name,
+           why->detail);
+}
+
+/* A record that can't be read concerns every caller, because it may be the caller's own. */
+static enum ff_rc list_erasures(struct engine *e, uint32_t most, struct erasure_pass *pass,
+                                struct ff_error *error) {
   static const struct erasure first;
+  struct erasures *out = &pass->listed;
   for (bool more = true; more && out->count < most;) {
     struct record_scan scan = {.index = INDEX_walk_erasure,
                                .from = out->count ? out->items[out->count - 1] : &first,
                                .after = out->count > 0,
                                .limit = SWEEP_BATCH};
-    TRY(fetch_ranges(e, &scan, 1, arena, error));
-    for (uint32_t i = 0; i < scan.count; i++) VEC_PUSH(arena, *out, scan.records[i]);
+    struct read_loads loads = {.scans = &scan, .scan_count = 1};
+    int64_t now = 0;
+    TRY(reader_fetch(e, &loads, &pass->arena, &now, error));
+    if (scan.unreadable_count) note_failure(pass, "an unknown run or subject", scan.unreadable[0]);
+    for (uint32_t i = 0; i < scan.count; i++) VEC_PUSH(&pass->arena, *out, scan.records[i]);
     more = scan.count && !scan.complete;
   }
   return FF_OK;
@@ -201,39 +224,86 @@ static enum ff_rc delete_page(struct engine *e, struct erasures page, struct ff_
   return FF_OK;
 }
 
-static enum ff_rc finish_listed(struct engine *e, struct erasures all, struct ff_error *error) {
-  bool wrote = false;
-  for (uint32_t i = 0; i < all.count; i += ERASURES_PER_PAGE)
-    TRY(delete_page(e, page_at(all, i), error));
-  TRY(search_erase(e, error));
-  TRY(scrub_store(e, error));
-  for (uint32_t i = 0; i < all.count; i += ERASURES_PER_PAGE)
-    TRY(apply_step(e, OP_end_erasure, page_at(all, i), &wrote, error));
+/* Whether the error comes from the erasure's own data, as opposed to the store as a whole. */
+static bool is_specific_to(const struct erasure *erasure, const struct ff_error *why) {
+  return why->code == FF_CODE_corruption ||
+         (erasure->is_subject && why->code == FF_CODE_store_busy);
+}
+
+static void skip_erasure(struct erasure_pass *pass, const struct erasure *erasure,
+                         const struct ff_error *why) {
+  const struct erasure *own = pass->own;
+  struct ff_id id;
+  if (own &&
+      (own->partition != erasure->partition || !family_has_same_prefix(own->id, erasure->id)))
+    return;
+  exec_id_format_plain((struct exec_id){erasure->partition, erasure->id}, &id);
+  note_failure(pass, erasure->is_subject ? "a subject" : id.text, why);
+}
+
+/* If the page fails as a whole, its erasures are repeated one at a time. */
+static enum ff_rc delete_or_skip(struct engine *e, struct erasure_pass *pass, struct erasures page,
+                                 struct ff_error *error) {
+  struct ff_error why = {0};
+  bool has_failed = page.count == 1 || delete_page(e, page, &why) != FF_OK;
+  for (uint32_t i = 0; i < page.count; i++) {
+    struct erasures one = {.items = page.items + i, .count = 1};
+    enum ff_rc rc = has_failed ? delete_page(e, one, &why) : FF_OK;
+    if (rc == FF_OK) {
+      VEC_PUSH(&pass->arena, pass->deleted, page.items[i]);
+    } else if (is_specific_to(page.items[i], &why)) {
+      skip_erasure(pass, page.items[i], &why);
+    } else {
+      if (error) *error = why;
+      return rc;
+    }
+  }
   return FF_OK;
+}
+
+static enum ff_rc run_pass(struct engine *e, struct erasure_pass *pass, struct ff_error *error) {
+  bool wrote = false;
+  TRY(list_erasures(e, UINT32_MAX, pass, error));
+  for (uint32_t i = 0; i < pass->listed.count; i += ERASURES_PER_PAGE)
+    TRY(delete_or_skip(e, pass, page_at(pass->listed, i), error));
+  if (pass->deleted.count) {
+    TRY(search_erase(e, error));
+    TRY(scrub_store(e, error));
+  }
+  for (uint32_t i = 0; i < pass->deleted.count; i += ERASURES_PER_PAGE)
+    TRY(apply_step(e, OP_end_erasure, page_at(pass->deleted, i), &wrote, error));
+  if (error && pass->failure.rc != FF_OK) *error = pass->failure;
+  return pass->failure.rc;
+}
+
+static enum ff_rc finish_all(struct engine *e, const struct erasure *own,
+                             struct ff_finish_erasures_result *result, struct ff_error *error) {
+  struct erasure_pass pass = {.own = own};
+  arena_init(&pass.arena);
+  e->erasures_running++;
+  enum ff_rc rc = run_pass(e, &pass, error);
+  e->erasures_running--;
+  arena_fini(&pass.arena);
+  if (rc == FF_OK && result) result->finished = pass.deleted.count;
+  return rc;
 }
 
 enum ff_rc finish_erasures_run(struct engine *e, const void *args, void *result,
                                struct ff_error *error) {
-  struct erasures all = {0};
-  struct arena arena;
   (void)args;
   TRY(engine_check_writable(e, error));
-  arena_init(&arena);
-  e->erasures_running++;
-  enum ff_rc rc = list_erasures(e, UINT32_MAX, &arena, &all, error);
-  if (rc == FF_OK && all.count) rc = finish_listed(e, all, error);
-  e->erasures_running--;
-  arena_fini(&arena);
-  if (rc == FF_OK && result) ((struct ff_finish_erasures_result *)result)->finished = all.count;
-  return rc;
+  return finish_all(e, NULL, result, error);
 }
 
 enum ff_rc erase_run_run(struct engine *e, const void *args, void *result, struct ff_error *error) {
   const struct ff_erase_run_args *a = args;
   struct mark_erased_runs_result marked;
+  struct exec_id id;
   TRY(engine_check_writable(e, error));
   TRY(run_step(e, OP_mark_erased_runs, a, &marked, error));
-  if (!a->dry_run && !a->defer) TRY(finish_erasures_run(e, NULL, NULL, error));
+  TRY(exec_id_parse(a->execution_id, "execution_id", e->config.flow_partitions, &id, error));
+  struct erasure own = {.partition = id.partition, .id = id.uuid};
+  if (!a->dry_run && !a->defer) TRY(finish_all(e, &own, NULL, error));
   ((struct ff_erase_run_result *)result)->erased = marked.erase.erased;
   return FF_OK;
 }
@@ -246,7 +316,7 @@ enum ff_rc erase_subject_run(struct engine *e, const void *args, void *result,
   TRY(run_step(e, OP_mark_erased_subject, args, &marked, error));
   marked.key.subject = ((const struct ff_erase_subject_args *)args)->subject;
   TRY(delete_subject(e, &marked.key, &deleted, error));
-  TRY(finish_erasures_run(e, NULL, NULL, error));
+  TRY(finish_all(e, &marked.key, NULL, error));
   ((struct ff_erase_subject_result *)result)->erased = deleted;
   return FF_OK;
 }
@@ -260,13 +330,13 @@ static void log_failure(void *engine, enum ff_rc rc, void *result, const struct 
 
 void erasures_resume(struct engine *e) {
   struct ff_finish_erasures_args args = FF_ARGS(finish_erasures);
-  struct erasures found = {0};
+  struct erasure_pass pass = {0};
   struct ff_error error;
-  struct arena arena;
   if (e->erasures_running || config_format(&e->config) < 8) return;
-  arena_init(&arena);
-  enum ff_rc rc = list_erasures(e, 1, &arena, &found, &error);
-  arena_fini(&arena);
-  if (found.count) rc = engine_call_async(e, OP_finish_erasures, &args, log_failure, e, &error);
+  arena_init(&pass.arena);
+  enum ff_rc rc = list_erasures(e, 1, &pass, &error);
+  arena_fini(&pass.arena);
+  if (pass.listed.count || pass.failure.rc != FF_OK)
+    rc = engine_call_async(e, OP_finish_erasures, &args, log_failure, e, &error);
   log_failure(e, rc, NULL, &error);
 }

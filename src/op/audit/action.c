@@ -70,7 +70,8 @@ static void set_run(struct audit_action *action, struct ff_str id) {
 
 static void add_text(struct audit_action *action, const char *name, struct ff_str text,
                      struct arena *arena) {
-  if (!text.len) return;
+  /* A run's share often names its customer, and is erased with the run. */
+  if (!text.len || (modes[action->op] == AUDIT_SUBMISSION && strcmp(name, "share") == 0)) return;
   bool names_object = is_listed(subject_names, name);
   if (strcmp(name, "execution_id") == 0) set_run(action, text);
   if (names_object && !action->subject_field) {

@@ -5,6 +5,7 @@
  * It is one commit, so either all of the runs are erased or none is. A concurrent retry of any of
  * them conflicts with that commit.
  */
+#include "op/erase/family.h"
 #include "op/erase/names.h"
 #include "op/flow/state.h"
 #include "op/query/read.h"
@@ -13,8 +14,7 @@
 
 #include <stdlib.h>
 
-/* All runs of a family have the same partition and start of their IDs (op/step/child_id.c). */
-enum { FAMILY_PREFIX_BYTES = 8, FAMILY_EXPECTED = 8 };
+enum { FAMILY_EXPECTED = 8 };
 
 struct runs {
   const struct execution **items;
@@ -45,7 +45,7 @@ static enum ff_rc load_relatives(struct tx *tx, struct exec_id root, struct runs
   for (const void *record = NULL;;) {
     TRY(tx_scan_next(&scan, &record));
     const struct execution *x = record;
-    if (!x || memcmp(x->id.b, from.id.b, FAMILY_PREFIX_BYTES) != 0) break;
+    if (!x || !family_has_same_prefix(x->id, root.uuid)) break;
     if (!uuid_is_nil(starter_of(x)) && !uuid_equal(x->id, root.uuid))
       VEC_PUSH(tx_arena(tx), *out, x);
   }
