@@ -1,0 +1,80 @@
+"""Measures what SQLite's `secure_delete` costs, which is the only work for erasure that every run pays for.
+
+The server has no setting that turns it off, because erasure depends on it. So the baseline is a copy of the server in
+which that one statement is changed. Each job is also deleted, because deleting is what `secure_delete` slows down.
+"""
+
+import os
+import signal
+import statistics
+import time
+from concurrent.futures import ProcessPoolExecutor
+from pathlib import Path
+
+from distance.client import Client, Worker
+from peers.servers import FF_SERVER, free_ports, is_listening, scratch_folder, serving
+
+CLIENTS = 4
+VALUE = "x" * 1000
+ENABLED, DISABLED = b"PRAGMA secure_delete=ON;", b"PRAGMA secure_delete=NO;"
+
+
+def copy_server(folder: Path, is_enabled: bool) -> Path:
+    program, copy = FF_SERVER.read_bytes(), folder / FF_SERVER.name
+    if ENABLED not in program:
+        raise RuntimeError(f"{FF_SERVER} does not contain {ENABLED!r}; update {__file__}")
+    copy.write_bytes(program if is_enabled else program.replace(ENABLED, DISABLED))
+    copy.chmod(0o755)
+    os.sync()  # otherwise writing the copy would slow down the server's first commits
+    return copy
+
+
+def run_jobs(port: int, task: str, batches: int, batch: int) -> None:
+    worker = Worker(port, task)
+    for _ in range(batches):
+        remaining = len(worker.submit_many(batch))
+        while remaining:
+            leases = worker.claim(remaining)
+            worker.send("save_step", leases, name="charge", value=VALUE)
+            worker.send("finish", leases)
+            remaining -= len(leases)
+
+
+def delete_jobs(port: int, jobs: int) -> None:
+    client = Client(port)
+    while jobs > 0:
+        jobs -= client.request("/v1/ops/trim_retention", {"retention_ms": 1, "batch_size": 1000})["count"]
+    client.close()
+
+
+def measure(is_enabled: bool, runs: int, batch: int) -> tuple[float, float]:
+    """Returns the jobs per second, and the jobs per second of the server's CPU time.
+
+    Both include the server's shutdown, which writes the remaining changes from the redo log to the tables.
+    """
+    [port], batches = free_ports(1), max(1, runs // CLIENTS // batch)
+    jobs = CLIENTS * batches * batch
+    with scratch_folder() as folder, ProcessPoolExecutor(CLIENTS) as pool:
+        command = [str(copy_server(folder, is_enabled)), f"--listen=127.0.0.1:{port}", "--store-url=sqlite:jobs.db"]
+        with serving(command, folder, lambda: is_listening(port)) as pid:
+            began = time.perf_counter()
+            for client in [pool.submit(run_jobs, port, f"job{n}", batches, batch) for n in range(CLIENTS)]:
+                client.result()
+            delete_jobs(port, jobs)
+            os.kill(pid, signal.SIGTERM)
+            _, status, usage = os.wait4(pid, 0)
+            if status:
+                raise RuntimeError(f"the server failed:\n{(folder / 'servers.log').read_text()[-2000:]}")
+            return jobs / (time.perf_counter() - began), jobs / (usage.ru_utime + usage.ru_stime)
+
+
+def print_erasure_cost(runs: int, rounds: int) -> None:
+    """Alternates which server goes first. The cost is the median of the pairs' ratios."""
+    print(f"{'Jobs/s with a 1 KB step':28}{'without':>10}{'with':>10}{'cost':>8}  of secure_delete")
+    for name, count, batch in (("Single", runs // 4, 1), ("Bulk", runs * 2, 100)):
+        orders = [(True, False) if number % 2 else (False, True) for number in range(rounds)]
+        pairs = [{is_enabled: measure(is_enabled, count, batch) for is_enabled in order} for order in orders]
+        for column, row in enumerate((f"{name} calls", "  per server CPU second")):
+            disabled, enabled = (statistics.median(pair[side][column] for pair in pairs) for side in (False, True))
+            cost = statistics.median(1 - pair[True][column] / pair[False][column] for pair in pairs)
+            print(f"{row:28}{disabled:10,.0f}{enabled:10,.0f}{cost:8.1%}", flush=True)
