@@ -56,7 +56,8 @@ def measure(is_enabled: bool, runs: int, batch: int) -> tuple[float, float]:
     jobs = CLIENTS * batches * batch
     with scratch_folder() as folder, ProcessPoolExecutor(CLIENTS) as pool:
         command = [str(copy_server(folder, is_enabled)), f"--listen=127.0.0.1:{port}", "--store-url=sqlite:jobs.db"]
-        with serving(command, folder, lambda: is_listening(port)) as pid:
+        # By default, the server idles for a second before it stops, which would dilute the cost.
+        with serving(command, folder, lambda: is_listening(port), FF_SHUTDOWN_GRACE_MS="30") as pid:
             began = time.perf_counter()
             for client in [pool.submit(run_jobs, port, f"job{n}", batches, batch) for n in range(CLIENTS)]:
                 client.result()
