@@ -57,15 +57,16 @@ def measure(is_enabled: bool, runs: int, batch: int) -> tuple[float, float]:
     with scratch_folder() as folder, ProcessPoolExecutor(CLIENTS) as pool:
         command = [str(copy_server(folder, is_enabled)), f"--listen=127.0.0.1:{port}", "--store-url=sqlite:jobs.db"]
         # By default, the server idles for a second before it stops, which would dilute the cost.
-        with serving(command, folder, lambda: is_listening(port), FF_SHUTDOWN_GRACE_MS="30") as pid:
+        with serving(command, folder, lambda: is_listening(port), FF_SHUTDOWN_GRACE_MS="300") as pid:
             began = time.perf_counter()
             for client in [pool.submit(run_jobs, port, f"job{n}", batches, batch) for n in range(CLIENTS)]:
                 client.result()
             delete_jobs(port, jobs)
             os.kill(pid, signal.SIGTERM)
             _, status, usage = os.wait4(pid, 0)
-            if status:
-                raise RuntimeError(f"the server failed:\n{(folder / 'servers.log').read_text()[-2000:]}")
+            log = (folder / "servers.log").read_text()[-2000:]
+            if status or "stopped" not in log:
+                raise RuntimeError(f"the server did not finish its shutdown:\n{log}")
             return jobs / (time.perf_counter() - began), jobs / (usage.ru_utime + usage.ru_stime)
 
 
