@@ -4,11 +4,15 @@
  * A copy reads the shard's stamps first, then home's, and then the rows of each kind whose stamps
  * differ. It commits only if the shard still has the same stamps. So any engine can repeat a copy,
  * and a slow one cannot undo a newer one.
+ *
+ * Rows that are newer than the stamps are saved under a stamp that home never has. Otherwise a
+ * failover could take home back to those stamps, and the shard would keep the lost rows.
  */
 #include "op/shard/definitions.h"
 
 #include "engine/shards/shards.h"
 #include "op/signal/keystore.h"
+#include "op/task/lines.h"
 
 enum {
   PAGE_ROWS = 500,
@@ -25,11 +29,14 @@ static enum ff_rc fetch(struct shard *member, const struct read_loads *loads, st
   return reader_fetch(member->engine, loads, arena, &now, error);
 }
 
-static enum ff_rc read_stamps(struct shard *member, struct arena *arena, struct ff_str *stamps,
-                              struct ff_error *error) {
+/* Also loads `page`, unless it is NULL, at the same instant. */
+static enum ff_rc read_stamps(struct shard *member, struct record_scan *page, struct arena *arena,
+                              struct ff_str *stamps, struct ff_error *error) {
   struct setting key = {.name = TEXT_LIT(DEFINITION_STAMPS_SETTING)};
   struct record_get get = {.kind = RECORD_KIND_setting, .key = &key};
-  TRY(fetch(member, &(struct read_loads){.gets = &get, .get_count = 1}, arena, error));
+  struct read_loads loads = {
+      .gets = &get, .get_count = 1, .scans = page, .scan_count = page != NULL};
+  TRY(fetch(member, &loads, arena, error));
   *stamps = get.record ? ((const struct setting *)get.record)->value : (struct ff_str){0};
   return FF_OK;
 }
@@ -43,6 +50,8 @@ struct row_cursor {
   uint32_t position;
   const void *row; /* NULL at the end */
   struct ff_str key;
+  struct ff_str expected_stamp;
+  bool has_other_stamp; /* a page was read under another stamp */
 };
 
 static enum ff_rc advance(struct row_cursor *c, struct arena *arena, struct ff_error *error) {
@@ -53,8 +62,9 @@ static enum ff_rc advance(struct row_cursor *c, struct arena *arena, struct ff_e
         c->row ? record_copy(kind, c->row, arena) : arena_zalloc(arena, record_infos[kind].size);
     c->position = 0;
     arena_reset(&c->arena);
-    TRY(fetch(c->member, &(struct read_loads){.scans = &c->page, .scan_count = 1}, &c->arena,
-              error));
+    struct ff_str stamps;
+    TRY(read_stamps(c->member, &c->page, &c->arena, &stamps, error));
+    c->has_other_stamp |= !text_equal(definition_stamp(stamps, kind), c->expected_stamp);
   }
   c->row = c->position < c->page.count ? c->page.records[c->position++] : NULL;
   if (!c->row) return FF_OK;
@@ -67,6 +77,7 @@ struct copy {
   struct shard *shard;
   struct arena arena;
   struct buffer changes; /* of struct definition_change */
+  struct ff_str new_stamps;
   struct ff_error *error;
 };
 
@@ -85,13 +96,26 @@ static enum ff_rc compare_rows(struct copy *copy, const struct definition_kind *
   }
 }
 
+static void check_within(struct shard *shard, int64_t delay_ms) {
+  shard_duty_due(shard, &shard->copy_at, engine_now(shard->shards->front) + delay_ms);
+}
+
+/* The first line of a kind is its stamp. */
+static void invalidate_stamp(struct copy *copy, enum record_kind kind) {
+  struct ff_str line = arena_printf(&copy->arena, "%s\tunknown", record_infos[kind].name);
+  copy->new_stamps = lines_prepend(&copy->arena, copy->new_stamps, line);
+  check_within(copy->shard, RETRY_MS);
+}
+
 static enum ff_rc find_changes(struct copy *copy, const struct definition_kind *type) {
   struct record_scan all = {.index = INDEX_WALK(type->kind), .limit = PAGE_ROWS};
   struct row_cursor home = {.member = copy->shard->shards->home, .page = all};
   struct row_cursor local = {.member = copy->shard, .page = all};
+  home.expected_stamp = definition_stamp(copy->new_stamps, type->kind);
   arena_init(&home.arena);
   arena_init(&local.arena);
   enum ff_rc rc = compare_rows(copy, type, &home, &local);
+  if (home.has_other_stamp) invalidate_stamp(copy, type->kind);
   arena_fini(&home.arena);
   arena_fini(&local.arena);
   return rc;
@@ -103,26 +127,24 @@ static enum ff_rc try_copy(struct copy *copy, bool *is_current) {
   struct engine *e = copy->shard->engine;
   struct copy_definitions_args args = {0};
   struct copy_definitions_result result;
-  TRY(read_stamps(copy->shard, &copy->arena, &args.old_stamps, copy->error));
-  TRY(read_stamps(copy->shard->shards->home, &copy->arena, &args.new_stamps, copy->error));
+  TRY(read_stamps(copy->shard, NULL, &copy->arena, &args.old_stamps, copy->error));
+  TRY(read_stamps(copy->shard->shards->home, NULL, &copy->arena, &args.new_stamps, copy->error));
   if (!args.new_stamps.len) args.new_stamps = TEXT_LIT("restored\t0");
   *is_current = text_equal(args.old_stamps, args.new_stamps);
   if (*is_current) return FF_OK;
+  copy->new_stamps = args.new_stamps;
   for (size_t i = 0; i < definition_kind_count; i++) {
     enum record_kind kind = definition_kinds[i].kind;
     if (!args.old_stamps.len || !text_equal(definition_stamp(args.old_stamps, kind),
                                             definition_stamp(args.new_stamps, kind)))
       TRY(find_changes(copy, &definition_kinds[i]));
   }
+  args.new_stamps = copy->new_stamps;
   args.changes = (const void *)copy->changes.ptr;
   args.count = copy->changes.len / sizeof *args.changes;
   TRY(run_step(e, OP_copy_definitions, &args, &result, copy->error));
   *is_current = result.is_applied;
   return FF_OK;
-}
-
-static void check_within(struct shard *shard, int64_t delay_ms) {
-  shard_duty_due(shard, &shard->copy_at, engine_now(shard->shards->front) + delay_ms);
 }
 
 enum ff_rc shard_copy_definitions(struct shard *shard, struct ff_error *error) {
@@ -175,7 +197,7 @@ static enum ff_rc report_key_use(struct route_part *part) {
   struct record_get get = {.kind = keys.kind, .key = &(struct token_key){.kid = TEXT_LIT("k1")}};
   struct read_loads loads = {.gets = &get, .get_count = 1};
   struct ff_str stamps;
-  TRY(read_stamps(home, arena, &stamps, &part->error));
+  TRY(read_stamps(home, NULL, arena, &stamps, &part->error));
   TRY(fetch(home, &loads, arena, &part->error));
   const struct token_key *key = get.record;
   if (!key || key->expires_at != KEY_UNUSED) return FF_OK;
