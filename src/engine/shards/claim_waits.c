@@ -1,8 +1,9 @@
 /*
  * Remembers which shards were empty for which claims, and holds the claims that wait.
  *
- * Claims for the same queues, tasks and capabilities form a group. A shard counts as empty for a
- * group until a commit makes work for it, another engine changes the shard, or a second has passed.
+ * Claims for the same queues, tasks and capabilities form a group if their callers may see the same
+ * runs. A shard counts as empty for a group until a commit makes work for it, another engine changes
+ * the shard, or a second has passed.
  * One waiting claim then tries the shard, and each claim that is filled wakes two more.
  */
 #include "engine/shards/claims.h"
@@ -25,7 +26,8 @@ struct supply {
 struct claim_group {
   struct claim_group *next;
   uint64_t hash;
-  uint64_t names; /* a Bloom filter of its queues and tasks */
+  uint64_t names;              /* a Bloom filter of its queues and tasks */
+  const struct caller *caller; /* of its first claim */
   uint32_t claim_count, next_shard;
   int64_t used_at;
   struct claim *waiting, **waiting_end;
@@ -135,6 +137,15 @@ static void add_names(struct claim_group *group, struct ff_strs names) {
   }
 }
 
+static bool group_suits(const struct claim_group *group, uint64_t hash, const struct claim *claim) {
+  return group->hash == hash && callers_have_same_limits(group->caller, claim->call->caller);
+}
+
+static void free_group(struct claim_group *group) {
+  caller_release(group->caller);
+  free(group);
+}
+
 void claim_join_group(struct claim *claim) {
   struct shards *shards = claim->call->shards;
   struct claim_waits *waits = shards->claim_waits;
@@ -144,10 +155,11 @@ void claim_join_group(struct claim *claim) {
   add_names(&wanted, claim->capabilities);
   pthread_mutex_lock(&waits->lock);
   struct claim_group *group = waits->groups;
-  while (group && group->hash != wanted.hash) group = group->next;
+  while (group && !group_suits(group, wanted.hash, claim)) group = group->next;
   if (!group) {
     group = memcpy(heap_alloc(sizeof wanted), &wanted, sizeof wanted);
     group->next_shard = hash_mix64(shards->front->seed + waits->groups_created++) % shards->count;
+    group->caller = caller_retain(claim->call->caller);
     group->waiting_end = &group->waiting;
     group->next = waits->groups;
     waits->groups = group;
@@ -255,10 +267,12 @@ void claim_waits_hinted(struct shard *shard) {
 }
 
 void claim_waits_end_worker(struct shards *shards, struct ff_str worker_instance_id) {
+  const struct caller *caller = caller_current();
   pthread_mutex_lock(&shards->claim_waits->lock);
   for (struct claim_group *group = shards->claim_waits->groups; group; group = group->next)
     for (struct claim *claim = group->waiting; claim; claim = claim->next_waiting)
-      if (text_equal(claim->worker_instance_id, worker_instance_id))
+      if (text_equal(claim->worker_instance_id, worker_instance_id) &&
+          (!caller_is_limited(caller) || callers_have_same_limits(caller, group->caller)))
         claim->call->is_wait_over = true;
   check_by(shards->claim_waits, 0);
   pthread_mutex_unlock(&shards->claim_waits->lock);
@@ -309,7 +323,7 @@ bool claim_waits_check(struct shards *shards) {
     int64_t at = check_group(shards, group, &taken);
     if (!group->claim_count && at <= engine_now(shards->front)) {
       *link = group->next;
-      free(group);
+      free_group(group);
       continue;
     }
     if (at < next) next = at;
@@ -343,7 +357,8 @@ void claim_waits_stop(struct shards *shards) { background_stop(&shards->claim_wa
 
 void claim_waits_fini(struct shards *shards) {
   struct claim_waits *waits = shards->claim_waits;
-  for (struct claim_group *group; (group = waits->groups); free(group)) waits->groups = group->next;
+  for (struct claim_group *group; (group = waits->groups); free_group(group))
+    waits->groups = group->next;
   pthread_mutex_destroy(&waits->lock);
   free(waits);
 }
