@@ -9,6 +9,9 @@
 #include <cmocka.h>
 
 #include "engine/shards/shards.h"
+#include "engine/transfer/reshard.h"
+#include "op/shard/definitions.h"
+#include "store/copy.h"
 #include "store/memory/impl.h"
 #include "test/lib/script.h"
 
@@ -141,6 +144,23 @@ static void claims_skip_the_shards_that_were_empty(void **state) {
   assert_int_equal(count_batches(0) + count_batches(2) + count_batches(HOME), before);
 }
 
+static void a_limited_claim_does_not_hide_work_from_others(void **state) {
+  struct ff_str task = TEXT_LIT("billing"), queue = TEXT_LIT("q");
+  struct name_limits limits = {.tasks = {&task, 1}, .queues = {&queue, 1}};
+  const struct caller *team =
+      caller_new(&(struct caller){.actor = TEXT_LIT("team"), .limits = &limits, .limit_count = 1});
+  (void)state;
+  const struct caller *previous = caller_swap(team);
+  run(first, "begin a " CLAIM "max_wait_ms=30000");
+  caller_swap(previous);
+  run(first, "begin b " CLAIM "max_wait_ms=30000");
+  run(first, "end b -> pending");
+  run(first, "create_execution execution_id=$e1 lane_id=q execution_kind=search");
+  run(first, "end b -> task.execution_id=$e1");
+  run(first, "end a -> pending");
+  caller_release(team);
+}
+
 static void another_engine_finishes_an_interrupted_change(void **state) {
   (void)state;
   create_one_run_in_each_shard();
@@ -154,6 +174,144 @@ static void another_engine_finishes_an_interrupted_change(void **state) {
   run(second, "set_lane_state lane_id=q state=active -> set");
   run(second, "repeat 3 " CLAIM "-> claimed");
 }
+
+/* ---- a failover of home that loses a change ---- */
+
+static struct engine *engine_of(uint32_t member) {
+  return shards_member(script_engine(first), member);
+}
+
+static const void *load_row(struct engine *e, enum record_kind kind, const void *key,
+                            struct arena *arena) {
+  struct record_get get = {.kind = kind, .key = key};
+  struct read_loads loads = {.gets = &get, .get_count = 1};
+  struct ff_error error;
+  int64_t now;
+  assert_int_equal(reader_fetch(e, &loads, arena, &now, &error), FF_OK);
+  assert_non_null(get.record);
+  return get.record;
+}
+
+static struct ff_str read_home_stamps(struct arena *arena) {
+  struct setting key = {.name = TEXT_LIT(DEFINITION_STAMPS_SETTING)};
+  const struct setting *row = load_row(engine_of(HOME), RECORD_KIND_setting, &key, arena);
+  return row->value;
+}
+
+/* Bypasses the router, so no shard gets a copy yet. */
+static void set_state_at_home(const char *queue, const char *state) {
+  struct ff_set_lane_state_args args = {
+      .size = sizeof args, .lane_id = ff_text(queue), .state = ff_text(state)};
+  struct ff_set_lane_state_result result;
+  struct ff_error error;
+  if (engine_call(engine_of(HOME), OP_set_lane_state, &args, &result, &error) != FF_OK)
+    fail_msg("%s: %s", state, error.detail);
+  values_free(result.memory);
+}
+
+static enum ff_rc disable_queue_before_read(void *reads_left, struct ff_error *error) {
+  (void)error;
+  if (!(*(int *)reads_left)--) set_state_at_home("q", "disabled");
+  return FF_OK;
+}
+
+static void copy_a_change_that_home_then_loses(int reads_before_change) {
+  struct memory_store *home = (void *)engine_of(HOME)->store;
+  struct copy_definitions_args rollback = {0};
+  struct copy_definitions_result result;
+  struct ff_error error;
+  struct arena arena;
+  arena_init(&arena);
+  create_one_run_in_each_shard();
+  run(first, "register_lane lane_id=q");
+  run(first, "register_lane lane_id=other");
+  set_state_at_home("other", "paused");
+  rollback.new_stamps = read_home_stamps(&arena);
+
+  home->faults.before_fetch = disable_queue_before_read;
+  home->faults.user = &reads_before_change;
+  assert_int_equal(shard_copy_definitions(engine_of(1)->shard, &error), FF_OK);
+  home->faults.before_fetch = NULL;
+  const struct lane *copied =
+      load_row(engine_of(1), RECORD_KIND_lane, &(struct lane){.lane_id = TEXT_LIT("q")}, &arena);
+  assert_int_equal(copied->lane_state, FF_lane_state_disabled);
+
+  set_state_at_home("q", "active");
+  rollback.old_stamps = read_home_stamps(&arena);
+  assert_int_equal(run_step(engine_of(HOME), OP_copy_definitions, &rollback, &result, &error),
+                   FF_OK);
+  assert_true(result.is_applied);
+  arena_fini(&arena);
+  run(first, "at 2000");
+  run(first, "tick");
+  run(first, "repeat 3 " CLAIM "-> claimed");
+}
+
+static void shards_drop_a_change_that_home_has_lost(void **state) {
+  (void)state;
+  copy_a_change_that_home_then_loses(0);
+}
+
+static void shards_drop_a_lost_change_that_was_newer_than_the_stamps(void **state) {
+  (void)state;
+  copy_a_change_that_home_then_loses(1);
+}
+
+/* ---- a key of a queue after a move ---- */
+
+#define SUBMIT_MOVED "submit lane_id=q idempotency_key=moved "
+
+/* On an ordinary store, the run and its key are in the queue's partition. */
+static void create_moved_run(const char *policy) {
+  const struct op_config *config = engine_config(script_engine(first));
+  struct idempotency key = {.partition = partition_of_lane(TEXT_LIT("q"), config->flow_partitions),
+                            .namespace_ = TEXT_LIT(""),
+                            .idempotency_key = TEXT_LIT("moved")};
+  struct reshard reshard = {.shards = SHARDS, .partitions = config->flow_partitions};
+  uint32_t of_run = key.partition % SHARDS;
+  uint32_t of_key = key_partition(key.idempotency_key, config) % SHARDS;
+  struct ff_error error;
+  struct arena arena;
+  arena_init(&arena);
+  assert_int_not_equal(of_run, of_key);
+  run(first, arena_printf(&arena, "exec moved %u 1", key.partition).ptr);
+  const char *create = "create_execution execution_id=$moved lane_id=q idempotency_key=moved";
+  run(first, arena_printf(&arena, "%s %s -> created", create, policy).ptr);
+  const void *row = load_row(engine_of(of_run), RECORD_KIND_idempotency, &key, &arena);
+  row = reshard_convert(&reshard, of_key, RECORD_KIND_idempotency, row, &arena);
+  struct store_session *writer = engine_of(of_key)->slots.batches[0].writer;
+  assert_int_equal(copy_insert(writer, RECORD_KIND_idempotency, &row, 1, &error), FF_OK);
+  arena_fini(&arena);
+  run(first, SUBMIT_MOVED "-> duplicate execution_id=$moved");
+}
+
+static void sweep_at(const char *time_step) {
+  run(first, time_step);
+  run(first, "run_scanner name=dedup_sweep");
+}
+
+static void a_moved_key_holds_until_its_run_has_finished(void **state) {
+  (void)state;
+  create_moved_run("");
+  run(first, "at 90000000"); /* 25 hours */
+  run(first, SUBMIT_MOVED "-> duplicate execution_id=$moved");
+  sweep_at("at 90000000");
+  sweep_at("at 90060000");
+  run(first, SUBMIT_MOVED "-> duplicate execution_id=$moved");
+  run(first, "cancel_execution execution_id=$moved reason=done -> cancelled");
+  sweep_at("at 90120000");
+  run(first, SUBMIT_MOVED "-> created");
+}
+
+static void a_moved_key_with_its_own_window_expires(void **state) {
+  (void)state;
+  create_moved_run("policy={\"dedup_window_ms\":1000}");
+  sweep_at("at 1000");
+  sweep_at("at 61000");
+  run(first, SUBMIT_MOVED "-> created");
+}
+
+/* ---- unreachable members ---- */
 
 static void work_continues_without_one_shard(void **state) {
   (void)state;
@@ -265,7 +423,12 @@ int main(void) {
       WITH_ENGINES(another_engine_repeats_a_claim),
       WITH_ENGINES(a_waiting_claim_is_filled_once),
       WITH_ENGINES(claims_skip_the_shards_that_were_empty),
+      WITH_ENGINES(a_limited_claim_does_not_hide_work_from_others),
       WITH_ENGINES(another_engine_finishes_an_interrupted_change),
+      WITH_ENGINES(shards_drop_a_change_that_home_has_lost),
+      WITH_ENGINES(shards_drop_a_lost_change_that_was_newer_than_the_stamps),
+      WITH_ENGINES(a_moved_key_holds_until_its_run_has_finished),
+      WITH_ENGINES(a_moved_key_with_its_own_window_expires),
       WITH_ENGINES(work_continues_without_one_shard),
       WITH_ENGINES(work_continues_without_home),
       WITH_ENGINES(leases_survive_an_outage_of_all_shards),

@@ -7,6 +7,7 @@
 #include "op/execution/create.h"
 
 #define STILL_HELD_MS 3600000 /* until the next look at an execution that takes long */
+#define MOVED_KEY_CHECK_MS 60000
 
 uint16_t key_partition(struct ff_str key, const struct op_config *config) {
   return partition_of_lane(key, config->flow_partitions);
@@ -59,12 +60,19 @@ enum ff_rc key_find(struct tx *tx, const struct key_name *n, struct key_entry *o
   return FF_OK;
 }
 
+/* Only the run's shard knows whether such a key holds: see engine/shards/moved_keys.h. */
+static bool is_moved_key(struct tx *tx, const struct key_name *n, const struct key_entry *entry) {
+  return !n->of_kind && !config_owns(tx_config(tx), entry->run_partition);
+}
+
 enum ff_rc key_holds(struct tx *tx, const struct key_name *n, const struct key_entry *entry,
                      bool *holds) {
   struct execution key = {.partition = entry->run_partition, .id = entry->execution_id};
   const struct execution *x = NULL;
   struct policy_facts policy;
   bool elapses = entry->unique_until == FF_unique_until_elapsed;
+  *holds = is_moved_key(tx, n, entry);
+  if (*holds) return FF_OK;
   *holds = tx_now(tx) < (elapses ? entry->unique_at : entry->expires_at);
   /* The key of a queue has no field in which postpone_removal could note that its window is over. */
   bool may_be_postponed = !n->of_kind && entry->expires_at - tx_now(tx) <= STILL_HELD_MS;
@@ -118,7 +126,8 @@ static void drop_declare(struct declare *d, const void *args, const void *prep) 
 /* The new expires_at only schedules the next check, and must not extend the key's window. */
 static enum ff_rc postpone_removal(struct tx *tx, const struct key_name *name,
                                    struct key_entry *entry) {
-  key_put(tx, name, entry, entry->execution_id, add_saturating(tx_now(tx), STILL_HELD_MS));
+  int64_t delay_ms = is_moved_key(tx, name, entry) ? MOVED_KEY_CHECK_MS : STILL_HELD_MS;
+  key_put(tx, name, entry, entry->execution_id, add_saturating(tx_now(tx), delay_ms));
   TRY(key_find(tx, name, entry));
   if (name->of_kind && !entry->unique_until)
     tx_edit_kind_key(tx, entry->record)->unique_until = FF_unique_until_finished;
