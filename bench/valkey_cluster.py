@@ -64,9 +64,13 @@ def assign_slots(primaries: Sequence[Node]) -> None:
 
 
 def migrate_slot(slot: int, source: Node, target: Node) -> None:
-    target.call("CLUSTER", "SETSLOT", slot, "IMPORTING", source.read_id())
-    source.call("CLUSTER", "SETSLOT", slot, "MIGRATING", target.read_id())
+    def set_slot(node: Node, state: str, other: Node) -> None:
+        """By default, the command fails if a replica takes more than two seconds to confirm it."""
+        node.call("CLUSTER", "SETSLOT", slot, state, other.read_id(), "TIMEOUT", MIGRATE_TIMEOUT_MS)
+
+    set_slot(target, "IMPORTING", source)
+    set_slot(source, "MIGRATING", target)
     while keys := source.call("CLUSTER", "GETKEYSINSLOT", slot, MIGRATED_KEYS):
         source.call("MIGRATE", HOST, target.port, "", 0, MIGRATE_TIMEOUT_MS, "KEYS", *keys)
     for node in target, source:
-        node.call("CLUSTER", "SETSLOT", slot, "NODE", target.read_id())
+        set_slot(node, "NODE", target)

@@ -1,6 +1,8 @@
 """A sharded store on a Valkey Cluster of three primaries, each with a replica that every write waits for."""
 
+import contextlib
 import re
+import socket
 import time
 
 from peers.servers import is_listening, valkey_program
@@ -8,18 +10,47 @@ from valkey_cluster import Node, assign_slots, migrate_slot
 
 PRIMARIES = 3
 HOME_TAG = b"{ff}"
-SERVER_CLIENT = re.compile(rb"^id=(\d+) .* user=servers .* tot-cmds=(\d+)", re.MULTILINE)
+SERVER_ADDRESS = re.compile(rb"^id=\d+ addr=(\S+) .* user=servers ", re.MULTILINE)
+COMMAND_SOURCE = re.compile(rb"^\+[\d.]+ \[\d+ (\S+)\]", re.MULTILINE)  # in the output of MONITOR
 DOCUMENTED_ACL = """on >secret ~{ff}* ~{ff/* &ff_* +@read +@write +@connection +@pubsub +@scripting +@transaction +info
     +time +config|get +wait +cluster|slots"""
 SETTINGS = {
     "cluster-node-timeout": 5000,
     "cluster-require-full-coverage": "no",
     "cluster-replica-validity-factor": 0,
+    "cluster-replica-no-failover": "yes",  # a slow machine must not change the roles in the middle of a disruption
     "cluster-allow-replica-migration": "no",
     "repl-diskless-sync-delay": 0,
     "repl-ping-replica-period": 1,
     "repl-timeout": 5,  # replication goes through the proxies, so it also has to recover from silence
 }
+
+
+class Monitor:
+    """Counts the commands that the servers send to a node. CLIENT LIST would also count those inside functions."""
+
+    def __init__(self, node):
+        self._node = node
+        self._addresses = self._list_servers()
+        self._connection = socket.create_connection(("127.0.0.1", node.port))
+        self._began = time.monotonic()
+        self._connection.sendall(b"MONITOR\r\n")
+
+    def stop(self):
+        """Returns the commands a second."""
+        self._connection.sendall(b"QUIT\r\n")
+        with self._connection.makefile("rb") as stream:
+            output = stream.read()
+        seconds = time.monotonic() - self._began
+        assert output.startswith(b"+OK"), f"MONITOR failed: {output[:200]}"
+        addresses = self._addresses | self._list_servers()
+        return sum(source in addresses for source in COMMAND_SOURCE.findall(output)) / seconds
+
+    def close(self):
+        self._connection.close()
+
+    def _list_servers(self):
+        return set(SERVER_ADDRESS.findall(self._node.call("CLIENT", "LIST")))
 
 
 class Cluster:
@@ -42,15 +73,10 @@ class Cluster:
         return f"valkey://{clients}:secret@127.0.0.1:{port}?shards={PRIMARIES}&wait=1"
 
     def measure_statement_rate(self, _prefers_pooler, seconds):
-        def count_by_connection():
-            lists = {node: node.call("CLIENT", "LIST") for node in self.endpoints}
-            return {(node, key): int(n) for node, text in lists.items() for key, n in SERVER_CLIENT.findall(text)}
-
-        began, before = time.monotonic(), count_by_connection()
-        assert before, "counting the commands of a connection needs Valkey 8 or later"
-        time.sleep(seconds)
-        commands = sum(count - before.get(connection, 0) for connection, count in count_by_connection().items())
-        return commands / (time.monotonic() - began)
+        with contextlib.ExitStack() as stack:
+            monitors = [stack.enter_context(contextlib.closing(Monitor(node))) for node in self.endpoints]
+            time.sleep(seconds)
+            return sum(monitor.stop() for monitor in monitors)
 
     def find_owners(self):
         """Returns the primary of each of the store's hash tags."""
@@ -66,8 +92,9 @@ class Cluster:
         replica.call("CLIENT", "KILL", "TYPE", "master")
         time.sleep(unreplicated_s)
         self._containers[primary].kill()
+        replica.call("CONFIG", "SET", "cluster-replica-no-failover", "no")
         self.machine.wait_until(lambda: replica.read_info()["role"] == "master", "the promotion of the replica")
-        replica.call("CONFIG", "SET", "masterauth", "")
+        replica.call("CONFIG", "SET", "masterauth", "", "cluster-replica-no-failover", "yes")
         self._start(primary)
         self._wait_until_healthy()
 

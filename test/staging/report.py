@@ -47,9 +47,7 @@ def print_totals(entries):
     peaks = sorted(audit.find_peak_usage(entries).items())
     print("Most slots in use:", ", ".join(f"{limit}={len(holders)}" for limit, holders in peaks))
     for idle in entries["idle"]:
-        print(
-            f"Servers' statements a second: {idle.before:.0f} idle, {idle.after:.0f} with {idle.clients} idle clients"
-        )
+        print(f"Servers' statements a second: {idle.before:.0f}, and {idle.after:.0f} with {idle.clients} more clients")
 
 
 def print_report(entries):
