@@ -104,6 +104,25 @@ static void every_field_of_every_kind(struct world *w) {
     if (record_infos[k].tag != RECORD_TAG_LOG) round_trip(w, (enum record_kind)k);
 }
 
+/* PostgreSQL sends the values that new runs share only once. */
+static void new_runs_that_differ_in_one_field(struct world *w) {
+  const enum record_kind kind = RECORD_KIND_execution;
+  const struct record_info *info = &record_infos[kind];
+  for (unsigned i = info->key_count; i < info->field_count; i++) {
+    struct record_write writes[2];
+    for (uint32_t n = 0; n < 2; n++) {
+      struct execution *x = filled(w, kind, FILL_DEFAULT);
+      x->id = uuid_of(2 * i + n);
+      x->definition = TEXT_LIT("shared");
+      if (n) fill_field(w, &info->fields[i], x, FILL_TYPICAL);
+      writes[n] = write_of(RECORD_INSERT, kind, x, 0);
+    }
+    assert_int_equal(commit(w, writes, 2, NULL, 0), STORE_APPLIED);
+    for (uint32_t n = 0; n < 2; n++)
+      assert_same(kind, get(w, kind, writes[n].record), writes[n].record, 1);
+  }
+}
+
 static void every_field_of_an_event(struct world *w) {
   for (int how = 0; how < FILL_COUNT; how++) {
     struct event *e = filled(w, RECORD_KIND_event, (enum filling)how);
@@ -200,6 +219,7 @@ static void the_store_keeps_its_own_copy(struct world *w) {
 }
 
 const struct conformance_check checks_fields[] = {
+    {"new runs that differ in one field", new_runs_that_differ_in_one_field, ON_ALL},
     {"every field of every kind (CV-1, CV-2)", every_field_of_every_kind, ON_ALL},
     {"every field of an event (RC-20)", every_field_of_an_event, ON_ALL},
     {"writer sessions read alike", writer_sessions_read_alike, ON_ALL},

@@ -37,6 +37,13 @@ static int put_alike(struct postgres_session *c, enum record_kind kind,
       postgres_put_i64(b, (int64_t)versions[i]);
     }
   }
+  if (shape == POSTGRES_LEAN_ROW && record_infos[kind].has_cold) {
+    bool uses_short_keys = c->store->base.traits.raised_format >= 8;
+    struct ff_str cold = record_cold_encode(kind, head->record, uses_short_keys, &c->scratch);
+    starts[count++] = b->len;
+    postgres_put_i32(b, cold.ptr ? (int32_t)cold.len : -1);
+    if (cold.len) buffer_append_text(b, cold);
+  }
   starts[count] = b->len;
   for (unsigned i = 0; i < count; i++) {
     size_t len = starts[i + 1] - starts[i] - 4; /* behind the length word; a NULL is only that */
@@ -81,11 +88,31 @@ struct lots {
   uint8_t count;
 };
 
+/* Whether the statement carries every column of the new row that is not at its default. */
+static bool fits_lean_row(enum record_kind kind, const void *record) {
+  const struct postgres_shape *shapes = postgres_layout(kind)->shapes;
+  const struct postgres_shape *lean = &shapes[POSTGRES_LEAN_ROW], *type = &shapes[lean->type];
+  for (unsigned i = 0; i < type->default_count; i++) {
+    bool fits = field_is_default(type->defaults[i], record);
+    for (unsigned k = 0; k < lean->alike_count && !fits; k++)
+      fits = lean->alike[k] == type->defaults[i];
+    if (!fits) return false;
+  }
+  return true;
+}
+
+static bool cold_equal(enum record_kind kind, const void *a, const void *b) {
+  const struct record_info *info = &record_infos[kind];
+  for (unsigned i = 0; i < info->field_count; i++)
+    if (info->fields[i].flags & FIELD_COLD && !field_equal(&info->fields[i], a, b)) return false;
+  return bytes_equal(((const struct record_head *)a)->unknown,
+                     ((const struct record_head *)b)->unknown);
+}
+
 static bool fits_lean(struct postgres_session *c, enum postgres_shape_id shape,
                       const struct record_write *w) {
   const struct postgres_shape *s = &postgres_layout(w->record_kind)->shapes[shape];
-  if (!postgres_shape_changes(shape))
-    return postgres_shape_for(w->record_kind, false, w->record) == s->type;
+  if (!postgres_shape_changes(shape)) return fits_lean_row(w->record_kind, w->record);
   const void *before = postgres_seen(c, w->record, w->base_version);
   return before && postgres_shape_covers(s, w->record_kind, before, w->record);
 }
@@ -105,7 +132,8 @@ static void take_lean(struct postgres_session *c, const struct store_group *g,
     alike = w->base_version == head->base_version &&
             ((const struct record_head *)w->record)->version ==
                 ((const struct record_head *)head->record)->version &&
-            postgres_shape_alike(s, head->record, w->record);
+            postgres_shape_alike(s, head->record, w->record) &&
+            (postgres_shape_changes(shape) || cold_equal(kind, head->record, w->record));
     lots->of[i] = lot;
   }
   for (uint32_t i = 0; i < g->changes.write_count && !alike; i++)

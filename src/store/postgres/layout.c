@@ -52,7 +52,7 @@ static bool names(const char *fields, const char *name) {
 }
 
 /* The rows of a lean shape bring `fields`, and share the values of `alike`. An empty column costs the server
- * half of a full one. */
+ * half of a full one. New runs also share their cold column (apply.c). */
 static const struct {
   enum record_kind kind;
   enum postgres_shape_id shape, type;
@@ -61,13 +61,13 @@ static const struct {
     {RECORD_KIND_execution, POSTGRES_LEAN_ROW, POSTGRES_SHORT_ROW, " id payload ",
      " partition lane_id execution_kind kind_part creator_identity required_capabilities "
      "created_at lifecycle_phase eligibility_state blocking_reason attempt_state "
-     "last_transition_at last_mutation_at "},
+     "last_transition_at last_mutation_at has_policy kind_offer "},
     {RECORD_KIND_execution, POSTGRES_LEASE, POSTGRES_SHORT_CHANGE,
      " partition id attempt_id lease_id worker_id worker_instance_id claim_request_id ",
      " lifecycle_phase ownership_state eligibility_state blocking_reason attempt_state "
      "current_lease_epoch total_attempt_count attempt_index attempt_type attempt_lifecycle "
      "attempt_started_at lease_acquired_at lease_last_renewed_at lease_expires_at "
-     "last_transition_at last_mutation_at started_at next_due_at receipt_op "},
+     "last_transition_at last_mutation_at started_at next_due_at receipt_op kind_offer "},
     {RECORD_KIND_execution, POSTGRES_END, POSTGRES_SHORT_CHANGE, " id ",
      " partition lifecycle_phase ownership_state eligibility_state terminal_outcome attempt_state "
      "attempt_lifecycle attempt_ended_at claim_request_id lease_acquired_at "

@@ -113,6 +113,7 @@ static void insert_columns(struct buffer *out, enum record_kind kind,
   if (!l->log) buffer_append_c(out, ",\"version\"");
   if (s->cold) buffer_append_c(out, ",\"cold\"");
   for (unsigned i = 0; i < s->alike_count; i++) buffer_printf(out, ",\"%s\"", s->alike[i]->name);
+  if (shape == POSTGRES_LEAN_ROW && record_infos[kind].has_cold) buffer_append_c(out, ",\"cold\"");
 }
 
 /* What belongs into them: of the row r, and of the parameters from $2 on. */
@@ -130,6 +131,8 @@ static void insert_values(struct buffer *out, enum record_kind kind, enum postgr
     buffer_printf(out, ",$%u::int8", s->alike_count + 2u);
   for (unsigned i = 0; i < s->alike_count; i++)
     buffer_printf(out, ",$%u::%s", i + 2, postgres_type(s->alike[i]));
+  if (shape == POSTGRES_LEAN_ROW && record_infos[kind].has_cold)
+    buffer_printf(out, ",$%u::text", s->alike_count + 3u);
 }
 
 /* The columns of the table aside. */
