@@ -7,6 +7,7 @@ import (
 	"encoding/pem"
 	"fmt"
 	"io"
+	"math"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -93,6 +94,20 @@ func TestBulkSubmissionsFailOnTheirOwnAndManyCallersCanWait(t *testing.T) {
 	equal(t, countRuns(t, env, ff.RunFilter{Task: "echo"}), 300)
 	env.StartWorker(workerFor(echo))
 	callers.Wait()
+}
+
+func TestBulkSubmissionsThatShareOptionsKeepTheirOwnInput(t *testing.T) {
+	env, tagged := flowfabrictest.New(t), &ff.SubmitOptions{RunOptions: ff.RunOptions{Tags: map[string]string{"a": "b"}}}
+	task := ff.NewTask("double", nil, func(_ context.Context, n float64) (float64, error) { return 2 * n, nil })
+	items := []ff.Submission[float64]{{Input: 0}, {Input: 1}, {Input: 2, Options: tagged}, {Input: 3, Options: tagged},
+		{Input: 4}, {Input: math.NaN()}}
+	runs, err := task.SubmitMany(t.Context(), env.Client, items)
+	matches(t, err, ff.ErrInvalid, "1 of 6")
+	equal(t, countRuns(t, env, ff.RunFilter{Tags: tagged.Tags}), 2)
+	env.StartWorker(workerFor(task))
+	for i, run := range runs[:5] {
+		equal(t, must(run.Result(t.Context())), float64(2*i))
+	}
 }
 
 func TestLostResponsesRepeatNothing(t *testing.T) {

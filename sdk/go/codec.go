@@ -3,6 +3,7 @@ package flowfabric
 import (
 	"bytes"
 	"encoding/json"
+	"slices"
 	"strings"
 	"unicode/utf8"
 )
@@ -93,7 +94,7 @@ func withField(object []byte, name string, value []byte) []byte {
 }
 
 func jsonArray(items [][]byte) []byte {
-	return append(append([]byte{'['}, bytes.Join(items, []byte{','})...), ']')
+	return slices.Concat([]byte("["), bytes.Join(items, []byte(",")), []byte("]"))
 }
 
 // checkText rejects strings that encoding/json would change, because two different names could become equal.

@@ -130,6 +130,7 @@ func (w *Worker) accept(claim *claimRequest, runs []*claimedRun, sender int) {
 }
 
 func (w *Worker) execute(group []*invocation, s *slot, previous *invocation) {
+	growStack()
 	if previous != nil {
 		previous.update(previous.lose) // Its steps must not overlap with their repetitions.
 	}

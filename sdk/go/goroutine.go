@@ -18,10 +18,25 @@ var (
 )
 
 //go:noinline
-func markBranch(fn func()) { fn() }
+func markBranch(fn func()) {
+	growStack()
+	fn()
+}
 
 //go:noinline
-func markStep(fn func()) { fn() }
+func markStep(fn func()) {
+	growStack()
+	fn()
+}
+
+// growStack gives a new goroutine the 8 KiB of stack that encoding/json needs. Growing a stack takes time for each frame
+// on it, so growing it inside the encoder would cost more than the rest of a short run.
+//
+//go:noinline
+func growStack() {
+	var frame [5 << 10]byte
+	runtime.KeepAlive(&frame)
+}
 
 func returnAddressIn(mark func(func())) uintptr {
 	var address [1]uintptr

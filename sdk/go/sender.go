@@ -57,6 +57,7 @@ func (w *Worker) sendBatch(batch []*queuedCommand, claim *claimRequest) {
 			Results []commandResult `json:"results"`
 			Runs    []*claimedRun   `json:"runs"`
 		}
+		response.Results = make([]commandResult, 0, len(batch))
 		req := request{path: "/v1/worker/commands", body: body, persist: true, hasResults: true}
 		err := w.client.call(w.alive, req, &response)
 		w.accept(claim, response.Runs, batch[0].inv.sender)

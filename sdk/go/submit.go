@@ -4,9 +4,10 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"encoding/binary"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"maps"
 	"net/http"
 	"slices"
@@ -105,7 +106,6 @@ type wireSubmission struct {
 	UniqueUntil UniqueUntil `json:"unique_until,omitempty"`
 	Debounce    string      `json:"debounce,omitempty"`
 	MaxWait     string      `json:"max_wait,omitempty"`
-	RequestID   string      `json:"request_id"`
 
 	input, signal json.RawMessage
 }
@@ -136,12 +136,13 @@ func (t *Task[In, Out]) SubmitMany(ctx context.Context, client *Client, items []
 	runs, activity := make([]*Run[Out], len(items)), &Activity{Kind: ActivitySubmit, Task: t.def.name}
 	return runs, client.observe(ctx, activity, func(ctx context.Context) error {
 		errs := make(ItemErrors, len(items))
-		var queued []*submission
+		queued := make([]*submission, 0, len(items))
+		encoder := submissionEncoder{client: client, task: t.def, activity: activity}
 		for i, item := range items {
-			fields, err := client.prepareSubmission(t.def, &item.Input, orZero(item.Options), activity)
+			body, err := encoder.encode(&item.Input, item.Options)
 			if errs[i] = err; err == nil {
-				body := withField(withField(marshal(fields), "signal", fields.signal), "input", fields.input)
-				queued = append(queued, &submission{ctx: ctx, index: i, body: body, hasKey: fields.Key != "", done: make(chan struct{})})
+				hasKey := item.Options != nil && item.Options.Key != ""
+				queued = append(queued, &submission{ctx: ctx, index: i, body: body, hasKey: hasKey, done: make(chan struct{})})
 			}
 		}
 		client.submissions.add(queued...)
@@ -152,6 +153,38 @@ func (t *Task[In, Out]) SubmitMany(ctx context.Context, client *Client, items []
 		}
 		return errs.orNil()
 	})
+}
+
+// A submissionEncoder checks and encodes the options only once for consecutive items that share them.
+type submissionEncoder struct {
+	client   *Client
+	task     *definition
+	activity *Activity
+	options  *SubmitOptions
+	opening  []byte // the JSON of options, without its closing brace
+}
+
+func (e *submissionEncoder) encode(input any, options *SubmitOptions) ([]byte, error) {
+	var data json.RawMessage
+	if e.opening != nil && options == e.options {
+		var err error
+		if data, err = e.client.encodeInput(e.task, input); err != nil {
+			return nil, err
+		}
+	} else {
+		fields, err := e.client.prepareSubmission(e.task, input, orZero(options), e.activity)
+		if err != nil {
+			return nil, err
+		}
+		object := withField(marshal(fields), "signal", fields.signal)
+		e.options, e.opening, data = options, object[:len(object)-1], fields.input
+	}
+	requestID := []byte(newRequestID())
+	return slices.Concat(e.opening, []byte(`,"request_id":"`), requestID, []byte(`","input":`), data, []byte("}")), nil
+}
+
+func (c *Client) encodeInput(task *definition, input any) (json.RawMessage, error) {
+	return c.codec.encodeStored("input", input, maxValueBytes, task.options.LimitBy)
 }
 
 func (c *Client) prepareSubmission(task *definition, input any, o SubmitOptions, activity *Activity) (*wireSubmission, error) {
@@ -165,7 +198,7 @@ func (c *Client) prepareSubmission(task *definition, input any, o SubmitOptions,
 	}
 	fields.Trace, fields.Definition = cmp.Or(activity.TraceParents...), c.codec.definitionHash(task.hash)
 	s := &wireSubmission{runFields: fields, Key: o.Key, Delay: durationText(max(0, o.Delay)), OnConflict: o.OnConflict,
-		UniqueUntil: o.UniqueUntil, Debounce: durationText(o.Debounce), MaxWait: durationText(o.MaxWait), RequestID: newRequestID()}
+		UniqueUntil: o.UniqueUntil, Debounce: durationText(o.Debounce), MaxWait: durationText(o.MaxWait)}
 	if signal := o.Signal; signal != nil {
 		value, err := c.codec.encodeStored("Signal", signal.value, maxMessageValue, nil)
 		if err = cmp.Or(err, checkText("Signal", signal.name, 1, 128), checkText("Signal.Key", signal.Key, 0, 256)); err != nil {
@@ -173,7 +206,7 @@ func (c *Client) prepareSubmission(task *definition, input any, o SubmitOptions,
 		}
 		s.signal = withField(marshalFields(map[string]any{"name": signal.name, "key": signal.Key, "by": signal.By}), "value", value)
 	}
-	s.input, err = c.codec.encodeStored("input", input, maxValueBytes, task.options.LimitBy)
+	s.input, err = c.encodeInput(task, input)
 	return s, err
 }
 
@@ -260,8 +293,10 @@ func newRequestID() string {
 	tick := max(lastRequestID.tick+1, time.Now().UnixMilli()<<12)
 	lastRequestID.tick = tick
 	lastRequestID.Unlock()
-	var random [8]byte
-	rand.Read(random[:])
-	random[0] = random[0]&0x3f | 0x80
-	return fmt.Sprintf("%08x-%04x-7%03x-%x-%x", tick>>28, tick>>12&0xffff, tick&0xfff, random[:2], random[2:])
+	var id [16]byte
+	binary.BigEndian.PutUint64(id[:], uint64(tick>>12<<16|0x7000|tick&0xfff))
+	rand.Read(id[8:])
+	id[8] = id[8]&0x3f | 0x80
+	text := hex.EncodeToString(id[:])
+	return text[:8] + "-" + text[8:12] + "-" + text[12:16] + "-" + text[16:20] + "-" + text[20:]
 }
