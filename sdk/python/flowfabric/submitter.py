@@ -244,7 +244,7 @@ class Submitter(Generic[P, R]):
         return await client.aperform(self._find(client, key))
 
     def _find(self, client: Client, key: str) -> Exchange[Run[R]]:
-        return Run(client, (yield from find_run_id(key, self.name)), lambda: self.signature.returns)
+        return Run(client, (yield from find_run_id(key, self.name)), self._return_type)
 
     def _submit(self, calls: list[Call[R]]) -> list[Run[R]]:
         client = self.app.connect()
@@ -294,8 +294,11 @@ class Submitter(Generic[P, R]):
             policy=self._policy,
             definition=self._definition_hash(),
             limit_pointers=self._limit_pointers,
-            returns=lambda: self.signature.returns,
+            returns=self._return_type,
         )
+
+    def _return_type(self) -> Any:
+        return self.signature.returns
 
     def submission(self, *args: Any, **kwargs: Any) -> dict[str, Any]:
         """Return the low-level fields that `submit` sends for these arguments. The SDK uses this internally."""

@@ -49,3 +49,17 @@ def test_consecutive_calls_keep_their_own_task_options_and_input(tmp_path: Path)
     assert {run_id.version for run_id in ids} == {7}
     with pytest.raises(BadValue, match="number"):
         first.call("5")
+
+
+def test_plain_arguments_are_encoded_and_checked_like_any_others(tmp_path: Path) -> None:
+    @App(str(tmp_path / "tasks.db")).task()
+    def plain(task: Task, count: int, text: str, flag: bool) -> None: ...
+
+    for args in (-(2**70), '%s "é"\n\0', True), (0, "", False):
+        by_name = dict(zip(("count", "text", "flag"), args, strict=True))
+        assert plain.call(*args).input == plain.call(**by_name).input
+        assert plain.signature.unpack(by_name) == plain.signature.unpack(dict(reversed(by_name.items()))) == (args, {})
+    with pytest.raises(BadValue, match="surrogate"):
+        plain.call(1, "\ud800", True)
+    with pytest.raises(BadValue, match="text"):
+        plain.signature.unpack({"count": 1, "text": 2, "flag": True})

@@ -10,6 +10,7 @@ import types
 import typing
 import uuid
 from collections.abc import Callable, Collection, Mapping
+from json.encoder import encode_basestring
 from typing import Any
 
 from ..errors import BadValue
@@ -23,6 +24,11 @@ GIVES: dict[tuple[str, str], type] = {
     (os.urandom.__module__, "urandom"): bytes,
     ("secrets", "token_bytes"): bytes,
     (pathlib.Path.read_bytes.__module__, "read_bytes"): bytes,
+}
+PLAIN_ENCODERS: dict[type, Callable[[Any], str]] = {
+    bool: {False: "false", True: "true"}.__getitem__,
+    int: repr,
+    str: encode_basestring,
 }
 KNOWN_MODULES = {module for module, _ in GIVES}
 RUN_OPTIONS = ("key", "queue", "priority", "delay", "tags", "debounce", "on_conflict")  # often passed to submit
@@ -122,6 +128,10 @@ class Signature:
         return kinds if all(type(kind) is type and kind in PLAIN for kind in kinds) else None
 
     @functools.cached_property
+    def _plain_template(self) -> str:
+        return "{" + ",".join(f"{encode_basestring(name)}:%s" for name in self.hints) + "}"
+
+    @functools.cached_property
     def returns(self) -> Any:
         return return_type(self.function)
 
@@ -131,7 +141,12 @@ class Signature:
     def pack_json(self, args: tuple[Any, ...], kwargs: Mapping[str, Any]) -> str:
         """Also checks that they will fit when they are read again."""
         if args and not kwargs and tuple(map(type, args)) == self._plain_types:  # nothing to convert or check
-            return json_text(dict(zip(self.hints, args, strict=True)), self.name)
+            try:
+                text = self._plain_template % tuple([PLAIN_ENCODERS[type(arg)](arg) for arg in args])
+                text.encode()
+                return text
+            except ValueError:  # an unpaired surrogate or too many digits, which json_text explains
+                pass
         bound = self._bind(args, kwargs)
         written = {name: to_json(value, f"{self.name}.{name}") for name, value in bound.items()}
         data = json_text(written, self.name)  # first: a __post_init__ may change what it is given
@@ -153,6 +168,10 @@ class Signature:
             raise BadValue(self.name, str(problem), advice) from None
 
     def unpack(self, packed: Json) -> tuple[tuple[Any, ...], dict[str, Any]]:
+        if type(packed) is dict and [*packed] == self._names:
+            args = tuple(packed.values())
+            if tuple(map(type, args)) == self._plain_types:  # nothing to convert or check
+                return args, {}
         if packed is None:
             packed = {}
         if not isinstance(packed, dict):

@@ -1,5 +1,6 @@
 """Calls a task function for the runs of a session, and reports how it ended."""
 
+import functools
 import logging
 import threading
 from collections.abc import Callable, Sequence
@@ -17,11 +18,14 @@ from .failure import failed_step_fields, failure_fields, is_final, members_of, r
 from .history import Fields
 from .invocation import Invocation
 from .observation import Observation, is_observed
+from .pool import django_cleanup
 from .session import Session
 from .task_calls import ContinueAsNew, undecodable_signal
 from .threads import Threads
 
 if TYPE_CHECKING:
+    from ..async_task import AsyncTask
+    from .branches import Branches
     from .event_loop import EventLoop
 
 log = logging.getLogger("flowfabric")
@@ -30,6 +34,7 @@ log = logging.getLogger("flowfabric")
 class Attempt:
     """Sync and async task functions are both called inside `with attempt:`."""
 
+    _loop: "EventLoop"  # only for an async function
     _observation: Observation | None = None
     _reported: BaseException | None = None  # one exception can fail every run of a batch
 
@@ -66,32 +71,37 @@ class Attempt:
         session.break_cycles()
 
     def start_on(self, loop: "EventLoop") -> None:
-        from ..async_task import AsyncTask  # these import asyncio, which is slow
-        from .branches import Branches, close_old_django_connections
+        self._loop = loop
+        load_async_classes()  # so that the import does not block the loop
+        loop.submit(self._start_async)
 
+    def _start_async(self) -> None:
+        _, new_branches = load_async_classes()
+        new_branches(self._session, self._loop).start(self._run_async)
+
+    async def _run_async(self, branches: "Branches") -> None:
         session = self._session
-        branches = Branches(session, loop)
+        if not self._decode_input():
+            return
+        new_task, _ = load_async_classes()
+        session.task = new_task(Task(session, session.definition.budget), branches)
+        try:
+            with self:
+                result = await session.function(session.task, *self._args, **self._kwargs)
+        except GeneratorExit:  # the loop was closed
+            raise
+        except BaseException as problem:
+            branches.note_return()
+            self._report_exception(problem)
+        else:
+            branches.note_return()
+            self._report_result(result)
+        if branches.is_finished:
+            session.break_cycles()
+        if django_cleanup():
+            from .branches import close_old_django_connections
 
-        async def run() -> None:
-            if not self._decode_input():
-                return
-            session.task = AsyncTask(Task(session, session.definition.budget), branches)
-            try:
-                with self:
-                    result = await session.function(session.task, *self._args, **self._kwargs)
-            except GeneratorExit:  # the loop was closed
-                raise
-            except BaseException as problem:
-                branches.note_return()
-                self._report_exception(problem)
-            else:
-                branches.note_return()
-                self._report_result(result)
-            if branches.is_finished:
-                session.break_cycles()
             await close_old_django_connections()
-
-        loop.submit(lambda: branches.start(run))
 
     def _decode_input(self) -> bool:
         """Returns False if no run is left to call the function for."""
@@ -255,6 +265,15 @@ class Attempt:
         except RecursionError:  # the details came from a child in another language
             del fields["error"]["details"]
             run.end("finish", fields, None, recorded)
+
+
+@functools.cache
+def load_async_classes() -> tuple[type["AsyncTask"], type["Branches"]]:
+    """These import asyncio, which is slow. An import statement would also take time in every run."""
+    from ..async_task import AsyncTask
+    from .branches import Branches
+
+    return AsyncTask, Branches
 
 
 def warn_of_hidden_limit_keys(run: Invocation) -> None:

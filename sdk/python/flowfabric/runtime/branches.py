@@ -52,20 +52,22 @@ class Branches:
         self._signals: dict[Operation, SignalBranch] = {}  # waits that have received their signals
         self._timeouts: list[asyncio.TimerHandle] = []
         self._callbacks = 0  # how many the function has scheduled so far
+        self._is_starting = True
         self._is_checking = False
         self._is_unwinding = False
         self._timer: asyncio.TimerHandle | None = None
         self._busy_since: float | None = None
 
-    def start(self, run: Callable[[], Coroutine[Any, Any, None]]) -> None:
-        def create_root() -> None:
-            observer.set(self)
-            self._outer_error = sys.exc_info()[1]
-            self._root = self._loop.loop.create_task(run())
-
+    def start(self, run: Callable[["Branches"], Coroutine[Any, Any, None]]) -> None:
         with self._invocation.lock:
             self._invocation.driver = self
-        contextvars.Context().run(create_root)
+        contextvars.Context().run(self._create_root, run)
+
+    def _create_root(self, run: Callable[["Branches"], Coroutine[Any, Any, None]]) -> None:
+        observer.set(self)
+        self._outer_error = sys.exc_info()[1]
+        self._root = self._loop.loop.create_task(run(self))
+        self._is_starting = False
 
     def is_in_branch(self) -> bool:
         return asyncio.current_task() is not self._root
@@ -196,7 +198,8 @@ class Branches:
             self._branches.add(branch)
             if self._callbacks > 1:  # the first callback starts the root, which `note_return` discards
                 branch.add_done_callback(self._branches.discard, context=contextvars.Context())
-        self._check_soon()
+        if not self._is_starting or self._invocation.is_ended:  # `perform` requests the first check
+            self._check_soon()
 
     def note_timeout(self, timer: asyncio.TimerHandle) -> None:
         if len(self._timeouts) > 2 * len(self._branches):

@@ -20,6 +20,7 @@ import math
 import threading
 import time
 from collections.abc import Callable, Collection
+from types import MappingProxyType
 from typing import Any, Protocol
 
 from .._definition.step_limits import MAX_STEPS, check_name_and_key, check_step_count
@@ -41,6 +42,11 @@ log = logging.getLogger("flowfabric")
 LINGER_MIN_STEPS = 50
 LINGER_S_PER_STEP = 0.0001
 LINGER_MAX_S = 1.0
+
+# Read-only stand-ins for the containers that `Invocation._prepare_steps` creates.
+EMPTY_DICT: Any = MappingProxyType({})
+EMPTY_LIST: Any = ()
+EMPTY_SET: Any = frozenset()
 
 
 class Host(Protocol):
@@ -95,6 +101,18 @@ class Invocation:
     _recent_emits: RecentEmits | None = None
     _has_warned_of_events = False
 
+    retrying: set[StepId] = EMPTY_SET  # steps that wait to become ready
+    _used: dict[StepId, int] = EMPTY_DICT  # how many operations the function has opened on each step
+    _pending: dict[Operation, None] = EMPTY_DICT  # open operations, oldest first
+    _waiting_on: dict[StepId, list[Operation]] = EMPTY_DICT
+    _outcomes: list[tuple[float, int, Operation]] = EMPTY_LIST  # a heap
+    _unordered: list[Operation] = EMPTY_LIST
+    _scheduled: dict[Operation, None] = EMPTY_DICT
+    _executing: set[FunctionStep] = EMPTY_SET
+    _withdrawals: list[StepId] = EMPTY_LIST
+    _step_events: dict[StepId, StepEvents] = EMPTY_DICT  # of the results that are being saved
+    _abandoned_attempts: list[Fields] = EMPTY_LIST  # running entries that have not been sent
+
     def __init__(self, claim: Fields, host: Host) -> None:
         self.claim = claim
         self.run_id: str = claim["run"]
@@ -103,23 +121,18 @@ class Invocation:
         self.is_loading = "history" in claim  # events are of no use before the history is there
         self.lock = threading.Lock()
         self.history = History()
-        self.retrying: set[StepId] = set()  # steps that wait to become ready
         self.keys = host.keys
         self._host = host
-        self._used: dict[StepId, int] = {}  # how many operations the function has opened on each step
-        self._pending: dict[Operation, None] = {}  # open operations, oldest first
-        self._waiting_on: dict[StepId, list[Operation]] = {}
-        self._outcomes: list[tuple[float, int, Operation]] = []  # a heap
-        self._unordered: list[Operation] = []
-        self._scheduled: dict[Operation, None] = {}
-        self._executing: set[FunctionStep] = set()
-        self._withdrawals: list[StepId] = []
-        self._step_events: dict[StepId, StepEvents] = {}  # of the results that are being saved
-        self._abandoned_attempts: list[Fields] = []  # running entries that have not been sent
         self.has_lifecycle = "step_lifecycle" in host.features
         self.has_expiry = "expiry" in host.features
         self.has_approvers = "approvers" in host.features
         self._prepare_cancellation()
+
+    def _prepare_steps(self) -> None:
+        """Called at the first step or wait, so that a run without any gives the garbage collector less to scan."""
+        self.retrying, self._executing = set(), set()
+        self._used, self._pending, self._waiting_on, self._scheduled, self._step_events = {}, {}, {}, {}, {}
+        self._outcomes, self._unordered, self._withdrawals, self._abandoned_attempts = [], [], [], []
 
     def set_cancellation_rule(self, rule: str) -> None:
         """Called before the task function."""
@@ -158,6 +171,8 @@ class Invocation:
 
         `handled` is the exception that the function is handling.
         """
+        if self._used is EMPTY_DICT:
+            self._prepare_steps()
         steps, used = self.history.steps, self._used
         new = 0
         for step_id in operation.step_ids:
@@ -199,6 +214,8 @@ class Invocation:
             return None
         if self._pending or self.is_ended or self.cancel_reason is not None:
             return None
+        if self._used is EMPTY_DICT:
+            self._prepare_steps()
         self._used[step_id] = 1
         if step.seq > self.delivered:
             self.delivered = step.seq
@@ -346,6 +363,8 @@ class Invocation:
     def withdraw_all(self) -> None:
         """The function has returned, so signals that it has not read go back to the mailbox."""
         self.has_returned = True
+        if self._used is EMPTY_DICT:
+            return
         if self._interruptions:
             self._withdraw_interrupted(self._interruptions.take_signal_waits())
         for operation in list(self._pending):
@@ -585,7 +604,7 @@ class Invocation:
 
     def _running_entries(self) -> list[Fields]:
         entries, self._abandoned_attempts = self._abandoned_attempts, []
-        return entries + [step.running_entry() for step in self._executing if step.began]
+        return [*entries, *(step.running_entry() for step in self._executing if step.began)]
 
     def _withdraw_interrupted(self, operations: list[Operation]) -> None:
         for operation in operations:
