@@ -45,7 +45,9 @@ def submit_calls(client: Client, calls: list[Call[R]], transaction: Any = None) 
 
 def encrypt_call(keys: Keyring, call: Call[R]) -> Call[R]:
     signal = call.signal and (call.signal[0], keys.encrypt_message(call.signal[1], f"signal {call.signal[0]}"))
-    return Call(**{**vars(call), "input": keys.encrypt(call.input, pointers=call.limit_pointers), "signal": signal})
+    stored: Call[R] = object.__new__(Call)  # the constructor would copy the attributes twice more
+    vars(stored).update(vars(call), input=keys.encrypt(call.input, pointers=call.limit_pointers), signal=signal)
+    return stored
 
 
 def check_options(call: Call[Any], transaction: Any) -> None:

@@ -17,7 +17,9 @@ def encrypt_command(
     keys: Keyring, run_id: str, kind: str, fields: Fields | None, value: str | None
 ) -> tuple[Fields, str | None]:
     """Return a command's fields and value in their stored form."""
-    fields = dict(fields or ())
+    if not fields:  # most results have none
+        return {}, None if value is None else keys.encrypt(value)
+    fields = dict(fields)
     if value is not None:
         is_compared = kind == "start_child" or (kind == "expose" and "started_after" in fields)
         compared_as = f"{run_id}\0{kind}\0{fields['name']}\0{fields.get('key', '')}" if is_compared else None

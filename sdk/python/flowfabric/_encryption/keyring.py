@@ -21,8 +21,7 @@ ENVELOPE = r'\{"\$jwe":"([^"]*)"\}'
 IV_BYTES = 12
 TAG_BYTES = 16
 MAX_MESSAGE_BYTES = 65_536
-TO_BASE64URL = bytes.maketrans(b"+/", b"-_")
-FROM_BASE64URL = bytes.maketrans(b"-_", b"+/")
+DECODER = json.JSONDecoder()
 
 
 class Keyring:
@@ -54,8 +53,9 @@ class Keyring:
         header, iv = self._encode_header(extras) if extras else self._header, os.urandom(IV_BYTES)
         sealed = self._first.cipher.encrypt(iv, text.encode(), header)
         encode = binascii.b2a_base64
-        parts = header, encode(iv), encode(sealed[:-TAG_BYTES]), encode(sealed[-TAG_BYTES:])
-        return (b'{"$jwe":"%s..%s.%s.%s"}' % parts).translate(TO_BASE64URL, b"=\n").decode()
+        data, tag = encode(sealed[:-TAG_BYTES]).rstrip(b"=\n"), encode(sealed[-TAG_BYTES:]).rstrip(b"=\n")
+        envelope = b'{"$jwe":"%s..%s.%s.%s"}' % (header, encode(iv, newline=False), data, tag)
+        return envelope.replace(b"+", b"-").replace(b"/", b"_").decode()  # faster than `translate`
 
     def encrypt_message(self, text: str, field: str) -> str:
         """Encrypt a value whose limit is 64 KiB."""
@@ -80,7 +80,7 @@ class Keyring:
             return value
         text = self._open(compact, field)
         try:
-            return value if text is None else parse_json(text)
+            return value if text is None else parse_plaintext(text)
         except ValueError:
             raise damaged(field, "its content is not JSON") from None
 
@@ -107,7 +107,8 @@ class Keyring:
             problem = f'this app does not have the encryption key "{key_id}"'
             raise DecryptionFailed(field, problem, f"add it to encryption_keys or {VARIABLE}", missing_key=key_id)
         try:
-            iv, data, tag = rest.translate(FROM_BASE64URL).split(b".")
+            iv, _, rest = rest.replace(b"-", b"+").replace(b"_", b"/").partition(b".")
+            data, _, tag = rest.rpartition(b".")  # `split` would scan all of the data
             decode = binascii.a2b_base64
             plaintext: bytes = key.cipher.decrypt(decode(iv), decode(data + b"==") + decode(tag + b"=="), header)
             return plaintext.decode()
@@ -181,6 +182,15 @@ def read_key_id(encoded_header: bytes) -> str | None:
     except (ValueError, TypeError, KeyError, RecursionError):
         return None
     return header["kid"] if is_valid else None
+
+
+def parse_plaintext(text: str) -> Any:
+    """Like `parse_json`, but faster for the compact JSON that the SDKs write."""
+    try:
+        value, end = DECODER.raw_decode(text)
+    except (ValueError, RecursionError):
+        return parse_json(text)
+    return value if end == len(text) else parse_json(text)
 
 
 def damaged(field: str, problem: str) -> DecryptionFailed:
