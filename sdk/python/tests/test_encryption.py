@@ -1,5 +1,6 @@
 """Keys, sizes and callers. test/encryption has what all SDKs must do alike."""
 
+import json
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -7,6 +8,8 @@ from typing import Any
 import pytest
 from conftest import server_of
 from flowfabric import App, BadValue, DecryptionFailed, NonRetryable, RunFailed, StepFailed, Task
+from flowfabric._encryption.keyring import Keyring
+from flowfabric._encryption.responses import decrypt_input
 from flowfabric.testing import TestApp
 from helpers import log_of, until
 
@@ -38,6 +41,29 @@ def test_an_invalid_variable_is_rejected(listed: str, monkeypatch: pytest.Monkey
     monkeypatch.setenv("FF_ENCRYPTION_KEYS", listed)
     with pytest.raises(BadValue, match=r"^FF_ENCRYPTION_KEYS: "):
         App("unused.db")
+
+
+@pytest.mark.parametrize(
+    ("text", "value"),
+    [('{"a":[1]}', {"a": [1]}), (' {"a": 1}\n', {"a": 1}), ("1 2", None), ("", None), ("{", None)],
+)
+def test_the_plaintext_must_be_one_json_value(text: str, value: Any) -> None:
+    keys = Keyring([("k1", KEY)])
+    stored = json.loads(keys.encrypt(text))
+    if value:
+        assert keys.decrypt(stored, "input") == value
+    else:
+        with pytest.raises(DecryptionFailed, match="not JSON"):
+            keys.decrypt(stored, "input")
+
+
+def test_a_failure_handler_gets_the_input_despite_a_damaged_message() -> None:
+    keys, other = Keyring([("k1", KEY)]), Keyring([("k2", KEY)])
+    failure = {"error_type": "ValueError", "message": keys.encrypt("ValueError: declined")[:-6] + '"}'}
+    handled = decrypt_input(keys, "pay.after_failure", {**failure, "input": json.loads(keys.encrypt("7"))})
+    assert handled["input"] == 7
+    with pytest.raises(DecryptionFailed, match='encryption key "k2"'):
+        decrypt_input(keys, "pay.after_failure", {**failure, "input": json.loads(other.encrypt("7"))})
 
 
 def test_it_can_be_enabled_with_runs_in_flight(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

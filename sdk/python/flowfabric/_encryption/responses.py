@@ -1,6 +1,8 @@
 """Decrypts the parts of the server's responses. No function changes its argument."""
 
+import contextlib
 import re
+from collections.abc import Iterator
 from typing import Any
 
 from ..errors import DecryptionFailed
@@ -18,15 +20,23 @@ def decrypt_input(keys: Keyring, task: str, value: Any) -> Any:
     if not (task.endswith(".after_failure") and isinstance(value, dict) and isinstance(value.get("message"), str)):
         return keys.decrypt(value, "input")
     failure = {**value, "input": None}
-    try:
+    with ignoring_damage():
         error = decrypt_error(keys, {"type": value.get("error_type"), "message": value["message"]})
         if original := error.get("original"):
             failure |= {"error_type": original["type"], "message": original["message"]}
+    with ignoring_damage():
         failure["input"] = keys.decrypt(value.get("input"), "input")
-    except DecryptionFailed as problem:
-        if problem.missing_key:  # a damaged value may be why the run has failed, and must not stop its handler
-            raise
     return failure
+
+
+@contextlib.contextmanager
+def ignoring_damage() -> Iterator[None]:
+    """A damaged value may be why a run has failed, and must not stop its failure handler."""
+    try:
+        yield
+    except DecryptionFailed as problem:
+        if problem.missing_key:
+            raise
 
 
 def decrypt_step(keys: Keyring, step: Fields, field: str = "value") -> Fields:
