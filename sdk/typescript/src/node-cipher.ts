@@ -8,6 +8,14 @@ const ALGORITHM = "aes-256-gcm";
 const FULL_TAG = { authTagLength: TAG_BYTES };
 const RANDOM_BYTES = 128 * IV_BYTES; // one call of the generator costs the same for many IVs as for one
 
+const scratch = Buffer.allocUnsafeSlow(16_384);
+
+/** The result is valid until the next call. Reusing a buffer spares the garbage collector. */
+function borrowBytes(text: string, encoding: BufferEncoding): Buffer {
+  const fits = text.length * 3 <= scratch.length;
+  return fits ? scratch.subarray(0, scratch.write(text, encoding)) : Buffer.from(text, encoding);
+}
+
 export class NodeCipher implements Cipher {
   readonly #key: KeyObject;
   readonly #digestKey: KeyObject;
@@ -23,7 +31,7 @@ export class NodeCipher implements Cipher {
   encrypt(header: string, plaintext: string): string {
     const iv = this.#nextIv();
     const cipher = createCipheriv(ALGORITHM, this.#key, iv).setAAD(this.#bytesOf(header));
-    const data = cipher.update(Buffer.from(plaintext)).toString("base64url");
+    const data = cipher.update(borrowBytes(plaintext, "utf8")).toString("base64url");
     cipher.final();
     return `${header}..${iv.toString("base64url")}.${data}.${cipher.getAuthTag().toString("base64url")}`;
   }
@@ -32,7 +40,7 @@ export class NodeCipher implements Cipher {
     const [header, iv, data, tag] = splitCompact(compact);
     const cipher = createDecipheriv(ALGORITHM, this.#key, Buffer.from(iv, "base64url"), FULL_TAG);
     cipher.setAAD(this.#bytesOf(header)).setAuthTag(Buffer.from(tag, "base64url"));
-    const plaintext = cipher.update(Buffer.from(data, "base64url"));
+    const plaintext = cipher.update(borrowBytes(data, "base64url"));
     cipher.final();
     return plaintext.toString();
   }

@@ -12,6 +12,11 @@ const encryptionKeys: EncryptionKeys = [["k1", KEY]];
 const ROUTE = "http://127.0.0.1/api"; // never opened
 const MISSING = { name: "DecryptionFailed", code: "decryption_failed", missingKey: "k1" };
 
+type Cipher = Record<"encrypt" | "decrypt", (...texts: string[]) => string | Promise<string>>;
+
+/** Loads a module of the build for bundlers, whose client has only web APIs. */
+const importBuilt = <T>(path: string) => import(new URL(`../../dist/esm/${path}`, import.meta.url).href) as Promise<T>;
+
 async function start(context: TestContext, ...clients: Client[]) {
   const app = new App("unused.db", { encryptionKeys, logger: { warn() {} } });
   const store = await TestApp.start(app, { clients });
@@ -31,10 +36,21 @@ test("invalid keys are rejected, and no key is ever shown", () => {
   assert.throws(() => app.task("a", { on: "signup", limitBy: { tenant: "/id" } }, () => 1), /encrypted event/);
 });
 
+test("node:crypto and WebCrypto read each other's values, and never repeat an IV", async () => {
+  const { NodeCipher } = await importBuilt<{ NodeCipher: new (key: string) => Cipher }>("node-cipher.js");
+  const { WebCipher } = await importBuilt<{ WebCipher: new (key: string) => Cipher }>("client/web-cipher.js");
+  const [node, web] = [new NodeCipher(KEY), new WebCipher(KEY)];
+  const texts = ["", "a", "ab", "\ufeffmark", "😀", ...[5461, 5462, 20_000].map((count) => "€".repeat(count))];
+  for (const [writer, reader] of [[node, web] as const, [web, node] as const]) {
+    for (const text of texts) assert.equal(await reader.decrypt(await writer.encrypt("e30", text)), text);
+    const ivs = new Set<string | undefined>();
+    for (let count = 0; count < 300; count++) ivs.add((await writer.encrypt("e30", "same")).split(".")[2]);
+    assert.equal(ivs.size, 300);
+  }
+});
+
 test("a client with only WebCrypto exchanges rich values with a worker, and keeps its order", async (context) => {
-  const web = (await import(new URL("../../dist/esm/client/index.js", import.meta.url).href)) as {
-    Client: typeof Client;
-  };
+  const web = await importBuilt<{ Client: typeof Client }>("client/index.js");
   const [encrypt, decrypt] = [
     context.mock.method(crypto.subtle, "encrypt"),
     context.mock.method(crypto.subtle, "decrypt"),
@@ -48,6 +64,19 @@ test("a client with only WebCrypto exchanges rich values with a worker, and keep
   await run!.signal("go", new Date(5));
   assert.deepEqual(await run!.result(), [inputs[0], new Date(5)]);
   assert.deepEqual([encrypt.mock.callCount(), decrypt.mock.callCount()], [6, 2]);
+});
+
+test("with WebCrypto, submissions without an input keep their place", async (context) => {
+  const web = await importBuilt<{ Client: typeof Client }>("client/index.js");
+  const client = new web.Client(ROUTE, { encryptionKeys });
+  await start(context, client);
+  const task = client.remote(contract("unserved", { input: type<unknown>(), values: "rich" }));
+  const inputs = [undefined, "text", undefined, new Date(5), undefined, undefined, "last"];
+  const { connection } = client as unknown as { connection: { submit(body: string): Promise<string> } };
+  const submit = context.mock.method(connection, "submit");
+  await task.submitMany(inputs.map((input, index) => ({ input, options: { key: String(index) } })));
+  const keys = submit.mock.calls.map((call) => (JSON.parse(call.arguments[0]) as { key: string }).key);
+  assert.deepEqual(keys, Object.keys(inputs));
 });
 
 test("a browser reads the stream through the relay, and a caller without the key cannot", async (context) => {

@@ -77,8 +77,8 @@ export class TaskHandle<in Input = unknown, out Result = unknown, Signals = AnyS
     if (signalKey !== undefined) checkText(signalKey, "signalKey", 1, 256);
     const [packed, schema] = [packFor(this.spec, value, "value"), signalSchema(this.spec, name)];
     if (schema) await validate(schema, restore(packed, "value"), "value");
-    const { keys } = this.#connection;
-    const { json, types } = keys.encrypts ? await keys.encryptMessage(packed, "value") : packed;
+    const stored = this.#connection.keys.encryptMessage(packed, "value");
+    const { json, types } = "then" in stored ? await stored : stored;
     return this.#submit(
       input,
       rest,
@@ -100,7 +100,8 @@ export class TaskHandle<in Input = unknown, out Result = unknown, Signals = AnyS
       const requestId = newRequestId();
       if (spec.input) await validate(spec.input, restore(packed, "input"), "input");
       const { keys } = this.#connection;
-      const { json: input, types } = keys.encrypts ? await keys.encrypt(packed, limitPointers(spec)) : packed;
+      const stored = keys.encrypts ? keys.encrypt(packed, limitPointers(spec)) : packed;
+      const { json: input, types } = "then" in stored ? await stored : stored; // an await slows a bulk submission
       const options = spec.defaults ? withDefaults(spec.defaults(value), ownOptions) : ownOptions;
       checkOptions(options, transaction ? SQL_OPTIONS : SUBMIT_OPTIONS);
       if (options.startAt && (options.delay || options.debounce)) {

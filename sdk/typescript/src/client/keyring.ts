@@ -11,6 +11,8 @@ export type EncryptionKeys = readonly (readonly [id: string, key: string])[];
 /** An encrypted part of a response. `replace` puts the plaintext in its place. */
 export type Encrypted = { field: string; compact: string; replace(plaintext: string): void; mayBeDamaged?: boolean };
 
+type Stored = { json?: string; types?: unknown };
+
 export const KEYS_VARIABLE = "FF_ENCRYPTION_KEYS";
 const DECRYPT_ONLY = "none";
 const KEY_ID = /^[\w.-]{1,32}$/;
@@ -21,6 +23,10 @@ const MAX_MESSAGE_BYTES = 65_536;
 export const nodeCipher: { create?: (key: string) => Cipher } = {};
 
 export const toEnvelope = (compact: string) => `{"$jwe":"${compact}"}`;
+const toStored = (value: string, types?: string): Stored => ({
+  json: toEnvelope(value),
+  types: types && { $jwe: types },
+});
 
 export class Keyring<C extends Cipher = Cipher> {
   readonly encrypts: boolean;
@@ -44,16 +50,20 @@ export class Keyring<C extends Cipher = Cipher> {
     return this.#entries;
   }
 
-  /** Returns a value and its types in their stored form. `pointers` are those of the task's `limitBy`. */
-  async encrypt(packed: Packed, pointers: readonly string[] = []): Promise<{ json?: string; types?: unknown }> {
+  /**
+   * Returns a value and its types in their stored form. `pointers` are those of the task's `limitBy`. Only WebCrypto
+   * needs a promise. These promises settle in the order of the calls, which keeps concurrent submissions in order.
+   */
+  encrypt(packed: Packed, pointers: readonly string[] = []): Stored | Promise<Stored> {
     const { json, types } = packed;
-    if (!this.encrypts || json === undefined) return packed;
+    if (!this.encrypts) return packed;
     const cipher = this.firstCipher;
+    if (json === undefined) return cipher.afterEarlierCalls?.(packed) ?? packed;
     const extras = pointers.length > 0 ? { limit_keys: limitKeys(json, pointers, cipher) } : undefined;
-    // Both calls start before the first await, which keeps concurrent submissions in order.
     const value = cipher.encrypt(this.header(extras), json);
-    const ofTypes = await (types && cipher.encrypt(this.header(), JSON.stringify(types)));
-    return { json: toEnvelope(await value), types: ofTypes && { $jwe: ofTypes } };
+    const ofTypes = types && cipher.encrypt(this.header(), JSON.stringify(types));
+    if (typeof value === "string" && typeof ofTypes !== "object") return toStored(value, ofTypes);
+    return Promise.all([value, ofTypes]).then((compacts) => toStored(...compacts));
   }
 
   /** Encrypts a value whose limit is 64 KiB. */

@@ -9,6 +9,8 @@ export const TAG_BYTES = 16;
 export interface Cipher {
   encrypt(header: string, plaintext: string): string | Promise<string>;
   decrypt(compact: string): string | Promise<string>;
+  /** Only an asynchronous cipher needs this, so that a missing value doesn't overtake earlier values. */
+  afterEarlierCalls?<T>(result: T): Promise<T>;
   /** Only an `App` knows a task's `limitBy` and needs this. */
   sha256?(text: string): string;
 }
@@ -40,6 +42,10 @@ export class WebCipher implements Cipher {
     return (this.#latest = Promise.allSettled([this.#latest, compact]).then(() => compact));
   }
 
+  afterEarlierCalls<T>(result: T): Promise<T> {
+    return Promise.allSettled([this.#latest]).then(() => result);
+  }
+
   async decrypt(compact: string): Promise<string> {
     const [header, iv, ...parts] = splitCompact(compact);
     const [data, tag] = [fromBase64Url(parts[0]), fromBase64Url(parts[1])];
@@ -47,7 +53,8 @@ export class WebCipher implements Cipher {
     sealed.set(data);
     sealed.set(tag, data.length);
     const algorithm = { name: "AES-GCM", iv: Uint8Array.from(fromBase64Url(iv)), additionalData: utf8(header) };
-    return new TextDecoder().decode(await crypto.subtle.decrypt(algorithm, await this.#importKey(), sealed));
+    const plaintext = await crypto.subtle.decrypt(algorithm, await this.#importKey(), sealed);
+    return new TextDecoder("utf-8", { ignoreBOM: true }).decode(plaintext);
   }
 
   async #encrypt(header: string, plaintext: string): Promise<string> {
