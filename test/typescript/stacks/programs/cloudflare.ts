@@ -5,8 +5,8 @@ import { Client } from "flowfabric/client";
 let client: Client | undefined;
 
 export default {
-  async fetch(request: Request, env: { FF_URL: string }): Promise<Response> {
-    client ??= new Client(env.FF_URL);
+  async fetch(request: Request, env: { FF_URL: string; KEY: string }): Promise<Response> {
+    client ??= new Client(env.FF_URL, { encryptionKeys: env.KEY ? [["k1", env.KEY]] : [] });
     const run = await client.remote<string, string>("greet").submit(await request.text());
     await run.signal("greeting", "Hello");
     const events: unknown[] = [];
