@@ -58,33 +58,49 @@ func ExampleStep() {
 }
 
 func ExampleCleanup() {
-	isBooked := make(chan struct{})
-	bookHotel, cancelHotel := func(context.Context) error { close(isBooked); return nil }, say("cancelling the hotel")
+	bookHotel, cancelHotel := say("booking the hotel"), say("cancelling the hotel")
+	isConfirmed, loads := make(chan struct{}), 0
+	sendConfirmation := func(ctx context.Context) error { defer close(isConfirmed); return say("confirming")(ctx) }
+	loadTemplates := func() error {
+		if loads++; loads == 1 {
+			return errors.New("temporarily unavailable")
+		}
+		return nil
+	}
 
-	trip := flowfabric.NewJob("trip", nil, func(ctx context.Context, city string) (err error) {
+	trip := flowfabric.NewJob("trip", &flowfabric.TaskOptions{Retries: 2}, func(ctx context.Context, city string) (err error) {
 		if err := flowfabric.Do(ctx, "book hotel", bookHotel); err != nil {
 			return err
 		}
 		defer func() {
-			if err != nil {
+			var failedStep *flowfabric.StepError
+			if errors.Is(err, flowfabric.ErrCancelRequested) || errors.As(err, &failedStep) {
 				err = errors.Join(err, flowfabric.Do(flowfabric.Cleanup(ctx), "cancel hotel", cancelHotel))
 			}
 		}()
+		if err := loadTemplates(); err != nil {
+			return err // The run is retried, so it still needs the booking.
+		}
+		if err := flowfabric.Do(ctx, "send confirmation", sendConfirmation); err != nil {
+			return err
+		}
 		return flowfabric.Sleep(ctx, "until departure", 30*24*time.Hour)
 	})
 
 	ctx, client, stop := startExample(trip)
 	defer stop()
 	run := must(trip.Submit(ctx, client, "Lisbon", nil))
-	<-isBooked
+	<-isConfirmed
 	check(run.RequestCancel(ctx, "plans changed"))
 	var failure *flowfabric.RunError
 	if _, err := run.Result(ctx); errors.As(err, &failure) {
-		fmt.Println(failure.Status, failure.Message)
+		fmt.Println(failure.Status)
 	}
 	// Output:
+	// booking the hotel
+	// confirming
 	// cancelling the hotel
-	// cancelled plans changed
+	// cancelled
 }
 
 func ExampleRace() {

@@ -27,10 +27,15 @@ func processOrder(ctx context.Context, order Order) (string, error) {
 		return "", err
 	}
 	approved, err := flowfabric.Approval(ctx, "review", "Ship it?", flowfabric.WithTimeout(7*24*time.Hour))
-	if err != nil || !approved {
-		return "refunded", flowfabric.Do(flowfabric.Cleanup(ctx), "refund", announce("refunding"))
+	if approved {
+		if err = flowfabric.Do(ctx, "ship", announce("shipping")); err == nil {
+			return receipt, nil
+		}
+	} else if errors.Is(err, flowfabric.ErrTimeout) {
+		err = nil // No answer counts as a rejection.
 	}
-	return receipt, flowfabric.Do(ctx, "ship", announce("shipping"))
+	// Return any other error, so that the run finishes as cancelled or failed after the refund.
+	return "refunded", errors.Join(err, flowfabric.Do(flowfabric.Cleanup(ctx), "refund", announce("refunding")))
 }
 
 func announce(action string) func(context.Context) error {
