@@ -42,7 +42,7 @@ from python_blocks import PythonBlocks
 
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
-PATIENCE_S = 90.0
+PATIENCE_S = 300.0  # only reports a hang, so it allows for an overloaded machine
 MEASURING_S = 600.0  # all workloads of `./dev bench`, one after the other
 QUIET_S = 0.3  # nothing more printed for so long: a stream that waits
 FOLLOWS = re.compile(r"(^|\s)(-f|--follow|--watch)(\s|$)|^ff (dev|work)\b|\bff-server$")
