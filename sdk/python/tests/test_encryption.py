@@ -43,6 +43,12 @@ def test_an_invalid_variable_is_rejected(listed: str, monkeypatch: pytest.Monkey
         App("unused.db")
 
 
+def test_a_key_without_an_id_shows_the_form(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("FF_ENCRYPTION_KEYS", KEY)
+    with pytest.raises(BadValue, match="ID:KEY"):
+        App("unused.db")
+
+
 @pytest.mark.parametrize(
     ("text", "value"),
     [('{"a":[1]}', {"a": [1]}), (' {"a": 1}\n', {"a": 1}), ("1 2", None), ("", None), ("{", None)],

@@ -7,7 +7,7 @@ from flowfabric import App, BadValue, FlowFabricError, Run, RunFailed, RunNotFou
 
 
 def assert_discarded(run: Run[Any]) -> None:
-    with pytest.raises(FlowFabricError, match="history") as raised:
+    with pytest.raises(FlowFabricError, match=r"^result_discarded: the run completed.*history") as raised:
         run.result()
     assert (raised.value.code, run.status) == ("result_discarded", "completed")
 

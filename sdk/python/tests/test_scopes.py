@@ -4,10 +4,13 @@ import hashlib
 import os
 from collections.abc import Iterator
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from flowfabric import App, FlowFabricError, RunFailed, Task
 from flowfabric._embedded.embedded import start, use
+from flowfabric._transport.responses import error_of
+from flowfabric.runtime import renewer
 
 
 def token_for(scopes: str) -> str:
@@ -44,3 +47,33 @@ def test_a_worker_that_may_not_read_tells_failures(url: str, in_step: bool) -> N
 def test_a_token_that_may_not_is_told(url: str) -> None:
     with pytest.raises(FlowFabricError, match=r"submit.*pass a token= with the required scope"):
         App(url, token=token_for("work")).task(name="t")(lambda task: None).submit()
+
+
+def test_a_limit_of_the_token_is_not_blamed_on_scopes() -> None:
+    problem = error_of({"code": "forbidden", "detail": 'token:billing may not use the task "mail.send"'}, 403)
+    assert "mail.send" in str(problem)
+    assert "scope" not in str(problem)
+
+
+@pytest.mark.parametrize("status", [401, 403])
+def test_heartbeats_back_off_while_the_token_is_rejected(status: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    statuses = [*[status] * 6, 200, status, 503, 503, 200]
+    clock, sent_at = [0.0], []
+
+    def send_heartbeat(steps: object) -> None:
+        sent_at.append(clock[0])
+        if (problem_status := statuses.pop(0)) != 200:
+            problem = error_of({}, problem_status)
+            problem._status = problem_status
+            raise problem
+
+    def sleep(seconds: float) -> bool:
+        clock[0] += seconds
+        return bool(statuses)
+
+    monkeypatch.setattr(renewer, "time", SimpleNamespace(monotonic=lambda: clock[0]))
+    sender = object.__new__(renewer.Renewer)
+    vars(sender).update(_interval_s=5, _table=bytes(64), _reported=set(), _send_heartbeat=send_heartbeat)
+    sender.renew(sleep)
+    delays = [round(sent_at[i + 1] - sent_at[i], 3) for i in range(len(sent_at) - 1)]
+    assert delays == [0.2, 0.4, 0.8, 1.6, 3.2, 5, 5, 0.2, 0.1, 0.1]

@@ -36,6 +36,12 @@ test("invalid keys are rejected, and no key is ever shown", () => {
   assert.throws(() => app.task("a", { on: "signup", limitBy: { tenant: "/id" } }, () => 1), /encrypted event/);
 });
 
+test("a key without an ID shows the form of the variable", (context) => {
+  process.env.FF_ENCRYPTION_KEYS = KEY;
+  context.after(() => delete process.env.FF_ENCRYPTION_KEYS);
+  assert.throws(() => new Client(ROUTE), /ID:KEY/);
+});
+
 test("node:crypto and WebCrypto read each other's values, and never repeat an IV", async () => {
   const { NodeCipher } = await importBuilt<{ NodeCipher: new (key: string) => Cipher }>("node-cipher.js");
   const { WebCipher } = await importBuilt<{ WebCipher: new (key: string) => Cipher }>("client/web-cipher.js");

@@ -4,7 +4,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { json } from "node:stream/consumers";
 import { after, before, test } from "node:test";
-import { App, TestApp } from "flowfabric";
+import { App, Client, TestApp } from "flowfabric";
 import { Pulse } from "../src/runtime/health.js";
 import { startHeartbeat } from "../src/runtime/heartbeat.js";
 import { reaches, until } from "./helpers.js";
@@ -96,4 +96,31 @@ test("a heartbeat splits more than 10,000 leases over several requests", async (
   thread.postMessage({ address, leases: Array.from({ length: 10_001 }, (_, index) => String(index)) });
   await until(() => sizes.includes(1));
   assert.equal(Math.max(...sizes), 10_000);
+});
+
+test("heartbeats back off while the token is rejected", async (context) => {
+  const receivedAt: number[] = [];
+  const server = createServer((request, response) => {
+    receivedAt.push(performance.now());
+    request.resume();
+    response.writeHead(401).end("{}");
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const startedAt = performance.now();
+  const thread = startHeartbeat("w", 3000, new Pulse(), false);
+  context.after(() => thread.terminate().then(() => server.close()));
+  thread.postMessage({ address: { host: "127.0.0.1", port: (server.address() as AddressInfo).port, path: "" } });
+  await until(() => receivedAt.length >= 3);
+  assert.ok(receivedAt[2]! - startedAt > 1900); // 500 ms until the first, and then delays of 500 ms and 1 s
+});
+
+test("a limit of the token is not blamed on scopes", async (context) => {
+  const server = createServer((request, response) => {
+    request.resume();
+    response.writeHead(403, { Connection: "close" }).end('{"code":"forbidden","detail":"check its limits"}');
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  context.after(() => server.close());
+  const client = new Client(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
+  await assert.rejects(client.find("a"), { code: "forbidden", message: /check its limits\W*$/ });
 });

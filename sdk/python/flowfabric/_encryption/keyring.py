@@ -161,6 +161,8 @@ def check_entries(entries: list[tuple[str, str]], field: str) -> list[tuple[str,
     for index, (key_id, digits) in enumerate(entries):
         if not isinstance(key_id, str) or not re.fullmatch(KEY_ID, key_id):
             advice = 'use 1 to 32 letters, digits, ".", "_" and "-", such as "k1"'
+            if field == VARIABLE:
+                advice = f"write each entry as ID:KEY. For the ID, {advice}"
             raise BadValue(field, f"entry {index + 1} has an invalid key ID", advice)
         if key_id in dict(entries[:index]):
             raise BadValue(field, f'the key ID "{key_id}" is used twice', "give each key its own ID")

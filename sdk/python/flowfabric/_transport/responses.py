@@ -8,6 +8,7 @@ from ..errors import AlreadyAnswered, DuplicateRun, FlowFabricError, RunNotFound
 ADVICE = {
     "http_401": "pass a valid token= to App, or set FF_API_TOKEN",
     "http_403": "pass a token= with the required scope to App",
+    "forbidden": "",  # the cause is not a scope, and the server's message explains it
     "payload_too_large": "put large data in a file or object storage, and pass its location",
     "target_not_signalable": "call run.result() to get its outcome",
     "store_full": "free up space in the server's store",
@@ -60,6 +61,11 @@ def is_too_large(problem: FlowFabricError) -> bool:
     return problem._status == 413
 
 
+def is_denied(problem: FlowFabricError) -> bool:
+    """Whether the server or a proxy has rejected the request's credentials."""
+    return problem._status in (401, 403)
+
+
 def is_outage(problem: FlowFabricError) -> bool:
     """Whether the server or its store is at fault. On a full disk, an embedded server may not even start."""
     return isinstance(problem, ServerAway) or problem._status >= 500 or problem.code == "store_full"
@@ -89,8 +95,8 @@ def error_of(body: dict[str, Any], status: int) -> FlowFabricError:
     if "limit_bytes" in body and not body.get("detail"):
         detail = f"the request exceeds the server's limit of {body['limit_bytes']} bytes"
     parts = [code, field, detail.replace(f"{named}:", f"{field}:", 1)]
-    if parts[2].startswith((field + ":", code)):  # the detail already names it
+    if code == "result_discarded" or parts[2].startswith((field + ":", code)):  # the detail already names it
         parts[1 if parts[2] != code else 2] = ""
     message = ": ".join(part for part in parts if part)
-    advice = ADVICE.get(code) or ADVICE.get(f"http_{status}", "")
+    advice = ADVICE.get(code, ADVICE.get(f"http_{status}", ""))
     return ERROR_CLASSES.get(code, FlowFabricError)(message, code=code, field=field, advice=advice)

@@ -22,12 +22,12 @@ if __name__ == "__main__":  # skips everything that the package imports
     package.__path__ = [str(Path(__file__).parents[1])]
     sys.modules["flowfabric"] = package
 
-from flowfabric._transport.responses import is_outage
+from flowfabric._transport.responses import is_denied, is_outage
 from flowfabric.errors import FlowFabricError
 from flowfabric.runtime.lease_file import read_leases
 from flowfabric.runtime.running_steps import FROZEN, PULSE, REPORTS_STEPS, Start, map_table, read_starts
 
-RETRY_S = 0.1  # after a failed heartbeat
+RETRY_S = 0.1  # after a failed heartbeat. It doubles while the token is rejected, up to the usual interval.
 CHECK_S = 0.25  # for running steps, and for the death of a worker whose forks keep the pipe open
 LONG_STEP_S = 1.0  # a shorter step is not worth a write
 EARLY_HEARTBEAT_S = 1.0  # the least time between two heartbeats that report steps early
@@ -58,6 +58,7 @@ class Renewer:
     def renew(self, sleep_while_needed: Callable[[float], bool]) -> None:
         due = 0.0  # starting this process may already have used up part of a lease
         earliest = 0.0
+        backoff_s = RETRY_S
         while sleep_while_needed(min(max(0, due - time.monotonic()), CHECK_S)):
             now = time.monotonic()
             if self._table[FROZEN]:
@@ -71,9 +72,11 @@ class Renewer:
                 try:
                     self._send_heartbeat(unreported)
                     self._reported.update(unreported)
-                    due = now + self._interval_s
-                except FlowFabricError:
-                    due = time.monotonic() + RETRY_S
+                    due, backoff_s = now + self._interval_s, RETRY_S
+                except FlowFabricError as problem:
+                    backoff_s = min(2 * backoff_s, self._interval_s) if is_denied(problem) else RETRY_S
+                    due = time.monotonic() + backoff_s
+                    earliest = max(earliest, due)
 
     def watch(self, sleep_while_worker_lives: Callable[[float], bool]) -> None:
         """Reports the worker's freeze or death. This has its own thread, because a heartbeat can hang."""

@@ -207,7 +207,8 @@ function parse(text: string): object | undefined {
 
 export function toError({ error, code, detail, context }: ErrorBody, status = 400): FlowFabricError {
   const problem = detail ?? error ?? `the server responded with HTTP ${status}`;
-  const advice = error === "no such route" ? "correct the URL, or upgrade ff-server" : ADVICE[status];
+  const usualAdvice = code === "forbidden" ? undefined : ADVICE[status]; // a scope is not the cause of "forbidden"
+  const advice = error === "no such route" ? "correct the URL, or upgrade ff-server" : usualAdvice;
   const about = { code: code ?? (status === 413 ? "payload_too_large" : `http_${status}`), field: context?.field };
   if (/^[\w.]+: unknown field/.test(problem)) {
     return new FlowFabricError(problem, { ...about, advice: "upgrade ff-server, which is older than this SDK" });

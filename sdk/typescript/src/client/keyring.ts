@@ -166,7 +166,9 @@ function checkKeys(keys: EncryptionKeys, field: string): EncryptionKeys {
   if (keys.length > MAX_KEYS) reject(`got ${keys.length} keys, and the limit is ${MAX_KEYS}`, "remove the oldest");
   return keys.map(([id, key], index) => {
     if (typeof id !== "string" || !KEY_ID.test(id)) {
-      reject(`entry ${index + 1} has an invalid key ID`, 'use 1 to 32 letters, digits, ".", "_" and "-", such as "k1"');
+      const form = field === KEYS_VARIABLE ? "write each entry as ID:KEY. For the ID, " : "";
+      const advice = `${form}use 1 to 32 letters, digits, ".", "_" and "-", such as "k1"`;
+      reject(`entry ${index + 1} has an invalid key ID`, advice);
     } else if (keys.findIndex(([other]) => other === id) < index) {
       reject(`the key ID "${id}" is used twice`, "give each key its own ID");
     } else if (id === DECRYPT_ONLY) {

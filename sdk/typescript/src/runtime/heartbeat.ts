@@ -40,6 +40,7 @@ function tlsAgent({ authorities, identity, tunnel }) {
 let reported = new Set();
 let beganAt = 0;
 let timer;
+let denials = 0; // consecutive heartbeats whose token was rejected
 const idOf = ({ lease, name, key, attempt }) => [lease, name, key, attempt].join("\\0");
 function unreportedSteps() {
   const steps = state.features?.includes("step_lifecycle") ? runningSteps(pages).filter(({ name }) => name) : [];
@@ -54,7 +55,7 @@ function beatIn(ms) {
 }
 setInterval(() => {
   const isLong = (since) => clock() - since >= ${LONG_STEP_MS};
-  if (timer && isLong(beganAt) && unreportedSteps().some(({ startedAt }) => isLong(startedAt))) beat();
+  if (timer && !denials && isLong(beganAt) && unreportedSteps().some(({ startedAt }) => isLong(startedAt))) beat();
 }, 200);
 async function post(route, fields) {
   const { address, worker, intervalMs } = state;
@@ -79,6 +80,8 @@ async function beat() {
       const { status, body } = await post("heartbeat", fields);
       if (body.register) parentPort.postMessage("register");
       if (status === 422) state.features = []; // an older server has replaced the one that listed them
+      denials = status === 401 || status === 403 ? denials + 1 : 0;
+      if (denials) return beatIn(Math.min(250 * 2 ** denials, intervalMs));
       if (status !== 200) return beatIn(250);
       for (const step of steps) reported.add(idOf(step));
     }
