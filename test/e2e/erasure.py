@@ -293,6 +293,10 @@ def route_and_command(work: pathlib.Path) -> None:
         blocked = server.ff("erase", "--tag", "of=ann", "--yes")
         assert blocked.returncode == 1
         assert re.search(f"{unfinished} has not finished", blocked.stderr), blocked.stderr
+        preview = server.ff("erase", "--tag", "of=ann", "--dry-run")
+        assert (preview.returncode, set(preview.stdout.split())) == (1, {finished, unfinished})
+        assert preview.stderr.count(unfinished[-36:]) == 1, preview.stderr
+        assert re.search(r"1 of 2 selected runs is unfinished.*`ff cancel --tag of=ann`.*\n$", preview.stderr)
         server.ok("POST", f"/v1/runs/{unfinished}/cancel", {})
         for arguments in ([], ["--tag", "of=ann"], ["--tag", "of=", "--yes"], ["--subject", ""], ["a", "--tag", "a=b"]):
             assert server.ff("erase", *arguments).returncode == 2, arguments

@@ -90,43 +90,69 @@ static int select_by_name(struct cli *cli, const char *name, struct id_list *ids
 
 /* ---- erasing ---- */
 
-/* Reports every run that is in the way, and stops at any other error. */
-static int mark_runs(struct cli *cli, struct id_list ids, bool dry_run, bool defer, size_t *count) {
-  int code = CLI_OK;
-  *count = 0;
+struct counts {
+  size_t erased, unfinished;
+};
+
+/* The error names the unfinished run, which can be a relative of the selected run. */
+static void report_unfinished(struct ff_id selected, const struct ff_error *error) {
+  const char *id = cli_plain_ids(selected.text);
+  if (strstr(error->detail, id)) (void)cli_error(CLI_REFUSED, "%s", error->detail);
+  else (void)cli_error(CLI_REFUSED, "%s: %s", id, error->detail);
+}
+
+static int summarize_unfinished(size_t unfinished, size_t selected, const char *tag) {
+  char quoted[1024];
+  if (!tag) return CLI_REFUSED;
+  return cli_error(CLI_REFUSED,
+                   "%zu of %zu selected run%s %s unfinished, or part of an unfinished run or flow, "
+                   "so none can be erased. Wait or run `ff cancel --tag %s`, and then try again",
+                   unfinished, selected, plural(selected), unfinished == 1 ? "is" : "are",
+                   cli_quoted(tag, quoted, sizeof quoted));
+}
+
+/* Reports and counts every run that is in the way, and stops at any other error. */
+static int mark_runs(struct cli *cli, struct id_list ids, bool dry_run, bool defer,
+                     struct counts *counts) {
+  *counts = (struct counts){0};
   for (size_t i = 0; i < ids.count; i++) {
     struct ff_erase_run_args args = {FF_SIZES(erase_run), ff_text(ids.items[i].text), dry_run,
                                      defer};
     struct ff_erase_run_result result;
     struct ff_error error = {0};
-    if (ff_erase_run(cli->engine, &args, &result, &error) == FF_OK) *count += result.erased;
-    else if (error.code != FF_CODE_execution_not_terminal) return cli_fail(cli, &error);
-    else code = cli_error(CLI_REFUSED, "%s: %s", ids.items[i].text, error.detail);
+    if (ff_erase_run(cli->engine, &args, &result, &error) == FF_OK) {
+      counts->erased += result.erased;
+    } else if (error.code == FF_CODE_execution_not_terminal) {
+      report_unfinished(ids.items[i], &error);
+      counts->unfinished++;
+    } else {
+      return cli_fail(cli, &error);
+    }
     ff_clear(&result);
   }
-  return code;
+  return CLI_OK;
 }
 
 static int erase_runs(struct cli *cli, struct id_list ids, const char *tag, bool dry_run) {
   struct ff_finish_erasures_args finish = FF_ARGS(finish_erasures);
   struct ff_error error = {0};
-  size_t count = 0;
-  int code = mark_runs(cli, ids, true, true, &count);
+  struct counts counts;
+  int code = mark_runs(cli, ids, true, true, &counts);
   if (code != CLI_OK) return code;
-  if (dry_run) {
-    print_selected(cli, ids, "run");
-    return CLI_OK;
-  }
+  if (dry_run) print_selected(cli, ids, "run");
+  if (counts.unfinished) return summarize_unfinished(counts.unfinished, ids.count, tag);
+  if (dry_run) return CLI_OK;
   if (tag && ids.count)
     code = cli_confirm(cli, "permanently erase %zu run%s with the tag %s, and any descendants",
                        ids.count, plural(ids.count), tag);
   if (code != CLI_OK) return code;
   /* The runs of a tag are finished together, so that a SQLite file is read only once. */
-  code = mark_runs(cli, ids, false, tag != NULL, &count);
+  code = mark_runs(cli, ids, false, tag != NULL, &counts);
+  if (code == CLI_OK && counts.unfinished) code = CLI_REFUSED;
   if (!tag && code != CLI_OK) return code;
   if (tag && ff_finish_erasures(cli->engine, &finish, NULL, &error) != FF_OK)
     return cli_fail(cli, &error);
-  print_erased(cli, count, "run");
+  print_erased(cli, counts.erased, "run");
   return code;
 }
 
