@@ -67,6 +67,8 @@ static const char *hint_of(const struct cli *cli, const struct ff_error *error) 
   case FF_CODE_lane_not_accepting:
     return "run `ff queues resume QUEUE` to make the queue accept new runs";
   case FF_CODE_unauthorized:
+    if (strstr(error->detail, "lacks the scope"))
+      return "the token is valid. Add this scope to it, or use a token that has the scope";
     return "set FF_API_TOKEN to a token for this server, or use a profile (see `ff help profiles`)";
   case FF_CODE_config:
     return error->field[0] ? "check --url and the other options (see `ff help options`)" : NULL;

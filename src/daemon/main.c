@@ -388,10 +388,8 @@ static int run(bool check, const char *users) {
   if (!fine) fputs(buffer_text(&c.problems).ptr, stderr);
   buffer_append_text(&c.warnings, buffer_text(&env_file_warnings));
   config_warn_of_values(&c);
-  if (fine && !check) {
-    config_warn(&c, environ);
-    code = serve(&c, users);
-  }
+  if (fine) config_warn(&c, environ);
+  if (fine && !check) code = serve(&c, users);
   config_fini(&c);
   return code;
 }

@@ -129,6 +129,9 @@ void answer_refuse(struct connection *c, int status, const char *text, const cha
   buffer_clear(body);
   buffer_append_c(body, "{\"error\":");
   json_write_text(body, ff_text(text));
+  /* For tokens, released clients derive the code from the status. */
+  if (status == 403 && c->request.credential.kind == CREDENTIAL_PROXY)
+    buffer_append_c(body, ",\"code\":\"forbidden\"");
   buffer_append_char(body, '}');
   answer_begin(c, status, buffer_text(body), extra);
 }

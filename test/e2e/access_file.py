@@ -112,9 +112,24 @@ def identity_headers_need_the_secret_of_the_proxy(server: Server) -> None:
 def changes_by_users_need_the_origin(server: Server) -> None:
     cancel = f"POST /v1/runs/{server.submit('billing.charge')}/cancel"
     for origin in ("", "null", f"{ORIGIN}.other.example"):
-        assert as_user(server, "finance", cancel, Origin=origin).status == 403
-    assert as_user(server, "staff", cancel).status == 403
+        denied = as_user(server, "finance", cancel, Origin=origin)
+        assert (denied.status, denied.json["code"]) == (403, "forbidden")
+        assert denied.json["error"].endswith(f"expected {ORIGIN}, got {origin or 'none'}"), denied.text
+    for groups in ("staff", "guests"):
+        denied = as_user(server, groups, cancel)
+        assert (denied.status, denied.json["code"]) == (403, "forbidden")
     assert as_user(server, "finance", cancel).status == 200
+
+
+def denial_names_the_least_scope(server: Server) -> None:
+    run = server.submit("billing.charge")
+    denied = server.request("POST", f"/v1/runs/{run}/retry", {}, "read")
+    assert (denied.status, denied.json) == (403, {"error": "this token lacks the scope operate"})
+    server.ok("POST", f"/v1/runs/{run}/cancel", {})
+    printed = ff_as(server, "read", "retry", run).stderr
+    assert "lacks the scope operate" in printed, printed
+    assert "FF_API_TOKEN" not in printed, printed
+    assert "FF_API_TOKEN" in ff_as(server, "unknown", "retry", run).stderr
 
 
 def scopes_of_one_group_do_not_apply_to_the_tasks_of_another(server: Server) -> None:
@@ -178,6 +193,7 @@ if __name__ == "__main__":
                 whoami_describes_the_caller,
                 identity_headers_need_the_secret_of_the_proxy,
                 changes_by_users_need_the_origin,
+                denial_names_the_least_scope,
                 scopes_of_one_group_do_not_apply_to_the_tasks_of_another,
                 bad_reload_keeps_the_last_good_file,
                 rotation_keeps_leases,

@@ -26,6 +26,8 @@ config() {
   equal $? "$want" "exit code of --check-config with $*"
 }
 config 0 FF_LANES=a,b # ID-10
+config 0 FF_ACESS_FILE=access.json
+has err FF_ACESS_FILE
 config 1 FF_LISTEN_ADDR=0.0.0.0:9090 FF_LANES=a,a FF_BACKEND=oracle FF_LOG=loud FF_WORKER_THREADS=0 FF_API_TOKEN="a b" \
   FF_API_TOKEN_HASHES=root:00 FF_CORS_ORIGINS=example.com FF_SHUTDOWN_GRACE_MS=-1
 for name in FF_LISTEN_ADDR FF_LANES FF_BACKEND FF_LOG FF_WORKER_THREADS FF_API_TOKEN FF_API_TOKEN_HASHES FF_CORS_ORIGINS \

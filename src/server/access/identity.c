@@ -102,6 +102,21 @@ static struct denial read_user(struct request *r, const struct access_policy *po
   return accepted;
 }
 
+/* The message is valid until this thread rejects another origin. */
+static struct denial deny_origin(struct ff_str received, const char *expected) {
+  enum { SHOWN_MAX_BYTES = 200 };
+  static _Thread_local char message[600];
+  if (!received.len) received = TEXT_LIT("none");
+  else if (!text_is_utf8(received)) received = TEXT_LIT("invalid UTF-8");
+  struct ff_str shown[] = {text_cut(ff_text(expected), SHOWN_MAX_BYTES),
+                           text_cut(received, SHOWN_MAX_BYTES)};
+  snprintf(message, sizeof message,
+           "the Origin header must equal `origin` in the access file: expected " TEXT_FMT
+           ", got " TEXT_FMT,
+           TEXT_ARG(shown[0]), TEXT_ARG(shown[1]));
+  return (struct denial){403, message};
+}
+
 static struct denial authenticate_user(struct request *r, const struct access_policy *policy,
                                        const struct http_head *head) {
   bool is_repeated = false;
@@ -120,7 +135,7 @@ static struct denial authenticate_user(struct request *r, const struct access_po
   if (text_equal_c(head->method, "GET") || text_equal_c(head->method, "HEAD") ||
       text_equal_c(http_header(head, "origin", NULL), policy->origin))
     return accepted;
-  return (struct denial){403, "the Origin header must equal `origin` in the access file"};
+  return deny_origin(http_header(head, "origin", NULL), policy->origin);
 }
 
 struct denial identity_authenticate(struct connection *c, const struct http_head *head) {
@@ -155,7 +170,7 @@ const char *request_lacks(const struct connection *c, unsigned asks, char *text,
     return "remote admin operations need a token; set FF_API_TOKEN on the server";
   if (r->scopes & asks && (!is_user || groups_have(r, c->loop->policy, asks))) return NULL;
   snprintf(text, size, "%s the scope %s", is_user ? "your groups lack" : "this token lacks",
-           scope_name(asks));
+           scope_name(asks & SCOPE_OPERATE ? SCOPE_OPERATE : asks));
   return text;
 }
 
