@@ -21,6 +21,9 @@ func TestInvalidEncryptionKeysAreRejectedAndNotShown(t *testing.T) {
 		_, err := ff.Open("unused.db", nil)
 		matches(t, err, ff.ErrInvalid, "FF_ENCRYPTION_KEYS")
 		equal(t, strings.Contains(fmt.Sprint(err, ff.Config{EncryptionKeys: []ff.EncryptionKey{testKey}}), "1a1a"), false)
+		if listed == "KEY" {
+			matches(t, err, ff.ErrInvalid, "ID:KEY")
+		}
 	}
 }
 

@@ -89,9 +89,9 @@ type hints struct {
 
 // loadKeyring shows no key in its errors.
 func loadKeyring(entries []EncryptionKey) (ring keyring, err error) {
-	field := "EncryptionKeys"
+	field, form := "EncryptionKeys", ""
 	if listed := strings.TrimSpace(os.Getenv(keysVariable)); entries == nil && listed != "" {
-		field = keysVariable
+		field, form = keysVariable, "write each entry as ID:KEY. For the ID, "
 		for entry := range strings.SplitSeq(listed, ",") {
 			id, key, _ := strings.Cut(strings.TrimSpace(entry), ":")
 			entries = append(entries, EncryptionKey{id, key})
@@ -104,7 +104,7 @@ func loadKeyring(entries []EncryptionKey) (ring keyring, err error) {
 		secret, problem := hex.DecodeString(entry.Key)
 		switch {
 		case !keyIDPattern.MatchString(entry.ID):
-			return ring, invalid(field, `entry %d has an invalid key ID; use 1 to 32 letters, digits, ".", "_" and "-"`, i+1)
+			return ring, invalid(field, `entry %d has an invalid key ID; %suse 1 to 32 letters, digits, ".", "_" and "-"`, i+1, form)
 		case ring.find(entry.ID) != nil:
 			return ring, invalid(field, "the key ID %q is used twice; give each key its own ID", entry.ID)
 		case entry.ID == decryptOnly && (i > 0 || entry.Key != ""):
