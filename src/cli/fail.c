@@ -42,6 +42,7 @@ static const char *hint_of(const struct cli *cli, const struct ff_error *error) 
            "none";
   switch (code) {
   case FF_CODE_store_busy:
+    if (cli->verb && strcmp(cli->verb->name, "move") == 0) return NULL;
     return "another process owns this SQLite file and is not sharing it. Stop that process, or use "
            "a different --url. Read-only commands such as get, list and wait still work";
   case FF_CODE_store_read_only:

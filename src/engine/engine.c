@@ -279,8 +279,17 @@ static enum ff_rc slots_open(struct engine *e, struct ff_error *error) {
   return FF_OK;
 }
 
+/* A shard reports its durability only if it differs from home's, which has been reported. */
+static bool repeats_durability_of_home(const struct engine *e, const char *text) {
+  if (!e->shard) return false;
+  const struct store_traits *home = &shards_member(e, e->config.shard_count)->store->traits;
+  char phrase[sizeof home->durability + sizeof "durability is \"\""];
+  snprintf(phrase, sizeof phrase, "durability is \"%s\"", home->durability);
+  return strstr(text, phrase) != NULL;
+}
+
 static void warn(void *user, const char *text) {
-  engine_log(user, FF_LOG_WARN, "%s", text);
+  if (!repeats_durability_of_home(user, text)) engine_log(user, FF_LOG_WARN, "%s", text);
 }
 
 enum ff_rc engine_boot(struct engine *e, struct ff_str url, struct ff_error *error) {

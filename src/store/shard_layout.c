@@ -49,7 +49,8 @@ enum ff_rc shard_layout_create(struct store_session *writer, uint32_t count, uin
   if (rc == FF_OK) rc = store_apply(writer, &group, 1, error);
   if (rc == FF_OK && group.outcome == STORE_UNKNOWN)
     rc = error_set(error, FF_CODE_transport,
-                   "the store did not confirm its number of shards; open it again");
+                   "the store did not confirm a write; if the URL has a wait parameter, check that "
+                   "each primary has that many replicas, then try again");
   arena_fini(&arena);
   return rc;
 }

@@ -13,12 +13,11 @@ from unittest import mock
 
 from private_servers import Postgres, Valkey, ff, ff_output, run_cases, running, serving, until
 from published_events import HOUR_MS, apply, claim, get, listen, post, read_pages
+from rolling import Server
 from sharded_reads import MONTHS_AWAY, call_pages, claim_all, submit_keyed
 
 if TYPE_CHECKING:
     import pathlib
-
-    from rolling import Server
 
 RUNS = 6
 SUSPEND, FINISH = {"type": "suspend"}, {"type": "finish"}
@@ -268,5 +267,30 @@ def interruptions(work: pathlib.Path) -> None:
         assert listed_ids(target) == sorted(run[-36:] for run in ids)
 
 
+def missing_replicas(work: pathlib.Path) -> None:
+    """With wait=1 and no replica, a move fails and the doctor warns, but a server waits for the replica."""
+    primary = Valkey(work, "--repl-diskless-sync-delay", "0", "--appendfsync", "everysec")
+    replica = Valkey(work, "--replicaof", "127.0.0.1", str(primary.port))
+    source, target = f"sqlite:{work}/source.db", f"{primary.url}?shards=3"
+    waiting, cause = f"{target}&wait=1&timeout_ms=600000", "wait=1, but a primary has 0 replicas"
+    ff_output("--url", source, "submit", "job")
+    with running(primary):
+        assert cause in ff("move", "-y", source, waiting).stderr
+        ff_output("move", "-y", source, target)
+        assert cause in ff("--url", waiting, "doctor").stdout
+
+        server = Server(waiting, work / "server.log")
+        server.start(os.environ["FFSERVER"], os.environ["FF_MODULE_DIR"])
+        try:
+            until(lambda: cause in server.log.read_text())
+            with running(replica):
+                until(server.ready)
+                submit_keyed(server, "job", RUNS)
+                server.stop()
+        finally:
+            server.stop()
+        assert server.log.read_text().count("durability is") == 1
+
+
 if __name__ == "__main__":
-    run_cases([tour, interruptions])
+    run_cases([tour, interruptions, missing_replicas])

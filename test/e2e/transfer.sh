@@ -81,6 +81,12 @@ expect 0 call prepare --url sqlite:b.db
 # move
 expect 2 move sqlite:a.db sqlite:b.db
 has err '--yes'
+start_server --store-url sqlite:busy.db
+expect 5 --yes move sqlite:busy.db sqlite:b.db
+has err 'sqlite:busy.db is in use; stop all workers and servers'
+if grep -q 'mode=ro\|hint' err; then fail "advice for readers: $(cat err)"; fi
+kill "$server"
+wait "$server"
 expect 0 --yes move sqlite:a.db sqlite:b.db
 has out 'all verified'
 expect 0 list --url sqlite:b.db -o jsonl
@@ -91,7 +97,7 @@ expect 0 export --url sqlite:b.db "$stepped" stepped.jsonl
 expect 0 import --url sqlite:stepped.db stepped.jsonl
 has_steps sqlite:stepped.db
 expect 2 list --url sqlite:a.db
-has err 'this store has moved; use sqlite:b.db instead'
+has err "this store has moved; use sqlite:$(pwd -P)/b.db instead"
 expect 2 --yes move sqlite:a.db sqlite:c.db
 expect 2 move --cancel sqlite:a.db sqlite:c.db
 has err 'a finished move cannot be cancelled'

@@ -13,6 +13,7 @@
 #include "store/mark.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 struct move {
@@ -72,9 +73,20 @@ static enum ff_rc mark_both(struct move *m, struct ff_error *e) {
   return mark_write(m->to.writer, MARK_TARGET, &m->target, e);
 }
 
+/* The mark is read from other working directories, so it names a file by its absolute path. */
+static void name_new_location(struct mark *mark, const struct transfer_side *to) {
+  static const char scheme[] = "sqlite:";
+  bool is_file = strncmp(to->shown, scheme, strlen(scheme)) == 0;
+  char *path = is_file ? realpath(to->shown + strlen(scheme), NULL) : NULL;
+  int size = (int)sizeof mark->other;
+  if (!path || snprintf(mark->other, sizeof mark->other, "%s%s", scheme, path) >= size)
+    snprintf(mark->other, sizeof mark->other, "%s", to->shown);
+  free(path);
+}
+
 static enum ff_rc finish(struct move *m, struct ff_error *e) {
   m->source.state = MARK_MOVED;
-  snprintf(m->source.other, sizeof m->source.other, "%s", m->to.shown);
+  name_new_location(&m->source, &m->to);
   TRY(mark_write(m->from.writer, MARK_SOURCE, &m->source, e));
   m->target.state = MARK_NONE;
   return mark_write(m->to.writer, MARK_TARGET, &m->target, e);
@@ -99,17 +111,32 @@ static enum ff_rc run(struct move *m, const struct ff_transfer_options *o,
   return finish(m, e);
 }
 
+/* The store's own message suggests reading with mode=ro, which does not help a move. */
+static enum ff_rc open_side(struct transfer_side *side, const char *url,
+                            const struct ff_transfer_options *o, struct ff_error *e) {
+  char shown[sizeof side->shown], owner[sizeof e->context[0].value];
+  enum ff_rc rc = transfer_open(side, url, true, o, e);
+  const char *pid = rc && e ? ff_error_context_get(e, "owner_pid") : NULL;
+  if (!pid || !strstr(e->detail, "mode=ro")) return rc;
+  snprintf(owner, sizeof owner, "%s", pid);
+  transfer_shown(url, shown, sizeof shown);
+  rc = error_set(e, FF_CODE_store_busy,
+                 "%s is in use; stop all workers and servers that use it, then run the move again",
+                 shown);
+  error_context(e, "owner_pid", "%s", owner);
+  return rc;
+}
+
 /* Takes the mark of the source away; the target stays unusable until it is emptied. */
 static enum ff_rc cancel(const char *from, const struct ff_transfer_options *o,
                          struct ff_error *e) {
   struct transfer_side side;
   struct mark mark;
-  TRY(transfer_open(&side, from, true, o, e));
+  TRY(open_side(&side, from, o, e));
   enum ff_rc rc = transfer_alone(&side, e);
   if (!rc) rc = mark_read(side.reader, MARK_SOURCE, &mark, e);
   if (!rc && mark.state == MARK_MOVED)
-    rc = error_set(e, FF_CODE_config,
-                   "%s has moved to %s, and a finished move cannot be cancelled",
+    rc = error_set(e, FF_CODE_config, "%s has moved to %s, and a finished move cannot be cancelled",
                    side.shown, mark.other);
   else if (!rc && mark.state == MARK_NONE)
     rc = error_set(e, FF_CODE_config, "%s is not being moved", side.shown);
@@ -123,8 +150,8 @@ enum ff_rc engine_move(const char *from, const char *to, const struct ff_transfe
                        struct ff_transfer_report *report, struct ff_error *e) {
   struct move m;
   if (o->cancel) return cancel(from, o, e);
-  TRY(transfer_open(&m.from, from, true, o, e));
-  enum ff_rc rc = transfer_open(&m.to, to, true, o, e);
+  TRY(open_side(&m.from, from, o, e));
+  enum ff_rc rc = open_side(&m.to, to, o, e);
   if (!rc) {
     rc = run(&m, o, report, e);
     transfer_close(&m.to);

@@ -85,8 +85,18 @@ void transfer_close(struct transfer_side *s) {
   *s = (struct transfer_side){.store = NULL};
 }
 
+/* Without this check, the first write would time out waiting for a missing replica. */
+static enum ff_rc check_accepts_writes(struct transfer_side *s, struct ff_error *e) {
+  struct store_use use;
+  if (s->store->traits.backend != FF_backend_valkey) return FF_OK;
+  TRY(store_room(s->store, &use, e));
+  if (!use.refuses) return FF_OK;
+  return error_set(e, FF_CODE_unavailable, "cannot write to %s: %s", s->shown, use.refuses);
+}
+
 enum ff_rc transfer_begin_sessions(struct transfer_side *s, bool writes, struct ff_error *e) {
   bool applied;
+  if (writes) TRY(check_accepts_writes(s, e));
   TRY(store_migrate(s->store, &applied, e));
   if (writes) TRY(store_session_open(s->store, STORE_WRITER, &s->writer, e));
   return store_session_open(s->store, STORE_READER, &s->reader, e);

@@ -122,6 +122,28 @@ static void look_at_durability(struct valkey_store *s, struct ff_str text,
   valkey_warn(s, warning);
 }
 
+/* Returns why writes cannot be confirmed, or NULL if the primary has the replicas for `wait`. */
+static const char *describe_missing_replicas(const struct valkey_store *s, struct ff_str info) {
+  uint64_t replicas;
+  if (!parse_u64(valkey_info(info, "connected_slaves"), &replicas) ||
+      replicas >= s->target.wait_replicas)
+    return NULL;
+  if (s->target.wait_replicas == 1)
+    return "the URL has wait=1, but a primary has 0 replicas; give each primary a replica, or "
+           "remove wait=1 from the URL";
+  return "a primary has fewer replicas than the URL's wait parameter requires; add replicas, or "
+         "lower wait";
+}
+
+/* This is not an error, because a replica is briefly missing after every failover. */
+static void warn_of_missing_replicas(const struct valkey_store *s, struct ff_str info) {
+  const char *cause = describe_missing_replicas(s, info);
+  char warning[700];
+  if (!cause || s->target.read_only) return;
+  snprintf(warning, sizeof warning, "%s: writes cannot be confirmed: %s", s->target.shown, cause);
+  valkey_warn(s, warning);
+}
+
 static enum ff_rc look_closely(struct valkey_store *s, struct ff_str text,
                                const struct valkey_reply *const *replies, struct ff_error *e) {
   enum ff_rc rc = look_at_role(s, text, e);
@@ -131,6 +153,7 @@ static enum ff_rc look_closely(struct valkey_store *s, struct ff_str text,
                          .lax = text_equal_c(setting(replies[3], 1), "yes")};
   if (!rc) rc = look_at_wait(s, text, set.fsync, e);
   if (!rc) look_at_durability(s, text, &set);
+  if (!rc) warn_of_missing_replicas(s, text);
   return rc;
 }
 
@@ -230,6 +253,7 @@ enum ff_rc valkey_room(struct store *store, struct store_use *out, struct ff_err
   valkey_command(&request, "PING", NULL);
   enum ff_rc rc = valkey_ask(s, w, &request, &arena, replies, 2, "query the server's status", e);
   if (!rc) look_at_room(valkey_text(replies[0]), out);
+  if (!rc && !out->refuses) out->refuses = describe_missing_replicas(s, valkey_text(replies[0]));
   if (!rc && !s->target.wait_replicas) look_at_replicas(valkey_text(replies[0]), out);
   if (!rc) check_changed_settings(s, valkey_text(replies[0]), ask_appendfsync(s, w, &arena), out);
   if (!rc && s->cluster) rc = valkey_route_describe(s, w, &arena, out, e);
