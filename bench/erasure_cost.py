@@ -6,12 +6,14 @@ which that one statement is changed. Each job is also deleted, because deleting 
 
 import os
 import signal
-import statistics
 import time
+from collections.abc import Iterator
 from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
 
 from distance.client import Client, Worker
+from pairs import measure_cost
+from peers.report import Row
 from peers.servers import FF_SERVER, free_ports, is_listening, scratch_folder, serving
 
 CLIENTS = 4
@@ -47,10 +49,10 @@ def delete_jobs(port: int, jobs: int) -> None:
     client.close()
 
 
-def measure(is_enabled: bool, runs: int, batch: int) -> tuple[float, float]:
-    """Returns the jobs per second, and the jobs per second of the server's CPU time.
+def measure(is_enabled: bool, runs: int, batch: int) -> float:
+    """Returns the jobs per second.
 
-    Both include the server's shutdown, which writes the remaining changes from the redo log to the tables.
+    The time includes the server's shutdown, which writes the remaining changes from the redo log to the tables.
     """
     [port], batches = free_ports(1), max(1, runs // CLIENTS // batch)
     jobs = CLIENTS * batches * batch
@@ -63,20 +65,15 @@ def measure(is_enabled: bool, runs: int, batch: int) -> tuple[float, float]:
                 client.result()
             delete_jobs(port, jobs)
             os.kill(pid, signal.SIGTERM)
-            _, status, usage = os.wait4(pid, 0)
+            _, status = os.waitpid(pid, 0)
             log = (folder / "servers.log").read_text()[-2000:]
             if status or "stopped" not in log:
                 raise RuntimeError(f"the server did not finish its shutdown:\n{log}")
-            return jobs / (time.perf_counter() - began), jobs / (usage.ru_utime + usage.ru_stime)
+            return jobs / (time.perf_counter() - began)
 
 
-def print_erasure_cost(runs: int, rounds: int) -> None:
-    """Alternates which server goes first. The cost is the median of the pairs' ratios."""
-    print(f"{'Jobs/s with a 1 KB step':28}{'without':>10}{'with':>10}{'cost':>8}  of secure_delete")
-    for name, count, batch in (("Single", runs // 4, 1), ("Bulk", runs * 2, 100)):
-        orders = [(True, False) if number % 2 else (False, True) for number in range(rounds)]
-        pairs = [{is_enabled: measure(is_enabled, count, batch) for is_enabled in order} for order in orders]
-        for column, row in enumerate((f"{name} calls", "  per server CPU second")):
-            disabled, enabled = (statistics.median(pair[side][column] for pair in pairs) for side in (False, True))
-            cost = statistics.median(1 - pair[True][column] / pair[False][column] for pair in pairs)
-            print(f"{row:28}{disabled:10,.0f}{enabled:10,.0f}{cost:8.1%}", flush=True)
+def measure_erasure_cost(runs: int, rounds: int) -> Iterator[Row]:
+    def measure_both(is_enabled: bool) -> dict[str, float]:
+        return {"Single calls": measure(is_enabled, runs // 4, 1), "Bulk calls": measure(is_enabled, runs * 2, 100)}
+
+    return measure_cost("Support for erasure", measure_both, rounds)

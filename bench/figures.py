@@ -44,6 +44,7 @@ def hardware_estimate(costs: Rows) -> str:
 
 # The part of a name before the first dot is the section that supplies the rows.
 BLOCKS: dict[str, Callable[[Rows], str]] = {
+    "access": table_of(feature="Feature", workload="Workload", off="Jobs/s without", on="Jobs/s with", cost="Cost"),
     "capacity.cost": table_of(store="Store", in_flight="Runs in flight", **RUN_COSTS),
     "capacity.estimate": hardware_estimate,
     "console": table_of(page="Data", ms="Slowest request, median of 5, ms"),
@@ -52,6 +53,7 @@ BLOCKS: dict[str, Callable[[Rows], str]] = {
     "distant": report.speedups,
     "engine": table_of(work="Workload", store="Store", per_s="Lifecycles/s", p50_ms="p50, ms", p99_ms="p99, ms"),
     "footprint": table_of(store="Store", run="Run", stored="Stored, bytes", log="Log, bytes", trips="Round trips"),
+    "go": report.summary,
     "isolated": report.isolated,
     "no-history": report.speedups,
     "peers.speedups": report.speedups,

@@ -3,13 +3,15 @@
 import hashlib
 import json
 import secrets
-import statistics
 import time
+from collections.abc import Iterator
 from concurrent.futures import ProcessPoolExecutor
 from urllib.parse import urlsplit
 
 from distance.client import Worker
-from peers.servers import cpu_seconds, flowfabric_server, scratch_folder
+from pairs import measure_cost
+from peers.report import Row
+from peers.servers import flowfabric_server, scratch_folder
 
 CLIENTS = 4
 LIMITS = {"tasks": ["mail.*", "report", "billing.*"], "queues": ["default", "billing.*"]}
@@ -26,8 +28,8 @@ def run_jobs(port: int, token: str, task: str, batches: int, batch: int) -> None
             remaining -= len(leases)
 
 
-def measure(is_limited: bool, runs: int, batch: int) -> tuple[float, float]:
-    """Returns the jobs per second, and the jobs per second of the server's CPU time."""
+def measure(is_limited: bool, runs: int, batch: int) -> float:
+    """Returns the jobs per second."""
     token, batches = secrets.token_hex(32), max(1, runs // CLIENTS // batch)
     entry = {"name": "team", "hashes": [hashlib.sha256(token.encode()).hexdigest()], "scopes": "submit+work"}
     with scratch_folder() as folder, ProcessPoolExecutor(CLIENTS) as pool:
@@ -36,17 +38,11 @@ def measure(is_limited: bool, runs: int, batch: int) -> tuple[float, float]:
             port, began = urlsplit(server.url).port or 0, time.perf_counter()
             for client in [pool.submit(run_jobs, port, token, f"billing.{n}", batches, batch) for n in range(CLIENTS)]:
                 client.result()
-            jobs = CLIENTS * batches * batch
-            return jobs / (time.perf_counter() - began), jobs / cpu_seconds(*server.pids)
+            return CLIENTS * batches * batch / (time.perf_counter() - began)
 
 
-def print_token_cost(runs: int, rounds: int) -> None:
-    """Alternates which token goes first. The cost is the median of the pairs' ratios."""
-    print(f"{'Jobs/s with one step':28}{'unlimited':>10}{'limited':>10}{'cost':>8}")
-    for name, count, batch in (("Single", runs // 4, 1), ("Bulk", runs * 2, 100)):
-        orders = [(True, False) if number % 2 else (False, True) for number in range(rounds)]
-        pairs = [{is_limited: measure(is_limited, count, batch) for is_limited in order} for order in orders]
-        for column, row in enumerate((f"{name} calls", "  per server CPU second")):
-            unlimited, limited = (statistics.median(pair[side][column] for pair in pairs) for side in (False, True))
-            cost = statistics.median(1 - pair[True][column] / pair[False][column] for pair in pairs)
-            print(f"{row:28}{unlimited:10,.0f}{limited:10,.0f}{cost:8.1%}", flush=True)
+def measure_token_cost(runs: int, rounds: int) -> Iterator[Row]:
+    def measure_both(is_limited: bool) -> dict[str, float]:
+        return {"Single calls": measure(is_limited, runs // 4, 1), "Bulk calls": measure(is_limited, runs * 2, 100)}
+
+    return measure_cost("Limited token", measure_both, rounds)
