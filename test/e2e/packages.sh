@@ -59,7 +59,7 @@ cat "$packaging"/flowfabric.* "$packaging/Dockerfile" "$packaging/compose.yaml" 
 while read -r name; do
   grep -q "$name" "$SOURCE_DIR/doc/man/ff-server.1" || fail "ff-server.1 does not know $name"
 done <settings
-sed -n 's/^#\(FF_[A-Z_]*=\)/\1/p' "$packaging/flowfabric.default" | grep -v -e HASH -e TLS >env
+sed -n 's/^#\(FF_[A-Z_]*=\)/\1/p' "$packaging/flowfabric.default" | grep -v -e HASH -e TLS -e ACCESS_FILE >env # these name the user's secrets
 "$FFSERVER" --env-file env --check-config 2>err || fail 'the settings to uncomment are wrong'
 ! grep -hE '^FROM|image:' "$packaging/Dockerfile" "$packaging/compose.yaml" | grep / || fail 'an image of a fixed registry'
 
