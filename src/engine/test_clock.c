@@ -34,7 +34,7 @@ struct held {
 struct test_clock {
   _Atomic int64_t now;
   pthread_mutex_t duties; /* see test_clock_lock_duties; taken before engine.lock */
-  pthread_mutex_t lock; /* guards the rest; taken behind engine.lock */
+  pthread_mutex_t lock;   /* guards the rest; taken behind engine.lock */
   _Atomic bool moving;
   int64_t target, began_us, wait_us;
   int64_t stopped_at;

@@ -53,8 +53,8 @@ enum ff_rc key_find(struct tx *tx, const struct key_name *n, struct key_entry *o
   if (n->of_kind) TRY(tx_get_kind_key(tx, &of_kind, &k));
   else TRY(tx_get_idempotency(tx, &plain, &p));
   if (k)
-    *out = (struct key_entry){k, k->execution_id, k->expires_at, k->unique_until, k->unique_at,
-                              n->partition};
+    *out = (struct key_entry){
+        k, k->execution_id, k->expires_at, k->unique_until, k->unique_at, n->partition};
   if (p) *out = (struct key_entry){p, p->execution_id, p->expires_at, 0, 0, n->partition};
   if (p && p->run_partition >= 0) out->run_partition = (uint16_t)p->run_partition;
   return FF_OK;

@@ -15,7 +15,7 @@ static void event_put(const struct valkey_store *s, const struct event *event, i
   buffer_append(out, prefix->ptr, prefix->len);
   struct event kept = *event;
   kept.event_id = (uint64_t)earlier; /* the field is free, because the row's key has the ID */
-  if (valkey_is_compact(s)) { /* restore_from_head brings them back */
+  if (valkey_is_compact(s)) {        /* restore_from_head brings them back */
     kept.at = kept.execution_created_at = 0;
     kept.execution_id = (struct uuid){0};
   }
