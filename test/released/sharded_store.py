@@ -21,7 +21,8 @@ SCENARIOS = "" if os.environ.get("FF_SOAK") else "^(steps|lost|signals|cancelled
 
 def submit(program: Path, url: str) -> subprocess.CompletedProcess[str]:
     command = [str(program), "--url", url, "call", "submit", "lane_id=default"]
-    return subprocess.run(command, capture_output=True, text=True, timeout=300, check=False)
+    environment = os.environ | {"FF_MODULE_DIR": str(program.parent)}  # each release has its own store modules
+    return subprocess.run(command, env=environment, capture_output=True, text=True, timeout=300, check=False)
 
 
 def check_engine(previous: Path, url: str) -> None:
