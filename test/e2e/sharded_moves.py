@@ -58,6 +58,24 @@ class Keyed(Work):
         apply(server, claim_all(server, self.name, 2 * RUNS), FINISH)
 
 
+class MixedKeys(Work):
+    """A key of a queue is a duplicate of a task's key only if the task is the same."""
+
+    def submit(self, server: Server, task: str, *, key_by_kind: bool) -> list[str]:
+        """Uses the same keys for every task."""
+        run = {"lane_id": self.name, "execution_kind": task, "key_by_kind": key_by_kind}
+        return [server.call("submit", **run, idempotency_key=f"{self.name}-{n}")["execution_id"] for n in range(RUNS)]
+
+    def start(self, server: Server) -> None:
+        self.ids = self.submit(server, self.name, key_by_kind=False)
+
+    def resume(self, server: Server) -> None:
+        assert self.submit(server, self.name, key_by_kind=True) == self.ids
+        assert self.submit(server, "other", key_by_kind=False) == self.ids
+        assert set(self.submit(server, "other", key_by_kind=True)).isdisjoint(self.ids)
+        apply(server, claim_all(server, self.name, 2 * RUNS), FINISH)
+
+
 class Policies(Work):
     """Policies of the same definition and size compete for one shared record."""
 

@@ -4,6 +4,7 @@
 #include "engine/shards/moved_keys.h"
 
 #include "op/erase/steps.h"
+#include "op/execution/moved_key.h"
 
 struct moved_keys {
   struct shard *shard;
@@ -33,10 +34,6 @@ static enum ff_rc load_rows(struct moved_keys *keys,
   return fetch(keys, keys->shard, keys->rows, keys->count);
 }
 
-static uint16_t run_partition_of(const struct idempotency *key) {
-  return key->run_partition < 0 ? key->partition : (uint16_t)key->run_partition;
-}
-
 static bool is_still_held(const struct record_get *original, const struct record_get *run) {
   const struct idempotency *key = original->record;
   const struct execution *x = run->record;
@@ -60,8 +57,8 @@ static enum ff_rc release_for_owner(struct moved_keys *keys, struct shard *owner
   uint32_t count = 0;
   for (uint32_t i = 0; i < keys->count; i++) {
     const struct idempotency *key = keys->rows[i].record;
-    if (!key || shard_of_partition(owner->shards, run_partition_of(key)) != owner) continue;
-    struct execution run = {.partition = run_partition_of(key), .id = key->execution_id};
+    if (!key || shard_of_partition(owner->shards, moved_key_run_partition(key)) != owner) continue;
+    struct execution run = {.partition = moved_key_run_partition(key), .id = key->execution_id};
     gets[count++] = (struct record_get){.kind = RECORD_KIND_idempotency, .key = key};
     gets[count++] = (struct record_get){.kind = RECORD_KIND_execution,
                                         .key = arena_copy(&keys->arena, &run, sizeof run)};

@@ -6,6 +6,7 @@
 #include "engine/shards/residence.h"
 #include "engine/transfer/export.h"
 #include "op/budget/budget.h"
+#include "op/execution/moved_key.h"
 #include "op/limit/queue.h"
 #include "op/permit/permit.h"
 
@@ -21,6 +22,9 @@ enum counter {
   QUOTA_ADMITTED,
   COUNTERS
 };
+
+/* The tally also has a group for each partition, with the task hashes of its runs that have keys. */
+enum { FIRST_TASK_GROUP = UNION_MEMBERS_MAX * COUNTERS };
 
 /* One member of the target. */
 struct target {
@@ -82,6 +86,9 @@ static void observe_run(const struct target *t, const struct execution *x) {
   for (uint32_t i = 0; i < count; i++) add(t, NODE_RUNS, id_name(&nodes[i].id));
   observe_slots(t, x->place, execution_runs(x), execution_is_open(x));
   observe_slots(t, x->step_slots, true, true);
+  if (x->idempotency_key.len && t->reshard->shards)
+    tally_set(&t->reshard->tally, FIRST_TASK_GROUP + x->partition, id_name(&x->id),
+              moved_key_hash_task(x->execution_kind));
 }
 
 static void observe_step(const struct target *t, const struct step *step) {
@@ -136,9 +143,13 @@ static bool convert_event(const struct target *t, void *row) {
 
 /* submit looks in the key's shard, and create_execution in the shard of the row's partition. */
 static bool convert_key(const struct target *t, void *row) {
-  const struct idempotency *key = row;
+  struct idempotency *key = row;
   struct op_config config = {.flow_partitions = t->reshard->partitions};
-  if (owns(t, key->run_partition < 0 ? key->partition : (uint16_t)key->run_partition)) return true;
+  uint16_t partition = moved_key_run_partition(key);
+  uint32_t task_hash =
+      tally_get(&t->reshard->tally, FIRST_TASK_GROUP + partition, id_name(&key->execution_id));
+  moved_key_set_task(key, owns(t, partition) ? 0 : task_hash);
+  if (owns(t, partition)) return true;
   return config.flow_partitions && owns(t, key_partition(key->idempotency_key, &config));
 }
 

@@ -33,7 +33,7 @@ static void grow(struct tally *tally) {
   }
 }
 
-void tally_add(struct tally *tally, uint32_t group, struct ff_str name) {
+static struct tally_entry *find_or_add(struct tally *tally, uint32_t group, struct ff_str name) {
   if (tally->count == tally->bucket_count) grow(tally);
   struct tally_entry **link = find(tally, group, name);
   if (!*link) {
@@ -42,7 +42,15 @@ void tally_add(struct tally *tally, uint32_t group, struct ff_str name) {
     (*link)->group = group;
     tally->count++;
   }
-  (*link)->count++;
+  return *link;
+}
+
+void tally_add(struct tally *tally, uint32_t group, struct ff_str name) {
+  find_or_add(tally, group, name)->count++;
+}
+
+void tally_set(struct tally *tally, uint32_t group, struct ff_str name, uint32_t value) {
+  find_or_add(tally, group, name)->count = value;
 }
 
 uint32_t tally_get(const struct tally *tally, uint32_t group, struct ff_str name) {

@@ -15,6 +15,7 @@ struct tally {
 
 /* A name is any bytes. Each group has its own names. */
 void tally_add(struct tally *tally, uint32_t group, struct ff_str name);
+void tally_set(struct tally *tally, uint32_t group, struct ff_str name, uint32_t value);
 uint32_t tally_get(const struct tally *tally, uint32_t group, struct ff_str name);
 void tally_fini(struct tally *tally);
 

@@ -7,6 +7,7 @@
  */
 #include "op/access/access.h"
 #include "op/execution/create.h"
+#include "op/execution/moved_key.h"
 #include "op/execution/policy_record.h"
 #include "op/execution/rewrite.h"
 #include "op/execution/submission.h"
@@ -402,6 +403,7 @@ static enum ff_rc find_repeated(struct tx *tx, const struct submit_prep *p, stru
   bool held = false;
   TRY(key_find(tx, &p->other, &entry));
   if (!entry.record) return FF_OK;
+  if (own.of_kind && moved_key_has_other_task(entry.record, own.kind)) return FF_OK;
   TRY(key_find(tx, &own, &own_entry));
   if (own_entry.record) TRY(key_holds(tx, &own, &own_entry, &held));
   if (held) return FF_OK;
