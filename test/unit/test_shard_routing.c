@@ -311,6 +311,30 @@ static void a_moved_key_with_its_own_window_expires(void **state) {
   run(first, SUBMIT_MOVED "-> created");
 }
 
+/* ---- conflicts between exchanges ---- */
+
+static enum store_outcome inject_conflict(void *user, const struct store_group *group,
+                                          bool *applies) {
+  int *remaining = user;
+  (void)group;
+  *applies = (*remaining)-- <= 0;
+  return *applies ? STORE_APPLIED : STORE_CONFLICT;
+}
+
+/* The first exchange of a store starts an audit, in which every engine writes the same record. */
+static void an_exchange_survives_repeated_conflicts_at_home(void **state) {
+  struct memory_store *home = (void *)engine_of(HOME)->store;
+  static int conflicts = 10;
+  (void)state;
+  run(first, "set_limit limit=gpu running=1");
+  run(first, "submit lane_id=q limits=gpu");
+  run(first, "tick");
+  home->faults.group = inject_conflict;
+  home->faults.user = &conflicts;
+  run(first, CLAIM "-> claimed");
+  assert_true(conflicts < 0);
+}
+
 /* ---- unreachable members ---- */
 
 static void work_continues_without_one_shard(void **state) {
@@ -429,6 +453,7 @@ int main(void) {
       WITH_ENGINES(shards_drop_a_lost_change_that_was_newer_than_the_stamps),
       WITH_ENGINES(a_moved_key_holds_until_its_run_has_finished),
       WITH_ENGINES(a_moved_key_with_its_own_window_expires),
+      WITH_ENGINES(an_exchange_survives_repeated_conflicts_at_home),
       WITH_ENGINES(work_continues_without_one_shard),
       WITH_ENGINES(work_continues_without_home),
       WITH_ENGINES(leases_survive_an_outage_of_all_shards),

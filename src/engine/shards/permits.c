@@ -10,6 +10,7 @@
 
 enum {
   RETRY_MS = 500,
+  STEP_ATTEMPTS = 16,
   TEST_RESERVATION_MS = 250,
   HEARTBEAT_MS = 60000,
   PROMPTS_MAX = 4 * PERMIT_PAGE, /* home repeats the ones that are dropped */
@@ -156,8 +157,8 @@ static void copy_message(void *result, void *arena) {
 
 /* Runs a step on `member`, and makes its result the exchange's message. Every step is a write, so with `wait=1` no
  * message leaves a member before its replica has the commit. */
-static enum ff_rc commit_step(struct permit_exchange *x, struct shard *member, enum op_id op,
-                              const void *args, struct ff_error *error) {
+static enum ff_rc attempt_step(struct permit_exchange *x, struct shard *member, enum op_id op,
+                               const void *args, struct ff_error *error) {
   struct permit_message result = {0};
   struct call call = {
       .op = OP_run_scanner, .out = &result, .copy_texts = copy_message, .user = &x->arena};
@@ -171,9 +172,20 @@ static enum ff_rc commit_step(struct permit_exchange *x, struct shard *member, e
     *error = request->error;
   }
   arena_fini(&call.arena);
-  x->message = result;
-  if (rc != FF_OK) shard_note_error(member, error);
+  if (rc == FF_OK) x->message = result;
+  else shard_note_error(member, error);
   return rc;
+}
+
+/* Conflicts are routine: during an audit, the exchanges of all shards and engines write one record at home. A step
+ * that conflicted has changed nothing. Abandoning it would block the shard's channel until the exchange times out. */
+static enum ff_rc commit_step(struct permit_exchange *x, struct shard *member, enum op_id op,
+                              const void *args, struct ff_error *error) {
+  for (int attempt = 1;; attempt++) {
+    enum ff_rc rc = attempt_step(x, member, op, args, error);
+    if (rc == FF_OK || error->code != FF_CODE_retry_exhausted || attempt == STEP_ATTEMPTS)
+      return rc;
+  }
 }
 
 static enum ff_rc review(struct shard *home, struct ff_error *error) {
