@@ -74,6 +74,7 @@ static enum ff_rc load(struct desk *d) {
   tx_note(tx_get_quota(d->tx, &r->policy, &d->quota), &worst);
   if (r->limits.window_ms) tx_note(tx_get_quota_window(d->tx, &window, &d->window), &worst);
   tx_note(tx_get_quota_admission(d->tx, &held, &d->held), &worst);
+  tx_note(quota_permits_prefetch(d->tx, r->policy.quota_policy_id), &worst);
   return worst;
 }
 
@@ -420,6 +421,7 @@ static enum ff_rc load_held(struct tx *tx, const struct quota *key, struct exec_
   enum ff_rc worst = FF_OK;
   tx_note(tx_get_quota(tx, key, quota), &worst);
   tx_note(tx_get_quota_admission(tx, &of, held), &worst);
+  tx_note(quota_permits_prefetch(tx, key->quota_policy_id), &worst);
   return worst;
 }
 

@@ -29,6 +29,13 @@ static bool has_rate(const struct quota_request *r) {
   return r->limits.rate && r->limits.window_ms;
 }
 
+enum ff_rc quota_permits_prefetch(struct tx *tx, struct uuid quota) {
+  if (!config_is_shard(tx_config(tx))) return FF_OK;
+  struct named_limit key = {.name = slots_name(tx, quota)};
+  const struct named_limit *row = NULL;
+  return tx_get_named_limit(tx, &key, &row) == FF_MISS ? FF_MISS : FF_OK;
+}
+
 static enum ff_rc count_slots(struct tx *tx, const struct quota *q) {
   struct named_limit key = {.name = slots_name(tx, q->quota_policy_id)}, *l = NULL;
   const struct named_limit *read = NULL;

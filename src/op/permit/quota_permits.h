@@ -20,5 +20,7 @@ enum ff_rc quota_permits_follow(struct tx *, const struct quota *before,
                                 const struct quota *after) MUST_USE;
 /* Unblocks runs after a grant, if the limit is a quota's. */
 enum ff_rc quota_permits_arrived(struct tx *, struct ff_str limit) MUST_USE;
+/* Loads a shard's slot permits in the same round trip as the quota. Does nothing on other stores. */
+enum ff_rc quota_permits_prefetch(struct tx *, struct uuid quota) MUST_USE;
 
 #endif
