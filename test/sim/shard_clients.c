@@ -125,6 +125,11 @@ static bool draws_feature(struct world *w, enum feature feature) {
   return w->features & feature && world_draw(w, 3);
 }
 
+/* In every fourth history, two queues with separate workers share the limits. */
+static const char *lane_of(const struct world *w, int run_or_worker) {
+  return w->seed % 4 == 1 && run_or_worker % 3 == 2 ? "other" : "work";
+}
+
 static void submit_run(struct world *w, int number) {
   const char *shared = draws_feature(w, FEATURE_RUNNING) ? ",'shared'" : "";
   const char *rate = draws_feature(w, FEATURE_RATE) ? ",'rate'" : "";
@@ -134,10 +139,10 @@ static void submit_run(struct world *w, int number) {
   if (!draws_feature(w, FEATURE_KEYS)) key = "";
   struct ff_str limits = arena_printf(&w->arena, "%s%s%s", shared, rate, key);
   set_up(w, prepare(w, OP_submit,
-                    "{'lane_id':'work','execution_kind':'%d','idempotency_key':'%d-%u',"
+                    "{'lane_id':'%s','execution_kind':'%d','idempotency_key':'%d-%u',"
                     "'limits':[%s],'policy':{'budget_ids':[%s]%s}}",
-                    number, number, world_draw(w, 1000), limits.len ? limits.ptr + 1 : "", budget,
-                    quota));
+                    lane_of(w, number), number, number, world_draw(w, 1000),
+                    limits.len ? limits.ptr + 1 : "", budget, quota));
 }
 
 void clients_set_up(struct world *w) {
@@ -195,9 +200,10 @@ static struct prepared_call next_worker_call(struct world *w, struct client *c) 
   if (c->stage == WORKER_ACQUIRE) return acquire_step(w, c);
   if (c->stage == WORKER_CLAIM)
     return prepare(w, OP_apply_commands,
-                   "{'lane_ids':['work'],'kinds':['greet'],'max':1,'worker_id':'w',"
+                   "{'lane_ids':['%s'],'kinds':['greet'],'max':1,'worker_id':'w',"
                    "'worker_instance_id':'w%d','lease_ttl_ms':6000,'max_wait_ms':%d}",
-                   (int)(c - w->workers), world_draw(w, 4) ? 5000 : 0);
+                   lane_of(w, (int)(c - w->workers)), (int)(c - w->workers),
+                   world_draw(w, 4) ? 5000 : 0);
   if (c->stage == WORKER_CHARGE) {
     call = prepare(w, OP_report_usage,
                    "{'budget_id':'" WORLD_BUDGET

@@ -29,8 +29,6 @@ class Customer:
         self.port = workload.deployment.port
         self.patience_s = workload.machine.patience_s
         self.expected_status = "completed"
-        self.run_limit = self.child_limit = None  # the limits of the run and of its children
-        self.progress_at = -math.inf  # the last progress of the run, or of other runs under its limit
         self.events = []  # what the stream shows now
         self.used_keys = []  # the encryption key of each value that it has received
         self._path = f"/v1/runs/{key}"
@@ -121,21 +119,10 @@ class Customer:
 
     def wait_until_finished(self, is_idle=False):
         """An idle client has no deadline, and waits for almost as long as nginx allows."""
-        began, wait = time.monotonic(), "50s" if is_idle else "20s"
+        deadline, wait = (math.inf, "50s") if is_idle else (time.monotonic() + self.patience_s, "20s")
         while (run := self.request(f"{self._path}?wait={wait}"))["state"] not in FINISHED:
-            assert is_idle or not self.is_stuck(run, began), f"the run is stuck as {run['status']}: {run.get('why')}"
+            assert time.monotonic() < deadline, f"the run is stuck as {run['status']}: {run.get('why')}"
         return run
-
-    def is_stuck(self, run, began):
-        """On a cluster, later runs can overtake a limited run for as long as they keep arriving.
-
-        Such a run is stuck only if its limit has stalled too. The limit stalls at the latest when the traffic ends.
-        """
-        limit = self.child_limit if run["status"] == "awaiting_children" else self.run_limit
-        may_be_overtaken = limit and self.workload.deployment.database.name == "cluster"
-        if may_be_overtaken and time.monotonic() > max(began, self.progress_at) + self.patience_s / 2:
-            self.progress_at = max(self.progress_at, self.workload.ledger.find_last_progress(self.key, limit))
-        return time.monotonic() >= max(began, self.progress_at) + self.patience_s
 
     def wait_for_runs(self, tag, is_expected):
         """Waits for runs that the server creates itself, and looks again if a failover may have undone them."""

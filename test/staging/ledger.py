@@ -19,7 +19,6 @@ problem      A client or the test itself failed with `message`.
 
 import collections
 import json
-import math
 import os
 import time
 from types import SimpleNamespace
@@ -40,12 +39,3 @@ class Ledger:
             entry = SimpleNamespace(**json.loads(line[line.rindex('{"kind"') :]))
             entries[entry.kind].append(entry)
         return entries
-
-    def find_last_progress(self, key, limit):
-        """Returns when the run `key`, its children or any run under `limit` last executed a step for the first time."""
-        executions, first_at = self.read()["execution"], {}
-        limited_keys = {one.key for one in executions if one.limit == limit}
-        for one in executions:
-            if one.key in limited_keys or one.key.partition("/")[0] == key:
-                first_at.setdefault((one.key, one.step), one.at)
-        return max(first_at.values(), default=-math.inf)

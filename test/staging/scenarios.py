@@ -35,7 +35,6 @@ def order(customer):
     pick = customer.random.randint
     tenant, parcels, cents = f"tenant:{pick(1, 6)}", pick(1, 4), pick(100, 9999)
     arguments = {"tenant": tenant, "warehouse": f"warehouse:{pick(1, 2)}", "parcels": parcels}
-    customer.run_limit, customer.child_limit = tenant, arguments["warehouse"]
     customer.submit("order", arguments, extra_limits=[tenant])
     time.sleep(customer.random.uniform(0, 0.5))
     customer.signal("paid", cents)
@@ -120,9 +119,7 @@ def payout(customer):
 @scenario(weight=2, needs_upgrade=True)
 def ticket(customer):
     """An isolated task. The server derives its limit from the input, and it shares that limit with orders."""
-    tenant = customer.random.randint(1, 2)
-    customer.run_limit = f"tenant:{tenant}"
-    customer.submit("ticket", {"tenant": tenant}, queue=f"travel-{customer.language}")
+    customer.submit("ticket", {"tenant": customer.random.randint(1, 2)}, queue=f"travel-{customer.language}")
     customer.record("outcome", step="render", token=customer.wait_for_result())
 
 
@@ -162,7 +159,6 @@ def review(customer):
     """Checks an order while it executes. The audit would find a step that the replay has repeated."""
     buyer = customer.workload.new_customer("reviewed-order")
     buyer.language = customer.language
-    buyer.run_limit, buyer.child_limit = "tenant:1", "warehouse:1"
     buyer.submit("order", {"tenant": "tenant:1", "warehouse": "warehouse:1", "parcels": 2}, extra_limits=["tenant:1"])
     buyer.signal("paid", 100)
     time.sleep(customer.random.uniform(0, 0.5))

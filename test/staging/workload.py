@@ -47,18 +47,14 @@ class Workload:
                 self.ledger.record("problem", message=f"{customer.key}: {type(error).__name__}: {error}")
 
         thread = threading.Thread(target=run, name=customer.key, daemon=True)
-        thread.customer = customer
         thread.start()
         return thread
 
     def join(self, threads):
         """Waits longer than a customer does, because the customer can report the reason."""
         for thread in threads:
-            began = time.monotonic()
-            while thread.is_alive():
-                remaining_s = max(began, thread.customer.progress_at) + self.machine.patience_s + 30 - time.monotonic()
-                assert remaining_s > 0, f"the client of {thread.name} is stuck"
-                thread.join(remaining_s)
+            thread.join(self.machine.patience_s + 30)
+            assert not thread.is_alive(), f"the client of {thread.name} is stuck"
 
     def play_all(self, play, customers, *args):
         for first in range(0, len(customers), MAX_ACTIVE):

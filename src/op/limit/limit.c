@@ -37,7 +37,7 @@ enum ff_rc limit_ask(struct tx *tx, struct ff_str name, const struct limit_want 
   TRY(limit_find(tx, name, &own, &bounds));
   if (!bounds) return FF_OK;
   if (config_is_shard(tx_config(tx))) {
-    if (holding_lacks(own, bounds, w)) *free_at = INT64_MAX;
+    *free_at = holding_free_at(tx, own, bounds, w);
     return FF_OK;
   }
   if (!own) own = &unused;
@@ -99,6 +99,7 @@ enum ff_rc limit_closes(struct tx *tx, struct ff_str name, const struct limit_wa
 static enum ff_rc open_if_free(struct tx *tx, struct named_limit *l, const struct queue *q,
                                bool *full) {
   struct limit_want want = queue_wants(q);
+  want.lane_id = (struct ff_str){0}; /* only a claim shows that the lane has a worker */
   int64_t free_at;
   enum ff_rc rc = limit_ask(tx, l->name, &want, &free_at);
   *full = rc != FF_OK || free_at;

@@ -15,6 +15,7 @@ struct limit_want {
   bool starts;                     /* a start in its windows */
   uint32_t running, open, started; /* that the same operation has let in already */
   bool has_slot;                   /* it needs only the start */
+  struct ff_str lane_id;           /* of a claim that takes turns with other lanes; else absent */
 };
 /* *free_at: when there is room for that. 0: now; INT64_MAX: once a place comes back or the limit is raised. */
 enum ff_rc limit_ask(struct tx *, struct ff_str name, const struct limit_want *,
@@ -32,6 +33,7 @@ enum ff_rc limit_closes(struct tx *, struct ff_str name, const struct limit_want
 struct limit_change {
   int running, open; /* 1, 0 or -1 */
   bool starts;
+  struct ff_str lane_id; /* of a run; absent for a step */
 };
 /* Opens the queues that it has closed and that have room, 256 at once at most. */
 enum ff_rc limit_opens(struct tx *, struct named_limit *staged) MUST_USE;

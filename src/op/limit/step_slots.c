@@ -163,7 +163,8 @@ static enum ff_rc take_slots(struct tx *tx, struct execution *x, struct step *s,
     int slot = !run_holds(x, name);
     bool has_open_slot;
     TRY(find_open_slot(tx, x, name, &has_open_slot));
-    TRY(limit_count(tx, name, (struct limit_change){slot, slot && !has_open_slot, true}));
+    struct limit_change taken = {.running = slot, .open = slot && !has_open_slot, .starts = true};
+    TRY(limit_count(tx, name, taken));
     if (!slot) continue;
     if (has_open_slot) name = arena_printf(tx_arena(tx), "^" TEXT_FMT, TEXT_ARG(name));
     s->slots = with_name(tx_arena(tx), s->slots, name);
@@ -190,7 +191,7 @@ enum ff_rc step_slots_acquire(struct tx *tx, struct execution *x, struct step *s
 static enum ff_rc return_slots(struct tx *tx, struct ff_str names) {
   enum ff_rc worst = FF_OK;
   for (struct ff_str part; place_next(&names, &part);) {
-    struct limit_change returned = {-1, part_is_parents(part) ? 0 : -1, false};
+    struct limit_change returned = {.running = -1, .open = part_is_parents(part) ? 0 : -1};
     tx_note(limit_count(tx, part_name(part), returned), &worst);
   }
   return worst;
