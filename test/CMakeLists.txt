@@ -203,7 +203,7 @@ if(NOT FF_FUZZ)
     endforeach()
     ff_test(shards/scripts script 1800 run_scripts --shards ${CMAKE_CURRENT_SOURCE_DIR}/script)
     ff_test(shards/permits script 400
-      run_scripts --shards ${CMAKE_CURRENT_SOURCE_DIR}/script/shards/permits.ff)
+      run_scripts --shards ${CMAKE_CURRENT_SOURCE_DIR}/script/shards)
     set(over_tls smoke claim_wait create_executions_bytes list_executions signal stream tail worker)
     list(TRANSFORM over_tls REPLACE "(.+)" "${CMAKE_CURRENT_SOURCE_DIR}/script/\\1.ff")
     ff_test(script/over_tls script 400 run_scripts --tls ${over_tls})
@@ -424,6 +424,29 @@ if(TARGET ff)
   ff_test(model "e2e;long" 1800 ${CMAKE_CURRENT_SOURCE_DIR}/model/run.sh ${CMAKE_BINARY_DIR} ${histories} --pairs)
 endif()
 
+# ---- the scripts, the conformance suite and the model on three shards of a Valkey Cluster with replicas ----
+function(ff_cluster_conformance name)
+  ff_test(cluster/${name} e2e 1800 env -C ${CMAKE_SOURCE_DIR}/sdk/conformance CONFORMANCE_CLUSTER=1 PYTHONDONTWRITEBYTECODE=1
+    PYTHONPATH=${CMAKE_SOURCE_DIR}/sdk/python FLOWFABRIC_SERVER=$<TARGET_FILE:model_server> python3 ${ARGN})
+endfunction()
+if(TARGET ff AND TARGET run_scripts)
+  set(cluster_seeds 60)
+  if(FF_SOAK)
+    set(cluster_seeds 200)
+  endif()
+  foreach(file scenarios event_scenarios)
+    ff_cluster_conformance(${file} run.py --file ${file}.json python3 async_driver.py -- python3 driver.py)
+  endforeach()
+  ff_cluster_conformance(client_scenarios run.py --limited --file client_scenarios.json python3 driver.py)
+  ff_cluster_conformance(programs random_programs.py --count ${cluster_seeds} ${program_driver})
+  ff_cluster_conformance(sagas saga_programs.py --count ${cluster_seeds} ${saga_driver})
+  ff_cluster_conformance(behavior_tables behavior_tables.py ${saga_driver})
+  ff_test(cluster/scripts servers 1800
+    run_scripts --cluster ${CMAKE_CURRENT_SOURCE_DIR}/script ${CMAKE_CURRENT_SOURCE_DIR}/script/shards)
+  ff_test(cluster/model e2e 1800 ${CMAKE_CURRENT_SOURCE_DIR}/model/run.sh ${CMAKE_BINARY_DIR} cluster=${cluster_seeds})
+  set_tests_properties(model cluster/model PROPERTIES RESOURCE_LOCK model) # one virtualenv
+endif()
+
 # ---- the Rust crate ----
 if(TARGET ff)
   ff_test(sdk/rust "e2e;long" 3600 ${CMAKE_SOURCE_DIR}/tool/check-rust test)
@@ -534,7 +557,10 @@ endif()
 if(TARGET ff)
   ff_test(console/built e2e 1200 sh ${CMAKE_CURRENT_SOURCE_DIR}/console/built.sh)
   ff_test(console/pages e2e 2400 sh ${CMAKE_CURRENT_SOURCE_DIR}/console/pages.sh)
-  set_property(TEST console/built console/pages APPEND PROPERTY ENVIRONMENT "CONSOLE_BUILD=${CMAKE_BINARY_DIR}/console")
+  ff_test(cluster/console e2e 2400
+    python3 -B ${CMAKE_SOURCE_DIR}/sdk/conformance/cluster.py sh ${CMAKE_CURRENT_SOURCE_DIR}/console/pages.sh)
+  set_property(TEST console/built console/pages cluster/console APPEND PROPERTY ENVIRONMENT
+    "CONSOLE_BUILD=${CMAKE_BINARY_DIR}/console")
 endif()
 
 # ---- the Python applications in examples/, and a stream, with processes that are killed ----

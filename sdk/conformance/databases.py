@@ -6,6 +6,7 @@ import signal
 import socket
 import subprocess
 import time
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
@@ -28,16 +29,16 @@ def free_port() -> int:
 
 
 class Database:
-    def __init__(self, kind: str, folder: Path) -> None:
-        port = str(free_port())
+    def __init__(self, kind: str, folder: Path, fixed_port: int = 0, valkey_settings: Sequence[str] = ()) -> None:
+        port = str(fixed_port or free_port())
         data = folder / kind
         data.mkdir()
         self._log = folder / f"{kind}.log"
         self._options: dict[str, Any] = {"cwd": data}
         if kind == "valkey":
             self.url = f"valkey://127.0.0.1:{port}"
-            durable = ["--appendonly", "yes", "--appendfsync", "always"]
-            self._command = [find_program("valkey-server"), "--bind", "127.0.0.1", "--port", port, *durable]
+            settings = ["--appendonly", "yes", "--appendfsync", "always", *valkey_settings]
+            self._command = [find_program("valkey-server"), "--bind", "127.0.0.1", "--port", port, *settings]
             self._ready = "Ready to accept connections"
             return
         if os.getuid() == 0:  # PostgreSQL does not run as root

@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import Any
 
 from child_processes import DEADLINE_S, driver_launch, wait_for_exit
+from cluster import shared_cluster
 from databases import Database
 from proxy import Proxy
 
@@ -25,13 +26,16 @@ LISTENING = re.compile(r" listening .* port=(\d+)")
 LEASE_S = 6  # a shorter lease can expire on a busy machine, and then a step runs again
 OUTAGE_S = 7  # longer than the lease
 SHARDS = f"?shards={count}" if (count := os.environ.get("CONFORMANCE_SHARDS")) else ""
+ON_CLUSTER = os.environ.get("CONFORMANCE_CLUSTER") == "1"
 
 
 class World:
     def __init__(self, folder: Path, drivers: Sequence[list[str]], store: str, is_limited: bool) -> None:
         store = "valkey" if SHARDS else store
-        self._database = None if store == "sqlite" else Database(store, folder)
+        self._database = None if store == "sqlite" or ON_CLUSTER else Database(store, folder)
         self._store_url = self._database.url + SHARDS if self._database else f"sqlite:{folder}/store.db"
+        if ON_CLUSTER:
+            self._store_url = shared_cluster().new_store_url()
         self._folder = folder
         self._token = secrets.token_hex(16)
         self._limited_token = secrets.token_hex(16) if is_limited else ""
@@ -61,15 +65,16 @@ class World:
 
     def restart_database(self, step: str) -> None:
         """Lets a gated step return while the database is down, so that saving its result fails at first."""
-        assert self._database
-        self._database.stop()
+        database = shared_cluster() if ON_CLUSTER else self._database
+        assert database
+        database.stop()
         saves = self.proxy.commands["save_step"]
         (self._folder / f"effects.{step}").touch()
         deadline = time.monotonic() + 60
         while self.proxy.commands["save_step"] == saves and time.monotonic() < deadline:
             time.sleep(0.01)
         time.sleep(OUTAGE_S)
-        self._database.start()
+        database.start()
         while time.monotonic() < deadline:
             with contextlib.suppress(RuntimeError):
                 self.call("query_executions", limit=1)

@@ -48,7 +48,7 @@ const words = process.argv.slice(2);
 const chosen = cases.filter(({ name }) => !words.length || words.some((word) => name.includes(word)));
 assert.ok(chosen.length, `no case matches ${words.join(', ')}`);
 const folder = mkdtempSync('store-');
-const server = await new Server(`sqlite:${folder}/console.db`).start();
+const server = await new Server(process.env.TEST_STORE_URL ?? `sqlite:${folder}/console.db`).start();
 let passed = 0;
 try {
   const browser = await launchBrowser();

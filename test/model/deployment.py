@@ -13,6 +13,7 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
+from cluster import shared_cluster
 from private_servers import Postgres, Valkey, free_port, running, until
 
 START = 1_893_456_000_000  # 2030-01-01
@@ -41,7 +42,7 @@ class Deployment(contextlib.ExitStack):
         work.chmod(0o755)
         store_url, port = self.start_store(store, work), free_port()
         self.url, self.now = f"http://127.0.0.1:{port}", START
-        self.shards = SHARDS if store == "shards" else 1
+        self.shards = SHARDS if store in ("shards", "cluster") else 1
         self.prefixes = (f"h{number}-" for number in itertools.count())
         settings = {"FF_STORE_URL": f"memory:model:{store_url}", "FF_TEST_CLOCK": str(START), "FF_DEV_MODE": "1"}
         settings |= {"FF_LISTEN_ADDR": f"127.0.0.1:{port}", "FF_SEARCH": "off", "FF_SHUTDOWN_GRACE_MS": "100"}
@@ -56,6 +57,8 @@ class Deployment(contextlib.ExitStack):
     def start_store(self, store: str, work: pathlib.Path) -> str:
         if store == "sqlite":
             return f"sqlite:{work}/model.db?synchronous=off"
+        if store == "cluster":
+            return shared_cluster().new_store_url()
         daemon = Postgres(work) if store == "postgres" else Valkey(work, "--appendonly", "no", "--save", "")
         daemon.command += ["-F"] if store == "postgres" else []
         self.enter_context(running(daemon))

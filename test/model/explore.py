@@ -63,8 +63,8 @@ def report_pairs(features: tuple[str, ...], histories: list[set[str]]) -> bool:
 
 
 def store_and_count(text: str) -> tuple[str, int]:
-    if not (match := re.fullmatch(r"(sqlite|postgres|valkey|shards)=([1-9]\d*)", text)):
-        raise argparse.ArgumentTypeError(f"expected sqlite=N, postgres=N, valkey=N or shards=N, got {text!r}")
+    if not (match := re.fullmatch(r"(sqlite|postgres|valkey|shards|cluster)=([1-9]\d*)", text)):
+        raise argparse.ArgumentTypeError(f"expected (sqlite|postgres|valkey|shards|cluster)=N, got {text!r}")
     return match[1], int(match[2])
 
 

@@ -7,7 +7,8 @@
  * usage: run_scripts [--tls] [--servers [K/N]] [--show] FOLDER|FILE.ff …    Ends with `N passed, N failed`.
  * The reference is compared with the stores that need no server; with --servers, with those that do: they
  * start once for all scripts. --tls: over HTTPS instead of HTTP (HT-1). --show prints transcripts and dumps.
- * With --shards as the first option, each script runs only on a sharded memory store.
+ * With --shards as the first option, each script runs only on a sharded memory store. With --cluster, it runs only
+ * on three shards of a Valkey Cluster.
  */
 #include "test/lib/certificates.h"
 #include "test/lib/script.h"
@@ -66,10 +67,10 @@ static bool same(const char *what, const char *path, const char *store, const st
 static size_t chosen[TEST_STORES], chosen_count;
 static bool servers; /* the run without them has been over HTTP already */
 
-static bool sharded;
+static bool sharded, on_cluster;
 
 static bool run_file(const char *path) {
-  if (sharded) return run_sharded(path, show);
+  if (sharded) return run_sharded(path, on_cluster, show);
   struct outcome outcomes[TEST_STORES + 1];
   size_t count = chosen_count + !servers;
   bool ok = true;
@@ -104,7 +105,8 @@ int main(int argc, char **argv) {
     certificates_open(certificates);
     argv++, argc--;
   }
-  sharded = argc > 1 && strcmp(argv[1], "--shards") == 0;
+  on_cluster = argc > 1 && strcmp(argv[1], "--cluster") == 0;
+  sharded = on_cluster || (argc > 1 && strcmp(argv[1], "--shards") == 0);
   if (sharded) argv++, argc--;
   servers = argc > 1 && strcmp(argv[1], "--servers") == 0;
   int part = 0, parts = 1, seen = 0; /* --servers K/N: every N-th script of a folder, from the K-th */

@@ -5,6 +5,7 @@
 
 #include "engine/shards/shards.h"
 #include "test/lib/script.h"
+#include "test/lib/stores.h"
 
 #include <stdlib.h>
 
@@ -12,6 +13,7 @@
 #define ORDERED "# ordered with shards\n"
 
 enum { DEFAULT_PARTITION = 7 }; /* of the step `exec` */
+enum { CLUSTER_STORE = TEST_STORES_ALL - 1 };
 
 static bool run_lines(struct script *script, const char *path, FILE *file) {
   char *line = NULL;
@@ -21,7 +23,10 @@ static bool run_lines(struct script *script, const char *path, FILE *file) {
     struct shards *shards = script_engine(script)->router;
     if (is_ordered) shards->fixed_placement = shard_of_partition(shards, DEFAULT_PARTITION);
     script_look_ahead(script, file);
-    if (!script_line(script, line, number) && !may_differ) {
+    bool differs = !script_line(script, line, number);
+    if (differs && may_differ) {
+      fprintf(stderr, "%s:%d: differs as expected: %s\n", path, number, script_error(script));
+    } else if (differs) {
       fprintf(stderr, "%s:%d: [shards] %s\n    %s", path, number, script_error(script), line);
       has_passed = false;
     }
@@ -32,13 +37,24 @@ static bool run_lines(struct script *script, const char *path, FILE *file) {
   return has_passed;
 }
 
-bool run_sharded(const char *path, bool shows_transcript) {
+/* Each script gets its own prefix. Writes wait for a replica. */
+static struct script *open_on_cluster(void) {
+  static unsigned stores;
+  char label[32], place[500], url[600];
+  snprintf(label, sizeof label, "shards%u", stores++);
+  test_store_place(CLUSTER_STORE, label, "", place, sizeof place);
+  snprintf(url, sizeof url, "%s&shards=3&wait=1", place);
+  return script_open(url, test_store_backend(CLUSTER_STORE));
+}
+
+bool run_sharded(const char *path, bool on_cluster, bool shows_transcript) {
   FILE *file = fopen(path, "r");
   if (!file) {
     fprintf(stderr, "cannot read %s\n", path);
     return false;
   }
-  struct script *script = script_open("memory:?shards=3", "memory");
+  struct script *script =
+      on_cluster ? open_on_cluster() : script_open("memory:?shards=3", "memory");
   bool has_passed = script && run_lines(script, path, file);
   if (script && shows_transcript) printf("%s", buffer_text(script_transcript(script)).ptr);
   script_close(script);
