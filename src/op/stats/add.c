@@ -25,9 +25,13 @@ static void add_declare(struct declare *d, const void *args, const void *prep) {
   }
 }
 
-static enum ff_rc delete_expired(struct tx *tx, const struct stats_resolution *r) {
+static int64_t oldest_retained(struct tx *tx, const struct stats_resolution *r) {
   int64_t current = stats_interval_start(tx_clock(tx, tx_now(tx)), r->minutes);
-  int64_t oldest = current - r->retained_minutes * STATS_MINUTE_MS;
+  return current - r->retained_minutes * STATS_MINUTE_MS;
+}
+
+static enum ff_rc delete_expired(struct tx *tx, const struct stats_resolution *r) {
+  int64_t oldest = oldest_retained(tx, r);
   struct task_stats from = {.minutes = r->minutes};
   struct tx_scan scan;
   TRY(tx_scan_open(tx, INDEX_stats_by_time, &from, false, 1, &scan));
@@ -76,14 +80,16 @@ static enum ff_rc add_run(struct tx *tx, const void *args, const void *prep, voi
   bool applied;
   (void)prep, (void)result, (void)e;
   TRY(was_applied(tx, a, &applied));
+  /* Before the edits, because a scan skips edited rows and would need more round trips to get past them. */
+  for (unsigned r = 0; r < STATS_RESOLUTIONS; r++) TRY(delete_expired(tx, &stats_resolutions[r]));
   for (unsigned r = 0; r < STATS_RESOLUTIONS && !applied; r++) {
     for (uint32_t i = 0; i < a->count; i++) {
       struct task_stats key = key_of(&a->sums[i], &stats_resolutions[r]);
+      if (key.starts_at < oldest_retained(tx, &stats_resolutions[r])) continue;
       key.task = arena_text(tx_arena(tx), key.task);
       TRY(add_to_row(tx, &key, &a->sums[i], a->write_id));
     }
   }
-  for (unsigned r = 0; r < STATS_RESOLUTIONS; r++) TRY(delete_expired(tx, &stats_resolutions[r]));
   return FF_OK;
 }
 
