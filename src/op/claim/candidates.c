@@ -445,7 +445,7 @@ void candidates_foresee(struct candidates *c) {
 static enum ff_rc serve(struct candidates *c, const struct execution *x, struct queue_walk *in) {
   int64_t ignored;
   if (in && c->pass) claim_pass_note_chosen(c->pass, c->tx, x);
-  if (in) return queue_walk_take(in);
+  if (in) return c->tasks ? queue_walk_dequeue(in) : queue_walk_take(in);
   bool turns = c->queues || c->offered;
   return turns ? share_served(c->tx, x->lane_id, TEXT_LIT(""), &ignored) : FF_OK;
 }

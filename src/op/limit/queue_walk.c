@@ -7,6 +7,7 @@
 #include "op/limit/queue_walk.h"
 
 #include "op/claim/candidate_head.h"
+#include "op/contention.h"
 #include "op/limit/share.h"
 #include "op/permit/holding.h"
 
@@ -390,6 +391,20 @@ void queue_walk_pass(struct queue_walk *w) {
 
 void queue_walk_close(struct queue_walk *w, struct ff_str by) { close_by(w, go_down(w), by); }
 
+/* Deletes a key's node together with its last run. Otherwise, every concurrent claim would load the empty node and try
+ * to delete it. A shard leaves the node, because a claim that finds it empty returns the key's unused permits. */
+static enum ff_rc remove_if_emptied(struct queue_walk *w, struct branch *b) {
+  bool is_key = b->one_share && part_is_limit(queue_name(b->row));
+  bool has_children = !b->all_seen || b->seen || b->keeps;
+  if (!is_key || has_children || config_is_shard(tx_config(w->tx))) return FF_OK;
+  enum ff_rc rc = candidate_head_fill(w->tx, &b->work);
+  if (rc == FF_MISS && (tx_merges(w->tx) || tx_hurried(w->tx))) return FF_OK;
+  TRY(rc);
+  if (b->work.next || b->work.passed || b->later) return FF_OK;
+  b->gone = b->closed = true;
+  return queue_remove(w->tx, b->row);
+}
+
 enum ff_rc queue_walk_take(struct queue_walk *w) {
   struct branch *b = go_down(w);
   const struct execution *x = b->work.next;
@@ -404,4 +419,9 @@ enum ff_rc queue_walk_take(struct queue_walk *w) {
     taken->started += want.starts;
   }
   return share_served(w->tx, w->lane_id, b->share->name, &b->share->turn);
+}
+
+enum ff_rc queue_walk_dequeue(struct queue_walk *w) {
+  TRY(queue_walk_take(w));
+  return remove_if_emptied(w, go_down(w));
 }

@@ -47,6 +47,8 @@ void queue_walk_foresee(struct queue_walk *);
 /* The first work is claimed, or cannot be had; the next one comes first. */
 enum ff_rc queue_walk_take(struct queue_walk *) MUST_USE;
 void queue_walk_pass(struct queue_walk *);
+/* Like queue_walk_take, for a run that leaves its node in this transaction. A granted run doesn't. */
+enum ff_rc queue_walk_dequeue(struct queue_walk *) MUST_USE;
 /* Nothing in the queue of the first work can be had, until what is named opens it. */
 void queue_walk_close(struct queue_walk *, struct ff_str by);
 
