@@ -126,7 +126,7 @@ set(layers base record op wire store engine client api worker server open)
 set(objects)
 foreach(layer ${layers})
   file(GLOB_RECURSE sources CONFIGURE_DEPENDS src/${layer}/*.c)
-  list(FILTER sources EXCLUDE REGEX "/store/(postgres|valkey|linked|hints\\.|recall\\.)") # modules
+  list(FILTER sources EXCLUDE REGEX "/store/(postgres|valkey|linked|hints\\.|recall\\.|tree_cache\\.)") # modules
   list(FILTER sources EXCLUDE REGEX "/os/(windows|bundled)/|/os/posix/user\\.c") # other systems; ff alone
   list(FILTER sources EXCLUDE REGEX "/base/net/tls\\.c") # needs libssl: see below
   if(sources)
@@ -225,7 +225,8 @@ function(ff_store_module name)
     return()
   endif()
   ff_module(${name} flowfabric-${name} ${sources} src/store/answer.c src/store/format.c src/store/hints.c src/store/log_cursor.c
-   src/store/mark_value.c src/store/pack.c src/store/recall.c src/store/sql.c src/store/btree.c src/store/slab.c)
+   src/store/mark_value.c src/store/pack.c src/store/recall.c src/store/sql.c src/store/btree.c src/store/slab.c
+   src/store/tree_cache.c)
   target_link_libraries(ff_module_${name} PRIVATE ${ARGN})
 endfunction()
 

@@ -8,6 +8,7 @@
 
 #include "store/calls.h"
 #include "store/pack.h"
+#include "store/tree_cache.h"
 
 #include <pthread.h>
 #include <stdlib.h>
@@ -42,11 +43,13 @@ struct recall {
   uint32_t newest; /* the ring's next place */
   uint32_t count;
   struct entry *buckets[ENTRIES], *ring[ENTRIES];
+  struct tree_cache tree; /* only for scans, so it is empty until it has a range */
 };
 
 struct recall *recall_new(bool heads) {
   struct recall *r = heap_zalloc(sizeof *r);
   r->keeps_heads = heads;
+  tree_cache_init(&r->tree);
   pthread_mutex_init(&r->lock, NULL);
   return r;
 }
@@ -54,6 +57,7 @@ struct recall *recall_new(bool heads) {
 void recall_free(struct recall *r) {
   if (!r) return;
   recall_forget_all(r);
+  tree_cache_fini(&r->tree);
   pthread_mutex_destroy(&r->lock);
   free(r);
 }
@@ -242,9 +246,16 @@ static void forget(struct recall *r, const struct name *name) {
   if (*at) drop(r, at);
 }
 
+static void forget_tree(struct recall *r) {
+  if (!r->tree.ranges.count) return;
+  tree_cache_fini(&r->tree);
+  tree_cache_init(&r->tree);
+}
+
 /* From the newest back: who forgets with every batch knows little each time. */
 void recall_forget_all(struct recall *r) {
   pthread_mutex_lock(&r->lock);
+  forget_tree(r);
   for (uint32_t place = r->newest; r->count;) {
     struct entry *gone = r->ring[--place % ENTRIES];
     if (!gone) continue;
@@ -318,6 +329,22 @@ bool recall_scan(struct recall *r, struct record_scan *s, struct arena *arena) {
   pthread_mutex_unlock(&r->lock);
   name_end(&name);
   return known;
+}
+
+bool recall_tree_scan(struct recall *r, struct record_scan *s, struct arena *arena) {
+  if (!tree_cache_takes(s)) return false;
+  pthread_mutex_lock(&r->lock);
+  bool known = tree_cache_scan(&r->tree, s, arena);
+  pthread_mutex_unlock(&r->lock);
+  return known;
+}
+
+uint32_t recall_tree_read_ahead(struct recall *r, const struct record_scan *s) {
+  if (!tree_cache_takes(s)) return 0;
+  pthread_mutex_lock(&r->lock);
+  uint32_t rows = tree_cache_read_ahead(&r->tree, s);
+  pthread_mutex_unlock(&r->lock);
+  return rows;
 }
 
 /* ---- the other ranges of a claim: an entry means that the range is empty ---- */
@@ -446,7 +473,9 @@ void recall_loaded(struct recall *r, const struct record_get *gets, uint32_t get
     if (is_of_ranges(s)) learn_range(r, s);
     else if (r->keeps_heads && is_claim_range(s))
       learn_claim_range(r, s->index, s->from, !s->count && !s->unreadable_count);
+    else if (r->keeps_heads) tree_cache_add_scan(&r->tree, s);
   }
+  if (tree_cache_bytes(&r->tree) > TREE_CACHE_MAX_BYTES) forget_tree(r);
   pthread_mutex_unlock(&r->lock);
 }
 
@@ -458,7 +487,10 @@ void recall_applied(struct recall *r, const struct store_group *g, bool applied,
     if (is_kept(r, w->record_kind) && epoch >= 0)
       (void)learn_row(r, w->record_kind, w->record, epoch, record, applied, NULL);
     if (w->record_kind == RECORD_KIND_execution) learn_execution(r, w, applied);
+    if (r->tree.ranges.count && w->record_kind != RECORD_KIND_named_limit)
+      tree_cache_add_write(&r->tree, w);
   }
+  if (!applied || tree_cache_bytes(&r->tree) > TREE_CACHE_MAX_BYTES) forget_tree(r);
   pthread_mutex_unlock(&r->lock);
 }
 

@@ -32,6 +32,10 @@ bool recall_is_empty(struct recall *, const struct record_scan *);
 bool recall_claim_range_is_empty(struct recall *, const struct record_scan *);
 /* Answers the range as a fetch does. False: too little is known. */
 bool recall_scan(struct recall *, struct record_scan *, struct arena *);
+/* The same for the children or the runs of a node in the admission tree, which are known only with `heads`. */
+bool recall_tree_scan(struct recall *, struct record_scan *, struct arena *);
+/* How many rows to load beyond the limit of such a scan. */
+uint32_t recall_tree_read_ahead(struct recall *, const struct record_scan *);
 
 /* Takes in what a fetch answered. epoch < 0, here and below: nothing global. */
 void recall_loaded(struct recall *, const struct record_get *gets, uint32_t get_count,

@@ -68,6 +68,7 @@ struct store_group {
   struct record_changes changes;
   enum store_outcome outcome; /* out */
   bool limit_due;             /* out: a merge has made a limit due */
+  bool exclusive;             /* out: similar batches on other writers had to wait for this one */
   /* Called when the group is on its way and its outcome will be here in some 100 us, by a store that knows: one
    * in memory, or one that waits for a disk, never does. May be NULL. */
   void (*sent)(void *user);

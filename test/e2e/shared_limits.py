@@ -44,7 +44,7 @@ WITH RECURSIVE run AS (
 SELECT 'hidden run ' || id FROM path WHERE (node).id IS NULL OR (node).idle = 1
 UNION ALL SELECT 'late rank ' || node::text FROM path
   WHERE ' ' || (node).place LIKE '% /%' AND (-priority, created_at) < (-(node).priority, (node).created_at)
-UNION ALL SELECT 'wrong counter ' || name FROM held FULL JOIN named_limit USING (name)
+UNION ALL SELECT 'wrong counter ' || name FROM held FULL JOIN v_named_limit USING (name)
   WHERE coalesce(count, 0) <> coalesce(running, 0)
 UNION ALL SELECT 'exceeded ' || name FROM bounded WHERE running > most
 UNION ALL SELECT 'never reopened ' || q::text FROM queue q LEFT JOIN bounded l ON l.name = closed_by
@@ -201,6 +201,77 @@ def a_stalled_claim_holds_only_its_own_run(database, servers):
     assert [task["execution_id"] for task in claim(servers[1], "stalled", 3)] == [runs[0]]
 
 
+def count_running(server, name):
+    limits = server.call("list_limits", limit=1000)["limits"]
+    return sum(limit["running"] for limit in limits if limit["limit"] == name)
+
+
+def a_slow_commit_does_not_block_other_keys(database, servers):
+    """A deferred trigger holds one key's commit with all of its locks, as a slow disk or standby would."""
+    servers[0].call("set_limit", limit="org:*", running=1)
+    for key in "first", "slow", "other", "late":
+        servers[0].call("submit", lane_id=f"org-{key}", limits=[f"org:{key}"])
+    [first] = claim(servers[0], "org-first")
+    database.sql("""
+        CREATE FUNCTION public.hold() RETURNS trigger LANGUAGE plpgsql AS
+          'BEGIN PERFORM pg_advisory_xact_lock(7); RETURN NULL; END';
+        CREATE CONSTRAINT TRIGGER hold AFTER INSERT ON flowfabric.named_limit INITIALLY DEFERRED
+          FOR EACH ROW WHEN (NEW.name = 'org:slow') EXECUTE FUNCTION public.hold()""")
+    held = "SELECT 1 FROM pg_locks WHERE locktype = 'advisory' AND classid = 0 AND objid = 7 AND NOT granted"
+    command = [check.program("psql"), "-qXAt", "-v", "ON_ERROR_STOP=1", database.url]
+    with (
+        ThreadPoolExecutor(1) as pool,
+        subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as holder,
+    ):
+        print("SELECT pg_try_advisory_lock(7);", file=holder.stdin, flush=True)
+        assert holder.stdout.readline() == "t\n"
+        slow = pool.submit(claim, servers[1], "org-slow")
+        while not database.sql(held):
+            assert not slow.done()
+        [other] = claim(servers[2], "org-other")
+        assert not slow.done()
+        assert count_running(servers[3], "org") == 2
+    assert count_running(servers[3], "org") == 3
+
+    # A later bound on all keys together counts the runs that are already running.
+    servers[3].call("set_limit", limit="org", running=3)
+    assert not claim(servers[0], "org-late")
+    servers[0].call("complete", handle=first["handle"])
+    [late] = claim(servers[0], "org-late", wait_ms=30_000)
+    for task in other, late, *slow.result():
+        servers[0].call("complete", handle=task["handle"])
+    assert count_running(servers[3], "org") == 0
+    assert not find_violations(database)
+
+
+def the_total_stays_exact_while_its_bound_comes_and_goes(database, servers):
+    servers[0].call("set_limit", limit="zone:*", running=2)
+
+    def client(server, dice):
+        for _ in range(10 * SCALE):
+            server.call("submit", lane_id="zones", limits=[f"zone:{dice.randrange(20)}"])
+            tasks = next(filter(None, (claim(server, "zones", wait_ms=500) for _ in range(200))), None)
+            assert tasks, "the remaining runs never start"
+            if dice.random() < 0.1:
+                server.call("set_limit", limit="zone", running=CLIENTS)
+                server.call("delete_limit", limit="zone")
+            server.call("complete", handle=tasks[0]["handle"])
+
+    run_clients(database, servers, client)
+    assert count_running(servers[0], "zone") == 0
+
+
+def a_cached_tree_sees_the_changes_of_another_engine(_, servers):
+    """Each change comes after the first engine has read the nodes repeatedly."""
+    servers[0].call("set_limit", limit="room:*", running=100)
+    runs = [servers[0].call("submit", lane_id="cached", limits=[f"room:{n % 2}"])["execution_id"] for n in range(12)]
+    started = [task["execution_id"] for _ in range(6) for task in claim(servers[0], "cached")]
+    urgent = servers[1].call("submit", lane_id="cached", priority=9, limits=["room:0"])["execution_id"]
+    assert [task["execution_id"] for task in claim(servers[0], "cached")] == [urgent]
+    started += [task["execution_id"] for n in (0, 0, 1, 0, 1, 0, 0) for task in claim(servers[n], "cached")]
+    assert sorted(started) == sorted(runs)
+
+
 def one_busy_engine_is_interrupted_by_another(database, servers):
     """The large batches make the first engine cache the tree, until the second one changes it."""
     servers[0].call("set_limit", limit="desk:*", running=1)
@@ -228,8 +299,14 @@ def one_busy_engine_is_interrupted_by_another(database, servers):
     assert not claim(servers[1], "busy")
 
 
-POSTGRES_CASES = [a_stalled_claim_holds_only_its_own_run, one_busy_engine_is_interrupted_by_another]
+POSTGRES_CASES = [
+    a_stalled_claim_holds_only_its_own_run,
+    a_slow_commit_does_not_block_other_keys,
+    one_busy_engine_is_interrupted_by_another,
+]
 CASES = [
+    a_cached_tree_sees_the_changes_of_another_engine,
+    the_total_stays_exact_while_its_bound_comes_and_goes,
     a_rate_admits_exactly_its_count,
     shares_follow_their_weights,
     keyed_runs_stay_visible_while_their_queue_empties,

@@ -162,10 +162,33 @@ BEGIN
   RETURN true;
 END $$;
 
+-- Adds to the counters of all keys together (limit_stripes.c). The caller has a shared lock on each limit, so no other
+-- transaction can define or delete it. Lock keys from -65 downwards belong to stripes, and those below -2^30 to keys.
+CREATE OR REPLACE FUNCTION @schema@.add_to_stripes(totals jsonb, stamp int8) RETURNS void
+LANGUAGE plpgsql SET search_path = pg_catalog, @schema@, pg_temp AS $$
+DECLARE
+  our_stripe int := 0; total record;
+BEGIN
+  WHILE NOT pg_try_advisory_xact_lock(@lock_class@, -65 - our_stripe) LOOP our_stripe := our_stripe + 1; END LOOP;
+  FOR total IN SELECT key AS name, (value -> 0)::int8 AS running, (value -> 1)::int8 AS open,
+                      (SELECT defined_at IS NOT NULL FROM named_limit WHERE name = key) AS is_defined
+               FROM jsonb_each(totals) LOOP
+    IF total.is_defined THEN
+      PERFORM raise_conflict(format('another transaction defined the limit %s', total.name));
+    ELSIF total.is_defined IS NULL THEN -- another transaction has deleted the row, because its counters were zero
+      INSERT INTO named_limit (name, version) VALUES (total.name, stamp) ON CONFLICT DO NOTHING;
+    END IF;
+    CONTINUE WHEN total.running = 0 AND total.open = 0;
+    INSERT INTO limit_stripe AS s VALUES (total.name, our_stripe, total.running, total.open)
+    ON CONFLICT (name, stripe) DO UPDATE SET running = s.running + total.running, open = s.open + total.open;
+  END LOOP;
+END $$;
+
 -- `nodes` lists children before their parents. `claims` is at least the number of runs that the transaction claims.
+-- Unless `totals` is NULL, it has the changes for add_to_stripes, and `limits` has only keys.
 -- Returns true if a limit has become due, and raises a serialization failure if a limit would be exceeded.
 CREATE OR REPLACE FUNCTION @schema@.merge_admission(lane_locks int[], limit_locks int[], shares jsonb, nodes jsonb,
-                                                    limits jsonb, claims int8, now_ms int8) RETURNS bool
+                                                    limits jsonb, totals jsonb, claims int8, now_ms int8) RETURNS bool
 LANGUAGE plpgsql SET search_path = pg_catalog, @schema@, pg_temp AS $$
 DECLARE
   -- Rows are deleted and recreated all the time, so a version that counts from 1 could hide a change.
@@ -216,15 +239,29 @@ BEGIN
 
   -- Limits. Counters are increments, guarded by the limit's bounds.
   IF limits = '[]' THEN RETURN false; END IF;
-  PERFORM pg_advisory_xact_lock_shared(@tree_lock@), pg_advisory_xact_lock(@lock_class@, -1 - key)
-  FROM unnest(limit_locks) key;
+  IF totals IS NULL THEN
+    PERFORM pg_advisory_xact_lock_shared(@tree_lock@), pg_advisory_xact_lock(@lock_class@, -1 - key)
+    FROM unnest(limit_locks) key;
+  ELSE
+    PERFORM pg_advisory_xact_lock_shared(@tree_lock@), pg_advisory_xact_lock_shared(@lock_class@, -1 - key)
+    FROM unnest(limit_locks) key;
+    PERFORM pg_advisory_xact_lock(@lock_class@, key)
+    FROM (SELECT ~(hashtext(change -> 1 ->> 'name') & 2147483647 | 1073741824) AS key
+          FROM jsonb_array_elements(limits) change) keys ORDER BY key;
+    PERFORM add_to_stripes(totals, stamp);
+  END IF;
   FOR i IN 0..jsonb_array_length(limits) - 1 LOOP
     base := jsonb_populate_record(NULL::named_limit, limits -> i -> 0);
     ours := jsonb_populate_record(NULL::named_limit, limits -> i -> 1);
     SELECT * INTO stored FROM named_limit WHERE name = ours.name;
     IF NOT FOUND THEN stored.version := 0; stored.running := 0; stored.open := 0; stored.closes := 0; END IF;
+    IF strpos(stored.name, ':') = 0 AND stored.defined_at IS NULL THEN
+      WITH stripes AS (DELETE FROM limit_stripe WHERE name = stored.name RETURNING running, open)
+      SELECT greatest(0, stored.running + coalesce(sum(running), 0)), greatest(0, stored.open + coalesce(sum(open), 0))
+      INTO stored.running, stored.open FROM stripes;
+    END IF;
     -- The tree's owner counts versions from 1, so a row that it has recreated can have the same version.
-    contended := stored.version <> base.version OR (FOUND AND stored IS DISTINCT FROM base) OR
+    contended := stored.version <> base.version OR (stored.version > 0 AND stored IS DISTINCT FROM base) OR
                  ours.running < 0 OR ours.open < 0;
     ours.running := greatest(0, stored.running + ours.running - base.running);
     ours.open := greatest(0, stored.open + ours.open - base.open);

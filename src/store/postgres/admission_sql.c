@@ -20,6 +20,7 @@ static void append_placeholder(const char *schema, struct ff_str word, struct bu
   else if (text_equal_c(word, "lock_class"))
     buffer_append_i64(out, postgres_lock_key(schema, "merges") & INT32_MAX);
   else if (text_equal_c(word, "version")) postgres_sequence(schema, "queue_version", out);
+  else if (text_equal_c(word, "limits")) postgres_read_source(out, schema, RECORD_KIND_named_limit);
   else if (text_equal_c(word, "node")) postgres_columns(out, RECORD_KIND_queue, "(n.node)");
   else if (text_equal_c(word, "own")) postgres_columns(out, RECORD_KIND_named_limit, "own");
   else if (text_equal_c(word, "keys")) postgres_columns(out, RECORD_KIND_named_limit, "keys");
@@ -60,7 +61,7 @@ static const char subtrees_template[] =
     "CASE WHEN left(part,1) NOT IN ('/','=','$') THEN part END AS own_name,"
     "CASE WHEN left(part,1) NOT IN ('/','=','$') AND strpos(part,':')=0 THEN part||':*' END "
     "AS keys_name,CASE WHEN left(part,1)='/' THEN substr(part,2) END AS share_name) names "
-    "LEFT JOIN LATERAL (SELECT * FROM @schema@.named_limit WHERE name=own_name LIMIT 1) own "
+    "LEFT JOIN LATERAL (SELECT * FROM @limits@ l WHERE name=own_name LIMIT 1) own "
     "ON true LEFT JOIN LATERAL (SELECT * FROM @schema@.named_limit WHERE name=keys_name LIMIT 1) "
     "keys ON true LEFT JOIN LATERAL (SELECT * FROM @schema@.lane_share "
     "WHERE lane_id=(n.node).lane_id AND name=share_name LIMIT 1) share ON true "
@@ -77,7 +78,7 @@ static const char reserve_template[] =
 
 static const char merge_template[] =
     "SELECT @schema@.merge_admission($1::int4[],$2::int4[],$3::jsonb,$4::jsonb,$5::jsonb,"
-    "$6::int8,$7::int8)";
+    "$6::jsonb,$7::int8,$8::int8)";
 
 #define UNLESS_TREE_CHANGED \
   " THEN true ELSE @schema@.raise_conflict('another engine changed the cached limits') END"

@@ -503,6 +503,7 @@ enum ff_rc postgres_apply(struct store_session *session, struct store_group *gro
   if (takes_turn && turn) postgres_turn_end(c);
   if (c->tree.sent && groups->outcome == STORE_CONFLICT) groups->outcome = STORE_OUTRUN;
   bool applied = c->recalls && !rc && groups->outcome == STORE_APPLIED;
+  if (applied) groups->exclusive = c->tree.role == TREE_OWNER && c->tree.changes;
   if (c->recalls) postgres_learn_applied(c, groups, applied);
   postgres_rollback(c);
   postgres_tree_turn_end(c);

@@ -3,7 +3,7 @@
  */
 #include "store/postgres/transaction.h"
 
-enum { LOCKS = 64, OID_INT4 = 23, JSONB_VERSION = 1 };
+enum { LOCKS = 64, KEY_LOCKS_MAX = 32, OID_INT4 = 23, JSONB_VERSION = 1 };
 
 static void put_value(const struct field *f, const void *record, struct buffer *out) {
   const void *value = (const char *)record + f->offset;
@@ -40,13 +40,62 @@ static void put_row(enum record_kind kind, const void *record, const void *other
   buffer_append_char(out, '}');
 }
 
-static struct postgres_param put_changes(enum record_kind kind, const struct record_merge *merges,
-                                         uint32_t count, struct buffer *out) {
+/* Whether this changes a limit without a key. If it has keys, it counts all of them together. */
+static bool is_total(const struct record_merge *m) {
+  const struct named_limit *l = record_merge_row(m);
+  return m->kind == RECORD_KIND_named_limit && !memchr(l->name.ptr, ':', l->name.len);
+}
+
+static bool has_only_counters(const struct named_limit *l) {
+  if (!l) return false;
+  struct named_limit counters;
+  record_init(RECORD_KIND_named_limit, &counters);
+  counters.name = l->name;
+  counters.running = l->running;
+  counters.open = l->open;
+  return record_equal(RECORD_KIND_named_limit, l, &counters);
+}
+
+/* Whether the commit can lock single keys and add to stripes (limit_stripes.c), instead of locking whole limits. */
+static bool can_use_stripes(const struct record_changes *changes) {
+  uint32_t keys = 0;
+  for (uint32_t i = 0; i < changes->merge_count; i++) {
+    const struct record_merge *m = &changes->merges[i];
+    if (m->kind != RECORD_KIND_named_limit) continue;
+    struct ff_str name = ((const struct named_limit *)record_merge_row(m))->name;
+    if (is_total(m) && !(has_only_counters(m->base) && has_only_counters(m->record))) return false;
+    if (name.ptr[name.len - 1] == '*') return false; /* the definition for each key */
+    keys += !is_total(m);
+  }
+  return keys > 0 && keys <= KEY_LOCKS_MAX;
+}
+
+/* An object with the changes of `running` and `open` for each name. */
+static struct postgres_param put_totals(const struct record_changes *changes, struct buffer *out) {
+  buffer_clear(out);
+  buffer_append_char(out, JSONB_VERSION);
+  buffer_append_char(out, '{');
+  for (uint32_t i = 0, written = 0; i < changes->merge_count; i++) {
+    if (!is_total(&changes->merges[i])) continue;
+    const struct named_limit *base = changes->merges[i].base, *ours = changes->merges[i].record;
+    if (written++) buffer_append_char(out, ',');
+    field_write_json(&record_infos[RECORD_KIND_named_limit].fields[0], ours, out);
+    buffer_printf(out, ":[%d,%d]", (int32_t)(ours->running - base->running),
+                  (int32_t)(ours->open - base->open));
+  }
+  buffer_append_char(out, '}');
+  return (struct postgres_param){out->ptr, out->len};
+}
+
+static struct postgres_param put_changes(enum record_kind kind,
+                                         const struct record_changes *changes, bool omits_totals,
+                                         struct buffer *out) {
+  const struct record_merge *merges = changes->merges;
   buffer_clear(out);
   buffer_append_char(out, JSONB_VERSION);
   buffer_append_char(out, '[');
-  for (uint32_t i = 0, written = 0; i < count; i++) {
-    if (merges[i].kind != kind) continue;
+  for (uint32_t i = 0, written = 0; i < changes->merge_count; i++) {
+    if (merges[i].kind != kind || (omits_totals && is_total(&merges[i]))) continue;
     buffer_append_c(out, written++ ? ",[" : "[");
     put_row(kind, merges[i].base, merges[i].record, out);
     buffer_append_char(out, ',');
@@ -90,7 +139,7 @@ static struct postgres_param put_locks(const struct record_changes *changes, boo
 }
 
 uint32_t postgres_merge_add(struct postgres_session *c, const struct record_changes *changes) {
-  uint32_t count = changes->merge_count;
+  bool uses_stripes = can_use_stripes(changes);
   struct buffer *numbers = &c->out[4];
   buffer_clear(numbers);
   postgres_put_i64(numbers, record_changes_count_runs(changes));
@@ -98,9 +147,10 @@ uint32_t postgres_merge_add(struct postgres_session *c, const struct record_chan
   struct postgres_param params[] = {
       put_locks(changes, false, &c->out[0]),
       put_locks(changes, true, &c->out[5]),
-      put_changes(RECORD_KIND_lane_share, changes->merges, count, &c->out[1]),
-      put_changes(RECORD_KIND_queue, changes->merges, count, &c->out[2]),
-      put_changes(RECORD_KIND_named_limit, changes->merges, count, &c->out[3]),
+      put_changes(RECORD_KIND_lane_share, changes, false, &c->out[1]),
+      put_changes(RECORD_KIND_queue, changes, false, &c->out[2]),
+      put_changes(RECORD_KIND_named_limit, changes, uses_stripes, &c->out[3]),
+      uses_stripes ? put_totals(changes, &c->out[6]) : (struct postgres_param){NULL, 0},
       {numbers->ptr, 8},
       {numbers->ptr + 8, 8}};
   return postgres_pipe_add(c, POSTGRES_ST_FIXED(POSTGRES_MERGE), params, ARRAY_LEN(params));

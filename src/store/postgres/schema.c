@@ -191,6 +191,7 @@ static void schema_ddl(const char *schema, const PGresult *there, struct buffer 
     postgres_view_ddl(schema, (enum record_kind)kind, derived);
   }
   aside_ddl(schema, tables);
+  postgres_stripes_ddl(schema, tables);
   for (unsigned index = 0; index < POSTGRES_INDEXES; index++)
     if (!there || !is_there(there, 'r', record_infos[postgres_index_kind(index)].name))
       postgres_index_ddl(schema, index, false, derived);

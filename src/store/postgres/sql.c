@@ -82,7 +82,7 @@ static void get_sql(const char *schema, enum record_kind kind, const char *lock,
   buffer_append_c(out, " WITH ORDINALITY AS k(");
   key_names(out, kind);
   buffer_append_c(out, ",ord) JOIN ");
-  postgres_table(out, schema, record_infos[kind].name, "");
+  postgres_read_source(out, schema, kind);
   buffer_append_c(out, " AS t ON ");
   key_join(out, kind, "t", "k");
   buffer_append_c(out, " ORDER BY k.ord");
@@ -278,7 +278,9 @@ static void update_sql(const char *schema, enum record_kind kind, enum postgres_
   key_join(out, kind, "t", "r");
   buffer_append_c(out, " AND t.\"version\"=");
   version_value(out, s, true);
-  buffer_append_c(out, " RETURNING 1)");
+  buffer_append_c(out, " RETURNING ");
+  if (kind == RECORD_KIND_named_limit) postgres_stripes_delete(schema, out);
+  else buffer_append_c(out, "1)");
   expect_count(schema, out, 2);
 }
 
@@ -299,6 +301,8 @@ static void delete_sql(const char *schema, enum record_kind kind, struct buffer 
     buffer_append_c(out, " AS s USING u AS t WHERE ");
     aside_join(out);
     buffer_append_char(out, ')');
+  } else if (kind == RECORD_KIND_named_limit) {
+    postgres_stripes_delete(schema, out);
   } else {
     buffer_append_c(out, "1)");
   }
@@ -363,7 +367,7 @@ static void scan_arm(const char *schema, enum index_id index, unsigned equal, un
   if (!many && bits & POSTGRES_SCAN_LOCK) postgres_fresh_columns(out, info->kind, "t");
   else postgres_columns(out, info->kind, "t");
   buffer_append_c(out, " FROM ");
-  postgres_table(out, schema, record_infos[info->kind].name, "");
+  postgres_read_source(out, schema, info->kind);
   buffer_append_c(out, " AS t");
   if (alias == 's') {
     buffer_append_c(out, " JOIN ");

@@ -116,6 +116,13 @@ void postgres_fill_aside(const char *schema, struct buffer *out);
 void postgres_admission_ddl(const char *schema, struct buffer *out);
 void postgres_admission_sql(const char *schema, enum postgres_fixed_statement, struct buffer *out);
 
+/* ---- limit_stripes.c ---- */
+void postgres_stripes_ddl(const char *schema, struct buffer *out);
+/* What follows FROM to read records of this kind. It needs an alias. */
+void postgres_read_source(struct buffer *out, const char *schema, enum record_kind kind);
+/* Follows `WITH u AS (… named_limit AS t … RETURNING `, and deletes the stripes of those limits. */
+void postgres_stripes_delete(const char *schema, struct buffer *out);
+
 /* ---- view.c, submit.c ---- */
 void postgres_view_ddl(const char *schema, enum record_kind kind, struct buffer *out);
 void postgres_submit_ddl(const char *schema, struct buffer *out);

@@ -13,7 +13,7 @@
 #include "store/format.h"
 #include "store/hints.h"
 #include "store/postgres/sql.h"
-#include "store/postgres/tree_cache.h"
+#include "store/tree_cache.h"
 #include "store/recall.h"
 #include "store/server_clock.h"
 

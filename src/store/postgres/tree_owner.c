@@ -20,7 +20,6 @@ enum {
   /* A writer that has locked rows may be blocking the writer whose turn it is. */
   WAIT_WITH_LOCKS_US = 100000,
   WAIT_US = 1000000,
-  CACHE_MAX_BYTES = 16 << 20,
   CACHE_LIFE_US = 10000000 /* bounds how long a manual change to the tables goes unnoticed */
 };
 
@@ -69,7 +68,7 @@ static void choose_role(struct postgres_session *c) {
   tree->turn_taken |= tree->owned;
   pthread_mutex_unlock(&s->turn_lock);
   if (c->tree.role == TREE_OWNER && (now_us - tree->cleared_us > CACHE_LIFE_US ||
-                                     tree_cache_bytes(&tree->cache) > CACHE_MAX_BYTES))
+                                     tree_cache_bytes(&tree->cache) > TREE_CACHE_MAX_BYTES))
     clear_cache(tree);
 }
 

@@ -93,6 +93,7 @@ void postgres_view_ddl(const char *schema, enum record_kind kind, struct buffer 
   if (kind == RECORD_KIND_policy) append_all_policies(schema, out);
   else if (kind == RECORD_KIND_step) append_all_steps(schema, out);
   else if (kind == RECORD_KIND_event) postgres_tag_events_source(schema, out);
-  else postgres_table(out, schema, info->name, "");
+  else postgres_read_source(out, schema, kind);
+  if (kind == RECORD_KIND_named_limit) buffer_append_c(out, " limits");
   buffer_append_c(out, ";\n");
 }

@@ -461,19 +461,11 @@ static enum ff_rc run_once(struct fetch *f, int64_t *now, bool *lost, struct ff_
   return rc;
 }
 
-enum ff_rc valkey_fetch(struct store_session *session, struct arena *arena, struct record_get *gets,
-                        uint32_t get_count, struct record_scan *scans, uint32_t scan_count,
-                        int64_t *now, struct ff_error *e) {
-  struct valkey_session *c = valkey_session_of(session);
+static enum ff_rc load(struct valkey_session *c, struct arena *arena, struct record_get *gets,
+                       uint32_t get_count, struct record_scan *scans, uint32_t scan_count,
+                       int64_t *now, struct ff_error *e) {
   struct fetch f = {.c = c, .arena = arena, .gets = gets, .get_count = get_count,
-                    .scans = scans, .scan_count = scan_count};
-  if (get_count + scan_count == 0 && c->store->clock_ms && !c->writer) {
-    *now = valkey_clock(c->store, 0);
-    return FF_OK;
-  }
-  arena_reset(&c->scratch);
-  valkey_turn_take(c);
-  f.no_steps = c->contends = c->recall && c->store->base.traits.merges;
+                    .scans = scans, .scan_count = scan_count, .no_steps = c->contends};
   if (!c->contends && valkey_recall(c, arena, gets, get_count, scans, scan_count, now))
     return FF_OK;
   (void)valkey_line_take(c);
@@ -491,4 +483,29 @@ enum ff_rc valkey_fetch(struct store_session *session, struct arena *arena, stru
   if (rc && c->contends) c->store->contended_until_us = 0; /* a full server rejects reservations */
   if (!rc && !c->contends) valkey_recall_loaded(c, gets, get_count, scans, scan_count);
   return rc;
+}
+
+enum ff_rc valkey_fetch(struct store_session *session, struct arena *arena, struct record_get *gets,
+                        uint32_t get_count, struct record_scan *scans, uint32_t scan_count,
+                        int64_t *now, struct ff_error *e) {
+  struct valkey_session *c = valkey_session_of(session);
+  if (get_count + scan_count == 0 && c->store->clock_ms && !c->writer) {
+    *now = valkey_clock(c->store, 0);
+    return FF_OK;
+  }
+  arena_reset(&c->scratch);
+  valkey_turn_take(c);
+  c->contends = c->recall && c->store->base.traits.merges;
+  if (!c->recall || c->contends) return load(c, arena, gets, get_count, scans, scan_count, now, e);
+  /* A walk asks for many nodes at once, and the cache usually has most of them. */
+  struct record_scan *missed = ARENA_ARRAY(arena, struct record_scan, scan_count + 1);
+  uint32_t *origins = ARENA_ARRAY(arena, uint32_t, scan_count + 1), misses = 0;
+  for (uint32_t i = 0; i < scan_count; i++) {
+    if (valkey_recall_tree(c, arena, &scans[i])) continue;
+    origins[misses] = i;
+    missed[misses++] = scans[i];
+  }
+  TRY(load(c, arena, gets, get_count, missed, misses, now, e));
+  for (uint32_t i = 0; i < misses; i++) scans[origins[i]] = missed[i];
+  return FF_OK;
 }

@@ -10,6 +10,8 @@
  */
 #include "store/valkey/session.h"
 
+#include "store/tree_cache.h"
+
 /* What the apply compares and takes out of the indexes. */
 static void remember(struct valkey_session *c, enum record_kind kind, const void *key,
                      const void *record, bool assumed) {
@@ -100,6 +102,25 @@ bool valkey_recall(struct valkey_session *c, struct arena *arena, struct record_
   return c->link.alone.opened = c->recalled = true;
 }
 
+static bool recalls_tree(const struct valkey_session *c) {
+  return clock_monotonic_us() >= c->store->recalls_tree_from_us;
+}
+
+/* A batch that has used the cache can commit only under its watch, so its retry has to load the tree. */
+static void pause_recalling_tree(struct valkey_store *s) {
+  enum { PAUSE_US = 1000000 };
+  s->recalls_tree_from_us = clock_monotonic_us() + PAUSE_US;
+}
+
+bool valkey_recall_tree(struct valkey_session *c, struct arena *arena, struct record_scan *scan) {
+  int64_t now;
+  if (!tree_cache_takes(scan) || !recalls_tree(c) || !is_watching(c, &now)) return false;
+  if (!recall_tree_scan(c->recall, scan, arena)) return false;
+  for (uint32_t i = 0; i < scan->count; i++)
+    remember(c, index_infos[scan->index].kind, scan->records[i], scan->records[i], false);
+  return c->link.alone.opened = c->recalled = true;
+}
+
 #define AHEAD_MAX 256u
 
 /* Who takes the first of many comes back for the next: each load brings twice as many more as the one before,
@@ -109,7 +130,8 @@ static bool comes_back(const struct record_scan *s) {
 }
 
 uint32_t valkey_recall_ahead(struct valkey_session *c, const struct record_scan *s) {
-  return c->recall && !c->contends && comes_back(s) ? c->load_ahead : 0;
+  if (!c->recall || c->contends) return 0;
+  return comes_back(s) ? c->load_ahead : recall_tree_read_ahead(c->recall, s);
 }
 
 void valkey_recall_loaded(struct valkey_session *c, const struct record_get *gets,
@@ -146,6 +168,7 @@ void valkey_recall_undo(struct valkey_session *c) {
 void valkey_recall_applied(struct valkey_session *c, const struct store_group *g) {
   bool known = c->expected == g;
   c->expected = NULL;
+  if (c->recalled && g->outcome != STORE_APPLIED) pause_recalling_tree(c->store);
   c->recalled = false;
   if (!c->recall) return;
   if (g->outcome == STORE_APPLIED && !g->changes.merge_count) {

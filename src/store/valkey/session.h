@@ -97,6 +97,8 @@ enum ff_rc valkey_session_call(struct valkey_session *c, struct arena *arena,
                                bool *lost, struct ff_error *e) MUST_USE;
 
 /* ---- recall.c ---- */
+/* Answers a scan of the admission tree from the cache, or returns false if it has to be loaded. */
+bool valkey_recall_tree(struct valkey_session *c, struct arena *arena, struct record_scan *scan);
 /* Answers a fetch from memory when it can, all of it. */
 bool valkey_recall(struct valkey_session *c, struct arena *arena, struct record_get *gets,
                    uint32_t get_count, struct record_scan *scans, uint32_t scan_count,

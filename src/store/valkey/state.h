@@ -118,6 +118,7 @@ struct valkey_store {
   struct valkey_line line;
   _Atomic int64_t contended_until_us; /* monotonic (contention.h) */
   _Atomic int64_t assumes_from_us;    /* monotonic; until then, rows that are likely absent are loaded */
+  _Atomic int64_t recalls_tree_from_us; /* monotonic; until then, scans of the admission tree are loaded */
   atomic_bool cannot_merge;
   _Atomic uint32_t slow_fetches; /* consecutive small fetches that took as long as a network does */
 };

@@ -1,7 +1,7 @@
 /*
  * The cache of the admission tree: see tree_cache.h.
  */
-#include "store/postgres/tree_cache.h"
+#include "store/tree_cache.h"
 
 #include "store/pack.h"
 
@@ -82,7 +82,7 @@ static bool covers_record(struct tree_cache *cache, enum index_id index, const v
   return covers(find_range(cache, index, record), key.bytes);
 }
 
-static bool is_cached_scan(const struct record_scan *scan) {
+bool tree_cache_takes(const struct record_scan *scan) {
   return (scan->index == INDEX_queue_inside || scan->index == INDEX_execution_queued) &&
          !scan->backwards && !scan->subtrees && !scan->reservation;
 }
@@ -99,7 +99,7 @@ bool tree_cache_get(struct tree_cache *cache, struct record_get *get, struct are
 }
 
 bool tree_cache_scan(struct tree_cache *cache, struct record_scan *scan, struct arena *arena) {
-  if (!is_cached_scan(scan)) return false;
+  if (!tree_cache_takes(scan)) return false;
   const struct known_range *range = find_range(cache, scan->index, scan->from);
   if (!range) return false;
   struct entry_key start = encode_key(scan->index, scan->from, !scan->after);
@@ -120,7 +120,7 @@ bool tree_cache_scan(struct tree_cache *cache, struct record_scan *scan, struct 
 
 /* Only a range that is read repeatedly is worth it. */
 uint32_t tree_cache_read_ahead(struct tree_cache *cache, const struct record_scan *scan) {
-  return is_cached_scan(scan) && find_range(cache, scan->index, scan->from) ? READ_AHEAD : 0;
+  return tree_cache_takes(scan) && find_range(cache, scan->index, scan->from) ? READ_AHEAD : 0;
 }
 
 /* ---- learning ---- */
@@ -159,7 +159,7 @@ void tree_cache_add_get(struct tree_cache *cache, const struct record_get *get) 
 }
 
 void tree_cache_add_scan(struct tree_cache *cache, const struct record_scan *scan) {
-  if (!is_cached_scan(scan) || scan->unreadable_count) return;
+  if (!tree_cache_takes(scan) || scan->unreadable_count) return;
   if (scan->after && !covers_record(cache, scan->index, scan->from)) return;
   for (uint32_t i = 0; i < scan->count; i++)
     put_row(cache, index_infos[scan->index].kind, scan->records[i], scan->records[i]);

@@ -1,13 +1,15 @@
 /*
  * A copy of the parts of the admission tree that were read: nodes, limits, shares, and the first runs of each node.
  *
- * It is correct only if it sees every change (tree_owner.c). It isn't thread-safe.
+ * It is correct only if it sees every change (postgres/tree_owner.c, recall.h). It isn't thread-safe.
  */
-#ifndef STORE_POSTGRES_TREE_CACHE_H
-#define STORE_POSTGRES_TREE_CACHE_H
+#ifndef STORE_TREE_CACHE_H
+#define STORE_TREE_CACHE_H
 
 #include "store/btree.h"
 #include "store/store.h"
+
+enum { TREE_CACHE_MAX_BYTES = 16 << 20 }; /* its user empties a larger cache */
 
 struct tree_cache {
   struct slab slab;
@@ -22,6 +24,8 @@ void tree_cache_init(struct tree_cache *);
 void tree_cache_fini(struct tree_cache *);
 size_t tree_cache_bytes(const struct tree_cache *);
 
+/* Whether the scan is of the kind that the cache holds. */
+bool tree_cache_takes(const struct record_scan *);
 /* These answer the request as a fetch does, or return false if it has to be loaded. */
 bool tree_cache_get(struct tree_cache *, struct record_get *, struct arena *);
 bool tree_cache_scan(struct tree_cache *, struct record_scan *, struct arena *);
