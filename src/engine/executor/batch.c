@@ -33,6 +33,7 @@ static uint32_t share(const struct engine *e) {
   uint32_t limit = e->options.open.batch_limit;
   uint32_t all = e->queue.requests + e->queue.running_requests;
   if (e->options.manual || all > SHARE_MAX || e->store->traits.writers == 1) return limit;
+  if (e->slots.exclusive) return limit;
   uint32_t most = all - all / 4;
   if (most < SHARE_MIN) most = SHARE_MIN;
   return most < limit ? most : limit;
@@ -52,8 +53,16 @@ static void gather(const struct batch *b, uint32_t wanted) {
   }
 }
 
+static bool may_linger(const struct engine *e) {
+  return e->store->traits.remote && !e->options.manual;
+}
+
 static uint32_t take_calls(struct batch *b) {
   struct request_queue *q = &b->engine->queue;
+  if (may_linger(b->engine) && !b->calls.count) {
+    if (slot_defers(b)) return 0;
+    linger_wait(&b->engine->slots.linger, &q->requests);
+  }
   uint32_t limit = share(b->engine);
   gather(b, limit);
   return queue_take(q, limit, &b->calls);
@@ -458,7 +467,13 @@ void batch_end(struct batch *b) {
   group.sent = sent;
   group.sent_user = b;
   b->effects.wrote = wrote;
+  int64_t began_us = wrote && may_linger(e) ? clock_monotonic_us() : 0;
   enum ff_rc rc = store_apply(b->writer, &group, sends, &error);
+  if (began_us && rc == FF_OK && group.outcome == STORE_APPLIED) {
+    slot_note_commit(b, group.exclusive);
+    linger_note_commit(&e->slots.linger, began_us, clock_monotonic_us(), b->calls.count,
+                       e->queue.requests);
+  }
   if (rc != FF_OK) {
     effects_clear(&b->effects);
     if (sends) fail_written(b, &error);

@@ -29,6 +29,25 @@ struct batch *slot_take(struct engine *e) {
 
 bool slots_all_free(const struct slots *s) { return s->free == (1u << s->count) - 1; }
 
+static uint32_t slot_bit(const struct batch *b) { return 1u << (b - b->engine->slots.batches); }
+
+void slot_note_commit(struct batch *b, bool exclusive) {
+  enum { STALLED_AFTER_US = 50000 };
+  struct slots *s = &b->engine->slots;
+  if (exclusive) s->exclusive_until_us = clock_monotonic_us() + STALLED_AFTER_US;
+  s->exclusive = exclusive ? slot_bit(b) : 0;
+}
+
+/* If batches can't overlap, two of them cost more than one with all their calls. */
+bool slot_defers(struct batch *b) {
+  enum { PAUSE_US = 1000 };
+  struct slots *s = &b->engine->slots;
+  uint32_t busy = s->exclusive & ~s->free & ~slot_bit(b);
+  if (!busy || clock_monotonic_us() >= s->exclusive_until_us) return false;
+  (void)park_wait(&(struct park){0}, PAUSE_US);
+  return true;
+}
+
 /* Its own call is in the batch it is going to lead. */
 static bool give_to_caller(struct batch *b) {
   struct call *next = queue_take_sleeper(&b->engine->queue, &b->calls);
@@ -44,7 +63,7 @@ void slot_give(struct batch *b) {
   do {
     bool by_threads = leaders_lead(e);
     if (!by_threads && give_to_caller(b)) return;
-    atomic_fetch_or(&s->free, 1u << (b - s->batches));
+    atomic_fetch_or(&s->free, slot_bit(b));
     if (by_threads) {
       if (e->queue.requests) leaders_wake(e);
       return;

@@ -18,6 +18,7 @@
 #define ENGINE_EXECUTOR_SLOTS_H
 
 #include "engine/executor/batch.h"
+#include "engine/executor/linger.h"
 #include "op/contention.h"
 
 #include <pthread.h>
@@ -38,12 +39,19 @@ struct slots {
   _Atomic bool leaders_wanted;   /* the service thread is to start them */
   _Atomic bool stopping;
   struct contention contention;
+  struct batch_linger linger;
+  _Atomic uint32_t exclusive;         /* the bit of the slot whose batch was exclusive, or 0 */
+  _Atomic int64_t exclusive_until_us; /* monotonic */
 };
 
 /* NULL when all are taken. */
 struct batch *slot_take(struct engine *);
 /* To the next leader, if anything waits. */
 void slot_give(struct batch *);
+/* Notes whether the store ran the slot's batch exclusively (store_group.exclusive). */
+void slot_note_commit(struct batch *, bool exclusive);
+/* Pauses briefly and returns true if the queued calls should be left to another slot. */
+bool slot_defers(struct batch *);
 /* No batch is under way. */
 bool slots_all_free(const struct slots *);
 
