@@ -1,4 +1,4 @@
-"""Measures FlowFabric on a database behind a delay proxy. Each store takes about two minutes."""
+"""Measures FlowFabric on a database behind a delay proxy. Each store takes about four minutes."""
 
 import argparse
 import json
@@ -16,6 +16,7 @@ DATABASES = {"postgres": servers.postgres, "valkey": servers.valkey}
 PARTS = {  # with their default delays in milliseconds
     "round_trips": (parts.round_trips, 50),
     "throughput": (parts.throughput, 20),
+    "scaling": (parts.scaling, 20),
     "idle": (parts.idle, 2),
     "waiting": (parts.waiting, 2),
 }

@@ -27,6 +27,8 @@ URLS = {
 }
 ENGINE_COUNTS = (1, 4, 12)
 CLIENTS = 96
+PAIRS = 3
+LOCK_SAMPLES = 60
 WAITER_COUNTS = (500, 5000)
 WAITS = {"stream_readers": "/stream", "result_waiters": "?wait=1h"}
 SUBMIT_INTERVAL_S = 0.07
@@ -130,6 +132,25 @@ def execute_runs(worker: Worker, count_call: Callable[[], None], stopped: thread
     return errors
 
 
+def read_cpu_ticks() -> tuple[int, int]:
+    """Returns the machine's idle and total CPU time."""
+    ticks = [int(word) for word in Path("/proc/stat").read_text().split()[1:9]]
+    return ticks[3] + ticks[4], sum(ticks)
+
+
+def sample_load(setup: Setup, seconds: float) -> Figures:
+    """Returns how busy the cores were, and on PostgreSQL the average number of sessions that waited for a lock."""
+    figures, (idle_before, total_before) = {}, read_cpu_ticks()
+    if setup.store == "postgres":
+        sample = f"SELECT count(*) FROM pg_locks WHERE NOT granted; SELECT pg_sleep({seconds / LOCK_SAMPLES:f});"
+        counts = servers.sql(f"postgres://bench@127.0.0.1:{setup.port}/postgres", sample * LOCK_SAMPLES)
+        figures["lock_waiters"] = round(statistics.fmean(map(int, counts.split())), 2)
+    else:
+        time.sleep(seconds)
+    idle_after, total_after = read_cpu_ticks()
+    return {"busy": round(1 - (idle_after - idle_before) / max(1, total_after - total_before), 2), **figures}
+
+
 def measure_rate(setup: Setup, delay_ms: float, engine_count: int, is_limited: bool) -> Figures:
     """Counts calls instead of finished runs, because the clients share batches and so finish their runs in bursts."""
     calls: list[float] = []
@@ -142,12 +163,13 @@ def measure_rate(setup: Setup, delay_ms: float, engine_count: int, is_limited: b
             proxy.set_delay(delay_ms)
             time.sleep(seconds / 4)
             started = time.monotonic()
-            time.sleep(seconds)
+            load = sample_load(setup, seconds)
             connections = proxy.count_connections()
         finally:
             stopped.set()
     rate = sum(started <= at < started + seconds for at in calls) / 4 / seconds
-    return {"runs_per_s": round(rate, 1), "connections": connections, "errors": sum(one.result() for one in clients)}
+    errors = sum(one.result() for one in clients)
+    return {"runs_per_s": round(rate, 1), "connections": connections, "errors": errors, **load}
 
 
 def throughput(setup: Setup, delay_ms: float) -> Figures:
@@ -156,6 +178,17 @@ def throughput(setup: Setup, delay_ms: float) -> Figures:
     for name in "plain", "limited":
         figures[name] = {str(count): measure_rate(setup, delay_ms, count, name == "limited") for count in counts}
     return figures
+
+
+def scaling(setup: Setup, delay_ms: float) -> Figures:
+    """Compares many engines with one in alternating pairs. The tripled delay leaves the cores some idle time."""
+    sides = [("one", 1), ("many", setup.scaled(max(ENGINE_COUNTS)))]
+    orders = [sides[::-1] if number % 2 else sides for number in range(setup.scaled(PAIRS))]
+    pairs = {
+        f"{delay:g}": [{side: measure_rate(setup, delay, count, True) for side, count in order} for order in orders]
+        for delay in (delay_ms, 3 * delay_ms)
+    }
+    return {"engines": sides[1][1], "pairs": pairs}
 
 
 def idle(setup: Setup, delay_ms: float) -> Figures:

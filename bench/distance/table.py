@@ -1,5 +1,6 @@
 """Formats the figures as one Markdown table with a column for each store."""
 
+import statistics
 from collections.abc import Iterator
 from typing import Any
 
@@ -26,11 +27,21 @@ def throughput_rows(figures: dict[str, Any]) -> Rows:
     for kind, rates in ("Plain", plain), ("Limited", limited):
         label = f"{kind} runs/s at {figures['delay_ms']:g} ms, {figures['clients']} clients: {engines}"
         yield label, " / ".join(f"{rate:,.0f}" for rate in rates)
-    yield f"Ratio of limited runs/s, {counts[-1]} engines to {counts[0]}", format_ratio(limited[-1], limited[0])
     yield f"Ratio of limited to plain runs/s, {counts[-1]} engines", format_ratio(limited[-1], plain[-1])
     yield f"Connections under that load: {engines}", " / ".join(str(figures["plain"][n]["connections"]) for n in counts)
     errors = sum(figures[kind][count]["errors"] for kind in ("plain", "limited") for count in counts)
     yield "Failed calls under that load", str(errors)
+
+
+def scaling_rows(figures: dict[str, Any]) -> Rows:
+    for delay, pairs in figures["pairs"].items():
+        setting = f"{figures['engines']} engines at {delay} ms"
+        ratios = [pair["many"]["runs_per_s"] / max(pair["one"]["runs_per_s"], 0.1) for pair in pairs]
+        spread = f"{statistics.median(ratios):.2f} ({min(ratios):.2f} to {max(ratios):.2f})"
+        yield f"{setting}: limited runs/s relative to 1 engine, median of {len(pairs)} pairs", spread
+        yield f"{setting}: cores in use", f"{statistics.fmean(pair['many']['busy'] for pair in pairs):.0%}"
+        waiters = [pair["many"]["lock_waiters"] for pair in pairs if "lock_waiters" in pair["many"]]
+        yield f"{setting}: average sessions waiting for a lock", f"{statistics.fmean(waiters):.2f}" if waiters else ""
 
 
 def idle_rows(figures: dict[str, Any]) -> Rows:
@@ -51,7 +62,13 @@ def waiting_rows(figures: dict[str, Any]) -> Rows:
         yield label, " / ".join(f"{load['statements_per_s']:,.0f}" for _, load in loads)
 
 
-ROWS = {"round_trips": round_trip_rows, "throughput": throughput_rows, "idle": idle_rows, "waiting": waiting_rows}
+ROWS = {
+    "round_trips": round_trip_rows,
+    "throughput": throughput_rows,
+    "scaling": scaling_rows,
+    "idle": idle_rows,
+    "waiting": waiting_rows,
+}
 
 
 def format_distance(stores: list[dict[str, Any]]) -> str:
