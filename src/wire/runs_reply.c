@@ -135,11 +135,9 @@ void run_write_result(struct buffer *out, struct ff_bytes payload, struct ff_str
 
 static void put_reason(struct buffer *out, const struct ff_execution *x) {
   if (x->public_state < FF_public_state_failed) return;
-  struct ff_str said = x->failure_reason;
-  if (!said.len) said = x->cancellation_reason;
-  if (!said.len) said = x->failure_category;
-  if (!said.len) said = x->blocking_detail;
-  write_text(out, "reason", said);
+  struct ff_str reason = x->failure_reason.len ? x->failure_reason : x->failure_category;
+  if (x->public_state == FF_public_state_cancelled) reason = x->cancellation_reason;
+  write_text(out, "reason", reason.len ? reason : x->blocking_detail);
 }
 
 /* ---- runs ---- */

@@ -6,6 +6,7 @@ import json
 import random
 import urllib.parse
 import uuid
+from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING, Any
 
 from private_servers import ff, ff_output, run_cases, serving
@@ -270,6 +271,35 @@ def check_expiry_and_signal_keys(server: Server) -> None:
     assert listed(server, "task=hook") == [first]
 
 
+def check_cancellation_after_a_failure(server: Server) -> None:
+    """The error of an earlier attempt is not the reason for a cancellation."""
+    url = ("--url", f"http://127.0.0.1:{server.port}")
+    submit = (*url, "submit", "bounce", "--queue", "bounces", "--key", "bounced")
+    ff_output(*submit, "--policy", '{"retry_policy": {"max_retries": 1}}')
+    handle = server.call("claim_task", lane_ids=["bounces"], **WORKER)["task"]["handle"]
+    server.call("fail", handle=handle, reason="mailbox full", failure_class="transient")
+    run = post(server, "/bounced/cancel", reason="unsubscribed")
+    assert (run["reason"], run["error"]["message"]) == ("unsubscribed", "mailbox full"), run
+    for done in (ff(*url, "why", "bounced"), ff(*url, "result", "bounced"), ff(*submit, "--wait")):
+        assert "unsubscribed" in done.stdout + done.stderr, done
+        assert "mailbox full" not in done.stdout + done.stderr, done
+
+
+def check_waiting_for_a_job_without_history(server: Server) -> None:
+    """Waiting succeeds and prints only the run's ID. Asking for the result fails."""
+    url = ("--url", f"http://127.0.0.1:{server.port}")
+    definition = {"tasks": [{"name": "notify", "lane_id": "notices"}], "options": [{"no_history": True}]}
+    server.call("register_tasks", worker_instance_id="w", liveness_ttl_ms=600000, **definition)
+    with ThreadPoolExecutor() as pool:
+        waiting = pool.submit(ff, *url, "submit", "notify", "--wait")
+        (run,) = server.call("apply_commands", lane_ids=["notices"], max=1, max_wait_ms=30000, **WORKER)["runs"]
+        server.call("apply_commands", commands=[{"type": "finish", "handle": run["task"]["handle"]}])
+    done = waiting.result()
+    assert done.returncode == 0, done
+    (run_id,) = (done.stdout + done.stderr).split()
+    assert "result_discarded" in ff(*url, "result", run_id).stderr
+
+
 def client_api(work: pathlib.Path) -> None:
     """The checks share one server, and later ones use the runs of earlier ones."""
     with serving(f"sqlite:{work}/runs.db", work) as server:
@@ -280,6 +310,8 @@ def client_api(work: pathlib.Path) -> None:
         check_worker_protocol(server)
         check_command_line(server)
         check_expiry_and_signal_keys(server)
+        check_cancellation_after_a_failure(server)
+        check_waiting_for_a_job_without_history(server)
 
 
 run_cases([client_api])

@@ -519,7 +519,7 @@ class Run(Generic[R]):
             saved = (yield from call_operation("get_execution_result", execution_id=self.id)).body
             result = self._client.keys.decrypt(load_json(base64.b64decode(saved.get("payload") or "")), "result")
             return cast(R, from_json(result, self._returns(), f"result of {ended.get('execution_kind', '')}"))
-        reason = ended.get("failure_reason") or ended.get("cancellation_reason") or state
+        reason = ended.get("cancellation_reason" if state == "cancelled" else "failure_reason") or state
         reason = self._client.keys.decrypt_text(reason, "error")
         category = ended.get("failure_category", "")
         error = (yield from self._describe()).error if ended.get("failure_reason") or category else None

@@ -435,6 +435,21 @@ def hurry(task: Task) -> None:
     task.signal("never")
 
 
+@app.task(retries=1, backoff=["1h"])
+def bounce(task: Task) -> None:
+    raise ConnectionError("mailbox full")
+
+
+def test_a_cancellation_after_a_failed_attempt_has_its_own_reason(test_app: TestApp) -> None:
+    run = bounce.submit()
+    test_app.advance()
+    assert run.status == "retrying"
+    run.cancel("unsubscribed")
+    with pytest.raises(RunCancelled) as raised:
+        run.result()
+    assert raised.value.reason == "unsubscribed"
+
+
 def test_cancelled_and_expired(test_app: TestApp) -> None:
     run = hurry.submit()
     run.cancel("not needed")

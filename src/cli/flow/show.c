@@ -128,7 +128,7 @@ static int weight(uint8_t state) {
 
 static void explain(const struct graph *g, struct row *row, const struct ff_execution *e) {
   char text[300];
-  struct ff_str reason = e->failure_reason.len ? e->failure_reason : e->cancellation_reason;
+  struct ff_str reason = cli_run_reason(e);
   const char *line = reason.len ? memchr(reason.ptr, '\n', reason.len) : NULL;
   if (line) reason.len = (size_t)(line - reason.ptr);
   row->detail[0] = '\0';

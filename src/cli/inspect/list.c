@@ -43,7 +43,7 @@ struct listing {
 static const char *detail_of(const struct ff_execution *e, char *out, size_t size) {
   bool ended = e->lifecycle_phase == FF_lifecycle_phase_terminal;
   if (!ended && e->blocking_detail.len) return cli_detail(e->blocking_detail, out, size);
-  bool cancelled = e->public_state == FF_public_state_cancelled && e->cancellation_reason.len;
+  bool cancelled = e->public_state == FF_public_state_cancelled;
   if (cancelled || !e->failure_reason.len) return cli_line(e->cancellation_reason, out, size);
   int used = ended ? 0 : snprintf(out, size, "last attempt failed: ");
   (cli_for_people() ? cli_first_line : cli_line)(e->failure_reason, out + used,

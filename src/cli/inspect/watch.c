@@ -157,8 +157,8 @@ static void print_payload_json(const char *execution_id,
   fputs("}\n", stdout);
 }
 
-static const char *failure_text(const struct ff_execution *e, char *out, size_t out_size) {
-  return (cli_messages_for_people() ? cli_first_line : cli_line)(e->failure_reason, out, out_size);
+static const char *reason_text(const struct ff_execution *e, char *out, size_t out_size) {
+  return (cli_messages_for_people() ? cli_first_line : cli_line)(cli_run_reason(e), out, out_size);
 }
 
 /* Why there is no result. */
@@ -178,9 +178,10 @@ static int no_result(struct cli *cli, const char *execution_id) {
     cli_error(code, "no result: %s is %s%s", execution_id, state,
               completed ? " but returned no result" : "");
     char reason[512];
-    if (found.execution.failure_reason.len)
-      cli_error(code, "failure reason: %s",
-                failure_text(&found.execution, reason, sizeof(reason)));
+    bool cancelled = found.execution.public_state == FF_public_state_cancelled;
+    if (cli_run_reason(&found.execution).len)
+      cli_error(code, "%s reason: %s", cancelled ? "cancel" : "failure",
+                reason_text(&found.execution, reason, sizeof(reason)));
   }
   ff_clear(&found);
   return code;
@@ -220,7 +221,7 @@ int cli_watch_result(struct cli *cli, const char *execution_id) {
   bool completed = found.execution.public_state == FF_public_state_completed;
   if (!completed) {
     char reason[512];
-    failure_text(&found.execution, reason, sizeof(reason));
+    reason_text(&found.execution, reason, sizeof(reason));
     cli_error(CLI_NOT_COMPLETED, "%s finished as %s%s%s", execution_id,
               cli_message_status(cli, execution_id, found.execution.public_state),
               reason[0] ? ": " : "", reason);
@@ -233,7 +234,8 @@ int cli_watch_result(struct cli *cli, const char *execution_id) {
   struct ff_get_execution_result_result result;
   args.execution_id = ff_text(execution_id);
   if (ff_get_execution_result(cli->engine, &args, &result, &error) != FF_OK)
-    return cli_fail_about(cli, execution_id, &error);
+    return error.code == FF_CODE_result_discarded ? CLI_OK
+                                                  : cli_fail_about(cli, execution_id, &error);
   bool some = result.outcome != FF_outcome_none;
   ff_clear(&result);
   return some ? cli_print_result(cli, execution_id, NULL, false) : CLI_OK;

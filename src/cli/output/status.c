@@ -50,3 +50,8 @@ const char *cli_message_status(struct cli *cli, const char *id, uint8_t public_s
   return cli_messages_for_people() ? read_status(cli, id, public_state)
                                    : ff_word(FF_WORD_public_state, public_state);
 }
+
+struct ff_str cli_run_reason(const struct ff_execution *run) {
+  bool cancelled = run->public_state == FF_public_state_cancelled;
+  return cancelled ? run->cancellation_reason : run->failure_reason;
+}

@@ -17,6 +17,9 @@ bool cli_state_is_ambiguous(uint8_t public_state);
 const char *cli_output_status(struct cli *, const char *id, uint8_t public_state);
 const char *cli_message_status(struct cli *, const char *id, uint8_t public_state);
 
+/* Why the run was cancelled, or else its last error. A cancelled run can have the error of an earlier attempt. */
+struct ff_str cli_run_reason(const struct ff_execution *);
+
 /* A run of a flow that waits for earlier runs. The API reports it as awaiting_children. */
 #define CLI_AWAITING_DEPENDENCIES "awaiting_dependencies"
 

@@ -4,6 +4,7 @@
  * The main thread opens the store, submits the lines, starts the workers, and then only waits for signals and shows
  * progress. Nothing is remembered outside the store: killed at any instant, the same command line goes on from there.
  */
+#include "cli/output/status.h"
 #include "flow.h"
 #include "place.h"
 
@@ -66,7 +67,7 @@ void run_settle(struct run *run, struct run_line *line, enum run_state state, co
 /* "exit 3\n…\nlast output" as a worker stored it. */
 static void settle_by_reason(struct run *run, struct run_line *line, const struct ff_execution *e,
                              const char *word) {
-  struct ff_str reason = e->failure_reason.len ? e->failure_reason : e->cancellation_reason;
+  struct ff_str reason = cli_run_reason(e);
   char how[128], last[512] = "", short_how[96];
   const char *newline = reason.len ? memchr(reason.ptr, '\n', reason.len) : NULL;
   size_t first = newline ? (size_t)(newline - reason.ptr) : reason.len;

@@ -121,7 +121,8 @@ static const char *past_tense(uint8_t public_state) {
 }
 
 static enum ff_rc why_ended(struct inquiry *q) {
-  struct ff_str why = q->x->failure_reason.len ? q->x->failure_reason : q->x->cancellation_reason;
+  bool cancelled = q->r->public_state == FF_public_state_cancelled;
+  struct ff_str why = cancelled ? q->x->cancellation_reason : q->x->failure_reason;
   if (value_is_encrypted(why) || (why.len && memchr(why.ptr, '\n', why.len)))
     why = error_summary(why);
   if (!why.len && q->r->public_state == FF_public_state_skipped)
