@@ -3,6 +3,7 @@
  */
 #include "base/json/json.h"
 #include "flowfabric/schedule.h"
+#include "server/access/file.h"
 #include "server/audit_log.h"
 #include "server/endpoint.h"
 
@@ -235,6 +236,7 @@ static void tell_more(struct connection *c, struct ff_doctor_result *r) {
     items[r->checks.count++] = (struct ff_check){
         TEXT_LIT("access"), FF_check_status_warn,
         TEXT_LIT("any client on the network can read and change all data; set FF_API_TOKEN")};
+  else if (o->auth && o->auth->file) items[r->checks.count++] = access_file_check(o->auth->file);
   r->checks.items = items;
 }
 

@@ -140,6 +140,15 @@ def scopes_of_one_group_do_not_apply_to_the_tasks_of_another(server: Server) -> 
         assert as_user(server, groups, f"GET /v1/runs/{run}").json["status"] == "queued"
 
 
+def doctor_reports_a_bad_reload_until_the_file_is_fixed(server: Server) -> None:
+    invalid = {"tokens": [entry("new", scopes="root")]}
+    for policy, status, exit_code in ((invalid, "fail", 1), (None, "fail", 1), (POLICY, "ok", 0)):
+        replace_policy(server, policy)
+        done = ff_as(server, "read", "doctor", "-o", "json")
+        statuses = {check["name"]: check["status"] for check in json.loads(done.stdout)}
+        assert (statuses.get("access"), done.returncode) == (status, exit_code), done
+
+
 def bad_reload_keeps_the_last_good_file(server: Server) -> None:
     assert "tokens[0]" in replace_policy(server, {"tokens": [entry("new", scopes="root")]})
     replace_policy(server, None)
@@ -195,6 +204,7 @@ if __name__ == "__main__":
                 changes_by_users_need_the_origin,
                 denial_names_the_least_scope,
                 scopes_of_one_group_do_not_apply_to_the_tasks_of_another,
+                doctor_reports_a_bad_reload_until_the_file_is_fixed,
                 bad_reload_keeps_the_last_good_file,
                 rotation_keeps_leases,
                 removal_ends_streams_and_long_polls,

@@ -20,6 +20,7 @@ struct access_file {
   _Atomic(struct access_policy *) policy;
   struct buffer text; /* as last read, valid or not */
   const char *read_problem;
+  atomic_bool reload_failed;
   const struct log *log;
   bool is_watched;
   pthread_t thread;
@@ -84,6 +85,7 @@ static enum ff_rc load(struct access_file *file, struct ff_error *error) {
 static void reload(struct access_file *file) {
   struct ff_error error = {.rc = FF_OK};
   bool loaded = load(file, &error) == FF_OK;
+  file->reload_failed = !loaded;
   struct log_field fields[] = {{"actor", caller_actor(NULL)},
                                {"outcome", ff_text(loaded ? "ok" : "failed")},
                                {"path", buffer_text(&file->path)},
@@ -142,4 +144,14 @@ bool access_file_update(struct access_file *file, struct access_policy **held) {
   *held = access_policy_retain(file->policy);
   pthread_mutex_unlock(&file->lock);
   return true;
+}
+
+struct ff_check access_file_check(const struct access_file *file) {
+  if (!file->reload_failed)
+    return (struct ff_check){TEXT_LIT("access"), FF_check_status_ok,
+                             TEXT_LIT("the access file is loaded")};
+  return (struct ff_check){
+      TEXT_LIT("access"), FF_check_status_fail,
+      TEXT_LIT("the access file is invalid or unreadable, so its last valid version still applies; "
+               "fix the error that the server logged as reload_access_file")};
 }

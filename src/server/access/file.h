@@ -4,6 +4,7 @@
 #ifndef SERVER_ACCESS_FILE_H
 #define SERVER_ACCESS_FILE_H
 
+#include "flowfabric/schedule.h"
 #include "server/access/policy.h"
 #include "server/server.h"
 
@@ -15,5 +16,7 @@ enum ff_rc access_file_watch(struct access_file *, const struct log *, struct ff
 void access_file_close(struct access_file *);
 /* Replaces the reference in *held with the current policy. Returns false, without locking, if it was current. */
 bool access_file_update(struct access_file *, struct access_policy **held);
+/* The check for `ff doctor`. It omits the reason for a failure, which can quote the file to any reader. */
+struct ff_check access_file_check(const struct access_file *);
 
 #endif
