@@ -203,6 +203,43 @@ static void a_poll_tries_once_for_each_kind(void **state) {
   engine_close(other);
 }
 
+static void record_claim(void *has_claimed, enum ff_rc rc, void *result,
+                         const struct ff_error *error) {
+  const struct ff_claim_task_result *claim = result;
+  (void)error;
+  *(bool *)has_claimed = rc == FF_OK && claim->outcome == FF_outcome_claimed;
+}
+
+/* Otherwise a worker that releases a run of an unknown task can get that run back every time. */
+static void a_poll_preserves_the_order_of_claims(void **state) {
+  (void)state;
+  static const char *const own_lanes[] = {"x", "y", "x", "z", "y", "last"};
+  bool has_claimed[ARRAY_LEN(own_lanes)] = {0};
+  struct ff_open_options options = {0};
+  struct engine *engine = open_engine(&options, NULL), *other = open_engine(&options, NULL);
+  struct ff_error error;
+  for (size_t i = 0; i < ARRAY_LEN(own_lanes); i++) {
+    struct ff_str lanes[] = {TEXT_LIT("shared"), ff_text(own_lanes[i])};
+    struct ff_claim_task_args args = FF_ARGS(claim_task);
+    args.lane_ids = (struct ff_strs){lanes, 2};
+    args.worker_id = args.worker_instance_id = TEXT_LIT("w");
+    args.lease_ttl_ms = args.max_wait_ms = 30000;
+    assert_int_equal(
+        engine_call_async(engine, OP_claim_task, &args, record_claim, &has_claimed[i], &error),
+        FF_OK);
+    steps(engine);
+  }
+  for (size_t i = 0; i < ARRAY_LEN(own_lanes); i++) {
+    submit(other, TEXT_LIT("elsewhere")); /* causes a poll that finds nothing */
+    steps(engine);
+    submit(engine, TEXT_LIT("shared"));
+    steps(engine);
+    assert_true(has_claimed[i]);
+  }
+  engine_close(engine);
+  engine_close(other);
+}
+
 /* A claim that found nothing, and behind it in the same batch the work it waits for. */
 static void the_batch_itself_makes_the_work(void **state) {
   (void)state;
@@ -371,6 +408,7 @@ int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(async_calls_are_counted), cmocka_unit_test(async_bytes_are_counted),
       cmocka_unit_test(a_poll_tries_once_for_each_kind),
+      cmocka_unit_test(a_poll_preserves_the_order_of_claims),
       cmocka_unit_test(the_batch_itself_makes_the_work),
       cmocka_unit_test(a_conflict_runs_all_items_again),
       cmocka_unit_test(an_answer_from_a_wrong_guess_is_found_anew),

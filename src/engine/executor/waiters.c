@@ -7,6 +7,25 @@
 
 /* ---- claims ---- */
 
+/* The list is sorted by look_id, which a claim gets when it joins the end. */
+static void insert_claim(struct call_list *claims, struct call *call) {
+  struct call *later = claims->first;
+  if (!later || claims->last->look_id < call->look_id) {
+    list_push(claims, call);
+    return;
+  }
+  while (later->look_id < call->look_id) later = later->next;
+  if (later == claims->first) {
+    list_push_first(claims, call);
+    return;
+  }
+  call->previous = later->previous;
+  call->next = later;
+  later->previous->next = call;
+  later->previous = call;
+  claims->count++;
+}
+
 void claims_add(struct engine *e, struct call *call) {
   for (uint32_t i = 0; i < call->request_count; i++) {
     struct request *r = &call->requests[i];
@@ -16,9 +35,9 @@ void claims_add(struct engine *e, struct call *call) {
   }
   call->state = CALL_WAITING;
   call->alone = false;
-  if (call->polled) /* it keeps its place: nobody has waited longer */
-    list_push_first(&e->waiters.claims, call);
-  else list_push(&e->waiters.claims, call);
+  /* A claim that only polled for others returns to its position. */
+  if (!call->polled) call->look_id = ++e->waiters.look_count;
+  insert_claim(&e->waiters.claims, call);
   call->polled = false;
   service_look_by(e, call);
 }
