@@ -482,6 +482,12 @@ if(TARGET ff)
     string(REPLACE ";" _ name "${suite}")
     ff_test(released/${name}_tests released 3600 python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/released/sdk_tests.py ${suite})
   endforeach()
+  foreach(store sqlite postgres valkey)
+    ff_test(released/every_status_${store} released 1800
+      python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/released/every_status/upgrade.py ${store})
+    set_property(TEST released/every_status_${store} APPEND PROPERTY ENVIRONMENT
+      "PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR}:${CMAKE_CURRENT_SOURCE_DIR}/e2e:${CMAKE_SOURCE_DIR}/bench")
+  endforeach()
   ff_test(released/sharded_store "released;long" 1800 python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/released/sharded_store.py)
   ff_test(released/random_programs_find_bugs released 1200
     python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/released/random_programs_find_bugs.py)
