@@ -57,7 +57,8 @@ test('the history reads an answer as the task does', async ({ ui, server }) => {
 
 test('all pending approvals are counted and listed', async ({ ui, server }) => {
   await server.request('runs/batch', { runs: Array(30).fill({ task: 'sign', queue: 'sign' }) });
-  const runs = await server.claimMany('sign', 30);
+  const runs = [];
+  for (let n = 0; n < 30; n++) runs.push(await server.claim('sign')); // one claim covers only one shard
   await server.send(
     runs.flatMap(({ lease }, n) => [ask(`Sign ${n}?`), suspend()].map((command) => ({ ...command, lease }))),
   );
