@@ -30,7 +30,7 @@ from peers import report, servers
 
 SHAPES = ("typical", "plain", "no history")
 # The stored bytes and round trips of a typical run that --check allows, plus TOLERANCE. Lower them after a saving.
-BUDGETS = {"SQLite": (2400, 0), "PostgreSQL": (3540, 11), "Valkey": (4650, 11)}
+BUDGETS = {"SQLite": (2400, 0), "PostgreSQL": (3540, 10), "Valkey": (4650, 11)}
 TOLERANCE = 0.1
 CHECKED_RUNS = 384
 IN_FLIGHT = 64
