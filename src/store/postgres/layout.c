@@ -43,7 +43,7 @@ static const struct {
 static const char fresh[] =
     " partition id lane_id execution_kind creator_identity required_capabilities created_at "
     "payload kind_part lifecycle_phase eligibility_state blocking_reason attempt_state "
-    "last_transition_at last_mutation_at ";
+    "last_transition_at last_mutation_at has_policy kind_offer ";
 
 static bool names(const char *fields, const char *name) {
   char word[POSTGRES_NAME_MAX + 3];
@@ -179,11 +179,21 @@ static bool holds(const struct postgres_shape *s, const struct field *f) {
   return false;
 }
 
+/* Most fields of a changed run are bit for bit copies, and no field is wider than this comparison. */
+static bool is_copied(const struct field *f, size_t record_size, const char *a, const char *b) {
+  enum { WIDEST = 16 };
+  static_assert(sizeof(struct ff_bytes) <= WIDEST && sizeof(struct uuid) <= WIDEST, "field sizes");
+  return (size_t)f->offset + WIDEST <= record_size &&
+         memcmp(a + f->offset, b + f->offset, WIDEST) == 0;
+}
+
 bool postgres_shape_covers(const struct postgres_shape *s, enum record_kind kind,
                            const void *before, const void *after) {
   const struct record_info *info = &record_infos[kind];
-  for (unsigned i = 0; i < info->field_count; i++)
-    if (!field_equal(&info->fields[i], before, after) && !holds(s, &info->fields[i])) return false;
+  for (const struct field *f = info->fields; f < info->fields + info->field_count; f++) {
+    if (is_copied(f, info->size, before, after)) continue;
+    if (!field_equal(f, before, after) && !holds(s, f)) return false;
+  }
   return true;
 }
 

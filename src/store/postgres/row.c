@@ -210,7 +210,7 @@ static bool get_number(const char *at, int len, Oid type, int64_t *out) {
   return true;
 }
 
-/* The columns of a row: of a result, then, if need be, of a record in its last one. */
+/* The columns of a row: of a result, or of a record in one of its columns. */
 struct cells {
   const PGresult *r;
   int row, column;
@@ -299,6 +299,7 @@ enum ff_rc postgres_row_load(const PGresult *r, int row, int column, enum record
     cells.at = rest.value + 4; /* behind the number of its columns */
     cells.end = rest.value + rest.len;
     rc = load_fields(&cells, kind, ~l->fresh, record, arena, e);
+    cells.at = NULL;
   }
   if (rc) return rc;
   if (l->log) {
@@ -308,7 +309,7 @@ enum ff_rc postgres_row_load(const PGresult *r, int row, int column, enum record
       head->store_row = (uint64_t)count;
   }
   struct cell cold = {NULL, 0};
-  if (record_infos[kind].has_cold && (!fresh || rest.value)) cold = next_cell(&cells);
+  if (record_infos[kind].has_cold) cold = next_cell(&cells);
   const char *bad = "cold";
   if (cold.value && !record_cold_decode(kind, text_of(cold.value, cold.len), record, arena, &bad))
     return store_corrupt(kind, record, bad, "cannot be parsed", e);

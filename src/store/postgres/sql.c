@@ -28,12 +28,14 @@ void postgres_fresh_columns(struct buffer *out, enum record_kind kind, const cha
   buffer_append_c(out, ",CASE WHEN ");
   for (unsigned i = 0; i < l->hot_count; i++)
     if (!(l->fresh >> i & 1)) is_default(out, alias, l->hot[i]);
+  const char *glue = "true THEN NULL ELSE ROW(";
+  for (unsigned i = 0; i < l->hot_count; i++) {
+    if (l->fresh >> i & 1) continue;
+    buffer_append_c(out, glue), column(out, alias, l->hot[i]->name);
+    glue = ",";
+  }
+  buffer_append_c(out, ") END AS rest,");
   column(out, alias, "cold");
-  buffer_append_c(out, " IS NULL THEN NULL ELSE ROW(");
-  for (unsigned i = 0; i < l->hot_count; i++)
-    if (!(l->fresh >> i & 1)) column(out, alias, l->hot[i]->name), buffer_append_char(out, ',');
-  column(out, alias, "cold");
-  buffer_append_c(out, ") END AS rest");
 }
 
 /* unnest($1::a[],$2::b[]…) of the key columns, and of a version behind them when asked. */
