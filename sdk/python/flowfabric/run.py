@@ -468,14 +468,23 @@ class Run(Generic[R]):
         over = None if timeout is None else time.monotonic() + milliseconds(timeout, "timeout") / 1000
         if self._uncommitted:
             yield from self._wait_until_created(over)
-        longest = HINT_MS
+        if self._client.expects_result:
+            with contextlib.suppress(BadValue, RunNotFound):  # raised again below, with more context
+                saved = (yield from call_operation("get_execution_result", execution_id=self.id)).body
+                if saved.get("payload"):
+                    return self._decode_result(saved, "result")
+            self._client.expects_result = False
+        longest, began_at = HINT_MS, time.time() * 1000
         while True:
             left = longest if over is None else max(0, min(longest, round((over - time.monotonic()) * 1000)))
             answer = yield from self._wait(left, waiter)
             if answer.outcome != "TimedOut":
                 if "execution" not in answer.body:
                     raise RunNotFound(f"run {self.id} does not exist", code="execution_not_found", field="run")
-                return (yield from self._result_of(answer.body["execution"]))
+                ended = answer.body["execution"]
+                is_completed = ended["public_state"] == "completed"
+                self._client.expects_result = is_completed and ended.get("completed_at", math.inf) < began_at
+                return (yield from self._result_of(ended))
             if over is not None and time.monotonic() >= over:
                 raise TimeoutError(f"run {self.id} has not finished yet: {(yield from self._why())['sentence']}")
             if self._client.clock_stands and over is None:
@@ -512,13 +521,16 @@ class Run(Generic[R]):
         advice = f"use submit(), then {'signal the run or ' if may_be_told else ''}call advance(…) before result()"
         raise FlowFabricError(said, code="config", field="run", advice=advice)
 
+    def _decode_result(self, saved: dict[str, Any], field: str) -> R:
+        result = self._client.keys.decrypt(load_json(base64.b64decode(saved.get("payload") or "")), "result")
+        return cast(R, from_json(result, self._returns(), field))
+
     def _result_of(self, ended: dict[str, Any]) -> Exchange[R]:
         """The low-level operation returns the stored bytes, so text from a shell command is decoded like an input."""
         state = ended["public_state"]
         if state == "completed":
             saved = (yield from call_operation("get_execution_result", execution_id=self.id)).body
-            result = self._client.keys.decrypt(load_json(base64.b64decode(saved.get("payload") or "")), "result")
-            return cast(R, from_json(result, self._returns(), f"result of {ended.get('execution_kind', '')}"))
+            return self._decode_result(saved, f"result of {ended.get('execution_kind', '')}")
         reason = ended.get("cancellation_reason" if state == "cancelled" else "failure_reason") or state
         reason = self._client.keys.decrypt_text(reason, "error")
         category = ended.get("failure_category", "")

@@ -86,6 +86,7 @@ class Client:
         self._lock = threading.Lock()
         self._hanging_up = threading.Event()
         self.long_polls = LongPolls()
+        self.expects_result = False  # the last awaited run had already completed, so the next one probably has too
 
     def call(self, operation: str, /, *, waiting_ms: int = 0, **arguments: Any) -> Answer:
         """Calls a low-level operation. waiting_ms is how long the operation itself may wait."""
