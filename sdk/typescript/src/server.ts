@@ -36,6 +36,8 @@ export class Server implements Transport {
   #idle: Socket[] = [];
   readonly #options: { cwd: string; env: NodeJS.ProcessEnv };
   #address?: Promise<Address>;
+  /** The value of `#address`, once the embedded server has been joined. */
+  #embedded?: Address;
   #membership?: Socket;
 
   constructor(
@@ -63,12 +65,17 @@ export class Server implements Transport {
       : this.#join());
   }
 
+  get writesImmediately(): boolean {
+    return this.#embedded !== undefined && this.#idle.length > 0;
+  }
+
   async send(request: Request): Promise<Reply> {
     const joined = this.address();
     let address: Address | undefined;
     try {
-      address = await joined;
+      address = this.#embedded ?? (await joined);
       if (this.url) return await sendWithHttp({ ...address, agent: this.#agent }, request);
+      if (joined === this.#address) this.#embedded = address;
       this.#idle = this.#idle.filter(({ writable }) => writable);
       const socket = this.#idle.pop()?.ref() ?? (await connectEmbedded(address));
       if (request.stream) return await sendWithHttp({ ...address, createConnection: () => socket }, request);
@@ -77,14 +84,14 @@ export class Server implements Transport {
       return reply;
     } catch (error) {
       const hasExited = ["ENOENT", "ECONNREFUSED"].includes((error as NodeJS.ErrnoException).code ?? "");
-      if ((hasExited || !address) && !this.url && joined === this.#address) this.#address = undefined;
+      if ((hasExited || !address) && !this.url && joined === this.#address) this.#address = this.#embedded = undefined;
       throw error;
     }
   }
 
   close(): void {
     for (const open of [this.#agent, this.#membership, ...this.#idle]) open?.destroy();
-    if (!this.url) this.#address = undefined;
+    if (!this.url) this.#address = this.#embedded = undefined;
   }
 
   /** The settings are read on first use, because a build may import the app where its certificates don't exist. */

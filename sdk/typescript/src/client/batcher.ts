@@ -7,6 +7,7 @@ export class Batcher<Item extends { body: string; hasKey?: boolean }> {
   /** The items that have not been sent yet. */
   readonly queue: Item[] = [];
   isBusy = false;
+  #isDue = false;
 
   /** `defer` calls its argument once the items that belong together have been added. `send` must not reject. */
   constructor(
@@ -19,10 +20,17 @@ export class Batcher<Item extends { body: string; hasKey?: boolean }> {
     if (!this.isBusy) this.#schedule();
   }
 
+  /** Sends the next batch now, unless a request is in flight. */
+  flush(): void {
+    if (!this.#isDue) return;
+    this.#isDue = false;
+    void this.send(this.#takeBatch()).then(() => this.#schedule());
+  }
+
   #schedule(): void {
-    this.isBusy = this.queue.length > 0;
+    this.isBusy = this.#isDue = this.queue.length > 0;
     const { defer } = this; // a browser rejects its own functions if they are called as methods
-    if (this.isBusy) defer(() => void this.send(this.#takeBatch()).then(() => this.#schedule()));
+    if (this.isBusy) defer(() => this.flush());
   }
 
   #takeBatch(): Item[] {

@@ -44,6 +44,8 @@ export interface Transport {
   readonly caVariable: string;
   /** The runtime ties each promise to one incoming request, so calls must not wait for each other. */
   readonly isolatesRequests?: boolean;
+  /** `send` would write the request before it returns. */
+  readonly writesImmediately?: boolean;
   /** A `FlowFabricError` is permanent. After any other error, the request is sent again. */
   send(request: Request): Promise<Reply>;
 }
@@ -59,6 +61,7 @@ type Submission = {
 };
 
 export const PATIENCE_MS = 30_000;
+const FIRST_BATCH = 256; // the server stores these while the caller encodes the rest of a bulk submission
 const FAILURES_BEFORE_WARNING = 8;
 const TEMPORARY_CODES = ["no_memory", "retry_exhausted", "store_busy", "transport"];
 const UNTRUSTED_CODES = [
@@ -96,6 +99,7 @@ export class Connection {
     const sent = new Promise<string>((resolve, reject) =>
       this.#submissions.add({ body, hasKey, signal, resolve, reject }),
     );
+    if (this.#submissions.queue.length === FIRST_BATCH && this.transport.writesImmediately) this.#submissions.flush();
     return signal ? unlessAborted(sent, signal) : sent;
   }
 

@@ -147,9 +147,10 @@ export function childFields(spec: TaskSpec, input: unknown, options: RunOptions)
 function runFields(spec: TaskSpec, options: RunOptions) {
   const { queue, priority, tags, limits, extraLimits, share } = options;
   const policy = startPolicy(options);
-  encode(priority, "priority"); // rejects NaN, which would be sent as null
-  const origin = { definition: spec.hash, trace: currentTraceparent() };
-  return { task: spec.name, queue, priority, tags, limits, extra_limits: extraLimits, share, policy, ...origin };
+  if (priority !== undefined) encode(priority, "priority"); // rejects NaN, which would be sent as null
+  const { name: task, hash: definition } = spec;
+  const trace = currentTraceparent();
+  return { task, queue, priority, tags, limits, extra_limits: extraLimits, share, policy, definition, trace };
 }
 
 /** A time in the past means no delay. */
@@ -161,11 +162,14 @@ function delayText(delay: Duration | Date | undefined): string | undefined {
 
 let lastMs = 0;
 let counter = 0;
+let timePart = "";
 
 /** Increasing version 7 UUIDs. The server makes such a request ID the run's ID, so it stores nothing extra. */
 function newRequestId(): string {
-  if (Date.now() > lastMs) [lastMs, counter] = [Date.now(), 0];
-  else if (++counter > 0xfff) [lastMs, counter] = [lastMs + 1, 0];
-  const time = lastMs.toString(16).padStart(12, "0");
-  return `${time.slice(0, 8)}-${time.slice(8)}-${(0x7000 + counter).toString(16)}${crypto.randomUUID().slice(18)}`;
+  if (Date.now() > lastMs || ++counter > 0xfff) {
+    [lastMs, counter] = [Math.max(Date.now(), lastMs + 1), 0];
+    const time = lastMs.toString(16).padStart(12, "0");
+    timePart = `${time.slice(0, 8)}-${time.slice(8)}-`;
+  }
+  return `${timePart}${(0x7000 + counter).toString(16)}${crypto.randomUUID().slice(18)}`;
 }

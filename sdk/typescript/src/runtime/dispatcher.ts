@@ -87,7 +87,7 @@ export class Dispatcher implements Host {
   /** Starts claiming runs of the current tasks, in place of an earlier claim. */
   restartClaim(): void {
     this.#waitingClaim?.abort();
-    void this.#claimIfFree();
+    this.#claimIfFree();
   }
 
   /** Lets the running handlers finish, and releases the runs that are left after the grace period. */
@@ -130,14 +130,14 @@ export class Dispatcher implements Host {
     this.#timeoutNotes.delete(run);
     this.#isHeartbeatStale = true;
     if (this.retirement) this.#retireIfDue(this.retirement);
-    if (!this.#waitingClaim) void this.#claimIfFree();
+    this.#claimIfFree();
   }
 
   /** Frees the run's slot until `wait` settles, so that the run that it waits for can start. */
   lendSlot<T>(run: Invocation, wait: () => Promise<T>): Promise<T> {
     this.#slots.delete(run);
     this.retirement?.checkLimits(); // the other run may need the replacement
-    void this.#claimIfFree();
+    this.#claimIfFree();
     return wait().finally(() => run.outcome ?? this.#slots.add(run));
   }
 
@@ -155,7 +155,7 @@ export class Dispatcher implements Host {
       this.retirement.begin("has no usable slot");
       this.retirement.finish();
     }
-    if (this.#claims > 0) void this.#claimIfFree(); // abandoned calls may have returned
+    if (this.#claims > 0) this.#claimIfFree(); // abandoned calls may have returned
   }
 
   /** The runs in progress get all the time that they need, so that recycling repeats no step. */
@@ -174,7 +174,8 @@ export class Dispatcher implements Host {
   }
 
   #reserve(bySecondSender = false): Claim | undefined {
-    const reserved = [...this.#reserved.values()].reduce((sum, slots) => sum + slots, 0);
+    let reserved = 0;
+    for (const slots of this.#reserved.values()) reserved += slots;
     const used = this.#slots.size + this.stragglers.occupiedSlots + (this.processes?.lingering ?? 0);
     const free = Math.min(this.settings.slots - used, this.retirement?.runsLeft ?? Infinity);
     const max = Math.min(free - reserved, MAX_CLAIM);
@@ -198,14 +199,17 @@ export class Dispatcher implements Host {
       this.#hasBacklog = runs.length >= max;
       const isUnwanted = isCancelled || this.#isStopping || this.pulse.hasGivenUp;
       if (runs.length > 0) this.context.runInAsyncScope(() => this.#accept(runs, isUnwanted, bySecondSender));
-      setImmediate(() => void this.#claimIfFree());
+      setImmediate(() => this.#claimIfFree());
     };
     return { fields, accept };
   }
 
-  async #claimIfFree(): Promise<void> {
+  #claimIfFree(): void {
     const claim = this.#waitingClaim ? undefined : this.#reserve();
-    if (!claim) return;
+    if (claim) void this.#sendClaim(claim);
+  }
+
+  async #sendClaim(claim: Claim): Promise<void> {
     const { signal } = (this.#waitingClaim = new AbortController());
     const send = (fields: object, signal?: AbortSignal) => this.call<{ runs?: ClaimedRun[] }>("claim", fields, signal);
     const response = await send({ ...claim.fields, wait_ms: WAIT_MS }, signal).catch(async (error: unknown) => {
@@ -275,7 +279,7 @@ export class Dispatcher implements Host {
     this.#solo = isAlone.then(async () => {
       await until(() => !this.held.has(run.claim.lease) || this.#isStopping, atMostMs);
       this.#solo = undefined;
-      void this.#claimIfFree();
+      this.#claimIfFree();
     });
     return isAlone;
   }

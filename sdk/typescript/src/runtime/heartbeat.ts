@@ -9,7 +9,6 @@ const LONG_STEP_MS = 1000;
 // The thread's code is a string, so that it still works after a bundler has moved or rewritten this file.
 const THREAD = `
 const { parentPort, workerData: state } = require("node:worker_threads");
-const { json } = require("node:stream/consumers");
 const pages = [];
 parentPort.on("message", (update) => (update.page ? pages.push(update.page) : Object.assign(state, update)));
 ${RUNNING_STEPS_READER}
@@ -66,7 +65,7 @@ async function post(route, fields) {
   if (address.localToken) options.createConnection = await provenSocket(address, signal);
   const body = JSON.stringify({ worker, ...fields });
   const response = await new Promise((resolve, reject) => request(options, resolve).on("error", reject).end(body));
-  return { status: response.statusCode, body: await json(response) };
+  return { status: response.statusCode, body: await require("node:stream/consumers").json(response) };
 }
 async function beat() {
   timer = clearTimeout(timer);

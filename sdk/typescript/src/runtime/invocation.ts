@@ -201,8 +201,9 @@ export class Invocation {
   /** The field `running` of a command: the steps whose functions are executing, or were when the invocation finished. */
   running(operations: Iterable<Operation> = this.pending): object[] | undefined {
     if (this.outcome || !this.hasStepLifecycle) return this.#interrupted;
-    const entries = [...operations].flatMap(({ running }) => (running ? runningEntry(running) : []));
-    return entries.length > 0 ? entries : undefined;
+    let entries: object[] | undefined;
+    for (const { running } of operations) if (running) (entries ??= []).push(runningEntry(running));
+    return entries;
   }
 
   unusedSteps(): object[] {

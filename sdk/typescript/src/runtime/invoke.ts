@@ -56,15 +56,14 @@ function followsLongWait({ claim, history }: Invocation): boolean {
 
 export async function callHandler(all: Runs): Promise<void> {
   const { schema, spec, isBatch, handler } = all[0].definition;
-  const inputs = new Map(
-    all.map((run) => [run, unpack(readValue(run.claim, "input"), run.claim.input_types, "input")]),
-  );
-  for (const [run, input] of schema ? inputs : []) {
-    inputs.set(run, await validate(schema!, input, "input").catch((error: unknown) => void rejectValue(run, error)));
+  const inputs = all.map(({ claim }) => unpack(readValue(claim, "input"), claim.input_types, "input"));
+  for (let at = 0; schema && at < all.length; at++) {
+    const reject = (error: unknown) => void rejectValue(all[at]!, error);
+    inputs[at] = await validate(schema, inputs[at], "input").catch(reject);
   }
   const runs = all.filter(({ outcome }) => !outcome);
   if (runs.length === 0) return;
-  const items = runs.map((run) => inputs.get(run));
+  const items = inputs.filter((_, at) => !all[at]!.outcome);
   const [first] = runs as Runs;
   try {
     let result;

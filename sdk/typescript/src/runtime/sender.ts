@@ -20,7 +20,7 @@ export class Sender extends Batcher<Command> {
   constructor(private readonly host: SenderHost) {
     const defer = (flush: () => void) => host.context.runInAsyncScope(setImmediate, null, flush);
     super(defer, async (batch) => {
-      const ending = batch.flatMap(({ ends }) => ends ?? []);
+      const ending = batch.map(({ ends }) => ends).filter((run) => run !== undefined);
       await this.#sendBatch(batch, ending.length > 0 ? host.freeSlots(ending) : undefined);
       for (const run of ending) host.forget(run);
     });
