@@ -23,6 +23,12 @@ has err "no engine matches 'python/bullmq'"
 ! peers python/flowfabric --record || fail 'a partial comparison was recorded'
 has err 'record needs all'
 
+unset TMPDIR # PostgreSQL runs as another user, which cannot enter this folder
+peers --distant python/flowfabric --rounds 1 --scale 0.005 --timeout 400 || fail "--distant failed: $(cat err)"
+has results/rounds.jsonl ten_steps_p50
+python3 -B -m retention --minutes 0.01 --finished 10 >out 2>err || fail "the retention benchmark failed: $(cat err)"
+has out 'With 100 finished runs instead of 10'
+
 expect 0 bench typical tags -n 50 -c 4 --runs 1 -q -o jsonl
 has out 'of the floor'
 has out 'one tag adds'
