@@ -109,7 +109,8 @@ struct call {
   bool was_woken;         /* during that read */
   bool is_last_look;      /* the engine was closing when that read began */
   uint64_t hints_before;  /* service.hint_count when its latest look began */
-  uint64_t look_id;       /* on a network store: unique to that look, and 0 until it has ended */
+  /* For a watcher on a network store: unique to that look, and 0 until it has ended. For a claim: its waiting order. */
+  uint64_t look_id;
   struct buffer seen_rows; /* the versions that it read (poll_watches.c) */
   bool look_again;        /* it looked at much and found nothing: there is more */
   int64_t began_us;       /* of a claim: when it came, or work for it while it waited */
