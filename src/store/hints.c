@@ -149,13 +149,8 @@ static bool send_noted(struct hints *h) {
 
 /* Every message reaches every process, so a fixed interval would make the server's work grow with the square of their
  * number. Any message makes an engine look for all changes. While at least two other processes keep sending, all
- * engines are therefore looking already, and this process can wait for its turn or for silence.
- *
- * If no other process listens, a message is only for one that has just started, and that one waits as long before it
- * connects. */
+ * engines are therefore looking already, and this process can wait for its turn or for silence. */
 static int64_t next_message_us(const struct hints *h) {
-  if (!h->senders && h->link->is_alone && h->link->is_alone(h->connection))
-    return h->sent_us + PATIENCE_US;
   int64_t turn = h->sent_us + (int64_t)TURN_US * (__builtin_popcountll(h->senders) - 1);
   int64_t silence = h->heard_us + SILENCE_US, earliest = h->sent_us + QUIET_US;
   int64_t due = turn < silence ? turn : silence;

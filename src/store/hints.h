@@ -23,8 +23,6 @@ struct hints_link {
   void (*disconnect)(void *connection);
   /* The monotonic time at which `receive` must be called even if nothing has arrived. May be NULL. */
   int64_t (*due_us)(void *connection);
-  /* Whether the last `tell` found that no other process listens. May be NULL. */
-  bool (*is_alone)(void *connection);
 };
 
 /* What follows the token 0 in a message of somebody who is no engine: records of the kind submission wait. */

@@ -12,28 +12,16 @@
 #define POLL_MIN_MS 50
 #define POLL_MAX_MS 200
 #define LISTEN_RETRY_US 30000000
-#define RECHECK_US 250000 /* after another listener was found */
-
-/* A notification is a commit of its own, and may be lost: it waits for no disk. */
-#define NOTIFY "SELECT pg_notify($1,$2),set_config('synchronous_commit','off',true)"
-/* PostgreSQL doesn't list listeners, so this looks for the statements that any release sends on this connection. A
- * session also counts if its statement is hidden, or if it is so new that it may belong to a starting engine. */
-#define IS_ALONE \
-  "NOT EXISTS(SELECT FROM pg_stat_get_activity(NULL) WHERE pid<>pg_backend_pid() AND datid=$3 " \
-  "AND (coalesce(query,'')~'^$|^<|^SELECT pg_notify|LISTEN +ff_' " \
-  "OR backend_start>now()-interval '250ms'))"
 
 struct listening {
   struct postgres_store *store;
   const char *channel;
   PGconn *conn;
-  PGconn *listener;     /* `conn`, or a connection to `listen_url`, or NULL while polling */
-  int64_t due_us;       /* monotonic: the next poll or ping */
-  int64_t listen_at_us; /* monotonic: the next try of `listen_url` */
+  PGconn *listener; /* `conn`, or a connection to `listen_url`, or NULL while polling */
+  int64_t due_us, listen_at_us; /* monotonic: the next poll or ping, and the next try of `listen_url` */
   int64_t poll_ms;
   uint64_t snapshot_hash, last_event_id;
-  int64_t check_at_us; /* monotonic: when a notification next looks for other listeners */
-  bool is_alone, warned;
+  bool warned;
 };
 
 static bool succeeds(PGconn *conn, const char *sql, const char *const *params) {
@@ -103,26 +91,13 @@ static void *connect_hints(struct store *store, const char *channel) {
   return NULL;
 }
 
-/* Some services block the function that lists the sessions, so an error only ends the checks. */
+/* A notification is a commit of its own, and may be lost: it waits for no disk. */
 static bool publish(void *connection, const char *channel, const char *payload) {
   struct listening *l = connection;
-  if (postgres_is_retired(l->store, l->conn)) return false;
-  if (clock_monotonic_us() >= l->check_at_us) {
-    char database[16];
-    snprintf(database, sizeof database, "%u", postgres_link(l->conn)->database);
-    PGresult *r =
-        postgres_exec(l->conn, NOTIFY "," IS_ALONE,
-                      (const char *[]){channel, payload, database, NULL}, POSTGRES_BRIEF_MS);
-    bool was_sent = PQntuples(r) == 1, was_rejected = postgres_state_is(r, "");
-    l->is_alone = was_sent && *PQgetvalue(r, 0, 2) == 't';
-    PQclear(r);
-    if (!l->is_alone) l->check_at_us = was_rejected ? INT64_MAX : clock_monotonic_us() + RECHECK_US;
-    if (!was_rejected) return was_sent;
-  }
-  return succeeds(l->conn, NOTIFY, (const char *[]){channel, payload, NULL});
+  return !postgres_is_retired(l->store, l->conn) &&
+         succeeds(l->conn, "SELECT pg_notify($1,$2),set_config('synchronous_commit','off',true)",
+                  (const char *[]){channel, payload, NULL});
 }
-
-static bool is_alone(void *connection) { return ((struct listening *)connection)->is_alone; }
 
 static bool poll_changes(struct listening *l, void (*take)(void *user, const char *payload),
                          void *user) {
@@ -178,8 +153,8 @@ static int socket_of(void *connection) {
 
 static int64_t due_us(void *connection) { return ((struct listening *)connection)->due_us; }
 
-const struct hints_link postgres_hints_link = {connect_hints, publish, receive, socket_of,
-                                               disconnect,    due_us,  is_alone};
+const struct hints_link postgres_hints_link = {connect_hints, publish,    receive,
+                                               socket_of,     disconnect, due_us};
 
 enum ff_rc postgres_listen(struct store *store, store_hint_fn fn, void *user, struct ff_error *e) {
   (void)e;
