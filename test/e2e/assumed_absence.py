@@ -2,7 +2,9 @@
 
 import json
 import re
+import time
 import urllib.request
+from concurrent.futures import ThreadPoolExecutor
 
 from private_servers import Postgres, Valkey, run_cases, running, serving
 
@@ -45,8 +47,28 @@ def check_saved_step(first, second, value):
     assert [(step["name"], step["result"]) for step in steps] == [("charge", value)]
 
 
+def check_claim_after_handover(first, second):
+    """After a waiting claim has received a new run, the engine expects the next claim to find nothing."""
+    post(first, "worker/register", protocol=1, worker="m", lease_ms=600_000, tasks=[{"name": "mail"}])
+
+    def claim(request_id, **options):
+        fields = {"worker": "m", "queues": ["mail"], "tasks": ["mail"], "lease_ms": 600_000, **options}
+        return [run["run"] for run in post(first, "worker/claim", request_id=request_id, **fields)["runs"]]
+
+    with ThreadPoolExecutor(1) as pool:
+        for number in range(4):
+            waiting = pool.submit(claim, f"waiting-{number}", wait_ms=30_000)
+            time.sleep(0.1)
+            handed_over = post(first, "runs", task="mail")["id"]
+            assert waiting.result() == [handed_over]
+            queued = [post(second, "runs", task="mail")["id"]] if number > 1 else []
+            assert claim(f"next-{number}") == queued
+            assert claim(f"waiting-{number}") == [handed_over], "a repeated claim must return its run"
+
+
 def find_rows_of_another_engine(database, work):
     with running(database), serving(database.url, work) as first, serving(database.url, work) as second:
+        check_claim_after_handover(first, second)
         check_duplicates(first, second)
         for value in "packed", "too large to be packed" * 100:
             check_saved_step(first, second, value)

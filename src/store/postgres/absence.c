@@ -8,7 +8,7 @@
 #include "record/key_hash.h"
 #include "store/postgres/transaction.h"
 
-enum { PAUSE_US = 10000000, RANGES_MAX = 32 };
+enum { PAUSE_US = 10000000, HANDOVER_US = 50000, RANGES_MAX = 32 };
 
 /* ---- hints: each is a hash in a table where a newer one replaces an older one ---- */
 
@@ -65,6 +65,10 @@ bool postgres_assume_empty(struct postgres_session *c, struct record_scan *scan)
   scan->complete = true;
   buffer_append(&c->empty_ranges, scan, sizeof *scan);
   return true;
+}
+
+bool postgres_follows_handover(const struct postgres_session *c) {
+  return clock_monotonic_us() < c->store->absence.handed_over_us + HANDOVER_US;
 }
 
 /* ---- checking ---- */
@@ -133,11 +137,19 @@ void postgres_absence_loaded(struct postgres_session *c, const struct record_get
   }
 }
 
+static bool is_handover(const struct record_write *w) {
+  const struct execution *run = w->record;
+  return w->kind == RECORD_INSERT && w->record_kind == RECORD_KIND_execution &&
+         run->ownership_state == FF_ownership_state_leased;
+}
+
 void postgres_absence_applied(struct postgres_session *c, const struct record_changes *changes) {
   static const enum index_id queues[] = {INDEX_execution_eligible, INDEX_execution_offered};
   struct postgres_absence *a = &c->store->absence;
+  if (c->empty_ranges.len) a->handed_over_us = 0;
   for (uint32_t i = 0; i < changes->write_count; i++) {
     const struct record_write *w = &changes->writes[i];
+    if (is_handover(w)) a->handed_over_us = clock_monotonic_us();
     set_hint(a, record_key_hash(w->record_kind, w->record), w->kind != RECORD_DELETE);
     for (size_t k = 0; w->record_kind == RECORD_KIND_execution && k < ARRAY_LEN(queues); k++)
       if (index_matches(queues[k], w->record))

@@ -96,9 +96,10 @@ bool postgres_guess(struct postgres_session *c, struct arena *arena, struct reco
   for (uint32_t i = 0; i < get_count && all; i++)
     all = known[i] || (gets[i].likely_absent ? postgres_assume_absent(c, &gets[i])
                                              : guess_global(c, arena, &gets[i]));
-  /* A claim beside a submission has usually been waiting. Other claims have a reason to look. */
+  /* A claim beside a submission has usually been waiting. Most other claims have a reason to look. */
+  bool expects_no_runs = submits || (scan_count > 1 && postgres_follows_handover(c));
   for (uint32_t i = 0; i < scan_count && all; i++)
-    all = submits ? postgres_assume_empty(c, &scans[i]) : guess_range(c, &scans[i]);
+    all = expects_no_runs ? postgres_assume_empty(c, &scans[i]) : guess_range(c, &scans[i]);
   /* Only a load notices a new schema, so a batch must load after a failed proof. */
   bool reads_cache = (get_count || scan_count) && c->absent_rows.len == rows_before;
   all &= reads_cache || atomic_load(&c->store->changes) >= 0;

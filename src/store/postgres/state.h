@@ -73,6 +73,7 @@ struct postgres_wrote {
 struct postgres_absence {
   _Atomic uint64_t hints[16384]; /* rows that exist, and queues that were empty */
   _Atomic int64_t rows_paused_us[RECORD_KIND_COUNT], ranges_paused_us;
+  _Atomic int64_t handed_over_us; /* when a commit last gave a new run to a waiting claim */
 };
 
 /* See tree_owner.c. The writer whose turn it is uses the first four fields, and turn_lock guards the others. */

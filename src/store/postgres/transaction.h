@@ -82,6 +82,8 @@ bool postgres_ranges_widen(struct postgres_ranges *);
 /* These answer the request and record the assumption, or return false if it has to be loaded. */
 bool postgres_assume_absent(struct postgres_session *, struct record_get *);
 bool postgres_assume_empty(struct postgres_session *, struct record_scan *);
+/* Whether a waiting claim has just received a new run, so that its worker's next claim will probably find nothing. */
+bool postgres_follows_handover(const struct postgres_session *);
 void postgres_absence_add_checks(struct postgres_session *);
 /* Whether one of those checks failed in the commit's pipeline. If so, the next batch loads instead. */
 bool postgres_absence_refuted(struct postgres_session *);
