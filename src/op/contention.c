@@ -78,6 +78,10 @@ void declare_claim(struct declare *d, uint32_t runs) {
   if (d->overlay->merging) d->overlay->merging->claimed += runs;
 }
 
+bool tx_node_is_stored(struct tx *tx, const struct queue *node) {
+  return overlay_slot(tx->overlay, RECORD_KIND_queue, node)->stored != NULL;
+}
+
 enum run_holder tx_run_holder(struct tx *tx, const struct execution *x) {
   const struct slot *slot = overlay_slot(tx->overlay, RECORD_KIND_execution, x);
   return slot->dirty ? RUN_OURS : (enum run_holder)slot->holder;
@@ -138,6 +142,7 @@ void contention_add_requests(struct overlay *o) {
   if (!m->roots.count) return;
   struct record_subtrees request = {.roots = m->roots.items, .root_count = m->roots.count};
   o->scans[o->scan_count] = carrier;
+  if (m->claimed) o->scans[o->scan_count].limit = m->claimed; /* the store may reserve that many */
   o->scans[o->scan_count++].subtrees = arena_copy(o->arena, &request, sizeof request);
 }
 

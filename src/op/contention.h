@@ -32,6 +32,7 @@ struct arena *declare_arena(struct declare *);
 void declare_subtree(struct declare *, struct record_root);
 /* Announces a claim of up to `runs` runs. */
 void declare_claim(struct declare *, uint32_t runs);
+bool tx_node_is_stored(struct tx *, const struct queue *);
 
 enum run_holder { RUN_UNRESERVED, RUN_OURS, RUN_THEIRS };
 enum run_holder tx_run_holder(struct tx *, const struct execution *);

@@ -201,6 +201,26 @@ def a_stalled_claim_holds_only_its_own_run(database, servers):
     assert [task["execution_id"] for task in claim(servers[1], "stalled", 3)] == [runs[0]]
 
 
+def competing_claims_keep_their_order_and_limits(database, servers):
+    """Each claim loses the locked first run, so the engine reserves runs before it has checked their limits."""
+    servers[0].call("set_limit", limit="host:*", running=1)
+    keys = "abcdaebbfg"
+    runs = [
+        servers[0].call("submit", lane_id="early", priority=99 - n, limits=[f"host:{key}"])["execution_id"]
+        for n, key in enumerate(keys)
+    ]
+    command = [check.program("psql"), "-qXAt", "-v", "ON_ERROR_STOP=1", database.url]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as stalled:
+        lock = "BEGIN; SELECT 1 FROM flowfabric.execution WHERE lane_id = 'early' AND priority = 99 FOR NO KEY UPDATE;"
+        print(lock, file=stalled.stdin, flush=True)
+        assert stalled.stdout.readline() == "1\n"
+        started = [task["execution_id"] for most in (1, 1, 2, 1, 3, 1) for task in claim(servers[1], "early", most)]
+        print("ROLLBACK;", file=stalled.stdin)
+    assert started == [runs[keys.index(key)] for key in "bcdefg"]
+    assert [task["execution_id"] for task in claim(servers[2], "early", 9)] == [runs[0]]
+    assert not find_violations(database)
+
+
 def count_running(server, name):
     limits = server.call("list_limits", limit=1000)["limits"]
     return sum(limit["running"] for limit in limits if limit["limit"] == name)
@@ -301,6 +321,7 @@ def one_busy_engine_is_interrupted_by_another(database, servers):
 
 POSTGRES_CASES = [
     a_stalled_claim_holds_only_its_own_run,
+    competing_claims_keep_their_order_and_limits,
     a_slow_commit_does_not_block_other_keys,
     one_busy_engine_is_interrupted_by_another,
 ]

@@ -4,6 +4,7 @@
  * Replies leave only after apply returned. Never holds a lock during a store call, never retries
  * without a bound. Who leads batches is told in slots.h.
  */
+#include "engine/executor/claim_deferral.h"
 #include "engine/impl.h"
 #include "store/calls.h"
 
@@ -74,8 +75,7 @@ static void pend(struct batch *b, struct call *call) {
     if (r->done) continue;
     r->result = arena_alloc(&b->arena, op_infos[r->op].result_size);
     r->wrote = false;
-    const struct op_info *info = &op_infos[r->op];
-    overlay_declare(b->overlay, info->code, r->args, r->prep);
+    claim_deferral_declare(b, r);
     b->pending[b->pending_count] = r;
     b->pending_calls[b->pending_count++] = call;
   }
@@ -211,6 +211,7 @@ static void run_rounds(struct batch *b) {
       return;
     }
     e->counts.rounds++;
+    int64_t began_us = b->defers_claims ? clock_monotonic_us() : 0;
     if (overlay_fetch(e, b->writer, b->overlay, &b->arena, &error) != FF_OK) {
       if (error.code == FF_CODE_corruption && b->calls.count > 1)
         run_apart(b);
@@ -218,6 +219,7 @@ static void run_rounds(struct batch *b) {
         fail_pending(b, &error);
       return;
     }
+    if (b->defers_claims) claim_deferral_end(b, clock_monotonic_us() - began_us);
     run_pass(b, round);
     unreadable_report(e, b->overlay);
   }
@@ -252,9 +254,10 @@ bool batch_begin(struct batch *b) {
   b->pending_room = room;
   b->pending = arena_alloc(&b->arena, room * sizeof *b->pending);
   b->pending_calls = arena_alloc(&b->arena, room * sizeof *b->pending_calls);
+  claim_deferral_begin(b);
   for (struct call *c = b->calls.first; c; c = c->next) pend(b, c);
   if (b->calls.first->job) b->calls.first->job(b->writer, b->calls.first->user);
-  foresee_claim(b);
+  if (!b->defers_claims) foresee_claim(b);
   run_rounds(b);
   b->loaded = true;
   return true;

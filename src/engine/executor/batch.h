@@ -27,7 +27,9 @@ struct batch {
   struct arena arena; /* of the batch under way */
   uint32_t last_size; /* requests in the latest batch: so many callers may come back */
   struct call *own;   /* the leader's own call: its answer needs no wake-up */
+  uint8_t uncached_rounds, undeferred_batches; /* the backoff of `defers_claims` */
   /* while it runs */
+  bool defers_claims; /* claims declare their reads after the first round */
   struct call_list calls;
   struct overlay *overlay;
   struct overlay_watch watch;

@@ -31,6 +31,7 @@ void claim_pass_note_chosen(struct claim_pass *pass, struct tx *tx, const struct
 }
 
 void claim_pass_add_spares(struct claim_pass *pass, struct queue_walk *walk, uint32_t total) {
+  if (walk) walk->stored_only = true;
   while (walk && pass->proposal.count < total) {
     const struct execution *x = NULL;
     struct queue_rank rank;

@@ -266,6 +266,10 @@ static enum ff_rc look_at_unseen(struct queue_walk *w, struct branch *b) {
       w->cut = b->later = true;
       break;
     }
+    if (w->stored_only && !tx_node_is_stored(w->tx, b->unseen)) {
+      b->later = true;
+      break;
+    }
     enum ff_rc rc = branch_open(w, b, b->unseen, &in);
     if (!skips_missing(w, b, rc)) TRY(rc == FF_OK ? look(w, in) : rc);
     b->keeps |= !in->best && !in->gone;

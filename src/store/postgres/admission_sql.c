@@ -10,7 +10,7 @@ _Static_assert(0 RECORD_named_limit(COUNT_FIELD) RECORD_queue(COUNT_FIELD)
                        RECORD_lane_share(COUNT_FIELD) == 34,
                "admission.sql must merge every field of limits, nodes and shares");
 
-/* A word that is not listed here names the alias of a record in subtrees_template. */
+/* A word that is not listed here names the alias of a record in subtrees_columns. */
 static void append_placeholder(const char *schema, struct ff_str word, struct buffer *out) {
   if (text_equal_c(word, "schema")) postgres_name(out, schema);
   else if (text_equal_c(word, "queued"))
@@ -45,7 +45,7 @@ void postgres_admission_ddl(const char *schema, struct buffer *out) {
 /* Returns the nodes breadth first, each in one row for each of its runs. The i-th open child of a node gets 1/i of the
  * node's runs. That is enough both if the first child supplies all runs and if the children take turns.
  * A node with 0 runs is listed but not entered. Parameters: root IDs, filters, numbers of runs, the most nodes. */
-static const char subtrees_template[] =
+static const char subtrees_columns[] =
     "WITH RECURSIVE tree(id,node,wanted,runs,width) AS ("
     "SELECT id,NULL::@schema@.queue,wanted,runs,2*runs+CASE WHEN wanted='' THEN 4 ELSE 64 END "
     "FROM unnest($1::uuid[],$2::text[],$3::int8[]) root(id,wanted,runs) "
@@ -55,8 +55,9 @@ static const char subtrees_template[] =
     "SELECT q AS node,shut=0 AND (p.wanted='' OR strpos(p.wanted,place)>0) AS enters "
     "FROM @schema@.queue q WHERE around=p.id "
     "ORDER BY shut,turn,priority DESC,created_at,id LIMIT p.width) q) c WHERE p.runs>0) "
-    "SELECT n.id,n.runs,n.width,names.*,@node@,@own@,@keys@,@share@,@run@ FROM ("
-    "SELECT *,CASE WHEN runs>0 THEN ltrim(split_part((node).place,' ',-1),'^') END AS part "
+    "SELECT n.id,n.runs,n.width,names.*,@node@,@own@,@keys@,@share@,@run@";
+static const char subtrees_from[] =
+    " FROM (SELECT *,CASE WHEN runs>0 THEN ltrim(split_part((node).place,' ',-1),'^') END AS part "
     "FROM tree LIMIT $4::int8) n CROSS JOIN LATERAL (SELECT "
     "CASE WHEN left(part,1) NOT IN ('/','=','$') THEN part END AS own_name,"
     "CASE WHEN left(part,1) NOT IN ('/','=','$') AND strpos(part,':')=0 THEN part||':*' END "
@@ -68,6 +69,25 @@ static const char subtrees_template[] =
     "LEFT JOIN LATERAL (SELECT * FROM @schema@.execution WHERE part IS NOT NULL AND "
     "queue_id=n.id AND eligibility_state=@queued@ "
     "ORDER BY priority DESC,created_at,partition,id LIMIT n.runs+1) run ON true";
+
+/* With `reserves`, it also locks the first $5 free runs (early_reserve.c). */
+static void subtrees_sql(const char *schema, bool reserves, struct buffer *out) {
+  if (reserves) buffer_append_c(out, "WITH found AS MATERIALIZED (");
+  expand(schema, subtrees_columns, out);
+  if (reserves)
+    buffer_append_c(out,
+                    ",run.priority AS run_priority,run.created_at AS run_created_at,"
+                    "run.partition AS run_partition,run.id AS run_id,run.version AS run_version");
+  expand(schema, subtrees_from, out);
+  if (!reserves) return;
+  expand(schema,
+         ") SELECT *,(run_partition,run_id) IN (SELECT k.run_partition,k.run_id FROM ("
+         "SELECT run_partition,run_id,run_version FROM found WHERE run_id IS NOT NULL "
+         "ORDER BY run_priority DESC,run_created_at,run_partition,run_id) k,LATERAL ("
+         "SELECT FROM @schema@.execution t WHERE t.partition=k.run_partition AND t.id=k.run_id "
+         "AND t.version=k.run_version FOR NO KEY UPDATE SKIP LOCKED) t LIMIT $5::int8) FROM found",
+         out);
+}
 
 /* Parameters: the partitions, IDs and versions of the candidates, and how many to reserve. */
 static const char reserve_template[] =
@@ -84,7 +104,6 @@ static const char merge_template[] =
   " THEN true ELSE @schema@.raise_conflict('another engine changed the cached limits') END"
 
 static const char *const templates[] = {
-    [POSTGRES_SUBTREES] = subtrees_template,
     [POSTGRES_RESERVE] = reserve_template,
     [POSTGRES_TREE_ADVANCE] =
         "SELECT nextval(@version@) FROM pg_advisory_xact_lock_shared(@tree_lock@)",
@@ -100,5 +119,6 @@ static const char *const templates[] = {
 
 void postgres_admission_sql(const char *schema, enum postgres_fixed_statement which,
                             struct buffer *out) {
-  expand(schema, templates[which], out);
+  if (templates[which]) expand(schema, templates[which], out);
+  else subtrees_sql(schema, which == POSTGRES_SUBTREES_RESERVING, out);
 }

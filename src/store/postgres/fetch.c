@@ -303,6 +303,23 @@ static enum progress run_all(struct fetch *f, int64_t *now, struct ff_error *e) 
   return step;
 }
 
+/* Whether the round asks only for a reservation that the prefetch has already made. */
+static bool is_reserved_early(struct fetch *f, int64_t *now) {
+  struct postgres_session *c = f->c;
+  struct record_scan *last = f->scan_count ? &f->scans[f->scan_count - 1] : NULL;
+  int64_t server;
+  if (!c->in_transaction || !last || !last->reservation) return false;
+  /* The locks count as used even if the round has more to load. */
+  if (!postgres_early_answer(c, last->reservation)) return false;
+  if (f->get_count || f->scan_count > 1) return false;
+  if (!server_clock_guess(&c->store->clock, &server)) return false;
+  *now = postgres_clock(c->store, server);
+  store_scan_reset(last);
+  last->complete = true;
+  postgres_held_add(c, NULL, NULL, 0, last, 1);
+  return true;
+}
+
 #define TRIES 3
 static enum ff_rc load(struct postgres_session *c, struct arena *arena, struct record_get *gets,
                        uint32_t get_count, struct record_scan *scans, uint32_t scan_count,
@@ -318,6 +335,7 @@ static enum ff_rc load(struct postgres_session *c, struct arena *arena, struct r
   if (!handed_out && !c->guessed) postgres_unsee(c);
   arena_reset(&c->scratch);
   f.known = ARENA_ARRAY(&c->scratch, bool, get_count + 1);
+  if (is_reserved_early(&f, now)) return FF_OK;
   if (c->recalls &&
       postgres_guess(c, arena, gets, get_count, scans, scan_count, f.known, now))
     return FF_OK;

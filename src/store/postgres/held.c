@@ -32,6 +32,7 @@ static void add(struct postgres_session *c, enum record_kind kind, bool head, co
 }
 
 void postgres_held_none(struct postgres_session *c) {
+  postgres_early_end(c);
   buffer_clear(&c->held);
   c->held_count = 0;
   c->held_unseen = false;
@@ -62,6 +63,7 @@ void postgres_held_anew(struct postgres_session *c, bool queues) {
     heads[count++] =
         (struct postgres_named){h->record, ((const struct record_head *)h->record)->version};
   }
+  postgres_early_end(c);
   (void)postgres_pipe_add(c, POSTGRES_ST_FIXED(POSTGRES_ROLLBACK), NULL, 0);
   (void)postgres_pipe_add(c, POSTGRES_ST_FIXED(POSTGRES_BEGIN), NULL, 0);
   if (queues) (void)postgres_pipe_add(c, POSTGRES_ST_FIXED(POSTGRES_LOCK_QUEUES), NULL, 0);

@@ -81,7 +81,7 @@ void postgres_ranges_ask(struct postgres_ranges *r, uint32_t from, uint32_t to) 
       if (r->scans[k].index == r->scans[i].index && is_plain(r, &r->scans[k])) alike[count++] = k;
     const struct record_scan *s = &r->scans[i];
     if (count > 1) add_many(r, alike, count);
-    else if (s->subtrees) r->answers[i].entry = postgres_subtrees_ask(r->c, s->subtrees);
+    else if (s->subtrees) r->answers[i].entry = postgres_subtrees_ask(r->c, s->subtrees, s->limit);
     else if (s->reservation) r->answers[i].entry = postgres_reservation_ask(r->c, s->reservation);
     else add_scan(r, i);
   }
@@ -106,8 +106,9 @@ static enum ff_rc read_scan(struct postgres_ranges *r, uint32_t scan, struct ff_
   const PGresult *rows = postgres_pipe_result(r->c, a->entry);
   int row = row_of(rows, a->place);
   int end = a->place ? row_of(rows, a->place + 1) : PQntuples(rows);
-  if (s->subtrees) postgres_subtrees_read(rows, r->arena, s->subtrees);
+  if (s->subtrees) postgres_subtrees_read(r->c, rows, r->arena, s->subtrees);
   if (s->reservation) postgres_reservation_read(rows, s->reservation);
+  if (s->reservation) postgres_early_note_reservation(r->c, s->reservation);
   if (s->subtrees || s->reservation) end = row;
   uint32_t found = (uint32_t)(end - row);
   enum record_kind kind = index_infos[s->index].kind;

@@ -80,6 +80,7 @@ enum postgres_fixed_statement {
   POSTGRES_PROVE_RANGE,
   POSTGRES_CHANGED, /* one more change of what is counted */
   POSTGRES_SUBTREES, /* up to POSTGRES_MERGE: admission_sql.c */
+  POSTGRES_SUBTREES_RESERVING,
   POSTGRES_RESERVE,
   POSTGRES_TREE_ADVANCE,
   POSTGRES_TREE_START,

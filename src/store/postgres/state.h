@@ -76,6 +76,17 @@ struct postgres_absence {
   _Atomic int64_t handed_over_us; /* when a commit last gave a new run to a waiting claim */
 };
 
+/* The runs that a transaction has prefetched, in the batch's arena. See early_reserve.c. */
+struct postgres_early {
+  struct postgres_early_run {
+    struct postgres_early_run *next;
+    const struct execution *run;
+    bool is_locked;
+  } *runs;
+  uint32_t wanted, locked;
+  bool is_used;
+};
+
 /* See tree_owner.c. The writer whose turn it is uses the first four fields, and turn_lock guards the others. */
 struct postgres_tree {
   struct tree_cache cache;
@@ -128,6 +139,8 @@ struct postgres_store {
   struct postgres_session *applying; /* those that rest on guesses of executions */
   struct postgres_session *_Atomic tree_turn; /* tree_turn.c; changed under turn_lock */
   _Atomic int64_t tree_costly_until_us;       /* monotonic */
+  _Atomic int64_t early_from_us, early_until_us; /* monotonic: when prefetches reserve runs (early_reserve.c) */
+  _Atomic uint32_t early_waste;                  /* rises with unused early reservations, and falls with used ones */
   struct postgres_tree tree;
   struct postgres_vacuum vacuum;
   atomic_bool pooled; /* a pooler in transaction mode was found, or the URL says so */
@@ -183,6 +196,7 @@ struct postgres_session {
   bool held_unseen; /* a scan of this transaction may have locked more than it has answered */
   struct postgres_tree_use tree;
   int64_t large_prefetch_us; /* the duration of its last prefetch of the tree, or 0 if that was small */
+  struct postgres_early early;
   uint32_t failures;      /* attempts to connect in a row that failed */
   int64_t retry_at_us;    /* not before then, monotonic */
   bool prepared[POSTGRES_ST_COUNT];

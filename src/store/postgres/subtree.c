@@ -4,6 +4,7 @@
 #include "store/postgres/transaction.h"
 
 enum { NODES_MAX = 8192 }; /* in addition to the roots */
+enum { PARAMS_MAX = 5 };
 enum { OID_INT8 = 20, OID_INT4 = 23, OID_TEXT = 25, OID_UUID = 2950 };
 
 static void put_element(struct buffer *array, const void *bytes, size_t len) {
@@ -16,20 +17,18 @@ static void put_int8_element(struct buffer *array, int64_t value) {
   postgres_put_i64(array, value);
 }
 
-/* Both statements take three arrays and a limit. The last array holds int8 values. */
+/* Both statements take three arrays, and then their limits. The last array holds int8 values. */
 static void begin_parameters(struct postgres_session *c, Oid first, Oid second, uint32_t count) {
-  for (unsigned i = 0; i < 4; i++) buffer_clear(&c->out[i]);
+  for (unsigned i = 0; i < PARAMS_MAX; i++) buffer_clear(&c->out[i]);
   postgres_put_array(&c->out[0], first, count);
   postgres_put_array(&c->out[1], second, count);
   postgres_put_array(&c->out[2], OID_INT8, count);
 }
 
-static uint32_t add_statement(struct postgres_session *c, unsigned which, int64_t limit) {
-  struct postgres_param params[4];
-  postgres_put_i64(&c->out[3], limit);
-  for (unsigned i = 0; i < 4; i++)
-    params[i] = (struct postgres_param){c->out[i].ptr, c->out[i].len};
-  return postgres_pipe_add(c, POSTGRES_ST_FIXED(which), params, 4);
+static uint32_t add_statement(struct postgres_session *c, unsigned which, int count) {
+  struct postgres_param params[PARAMS_MAX];
+  for (int i = 0; i < count; i++) params[i] = (struct postgres_param){c->out[i].ptr, c->out[i].len};
+  return postgres_pipe_add(c, POSTGRES_ST_FIXED(which), params, count);
 }
 
 /* ---- reservations ---- */
@@ -43,7 +42,8 @@ uint32_t postgres_reservation_ask(struct postgres_session *c, const struct recor
     put_int8_element(&c->out[2], (int64_t)r->candidates[i]->head.version);
   }
   c->held_unseen = true;
-  return add_statement(c, POSTGRES_RESERVE, r->wanted);
+  postgres_put_i64(&c->out[3], r->wanted);
+  return add_statement(c, POSTGRES_RESERVE, 4);
 }
 
 void postgres_reservation_read(const PGresult *rows, struct record_reservation *r) {
@@ -57,7 +57,8 @@ void postgres_reservation_read(const PGresult *rows, struct record_reservation *
 
 /* ---- subtrees ---- */
 
-uint32_t postgres_subtrees_ask(struct postgres_session *c, const struct record_subtrees *request) {
+uint32_t postgres_subtrees_ask(struct postgres_session *c, const struct record_subtrees *request,
+                               uint32_t claimed_runs) {
   begin_parameters(c, OID_UUID, OID_TEXT, request->root_count);
   for (uint32_t i = 0; i < request->root_count; i++) {
     const struct record_root *root = &request->roots[i];
@@ -65,13 +66,19 @@ uint32_t postgres_subtrees_ask(struct postgres_session *c, const struct record_s
     put_element(&c->out[1], root->only.ptr, root->only.len);
     put_int8_element(&c->out[2], root->runs);
   }
-  return add_statement(c, POSTGRES_SUBTREES, (int64_t)request->root_count + NODES_MAX);
+  postgres_put_i64(&c->out[3], (int64_t)request->root_count + NODES_MAX);
+  uint32_t early = postgres_early_begin(c, claimed_runs);
+  if (!early) return add_statement(c, POSTGRES_SUBTREES, 4);
+  postgres_put_i64(&c->out[4], early);
+  return add_statement(c, POSTGRES_SUBTREES_RESERVING, 5);
 }
 
-/* The columns of POSTGRES_SUBTREES: these, and then five records. */
+/* The columns of POSTGRES_SUBTREES: these, and then five records. The last column of POSTGRES_SUBTREES_RESERVING
+ * is true for a run that it has locked. */
 enum { ID, RUNS, WIDTH, OWN_NAME, KEYS_NAME, SHARE_NAME, FIRST_RECORD };
 
 struct subtree_reader {
+  struct postgres_session *session;
   const PGresult *rows;
   struct arena *arena;
   struct record_subtrees *out;
@@ -150,13 +157,16 @@ static void read_node(struct subtree_reader *r) {
   for (int first = r->column;; r->row++, r->column = first) {
     const void *run = read_record(r, RECORD_KIND_execution);
     if (run) store_scan_push(runs, run, r->arena);
+    if (run && r->session->early.wanted)
+      postgres_early_add(r->session, run, *PQgetvalue(r->rows, r->row, PQnfields(r->rows) - 1),
+                         r->arena);
     if (starts_node(r->rows, r->row + 1)) return;
   }
 }
 
-void postgres_subtrees_read(const PGresult *rows, struct arena *arena,
+void postgres_subtrees_read(struct postgres_session *c, const PGresult *rows, struct arena *arena,
                             struct record_subtrees *out) {
-  struct subtree_reader r = {.rows = rows, .arena = arena, .out = out};
+  struct subtree_reader r = {.session = c, .rows = rows, .arena = arena, .out = out};
   size_t nodes = 0;
   for (int row = 0; row < PQntuples(rows); row++) nodes += starts_node(rows, row);
   out->gets = ARENA_ARRAY(arena, struct record_get, 2 * nodes + 1);

@@ -24,9 +24,22 @@ uint32_t postgres_held_ask(const struct postgres_session *c, struct record_get *
 /* Did these answer what this transaction knew? */
 bool postgres_held_same(const struct record_get *gets, uint32_t count);
 
+/* ---- early_reserve.c, in the order of a transaction ---- */
+/* Returns how many runs the prefetch should lock, for claims of `runs` runs. */
+uint32_t postgres_early_begin(struct postgres_session *, uint32_t runs);
+void postgres_early_add(struct postgres_session *, const struct execution *, bool is_locked,
+                        struct arena *);
+/* Answers the request, or returns false if it has to be sent. */
+bool postgres_early_answer(struct postgres_session *, struct record_reservation *);
+void postgres_early_note_reservation(struct postgres_session *, const struct record_reservation *);
+/* The locks have been released. */
+void postgres_early_end(struct postgres_session *);
+
 /* ---- subtree.c, merge.c: each `ask` or `add` queues one statement and returns its entry ---- */
-uint32_t postgres_subtrees_ask(struct postgres_session *, const struct record_subtrees *);
-void postgres_subtrees_read(const PGresult *, struct arena *, struct record_subtrees *);
+uint32_t postgres_subtrees_ask(struct postgres_session *, const struct record_subtrees *,
+                               uint32_t claimed_runs);
+void postgres_subtrees_read(struct postgres_session *, const PGresult *, struct arena *,
+                            struct record_subtrees *);
 uint32_t postgres_reservation_ask(struct postgres_session *, const struct record_reservation *);
 void postgres_reservation_read(const PGresult *, struct record_reservation *);
 uint32_t postgres_merge_add(struct postgres_session *, const struct record_changes *);
