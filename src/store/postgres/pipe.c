@@ -31,13 +31,18 @@ static struct postgres_entry *entry_new(struct postgres_pipe *p, unsigned statem
   return &p->entries[p->count++];
 }
 
+static void prepare_text(struct postgres_session *c, unsigned statement, const char *name,
+                         const char *sql) {
+  (void)entry_new(&c->pipe, statement, true);
+  c->prepared[statement] = true; /* taken back when its result says otherwise */
+  if (!PQsendPrepare(c->conn, name, sql, 0, NULL)) c->pipe.lost = true;
+}
+
 static void prepare(struct postgres_session *c, unsigned statement, const char *name) {
   struct buffer sql;
   buffer_init(&sql);
   postgres_sql(c->store->target.schema, statement, &sql);
-  (void)entry_new(&c->pipe, statement, true);
-  c->prepared[statement] = true; /* taken back when its result says otherwise */
-  if (!PQsendPrepare(c->conn, name, sql.ptr, 0, NULL)) c->pipe.lost = true;
+  prepare_text(c, statement, name, sql.ptr);
   buffer_fini(&sql);
 }
 
@@ -144,6 +149,17 @@ uint32_t postgres_pipe_add(struct postgres_session *c, unsigned statement,
   return number;
 }
 
+/* Returns the statement's number, or 0 if it has to be unnamed. */
+static unsigned number_text(struct postgres_session *c, const char *sql) {
+  if (c->pipe.lost || postgres_link(c->conn)->pooled) return 0;
+  uint64_t hash = hash_fnv1a64(sql, strlen(sql)) | 1;
+  for (unsigned i = 0; i < POSTGRES_TEXT_STATEMENTS; i++) {
+    if (!c->text_hashes[i]) c->text_hashes[i] = hash;
+    if (c->text_hashes[i] == hash) return POSTGRES_ST_TEXT0 + i;
+  }
+  return 0;
+}
+
 uint32_t postgres_pipe_add_text(struct postgres_session *c, const char *sql,
                                 const struct postgres_param *params, int param_count) {
   size_t size = (size_t)param_count + 1;
@@ -156,10 +172,15 @@ uint32_t postgres_pipe_add_text(struct postgres_session *c, const char *sql,
     c->pipe.bytes += params[i].len;
   }
   if (!c->pipe.lost && postgres_link(c->conn)->pooled) ensure_transaction(c);
-  (void)entry_new(&c->pipe, 0, false);
-  if (!c->pipe.lost &&
-      !PQsendQueryParams(c->conn, sql, param_count, NULL, values, lengths, binary, 1))
-    c->pipe.lost = true;
+  unsigned statement = number_text(c, sql);
+  char name[16];
+  snprintf(name, sizeof name, "ff%u", statement);
+  if (statement && !c->prepared[statement]) prepare_text(c, statement, name, sql);
+  (void)entry_new(&c->pipe, statement, false);
+  if (!c->pipe.lost && statement)
+    c->pipe.lost = !PQsendQueryPrepared(c->conn, name, param_count, values, lengths, binary, 1);
+  else if (!c->pipe.lost)
+    c->pipe.lost = !PQsendQueryParams(c->conn, sql, param_count, NULL, values, lengths, binary, 1);
   return c->pipe.count - 1;
 }
 

@@ -45,7 +45,7 @@ void postgres_pipe_begin(struct postgres_session *c);
 /* Queues a statement, prepared on the way when it is not; answers its entry. */
 uint32_t postgres_pipe_add(struct postgres_session *c, unsigned statement,
                            const struct postgres_param *params, int param_count);
-/* Queues an unnamed statement, for SQL that differs from call to call. */
+/* Queues SQL that is built at run time. Without a pooler, a session prepares its first few distinct statements. */
 uint32_t postgres_pipe_add_text(struct postgres_session *c, const char *sql,
                                 const struct postgres_param *params, int param_count);
 /* Sends everything and gathers the results. False: look at pipe.failed and pipe.lost. */

@@ -104,7 +104,9 @@ enum postgres_fixed_statement {
   (POSTGRES_ST_SCANS + (unsigned)(index) * POSTGRES_SCAN_STATEMENTS + (bits))
 #define POSTGRES_ST_FIXED0 (POSTGRES_ST_SCANS + INDEX_COUNT * POSTGRES_SCAN_STATEMENTS)
 #define POSTGRES_ST_FIXED(which) (POSTGRES_ST_FIXED0 + (which))
-#define POSTGRES_ST_COUNT (POSTGRES_ST_FIXED0 + POSTGRES_FIXED_STATEMENTS)
+#define POSTGRES_ST_TEXT0 (POSTGRES_ST_FIXED0 + POSTGRES_FIXED_STATEMENTS)
+#define POSTGRES_TEXT_STATEMENTS 16 /* numbers for postgres_pipe_add_text */
+#define POSTGRES_ST_COUNT (POSTGRES_ST_TEXT0 + POSTGRES_TEXT_STATEMENTS)
 void postgres_sql(const char *schema, unsigned statement, struct buffer *out);
 /* The function raise_conflict, which statements call when a check fails. */
 void postgres_conflict_ddl(const char *schema, struct buffer *out);

@@ -200,6 +200,7 @@ struct postgres_session {
   uint32_t failures;      /* attempts to connect in a row that failed */
   int64_t retry_at_us;    /* not before then, monotonic */
   bool prepared[POSTGRES_ST_COUNT];
+  uint64_t text_hashes[POSTGRES_TEXT_STATEMENTS]; /* of the SQL that has each number; 0 if it is free */
   Oid types[RECORD_KIND_COUNT][POSTGRES_TYPES];
   struct postgres_pipe pipe;
   bool recalls;           /* its fetches may be answered from memory (guess.c) */
