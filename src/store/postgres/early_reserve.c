@@ -1,9 +1,10 @@
 /*
  * Saves competing claims a round trip, by reserving runs in the statement that prefetches the admission tree.
  *
- * That statement locks the first free runs by priority and age. It knows nothing of limits or shares, so the claim still
- * walks the tree and asks to reserve its own candidates. If those are the locked runs, the request needs no round trip.
- * A lock that goes unused hides its run from other engines until the transaction ends, so such locks pause the guessing.
+ * That statement locks the first free runs by priority and age. It knows nothing of limits or shares, so the claim
+ * still walks the tree and asks to reserve its own candidates. If those are the locked runs, the request needs no
+ * round trip. A lock that goes unused hides its run from other engines until the transaction ends, so such locks
+ * pause the guessing.
  */
 #include "store/postgres/transaction.h"
 
