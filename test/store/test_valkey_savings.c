@@ -4,6 +4,8 @@
  */
 #include "test/store/faults.h"
 
+#include "record/admission.h"
+
 enum { TRIES = 200 };
 
 struct engine_under_test {
@@ -133,6 +135,34 @@ static void claims_by_task_do_not_read_ahead(void **state) {
   (void)commit(t, NULL);
 }
 
+static void a_cached_node_follows_the_commits(void **state) {
+  struct engine_under_test *t = *state;
+  struct execution node = {.queue_id = {{1}}};
+  for (uint32_t n = 0, stored = 0, cached = 0; cached < 8; n++) {
+    assert_true(n < 100 * TRIES);
+    struct record_scan scan = {.index = INDEX_execution_queued, .from = &node, .limit = 5};
+    cached += !fetch(t, NULL, &scan);
+    assert_int_equal(scan.count, stored < scan.limit ? stored : scan.limit);
+    struct execution *run = numbered(n);
+    run->queue_id = node.queue_id;
+    run->eligibility_state = FF_eligibility_state_eligible_in_turn;
+    stored += commit(t, run);
+  }
+}
+
+/* The engine can stop merging between the start of a batch and its first load. */
+static void a_prefetch_works_without_contention(void **state) {
+  struct engine_under_test *t = *state;
+  struct record_root root = {.id = {{1}}, .runs = 1};
+  struct record_subtrees subtrees = {.roots = &root, .root_count = 1};
+  struct queue no_node = {0};
+  struct record_scan scan = {
+      .index = INDEX_queue_inside, .from = &no_node, .limit = 1, .subtrees = &subtrees};
+  assert_true(fetch(t, NULL, &scan));
+  assert_int_equal(subtrees.scan_count, 1);
+  (void)commit(t, NULL);
+}
+
 static void a_patched_run_reads_back_whole(void **state) {
   static const char was_patched[] =
       "EVAL \"return string.find(redis.call('INFO','commandstats'),"
@@ -167,6 +197,8 @@ int main(void) {
       SAVING_TEST(a_wrong_assumption_fails_a_read),
       SAVING_TEST(claims_read_ahead),
       SAVING_TEST(claims_by_task_do_not_read_ahead),
+      SAVING_TEST(a_cached_node_follows_the_commits),
+      SAVING_TEST(a_prefetch_works_without_contention),
       SAVING_TEST(a_patched_run_reads_back_whole),
   };
   arena_init(&arena);

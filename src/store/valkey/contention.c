@@ -144,9 +144,6 @@ static void read_answer(const struct valkey_reply *answer, const struct valkey_r
   const struct valkey_reply *rows = valkey_item(answer, 2);
   if (type < 0 || type >= (int64_t)ARRAY_LEN(indexes) || !valkey_is(rows, VALKEY_ARRAY, 0)) return;
   struct record_scan scan = {.index = indexes[type], .limit = (uint32_t)integer_at(answer, 1)};
-  struct ff_error ignored;
-  if (reader->read(reader->user, &scan, scan.limit, rows, &ignored) || scan.unreadable_count)
-    return;
   struct ff_str name = arena_text(reader->arena, valkey_text(valkey_item(answer, 3)));
   struct ff_str lane = arena_text(reader->arena, valkey_text(valkey_item(answer, 4)));
   struct uuid id = {{0}};
@@ -156,6 +153,9 @@ static void read_answer(const struct valkey_reply *answer, const struct valkey_r
                         &(struct lane_share){.lane_id = lane, .name = name}};
   enum record_kind kind = index_infos[scan.index].kind;
   scan.from = record_clone(kind, keys[type], reader->arena);
+  struct ff_error ignored;
+  if (reader->read(reader->user, &scan, scan.limit, rows, &ignored) || scan.unreadable_count)
+    return;
   if (scan.index != INDEX_WALK(kind)) out->scans[out->scan_count++] = scan;
   else
     out->gets[out->get_count++] =
