@@ -202,25 +202,23 @@ struct claimer {
   struct store_session *session;
   const struct execution *run;
   bool reserved;
+  struct arena loaded; /* a writer refers to its loaded records until it applies */
 };
 
-static void ask_for_tree(struct store_session *session, struct record_scan scan) {
+static void ask_for_tree(struct claimer *c, struct record_scan scan) {
   static const struct queue no_node;
-  struct arena own;
   int64_t now;
   scan.index = INDEX_queue_inside;
   scan.from = &no_node;
   scan.limit = 1;
-  arena_init(&own);
-  enum ff_rc rc = store_fetch(session, &own, NULL, 0, &scan, 1, &now, NULL);
+  enum ff_rc rc = store_fetch(c->session, &c->loaded, NULL, 0, &scan, 1, &now, NULL);
   INVARIANT(rc == FF_OK);
-  arena_fini(&own);
 }
 
 static void *reserve(void *user) {
   struct claimer *c = user;
   struct record_reservation request = {&c->run, 1, 1, &c->reserved};
-  ask_for_tree(c->session, (struct record_scan){.reservation = &request});
+  ask_for_tree(c, (struct record_scan){.reservation = &request});
   return NULL;
 }
 
@@ -240,13 +238,17 @@ static void writers_take_turns_after_a_large_prefetch(void **state) {
     struct record_root root = {.id = node_id(NODES), .runs = ARRAY_LEN(writes)};
     struct record_subtrees prefetch = {.roots = &root, .root_count = 1};
     pthread_t thread;
-    ask_for_tree(first.session, (struct record_scan){.subtrees = &prefetch});
+    arena_init(&first.loaded);
+    arena_init(&second.loaded);
+    ask_for_tree(&first, (struct record_scan){.subtrees = &prefetch});
     reserve(&first);
     pthread_create(&thread, NULL, reserve, &second);
     usleep(30000);
     (void)apply(first.session, (struct record_changes){0});
     pthread_join(thread, NULL);
     (void)apply(second.session, (struct record_changes){0});
+    arena_fini(&first.loaded);
+    arena_fini(&second.loaded);
     without_conflict = first.reserved && second.reserved ? without_conflict + 1 : 0;
   }
   store_session_close(second.session);
