@@ -67,6 +67,16 @@ def wait_for_exit(pid: int) -> None:
             time.sleep(0.01)
 
 
+def starting_server_pid() -> int:
+    """Finds the server whose lock file is in this test's directory."""
+    option = b"--users\0" + os.fsencode(Path.cwd()) + b"/"
+    for command_line in Path("/proc").glob("[0-9]*/cmdline"):
+        with contextlib.suppress(OSError):
+            if option in command_line.read_bytes():
+                return int(command_line.parent.name)
+    raise AssertionError("no server is starting")
+
+
 def has_socket(pid: int) -> bool:
     with contextlib.suppress(OSError):
         return any(os.readlink(fd).startswith("socket:") for fd in Path(f"/proc/{pid}/fd").iterdir())
@@ -120,6 +130,17 @@ def test_joining_again_replaces_a_killed_server(join: Callable[..., Joiner]) -> 
     os.kill(pid, signal.SIGKILL)
     wait_for_exit(pid)
     assert join("shop.db").read().server_pid() == first.server_pid() != pid
+
+
+def test_a_server_that_is_killed_during_startup_is_started_again(join: Callable[..., Joiner]) -> None:
+    with socket.create_server(("127.0.0.1", 0)) as database:
+        database.settimeout(DEADLINE_S)
+        joiner = join(f"valkey://127.0.0.1:{database.getsockname()[1]}")
+        unanswered, _ = database.accept()
+    with unanswered:
+        os.kill(starting_server_pid(), signal.SIGKILL)
+        error = joiner.read().line["error"]
+    assert (error["code"], error["retryable"]) == ("transport", True), "the second server reports the closed port"
 
 
 def test_signals_for_the_process_group_are_ignored(join: Callable[..., Joiner]) -> None:

@@ -3,6 +3,7 @@
 import contextlib
 import os
 import re
+import shlex
 import signal
 import sqlite3
 import time
@@ -11,6 +12,7 @@ from pathlib import Path
 import pytest
 from conftest import Start, processes, server_of
 from flowfabric import App, FlowFabricError, ServerAway, Task
+from flowfabric._embedded.programs import server_command
 
 README = Path(__file__).parent.parent / "README.md"
 
@@ -255,6 +257,22 @@ def test_what_ff_server_refuses(tmp_path: Path, monkeypatch: pytest.MonkeyPatch,
     for call in (order.submit,) if worker_waits else (order.submit, app.worker().__enter__):
         with pytest.raises(FlowFabricError, match=re.escape(told.format(tmp_path / "shop.db"))):
             call()
+
+
+@pytest.mark.parametrize("kills", [2, 3])
+def test_a_server_that_is_killed_during_startup(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, kills: int) -> None:
+    server, starts = tmp_path / "ff-server", tmp_path / "starts"
+    real_server = shlex.join(server_command())
+    server.write_text(
+        f'#!/bin/sh\necho >>{starts}\n[ "$(wc -l <{starts})" -gt {kills} ] || kill -9 $$\nexec {real_server} "$@"\n'
+    )
+    server.chmod(0o755)
+    monkeypatch.setenv("FLOWFABRIC_SERVER", str(server))
+    app = App(tmp_path / "shop.db")
+    expected = "no run has the key" if kills == 2 else "ff-server exited without a message"
+    with pytest.raises(FlowFabricError, match=expected):
+        app.find("1")
+    assert starts.read_text() == "\n" * 3
 
 
 def test_no_server_at_the_url() -> None:

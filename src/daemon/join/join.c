@@ -17,7 +17,7 @@
 #include <unistd.h>
 
 enum { RESPONSE_WAIT_MS = 10000, STOP_WAIT_MS = 10000, STOP_POLL_MS = 20 };
-enum { SOCKET_ADDRESS_SIZE = 108 };
+enum { SOCKET_ADDRESS_SIZE = 108, STARTS_MAX = 3 };
 
 extern char **environ;
 
@@ -55,7 +55,12 @@ static bool start_server(struct arena *arena, const struct join_target *t, bool 
   const char *listen =
       t->kind == JOIN_FILE ? "none" : arena_printf(arena, "unix:%s", t->socket).ptr;
   const char *arguments[] = {"ff-server", "--listen", listen, "--users", t->users, NULL};
-  return join_spawn_self(arguments + !is_subcommand, t->log);
+  /* A server that exits without an error from its store may have been killed. */
+  for (int starts = 0; starts < STARTS_MAX; starts++) {
+    if (join_spawn_self(arguments + !is_subcommand, t->log)) return true;
+    if (join_has_open_error(arena, t)) break;
+  }
+  return false;
 }
 
 static bool is_listening(const char *socket) {

@@ -203,6 +203,10 @@ static struct start_log read_start_log(struct arena *arena, const char *path) {
                             arena_text(arena, ff_text(code)), strcmp(retryable, "true") == 0};
 }
 
+bool join_has_open_error(struct arena *arena, const struct join_target *t) {
+  return read_start_log(arena, t->log).code.len > 0;
+}
+
 static struct join_failure database_failure(struct arena *arena, const char *name,
                                             const struct start_log *log) {
   const char *reason = log->message;

@@ -24,6 +24,8 @@ bool join_target_find(struct arena *, const char *store, struct join_target *,
                       struct join_failure *) MUST_USE;
 /* For a lock file that cannot be opened, as errno describes. */
 struct join_failure join_lock_failure(struct arena *, const struct join_target *);
+/* Whether the log of a server that exited during startup reports that the store did not open. */
+bool join_has_open_error(struct arena *, const struct join_target *);
 /* For a server that exited during startup, as its log describes. */
 struct join_failure join_start_failure(struct arena *, const struct join_target *);
 /* A warning in the log of a running server that the SDK should show, or NULL. */

@@ -33,6 +33,7 @@ NOT_INHERITED = (
     "NOTIFY_SOCKET",
 )
 SHELL = "/bin/sh"
+MAX_STARTS = 3  # a server that exits without an error from its store may have been killed
 NAME_MAX = 80  # octets: with /proc/self/fd/N/ and .sock it must fit into the address of a socket
 NOBODY = (FileNotFoundError, ConnectionRefusedError)  # serves the file
 
@@ -60,9 +61,13 @@ def start(store_url: str, lock: Path, log: Path, listen: str, settings: Mapping[
         command += ["--store-url", store_url]
     else:
         environment["FF_STORE_URL"] = store_url  # every user can read a command line, and this URL has a password
-    if announcement := spawn_detached(command, environment, log):
-        return int(json.loads(announcement)["port"])
-    raise read_start_failure(log.read_text(errors="replace"))
+    for _ in range(MAX_STARTS):
+        if announcement := spawn_detached(command, environment, log):
+            return int(json.loads(announcement)["port"])
+        failure = read_start_failure(log.read_text(errors="replace"))
+        if failure.store_code:
+            break
+    raise failure
 
 
 def spawn_detached(command: list[str], environment: Mapping[str, str], log: Path) -> bytes:
