@@ -53,7 +53,6 @@ BLOCKS: dict[str, Callable[[Rows], str]] = {
     "distant": report.speedups,
     "engine": table_of(work="Workload", store="Store", per_s="Lifecycles/s", p50_ms="p50, ms", p99_ms="p99, ms"),
     "footprint": table_of(store="Store", run="Run", stored="Stored, bytes", log="Log, bytes", trips="Round trips"),
-    "go": report.summary,
     "isolated": report.isolated,
     "no-history": report.speedups,
     "peers.speedups": report.speedups,

@@ -77,6 +77,5 @@ NO_HISTORY = [
 COMPARISONS = {
     "isolated": (ISOLATED, "compare isolated tasks with Celery's prefork pool"),
     "distant": (DISTANT, "compare the engines on PostgreSQL, with the database 2 ms away"),
-    "go": ([engine for engine in ENGINES if engine.language == "go"], "compare the engines for Go"),
     "no-history": (NO_HISTORY, "compare history=False with the engines that store no results"),
 }
