@@ -207,6 +207,8 @@ class Model:
         has_window = unique_until(request.action) not in ("started", "finished")
         if run and run.has_regained_key and (run.outcome or not run.needs_key()) and has_window:
             return True  # the docs don't say whose window applies
+        if run and run.has_regained_key and run.until != unique_until(run.request.action) and has_window:
+            return True  # nor whether the run's own first or last submission sets it
         if run and run.outcome and request.action.on_conflict == "replace" and self.now >= run.created_at + KEY_WINDOW:
             return True  # the run counts as replaced only until a sweep deletes its key's record
         return self.has_sql_twin(request)
