@@ -149,6 +149,18 @@ class Customer:
             assert began < deadline, f"the runs with the tag {tag} are stuck: {runs}"
             time.sleep(2 * RETRY_S)
 
+    def count_runs_except(self, ignored_status):
+        """Counts by status. The server's counts are lower bounds in a large store, so this pages through the runs."""
+        counts = {}
+        for status in self.request("/v1/counts")["counts"].keys() - {ignored_status}:
+            path = f"/v1/runs?status={status}&limit=100"
+            page = self.request(path)
+            counts[status] = len(page["runs"])
+            while page.get("next"):
+                page = self.request(f"{path}&after={page['next']}")
+                counts[status] += len(page["runs"])
+        return counts
+
     def read_stream(self):
         """Follows the stream to its end like an EventSource, and returns the values that remain after resets."""
         path = f"{self._path}/stream?verify=true" if self.workload.is_upgraded else f"{self._path}/stream"

@@ -104,7 +104,7 @@ class Workload:
         expected = collections.Counter(customer.expected_status for customer in self.acknowledged)
         del expected["completed"]
         deadline = time.monotonic() + self.machine.patience_s
-        while (counts := auditor.request("/v1/counts")["counts"]) != {**expected, "completed": counts["completed"]}:
+        while (counts := auditor.count_runs_except("completed")) != dict(expected):
             assert time.monotonic() < deadline, f"all runs but {dict(expected)} should have completed: {counts}"
             time.sleep(0.25)
 
