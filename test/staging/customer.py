@@ -100,14 +100,6 @@ class Customer:
 
         return self.write("request and reply", wait_for_reply)
 
-    def ask_until_finished(self, name, value):
-        """Sends spare requests, for the waits whose own requests a failover has passed to other waits."""
-        deadline = time.monotonic() + self.patience_s
-        while self.request(f"{self._path}?wait=1s")["state"] not in FINISHED:
-            assert time.monotonic() < deadline, "the run is stuck"
-            with contextlib.suppress(RequestFailed):  # the run may have finished
-                self.request(f"{self._path}/requests/{name}", value)
-
     def read_value(self, name):
         return self.request(f"{self._path}/values/{name}").get("value")
 

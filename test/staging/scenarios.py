@@ -78,18 +78,13 @@ def chat(customer):
 def cart(customer):
     """Each request counts once, and the exposed total is never behind the last reply."""
     prices = [customer.random.randint(100, 9999) for _ in range(customer.random.randint(1, 3))]
-    began = time.monotonic()
     customer.submit("cart", {"items": len(prices)})
     for number, cents in enumerate(prices):
         reply, total = customer.ask("add", cents, key=number), sum(prices[: number + 1])
         if reply is None:
             break
         shown = customer.read_value("total")
-        is_correct = reply["total"] == shown == total
-        if not is_correct and customer.workload.wait_out_loss(began):
-            customer.ask_until_finished("add", 0)  # see "What a failover can lose" in doc/guides/production.md
-            return
-        assert is_correct, f"expected the total {total}, got {reply} and the value {shown}"
+        assert reply["total"] == shown == total, f"expected the total {total}, got {reply} and the value {shown}"
         customer.record("outcome", step=f"hold-{number}", token=reply["token"])
     assert customer.wait_for_result() == sum(prices)
 

@@ -2,9 +2,10 @@
 
 import asyncio
 import threading
+from pathlib import Path
 
 import pytest
-from flowfabric import AsyncTask, Task, TestApp
+from flowfabric import App, AsyncTask, Task, TestApp
 from flowfabric.runtime.sender import Sender
 
 
@@ -38,6 +39,38 @@ def test_a_lost_wait_is_opened_again(monkeypatch: pytest.MonkeyPatch) -> None:
         run.signal("paid", "card")
         assert run.result(timeout=60) == "card"
         assert lost.is_set()
+
+
+def test_a_signal_is_not_taken_twice_if_its_wait_is_lost(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+    taken = {"name": "paid", "key": "0", "kind": "signal", "state": "done", "seq": 1, "value": "card"}
+    lost = lose_command(monkeypatch, '"name":"paid"', {"step": taken})
+    app = App(tmp_path / "shop.db")
+
+    @app.task
+    def order(task: Task) -> list[str]:
+        return [task.options(key=number).signal("paid", str) for number in range(2)]
+
+    run = order.submit()
+    run.signal("paid", "card")
+    run.signal("paid", "voucher")
+    with app.worker(lease="3s"):
+        assert run.result(timeout=60) == ["card", "voucher"]
+    assert lost.is_set()
+
+
+def test_a_request_is_answered_if_its_wait_is_lost(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+    taken = {"name": "request add", "kind": "signal", "state": "done", "seq": 1, "value": 20}
+    lost = lose_command(monkeypatch, '"type":"take_request"', {"step": taken})
+    app = App(tmp_path / "shop.db")
+
+    @app.task
+    def cart(task: Task) -> None:
+        request = task.request("add", int)
+        request.reply(request.value + 1)
+
+    with app.worker(lease="3s"):
+        assert cart.submit().request("add", 20, timeout=60) == 21
+    assert lost.is_set()
 
 
 def test_lost_events_are_sent_again(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -93,8 +93,20 @@ enum ff_rc command_begin(struct command_call *c) {
   return steps_fire_due_timers(c->tx, &read);
 }
 
+/* A database failover can lose finished steps while the lease survives. A task that continued from their results would
+ * take a message twice, or reply to a request that it hasn't taken, so it has to replay from the stored steps. */
+static enum ff_rc reject_worker_ahead_of_store(struct command_call *c) {
+  if (!c->args->has_started_after || c->args->started_after <= c->x->steps_saved) return FF_OK;
+  return error_field(c->e, FF_CODE_stale_lease, "started_after",
+                     "is %llu, but the run's highest seq is %llu; the database may have lost steps "
+                     "in a failover",
+                     (unsigned long long)c->args->started_after,
+                     (unsigned long long)c->x->steps_saved);
+}
+
 enum ff_rc command_begin_step(struct command_call *c, struct ff_str name, enum ff_step_kind kind) {
   TRY(command_begin(c));
+  TRY(reject_worker_ahead_of_store(c));
   c->step = (struct step_call){.tx = c->tx, .handle = &c->prep->handle};
   TRY(step_call_read(&c->step, name, c->args->key, c->e));
   const struct step *s = c->step.stored;
