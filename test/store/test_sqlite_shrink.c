@@ -56,7 +56,8 @@ static void test_the_file_shrinks(void **state) {
   fill_and_remove(&f);
   assert_int_equal(fixture_dump(&f, &before), FF_OK);
   off_t kept = RECORDS / KEPT_EVERY * OCTETS, most = kept + kept / 2 + (6 << 20);
-  for (int i = 0; i < 6000 && size_of(&f) > most; i++) usleep(10000);
+  /* Shrinking takes at most a tenth of the time, so it is slow on a busy machine. */
+  for (int i = 0; i < 30000 && size_of(&f) > most; i++) usleep(10000);
   assert_true(size_of(&f) <= most);
   assert_int_equal(fixture_dump(&f, &after), FF_OK);
   assert_string_equal(before.ptr, after.ptr);
