@@ -61,13 +61,13 @@ def start(store_url: str, lock: Path, log: Path, listen: str, settings: Mapping[
         command += ["--store-url", store_url]
     else:
         environment["FF_STORE_URL"] = store_url  # every user can read a command line, and this URL has a password
-    for _ in range(MAX_STARTS):
-        if announcement := spawn_detached(command, environment, log):
-            return int(json.loads(announcement)["port"])
+    starts = 0
+    while not (announcement := spawn_detached(command, environment, log)):
+        starts += 1
         failure = read_start_failure(log.read_text(errors="replace"))
-        if failure.store_code:
-            break
-    raise failure
+        if failure.store_code or starts == MAX_STARTS:
+            raise failure
+    return int(json.loads(announcement)["port"])
 
 
 def spawn_detached(command: list[str], environment: Mapping[str, str], log: Path) -> bytes:
