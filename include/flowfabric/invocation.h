@@ -98,7 +98,8 @@ struct ff_command {
   /* The result for save_step and finish. The input for start_child and continue_as_new. */
   struct ff_bytes value;
   /* For commands that create a step: the highest seq that the task function had received when the step started.
-   * Without it, the step counts as started after all finished steps. replay_execution uses it. */
+   * Without it, the step counts as started after all finished steps. replay_execution uses it. A value above
+   * the run's highest seq means that a failover has lost steps, and the command fails with stale_lease. */
   bool has_started_after;
   uint64_t started_after;
   uint64_t took_ms;
