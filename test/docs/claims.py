@@ -14,7 +14,8 @@ PAGES = ("README.md", "sdk/*/README.md", "doc/*.md", "doc/guides/*.md", "doc/ref
 OVERSTATED = re.compile(
     r"\b(?:step|part|command|line|that|which|each) runs once\b|\bcharged once\b|\bends? exactly once\b"
 )
-LANGUAGES = {"Python": "python", "Node.js": "node"}
+LANGUAGES = {"Python": "python", "Node.js": "node", "Go": "go"}
+CHARTED_LANGUAGES = ("Python", "Node.js")
 # The time that one unit of work takes, for each column. This is deliberately independent of bench/peers/report.py.
 TIMES = {
     "Jobs/s, single submits": lambda row: 1 / row["single"] + 1 / row["drain"],
@@ -77,6 +78,8 @@ chart = (ROOT / "doc/peers.svg").read_text()
 for language in LANGUAGES:
     table = texts["doc/reference/comparison.md"].partition(f"### Jobs from {language}\n")[2].partition("###")[0]
     for column in "Jobs/s, single submits", "Jobs/s, bulk submits":
-        if column not in table or f"{language}: {column}" not in chart:
-            problems.append(f"comparison.md and peers.svg must both show {column!r} for {language}")
+        if column not in table:
+            problems.append(f"comparison.md must show {column!r} for {language}")
+        if language in CHARTED_LANGUAGES and f"{language}: {column}" not in chart:
+            problems.append(f"peers.svg must show {column!r} for {language}")
 sys.exit("\n".join(problems) or 0)
