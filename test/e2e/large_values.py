@@ -6,6 +6,7 @@ import json
 import random
 import socket
 import sys
+import time
 from typing import Any
 
 LIMIT = 16 << 20
@@ -80,20 +81,36 @@ def check_runs() -> None:
     request("/v1/runs", b'{"task": "padded"}'.ljust(BODY_LIMIT))
 
 
+def begin_largest_upload() -> socket.socket | None:
+    """Returns the connection if the server admits the body with "100 Continue", and None if it responds with 429."""
+    upload = socket.create_connection(("127.0.0.1", int(sys.argv[1])), 120)
+    head = f"POST /v1/runs HTTP/1.1\r\nHost: localhost\r\nExpect: 100-continue\r\nContent-Length: {BODY_LIMIT}\r\n\r\n"
+    upload.sendall(head.encode())
+    status = upload.recv(4096).split()[1]
+    if status == b"100":
+        return upload
+    upload.close()
+    assert status == b"429", status
+    return None
+
+
 def check_bounded_memory() -> None:
     error = request("/v1/ops/submit", b'{"input_payload": [' + b"0," * (5 << 20) + b"0]}", status=422)
     assert "base64" in error["detail"], error
     error = request("/v1/runs", b'{"task": "x", "limits": [' + b"0," * (1 << 20) + b"0]}", status=422)
     assert "limits: must be at most 1048576 bytes" in error["error"], error
 
-    # Four bodies of the largest size use up the budget. "100 Continue" shows that each has been admitted.
-    uploads = [socket.create_connection(("127.0.0.1", int(sys.argv[1])), 120) for _ in range(5)]
-    head = f"POST /v1/runs HTTP/1.1\r\nHost: localhost\r\nExpect: 100-continue\r\nContent-Length: {BODY_LIMIT}\r\n\r\n"
-    statuses = []
-    for upload in uploads:
-        upload.sendall(head.encode())
-        statuses.append(upload.recv(4096).split()[1])
-    assert statuses == [b"100"] * 4 + [b"429"], statuses
+    # Four bodies of the largest size use up the budget. An earlier request can still hold its share for a moment after
+    # its response has arrived, so a rejected upload is repeated.
+    uploads: list[socket.socket] = []
+    deadline = time.monotonic() + 60
+    while len(uploads) < 4:
+        assert time.monotonic() < deadline, f"only {len(uploads)} of 4 uploads were admitted"
+        if upload := begin_largest_upload():
+            uploads.append(upload)
+        else:
+            time.sleep(0.05)
+    assert begin_largest_upload() is None
     request("/v1/runs", iter([b'{"task": ', b'"small and chunked"}']))
     request("/v1/runs", iter([b'{"task": "large and chunked"}'.ljust(100_000)]), status=429)
     for upload in uploads:
