@@ -351,11 +351,17 @@ class Model:
             if child.parent is run:
                 self.finish(child, "cancelled")
 
-    def rival(self, run: Run) -> Run | None:
-        """The live holder of the key that a retry of the run would need."""
+    def last_holder(self, run: Run) -> Run | None:
+        """The unfinished run that last had the key that a retry of the run would need. The retry may be rejected."""
         holder = self.newest[run.task, run.request.key] if run.needs_key() else run
-        has_released = holder.outcome or (unique_until(run.request.action) == "started" and holder.has_started)
-        return None if has_released else holder
+        return None if holder.outcome else holder
+
+    def rival(self, run: Run) -> Run | None:
+        """The last holder, unless either run's rule has released the key. The retry must be rejected."""
+        holder = self.last_holder(run)
+        if not holder or not holder.has_started:
+            return holder
+        return None if "started" in (unique_until(run.request.action), unique_until(holder.request.action)) else holder
 
     def retry(self, run: Run, fresh: bool = False) -> None:
         require(not self.rival(run), "one-holder", f"{run} was retried while {self.rival(run)} has its key")
@@ -378,12 +384,13 @@ class Model:
         """If several selected runs need the same key, any of them may get it."""
         runs = [run for run in self.stored() if run.task == task and not run.parent and not run.is_replaced]
         runs = [run for run in runs if run.outcome in ("failed", "cancelled", "timed_out")]
-        for run in runs:
+        # A run that has started doesn't block one that is unique until it starts, so the latter can have come last.
+        for run in sorted(runs, key=lambda run: unique_until(run.request.action) == "started"):
             if listing[run.id]["status"] not in FINISHED:
                 self.features.add("bulk_retry")
                 self.retry(run)
         for run in runs:
-            require(not run.outcome or self.rival(run), "operator", f"a bulk retry skipped {run}")
+            require(not run.outcome or self.last_holder(run), "operator", f"a bulk retry skipped {run}")
 
     def toggle_worker(self, version: int) -> None:
         self.workers ^= {version}

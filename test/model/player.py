@@ -212,7 +212,7 @@ class Player:
         outcomes = ("completed",) if action.completed else ("failed", "cancelled", "timed_out")
         run = choose([run for run in self.model.stored() if run.outcome in outcomes and not run.parent], action.target)
         if run:
-            with contextlib.suppress(Rejected) if self.model.rival(run) else must_succeed(run):
+            with contextlib.suppress(Rejected) if self.model.last_holder(run) else must_succeed(run):
                 self.routes[action.route].retry(run.id, action.fresh)
                 self.model.retry(run, action.fresh)
                 self.model.features.add("fresh" if action.fresh else "rerun" if action.completed else "retry")
