@@ -178,24 +178,29 @@ static int kept(void) {
   return count;
 }
 
-static void wait_until_kept(int count) {
+static bool wait_until_kept(int count, int64_t timeout_s) {
   int64_t since = clock_monotonic_us();
   while (kept() != count) {
-    assert_true(clock_monotonic_us() - since < 30000000);
+    if (clock_monotonic_us() - since > timeout_s * 1000000) return false;
     usleep(10000);
   }
+  return true;
 }
 
 /* ms until nothing more is kept for a client that sends these requests and reads nothing. A closed socket would keep
- * the response for minutes. */
+ * the response for minutes. On a busy machine, reading /proc/net/tcp can take longer than the server's timeout, so
+ * an attempt that never sees the unsent response is repeated. */
 static int64_t ms_until_forgotten(const char *requests, size_t len) {
-  int64_t since = clock_monotonic_us();
-  int fd = wire_connect(world.port);
-  wire_send(fd, requests, len);
-  wait_until_kept(1);
-  wait_until_kept(0);
-  wire_close(fd);
-  return (clock_monotonic_us() - since) / 1000;
+  for (int attempt = 0;; attempt++) {
+    assert_true(attempt < 5);
+    int64_t since = clock_monotonic_us();
+    int fd = wire_connect(world.port);
+    wire_send(fd, requests, len);
+    bool was_seen = wait_until_kept(1, 10);
+    assert_true(wait_until_kept(0, 30));
+    wire_close(fd);
+    if (was_seen) return (clock_monotonic_us() - since) / 1000;
+  }
 }
 
 static void cut_in_time(void **state) {
