@@ -128,7 +128,7 @@ static enum ff_rc reconsider_line(struct tx *tx, struct ff_str name) {
   return FF_OK;
 }
 
-static enum ff_rc leave_line(struct tx *tx, struct step *s) {
+enum ff_rc step_slots_leave_line(struct tx *tx, struct step *s) {
   if (s->invited_at) TRY(reconsider_line(tx, s->throttled_by));
   s->throttled_by = absent;
   s->invited_at = 0;
@@ -144,7 +144,7 @@ bool step_holds_slots(const struct execution *x, const struct step *s) {
 static enum ff_rc throttle(struct tx *tx, struct execution *x, struct step *s, struct ff_str name) {
   bool has_open_slot;
   TRY(find_open_slot(tx, x, name, &has_open_slot));
-  TRY(leave_line(tx, s));
+  TRY(step_slots_leave_line(tx, s));
   s->throttled_by = name;
   if (!s->throttled_at) s->throttled_at = tx_now(tx) > 0 ? tx_now(tx) : 1;
   if (has_open_slot) move_to_front(tx, s);
@@ -204,7 +204,7 @@ enum ff_rc step_slots_release(struct tx *tx, struct execution *x, struct step *s
   s->slots = absent;
   s->slots_epoch = 0;
   s->throttled_at = 0;
-  TRY(leave_line(tx, s));
+  TRY(step_slots_leave_line(tx, s));
   return return_slots(tx, held);
 }
 
@@ -290,4 +290,20 @@ enum ff_rc step_slots_invite(struct tx *tx, struct named_limit *l) {
   }
   if (!v.full) limit_due_by(l, tx_now(tx));
   return worst;
+}
+
+enum ff_rc step_slots_invited_until(struct tx *tx, const struct named_limit *l, int64_t *until) {
+  struct tx_scan line;
+  *until = 0;
+  if (!l->steps_wait) return FF_OK;
+  TRY(open_line(tx, l->name, &line));
+  for (int count = 0; count < LINE_EXPECTED && !*until; count++) {
+    const void *record = NULL;
+    TRY(tx_scan_next(&line, &record));
+    const struct step *s = record;
+    if (!s) break;
+    if (s->invited_at && tx_now(tx) - s->invited_at < INVITATION_MS)
+      *until = s->invited_at + INVITATION_MS;
+  }
+  return FF_OK;
 }

@@ -7,6 +7,7 @@
  */
 #include "op/step/open_steps.h"
 
+#include "op/limit/step_slots.h"
 #include "op/message/requests.h"
 #include "op/step/approvers.h"
 
@@ -98,6 +99,7 @@ enum ff_rc steps_stop_tracking(struct tx *tx, struct execution *x, bool complete
   add_staged_open(tx, x, &open);
   for (uint32_t i = 0; i < open.count; i++) {
     struct step *s = tx_edit_step(tx, open.items[i]);
+    TRY(step_slots_leave_line(tx, s));
     if (completed) step_end(tx, x, s, FF_step_state_withdrawn);
     else step_untrack(x, s);
     s->asked_at = 0;
