@@ -5,6 +5,7 @@
  */
 #include "op/permit/holding.h"
 
+#include "op/limit/step_slots.h"
 #include "op/permit/quota_permits.h"
 
 enum {
@@ -255,6 +256,18 @@ static void return_spares(const struct tx *tx, struct holding *h, const struct n
   h->return_at = 0;
 }
 
+/* Spare permits stay while a step is invited. Its run has to be claimed and replayed first, and may need a permit of
+ * another limit for that. The step would otherwise arrive too late, and be throttled again. */
+static enum ff_rc return_spares_if_due(struct tx *tx, struct holding *h,
+                                       const struct named_limit *l) {
+  int64_t invited_until = 0;
+  if (has_spares(h, l)) TRY(step_slots_invited_until(tx, l, &invited_until));
+  if (has_come(tx, h->return_at) && invited_until) h->return_at = invited_until;
+  else if (has_come(tx, h->return_at)) return_spares(tx, h, l);
+  else if (l->steps_wait && !invited_until && has_spares(h, l)) schedule_return(tx, h);
+  return FF_OK;
+}
+
 enum ff_rc holdings_end_reservations(struct tx *tx) {
   struct tx_scan scan;
   TRY(tx_scan_open(tx, INDEX_limit_due, &(struct named_limit){0}, false, PERMIT_PAGE, &scan));
@@ -301,7 +314,7 @@ enum ff_rc holding_report(struct tx *tx, struct ff_str name, bool audits, int64_
   TRY(permit_edit_limit(tx, name, &l));
   TRY(load(tx, l, &h));
   if (audits && l->permits.len) h.report_at = 1;
-  if (has_come(tx, h.return_at)) return_spares(tx, &h, l);
+  TRY(return_spares_if_due(tx, &h, l));
   TRY(settle(tx, l, &h));
   if (h.report_at || h.retry_at) {
     struct permit_item *item = &report->items[report->count++];
