@@ -22,7 +22,7 @@
 static int64_t now;
 
 static struct {
-  uint32_t answered, claimed, completed, conflicts_left, failures_left;
+  uint32_t answered, claimed, completed, conflicts_left, failures_left, commits;
 } seen;
 
 static int64_t clock_ms(void *user) {
@@ -355,6 +355,59 @@ static void attempts_lost_to_an_outage_are_not_reported_as_contention(void **sta
   engine_close(engine);
 }
 
+static enum ff_rc drop_nth_fetch(void *user, struct ff_error *error) {
+  uint32_t *fetches_left = user;
+  if (!*fetches_left || --*fetches_left) return FF_OK;
+  return error_set(error, FF_CODE_transport, "the connection was closed");
+}
+
+static enum store_outcome count_commit(void *user, const struct store_group *group,
+                                       bool *really_apply) {
+  (void)user, (void)really_apply;
+  seen.commits += group->changes.write_count > 0;
+  return STORE_APPLIED;
+}
+
+/* The connection breaks after the first command has run, while a later one is still loading. If that one took effect
+ * alone, the worker's retry would apply the commands in the wrong order. */
+static void no_command_overtakes_one_that_the_store_failed(void **state) {
+  (void)state;
+  for (uint32_t failing_fetch = 1; failing_fetch <= 3; failing_fetch++) {
+    uint32_t fetches_left = 0;
+    struct store_faults faults = {.user = &fetches_left,
+                                  .before_fetch = drop_nth_fetch,
+                                  .before_apply = drop_connection,
+                                  .group = count_commit};
+    struct engine *engine = open_engine(&(struct ff_open_options){0}, &faults);
+    struct ff_apply_commands_args claim = FF_ARGS(apply_commands), args = FF_ARGS(apply_commands);
+    struct ff_apply_commands_result claimed, result;
+    struct ff_error error;
+    submit(engine, TEXT_LIT("a"));
+    claim.lane_ids = (struct ff_strs){&TEXT_LIT("a"), 1};
+    claim.worker_id = claim.worker_instance_id = TEXT_LIT("w");
+    claim.lease_ttl_ms = 30000;
+    claim.max = 1;
+    assert_int_equal(engine_call(engine, OP_apply_commands, &claim, &claimed, &error), FF_OK);
+    struct ff_handle handle = claimed.runs.items[0].task.handle;
+    struct ff_command commands[] = {
+        {.type = FF_command_type_save_step, .handle = handle, .name = TEXT_LIT("first")},
+        {.type = FF_command_type_emit, .handle = handle, .values = {&TEXT_LIT("1"), 1}}};
+    args.commands = (struct ff_commands){commands, ARRAY_LEN(commands)};
+
+    fetches_left = failing_fetch;
+    seen.failures_left = 1;
+    seen.commits = 0;
+    assert_int_equal(engine_call(engine, OP_apply_commands, &args, &result, &error), FF_TRANSPORT);
+    assert_int_equal(seen.commits, 0);
+    fetches_left = seen.failures_left = 0;
+    assert_int_equal(engine_call(engine, OP_apply_commands, &args, &result, &error), FF_OK);
+    assert_true(result.results.items[0].saved);
+    values_free(result.memory);
+    values_free(claimed.memory);
+    engine_close(engine);
+  }
+}
+
 static enum store_outcome outrun(void *user, const struct store_group *group, bool *really_apply) {
   (void)user, (void)group, (void)really_apply;
   return seen.conflicts_left && seen.conflicts_left-- ? STORE_OUTRUN : STORE_APPLIED;
@@ -442,6 +495,7 @@ int main(void) {
       cmocka_unit_test(a_conflict_runs_all_items_again),
       cmocka_unit_test(an_answer_from_a_wrong_guess_is_found_anew),
       cmocka_unit_test(attempts_lost_to_an_outage_are_not_reported_as_contention),
+      cmocka_unit_test(no_command_overtakes_one_that_the_store_failed),
       cmocka_unit_test(whoever_is_outrun_goes_on),
       cmocka_unit_test(nobody_fails_for_the_races_of_others),
       cmocka_unit_test(rounds_do_not_grow_with_the_items)};

@@ -362,6 +362,22 @@ static void fail_written(struct batch *b, const struct ff_error *error) {
     }
 }
 
+/* After a failed commit, the requests that wrote fail and the others run again. A command must not overtake an earlier
+ * one in this way. The whole call fails, and the worker sends its commands again in order. */
+static void fail_later_commands(struct batch *b) {
+  for (struct call *c = b->calls.first; c; c = c->next) {
+    const struct request *failed = NULL;
+    for (uint32_t i = 0; c->op == OP_apply_commands && i < c->request_count; i++) {
+      struct request *r = &c->requests[i];
+      if (!failed && r->done && !stands(r)) failed = r;
+      if (!failed || r->done) continue;
+      r->rc = failed->rc;
+      r->error = failed->error;
+      r->done = true;
+    }
+  }
+}
+
 static bool call_done(const struct call *c) {
   for (uint32_t i = 0; i < c->request_count; i++)
     if (!c->requests[i].done) return false;
@@ -486,12 +502,14 @@ void batch_end(struct batch *b) {
   if (rc != FF_OK) {
     effects_clear(&b->effects);
     if (sends) fail_written(b, &error);
+    if (sends) fail_later_commands(b);
   } else {
     settle(b, group.outcome);
     if (group.limit_due) b->effects.next_due_at = group.changes.merged_at;
     b->effects.wrote &= group.outcome == STORE_APPLIED;
     if (group.outcome == STORE_APPLIED) walk_on(b);
     else part_losers(b);
+    if (group.outcome != STORE_APPLIED) fail_later_commands(b);
   }
   if ((rc == FF_OK || !sends) && group.outcome == STORE_APPLIED) {
     count_batch(b->overlay);
