@@ -172,10 +172,12 @@ void execution_wake(struct tx *tx, struct execution *x) {
       FF_lifecycle_phase_runnable,       FF_ownership_state_unowned,
       FF_eligibility_state_eligible_now, FF_blocking_reason_waiting_for_worker,
       FF_terminal_outcome_none,          (enum ff_attempt_state)x->attempt_state};
-  if (text_present(unpromotable(x))) return;
+  /* Dependencies keep blocking the run, but their release must not restore the delay that ends here. */
+  bool blocked = x->eligibility_state == FF_eligibility_state_blocked_by_dependencies;
+  if (!blocked && text_present(unpromotable(x))) return;
   if (x->awaits_open_steps) steps_forget_suspension(x);
   x->delay_until = 0;
-  execution_move(tx, x, eligible, absent);
+  if (!blocked) execution_move(tx, x, eligible, absent);
 }
 
 static enum ff_rc promote_run(struct tx *tx, const void *args, const void *prep, void *result_,

@@ -187,7 +187,7 @@ void execution_delay(struct tx *, struct execution *, int64_t until);
 static inline bool execution_retries_a_step(const struct execution *x) {
   return text_equal(x->attempt_suspension_id, TEXT_LIT(SUSPENDED_FOR_STEP_RETRY));
 }
-/* Lets a delayed one go on; nothing else (expire.c). */
+/* Ends a run's delay, including one that dependencies have interrupted. Other runs are unchanged (expire.c). */
 void execution_wake(struct tx *, struct execution *);
 /* Takes the lease away (L-132): vector, lease_revoked_at, reason, event revoked. */
 void lease_mark_revoked(struct tx *, struct execution *, struct ff_str reason);

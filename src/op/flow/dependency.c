@@ -33,6 +33,8 @@ static struct ff_str remember_hold(struct tx *tx, const struct execution *x) {
 }
 
 void dependency_block(struct tx *tx, struct execution *x, struct ff_str detail) {
+  /* End a suspension, so that the open steps' timers keep firing. After its release, the run suspends again. */
+  if (x->awaits_open_steps) execution_wake(tx, x);
   if (is_held(x) && !x->task_hold) x->held_reason = remember_hold(tx, x);
   move_runnable(tx, x, FF_eligibility_state_blocked_by_dependencies,
                 FF_blocking_reason_waiting_for_children, detail);
