@@ -116,9 +116,23 @@ async fn calls_of_twenty(
     }
     println!("twenty tasks: {:?}", began.elapsed());
     let after = calls(url).await?;
-    assert!(claim().await?.is_none());
-    assert_eq!(calls(url).await? - after, 1, "one call looks through all partitions");
+    assert_eq!(fewest_calls_of_an_empty_poll(url, claim).await?, 1, "one call looks through all partitions");
     Ok(after - before)
+}
+
+/// An empty answer is reused for only 2 ms, so a poll that is preempted may ask again.
+async fn fewest_calls_of_an_empty_poll(
+    url: &str,
+    claim: impl AsyncFn() -> Found,
+) -> Result<u64, Box<dyn std::error::Error>> {
+    let mut fewest = u64::MAX;
+    for _ in 0..20 {
+        let before = calls(url).await?;
+        assert!(claim().await?.is_none());
+        fewest = fewest.min(calls(url).await? - before);
+        tokio::time::sleep(Duration::from_millis(5)).await; // lets the empty answer expire
+    }
+    Ok(fewest)
 }
 
 /// A worker that makes every call of the trait itself.
