@@ -367,6 +367,7 @@ class Model:
         require(not self.rival(run), "one-holder", f"{run} was retried while {self.rival(run)} has its key")
         if run.needs_key():
             run.has_regained_key |= self.newest[run.task, run.request.key] is not run
+            run.has_regained_key |= isinstance(run.until, int)  # a debounced run's first submission had a duration
             self.newest[run.task, run.request.key] = run
         run.outcome, run.due_at, run.is_retried, run.is_replaced = None, self.now, True, False
         run.expires_at = None
