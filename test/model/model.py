@@ -128,7 +128,7 @@ class Run:
     has_started: bool = False
     hands_over: bool = True  # its unread signals with start; false while the one that started it is unread
     next_start: Request | None = None  # the latest signal with start that found it, or else one that was handed over
-    has_regained_key: bool = False  # from a newer run, through a retry
+    has_regained_key: bool = False  # through a retry, from a newer run or after a duration
     is_open: bool = False  # invoked since it was created or retried
     invocations: int = 0
     is_discarded: bool = False
