@@ -96,6 +96,17 @@ class Player:
             run["queue"] = run["queue"].removeprefix(self.prefix)
         return {run["id"]: run for run in page["runs"]}
 
+    def read_limit(self) -> dict:
+        [limit] = self.deployment.call("list_limits", cursor=self.prefix, limit=1)["limits"]
+        return limit
+
+    def awaits_permit(self, listing: Listing) -> bool:
+        """A free permit takes a moment to reach the shard of a throttled run."""
+        if self.deployment.shards == 1 or all(run["status"] != "throttled" for run in listing.values()):
+            return False
+        limit = self.read_limit()
+        return limit.get("open", 0) < limit["max_open"]
+
     def settle(self) -> None:
         """Waits until no run is running or ready for a worker. After a timeout, the model reports the run."""
         journal, model = self.application.journal, self.model
@@ -105,7 +116,8 @@ class Player:
             listing = self.list_runs()
             if any(run["status"] in busy and run.get("resumes_at", 0) <= model.now for run in listing.values()):
                 continue
-            if previous == (previous := (listing, len(journal))):  # a list need not be a snapshot
+            is_stable = previous == (previous := (listing, len(journal)))  # a list need not be a snapshot
+            if is_stable and not self.awaits_permit(listing):
                 break
             self.deployment.set_time(model.now)
         model.observe(listing, journal)
@@ -248,8 +260,7 @@ class Player:
             worker = self.application.apps[action.version].worker(queues=queues, threads=1, lease="24h")
             self.workers[action.version] = worker.__enter__()
         self.model.toggle_worker(action.version)
-        [limit] = self.deployment.call("list_limits", cursor=self.prefix, limit=1)["limits"]
-        self.model.check_limit(limit["max_open"])
+        self.model.check_limit(self.read_limit()["max_open"])
 
     @perform.register
     def _(self, action: history.ToggleSchedule) -> None:
