@@ -117,8 +117,11 @@ enum ff_rc task_inherit_current(struct tx *tx, const struct execution *before,
   if (!x->execution_kind.len) return FF_OK;
   enum ff_rc worst = task_find(tx, x->execution_kind, &task);
   /* Later, `definition` is that of the worker which wrote the input. */
-  bool names_submitter = x->definition.len && (x->generation == 1 || !before->payload_replaced);
-  if (names_submitter) tx_note(tx_get_task_definition(tx, &key, &submitted), &worst);
+  bool names_submitter =
+      x->generation == 1 || !before->payload_replaced || x->inherited & INHERITS_RESUBMITTED;
+  x->inherited &= (uint8_t)~INHERITS_RESUBMITTED;
+  if (names_submitter && x->definition.len)
+    tx_note(tx_get_task_definition(tx, &key, &submitted), &worst);
   tx_note(execution_policy(tx, x, &own, e), &worst);
   if (worst != FF_OK || !task) return worst;
   TRY(limit_by_remove(tx_arena(tx), x, e));

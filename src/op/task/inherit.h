@@ -15,7 +15,9 @@ enum {
   INHERITS_QUEUE = 1,
   INHERITS_DEADLINE = 2,
   INHERITS_LIMITS = 4, /* apart from execution.extra_limits, which has one name on each line */
-  INHERITS_SHARE = 8
+  INHERITS_SHARE = 8,
+  /* A debounced submission replaced the input after a fresh retry, so `definition` is still a submitter's. */
+  INHERITS_RESUBMITTED = 16
 };
 
 /* Call it after the new generation has begun and has its input. *run is staged, and may be replaced. `before` is its

@@ -143,7 +143,7 @@ enum ff_rc task_apply_again(struct tx *tx, struct execution *x, const struct cre
   const struct registered_task *task;
   TRY(task_find(tx, p->kind, &task));
   bool was_offered = x->task_lane.len > 0;
-  x->inherited = 0;
+  x->inherited = x->generation ? INHERITS_RESUBMITTED : 0;
   x->extra_limits = (struct ff_str){0};
   TRY(apply_to_submitted(tx, x, task, p, e));
   bool leaves_paused_queue = x->task_hold == FF_task_hold_parked && was_offered && !x->kind_offer;
