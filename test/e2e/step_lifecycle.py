@@ -88,6 +88,16 @@ def late_results_replace_events(server):
     assert [event.get("discard_from") or event["value"] for _, event in events] == ["a", 1, "x", "x", 3, "a", "b", 4]
 
 
+def late_result_under_a_live_lease_completes_its_events(server):
+    worker = Worker(server)
+    run, lease = begin(worker)
+    worker.apply(lease, {"type": "emit", "name": "write", "values": ["a"]})
+    save = {"type": "save_step", "name": "write", "late": True, "values": ["a", "b"]}
+    worker.apply(lease, save, save, {**save, "name": "unsent", "values": ["c"]}, {"type": "finish"})
+    events = EventReader(server, f"/v1/runs/{run}/stream").rest()[:-1]
+    assert [event.get("value") for _, event in events] == ["a", "b", "c"]
+
+
 def at_most_once(server):
     worker = Worker(server)
     run, lease = begin(worker)
@@ -331,6 +341,7 @@ CASES = [
     interrupted_steps_and_late_results,
     late_result_reaches_the_next_worker,
     late_results_replace_events,
+    late_result_under_a_live_lease_completes_its_events,
     at_most_once,
     frozen_worker,
     receivers,

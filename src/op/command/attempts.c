@@ -139,6 +139,13 @@ static enum ff_rc save_run(struct command_call *c) {
   TRY(command_begin_step(c, save.name, FF_step_kind_step));
   record_input(c);
   const struct step *stored = c->step.stored;
+  if (c->options->late && c->args->values.count) {
+    struct ff_emit_events_args events = {.name = save.name,
+                                         .key = save.key,
+                                         .attempt = stored ? stored->tries : 0,
+                                         .values = c->args->values};
+    TRY(run_stream_complete_step_events(c->tx, c->x, &events, c->e));
+  }
   save.behind = command_started_after(c);
   if (stored && !stored->saved) TRY(step_slots_release(c->tx, c->x, tx_edit_step(c->tx, stored)));
   TRY(command_run_delegate(c, &save, &saved));

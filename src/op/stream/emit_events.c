@@ -259,6 +259,17 @@ enum ff_rc run_stream_replace_step_events(struct tx *tx, const struct execution 
   return FF_OK;
 }
 
+enum ff_rc run_stream_complete_step_events(struct tx *tx, const struct execution *x,
+                                           const struct ff_emit_events_args *all,
+                                           struct ff_error *e) {
+  struct ff_strs added;
+  struct ff_error problem = {0};
+  enum ff_rc rc = emit_in_step(tx, x, all, &added, &problem);
+  if (rc == FF_OK || problem.code == FF_CODE_retention_limit_exceeded) return FF_OK;
+  if (e) *e = problem;
+  return rc;
+}
+
 enum ff_rc run_stream_step_finished(struct tx *tx, const struct execution *x,
                                     const struct step *step) {
   struct step_output key = output_key(execution_id_of(x), step->name, step->step_key);

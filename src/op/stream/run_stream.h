@@ -52,6 +52,10 @@ enum ff_rc run_stream_step_finished(struct tx *, const struct execution *,
  * those of a newer call, so this resets them and appends `values` instead. */
 enum ff_rc run_stream_replace_step_events(struct tx *, const struct execution *,
                                           const struct step *, struct ff_strs values) MUST_USE;
+/* For a late result whose lease turns out to be live: appends those of the call's events that the stream lacks. */
+enum ff_rc run_stream_complete_step_events(struct tx *, const struct execution *,
+                                           const struct ff_emit_events_args *,
+                                           struct ff_error *) MUST_USE;
 enum ff_rc run_stream_check_values(struct ff_strs values, struct ff_error *) MUST_USE;
 
 #define RUN_TOKEN_INVALID "the token is not valid for this run"
