@@ -255,3 +255,35 @@ func FuzzStream(f *testing.F) {
 		}
 	})
 }
+
+// A server says so while the run's shard is unreachable, although another process may be renewing the lease.
+func TestQueuedCommandsDoNotOvertakeOneThatWasToldItsLeaseIsLost(t *testing.T) {
+	var hasRejected atomic.Bool
+	sending, returning := make(chan none), make(chan none)
+	client := openThrough(t, func(req *http.Request, send transport) (*http.Response, error) {
+		if !strings.HasSuffix(req.URL.Path, "/commands") || hasRejected.Swap(true) {
+			return send(req)
+		}
+		close(sending)
+		<-returning
+		time.Sleep(50 * time.Millisecond) // until the save is queued; on a busy machine the test is only weaker
+		return respond(http.StatusOK, `{"results":[{"error":{"code":"lease_lost"}}]}`)
+	})
+	task := job("answer", nil, func(ctx context.Context) error {
+		return ff.Do(ctx, "write", func(ctx context.Context) error {
+			defer close(returning)
+			check(ff.Emit(ctx, "one"))
+			<-sending
+			return ff.Emit(ctx, "two")
+		})
+	})
+	must(client.StartWorker(t.Context(), workerFor(task)))
+	run := must(task.Submit(t.Context(), client, none{}, nil))
+	eventually(t, "the late result", func() bool { return stepStatuses(t, run)["write"] == "completed" })
+	check(run.Cancel(t.Context(), ""))
+	var values []string
+	for event, err := range ff.Stream[string](t.Context(), run, 0) {
+		values = append(values, must(event, err).Value)
+	}
+	equal(t, values, []string{"one", "two"})
+}

@@ -36,6 +36,8 @@ type invocation struct {
 	replay *replay // set in a check
 	sender int     // all commands go through one sender, which keeps them in order
 
+	isLeaseLost bool // according to a command's result; only the sender uses it
+
 	mu               sync.Mutex
 	history          history
 	pending          []*operation // not delivered yet, oldest first
@@ -258,9 +260,10 @@ func (inv *invocation) post(cmd *command, onResult func(*commandResult)) {
 	}
 	cmd.Lease = inv.claim.Lease
 	value, body := cmd.value, inv.worker.client.codec.encryptCommand(inv.claim.Run, cmd).encode()
-	inv.worker.senders[inv.sender].add(&queuedCommand{inv, body, inv.outcome != "", func(result *commandResult) {
+	inv.worker.senders[inv.sender].add(&queuedCommand{inv, body, inv.outcome != "", cmd.Late, func(result *commandResult) {
 		inv.receiveCancel(result.CancelRequested)
 		if result.isLeaseLost() {
+			inv.isLeaseLost = true
 			inv.lose()
 		}
 		if result.Step != nil && result.Saved {

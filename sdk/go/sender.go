@@ -1,11 +1,15 @@
 package flowfabric
 
-import "errors"
+import (
+	"errors"
+	"slices"
+)
 
 type queuedCommand struct {
 	inv      *invocation
 	body     []byte
 	isEnding bool                 // the invocation is over, so its slot can be filled
+	isLate   bool                 // a late result, which doesn't need the lease
 	onResult func(*commandResult) // called with the invocation's lock held
 }
 
@@ -48,6 +52,11 @@ func (w *Worker) sendBatch(batch []*queuedCommand, claim *claimRequest) {
 			claim = nil
 			pause(w.alive, retryDelay(failures))
 		}
+		sender := batch[0].inv.sender
+		if batch = dropLost(batch); len(batch) == 0 {
+			w.accept(claim, nil, sender)
+			return
+		}
 		bodies := make([][]byte, len(batch))
 		for i, cmd := range batch {
 			bodies[i] = cmd.body
@@ -60,13 +69,32 @@ func (w *Worker) sendBatch(batch []*queuedCommand, claim *claimRequest) {
 		response.Results = make([]commandResult, 0, len(batch))
 		req := request{path: "/v1/worker/commands", body: body, persist: true, hasResults: true}
 		err := w.client.call(w.alive, req, &response)
-		w.accept(claim, response.Runs, batch[0].inv.sender)
+		w.accept(claim, response.Runs, sender)
 		if err != nil {
 			w.handleFailedBatch(batch, claim != nil, err)
 			return
 		}
 		batch = applyResults(batch, response.Results)
 	}
+}
+
+// dropLost returns the commands that may be sent. A lease that was reported lost can still be live, and its queued
+// commands must not overtake the rejected one.
+func dropLost(batch []*queuedCommand) []*queuedCommand {
+	isDropped := func(cmd *queuedCommand) bool { return cmd.inv.isLeaseLost && !cmd.isLate }
+	if !slices.ContainsFunc(batch, isDropped) {
+		return batch
+	}
+	var kept, dropped []*queuedCommand
+	for _, cmd := range batch {
+		if isDropped(cmd) {
+			dropped = append(dropped, cmd)
+		} else {
+			kept = append(kept, cmd)
+		}
+	}
+	failCommands(dropped, &commandError{Code: "lease_lost"})
+	return kept
 }
 
 func (w *Worker) handleFailedBatch(batch []*queuedCommand, hadClaim bool, err error) {
@@ -80,6 +108,10 @@ func (w *Worker) handleFailedBatch(batch []*queuedCommand, hadClaim bool, err er
 		}
 		failure = &commandError{Code: rejection.Code, Field: rejection.Field, Message: rejection.Message}
 	}
+	failCommands(batch, failure)
+}
+
+func failCommands(batch []*queuedCommand, failure *commandError) {
 	results := make([]commandResult, len(batch))
 	for i := range results {
 		results[i].Error = failure

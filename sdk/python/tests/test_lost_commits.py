@@ -6,7 +6,9 @@ from pathlib import Path
 
 import pytest
 from flowfabric import App, AsyncTask, Task, TestApp
+from flowfabric.runtime.link import Link
 from flowfabric.runtime.sender import Sender
+from helpers import until
 
 
 def lose_command(monkeypatch: pytest.MonkeyPatch, text: str, result: dict) -> threading.Event:
@@ -94,3 +96,29 @@ def test_lost_events_are_sent_again(monkeypatch: pytest.MonkeyPatch) -> None:
             received.set()
         assert events == ["one", "two", "three"]
         assert lost.is_set()
+
+
+def test_queued_commands_do_not_overtake_one_that_was_told_its_lease_is_lost(monkeypatch: pytest.MonkeyPatch) -> None:
+    """A server says so while the run's shard is unreachable, although another process may be renewing the lease."""
+    is_sending, request = threading.Event(), Link.request
+
+    def reject_first_emit(link, name, body, *args):
+        if name != "commands" or '"type":"emit"' not in body or is_sending.is_set():
+            return request(link, name, body, *args)
+        is_sending.set()
+        until(lambda: any('"save_step"' in one.text() for one in list(senders[0]._queue)))
+        return {"results": [{"error": {"code": "lease_lost"}}]}
+
+    senders, start = [], Sender.start
+    monkeypatch.setattr(Sender, "start", lambda sender: (senders.append(sender), start(sender)))
+    monkeypatch.setattr(Link, "request", reject_first_emit)
+    with TestApp() as app:
+
+        @app.task
+        def answer(task: Task) -> None:
+            task.step("write", lambda: (task.emit("one"), is_sending.wait(120), task.emit("two"))[1])
+
+        run = answer.submit()
+        until(lambda: [step.status for step in run.steps()] == ["completed"])
+        run.cancel()
+        assert [event.value for event in run.stream()] == ["one", "two"]

@@ -5,10 +5,11 @@ import { once } from "node:events";
 import { createServer, type IncomingMessage } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
-import { json } from "node:stream/consumers";
+import { json, text } from "node:stream/consumers";
 import { test } from "node:test";
+import { setTimeout } from "node:timers/promises";
 import { App } from "flowfabric";
-import { startNode, temporaryFolder } from "./helpers.js";
+import { collect, gate, startNode, stepReaches, temporaryFolder } from "./helpers.js";
 
 const WORKER = `
   app.task("order", (task) => task.race([task.signal("paid"), task.signal("withdrawn")]));
@@ -60,4 +61,48 @@ test("a worker repeats lost commands", { timeout: 300_000 }, async (context) => 
   assert.deepEqual(events, ["one", "two", "three"]);
   assert.equal(toLose.size, 0);
   worker.child.kill("SIGKILL");
+});
+
+// A server says so while the run's shard is unreachable, although another process may be renewing the lease.
+test("queued commands don't overtake one that was told its lease is lost", { timeout: 300_000 }, async (context) => {
+  context.after(() => proxied.close().then(() => app.close())); // before the folder is removed
+  const app = new App(join(temporaryFolder(context), "app.db"));
+  const { origin, hash } = new URL(await app.consoleUrl());
+  const headers = { authorization: hash.replace("#token=", "Bearer "), "content-type": "application/json" };
+  const sending = gate();
+  let hasRejected = false;
+  const forward = async (incoming: IncomingMessage, signal: AbortSignal) => {
+    const body = await text(incoming);
+    if (hasRejected || !body.includes('"type":"emit"')) {
+      return (await fetch(origin + incoming.url!, { method: "POST", headers, body, signal })).text();
+    }
+    hasRejected = true;
+    sending.open();
+    await setTimeout(50); // the step returns meanwhile, because its worker is in this process
+    return JSON.stringify({ results: [{ error: { code: "lease_lost" } }] });
+  };
+  const proxy = createServer((incoming, outgoing) => {
+    const closed = new AbortController();
+    outgoing.on("close", () => closed.abort());
+    forward(incoming, closed.signal).then(
+      (reply) => outgoing.end(reply),
+      () => outgoing.destroy(),
+    );
+  });
+  await once(proxy.listen(0, "127.0.0.1").unref(), "listening");
+  const proxied = new App(`http://127.0.0.1:${(proxy.address() as AddressInfo).port}`, { logger: { warn() {} } });
+  proxied.task("answer", (task) =>
+    task.step("write", async () => {
+      task.emit("one");
+      await sending.opened;
+      task.emit("two");
+    }),
+  );
+  await proxied.worker({ handleSignals: false });
+
+  const run = await app.remote<null, null>("answer").submit(null);
+  await stepReaches(run, "write", "completed");
+  await run.cancel();
+  const values = (await collect(run.stream())).map((event) => event.reset ?? event.value);
+  assert.deepEqual(values, ["one", "two"]);
 });

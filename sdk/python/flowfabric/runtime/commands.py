@@ -46,6 +46,9 @@ class Command:
     def text(self) -> str:
         return self._text + "}"
 
+    def is_late_result(self) -> bool:
+        return self._text.startswith('{"type":"save_step"') and "late" in json.loads(self.text())
+
 
 class Emit(Command):
     """Collects consecutive events of one `source`, a step's attempt or the task function, until it is sent."""

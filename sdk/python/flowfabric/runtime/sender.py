@@ -22,6 +22,7 @@ log = logging.getLogger("flowfabric")
 MAX_COMMANDS = 1000
 MAX_CHARACTERS = 1 << 20  # in a batch of more than one command
 MAX_GATHER_S = 0.002
+MAX_LOST_LEASES = 10_000
 LEASE_LOST = {"error": {"code": "lease_lost"}}
 
 
@@ -44,6 +45,7 @@ class Sender:
         self._owner = owner
         self._queue: deque[Command] = deque()
         self._open_emits: dict[str, Emit] = {}  # by lease, if that is the run's latest command and is still queued
+        self._lost_leases: dict[str, None] = {}  # oldest first
         self._lock = threading.Lock()
         self._changed = threading.Condition(self._lock)
         self._is_idle = False
@@ -137,6 +139,10 @@ class Sender:
 
     def _send(self, batch: list[Command], claim: Claim | None) -> list[Command]:
         """Returns the commands that must be sent again."""
+        if self._lost_leases and not (batch := self._drop_lost(batch)):
+            if claim:
+                self._owner.accept(claim, [])
+            return []
         tail = f'],"claim":{ENCODER.encode(claim.fields)}}}' if claim else "]}"
         began = time.monotonic()
         try:
@@ -156,14 +162,32 @@ class Sender:
             response = {"results": [{"error": {"code": problem.code, "field": problem.field, "message": str(problem)}}]}
         again = []
         for command, result in zip(batch, response["results"], strict=True):
-            if "error" in result and result["error"].get("retryable"):
-                again.append(command)
-            else:
-                deliver_result(command, result)
+            if "error" in result:
+                if result["error"].get("retryable"):
+                    again.append(command)
+                    continue
+                if result["error"].get("code") == "lease_lost":
+                    self._note_lost(command.lease)
+            deliver_result(command, result)
         queued = len(self._queue)
         if claim and (isolated := self._owner.accept(claim, response.get("runs", []))):
             self._gather(queued + isolated, min(time.monotonic() - began, MAX_GATHER_S))
         return again
+
+    def _note_lost(self, lease: str) -> None:
+        self._lost_leases[lease] = None
+        if len(self._lost_leases) > MAX_LOST_LEASES:
+            del self._lost_leases[next(iter(self._lost_leases))]
+
+    def _drop_lost(self, batch: list[Command]) -> list[Command]:
+        """A lease that was reported lost can still be live. Its queued commands must not overtake the rejected one."""
+        kept = []
+        for command in batch:
+            if command.lease not in self._lost_leases or command.is_late_result():
+                kept.append(command)
+            else:
+                deliver_result(command, LEASE_LOST)
+        return kept
 
     def _gather(self, count: int, timeout_s: float) -> None:
         """Waits briefly for `count` commands. Processes with short tasks would otherwise take turns to commit."""

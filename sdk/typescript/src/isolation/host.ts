@@ -132,7 +132,7 @@ class IsolatedHost implements Host {
       if (ends) this.held.delete(ends);
       if (ends) setImmediate(() => this.#reportIfIdle()); // by then, the failure hooks have started
     });
-    this.channel.report({ type: "command", id, body: command.body, ends });
+    this.channel.report({ type: "command", id, body: command.body, lease: command.lease, ends });
   }
 
   #noteStep(step: RunningStep): () => void {

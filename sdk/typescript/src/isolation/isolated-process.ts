@@ -144,15 +144,15 @@ export class IsolatedProcess {
     }
   }
 
-  #relayCommand({ id, body, ends: lease }: Report & { type: "command" }): void {
+  #relayCommand({ id, body, lease, ends: endedLease }: Report & { type: "command" }): void {
     const { job } = this;
-    const ends = job?.find(({ claim }) => claim.lease === lease);
+    const ends = job?.find(({ claim }) => claim.lease === endedLease);
     if (ends) ends.outcome ??= "completed"; // the real outcome matters only in the process
     const resolve = (value: unknown) => {
       this.#send({ type: "result", id, value });
       if (ends && job === this.job && job?.every(({ outcome }) => outcome)) this.#startGracePeriod(job);
     };
-    this.host.sender.add({ body, ends, resolve });
+    this.host.sender.add({ body, lease, ends, resolve });
   }
 
   async #relayCall({ id, route, fields }: Report & { type: "call" }): Promise<void> {

@@ -26,7 +26,7 @@ export type Report =
   | { type: "ready"; tasks: string[] }
   | { type: "failed"; reason: string }
   /** `ends` is the lease that the command ends. */
-  | { type: "command"; id: number; body: string; ends?: string }
+  | { type: "command"; id: number; body: string; lease: string; ends?: string }
   | { type: "call"; id: number; route: string; fields: object }
   | { type: "abort"; id: number }
   | { type: "lost"; lease: string }

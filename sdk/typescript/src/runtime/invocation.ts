@@ -35,7 +35,7 @@ export const RELEASE_DELAY_MS = 10_000;
 export type Runs = [Invocation, ...Invocation[]];
 
 /** `ends` is the invocation whose lease the command ends. */
-export type Command = { body: string; ends?: Invocation; resolve(result: CommandResult): void };
+export type Command = { body: string; lease: string; ends?: Invocation; resolve(result: CommandResult): void };
 
 /** The worker, as an invocation sees it. */
 export interface Host {
@@ -219,7 +219,7 @@ export class Invocation {
     if (this.host.keys.encrypts) [fields, json] = this.host.keys.encryptCommand(run, type, fields, json);
     const field = type === "start_child" || type === "continue_as_new" ? "input" : type === "emit" ? "values" : "value";
     const body = withField(JSON.stringify({ type, lease, ...fields }), field, json);
-    return new Promise((resolve) => (this.sender ?? this.host.sender).add({ body, ends, resolve }));
+    return new Promise((resolve) => (this.sender ?? this.host.sender).add({ body, lease, ends, resolve }));
   }
 
   /** Sends a command. If the lease is lost, the invocation ends and the result is empty. */

@@ -8,6 +8,11 @@ import { setImmediate } from "./timers.js";
 
 export type Claim = { fields: object; accept(runs: ClaimedRun[], isCancelled?: boolean): void };
 
+const MAX_LOST_LEASES = 10_000;
+const LEASE_LOST: CommandResult = { error: { code: "lease_lost", message: "the lease is lost" } };
+
+const isLateResult = ({ body }: Command) => body.startsWith('{"type":"save_step"') && "late" in JSON.parse(body);
+
 interface SenderHost {
   readonly call: Call;
   readonly context: AsyncResource;
@@ -17,6 +22,8 @@ interface SenderHost {
 
 /** Sends the commands of all runs. A batch waits for the runs that are ready to advance, so that they can join it. */
 export class Sender extends Batcher<Command> {
+  readonly #lostLeases = new Set<string>();
+
   constructor(private readonly host: SenderHost) {
     const defer = (flush: () => void) => host.context.runInAsyncScope(setImmediate, null, flush);
     super(defer, async (batch) => {
@@ -27,6 +34,8 @@ export class Sender extends Batcher<Command> {
   }
 
   async #sendBatch(batch: Command[], claim?: Claim, failures = 0): Promise<void> {
+    if (this.#lostLeases.size > 0) batch = this.#dropLost(batch);
+    if (batch.length === 0) return claim?.accept([]);
     const commands = `[${batch.map(({ body }) => body).join()}]`;
     let response: { results: CommandResult[]; runs?: ClaimedRun[] };
     try {
@@ -41,10 +50,26 @@ export class Sender extends Batcher<Command> {
     }
     const again = batch.filter((command, index) => {
       const result = response.results[index] ?? {};
+      if (result.error?.code === "lease_lost") this.#noteLost(command.lease);
       if (!result.error?.retryable) command.resolve(result);
       return result.error?.retryable;
     });
     claim?.accept(response.runs ?? []);
     if (again.length > 0) await pause(backoffMs(failures)).then(() => this.#sendBatch(again, undefined, failures + 1));
+  }
+
+  #noteLost(lease: string): void {
+    if (this.#lostLeases.add(lease).size <= MAX_LOST_LEASES) return;
+    const [oldest] = this.#lostLeases;
+    this.#lostLeases.delete(oldest!);
+  }
+
+  /** A lease that was reported lost can still be live. Its queued commands must not overtake the rejected one. */
+  #dropLost(batch: Command[]): Command[] {
+    return batch.filter((command) => {
+      const isDropped = this.#lostLeases.has(command.lease) && !isLateResult(command);
+      if (isDropped) command.resolve(LEASE_LOST);
+      return !isDropped;
+    });
   }
 }
