@@ -211,6 +211,8 @@ class Model:
             return True  # nor whether the run's own first or last submission sets it
         if run and run.outcome and request.action.on_conflict == "replace" and self.now >= run.created_at + KEY_WINDOW:
             return True  # the run counts as replaced only until a sweep deletes its key's record
+        if run and not run.has_started and "started_at" in self.listing.get(run.id, {}):
+            return True  # a stopping worker has claimed the run and released it without calling its function
         return self.has_sql_twin(request)
 
     def has_sql_twin(self, request: Request) -> bool:
