@@ -12,6 +12,7 @@ from worker_protocol import HOUR_MS, KIB, Worker, problem
 
 RECORD = "cancel requested"
 MANY_CHILDREN = 9990 if os.environ.get("FF_SOAK") else 1100
+MAX_EVENTS = 2000  # in one response
 
 
 def begin(worker, **submission):
@@ -185,7 +186,9 @@ def start_children(parent, lease, child, name, count):
 
 
 def event_types(worker, leases):
-    return [event["type"] for event in worker.post("events", runs=[{"lease": lease} for lease in leases])["events"]]
+    pages = [leases[first : first + MAX_EVENTS] for first in range(0, len(leases), MAX_EVENTS)]
+    responses = [worker.post("events", runs=[{"lease": lease} for lease in page]) for page in pages]
+    return [event["type"] for response in responses for event in response["events"]]
 
 
 def many_children(server):
