@@ -237,8 +237,8 @@ if(NOT FF_FUZZ)
       endif()
     endforeach()
     set_property(TEST e2e/step_kills APPEND PROPERTY LABELS crash) # it has a long tier
-    set_property(TEST e2e/little_memory e2e/many_schedules e2e/published_events e2e/run_keys e2e/run_stream
-      e2e/shared_limits e2e/step_lifecycle e2e/worker_protocol APPEND PROPERTY LABELS long)
+    set_property(TEST e2e/little_memory e2e/many_schedules e2e/published_events e2e/requests e2e/run_keys
+      e2e/run_stream e2e/shared_limits e2e/step_lifecycle e2e/worker_protocol APPEND PROPERTY LABELS long)
     # installing writes files with the prefix into the build
     set_tests_properties(e2e/install e2e/packages PROPERTIES RESOURCE_LOCK install)
   endif()
