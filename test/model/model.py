@@ -292,8 +292,14 @@ class Model:
         runs = [run for run in self.unfinished() if run.task == "job" and run.request.action.subject == action.subject]
         return runs if action.name == "stop" and action.subject else []
 
+    def twins_of(self, action: Publish) -> list[Event]:
+        identity = action.name, action.subject, action.key
+        return [one for one in self.events if (one.action.name, one.action.subject, one.action.key) == identity]
+
     def can_predict(self, action: Publish) -> bool:
         """A graceful cancellation is modeled only where it takes effect at once."""
+        if action.key and any(self.now >= twin.at + EVENT_WINDOW for twin in self.twins_of(action)):
+            return False  # the response has the same ID whether or not the expired event has been deleted
         is_worked = self.workers and not self.paused
         at_rest = ("awaiting_signal", "sleeping", "retrying")
         started = [run for run in self.stopped_by(action) if run.has_started]
@@ -301,9 +307,7 @@ class Model:
 
     def publish(self, event_id: str, action: Publish, label: int) -> None:
         event = Event(event_id, action, label, self.now)
-        identity = action.name, action.subject, action.key
-        twins = [one for one in self.events if (one.action.name, one.action.subject, one.action.key) == identity]
-        if action.key and twins and (event.id == twins[-1].id or self.now < twins[-1].at + EVENT_WINDOW):
+        if action.key and (twins := self.twins_of(action)):
             require(event.id == twins[-1].id, "events", f"a repeat of {action} created another event")
             return
         require(all(event.id != one.id for one in self.events), "events", f"{action} returned an earlier event")
