@@ -1,14 +1,12 @@
 // What a worker sends to a server with and without features. A store whose format has not been raised lists none.
 
 import assert from "node:assert/strict";
-import { once } from "node:events";
-import { createServer, type IncomingMessage } from "node:http";
-import type { AddressInfo } from "node:net";
+import type { IncomingMessage } from "node:http";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { test, type TestContext } from "node:test";
 import { App, CancelRequested } from "flowfabric";
-import { reaches, stepReaches, temporaryFolder } from "./helpers.js";
+import { reaches, startProxy, stepReaches, temporaryFolder } from "./helpers.js";
 
 function defineTrip(app: App) {
   return app.task("trip", async (task) => {
@@ -36,16 +34,7 @@ async function setUp(context: TestContext, overrides: object) {
     const response = await fetch(origin + incoming.url!, { method: "POST", headers, body, signal });
     return JSON.stringify({ ...((await response.json()) as object), ...overrides });
   };
-  const proxy = createServer((incoming, outgoing) => {
-    const closed = new AbortController();
-    outgoing.on("close", () => closed.abort());
-    forward(incoming, closed.signal).then(
-      (reply) => outgoing.end(reply),
-      () => outgoing.destroy(),
-    );
-  });
-  await once(proxy.listen(0, "127.0.0.1").unref(), "listening");
-  const proxied = new App(`http://127.0.0.1:${(proxy.address() as AddressInfo).port}`, { logger });
+  const proxied = new App(await startProxy(forward), { logger });
   return { app, proxied, sent };
 }
 

@@ -2,6 +2,8 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync } from "node:fs";
 import { rm } from "node:fs/promises";
+import { createServer, type IncomingMessage } from "node:http";
+import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
@@ -63,4 +65,18 @@ export function start(context: TestContext, program: string, words: string[], en
 export function startNode(context: TestContext, store: string, source: string) {
   const head = `import { App } from "flowfabric"; const app = new App(process.env.STORE);`;
   return start(context, process.execPath, ["--input-type=module", "-e", head + source], { STORE: store });
+}
+
+/** Returns the URL of a server that replies with the result of `forward`. The signal aborts when the client hangs up. */
+export async function startProxy(forward: (request: IncomingMessage, signal: AbortSignal) => Promise<string>) {
+  const proxy = createServer((incoming, outgoing) => {
+    const closed = new AbortController();
+    outgoing.on("close", () => closed.abort());
+    forward(incoming, closed.signal).then(
+      (reply) => outgoing.end(reply),
+      () => outgoing.destroy(),
+    );
+  });
+  await once(proxy.listen(0, "127.0.0.1").unref(), "listening");
+  return `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
 }

@@ -1,15 +1,13 @@
 // A failover to an asynchronous replica loses an acknowledged command, and the lease survives.
 
 import assert from "node:assert/strict";
-import { once } from "node:events";
-import { createServer, type IncomingMessage } from "node:http";
-import type { AddressInfo } from "node:net";
+import type { IncomingMessage } from "node:http";
 import { join } from "node:path";
 import { json, text } from "node:stream/consumers";
 import { test } from "node:test";
 import { setTimeout } from "node:timers/promises";
 import { App } from "flowfabric";
-import { collect, gate, startNode, stepReaches, temporaryFolder } from "./helpers.js";
+import { collect, gate, startNode, startProxy, stepReaches, temporaryFolder } from "./helpers.js";
 
 const WORKER = `
   app.task("order", (task) => task.race([task.signal("paid"), task.signal("withdrawn")]));
@@ -38,14 +36,7 @@ test("a worker repeats lost commands", { timeout: 300_000 }, async (context) => 
     const reply = (await response.json()) as { results?: object[] };
     return JSON.stringify({ ...reply, results: reply.results?.map((result, at) => faked?.[at] ?? result) });
   };
-  const proxy = createServer((incoming, outgoing) => {
-    forward(incoming).then(
-      (reply) => outgoing.end(reply),
-      () => outgoing.destroy(),
-    );
-  });
-  await once(proxy.listen(0, "127.0.0.1").unref(), "listening");
-  const worker = startNode(context, `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`, WORKER);
+  const worker = startNode(context, await startProxy(forward), WORKER);
 
   toLose.set("wait", { step: { name: "paid", kind: "signal", state: "waiting" } });
   const order = await app.remote<null, string>("order").submit(null);
@@ -81,16 +72,7 @@ test("queued commands don't overtake one that was told its lease is lost", { tim
     await setTimeout(50); // the step returns meanwhile, because its worker is in this process
     return JSON.stringify({ results: [{ error: { code: "lease_lost" } }] });
   };
-  const proxy = createServer((incoming, outgoing) => {
-    const closed = new AbortController();
-    outgoing.on("close", () => closed.abort());
-    forward(incoming, closed.signal).then(
-      (reply) => outgoing.end(reply),
-      () => outgoing.destroy(),
-    );
-  });
-  await once(proxy.listen(0, "127.0.0.1").unref(), "listening");
-  const proxied = new App(`http://127.0.0.1:${(proxy.address() as AddressInfo).port}`, { logger: { warn() {} } });
+  const proxied = new App(await startProxy(forward), { logger: { warn() {} } });
   proxied.task("answer", (task) =>
     task.step("write", async () => {
       task.emit("one");
