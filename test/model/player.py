@@ -113,11 +113,13 @@ class Player:
         busy = ("running", "queued") if self.workers else ("running",)
         previous = model.listing, 0
         for _ in poll(self.timeout_s):
+            # Read the limit first, or it could count a run that started after the listing showed it as throttled.
+            awaits_permit = self.awaits_permit(previous[0])
             listing = self.list_runs()
             if any(run["status"] in busy and run.get("resumes_at", 0) <= model.now for run in listing.values()):
                 continue
             is_stable = previous == (previous := (listing, len(journal)))  # a list need not be a snapshot
-            if is_stable and not self.awaits_permit(listing):
+            if is_stable and not awaits_permit:
                 break
             self.deployment.set_time(model.now)
         model.observe(listing, journal)
