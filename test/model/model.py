@@ -211,6 +211,8 @@ class Model:
             return True  # nor whether the run's own first or last submission sets it
         if run and run.outcome and request.action.on_conflict == "replace" and self.now >= run.created_at + KEY_WINDOW:
             return True  # the run counts as replaced only until a sweep deletes its key's record
+        if run and run.is_retried and not run.needs_key() and self.now >= run.created_at + KEY_WINDOW:
+            return True  # its retry didn't take the key back, and a sweep may have deleted the key's record
         if run and not run.has_started and "started_at" in self.listing.get(run.id, {}):
             return True  # a stopping worker has claimed the run and released it without calling its function
         return self.has_sql_twin(request)
@@ -392,7 +394,8 @@ class Model:
         runs = [run for run in self.stored() if run.task == task and not run.parent and not run.is_replaced]
         runs = [run for run in runs if run.outcome in ("failed", "cancelled", "timed_out")]
         # A run that has started doesn't block one that is unique until it starts, so the latter can have come last.
-        for run in sorted(runs, key=lambda run: unique_until(run.request.action) == "started"):
+        # A run that doesn't need its key is never blocked, so it can have come after both.
+        for run in sorted(runs, key=lambda run: (not run.needs_key(), unique_until(run.request.action) == "started")):
             if listing[run.id]["status"] not in FINISHED:
                 self.features.add("bulk_retry")
                 self.retry(run)
