@@ -108,7 +108,10 @@ test('completed runs are found behind a backlog, and the backlog is counted in f
   };
   await later((await server.work('burst', { key: 'burst-before' }, complete())).id);
   await later(await server.submit('burst'));
-  await later((await server.work('burst', { key: 'burst-urgent', priority: 1 }, complete())).id);
+  // A separate queue lets this run overtake on a cluster too, where priority applies only within a shard.
+  await later(await server.submit('burst', { key: 'burst-urgent', queue: 'burst-urgent' }));
+  const sendUrgent = await server.claim('burst-urgent');
+  await sendUrgent(complete());
   await server.request('runs/batch', { runs: Array(299).fill({ task: 'burst', queue: 'burst' }) });
   // The engine counts queues in the background, so the test supplies that count instead of waiting for it.
   const overview = {
