@@ -205,8 +205,9 @@ test('an ID is shown whole if it fits, and the search box accepts what is shown 
 test('throttled runs are listed by their limit', async ({ ui, server }) => {
   for (const limit of ['smtp', 'sms']) {
     await server.call('set_limit', { limit, running: 1 });
-    for (const n of [1, 2]) await server.submit(`send-${limit}`, { key: `${limit}-${n}`, limits: [limit] });
-    assert.equal((await server.claimMany(`send-${limit}`, 2)).length, 1);
+    await server.work(`send-${limit}`, { key: `${limit}-1`, limits: [limit] });
+    await server.submit(`send-${limit}`, { key: `${limit}-2`, limits: [limit] });
+    assert.deepEqual(await server.claimMany(`send-${limit}`, 1), []);
   }
   await ui.open('queues');
   await ui.click(ui.row('smtp', ui.card('Limits')).getByRole('link'));
