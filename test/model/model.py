@@ -393,8 +393,8 @@ class Model:
         """If several selected runs need the same key, any of them may get it."""
         runs = [run for run in self.stored() if run.task == task and not run.parent and not run.is_replaced]
         runs = [run for run in runs if run.outcome in ("failed", "cancelled", "timed_out")]
-        # A run that has started doesn't block one that is unique until it starts, so the latter can have come last.
-        # A run that doesn't need its key is never blocked, so it can have come after both.
+        # The server may retry these runs in any order, so assume the order that blocks the fewest: first the runs that
+        # hold their key until they finish, then those that hold it until they start, then those that don't need it.
         for run in sorted(runs, key=lambda run: (not run.needs_key(), unique_until(run.request.action) == "started")):
             if listing[run.id]["status"] not in FINISHED:
                 self.features.add("bulk_retry")
