@@ -4,6 +4,7 @@ import base64
 import json
 import os
 from pathlib import Path
+from typing import Any
 
 from callers import SqlCaller, output_of, to_base64
 from cases import text
@@ -52,22 +53,30 @@ def exported_steps(probe: Probe) -> None:
     assert sorted(json.loads(line)["name"] for line in listed.splitlines()) == names
 
 
+def claim_at_least(probe: Probe, count: int) -> list[Any]:
+    """On PostgreSQL, a claim skips a run that another transaction has locked, such as a concurrent scan."""
+    tasks = probe.claim()
+
+    def has_enough() -> bool:
+        if len(tasks) < count:
+            tasks.extend(probe.claim())
+        return len(tasks) >= count
+
+    until(has_enough)
+    return tasks
+
+
 def sql_all_tags(probe: Probe) -> None:
     tags = tags_of_size(probe.size)
     with probe.rejected_if_over():
         SqlCaller(probe.port, probe.store).submit_tagged(b"1", "t", probe.queue, "", tags)
-    assert [task["tags"] for task in probe.claim()] == ([] if probe.is_over else [tags])
+    expected = [] if probe.is_over else [tags]
+    assert [task["tags"] for task in claim_at_least(probe, len(expected))] == expected
 
 
 def sql_submissions(probe: Probe) -> None:
     """An engine reads the submissions of one transaction in pages, and in cycles of 20 pages."""
     submit = f"flowfabric.submit('t', n::text, lane => '{probe.queue}')"
     SqlCaller(probe.port, probe.store).sql(f"SELECT {submit} FROM generate_series(1, {probe.size}) AS n;")
-    inputs: list[bytes] = []
-
-    def has_claimed_all() -> bool:
-        inputs.extend(probe.claim_inputs())
-        return len(inputs) >= probe.size
-
-    until(has_claimed_all)
+    inputs = [base64.b64decode(task["input_payload"]) for task in claim_at_least(probe, probe.size)]
     assert sorted(map(int, inputs)) == [*range(1, probe.size + 1)]
