@@ -56,9 +56,12 @@ async function startWeb(command, options) {
   await once(probe.close(), 'close');
   const web = start(command, { ...options, env: { ...env, PORT: String(port), HOSTNAME: '127.0.0.1' } });
   web.origin = `http://127.0.0.1:${port}`;
+  // Another test's server can have the port until Next.js binds it, so only the app's own icon counts as a response.
+  const icon = readFileSync('src/app/icon.svg', 'utf8');
+  const fetchIcon = async () => (await fetch(`${web.origin}/icon.svg`)).text();
   await until('the app responds', async () => {
     assert.ok(running.has(web), 'the app has exited');
-    return fetch(`${web.origin}/icon.svg`).catch(() => undefined);
+    return (await fetchIcon().catch(() => undefined)) === icon;
   });
   return web;
 }
@@ -80,10 +83,23 @@ async function expectAnswer(status, ...paragraphs) {
   );
 }
 
-/** Typing before React has hydrated the form could be lost, so this waits for React's mark on the element. */
+/** Under `next dev`, hydration waits forever if the hot-reload WebSocket fails, and only a reload helps. */
+async function openHydratedForm(origin) {
+  const hasReactMark = () => Object.keys(document.querySelector('form') ?? {}).some((key) => key.startsWith('__react'));
+  await until('React has hydrated the form', async () => {
+    const response = await page.goto(origin);
+    try {
+      return await page.waitForFunction(hasReactMark, undefined, { timeout: PATIENCE_MS / 5 });
+    } catch (error) {
+      if (error.name !== 'TimeoutError') throw error;
+      console.log(`not hydrated: status ${response.status()}, ${(await page.content()).slice(0, 1000)}`);
+      return false;
+    }
+  });
+}
+
 async function openTicket(origin, orderId) {
-  await page.goto(origin);
-  await page.waitForFunction(() => Object.keys(document.querySelector('form')).some((key) => key.startsWith('__react')));
+  await openHydratedForm(origin); // typing before that could be lost
   await page.getByLabel('Order number').fill(String(orderId));
   await page.getByRole('button', { name: 'Open ticket' }).click();
 }
