@@ -76,15 +76,17 @@ def chat(customer):
 
 @scenario(weight=2, needs_upgrade=True)
 def cart(customer):
-    """Each request counts once, and the exposed total is never behind the last reply."""
+    """Each request counts once, and the exposed total is not behind the last reply, unless a failover has lost it."""
     prices = [customer.random.randint(100, 9999) for _ in range(customer.random.randint(1, 3))]
     customer.submit("cart", {"items": len(prices)})
     for number, cents in enumerate(prices):
+        began = time.monotonic()
         reply, total = customer.ask("add", cents, key=number), sum(prices[: number + 1])
         if reply is None:
             break
         shown = customer.read_value("total")
-        assert reply["total"] == shown == total, f"expected the total {total}, got {reply} and the value {shown}"
+        assert reply["total"] == total, f"expected the total {total}, got {reply}"
+        assert shown == total or customer.workload.wait_out_loss(began), f"expected the value {total}, got {shown}"
         customer.record("outcome", step=f"hold-{number}", token=reply["token"])
     assert customer.wait_for_result() == sum(prices)
 
