@@ -162,6 +162,11 @@ static inline enum store_failure store_classify(const struct store *s, const str
   return s->vtable->classify(e);
 }
 
+static inline void store_set_contended(struct store_session *session, bool is_contended) {
+  const struct store_vtable *vtable = store_of(session)->vtable;
+  if (vtable->set_contended) vtable->set_contended(session, is_contended);
+}
+
 static inline void store_idle(struct store_session *session, bool *more) {
   store_of(session)->vtable->idle(session, more);
 }

@@ -133,6 +133,9 @@ struct store_vtable {
                       uint32_t get_count, struct record_scan *scans, uint32_t scan_count,
                       int64_t *now, struct ff_error *);
 
+  /* While set, a session loads and locks runs instead of using cached copies. NULL if the store takes no locks. */
+  void (*set_contended)(struct store_session *, bool);
+
   /* See probe.h. NULL if a fetch is as cheap. */
   enum ff_rc (*probe)(struct store_session *, struct store_probe *, uint32_t count,
                       struct ff_error *);

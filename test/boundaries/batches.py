@@ -262,6 +262,7 @@ LONG = [
     (store_batches.moved_runs, 512),
 ]
 ON_POSTGRES = [
+    (store_batches.callers_of_one_run, 32),
     (store_batches.sql_all_tags, 16 * KIB),
     (store_batches.sql_submissions, 64),
     (store_batches.sql_submissions, 20 * 64),
@@ -272,7 +273,7 @@ def main() -> None:
     _, store_kind, *chosen = sys.argv
     rows, expected = (QUICK + LONG, 144) if os.environ.get("FF_SOAK") else (QUICK, 81)
     if store_kind == "postgres":
-        rows, expected = rows + ON_POSTGRES, expected + 9
+        rows, expected = rows + ON_POSTGRES, expected + 3 * len(ON_POSTGRES)
     if chosen:
         rows = [row for row in QUICK + LONG + ON_POSTGRES if row[0].__name__ in chosen]
         expected = 3 * len(rows)

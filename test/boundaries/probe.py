@@ -57,11 +57,13 @@ class Probe(Http):
     def count_runs(self, state: str) -> int:
         return len(self.ff("list", "--queue", self.queue, "--state", state, "--all", "-o", "jsonl").splitlines())
 
-    def call_many(self, operation: str, count: int, args_of: Callable[[int], dict[str, Any]]) -> None:
+    def call_many(
+        self, operation: str, count: int, args_of: Callable[[int], dict[str, Any]], callers: int = 8
+    ) -> None:
         def call_part(first: int) -> None:
             http = Http(self.port)
-            for index in range(first, count, 8):
+            for index in range(first, count, callers):
                 http.call(operation, **args_of(index))
 
-        with concurrent.futures.ThreadPoolExecutor(8) as pool:
-            list(pool.map(call_part, range(8)))
+        with concurrent.futures.ThreadPoolExecutor(callers) as pool:
+            list(pool.map(call_part, range(callers)))

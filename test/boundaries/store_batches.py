@@ -53,6 +53,12 @@ def exported_steps(probe: Probe) -> None:
     assert sorted(json.loads(line)["name"] for line in listed.splitlines()) == names
 
 
+def callers_of_one_run(probe: Probe) -> None:
+    """An engine divides these callers between two writers, and each commit outdates the other's copy of the run."""
+    run = probe.start_run()["execution_id"]
+    probe.call_many("send_signal", 2000, lambda _: {"execution_id": run, "name": "vote"}, callers=probe.size)
+
+
 def claim_at_least(probe: Probe, count: int) -> list[Any]:
     """On PostgreSQL, a claim skips a run that another transaction has locked, such as a concurrent scan."""
     tasks = probe.claim()

@@ -233,6 +233,13 @@ static bool load_one(void *user, struct record_get *get, struct record_scan *sca
          FF_OK;
 }
 
+/* Other slots keep refilling the cache with a busy run, so a retry that trusted the cache could lose every attempt. */
+static bool retries_after_conflict(const struct batch *b) {
+  for (uint32_t i = 0; i < b->pending_count; i++)
+    if (b->pending[i]->tries >= RACE) return true;
+  return false;
+}
+
 bool batch_begin(struct batch *b) {
   struct engine *e = b->engine;
   INVARIANT(!b->loaded);
@@ -256,6 +263,7 @@ bool batch_begin(struct batch *b) {
   b->pending_calls = arena_alloc(&b->arena, room * sizeof *b->pending_calls);
   claim_deferral_begin(b);
   for (struct call *c = b->calls.first; c; c = c->next) pend(b, c);
+  store_set_contended(b->writer, retries_after_conflict(b));
   if (b->calls.first->job) b->calls.first->job(b->writer, b->calls.first->user);
   if (!b->defers_claims) foresee_claim(b);
   run_rounds(b);

@@ -33,7 +33,7 @@ static void see(struct postgres_session *c, const void *execution) {
 
 static bool guess_execution(struct postgres_session *c, struct arena *arena,
                             struct record_get *get) {
-  if (get->kind != RECORD_KIND_execution ||
+  if (get->kind != RECORD_KIND_execution || c->is_contended ||
       !recall_row(c->store->recall, get->kind, get->key, 0, arena, &get->record))
     return false;
   see(c, get->record);

@@ -93,12 +93,17 @@ static void close_store(struct store *store) {
   free(s);
 }
 
+static void set_contended(struct store_session *session, bool is_contended) {
+  postgres_session_of(session)->is_contended = is_contended;
+}
+
 static const struct store_vtable vtable = {
     .close = close_store,
     .migrate = migrate,
     .session_open = session_open,
     .session_close = session_close,
     .fetch = postgres_fetch,
+    .set_contended = set_contended,
     .probe = postgres_probe,
     .apply = postgres_apply,
     .read_log = postgres_read_log,

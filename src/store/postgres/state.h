@@ -204,6 +204,7 @@ struct postgres_session {
   Oid types[RECORD_KIND_COUNT][POSTGRES_TYPES];
   struct postgres_pipe pipe;
   bool recalls;           /* its fetches may be answered from memory (guess.c) */
+  bool is_contended;      /* see set_contended in store.h */
   /* What was since the last apply: executions, a range, the time, and the count of changes that the rest
    * was known for (-1 = nothing else). */
   bool guessed;
